@@ -23,6 +23,14 @@ enum admission_verdict admission_of_session(const struct admission *a)
                                                                  : ADMISSION_NO_MEMORY;
 }
 
+int64_t admission_reserve_waived(int64_t cgroup_bytes)
+{
+    enum { LIMIT_PER_RESERVE = 8 };
+    BUG_ON(cgroup_bytes <= 0);
+    return ADMISSION_RESERVE_BYTES -
+           lesser(ADMISSION_RESERVE_BYTES, cgroup_bytes / LIMIT_PER_RESERVE);
+}
+
 int admission_open_workers(int workers, int64_t clients)
 {
     BUG_ON(workers < 1);

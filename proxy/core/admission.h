@@ -40,6 +40,10 @@ enum admission_verdict admission_of_session(const struct admission *a);
 /* Returns true if a worker that has own_logins of all logins must close one of them. */
 bool admission_drops_login(const struct admission *a, int64_t own_logins);
 
+/* Returns the part of ADMISSION_RESERVE_BYTES that clients may use under this memory limit of a
+ * cgroup. The whole reserve would leave a small container no room for any client. */
+int64_t admission_reserve_waived(int64_t cgroup_bytes);
+
 enum { ADMISSION_WORKERS_MIN = 4, ADMISSION_CLIENTS_PER_WORKER = 16 };
 
 /* Returns how many of the workers take new clients while the process has this many clients. A worker

@@ -100,7 +100,7 @@ static int64_t left_by_cgroup(int64_t limit, const int64_t used[STATM_NR])
 {
     const int64_t left = limit - (used[STATM_RESIDENT] - used[STATM_FILES]);
     /* Counting what is freed locks the allocator of each worker, and matters only near the limit. */
-    return left > limit / 2 ? left : left + freed_bytes();
+    return left + (left > limit / 2 ? 0 : freed_bytes()) + admission_reserve_waived(limit);
 }
 
 /* Returns the bytes that can still be allocated, or `otherwise` if that cannot be found out. */
@@ -144,11 +144,12 @@ void resources_measure(struct proxy *p)
     atomic_store_explicit(&p->room.sessions, sessions, memory_order_relaxed);
     atomic_store_explicit(&p->room.memory_bytes, left, memory_order_relaxed);
     if (is_low(left) && !is_low(before))
-        log_warning("daemon.memory.low",
-                    "only %lld kB of the memory limit are left, so new clients are refused; raise "
-                    "the limit (ulimit -v and -d, that of the container, or LimitAS, LimitDATA "
-                    "and MemoryMax of the service)",
-                    (long long)left / 1024);
+        log_warning(
+            "daemon.memory.low",
+            "at most %lld kB of the memory limit are left, so new clients are refused; raise "
+            "the limit (ulimit -v and -d, that of the container, or LimitAS, LimitDATA "
+            "and MemoryMax of the service)",
+            (long long)left / 1024);
     else if (is_low(before) && !is_low(left))
         log_notice("daemon.memory.recovered", "there is memory for new clients again");
 }

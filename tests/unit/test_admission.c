@@ -86,9 +86,21 @@ static void open_workers(void **state)
     assert_int_equal(admission_open_workers(16, 1000), 16);
 }
 
+static void small_container(void **state)
+{
+    const int64_t limit = ADMISSION_RESERVE_BYTES, waived = admission_reserve_waived(limit);
+    struct admission a = {.max_client_conn = 1, .memory_bytes = limit / 2 + waived};
+    (void)state;
+    assert_int_equal(admission_of_session(&a), ADMISSION_OK);
+    a.memory_bytes = limit / 8 + waived;
+    assert_int_equal(admission_of_session(&a), ADMISSION_NO_MEMORY);
+    assert_int_equal(admission_reserve_waived(INT64_MAX), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(sessions), cmocka_unit_test(logins),
-                                       cmocka_unit_test(open_workers)};
+                                       cmocka_unit_test(open_workers),
+                                       cmocka_unit_test(small_container)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
