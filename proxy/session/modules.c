@@ -7,9 +7,11 @@
 #include "replication/base/embed_sql.h"
 #include "proxy/core/sql/classify.h"
 #include "proxy/core/session/look.h"
+#include "proxy/core/session/settings.h"
 #include "proxy/core/sql/sqllex.h"
 #include "proxy/metadata/catalogs.h"
 #include "proxy/pool/pool.h"
+#include "proxy/pool/reports.h"
 #include "proxy/context/worker.h"
 #include "session_private.h"
 
@@ -77,6 +79,32 @@ void modules_add_load(struct session *ss, struct strbuf *sql)
         strbuf_add_sql_literal(sql, prefix);
     }
     strbuf_adds(sql, variable + strlen(":prefixes"));
+}
+
+void modules_add_unset(const struct session *ss, const struct look_names *names, struct strbuf *sql)
+{
+    BUG_ON(!ss->server);
+    uint16_t at = 0;
+    bool first = true;
+    for (const char *name; look_name_next(names, &at, &name);) {
+        if (!strchr(name, '.') || settings_has_prefix(slice_of(name)) ||
+            params_get(&ss->params->p, name))
+            continue;
+        strbuf_adds(sql, first ? " UNION ALL SELECT n,NULL FROM pg_catalog.unnest(ARRAY[" : ",");
+        strbuf_add_sql_literal(sql, name);
+        first = false;
+    }
+    if (first)
+        return;
+    /* The flags spare a placeholder the search. */
+    strbuf_addf(
+        sql,
+        "]) n WHERE CASE WHEN %s THEN n OPERATOR(pg_catalog.=) ANY(ARRAY(SELECT name FROM "
+        "pg_catalog.pg_show_all_settings() WHERE source OPERATOR(pg_catalog.<>) 'session' "
+        "AND context OPERATOR(pg_catalog.<>) 'user')) END",
+        reports_has_setting_flags(ss->server)
+            ? "'NO_SHOW_ALL' OPERATOR(pg_catalog.<>) ALL(pg_catalog.pg_settings_get_flags(n))"
+            : "pg_catalog.current_setting(n,true) IS NOT NULL");
 }
 
 bool modules_load(struct session *ss)

@@ -9,6 +9,7 @@
 #include "replication/base/attrs.h"
 #include "replication/base/str.h"
 
+struct look_names;
 struct session;
 
 /* Notes the settings that the current batch asks for, and sets TOUCH_MODULE in ss->asks unless the session has a value for each.
@@ -21,5 +22,10 @@ void modules_add_load(struct session *ss, struct strbuf *sql);
 
 /* Sends that statement ahead of a batch on a server connection that the session has already. Returns false if there is no room. */
 bool modules_load(struct session *ss) MUST_CHECK;
+
+/* Adds a part to a session-state query that asks for these names. It takes back, by a NULL, each
+ * restricted setting of a module that the session has not set: the role may be unable to restore it. */
+void modules_add_unset(const struct session *ss, const struct look_names *names,
+                       struct strbuf *sql);
 
 #endif

@@ -30,20 +30,47 @@ static bool is_of_no_module(const struct pool_group *g, struct slice name)
            !(catalog_setting(&g->catalog->cat, name) & CATALOG_BIT_MODULE);
 }
 
+/* A restart, a failover or new defaults of the role can bring other modules. Each of them also ends
+ * the use of the connections that were open before. */
+static bool speaks_for_primary(const struct server *s)
+{
+    const struct topology *t = worker_topo(s->w, s->pool->group->cluster);
+    return t && t->writer == s->pool->node && server_usable(s) && !pool_close_needed(s);
+}
+
+static bool has_connection_since(const struct list *servers, usec_t since)
+{
+    LIST_FOR_EACH (n, servers) {
+        const struct server *s = LIST_ENTRY(n, struct server, node);
+        if (s->ready_at <= since && speaks_for_primary(s))
+            return true;
+    }
+    return false;
+}
+
+static bool names_are_valid(const struct pool_group *g)
+{
+    const struct topology *t = worker_topo(g->w, g->cluster);
+    const struct pool *p = t && t->writer >= 0 ? g->pools[t->writer] : NULL;
+    const usec_t learned_at = g->placeholders_until - KNOWN_FOR;
+    return p && worker_now() < g->placeholders_until &&
+           (has_connection_since(&p->idle, learned_at) ||
+            has_connection_since(&p->busy, learned_at));
+}
+
 bool placeholders_have(const struct pool_group *g, struct slice name, enum plain_set_form form)
 {
     char key[KEY_ROOM];
     return look_names_have(&g->placeholders, placeholder_key(name, form, key)) &&
-           worker_now() < g->placeholders_until && is_of_no_module(g, name);
+           names_are_valid(g) && is_of_no_module(g, name);
 }
 
 void placeholders_add_check(const struct server *s, const char *name, enum plain_set_form form,
                             struct strbuf *sql)
 {
     const struct pool_group *g = s->pool->group;
-    const struct topology *t = worker_topo(s->w, g->cluster);
-    const bool is_full = g->placeholders.full && worker_now() < g->placeholders_until;
-    if (!t || t->writer != s->pool->node || !reports_has_setting_flags(s) || is_full ||
+    const bool is_full = g->placeholders.full && names_are_valid(g);
+    if (!speaks_for_primary(s) || !reports_has_setting_flags(s) || is_full ||
         !is_of_no_module(g, slice_of(name)) || placeholders_have(g, slice_of(name), form))
         return;
     /* A preloaded module may hide a setting by the same flags, so its other settings count too. */
@@ -55,13 +82,15 @@ void placeholders_add_check(const struct server *s, const char *name, enum plain
                 name, (int)strcspn(name, "."), name);
 }
 
-void placeholders_learn(struct pool_group *g, const char *name, enum plain_set_form form)
+void placeholders_learn(const struct server *s, const char *name, enum plain_set_form form)
 {
     char key[KEY_ROOM];
-    const usec_t now = worker_now();
-    if (now >= g->placeholders_until) {
+    struct pool_group *g = s->pool->group;
+    if (!speaks_for_primary(s))
+        return;
+    if (!names_are_valid(g)) {
         g->placeholders = (struct look_names){0};
-        g->placeholders_until = now + KNOWN_FOR;
+        g->placeholders_until = worker_now() + KNOWN_FOR;
     }
     look_name_add(&g->placeholders, slice_of(placeholder_key(slice_of(name), form, key)));
 }

@@ -2,7 +2,8 @@
  * without a check, so a SET of it needs no server. Worker's thread.
  *
  * A pool learns that a name is a placeholder from the session-state query behind a SET that the
- * primary has accepted. It forgets the names after ten seconds, as a module may have been added. */
+ * primary has accepted. A module may be added later. So the names hold for at most ten seconds, and
+ * only while the worker has a usable connection to the primary that was open when it learned them. */
 #ifndef TANIST_SESSION_PLACEHOLDERS_H
 #define TANIST_SESSION_PLACEHOLDERS_H
 
@@ -19,7 +20,7 @@ bool placeholders_have(const struct pool_group *g, struct slice name, enum plain
 /* Adds a part to a session-state query for s, if that can tell anything new about the name. */
 void placeholders_add_check(const struct server *s, const char *name, enum plain_set_form form,
                             struct strbuf *sql);
-/* Records that the check has returned its row, after a SET of this form had succeeded. */
-void placeholders_learn(struct pool_group *g, const char *name, enum plain_set_form form);
+/* Records that the check has returned its row on s, after a SET of this form had succeeded. */
+void placeholders_learn(const struct server *s, const char *name, enum plain_set_form form);
 
 #endif

@@ -10,6 +10,7 @@
 #include "advisory_locks.h"
 #include "proxy/session/listen/channels.h"
 #include "proxy/session/listen/listen.h"
+#include "modules.h"
 #include "placeholders.h"
 #include "session_private.h"
 #include "proxy/session/prepared/sql_names.h"
@@ -114,7 +115,9 @@ static bool add_state_sql(const struct session *ss, const struct look_ask *ask, 
 {
     if (batch_sets_anywhere(ss->batch))
         strbuf_adds(sql, "SET TRANSACTION ISOLATION LEVEL READ COMMITTED;");
-    return look_sql(ask, sql);
+    if (look_sql(ask, sql) && ask->names)
+        modules_add_unset(ss, ask->names, sql);
+    return !sql->truncated;
 }
 
 static void query_state(struct session *ss)
@@ -176,7 +179,7 @@ static void on_early_row(struct server *s, const uint8_t *body, size_t n)
         return;
     if (slice_eq(name, PLACEHOLDER_ROW))
         ss->sets->is_placeholder = succeeded;
-    else if (succeeded || (value.p && value.n == 0 && look_name_is_custom(name)))
+    else if (succeeded || (value.n == 0 && look_name_is_custom(name)))
         look_row(s->look, name, value, ss->group->user);
 }
 
@@ -204,7 +207,7 @@ static void on_early_read(struct server *s, const struct err *refused)
         return;
     }
     if (sets->is_placeholder)
-        placeholders_learn(ss->group, sets->names.text, sets->form);
+        placeholders_learn(s, sets->names.text, sets->form);
     s->look->found |= ss->pinned;
     on_state_read(s, NULL);
 }

@@ -15,6 +15,7 @@ my $c = TanistCluster->new(replicas => 1);
 $c->sql('pg1', <<'SQL', 'app');
 CREATE TABLE t AS SELECT 1 id;
 CREATE ROLE strict LOGIN PASSWORD 'strict-secret';
+CREATE ROLE late LOGIN PASSWORD 'late-secret';
 GRANT ALL ON t TO app, strict;
 ALTER ROLE strict SET default_transaction_isolation = serializable;
 ALTER ROLE app SET log_statement = 'all';
@@ -115,6 +116,31 @@ subtest 'a module checks its settings every time' => sub {
     $w = Wire->connect(port => $t->port, user => 'tanist', database => 'app', password => 'tanist-secret');
     $w->value(q(SET auto_explain.log_level = 'log')) for 1, 2;
     is($w->query(q(SET auto_explain.log_level = 'loud'))->{error}{C}, '22023', 'one that is preloaded');
+};
+
+subtest 'a placeholder that becomes the setting of a module' => sub {
+    my %login = (port => $t->port, user => 'late', database => 'app', password => 'late-secret');
+    my $sql   = q(SET auto_explain.log_level = 'log');
+    wait_catalog($t, 'app');
+    my $before = Wire->connect(%login);
+    $before->value($sql) for 1, 2;
+    Wire->connect(%login, user => 'tanist', password => 'tanist-secret')->value('ALTER ROLE late SET session_preload_libraries = auto_explain');
+    my $w = Wire->connect(%login);
+    is($w->query($sql)->{error}{C}, '42501', 'is checked at once');
+};
+
+subtest 'a setting of a module that was named, but not set' => sub {
+    my $other = $t->wire;
+    for my $request (
+        [q(SELECT current_setting('auto_explain.log_level'), set_config('a.b', '1', false))],
+        [q(SELECT current_setting('auto_explain.log_level'), set_config('a.b', '1', false); RESET jit)],
+        [ q(SET a.b = '1'), 'BEGIN', q(SET auto_explain.log_level = 'log'), 'ROLLBACK' ])
+    {
+        my $w = $t->wire;
+        $w->query($_) for @$request;
+        $other->value('UPDATE t SET id = 1');
+        is($w->query(q(UPDATE t SET id = current_setting('a.b')::int))->{error}{C}, undef, "is not restored after @$request");
+    }
 };
 
 subtest 'a role whose default isolation a replica refuses' => sub {
