@@ -156,6 +156,10 @@ subtest 'a replica that lags' => sub {
     is($w->value('SELECT id FROM t'), 2, 'a SET does not hide the write before it');
     $c->sql('pg1', 'CREATE ROLE recent ROLE app; CREATE TEXT SEARCH CONFIGURATION recent (COPY = simple)', 'app');
     is($w->query($_)->{error}, undef, $_) for 'SET default_text_search_config = recent', 'SET ROLE recent', 'SET work_mem = 4096';
+    $c->sql('pg1', q(ALTER ROLE late SUPERUSER; CREATE ROLE newest LOGIN PASSWORD 'newest-secret'));
+    my ($late, $newest) = map { Wire->connect(port => $t->port, user => $_, database => 'app', password => "$_-secret") } qw(late newest);
+    is($late->query($_)->{error}{C}, undef, "with a new privilege: $_") for 'SET log_duration = off', 'SET work_mem = 4096';
+    is($newest->query('SET work_mem = 4096')->{error}{C}, undef, 'as a new role');
     $c->sql('pg2', 'SELECT pg_wal_replay_resume()');
 };
 

@@ -114,8 +114,10 @@ static bool may_avoid_primary(const struct client *c, size_t end)
 bool sets_run_anywhere(const struct client *c, size_t end)
 {
     struct lone_command command;
+    /* A replica refuses the session's other settings if it lacks a recent privilege. */
     return may_avoid_primary(c, end) && !c->batch->sets_on_primary &&
-           client_route_mode(c) == ROUTE_AUTO && !c->group->forbidden &&
+           c->session.setup_failures == 0 && client_route_mode(c) == ROUTE_AUTO &&
+           !c->group->forbidden &&
            (c->input.view[0] == MSG_F_QUERY || lone_statement_read(c->input.view, end, &command));
 }
 
