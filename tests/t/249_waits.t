@@ -164,6 +164,21 @@ sub read_on_idle_server
     return start($w, $READ);
 }
 
+# The wait ends by itself after a second, so a slow console may miss it.
+sub reader_awaits_position_ok
+{
+    my ($w) = @_;
+    $w->value("/* tanist: primary */ $READ");
+    my $shows_position = sub {
+        my $named;
+        start($w, 'SHOW tanist.floor');
+        poll_until(sub { $named = shown($w) eq 'waiting position'; $named || !$w->silent_for(0) });
+        $w->result;
+        return $named;
+    };
+    return eventually_ok($shows_position, 'a session that has only read does not show as own-writes');
+}
+
 sub read_until_rebalance
 {
     my ($w, $left) = ($t->wire, TestEnv::deadline($TestEnv::timeout));
@@ -182,6 +197,7 @@ sub read_until_rebalance
 # A case has these keys:
 #   settings   what its daemon needs
 #   client     makes a client, before the obstacle is there
+#   first      further assertions with a client, once the obstacle is there
 #   obstacle   what makes clients wait
 #   enter      SQL, or a function, that makes the client wait
 #   shown      phase and waits_for meanwhile
@@ -225,14 +241,14 @@ my %cases  = (
     FRESH => {
         client => \&on_replica, settings => { routing => { monotonic_wait => 'off' } },
         obstacle => sub { my $writer = $t->wire; stop_samples(); $writer->value('UPDATE t SET a = 0') },
-        enter  => $READ, shown => qr/^waiting position$/, limit => [ routing => 'freshness_wait' ], late => 'ok' },
+        enter  => $READ, shown => qr/^waiting recent-write$/, limit => [ routing => 'freshness_wait' ], late => 'ok' },
     VISIBLE => {
         client => \&on_replica, obstacle => \&hang_commit,
         enter  => sub { my ($w) = @_; $w->value($READ); start($w, "/* tanist: primary */ $READ") },
         shown  => qr/^waiting primary-behind$/, limit => [ routing => 'monotonic_wait' ], late => 'ok' },
     POSITION => {
         obstacle => \&stop_samples, enter => sub { my ($w) = @_; $w->value($WRITE); start($w, 'SHOW tanist.floor') },
-        shown    => qr/^waiting own-writes$/, seconds => 1, late => '57P03' },
+        shown    => qr/^waiting own-writes$/, seconds => 1, late => '57P03', first => \&reader_awaits_position_ok },
     COMMIT => {
         settings => { $c->relayed }, obstacle => \&lock_gate, enter => \&lose_commit, cancel => 'ignored',
         shown    => qr/^doubt \w/, limit => [ failover => 'client_hold' ], late => '08007' },
@@ -292,6 +308,7 @@ sub run_case
     my ($case) = @_;
     my ($cancelled, $leaving, $patient) = map { ($case->{client} // \&session)->() } 1 .. 3;
     $case->{obstacle}->();
+    $case->{first}->($cancelled) if $case->{first};
 
     if (!$case->{cancel}) {
         enter($case, $cancelled)->cancel;

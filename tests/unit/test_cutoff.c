@@ -71,14 +71,17 @@ static void test_decisions(void **state)
         enum route_fit fit;
         struct read_cutoffs cutoffs;
         lsn_t last;
-        usec_t delay_ms;
+        usec_t delay_ms, wrote_at;
         uint32_t on_replica;
         bool busy, asks_first, unconfirmed;
     } rows[] = {
         {REPLICA, RR_READ, FIT_SERVES, .cutoffs.peers_at = 15},
         {REPLICA, RR_READ, FIT_PENDING, .cutoffs.peers_at = 25, .unconfirmed = true},
         {WAITS, RR_POSITION, FIT_PENDING, .cutoffs.peers_at = 25, .asks_first = true},
-        {WAITS, RR_POSITION, FIT_PENDING, .cutoffs.tables.flushed_at = 25},
+        {WAITS, RR_RECENT, FIT_PENDING, .cutoffs.tables.flushed_at = 25},
+        {WAITS, RR_RECENT, FIT_PENDING, .cutoffs = {.tables.flushed_at = 25, .peers_at = 25}},
+        {WAITS, RR_DIRTY, FIT_PENDING, .cutoffs.peers_at = 25, .wrote_at = 25, .asks_first = true},
+        {WAITS, RR_POSITION, FIT_UNWANTED, .cutoffs.streamed = 300, .asks_first = true},
         {REPLICA, RR_READ, FIT_SERVES, .cutoffs.tables.flushed_at = 15},
         {PRIMARY, RR_RECENT, FIT_BEHIND, .cutoffs.tables = {15, 15}},
         {WAITS, RR_RECENT, FIT_BEHIND, .cutoffs.peers_at = 15, .last = 60},
@@ -92,8 +95,10 @@ static void test_decisions(void **state)
          .busy = true},
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        struct freshness session = {0};
-        const struct demand d = {.session = &session, .cutoffs = rows[i].cutoffs};
+        struct freshness session = {.dirty = rows[i].wrote_at != 0,
+                                    .dirty_since = rows[i].wrote_at};
+        const struct demand d = {
+            .follows_session = true, .session = &session, .cutoffs = rows[i].cutoffs};
         const struct replay_delay delays[2] = {[1].expected = rows[i].delay_ms * USEC_PER_MS};
         const uint32_t in_flight[2] = {0, rows[i].on_replica};
         const usec_t latency[2] = {0, 10 * USEC_PER_MS};

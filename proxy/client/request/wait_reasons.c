@@ -280,7 +280,10 @@ static const struct reason *limit_of(const struct client *c)
 
 static enum route_reason name_of(const struct client *c)
 {
-    return reason_of(c)->name ? reason_of(c)->name : (enum route_reason)c->route_reason;
+    const enum route_reason name = reason_of(c)->name;
+    if (name == RR_DIRTY && !c->reads.has_written)
+        return RR_POSITION;
+    return name ? name : (enum route_reason)c->route_reason;
 }
 
 const char *wait_reasons_name(const struct client *c)

@@ -84,8 +84,7 @@ static struct route_time time_left(const struct client *c, usec_t now)
     const bool in_time = now < until, awaits_primary = until && c->route_reason == RR_SHOWN;
     const bool may_wait = until ? !awaits_primary : has_room && c->reads.wait > 0;
     const bool confirms_in_time = now < c->reads.confirm_by;
-    const usec_t replica_by =
-        c->route_reason == RR_POSITION ? c->reads.began + c->reads.wait : until;
+    const usec_t replica_by = c->reads.awaits_position ? c->reads.began + c->reads.wait : until;
     return (struct route_time){
         .for_replica = may_wait && (!until || now < replica_by),
         .wait = c->reads.wait,
@@ -181,8 +180,15 @@ static void record_sticky_node(struct client *c, const struct route_out *out)
     }
 }
 
+/* Returns true if only the primary's position or the WAL stream keeps the read off a replica. */
+static bool is_pending(const struct eligible *e)
+{
+    return e->reason == e->replica_lacks.reason &&
+           cutoff_is_pending(e->replica_lacks.commits.state);
+}
+
 /* A batch that waits again keeps its deadline, unless it now waits for something else. */
-static void wait_for_sample(struct client *c, const struct route_out *out)
+static void wait_for_sample(struct client *c, const struct route_out *out, bool pending)
 {
     struct wait *w = &c->session.lease.wait;
     enum wait_reason reason = WAIT_FRESH;
@@ -190,16 +196,16 @@ static void wait_for_sample(struct client *c, const struct route_out *out)
     if (out->reason == RR_SHOWN) {
         reason = WAIT_VISIBLE;
         most = c->w->conf->routing.monotonic_wait;
-    } else if (out->reason == RR_POSITION) {
+    } else if (pending) {
         most = c->reads.confirm_by - c->reads.began;
     } else if (out->rebalances) {
         reason = WAIT_REBALANCE;
         most = most < REBALANCE_WAIT ? most : REBALANCE_WAIT;
     }
-    if (!w->until || reason == WAIT_VISIBLE || out->reason == RR_POSITION ||
-        c->route_reason == RR_POSITION)
+    if (!w->until || reason == WAIT_VISIBLE || pending || c->reads.awaits_position)
         wait_set_until(w, c->reads.began + most);
     c->route_reason = (uint8_t)out->reason;
+    c->reads.awaits_position = pending;
     client_wait(c, reason, QUEUE_SAMPLE);
 }
 
@@ -215,13 +221,14 @@ static void hold(struct client *c)
 }
 
 /* Begins the wait that a decision asks for, if any, and returns the decision. */
-static struct route_out conclude(struct client *c, struct route_out out)
+static struct route_out conclude(struct client *c, struct route_out out, bool pending)
 {
     if (out.kind == ROUTE_WAIT) {
-        wait_for_sample(c, &out);
+        wait_for_sample(c, &out, pending);
         return out;
     }
     c->route_reason = (uint8_t)out.reason;
+    c->reads.awaits_position = false;
     wait_set_until(&c->session.lease.wait, 0);
     if (out.want_sample)
         manager_want_sample(c->w->proxy->manager, c->group->cluster,
@@ -278,7 +285,7 @@ bool client_route_waits(struct client *c, usec_t now)
     if (eligible_waits(&demand, &nodes, &eligible)) {
         fresh_reads_await(c, &nodes, &eligible);
         /* The wait for a position has another deadline than that for a replica. */
-        return (c->route_reason == RR_POSITION) == (eligible.reason == RR_POSITION);
+        return c->reads.awaits_position == is_pending(&eligible);
     }
     uint32_t load[TOPO_NODES_MAX];
     const struct choice_in loads = choice_input(c, &nodes, &eligible, load);
@@ -341,8 +348,11 @@ void client_route_refuted(struct client *c)
 }
 
 /* A session's position also rises by a read on the primary, and at level global by every read. */
-static enum route_reason reason_of_past(const struct client *c, enum route_reason reason)
+static enum route_reason reason_of_past(const struct client *c, enum route_reason reason,
+                                        bool pending)
 {
+    if (pending)
+        return c->reads.has_written ? reason : RR_POSITION;
     if (client_route_level(c) == CONSISTENCY_GLOBAL)
         return RR_RECENT;
     return c->reads.has_written ? reason : RR_FLOOR;
@@ -359,8 +369,8 @@ struct route_out client_route(struct client *c, bool asks_first)
         fresh_reads_begin(c, arrival_of(c));
     const struct eligible_in nodes = eligible_input(c, now, c->batch->read);
     if (!nodes.topo)
-        return conclude(c,
-                        (struct route_out){.kind = ROUTE_HOLD, .reason = RR_NO_WRITER, .node = -1});
+        return conclude(
+            c, (struct route_out){.kind = ROUTE_HOLD, .reason = RR_NO_WRITER, .node = -1}, false);
     struct demand_in batch = demand_input(c, &nodes);
     batch.locked = batch.read && replica_locks_divert(c);
     uint32_t load[TOPO_NODES_MAX];
@@ -370,8 +380,9 @@ struct route_out client_route(struct client *c, bool asks_first)
     const struct choice_in loads = choice_input(c, &nodes, &eligible, load);
     struct route_out out = choice_make(&demand, &eligible, &loads);
 
+    const bool pending = is_pending(&eligible);
     if (out.reason == RR_DIRTY || out.reason == RR_FLOOR)
-        out.reason = reason_of_past(c, out.reason);
+        out.reason = reason_of_past(c, out.reason, pending);
     c->session.floor.met =
         out.reason == RR_READ && record_replica(c, &demand, nodes.topo, out.node);
     fresh_reads_record_past(c, &nodes, &eligible, &out);
@@ -379,7 +390,7 @@ struct route_out client_route(struct client *c, bool asks_first)
     if (!batch_sets_anywhere(c->batch))
         record_rebalance(c, &out, now);
     record_sticky_node(c, &out);
-    out = conclude(c, out);
+    out = conclude(c, out, pending);
     fresh_reads_routed(c, &nodes, &eligible, &out);
     return out;
 }

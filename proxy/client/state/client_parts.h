@@ -167,6 +167,8 @@ struct reads {
     bool has_written;
     /* See struct route_time. */
     bool primary_is_busy;
+    /* The read's wait is for the primary's position or the WAL stream, and ends at confirm_by. */
+    bool awaits_position;
     /* The batch could not run again, so it must not be routed as unconfirmed. */
     bool asks_first;
     /* The batch was routed as unconfirmed (recovery/unconfirmed.h), and is refuted at confirm_by. */

@@ -51,11 +51,14 @@ struct check {
     struct shortfall lacks;
 };
 
-/* The first cutoff that the replica is known to miss gives the reason. */
+/* The first cutoff that the replica is known to miss gives the reason, or else the first pending
+ * one. RR_POSITION names no commits, so it yields to every other reason. */
 static void add_result(struct shortfall *s, struct cutoff_result r, enum route_reason reason)
 {
-    if (r.state != CUTOFF_MET && s->commits.state < CUTOFF_BEHIND)
-        s->reason = cutoff_is_pending(r.state) ? RR_POSITION : reason;
+    if (r.state >= CUTOFF_BEHIND && s->commits.state < CUTOFF_BEHIND)
+        s->reason = reason == RR_POSITION ? RR_RECENT : reason;
+    else if (cutoff_is_pending(r.state) && (s->reason == RR_NONE || s->reason == RR_POSITION))
+        s->reason = r.stream_at ? RR_POSITION : reason;
     cutoff_merge(&s->commits, &r);
 }
 
@@ -124,7 +127,7 @@ struct shortfall demand_of_replica(const struct demand *d, const struct topology
     if (k.lacks.commits.state == CUTOFF_LIKELY)
         k.lacks.commits.state = CUTOFF_UNKNOWN;
     need_position(&k, d->cutoffs.streamed, RR_RECENT);
-    need_moment(&k, d->cutoffs.peers_at, false, RR_RECENT);
+    need_moment(&k, d->cutoffs.peers_at, false, RR_POSITION);
     if (d->follows_session)
         need_session(&k, d, node);
     if (d->bounded && (at->flushed_at == 0 || at->flushed_at < d->oldest))
