@@ -33,17 +33,18 @@ struct bucket {
 };
 
 struct cluster_commits {
-    /* This counts the streams. `seen` is 0 while it and the two members behind it change. */
+    /* This counts the streams. `seen` is 0 while it and the three members behind it change. */
     _Atomic uint64_t generation;
     _Atomic uint32_t timeline;
     _Atomic int64_t incarnation;
+    /* The commits up to here are not known. */
+    _Atomic lsn_t from;
     /* `shared` is SLOT_SHARED of all databases, and `last` the last commit in any of them. */
     _Atomic lsn_t seen, shared, last;
     /* Each worker awaits this position, or with 0 none. */
     _Atomic lsn_t awaited[PROXY_WORKERS_MAX];
     uv_mutex_t mutex;
     /* The rest is under the mutex. */
-    lsn_t from;
     usec_t began_at;
     /* The state of a map has risen, and the manager has not been told. */
     bool outdated;
@@ -216,9 +217,9 @@ void last_commits_begin(struct proxy *p, int cluster, uint32_t timeline, int64_t
     atomic_fetch_add(&k->generation, 1);
     atomic_store(&k->timeline, timeline);
     atomic_store(&k->incarnation, incarnation);
-    atomic_store(&k->shared, from);
-    atomic_store(&k->last, from);
-    k->from = from;
+    atomic_store(&k->from, from);
+    atomic_store(&k->shared, 0);
+    atomic_store(&k->last, 0);
     k->began_at = worker_now();
     recent_ddl_reset(&k->ddl, from);
     /* The positions of an earlier timeline can lie above those of this one. */
@@ -313,7 +314,7 @@ void last_commits_apply(struct proxy *p, int cluster, const struct wal_commit *c
     if (commit->n_changes == 0 && commit->gap == WAL_GAP_NONE)
         return;
     uv_mutex_lock(&k->mutex);
-    if (commit->end > k->from) {
+    if (commit->end > atomic_load(&k->from)) {
         apply_to_cluster(k, commit);
         if (database != 0)
             apply_to_bucket(k, database, commit);
@@ -401,7 +402,7 @@ struct table_commits last_commits_of(const struct proxy *p, int cluster,
     t.timeline = atomic_load(&k->timeline);
     t.incarnation = atomic_load(&k->incarnation);
     t.committed = newest.end;
-    t.last = newest.complete ? newest.end : higher(newest.end, t.seen);
+    t.last = higher(newest.end, newest.complete ? atomic_load(&k->from) : t.seen);
     return generation == atomic_load(&k->generation) ? t : (struct table_commits){0};
 }
 

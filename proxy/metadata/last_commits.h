@@ -38,8 +38,8 @@ enum map_state last_commits_map_state(const struct catalog_ref *catalog);
 
 /* -- The thread of the cluster's stream -------------------------------------------------------- */
 
-/* A stream begins. Every commit that ends above `from` will be applied, and every table counts as
- * changed at `from`. */
+/* A stream begins. Every commit that ends above `from` will be applied. Earlier commits are not
+ * known, so `from` raises table_commits.last of every table, but not table_commits.committed. */
 void last_commits_begin(struct proxy *p, int cluster, uint32_t timeline, int64_t incarnation,
                         lsn_t from);
 /* Records a commit. Commits must come in the order of the WAL. */

@@ -8,6 +8,7 @@ use TanistCluster;
 use Tanist;
 use TestEnv qw(eventually_ok poll_until);
 use Test::More;
+use WalStream qw(cluster_row cut_streams);
 use Wire;
 
 my $c = TanistCluster->new(replicas => 1, conf => "autovacuum = off\nwal_writer_delay = 10ms");
@@ -134,6 +135,24 @@ $direct->value('UPDATE quiet SET i = 1');
 $s = session();
 eventually_ok(sub { $s->value('TABLE quiet') == 1 }, 'a direct commit is seen when the stream has brought it');
 is(session(route => 'replica')->value('TABLE quiet'), 0, 'but it holds no read that may not use the primary');
+
+# ---- A new stream ----
+
+# A transaction that spans the start counts for every table, and rightly spoils a round.
+sub serves_behind_new_stream
+{
+    $starts = -1;
+    pause_within_stream();
+    $value = $t->wire->value($RAISE);
+    cut_streams($c, 'pg1');
+    poll_until(sub { cluster_row($t)->{wal_stream_starts} > $starts });
+    my $new = session();
+    $new->value('TABLE quiet');
+    return $new->value('SHOW tanist.node') eq 'pg2';
+}
+
+eventually_ok(\&serves_behind_new_stream, 'a replica that has not reached the start of the stream serves the quiet table');
+is(session(consistency => $_)->value('TABLE busy'), $value, "$_: a commit from before the stream is seen") for qw(acknowledged global);
 
 # ---- Changes without a commit ----
 
