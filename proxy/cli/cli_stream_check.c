@@ -4,6 +4,7 @@
 
 #include "replication/base/str.h"
 #include "replication/base/table.h"
+#include "replication/core/wal/wal_reader.h"
 #include "proxy/admin/promise.h"
 #include "proxy/conf/proxy_conf.h"
 #include "proxy/metadata/wal_senders.h"
@@ -21,6 +22,8 @@ static enum wal_stream_state try_stream(const struct stream_check *k, const stru
                                         const struct table *senders, struct err *e)
 {
     struct cli_conn *conn = NULL;
+    if (!wal_reader_supports(table_number(senders, 0, WAL_SENDERS_VERSION)))
+        return WAL_STREAM_UNSUPPORTED;
     if (!slice_eq(slice_of(table_get(senders, 0, WAL_SENDERS_MAY_REPLICATE)), "t"))
         return WAL_STREAM_NO_PRIVILEGE;
     if (table_number(senders, 0, WAL_SENDERS_SPARE) +

@@ -18,6 +18,8 @@ static const struct {
     [WAL_STREAM_NO_PRIMARY] = {.name = "no-primary", .text = "no primary answers"},
     [WAL_STREAM_STARTING] = {.name = "starting", .text = "the stream is starting"},
     [WAL_STREAM_STREAMING] = {"streaming", NULL, 50 * USEC_PER_MS, 5 * USEC_PER_SEC},
+    [WAL_STREAM_UNSUPPORTED] = {.name = "unsupported",
+                                .text = "tanist cannot read the WAL of this PostgreSQL version"},
     [WAL_STREAM_NO_PRIVILEGE] = {.name = "no-privilege",
                                  .text = "the monitoring role lacks REPLICATION"},
     [WAL_STREAM_REFUSED] = {"refused", "the replication login was refused", 3600 * USEC_PER_SEC,
@@ -62,6 +64,11 @@ bool wal_stream_checked(struct wal_stream_plan *p, const struct wal_senders *sen
 {
     BUG_ON(p->state < WAL_STREAM_STARTING);
     schedule_check(p, now);
+    /* Another version needs a restart of the primary, and that brings a new plan. */
+    if (senders->unsupported) {
+        *p = (struct wal_stream_plan){.state = WAL_STREAM_UNSUPPORTED, .check_at = USEC_NEVER};
+        return false;
+    }
     if (!senders->may_replicate || senders->spare < (p->active ? 0 : 1)) {
         *p = (struct wal_stream_plan){.state = senders->may_replicate ? WAL_STREAM_NO_PLACE
                                                                       : WAL_STREAM_NO_PRIVILEGE,

@@ -15,6 +15,7 @@ enum wal_stream_state {
     WAL_STREAM_NO_PRIMARY,
     WAL_STREAM_STARTING,
     WAL_STREAM_STREAMING,
+    WAL_STREAM_UNSUPPORTED,
     WAL_STREAM_NO_PRIVILEGE,
     WAL_STREAM_REFUSED,
     WAL_STREAM_NO_PLACE,
@@ -27,6 +28,8 @@ struct wal_senders {
     /* So many more streams fit into max_wal_senders. It is negative if there are too many. */
     int64_t spare;
     bool may_replicate;
+    /* The parser does not know the WAL of the primary's version. */
+    bool unsupported;
     /* This changes when the primary reloads its configuration. */
     uint64_t configuration;
 };

@@ -21,6 +21,7 @@ enum wal_senders_column {
     WAL_SENDERS_HBA_LINE,
     /* This value of max_wal_senders would admit one more stream. */
     WAL_SENDERS_ENOUGH,
+    WAL_SENDERS_VERSION,
     WAL_SENDERS_COLUMNS
 };
 

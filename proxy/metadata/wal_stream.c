@@ -5,6 +5,7 @@
 #include "replication/base/bug.h"
 #include "replication/base/fnv.h"
 #include "replication/base/log.h"
+#include "replication/core/wal/wal_reader.h"
 #include "replication/publish/publish.h"
 #include "metadata.h"
 #include "wal_receiver.h"
@@ -179,11 +180,14 @@ static int read_senders(struct wal_stream *s, const struct query_result *r, stru
                         struct err *e)
 {
     const char *row[WAL_SENDERS_COLUMNS];
+    int64_t version = 0;
     for (int i = 0; i < WAL_SENDERS_COLUMNS; i++)
         row[i] = query_text(r, 0, i);
     if (!slice_eq(slice_of(row[WAL_SENDERS_IN_RECOVERY]), "f") || !row[WAL_SENDERS_SPARE] ||
-        !str_to_i64(row[WAL_SENDERS_SPARE], &out->spare))
+        !str_to_i64(row[WAL_SENDERS_SPARE], &out->spare) || !row[WAL_SENDERS_VERSION] ||
+        !str_to_i64(row[WAL_SENDERS_VERSION], &version))
         return err_set(e, ERR_STATE, "the primary's walsenders could not be counted");
+    out->unsupported = !wal_reader_supports(version);
     out->may_replicate = slice_eq(slice_of(row[WAL_SENDERS_MAY_REPLICATE]), "t");
     out->configuration = fnv64(slice_of(row[WAL_SENDERS_LOAD_TIME]));
     for (enum wal_stream_state state = 0; state < WAL_STREAM_NR; state++)

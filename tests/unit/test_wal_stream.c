@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "replication/core/wal/wal_message.h"
+#include "replication/core/wal/wal_reader.h"
 #include "proxy/core/wal_stream_plan.h"
 
 #define SEC        USEC_PER_SEC
@@ -71,6 +72,18 @@ static void need(void **state)
     assert_int_equal(wal_stream_need(&t), WAL_STREAM_NO_PRIMARY);
 }
 
+static void unknown_version_is_not_tried(void **state)
+{
+    struct wal_stream_plan p = {.state = WAL_STREAM_STARTING};
+    struct wal_senders s = one_place;
+    (void)state;
+    assert_true(wal_reader_supports(130000) && wal_reader_supports(180099));
+    s.unsupported = !wal_reader_supports(190000);
+    assert_false(wal_stream_checked(&p, &s, SEC));
+    assert_string_equal(wal_stream_state_name(p.state), "unsupported");
+    assert_true(p.check_at == USEC_NEVER);
+}
+
 static void places(void **state)
 {
     struct wal_stream_plan p = {.state = WAL_STREAM_STARTING};
@@ -132,6 +145,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(messages), cmocka_unit_test(status_has_no_flush_position),
-        cmocka_unit_test(need), cmocka_unit_test(places), cmocka_unit_test(pauses)};
+        cmocka_unit_test(need),     cmocka_unit_test(places),
+        cmocka_unit_test(pauses),   cmocka_unit_test(unknown_version_is_not_tried)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -25,6 +25,6 @@ SELECT total - needed, streams,
         CASE WHEN own.client_addr IS NULL THEN 'local' WHEN own.ssl THEN 'hostssl' ELSE 'host' END,
         'replication', pg_catalog.quote_ident(r.rolname), own.client_addr::text,
         pg_catalog.current_setting('password_encryption')),
-    greatest(total, needed) + 1
+    greatest(total, needed) + 1, pg_catalog.current_setting('server_version_num')
 FROM places, pg_catalog.pg_stat_get_activity(pg_catalog.pg_backend_pid()) own
 JOIN pg_catalog.pg_roles r ON r.oid = own.usesysid

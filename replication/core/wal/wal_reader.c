@@ -9,6 +9,12 @@ static const struct {
     int version;
 } versions[] = {{0xD106, 13}, {0xD10D, 14}, {0xD110, 15}, {0xD113, 16}, {0xD116, 17}, {0xD118, 18}};
 
+bool wal_reader_supports(int64_t version_num)
+{
+    const int64_t major = version_num / 10000;
+    return major >= versions[0].version && major <= versions[ARRAY_LEN(versions) - 1].version;
+}
+
 static int version_of_magic(uint16_t magic)
 {
     for (size_t i = 0; i < ARRAY_LEN(versions); i++)

@@ -33,6 +33,9 @@ struct wal_reader {
     uint8_t kept[WAL_KEPT_BYTES_MAX];
 };
 
+/* Returns true if the WAL of a server with this server_version_num can be read. */
+bool wal_reader_supports(int64_t version_num);
+
 /* Prepares to read from the beginning of the page that holds `lsn`. Returns ERR_INVALID for sizes that PostgreSQL does not allow. */
 int wal_reader_init(struct wal_reader *r, lsn_t lsn, uint32_t page_bytes, uint32_t segment_bytes,
                     struct err *e) MUST_CHECK;
