@@ -13,6 +13,11 @@ use Test::More;
 
 my $c = TanistCluster->new(replicas => 1);
 $c->sql('pg1', 'CREATE TABLE t (a int PRIMARY KEY, b text); GRANT ALL ON t TO app, other; CREATE TABLE big (a int); GRANT ALL ON big TO app', 'app');
+$c->sql('pg1', <<'SQL', 'app');
+CREATE TABLE slow (a int); GRANT ALL ON slow TO app;
+CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(1.3); RETURN NULL; END';
+CREATE CONSTRAINT TRIGGER t AFTER INSERT ON slow DEFERRABLE INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION slow();
+SQL
 $c->wait_catchup;
 my $t = Tanist->new(
     cluster  => $c,
@@ -153,11 +158,6 @@ $w->query('BEGIN; SELECT txid_current()');
 ok($w->silent_for(1.3), 'nor is a transaction');
 is($w->query('COMMIT')->{error}, undef, 'which goes on');
 # Who commits is not idle, however long it takes, nor ended by any other time limit.
-$c->sql('pg1', <<'SQL', 'app');
-CREATE TABLE slow (a int); GRANT ALL ON slow TO app;
-CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(1.3); RETURN NULL; END';
-CREATE CONSTRAINT TRIGGER t AFTER INSERT ON slow DEFERRABLE INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION slow();
-SQL
 settings(client_idle_timeout => '1s', transaction_timeout => '1s', idle_transaction_timeout => '1s');
 $w = $t->wire; # the other one has been idle meanwhile
 is($w->query('INSERT INTO slow VALUES (1)')->{error}, undef, 'a write that commits for long');
