@@ -162,7 +162,7 @@ sub blocked_ok
         'repeats',
         sub {
             # Without this, a read that has waited for some time moves to the primary.
-            $clients->[2]->value("SET tanist.route = 'replica'");
+            $_->value("SET tanist.route = 'replica'") for @$clients;
             # The check of the database's code lapses during a long scene.
             my $before = counted('reads');
             poll_until(sub { send_at_once($clients, $by_value); outcomes(@$clients); counted('reads') > $before });
@@ -172,7 +172,7 @@ sub blocked_ok
             send_at_once($clients, sub { $_[0] == 2 ? query('SELECT n FROM locked') : $by_value->(@_) }, @order);
             my @got = @{ outcomes(@$clients[ 0, 1, 3 .. 7 ]) };
             push @got, $then->($holder, $waiting);
-            $clients->[2]->value('RESET tanist.route');
+            $_->value('RESET tanist.route') for @$clients;
             $holder->query('ROLLBACK');
             flush_wal();
             $c->poll_sql('pg2', "SELECT count(*) = 0 FROM pg_locks WHERE mode = 'AccessExclusiveLock' AND locktype = 'relation'");
