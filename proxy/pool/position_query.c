@@ -9,18 +9,13 @@
 #include "replication/pg/pgcontrol.h"
 #include "proxy/context/worker.h"
 #include "proxy/core/poolpolicy.h"
-#include "proxy/core/route/query_pace.h"
 #include "limits.h"
 
 enum {
     TIMEOUT = 3 * USEC_PER_SEC,
     IDLE_MAX = 10 * USEC_PER_SEC,
     /* A query that takes longer than this gets a sample beside it. */
-    SLOW = 50 * USEC_PER_MS,
-    /* Polling adds at most a quarter to a wait, within these limits of the pause. */
-    WAIT_PER_PAUSE = 4,
-    PAUSE_MIN = 200,
-    PAUSE_MAX = 20 * USEC_PER_MS
+    SLOW = 50 * USEC_PER_MS
 };
 
 /* Every role may call these functions. Neither query gives a row on a node with the other role. */
@@ -62,7 +57,9 @@ static struct position_queries *queries_of(const struct worker *w, int cluster)
 
 static const struct topology *topo_of(const struct node_query *q)
 {
-    return worker_topo(q->of->w, q->of->cluster);
+    const struct topology *t = worker_topo(q->of->w, q->of->cluster);
+    BUG_ON(!t);
+    return t;
 }
 
 static void want_sample(const struct node_query *q)
@@ -289,18 +286,13 @@ void position_query_after(struct worker *w, int cluster, int node, usec_t moment
         request_at(&all->nodes[node], 0);
 }
 
-void position_query_poll(struct worker *w, int cluster, uint64_t nodes, usec_t waits_since)
+void position_query_poll(struct worker *w, int cluster, int node, struct replay_forecast forecast)
 {
     struct position_queries *all = queries_of(w, cluster);
-    for (int i = 0; i < all->n_nodes; i++) {
-        struct node_query *q = &all->nodes[i];
-        if (!(nodes >> i & 1) || q->control.state == PGCONTROL_BUSY)
-            continue;
-        const usec_t last = last_asked(q);
-        const usec_t pause =
-            PAUSE_MIN + (last > waits_since ? last - waits_since : 0) / WAIT_PER_PAUSE;
-        request_at(q, last + (pause < PAUSE_MAX ? pause : PAUSE_MAX));
-    }
+    BUG_ON(node < 0 || node >= all->n_nodes);
+    struct node_query *q = &all->nodes[node];
+    if (q->control.state != PGCONTROL_BUSY)
+        request_at(q, query_pace_next_poll(forecast, last_asked(q)));
 }
 
 const struct positions *position_query_known(const struct worker *w, int cluster)

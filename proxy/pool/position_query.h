@@ -7,6 +7,7 @@
 #define TANIST_POOL_POSITION_QUERY_H
 
 #include "proxy/core/route/positions.h"
+#include "proxy/core/route/query_pace.h"
 
 struct worker;
 
@@ -18,9 +19,8 @@ const struct positions *position_query_known(const struct worker *w, int cluster
  * way. The answer has the waits for positions checked. The moment must not lie in the future. */
 void position_query_after(struct worker *w, int cluster, int node, usec_t moment);
 
-/* Requests one more position of each replica in a set, for a read that waits for their replay.
- * The pause between such queries grows with the time for which the read has waited. */
-void position_query_poll(struct worker *w, int cluster, uint64_t nodes, usec_t waits_since);
+/* Requests one more position of a replica that lacks a commit, at the time of query_pace_next_poll. */
+void position_query_poll(struct worker *w, int cluster, int node, struct replay_forecast forecast);
 
 /* Has all waits for positions of the cluster checked, when the present event is over. */
 void position_query_wake(struct worker *w, int cluster);

@@ -34,11 +34,33 @@ static void test_slow_node_gets_no_more_queries(void **state)
     assert_false(query_pace_overlaps(&p, 12000));
 }
 
+static void test_polls_are_few_and_timely(void **state)
+{
+    (void)state;
+    static const struct {
+        usec_t expected, takes, known_by;
+        int polls;
+    } rows[] = {{0, 1000, 1500, 4},
+                {10000, 1000, 6000, 1},
+                {50000, 50000, 54000, 4},
+                {0, 200000, 220000, 30}};
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        usec_t at = 0;
+        int polls = 0;
+        for (; at < rows[i].takes; polls++)
+            at = query_pace_next_poll((struct replay_forecast){rows[i].expected, rows[i].expected},
+                                      at);
+        assert_in_range(at, rows[i].takes, rows[i].known_by);
+        assert_in_range(polls, 1, rows[i].polls);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_overlap_is_bounded_and_ordered),
         cmocka_unit_test(test_slow_node_gets_no_more_queries),
+        cmocka_unit_test(test_polls_are_few_and_timely),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

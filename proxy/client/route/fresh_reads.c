@@ -174,7 +174,9 @@ static void request_sample(const struct client *c, enum sample_need need)
 void fresh_reads_request(struct client *c, const struct shortfall *s)
 {
     const int cluster = c->group->cluster;
-    const int primary = worker_topo(c->w, cluster)->writer;
+    const struct topology *t = worker_topo(c->w, cluster);
+    BUG_ON(!t);
+    const int primary = t->writer;
     const usec_t after = s->commits.position_after;
     /* A session that only reads on replicas needs no position but those of this process's writes.
      * One sample of the manager gives these to all workers. */
@@ -186,6 +188,20 @@ void fresh_reads_request(struct client *c, const struct shortfall *s)
         position_query_after(c->w, cluster, primary, after);
     if (s->commits.stream_at && !last_commits_await(c->w, cluster, s->commits.stream_at))
         position_query_wake(c->w, cluster);
+}
+
+/* A commit that is overdue counts as expected at the read's arrival, so the read asks at once. */
+static void poll_replicas(struct client *c, const struct eligible_in *in, const struct eligible *e)
+{
+    const int cluster = c->group->cluster;
+    const usec_t known_by = cutoff_flushed_by(&in->wal, e->replica_lacks.commits.node_at);
+    const usec_t flushed_by = known_by < c->reads.began ? known_by : c->reads.began;
+    for (int i = 0; i < in->topo->n_nodes; i++) {
+        const usec_t delay = c->w->routing.fresh[cluster].delays[i].expected;
+        const usec_t at = flushed_by + delay > c->reads.began ? flushed_by + delay : c->reads.began;
+        if (e->behind & route_bit(i))
+            position_query_poll(c->w, cluster, i, (struct replay_forecast){at, delay});
+    }
 }
 
 void fresh_reads_await(struct client *c, const struct eligible_in *in, const struct eligible *e)
@@ -202,7 +218,7 @@ void fresh_reads_await(struct client *c, const struct eligible_in *in, const str
         request_sample(c, SAMPLE_AWAITED);
     } else {
         fresh_reads_request(c, s);
-        position_query_poll(c->w, c->group->cluster, e->behind, c->reads.began);
+        poll_replicas(c, in, e);
     }
 }
 
@@ -222,7 +238,8 @@ static void time_replicas(struct client *c, const struct eligible_in *in, const 
         replay_delay_miss(d, &in->known[i], lacks->node_at,
                           cutoff_flushed_by(&in->wal, lacks->node_at));
         if (in->wal.commits.seen)
-            position_query_poll(c->w, c->group->cluster, route_bit(i), d->since - d->expected);
+            position_query_poll(c->w, c->group->cluster, i,
+                                (struct replay_forecast){d->since + d->expected, d->expected});
     }
 }
 
@@ -267,6 +284,7 @@ enum cutoff_state fresh_reads_confirm(struct client *c, usec_t now)
     struct reads *r = &c->reads;
     BUG_ON(!r->unconfirmed);
     const struct topology *t = worker_topo(c->w, c->group->cluster);
+    BUG_ON(!t);
     if (t->epoch != r->epoch)
         return CUTOFF_BEHIND;
     struct eligible_in in = {

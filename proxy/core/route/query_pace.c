@@ -32,3 +32,13 @@ bool query_pace_overlaps(const struct query_pace *p, usec_t now)
     return p->n < QUERY_PACE_DEPTH && now - p->asked_at[0] < p->round_trip &&
            now - p->asked_at[p->n - 1] >= gap;
 }
+
+usec_t query_pace_next_poll(struct replay_forecast forecast, usec_t last_asked)
+{
+    enum { PAUSE_MIN = 200, PAUSE_MAX = 20 * USEC_PER_MS, DELAY_PER_PAUSE = 16 };
+    BUG_ON(forecast.delay < 0);
+    const usec_t early = forecast.at - last_asked;
+    const usec_t pause =
+        PAUSE_MIN + forecast.delay / DELAY_PER_PAUSE + (early > 0 ? early / 2 : -early / 4);
+    return last_asked + (pause < PAUSE_MAX ? pause : PAUSE_MAX);
+}

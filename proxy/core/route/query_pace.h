@@ -25,4 +25,12 @@ usec_t query_pace_answered(struct query_pace *p, usec_t now);
  * That spares a read the rest of their round trip, but not the wait for a busy node or worker. */
 bool query_pace_overlaps(const struct query_pace *p, usec_t now);
 
+/* A replica is expected to have a commit at this moment, and usually takes this long for one. */
+struct replay_forecast {
+    usec_t at, delay;
+};
+
+/* Returns when to ask the replica again. The pauses are shortest around the expected moment. */
+usec_t query_pace_next_poll(struct replay_forecast forecast, usec_t last_asked);
+
 #endif
