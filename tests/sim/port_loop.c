@@ -104,6 +104,13 @@ void *__wrap_loop_mail(struct loop *l, int slot, void *item)
     return sim_proxy_mail(sim_world, d, (int)(l - d->process.worker_loops), item);
 }
 
+/* A worker reads such mail before its next event, so its clients see no difference. */
+WRAP(loop_mail_lazily);
+void *__wrap_loop_mail_lazily(struct loop *l, int slot, void *item)
+{
+    return __wrap_loop_mail(l, slot, item);
+}
+
 WRAP(loop_post);
 bool __wrap_loop_post(struct loop *l, struct loop_msg *m)
 {
