@@ -152,12 +152,12 @@ static void commits_raise_what_they_concern(void **state)
         lsn_t a, b;
         enum map_state state;
     } cases[] = {
-        {"a row", {{ROWS(A), ROWS(A_TOAST)}}, 20, 10, MAP_CURRENT},
-        {"pages of an index", {{{WAL_CHANGE_PAGES, SPACE, DB, UNKNOWN}}}, 10, 10, MAP_CURRENT},
-        {"another database", {{{WAL_CHANGE_ROWS, SPACE, DB + 512, A}}}, 10, 10, MAP_CURRENT},
+        {"a row", {{ROWS(A), ROWS(A_TOAST)}}, 20, 0, MAP_CURRENT},
+        {"pages of an index", {{{WAL_CHANGE_PAGES, SPACE, DB, UNKNOWN}}}, 0, 0, MAP_CURRENT},
+        {"another database", {{{WAL_CHANGE_ROWS, SPACE, DB + 512, A}}}, 0, 0, MAP_CURRENT},
         {"another tablespace", {{{WAL_CHANGE_ROWS, 1, DB, A}}}, 20, 20, MAP_UNPROVEN},
-        {"ANALYZE", {{ROWS(STATISTIC), INVALID(A)}}, 10, 10, MAP_CURRENT},
-        {"VACUUM", {{{WAL_CHANGE_LOCK, 0, DB, A}, INVALID(A)}}, 10, 10, MAP_CURRENT},
+        {"ANALYZE", {{ROWS(STATISTIC), INVALID(A)}}, 0, 0, MAP_CURRENT},
+        {"VACUUM", {{{WAL_CHANGE_LOCK, 0, DB, A}, INVALID(A)}}, 0, 0, MAP_CURRENT},
         {"a temporary table",
          {{ROWS(CLASS), SHARED(SHDEPEND), INVALID(UNKNOWN)}},
          20,
@@ -181,7 +181,7 @@ static void commits_raise_what_they_concern(void **state)
         set_up(state);
     }
     last_commits_apply(&proxy, 0, &(struct wal_commit){.end = 20, .xid = 20});
-    assert_int_equal(ask("TABLE pg_class").committed, 10);
+    assert_int_equal(ask("TABLE pg_class").committed, 0);
     last_commits_apply(&proxy, 0, &(struct wal_commit){.end = 30, .xid = 30, .gap = WAL_GAP_OLDER});
     assert_int_equal(ask("TABLE b").last, 30);
     assert_int_equal(last_commits_map_state(current), MAP_CURRENT);
