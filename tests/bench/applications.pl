@@ -317,11 +317,9 @@ for my $lag (@lags) {
             measure_reads($t) if chosen('reads');
             return unless chosen('transactions');
             # By default these transactions run on the primary.
-            $t->set('routing', transaction_reads => 'replica');
-            $t->reload;
+            $_->set('routing', transaction_reads => 'replica')->reload for @tanists;
             measure_transactions($t);
-            $t->set('routing', transaction_reads => 'primary');
-            $t->reload;
+            $_->set('routing', transaction_reads => 'primary')->reload for @tanists;
         });
     report_server_time();
 }
