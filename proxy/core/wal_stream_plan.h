@@ -25,7 +25,7 @@ enum wal_stream_state {
 
 /* The result of a check. */
 struct wal_senders {
-    /* So many more streams fit into max_wal_senders. It is negative if there are too many. */
+    /* The number of further streams that max_wal_senders allows; negative if there are too many. */
     int64_t spare;
     bool may_replicate;
     /* The parser does not know the WAL of the primary's version. */

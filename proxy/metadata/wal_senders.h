@@ -11,7 +11,7 @@ extern const char wal_senders_sql[];
 
 enum wal_senders_column {
     WAL_SENDERS_SPARE = 0,
-    /* So many tanists have a walsender, and so many are about to connect. */
+    /* The number of tanists that have a walsender, and of those that are about to connect. */
     WAL_SENDERS_STREAMS,
     WAL_SENDERS_CLAIMS,
     WAL_SENDERS_IN_RECOVERY,

@@ -43,7 +43,7 @@ struct pgcontrol {
     enum pgcontrol_state state;
     char node[TOPO_NAME_MAX];
     struct pgconn_peer peer;
-    /* So many runs of the query are unanswered. It is 0 unless the state is BUSY. */
+    /* The number of unanswered runs of the query. It is 0 unless the state is BUSY. */
     int unanswered;
 
     struct pgconn *conn;

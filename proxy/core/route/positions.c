@@ -4,7 +4,7 @@
 
 #include "replication/base/bug.h"
 
-/* Thinning leaves gaps of at most a third of a position's age, and at most so many positions. */
+/* Thinning leaves gaps of at most a third of a position's age, and at most KEPT_MAX positions. */
 enum { AGE_PER_GAP = 3, KEPT_MAX = POSITIONS_MAX * 3 / 4 };
 
 static uint32_t index_after(const struct positions *h, usec_t moment)

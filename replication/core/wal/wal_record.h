@@ -8,7 +8,7 @@
 
 enum {
     WAL_BLOCKS_MAX = 33,
-    WAL_HEADERS_BYTES_MAX = 1024, /* all headers of a record fit in so many bytes */
+    WAL_HEADERS_BYTES_MAX = 1024, /* the limit for all headers of one record */
     WAL_FORK_MAIN = 0,
 };
 
