@@ -68,19 +68,6 @@ subtest 'the query of each login is prepared once' => sub {
     $c->sql('pg1', $_) for 'ALTER SYSTEM RESET log_min_duration_statement', 'SELECT pg_reload_conf()';
 };
 
-subtest 'an auth_query that hangs' => sub {
-    $c->sql('pg1', q(CREATE VIEW logins AS SELECT rolname, rolpassword FROM pg_authid), 'postgres');
-    configure(auth => auth_query => q('SELECT * FROM public.logins WHERE rolname = $1'));
-    my $locker = Wire->connect(port => $c->node('pg1')->port, user => 'tanist', password => 'tanist-secret', database => 'postgres');
-    $t->wire('tanist')->terminate;
-    $locker->value('BEGIN; DROP VIEW logins');
-    is($t->wire('tanist', fail_ok => 1)->{error}, undef, 'its last result admits the right password');
-    is($t->wire('tanist', password => 'wrong', fail_ok => 1)->{error}{C}, '28P01', 'and refuses a wrong one');
-    ok(!$t->find_event('auth.query.failed', 0), 'before the query has timed out');
-    $locker->value('ROLLBACK');
-    $locker->terminate;
-};
-
 # The nodes trust the role `open`, whose clients bring no password.
 for my $node (map { $c->node($_) } $c->names) {
     my $file = $node->data_dir . '/pg_hba.conf';
@@ -113,5 +100,21 @@ for (1 .. 4) {
     my $oid = replace($admin{directly}, 'open', 'unused');
     is(oid_of('forced', 'app'), $oid, 'the user of [database] is the new role');
 }
+$t->stop;
+
+# A result is not used again if tanist notices a changed role or a reload after it. A new process has no such change left to notice.
+subtest 'an auth_query that hangs' => sub {
+    $c->sql('pg1', q(CREATE VIEW logins AS SELECT rolname, rolpassword FROM pg_authid), 'postgres');
+    $t->set(auth => method => undef, auth_query => q('SELECT * FROM public.logins WHERE rolname = $1'));
+    $t->start;
+    my $locker = Wire->connect(port => $c->node('pg1')->port, user => 'tanist', password => 'tanist-secret', database => 'postgres');
+    $t->wire('tanist')->terminate;
+    $locker->value('BEGIN; DROP VIEW logins');
+    is($t->wire('tanist', fail_ok => 1)->{error}, undef, 'its last result admits the right password');
+    is($t->wire('tanist', password => 'wrong', fail_ok => 1)->{error}{C}, '28P01', 'and refuses a wrong one');
+    ok(!$t->find_event('auth.query.failed', 0), 'before the query has timed out');
+    $locker->value('ROLLBACK');
+    $locker->terminate;
+};
 $t->stop;
 done_testing();
