@@ -32,11 +32,17 @@ my ($page) = $out =~ m{^\s+(http://127\.0\.0\.1:\d+/)$}m;
 my $http = HTTP::Tiny->new(timeout => 10);
 my $r = $http->get($page, { headers => { Accept => 'text/html' } });
 like($r->{content}, qr{<title>.*tanist}, 'the dashboard is at the address that it prints') or diag("$r->{status} $r->{content}");
-sub writer { return decode_json($http->get("${page}api/v1/clusters")->{content})->[0]{writer} }
+sub cluster { return decode_json($http->get("${page}api/v1/clusters")->{content})->[0] }
+sub writer { return cluster()->{writer} }
 is(writer(), 'pg1', 'and knows the primary');
 for my $round (1 .. $ENV{DEMO_KILLS} // 2) {
     my $old = writer();
-    like(demo('kill'), qr/^demo\s+$old\s.*\breplica\b.*^$old is a replica now/ms, "make demo-kill kills $old, which returns as a replica");
+    like(cluster()->{quorum}, qr/^any 1 of /, 'commits wait for a replica');
+    $out = demo('kill');
+    note $out;
+    like($out, qr/^\s+commits lost\s+0$/m, 'no acknowledged commit is lost');
+    unlike($out, qr/^\s+client:/m, 'and every client has counted its commits');
+    like($out, qr/^demo\s+$old\s.*\breplica\b.*^$old is a replica now/ms, "make demo-kill kills $old, which returns as a replica");
     isnt(writer(), $old, 'another node leads');
     is(`$line -XAtc "SELECT count(*) >= 1000 FROM orders"`, "t\n", 'the same psql line');
 }
