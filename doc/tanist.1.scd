@@ -94,7 +94,8 @@ from the servers, and failover is manual. A file (see *tanist.conf*(5)) says eve
 	first, for a disk on which two copies do not fit.
 
 *drain* _node_, *undrain* _node_
-	Sends no new work to a node; takes it back.
+	*drain* moves new reads away from a node, and lets its open transactions end. A drained primary still gets writes.
+	A drained replica is neither promoted nor repaired. *undrain* ends that.
 
 *pause* [_database_], *resume* [_database_]
 	Lets transactions end, closes all server connections of the database (of all) and lets new requests wait; ends that.
