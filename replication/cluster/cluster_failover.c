@@ -113,9 +113,9 @@ static void do_report_loss(struct cluster *c, const struct failover_effect *fx)
     c->run.lost_known = true;
     snprintf(bytes, sizeof(bytes), "%llu", (unsigned long long)fx->lost_bytes);
     /* Without a proof by the quorum: the old primary may have gone on after its last known position. */
-    const bool unknown = c->failover.kind == FAILOVER_UNPLANNED &&
-                         (!c->policy.quorum.k || c->failover.accept_loss) &&
-                         (c->run.lost_unseen || !fx->lost_bytes);
+    const bool unplanned = c->failover.kind == FAILOVER_UNPLANNED;
+    const bool proven = unplanned && c->policy.quorum.k && !c->failover.accept_loss;
+    const bool unknown = unplanned && !proven && (c->run.lost_unseen || !fx->lost_bytes);
     const struct log_kv kv[] = {
         RUN_KV(c),
         {"node", cluster_node_name(c, fx->node)},
@@ -124,7 +124,12 @@ static void do_report_loss(struct cluster *c, const struct failover_effect *fx)
         {"bytes", unknown ? "unknown" : bytes},
         {"window_ms", c->run.lost_time ? ms_between(0, c->run.lost_time, ms) : NULL}};
     const int n = (int)ARRAY_LEN(kv);
-    if (unknown && c->run.lost_unseen)
+    if (proven)
+        log_event(fx->lost_bytes ? LOG_WARNING : LOG_NOTICE, "failover.loss", kv, n,
+                  "%s has every commit that the quorum has acknowledged%s",
+                  cluster_node_name(c, fx->node),
+                  fx->lost_bytes ? "; later WAL of the old primary is discarded" : "");
+    else if (unknown && c->run.lost_unseen)
         log_event(LOG_WARNING, "failover.loss", kv, n,
                   "at least %s bytes of WAL are lost: a member that does not answer may have "
                   "acknowledged more commits after %s",
@@ -134,7 +139,7 @@ static void do_report_loss(struct cluster *c, const struct failover_effect *fx)
                   "at least %s bytes of WAL (%s to %s) of the old primary are not on %s: writes in "
                   "it are lost",
                   bytes, from, to, cluster_node_name(c, fx->node));
-    else if (c->failover.kind == FAILOVER_UNPLANNED)
+    else if (unplanned)
         log_event(LOG_NOTICE, "failover.loss", kv, n,
                   "%s has everything that was seen of the old primary; what it wrote in its last "
                   "moments is not known",

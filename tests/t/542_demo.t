@@ -41,7 +41,8 @@ for my $round (1 .. $ENV{DEMO_KILLS} // 2) {
     $out = demo('kill');
     note $out;
     like($out, qr/^\s+commits lost\s+0$/m, 'no acknowledged commit is lost');
-    unlike($out, qr/^\s+client:/m, 'and every client has counted its commits');
+    like($out, qr/failover\.loss .* has every commit/, 'the log says so too');
+    unlike($out, qr/^\s+client:/m, 'every client has counted its commits');
     like($out, qr/^demo\s+$old\s.*\breplica\b.*^$old is a replica now/ms, "make demo-kill kills $old, which returns as a replica");
     isnt(writer(), $old, 'another node leads');
     is(`$line -XAtc "SELECT count(*) >= 1000 FROM orders"`, "t\n", 'the same psql line');
