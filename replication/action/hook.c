@@ -14,7 +14,7 @@
 
 /* How often a group that was told to end is looked at. A process that the kernel does not let go after SIGKILL runs no line of its program
  * any more: it is awaited for a while only. */
-enum { HOOK_ENVIRON_MAX = 1024, LOOK_MS = 20, UNKILLABLE_MS = 5000 };
+enum { LOOK_MS = 20, UNKILLABLE_MS = 5000 };
 /* One turn of the loop reads at most what a pipe holds. */
 enum { PIPE_BYTES = 65536 };
 
@@ -182,16 +182,26 @@ static void on_exit_status(uv_process_t *p, int64_t status, int sig)
     hook_end(h);
 }
 
-static int spawn(uv_loop_t *loop, struct hook *h, const struct hook_spec *spec, int output)
+/* Returns an owned array of borrowed texts, or NULL. Kubernetes adds variables for each Service, so there can be thousands. Ours come
+ * last, where the shell prefers them to others of the same name. */
+static char **hook_environment(const struct hook_spec *spec)
 {
-    char shell[] = "/bin/sh", flag[] = "-c";
-    char *env[HOOK_ENVIRON_MAX + HOOK_ENV_MAX + 1];
-    int n = 0;
-    for (char **e = environ; *e && n < HOOK_ENVIRON_MAX; e++)
-        env[n++] = *e;
+    size_t n = 0;
+    while (environ[n])
+        n++;
+    char **env = calloc(n + HOOK_ENV_MAX + 1, sizeof(*env));
+    if (!env)
+        return NULL;
+    memcpy(env, environ, n * sizeof(*env));
     for (int i = 0; i < HOOK_ENV_MAX && spec->env[i]; i++)
         env[n++] = (char *)(uintptr_t)spec->env[i]; /* uv's interface lacks const */
-    env[n] = NULL;
+    return env;
+}
+
+static int spawn(uv_loop_t *loop, struct hook *h, const struct hook_spec *spec, char **env,
+                 int output)
+{
+    char shell[] = "/bin/sh", flag[] = "-c";
     char *args[] = {shell, flag, (char *)(uintptr_t)spec->command, NULL};
     uv_stdio_container_t io[3] = {
         {.flags = UV_IGNORE},
@@ -213,8 +223,10 @@ struct hook *hook_start(uv_loop_t *loop, const struct hook_spec *spec, hook_cb c
 {
     int ends[2] = {-1, STDERR_FILENO};
     struct hook *h = calloc(1, sizeof(*h));
-    if (!h || (spec->on_line && pipe2(ends, O_CLOEXEC) != 0)) {
+    char **env = hook_environment(spec);
+    if (!h || !env || (spec->on_line && pipe2(ends, O_CLOEXEC) != 0)) {
         err_errno(e, errno, "the command cannot be started");
+        free(env);
         free(h);
         return NULL;
     }
@@ -224,7 +236,8 @@ struct hook *hook_start(uv_loop_t *loop, const struct hook_spec *spec, hook_cb c
     h->state = HOOK_RUNNING;
     h->exit_status = -1;
     h->output = ends[0];
-    const int rc = spawn(loop, h, spec, ends[1]);
+    const int rc = spawn(loop, h, spec, env, ends[1]);
+    free(env);
     if (spec->on_line) {
         close(ends[1]);
         BUG_ON(uv_poll_init(loop, &h->poll, h->output) != 0); /* makes it non-blocking */

@@ -385,6 +385,14 @@ static void load_file(struct load *l, const char *path)
 
 /* ---- Environment and --set ---- */
 
+/* For a Service named tanist-http, Kubernetes gives every pod of the namespace TANIST_HTTP_PORT=tcp://10.0.0.1:8432. */
+static bool is_service_link(const char *variable, struct slice value)
+{
+    return strcmp(strrchr(variable, '_'), "_PORT") == 0 &&
+           (slice_starts(value, "tcp://") || slice_starts(value, "udp://") ||
+            slice_starts(value, "sctp://"));
+}
+
 static void load_environment(struct load *l)
 {
     l->level = LEVEL_ENVIRONMENT;
@@ -398,10 +406,12 @@ static void load_environment(struct load *l)
                     *c = (char)(*c - 'a' + 'A');
             }
             const char *text = getenv(var);
+            if (!text || is_service_link(var, slice_of(text)))
+                continue;
             char place[sizeof(var) + 16];
             (void)snprintf(place, sizeof(place), "environment: %s", var);
             const struct ini_where at[2] = {{.file = place}, {.file = place}};
-            if (text && enter(l, &at[0], slice_of(sec->kind), slice_of("")))
+            if (enter(l, &at[0], slice_of(sec->kind), slice_of("")))
                 assign(l, at, &sec->settings[j], l->instances[i], text);
         }
     }

@@ -183,9 +183,34 @@ static void output(void **state)
     assert_int_equal(l.exit_status, 65);
 }
 
+/* Kubernetes sets TANIST_PORT for a Service named tanist, and at least seven variables for each other one. */
+static void large_environment(void **state)
+{
+    (void)state;
+    uv_loop_t loop;
+    struct lines l = {0};
+    const struct hook_spec spec = {.command = "echo $TANIST_PORT $S2000_SERVICE_PORT",
+                                   .env = {"TANIST_PORT=5432"},
+                                   .timeout = 60 * USEC_PER_SEC,
+                                   .on_line = on_line};
+    setenv("TANIST_PORT", "tcp://192.0.2.1:6432", 1);
+    for (int i = 1; i <= 2000; i++) {
+        char name[32];
+        (void)snprintf(name, sizeof(name), "S%d_SERVICE_PORT", i);
+        setenv(name, "80", 1);
+    }
+    assert_int_equal(uv_loop_init(&loop), 0);
+    l.hook = hook_start(&loop, &spec, on_last_line, &l, NULL);
+    assert_non_null(l.hook);
+    uv_run(&loop, UV_RUN_DEFAULT);
+    assert_int_equal(uv_loop_close(&loop), 0);
+    assert_string_equal(l.last, "5432 80");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(ends), cmocka_unit_test(closed),
-                                       cmocka_unit_test(output)};
+                                       cmocka_unit_test(output),
+                                       cmocka_unit_test(large_environment)};
     return cmocka_run_group_tests(tests, make_dir, remove_dir);
 }

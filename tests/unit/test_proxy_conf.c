@@ -132,6 +132,28 @@ static void test_pool_limits(void **state)
     assert_true(complains(NODES "[pool *]\npool_size = 2\nmin_pool_size = 3\n", "min_pool_size"));
 }
 
+/* Kubernetes sets the first three values for a Service named tanist-http. */
+static void test_service_links(void **state)
+{
+    static const struct {
+        const char *value;
+        int port; /* -1: an error */
+    } rows[] = {{"tcp://192.0.2.1:80", 8432},
+                {"udp://[2001:db8::1]:80", 8432},
+                {"sctp://192.0.2.1:80", 8432},
+                {"9000", 9000},
+                {"http://192.0.2.1:80", -1}};
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        setenv("TANIST_HTTP_PORT", rows[i].value, 1);
+        struct config *c = load(NODES "[http]\nport = 8432\n", NULL, NULL, 0);
+        unsetenv("TANIST_HTTP_PORT");
+        assert_int_equal(c ? c->http.port : -1, rows[i].port);
+        if (c)
+            config_unref(c);
+    }
+}
+
 static void test_zero_configuration_mode(void **state)
 {
     static const char *const automatic[] = {"failover.mode=automatic"};
@@ -426,6 +448,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_zero_configuration),
         cmocka_unit_test(test_zero_configuration_mode),
+        cmocka_unit_test(test_service_links),
         cmocka_unit_test(test_pool_limits),
         cmocka_unit_test(test_defaults),
         cmocka_unit_test(test_member_name),
