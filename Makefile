@@ -33,7 +33,7 @@ HARDEN := -D_FORTIFY_SOURCE=2 -fstack-protector-strong $(call cc-option,-fstack-
 	$(call cc-option,-fcf-protection) -fPIE
 LDHARDEN := -pie -Wl,-z,relro,-z,now
 
-PKGS := libuv libpq openssl inih libmicrohttpd jansson libcurl libsystemd libpcre2-8 libidn
+PKGS := libuv libpq openssl inih libmicrohttpd jansson libcurl libpcre2-8 libidn
 PKG_CFLAGS := $(shell pkg-config --cflags $(PKGS) 2>/dev/null)
 PKG_LIBS := $(shell pkg-config --libs $(PKGS) 2>/dev/null) -lunistring
 
@@ -120,7 +120,7 @@ $(B)/sysconfdir: have-tools
 
 # ---- Packages --------------------------------------------------------------------------------------------------
 
-DEPS_BUILD := gcc libc6-dev make pkg-config libuv1-dev libpq-dev libssl-dev libinih-dev libmicrohttpd-dev libjansson-dev libcurl4-openssl-dev libsystemd-dev libpcre2-dev libidn-dev libunistring-dev uthash-dev scdoc
+DEPS_BUILD := gcc libc6-dev make pkg-config libuv1-dev libpq-dev libssl-dev libinih-dev libmicrohttpd-dev libjansson-dev libcurl4-openssl-dev libpcre2-dev libidn-dev libunistring-dev uthash-dev scdoc
 DEPS_DEB := build-essential debhelper
 # MAJOR is the version of the PostgreSQL that is installed, else of the distribution's (tests/tools/deps).
 DEPS_SERVER := postgresql-MAJOR postgresql-client-MAJOR
@@ -141,7 +141,7 @@ DEPS_TEST += postgresql-MAJOR-hypopg postgresql-MAJOR-set-user postgresql-MAJOR-
 have-tools:
 	@printf '\043include <uthash.h>\n\043include <uninorm.h>\n' | $(CC) -E - >/dev/null 2>&1 && pkg-config --exists $(PKGS) 2>/dev/null || { \
 	  echo "The compiler ($(CC)) or a library is missing. On Debian, 'make deps-build' installs what the build needs:" >&2; \
-	  echo "  $(DEPS_BUILD)" >&2; exit 1; }
+	  echo "  $(DEPS_BUILD)" >&2; echo "doc/install.md names the packages of other distributions." >&2; exit 1; }
 
 deps-build: ## install only what the build needs
 	@tests/tools/deps $(DEPS_BUILD)

@@ -1,5 +1,5 @@
-/* What systemd gives this process and receives from it: sd_notify(3), sd_listen_fds(3). Without systemd nothing happens. The only file that
- * knows libsystemd. Manager's thread, and before it the main one. */
+/* What systemd gives this process and receives from it: sd_notify(3), sd_listen_fds(3). Without systemd nothing happens. Both protocols are
+ * stable and small, so no build needs libsystemd. Manager's thread, and before it the main one. */
 #ifndef TANIST_PROXY_SERVICE_H
 #define TANIST_PROXY_SERVICE_H
 

@@ -49,8 +49,15 @@ like(said(qr/STOPPING/), qr/STOPPING=1/, 'and says so');
 eventually_ok(sub { !kill 0, $new }, 'and is gone');
 $new = 0;
 
-# One that cannot start leaves everything as it is.
+# Perl would fill up a shorter abstract name with zeros.
+my $abstract = substr "tanist-$$-" . 'x' x 107, 0, 107;
+$socket = IO::Socket::UNIX->new(Type => SOCK_DGRAM, Local => "\0$abstract") or die "$abstract: $!\n";
+$socket->blocking(0);
+$t->{env} = { NOTIFY_SOCKET => "\@$abstract" };
 $t->start;
+is(said(qr/READY/), "READY=1\n", 'the socket may have an abstract name');
+
+# One that cannot start leaves everything as it is.
 $t->set('listen main' => tls => 'require', tls_cert_file => '/nowhere', tls_key_file => '/nowhere');
 $t->write_conf;
 my ($rc, undef, $err) = $t->cli('restart');
