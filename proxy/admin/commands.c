@@ -119,21 +119,40 @@ static bool commands_relative(const char *text, usec_t *delay)
     return false;
 }
 
+/* Reads nothing, Z, +01, +0100 or +01:00 as seconds east of UTC. The strptime() of musl lacks %z. */
+static bool commands_zone(const char *text, int *offset)
+{
+    *offset = 0;
+    while (str_is_space(*text))
+        text++;
+    if (!*text || strcmp(text, "Z") == 0)
+        return true;
+    const size_t n = strlen(text);
+    const bool has_minutes = n == 5 || (n == 6 && text[3] == ':');
+    uint64_t hours = 0, minutes = 0;
+    if (!strchr("+-", *text) || (n != 3 && !has_minutes) ||
+        !slice_to_u64((struct slice){text + 1, 2}, &hours))
+        return false;
+    if (has_minutes && (!str_to_u64(text + n - 2, &minutes) || minutes >= 60))
+        return false;
+    *offset = (int)(hours * 3600 + minutes * 60) * (*text == '-' ? -1 : 1);
+    return true;
+}
+
 /* "2026-11-21 22:00", with seconds and a zone (Z, +01:00) if wanted, else UTC; or "+90s" from now. False: neither, or it
  * is past. */
 static bool commands_time(const char *text, usec_t *delay)
 {
-    static const char *const forms[] = {
-        "%Y-%m-%dT%H:%M:%S%z", "%Y-%m-%d %H:%M:%S%z", "%Y-%m-%dT%H:%M%z", "%Y-%m-%d %H:%M%z",
-        "%Y-%m-%dT%H:%M:%S",   "%Y-%m-%d %H:%M:%S",   "%Y-%m-%dT%H:%M",   "%Y-%m-%d %H:%M"};
+    static const char *const forms[] = {"%Y-%m-%dT%H:%M:%S", "%Y-%m-%d %H:%M:%S", "%Y-%m-%dT%H:%M",
+                                        "%Y-%m-%d %H:%M"};
     if (text[0] == '+')
         return commands_relative(text + 1, delay);
     for (size_t i = 0; i < ARRAY_LEN(forms); i++) {
         struct tm tm = {0};
         const char *end = strptime(text, forms[i], &tm);
-        if (!end || *end)
+        int off = 0;
+        if (!end || !commands_zone(end, &off))
             continue;
-        const long off = tm.tm_gmtoff;
         *delay = ((usec_t)timegm(&tm) - off - (usec_t)time(NULL)) * USEC_PER_SEC;
         return *delay > 0;
     }

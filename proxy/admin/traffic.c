@@ -1,8 +1,8 @@
 #include "traffic.h"
 
-#include <malloc.h>
 #include <string.h>
 
+#include "replication/base/allocator.h"
 #include "replication/base/bug.h"
 #include "replication/base/clock.h"
 #include "replication/base/table.h"
@@ -275,9 +275,11 @@ struct table *traffic_lists(const struct console_call *call, struct table *pools
 /* What the workers have of each kind, and what the allocator has of the system: that is all of it, and more. */
 struct table *traffic_memory(const struct console_call *call, struct table *t)
 {
-    const struct mallinfo2 heap = mallinfo2();
-    const size_t cells[] = {1, heap.uordblks, heap.fordblks, heap.arena + heap.hblkhd};
+    const struct allocator_usage heap = allocator_usage();
+    const size_t cells[] = {1, heap.used_bytes, heap.freed_bytes, heap.system_bytes};
     (void)call;
+    if (!heap.known)
+        return t;
     table_cell(t, "heap");
     for (size_t i = 0; i < ARRAY_LEN(cells); i++)
         table_cell_u64(t, cells[i]);

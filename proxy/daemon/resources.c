@@ -1,12 +1,12 @@
 #include "resources.h"
 
-#include <malloc.h>
 #include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "replication/base/allocator.h"
 #include "replication/base/log.h"
 #include "proxy/core/admission.h"
 #include "proxy/core/cgroup.h"
@@ -79,11 +79,7 @@ static bool read_statm(int64_t bytes[STATM_NR])
 /* The allocator keeps most of what is freed, and the kernel counts that as used. */
 static int64_t freed_bytes(void)
 {
-#if __GLIBC_PREREQ(2, 33)
-    return (int64_t)mallinfo2().fordblks;
-#else
-    return (unsigned)mallinfo().fordblks;
-#endif
+    return (int64_t)allocator_usage().freed_bytes;
 }
 
 static int64_t left_by_rlimits(const int64_t used[STATM_NR])
@@ -126,7 +122,7 @@ void resources_init(struct proxy *p)
 {
     /* Each further arena would take 64 MB of address space, and what is free in it would be of no use to the other threads. */
     if (memory_is_limited())
-        (void)mallopt(M_ARENA_MAX, 1);
+        allocator_use_one_arena();
     p->room.cgroup_bytes = read_cgroup_limit(cgroup_memory_bytes);
     atomic_init(&p->room.memory_bytes, ADMISSION_UNLIMITED);
     atomic_init(&p->room.descriptors, ADMISSION_UNLIMITED);

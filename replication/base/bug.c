@@ -1,9 +1,11 @@
 #include "bug.h"
 
-#include <execinfo.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
+#ifdef __GLIBC__
+#include <execinfo.h>
+#endif
 
 enum { BUG_FRAMES_MAX = 64 };
 
@@ -23,9 +25,11 @@ void bug_report(const char *file, int line, const char *what)
     if (hook) {
         hook(file, line, what);
     } else {
-        void *frames[BUG_FRAMES_MAX];
         dprintf(STDERR_FILENO, "BUG at %s:%d: %s\n", file, line, what);
+#ifdef __GLIBC__
+        void *frames[BUG_FRAMES_MAX];
         backtrace_symbols_fd(frames, backtrace(frames, BUG_FRAMES_MAX), STDERR_FILENO);
+#endif
     }
     abort();
 }

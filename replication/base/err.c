@@ -30,9 +30,8 @@ int err_errno(struct err *e, int errnum, const char *fmt, ...)
     vsnprintf(e->text, sizeof(e->text), fmt, ap);
     va_end(ap);
 
-    char reason[128];
     size_t n = strlen(e->text);
-    snprintf(e->text + n, sizeof(e->text) - n, ": %s", strerror_r(errnum, reason, sizeof(reason)));
+    snprintf(e->text + n, sizeof(e->text) - n, ": %s", strerror(errnum));
     return e->code;
 }
 

@@ -52,9 +52,7 @@ int pgconn_code_of(enum pgconn_fail fail)
 /* libpq tells a refused connection only by the text of strerror, in the locale of this process: so compare with that. */
 static bool message_has_errno(const char *msg, int errnum)
 {
-    char buf[128];
-    const char *text = strerror_r(errnum, buf, sizeof(buf));
-    return strstr(msg, text) != NULL;
+    return strstr(msg, strerror(errnum)) != NULL;
 }
 
 enum pgconn_fail pgconn_why(const PGconn *pq, bool unix_socket, struct err *e)

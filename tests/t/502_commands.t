@@ -10,6 +10,7 @@ use TestEnv qw(poll_until);
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
 use IO::Socket::INET;
+use POSIX ();
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 0);
@@ -147,6 +148,16 @@ is($rc, 4, 'a second one is refused');
 unlike($err, qr/begins in/, 'and does not read as if it were planned');
 is(($t->cli('cancel'))[0], 0, 'cancel');
 is_deeply([ $t->cli('cancel') ], [ 4, '', "tanist: there is nothing to cancel\n" ], 'and nothing is left to cancel');
+
+# Each of these names the moment in ten hours.
+my %minutes_east = ('' => 0, Z => 0, '+02' => 120, ' -0330' => -210, ':00+05:45' => 345);
+for my $zone (sort keys %minutes_east) {
+    my $at = POSIX::strftime('%Y-%m-%d %H:%M', gmtime time + 60 * (600 + $minutes_east{$zone})) . $zone;
+    is(($t->cli('switchover', '--at', $at, '--yes'))[0], 0, "a time with the ending '$zone'");
+    is(sprintf('%.0f', ($t->console('SHOW FAILOVER'))[0]{planned_in_ms} / 900_000), 40, 'is forty quarters of an hour away');
+    is(($t->cli('cancel'))[0], 0, 'cancel');
+}
+isnt(($t->cli('switchover', '--at', "2100-01-01 00:00$_", '--yes'))[0], 0, "$_ is no zone") for qw(+1 +01:60 +01:0x CET);
 
 # ---- The daemon is found whatever the file says by now ----
 
