@@ -1,0 +1,299 @@
+#include "init_files.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "replication/base/bug.h"
+
+enum { VALUE_BYTES = 4096, ETCD_PORT = 2379 };
+
+/* ---- Quoting ---- */
+
+static bool needs_quotes(const char *text)
+{
+    for (const char *p = text; *p; p++)
+        if (!str_is_alnum(*p) && !strchr("/._-", *p))
+            return true;
+    return !*text;
+}
+
+void init_files_shell_word(const char *text, struct strbuf *b)
+{
+    const char *quote = needs_quotes(text) ? "'" : "";
+    strbuf_adds(b, quote);
+    for (const char *p = text; *p; p++) {
+        if (*p == '\'')
+            strbuf_adds(b, "'\\'");
+        strbuf_addc(b, *p);
+    }
+    strbuf_adds(b, quote);
+}
+
+static void add_setting(struct strbuf *b, const char *name, const char *value)
+{
+    const char *quote = needs_quotes(value) ? "'" : "";
+    strbuf_addf(b, "%s = %s", name, quote);
+    for (const char *p = value; *p; p++) {
+        if (*p == '\'' || *p == '\\' || (*p == '$' && p[1] == '{'))
+            strbuf_addc(b, *p);
+        strbuf_addc(b, *p);
+    }
+    strbuf_addf(b, "%s\n", quote);
+}
+
+static void add_file_setting(const struct init_facts *f, struct strbuf *b, const char *name,
+                             const char *file)
+{
+    char path[INIT_PATH_MAX + INIT_NAME_MAX];
+    (void)snprintf(path, sizeof path, "%s/%s", f->folder, file);
+    add_setting(b, name, path);
+}
+
+static void add_keyword(struct strbuf *b, const char *keyword, const char *value)
+{
+    if (!needs_quotes(value))
+        strbuf_addf(b, " %s=%s", keyword, value);
+    else if (*value)
+        strbuf_add_conninfo(b, keyword, value);
+}
+
+static void add_endpoint(struct strbuf *b, const char *host, unsigned port)
+{
+    strbuf_addf(b, strchr(host, ':') ? "[%s]:%u" : "%s:%u", host, port);
+}
+
+/* ---- tanist.conf ---- */
+
+/* Returns the mode of TLS towards the nodes, or "" for the default. It is never weaker than that of
+ * the administrator's connection string. */
+static const char *server_tls_mode(const struct init_facts *f)
+{
+    const struct init_server *s = &f->hosts[0].server;
+    /* With a root certificate, libpq verifies in this mode too. */
+    if (strcmp(f->sslmode, "require") == 0 && *f->sslrootcert)
+        return "verify-ca";
+    if (init_facts_lists("require verify-ca verify-full", f->sslmode))
+        return f->sslmode;
+    return !s->superuser && s->encrypted ? "require" : "";
+}
+
+void init_files_monitor(const struct init_facts *f, struct strbuf *b)
+{
+    char path[INIT_PATH_MAX + INIT_NAME_MAX];
+    (void)snprintf(path, sizeof path, "%s/pgpass", f->folder);
+    strbuf_adds(b, "user=tanist");
+    add_keyword(b, "dbname", f->hosts[0].server.database);
+    add_keyword(b, "passfile", path);
+    add_keyword(b, "sslmode", server_tls_mode(f));
+    add_keyword(b, "sslrootcert", f->sslrootcert);
+}
+
+static void add_client_sections(const struct init_facts *f, struct strbuf *b)
+{
+    const bool superuser = f->hosts[0].server.superuser;
+    strbuf_addf(b,
+                "\n# Applications connect here.\n"
+                "[listen main]\n"
+                "address = *\n"
+                "port = %u\n"
+                "tls = %s\n",
+                f->listen_port, superuser ? "prefer" : "require");
+    add_file_setting(f, b, "tls_cert_file", "server.crt");
+    add_file_setting(f, b, "tls_key_file", "server.key");
+    if (superuser)
+        strbuf_adds(b, "\n# The primary's pg_hba.conf decides who may log in, and from where.\n"
+                       "[auth]\n"
+                       "auth_hba = server\n");
+    else
+        strbuf_adds(b, "\n# The service hides the passwords, so a real login checks each.\n"
+                       "[auth]\n"
+                       "method = server\n"
+                       "\n# The service offers no physical replication.\n"
+                       "[routing]\n"
+                       "wal_stream = off\n");
+    strbuf_adds(b, "\n# Dashboard, metrics and health checks, for this machine only.\n"
+                   "[http]\n"
+                   "address = 127.0.0.1\n"
+                   "port = 8432\n");
+}
+
+static void add_cluster_sections(const struct init_facts *f, struct strbuf *b)
+{
+    char text[VALUE_BYTES];
+    struct strbuf monitor;
+    if (*server_tls_mode(f)) {
+        strbuf_addf(b, "\n[server_tls]\nmode = %s\n", server_tls_mode(f));
+        if (*f->sslrootcert && strcmp(f->sslrootcert, "system") != 0)
+            add_setting(b, "ca_file", f->sslrootcert);
+    }
+    strbuf_init(&monitor, text, sizeof text);
+    init_files_monitor(f, &monitor);
+    strbuf_addf(b, "\n# tanist finds out which node is the primary.\n[cluster %s]\n", f->cluster);
+    add_setting(b, "monitor", text);
+}
+
+static void add_node_section(const struct init_facts *f, const struct init_host *h,
+                             struct strbuf *b)
+{
+    const char *manager = init_facts_manager(f);
+    strbuf_addf(b, "\n[node %s]\nhost = %s\n", h->node, h->host);
+    if (h->port != 5432)
+        strbuf_addf(b, "port = %u\n", h->port);
+    if (manager && strcmp(manager, "Patroni") == 0) {
+        strbuf_adds(b, "#patroni = http://");
+        add_endpoint(b, h->host, 8008);
+        strbuf_addc(b, '\n');
+    } else if (!h->server.superuser && f->sql_only && h != f->hosts) {
+        strbuf_adds(b, "# Turn this on if the name stands for several replicas.\n#discover = on\n");
+    }
+}
+
+static void add_failover_section(const struct init_facts *f, struct strbuf *b)
+{
+    char text[VALUE_BYTES];
+    struct strbuf command;
+    strbuf_adds(b, "\n[failover]\n"
+                   "mode = automatic\n"
+                   "# A commit is acknowledged when a replica has it, so a failover loses none.\n"
+                   "synchronous = quorum\n"
+                   "# Without any replica, commits go on after this time, and failovers wait.\n"
+                   "quorum_yield = 5s\n");
+    if (f->sql_only)
+        return;
+    strbuf_init(&command, text, sizeof text);
+    init_files_shell_word(f->hooks, &command);
+    strbuf_adds(&command, "/node");
+    strbuf_adds(b, "# This program starts, rewinds and copies the servers over ssh.\n");
+    add_setting(b, "node_command", text);
+}
+
+void init_files_conf(const struct init_facts *f, struct strbuf *b)
+{
+    const char *manager = init_facts_manager(f);
+    int listed = 0;
+    BUG_ON(f->file == INIT_FILE_FOREIGN);
+    if (f->file == INIT_FILE_NONE) {
+        strbuf_adds(b, INIT_FILES_MARK " You may edit it: see man tanist.conf.\n");
+        add_client_sections(f, b);
+        add_cluster_sections(f, b);
+    }
+    for (const struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++) {
+        listed += h->listed;
+        if (!h->listed)
+            add_node_section(f, h, b);
+    }
+    if (manager && f->file == INIT_FILE_NONE)
+        strbuf_addf(b, "\n# Failovers are left to %s.\n[failover]\nmode = follow\n", manager);
+    /* A quorum needs a replica, so the section comes with the second node. */
+    if (!manager && listed <= 1 && f->n_hosts > 1)
+        add_failover_section(f, b);
+}
+
+/* A host name may be known only to its own machine, so members tell each other their addresses. */
+static void add_identity(const struct init_facts *f, const struct init_host *h, struct strbuf *b)
+{
+    if (h)
+        add_setting(b, "name", h->node);
+    strbuf_adds(b, "address = ");
+    add_endpoint(b, h ? h->address : f->hosts[0].source, f->listen_port);
+    strbuf_addc(b, '\n');
+}
+
+void init_files_coordination(const struct init_facts *f, struct strbuf *b)
+{
+    const struct init_host *here = NULL;
+    BUG_ON(!f->members);
+    for (int i = 0; i < f->n_hosts; i++)
+        if (f->hosts[i].machine.here)
+            here = &f->hosts[i];
+    strbuf_adds(
+        b, "\n# The tanists elect a leader in etcd. Only name and address differ between them.\n"
+           "[coordination]\n");
+    add_identity(f, here, b);
+    for (int i = 0; i < f->n_hosts; i++) {
+        strbuf_adds(b, i == 0 ? "etcd = https://" : ",https://");
+        add_endpoint(b, f->hosts[i].address, ETCD_PORT);
+    }
+    strbuf_addc(b, '\n');
+    add_file_setting(f, b, "ca_file", "etcd-ca.crt");
+    add_file_setting(f, b, "cert_file", "etcd-client.crt");
+    add_file_setting(f, b, "key_file", "etcd-client.key");
+}
+
+void init_files_member(const struct init_facts *f, const struct init_host *h, const char *own,
+                       struct strbuf *b)
+{
+    bool in_section = false;
+    BUG_ON(h->machine.here);
+    while (*own) {
+        const size_t n = strcspn(own, "\n");
+        const char *start = own + strspn(own, " \t");
+        const struct slice word = {start, strcspn(start, " \t=\r\n")};
+        if (*start == '[')
+            in_section = slice_ieq(word, "[coordination]");
+        if (!in_section || !(slice_ieq(word, "name") || slice_ieq(word, "address")))
+            strbuf_addf(b, "%.*s\n", (int)n, own);
+        if (in_section && *start == '[')
+            add_identity(f, h, b);
+        own += n + (own[n] == '\n');
+    }
+}
+
+/* ---- pg_hba.conf and the password file ---- */
+
+static void add_hba_line(struct strbuf *b, const char *who, const char *network, const char *method)
+{
+    char line[INIT_VALUE_MAX];
+    const char *mask = strchr(network, '/') ? "" : strchr(network, ':') ? "/128" : "/32";
+    (void)snprintf(line, sizeof line, "host %s %s%s %s\n", who, network, mask, method);
+    if (!strstr(b->p, line))
+        strbuf_adds(b, line);
+}
+
+void init_files_hba(const struct init_facts *f, struct strbuf *b)
+{
+    /* The method md5 uses SCRAM for each role that has such a password. */
+    const char *method = f->hosts[0].server.md5_passwords ? "md5" : "scram-sha-256";
+    const struct init_host *end = f->hosts + f->n_hosts;
+    for (const struct init_host *h = f->hosts; h < end; h++) {
+        add_hba_line(b, "all,replication tanist", h->source, method);
+        if (init_facts_owns_machines(f) && f->n_hosts > 1)
+            add_hba_line(b, "all,replication tanist", h->address, method);
+    }
+    for (const struct init_host *h = f->hosts; h < end; h++) {
+        add_hba_line(b, "all all", h->source, method);
+        if (f->members)
+            add_hba_line(b, "all all", h->address, method);
+    }
+    if (*f->clients)
+        add_hba_line(b, "all all", f->clients, method);
+}
+
+/* Appends one field without its backslashes. Returns the start of the next, or the line's end. */
+static const char *read_passfile_field(const char *p, struct strbuf *b)
+{
+    for (; *p && !strchr(":\r\n", *p); p++) {
+        p += *p == '\\' && p[1] && p[1] != '\n';
+        strbuf_addc(b, *p);
+    }
+    return p + (*p == ':');
+}
+
+void init_files_password(const char *pgpass, struct strbuf *b)
+{
+    enum { USER_FIELD = 3 };
+    char user[INIT_NAME_MAX];
+    struct strbuf field;
+    for (const char *line = pgpass; *line; line += strspn(line, "\n")) {
+        const char *p = line;
+        for (int i = 0; i <= USER_FIELD; i++) {
+            strbuf_init(&field, user, sizeof user);
+            p = read_passfile_field(p, &field);
+        }
+        if (*line != '#' && init_facts_lists("tanist *", user)) {
+            (void)read_passfile_field(p, b);
+            return;
+        }
+        line += strcspn(line, "\n");
+    }
+}

@@ -1,0 +1,61 @@
+/* The plan of `tanist init`: the steps that are still missing, in their order. Pure.
+ *
+ * init keeps no record of its own. Each step shows in the facts when it is done, or can be repeated,
+ * so the plan after an interruption is the rest of the first one. */
+#ifndef TANIST_CORE_INIT_PLAN_H
+#define TANIST_CORE_INIT_PLAN_H
+
+#include "init_facts.h"
+
+enum init_step_kind {
+    /* The password is stored before the role gets it, so that no interruption can lose it. */
+    INIT_STEP_PASSWORD = 0,
+    INIT_STEP_ROLE,
+    INIT_STEP_HBA,
+    INIT_STEP_SETTINGS,
+    /* A replica must raise its limits before the primary does. */
+    INIT_STEP_RESTART_REPLICA,
+    INIT_STEP_RESTART_PRIMARY,
+    INIT_STEP_CERTIFICATE,
+    INIT_STEP_KEY,
+    INIT_STEP_VACATE,
+    INIT_STEP_ACCESS,
+    INIT_STEP_CONF,
+    INIT_STEP_START,
+    INIT_STEP_RELOAD,
+    /* Commits do not wait for the copies: a quorum is formed only once a replica streams. */
+    INIT_STEP_COPY,
+    INIT_STEP_ETCD,
+    INIT_STEP_COORDINATION,
+    /* The daemon that knows the cluster enters etcd first. */
+    INIT_STEP_JOIN,
+    INIT_STEP_MEMBER,
+    INIT_STEP_NR
+};
+
+struct init_step {
+    enum init_step_kind kind;
+    /* The places of the step: bit i stands for host i. 0 stands for this machine. */
+    unsigned hosts;
+};
+
+struct init_plan {
+    int n;
+    struct init_step steps[INIT_STEP_NR];
+    /* Further steps need the daemon, which init cannot start. */
+    bool incomplete;
+};
+
+/* Returns the plan for facts that init_refusal() accepts. */
+struct init_plan init_plan_make(const struct init_facts *f);
+
+/* Returns the plan's step of that kind (borrowed), or NULL. */
+const struct init_step *init_plan_find(const struct init_plan *p, enum init_step_kind kind);
+
+/* Returns the action of hooks/setup that does the step, or NULL if init does it itself. */
+const char *init_plan_action(enum init_step_kind kind);
+
+/* Appends where the step runs and what it does, as a part of one line. */
+void init_plan_title(const struct init_facts *f, struct init_step step, struct strbuf *b);
+
+#endif

@@ -1,0 +1,76 @@
+#include "init_settings.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "replication/base/bug.h"
+
+static bool listens_everywhere(const struct init_host *h)
+{
+    const char *list = h->server.listen_addresses;
+    return init_facts_lists(list, "*") ||
+           init_facts_lists(list, strchr(h->address, ':') ? "::" : "0.0.0.0");
+}
+
+static bool listens_at_address(const struct init_host *h)
+{
+    const char *list = h->server.listen_addresses;
+    return listens_everywhere(h) || init_facts_lists(list, h->address) ||
+           (init_facts_lists("127.0.0.1 ::1", h->address) && init_facts_lists(list, "localhost"));
+}
+
+/* A copy has the primary's settings, but cannot listen at the primary's address. */
+static bool is_copied_elsewhere(const struct init_facts *f, const struct init_host *h)
+{
+    for (const struct init_host *to = f->hosts; to < f->hosts + f->n_hosts; to++)
+        if (!init_facts_in_cluster(f, to) && strcmp(to->address, h->address) != 0)
+            return h == init_facts_primary(f);
+    return false;
+}
+
+struct init_settings init_settings_missing(const struct init_facts *f, const struct init_host *h)
+{
+    const struct init_server *s = &h->server;
+    const bool replicated = f->n_hosts > 1;
+    const bool unreachable = !f->sql_only && !h->admits && !listens_at_address(h);
+    /* doc/operations.md explains both numbers. Each host may come to run a tanist. */
+    const unsigned senders = 2 * (unsigned)f->n_hosts + 2, slots = (unsigned)f->n_hosts + 3;
+    const struct {
+        bool missing, restart;
+        const char *name, *text;
+        unsigned number;
+        const char *purpose;
+    } rows[INIT_SETTINGS_MAX] = {
+        {unreachable || (is_copied_elsewhere(f, h) && !listens_everywhere(h)), unreachable,
+         "listen_addresses", "*", 0, "other hosts can connect"},
+        {replicated && s->minimal_wal, true, "wal_level", "replica", 0, "replicas can stream"},
+        {replicated && s->wal_senders < senders, true, "max_wal_senders", NULL, senders,
+         "all replicas and tanists can stream"},
+        {replicated && s->slots < slots, true, "max_replication_slots", NULL, slots,
+         "each node has a slot"},
+        {replicated && !s->rewindable, true, "wal_log_hints", "on", 0,
+         "an old primary can be rewound"},
+        {replicated && !s->hot_standby, true, "hot_standby", "on", 0, "replicas serve reads"},
+        {replicated && !s->feedback, false, "hot_standby_feedback", "on", 0,
+         "vacuum cancels no reads on replicas"},
+        /* The limit would also invalidate the slots of other programs. */
+        {replicated && !s->slots_limited && !s->other_slots && !f->hosts[0].server.other_slots,
+         false, "max_slot_wal_keep_size", "10GB", 0, "slots keep a limited amount of WAL"},
+    };
+    struct init_settings out = {0};
+    if (init_facts_manager(f) || !init_facts_in_cluster(f, h))
+        return out;
+    BUG_ON(!s->running);
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        if (!rows[i].missing)
+            continue;
+        struct init_setting *to = &out.all[out.n++];
+        *to = (struct init_setting){.name = rows[i].name, .purpose = rows[i].purpose};
+        if (rows[i].text)
+            (void)str_copy(to->value, sizeof to->value, rows[i].text);
+        else
+            (void)snprintf(to->value, sizeof to->value, "%u", rows[i].number);
+        out.restart |= rows[i].restart;
+    }
+    return out;
+}

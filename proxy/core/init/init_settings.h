@@ -1,0 +1,23 @@
+/* The settings of PostgreSQL that `tanist init` changes. Pure. */
+#ifndef TANIST_CORE_INIT_SETTINGS_H
+#define TANIST_CORE_INIT_SETTINGS_H
+
+#include "init_facts.h"
+
+enum { INIT_SETTINGS_MAX = 8 };
+
+struct init_settings {
+    int n;
+    struct init_setting {
+        const char *name, *purpose;
+        char value[16];
+    } all[INIT_SETTINGS_MAX];
+    /* The cluster needs a value that takes effect only at a restart. */
+    bool restart;
+};
+
+/* Returns what the host's server lacks. An empty host lacks nothing, because its copy brings the
+ * primary's settings. Neither does a server that has another manager. */
+struct init_settings init_settings_missing(const struct init_facts *f, const struct init_host *h);
+
+#endif
