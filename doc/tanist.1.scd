@@ -6,6 +6,8 @@ tanist - replication middleware for PostgreSQL: one port in front of a primary a
 
 # SYNOPSIS
 
+*tanist* *init* _primary_ [_host_]... [*--clients* _network_] [*--members*] [*--cluster* _name_] [*--dry-run*] [*--yes*] [*-c* _file_]
+
 *tanist* *serve* [*-c* _file_] [*--set* _section.name=value_]... [_conninfo_]
 
 *tanist* *check* [*--live*] [*-c* _file_]
@@ -50,6 +52,9 @@ With only a _conninfo_ that names several hosts, roles are discovered, the port 
 from the servers, and failover is manual. A file (see *tanist.conf*(5)) says everything else.
 
 # COMMANDS
+
+*init* _primary_ [_host_]...
+	Sets up a cluster from a running primary. See *INIT*.
 
 *serve*
 	The daemon. Logs to stderr. With *--takeover* it takes over from the one that runs: clients notice nothing.
@@ -120,6 +125,40 @@ from the servers, and failover is manual. A file (see *tanist.conf*(5)) says eve
 
 *config dump*, *config sample*, *config man*
 	Prints the effective settings, a commented sample file, the settings part of *tanist.conf*(5).
+
+# INIT
+
+*init* looks at the hosts, prints a plan and asks. Then it creates the role tanist and its password file, adds lines to
+pg_hba.conf, changes the settings that replicas need, makes a certificate and an ssh key, writes tanist.conf and starts the
+daemon. Empty hosts become replicas. With two or more hosts the cluster runs in quorum mode. The last step is *check --live*.
+
+	sudo tanist init 10.0.0.11 10.0.0.12 10.0.0.13 --clients 10.0.0.0/24
+
+A host is a name or an address, with :_port_ if that is not 5432. *init* logs in to the other machines by ssh, as the user who
+called sudo or as root. Their servers must be Debian's clusters. Under Patroni or another manager, *init* changes nothing on
+the servers but the role, and tanist follows.
+
+If _primary_ is an administrator's connection string, *init* uses only SQL, and the other hosts must be replicas already. Use
+that for a managed service, for containers and for other installations than Debian's. The password comes from _PGPASSWORD_,
+_~/.pgpass_ or the terminal. An administrator who is no superuser gets the configuration for a managed service.
+
+	sudo tanist init postgresql://admin@db-rw.example.com/postgres db-ro.example.com
+
+*init* installs no packages, and prints the work that it may not do. It replaces tanist.conf only if that is the package's
+example, and only appends to one that it has written. After an interruption, or with a further host, run it again: it does what is
+missing. The exit code is 4 if it refuses, 1 if a step fails, and 3 if you must start the daemon before it can go on.
+
+*--clients* _network_
+	Lets all roles log in from this network with their passwords, by a line at the end of pg_hba.conf.
+
+*--members*
+	Runs a tanist and an etcd member on each of three to nine hosts. Install both packages there first.
+
+*--cluster* _name_
+	Names the new cluster. The default is main.
+
+*--yes*
+	Answers both questions: whether to go on, and whether to restart the primary if a setting needs that.
 
 # OPTIONS
 

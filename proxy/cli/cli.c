@@ -40,6 +40,8 @@ enum option_id {
     OPT_TLS = 1 << 22,
     OPT_REPLICATION = 1 << 23,
     OPT_IN_PLACE = 1 << 24,
+    OPT_CLIENTS = 1 << 25,
+    OPT_MEMBERS = 1 << 26,
     OPT_DAEMON = OPT_CONFIG | OPT_SET | OPT_TIMEOUT, /* of every command that talks to the daemon */
     OPT_LOOK = OPT_DAEMON | OPT_FORMAT | OPT_WIDE | OPT_WATCH,
 };
@@ -88,6 +90,9 @@ static const struct option options[] = {
      "promote although commits may be lost"},
     {"in-place", 0, NULL, OPT_IN_PLACE, AT(in_place),
      "remove the old data first, where two copies do not fit"},
+    {"clients", 0, "NETWORK", OPT_CLIENTS, AT(clients),
+     "let applications log in from this network, such as 10.0.0.0/24"},
+    {"members", 0, NULL, OPT_MEMBERS, AT(members), "run a tanist and an etcd member on each host"},
     {"yes", 'y', NULL, OPT_YES, AT(yes), "do not ask"},
     {"takeover", 0, NULL, OPT_TAKEOVER, AT(takeover),
      "take over from the daemon that runs, without a pause"},
@@ -109,6 +114,14 @@ static int cli_help(const struct cli *cli);
 static int cli_version(const struct cli *cli);
 
 static const struct command commands[] = {
+    {"init", "HOST...", 1, CLI_ARGS_MAX,
+     OPT_CONFIG | OPT_CLUSTER | OPT_CLIENTS | OPT_MEMBERS | OPT_DRY_RUN | OPT_YES, cli_init,
+     "set up a cluster from a running primary. It prints a plan and asks; --yes also allows a "
+     "restart of the primary.\n"
+     "A HOST may be HOST:PORT. The first is the primary, and the others are replicas or empty. "
+     "init logs in to them by ssh.\n"
+     "For a managed service, name the primary by its administrator's connection string: init then "
+     "uses only SQL"},
     {"serve", "[CONNINFO]", 0, 1, OPT_CONFIG | OPT_SET | OPT_TAKEOVER | OPT_CRASH_AT, cli_serve,
      "run the daemon in the foreground. With CONNINFO (many hosts) and no file it needs no "
      "configuration: it listens on "

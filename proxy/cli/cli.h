@@ -20,7 +20,7 @@ enum cli_exit {
     CLI_WAITING = 6, /* status: there is no primary, or something is paused */
 };
 
-enum { CLI_ARGS_MAX = 4 };
+enum { CLI_ARGS_MAX = 16 };
 
 struct cli {
     const char *sets[CONF_SETS_MAX];
@@ -34,10 +34,11 @@ struct cli {
     const char *cluster;  /* --cluster NAME */
     const char *database; /* --database NAME */
     const char *user;     /* --user NAME */
+    const char *clients;  /* --clients NETWORK */
     const char *application, *address, *listener;
     bool tls, replication;
     int timeout_s; /* --timeout SECONDS; 0: the command's own */
-    bool dry_run, accept_data_loss, in_place, yes, live, takeover;
+    bool dry_run, accept_data_loss, in_place, yes, live, takeover, members;
     struct cli_style style; /* of stdout */
     int watch_s;            /* --watch: again after so many seconds; 0: once */
     bool wide, follow;
@@ -75,5 +76,10 @@ int cli_reload(const struct cli *cli);
 int cli_restart(const struct cli *cli);
 int cli_stop(const struct cli *cli);
 int cli_import(const struct cli *cli);
+int cli_init(const struct cli *cli);
+
+/* Rebuilds a node without asking, and prints each line of progress behind `indent`. Returns the exit
+ * code. */
+int cli_rebuild_node(const struct cli *cli, const char *node, const char *indent);
 
 #endif

@@ -14,21 +14,11 @@
 
 /* Commands that change something in the running daemon. */
 
-/* Asks a person, and nobody else: without a terminal the answer must come with --yes. */
 static bool confirmed(const struct cli *cli, const char *what)
 {
-    if (cli->yes)
-        return true;
-    if (!isatty(STDIN_FILENO)) {
-        fprintf(stderr, "tanist: %s: refused without --yes, as there is no terminal to ask at\n",
-                what);
-        return false;
-    }
-    fprintf(stderr, "%s: are you sure? [y/N] ", what);
-    char answer[16];
-    if (!fgets(answer, sizeof answer, stdin))
-        return false;
-    return strcmp(answer, "y\n") == 0 || strcmp(answer, "Y\n") == 0 || strcmp(answer, "yes\n") == 0;
+    char question[CLI_SQL_MAX + 16];
+    snprintf(question, sizeof question, "%s: are you sure?", what);
+    return cli_ask_user(cli, what, question);
 }
 
 /* Reports have one column and are text, not a table. */
@@ -186,31 +176,45 @@ int cli_adopt(const struct cli *cli)
     return change(cli, sql);
 }
 
+static struct strbuf rebuild_command(const struct cli *cli, const char *node, char sql[CLI_SQL_MAX])
+{
+    struct strbuf b = cluster_command(cli, "REBUILD", node, sql);
+    if (cli->in_place)
+        strbuf_adds(&b, " IN PLACE");
+    return b;
+}
+
 /* Each answer to WAIT is a line of progress, and the last one has none. */
-int cli_rebuild(const struct cli *cli)
+int cli_rebuild_node(const struct cli *cli, const char *node, const char *indent)
 {
     char sql[CLI_SQL_MAX];
     struct cli_conn *conn;
-    struct strbuf b = cluster_command(cli, "REBUILD", cli->args[0], sql);
-    if (cli->in_place)
-        strbuf_adds(&b, " IN PLACE");
-    if (!confirmed(cli, sql))
-        return CLI_REFUSED;
+    struct strbuf b = rebuild_command(cli, node, sql);
     int rc = cli_ask_connect(cli, &conn);
     for (bool first = true, more = true; rc == CLI_OK && more; first = false) {
         struct table *t = NULL;
         rc = cli_ask(cli, conn, sql, CLI_CHANGE_TIMEOUT_S, &t);
         more = t != NULL;
-        if (t)
+        if (t) {
+            fputs(indent, stdout);
             print_report(t);
+        }
         (void)fflush(stdout);
         table_free(t);
         if (first)
             strbuf_adds(&b, " WAIT");
     }
+    cli_conn_close(conn);
+    return rc;
+}
+
+int cli_rebuild(const struct cli *cli)
+{
+    char sql[CLI_SQL_MAX];
+    rebuild_command(cli, cli->args[0], sql);
+    const int rc = confirmed(cli, sql) ? cli_rebuild_node(cli, cli->args[0], "") : CLI_REFUSED;
     if (rc == CLI_OK)
         fputs("done: the new copy streams, and the old data is removed\n", stderr);
-    cli_conn_close(conn);
     return rc;
 }
 

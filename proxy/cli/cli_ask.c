@@ -33,6 +33,22 @@ int cli_ask_complain(const struct err *e, const char *hint)
     return exit_of(e);
 }
 
+bool cli_ask_user(const struct cli *cli, const char *what, const char *question)
+{
+    if (cli->yes)
+        return true;
+    if (!isatty(STDIN_FILENO)) {
+        fprintf(stderr, "tanist: %s: refused without --yes, as there is no terminal to ask at\n",
+                what);
+        return false;
+    }
+    fprintf(stderr, "%s [y/N] ", question);
+    char answer[16];
+    if (!fgets(answer, sizeof answer, stdin))
+        return false;
+    return strcmp(answer, "y\n") == 0 || strcmp(answer, "Y\n") == 0 || strcmp(answer, "yes\n") == 0;
+}
+
 int cli_ask_connect(const struct cli *cli, struct cli_conn **out)
 {
     static struct conf_diags diags; /* large */

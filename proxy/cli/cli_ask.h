@@ -3,6 +3,8 @@
 #ifndef TANIST_PROXY_CLI_ASK_H
 #define TANIST_PROXY_CLI_ASK_H
 
+#include <stdbool.h>
+
 #include "replication/base/attrs.h"
 
 struct cli;
@@ -19,5 +21,7 @@ int cli_ask(const struct cli *cli, struct cli_conn *conn, const char *sql, int d
             struct table **out) MUST_CHECK;
 /* Prints the error; returns the exit code that it means. */
 int cli_ask_complain(const struct err *e, const char *hint);
+/* Returns true if the user answers yes. Without a terminal, `what` is refused unless --yes is given. */
+bool cli_ask_user(const struct cli *cli, const char *what, const char *question) MUST_CHECK;
 
 #endif

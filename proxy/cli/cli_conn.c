@@ -64,8 +64,8 @@ static int cli_conn_failure(const PGconn *pg, struct err *e)
 {
     struct err said = {0};
     login_error_read(PQerrorMessage(pg), &said);
-    const bool refused =
-        strncmp(said.sqlstate, "28", 2) == 0 || strcmp(said.sqlstate, "42501") == 0;
+    const bool refused = strncmp(said.sqlstate, "28", 2) == 0 ||
+                         strcmp(said.sqlstate, "42501") == 0 || PQconnectionNeedsPassword(pg);
     const int rc = cli_conn_error(e, refused ? ERR_AUTH : ERR_IO, said.text);
     (void)str_copy(e->sqlstate, sizeof e->sqlstate, said.sqlstate);
     return rc;
@@ -220,6 +220,32 @@ int cli_conn_open_walsender(const struct repl_conf *repl, const struct node_conf
                             int timeout_s, struct cli_conn **out, struct err *e)
 {
     return cli_conn_open(start_node_login(repl, node, "true"), timeout_s, out, e);
+}
+
+/* libpq's message about a malformed string quotes it, password included. */
+int cli_conn_open_login(const struct cli_conn_login *login, int timeout_s, struct cli_conn **out,
+                        struct err *e)
+{
+    char port[16];
+    PQconninfoOption *parsed = PQconninfoParse(login->conninfo, NULL);
+    if (!parsed)
+        return err_set(e, ERR_INVALID, "the connection string is not valid");
+    PQconninfoFree(parsed);
+    snprintf(port, sizeof port, "%u", login->port);
+    const char *const keys[] = {"password", "dbname", "host", "port", "application_name", NULL};
+    const char *const values[] = {login->password,           login->conninfo, login->host,
+                                  login->port ? port : NULL, "tanist init",   NULL};
+    return cli_conn_open(PQconnectStartParams(keys, values, 1), timeout_s, out, e);
+}
+
+void cli_conn_option(const struct cli_conn *c, const char *keyword, char *out, size_t cap)
+{
+    PQconninfoOption *all = PQconninfo(c->pg);
+    out[0] = '\0';
+    for (const PQconninfoOption *o = all; o && o->keyword; o++)
+        if (o->val && strcmp(o->keyword, keyword) == 0)
+            (void)str_copy(out, cap, o->val);
+    PQconninfoFree(all);
 }
 
 void cli_conn_close(struct cli_conn *c)

@@ -3,6 +3,8 @@
 #ifndef TANIST_PROXY_CLI_CONN_H
 #define TANIST_PROXY_CLI_CONN_H
 
+#include <stddef.h>
+
 #include "replication/base/err.h"
 
 struct cli_conn;
@@ -22,6 +24,17 @@ int cli_conn_open_node(const struct repl_conf *repl, const struct node_conf *nod
 /* Does the same as a physical replication client. */
 int cli_conn_open_walsender(const struct repl_conf *repl, const struct node_conf *node,
                             int timeout_s, struct cli_conn **out, struct err *e) MUST_CHECK;
+/* A host and a port replace those of conninfo, and a password serves if conninfo has none. Each may be
+ * empty. */
+struct cli_conn_login {
+    const char *conninfo, *host, *password;
+    unsigned port;
+};
+/* Logs in to any server. ERR_AUTH without an SQLSTATE means that a password is needed. */
+int cli_conn_open_login(const struct cli_conn_login *login, int timeout_s, struct cli_conn **out,
+                        struct err *e) MUST_CHECK;
+/* Copies the value that the connection has for a keyword of libpq, or "". */
+void cli_conn_option(const struct cli_conn *c, const char *keyword, char *out, size_t cap);
 void cli_conn_close(struct cli_conn *c); /* NULL is fine */
 
 /* Runs one statement. *out is the rows (owned), or NULL if the statement has none. ERR_SERVER carries the SQLSTATE, and

@@ -1,0 +1,213 @@
+/* What `tanist init` asks of the daemon on this machine. */
+#include "cli_init.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <uv.h>
+
+#include "replication/base/bug.h"
+#include "replication/base/clock.h"
+#include "replication/base/table.h"
+#include "replication/service/etcd_check.h"
+#include "proxy/conf/proxy_conf.h"
+#include "cli_ask.h"
+#include "cli_conn.h"
+#include "cli_find.h"
+
+enum { POLL_MS = 100, ETCD_TIMEOUT_S = 30 };
+
+/* The configuration, and the daemon's answers. A table is NULL if the daemon has not answered. */
+struct daemon_view {
+    const struct init_facts *facts;
+    struct config *conf;
+    struct table *clusters, *nodes, *members;
+};
+
+/* Returns the configuration (owned). Its errors are left to the final check. */
+static struct config *load_own_conf(const struct cli_init *in)
+{
+    static struct conf_diags diags;
+    struct config *c = NULL;
+    memset(&diags, 0, sizeof diags);
+    const int rc = config_load_local(&in->cli.src, &c, &diags);
+    BUG_ON(rc != 0 && !c);
+    return c;
+}
+
+static struct table *show_table(struct cli_conn *conn, const char *sql)
+{
+    struct table *t = NULL;
+    struct err ignored = {0};
+    return cli_conn_query(conn, sql, CLI_SHOW_TIMEOUT_S, &t, &ignored) == 0 ? t : NULL;
+}
+
+static struct daemon_view view_daemon(const struct cli_init *in)
+{
+    struct daemon_view v = {.facts = &in->facts, .conf = load_own_conf(in)};
+    struct cli_conn *conn = NULL;
+    struct err ignored = {0};
+    if (cli_find_daemon(v.conf, CLI_SHOW_TIMEOUT_S, &conn, &ignored) == 0) {
+        v.clusters = show_table(conn, "SHOW CLUSTERS");
+        v.nodes = show_table(conn, "SHOW NODES");
+        v.members = show_table(conn, "SHOW MEMBERS");
+    }
+    cli_conn_close(conn);
+    return v;
+}
+
+static void release_view(struct daemon_view *v)
+{
+    table_free(v->clusters);
+    table_free(v->nodes);
+    table_free(v->members);
+    config_unref(v->conf);
+}
+
+static const char *cell_text(const struct table *t, int row, const char *column)
+{
+    const char *text = t && row < table_n_rows(t) ? table_value(t, row, column) : NULL;
+    return text ? text : "";
+}
+
+static int count_rows(const struct table *t, const char *column, const char *value)
+{
+    int n = 0;
+    for (int row = 0; t && row < table_n_rows(t); row++)
+        n += strcmp(cell_text(t, row, column), value) == 0;
+    return n;
+}
+
+static int count_known_hosts(const struct daemon_view *v)
+{
+    const struct table *t = v->nodes;
+    int n = 0;
+    for (const struct init_host *h = v->facts->hosts; h < v->facts->hosts + v->facts->n_hosts; h++)
+        for (int row = 0; t && row < table_n_rows(t); row++)
+            n += strcmp(cell_text(t, row, "node"), h->node) == 0 &&
+                 strcmp(cell_text(t, row, "host"), h->host) == 0 &&
+                 table_number(t, row, table_find(t, "port")) == h->port;
+    return n;
+}
+
+/* After an interruption the daemon may still run with the package's example. */
+static bool runs_example(const struct daemon_view *v)
+{
+    return table_n_rows(v->nodes) == 1 && count_rows(v->nodes, "host", "127.0.0.1") &&
+           count_rows(v->clusters, "mode", "manual") &&
+           v->conf->repl.failover.mode != FAILOVER_MANUAL;
+}
+
+enum init_daemon cli_init_daemon_state(const struct cli_init *in)
+{
+    struct daemon_view v = view_daemon(in);
+    const int known = count_known_hosts(&v);
+    enum init_daemon state = INIT_DAEMON_HAS_NODES;
+    if (known == 0 || runs_example(&v))
+        state = INIT_DAEMON_NONE;
+    else if (known < in->facts.n_hosts)
+        state = INIT_DAEMON_RUNS;
+    else if (v.members && table_n_rows(v.members) > 0)
+        state = INIT_DAEMON_MEMBER;
+    release_view(&v);
+    return state;
+}
+
+/* ---- Waiting. Each of these returns what is not ready yet, or NULL. ---- */
+
+static const char *lacks_primary(const struct daemon_view *v)
+{
+    if (count_known_hosts(v) < v->facts->n_hosts)
+        return "no daemon runs with these nodes";
+    return count_rows(v->clusters, "can_write", "yes") ? NULL
+                                                       : cell_text(v->clusters, 0, "write_because");
+}
+
+static const char *lacks_leader(const struct daemon_view *v)
+{
+    return count_rows(v->members, "decides", "t") ? lacks_primary(v) : "there is no leader";
+}
+
+static const char *lacks_safety(const struct daemon_view *v)
+{
+    const struct init_facts *f = v->facts;
+    const struct failover_conf *failover = &v->conf->repl.failover;
+    int members = 1;
+    if (lacks_primary(v) || failover->synchronous != REPL_QUORUM || init_facts_manager(f))
+        return lacks_primary(v);
+    for (const struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++) {
+        members += !h->machine.here;
+        if (!h->listed && !init_facts_in_cluster(f, h) &&
+            !init_facts_lists(cell_text(v->clusters, 0, "quorum"), h->node))
+            return "a new replica has not joined the quorum";
+    }
+    if (f->members && count_rows(v->members, "state", "following") < members)
+        return "not all tanists have joined";
+    return count_rows(v->clusters, "failover_safe", "yes")
+               ? NULL
+               : cell_text(v->clusters, 0, "safe_because");
+}
+
+static bool await_daemon(const struct cli_init *in,
+                         const char *(*lacks)(const struct daemon_view *))
+{
+    const usec_t deadline = clock_now(clock_real()) + CLI_CHANGE_TIMEOUT_S * USEC_PER_SEC;
+    for (;;) {
+        struct daemon_view v = view_daemon(in);
+        const char *missing = lacks(&v);
+        const bool ready = !missing, late = clock_now(clock_real()) >= deadline;
+        if (missing && late)
+            cli_init_fail("the cluster is not ready: %s. See tanist status", missing);
+        release_view(&v);
+        if (ready || late)
+            return ready;
+        uv_sleep(POLL_MS);
+    }
+}
+
+bool cli_init_daemon_await_ready(const struct cli_init *in)
+{
+    return await_daemon(in, lacks_safety);
+}
+
+/* ---- Changes ---- */
+
+bool cli_init_daemon_command(const struct cli_init *in, const char *command)
+{
+    struct cli_conn *conn = NULL;
+    struct table *t = NULL;
+    const bool done = cli_ask_connect(&in->cli, &conn) == CLI_OK &&
+                      cli_ask(&in->cli, conn, command, CLI_CHANGE_TIMEOUT_S, &t) == CLI_OK;
+    table_free(t);
+    cli_conn_close(conn);
+    return done;
+}
+
+bool cli_init_daemon_copy(const struct cli_init *in, const struct init_host *h)
+{
+    BUG_ON(init_facts_in_cluster(&in->facts, h));
+    return await_daemon(in, lacks_primary) &&
+           cli_rebuild_node(&in->cli, h->node, "      ") == CLI_OK;
+}
+
+/* A daemon that starts without its etcd would refuse logins. */
+static bool await_etcd(const struct cli_init *in)
+{
+    char *report = NULL;
+    size_t size = 0;
+    struct config *c = load_own_conf(in);
+    FILE *out = open_memstream(&report, &size);
+    BUG_ON(!out);
+    const int errors = etcd_check(&c->repl, ETCD_TIMEOUT_S, out);
+    if (fclose(out) == 0 && errors)
+        fputs(report, stderr);
+    free(report);
+    config_unref(c);
+    return !errors || cli_init_fail("etcd takes no writes. Check that the hosts reach each other "
+                                    "on the ports 2379 and 2380");
+}
+
+bool cli_init_daemon_join(const struct cli_init *in)
+{
+    return await_etcd(in) && await_daemon(in, lacks_primary) &&
+           cli_init_daemon_command(in, "RESTART") && await_daemon(in, lacks_leader);
+}

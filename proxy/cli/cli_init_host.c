@@ -1,0 +1,201 @@
+/* How `tanist init` works on a host: by the program hooks/setup, or by the administrator's connection. */
+#include "cli_init.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <grp.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "replication/base/bug.h"
+#include "replication/base/table.h"
+#include "proxy/core/init/init_files.h"
+#include "cli_ask.h"
+#include "cli_conn.h"
+#include "cli_text.h"
+
+enum { LINE_BYTES = 2048, NOT_STARTED = 127 };
+
+bool cli_init_fail(const char *fmt, ...)
+{
+    char text[LINE_BYTES];
+    struct strbuf b;
+    va_list ap;
+    strbuf_init(&b, text, sizeof text);
+    va_start(ap, fmt);
+    strbuf_vaddf(&b, fmt, ap);
+    va_end(ap);
+    fprintf(stderr, "tanist: %s\n", text);
+    return false;
+}
+
+static bool child_succeeds(pid_t pid)
+{
+    int status = 0;
+    if (pid < 0)
+        return cli_init_fail("cannot start a process: %s", strerror(errno));
+    while (waitpid(pid, &status, 0) < 0)
+        if (errno != EINTR)
+            return false;
+    return WIFEXITED(status) && WEXITSTATUS(status) == 0;
+}
+
+static _Noreturn void exit_unstarted(const char *program)
+{
+    dprintf(STDERR_FILENO, "cannot run %s: %s\n", program, strerror(errno));
+    _exit(NOT_STARTED);
+}
+
+/* ---- hooks/setup ---- */
+
+static void export_text(const char *name, const char *value)
+{
+    BUG_ON(setenv(name, value, 1) != 0);
+}
+
+static void export_number(const char *name, uint64_t value)
+{
+    char text[24];
+    (void)snprintf(text, sizeof text, "%llu", (unsigned long long)value);
+    export_text(name, value ? text : "");
+}
+
+/* Exports one text of each host; `member` is its offset in struct init_host. */
+static void export_list(const struct init_facts *f, const char *name, size_t member)
+{
+    char text[INIT_HOSTS_MAX * INIT_VALUE_MAX];
+    struct strbuf b;
+    strbuf_init(&b, text, sizeof text);
+    for (int i = 0; i < f->n_hosts; i++)
+        strbuf_addf(&b, "%s%s", i ? " " : "", (const char *)&f->hosts[i] + member);
+    export_text(name, text);
+}
+
+static void export_facts(const struct cli_init *in, const struct init_host *h)
+{
+    const struct init_facts *f = &in->facts;
+    char hba[INIT_FILES_TEXT_MAX];
+    struct strbuf b;
+    strbuf_init(&b, hba, sizeof hba);
+    init_files_hba(f, &b);
+    export_text("TANIST_HBA", hba);
+    export_text("TANIST_HOST", h->host);
+    export_number("TANIST_PORT", h->port);
+    export_text("TANIST_CONF_FILE", f->path);
+    export_text("TANIST_OWNER", in->owner);
+    export_list(f, "TANIST_HOSTS", offsetof(struct init_host, host));
+    export_list(f, "TANIST_ADDRESSES", offsetof(struct init_host, address));
+    export_number("TANIST_MAJOR", f->hosts[0].server.major);
+    export_text("TANIST_CLUSTER", f->hosts[0].machine.cluster);
+}
+
+static const char *value_behind(const char *line, const char *prefix)
+{
+    return slice_starts(slice_of(line), prefix) ? line + strlen(prefix) : NULL;
+}
+
+/* Takes the facts, and prints what is meant for the user. Free text explains only a failure. */
+static void read_report(FILE *output, struct init_host *h, bool failed, char error[LINE_BYTES])
+{
+    const char *place = *h->host ? h->host : "this machine", *value;
+    char line[LINE_BYTES];
+    rewind(output);
+    while (fgets(line, sizeof line, output)) {
+        line[strcspn(line, "\r\n")] = '\0';
+        init_facts_take(h, line);
+        if ((value = value_behind(line, "tanist: warning=")))
+            fprintf(stderr, "warning: %s: %s\n", place, value);
+        else if ((value = value_behind(line, "tanist: todo=")))
+            cli_text_printf(stdout, "    Left for you, on %s:\n      %s\n", place, value);
+        else if (!*error && (value = value_behind(line, "tanist: error=")))
+            (void)str_copy(error, LINE_BYTES, value);
+        else if (failed && !value_behind(line, "tanist: "))
+            fprintf(stderr, "%s\n", line);
+    }
+}
+
+/* Unlike the daemon's hooks, the program stays in our process group, so that ssh can ask at the
+ * terminal and Ctrl-C ends both. It writes to a file, because a server that it starts could keep a
+ * pipe open. */
+bool cli_init_action(struct cli_init *in, struct init_host *h, const char *action, const char *text)
+{
+    char program[INIT_PATH_MAX + 8], error[LINE_BYTES] = "";
+    const int fd = memfd_create("setup", MFD_CLOEXEC);
+    FILE *output = fd < 0 ? NULL : fdopen(fd, "a+");
+    if (!output)
+        return cli_init_fail("cannot make a temporary file: %s", strerror(errno));
+    (void)snprintf(program, sizeof program, "%s/setup", in->facts.hooks);
+    const pid_t pid = fork();
+    if (pid == 0) {
+        export_facts(in, h);
+        export_text("TANIST_ACTION", action);
+        export_text("TANIST_TEXT", text);
+        if (dup2(open("/dev/null", O_RDONLY | O_CLOEXEC), STDIN_FILENO) >= 0 &&
+            dup2(fd, STDOUT_FILENO) >= 0 && dup2(fd, STDERR_FILENO) >= 0)
+            execl(program, program, (char *)NULL);
+        exit_unstarted(program);
+    }
+    const bool done = child_succeeds(pid);
+    read_report(output, h, !done, error);
+    (void)fclose(output);
+    if (done)
+        return true;
+    if (!*error)
+        (void)snprintf(error, sizeof error, "the action %s of %s failed", action, program);
+    return strstr(error, h->host) ? cli_init_fail("%s", error)
+                                  : cli_init_fail("%s: %s", h->host, error);
+}
+
+/* ---- Connections ---- */
+
+bool cli_init_sql(struct cli_init *in, struct init_host *h, const char *sql)
+{
+    struct table *rows = NULL;
+    struct err e = {0};
+    BUG_ON(h == &in->facts.local);
+    if (!in->facts.sql_only)
+        return cli_init_action(in, h, "sql", sql);
+    if (cli_conn_query(in->admin[h - in->facts.hosts], sql, CLI_CHANGE_TIMEOUT_S, &rows, &e) != 0)
+        return cli_init_fail("%s: %s", h->host, e.text);
+    for (int row = 0; rows && row < table_n_rows(rows); row++)
+        if (table_get(rows, row, 0))
+            init_facts_take(h, table_get(rows, row, 0));
+    table_free(rows);
+    return true;
+}
+
+int cli_init_try_login(const struct cli_init *in, const struct init_host *h, struct err *e)
+{
+    char monitor[INIT_FILES_TEXT_MAX];
+    struct strbuf b;
+    struct cli_conn *conn = NULL;
+    strbuf_init(&b, monitor, sizeof monitor);
+    init_files_monitor(&in->facts, &b);
+    const struct cli_conn_login login = {.conninfo = monitor, .host = h->host, .port = h->port};
+    const int rc = cli_conn_open_login(&login, CLI_INIT_LOGIN_TIMEOUT_S, &conn, e);
+    cli_conn_close(conn);
+    return rc;
+}
+
+static bool become_owner(const struct cli_init *in)
+{
+    if (in->uid == geteuid())
+        return true;
+    export_text("HOME", in->owner_home);
+    return unsetenv("SSH_AUTH_SOCK") == 0 && chdir("/") == 0 &&
+           initgroups(in->owner, in->gid) == 0 && setgid(in->gid) == 0 && setuid(in->uid) == 0;
+}
+
+bool cli_init_check(const struct cli_init *in)
+{
+    const pid_t pid = fork();
+    if (pid == 0) {
+        if (become_owner(in))
+            execl(in->program, in->program, "check", "--live", "-c", in->facts.path, (char *)NULL);
+        exit_unstarted(in->program);
+    }
+    return child_succeeds(pid) || cli_init_fail("the check has found the errors above");
+}
