@@ -78,6 +78,12 @@ action_check() {
 action_stop() {
     if has_data; then
         read_control
+        if [[ ${given[COPY]} ]] && runs && is_fresh "${given[SYSTEM_ID]}"; then
+            read_primary
+            expect_copy_works
+            halt INT
+            read_control
+        fi
         if is_unused "${given[SYSTEM_ID]}"; then say state stopped && return; fi
         expect_cluster "${given[SYSTEM_ID]}" "${given[TIMELINE]}"
     fi
@@ -216,6 +222,7 @@ replace_data() {
     list_mounts
     expect_replaceable
     expect_copy_works
+    expect_config_works
     if [[ $used ]] && was_primary; then retire; fi
     reserve_wal
     # Where that WAL has no room, this fails before hours of copying.

@@ -4,6 +4,7 @@
 set -euo pipefail
 shopt -s nullglob dotglob
 
+# shellcheck disable=SC2034 # setup does not use all of them
 readonly NEEDS_COPY=65 AGAIN=75 REFUSED=77 KEPT_WAL_MAX=5
 readonly BARRED='# tanist has not finished a rewind'
 declare -A given=() option=() control=()

@@ -45,16 +45,10 @@ can_copy() {
 
 # Refuses what would let the copy fail. It changes nothing, so it can run before the node is stopped.
 expect_copy_works() {
+    expect_same_programs
     can_copy || fail "$REFUSED" "$REPLY"
     need_streaming
     expect_readable '^[.]/pg_(wal|tblspc)$'
-}
-
-# is_unused SYSTEM: another cluster than that one, stopped and as initdb left it, as where Debian's package was just installed. The first
-# object of a user gets the OID 16384.
-is_unused() {
-    [[ $1 && ${control[Database system identifier]} != "$1" && ${control[Database cluster state]} == 'shut down' ]] &&
-        [[ ${control[Latest checkpoints NextOID]} -lt 16384 ]] && ! runs
 }
 
 copy_primary() {
@@ -93,6 +87,7 @@ prepare_copy() {
     if [[ ! -f $config && -f $new/postgresql.conf ]]; then echo "port = ${given[PORT]}" >>"$new/postgresql.conf"; fi
     follow "$new"
     long_step swap logged "$work/sync.log" "$bin/initdb" --sync-only -D "$new"
+    bring_config "$new"
 }
 
 # Begins by moving the data directory away and ends by moving its copy in, so no server starts on a mixture. Can be repeated.

@@ -1,15 +1,16 @@
 # The primary as the node sees it: how to stream from it, and whether it has really replaced the node.
 # shellcheck shell=bash
 
-# Sets `primary_system` and `primary_timeline`, from the primary itself: the caller may have lost the lead since it looked.
+# Sets `primary_system`, `primary_major` and `primary_timeline`, from the primary itself: the caller may have lost the lead since it looked.
 read_primary() {
     local row fenced
     [[ ${given[NEW_HOST]} && ${given[NEW_PORT]} ]] || fail "$REFUSED" "${given[ACTION]} needs TANIST_NEW_HOST and TANIST_NEW_PORT"
     primary=${given[NEW_HOST]}:${given[NEW_PORT]}
     row=$(sql "SELECT system_identifier, CASE WHEN NOT pg_is_in_recovery() THEN left(pg_walfile_name(pg_current_wal_lsn()), 8) END,
-        EXISTS (SELECT FROM pg_settings WHERE name = 'default_transaction_read_only' AND setting = 'on' AND sourcefile ~ 'auto[.]conf$')
+        EXISTS (SELECT FROM pg_settings WHERE name = 'default_transaction_read_only' AND setting = 'on' AND sourcefile ~ 'auto[.]conf$'),
+        current_setting('server_version_num')::int / 10000
         FROM pg_control_system()" 2>&1) || fail "$AGAIN" "the node cannot log in to $primary. Check pg_hba.conf there, or set SOURCE: $row"
-    IFS='|' read -r primary_system primary_timeline fenced <<<"${row##*$'\n'}"
+    IFS='|' read -r primary_system primary_timeline fenced primary_major <<<"${row##*$'\n'}"
     [[ ${given[SYSTEM_ID]:-$primary_system} == "$primary_system" ]] || fail "$REFUSED" "from the node, $primary is a server of another cluster"
     [[ ${given[ACTION]} != check ]] || return 0
     [[ $primary_timeline && $fenced == f ]] || fail "$AGAIN" "$primary is in recovery or fenced, so it is not the primary"

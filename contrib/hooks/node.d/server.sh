@@ -1,5 +1,5 @@
 # The node's server: where its files are, whether it runs, and how it stops and starts.
-# shellcheck shell=bash
+# shellcheck shell=bash disable=SC2034 # setup does not use all variables
 
 # ---- Where things are ----
 
@@ -72,6 +72,7 @@ locate() {
     data=${given[DATADIR]-}
     [[ $data || ${given[ACTION]} != stop ]] || find_by_socket
     [[ $data && ${given[ACTION]} == stop ]] || find_debian_cluster
+    [[ $data ]] || create_first_cluster
     [[ $data ]] || fail "$REFUSED" "no Debian cluster has a valid configuration with port ${given[PORT]}. Make one with pg_createcluster, or set DATADIR"
     [[ $data == /?* && $data != *$'\n'* ]] || fail "$REFUSED" "DATADIR must be an absolute path"
     if cd -P "$data" 2>/dev/null; then data=$PWD; else data=$(realpath -m "$data"); fi
@@ -83,6 +84,10 @@ locate() {
     [[ -x $bin/pg_controldata ]] || fail "$REFUSED" "$bin does not have PostgreSQL's programs. Set BINDIR"
     config=${given[CONFIG]:-${config:-$data/postgresql.conf}}
     [[ $config == /* ]] || fail "$REFUSED" "the path of $config is not absolute. Set CONFIG"
+    make_work_folder
+}
+
+make_work_folder() {
     work=$data.tanist
     [[ -d $work ]] || mkdir -p "$work" 2>/dev/null || { work=$HOME/.tanist/${data//\//_} && mkdir -p "$work"; }
 }
