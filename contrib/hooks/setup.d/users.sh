@@ -1,0 +1,73 @@
+# Calls of a function as another user, and files with an owner. Root leaves the folders of postgres and tanist to those users, because
+# a link there could lead to any file.
+# shellcheck shell=bash
+
+# shellcheck disable=SC2016 # the called shell expands it
+readonly READ_PROGRAM='eval "$(cat)"'
+declare -A fact=()
+PATH+=:/usr/sbin:/sbin
+umask 077
+cd / || exit 1
+
+# program_of FUNCTION [WORD...]: prints a program that calls it. Secrets travel in this text, never in a command line.
+program_of() {
+    printf '%s\n' "$library"
+    declare -p library given
+    printf '%q ' "$@"
+}
+
+# pass_on STATUS: ends with the status of a call that has reported its error.
+pass_on() {
+    reported=yes
+    exit "$1"
+}
+
+# run_as USER COMMAND...: a caller other than root stays who it is.
+run_as() {
+    if ((EUID == 0)) && [[ $1 != root ]]; then runuser -u "$1" -- "${@:2}"; else "${@:2}"; fi
+}
+
+# call_as USER FUNCTION [WORD...]
+call_as() { run_as "$1" bash -c "$READ_PROGRAM" < <(program_of "${@:2}") || pass_on $?; }
+as_postgres() { call_as postgres "$@"; }
+
+# collect CALL...: sets `collected` to the output of call_as or on_host, and fills `fact` from it.
+collect() {
+    local line status=0
+    collected=$("$@") || status=$?
+    ((status == 0)) || { printf '%s\n' "$collected" && pass_on "$status"; }
+    while IFS= read -r line; do
+        [[ ! $line =~ ^tanist:\ ([a-z_]+)=(.*) ]] || fact[${BASH_REMATCH[1]}]=${BASH_REMATCH[2]}
+    done <<<"$collected"
+}
+
+has_user() { id -u "$1" >/dev/null 2>&1; }
+has_program() { command -v "$1" >/dev/null; }
+has_systemd() { [[ -d /run/systemd/system ]]; }
+ssh_folder() { echo "$(getent passwd "$1" | cut -d : -f 6)/.ssh"; }
+make_folder() { (umask 022 && mkdir -p "$1"); }
+
+# put_file FILE OWNER MODE TEXT: all of it or nothing, durably.
+put_file() {
+    local new
+    make_folder "${1%/*}"
+    new=$(mktemp "${1%/*}/.tanist.XXXXXX")
+    printf '%s\n' "$4" >"$new"
+    chmod "$3" "$new"
+    ((EUID != 0)) || chown -h "$2:" "$new"
+    sync "$new"
+    mv -fT "$new" "$1"
+    sync "${1%/*}"
+}
+
+# add_lines FILE TEXT: appends the lines that the file lacks.
+add_lines() {
+    local line
+    [[ -e $1 ]] || : >"$1"
+    while IFS= read -r line; do
+        if [[ ! $line || $'\n'$(<"$1")$'\n' == *$'\n'"$line"$'\n'* ]]; then continue; fi
+        [[ ! $(tail -c 1 "$1") ]] || line=$'\n'$line
+        printf '%s\n' "$line" >>"$1"
+    done <<<"$2"
+    sync "$1" "${1%/*}"
+}
