@@ -118,8 +118,8 @@ static const char *lacks_primary(const struct daemon_view *v)
 {
     if (count_known_hosts(v) < v->facts->n_hosts)
         return "no daemon runs with these nodes";
-    return count_rows(v->clusters, "can_write", "yes") ? NULL
-                                                       : cell_text(v->clusters, 0, "write_because");
+    return count_rows(v->clusters, "can_write", "t") ? NULL
+                                                     : cell_text(v->clusters, 0, "write_because");
 }
 
 static const char *lacks_leader(const struct daemon_view *v)
@@ -142,7 +142,7 @@ static const char *lacks_safety(const struct daemon_view *v)
     }
     if (f->members && count_rows(v->members, "state", "following") < members)
         return "not all tanists have joined";
-    return count_rows(v->clusters, "failover_safe", "yes")
+    return count_rows(v->clusters, "failover_safe", "t")
                ? NULL
                : cell_text(v->clusters, 0, "safe_because");
 }
