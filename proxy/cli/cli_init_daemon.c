@@ -182,11 +182,23 @@ bool cli_init_daemon_command(const struct cli_init *in, const char *command)
     return done;
 }
 
+/* The copy that an interrupted run began may have ended since the plan was made. */
+static bool serves_reads(const struct cli_init *in, const struct init_host *h)
+{
+    struct daemon_view v = view_daemon(in);
+    bool serves = false;
+    for (int row = 0; v.nodes && row < table_n_rows(v.nodes); row++)
+        if (strcmp(cell_text(v.nodes, row, "node"), h->node) == 0)
+            serves = strcmp(cell_text(v.nodes, row, "readable"), "t") == 0;
+    release_view(&v);
+    return serves;
+}
+
 bool cli_init_daemon_copy(const struct cli_init *in, const struct init_host *h)
 {
     BUG_ON(init_facts_in_cluster(&in->facts, h));
     return await_daemon(in, lacks_primary) &&
-           cli_rebuild_node(&in->cli, h->node, "      ") == CLI_OK;
+           (serves_reads(in, h) || cli_rebuild_node(&in->cli, h->node, "      ") == CLI_OK);
 }
 
 /* A daemon that starts without its etcd would refuse logins. */

@@ -130,9 +130,15 @@ static bool replace_file(const char *path, const char *old, const char *added, s
 bool cli_init_read_password(struct cli_init *in)
 {
     char path[PATH_MAX], text[CLI_INIT_FILE_MAX], problem[INIT_PATH_MAX];
+    struct stat st;
     struct strbuf b;
     (void)snprintf(path, sizeof path, "%s/pgpass", in->facts.folder);
-    if (access(path, F_OK) == 0 && passfile_problem(path, problem, sizeof problem))
+    if (stat(path, &st) != 0)
+        return true;
+    if (st.st_uid != in->uid)
+        return cli_init_fail("%s must belong to the daemon's user. Run chown %s on it", path,
+                             in->owner);
+    if (passfile_problem(path, problem, sizeof problem))
         return cli_init_fail("%s", problem);
     if (!cli_init_read(path, text))
         return false;
