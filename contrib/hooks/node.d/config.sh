@@ -16,7 +16,7 @@ readonly BROUGHT='00-tanist-primary.conf' NAMED_FILES_MAX=100
 # ---- Files ----
 
 # Prints the standard input without comments and empty lines, and with single spaces.
-active_lines() { awk '{sub(/#.*/, ""); $1 = $1} NF'; }
+active_lines() { awk '{ sub(/#.*/, "") } NF { $1 = $1; print }'; }
 
 can_edit() { [[ (! -e $1 || -O $1) && -w $(dirname "$(realpath -m "$1")") ]]; }
 
