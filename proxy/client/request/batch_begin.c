@@ -93,12 +93,13 @@ static enum step_stop link_ready(struct client *c, struct scanned scanned)
         return STEP_RESTART;
     }
     /* A batch that has waited for the connection was classified again, perhaps by another catalog. */
-    if (c->reads.unconfirmed && !unconfirmed_allows(c, scanned)) {
+    const bool unconfirmed = c->reads.proof == PROOF_DEFERRED;
+    if (unconfirmed && !unconfirmed_allows(c, scanned)) {
         client_route_refuted(c);
         client_let_go(c);
         return STEP_RESTART;
     }
-    c->batch->confirmation = c->reads.unconfirmed ? BATCH_UNCONFIRMED : BATCH_CONFIRMED;
+    c->batch->confirmation = unconfirmed ? BATCH_UNCONFIRMED : BATCH_CONFIRMED;
     if (!session_claims(&c->session)) {
         phase_move(c, PHASE_PREPARING);
         return STEP_AWAITS_SERVER;
@@ -121,7 +122,7 @@ static enum step_stop link_ready(struct client *c, struct scanned scanned)
         return give_up(c, "cannot begin the transaction");
     if (scanned.end > 0 && (!scanned.flush || s->setups > 0) && client_retain(c, scanned.end))
         c->batch->retained_for_setup = scanned.flush;
-    else if (UNLIKELY(c->reads.unconfirmed))
+    else if (UNLIKELY(unconfirmed))
         return give_up(c, "no memory for the request");
     client_batch_starts(c, now, true);
     wait_reset(&c->session.lease.wait);

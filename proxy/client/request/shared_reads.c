@@ -212,7 +212,7 @@ static void account_request(struct client *c, usec_t sent_at)
     wait_reset(&c->session.lease.wait);
     input_inspect_anew(&c->input);
     c->batch->sent = BATCH_OPEN;
-    c->batch->confirmation = c->reads.unconfirmed ? BATCH_UNCONFIRMED : BATCH_CONFIRMED;
+    c->batch->confirmation = c->reads.proof == PROOF_DEFERRED ? BATCH_UNCONFIRMED : BATCH_CONFIRMED;
     phase_move(c, PHASE_SENT);
     client_aim(c);
     input_view(&c->input, request.p, request.n);

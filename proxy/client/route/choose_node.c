@@ -49,6 +49,7 @@ static struct demand_in demand_input(struct client *c, const struct eligible_in 
                               .force_replica = mode == ROUTE_REPLICA,
                               .retry = b->retry,
                               .level = level,
+                              .only_reads = !c->reads.has_written,
                               .session = &c->session.floor,
                               .cutoffs = fresh_reads_cutoffs(c, nodes),
                               .began = c->reads.began,
@@ -84,13 +85,14 @@ static struct route_time time_left(const struct client *c, usec_t now)
     const bool in_time = now < until, awaits_primary = until && c->route_reason == RR_SHOWN;
     const bool may_wait = until ? !awaits_primary : has_room && c->reads.wait > 0;
     const bool confirms_in_time = now < c->reads.confirm_by;
-    const usec_t replica_by = c->reads.awaits_position ? c->reads.began + c->reads.wait : until;
+    const usec_t replica_by =
+        c->reads.proof == PROOF_AWAITED ? c->reads.began + c->reads.wait : until;
     return (struct route_time){
         .for_replica = may_wait && (!until || now < replica_by),
         .wait = c->reads.wait,
         .primary_is_busy = c->reads.primary_is_busy,
         .for_position = may_wait && confirms_in_time,
-        .for_confirmation = !until && !c->reads.asks_first && confirms_in_time,
+        .for_confirmation = !until && confirms_in_time,
         .monotonic = monotonic_wait > 0,
         .for_primary = awaits_primary ? in_time : has_room && now < c->reads.began + monotonic_wait,
         .given_up = atomic_load_explicit(&c->w->proxy->given_up[cluster], memory_order_relaxed)};
@@ -202,10 +204,10 @@ static void wait_for_sample(struct client *c, const struct route_out *out, bool 
         reason = WAIT_REBALANCE;
         most = most < REBALANCE_WAIT ? most : REBALANCE_WAIT;
     }
-    if (!w->until || reason == WAIT_VISIBLE || pending || c->reads.awaits_position)
+    if (!w->until || reason == WAIT_VISIBLE || pending || c->reads.proof == PROOF_AWAITED)
         wait_set_until(w, c->reads.began + most);
     c->route_reason = (uint8_t)out->reason;
-    c->reads.awaits_position = pending;
+    c->reads.proof = pending ? PROOF_AWAITED : PROOF_NOT_NEEDED;
     client_wait(c, reason, QUEUE_SAMPLE);
 }
 
@@ -228,7 +230,7 @@ static struct route_out conclude(struct client *c, struct route_out out, bool pe
         return out;
     }
     c->route_reason = (uint8_t)out.reason;
-    c->reads.awaits_position = false;
+    c->reads.proof = PROOF_NOT_NEEDED;
     wait_set_until(&c->session.lease.wait, 0);
     if (out.want_sample)
         manager_want_sample(c->w->proxy->manager, c->group->cluster,
@@ -264,10 +266,8 @@ static void begin_routing(struct client *c, usec_t now)
     const usec_t usual = route_wait_for(waits, &c->reads.behind_since, now);
     c->reads.wait = route_wait_beside(usual, primary_delay(c));
     c->reads.primary_is_busy = c->reads.wait > usual;
-    if (!c->reads.refuted)
+    if (c->reads.proof != PROOF_FAILED)
         c->reads.confirm_by = now + route_wait_for_position(usual);
-    c->reads.asks_first |= c->reads.refuted || route_wait_is_strict(waits.usual);
-    c->reads.refuted = false;
     if (c->batch->read)
         fresh_reads_begin(c, arrival_of(c));
     else
@@ -285,7 +285,7 @@ bool client_route_waits(struct client *c, usec_t now)
     if (eligible_waits(&demand, &nodes, &eligible)) {
         fresh_reads_await(c, &nodes, &eligible);
         /* The wait for a position has another deadline than that for a replica. */
-        return c->reads.awaits_position == is_pending(&eligible);
+        return (c->reads.proof == PROOF_AWAITED) == is_pending(&eligible);
     }
     uint32_t load[TOPO_NODES_MAX];
     const struct choice_in loads = choice_input(c, &nodes, &eligible, load);
@@ -334,7 +334,7 @@ enum route_fit client_route_fit(struct client *c, usec_t asked_at)
 
 enum confirmation client_route_confirm(struct client *c, usec_t now)
 {
-    if (!c->reads.unconfirmed)
+    if (c->reads.proof == PROOF_NOT_NEEDED)
         return CONFIRM_YES;
     const enum cutoff_state state = fresh_reads_confirm(c, now);
     if (state == CUTOFF_MET)
@@ -344,33 +344,24 @@ enum confirmation client_route_confirm(struct client *c, usec_t now)
 
 void client_route_refuted(struct client *c)
 {
-    c->reads.refuted = true;
-}
-
-/* A session's position also rises by a read on the primary, and at level global by every read. */
-static enum route_reason reason_of_past(const struct client *c, enum route_reason reason,
-                                        bool pending)
-{
-    if (pending)
-        return c->reads.has_written ? reason : RR_POSITION;
-    if (client_route_level(c) == CONSISTENCY_GLOBAL)
-        return RR_RECENT;
-    return c->reads.has_written ? reason : RR_FLOOR;
+    c->reads.proof = PROOF_FAILED;
 }
 
 struct route_out client_route(struct client *c, bool asks_first)
 {
     BUG_ON(c->session.server != NULL);
     const usec_t now = worker_now();
-    c->reads.asks_first = asks_first;
     if (!c->session.lease.wait.until)
         begin_routing(c, now);
     else if (c->batch->read && !fresh_reads_cover_batch(c))
         fresh_reads_begin(c, arrival_of(c));
-    const struct eligible_in nodes = eligible_input(c, now, c->batch->read);
+    struct eligible_in nodes = eligible_input(c, now, c->batch->read);
     if (!nodes.topo)
         return conclude(
             c, (struct route_out){.kind = ROUTE_HOLD, .reason = RR_NO_WRITER, .node = -1}, false);
+    if (asks_first || c->reads.proof == PROOF_FAILED ||
+        route_wait_is_strict(c->group->rules.freshness_wait))
+        nodes.time.for_confirmation = false;
     struct demand_in batch = demand_input(c, &nodes);
     batch.locked = batch.read && replica_locks_divert(c);
     uint32_t load[TOPO_NODES_MAX];
@@ -380,9 +371,6 @@ struct route_out client_route(struct client *c, bool asks_first)
     const struct choice_in loads = choice_input(c, &nodes, &eligible, load);
     struct route_out out = choice_make(&demand, &eligible, &loads);
 
-    const bool pending = is_pending(&eligible);
-    if (out.reason == RR_DIRTY || out.reason == RR_FLOOR)
-        out.reason = reason_of_past(c, out.reason, pending);
     c->session.floor.met =
         out.reason == RR_READ && record_replica(c, &demand, nodes.topo, out.node);
     fresh_reads_record_past(c, &nodes, &eligible, &out);
@@ -390,7 +378,7 @@ struct route_out client_route(struct client *c, bool asks_first)
     if (!batch_sets_anywhere(c->batch))
         record_rebalance(c, &out, now);
     record_sticky_node(c, &out);
-    out = conclude(c, out, pending);
+    out = conclude(c, out, is_pending(&eligible));
     fresh_reads_routed(c, &nodes, &eligible, &out);
     return out;
 }

@@ -264,8 +264,8 @@ void fresh_reads_routed(struct client *c, const struct eligible_in *in, const st
     const struct topology *t = in->topo;
     struct reads *r = &c->reads;
     r->slot = SLOTS_NR;
-    r->unconfirmed = out->kind == ROUTE_TO_NODE && (e->unconfirmed & route_bit(out->node));
-    if (r->unconfirmed) {
+    if (out->kind == ROUTE_TO_NODE && (e->unconfirmed & route_bit(out->node))) {
+        r->proof = PROOF_DEFERRED;
         r->node = (int16_t)out->node;
         r->epoch = t->epoch;
         r->progress = out->node == t->writer ? (struct progress){.lsn = t->sample.visible_lsn}
@@ -282,7 +282,7 @@ void fresh_reads_routed(struct client *c, const struct eligible_in *in, const st
 enum cutoff_state fresh_reads_confirm(struct client *c, usec_t now)
 {
     struct reads *r = &c->reads;
-    BUG_ON(!r->unconfirmed);
+    BUG_ON(r->proof != PROOF_DEFERRED);
     const struct topology *t = worker_topo(c->w, c->group->cluster);
     BUG_ON(!t);
     if (t->epoch != r->epoch)
@@ -296,12 +296,14 @@ enum cutoff_state fresh_reads_confirm(struct client *c, usec_t now)
     const struct shortfall lacks = r->node == t->writer
                                        ? eligible_primary_shortfall(&d, &in, r->progress.lsn)
                                        : demand_of_replica(&d, t, r->node, &r->progress, &in.wal);
-    r->unconfirmed = lacks.commits.state != CUTOFF_MET;
     if (cutoff_is_pending(lacks.commits.state))
         fresh_reads_request(c, &lacks);
-    else if (!r->unconfirmed && r->node == t->writer)
+    if (lacks.commits.state != CUTOFF_MET)
+        return lacks.commits.state;
+    r->proof = PROOF_NOT_NEEDED;
+    if (r->node == t->writer)
         c->session.floor.seen_at = 0;
-    return lacks.commits.state;
+    return CUTOFF_MET;
 }
 
 /* -- records --------------------------------------------------------------------------------- */

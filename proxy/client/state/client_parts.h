@@ -138,6 +138,18 @@ struct client_answers {
     uint8_t commit_level;
 };
 
+/* How a routed read depends on the primary's position and the WAL stream. Each routing ends in one
+ * of the first three states. */
+enum read_proof {
+    PROOF_NOT_NEEDED = 0,
+    /* The read waits for them before it is sent. */
+    PROOF_AWAITED,
+    /* The read is sent at once, and its answer waits for them (recovery/unconfirmed.h). */
+    PROOF_DEFERRED,
+    /* They have not confirmed such a read, which is about to be routed again. */
+    PROOF_FAILED
+};
+
 /* The state of the session's routing, for choose_node.c. */
 struct reads {
     usec_t began;        /* The routing of the batch began then. */
@@ -167,14 +179,8 @@ struct reads {
     bool has_written;
     /* See struct route_time. */
     bool primary_is_busy;
-    /* The read's wait is for the primary's position or the WAL stream, and ends at confirm_by. */
-    bool awaits_position;
-    /* The batch could not run again, so it must not be routed as unconfirmed. */
-    bool asks_first;
-    /* The batch was routed as unconfirmed (recovery/unconfirmed.h), and is refuted at confirm_by. */
-    bool unconfirmed;
-    /* The batch is routed again because it was refuted. */
-    bool refuted;
+    enum read_proof proof;
+    /* The waits of PROOF_AWAITED and PROOF_DEFERRED end then. */
     usec_t confirm_by;
 };
 

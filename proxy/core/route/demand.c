@@ -26,6 +26,8 @@ struct demand demand_of(const struct demand_in *in)
                            .asks_for_primary = in->force_primary,
                            .replica_only = in->force_replica,
                            .follows_session = in->level >= CONSISTENCY_SESSION,
+                           .only_reads = in->only_reads,
+                           .is_global = in->level == CONSISTENCY_GLOBAL,
                            .session = in->session,
                            .cutoffs = in->cutoffs,
                            .bounded = max_lag > 0,
@@ -116,6 +118,16 @@ static void need_session(struct check *k, const struct demand *d, int node)
         need_sample(&k->lacks, RR_FLOOR);
 }
 
+/* A session's position also rises by a read on the primary, and at level global by every read. */
+static enum route_reason reason_of_past(const struct demand *d, const struct shortfall *s)
+{
+    if (cutoff_is_pending(s->commits.state))
+        return d->only_reads ? RR_POSITION : s->reason;
+    if (d->is_global)
+        return RR_RECENT;
+    return d->only_reads ? RR_FLOOR : s->reason;
+}
+
 struct shortfall demand_of_replica(const struct demand *d, const struct topology *t, int node,
                                    const struct progress *at, const struct wal_facts *wal)
 {
@@ -132,6 +144,8 @@ struct shortfall demand_of_replica(const struct demand *d, const struct topology
         need_session(&k, d, node);
     if (d->bounded && (at->flushed_at == 0 || at->flushed_at < d->oldest))
         need_sample(&k.lacks, RR_BOUND);
+    if (k.lacks.reason == RR_DIRTY || k.lacks.reason == RR_FLOOR)
+        k.lacks.reason = reason_of_past(d, &k.lacks);
     return k.lacks;
 }
 

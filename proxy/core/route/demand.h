@@ -27,6 +27,8 @@ struct demand_in {
     bool retry;
     /* DDL holds or waits for a table that the batch may read. */
     bool locked;
+    /* The session has never run a statement that may write. */
+    bool only_reads;
     enum consistency level;
     struct freshness *session;
     struct read_cutoffs cutoffs;
@@ -41,6 +43,8 @@ struct demand {
     bool asks_for_primary, replica_only;
     /* The batch must see what the session has written and read, if follows_session is set. */
     bool follows_session;
+    /* The session has only read, and its level is global. These affect nothing but the reason. */
+    bool only_reads, is_global;
     struct freshness *session;
     struct read_cutoffs cutoffs;
     /* It must see every commit before the moment `oldest`, if bounded is set. */
