@@ -72,8 +72,8 @@ static void test_decisions(void **state)
         struct read_cutoffs cutoffs;
         lsn_t last;
         usec_t delay_ms, wrote_at;
-        uint32_t on_replica;
-        bool busy, asks_first, unconfirmed;
+        uint32_t on_primary, on_replica;
+        bool busy, asks_first, unconfirmed, between_writes;
     } rows[] = {
         {REPLICA, RR_READ, FIT_SERVES, .cutoffs.peers_at = 15},
         {REPLICA, RR_READ, FIT_PENDING, .cutoffs.peers_at = 25, .unconfirmed = true},
@@ -93,6 +93,16 @@ static void test_decisions(void **state)
          .busy = true},
         {PRIMARY, RR_RECENT, FIT_UNWANTED, .cutoffs.streamed = 60, .last = 60, .delay_ms = 21,
          .busy = true},
+        {WAITS, RR_RECENT, FIT_PENDING, .cutoffs.tables.flushed_at = 25, .on_primary = 1},
+        {WAITS, RR_RECENT, FIT_PENDING, .cutoffs.tables.flushed_at = 25, .between_writes = true},
+        {PRIMARY, RR_RECENT, FIT_PENDING, .cutoffs.tables.flushed_at = 25, .between_writes = true,
+         .on_primary = 1},
+        {PRIMARY, RR_RECENT, FIT_BEHIND, .cutoffs.peers_at = 15, .last = 60, .between_writes = true,
+         .on_primary = 1},
+        {REPLICA, RR_READ, FIT_PENDING, .wrote_at = 25, .unconfirmed = true, .between_writes = true,
+         .on_primary = 1},
+        {WAITS, RR_DIRTY, FIT_PENDING, .wrote_at = 25, .asks_first = true, .between_writes = true,
+         .on_primary = 1},
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct freshness session = {.dirty = rows[i].wrote_at != 0,
@@ -100,7 +110,7 @@ static void test_decisions(void **state)
         const struct demand d = {
             .follows_session = true, .session = &session, .cutoffs = rows[i].cutoffs};
         const struct replay_delay delays[2] = {[1].expected = rows[i].delay_ms * USEC_PER_MS};
-        const uint32_t in_flight[2] = {0, rows[i].on_replica};
+        const uint32_t in_flight[2] = {rows[i].on_primary, rows[i].on_replica};
         const usec_t latency[2] = {0, 10 * USEC_PER_MS};
         struct eligible_in in = {.topo = &t,
                                  .time = {.for_replica = true,
@@ -109,6 +119,7 @@ static void test_decisions(void **state)
                                           .for_position = true,
                                           .for_confirmation = !rows[i].asks_first},
                                  .wal = {&asked, {.seen = 200, .last = rows[i].last}, 30},
+                                 .between_writes = rows[i].between_writes,
                                  .delays = delays,
                                  .in_flight = in_flight,
                                  .latency = latency,
@@ -173,12 +184,29 @@ static void test_short_wait_bounds_the_position(void **state)
     assert_int_equal(route_wait_for_position(USEC_PER_SEC), USEC_PER_SEC);
 }
 
+static void test_session_writes_often(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *transactions;
+        bool often;
+    } rows[] = {{"", false},        {"wrwrw", false},         {"wrwrwrw", true},
+                {"wwrrwwrr", true}, {"wrrwrrwrrwrrw", false}, {"wwwwwwwwrrrrr", false}};
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        uint8_t recent = 0;
+        for (const char *p = rows[i].transactions; *p; p++)
+            route_note_transaction(&recent, *p == 'w');
+        assert_int_equal(route_writes_often(recent), rows[i].often);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_rule),
         cmocka_unit_test(test_late_stream_is_not_awaited),
         cmocka_unit_test(test_decisions),
+        cmocka_unit_test(test_session_writes_often),
         cmocka_unit_test(test_short_wait_bounds_the_position),
         cmocka_unit_test(test_busy_primary_prolongs_the_wait),
         cmocka_unit_test(test_delay_follows_the_replica),

@@ -17,6 +17,7 @@
 #include "send_message.h"
 #include "proxy/client/state/server_lease.h"
 #include "proxy/client/state/shared_queue.h"
+#include "proxy/client/state/statement_costs.h"
 
 /* A request searches this many queues for one that it can join, newest first. */
 enum { SEARCH_MAX = 16 };
@@ -111,9 +112,8 @@ bool shared_reads_join(struct client *c, struct pool *p, size_t end)
     if (c->activity.runs_alone || c->shared || end != c->input.view_n || !is_lone_read(c) ||
         !needs_nothing(c))
         return false;
-    const struct share_history *h = statements_sharing(&c->w->costs, c->batch->cost);
-    if (!h || !(share_history_allows(h) || UNLIKELY(c->w->proxy->shares_at_once)) ||
-        !share_request_read(c->input.view, end, &request))
+    const struct share_history *h = cost_short_calls(c);
+    if (!h || !share_request_read(c->input.view, end, &request))
         return false;
     /* Without a check of the database's code, each change of session needs a reset. The demand for checks is counted
      * when the read is sent, or here if it cannot be. */

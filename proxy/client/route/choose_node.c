@@ -486,6 +486,8 @@ void client_route_settle(struct client *c, const struct server *s, usec_t now)
     } else if (c->reads.saw_data) {
         freshness_primary(&c->session.floor, client_async_anywhere(c), now);
     }
+    if (c->reads.saw_data)
+        route_note_transaction(&c->reads.recent_writes, !c->on_replica && !c->batch->read);
     c->reads.saw_data = false;
     if (c->batch->xid && c->batch->error == BATCH_FINE && t)
         freshness_wrote(&c->session.floor, t, c->batch->xid, c->batch->learned);

@@ -18,6 +18,7 @@
 #include "proxy/client/state/async_commits.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/state/route_options.h"
+#include "proxy/client/state/statement_costs.h"
 #include "proxy/client/state/track_writes.h"
 
 /* A worker reports reads that fall back at most once in this time. */
@@ -117,6 +118,15 @@ static bool is_harmless(const struct client *c)
            !slotset_has(&c->reads.tables.slots, SLOT_ANY_WRITE);
 }
 
+/* A freshness_wait above its default asks for replicas even where the wait does not pay. */
+static bool is_between_writes(const struct client *c)
+{
+    const struct batch *b = c->batch;
+    return route_writes_often(c->reads.recent_writes) && b->bits == CLASS_READ &&
+           b->n_statements == 1 && !c->session.deferred &&
+           c->group->rules.freshness_wait <= ROUTE_WAIT_DEFAULT && cost_short_calls(c);
+}
+
 static bool is_out_of_reach(enum route_reason obstacle)
 {
     return obstacle == RR_NO_WRITER || obstacle == RR_NO_WRITE_LEASE;
@@ -149,6 +159,7 @@ void fresh_reads_facts(struct client *c, struct eligible_in *in, bool is_read)
     if (f->dirty && !in->wal.commits.seen && client_route_level(c) == CONSISTENCY_SESSION)
         in->time.for_confirmation = false;
     in->harmless = is_harmless(c);
+    in->between_writes = is_between_writes(c);
 }
 
 struct read_cutoffs fresh_reads_cutoffs(const struct client *c, const struct eligible_in *in)

@@ -177,6 +177,8 @@ struct reads {
     bool saw_data;
     /* The session has run a statement that may write. */
     bool has_written;
+    /* See route_note_transaction. */
+    uint8_t recent_writes;
     /* See struct route_time. */
     bool primary_is_busy;
     enum read_proof proof;

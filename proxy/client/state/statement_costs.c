@@ -42,6 +42,12 @@ void cost_begin(struct client *c, const struct classification *k, struct slice s
                  sql.p);
 }
 
+const struct share_history *cost_short_calls(const struct client *c)
+{
+    const struct share_history *h = statements_sharing(&c->w->costs, c->batch->cost);
+    return h && (share_history_allows(h) || UNLIKELY(c->w->proxy->shares_at_once)) ? h : NULL;
+}
+
 static bool is_binary(const struct msg_bind_rest *r, unsigned i)
 {
     const unsigned at = r->n_formats == 1 ? 0 : i;

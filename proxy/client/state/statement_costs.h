@@ -14,6 +14,7 @@
 
 struct classification;
 struct client;
+struct share_history;
 
 /* A statement is about to run. */
 void cost_begin(struct client *c, const struct classification *k, struct slice sql);
@@ -24,6 +25,10 @@ void cost_end(struct client *c, usec_t now);
 /* Counts the reads of the batch that the linked server has answered, for SHOW READS. cost_end
  * includes this, so only a batch that continues on another node needs the call. */
 void cost_count_reads(struct client *c, usec_t now);
+
+/* Returns the recent calls of the inspected batch's last statement if they were short reads
+ * (core/route/sharing.h), or NULL. The result is borrowed for this event. */
+const struct share_history *cost_short_calls(const struct client *c);
 
 /* Returns true if the command tag of n bytes is that of a query. */
 static inline bool cost_is_select(const char *tag, size_t n)

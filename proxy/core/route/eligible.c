@@ -40,6 +40,19 @@ static bool is_busier_than_primary(const struct eligible_in *in, int node)
            in->latency[node] - in->latency[primary] > in->time.wait / 4;
 }
 
+/* A read between two writes sends the primary two queries in order to wait for a replica: one for
+ * the position of the first write, and one for what the second will see. A short read costs less
+ * than these. An idle primary has time for them. */
+static bool is_cheaper_on_primary(const struct demand *d, const struct eligible_in *in)
+{
+    const int primary = in->topo->writer;
+    if (!in->between_writes || d->replica_only || in->scope.n_groups || in->scope.only ||
+        eligible_primary_obstacle(in) != RR_NONE)
+        return false;
+    return in->in_flight && in->in_flight[primary] > 0 &&
+           !((in->full | in->avoid) & route_bit(primary));
+}
+
 /* Returns true if the replica is likely to get what it lacks in time, and the wait is worth it. */
 static bool wait_pays(const struct demand *d, const struct eligible_in *in, int node,
                       const struct cutoff_result *lacks)
@@ -83,13 +96,14 @@ static void add_replica(struct replicas *r, const struct demand *d, const struct
         r->unconfirmed |= state == CUTOFF_LIKELY ? bit : 0;
         return;
     }
-    const bool pays = !(in->avoid & bit) && wait_pays(d, in, node, &s.commits);
+    const bool is_wanted = state == CUTOFF_LIKELY || !is_cheaper_on_primary(d, in);
+    const bool pays = is_wanted && !(in->avoid & bit) && wait_pays(d, in, node, &s.commits);
     const bool needs_sample = r->least.needs_sample || (s.needs_sample && !s.commits.node_at);
     if (!r->least.reason || (pays == (r->awaited != 0) ? is_less(&s, &r->least) : pays))
         r->least = s;
     r->least.needs_sample = needs_sample;
     r->awaited |= pays ? bit : 0;
-    r->behind |= state == CUTOFF_BEHIND && s.commits.node_at ? bit : 0;
+    r->behind |= is_wanted && state == CUTOFF_BEHIND && s.commits.node_at ? bit : 0;
 }
 
 static struct replicas survey_among(const struct demand *d, const struct eligible_in *in,

@@ -54,6 +54,8 @@ struct eligible_in {
     bool barred;
     /* The batch may run twice on the primary, because it certainly has no effect. */
     bool harmless;
+    /* The batch is one short read, and its session writes at least as often as it reads. */
+    bool between_writes;
     /* The facts about the batch's tables. */
     struct wal_facts wal;
     /* Returns the commits to the tables that the session has read on replicas. Only a batch for the
@@ -88,7 +90,7 @@ struct eligible {
     bool want_sample;
     /* The answer of these nodes must be held until the demand is known to be met. */
     uint64_t unconfirmed;
-    /* The replicas that lack a flushed commit. */
+    /* The replicas that lack a flushed commit, and whose positions are worth asking for. */
     uint64_t behind;
     /* What the nearest replica lacks, if none is eligible, and what the primary does. */
     struct shortfall replica_lacks, primary_lacks;

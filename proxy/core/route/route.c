@@ -1,5 +1,7 @@
 #include "route.h"
 
+#include <limits.h>
+
 static const struct {
     const char *token, *text;
 } reasons[RR_NR] = {
@@ -53,6 +55,11 @@ void route_note_behind(const struct route_out *out, usec_t *behind_since, usec_t
         *behind_since = now;
 }
 
+bool route_writes_often(uint8_t recent_writes)
+{
+    return __builtin_popcount(recent_writes) >= CHAR_BIT / 2;
+}
+
 usec_t route_primary_delay(const struct topology *t, const uint32_t *in_flight,
                            const usec_t *latency)
 {
@@ -68,8 +75,7 @@ usec_t route_primary_delay(const struct topology *t, const uint32_t *in_flight,
 
 bool route_wait_is_strict(usec_t usual)
 {
-    enum { DEFAULT_WAIT = 20 * USEC_PER_MS };
-    return usual < DEFAULT_WAIT;
+    return usual < ROUTE_WAIT_DEFAULT;
 }
 
 usec_t route_wait_for_position(usec_t usual)

@@ -120,6 +120,17 @@ struct route_waits {
 void route_note_behind(const struct route_out *out, usec_t *behind_since, usec_t now);
 usec_t route_wait_for(struct route_waits waits, usec_t *behind_since, usec_t now);
 
+/* Adds a transaction to *recent_writes, which has a bit for each of a session's last eight. */
+static inline void route_note_transaction(uint8_t *recent_writes, bool wrote)
+{
+    *recent_writes = (uint8_t)(*recent_writes << 1 | wrote);
+}
+/* Returns true if at least half of those transactions wrote. */
+bool route_writes_often(uint8_t recent_writes);
+
+/* The default of freshness_wait. */
+enum { ROUTE_WAIT_DEFAULT = 20 * USEC_PER_MS };
+
 /* Returns how much longer a read takes on the primary than on the fastest readable replica, or 0
  * unless the primary also has more in flight. Both arrays are indexed by node. */
 usec_t route_primary_delay(const struct topology *t, const uint32_t *in_flight,

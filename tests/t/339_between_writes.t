@@ -1,0 +1,51 @@
+# A short read between two writes runs on a primary that is in use, because a wait for a replica would send more queries there.
+use strict;
+use warnings;
+use FindBin;
+use lib "$FindBin::RealBin/../lib";
+use TanistCluster;
+use Tanist;
+use TestEnv qw(eventually_ok);
+use PostgreSQL::Test::Utils qw(slurp_file);
+use List::Util qw(all);
+use Test::More;
+
+my $c = TanistCluster->new(replicas => 1, log_statement => 'all', conf => 'autovacuum = off');
+$c->sql('pg1', 'SET ROLE app; CREATE TABLE visit AS SELECT 0 AS n', 'app');
+$c->wait_catchup;
+
+# The switch makes every read count as short, which it is not on a busy machine.
+my $t = Tanist->new(cluster => $c, env => { TANIST_SHARE_AT_ONCE => 1 }, settings => { tanist => { workers => 1 } });
+$t->start;
+$t->wait_ready(catalog => 'app');
+my ($session, $other) = map { $t->wire } 1, 2;
+my $stale = 0;
+
+# Returns the node that has run the read.
+sub write_and_read
+{
+    my $written = $session->value('UPDATE visit SET n = n + 1 RETURNING n');
+    $stale++ if $session->value('TABLE visit') != $written;
+    return $session->value('SHOW tanist.node');
+}
+
+sub stays_on_primary_without_queries
+{
+    my @marks = map { -s $_->logfile } $c->nodes;
+    my $stays = all { write_and_read() eq 'pg1' } 1 .. 5;
+    my $log   = join '', map { slurp_file($_->logfile, shift @marks) } $c->nodes;
+    return $stays && $log !~ /AS SELECT pg_catalog[.]pg_(?:current_wal_flush|last_wal_replay)_lsn/;
+}
+
+# The default wait can be too short on a busy machine, and a sample can fall between a write and its read.
+write_and_read() for 1 .. 4;
+eventually_ok(sub { write_and_read() eq 'pg2' }, 'beside an idle primary, the read waits for the replica');
+
+$other->value($_) for 'BEGIN', 'SELECT txid_current()';
+eventually_ok(\&stays_on_primary_without_queries, 'a primary that is in use runs the reads, and no node is asked for its position');
+eventually_ok(sub { $session->value('TABLE visit'); $session->value('SHOW tanist.node') eq 'pg2' }, 'a session that stops writing returns to the replica');
+$other->value('COMMIT');
+
+is($stale, 0, 'every read has seen its write');
+$t->stop;
+done_testing();
