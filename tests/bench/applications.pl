@@ -1,8 +1,9 @@
 #!/usr/bin/perl
 # Real programs through two tanists at their defaults, with replicas 0, 50 and 300 ms behind: are their answers right, and do replicas do the reading?
 #
-#   make bench-applications ONLY='wrong|reads|transactions|pgbench|memory' LEVEL=session LAGS='0 50' COUNT=30 SECONDS=3 ROUNDS=8 TANISTS=2
+#   make bench-applications ONLY='idle|wrong|reads|transactions|pgbench|memory' LEVEL=session LAGS='0 50' COUNT=30 SECONDS=3 ROUNDS=8 TANISTS=2
 #
+# idle          The servers' time for tanist's own statements while each tanist has one client that sends nothing.
 # wrong         COUNT times, a program writes on one connection and needs the result on another, through the other tanist.
 # reads         A program reads for SECONDS, while pgbench writes 200 rows a second into the table `busy` through the other tanist.
 #               Nobody writes `quiet`.
@@ -11,6 +12,7 @@
 # memory        Growth of tanist's heap for each database in use, with its pool and catalog.
 #
 # The servers count the reads, and the time that they spend on planning and running tanist's own statements (pg_stat_statements).
+# That time is a share of the time of all statements, and is also given in milliseconds a second, summed over all nodes and tanists.
 # The programs are in applications/; they get PG*, BENCH_COUNT, BENCH_SECONDS,
 # and the port of the other tanist in BENCH_OTHER_PORT.
 use strict;
@@ -25,7 +27,7 @@ use Routes qw(wait_catalog);
 use IPC::Run ();
 use List::Util qw(max sum0);
 use Test::More;
-use Time::HiRes qw(time);
+use Time::HiRes qw(sleep time);
 
 alarm 0;
 my $only = $ENV{BENCH_ONLY} || '.';
@@ -120,13 +122,18 @@ sub wait_replicas
     return;
 }
 
-# The milliseconds of all nodes, by the sender and the text of a statement.
-my %server_ms;
+# Each part has its seconds, and the milliseconds of all nodes by the sender and the text of a statement.
+my (%part_seconds, %server_ms);
 
 # On pooled connections, tanist's statements are those that reset or qualify a function that no program here calls so.
 # Its BEGIN and COMMIT cannot be told from those of the programs.
 sub add_server_time
 {
+    my ($part, $code) = @_;
+    my $since = time;
+    $c->sql($_, 'SELECT pg_stat_statements_reset()') for $c->names;
+    $code->();
+    $part_seconds{$part} += time - $since;
     for my $row (map { split /\n/, $c->sql($_, <<'SQL') } $c->names) {
 SELECT CASE WHEN userid = 'tanist'::regrole THEN 'monitor'
         WHEN query ~ '^(DISCARD|RESET) |pg_catalog\.(txid_|set_config|current_setting|pg_settings|encode)' THEN 'pool' ELSE 'program' END,
@@ -134,30 +141,34 @@ SELECT CASE WHEN userid = 'tanist'::regrole THEN 'monitor'
 FROM pg_stat_statements WHERE userid IN ('app'::regrole, 'tanist'::regrole)
 SQL
         my ($sender, $ms, $text) = split /\|/, $row, 3;
-        $server_ms{$sender}{ $text =~ s/^PREPARE \S+ AS //r } += $ms;
+        $server_ms{$part}{$sender}{ $text =~ s/^PREPARE \S+ AS //r } += $ms;
     }
     return;
 }
 
 sub report_server_time
 {
-    my $all = sum0(map { values %$_ } values %server_ms);
-    my %own = map { %{ $server_ms{$_} // {} } } qw(monitor pool);
-    my $share = sub { my @ms = @_; sprintf '%.1f %%', 100 * sum0(@ms) / $all };
-    add_cell("servers' time for tanist's own statements", '<= 5 %', $share->(values %own));
-    add_cell('  for those on pooled connections', '', $share->(values %{ $server_ms{pool} // {} }));
-    note sprintf '%8s, %5.0f ms: %s', $share->($own{$_}), $own{$_}, $_ for grep { $own{$_} > $all / 200 } sort { $own{$b} <=> $own{$a} } keys %own;
-    %server_ms = ();
+    my @parts = @_;
+    my ($name, $elapsed) = (join(' and ', @parts), sum0(@part_seconds{@parts}));
+    my $ms_of = sub { my @senders = @_; sum0(map { values %{ $_ // {} } } map { @$_{@senders} } @server_ms{@parts}) };
+    my ($own, $all) = ($ms_of->(qw(monitor pool)), $ms_of->(qw(monitor pool program)));
+    if ($name ne 'idle') {
+        add_cell("$name: servers' time for tanist's own statements", '<= 5 %', sprintf '%.1f %%', 100 * $own / $all);
+        add_cell("$name: for those on pooled connections", '', sprintf '%.1f %%', 100 * $ms_of->('pool') / $all);
+    }
+    add_cell("$name: own statements, ms a second", '', sprintf '%.1f', $own / $elapsed);
+    return if @parts > 1;
+    my %ms = map { %{ $server_ms{$name}{$_} // {} } } qw(monitor pool);
+    note sprintf '%5.1f %%, %6.2f ms/s: %s', 100 * $ms{$_} / $all, $ms{$_} / $elapsed, $_
+      for grep { $ms{$_} > $own / 100 } sort { $ms{$b} <=> $ms{$a} } keys %ms;
     return;
 }
 
 # Runs a program, and returns which share of its reads of these tables (a regular expression) the replicas have run.
 sub share_on_replicas
 {
-    my ($t, $tables, @command) = @_;
-    $c->sql($_, 'SELECT pg_stat_statements_reset()') for $c->names;
-    run_program($t->port, @command);
-    add_server_time();
+    my ($t, $part, $tables, @command) = @_;
+    add_server_time($part, sub { run_program($t->port, @command) });
     my %reads = map { $_ => $c->sql($_, <<"SQL") } $c->names;
 SELECT coalesce(sum(calls), 0) FROM pg_stat_statements WHERE userid = 'app'::regrole AND query ~* '^\\s*select.*\\m($tables)\\M'
 SQL
@@ -166,6 +177,16 @@ SQL
 }
 
 # ---- The parts ----
+
+sub measure_idle
+{
+    my @clients = map { $_->wire('app') } @tanists;
+    wait_replicas(@tanists);
+    add_server_time('idle', sub { sleep 3 * $seconds });
+    report_server_time('idle');
+    $_->terminate for @clients;
+    return;
+}
 
 sub measure_wrong
 {
@@ -178,17 +199,18 @@ sub measure_wrong
     {
         my ($row, @command) = @$_;
         wait_replicas(@tanists);
-        add_cell($row, '0', run_program($t->port, @command));
+        add_server_time('wrong', sub { add_cell($row, '0', run_program($t->port, @command)) });
     }
+    report_server_time('wrong');
     return;
 }
 
 sub measure_reads
 {
     my ($t) = @_;
-    add_cell('on replicas: reads of a quiet table', '>= 95 %', share_on_replicas($t, 'quiet', @drivers, 'reads'));
-    add_cell('  in a session that began with a SET', '>= 95 %', share_on_replicas($t, 'quiet', @drivers, 'reads-after-set'));
-    add_cell('  in one that also reads the written table', '>= 95 %', share_on_replicas($t, 'quiet', @drivers, 'reads-both'));
+    add_cell('on replicas: reads of a quiet table', '>= 95 %', share_on_replicas($t, 'reads', 'quiet', @drivers, 'reads'));
+    add_cell('  in a session that began with a SET', '>= 95 %', share_on_replicas($t, 'reads', 'quiet', @drivers, 'reads-after-set'));
+    add_cell('  in one that also reads the written table', '>= 95 %', share_on_replicas($t, 'reads', 'quiet', @drivers, 'reads-both'));
     return;
 }
 
@@ -200,7 +222,7 @@ sub measure_transactions
         [ 'JDBC', @java ], [ 'Django admin, ATOMIC_REQUESTS', @django, 'browse' ])
     {
         my ($name, @command) = @$_;
-        add_cell("on replicas: transactions of $name", '>= 90 %', share_on_replicas($t, 'quiet|auth_\w+|django_\w+', @command));
+        add_cell("on replicas: transactions of $name", '>= 90 %', share_on_replicas($t, 'transactions', 'quiet|auth_\w+|django_\w+', @command));
     }
     return;
 }
@@ -249,7 +271,9 @@ sub measure_pgbench
         my $tps = sub {
             my ($which, $duration) = @_;
             $t->set(routing => consistency => $which eq 'default' ? $level : $which)->reload;
-            return (pgbench($t, qw(-n -c 16 -j 2 -T), $duration, @options) =~ /tps = ([\d.]+)/)[0];
+            my $output;
+            add_server_time("$name, $which", sub { $output = pgbench($t, qw(-n -c 16 -j 2 -T), $duration, @options) });
+            return ($output =~ /tps = ([\d.]+)/)[0];
         };
         wait_replicas($t);
         $tps->($_, 1) for qw(default session);
@@ -259,6 +283,7 @@ sub measure_pgbench
             push @ratios, $got{default} / $got{session};
         }
         add_cell("$name beside level session", '>= 0.95 x', mean_ratio(@ratios));
+        report_server_time("$name, default");
     }
     $t->set(routing => consistency => $level)->reload;
     return;
@@ -305,7 +330,9 @@ $c->wait_catchup;
 @tanists = map { start_tanist($level) } 1 .. $n_tanists;
 my $t = $tanists[0];
 my @insert = script($t, 'insert', "INSERT INTO busy (title) VALUES ('x');\n");
+measure_idle() if chosen('idle');
 for my $lag (@lags) {
+    %server_ms = %part_seconds = ();
     note "replicas $lag ms behind";
     $c->delay_replay($lag, @replicas);
     measure_wrong($t) if chosen('wrong');
@@ -321,7 +348,9 @@ for my $lag (@lags) {
             measure_transactions($t);
             $_->set('routing', transaction_reads => 'primary')->reload for @tanists;
         });
-    report_server_time();
+    my @parts = grep { chosen($_) } qw(reads transactions);
+    report_server_time($_) for @parts;
+    report_server_time(@parts) if @parts > 1;
 }
 $c->delay_replay(0, @replicas);
 my $mark = $t->log_offset;
