@@ -118,7 +118,7 @@ bool roles_wanted(const struct watch *k, usec_t now)
 /* Returns one column as an array of PostgreSQL, or NULL without memory. */
 static char *array_of(const struct table *t, int column)
 {
-    const int n = t ? table_n_rows(t) : 0;
+    const int n = table_n_rows(t);
     size_t room = 3;
     for (int i = 0; i < n; i++)
         room += 2 * strlen(table_get(t, i, column)) + 3;
@@ -142,13 +142,18 @@ bool roles_prepare(struct watch *k, struct query_spec *spec)
         s->run.pairs = s->wanted;
         s->wanted = NULL;
     }
+    s->run.defaults = atomic_load_explicit(&k->proxy->defaults, memory_order_relaxed);
+    if (!s->run.pairs) {
+        spec->sql = s->is_public ? roles_sql_fingerprint_public : roles_sql_fingerprint;
+        spec->repeated = true;
+        return true;
+    }
     for (int i = 0; i < 2; i++) {
         free(s->run.params[i]);
         spec->params[spec->n_params++] = s->run.params[i] = array_of(s->run.pairs, i);
     }
     if (s->is_public)
         spec->sql = roles_sql_public;
-    s->run.defaults = atomic_load_explicit(&k->proxy->defaults, memory_order_relaxed);
     return spec->params[0] && spec->params[1];
 }
 

@@ -65,6 +65,8 @@ struct roles {
 
 /* The second query reads pg_roles. It has no rows if pg_authid may be read. */
 extern const char roles_sql[], roles_sql_public[];
+/* These give only the first column, and take no parameters. */
+extern const char roles_sql_fingerprint[], roles_sql_fingerprint_public[];
 
 /* Any thread. Returns true if a query about roles would go to the primary. t may be NULL. */
 bool roles_primary_is_up(const struct topology *t);

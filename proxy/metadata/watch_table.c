@@ -4,12 +4,23 @@
 #include "lock_waits.h"
 #include "metadata.h"
 
+static bool keep_prepared(struct watch *k, struct query_spec *spec)
+{
+    (void)k;
+    spec->repeated = true;
+    return true;
+}
+
 /* clang-format off */
-EMBED_SQL(roles_sql, SQL_FILE("roles"));
-EMBED_SQL(roles_sql_public,
-          SQL_TEXT("WITH pg_authid AS NOT MATERIALIZED (") SQL_FILE("public_roles")
-          SQL_TEXT(") SELECT * FROM (") SQL_FILE("roles")
-          SQL_TEXT(") r WHERE NOT has_table_privilege('pg_authid', 'SELECT')"));
+#define ROLES SQL_TEXT("WITH seen AS (") SQL_FILE("roles_fingerprint") SQL_TEXT(")") SQL_FILE("roles")
+#define PUBLIC(query)                                                         \
+    SQL_TEXT("WITH pg_authid AS NOT MATERIALIZED (") SQL_FILE("public_roles") \
+    SQL_TEXT(") SELECT * FROM (") query                                       \
+    SQL_TEXT(") r WHERE NOT has_table_privilege('pg_authid', 'SELECT')")
+EMBED_SQL(roles_sql, ROLES);
+EMBED_SQL(roles_sql_public, PUBLIC(ROLES));
+EMBED_SQL(roles_sql_fingerprint, SQL_FILE("roles_fingerprint"));
+EMBED_SQL(roles_sql_fingerprint_public, PUBLIC(SQL_FILE("roles_fingerprint")));
 EMBED_SQL(password_settings_sql, SQL_FILE("password_settings"));
 EMBED_SQL(lock_waits_sql, SQL_FILE("blockers"));
 
@@ -34,6 +45,7 @@ const struct watch_row watch_table[WATCH_NR] = {
         .timeout = 2 * USEC_PER_SEC,
         .tick = server_hba_tick,
         .wanted = server_hba_wanted,
+        .prepare = keep_prepared,
         .parse = server_hba_parse,
         .done = server_hba_done,
         .check = {.name = "hba", .effect = "logins are refused"}},

@@ -138,6 +138,8 @@ struct table *fake_answers_rows(const struct query_spec *q)
         add_row(t, (const char *[]){FAKE_SERVER, "1", "1", "false", "160000", "true"}, 6);
     else if (q->sql == roles_sql || q->sql == roles_sql_public)
         add_roles(t, q->params[0], q->params[1]);
+    else if (q->sql == roles_sql_fingerprint || q->sql == roles_sql_fingerprint_public)
+        add_roles(t, "{}", "{}");
     else if (q->sql == catalog_sql_version || q->sql == catalog_sql_code)
         add_row(t, (const char *[]){version, "0/1000", version, version}, 4);
     else if (q->sql == catalog_sql_moved)

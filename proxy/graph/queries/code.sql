@@ -17,11 +17,12 @@ FROM (
     UNION ALL SELECT xmin FROM pg_catalog.pg_inherits
     UNION ALL SELECT (SELECT xmin FROM pg_catalog.pg_class WHERE oid = polrelid) FROM pg_catalog.pg_policy
     UNION ALL (SELECT xmin FROM pg_catalog.pg_class
-        WHERE relpersistence <> 't' AND relkind IN ('r', 'p', 'v', 'f', 'c') ORDER BY oid DESC LIMIT 1000)
+        WHERE oid >= 16384 AND relpersistence <> 't' AND relkind IN ('r', 'p', 'v', 'f', 'c')
+        ORDER BY oid DESC LIMIT 1000)
     UNION ALL (SELECT xmin FROM pg_catalog.pg_attrdef ORDER BY oid DESC LIMIT 1000)
     UNION ALL (SELECT xmin FROM pg_catalog.pg_trigger ORDER BY oid DESC LIMIT 1000)
-    UNION ALL SELECT xmin FROM (SELECT xmin, contype FROM pg_catalog.pg_constraint ORDER BY oid DESC LIMIT 1000) n
-        WHERE contype IN ('c', 'f')
-    UNION ALL SELECT xmin FROM (SELECT xmin, typtype FROM pg_catalog.pg_type ORDER BY oid DESC LIMIT 1000) n
-        WHERE typtype = 'd'
+    UNION ALL SELECT xmin FROM (SELECT xmin, contype FROM pg_catalog.pg_constraint WHERE oid >= 16384
+        ORDER BY oid DESC LIMIT 1000) n WHERE contype IN ('c', 'f')
+    UNION ALL SELECT xmin FROM (SELECT xmin, typtype FROM pg_catalog.pg_type WHERE oid >= 16384
+        ORDER BY oid DESC LIMIT 1000) n WHERE typtype = 'd'
 ) c(x)

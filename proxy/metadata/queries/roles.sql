@@ -1,15 +1,5 @@
--- $1 and $2 pair the names of databases and users, in hexadecimal; in psql, \bind {} {} gives none.
--- Each row has a fingerprint of the catalogs that decide logins, a pair, and its struct identity.
-WITH seen AS (
-    -- A changed row has another xmin. The load time stands for pg_hba.conf.
-    SELECT pg_is_in_recovery()::int || ':' || hashtextextended(concat_ws(' ', pg_conf_load_time(),
-        (SELECT concat(sum(hashtextextended(xmin::text, oid::int8)), ' ',
-            count(*) FILTER (WHERE rolvaliduntil < now())) FROM pg_authid),
-        (SELECT sum(hashtextextended(xmin::text, oid::int8)) FROM pg_database),
-        (SELECT sum(hashtextextended(xmin::text, setdatabase::int8 << 32 | setrole::int8))
-            FROM pg_db_role_setting),
-        (SELECT sum(hashtextextended(xmin::text, roleid::int8 << 32 | member::int8))
-            FROM pg_auth_members)), 0) AS fingerprint)
+-- $1 and $2 pair the names of databases and users, in hexadecimal. seen is roles_fingerprint.sql.
+-- Each row has that fingerprint, a pair, and its struct identity.
 SELECT fingerprint, p.d, p.u, coalesce(r.oid, 0),
     CASE WHEN r.oid IS NULL THEN 1 WHEN NOT r.rolcanlogin THEN 2 WHEN NOT may THEN 3 ELSE 0 END,
     -- A CONNECTION LIMIT above 0 decides no login. It bounds the pool.
