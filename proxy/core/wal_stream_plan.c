@@ -16,6 +16,9 @@ static const struct {
     [WAL_STREAM_UNUSED] = {.name = "unused",
                            .text = "there is no replica, or read_write_split is off"},
     [WAL_STREAM_NO_PRIMARY] = {.name = "no-primary", .text = "no primary answers"},
+    [WAL_STREAM_NO_POSITIONS] =
+        {.name = "no-positions",
+         .text = "the servers report no WAL positions, so all reads use the primary"},
     [WAL_STREAM_STARTING] = {.name = "starting", .text = "the stream is starting"},
     [WAL_STREAM_STREAMING] = {"streaming", NULL, 50 * USEC_PER_MS, 5 * USEC_PER_SEC},
     [WAL_STREAM_UNSUPPORTED] = {.name = "unsupported",

@@ -98,10 +98,14 @@ static void stop_unwanted_receiver(const struct proxy *p, int cluster)
 
 static enum wal_stream_state need_of(const struct proxy *p, int cluster)
 {
-    if (cluster >= p->conf->repl.n_clusters || !p->conf->routing.wal_stream)
+    if (cluster >= p->conf->repl.n_clusters)
         return WAL_STREAM_OFF;
-    return p->conf->routing.read_write_split ? wal_stream_need(publish_current(p->publish, cluster))
-                                             : WAL_STREAM_UNUSED;
+    const struct topology *t = publish_current(p->publish, cluster);
+    if (t && t->no_positions)
+        return WAL_STREAM_NO_POSITIONS;
+    if (!p->conf->routing.wal_stream)
+        return WAL_STREAM_OFF;
+    return p->conf->routing.read_write_split ? wal_stream_need(t) : WAL_STREAM_UNUSED;
 }
 
 static uint64_t target_of(const struct proxy *p, int cluster)

@@ -11,6 +11,14 @@ static bool follows(const struct cluster *c)
     return c->policy.decide.mode == FAILOVER_FOLLOW;
 }
 
+static void begin_following(struct cluster *c)
+{
+    c->policy.decide.mode = FAILOVER_FOLLOW;
+    /* A run probes its candidate before it promotes, so a sign there still stops it. */
+    if (failover_running(&c->failover))
+        (void)cluster_failover_cancel(c);
+}
+
 void cluster_respect_manager(struct cluster *c, const struct view_node *n,
                              const struct node_conf *conf)
 {
@@ -18,16 +26,20 @@ void cluster_respect_manager(struct cluster *c, const struct view_node *n,
     /* A found node may belong to another cluster. */
     if (n->found && n->obs.system_identifier != c->memory.system_identifier)
         return;
+    if (n->seen && n->obs.no_positions && !follows(c)) {
+        LOG_AT(LOG_WARNING, "cluster.managed",
+               LOG_KV({"cluster", c->conf.name}, {"node", n->name},
+                      {"manager", manager[0] ? manager : "unknown"}),
+               "%s reports no WAL positions, so tanist only follows; set mode = follow", n->name);
+        begin_following(c);
+    }
     if (!manager[0] || c->failover_conf.ignore_manager || follows(c))
         return;
-    c->policy.decide.mode = FAILOVER_FOLLOW;
     log_event(LOG_WARNING, "cluster.managed",
               LOG_KV({"cluster", c->conf.name}, {"node", n->name}, {"manager", manager}), 3,
               "%s manages this cluster: tanist only follows (mode = follow; ignore_manager)",
               manager);
-    /* A run probes its candidate before it promotes, so a sign there still stops it. */
-    if (failover_running(&c->failover))
-        (void)cluster_failover_cancel(c);
+    begin_following(c);
 }
 
 void cluster_respect_found_primary(struct cluster *c)

@@ -165,7 +165,7 @@ static void take_sample(struct cluster *c, int i, const struct probe_sample *s)
             return;
         o->position_at = s->sent_at;
         o->replay_lsn = s->flush_or_replay;
-        /* Nothing had come yet: the start of a segment still says so (OBSERVE_SQL). */
+        /* Nothing had come yet: the start of a segment still says so (observe_wal.sql). */
         const bool streams = o->receive_lsn != 0 || s->insert_or_receive >= s->flush_or_replay;
         if (streams && s->insert_or_receive > o->receive_lsn)
             o->receive_lsn = s->insert_or_receive;

@@ -60,8 +60,8 @@ static enum topo_unreadable right_to_serve(enum topo_unreadable u)
 bool topology_same_rules(const struct topology *a, const struct topology *b)
 {
     if (a->writer != b->writer || a->holding != b->holding || a->n_nodes != b->n_nodes ||
-        a->timeline != b->timeline || a->system_identifier != b->system_identifier ||
-        strcmp(a->cluster, b->cluster) != 0)
+        a->no_positions != b->no_positions || a->timeline != b->timeline ||
+        a->system_identifier != b->system_identifier || strcmp(a->cluster, b->cluster) != 0)
         return false;
     for (int i = 0; i < a->n_nodes; i++) {
         const struct topo_node *x = &a->nodes[i], *y = &b->nodes[i];
@@ -170,6 +170,8 @@ static const struct {
     [READ_UNCHECKED] = {"unchecked", "was found by a name, and no primary has shown yet which "
                                      "system identifier is the cluster's"},
     [READ_LEAVING] = {"leaving", "is leaving: its host name no longer has its address"},
+    [READ_NO_POSITIONS] = {"no-positions",
+                           "serves no reads: without WAL positions, its lag is not known"},
     [READ_DRAINED] = {"drained", "was drained by the operator"},
     [READ_STARTING] = {"starting", "is starting up or shutting down"},
     [READ_EJECTED] = {"ejected", "was ejected: it does not answer as promptly as the others"},

@@ -51,6 +51,7 @@ enum topo_unreadable {
     READ_PROMOTED,      /* a primary on a newer timeline than the writer's */
     READ_UNCHECKED,     /* a found node, while the cluster's system identifier is not known */
     READ_LEAVING,       /* a found node whose address the name no longer has */
+    READ_NO_POSITIONS,  /* a replica, while topology.no_positions is set */
     READ_NR
 };
 
@@ -129,6 +130,8 @@ struct topology {
     uint32_t timeline; /* of the writer; the newest known when there is none */
     int16_t writer;    /* index into nodes, or TOPO_NO_WRITER: clients that need it are held */
     bool holding; /* a failover or switchover is under way: hold writers instead of failing them */
+    /* A node refuses the WAL functions, so no replica can be shown to have a commit. */
+    bool no_positions;
     uint16_t n_nodes;
     struct topo_sample sample;
     /* What synchronous_commit is at first: lines of role, database and value between tabs; an empty role or database is any.

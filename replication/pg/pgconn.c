@@ -16,7 +16,7 @@ struct pgconn_poll {
     int armed; /* events given to uv_poll_start, which costs two epoll_ctl each time; 0: stopped */
 };
 
-enum { GRACE_MS = 20, REPEATED_MAX = 8, REPEATED_NAME_MAX = 24, REPEATED_BYTES_MAX = 16384 };
+enum { GRACE_MS = 20, REPEATED_MAX = 16, REPEATED_NAME_MAX = 24, REPEATED_BYTES_MAX = 16384 };
 
 enum pgconn_state {
     PGCONN_STATE_NEW = 1,

@@ -17,6 +17,9 @@ EMBED_SQL(probe_sql_ended,
           SQL_TEXT("SELECT s.*, CASE WHEN r THEN (") SQL_FILE("first_ended")
           SQL_TEXT(") END FROM (") SQL_FILE("sample") SQL_TEXT(") s"));
 /* clang-format on */
+/* This sample still shows that the server runs, and in which role. */
+static const char SQL_NO_POSITIONS[] =
+    "SELECT pg_catalog.pg_is_in_recovery(), '0/0', NULL, NULL, NULL";
 enum { XIDS_TEXT_MAX = 4096 };
 
 /* The slots of a replica change seldom, and a failover probes it many times a second. */
@@ -196,6 +199,10 @@ static void on_slots(void *arg, const struct pgresult *r, const struct err *e,
 
 static void ask_slots(struct probe *p)
 {
+    if (p->result.obs.no_positions) {
+        take_config(p);
+        return;
+    }
     p->slots_at = p->result.slots.asked_at = clock_now(p->clock);
     probe_ask(p, observe_slots_sql(p->result.obs.server_version_num), PROBE_SLOTS, on_slots);
 }
@@ -236,17 +243,40 @@ static void on_beat(void *arg, const struct pgresult *r, const struct err *e, en
     probe_ask(p, OBSERVE_PEERS_SQL, PROBE_PEERS, on_peers);
 }
 
+static struct observe_parts parts_of(const struct probe *p)
+{
+    return (struct observe_parts){.wal = p->wal == PROBE_WAL_ALLOWED || p->wal == PROBE_WAL_RETRIED,
+                                  .settings = p->settings.outcome != OBSERVE_OK};
+}
+
+/* Moves p->wal by the outcome of a query. Returns true if the probe needs another, at most three times in a row. */
+static bool judge_wal_functions(struct probe *p, const struct err *e)
+{
+    static const struct {
+        enum probe_wal answered, refused;
+    } next[] = {
+        [PROBE_WAL_ALLOWED] = {PROBE_WAL_ALLOWED, PROBE_WAL_FAILED},
+        [PROBE_WAL_FAILED] = {PROBE_WAL_RETRIED, PROBE_WAL_ALLOWED},
+        [PROBE_WAL_RETRIED] = {PROBE_WAL_ALLOWED, PROBE_WAL_REFUSED},
+        [PROBE_WAL_REFUSED] = {PROBE_WAL_REFUSED, PROBE_WAL_ALLOWED},
+    };
+    const enum probe_wal was = p->wal;
+    /* The codes are object_not_in_prerequisite_state and feature_not_supported. */
+    const bool refused = p->control.state == PGCONTROL_IDLE &&
+                         (strcmp(e->sqlstate, "55000") == 0 || strcmp(e->sqlstate, "0A000") == 0);
+    p->wal = !e->code ? next[was].answered : refused ? next[was].refused : PROBE_WAL_ALLOWED;
+    return p->wal > was;
+}
+
 static void on_observed(void *arg, const struct pgresult *r, const struct err *e,
                         enum pgconn_fail fail)
 {
     struct probe *p = arg;
-    struct observation *o = &p->result.obs;
+    const struct observe_parts parts = parts_of(p);
+    struct observation o = p->settings;
     struct err pe = {0};
     const char *fields[OBSERVE_COLUMNS];
-    /* A promotion between two functions of the statement ("recovery is not in progress"): ask again. */
-    if (!r && strcmp(e->sqlstate, "55000") == 0 && p->control.state == PGCONTROL_IDLE &&
-        !p->retried) {
-        p->retried = true;
+    if (judge_wal_functions(p, e)) {
         probe_observe(p);
         return;
     }
@@ -259,11 +289,20 @@ static void on_observed(void *arg, const struct pgresult *r, const struct err *e
         probe_fail(p, &pe, OBSERVE_PROTOCOL);
         return;
     }
-    if (observe_parse(fields, row_of(r, 0, fields, OBSERVE_COLUMNS), o, &pe) != 0) {
+    if (observe_parse(fields, row_of(r, 0, fields, OBSERVE_COLUMNS), parts, &o, &pe) != 0) {
         probe_fail(p, &pe, OBSERVE_PROTOCOL);
         return;
     }
-    if (o->role != ROLE_PRIMARY) {
+    if (parts.settings) {
+        p->settings = o;
+    } else if (o.settings_version != p->settings.settings_version) {
+        p->settings.outcome = OBSERVE_NONE;
+        probe_observe(p);
+        return;
+    }
+    o.sent_at = p->result.obs.sent_at;
+    p->result.obs = o;
+    if (o.role != ROLE_PRIMARY) {
         if (!p->slots_at || clock_now(p->clock) - p->slots_at >= REPLICA_SLOTS_EVERY)
             ask_slots(p);
         else
@@ -289,7 +328,7 @@ static void probe_observe(void *arg)
 {
     struct probe *p = arg;
     p->result.obs.sent_at = clock_now(p->clock);
-    probe_ask(p, OBSERVE_SQL, PROBE_OBSERVING, on_observed);
+    probe_ask(p, observe_sql(parts_of(p)), PROBE_OBSERVING, on_observed);
 }
 
 static void on_lost(void *arg, const struct err *e)
@@ -337,6 +376,8 @@ static void probe_connect(struct probe *p)
     BUG_ON(!p->target->is_socket && !to.addr[0]);
     p->state = PROBE_CONNECTING;
     p->history_of = 0;
+    p->wal = PROBE_WAL_ALLOWED;
+    p->settings.outcome = OBSERVE_NONE;
     pgcontrol_connect(&p->control, &to, time_left(p));
     BUG_ON(p->control.state != PGCONTROL_CONNECTING);
 }
@@ -357,7 +398,6 @@ void probe_run(struct probe *p, usec_t timeout)
     p->result.peers.n = 0;
     observe_slots_clear(&p->result.slots, 0);
     p->tries = 0;
-    p->retried = false;
     if (p->control.state == PGCONTROL_IDLE)
         probe_observe(p);
     else
@@ -379,7 +419,7 @@ static bool take_row(struct probe_sample *s, const struct pgresult *r, bool aske
     }
     s->visible.sent_at = s->sent_at;
     s->visible.flush_lsn = s->flush_or_replay;
-    return snapshot && age && visible_parse(snapshot, age, &s->visible);
+    return !s->flush_or_replay || (snapshot && age && visible_parse(snapshot, age, &s->visible));
 }
 
 static void on_sampled(void *arg, const struct pgresult *r, const struct err *e,
@@ -408,7 +448,10 @@ bool probe_sample(struct probe *p, usec_t timeout, const struct probe_ask *ask)
     struct pgconn_query q = {.sql = ask->details ? probe_sql_details : probe_sql_plain,
                              .timeout = timeout,
                              .repeated = true};
-    p->asked = ask->runs && visible_ask(ask->runs, xids, sizeof(xids));
+    if (p->wal == PROBE_WAL_REFUSED)
+        q.sql = SQL_NO_POSITIONS;
+    p->asked =
+        p->wal != PROBE_WAL_REFUSED && ask->runs && visible_ask(ask->runs, xids, sizeof(xids));
     p->state = PROBE_SAMPLING;
     p->sample = (struct probe_sample){.sent_at = clock_now(p->clock)};
     if (p->asked) {

@@ -72,6 +72,10 @@ enum probe_state {
     PROBE_SAMPLING
 };
 
+/* What is known about the WAL functions on a connection. A promotion during a probe also makes one fail. So they count as refused
+ * only if the probe fails with them, succeeds without them, and fails with them again. */
+enum probe_wal { PROBE_WAL_ALLOWED = 0, PROBE_WAL_FAILED, PROBE_WAL_RETRIED, PROBE_WAL_REFUSED };
+
 struct probe {
     const struct clock *clock;
     struct probe_target *target; /* lends until probe_close */
@@ -83,7 +87,9 @@ struct probe {
         history_of; /* the timeline whose history was asked for over this connection; 0: none */
     struct timeline_history history; /* timeline 0: we may not read it */
     int tries;                       /* addresses tried by this connect */
-    bool retried;
+    enum probe_wal wal;
+    /* The last row with settings on this connection. Its outcome is OBSERVE_NONE while they must be read again. */
+    struct observation settings;
     /* When the slots were asked for last. */
     usec_t slots_at;
     /* The last answers on the node's configuration, however old. */

@@ -243,8 +243,11 @@ static void on_connected(void *arg)
     /* The operators of a user's database must not run as the monitor. In the monitor's own
          * database, auth_query may rely on the search_path. */
     static const char path[] = "SET search_path = pg_catalog;";
-    char sql[sizeof(path) + sizeof(greeting)];
-    snprintf(sql, sizeof(sql), "%s%s", l->has_dbname ? path : "", greeting);
+    static const char no_positions[] = "SET tanist.no_positions = on;";
+    const struct topology *t = &l->service->m->clusters[l->cluster]->topo;
+    char sql[sizeof(path) + sizeof(no_positions) + sizeof(greeting)];
+    snprintf(sql, sizeof(sql), "%s%s%s", l->has_dbname ? path : "",
+             t->no_positions ? no_positions : "", greeting);
     const struct pgconn_query q = {.sql = sql, .timeout = GREETING_MAX};
     l->connected_at = clock_now(l->service->m->clock);
     pgcontrol_query(&l->control, &q, on_greeted);
@@ -354,7 +357,8 @@ static void line_step(struct line *l)
                                    .params = l->current->params,
                                    .n_params = l->current->n_params,
                                    .timeout = left > USEC_PER_MS ? left : USEC_PER_MS,
-                                   .repeated = l->current->prepared};
+                                   .repeated = l->current->prepared,
+                                   .pipelined = l->current->prepared};
     pgcontrol_query(&l->control, &q, on_answer);
 }
 

@@ -3,7 +3,8 @@
  *
  * At most QUERY_PENDING_MAX requests wait; each has a deadline. A connection is kept for a while for each
  * (cluster, database). Results are text and live only during the callback.
- * A query in the monitor's database is sent again if its connection or its node is lost, so it must be safe to repeat. */
+ * A query in the monitor's database is sent again if its connection or its node is lost, so it must be safe to repeat.
+ * A query must skip its WAL functions while the setting tanist.no_positions is on. */
 #ifndef TANIST_QUERY_H
 #define TANIST_QUERY_H
 

@@ -78,7 +78,8 @@ eventually_ok(sub { read_all(@clients); connections() == 1 }, 'the connection co
 $t->stop;
 poll_until(sub { connections() == 0 });
 
-my $usable = $c->sql('pg1', q(SELECT current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int));
+# The primary keeps one more place free for a monitoring role that is no superuser.
+my $usable = $c->sql('pg1', q(SELECT current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int - 1));
 $t       = start_tanist(workers => 6, node_headroom => $usable - 8);
 @clients = map { $t->wire } 1 .. 12;
 poll_until(sub { read_all(@clients); connections() >= 2 });

@@ -508,9 +508,9 @@ static void unreadable_reasons(void **state)
 {
     (void)state;
     static const enum topo_unreadable wanted[] = {
-        READ_OK,       READ_DOWN,     READ_UNKNOWN,       READ_FOREIGN,
-        READ_TIMELINE, READ_DRAINED,  READ_NOT_STREAMING, READ_LAG_BYTES,
-        READ_FENCED,   READ_STARTING, READ_EJECTED,       READ_PROMOTED};
+        READ_OK,      READ_DOWN,          READ_UNKNOWN,     READ_FOREIGN, READ_TIMELINE,
+        READ_DRAINED, READ_NOT_STREAMING, READ_LAG_BYTES,   READ_FENCED,  READ_STARTING,
+        READ_EJECTED, READ_PROMOTED,      READ_NO_POSITIONS};
     for (size_t i = 0; i < ARRAY_LEN(wanted); i++) {
         world(3);
         struct view_node *n = &v.nodes[1];
@@ -549,6 +549,9 @@ static void unreadable_reasons(void **state)
             break;
         case READ_EJECTED:
             n->outlier.reason = OUTLIER_SLOW;
+            break;
+        case READ_NO_POSITIONS:
+            v.nodes[0].obs.no_positions = true;
             break;
         case READ_OK:
         case READ_NOT_REPLICA:

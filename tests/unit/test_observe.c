@@ -10,68 +10,35 @@
 #include "replication/base/attrs.h"
 #include "replication/core/observe/observe.h"
 
+static const struct observe_parts all = {.wal = true, .settings = true};
+enum { BASE_END = 9, WAL_END = 26 };
+
 /* Rows as PostgreSQL 15 gave them. */
 static const char *const primary_row[OBSERVE_COLUMNS] = {
-    "f",
-    "7710421939135605028",
-    "1",
-    "f",
-    "0/3040590",
-    "0/3040600",
-    NULL,
-    NULL,
-    NULL,
-    NULL,
-    NULL,
-    NULL,
-    NULL,
-    NULL,
-    NULL,
-    "1795222503540976",
-    "150020",
-    "t",
-    "off",
-    "100",
-    "",
-    NULL,
-    NULL,
-    "f",
-    "25510",
-    "60000000",
-    "1:726",
-    NULL,
-    "\t\ton\nw\\374\\\\101\t\toff\n",
-    "f",
-    "f",
-    "f",
-    "1795222504000000",
-};
+    /* observe.sql */
+    "f", "1795222503540976", "1795222504000000", NULL, NULL, NULL, NULL, NULL, NULL,
+    /* observe_wal.sql */
+    "1", "f", "0/3040590", "0/3040600", NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL,
+    "1:726", NULL, NULL, NULL,
+    /* observe_settings.sql */
+    "7710421939135605028", "150020", "t", "off", "100", "", NULL, NULL, "f", "25510", "60000000",
+    NULL, "\t\ton\nw\\374\\\\101\t\toff\n", "f", "f", "f"};
 static const char *const replica_row[OBSERVE_COLUMNS] = {
-    "t",         "7710421939135605028",
-    "2",         "t",
-    NULL,        NULL,
-    "0/3040590", "0/3040580",
-    "f",         "streaming",
-    "127.0.0.1", "25510",
-    "s1",        "0/3040590",
-    "348458",    "1795222503946935",
-    "150020",    "f",
-    "on",        "100",
-    "ANY 1 (*)", "127.0.0.1",
-    NULL,        "t",
-    "25511",     "2000000",
-    NULL,        "Patroni",
-    "\t\ton\n",  "t",
-    "f",         "t",
-    NULL,
-};
+    /* observe.sql */
+    "t", "1795222503946935", NULL, NULL, NULL, NULL, NULL, NULL, NULL,
+    /* observe_wal.sql */
+    "2", "t", NULL, NULL, "0/3040590", "0/3040580", "f", "streaming", "127.0.0.1", "25510", "s1",
+    "0/3040590", "348458", NULL, NULL, NULL, NULL,
+    /* observe_settings.sql */
+    "7710421939135605028", "150020", "f", "on", "100", "ANY 1 (*)", "127.0.0.1", NULL, "t", "25511",
+    "2000000", "Patroni", "\t\ton\n", "t", "f", "t"};
 
 static void primary(void **state)
 {
     (void)state;
     struct observation o = {.sent_at = 5, .received_at = 6, .detail = "old"};
     struct err e = {0};
-    assert_int_equal(observe_parse(primary_row, OBSERVE_COLUMNS, &o, &e), 0);
+    assert_int_equal(observe_parse(primary_row, OBSERVE_COLUMNS, all, &o, &e), 0);
     assert_int_equal(o.outcome, OBSERVE_OK);
     assert_int_equal(o.role, ROLE_PRIMARY);
     assert_true(o.system_identifier == UINT64_C(7710421939135605028));
@@ -99,13 +66,13 @@ static void lineage(void **state)
     const char *row[OBSERVE_COLUMNS];
     struct observation o = {0};
     struct err e = {0};
-    assert_int_equal(observe_parse(primary_row, OBSERVE_COLUMNS, &o, &e), 0);
+    assert_int_equal(observe_parse(primary_row, OBSERVE_COLUMNS, all, &o, &e), 0);
     assert_int_equal(o.lineage.timeline, 1); /* the first one has no ancestors */
     memcpy(row, primary_row, sizeof(row));
-    row[2] = "3";
-    assert_int_equal(observe_parse(row, OBSERVE_COLUMNS, &o, &e), 0);
+    row[9] = "3";
+    assert_int_equal(observe_parse(row, OBSERVE_COLUMNS, all, &o, &e), 0);
     assert_int_equal(o.lineage.timeline, 0); /* in a file of its own */
-    assert_int_equal(observe_parse(replica_row, OBSERVE_COLUMNS, &o, &e), 0);
+    assert_int_equal(observe_parse(replica_row, OBSERVE_COLUMNS, all, &o, &e), 0);
     assert_int_equal(o.lineage.timeline, 0);
 }
 
@@ -114,7 +81,7 @@ static void replica(void **state)
     (void)state;
     struct observation o = {0};
     struct err e = {0};
-    assert_int_equal(observe_parse(replica_row, OBSERVE_COLUMNS, &o, &e), 0);
+    assert_int_equal(observe_parse(replica_row, OBSERVE_COLUMNS, all, &o, &e), 0);
     assert_int_equal(o.role, ROLE_REPLICA);
     assert_int_equal(o.timeline, 2);
     assert_true(o.timeline_received);
@@ -138,18 +105,18 @@ static void replica_without_receiver(void **state)
     (void)state;
     const char *row[OBSERVE_COLUMNS];
     memcpy(row, replica_row, sizeof(row));
-    for (int i = 9; i <= 14; i++)
+    for (int i = 16; i <= 21; i++)
         row[i] = NULL;
-    row[3] = "f";
-    row[6] = NULL; /* never streamed since its start */
+    row[10] = "f";
+    row[13] = NULL; /* never streamed since its start */
     struct observation o = {0};
     struct err e = {0};
-    assert_int_equal(observe_parse(row, OBSERVE_COLUMNS, &o, &e), 0);
+    assert_int_equal(observe_parse(row, OBSERVE_COLUMNS, all, &o, &e), 0);
     assert_false(o.receiver || o.streaming || o.message_age_known);
     assert_true(o.receive_lsn == 0);
-    row[9] = "waiting";
-    row[14] = "-5"; /* the node's clock was set back */
-    assert_int_equal(observe_parse(row, OBSERVE_COLUMNS, &o, &e), 0);
+    row[16] = "waiting";
+    row[21] = "-5"; /* the node's clock was set back */
+    assert_int_equal(observe_parse(row, OBSERVE_COLUMNS, all, &o, &e), 0);
     assert_true(o.receiver && !o.streaming);
     assert_true(o.message_age == 0);
 }
@@ -158,34 +125,34 @@ static void malformed(void **state)
 {
     (void)state;
     /* Each typed column in turn gets text that is not of its type: an error, and the old content stays. */
-    static const int typed[] = {0, 1, 2, 3, 6, 7, 8, 11, 13, 14, 15, 16, 17, 18, 19, 22, 23};
+    static const int typed[] = {0, 26, 9, 10, 13, 14, 15, 18, 20, 21, 1, 27, 28, 29, 30, 33, 34};
     for (size_t i = 0; i < ARRAY_LEN(typed); i++) {
         const char *row[OBSERVE_COLUMNS];
         memcpy(row, replica_row, sizeof(row));
         row[typed[i]] = "bogus";
         struct observation o = {.timeline = 77};
         struct err e = {0};
-        assert_int_equal(observe_parse(row, OBSERVE_COLUMNS, &o, &e), ERR_PROTO);
+        assert_int_equal(observe_parse(row, OBSERVE_COLUMNS, all, &o, &e), ERR_PROTO);
         assert_non_null(strstr(e.text, "bogus"));
         assert_int_equal(o.timeline, 77);
         assert_int_equal(o.outcome, OBSERVE_NONE);
     }
-    static const int required[] = {0, 1, 2, 7};
+    static const int required[] = {0, 26, 9, 14};
     for (size_t i = 0; i < ARRAY_LEN(required); i++) {
         const char *row[OBSERVE_COLUMNS];
         memcpy(row, replica_row, sizeof(row));
         row[required[i]] = NULL;
         struct observation o = {0};
-        assert_int_equal(observe_parse(row, OBSERVE_COLUMNS, &o, NULL), ERR_PROTO);
+        assert_int_equal(observe_parse(row, OBSERVE_COLUMNS, all, &o, NULL), ERR_PROTO);
     }
     struct observation o = {0};
-    assert_int_equal(observe_parse(replica_row, OBSERVE_COLUMNS - 1, &o, NULL), ERR_PROTO);
+    assert_int_equal(observe_parse(replica_row, OBSERVE_COLUMNS - 1, all, &o, NULL), ERR_PROTO);
     const char *row[OBSERVE_COLUMNS];
     memcpy(row, replica_row, sizeof(row));
-    row[2] = "0";
-    assert_int_equal(observe_parse(row, OBSERVE_COLUMNS, &o, NULL), ERR_PROTO);
-    row[2] = "4294967296";
-    assert_int_equal(observe_parse(row, OBSERVE_COLUMNS, &o, NULL), ERR_PROTO);
+    row[9] = "0";
+    assert_int_equal(observe_parse(row, OBSERVE_COLUMNS, all, &o, NULL), ERR_PROTO);
+    row[9] = "4294967296";
+    assert_int_equal(observe_parse(row, OBSERVE_COLUMNS, all, &o, NULL), ERR_PROTO);
 }
 
 static void long_text_is_cut(void **state)
@@ -196,11 +163,35 @@ static void long_text_is_cut(void **state)
     big[sizeof(big) - 1] = '\0';
     const char *row[OBSERVE_COLUMNS];
     memcpy(row, replica_row, sizeof(row));
-    row[10] = row[12] = row[20] = row[21] = row[24] = big;
+    row[17] = row[19] = row[31] = row[32] = row[35] = big;
     struct observation o = {0};
-    assert_int_equal(observe_parse(row, OBSERVE_COLUMNS, &o, NULL), 0);
+    assert_int_equal(observe_parse(row, OBSERVE_COLUMNS, all, &o, NULL), 0);
     assert_int_equal(strlen(o.sender_host), TOPO_HOST_MAX - 1);
     assert_int_equal(strlen(o.receiver_slot), TOPO_NAME_MAX - 1);
+}
+
+static void parts_left_out(void **state)
+{
+    (void)state;
+    const struct observe_parts wal = {.wal = true}, none = {0};
+    const char *row[OBSERVE_COLUMNS];
+    struct observation o = {0};
+    assert_int_equal(observe_parse(primary_row, OBSERVE_COLUMNS, all, &o, NULL), 0);
+    const uint64_t version = o.settings_version;
+    assert_int_equal(observe_parse(primary_row, WAL_END, wal, &o, NULL), 0);
+    assert_true(o.settings_version == version && o.max_connections == 100 && !o.no_positions);
+
+    /* The role, the sign and the version each outdate the settings. */
+    static const char *const changes[BASE_END] = {[0] = "t", [7] = "Patroni", [8] = "-5"};
+    for (int i = 0; i < BASE_END; i++) {
+        memcpy(row, primary_row, sizeof(row));
+        row[3] = "t";
+        row[i] = changes[i] ? changes[i] : row[i];
+        assert_int_equal(observe_parse(row, BASE_END, none, &o, NULL), 0);
+        assert_int_equal(o.settings_version != version, changes[i] != NULL);
+        assert_true(o.no_positions && o.timeline == 1 && !o.flush_lsn && !o.insert_lsn);
+        assert_false(o.flush_due);
+    }
 }
 
 static void peers(void **state)
@@ -248,10 +239,11 @@ static void outcomes(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(primary),   cmocka_unit_test(lineage),
-        cmocka_unit_test(replica),   cmocka_unit_test(replica_without_receiver),
-        cmocka_unit_test(malformed), cmocka_unit_test(long_text_is_cut),
-        cmocka_unit_test(peers),     cmocka_unit_test(outcomes),
+        cmocka_unit_test(primary),        cmocka_unit_test(lineage),
+        cmocka_unit_test(replica),        cmocka_unit_test(replica_without_receiver),
+        cmocka_unit_test(malformed),      cmocka_unit_test(long_text_is_cut),
+        cmocka_unit_test(parts_left_out), cmocka_unit_test(peers),
+        cmocka_unit_test(outcomes),
     };
     return cmocka_run_group_tests_name("observe", tests, NULL, NULL);
 }

@@ -80,7 +80,8 @@ FROM (SELECT amname::text FROM pg_catalog.pg_am WHERE oid >= 16384
 
 UNION ALL
 SELECT 'database', pg_catalog.concat('D', (SELECT oid FROM here)), NULL,
-    CASE WHEN pg_catalog.pg_is_in_recovery() THEN pg_catalog.pg_last_wal_replay_lsn()
+    CASE WHEN pg_catalog.current_setting('tanist.no_positions', true) = 'on' THEN NULL
+         WHEN pg_catalog.pg_is_in_recovery() THEN pg_catalog.pg_last_wal_replay_lsn()
          ELSE pg_catalog.pg_current_wal_insert_lsn() END::text,
     pg_catalog.concat_ws(' ',
         CASE WHEN pg_catalog.age(pg_catalog.pg_snapshot_xmin(pg_catalog.pg_current_snapshot())::xid) <= 0

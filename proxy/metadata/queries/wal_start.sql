@@ -1,5 +1,5 @@
 -- Returns where a stream begins, or no row if this server has no walsender with the name of this
--- session. It fails on a replica. The timeline and the incarnation are those of observe.sql.
+-- session. It fails on a replica. The timeline and the incarnation are those of the probe.
 SELECT lsn, ('x' || pg_catalog.substr(pg_catalog.pg_walfile_name(lsn), 1, 8))::bit(32)::int8,
     (SELECT (extract(epoch FROM greatest(pg_catalog.pg_postmaster_start_time(),
         pg_catalog.max(backend_start))) * 1000000)::int8

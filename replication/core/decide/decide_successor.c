@@ -100,16 +100,19 @@ static int followed_by(const struct scene *s, const struct decide_policy *p)
 }
 
 /* A found primary that is started again may get another address, and is then another node on the same timeline. A copy would lack
- * WAL, or would have been seen beside it. Returns that node, or -1. */
+ * WAL, or would have been seen beside it. The successor of a primary without positions looks the same.
+ * Returns that node, or -1. */
 static int restarted_elsewhere(const struct scene *s)
 {
     const struct view_node *a = &s->v->nodes[s->announced];
-    if (!a->found || !s->m->timeline || !(a->leaving || decide_answers(a)))
+    if (!s->m->timeline)
         return -1;
     const int w = decide_newest_claim(s, s->claims, s->m->timeline - 1);
     if (w < 0)
         return -1;
     const struct view_node *n = &s->v->nodes[w];
+    if (!n->obs.no_positions && !(a->found && (a->leaving || decide_answers(a))))
+        return -1;
     const struct topo_sample last =
         s->v->history_of == s->announced ? s->v->sample : (struct topo_sample){0};
     const bool has_all = n->obs.flush_lsn >= s->m->writer_lsn && n->obs.flush_lsn >= last.flush_lsn;

@@ -60,6 +60,8 @@ static enum topo_unreadable why_unreadable(const struct view *v, int i, const st
         return why_no_writer(v, i, t);
     if (n->obs.role != ROLE_REPLICA)
         return READ_NOT_REPLICA;
+    if (t->no_positions)
+        return READ_NO_POSITIONS;
     if ((t->timeline && n->timeline != t->timeline) || view_is_refused(n) ||
         may_follow_another(v, i, t->writer))
         return READ_TIMELINE;
@@ -130,6 +132,9 @@ static void fill_node(const struct view *v, int i, const struct topology *prev, 
     t->complete_at = n->complete_at;
     t->incarnation = n->seen ? n->obs.postmaster_start : 0;
     t->connections_max = n->obs.max_connections > 0 ? (uint32_t)n->obs.max_connections : 0;
+    /* The session that finds peers is not a part of node_headroom. A superuser has a reserved place for it. */
+    if (t->role == ROLE_PRIMARY && n->obs.no_superuser && t->connections_max > 1)
+        t->connections_max--;
     if (n->seen)
         t->replay_lsn = n->obs.role == ROLE_PRIMARY ? n->obs.flush_lsn : n->obs.replay_lsn;
 }
@@ -206,6 +211,9 @@ bool decide_topology(const struct view *v, const struct decide_memory *m,
         out->commit_hash = prev->commit_hash;
     }
     fill_lineage(v, prev, out);
+    for (int i = 0; i < v->n_nodes; i++)
+        out->no_positions |=
+            view_of_cluster(&v->nodes[i], out->system_identifier) && v->nodes[i].obs.no_positions;
     for (int i = 0; i < v->n_nodes; i++) {
         const int was = topology_find(prev, v->nodes[i].name);
         fill_node(v, i, prev, next, out);

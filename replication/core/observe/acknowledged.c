@@ -88,6 +88,10 @@ void acknowledged_watch(struct acknowledged *a, const struct view *v, int primar
     if (a->state == ACKNOWLEDGED_SET_BACK || !view_of_cluster(n, a->system_identifier) ||
         o->role != ROLE_PRIMARY || n->timeline != a->timeline)
         return;
+    if (o->no_positions) {
+        confirm(a, o);
+        return;
+    }
     const bool restarted = o->postmaster_start != a->incarnation;
     const lsn_t kept = restarted && a->incarnation ? had_at_start(o) : o->flush_lsn;
     if (a->incarnation && kept < a->lsn) {

@@ -1,4 +1,4 @@
-/* The other failover managers that queries/observe.sql recognises on a server. */
+/* The other failover managers that the probe recognises on a server. */
 #ifndef TANIST_CORE_MANAGER_SIGNS_H
 #define TANIST_CORE_MANAGER_SIGNS_H
 

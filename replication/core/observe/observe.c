@@ -3,10 +3,26 @@
 #include <string.h>
 
 #include "replication/base/embed_sql.h"
+#include "replication/base/fnv.h"
 #include "replication/base/str.h"
 #include "replication/core/wal/wal_message.h"
 
-EMBED_SQL(OBSERVE_SQL, SQL_FILE("observe"));
+/* clang-format off */
+#define SELECT(columns) SQL_TEXT("SELECT " columns " FROM (") SQL_FILE("observe") SQL_TEXT(") s")
+#define JOIN(file)      SQL_TEXT(", LATERAL (") SQL_FILE(file) SQL_TEXT(") " file)
+EMBED_SQL(observe_sql_base, SELECT("*"));
+EMBED_SQL(observe_sql_wal, SELECT("*") JOIN("observe_wal"));
+EMBED_SQL(observe_sql_settings, SELECT("*") JOIN("observe_settings"));
+EMBED_SQL(observe_sql_all, SELECT("*") JOIN("observe_wal") JOIN("observe_settings"));
+EMBED_SQL(OBSERVE_MANAGER_SQL, SELECT("manager") JOIN("observe_settings"));
+/* clang-format on */
+
+const char *observe_sql(struct observe_parts parts)
+{
+    if (parts.wal)
+        return parts.settings ? observe_sql_all : observe_sql_wal;
+    return parts.settings ? observe_sql_settings : observe_sql_base;
+}
 
 /* A tiny WAL record that needs no table, no transaction id and no flush of its own (the WAL writer flushes it within
  * wal_writer_delay). It gives an otherwise idle primary something to send: replicas keep hearing it, and their lag can be
@@ -27,10 +43,21 @@ const char OBSERVE_PEERS_SQL[] =
     " FROM pg_catalog.pg_stat_replication r WHERE " WAL_SENDER_IS_OTHER
     " ORDER BY application_name, pid";
 
-enum column {
+/* Each part of the row counts its columns from 0. */
+enum base_column {
     COL_RECOVERY = 0,
-    COL_SYSID,
-    COL_TIMELINE,
+    COL_START,
+    COL_CLOCK,
+    COL_WRITING,
+    COL_IDLE,
+    COL_NO_PROMOTE,
+    COL_NO_SUPERUSER,
+    COL_SIGN,
+    COL_SETTINGS_VERSION,
+    BASE_COLUMNS
+};
+enum wal_column {
+    COL_TIMELINE = 0,
     COL_TIMELINE_RECEIVED,
     COL_FLUSH,
     COL_INSERT,
@@ -43,7 +70,14 @@ enum column {
     COL_SLOT,
     COL_LATEST_END,
     COL_AGE,
-    COL_START,
+    COL_START_XID,
+    COL_START_CHECKPOINT,
+    COL_RECOVERED,
+    COL_UNREAD_WAL,
+    WAL_COLUMNS
+};
+enum settings_column {
+    COL_SYSID = 0,
     COL_VERSION,
     COL_FLUSHES,
     COL_READ_ONLY,
@@ -54,26 +88,20 @@ enum column {
     COL_HAS_CONNINFO,
     COL_LISTEN_PORT,
     COL_RECEIVER_TIMEOUT,
-    COL_START_XID,
     COL_MANAGER,
     COL_COMMIT_DEFAULTS,
     COL_PRIMARY_SLOT,
     COL_RESTORES,
     COL_DELAYED,
-    COL_CLOCK,
-    COL_WRITING,
     COL_WAL_WRITER_DELAY,
     COL_NO_ALTER_SYSTEM,
-    COL_NO_PROMOTE,
     COL_PENDING_RESTART,
     COL_SEGMENT_SIZE,
-    COL_START_CHECKPOINT,
-    COL_RECOVERED,
-    COL_UNREAD_WAL,
     COL_LIMITS,
-    COL_NR = COL_LIMITS + OBSERVE_LIMITS
+    SETTINGS_COLUMNS = COL_LIMITS + OBSERVE_LIMITS
 };
-_Static_assert((int)COL_NR == (int)OBSERVE_COLUMNS, "columns of OBSERVE_SQL");
+_Static_assert(BASE_COLUMNS + WAL_COLUMNS + SETTINGS_COLUMNS == OBSERVE_COLUMNS,
+               "columns of observe_sql");
 
 /* Typed readers over one row; the first that fails names its column and the rest do nothing. */
 struct row {
@@ -199,13 +227,43 @@ static uint64_t row_xid(struct row *r, int col)
     return r->rc ? 0 : epoch << 32 | id;
 }
 
-static void parse_settings(struct row *r, struct observation *o)
+static void parse_base(struct row *r, struct observation *o)
 {
+    row_require(r, COL_RECOVERY);
+    o->role = row_bool(r, COL_RECOVERY) ? ROLE_REPLICA : ROLE_PRIMARY;
     o->postmaster_start = row_i64(r, COL_START);
+    o->clock = row_i64(r, COL_CLOCK);
+    o->flush_due = row_bool(r, COL_WRITING) && !o->no_positions;
+    o->no_promote = row_bool(r, COL_NO_PROMOTE);
+    o->no_superuser = row_bool(r, COL_NO_SUPERUSER);
+    o->settings_version = fnv_add(fnv_add(fnv64(slice_of(r->f[COL_SIGN])), o->role),
+                                  (uint64_t)row_i64(r, COL_SETTINGS_VERSION));
+}
+
+static void parse_wal(struct row *r, struct observation *o)
+{
+    row_require(r, o->role == ROLE_PRIMARY ? COL_FLUSH : COL_REPLAY);
+    o->timeline = (uint32_t)row_u64(r, COL_TIMELINE, UINT32_MAX);
+    o->timeline_received = row_bool(r, COL_TIMELINE_RECEIVED);
+    o->flush_lsn = row_lsn(r, COL_FLUSH);
+    o->insert_lsn = row_lsn(r, COL_INSERT);
+    o->receive_lsn = row_lsn(r, COL_RECEIVE);
+    o->replay_lsn = row_lsn(r, COL_REPLAY);
+    o->replay_paused = row_bool(r, COL_PAUSED);
     o->start_checkpoint = row_lsn(r, COL_START_CHECKPOINT);
     o->recovered_lsn = row_lsn(r, COL_RECOVERED);
     o->unread_wal = row_bool(r, COL_UNREAD_WAL);
-    o->clock = row_i64(r, COL_CLOCK);
+    parse_receiver(r, o);
+    /* The first timeline has no ancestors; those of others stand in a file. */
+    o->lineage.timeline = o->role == ROLE_PRIMARY && o->timeline == 1 ? 1 : 0;
+    o->lineage.n = 0;
+    o->start_xid = row_xid(r, COL_START_XID);
+}
+
+static void parse_settings(struct row *r, struct observation *o)
+{
+    o->system_identifier = row_u64(r, COL_SYSID, UINT64_MAX);
+    o->segment_size = (uint32_t)row_u64(r, COL_SEGMENT_SIZE, UINT32_MAX);
     o->server_version_num = (int)row_u64(r, COL_VERSION, 10000000);
     o->commit_flushes = row_bool(r, COL_FLUSHES);
     o->read_only = row_bool(r, COL_READ_ONLY);
@@ -224,41 +282,31 @@ static void parse_settings(struct row *r, struct observation *o)
     o->has_primary_conninfo = row_bool(r, COL_HAS_CONNINFO);
     o->wal_writer_delay = row_i64(r, COL_WAL_WRITER_DELAY);
     o->no_alter_system = row_bool(r, COL_NO_ALTER_SYSTEM);
-    o->no_promote = row_bool(r, COL_NO_PROMOTE);
     for (int i = 0; i < OBSERVE_LIMITS; i++)
         o->limits[i] = (uint32_t)row_u64(r, COL_LIMITS + i, INT32_MAX);
     row_text(r, COL_PENDING_RESTART, o->pending_restart, sizeof(o->pending_restart));
     row_text(r, COL_LISTEN_PORT, o->listen_port, sizeof(o->listen_port));
 }
 
-int observe_parse(const char *const *fields, int n, struct observation *out, struct err *e)
+int observe_parse(const char *const *fields, int n, struct observe_parts parts,
+                  struct observation *out, struct err *e)
 {
-    if (n != OBSERVE_COLUMNS)
-        return err_set(e, ERR_PROTO, "the probe gave %d columns instead of %d", n, OBSERVE_COLUMNS);
+    static const char *const no_wal[WAL_COLUMNS] = {
+        [COL_TIMELINE] = "1", [COL_FLUSH] = "0/0", [COL_REPLAY] = "0/0"};
+    const int settings_at = BASE_COLUMNS + (parts.wal ? WAL_COLUMNS : 0);
+    const int expected = settings_at + (parts.settings ? SETTINGS_COLUMNS : 0);
+    if (n != expected)
+        return err_set(e, ERR_PROTO, "the probe gave %d columns instead of %d", n, expected);
 
     struct observation o = *out;
     struct row r = {.f = fields, .e = e, .rc = 0};
-    row_require(&r, COL_RECOVERY);
-    row_require(&r, COL_SYSID);
-    row_require(&r, COL_TIMELINE);
-    o.role = row_bool(&r, COL_RECOVERY) ? ROLE_REPLICA : ROLE_PRIMARY;
-    row_require(&r, o.role == ROLE_PRIMARY ? COL_FLUSH : COL_REPLAY);
-    o.system_identifier = row_u64(&r, COL_SYSID, UINT64_MAX);
-    o.timeline = (uint32_t)row_u64(&r, COL_TIMELINE, UINT32_MAX);
-    o.timeline_received = row_bool(&r, COL_TIMELINE_RECEIVED);
-    o.flush_lsn = row_lsn(&r, COL_FLUSH);
-    o.insert_lsn = row_lsn(&r, COL_INSERT);
-    o.receive_lsn = row_lsn(&r, COL_RECEIVE);
-    o.replay_lsn = row_lsn(&r, COL_REPLAY);
-    o.segment_size = (uint32_t)row_u64(&r, COL_SEGMENT_SIZE, UINT32_MAX);
-    o.replay_paused = row_bool(&r, COL_PAUSED);
-    o.flush_due = row_bool(&r, COL_WRITING);
-    parse_receiver(&r, &o);
-    parse_settings(&r, &o);
-    /* The first timeline has no ancestors; those of others stand in a file. */
-    o.lineage.timeline = o.role == ROLE_PRIMARY && o.timeline == 1 ? 1 : 0;
-    o.lineage.n = 0;
-    o.start_xid = row_xid(&r, COL_START_XID);
+    o.no_positions = !parts.wal;
+    parse_base(&r, &o);
+    r.f = parts.wal ? fields + BASE_COLUMNS : no_wal;
+    parse_wal(&r, &o);
+    r.f = fields + settings_at;
+    if (parts.settings)
+        parse_settings(&r, &o);
     if (r.rc)
         return r.rc;
     if (o.system_identifier == 0 || o.timeline == 0)

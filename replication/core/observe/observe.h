@@ -1,6 +1,6 @@
 /* One probe's answer, typed. Pure: the shell runs the SQL given here and passes the text columns back.
  *
- * A probe runs OBSERVE_SQL (one row; works on PostgreSQL 13 and later, on a primary and on a replica, for a superuser or a
+ * A probe runs observe_sql (one row; works on PostgreSQL 13 and later, on a primary and on a replica, for a superuser or a
  * member of pg_monitor). If the node is a primary the shell also runs OBSERVE_PEERS_SQL. Slots are in observe_slots.h. */
 #ifndef TANIST_CORE_OBSERVE_H
 #define TANIST_CORE_OBSERVE_H
@@ -42,6 +42,10 @@ struct observation {
 
     /* The rest is set when outcome is OBSERVE_OK. */
     enum topo_role role;
+    /* The server refuses WAL functions. Its positions are then 0, and its timeline counts as 1. */
+    bool no_positions;
+    /* While this stays the same on a connection, so do the members that observe_settings.sql gives. */
+    uint64_t settings_version;
     uint64_t system_identifier;
     uint32_t
         timeline; /* primary: current; replica: received, or the best that its control file knows */
@@ -99,19 +103,30 @@ struct observation {
     bool no_alter_system;
     /* The monitoring role may not call pg_promote(). */
     bool no_promote;
+    /* The monitoring role is no superuser. */
+    bool no_superuser;
     char listen_port[8]; /* the port setting, for diagnostics */
     struct timeline_history
         lineage; /* primary: of its timeline; timeline 0: not known (we may not read the file) */
 };
 
-/* One row for a node. observe_parse takes these columns in this order. Whoever may not call a function of it gets nothing at
- * all, also where a CASE would leave it out: these are for every member of pg_monitor. */
-extern const char OBSERVE_SQL[];
-enum { OBSERVE_COLUMNS = 47 };
+/* The parts of a probe's row that can be left out. */
+struct observe_parts {
+    bool wal, settings;
+};
+enum { OBSERVE_COLUMNS = 51 };
 
-/* fields[i] is NULL for SQL NULL. Fills all of *out but outcome, times and detail on error; sets outcome OK. */
-int observe_parse(const char *const *fields, int n, struct observation *out, struct err *e)
-    MUST_CHECK;
+/* Returns the constant query for a row with these parts. Every member of pg_monitor may run it. A role that may not call one of
+ * its functions gets no row, even where a CASE skips the call. */
+const char *observe_sql(struct observe_parts parts);
+
+/* Takes that row, with NULL for SQL NULL, and sets the outcome to OK. The times in *out stay, and so do its settings if the row
+ * has none. An error leaves *out unchanged. */
+int observe_parse(const char *const *fields, int n, struct observe_parts parts,
+                  struct observation *out, struct err *e) MUST_CHECK;
+
+/* The one value is observation.manager, or NULL. The query calls no WAL function. */
+extern const char OBSERVE_MANAGER_SQL[];
 
 /* The heartbeat of a primary. If the first gives NULL, the second is run instead. */
 extern const char OBSERVE_BEAT_SQL[], OBSERVE_BEAT_UNDECODED_SQL[];

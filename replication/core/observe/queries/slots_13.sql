@@ -7,7 +7,7 @@ SELECT s.slot_name, s.slot_type = 'physical', s.active, s.temporary, s.wal_statu
     (SELECT rolsuper OR rolreplication FROM pg_catalog.pg_roles WHERE rolname = current_user),
     pg_catalog.current_database(), pg_catalog.current_setting('hot_standby_feedback')::boolean,
     false, false, false, false, NULL,
-    s.active AND s.active_pid IN (SELECT pid FROM pg_catalog.pg_stat_replication),
+    s.active AND s.active_pid IN (SELECT pid FROM pg_catalog.pg_stat_get_wal_senders()),
     (pg_catalog.current_setting('recovery_target')
         || pg_catalog.current_setting('recovery_target_lsn')
         || pg_catalog.current_setting('recovery_target_name')

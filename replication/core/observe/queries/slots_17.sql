@@ -14,7 +14,7 @@ SELECT s.slot_name, s.slot_type = 'physical', s.active, s.temporary, s.wal_statu
     CASE WHEN pg_catalog.has_parameter_privilege('synchronized_standby_slots', 'alter system')
         AND pg_catalog.current_setting('allow_alter_system')::boolean
         THEN pg_catalog.current_setting('synchronized_standby_slots') END,
-    s.active AND s.active_pid IN (SELECT pid FROM pg_catalog.pg_stat_replication),
+    s.active AND s.active_pid IN (SELECT pid FROM pg_catalog.pg_stat_get_wal_senders()),
     (pg_catalog.current_setting('recovery_target')
         || pg_catalog.current_setting('recovery_target_lsn')
         || pg_catalog.current_setting('recovery_target_name')

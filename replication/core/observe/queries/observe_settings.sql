@@ -1,0 +1,49 @@
+-- The probe's columns that seldom change. s is the row of observe.sql. Whatever can change one of them
+-- within a session must change the role, the sign or the version there.
+SELECT (pg_control_system()).system_identifier,
+    current_setting('server_version_num'),
+    current_setting('synchronous_commit') <> 'off' AND NOT EXISTS
+        (SELECT FROM pg_catalog.pg_db_role_setting d, unnest(d.setconfig) x
+         WHERE x ~* '^synchronous_commit=(off|false|no|0|f|n|of)$'),
+    current_setting('default_transaction_read_only'),
+    current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int
+        - coalesce(current_setting('reserved_connections', true), '0')::int,
+    current_setting('synchronous_standby_names'),
+    -- Only the host and the port of primary_conninfo leave the node, since it may hold a secret.
+    coalesce(substring(p.setting FROM '^postgres(?:ql)?://(?:[^@/]*@)?([^:/?@[]+)(?:[:/?]|$)'),
+        substring(p.setting FROM '(?:^|\s)host\s*=\s*''?([^''\s]+)'),
+        substring(p.setting FROM '(?:^|\s)hostaddr\s*=\s*''?([^''\s]+)')),
+    coalesce(substring(p.setting FROM '^postgres(?:ql)?://(?:[^@/]*@)?[^:/?@]+:([0-9]{1,5})(?:[/?]|$)'),
+        substring(p.setting FROM '(?:^|\s)port\s*=\s*''?([0-9]+)')),
+    p.setting IS NOT NULL AND p.setting <> '',
+    current_setting('port'),
+    (extract(epoch FROM current_setting('wal_receiver_timeout')::interval) * 1000000)::bigint,
+    CASE WHEN current_setting('cnpg.config_sha256', true) IS NOT NULL THEN 'CloudNativePG'
+        WHEN current_setting('rds.extensions', true) IS NOT NULL THEN 'Amazon RDS'
+        WHEN current_setting('cloudsql.supported_extensions', true) IS NOT NULL THEN 'Cloud SQL'
+        WHEN current_setting('azure.extensions', true) IS NOT NULL THEN 'Azure'
+        WHEN p.others = 2 THEN 'Patroni'
+        ELSE s.sign END AS manager,
+    -- Names have the encoding of the database that made them, so they travel as escaped bytes.
+    encode(decode(replace(chr(9) || chr(9) || current_setting('synchronous_commit') || chr(10) ||
+        coalesce((SELECT string_agg(coalesce(ro.rolname, '') || chr(9) || coalesce(da.datname, '')
+                || chr(9) || substr(x, 20) || chr(10), '' ORDER BY ro.rolname, da.datname)
+            FROM pg_catalog.pg_db_role_setting d CROSS JOIN unnest(d.setconfig) x
+            LEFT JOIN pg_catalog.pg_roles ro ON ro.oid = d.setrole
+            LEFT JOIN pg_catalog.pg_database da ON da.oid = d.setdatabase
+            WHERE x LIKE 'synchronous_commit=%'), ''),
+        chr(92), repeat(chr(92), 2)), 'escape'), 'escape'),
+    current_setting('primary_slot_name'),
+    s.rec AND current_setting('restore_command', true) <> '',
+    s.rec AND current_setting('recovery_min_apply_delay') <> '0',
+    (extract(epoch FROM current_setting('wal_writer_delay')::interval) * 1000000)::bigint,
+    current_setting('allow_alter_system', true) = 'off',
+    p.pending, pg_size_bytes(current_setting('wal_segment_size')),
+    current_setting('max_connections'), current_setting('max_worker_processes'),
+    current_setting('max_wal_senders'), current_setting('max_prepared_transactions'),
+    current_setting('max_locks_per_transaction')
+FROM (SELECT max(setting) FILTER (WHERE name = 'primary_conninfo') AS setting,
+    string_agg(name, ', ') FILTER (WHERE pending_restart) AS pending,
+    -- Patroni passes these settings on the command line of a server that it starts.
+    count(*) FILTER (WHERE name IN ('wal_log_hints', 'track_commit_timestamp')
+        AND source = 'command line') AS others FROM pg_catalog.pg_settings) p

@@ -1,0 +1,45 @@
+# The periodic statements plan nothing and search no settings while nothing changes, and still notice each change.
+use strict;
+use warnings;
+use FindBin;
+use lib "$FindBin::RealBin/../lib";
+use TanistCluster;
+use Tanist;
+use TestEnv qw(eventually_ok poll_until);
+use Test::More;
+
+my $c = TanistCluster->new(replicas => 1, conf => "shared_preload_libraries = pg_stat_statements\npg_stat_statements.track_planning = on");
+$c->sql('pg1', 'CREATE EXTENSION pg_stat_statements; GRANT pg_monitor TO tanist; GRANT SELECT ON pg_authid, pg_shadow TO tanist');
+$c->wait_catchup;
+my $t = Tanist->new(cluster => $c);
+$t->start;
+my @clients = map { $t->wire } 1 .. 6;
+
+sub column { my ($name) = @_; return join ' ', map { $_->{$name} // '' } $t->console('SHOW NODES') }
+
+# Returns the plans and the searches of pg_settings until the probe, the roles and the code have each been queried twice.
+sub avoidable_work
+{
+    my $own = q(FROM pg_stat_statements WHERE userid = 'tanist'::regrole);
+    $c->sql('pg1', 'SELECT pg_stat_statements_reset()');
+    poll_until(
+        sub {
+            $_->value('SELECT 1') for @clients;
+            $c->sql('pg1', "SELECT count(*) $own AND calls >= 2 AND query ~ 'pg_stat_wal_receiver|fingerprint|pg_event_trigger'") >= 3;
+        });
+    return $c->sql('pg1', "SELECT sum(plans) + count(*) FILTER (WHERE query ~ 'pg_settings') $own AND query !~ 'tanist-peer|tanist-wal'");
+}
+
+eventually_ok(sub { avoidable_work() == 0 }, 'the steady state has no plan and no search of pg_settings');
+
+$c->sql('pg2', 'ALTER SYSTEM SET max_files_per_process = 999; SELECT pg_reload_conf()');
+eventually_ok(sub { column('pending_restart') eq ' max_files_per_process' }, 'a reload is noticed, even one that can apply nothing');
+
+my $limit = $c->sql('pg1', q(SELECT current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int - 5));
+eventually_ok(sub { column('server_limit') eq "$limit $limit" }, 'the pools leave node_headroom free');
+$c->sql('pg1', 'ALTER ROLE tanist NOSUPERUSER');
+eventually_ok(sub { column('server_limit') eq ($limit - 1) . " $limit" }, 'and one more on the primary for a role without reserved connections');
+
+$_->terminate for @clients;
+$t->stop;
+done_testing();
