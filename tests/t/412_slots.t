@@ -99,6 +99,8 @@ $c->sql('pg1', "SELECT pg_drop_replication_slot('$_')") for qw(test_decoding pgo
 
 # ---- pg_receivewal is away during a switchover ----
 
+# Before PostgreSQL 15, pg_receivewal starts where its folder ends, or else at the server's present segment, and not at its slot.
+append_to_file("$archive/" . slot('pg1', 'backup', 'pg_walfile_name(restart_lsn)') . '.partial', '') if $c->version < 15;
 receive_wal('pg1', 'pg_receivewal streams');
 write_segments('pg1', 3);
 checkpoints(qw(pg1 pg2 pg3));

@@ -31,7 +31,7 @@ switch_over('pg1', 'pg2');
 ok(!-e kept('pg1'), 'nothing is kept while the archive works');
 
 append_to_file("$dir/away", '');
-my @waiting = map { $c->sql('pg2', "CREATE TABLE t$_ (); SELECT pg_walfile_name(pg_switch_wal() - 1)") } 1 .. 2;
+my @waiting = map { $c->sql('pg2', "CREATE TABLE t$_ (); SELECT pg_walfile_name(pg_switch_wal())") } 1 .. 2;
 my %sum = map { $_ => $c->sql('pg2', "SELECT md5(pg_read_binary_file('pg_wal/$_'))") } @waiting;
 my $newest = $c->sql('pg2', 'CREATE TABLE t3 (); SELECT pg_walfile_name(pg_current_wal_lsn())');
 eventually_ok(sub { ($t->cli('switchover', '--dry-run'))[1] =~ m{pg_wal/unarchived} }, 'a dry run says where the backlog will be');
