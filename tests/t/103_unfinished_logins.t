@@ -58,11 +58,13 @@ SKIP: {
 }
 @open = ();
 eventually_ok(sub { $t->fds <= $fds + 5 }, 'their descriptors are closed with them');
-$t->set(tanist => client_login_timeout => '300ms');
+# The limit must leave each login the time to reach its step, which may take a query on the node.
+$t->set(tanist => client_login_timeout => '3s');
 $t->reload;
+my $handshake = unfinished($t, 'tls');
 @open = map { unfinished($t, $_) } grep { $_ ne 'tls' } @kinds;
 is(join(' ', map { ending($_) } @open), join(' ', ('57P03') x @open), 'client_login_timeout ends every kind');
-ok(unfinished($t, 'tls')->closed_in, 'and a TLS handshake');
+ok($handshake->closed_in, 'and a TLS handshake');
 $t->stop;
 
 # ---- max_client_conn ----
