@@ -71,7 +71,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     wal = (struct wal_writer){.position = FIRST,
                               .page_bytes = PAGE,
                               .segment_bytes = SEGMENT,
-                              .version = 13 + read_u8(&in) % 6,
+                              .version = 13 + read_u8(&in) % 7,
                               .send = feed_both};
     piece_bytes = 1U + read_u8(&in);
     struct wal_start start = {FIRST + read_u8(&in) % 8U * PAGE, PAGE, SEGMENT, 0};

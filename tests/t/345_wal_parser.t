@@ -164,6 +164,7 @@ my @definitions = (
     [ 'VACUUM FULL pg_class',                    'relmap:app' ],
     [ 'VACUUM FULL pg_authid',                   'relmap:shared' ],
 );
+push @definitions, map { [ "$_ a", 'new:a lock:a rows:pg_class invalidates:app' ] } 'REPACK', 'REPACK (CONCURRENTLY)' if $c->version >= 19;
 
 sub check_transactions
 {

@@ -418,7 +418,7 @@ static void random_transactions_agree_with_a_model(void **state)
             m.sessions[i].older = true;
         }
         begin_at(0, (uint32_t)PAGE << seed % 7, m.next_xid);
-        wal.version = 13 + (int)(seed % 6);
+        wal.version = 13 + (int)(seed % 7);
         for (int step = 0; step < 1500; step++)
             model_step(&m);
         assert_string_equal(run.err.text, "");

@@ -78,7 +78,7 @@ static void unknown_version_is_not_tried(void **state)
     struct wal_senders s = one_place;
     (void)state;
     assert_true(wal_reader_supports(130000) && wal_reader_supports(180099));
-    s.unsupported = !wal_reader_supports(190000);
+    s.unsupported = !wal_reader_supports(200000);
     assert_false(wal_stream_checked(&p, &s, SEC));
     assert_string_equal(wal_stream_state_name(p.state), "unsupported");
     assert_true(p.check_at == USEC_NEVER);

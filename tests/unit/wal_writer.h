@@ -45,14 +45,15 @@ static inline void wal_writer_send(struct wal_writer *w, const uint8_t *p, size_
 /* Writes a page header if one is due. */
 static inline void wal_writer_begin_page(struct wal_writer *w)
 {
-    static const uint16_t magics[] = {0xD106, 0xD10D, 0xD110, 0xD113, 0xD116, 0xD118};
+    static const uint16_t magics[] = {0xD106, 0xD10D, 0xD110, 0xD113, 0xD116, 0xD118, 0xD122};
     if (w->position % w->page_bytes)
         return;
     const bool first = w->position % w->segment_bytes == 0;
+    const unsigned overwrites = w->version < 19 ? 8 : 4;
     uint8_t bytes[WAL_SEGMENT_HEADER_BYTES];
     struct writer h = writer_of(bytes, sizeof bytes);
     write_le(&h, magics[w->version - 13], 2);
-    write_le(&h, (w->remaining ? 1U : 0) | (first ? 2U : 0) | (w->overwrites ? 8U : 0), 2);
+    write_le(&h, (w->remaining ? 1U : 0) | (first ? 2U : 0) | (w->overwrites ? overwrites : 0), 2);
     write_le(&h, 1, 4); /* the timeline */
     write_le(&h, w->position, 8);
     write_le(&h, w->remaining, 8);

@@ -27,9 +27,9 @@ enum {
 enum {
     WAL_PAGE_CONTINUES = 0x1,
     WAL_PAGE_BEGINS_SEGMENT = 0x2,
-    WAL_PAGE_OVERWRITES =
-        0x8, /* a crash lost the rest of the record that began on an earlier page */
-    WAL_PAGE_FLAGS = 0xF,
+    /* A crash lost the rest of the record that began on an earlier page. This is the highest flag. */
+    WAL_PAGE_OVERWRITES = 0x4,
+    WAL_PAGE_OVERWRITES_BEFORE_19 = 0x8,
 };
 
 /* The offsets in a record header. */

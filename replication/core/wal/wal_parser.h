@@ -1,4 +1,4 @@
-/* The parser of a physical replication stream of PostgreSQL 13 to 18: bytes go in, and commits come out. Pure.
+/* The parser of a physical replication stream of PostgreSQL 13 to 19: bytes go in, and commits come out. Pure.
  *
  * The caller owns the parser and uses it from one thread. It has a fixed size of about half a megabyte and needs no cleanup. */
 #ifndef TANIST_WAL_PARSER_H

@@ -7,7 +7,8 @@
 static const struct {
     uint16_t magic;
     int version;
-} versions[] = {{0xD106, 13}, {0xD10D, 14}, {0xD110, 15}, {0xD113, 16}, {0xD116, 17}, {0xD118, 18}};
+} versions[] = {{0xD106, 13}, {0xD10D, 14}, {0xD110, 15}, {0xD113, 16},
+                {0xD116, 17}, {0xD118, 18}, {0xD122, 19}};
 
 bool wal_reader_supports(int64_t version_num)
 {
@@ -57,12 +58,17 @@ int wal_reader_init(struct wal_reader *r, lsn_t lsn, uint32_t page_bytes, uint32
     return 0;
 }
 
+static unsigned overwrite_flag(const struct wal_reader *r)
+{
+    return r->version < 19 ? WAL_PAGE_OVERWRITES_BEFORE_19 : WAL_PAGE_OVERWRITES;
+}
+
 /* Checks that the page goes on with just what the partial record lacks. */
 static int continue_on_page(struct wal_reader *r, bool first_page, struct err *e)
 {
     const uint16_t flags = le16(r->page_header + WAL_PAGE_AT_FLAGS);
     const uint32_t remaining = le32(r->page_header + WAL_PAGE_AT_REMAINING);
-    if (flags & WAL_PAGE_OVERWRITES)
+    if (flags & overwrite_flag(r))
         r->partial = (struct wal_partial){0};
     else if (first_page)
         r->partial.length = remaining;
@@ -85,7 +91,7 @@ static int check_page_header(struct wal_reader *r, lsn_t page, struct err *e)
             "the page magic %04X is not that of PostgreSQL %d to %d on a little-endian machine",
             magic, versions[0].version, versions[ARRAY_LEN(versions) - 1].version);
     if (version_of_magic(magic) != r->version || le64(h + WAL_PAGE_AT_LSN) != page ||
-        (flags & ~WAL_PAGE_FLAGS) || !(flags & WAL_PAGE_BEGINS_SEGMENT) != !begins_segment)
+        flags >= 2 * overwrite_flag(r) || !(flags & WAL_PAGE_BEGINS_SEGMENT) != !begins_segment)
         return err_set(e, ERR_PROTO, "a page header is malformed");
     if (begins_segment && (le32(h + WAL_PAGE_AT_SEGMENT_BYTES) != r->segment_bytes ||
                            le32(h + WAL_PAGE_AT_PAGE_BYTES) != r->page_bytes))
