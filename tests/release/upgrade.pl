@@ -1,10 +1,11 @@
 # upgrade.pl OLD-BINARY, run by check-upgrade: this version takes over from the previous release, alone and in a rolling upgrade of
-# three members. Sessions go on, and old and new members follow each other's switchovers.
+# three members. Sessions go on, clients under load see no error, and old and new members follow each other's switchovers.
 use strict;
 use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use EtcdCluster;
+use Load;
 use TanistCluster;
 use Tanist;
 use TestEnv qw($binary poll_until);
@@ -17,6 +18,7 @@ isnt($new_version, $old_version, 'the versions differ');
 
 my $c = TanistCluster->new(replicas => 2, conf => 'wal_log_hints = on');
 $c->sql('pg1', 'CREATE TABLE t (n serial); GRANT ALL ON t, t_n_seq TO app', 'app');
+Load->prepare($c);
 my %settings = (tanist => { stop_timeout => '60s' }, failover => { synchronous => 'quorum', demote => 'sql' });
 my $rows = 0;
 
@@ -38,6 +40,23 @@ sub session_works
     my ($s, $when) = @_;
     is($s->query('EXECUTE put', 60)->{error}, undef, "$when: the prepared statement writes");
     is($s->value(q{SELECT current_setting('my.tenant') || count(*) FROM t}), 'seven' . ++$rows, "$when: the setting and every row are there");
+    return;
+}
+
+# Clients write, read and run transactions through each daemon while the code runs. None of them ever connects again.
+sub under_load
+{
+    my ($daemons, $code) = @_;
+    my @loads = map { Load->new(tanist => $_, writers => 2, readers => 2, txns => 2, pace => 0.001) } @$daemons;
+    $_->wait_acks(10) for @loads;
+    $code->();
+    my $primary = $c->node(cluster($daemons->[0])->{writer});
+    for my $load (@loads) {
+        ok($load->wait_acks(10), 'every client of the load goes on');
+        my $seen = $load->stop;
+        is(Load::describe(map { @$_ } @$seen{qw(errors closed died)}), '', 'none saw an error in ' . @{ $seen->{ok} } . ' requests');
+        is(join(', ', $load->missing($seen, $primary)), '', 'every acknowledged row is there');
+    }
     return;
 }
 
@@ -66,10 +85,12 @@ subtest 'alone, as a package is upgraded' => sub {
     is($busy->query('BEGIN; EXECUTE put')->{status}, 'T', 'a transaction is open');
 
     system('install', $new, $installed) == 0 or die "install: $?\n";
-    is(($t->cli('restart'))[0], 0, 'tanist restart');
-    is($busy->query('COMMIT')->{tags}[0], 'COMMIT', 'the open transaction commits');
-    $rows++;
-    is($t->wait_exit, 0, 'the old process ends');
+    under_load([$t], sub {
+        is(($t->cli('restart'))[0], 0, 'tanist restart');
+        is($busy->query('COMMIT')->{tags}[0], 'COMMIT', 'the open transaction commits');
+        $rows++;
+        is($t->wait_exit, 0, 'the old process ends');
+    });
     is(version($t), $new_version, 'the new version serves');
     session_works($_, 'after') for $idle, $busy;
     is($idle->value('SHOW tanist.consistency'), 'global', 'the session has its level');
@@ -101,7 +122,7 @@ subtest 'one of three members after the other' => sub {
     my $last = $leader->();
     my ($upgraded, $other) = grep { $_ != $last } @t;
     $upgraded->{program} = $new;
-    is($upgraded->ended($upgraded->takeover), 0, 'a follower is taken over');
+    under_load(\@t, sub { is($upgraded->ended($upgraded->takeover), 0, 'a follower is taken over') });
     is(version($leader->()), $old_version, 'an old member leads');
     switchover($upgraded, 'pg2', $last);
     session_works($_, 'old leader, command from the new member') for @sessions;
@@ -118,7 +139,7 @@ subtest 'one of three members after the other' => sub {
     for my $t ($other, $last) {
         $t->set('coordination', decide => undef);
         $t->{program} = $new;
-        is($t->ended($t->takeover), 0, 'the next member is taken over');
+        under_load([$t], sub { is($t->ended($t->takeover), 0, 'the next member is taken over') });
         $leader->();
     }
     is(version($_), $new_version, 'the new version serves') for @t;
