@@ -92,6 +92,9 @@ $(B)/%.o: %.c | have-tools
 	$(call say,CC,$<)
 	$(Q)$(CC) $(ALL_CFLAGS) -MMD -MP -c -o $@ $<
 
+# With musl, this header is what makes stderr escape control characters.
+$(B)/proxy/cli/%.o: ALL_CFLAGS += -include proxy/cli/cli_text.h
+
 # Its assembler code takes in the files of the page, as they are and compressed.
 PAGES := $(wildcard proxy/http/pages/*.* proxy/http/pages/vendor/*.*)
 $(B)/proxy/http/pages.o: $(PAGES) $(patsubst proxy/http/%,$(B)/%.gz,$(PAGES))

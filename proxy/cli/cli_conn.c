@@ -94,6 +94,13 @@ static int cli_conn_peer(int fd)
     return (int)syscall(SYS_pidfd_open, cred.pid, 0);
 }
 
+/* libpq does the same by default, but with musl its stderr is not the one of cli_text.h. */
+static void cli_conn_print_notice(void *arg, const char *message)
+{
+    (void)arg;
+    fputs(message, stderr);
+}
+
 /* Takes pg. */
 static int cli_conn_open(PGconn *pg, int timeout_s, struct cli_conn **out, struct err *e)
 {
@@ -106,6 +113,7 @@ static int cli_conn_open(PGconn *pg, int timeout_s, struct cli_conn **out, struc
         rc = cli_conn_failure(pg, e);
     else {
         (void)PQsetErrorVerbosity(pg, PQERRORS_VERBOSE);
+        (void)PQsetNoticeProcessor(pg, cli_conn_print_notice, NULL);
         rc = cli_conn_poll(pg, cli_conn_deadline(timeout_s), e);
     }
     if (rc != 0) {

@@ -3,6 +3,10 @@
 #include <stdarg.h>
 #include <stdlib.h>
 
+#ifndef __GLIBC__
+FILE *cli_text_stderr;
+#endif
+
 void cli_text_put(struct slice text, enum cli_text_form form, FILE *out)
 {
     /* Collected first, as stderr has no buffer: a message stays one write. */
@@ -68,6 +72,10 @@ void cli_text_guard_stderr(void)
     if (!guard)
         return;
     (void)setvbuf(guard, NULL, _IONBF, 0);
+#ifdef __GLIBC__
     /* glibc documents the standard streams as variables that a program may set. */
     stderr = guard;
+#else
+    cli_text_stderr = guard;
+#endif
 }

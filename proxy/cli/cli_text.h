@@ -33,4 +33,12 @@ void cli_text_printf(FILE *out, const char *fmt, ...) PRINTF_LIKE(2, 3);
  * error message, and the notices that libpq prints. Call it once, before any thread starts. */
 void cli_text_guard_stderr(void);
 
+/* musl has a constant stderr, so the name is redefined there. The Makefile includes this header in every file of the folder. What a
+ * library prints by itself is not covered. */
+#ifndef __GLIBC__
+extern FILE *cli_text_stderr;
+#undef stderr
+#define stderr (cli_text_stderr ? cli_text_stderr : stderr)
+#endif
+
 #endif

@@ -50,7 +50,8 @@ int64_t resources_cpus(void)
     return quota < allowed ? quota : allowed;
 }
 
-static int64_t soft_limit(unsigned resource)
+/* The type fits both the unsigned parameter of glibc and the signed one of musl. */
+static int64_t soft_limit(uint8_t resource)
 {
     struct rlimit limit;
     if (getrlimit(resource, &limit) != 0 || limit.rlim_cur > (rlim_t)ADMISSION_UNLIMITED)

@@ -100,11 +100,11 @@ int fdpass_send(int fd, const char *word, uint32_t number, const int *fds, int n
     if (n_fds > 0) {
         const size_t size = sizeof(int) * (size_t)n_fds;
         m.msg_control = c.room;
-        m.msg_controllen = CMSG_SPACE(size);
+        m.msg_controllen = (socklen_t)CMSG_SPACE(size);
         struct cmsghdr *cm = CMSG_FIRSTHDR(&m);
         cm->cmsg_level = SOL_SOCKET;
         cm->cmsg_type = SCM_RIGHTS;
-        cm->cmsg_len = CMSG_LEN(size);
+        cm->cmsg_len = (socklen_t)CMSG_LEN(size);
         memcpy(CMSG_DATA(cm), fds, size);
     }
     if (sendmsg(fd, &m, MSG_NOSIGNAL | MSG_DONTWAIT) >= 0)
@@ -115,6 +115,10 @@ int fdpass_send(int fd, const char *word, uint32_t number, const int *fds, int n
     return err_errno(e, errno, "cannot send to the other process");
 }
 
+/* The CMSG_NXTHDR() of musl mixes signed and unsigned numbers. */
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wsign-conversion"
+#pragma GCC diagnostic ignored "-Wsign-compare"
 static void take_fds(struct msghdr *m, struct fdpass_msg *out)
 {
     for (struct cmsghdr *cm = CMSG_FIRSTHDR(m); cm; cm = CMSG_NXTHDR(m, cm)) {
@@ -126,6 +130,7 @@ static void take_fds(struct msghdr *m, struct fdpass_msg *out)
         out->n_fds += (int)n;
     }
 }
+#pragma GCC diagnostic pop
 
 int fdpass_recv(int fd, struct fdpass_msg *out, struct err *e)
 {

@@ -269,7 +269,7 @@ static size_t write_some(struct stream *s, const struct iovec *iov, int n)
 {
     const int flags = MSG_NOSIGNAL | (s->more ? MSG_MORE : 0);
     if (!s->tls) {
-        struct msghdr m = {.msg_iov = (struct iovec *)(uintptr_t)iov, .msg_iovlen = (size_t)n};
+        struct msghdr m = {.msg_iov = (struct iovec *)(uintptr_t)iov, .msg_iovlen = (uint16_t)n};
         ssize_t rc;
         if (n == 1)
             rc = SEND(s->fd, iov[0].iov_base, iov[0].iov_len, flags);
