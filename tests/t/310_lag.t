@@ -123,7 +123,7 @@ write_kb(400);
 ok(lag_is('pg2', 0), 'over the limit again');
 # The limits below derive from the lag, so it must not be that of a sample from the middle of the write.
 my ($written, $replayed) = ($c->sql('pg1', 'SELECT pg_current_wal_flush_lsn()'), $c->sql('pg2', 'SELECT pg_last_wal_replay_lsn()'));
-poll_until(sub { $row = lag_row('pg2'); $row->{replay_lsn} eq $replayed && $c->sql('pg1', "SELECT '$row->{writer_lsn}'::pg_lsn >= '$written'") eq 't' });
+poll_until(sub { $row = lag_row('pg2'); $c->sql('pg1', "SELECT '$row->{replay_lsn}'::pg_lsn = '$replayed' AND '$row->{writer_lsn}'::pg_lsn >= '$written'") eq 't' });
 $t->set(routing => max_lag_bytes => sprintf('%dB', lag_row('pg2')->{lag_bytes} * 10 / 9));
 is(($t->reload)[0], 0, 'the limit is raised until the lag is 90 % of it');
 eventually_ok(sub { lag_row('pg2')->{max_lag_bytes} > lag_row('pg2')->{lag_bytes} }, 'the new limit is in force');
