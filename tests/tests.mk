@@ -111,11 +111,14 @@ e2e-ci: all build-tests
 check-upgrade: all ## the last release, built from git, is taken over by this one
 	tests/release/check-upgrade
 
+check-musl: ## the daemon compiles and links with musl
+	tests/release/check-musl
+
 # Goes on after a failure. PostgreSQL 13, 14 and 16 need micromamba.
 check-release: deps deps-page ## package, browser, real pgbouncer and Patroni, other versions of PostgreSQL, drivers, long runs (hours)
 	@$(MAKE) --no-print-directory $(JOBS) all build-tests
-	@failed=; for part in 'e2e TESTS=release' 'check-version PG='{13,18}' TESTS=all' 'check-version PG='{14,16,17}' TESTS=versions' \
-	  check-upgrade check-drivers check-regress check-classify check-consistency soak chaos chaos-members; do \
+	@failed=; for part in 'e2e TESTS=release' 'check-version PG='{13,18}' TESTS=all' 'check-version PG='{14,16,17,19}' TESTS=versions' \
+	  check-upgrade check-musl check-drivers check-regress check-classify check-consistency soak chaos chaos-members; do \
 	  $(MAKE) --no-print-directory $$part || failed+="FAILED: make $$part\n"; done; printf "$$failed"; [ -z "$$failed" ]
 
 build-tests: $(B)/tanist-test $(UNIT_BIN) $(PROGRAM_BIN)
@@ -347,7 +350,7 @@ check-install: all ## what 'make' and 'make install' do on a machine of one's ow
 compdb: ## write compile_commands.json
 	@$(MAKE) -Bn V=1 CC=$(CC) all $(UNIT_BIN) | tests/tools/compdb >compile_commands.json
 
-.PHONY: check-upgrade check-all check-release e2e-ci asan-build asan-unit tsan-build tsan-unit fuzz-seeds-build
+.PHONY: check-upgrade check-musl check-all check-release e2e-ci asan-build asan-unit tsan-build tsan-unit fuzz-seeds-build
 .PHONY: check build-tests unit sim e2e check-version diff diff-wrapped diff-shared check-consistency soak chaos chaos-members check-drivers asan tsan \
 	memcheck fuzz fuzz-build fuzz-run fuzz-seeds fuzz-seeds-run cov check-regress check-classify bench bench-failover bench-steady \
 	bench-resolution bench-routing bench-applications bench-pages bench-cpu bench-rules bench-catalog bench-logins bench-bad-input bench-http bench-behind-slow bench-workers bench-classify lint lint-calls lint-includes lint-owners lint-headers lint-size lint-format lint-new lint-conf \
