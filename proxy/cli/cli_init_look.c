@@ -44,6 +44,12 @@ static bool log_in_as_admin(struct cli_init *in, int i)
     int rc = cli_conn_open_login(&login, CLI_INIT_LOGIN_TIMEOUT_S, &in->admin[i], &e);
     if (rc == ERR_AUTH && !*e.sqlstate && ask_admin_password(in))
         rc = cli_conn_open_login(&login, CLI_INIT_LOGIN_TIMEOUT_S, &in->admin[i], &e);
+    /* libpq's own message repeats the refusal for each attempt, with TLS and without. */
+    if (rc == ERR_AUTH && strcmp(e.sqlstate, "28P01") == 0)
+        return cli_init_fail(
+            "password authentication failed on %s. Check the user and the password. For a server "
+            "of your own, name only its host: that needs no password",
+            place);
     if (rc == ERR_AUTH)
         return cli_init_fail(
             "%s refuses the login: %s. Check the user, and the password in PGPASSWORD or ~/.pgpass",
@@ -225,7 +231,7 @@ static bool look_at_host(struct cli_init *in, struct init_host *h)
         return false;
     if (!f->sql_only && !(h->server.running && init_facts_in_cluster(f, h)))
         return true;
-    if (!query_facts(in, h, cli_sql_init_server, "NULL") ||
+    if (!query_facts(in, h, cli_sql_init_server, OBSERVE_MANAGER_SQL) ||
         (h->server.superuser && !query_facts(in, h, cli_sql_init_superuser, "NULL")))
         return false;
     /* The lines of pg_hba.conf were judged before their method was known. */
