@@ -5,9 +5,9 @@
 find_running_server() {
     local process
     for process in /proc/[0-9]*; do
-        [[ -O $process && -f $process/cwd/postmaster.pid ]] || continue
-        data=$(readlink "$process/cwd") || continue
-        if runs && [[ $pid == "${process#/proc/}" && ${pid_file[3]-} == "${given[PORT]}" ]]; then return; fi
+        data=$process/cwd
+        [[ -O $process ]] && runs && [[ $pid == "${process#/proc/}" && ${pid_file[3]-} == "${given[PORT]}" ]] || continue
+        if data=$(readlink "$data") && runs; then return; fi
     done
     data=''
 }
