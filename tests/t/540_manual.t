@@ -14,7 +14,7 @@ use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils qw(append_to_file slurp_file);
 use Test::More;
 
-my @pages = @ARGV ? @ARGV : qw(README.md doc/first-cluster.md doc/operations.md doc/failover.md doc/runbook.md);
+my @pages = @ARGV ? @ARGV : qw(README.md doc/by-hand.md doc/operations.md doc/failover.md doc/runbook.md);
 my %not = (
     'tanist adopt pg1 --dry-run'              => 'needs a cluster made by pg_upgrade: 434_planned_work',
     'tanist adopt pg1'                        => 'the same',
@@ -135,7 +135,7 @@ my @elsewhere = (
     [ qr{/\.ssh\b}, sub { !$sshd || runs($_[0]) } ],
 );
 
-# The end of the first page: its cluster repairs itself.
+# The end of by-hand.md: its cluster repairs itself.
 sub crash_primary
 {
     my ($name) = @_;
@@ -194,7 +194,7 @@ sub command
 for my $page (@pages) {
     # The runbook's recipes change the cluster, and have tests of their own: 489_restore and 489_recipes.
     my $text = slurp_file("$top/$page") =~ s/^## Recipes\n.*?(?=^## )//msr;
-    $repairs = $page =~ /first-cluster/;
+    $repairs = $page =~ /by-hand/;
     if ($text =~ /CREATE ROLE tanist LOGIN SUPERUSER/) {
         finish();
         $c->sql('pg1', 'DROP ROLE tanist');
@@ -210,6 +210,7 @@ for my $page (@pages) {
         }
         for my $line (grep { /\S/ && !/^#/ } split /\n/, $block) {
             $line =~ s/\s+# .*//;
+            $line =~ s/^sudo -u postgres psql /psql -h 10.0.0.11 -U postgres /;
             $line =~ s/^sudo (?:-u \w+ )?//;
             if (my ($do) = grep { $line =~ $_->[0] } @elsewhere) {
                 ok($do->[1]->($line), "$page: $line");
@@ -220,7 +221,7 @@ for my $page (@pages) {
         }
     }
     cmp_ok($ran, '>', 4, "$page: has commands");
-    like($says{'tanist status'}, qr/^prod +pg2 .* automatic +yes/m, 'at its end automatic failover is on') if $page =~ /first-cluster/;
+    like($says{'tanist status'}, qr/^prod +pg2 .* automatic +yes/m, 'at its end automatic failover is on') if $page =~ /by-hand/;
     crash_primary('pg2') if $repairs;
     $repairs = 0;
     home() if $page ne $pages[-1];
