@@ -74,7 +74,12 @@ configure(synchronous => 'quorum');
 $t->wait_ready;
 ($primary, $first, $second) = (writer(), replicas());
 change($_, $c->names) for 'max_connections = 80', 'max_locks_per_transaction = 128';
-like(($t->cli('roll', '--dry-run'))[1], qr/$first cannot replay or be promoted until its restart/, 'lowered and raised: the plan warns');
+if ($c->version >= 14) {
+    like(($t->cli('roll', '--dry-run'))[1], qr/$first cannot replay or be promoted until its restart/, 'lowered and raised: the plan warns');
+} else {
+    refused(qr/$first would shut down/, 'lowered and raised: PostgreSQL 13 needs two rolls');
+    change('max_locks_per_transaction = 64', $c->names);
+}
 eventually_ok(sub { ($t->cli('switchover', '--dry-run'))[1] =~ /$primary has a pending max_connections/ }, '... and so does that of a switchover');
 is(roll_under_pgbench('lowered and raised'), "restart $primary, restart $first, restart $second", 'lowered and raised: the primary first');
 is(join(' ', map { $c->sql($_, 'SHOW max_connections') } $c->names), '80 80 80', 'lowered and raised: the value is in force');

@@ -73,6 +73,22 @@ static void order_follows_the_limits(void **state)
     }
 }
 
+static void replicas_that_cannot_pause(void **state)
+{
+    (void)state;
+    cluster_of(2);
+    v.nodes[0].obs.server_version_num = v.nodes[1].obs.server_version_num = 130023;
+    change_all(0, 200);
+    assert_string_equal(order(), "21>2");
+    change_all(1, 50);
+    assert_has(order(), "pg2 would shut down on PostgreSQL 13, because max_connections rises");
+    v.nodes[1].obs.delayed = true;
+    assert_has(order(), "pg2 would shut down");
+    v.nodes[1].obs.delayed = false;
+    change_all(0, 100);
+    assert_string_equal(order(), "12");
+}
+
 static void limits_that_differ(void **state)
 {
     (void)state;
@@ -341,6 +357,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(order_follows_the_limits),
+        cmocka_unit_test(replicas_that_cannot_pause),
         cmocka_unit_test(limits_that_differ),
         cmocka_unit_test(any_number_of_nodes),
         cmocka_unit_test(special_replicas),

@@ -185,6 +185,23 @@ static void choose_order(const struct roll_facts *f, uint64_t replicas, struct r
         p->nodes[p->n++] = f->primary;
 }
 
+/* Before PostgreSQL 14 a replica shuts down in place of a pause. It has not recorded the primary's
+ * lower limit by then, so it does not start with its new settings either. */
+static int check_primary_first(const struct roll_facts *f, uint64_t replicas, struct err *e)
+{
+    enum { PAUSES_SINCE = 140000 };
+    for (int i = 0; i < f->view->n_nodes; i++) {
+        const struct view_node *n = &f->view->nodes[i];
+        const int k = below(now_of(f, i), next_of(f, f->primary));
+        if ((replicas & BIT(i)) && k >= 0 && n->obs.server_version_num < PAUSES_SINCE)
+            return err_set(e, ERR_REFUSED,
+                           "%s would shut down on PostgreSQL 13, because %s rises and another "
+                           "limit falls: raise in one roll, and lower in a second one",
+                           n->name, limit_names[k]);
+    }
+    return 0;
+}
+
 int roll_plan_make(const struct roll_facts *f, struct roll_plan *out, struct err *e)
 {
     const struct view *v = f->view;
@@ -207,7 +224,7 @@ int roll_plan_make(const struct roll_facts *f, struct roll_plan *out, struct err
     if (check_quorum(f, replicas, out, e) != 0)
         return e->code;
     choose_order(f, replicas, out);
-    return 0;
+    return out->order == ROLL_PRIMARY_FIRST ? check_primary_first(f, replicas, e) : 0;
 }
 
 /* ---- text ---- */
