@@ -65,7 +65,10 @@ bool cli_init_write_conf(struct cli_init *in,
 enum init_daemon cli_init_daemon_state(const struct cli_init *in);
 /* Sends a command that has no arguments. */
 bool cli_init_daemon_command(const struct cli_init *in, const char *command) MUST_CHECK;
-/* Lets the daemon copy the primary to h, or waits for the copy that it is making. */
+/* Waits for the copies that the daemon is making, as after an interrupted run. Their hosts cannot be
+ * judged meanwhile. */
+bool cli_init_daemon_await_copies(const struct cli_init *in) MUST_CHECK;
+/* Lets the daemon copy the primary to h, and prints the progress. */
 bool cli_init_daemon_copy(const struct cli_init *in, const struct init_host *h) MUST_CHECK;
 /* Waits until etcd takes writes, restarts the daemon, and waits until there is a leader. */
 bool cli_init_daemon_join(const struct cli_init *in) MUST_CHECK;

@@ -13,8 +13,9 @@
 #include "cli_ask.h"
 #include "cli_conn.h"
 #include "cli_find.h"
+#include "cli_text.h"
 
-enum { POLL_MS = 100, ETCD_TIMEOUT_S = 30 };
+enum { POLL_MS = 100, COPY_POLL_MS = 500, ETCD_TIMEOUT_S = 30 };
 
 /* The configuration, and the daemon's answers. A table is NULL if the daemon has not answered. */
 struct daemon_view {
@@ -169,6 +170,39 @@ bool cli_init_daemon_await_ready(const struct cli_init *in)
     return await_daemon(in, lacks_safety);
 }
 
+static const char *lacks_started_replica(const struct daemon_view *v)
+{
+    return count_rows(v->nodes, "repair", "catching-up") ? "a replica does not stream yet" : NULL;
+}
+
+/* Describes the first copy that the daemon is making. Returns false if there is none. */
+static bool describe_copy(const struct cli_init *in, char text[INIT_VALUE_MAX])
+{
+    struct daemon_view v = view_daemon(in);
+    const struct table *t = v.nodes;
+    text[0] = '\0';
+    for (int row = 0; t && row < table_n_rows(t) && !*text; row++)
+        if (init_facts_lists("rebuild-due stopping cloning", cell_text(t, row, "repair")))
+            (void)snprintf(text, INIT_VALUE_MAX, "%s is still getting its copy: %d %%",
+                           cell_text(t, row, "node"),
+                           (int)table_number(t, row, table_find(t, "repair_percent")));
+    release_view(&v);
+    return *text;
+}
+
+/* A copy may take hours. The daemon ends one that makes no progress. */
+bool cli_init_daemon_await_copies(const struct cli_init *in)
+{
+    char text[INIT_VALUE_MAX], shown[INIT_VALUE_MAX] = "";
+    while (describe_copy(in, text)) {
+        if (strcmp(text, shown) != 0)
+            cli_text_printf(stdout, "%s\n", text);
+        (void)str_copy(shown, sizeof shown, text);
+        uv_sleep(COPY_POLL_MS);
+    }
+    return await_daemon(in, lacks_started_replica);
+}
+
 /* ---- Changes ---- */
 
 bool cli_init_daemon_command(const struct cli_init *in, const char *command)
@@ -182,23 +216,32 @@ bool cli_init_daemon_command(const struct cli_init *in, const char *command)
     return done;
 }
 
-/* The copy that an interrupted run began may have ended since the plan was made. */
-static bool serves_reads(const struct cli_init *in, const struct init_host *h)
+/* Prints the warnings of node_command whose ids are above `after`. Returns the last event's id. */
+static int64_t print_node_warnings(const struct cli_init *in, int64_t after)
 {
-    struct daemon_view v = view_daemon(in);
-    bool serves = false;
-    for (int row = 0; v.nodes && row < table_n_rows(v.nodes); row++)
-        if (strcmp(cell_text(v.nodes, row, "node"), h->node) == 0)
-            serves = strcmp(cell_text(v.nodes, row, "readable"), "t") == 0;
-    release_view(&v);
-    return serves;
+    struct cli_conn *conn = NULL;
+    struct table *t =
+        cli_ask_connect(&in->cli, &conn) == CLI_OK ? show_table(conn, "SHOW EVENTS") : NULL;
+    int64_t id = 0;
+    for (int row = 0; t && row < table_n_rows(t); row++) {
+        id = table_number(t, row, table_find(t, "id"));
+        if (id > after && strcmp(cell_text(t, row, "event"), "node.warning") == 0)
+            fprintf(stderr, "warning: %s\n", cell_text(t, row, "message"));
+    }
+    table_free(t);
+    cli_conn_close(conn);
+    return id;
 }
 
 bool cli_init_daemon_copy(const struct cli_init *in, const struct init_host *h)
 {
     BUG_ON(init_facts_in_cluster(&in->facts, h));
-    return await_daemon(in, lacks_primary) &&
-           (serves_reads(in, h) || cli_rebuild_node(&in->cli, h->node, "      ") == CLI_OK);
+    if (!await_daemon(in, lacks_primary))
+        return false;
+    const int64_t before = print_node_warnings(in, INT64_MAX);
+    const int rc = cli_rebuild_node(&in->cli, h->node, "      ");
+    (void)print_node_warnings(in, before);
+    return rc == CLI_OK;
 }
 
 /* A daemon that starts without its etcd would refuse logins. */

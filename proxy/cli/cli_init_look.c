@@ -196,7 +196,8 @@ static bool look_here(struct cli_init *in)
     init_facts_name_nodes(f);
     f->local.machine.service &= strcmp(f->path, SYSTEM_CONF_FILE) == 0;
     f->daemon = ours ? cli_init_daemon_state(in) : INIT_DAEMON_NONE;
-    return cli_init_read_password(in);
+    return cli_init_read_password(in) &&
+           (f->daemon == INIT_DAEMON_NONE || cli_init_daemon_await_copies(in));
 }
 
 /* ---- The hosts ---- */

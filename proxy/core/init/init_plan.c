@@ -53,7 +53,7 @@ static bool needs_copy(const struct init_facts *f, const struct init_host *h)
     return !init_facts_in_cluster(f, h);
 }
 
-/* The daemon may be copying to a host that an interrupted run has prepared. */
+/* A host is listed only after it was prepared, but it may have been installed anew since. */
 static bool needs_vacating(const struct init_facts *f, const struct init_host *h)
 {
     const bool prepared =
