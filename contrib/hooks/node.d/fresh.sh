@@ -37,7 +37,7 @@ expect_no_cluster() {
     new_data=$(pg_conftool -s /etc/postgresql-common/createcluster.conf show data_directory 2>/dev/null) || true
     : "${new_data:=/var/lib/postgresql/%v/%c}"
     new_data=${new_data//%v/$1} && new_data=${new_data//%c/$2}
-    for path in "$new_data" "$(debian_root)/$1/$2"; do
+    for path in "$new_data" "$(debian_root)/$1/$2"/*.conf; do
         [[ ! -e $path || ! $(ls -A "$path" 2>&1) ]] ||
             fail "$REFUSED" "${given[HOST]} has data in $path, but no cluster with port ${given[PORT]}. Check the port, or make a cluster with pg_createcluster"
     done
