@@ -73,7 +73,7 @@ start_etcd() {
     judge_etcd
     case $etcd in
     none) fail "$REFUSED" "$host has no etcd.service. Install etcd-server there" ;;
-    foreign) fail "$REFUSED" "the etcd of $host is in use. Name it in [coordination] by hand, as members.md describes" ;;
+    foreign) fail "$REFUSED" "the etcd of $host is in use. Name it in [coordination] yourself (doc/members.md)" ;;
     ours)
         has_same_members || fail "$REFUSED" "the etcd of $host was set up with other hosts. Add or replace a member with etcdctl"
         [[ $(<"$ETCD_KEYS/ca.crt") == "${given[ETCD_CA]}" ]] || fail "$REFUSED" "the etcd of $host was set up from another machine. Run tanist init there"

@@ -65,6 +65,9 @@ install_member_files() {
 }
 
 start_member() {
+    local rights=(root 644)
+    # The operator may have written a password into the original.
+    [[ ${given[CONF_IS_PUBLIC]} ]] || rights=("${given[OWNER]}" 600)
     has_tanist || fail "$REFUSED" "${given[HOST]} has no tanist. Install its package there"
     judge_conf
     [[ $conf != other ]] || fail "$REFUSED" "${given[CONF_FILE]} on ${given[HOST]} was edited. Move it away, or add [coordination] by hand"
@@ -72,7 +75,7 @@ start_member() {
     if [[ $conf == packaged && ! -e ${given[DIR]}/pgpass ]] && has_service; then systemctl stop tanist.service; fi
     install_member_files
     put_file "$written.new" root 600 "${given[TEXT]}"
-    put_file "${given[CONF_FILE]}" root 644 "${given[TEXT]}"
+    put_file "${given[CONF_FILE]}" "${rights[@]}" "${given[TEXT]}"
     if [[ -f $written ]] && has_service && systemctl -q is-active tanist.service; then
         tanist restart -c "${given[CONF_FILE]}" >&2 || fail 1 "tanist on ${given[HOST]} does not restart. Read journalctl -u tanist there"
     else
