@@ -136,6 +136,7 @@ subtest 'a primary, and later its replica' => sub {
     like(init_ok('one server', $superuser), qr/A replica streams from the address 127\.0\.0\.1/, 'init points out the replica');
     append_to_file("$etc/tanist.conf", "[admin]\nadmin_users = postgres");
     my $edited = slurp_file("$etc/tanist.conf");
+    $c->wait_catchup;
     init_ok('both servers', $superuser, $replica);
     like(slurp_file("$etc/tanist.conf"), qr/\A\Q$edited\E\n.*^synchronous = quorum$/ms, 'the edited file is only extended');
     $c->poll_sql($_, 'SHOW hot_standby_feedback', 'on') for $c->names;
