@@ -45,7 +45,7 @@ struct action {
     char user[TOPO_NAME_MAX];   /* REPOINT, STEP_DOWN: replication user; empty: keep */
     char application_name[QUORUM_NAME_MAX]; /* likewise */
     char names[QUORUM_TEXT_MAX];            /* SET_SYNC; PROMOTE, */
-    bool counted;                           /* ... in quorum mode: they come first */
+    bool counted;                           /* ... if this is set: they come first */
     usec_t receiver_timeout;                /* WITNESS */
     bool archive;                           /* STOP_RECEIVER: cut off the archive as well */
     char command[ACTION_CONNINFO_MAX];      /* hooks: the operator's command */

@@ -113,7 +113,14 @@ static void add_names(const struct cluster *c, struct action *a, int node, bool 
     const bool astray = repair && rejoin_need(&c->view, node) == REJOIN_REWIND;
     if (a->kind == FX_REPOINT && c->policy.quorum.k > 0 && m->quorum.secret && !astray)
         quorum_name(m->quorum.secret, c->view.nodes[node].name, a->application_name);
-    a->counted = a->kind == FX_PROMOTE && c->policy.quorum.k > 0;
+    if (a->kind == FX_PROMOTE && c->policy.quorum.k == 0) {
+        /* A former primary may still have its list from quorum mode. No replica has those names
+         * any more, so the promotion empties it. */
+        a->counted = quorum_text_is_ours(c->view.nodes[node].obs.synchronous_standby_names);
+        a->names[0] = '\0';
+        return;
+    }
+    a->counted = a->kind == FX_PROMOTE;
     if (!a->counted && (a->kind != FX_SET_SYNC || c->quorum.clearing))
         return;
     const struct quorum_record *r = a->counted ? &m->plan : &m->quorum;

@@ -319,6 +319,20 @@ static void names(void **state)
     assert_true(strlen(text) < sizeof(v.nodes[0].obs.synchronous_standby_names));
 }
 
+static void an_operators_list_is_not_ours(void **state)
+{
+    (void)state;
+    char text[QUORUM_TEXT_MAX];
+    const struct quorum_config c = {.k = 1, .n = 2, .members = {"a", "b"}};
+    quorum_text(1, &c, text);
+    assert_true(quorum_text_is_ours(text));
+    assert_false(quorum_text_is_ours(""));
+    assert_false(quorum_text_is_ours("*"));
+    assert_false(quorum_text_is_ours("ANY 1 (pg2, pg3)"));
+    assert_false(quorum_text_is_ours("ANY 1 (tanist_pg2)"));
+    assert_false(quorum_text_is_ours("ANY 1 (tanist_db_1, tanist_db_2)"));
+}
+
 static void a_paused_replica_is_named_when_it_resumes(void **state)
 {
     (void)state;
@@ -545,6 +559,7 @@ int main(void)
         cmocka_unit_test(a_slow_or_idle_quorum_does_not_yield),
         cmocka_unit_test(yields_after_a_promotion),
         cmocka_unit_test(a_new_term_confirms_anew),
+        cmocka_unit_test(an_operators_list_is_not_ours),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

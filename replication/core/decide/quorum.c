@@ -1,5 +1,6 @@
 #include "quorum.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "replication/base/bug.h"
@@ -51,6 +52,14 @@ void quorum_text(uint64_t secret, const struct quorum_config *c, char out[QUORUM
     }
     strbuf_addc(&b, ')');
     BUG_ON(b.truncated);
+}
+
+bool quorum_text_is_ours(const char *names)
+{
+    BUG_ON(!names);
+    int from = 0, to = 0;
+    (void)sscanf(names, "ANY %*[0-9] (tanist_%n%*12[0-9a-f]_%*8[0-9a-f]%n", &from, &to);
+    return to - from == 12 + 1 + 8;
 }
 
 const struct quorum_config *quorum_newest(const struct quorum_record *r)

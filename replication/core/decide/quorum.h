@@ -72,6 +72,8 @@ struct quorum_watch {
 void quorum_name(uint64_t secret, const char *node, char out[QUORUM_NAME_MAX]);
 /* synchronous_standby_names for a configuration; empty text for an open one. */
 void quorum_text(uint64_t secret, const struct quorum_config *c, char out[QUORUM_TEXT_MAX]);
+/* Returns true if `names` begins as a text of quorum_text() does, under any secret. */
+bool quorum_text_is_ours(const char *names);
 
 /* Members of c among the nodes of the view. */
 uint64_t quorum_members(const struct quorum_config *c, const struct view *v);
