@@ -235,8 +235,8 @@ static bool look_at_host(struct cli_init *in, struct init_host *h)
     if (!query_facts(in, h, cli_sql_init_server, OBSERVE_MANAGER_SQL) ||
         (h->server.superuser && !query_facts(in, h, cli_sql_init_superuser, "NULL")))
         return false;
-    /* The lines of pg_hba.conf were judged before their method was known. */
-    return h != f->hosts || !h->server.md5_passwords || look_at_machine(in, h);
+    /* The lines of pg_hba.conf depend on the first server's answers, so they are judged again. */
+    return h != f->hosts || !init_facts_owns_machines(f) || look_at_machine(in, h);
 }
 
 /* The stored verifier judges where pg_hba.conf admits no login yet. */
