@@ -108,7 +108,7 @@ static const struct step_rule {
     [INIT_STEP_PASSWORD] = {ON_THIS_MACHINE, needs_password, NULL,
                             "store a random password for the role tanist"},
     [INIT_STEP_ROLE] = {ON_HOSTS, needs_role, NULL, "create the role tanist"},
-    [INIT_STEP_HBA] = {ON_HOSTS, needs_hba, "hba", "add lines to pg_hba.conf"},
+    [INIT_STEP_HBA] = {ON_HOSTS, needs_hba, "hba", "add missing lines to pg_hba.conf"},
     [INIT_STEP_SETTINGS] = {ON_HOSTS, needs_settings, NULL, "change settings with ALTER SYSTEM"},
     [INIT_STEP_RESTART_REPLICA] = {ON_HOSTS, needs_replica_restart, "restart",
                                    "restart the replica"},

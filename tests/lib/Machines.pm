@@ -1,0 +1,164 @@
+# Three hosts with Debian for a test. Loading this module starts the test again below tests/hosts/run, which describes them.
+# The test then runs as root, so it cannot use TestEnv or the modules that need it.
+#
+#   my ($code, $output) = type('pg1', 'sudo tanist status');    # as the user admin, on a terminal
+#   as_root('pg2', 'pg_dropcluster --stop 15 main');
+#   power(off => 'pg1');
+#   wait_until('pg2 is the primary', sub { sql('pg2', 'SELECT pg_is_in_recovery()') eq 'f' });
+package Machines;
+
+use strict;
+use warnings;
+use Cwd qw(abs_path);
+use Exporter 'import';
+use File::Basename qw(basename dirname);
+use File::Path qw(make_path remove_tree);
+use IPC::Run ();
+use JSON::PP qw(decode_json);
+use Test::More ();
+use Time::HiRes qw(sleep);
+
+our @EXPORT_OK = qw(@hosts address as_root power read_file sql status type wait_until wait_well append_to_file);
+our @hosts = qw(pg1 pg2 pg3);
+
+my $top = abs_path(dirname(__FILE__) . '/../..');
+if (!$ENV{HOSTS_SYSTEM} && !$^C) {
+    exec "$top/tests/hosts/run", $^X, abs_path($0), @ARGV or die "tests/hosts/run: $!\n";
+}
+delete @ENV{ grep { /^PG(?!_)/ } keys %ENV };
+
+# Seconds that one command or wait may take.
+my $timeout = $ENV{PG_TEST_TIMEOUT_DEFAULT} // 180;
+my $test_dir = "$top/tmp_check/" . basename($0, '.t');
+my $logs = "$test_dir/tmp_check/log";
+remove_tree($logs) if $ENV{HOSTS_SYSTEM};
+
+sub address { my ($host) = @_; return $host =~ s/^pg/10.0.0.1/r }
+
+sub read_file
+{
+    my ($file) = @_;
+    open my $in, '<', $file or die "$file: $!\n";
+    my $text = do { local $/ = undef; <$in> };
+    close $in;
+    return $text;
+}
+
+sub append_to_file
+{
+    my ($file, $text) = @_;
+    open my $out, '>>', $file or die "$file: $!\n";
+    print $out $text;
+    close $out or die "$file: $!\n";
+    return;
+}
+
+sub record { my ($text) = @_; make_path($logs); return append_to_file("$logs/terminal.log", $text) }
+
+# Polls `$code` until it is true, and returns that value. Dies on a timeout.
+sub wait_until
+{
+    my ($what, $code) = @_;
+    my ($end, $value) = (time + $timeout);
+    until ($value = $code->()) {
+        die "# died: a wait timed out: $what\n" if time > $end;
+        sleep 0.1;
+    }
+    return $value;
+}
+
+# Returns the output of a line of the shell without the last newline. Dies if the line fails.
+sub as_root
+{
+    my ($host, $line, $input) = @_;
+    IPC::Run::run([ 'machine', 'root', $host, $line ], \$input, \my $out, \my $err, IPC::Run::timeout($timeout));
+    die "# died: on $host, $line: $out$err\n" if $?;
+    return $out =~ s/\n\z//r;
+}
+
+# Runs statements as postgres on the host's own server.
+sub sql
+{
+    my ($host, $text, $database) = @_;
+    return as_root($host, 'runuser -u postgres -- psql -XAtq -v ON_ERROR_STOP=1 ' . ($database // 'postgres'), $text);
+}
+
+sub power
+{
+    my ($state, $host) = @_;
+    record(gmtime() . " power $state: $host\n");
+    system('machine', $state, $host) == 0 or die "# died: $host cannot be switched $state\n";
+    return;
+}
+
+# Types a command on the host's terminal, and returns its exit code and what the terminal showed. Questions get the `answer` (y) or the
+# `password` (that of app). The function `watch` is called again and again with the output so far, and returns further keys.
+sub type
+{
+    my ($host, $line, %o) = @_;
+    my ($keys, $screen, $answered) = ('', '', 0);
+    record(gmtime() . " $host\$ $line\n");
+    my $session = IPC::Run::start([ 'machine', 'terminal', $host, $line ], '<', \$keys, '>&', \$screen);
+    my $has_ended = sub {
+        $session->pump_nb;
+        if (substr($screen, $answered) =~ m{(\[y/N\])|^Password[^\n]*: }m) {
+            $keys .= ($1 ? $o{answer} // 'y' : $o{password} // 'app-secret') . "\n";
+            $answered = length $screen;
+        }
+        $keys .= $o{watch}->($screen) if $o{watch};
+        return !$session->pumpable;
+    };
+    eval { wait_until($line, $has_ended) } or die "$@$screen\n";
+    $session->finish;
+    my $code = $? >> 8;
+    $screen =~ s/\r\n/\n/g;
+    record($screen);
+    return ($code, $screen);
+}
+
+# Returns the tables of `tanist status` on that host, or nothing if clients cannot write there.
+sub status
+{
+    my ($host) = @_;
+    my $json = as_root($host, 'said=$(tanist status --format json) && echo "$said" || true');
+    return $json ? decode_json($json) : undef;
+}
+
+# Waits until the tanists of these hosts see two replicas in the quorum, and each other. Returns the primary.
+sub wait_well
+{
+    my (@tanists) = @_;
+    my $is_well = sub {
+        my $primary;
+        for my $host (@tanists) {
+            my $status = status($host) or return;
+            my ($cluster) = @{ $status->{clusters} };
+            return if !$cluster->{failover_possible} || !$cluster->{failover_safe} || $cluster->{writer} ne ($primary //= $cluster->{writer});
+            return if 2 != grep { $_->{role} eq 'replica' && $_->{state} eq 'ok' && $_->{readable} } @{ $status->{nodes} };
+            return if @tanists > 1 && @tanists != grep { $_->{state} eq 'following' } @{ $status->{members} };
+        }
+        return sql($primary, q(SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'quorum' AND state = 'streaming')) == 2 && $primary;
+    };
+    return wait_until("the cluster is well for the tanists of @tanists", $is_well);
+}
+
+# The hosts end with the test, so their logs are copied. They get the owner of the tree, who may have come here by sudo.
+sub keep_logs
+{
+    make_path($logs);
+    for my $host (@hosts) {
+        my $of_host = "/run/hosts/$host/root/var/log";
+        IPC::Run::run([ qw(journalctl --output=short-precise), "--directory=$of_host/journal" ], '>&', "$logs/$host-journal.log");
+        IPC::Run::run([ 'machine', 'root', $host, 'timeout 10 tanist status' ], \undef, '>&', "$logs/$host-status.log");
+        system('cp', $_, "$logs/$host-" . basename($_)) for glob "$of_host/postgresql/*.log";
+    }
+    return system('chown', '-R', "--reference=$top", $test_dir);
+}
+
+END {
+    my $status = $?;
+    keep_logs() if $ENV{HOSTS_SYSTEM};
+    $? = $status;    ## no critic (RequireLocalizedPunctuationVars)
+}
+
+1;

@@ -1,0 +1,135 @@
+# doc/first-cluster.md on three hosts with Debian's defaults. Each command is typed on pg1 as it stands on the page. After each half of
+# the page, the primary's host loses its power under pgbench.
+use strict;
+use warnings;
+use FindBin;
+use lib "$FindBin::RealBin/../lib";
+use Machines qw(@hosts address as_root power read_file sql status type wait_until wait_well append_to_file);
+use File::Temp qw(tempdir);
+use IPC::Run ();
+use Test::More;
+
+my (undef, %section) = split /^## (.*)\n/m, read_file('doc/first-cluster.md');
+my @tanists;
+
+sub commands { my ($text) = @_; return map { split /\n/ } $text =~ /^```sh\n(.*?)^```$/gms }
+
+sub plan_in { my ($text) = @_; return $text =~ /^(Plan:\n.*?)\n\n/ms ? $1 =~ s/\d+ ?[MG]B/SIZE/gr : die "there is no plan in: $text\n" }
+
+# Types the commands below that heading. `tanist init` must leave a tanist on each of the named hosts.
+sub follow
+{
+    my ($heading, @after_init) = @_;
+    my @commands = commands($section{$heading});
+    ok(@commands > 0 && @commands <= 10, "$heading: " . @commands . ' commands, of ten at most');
+    is_deeply([ grep { /[;|&`]|\$\(/ } @commands ], [], 'no line holds a second command');
+    unlike($section{$heading}, qr/^```ini/m, 'no file is edited');
+    for my $line (@commands) {
+        could_switch($1) if $line =~ /switchover --to (\w+)/;
+        my ($code, $screen) = type('pg1', $line);
+        is($code, 0, $line) or die "$screen\n";
+        if ($line =~ /tanist init/) {
+            is(plan_in($screen), plan_in($section{$heading}), 'its plan is the one on the page');
+            @tanists = @after_init;
+        }
+        # A reader is slower than replicas are in coming to a new primary.
+        wait_well(@tanists) if $line =~ /tanist (?:init|switchover)/;
+    }
+    return;
+}
+
+sub could_switch
+{
+    my ($to) = @_;
+    return wait_until("$to can take over", sub { as_root('pg1', "tanist switchover --to $to --dry-run >&2 && echo yes || true") });
+}
+
+# Starts pgbench through the tanist of a host. A client notes the number of a row in a file once its commit is acknowledged. pgbench does
+# not connect again after an error, so a loop does.
+sub start_load
+{
+    my ($host) = @_;
+    my $dir = tempdir(DIR => '/run');
+    append_to_file("$dir/acknowledged", '');
+    append_to_file("$dir/script", <<"END");
+\\set id random(1, 9000000000000000000)
+INSERT INTO written VALUES (:id);
+\\shell echo :id >>$dir/acknowledged
+END
+    my $loop = 'while ((SECONDS < 900)); do pgbench -n -c 4 -j 4 -R 200 -T 900 --random-seed=rand -f "$1" "$2"; sleep 0.2; done';
+    my $uri = 'postgresql://app:app-secret@' . address($host) . ':6432/app?sslmode=require&connect_timeout=5';
+    my $process = IPC::Run::start([ qw(unshare --pid --kill-child bash -c), $loop, 'load', "$dir/script", $uri ], \undef, '>&', "$dir/log");
+    return { process => $process, dir => $dir, host => $host };
+}
+
+sub acknowledged { my (@loads) = @_; return map { read_file("$_->{dir}/acknowledged") =~ /^(\d+)\n/mg } @loads }
+
+sub wait_commits
+{
+    my (@loads) = @_;
+    my %before = map { $_->{host} => scalar acknowledged($_) } @loads;
+    for my $load (@loads) {
+        wait_until("commits through $load->{host}", sub { acknowledged($load) >= $before{ $load->{host} } + 200 });
+    }
+    return 1;
+}
+
+# Returns how many of the rows with these numbers the host's server lacks.
+sub missing
+{
+    my ($host, @ids) = @_;
+    my $list = join ',', @ids;
+    return sql($host, "SELECT count(*) FROM (SELECT unnest('{$list}'::bigint[]) EXCEPT TABLE written) lost", 'app');
+}
+
+sub cut_power
+{
+    my ($victim) = @_;
+    my @loads = map { start_load($_) } @tanists;
+    my @survivors = grep { $_->{host} ne $victim } @loads;
+    wait_commits(@loads);
+    is(wait_well(@tanists), $victim, "$victim is the primary, under pgbench");
+
+    power(off => $victim);
+    ok(wait_commits(@survivors), 'without its power, commits go on');
+    my @primaries = grep { $_ ne $victim && sql($_, 'SELECT pg_is_in_recovery()') eq 'f' } @hosts;
+    is(scalar @primaries, 1, 'on one new primary');
+
+    power(on => $victim);
+    is(wait_well(@tanists), $primaries[0], "with its power, $victim becomes a replica by itself");
+    like(as_root($victim, 'cat /proc/$(head -1 /var/lib/postgresql/*/main/postmaster.pid)/cgroup'), qr/postgresql\@/, "in Debian's unit");
+    push @loads, start_load($victim) if @loads > @survivors;
+    ok(wait_commits($loads[-1]), "the tanist of $loads[-1]{host} serves");
+    $_->{process}->signal('KILL') for @loads;
+    $_->{process}->finish for @loads;
+
+    my @ids = acknowledged(@loads);
+    is(missing($primaries[0], @ids), 0, 'none of ' . @ids . ' acknowledged commits is lost') or die "commits are lost\n";
+    for my $host (grep { $_ ne $primaries[0] } @hosts) {
+        ok(wait_until("$host has all rows", sub { missing($host, @ids) == 0 }), "$host has them, too");
+    }
+    return;
+}
+
+# The hosts have the page's packages already, and tanist from this tree.
+my @packages = grep { !/\.deb$/ } map { /^sudo apt install (.*)/ ? split ' ', $1 : die "$_ installs no package\n" } commands($section{'What you need'});
+ok(as_root('pg1', "dpkg-query --show @packages"), "the packages: @packages");
+
+# A server in use has data, and settings without which a replica would not start.
+sql('pg1', 'SET ROLE app; CREATE TABLE written (id bigint PRIMARY KEY); CREATE TABLE old AS SELECT generate_series(1, 1000)', 'app');
+as_root('pg1', 'cd /etc/postgresql/*/main; echo "max_connections = 150" >conf.d/own.conf; systemctl restart "postgresql@*"');
+is(sql('pg1', 'SHOW listen_addresses'), 'localhost', "pg1 listens as Debian's package left it");
+
+follow('A cluster that heals itself', 'pg1');
+is(sql($_, 'SELECT count(*) FROM old; SHOW max_connections', 'app'), "1000\n150", "$_ has the data and the settings") for @hosts;
+cut_power('pg2');
+
+follow('A tanist on each host', @hosts);
+# The worst case is that the primary and the leader of the tanists end together.
+my ($leader) = map { $_->{member} } grep { $_->{decides} } @{ status('pg1')->{members} };
+if (wait_well(@hosts) ne $leader) {
+    could_switch($leader);
+    as_root('pg1', "tanist switchover --to $leader --yes");
+}
+cut_power($leader);
+done_testing();
