@@ -9,6 +9,7 @@ use TanistCluster;
 use TestEnv qw($top $binary poll_until);
 use File::Basename qw(dirname);
 use IPC::Run ();
+use JSON::PP qw(decode_json);
 use POSIX qw(strftime);
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils qw(append_to_file slurp_file);
@@ -91,14 +92,34 @@ sub serve
     $line .= ' --set failover.demote=sql' unless $repairs;
     write_file("$dir/log", '');
     $daemon = IPC::Run::start([ 'sh', '-c', "exec setpriv --pdeathsig KILL $line" ], '<', \undef, '>&', "$dir/log");
-    return poll_until(sub { slurp_file("$dir/log") =~ /daemon\.ready/ }) && (all_well() || diag(slurp_file("$dir/log")));
+    return poll_until(sub { slurp_file("$dir/log") =~ /daemon\.ready/ }) && quorum_as_configured() && (all_well() || diag(slurp_file("$dir/log")));
+}
+# Replicas reconnect when quorum mode begins. Waits until both are in the quorum, or until the quorum of an earlier page is gone.
+sub quorum_as_configured
+{
+    my $wanted = slurp_file("$dir/tanist.conf") =~ /^synchronous = quorum/m;
+    return poll_until(sub {
+        my $cluster = eval { decode_json((run('tanist status --format json'))[1])->{clusters}[0] } or return 0;
+        return $cluster->{failover_safe} && $cluster->{quorum} =~ /pg\d.*pg\d/ if $wanted;
+        my $primary = $cluster->{writer} or return 0;
+        # Nodes have other names only in the first start, which has no file.
+        return $primary !~ /^pg\d$/ || $c->sql($primary, 'SHOW synchronous_standby_names') eq '';
+    });
 }
 # That the replicas are known, too.
 sub all_well { return poll_until(sub { (run('tanist status'))[0] == 0 && (run('tanist topology --format tsv'))[1] =~ /(?:\breplica\b.*){2}/s }) }
 # A reader is slower than replicas are in coming to a new timeline.
 sub could_switch { my @to = @_; return poll_until(sub { (run("tanist switchover --dry-run @to"))[0] == 0 }) }
 # The page may have had it taken over by another process.
-sub finish { return unless $daemon; run('tanist stop --yes'); $daemon->finish; undef $daemon; return }
+sub finish
+{
+    return unless $daemon;
+    # After a `die` the local PATH is gone, and the command is not found.
+    $daemon->signal('INT') if (run('tanist stop --yes'))[0] == 127;
+    $daemon->finish;
+    undef $daemon;
+    return;
+}
 END { my $status = $?; finish(); $_->_update_pid(-1) for $c ? $c->nodes : (); $sshd->hang_up($dir) if $sshd; $? = $status }
 
 # Settings of the page, over those that this test needs.
@@ -153,11 +174,11 @@ sub crash_primary
 
 # ---- The pages ----
 
-# As the next page expects it: the README's configuration, pg1 is the primary.
+# As the next page expects it: the README's configuration without quorum mode, and pg1 is the primary.
 my $standard;
 sub home
 {
-    $standard //= slurp_file("$dir/tanist.conf");
+    $standard //= slurp_file("$dir/tanist.conf") =~ s/^(?:synchronous|quorum_yield) = .*\n//mgr;
     write_file("$dir/tanist.conf", $standard);
     serve('tanist serve');
     if ($c->in_recovery('pg1')) {
