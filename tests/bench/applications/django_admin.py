@@ -69,7 +69,9 @@ def setup():
     call_command("migrate", verbosity=0)
     Client().force_login(User.objects.create_superuser("admin", password="secret"))
     Session.objects.update(session_key=SESSION_KEY)
-    Group.objects.create(name="readers")
+    # The admin counts the results of a search only if the search leaves a row out.
+    for name in "readers", "writers":
+        Group.objects.create(name=name)
 
 
 def logged_in():
