@@ -21,12 +21,12 @@ struct node_share node_share_begin(int open)
     return (struct node_share){.limit = limit, .next = limit, .target = limit};
 }
 
-struct node_claim node_share_claim(const struct node_share *s, int open, int wanted)
+struct node_claim node_share_claim(const struct node_share *s, struct node_use use)
 {
     BUG_ON(s->next < s->limit);
-    return (struct node_claim){.reserved = least(most(s->next, open), NODE_SHARE_COUNT_MAX),
-                               .open = least(open, NODE_SHARE_COUNT_MAX),
-                               .wanted = least(wanted, NODE_SHARE_COUNT_MAX)};
+    return (struct node_claim){.reserved = least(most(s->next, use.open), NODE_SHARE_COUNT_MAX),
+                               .open = least(most(use.open - use.logins, 0), NODE_SHARE_COUNT_MAX),
+                               .wanted = least(use.wanted, NODE_SHARE_COUNT_MAX)};
 }
 
 int node_share_capacity(const struct node_census *c, int unpooled)

@@ -23,9 +23,15 @@ enum {
 struct node_claim {
     /* The process has no more server connections than this until it announces another claim. */
     int reserved;
+    /* Connections whose login has ended. The node does not show the others yet. */
     int open;
     /* Connections in use, and clients that wait for the node's limit. */
     int wanted;
+};
+
+/* What the pools of this process have and want of a node. `open` includes the logins under way. */
+struct node_use {
+    int open, logins, wanted;
 };
 
 /* What a node shows after this process has announced its claim there. */
@@ -58,7 +64,7 @@ struct node_share {
 /* Returns the state of a process that has `open` connections when it begins to share the node. */
 struct node_share node_share_begin(int open);
 /* Returns the claim to announce. */
-struct node_claim node_share_claim(const struct node_share *s, int open, int wanted);
+struct node_claim node_share_claim(const struct node_share *s, struct node_use use);
 /* Updates the state from a census, which must hold the claim that was announced last. */
 void node_share_decide(struct node_share *s, const struct node_census *c);
 /* Returns whether the claim `now` should replace `announced` before the regular interval ends. */

@@ -43,6 +43,8 @@ struct limit {
     _Atomic int demand;
     /* Relaxed; of a node. This many of `servers` are control connections of workers. */
     _Atomic int controls;
+    /* Relaxed; of a node. This many of `servers` are still logging in. */
+    _Atomic int logins;
     /* Of a node. It rises from 0 only under the mutex; limit_unref() releases, the sweep acquires. */
     _Atomic int refs;
     /* The entry of the node, which may be this one; NULL for rules and for counts of clients. */

@@ -260,6 +260,7 @@ struct server *server_open(struct pool *p, struct err *e)
         return NULL;
     }
     list_push_back(&p->login, &s->node);
+    atomic_fetch_add_explicit(&s->limit->node->logins, 1, memory_order_relaxed);
     w->stats.nodes[p->group->cluster][p->node].connects++;
     return s;
 }
@@ -337,6 +338,8 @@ void server_close(struct server *s, const char *why)
     log_debug("server.closed", "server of %s to node %s closed: %s", p->group->key, p->name, why);
     BUG_ON(s->state == SERVER_LINKED && s->lease != NULL);
     list_remove(list_of(s), &s->node);
+    if (s->state < SERVER_IDLE)
+        atomic_fetch_sub_explicit(&s->limit->node->logins, 1, memory_order_relaxed);
     if (s->state == SERVER_LINKED)
         forget_link(s);
     /* A write that has not come to a node that was the primary must not come once another one is. */

@@ -221,6 +221,7 @@ static void on_login_done(struct server *s)
     manager_want_sample(s->w->proxy->manager, p->group->cluster,
                         SAMPLE_AWAITED); /* for its reads: freshness_knows */
     list_remove(&p->login, &s->node);
+    atomic_fetch_sub_explicit(&s->limit->node->logins, 1, memory_order_relaxed);
     s->state = SERVER_CANCELING;
     list_push_front(&p->busy, &s->node);
     p->retry_at = 0;

@@ -114,8 +114,11 @@ static bool read_census(const struct pgresult *r, struct node_census *c)
 
 static struct node_claim present_claim(const struct shared_node *n)
 {
-    return node_share_claim(&n->share, limit_servers(n->limit),
-                            atomic_load_explicit(&n->limit->demand, memory_order_relaxed));
+    const struct node_use use = {
+        .open = limit_servers(n->limit),
+        .logins = atomic_load_explicit(&n->limit->logins, memory_order_relaxed),
+        .wanted = atomic_load_explicit(&n->limit->demand, memory_order_relaxed)};
+    return node_share_claim(&n->share, use);
 }
 
 static void announce(struct shared_node *n, bool confirms);

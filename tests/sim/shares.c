@@ -52,7 +52,8 @@ static struct node_census census_of(const struct sim *s, const struct sim_sharer
 
 static struct node_claim present_claim(const struct sim *s, const struct sim_sharer *k)
 {
-    return node_share_claim(&k->share, k->open, s->bug == SIM_BUG_SHARE_NO_DEMAND ? 0 : k->wanted);
+    const int wanted = s->bug == SIM_BUG_SHARE_NO_DEMAND ? 0 : k->wanted;
+    return node_share_claim(&k->share, (struct node_use){.open = k->open, .wanted = wanted});
 }
 
 /* Other daemons act between a claim and the census that follows it. */

@@ -73,6 +73,20 @@ static void test_one_wrong_count_changes_nothing(void **state)
     assert_int_equal(s.limit, 33);
 }
 
+/* The node shows 12 backends of other programs, and none of the logins. */
+static void test_slow_logins_hide_no_backends(void **state)
+{
+    (void)state;
+    struct node_share s = node_share_begin(0);
+    struct node_census c = {.connections_max = 47, .headroom = 5, .backends = 12, .n_claims = 1};
+    for (int i = 0; i < SETTLE_ROUNDS; i++) {
+        c.claims[0] = node_share_claim(
+            &s, (struct node_use){.open = s.limit, .logins = s.limit, .wanted = 90});
+        node_share_decide(&s, &c);
+    }
+    assert_int_equal(s.limit, 30);
+}
+
 struct member {
     enum { ABSENT = 0, ANNOUNCES, READS } phase;
     struct node_share share;
@@ -109,7 +123,8 @@ static void exchange(const struct model *m, struct member *k)
         assert_in_range(k->share.limit, 1, k->claim.reserved);
         k->phase = ANNOUNCES;
     } else {
-        k->claim = node_share_claim(&k->share, k->open, k->wanted);
+        k->claim =
+            node_share_claim(&k->share, (struct node_use){.open = k->open, .wanted = k->wanted});
         k->phase = READS;
     }
 }
@@ -182,6 +197,7 @@ int main(void)
         cmocka_unit_test(test_capacity),
         cmocka_unit_test(test_divide),
         cmocka_unit_test(test_one_wrong_count_changes_nothing),
+        cmocka_unit_test(test_slow_logins_hide_no_backends),
         cmocka_unit_test(test_newcomer_need_not_wait),
         cmocka_unit_test(test_busy_member_gives_back),
     };
