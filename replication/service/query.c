@@ -219,10 +219,10 @@ static int line_node(const struct line *l)
  * on the catalogs have recursions that are estimated as huge, each ten times the one before: compiling them would take longer than
  * running them, and PostgreSQL 19 makes hash tables of that size, up to gigabytes. The factor came with version 15. */
 static const char greeting[] =
-    "SELECT pg_catalog.set_config(s.name, v.value, false) FROM pg_catalog.pg_settings s JOIN "
-    "(VALUES"
+    "SELECT pg_catalog.set_config(v.name, v.value, false) FROM (VALUES"
     " ('client_connection_check_interval', '500ms'), ('statement_timeout', '30s'),"
-    " ('jit', 'off'), ('recursive_worktable_factor', '0.001')) v(name, value) ON v.name = s.name";
+    " ('jit', 'off'), ('recursive_worktable_factor', '0.001')) v(name, value)"
+    " WHERE pg_catalog.current_setting(v.name, true) IS NOT NULL";
 
 /* Whatever it said: without the settings it works, too. */
 static void on_greeted(void *arg, const struct pgresult *r, const struct err *e,
