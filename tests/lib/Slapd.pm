@@ -20,10 +20,14 @@ my $program = '/usr/sbin/slapd';
 my $suffix = 'dc=example,dc=com';
 my @running;
 
+# Returns true if the PostgreSQL under test was built with LDAP. Some builds of conda-forge were not.
+sub server_has_ldap { return scalar(`\Q$TestEnv::server_bindir\E/pg_config --configure` =~ /--with-ldap/) }
+
 sub new
 {
     my ($class, %users) = @_;
     $missing = -x $program ? undef : "no slapd: run 'make deps'";
+    $missing //= 'this server was built without LDAP' unless server_has_ldap();
     return if $missing;
     my $dir = PostgreSQL::Test::Utils::tempdir_short();
     my $self = bless { dir => $dir, port => PostgreSQL::Test::Cluster::get_free_port(), owner => $$ }, $class;

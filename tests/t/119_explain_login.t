@@ -5,6 +5,7 @@ use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
+use Slapd;
 use TestEnv qw(eventually_ok);
 use JSON::PP qw(decode_json);
 use PostgreSQL::Test::Utils qw(append_to_file);
@@ -46,8 +47,11 @@ subtest 'check --live without rules' => sub {
     is(live('failover.mode=follow', 'cluster prod.monitor=user=app password=app-secret dbname=postgres'), '0', 'nor if the rules cannot be read');
 };
 
+my ($external, $options) = Slapd::server_has_ldap()
+  ? (ldap   => 'ldapserver=127.0.0.1 ldapbasedn="dc=example" ldapbinddn="cn=a" ldapbindpasswd=hidden')
+  : (radius => 'radiusservers=127.0.0.1 radiussecrets=hidden');
 my @rules = ('host all app 127.0.0.9/32 reject', 'host all +other 127.0.0.0/24 md5', 'host all other db.example.com trust',
-    'host all app 127.0.0.0/8 ldap ldapserver=127.0.0.1 ldapbasedn="dc=example" ldapbinddn="cn=a" ldapbindpasswd=hidden');
+    "host all app 127.0.0.0/8 $external $options");
 
 subtest 'check --live with auth_hba = server' => sub {
     my $server = 'auth.auth_hba=server';
@@ -96,7 +100,7 @@ explains('-U app --address unix', '0 1 trust authenticate', qr/local +all +all +
 explains('-U app --address 127.0.0.9', '4 3 reject refuse', qr/rejects/, 'a line that rejects');
 explains('-U other --address 127.0.0.9', '0 4 md5 authenticate', qr/needs the password/, 'a group');
 explains('-U other --address 127.0.1.1', '4 5 trust refuse', qr/host name/, 'a line that cannot be honoured');
-explains('-U app --address 127.0.1.1', '4 6 ldap refuse', qr/\A(?!.*hidden).*without TLS/s, "LDAP needs TLS, and the line's password is not shown");
+explains('-U app --address 127.0.1.1', "4 6 $external refuse", qr/\A(?!.*hidden).*without TLS/s, "$external needs TLS, and the line's password is not shown");
 explains('-U app --address 127.0.1.1 --replication', '4 - - refuse', qr/no line matches/, 'replication has lines of its own');
 like(($t->cli(qw(explain-login -U app)))[1], qr/^line +2 +host +all,replication /m, 'people get a table');
 
