@@ -53,7 +53,7 @@ ok($t->wait_for_event('quorum.foreign', $mark), 'a foreign change is noticed');
 ok($c->poll_sql('pg1', 'SHOW synchronous_standby_names', $names), 'and undone');
 eventually_ok(\&safe, 'and the failover is without loss again');
 
-# A receiver that is connecting is in no view of receivers, and may confirm commits later. One member has such a receiver, which stands
+# A receiver that is connecting is in no view of receivers before version 19, and may confirm commits later. One member has such a receiver, which stands
 # still: the member does not count as revoked.
 sub freeze_with_receiver
 {
@@ -65,7 +65,7 @@ sub freeze_with_receiver
     my $was = $c->sql($name, $receiver);
     kill 'TERM', $was;
     my $pid = poll_until(sub { my $p = $c->sql($name, $receiver); return $p ne '' && $p != $was && $p });
-    is($c->sql($name, 'SELECT count(*) FROM pg_stat_wal_receiver'), '0', "receiver: that of $name is connecting");
+    is($c->sql($name, q(SELECT count(*) FROM pg_stat_wal_receiver WHERE status <> 'connecting')), '0', "receiver: that of $name is connecting");
     kill 'STOP', $pid;
     is(($t->cli('maintenance', 'off'))[0], 0, 'receiver: no maintenance any more');
     ok($t->wait_for_event('failover.waiting', $mark), 'receiver: too few members are revoked');

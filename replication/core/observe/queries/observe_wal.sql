@@ -26,4 +26,5 @@ SELECT
 -- The replay position is read before the received one, which is then never less.
 FROM (SELECT pg_last_wal_receive_lsn() IS NULL AS unasked, pg_last_wal_replay_lsn() AS lsn OFFSET 0) y
 CROSS JOIN pg_control_checkpoint() c
-LEFT JOIN pg_catalog.pg_stat_wal_receiver w ON true
+-- Since PostgreSQL 19 the view also shows a receiver that has reached no server yet.
+LEFT JOIN pg_catalog.pg_stat_wal_receiver w ON w.status <> 'connecting'
