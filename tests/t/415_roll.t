@@ -73,7 +73,7 @@ is(of_nodes('pending_restart'), '- - -', 'raised: nothing is pending');
 configure(synchronous => 'quorum');
 $t->wait_ready;
 ($primary, $first, $second) = (writer(), replicas());
-change($_, $c->names) for 'max_connections = 80', 'max_locks_per_transaction = 128';
+change($_, $c->names) for 'max_connections = 80', 'max_locks_per_transaction = 200';
 if ($c->version >= 14) {
     like(($t->cli('roll', '--dry-run'))[1], qr/$first cannot replay or be promoted until its restart/, 'lowered and raised: the plan warns');
 } else {
