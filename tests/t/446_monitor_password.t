@@ -43,7 +43,7 @@ sub run_block
 {
     my ($block) = @_;
     my ($primary, $out) = ($c->node('pg1'));
-    $block =~ s/-h 10\.0\.0\.11/'-h ' . $primary->host . ' -p ' . $primary->port/ge;
+    $block =~ s/\bpsql\b/'psql -U postgres -h ' . $primary->host . ' -p ' . $primary->port/ge;
     $block =~ s{/etc/tanist/pgpass}{$passfile}g;
     $block =~ s/\bsudo (?:-u \w+ )?//g;
     local @ENV{qw(PATH TANIST_CONF PGDATABASE)} = (dirname($binary) . ":$ENV{PATH}", $t->conf_file, 'postgres');
