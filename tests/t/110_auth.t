@@ -275,25 +275,31 @@ $small->stop;
 my $hanging = q('SELECT rolname, rolpassword, pg_advisory_xact_lock_shared(28) FROM pg_authid WHERE rolname IN ($1, $$app$$) ORDER BY rolname = $1 DESC');
 $small->set(auth => auth_query => $hanging)->start;
 my $holder = Wire->connect(port => $c->node('pg1')->port, user => 'tanist', password => 'tanist-secret', database => 'postgres');
+my $lister = $small->wire('tanist', user => 'tanist');
 $holder->value('SELECT pg_advisory_lock(28)');
 my $names = 0;
 sub ask_for_nobody
 {
     my $client = Wire->open($small->host, $small->port);
-    $client->send_raw(Wire::startup_packet(Wire::PROTOCOL_30, user => 'nobody' . $names++, database => 'app'));
+    $client->{user} = 'nobody' . $names++;
+    $client->send_raw(Wire::startup_packet(Wire::PROTOCOL_30, user => $client->{user}, database => 'app'));
     return $client;
 }
 eventually_ok(
     sub {
-        # They leave at the end of the round: a client that has left before its packet is read starts no query.
+        # A client that has left before its packet is read starts no query, so each stays until it is listed or answered.
         my @leaving = map { ask_for_nobody() } 1 .. 200;
-        my $client = ask_for_nobody();
-        my $waits = $client->silent_for(0.05);
+        TestEnv::poll_until(
+            sub {
+                my %listed = map { $_ => 1 } grep { defined } map { @$_ } @{ $lister->query('SHOW CLIENTS')->{rows} };
+                return !grep { !$listed{ $_->{user} } && $_->silent_for(0) } @leaving;
+            });
+        my $refused = grep { !$_->silent_for(0) && !$_->login && $_->{error}{M} =~ /too many logins wait for auth_query/ } @leaving;
         $_->close for @leaving;
-        return !$waits && !$client->login && $client->{error}{M} =~ /too many logins wait for auth_query/;
+        return $refused;
     },
     'the queue of auth_query has a bound');
-$holder->terminate;
+$_->terminate for $holder, $lister;
 eventually_ok(sub { !$small->wire('app', fail_ok => 1)->{error} }, 'and logins work again when the query does');
 $small->stop;
 
