@@ -15,9 +15,10 @@ plan skip_all => 'WAIT FOR LSN came with PostgreSQL 19' if $c->sql('pg1', 'SHOW 
 $c->sql('pg1', "CREATE TABLE t (n int); GRANT ALL ON t TO app; INSERT INTO t VALUES (0)", 'app');
 $c->sql('pg1', "CREATE FUNCTION here() RETURNS int STABLE LANGUAGE sql AS 'SELECT inet_server_port()'", 'app');
 $c->wait_catchup;
+# With the WAL stream, a read needs only the last commit to its tables, and its worker asks the replica as on any version.
 my $t = Tanist->new(
     cluster  => $c,
-    settings => { tanist => { log_level => 'debug' }, routing => { max_lag => 0, max_lag_bytes => 0, freshness_wait => '60s' } });
+    settings => { tanist => { log_level => 'debug' }, routing => { wal_stream => 'off', max_lag => 0, max_lag_bytes => 0, freshness_wait => '60s' } });
 $t->start;
 my $w = $t->wire;
 my $replica = $c->node('pg2')->port;
