@@ -99,7 +99,8 @@ void pool_window_record(struct pool_window *w, usec_t held, usec_t long_us)
 bool pool_window_admits(const struct pool_window *w, struct pool_window_use use)
 {
     BUG_ON(w->size < 1);
-    return w->state == WINDOW_OPEN || use.recent < w->size;
+    /* Beside long holds, the next request may be another one. Such requests gain nothing from taking turns. */
+    return w->state == WINDOW_OPEN || use.recent < w->size + use.held_long;
 }
 
 int pool_window_logins(const struct pool_window *w, struct pool_window_use use)

@@ -77,7 +77,8 @@ struct pool_window_use {
     int recent;    /* connections that are held, and not yet for long */
     int held_long; /* all other busy ones */
 };
-/* Returns true if another client may have an idle connection. Always true if none is recent. */
+/* Returns true if another client may have an idle connection. Always true if none is recent.
+ * Each of use.held_long widens the window by one. */
 bool pool_window_admits(const struct pool_window *w, struct pool_window_use use);
 /* Returns how many logins may be under way for waiting clients. At least 1 if no connection is recent. */
 int pool_window_logins(const struct pool_window *w, struct pool_window_use use);

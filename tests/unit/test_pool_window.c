@@ -23,7 +23,8 @@ static void test_verdicts(void **state)
         {WINDOW_OPEN, 2, {9, 5}, true, 0},      {WINDOW_OPEN, 2, {0, 8}, true, 10},
         {WINDOW_LIMITING, 4, {3, 0}, true, 1},  {WINDOW_LIMITING, 4, {4, 0}, false, 0},
         {WINDOW_LIMITING, 4, {0, 9}, true, 13}, {WINDOW_PROBING, 1, {1, 0}, false, 0},
-        {WINDOW_PROBING, 1, {0, 0}, true, 1},
+        {WINDOW_PROBING, 1, {0, 0}, true, 1},   {WINDOW_PROBING, 1, {3, 3}, true, 0},
+        {WINDOW_LIMITING, 4, {7, 3}, false, 0},
     };
     (void)state;
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {

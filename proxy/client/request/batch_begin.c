@@ -2,6 +2,7 @@
 #include "batch_begin.h"
 
 #include "replication/base/bug.h"
+#include "proxy/pool/holds.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
 #include "proxy/pool/spread.h"
@@ -125,6 +126,9 @@ static enum step_stop link_ready(struct client *c, struct scanned scanned)
     else if (UNLIKELY(unconfirmed))
         return give_up(c, "no memory for the request");
     client_batch_starts(c, now, true);
+    /* The pool's window does not limit writes: concurrent commits share a flush and a message to each replica. */
+    if (c->batch->bits & CLASS_WRITE)
+        holds_end(s);
     wait_reset(&c->session.lease.wait);
     struct node_stats *n = &c->w->stats.nodes[c->group->cluster][s->pool->node];
     if (c->batch->read)
