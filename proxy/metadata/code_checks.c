@@ -65,7 +65,6 @@ bool code_checks_prepare(struct watch *k, struct query_spec *spec)
 {
     struct catalog_entry *e = k->data;
     spec->keep = CATALOG_WATCH_BOUND;
-    spec->repeated = true;
     k->proxy->metadata->catalogs.n_kept[e->cluster] += !e->kept_until;
     e->kept_until = k->sent_at + spec->keep;
     return true;

@@ -67,7 +67,7 @@ enum watch_step watch_follow(struct watch *k, struct query_spec spec, watch_pars
 enum watch_step watch_repeat(struct watch *k)
 {
     const struct watch_row *row = k->set->row;
-    struct query_spec spec = {.sql = row->sql};
+    struct query_spec spec = {.sql = row->sql, .repeated = row->repeated};
     k->sent_at = worker_now();
     if (row->prepare && !row->prepare(k, &spec))
         spec.sql = NULL;

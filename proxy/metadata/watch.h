@@ -38,6 +38,8 @@ typedef void watch_done(struct watch *k, const struct err *e, enum check_verdict
 /* A row needs sql, timeout and parse. All else is optional. */
 struct watch_row {
     const char *sql;
+    /* The server keeps this query prepared. */
+    bool repeated;
     /* Each period starts the watches that are ready and wanted. Without one they run on request. */
     usec_t period, timeout;
     struct watch_pause pause;

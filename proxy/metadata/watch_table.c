@@ -4,13 +4,6 @@
 #include "lock_waits.h"
 #include "metadata.h"
 
-static bool keep_prepared(struct watch *k, struct query_spec *spec)
-{
-    (void)k;
-    spec->repeated = true;
-    return true;
-}
-
 /* clang-format off */
 #define ROLES SQL_TEXT("WITH seen AS (") SQL_FILE("roles_fingerprint") SQL_TEXT(")") SQL_FILE("roles")
 #define PUBLIC(query)                                                         \
@@ -40,12 +33,12 @@ const struct watch_row watch_table[WATCH_NR] = {
                             "connections are replaced every 5 s"}},
     [WATCH_HBA] = {
         .sql = server_hba_state_sql,
+        .repeated = true,
         .per_cluster = true,
         .period = 500 * USEC_PER_MS,
         .timeout = 2 * USEC_PER_SEC,
         .tick = server_hba_tick,
         .wanted = server_hba_wanted,
-        .prepare = keep_prepared,
         .parse = server_hba_parse,
         .done = server_hba_done,
         .check = {.name = "hba", .effect = "logins are refused"}},
@@ -58,6 +51,7 @@ const struct watch_row watch_table[WATCH_NR] = {
         .parse = verifiers_parse_settings},
     [WATCH_CODE] = {
         .sql = catalog_sql_code,
+        .repeated = true,
         .period = CATALOG_WATCH_BOUND / 2,
         .timeout = CATALOG_WATCH_BOUND,
         .pause = {.after_failure = 5 * USEC_PER_SEC, .duty = 16},
