@@ -61,7 +61,7 @@ static bool locate_conf(struct cli_init *in)
                          errno == ENOENT ? "Make that folder" : "Run this with sudo");
 }
 
-/* The service reads only the system's file. Whoever names another one runs the daemon too. */
+/* The service reads only the system's file. With another file, the daemon runs as init's user. */
 static bool locate_owner(struct cli_init *in)
 {
     const bool for_service = geteuid() == 0 && strcmp(in->facts.path, SYSTEM_CONF_FILE) == 0;
