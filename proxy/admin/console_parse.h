@@ -95,7 +95,7 @@ enum console_args_kind {
       "accept node as the primary of a re-created cluster, or although it lacks commits")          \
     X(REBUILD, "REBUILD", "node [CLUSTER name] [IN PLACE] [WAIT]", CHANGE, NODE,                   \
       "replace a node's data by a new copy; WAIT only waits for its progress")                     \
-    X(DRAIN, "DRAIN", "node [CLUSTER name]", CHANGE, NODE, "send no new work to a node")           \
+    X(DRAIN, "DRAIN", "node [CLUSTER name]", CHANGE, NODE, "send no new reads to a node")          \
     X(UNDRAIN, "UNDRAIN", "node [CLUSTER name]", CHANGE, NODE, "undo DRAIN")                       \
     X(MAINTENANCE, "MAINTENANCE", "ON|OFF [CLUSTER name]", CHANGE, ON_OFF,                         \
       "while on, nothing is promoted by itself")                                                   \

@@ -157,7 +157,7 @@ static const struct command commands[] = {
     {"rebuild", "NODE", 1, 1, OPT_DAEMON | OPT_CLUSTER | OPT_IN_PLACE | OPT_YES, cli_rebuild,
      "replace the data of NODE by a new copy of the primary. It goes on if this command is "
      "interrupted"},
-    {"drain", "NODE", 1, 1, OPT_DAEMON | OPT_CLUSTER, cli_drain, "send no new work to a node"},
+    {"drain", "NODE", 1, 1, OPT_DAEMON | OPT_CLUSTER, cli_drain, "send no new reads to a node"},
     {"undrain", "NODE", 1, 1, OPT_DAEMON | OPT_CLUSTER, cli_undrain, "undo drain"},
     {"pause", "[DATABASE]", 0, 1, OPT_DAEMON, cli_pause,
      "let transactions end, close all server connections, let new requests wait"},

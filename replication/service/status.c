@@ -256,7 +256,8 @@ static void because_cell(struct table *t, const struct cluster *c, enum failover
     strbuf_init(&b, why, sizeof(why));
     if (reason == FAILOVER_WOULD_WORK) {
         strbuf_addf(
-            &b, "%s can take over (%d candidates%s)", c->view.nodes[list->preferred].name, list->n,
+            &b, "%s can take over (%d candidate%s%s)", c->view.nodes[list->preferred].name, list->n,
+            list->n == 1 ? "" : "s",
             c->maintenance                                ? "; by command only: maintenance"
             : c->policy.decide.mode == FAILOVER_AUTOMATIC ? ""
                                                           : "; by command only: failover.mode");
