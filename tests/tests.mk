@@ -249,9 +249,10 @@ check-regress: all ## PostgreSQL's own regression and isolation suites through t
 check-classify: $(B)/classify_oracle ## the classifier against PostgreSQL's grammar and catalog (ORACLE_ARGS="--mutants 1000 select")
 	@dir=$$(tests/regress/fetch $(REGRESS_CACHE)) && tests/oracle/run $$dir $(or $(ORACLE_ARGS),--mutants 1000000)
 
-bench: all $(B)/bench_network ## throughput, CPU and memory beside pgbouncer (ROUNDS=5 SECONDS=3 SCALE=20 ONLY=regexp TARGETS=direct,unshared,defaults PGBOUNCER=command OLD=binary)
+bench: all $(B)/bench_network ## throughput, CPU and memory beside pgbouncer (ROUNDS=5 SECONDS=3 SCALE=20 ONLY=regexp TARGETS=direct,unshared,defaults PGBOUNCER=command OLD=binary WITH=section.setting=value)
 	BENCH_ROUNDS=$(ROUNDS) BENCH_SECONDS=$(SECONDS) BENCH_SCALE=$(SCALE) BENCH_ONLY='$(value ONLY)' BENCH_TARGETS='$(TARGETS)' \
-	  BENCH_PGBOUNCER='$(PGBOUNCER)' BENCH_OLD='$(abspath $(OLD))' TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/bench/throughput.pl
+	  BENCH_PGBOUNCER='$(PGBOUNCER)' BENCH_OLD='$(abspath $(OLD))' BENCH_WITH='$(WITH)' TANIST_TEST_MAX=7200 \
+	  prove -I tests/lib --timer -v tests/bench/throughput.pl
 
 bench-failover: all ## how long writes stand still (RUNS=10 KINDS=kill,stop,switchover SYNC=off|quorum; MEMBERS=3: several tanists)
 	BENCH_MEMBERS=$(MEMBERS) BENCH_RUNS=$(RUNS) BENCH_KINDS=$(KINDS) BENCH_SYNC=$(SYNC) TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/bench/failover.pl

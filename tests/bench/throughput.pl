@@ -1,11 +1,12 @@
 #!/usr/bin/perl
 # Throughput, CPU and memory of tanist beside pgbouncer and a direct connection, as the Markdown table of doc/figures.md.
 #
-#   make bench ROUNDS=5 SECONDS=3 SCALE=20 ONLY=regexp TARGETS=direct,unshared,defaults PGBOUNCER=command OLD=path
+#   make bench ROUNDS=5 SECONDS=3 SCALE=20 ONLY=regexp TARGETS=direct,unshared,defaults PGBOUNCER=command OLD=path WITH='routing.wal_stream=off ...'
 #
 # A round runs the targets back to back, and the next round begins with another one. A ratio compares two runs of one round, so a machine
 # that gets slower meets both. pgbouncer always runs, because every ratio is to it. Without TARGETS, a row leaves out the targets that
-# say little about it, and the whole table takes about twenty minutes. OLD is an older binary, which runs at its defaults in place of the target `unshared`.
+# say little about it, and the whole table takes about twenty minutes. The target `unshared` has share_reads = off. In its place, OLD runs an older
+# binary, and WITH other settings, of which each is in another section.
 use strict;
 use warnings;
 use FindBin;
@@ -160,8 +161,13 @@ cluster = prod
 CONF
 }
 
-my %variant = (defaults => [''], unshared => $ENV{BENCH_OLD} ? [ '', program => $ENV{BENCH_OLD} ] : ["[pool *]\nshare_reads = off\n"]);
-my $second = $ENV{BENCH_OLD} ? 'old' : 'sharing off';
+sub section_of { my ($setting) = @_; return $setting =~ /^(\w+)\.(\w+=.*)/ ? "[$1]\n$2\n" : die "WITH: $setting is not SECTION.SETTING=VALUE\n" }
+
+my ($second, @unshared) =
+      $ENV{BENCH_OLD}  ? ('old', '', program => $ENV{BENCH_OLD})
+    : $ENV{BENCH_WITH} ? ('other settings', join '', map { section_of($_) } split ' ', $ENV{BENCH_WITH})
+    :                    ('sharing off', "[pool *]\nshare_reads = off\n");
+my %variant = (defaults => [''], unshared => \@unshared);
 
 my @pgbouncer = pgbouncer_command();
 my $pgbouncer_run;
