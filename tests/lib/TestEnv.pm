@@ -34,6 +34,9 @@ our $slow;
 # The rows of pg_stat_replication without the WAL streams of tanists, for a FROM clause.
 our $senders = q((SELECT * FROM pg_stat_replication WHERE application_name NOT LIKE 'tanist-wal %') senders);
 
+# Several long tests are called `run`. They take the name of their folder, or each would remove the logs of the last.
+sub test_name { return basename($0) eq 'run' ? basename(dirname(abs_path($0))) : basename($0, '.t') }
+
 sub reachable
 {
     my ($user, @paths) = @_;
@@ -65,13 +68,13 @@ sub run_as_other
     ($name, undef, $uid, $gid) = getpwnam('nobody') unless defined $uid;
     my @user = ("--reuid=$uid", "--regid=$gid", '--init-groups');
     my $script = abs_path($0);
-    $ENV{TESTDIR} //= "$top/tmp_check/" . basename($0, '.t');
+    $ENV{TESTDIR} //= "$top/tmp_check/" . test_name();
 
     my $staged;
     if (!reachable(\@user, $script, "$top/tests/lib/TestEnv.pm", "$build/tanist")) {
         $staged = stage($uid, $gid);
         $ENV{TANIST_BUILD} = "$staged/build";
-        $ENV{TESTDIR} = "$staged/tmp_check/" . basename($0, '.t');
+        $ENV{TESTDIR} = "$staged/tmp_check/" . test_name();
         $script =~ s/^\Q$top\E/$staged/ or die "$script is not below $top\n";
     }
     my $home = $staged // $top;
@@ -140,7 +143,7 @@ BEGIN {
     run_as_other() if $> == 0;
     $binary = "$build/tanist";
 
-    $ENV{TESTDIR} //= "$top/tmp_check/" . basename($0, '.t');
+    $ENV{TESTDIR} //= "$top/tmp_check/" . test_name();
     system('rm', '-rf', "$ENV{TESTDIR}/tmp_check") == 0 or die "rm\n";
     system('mkdir', '-p', $ENV{TESTDIR}) == 0 or die "mkdir $ENV{TESTDIR}\n";
     $ENV{TESTDATADIR} = "$ENV{TESTDIR}/tmp_check";    # where PostgreSQL 17 and later look
