@@ -106,12 +106,26 @@ sub start_all
     return;
 }
 
-# Waits until every member runs on the timeline of the leader, by what etcd says.
+# Returns true if the replica streams with the settings that its Patroni has written.
+sub _streams_from
+{
+    my ($self, $name, $leader) = @_;
+    my $c = $self->{cluster};
+    my $port = $c->node($leader)->port;
+    return eval { $c->sql($name, <<"SQL") };
+SELECT count(*) FROM pg_stat_wal_receiver WHERE status = 'streaming' AND sender_port = $port AND strpos(conninfo, '$self->{dir}') > 0
+SQL
+}
+
+# Waits until every member runs on the timeline of the leader, and the replicas stream. What etcd says is not enough: the leader may
+# drop the slot of a replica that reconnects before it is a member, and creates it again only in a later loop.
 sub wait_members
 {
     my ($self) = @_;
     return poll_until(sub {
-        my $answer = $self->_get($self->leader || return, '/cluster');
+        my $leader = $self->leader or return;
+        return if grep { $_ ne $leader && !$self->_streams_from($_, $leader) } keys %{ $self->{pids} };
+        my $answer = $self->_get($leader, '/cluster');
         my @members = $answer->{success} ? @{ decode_json($answer->{content})->{members} } : return;
         my %timelines = map { $_->{timeline} // 0 => 1 } @members;
         return keys %timelines == 1 && keys %{ $self->{pids} } == grep { $_->{state} =~ /^(?:running|streaming)$/ } @members;
