@@ -255,12 +255,12 @@ static void because_cell(struct table *t, const struct cluster *c, enum failover
     struct strbuf b;
     strbuf_init(&b, why, sizeof(why));
     if (reason == FAILOVER_WOULD_WORK) {
-        strbuf_addf(
-            &b, "%s can take over (%d candidate%s%s)", c->view.nodes[list->preferred].name, list->n,
-            list->n == 1 ? "" : "s",
-            c->maintenance                                ? "; by command only: maintenance"
-            : c->policy.decide.mode == FAILOVER_AUTOMATIC ? ""
-                                                          : "; by command only: failover.mode");
+        strbuf_addf(&b, "%s can take over (%d candidate%s%s)", c->view.nodes[list->preferred].name,
+                    list->n, list->n == 1 ? "" : "s",
+                    c->maintenance ? "; by command only: maintenance"
+                    : c->policy.decide.mode == FAILOVER_AUTOMATIC
+                        ? ""
+                        : "; by command only: failover.mode");
     } else if (reason == FAILOVER_NO_CANDIDATE) {
         candidate_reasons(&c->view, list, cluster_last_primary(c), &b);
     } else if (reason == FAILOVER_NO_PRIMARY && c->decision.verdict != DECIDE_NO_AUTHORITY) {
