@@ -271,7 +271,8 @@ is($crc, 0, 'the command line gets in although the port is full');
 $_->terminate for @in;
 $small->stop;
 
-# Made-up names from clients that leave, while auth_query hangs.
+# Made-up names from clients that leave, while auth_query hangs. They ask for the console: a login to a database first waits for its role's
+# OID, and would leave before it has asked for a verifier.
 my $hanging = q('SELECT rolname, rolpassword, pg_advisory_xact_lock_shared(28) FROM pg_authid WHERE rolname IN ($1, $$app$$) ORDER BY rolname = $1 DESC');
 $small->set(auth => auth_query => $hanging)->start;
 my $holder = Wire->connect(port => $c->node('pg1')->port, user => 'tanist', password => 'tanist-secret', database => 'postgres');
@@ -282,7 +283,7 @@ sub ask_for_nobody
 {
     my $client = Wire->open($small->host, $small->port);
     $client->{user} = 'nobody' . $names++;
-    $client->send_raw(Wire::startup_packet(Wire::PROTOCOL_30, user => $client->{user}, database => 'app'));
+    $client->send_raw(Wire::startup_packet(Wire::PROTOCOL_30, user => $client->{user}, database => 'tanist'));
     return $client;
 }
 eventually_ok(
