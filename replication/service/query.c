@@ -29,7 +29,7 @@ struct request {
     struct list_node link;
     query_cb cb;
     void *arg;
-    usec_t deadline;
+    usec_t timeout, deadline;
     lsn_t replica_at;
     usec_t replica_until;
     const char *sql;
@@ -123,6 +123,7 @@ static struct request *request_new(const struct query_spec *spec, query_cb cb, v
     char *at = q->data;
     q->cb = cb;
     q->arg = arg;
+    q->timeout = spec->timeout;
     q->deadline = now + spec->timeout;
     q->replica_at = spec->replica_at;
     q->replica_until = now + REPLICA_WAIT;
@@ -331,6 +332,14 @@ static void on_answer(void *arg, const struct pgresult *r, const struct err *e,
     line_step(l);
 }
 
+/* A timeout closes the connection, and the backend of PostgreSQL 13 runs on. Behind a query that hangs, requests are sent just before
+ * their deadlines; if each had only the rest of its time, their backends would fill max_connections. */
+static usec_t time_to_run(const struct request *q, usec_t now)
+{
+    const usec_t left = q->deadline - now, least = q->timeout / 2;
+    return left > least ? left : least;
+}
+
 static void line_step(struct line *l)
 {
     const struct cluster *c = l->service->m->clusters[l->cluster];
@@ -351,12 +360,12 @@ static void line_step(struct line *l)
         pgcontrol_check(&l->control, &to);
     if (!has_work || !pgcontrol_ensure(&l->control, &to))
         return;
+    const usec_t now = clock_now(l->service->m->clock);
     l->current = request_pop(&l->waiting);
-    const usec_t left = l->current->deadline - clock_now(l->service->m->clock);
     const struct pgconn_query q = {.sql = l->current->sql,
                                    .params = l->current->params,
                                    .n_params = l->current->n_params,
-                                   .timeout = left > USEC_PER_MS ? left : USEC_PER_MS,
+                                   .timeout = time_to_run(l->current, now),
                                    .repeated = l->current->prepared,
                                    .pipelined = l->current->prepared};
     pgcontrol_query(&l->control, &q, on_answer);

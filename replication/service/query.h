@@ -31,6 +31,7 @@ struct query_spec {
     lsn_t replica_at;
     /* The name of the only node that may answer; NULL: as replica_at says. */
     const char *node;
+    /* The time for waiting and running, but a query that is sent has at least half of it. */
     usec_t timeout;
     /* The connection to dbname stays open for so long from now, for the next query. Meanwhile it
      * blocks a DROP DATABASE that bypasses tanist. 0: it ends with the answer. */

@@ -1,4 +1,4 @@
-/* The query service, on a connection whose attempts the test ends by hand. */
+/* The query service, on a connection whose attempts and queries the test ends by hand. */
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -12,9 +12,22 @@
 static struct loop loop;
 static struct node node = {.address.observed.host = "/unused"};
 static struct cluster cluster;
-static struct manager manager = {.loop = &loop, .n_clusters = 1, .clusters = {&cluster}};
+static usec_t now = USEC_PER_SEC;
+
+static usec_t read_now(void *arg)
+{
+    (void)arg;
+    return now;
+}
+
+static const struct clock test_clock = {.now = read_now};
+static struct manager manager = {
+    .loop = &loop, .clock = &test_clock, .n_clusters = 1, .clusters = {&cluster}};
 static pgconn_connect_cb end_attempt;
 static void *attempt;
+static pgconn_query_cb end_query;
+static void *query;
+static usec_t query_timeout;
 static int n_answers;
 
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
@@ -27,6 +40,23 @@ void __wrap_pgconn_connect(struct pgconn *c, const struct pgconn_target *t, usec
     (void)timeout;
     end_attempt = cb;
     attempt = arg;
+}
+
+WRAP(pgconn_query);
+void __wrap_pgconn_query(struct pgconn *c, const struct pgconn_query *q, pgconn_query_cb cb,
+                         void *arg)
+{
+    (void)c;
+    query_timeout = q->timeout;
+    end_query = cb;
+    query = arg;
+}
+
+WRAP(pgconn_usable);
+bool __wrap_pgconn_usable(const struct pgconn *c)
+{
+    (void)c;
+    return true;
 }
 /* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
 
@@ -51,30 +81,75 @@ static void on_closed(void *arg)
     (void)arg;
 }
 
-static void a_query_from_a_callback_leaves_the_error_to_the_others(void **state)
+static int start_service(void **state)
 {
-    const struct err refusal = {.code = ERR_AUTH};
     struct err e = {0};
     (void)state;
     assert_int_equal(loop_init(&loop, "manager", -1, &e), 0);
     cluster.nodes[0] = &node;
     cluster.topo.nodes[0].unreadable = READ_OK;
-    manager.clock = clock_real();
     manager.query = query_service_new(&manager);
+    return 0;
+}
+
+static int close_service(void **state)
+{
+    (void)state;
+    query_service_close(manager.query, on_closed, NULL);
+    loop_fini(&loop);
+    return 0;
+}
+
+static void a_query_from_a_callback_leaves_the_error_to_the_others(void **state)
+{
+    const struct err refusal = {.code = ERR_AUTH};
+    (void)state;
     send_query(on_refused);
     send_query(on_refused);
     end_attempt(attempt, &refusal, PGCONN_AUTH);
     assert_int_equal(n_answers, 2);
     end_attempt(attempt, &refusal, PGCONN_AUTH);
     assert_int_equal(n_answers, 3);
-    query_service_close(manager.query, on_closed, NULL);
-    loop_fini(&loop);
 }
+
+static void ignore_answer(void *arg, const struct query_result *r, const struct err *e)
+{
+    (void)arg;
+    (void)r;
+    (void)e;
+}
+
+/* Returns the timeout of a query of one second, whose connection is ready after that wait. */
+static usec_t timeout_after(usec_t wait)
+{
+    const struct err none = {0};
+    send_query(ignore_answer);
+    now += wait;
+    end_attempt(attempt, &none, PGCONN_OK);
+    end_query(query, NULL, &none, PGCONN_OK); /* the greeting */
+    return query_timeout;
+}
+
+static void a_query_has_the_rest_of_its_time(void **state)
+{
+    (void)state;
+    assert_int_equal(timeout_after(200 * USEC_PER_MS), 800 * USEC_PER_MS);
+}
+
+static void a_query_that_is_sent_late_has_half_of_its_time(void **state)
+{
+    (void)state;
+    assert_int_equal(timeout_after(999 * USEC_PER_MS), 500 * USEC_PER_MS);
+}
+
+#define TEST(f) cmocka_unit_test_setup_teardown(f, start_service, close_service)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_query_from_a_callback_leaves_the_error_to_the_others),
+        TEST(a_query_from_a_callback_leaves_the_error_to_the_others),
+        TEST(a_query_has_the_rest_of_its_time),
+        TEST(a_query_that_is_sent_late_has_half_of_its_time),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
