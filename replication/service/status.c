@@ -247,6 +247,13 @@ struct table *status_failover(struct manager *m)
 
 /* ---- clusters ---- */
 
+static const char *command_only_text(const struct cluster *c)
+{
+    if (c->maintenance)
+        return "; by command only: maintenance";
+    return c->policy.decide.mode == FAILOVER_AUTOMATIC ? "" : "; by command only: failover.mode";
+}
+
 /* Why a failover would work or not, with the names of the replicas. */
 static void because_cell(struct table *t, const struct cluster *c, enum failover_reason reason)
 {
@@ -256,11 +263,7 @@ static void because_cell(struct table *t, const struct cluster *c, enum failover
     strbuf_init(&b, why, sizeof(why));
     if (reason == FAILOVER_WOULD_WORK) {
         strbuf_addf(&b, "%s can take over (%d candidate%s%s)", c->view.nodes[list->preferred].name,
-                    list->n, list->n == 1 ? "" : "s",
-                    c->maintenance ? "; by command only: maintenance"
-                    : c->policy.decide.mode == FAILOVER_AUTOMATIC
-                        ? ""
-                        : "; by command only: failover.mode");
+                    list->n, list->n == 1 ? "" : "s", command_only_text(c));
     } else if (reason == FAILOVER_NO_CANDIDATE) {
         candidate_reasons(&c->view, list, cluster_last_primary(c), &b);
     } else if (reason == FAILOVER_NO_PRIMARY && c->decision.verdict != DECIDE_NO_AUTHORITY) {

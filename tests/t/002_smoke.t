@@ -95,7 +95,9 @@ is($w->query("INSERT INTO t VALUES (3, 'three')")->{tags}[0], 'INSERT 0 1', 'the
 # An unplanned one, once pg3 is seen on the new timeline: before that it is not shown to be an heir.
 eventually_ok(sub { grep { $_->{node} eq 'pg3' && $_->{timeline} == 2 } $t->console('SHOW NODES') },
     'the other replica follows the new primary');
-eventually_ok(sub { my ($row) = $t->console('SHOW CLUSTERS'); $row->{failover_possible} eq 't' }, 'and can take over from it');
+my $status;
+eventually_ok(sub { ($status) = $t->console('SHOW CLUSTERS'); $status->{failover_possible} eq 't' }, 'and can take over from it');
+is($status->{because}, 'pg3 can take over (1 candidate)', 'the console names the candidate');
 # Replication is asynchronous: a row that has not arrived would be lost.
 my $lsn = $c->sql('pg2', 'SELECT pg_current_wal_flush_lsn()');
 $c->poll_sql('pg3', "SELECT pg_last_wal_replay_lsn() >= '$lsn'");
