@@ -202,7 +202,24 @@ static bool must_come_first(const struct session *ss, const struct classificatio
            !slice_ieq(k->token, "call") && !slice_ieq(k->token, "do");
 }
 
-static NOINLINE bool discard_within(struct session *ss, unsigned due)
+/* A pipeline that has run a statement refuses CONCURRENTLY. Since PostgreSQL 18 it is also a
+ * transaction block, in which a procedure cannot commit (start_xact_command). Reads and DML notice
+ * neither. Ahead of anything else, a discard that has begun the transaction must end it. */
+static bool must_commit(const struct session *ss, const struct classification *k)
+{
+    return ss->tx == TX_IDLE && !ss->discards.bound &&
+           !(k && (k->bits == CLASS_READ || k->reason == REASON_DML));
+}
+
+/* Only COMMIT commits without a Sync, and without BEGIN the server would log a warning. */
+static bool commit_within(struct session *ss)
+{
+    static const struct internal portal = {.form = INTERNAL_PORTAL};
+    return session_prepare_run(ss, SID_BEGIN, "BEGIN", &portal) &&
+           session_prepare_run(ss, SID_COMMIT, "COMMIT", &portal);
+}
+
+static NOINLINE bool discard_within(struct session *ss, unsigned due, bool commits)
 {
     static const struct internal sequences = {INTERNAL_PORTAL, .answer.ended = on_sequences_ended};
     static const struct internal plans = {INTERNAL_PORTAL, .answer.ended = on_plans_ended};
@@ -210,19 +227,22 @@ static NOINLINE bool discard_within(struct session *ss, unsigned due)
     return (!(due & DISCARD_SEQUENCES) ||
             session_prepare_run(ss, SID_SEQUENCES, statements[DISCARD_SEQUENCES], &sequences)) &&
            (!(due & DISCARD_PLANS) ||
-            session_prepare_run(ss, SID_PLANS, statements[DISCARD_PLANS], &plans));
+            session_prepare_run(ss, SID_PLANS, statements[DISCARD_PLANS], &plans)) &&
+           (!commits || commit_within(ss));
 }
 
 bool discards_before_bind(struct session *ss, const struct classification *k)
 {
-    if (!ss->discards.alone || (k && !runs_queries(k)))
-        return true;
-    const unsigned due = ss->discards.uses & foreign_caches(ss, ss->server);
-    if (UNLIKELY(due) && !(k && must_come_first(ss, k)) && !discard_within(ss, due)) {
-        ss->server->close_after = true;
-        return false;
+    if (ss->discards.alone && (!k || runs_queries(k))) {
+        const unsigned due = ss->discards.uses & foreign_caches(ss, ss->server);
+        if (UNLIKELY(due) && !(k && must_come_first(ss, k)) &&
+            !discard_within(ss, due, must_commit(ss, k))) {
+            ss->server->close_after = true;
+            return false;
+        }
+        discards_add_plans(ss);
     }
-    discards_add_plans(ss);
+    ss->discards.bound = true;
     return true;
 }
 

@@ -31,7 +31,7 @@ void session_batch_reset(struct session *ss)
         ss->sets = NULL;
     }
     ss->discards.uses = 0;
-    ss->discards.alone = ss->in_long_query = false;
+    ss->discards.alone = ss->discards.bound = ss->in_long_query = false;
     session_names_reset(ss);
 }
 

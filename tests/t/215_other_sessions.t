@@ -11,7 +11,7 @@ use PostgreSQL::Test::Utils qw(slurp_file);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 1);
-my @databases = qw(bound numbers cached_simple cached_extended cached_failed cached_function cached_dynamic cached_stale);
+my @databases = qw(bound flushed numbers cached_simple cached_extended cached_failed cached_function cached_dynamic cached_stale);
 $c->sql('pg1', "CREATE DATABASE $_") for @databases;
 $c->sql('pg1', 'CREATE SEQUENCE q CACHE ' . (/cached/ ? 100 : 1) . '; CREATE TABLE t (a int); GRANT ALL ON q, t TO app', $_) for @databases;
 $c->sql('pg1', <<'SQL', $_) for qw(cached_function cached_dynamic);
@@ -30,6 +30,7 @@ CREATE FUNCTION peek() RETURNS int STABLE LANGUAGE plpgsql AS 'BEGIN RETURN (SEL
 CREATE FUNCTION moment() RETURNS text STABLE LANGUAGE plpgsql AS $$ BEGIN RETURN extract(epoch FROM '01/02/2020'::timestamptz); END $$;
 CREATE FUNCTION escaped() RETURNS int STABLE LANGUAGE plpgsql AS $$ BEGIN RETURN length('a\tb'); END $$;
 CREATE FUNCTION runs(command text) RETURNS void LANGUAGE plpgsql AS 'BEGIN EXECUTE command; END';
+CREATE PROCEDURE commits() LANGUAGE plpgsql AS 'BEGIN COMMIT; END';
 GRANT ALL ON t, staging, keywords, closed.t TO PUBLIC;
 GRANT CREATE ON SCHEMA public TO app;
 ALTER DATABASE app SET my.preset = 'default';
@@ -163,6 +164,28 @@ subtest 'a bound write gets its DISCARD without a further transaction' => sub {
     my $own = send_all($two, $insert);
     is(send_all($two, Q('SELECT lastval()')), $own, 'the writer gets its own number');
     is(send_all($one, run('DELETE FROM t') . S(), Q('SELECT lastval()')), '55000', 'the next writer gets none');
+};
+
+# A pipeline that has run a statement refuses CONCURRENTLY. Since PostgreSQL 18 it is a transaction block, too.
+subtest 'behind a DISCARD, a statement is still the first of its pipeline' => sub {
+    my @stale_plans = (Q('CREATE TEMP TABLE pin (a int)'), Q('SET my.tenant = 1'), Q('SELECT tenant()'), Q('DISCARD PLANS'));
+    my @statements = ('CALL commits()', 'DO $$ BEGIN COMMIT; END $$', 'DECLARE c CURSOR FOR SELECT 1', 'VACUUM pin',
+        'CREATE INDEX CONCURRENTLY ON pin (a) WHERE a = tenant()');
+    $cmp->same($_, @stale_plans, run($_) . S(), Q('SELECT 1')) for @statements;
+    my $call = B('', '') . E('') . S();
+    $cmp->same('after a Flush', @stale_plans, [ P('', 'CALL commits()') . H(), '1' ], $call);
+    $cmp->same('after an error', @stale_plans, P('s', 'CALL commits()') . S(), P('', 'wrong') . B('', 's') . E('') . S(), run('CALL commits()') . S());
+    $cmp->same('an earlier portal stays', @stale_plans, P('', 'SHOW work_mem') . B('p', '') . P('', 'DO $$ BEGIN END $$') . B('', '') . E('') . E('p') . S());
+    $cmp->same('a transaction stays open', @stale_plans, Q('BEGIN'), run('CALL commits()') . S(), Q('ROLLBACK'));
+    $cmp->same('an earlier write is not committed', @stale_plans,
+        run('INSERT INTO pin VALUES (tenant())') . run('DISCARD PLANS') . run('DO $$ BEGIN PERFORM 1/0; END $$') . S(), Q('TABLE pin'));
+
+    my ($one, $two) = pair('flushed');
+    $two->value($NEXT);
+    $one->send_raw(P('', 'DO $$ BEGIN COMMIT; END $$') . H());
+    $one->read_message;
+    $one->send_raw($call);
+    is($one->result->{tags}[0], 'DO', q(behind another session's sequence number));
 };
 
 subtest 'custom settings' => sub {

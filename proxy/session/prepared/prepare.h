@@ -24,8 +24,8 @@ uint64_t session_fresh_sid(struct worker *w);
 bool session_prepare(struct session *ss, struct named *n, enum pl_kind kind,
                      const struct answer_ops *ops) MUST_CHECK;
 
-/* A statement of our own and its name on the server, where it is made if need be. */
-enum { SID_TAKEN = 1, SID_XID, SID_SEQUENCES, SID_PLANS }; /* no statement of a client has these */
+/* A statement of our own and its name on the server, where it is made if need be. No statement of a client has these ids. */
+enum { SID_TAKEN = 1, SID_XID, SID_SEQUENCES, SID_PLANS, SID_BEGIN, SID_COMMIT };
 bool session_prepare_ours(struct session *ss, uint64_t sid, const char *sql,
                           char name[PSTMT_NAME_MAX]) MUST_CHECK;
 

@@ -79,6 +79,8 @@ struct discards {
     uint8_t uses;
     /* The batch is sent by its own session, and not among shared reads. */
     bool alone;
+    /* A Bind of the batch was sent, so its transaction may have portals or writes of the client. */
+    bool bound;
     /* The transaction has changed a setting that plans depend on. */
     bool unsettled;
     /* The id of the connection that has the session's latest numbers. */
