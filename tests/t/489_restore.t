@@ -26,7 +26,9 @@ for my $name ($c->names) {
     $node->reload;
 }
 sub pgbackrest { my ($name, @words) = @_; return system_or_bail('pgbackrest', '--config=' . config($name), '--stanza=main', @words) }
-pgbackrest('pg1', 'stanza-create');
+my ($said, $complaint) = PostgreSQL::Test::Utils::run_command([ 'pgbackrest', '--config=' . config('pg1'), '--stanza=main', 'stanza-create' ]);
+plan skip_all => 'this pgBackRest is older than the server' if "$said$complaint" =~ /VersionNotSupportedError/;
+die "stanza-create: $said$complaint\n" if $?;
 
 my $r = NodeRepair->new($c);
 # Two failovers follow each other within seconds. They lead to pg2 and then to pg3, which so gets the backup of another node.
