@@ -77,6 +77,8 @@ is_deeply(old_data('pg2'), [], 'and the old data is gone');
 
 # ---- A node that was just added ----
 
+# With the limit of 1 MB, the checkpoint of the next copy could remove WAL that pg2 still needs.
+$c->sql('pg1', $_) for q(ALTER SYSTEM SET max_slot_wal_keep_size = '1GB'), 'SELECT pg_reload_conf()';
 my $port = PostgreSQL::Test::Cluster::get_free_port();
 $r->add('pg3', $c->node('pg2')->basedir . '/pg3');
 reload_all('failover', rebuild => 'manual');
