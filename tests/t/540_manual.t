@@ -209,6 +209,8 @@ sub command
     my ($rc, $out) = run($real);
     is($rc, 0, "$page: $line") or diag($out);
     $c->wait_catchup if $line =~ /CREATE ROLE/;
+    # The page's last status needs a replica that tanist has seen on the new timeline.
+    could_switch('--to pg3') if $page =~ /by-hand/ && $line eq 'tanist switchover --to pg2';
     return $out;
 }
 
