@@ -29,9 +29,6 @@ struct catalog_ref {
     _Atomic uint32_t demand;
     /* The code that it describes was committed before this moment. */
     usec_t code_at;
-    /* Newer code sets custom settings whose names only the group at this address has
-     * learned; UINTPTR_MAX: no group has all names; 0: there is no such code. */
-    _Atomic uintptr_t new_settings_known_to;
     struct catalog cat;
     struct catalog_names *names; /* what cat points into */
     /* Owned. */

@@ -23,6 +23,8 @@ struct last_writes {
     struct slot slots[SLOTS_NR];
     /* The moments of the last DDL, and of the last commit that may not have waited for the disk. */
     _Atomic usec_t defined_at, unflushed_at;
+    /* The moment of the last DDL whose code sets a custom setting. */
+    _Atomic usec_t setter_at;
     struct last_writes_registry *registry;
     int cluster;
     /* Under the registry's mutex. */
@@ -153,6 +155,19 @@ void last_writes_define(struct last_writes *w, usec_t now)
 usec_t last_writes_defined_at(const struct last_writes *w)
 {
     return atomic_load(&w->defined_at);
+}
+
+usec_t last_writes_define_setter(struct last_writes *w, usec_t now, usec_t *before)
+{
+    *before = atomic_load(&w->setter_at);
+    while (!atomic_compare_exchange_weak(&w->setter_at, before, later(now, *before + 1)))
+        continue;
+    return later(now, *before + 1);
+}
+
+usec_t last_writes_setter_at(const struct last_writes *w)
+{
+    return atomic_load(&w->setter_at);
 }
 
 unsigned last_writes_newest_slot(const struct last_writes *w, const struct slotset *reads)

@@ -37,6 +37,11 @@ void last_writes_touch_all(struct last_writes *w, usec_t now, bool unflushed);
 void last_writes_define(struct last_writes *w, usec_t now);
 /* Returns the moment of the last DDL, or 0. A table map that is not newer may be wrong. */
 usec_t last_writes_defined_at(const struct last_writes *w);
+/* Records that code which sets a custom setting was committed by `now`. Returns a moment that is not
+ * earlier and that no other call gets. *before receives the result of the previous call, or 0. */
+usec_t last_writes_define_setter(struct last_writes *w, usec_t now, usec_t *before);
+/* Returns the last result of last_writes_define_setter(), or 0. */
+usec_t last_writes_setter_at(const struct last_writes *w);
 
 /* Returns what a replica must have for a read of these slots that began at `began`. */
 struct route_need last_writes_need(const struct last_writes *w, const struct slotset *reads,

@@ -140,6 +140,9 @@ struct pool_group {
     struct list params;          /* params_ref */
     struct look_names
         custom; /* custom settings that somebody set: no view of PostgreSQL lists them */
+    /* These belong to session/named_settings.h. They are the moments of the group's last commit of
+     * code that sets a custom setting, and of the last one until then whose names it lacks. */
+    usec_t own_setter_at, unknown_setter_at;
     /* These belong to session/placeholders.h. */
     struct look_names placeholders;
     usec_t placeholders_until;

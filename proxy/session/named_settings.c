@@ -7,6 +7,7 @@
 #include "proxy/core/session/settings.h"
 #include "proxy/core/sql/sqllex.h"
 #include "proxy/metadata/catalog_ref.h"
+#include "proxy/pool/last_writes.h"
 #include "proxy/pool/pool.h"
 #include "proxy/wire/decode.h"
 #include "session_private.h"
@@ -17,24 +18,35 @@ enum { OID_SETSEED = 1599, OID_SET_CONFIG = 2078, OID_FIRST_NORMAL = 16384 };
 /* The session defines code that sets this name. Others can call it before the catalog has it. */
 static void note_definition(struct session *ss, struct slice name)
 {
-    struct pool_group *g = ss->group;
     if (name.n > 0 && (!look_name_is_custom(name) || settings_has_prefix(name)))
         return;
-    const bool learned = name.n > 0 && g->custom.len < LOOK_NAMES_OPTIONAL;
-    ss->defined_unnamed |= !learned;
-    if (!g->catalog)
-        return;
-    _Atomic uintptr_t *known_to = &g->catalog->new_settings_known_to;
-    uintptr_t before = 0;
-    if (!learned || (!atomic_compare_exchange_strong(known_to, &before, (uintptr_t)g) &&
-                     before != (uintptr_t)g))
-        atomic_store(known_to, UINTPTR_MAX);
+    ss->defines |= DEFINES_SETTER;
+    ss->defined_unnamed |= name.n == 0 || ss->group->custom.len >= LOOK_NAMES_OPTIONAL;
 }
 
+/* Returns the moment of the last commit up to `last` whose names the group lacks, or 0. */
+static usec_t unknown_setter_at(const struct pool_group *g, usec_t last)
+{
+    return last == g->own_setter_at ? g->unknown_setter_at : last;
+}
+
+void named_settings_commit(struct session *ss, usec_t now)
+{
+    struct pool_group *g = ss->group;
+    BUG_ON(!g);
+    if (!(ss->defines & DEFINES_SETTER))
+        return;
+    usec_t before;
+    const usec_t at = last_writes_define_setter(g->last_writes, now, &before);
+    g->unknown_setter_at = ss->defined_unnamed ? at : unknown_setter_at(g, before);
+    g->own_setter_at = at;
+}
+
+/* Moments are compared, because a catalog that arrives after a commit may still lack its code. */
 static bool lacks_new_names(const struct pool_group *g)
 {
-    const uintptr_t known_to = g->catalog ? atomic_load(&g->catalog->new_settings_known_to) : 0;
-    return known_to != 0 && known_to != (uintptr_t)g && atomic_load(&g->catalog->outdated);
+    const usec_t at = unknown_setter_at(g, last_writes_setter_at(g->last_writes));
+    return at != 0 && (!g->catalog || g->catalog->as_of <= at);
 }
 
 static void on_setting(void *arg, struct slice name, enum setting_scope scope)

@@ -5,6 +5,7 @@
 
 #include <stdbool.h>
 
+#include "replication/base/clock.h"
 #include "replication/base/str.h"
 #include "proxy/core/sql/classify.h"
 
@@ -24,6 +25,9 @@ void named_settings_note(struct session *ss, const struct classification *k, str
                          struct slice values);
 /* Notes the code of the database that any statement of the batch reaches. */
 void named_settings_note_code(struct session *ss, const struct classification *k);
+/* Reports that the session's DDL was committed by `now`. If its code sets a custom setting, a call
+ * of an unknown function pins until the catalog has that code, unless the group has the name. */
+void named_settings_commit(struct session *ss, usec_t now);
 /* Notes a request that was not classified, and may reach any function of the database. */
 void named_settings_note_unseen(struct session *ss);
 /* Notes a FunctionCall with this body. */

@@ -11,7 +11,7 @@ use PostgreSQL::Test::Utils qw(slurp_file);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 1);
-my @databases = qw(bound flushed numbers cached_simple cached_extended cached_failed cached_function cached_dynamic cached_stale);
+my @databases = qw(bound computed constant flushed numbers cached_simple cached_extended cached_failed cached_function cached_dynamic cached_stale);
 $c->sql('pg1', "CREATE DATABASE $_") for @databases;
 $c->sql('pg1', 'CREATE SEQUENCE q CACHE ' . (/cached/ ? 100 : 1) . '; CREATE TABLE t (a int); GRANT ALL ON q, t TO app', $_) for @databases;
 $c->sql('pg1', <<'SQL', $_) for qw(cached_function cached_dynamic);
@@ -242,6 +242,32 @@ subtest 'statements and names of tanist' => sub {
     my $view = 'SELECT name FROM pg_prepared_statements ORDER BY 1';
     $cmp->same('pg_prepared_statements amid a batch', other(B('', 'secret') . E('') . S()), Q('BEGIN'), Q('DELETE FROM t'),
         P('a', 'SELECT 1') . run($view) . P('v', $view) . B('', 'v') . E('') . B('', 'a') . E('') . S(), Q('COMMIT'), B('', 'v') . E('') . S());
+};
+
+subtest 'a new function that the catalog lacks' => sub {
+    my %names = (computed => q('my.' || 'late'), constant => q('my.late'));
+    for my $way (sort keys %names) {
+        my ($author, $bystander) = map { $t->wire($way, user => 'tanist') } 1, 2;
+        $author->value($_) for 'BEGIN', "CREATE FUNCTION late() RETURNS text LANGUAGE sql AS \$\$ SELECT set_config($names{$way}, '5', false) \$\$";
+
+        # One catalog is loaded between the CREATE and its COMMIT. The next one waits for the lock.
+        my $mark = $t->log_offset;
+        $bystander->value('CREATE TABLE unrelated (a int)');
+        TestEnv::poll_until(sub { grep { $_->{msg} =~ /database $way:/ } $t->events('catalog.loaded', $mark) });
+        my $locker = Wire->connect(port => $c->node('pg1')->port, database => $way, user => 'tanist', password => 'tanist-secret');
+        $locker->value('BEGIN; LOCK pg_policy');
+        $author->value('COMMIT');
+
+        for my $user (qw(tanist app)) {
+            my ($caller, $next) = map { $t->wire($way, user => $user) } 1, 2;
+            $caller->value('SELECT late()');
+            $next->value('DELETE FROM t');
+            is(send_all($caller, Q('SHOW my.late')), 5, "$way name, $user: the value stays");
+            is($caller->value('SHOW tanist.pin'), $way eq 'constant' && $user eq 'tanist' ? '' : 'custom-setting',
+                "$way name, $user: there is a pin, unless the pool has seen the name");
+        }
+        $locker->value('ROLLBACK');
+    }
 };
 
 subtest 'a function that computes the name of a setting' => sub {

@@ -4,6 +4,7 @@
 #include "proxy/pool/group_catalog.h"
 #include "proxy/pool/last_writes.h"
 #include "proxy/pool/pool.h"
+#include "proxy/session/named_settings.h"
 #include "proxy/context/worker.h"
 #include "async_commits.h"
 #include "client.h"
@@ -98,6 +99,7 @@ void track_writes_finish(struct client *c, uint8_t status)
         widen_if_outdated(c);
         if (c->session.defines & (DEFINES_NAMES | DEFINES_CODE)) {
             last_writes_define(db, now);
+            named_settings_commit(&c->session, now);
             group_catalog_changed(c->group, c->session.defines & (DEFINES_NAMES | DEFINES_CODE));
         }
         if (t->ran_opaque_code)

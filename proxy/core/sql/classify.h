@@ -151,7 +151,8 @@ enum classify_defines {
     DEFINES_CODE = 2,     /* and statements run code that may change the session */
     DEFINES_DATABASE = 4, /* a database as a whole: dbcommand.h may know more */
     DEFINES_DEFAULTS = 8, /* ALTER ROLE, DATABASE or SYSTEM: what new sessions begin with */
-    DEFINES_NUMBERS = 16  /* any other command: statistics, say. Said by whoever runs the text */
+    DEFINES_NUMBERS = 16, /* any other command: statistics, say. Said by whoever runs the text */
+    DEFINES_SETTER = 32   /* code that sets a custom setting. Only named_settings.c finds this */
 };
 
 struct classify_opts {
