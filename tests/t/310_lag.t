@@ -95,12 +95,15 @@ for my $i (1 .. 40) {
 is($past, 0, 'a session sees its own writes while a readable replica is behind');
 
 write_kb(400);
+my $burst_end = $c->sql('pg1', 'SELECT pg_current_wal_flush_lsn()');
 ok(lag_is('pg2', 0), 'over max_lag_bytes: not eligible');
 my $row = lag_row('pg2');
 like($row->{reason}, qr/max_lag_bytes/, 'the reason is max_lag_bytes');
 eventually_ok(sub { lag_row('pg2')->{paused} eq 't' }, 'and the pause is shown');
 cmp_ok($row->{lag_bytes}, '>', 256 * 1024, 'the bytes are shown');
 is($row->{max_lag_bytes}, 256 * 1024, 'beside the limit');
+# That write was larger than the limit, so a sample may have found pg3 over it too.
+poll_until(sub { my $r = lag_row('pg3'); $r->{eligible} eq 't' && $c->sql('pg1', "SELECT '$r->{replay_lsn}'::pg_lsn >= '$burst_end'") eq 't' });
 my $on = landings(100);
 is($on->{ $port{pg2} }, undef, 'no new read lands there');
 most_land($on, 100, 'the other replica takes them', 'pg3');
