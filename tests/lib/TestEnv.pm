@@ -191,7 +191,7 @@ INIT {
         return eval { $write->(@_) } // ($!{EPIPE} ? length $_[1] : die $@);
     };
     # PostgreSQL's modules send stderr to a log file; the reason of a fatal error belongs in prove's output as well.
-    $SIG{__DIE__} = sub { Test::Builder->new->diag("died: $_[0]") if defined $^S && !$^S };
+    $SIG{__DIE__} = sub { Test::Builder->new->diag("died in $0: $_[0]") if defined $^S && !$^S };
     if ($0 =~ /\.t$/ && memory_has_room()) {
         ($memory, $memory_owner) = (File::Temp::tempdir('tanist-XXXXXX', DIR => '/dev/shm'), $$);
         chmod 0755, $memory;

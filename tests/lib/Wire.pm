@@ -10,6 +10,7 @@ package Wire;
 
 use strict;
 use warnings;
+use Carp qw(croak);
 use Digest::MD5 qw(md5_hex);
 use Digest::SHA qw(sha256 hmac_sha256);
 use IO::Select;
@@ -54,7 +55,7 @@ sub send_raw
         if (defined $n) {
             $done += $n;
         } elsif ($!{EAGAIN}) {
-            die "send: timed out\n" if time > $end;
+            croak 'send: timed out' if time > $end;
             IO::Select->new($self->{socket})->can_write(0.1);
         } else {
             return 0;
@@ -70,7 +71,7 @@ sub fill
     my $end = time + ($seconds // $timeout);
     while (length $self->{in} < $n) {
         my $left = $end - time;
-        die "read: timed out\n" if $left <= 0;
+        croak 'read: timed out' if $left <= 0;
         next unless IO::Select->new($self->{socket})->can_read($left);
         my $r = sysread $self->{socket}, $self->{in}, 65536, length $self->{in};
         return 0 if defined $r && $r == 0;
