@@ -22,6 +22,8 @@ sub writer { my ($row) = $t->console('SHOW CLUSTERS'); return $row->{writer} }
 sub has { my ($node, $k) = @_; return $c->sql($node, "SELECT count(*) FROM t WHERE k = '$k'", 'app') }
 sub send_query { my ($w, $sql) = @_; $w->send_message('Q', Wire::cstr($sql)) }
 eventually_ok(\&safe, 'the quorum is there');
+# Without the catalog, any write may change its session, and tanist does not read its transaction id.
+$t->wait_ready(catalog => 'app');
 
 # The walsenders of a node stand still: commits wait for their quorum until they go on.
 my @stopped;
