@@ -10,7 +10,10 @@ use TestEnv qw(eventually_ok poll_until);
 use Test::More;
 
 # Replay cancels nobody, so what hangs behind it hangs for good.
-my $c = TanistCluster->new(replicas => 1, conf => "max_standby_streaming_delay = -1\n");
+my $conf = "max_standby_streaming_delay = -1\n";
+# Replay never checks for a deadlock if it begins to wait just before the alarm of this timer (doc/operations.md).
+$conf .= "log_startup_progress_interval = 0\n" if TestEnv::major_of($TestEnv::server_bindir) >= 15;
+my $c = TanistCluster->new(replicas => 1, conf => $conf);
 $c->sql('pg1', <<'SQL', 'app');
 CREATE FUNCTION here() RETURNS int LANGUAGE sql STABLE AS 'SELECT inet_server_port()';
 GRANT CREATE ON SCHEMA public TO app;
