@@ -115,7 +115,8 @@ subtest 'plans' => sub {
     my ($one, $two) = pair('app');
     isnt(send_all($one, @now), send_all($two, @now), q(sessions do not share a statement with 'now'));
 
-    for my $case ([ q(client_encoding = LATIN1), "\xc3\xa4" ], [ 'standard_conforming_strings = off', 'a\tb' ]) {
+    # PostgreSQL 19 refuses to turn standard_conforming_strings off.
+    for my $case ([ q(client_encoding = LATIN1), "\xc3\xa4" ], $c->version < 19 ? [ 'standard_conforming_strings = off', 'a\tb' ] : ()) {
         my ($set, $text) = @$case;
         my $w = $t->wire('app', parameters => { client_encoding => 'UTF8' });
         send_all($w, P('s', "SELECT length('$text')") . S(), Q("PREPARE p AS SELECT length('$text')"), Q("SET $set"));
