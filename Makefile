@@ -139,6 +139,8 @@ DEPS_TEST += libio-socket-ssl-perl
 DEPS_TEST += check-postgres etcd-server etcd-client
 DEPS_TEST += patroni python3-etcd postgresql-MAJOR-repmgr pgbackrest
 DEPS_TEST += postgresql-MAJOR-hypopg postgresql-MAJOR-set-user postgresql-MAJOR-postgis-3 postgresql-MAJOR-postgis-3-scripts
+# The tests run sshd without installing its package, whose libraries differ between releases. This needs apt's lists.
+DEPS_SSHD = $$(LC_ALL=C apt-cache depends openssh-server 2>/dev/null | sed -n 's/^ *Depends: lib/lib/p')
 
 # Before the first file is compiled: a clear word instead of a compiler's.
 have-tools:
@@ -154,6 +156,7 @@ deps-check:
 
 deps: ## install the missing Debian packages (root or sudo)
 	@tests/tools/deps $(DEPS_BUILD) $(DEPS_CHECK) $(DEPS_TEST)
+	@tests/tools/deps $(DEPS_SSHD)
 	@tests/tools/sshd >/dev/null || echo "sshd cannot be had: the tests do without it" >&2
 	@tests/tools/promtool >/dev/null || echo "promtool cannot be had: the tests do without it" >&2
 

@@ -37,6 +37,8 @@ PasswordAuthentication no
 KexAlgorithms curve25519-sha256
 SetEnv HOME=$dir
 END
+    my %helpers = (SshdSessionPath => "$program-session", SshdAuthPath => "$program-auth");
+    append_to_file("$dir/sshd_config", "$_ $helpers{$_}\n") for grep { -x $helpers{$_} } sort keys %helpers;
     # ssh finds its files by the user's entry in /etc/passwd, which belongs to the machine.
     mkdir "$dir/bin";
     append_to_file("$dir/bin/ssh", "#!/bin/sh\nexec /usr/bin/ssh -F none -l $user -p $self->{port} -i $key -o IdentitiesOnly=yes "
