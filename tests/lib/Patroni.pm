@@ -42,7 +42,8 @@ sub new
 
 sub url { my ($self, $name) = @_; return "http://127.0.0.1:$self->{ports}{$name}" }
 
-# JSON is YAML.
+# JSON is YAML. The sslmode differs from the replicas' own, because Patroni 4 keeps a primary_conninfo that suits it, and
+# _streams_from waits for a new one.
 sub _configuration
 {
     my ($self, $name) = @_;
@@ -61,7 +62,7 @@ sub _configuration
             pgpass         => "$self->{dir}/$name.pgpass",
             authentication => {
                 superuser   => { username => 'tanist',     password => 'tanist-secret' },
-                replication => { username => 'replicator', password => 'replicator-secret' },
+                replication => { username => 'replicator', password => 'replicator-secret', sslmode => 'disable' },
             },
         },
     });
