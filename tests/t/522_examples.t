@@ -14,6 +14,7 @@ use Test::More;
 my $dir = PostgreSQL::Test::Utils::tempdir();
 my %secret = (POSTGRES_PASSWORD => 'postgres-secret', MONITOR_PASSWORD => q{it's a "monitor"}, REPLICATION_PASSWORD => q{replication:it's\secret});
 local @ENV{ keys %secret } = values %secret;
+local $ENV{PGUSER} = 'postgres';
 
 sub text { my ($file) = @_; open my $in, '<', "$top/$file" or die "$file: $!\n"; local $/; return <$in> }
 

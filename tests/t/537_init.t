@@ -16,6 +16,10 @@ my $c = TanistCluster->new(replicas => 1, log_statement => 'ddl',
     conf => "hot_standby_feedback = off\nssl = on\nssl_cert_file = '$keys/crt'\nssl_key_file = '$keys/key'");
 $c->sql('pg1', q{ALTER ROLE postgres PASSWORD 'admin-secret'; CREATE ROLE admin LOGIN CREATEROLE PASSWORD 'admin-secret';
     GRANT pg_monitor TO admin WITH ADMIN OPTION});
+
+# Given a host, init logs in as the owner of the server's files, whom a plain initdb makes a superuser.
+my $owner = getpwuid $>;
+$c->sql('pg1', qq{CREATE ROLE "$owner" LOGIN SUPERUSER}) if $owner ne 'postgres';
 my ($primary, $replica) = map { '127.0.0.1:' . $c->node($_)->port } qw(pg1 pg2);
 my ($superuser, $admin) = map {"postgresql://$_\@$primary/postgres"} qw(postgres admin);
 $admin .= "?sslmode=verify-full&sslrootcert=$keys/crt";
