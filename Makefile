@@ -123,7 +123,7 @@ $(B)/sysconfdir: have-tools
 
 # ---- Packages --------------------------------------------------------------------------------------------------
 
-DEPS_BUILD := gcc libc6-dev make pkg-config libuv1-dev libpq-dev libssl-dev libinih-dev libmicrohttpd-dev libjansson-dev libcurl4-openssl-dev libpcre2-dev libidn-dev libunistring-dev uthash-dev scdoc
+DEPS_BUILD := gcc libc6-dev make pkgconf libuv1-dev libpq-dev libssl-dev libinih-dev libmicrohttpd-dev libjansson-dev libcurl4-openssl-dev libpcre2-dev libidn-dev libunistring-dev uthash-dev scdoc
 DEPS_DEB := build-essential debhelper
 # MAJOR is the version of the PostgreSQL that is installed, else of the distribution's (tests/tools/deps).
 DEPS_SERVER := postgresql-MAJOR postgresql-client-MAJOR
