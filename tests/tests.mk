@@ -199,7 +199,7 @@ memcheck: all ## the short end-to-end run under valgrind
 TESTS_SAN ?= $(wildcard tests/t/000_build.t tests/t/002_smoke.t tests/t/100_wire.t)
 # And what keeps most for a session: its settings, names, transactions that move between nodes, commits in doubt, random statements. Shared
 # out, so that CI stays short. Logins are there because they cross threads and outlive their clients.
-TESTS_ASAN ?= $(patsubst %,tests/t/%.t,102_fake_node 115_server_password 118_cert_peer 212_session 153_last_requests 214_transaction_node 240_differential 338_acknowledged 340_session_settings 342_plain_sets 347_unconfirmed_reads 470_commit_resolution)
+TESTS_ASAN ?= $(patsubst %,tests/t/%.t,102_fake_node 115_server_password 118_cert_peer 212_session 153_last_requests 214_transaction_node 240_differential 291_failed_copy 338_acknowledged 340_session_settings 342_plain_sets 347_unconfirmed_reads 470_commit_resolution)
 TESTS_TSAN ?= $(patsubst %,tests/t/%.t,115_server_password 117_server_hba 122_tls_renewal 123_guessing 212_session 214_names 240_differential 348_streamed_tables 361_rule_limits 470_commit_resolution)
 SAN_DIFF := DIFF_STATEMENTS=$(or $(DIFF_STATEMENTS),750) DIFF_LAGGING=$(or $(DIFF_LAGGING),250)
 

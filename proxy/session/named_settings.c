@@ -197,6 +197,6 @@ void named_settings_feed(struct session *ss, struct slice piece)
         return;
     if (setting_stream_feed(&ss->long_query, piece))
         ss->touches |= TOUCH_FUNCTION | LOOK_SETTING;
-    /* The text ends with a NUL, and data of a COPY may follow. */
+    /* The text ends with a NUL. */
     ss->in_long_query = piece.n == 0 || piece.p[piece.n - 1] != '\0';
 }

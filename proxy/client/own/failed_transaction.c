@@ -163,7 +163,7 @@ static int on_extended(struct client *c, const struct frame *f, const uint8_t *b
         refuse(c);
         client_send_ready(c);
         return 0;
-    default: /* Flush, and copy data of a COPY that is no more */
+    default: /* Flush */
         return 0;
     }
 }

@@ -13,6 +13,7 @@
 #include "proxy/context/worker.h"
 #include "proxy/client/recovery/await_setup.h"
 #include "batch_begin.h"
+#include "copy_in.h"
 #include "proxy/client/recovery/unconfirmed.h"
 #include "proxy/client/route/choose_node.h"
 #include "proxy/client/state/client.h"
@@ -126,7 +127,8 @@ static bool needs_whole(const struct frame *f)
     if (f->type == MSG_F_QUERY)
         return f->total <= CLIENT_INSPECT_MAX;
     return f->type == MSG_F_PARSE || f->type == MSG_F_DESCRIBE || f->type == MSG_F_CLOSE ||
-           f->type == MSG_F_EXECUTE || f->type == MSG_F_SYNC || f->type == MSG_F_FLUSH;
+           f->type == MSG_F_EXECUTE || f->type == MSG_F_SYNC || f->type == MSG_F_FLUSH ||
+           f->type == MSG_F_COPY_DONE || f->type == MSG_F_COPY_FAIL;
 }
 
 /* Returns what keeps f from being looked at now. */
@@ -225,12 +227,12 @@ static struct step step_linked(struct client *c, const struct frame *f)
 {
     const struct server *s = c->session.server;
     if (UNLIKELY(client_copies_in(c)))
-        return client_copy_forward(c, f);
+        return copy_in_step(c, f);
     /* One batch at a time: the next waits for ReadyForQuery. Data of a COPY that has not begun is dropped. */
     if (c->batch->sent == BATCH_WHOLE && !(msg_is_copy(f->type) && s->copy != COPY_NOT)) {
         if (!msg_is_copy(f->type) || s->pl.turns > 0)
             return step_stops(STEP_AWAITS_SERVER);
-        return f->total <= c->input.view_n ? step_used(f->total) : step_stops(STEP_NEEDS_INPUT);
+        return copy_in_drop(c, f);
     }
     enum step_stop stop = hold_back(c, f);
     if (!stop && c->phase == PHASE_READ && c->batch->started == 0)
@@ -270,13 +272,7 @@ static struct step step_linked(struct client *c, const struct frame *f)
 
 static struct step step_unlinked(struct client *c, const struct frame *f)
 {
-    /* Data of a COPY that has failed is dropped as it comes. */
-    if (f->total > c->input.view_n && f->type == MSG_F_COPY_DATA) {
-        input_drop_rest(&c->input, f->total - (uint32_t)c->input.view_n);
-        return step_used(c->input.view_n);
-    }
-    if (f->total <= c->input.view_n &&
-        (f->type == MSG_F_SYNC || f->type == MSG_F_FLUSH || msg_is_copy(f->type))) {
+    if (f->total <= c->input.view_n && (f->type == MSG_F_SYNC || f->type == MSG_F_FLUSH)) {
         if (f->type == MSG_F_SYNC)
             client_send_ready(c);
         return step_used(f->total);
@@ -296,7 +292,9 @@ static struct step step_rest(struct client *c)
 {
     const size_t n =
         c->input.forward_left < c->input.view_n ? c->input.forward_left : c->input.view_n;
-    if (c->session.server && !c->input.forward_drop) {
+    if (c->input.rest == INPUT_REST_COPY_DATA) {
+        copy_in_send_piece(c, (uint32_t)n);
+    } else if (c->session.server && c->input.rest == INPUT_REST_FORWARDED) {
         client_aim(c);
         gather_ref(&c->w->gather, c->input.view, n);
         named_settings_feed(&c->session, (struct slice){(const char *)c->input.view, n});
@@ -368,6 +366,9 @@ static struct step step(struct client *c)
         return step_stops(r == FRAME_BAD ? STEP_CLOSED : STEP_NEEDS_INPUT);
     if (f.type == MSG_F_TERMINATE)
         return step_stops(on_terminate(c));
+    /* A client sends data until it has read the error of its COPY. That begins no batch. */
+    if (UNLIKELY(msg_is_copy(f.type)) && (!c->session.server || at_boundary(c)))
+        return copy_in_drop(c, &f);
     if (c->phase == PHASE_LOST || c->answers.skip != SKIP_NOTHING)
         return client_lost_request(c, &f);
     if (at_boundary(c) && client_settings(c, &f, &answered))

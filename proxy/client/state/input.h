@@ -6,15 +6,24 @@
 #include <stddef.h>
 #include <stdint.h>
 
+/* What becomes of the rest of a message that has arrived in part. */
+enum input_rest {
+    /* The rest follows the head. Until then, the server must be sent nothing else. */
+    INPUT_REST_FORWARDED = 0,
+    INPUT_REST_DROPPED,
+    /* Each piece is sent as a CopyData message of its own (request/copy_in.h). */
+    INPUT_REST_COPY_DATA,
+};
+
 struct client_input {
     /* The view is the rest of client.in or of the worker's buffer. Outside the loop it is NULL. */
     const uint8_t *view;
     size_t view_n;
     /* The batch accounts for this many bytes of the view already. */
     size_t inspected;
-    /* This many bytes of a message are still to come. They follow its head, or are dropped. */
+    /* This many bytes of a message are still to come. */
     uint32_t forward_left;
-    bool forward_drop;
+    enum input_rest rest;
 };
 
 /* Lends the cursor these bytes. NULL and 0 end the loan. */
@@ -47,21 +56,31 @@ static inline bool input_use_inspected(struct client_input *in, size_t n)
     return known;
 }
 
-/* Records that n bytes of a message have not come yet. They follow its head, or are dropped. */
+/* Records that n bytes of a message have not come yet, and what becomes of them. */
 static inline void input_forward_rest(struct client_input *in, uint32_t n)
 {
     in->forward_left = n;
+    in->rest = INPUT_REST_FORWARDED;
 }
 static inline void input_drop_rest(struct client_input *in, uint32_t n)
 {
     in->forward_left = n;
-    in->forward_drop = n > 0;
+    in->rest = INPUT_REST_DROPPED;
+}
+static inline void input_copy_rest(struct client_input *in, uint32_t n)
+{
+    in->forward_left = n;
+    in->rest = INPUT_REST_COPY_DATA;
 }
 /* Records that n of those bytes have come. */
 static inline void input_use_rest(struct client_input *in, uint32_t n)
 {
     in->forward_left -= n;
-    in->forward_drop = in->forward_drop && in->forward_left > 0;
+}
+/* Returns true if a server was sent the head of a message, and lacks the rest. */
+static inline bool input_owes_rest(const struct client_input *in)
+{
+    return in->forward_left > 0 && in->rest == INPUT_REST_FORWARDED;
 }
 
 #endif

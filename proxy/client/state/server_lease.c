@@ -36,7 +36,7 @@ void client_let_go_at(struct client *c, usec_t now)
     struct server *s = c->session.server;
     const struct batch *b = c->batch;
     BUG_ON(!s);
-    struct server_left left = {.unusable = c->input.forward_left > 0 || s->copy != COPY_NOT};
+    struct server_left left = {.unusable = input_owes_rest(&c->input) || s->copy != COPY_NOT};
     if (c->session.lease.homing != HOMING) {
         left.dirty =
             s->tx != TX_IDLE || !pipeline_empty(&s->pl) || s->forward_left > 0 || batch_opened(b);
