@@ -74,6 +74,16 @@ $w->query('SELECT 1/0');
 is($w->{status}, 'E', 'a transaction that failed');
 ends($w, '25P03', qr/idle-in-transaction/, 'idle_transaction_timeout of a failed one');
 reused($pid, 'a failed one');
+$w = $t->wire;
+$w->query(q(SET idle_in_transaction_session_timeout = '1s'));
+$w->query('BEGIN; COPY big FROM STDIN');
+$w->send_message('d', "not a number\n");
+is($w->result->{error}{C}, '22P02', 'a COPY fails');
+is(scalar(grep { $w->send_message('d', "1\n") && $w->silent_for(0.1) } 1 .. 25), 25, 'a client that still sends its data is not idle');
+$w->send_message('c');
+is($w->query('ROLLBACK; RESET ALL')->{error}, undef, 'neither for tanist nor for the server');
+$w->terminate;
+reused($pid, 'a failed COPY');
 
 # ---- transaction_timeout ----
 

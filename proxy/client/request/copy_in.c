@@ -6,6 +6,7 @@
 #include "proxy/wire/encode.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/wire/frame.h"
+#include "proxy/context/worker.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/own/forward.h"
 #include "proxy/client/own/own_answers.h"
@@ -19,12 +20,10 @@ struct step copy_in_send(struct client *c, const struct frame *f)
     return step_used(FRAME_HEADER);
 }
 
-void copy_in_send_piece(struct client *c, uint32_t n)
+static void send_data(struct client *c, uint32_t n)
 {
     struct gather *g = &c->w->gather;
     BUG_ON(n > c->input.view_n);
-    if (c->phase != PHASE_SENT)
-        return;
     client_aim(c);
     struct writer w = gather_writer(g, FRAME_HEADER);
     encode_header(&w, MSG_F_COPY_DATA, n);
@@ -32,9 +31,28 @@ void copy_in_send_piece(struct client *c, uint32_t n)
     gather_ref(g, c->input.view, n);
 }
 
+void copy_in_send_piece(struct client *c, uint32_t n)
+{
+    if (c->phase == PHASE_SENT)
+        send_data(c, n);
+}
+
+/* The server ignores the empty message, but stops its idle timeouts as it would for the data. */
+static void reset_idle_time(struct client *c)
+{
+    client_ready_since(c, worker_now());
+    if (!c->session.server)
+        return;
+    send_data(c, 0);
+    gather_flush(&c->w->gather);
+}
+
 struct step copy_in_drop(struct client *c, const struct frame *f)
 {
     BUG_ON(!msg_is_copy(f->type));
+    const bool last_in_view = f->total + FRAME_HEADER > c->input.view_n;
+    if (last_in_view)
+        reset_idle_time(c);
     input_drop_rest(&c->input, f->body_len);
     return step_used(FRAME_HEADER);
 }

@@ -32,7 +32,8 @@ struct step copy_in_send(struct client *c, const struct frame *f);
 /* Sends the first n bytes of the view as one CopyData, or nothing if their batch has ended. */
 void copy_in_send_piece(struct client *c, uint32_t n);
 
-/* Drops f, a message of a COPY that has ended, with what is still to come of it. */
+/* Drops f, a message of a COPY that has ended, with what is still to come of it. The client does
+ * not count as idle while it sends such messages. */
 struct step copy_in_drop(struct client *c, const struct frame *f);
 
 #endif
