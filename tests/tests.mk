@@ -114,12 +114,10 @@ check-upgrade: all ## the last release, built from git, is taken over by this on
 check-musl: ## the daemon compiles and links with musl
 	tests/release/check-musl
 
-# Goes on after a failure. PostgreSQL 13, 14 and 16 need micromamba.
-check-release: deps deps-page ## package, browser, real pgbouncer and Patroni, other versions of PostgreSQL, drivers, long runs (hours)
-	@$(MAKE) --no-print-directory $(JOBS) all build-tests
-	@failed=; for part in 'e2e TESTS=release' 'check-version PG='{13,18}' TESTS=all' 'check-version PG='{14,16,17,19}' TESTS=versions' \
-	  check-upgrade check-musl check-drivers check-regress check-classify check-consistency soak chaos chaos-members; do \
-	  $(MAKE) --no-print-directory $$part || failed+="FAILED: make $$part\n"; done; printf "$$failed"; [ -z "$$failed" ]
+# PostgreSQL 13, 14 and 16 need micromamba.
+check-release: deps deps-page deps-drivers ## package, browser, real pgbouncer and Patroni, other versions of PostgreSQL, drivers, long runs (hours)
+	@$(MAKE) --no-print-directory $(JOBS) all build-tests $(B)/classify_oracle
+	@tests/release/check-release
 
 build-tests: $(B)/tanist-test $(UNIT_BIN) $(PROGRAM_BIN)
 
@@ -136,8 +134,10 @@ e2e: all $(B)/tanist-test $(filter-out $(B)/sim,$(PROGRAM_BIN)) ## end-to-end te
 # Servers of other versions come from other releases of Debian and are kept outside the tree.
 SERVER_CACHE ?= $(or $(XDG_CACHE_HOME),/var/tmp)/tanist-servers-$(shell id -un)
 
+check-version: PG ?= 18
 check-version: ## the end-to-end tests on another PostgreSQL (PG=18; TESTS=versions: failover and routing)
-	@config=$$(tests/tools/server-version $(or $(PG),18) $(SERVER_CACHE)) && $(MAKE) --no-print-directory e2e PG_CONFIG="$$config"
+	@config=$$(tests/tools/server-version $(PG) $(SERVER_CACHE)) && \
+	$(MAKE) --no-print-directory e2e TESTS="pg$(PG): PG_CONFIG=$$config $(TESTS)"
 
 diff: all $(B)/tanist-test $(B)/diff ## the differential tester (DIFF_STATEMENTS=10000 DIFF_LAGGING=2500 DIFF_SEED=1 DIFF_OPTIONS='...' DIFF_SECONDS=n)
 	TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/t/240_differential.t
