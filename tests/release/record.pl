@@ -62,6 +62,38 @@ my %record = (
         append_to_file("$out/promoting.journal", slurp_file($t->dir . '/prod.journal'));
     },
 
+    # pg2 is down while the primary restarts, so it may have WAL that the primary lacks.
+    marked => sub {
+        my $c = TanistCluster->new(replicas => 2, name => 'marked');
+        my $t = Tanist->new(cluster => $c, settings => { failover => { mode => 'manual' } });
+        $t->start;
+        $c->stop('pg2');
+        $c->node('pg1')->restart;
+        my $journal = $t->dir . '/prod.journal';
+        poll_until(sub { slurp_file($journal) =~ /^marked pg2$/m });
+        $t->stop;
+        append_to_file("$out/marked.journal", slurp_file($journal));
+    },
+
+    # A failover has lost a commit.
+    loss => sub {
+        my $c = TanistCluster->new(replicas => 1, name => 'loss');
+        my $t = Tanist->new(cluster => $c, settings => { failover => { mode => 'manual' } });
+        $t->start;
+        $c->stop('pg2');
+        $c->sql('pg1', 'CREATE TABLE lost (a int)');
+        my $end = $c->sql('pg1', 'SELECT pg_current_wal_flush_lsn()');
+        poll_until(sub { $c->sql('pg1', sprintf q(SELECT '%s'::pg_lsn >= '%s'), ($t->console('SHOW LAG'))[0]{writer_lsn}, $end) eq 't' });
+        $c->stop('pg1', 'immediate');
+        $c->start('pg2');
+        my @failover = qw(failover --accept-data-loss);
+        poll_until(sub { ($t->console('SHOW CLUSTERS'))[0]{verdict} eq 'down-manual' && ($t->cli(@failover, '--dry-run'))[1] =~ /would promote/ });
+        run($t, @failover, '--yes');
+        poll_until(sub { -s $t->dir . '/prod.loss' });
+        $t->stop;
+        append_to_file("$out/failover.loss", slurp_file($t->dir . '/prod.loss'));
+    },
+
     # The keys are read while the member is the leader.
     etcd => sub {
         my $etcd = EtcdCluster->new(members => 1);

@@ -53,6 +53,21 @@ for my $file (@journals) {
     };
 }
 
+my @losses = glob "$data/*/*.loss";
+cmp_ok(scalar @losses, '>=', 1, 'there is a record of lost commits');
+for my $file (@losses) {
+    subtest substr($file, length "$data/") => sub {
+        my (undef, $from, $to) = split ' ', slurp_file($file);
+        my $t = daemon();
+        # A loss is reported for a day, so its time becomes three hours ago, in microseconds.
+        append_to_file($t->dir . '/prod.loss', slurp_file($file) =~ s/^\d{16}\b/(time - 3 * 3600) . '000000'/er);
+        $t->start;
+        my $bytes = $to - $from;
+        like(poll_until(sub { status($t)->{clusters}[0]{lost_commits} }), qr/lost commits 3 hours ago: .* $bytes bytes/, 'the loss is reported');
+        $t->stop;
+    };
+}
+
 my @dumps = glob "$data/*/etcd.json";
 cmp_ok(scalar @dumps, '>=', 1, 'there are etcd keys of a release');
 for my $file (@dumps) {
