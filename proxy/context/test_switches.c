@@ -9,3 +9,8 @@ void test_switches_tick(struct proxy *p)
 {
     (void)p;
 }
+
+usec_t test_switches_stretch(usec_t threshold)
+{
+    return threshold;
+}

@@ -7,6 +7,7 @@
 #include "lease.h"
 #include "pool.h"
 #include "server.h"
+#include "proxy/context/test_switches.h"
 #include "proxy/context/worker.h"
 
 static const usec_t SLOW_AFTER = 100 * USEC_PER_MS;
@@ -51,7 +52,7 @@ static void on_lock_waits(void *owner, const void *copy)
 
 static bool is_slow(struct poolpolicy_use use, usec_t now)
 {
-    return use.kind == USE_RUNNING && now - use.since >= SLOW_AFTER;
+    return use.kind == USE_RUNNING && now - use.since >= test_switches_stretch(SLOW_AFTER);
 }
 
 static bool lacks_connections(const struct pool *p)

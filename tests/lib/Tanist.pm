@@ -136,7 +136,8 @@ sub _command
         if defined $self->{conninfo};
     # Only tanist-test obeys the switches of tests/switches.
     my %env = (%ENV, %{ $self->{env} // {} });
-    my $program = $self->{program} // ($env{TANIST_CHECK_LABELS} || $env{TANIST_NO_WRITE_LEASE} || $env{TANIST_SHARE_AT_ONCE} ? "$binary-test" : $binary);
+    my $switches = grep { $env{"TANIST_$_"} } qw(CHECK_LABELS CURRENT_CATALOG NO_WRITE_LEASE SHARE_AT_ONCE STRETCH);
+    my $program = $self->{program} // ($switches ? "$binary-test" : $binary);
     die "$program is missing or stale: run 'make build-tests'\n" if $program eq "$binary-test" && (!-e $program || -M $program > -M $binary);
     # The daemon must not outlive a test that was killed.
     return ('setpriv', '--pdeathsig', 'KILL', @{ $self->{run} }, @wrapper, $program, 'serve', @{ $self->{args} // [] }, @conf);

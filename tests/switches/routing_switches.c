@@ -2,6 +2,7 @@
  *
  *     TANIST_FALLBACKS=FILE       gets a line for each read that falls back to the local promise,
  *                                 with its application_name and microsecond of CLOCK_MONOTONIC
+ *     TANIST_CURRENT_CATALOG      EXPLAIN ROUTE calls a catalog "not loaded" while a newer one is due
  *     TANIST_ENDLESS_REBALANCE    makes the wait for a rebalance last an hour instead of 5 ms */
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,6 +11,8 @@
 #include "proxy/client/route/choose_node.h"
 #include "proxy/client/route/fresh_reads.h"
 #include "proxy/client/state/client.h"
+#include "proxy/metadata/catalogs_private.h"
+#include "proxy/metadata/last_commits.h"
 #include "proxy/pool/pool.h"
 #include "replication/base/bug.h"
 
@@ -19,6 +22,7 @@
 WRAP(fresh_reads_fall_back);
 WRAP(client_wait);
 WRAP(client_route_waits);
+WRAP(catalogs_peek);
 
 void __wrap_fresh_reads_fall_back(struct client *c)
 {
@@ -50,5 +54,16 @@ void __wrap_client_wait(struct client *c, enum wait_reason reason, enum wait_que
 bool __wrap_client_route_waits(struct client *c, usec_t now)
 {
     return is_endless(c->session.lease.wait.reason) || __real_client_route_waits(c, now);
+}
+
+const struct catalog_ref *__wrap_catalogs_peek(struct proxy *p, int cluster, const char *dbname)
+{
+    const struct catalog_ref *ref = __real_catalogs_peek(p, cluster, dbname);
+    if (!ref || !getenv("TANIST_CURRENT_CATALOG"))
+        return ref;
+    const struct catalog_entry *e = catalogs_find(p, cluster, dbname);
+    const bool due = e->watch.changed || e->load->state != WATCH_IDLE ||
+                     last_commits_map_state(ref) != MAP_CURRENT;
+    return due ? NULL : ref;
 }
 /* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */

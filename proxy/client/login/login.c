@@ -17,6 +17,7 @@
 #include "proxy/wire/decode.h"
 #include "proxy/wire/encode.h"
 #include "proxy/wire/errresp.h"
+#include "proxy/context/test_switches.h"
 #include "proxy/context/worker.h"
 #include "proxy/session/listen/listen.h"
 #include "proxy/client/own/admit.h"
@@ -261,7 +262,7 @@ static void verify_params(struct client *c)
  * cannot go on elsewhere. The first clients wait for it, but not for one that takes long or that nobody can read. */
 static bool awaits_catalog(const struct pool_group *g)
 {
-    return !g->catalog && worker_now() - g->made_at < CATALOG_WAIT;
+    return !g->catalog && worker_now() - g->made_at < test_switches_stretch(CATALOG_WAIT);
 }
 
 static void go_on_arrived(struct client *c)
