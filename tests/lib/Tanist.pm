@@ -2,6 +2,7 @@
 #
 #   my $t = Tanist->new(cluster => $c, settings => { routing => { max_lag => '200ms' } });
 #   $t->start;
+#   $t->wait_current;                                      # catalog, WAL stream, samples and peers
 #   $t->safe_psql('app', 'SELECT 1');                      # through the port, as role app
 #   my $mark = $t->log_offset;
 #   my $e = $t->wait_for_event('failover.promote.sent', $mark, node => 'pg2');   # hash of the line's pairs
@@ -16,6 +17,7 @@ use strict;
 use warnings;
 use TestEnv qw($binary sanitizer_reports true_within);
 use Carp ();
+use Current ();
 use File::Temp ();
 use IPC::Run ();
 use JSON::PP qw(decode_json);
@@ -257,6 +259,13 @@ sub _not_in_quorum
     my @missing = grep { !$members{$_} && $sets->{"node $_"} } @names;
     @missing = grep { $sets->{"node $_"}{zone} ne $sets->{"node $writer"}{zone} } @missing if ($sets->{failover}{quorum_zone} // '') eq 'other';
     return @missing;
+}
+
+# Waits until tanist's background work has caught up with all that was committed before the call (Current.pm). Dies with what is missing.
+sub wait_current
+{
+    my ($self, $db) = @_;
+    return Current::wait_for($self, $db // 'app', grep { $_ != $self && ($_->{cluster} // 0) == $self->{cluster} && $_->_runs } @all);
 }
 
 # Only a part of wait_ready: until these nodes could be promoted. After a change of the primary that is later than they stream or serve

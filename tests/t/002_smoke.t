@@ -67,8 +67,7 @@ Wire->open($t->host, $t->port)->reset;
 # Load.
 $c->primary->command_ok([ 'pgbench', '-i', '-q', '-s', '1', '-U', 'postgres', 'app' ], 'pgbench tables');
 $c->sql('pg1', 'GRANT ALL ON ALL TABLES IN SCHEMA public TO app', 'app');
-$c->wait_catchup;
-$t->wait_ready(catalog => 'app');
+$t->wait_current;
 for my $mode (qw(simple extended prepared)) {
     for my $script ('-S', '-N') {
         my ($out, $err) = ('', '');

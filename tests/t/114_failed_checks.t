@@ -32,7 +32,7 @@ sub failing { return join ',', map { $_->{check} } $t->console('SHOW FAILED_CHEC
 sub login_error { my $w = $t->wire('app', user => $_[0], fail_ok => 1); return $w->{error} ? $w->{error}{C} : '' }
 
 my $app = $t->wire;
-$t->wait_for_event('catalog.loaded');
+$t->wait_current;
 is(failing(), '', 'no check fails at first');
 
 subtest 'the query on roles fails' => sub {

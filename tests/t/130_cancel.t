@@ -29,7 +29,7 @@ sub sleeps
 # ---- One ----
 
 my $w = $t->wire;
-$t->wait_for_event('catalog.loaded');
+$t->wait_current;
 ok($w->{backend_pid} > 0 && $w->{backend_pid} < 2**31, 'a pid that every driver takes for one');
 isnt($w->{secret}, "\0\0\0\0", 'and a secret');
 send_query($w, sleeper('one'));

@@ -26,7 +26,7 @@ $t->start;
 sub direct { return Wire->connect(port => $c->node('pg1')->port, user => 'tanist', password => 'tanist-secret', database => 'app') }
 my ($admin, $locker) = (direct(), direct());
 my $other = $t->wire;
-$t->wait_for_event('catalog.loaded');
+$t->wait_current;
 
 sub must { my ($w, @sql) = @_; for (@sql) { my $r = $w->query($_); die "$_: $r->{error}{M}\n" if $r->{error} } return $w }
 sub seen { return $admin->value("SELECT coalesce(string_agg(who || ' ' || mem, ','), '') FROM seen WHERE tag LIKE '$_[0]%'") }

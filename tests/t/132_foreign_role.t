@@ -29,7 +29,7 @@ sub writer { return $_[0]->value(q(INSERT INTO seen VALUES ('x') RETURNING who))
 sub gone { return $c->poll_sql('pg1', "SELECT count(*) = 0 FROM pg_stat_activity WHERE pid = $_[0]") }
 
 my $other = session();
-$t->wait_for_event('catalog.loaded');
+$t->wait_current;
 
 subtest 'SET ROLE follows the session' => sub {
     my $w = session();

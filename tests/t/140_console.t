@@ -7,7 +7,6 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Wire;
-use Routes qw(wait_sampled);
 use TestEnv qw(eventually_ok);
 use Test::More;
 
@@ -185,7 +184,7 @@ is($w->value('SHOW VERSION') ne '', 1, 'consoles that vanish while they are answ
 
 # ---- EXPLAIN ROUTE tells what then happens ----
 
-wait_sampled($t);
+$t->wait_current;
 my $x = $t->wire;
 for my $e ([ 'SELECT 1', 'read' ], [ 'SELECT sta()', 'read' ], [ 'SELECT vol()', 'write' ], [ q(SELECT nextval('s')), 'write' ], [ 'INSERT INTO t VALUES (1)', 'write' ],
     [ 'SELECT a FROM t FOR UPDATE', 'write' ], [ 'WITH x AS (DELETE FROM t RETURNING a) SELECT * FROM x', 'write' ], [ 'TABLE t', 'read' ])

@@ -15,9 +15,8 @@ $c->wait_catchup;
 my $t = Tanist->new(cluster => $c, settings => { $c->relayed, routing => { max_lag => 'off' }, failover => { mode => 'manual' } });
 $t->start;
 my $w = $t->wire;
-# Without the catalog any read may change the session, and does not run again. Workers have it before they answer the console.
-$t->wait_for_event('catalog.loaded', 0);
-$t->console('SHOW CLIENTS');
+# Without the catalog any read may change the session, and does not run again.
+$t->wait_current;
 my $locker = Wire->connect(port => $c->node('pg1')->port, user => 'app', password => 'app-secret');
 my $read = '/* tanist: primary */ SELECT count(*) FROM t';
 

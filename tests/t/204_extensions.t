@@ -7,7 +7,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Wire;
-use Routes qw(role_of state_queries wait_catalog);
+use Routes qw(role_of state_queries);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 1, log_statement => 'all');
@@ -73,7 +73,7 @@ my $t = Tanist->new(
         routing  => { max_lag => 'off', max_lag_bytes => 0, freshness_wait => '10s' },
     });
 $t->start;
-wait_catalog($t, 'app');
+$t->wait_current;
 
 my @reads = (
     'SELECT * FROM doc',

@@ -6,7 +6,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Wire;
-use Routes qw(role_of wait_catalog);
+use Routes qw(role_of);
 use TestEnv qw(eventually_ok);
 use Test::More;
 
@@ -22,7 +22,7 @@ $c->wait_catchup;
 # The node of a read shows its class only if no write before it can keep it from the replica.
 my $t = Tanist->new(cluster => $c, settings => { routing => { max_lag => 'off', max_lag_bytes => 0, consistency => 'eventual' } });
 $t->start;
-wait_catalog($t, 'app');
+$t->wait_current;
 
 # ---- Settings ----
 

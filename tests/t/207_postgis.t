@@ -7,7 +7,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Wire;
-use Routes qw(role_of state_queries wait_catalog);
+use Routes qw(role_of state_queries);
 use Test::More;
 
 my $point = q('SRID=4326;POINT(1 1)'::geometry);
@@ -59,7 +59,7 @@ $c->wait_catchup;
 
 my $t = Tanist->new(cluster => $c, settings => { routing => { max_lag => 'off', max_lag_bytes => 0, freshness_wait => '10s' } });
 $t->start;
-wait_catalog($t, 'app');
+$t->wait_current;
 my $w = $t->wire;
 
 sub check

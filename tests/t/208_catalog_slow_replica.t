@@ -5,7 +5,6 @@ use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
-use Routes qw(wait_catalog);
 use PostgreSQL::Test::Utils qw(slurp_file);
 use Test::More;
 
@@ -20,7 +19,7 @@ $c->sql('pg1',
 $c->wait_catchup;
 # The first catalog always comes from the primary.
 my $w = $t->wire('fresh');
-wait_catalog($t, 'fresh');
+$t->wait_current('fresh');
 
 $c->sql('pg2', 'ALTER SYSTEM SET pre_auth_delay = 1');
 $c->node('pg2')->reload;

@@ -7,7 +7,6 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Wire;
-use Routes qw(wait_catalog);
 use TestEnv qw(poll_until);
 use Test::More;
 
@@ -22,7 +21,7 @@ SQL
 $c->wait_catchup;
 my $t = Tanist->new(cluster => $c);
 $t->start;
-wait_catalog($t, 'app');
+$t->wait_current;
 
 sub simple { my ($sql) = @_; return Wire::message('Q', Wire::cstr($sql)) }
 my $execute = Wire::bind('', 'named') . Wire::execute('') . Wire::sync();

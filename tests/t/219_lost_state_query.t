@@ -7,7 +7,6 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Wire;
-use Routes qw(wait_catalog);
 use TestEnv qw(poll_until);
 use Test::More;
 
@@ -24,7 +23,7 @@ SQL
 $c->wait_catchup;
 my $t = Tanist->new(cluster => $c, settings => { 'pool *' => { pool_size => 40 } });
 $t->start;
-wait_catalog($t, 'app');
+$t->wait_current;
 
 my $extended = sub { return Wire::parse('', $_[0]) . Wire::bind('', '') . Wire::execute('') };
 

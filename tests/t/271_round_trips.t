@@ -36,7 +36,7 @@ my $relay   = Relay->new(port => $c->node('pg1')->port, record => $traffic);
 # With one server connection, the order of requests decides when it changes its session.
 my $t = Tanist->new(cluster => $c, settings => { tanist => { workers => 1 }, 'pool *' => { pool_size => 1 }, 'node pg1' => { port => $relay->port } });
 $t->start;
-$t->wait_ready(catalog => 'app');
+$t->wait_current;
 
 my ($offset, %is_pooled) = (0);
 

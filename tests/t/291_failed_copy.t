@@ -13,7 +13,7 @@ my $c = TanistCluster->new(replicas => 0);
 $c->sql('pg1', 'CREATE TABLE t (a int, b text); GRANT ALL ON t TO app', 'app');
 my $t = Tanist->new(cluster => $c, settings => { $c->relayed });
 $t->start;
-$t->wait_ready(catalog => 'app');
+$t->wait_current;
 
 sub data { my ($bytes) = @_; return Wire::message('d', $bytes) }
 my $done = Wire::message('c', '');

@@ -58,7 +58,7 @@ sub start_checker
     append_to_file($file, join '', map { "$_->[0]\t$_->[1]\tSELECT coalesce(max(v), 0), here() FROM $_->[2]\n" } @$registers);
     $t->safe_psql('app', 'DELETE FROM cascade_child; DELETE FROM cascade_parent; DELETE FROM plain; '
             . 'INSERT INTO cascade_parent VALUES (0, 0); INSERT INTO cascade_child VALUES (0)');
-    $t->wait_ready(replicas => [], catalog => 'app');
+    $t->wait_current;
     $c->wait_catchup;
     my $run = { out => '', err => '' };
     $run->{h} = IPC::Run::start([ "$build/consistency", '--conninfo', $t->conninfo('app'), '--registers', $file, '--show-stale', 1,

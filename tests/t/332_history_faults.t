@@ -6,7 +6,6 @@ use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use History;
-use Routes qw(wait_catalog);
 use TestEnv qw(true_within);
 use Test::More;
 
@@ -18,7 +17,7 @@ for my $fault (qw(old-position missed-commit stream-behind)) {
     my $t = History::new_tanist($c, routing => { consistency => 'global' });
     $t->{env}{TANIST_FAULT} = $fault;
     $t->start;
-    wait_catalog($t, 'app');
+    $t->wait_current;
     $c->delay_replay(50, 'pg2');
     my $h = History->start(cluster => $c, tanists => [$t], until_stale => 1);
     my %stopped;

@@ -28,7 +28,7 @@ my $t = Tanist->new(
         routing        => { max_lag => 'off', monotonic_wait => '1min', write_functions => 'same', read_functions => 'liar' },
     });
 $t->start;
-$t->wait_ready(catalog => 'app');
+$t->wait_current;
 my $console = $t->wire('tanist', user => 'tanist');
 my $direct  = Wire->connect(port => $c->node('pg1')->port, user => 'tanist', password => 'tanist-secret', database => 'app');
 

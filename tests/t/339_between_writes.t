@@ -17,7 +17,7 @@ $c->wait_catchup;
 # The switch makes every read count as short, which it is not on a busy machine.
 my $t = Tanist->new(cluster => $c, env => { TANIST_SHARE_AT_ONCE => 1 }, settings => { tanist => { workers => 1 } });
 $t->start;
-$t->wait_ready(catalog => 'app');
+$t->wait_current;
 my ($session, $other) = map { $t->wire } 1, 2;
 my $stale = 0;
 

@@ -7,7 +7,7 @@ use TanistCluster;
 use Tanist;
 use Wire;
 use PostgreSQL::Test::Utils qw(slurp_file);
-use Routes qw(state_queries wait_catalog);
+use Routes qw(state_queries);
 use TestEnv qw(eventually_ok poll_until);
 use Test::More;
 
@@ -26,7 +26,7 @@ $c->wait_catchup;
 # All sessions meet on one server connection of each node.
 my $t = Tanist->new(cluster => $c, settings => { tanist => { workers => 1 }, 'pool *' => { pool_size => 1 } });
 $t->start;
-wait_catalog($t, 'app');
+$t->wait_current;
 
 sub direct { return Wire->connect(port => $c->node('pg1')->port, user => 'app', database => 'app', password => 'app-secret') }
 
@@ -121,7 +121,7 @@ subtest 'a module checks its settings every time' => sub {
 subtest 'a placeholder that becomes the setting of a module' => sub {
     my %login = (port => $t->port, user => 'late', database => 'app', password => 'late-secret');
     my $sql   = q(SET auto_explain.log_level = 'log');
-    wait_catalog($t, 'app');
+    $t->wait_current;
     my $before = Wire->connect(%login);
     $before->value($sql) for 1, 2;
     Wire->connect(%login, user => 'tanist', password => 'tanist-secret')->value('ALTER ROLE late SET session_preload_libraries = auto_explain');

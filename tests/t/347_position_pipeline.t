@@ -24,7 +24,7 @@ my $t = Tanist->new(
         routing        => { consistency   => 'session', freshness_wait => '1min', max_lag => 'off', eject_after => 'off' },
     });
 $t->start;
-$t->wait_ready(catalog => 'app');
+$t->wait_current;
 
 my $QUERY  = 'AS SELECT pg_catalog.pg_current_wal_flush_lsn(), pg_catalog.pg_current_wal_insert_lsn();';
 my $relay  = $c->{relays}{pg1};

@@ -48,7 +48,7 @@ sub withhold
 sub give { unlink $no; return }
 
 $pinned->query('CREATE TEMP TABLE mine (i int)');
-$t->wait_ready(catalog => 'app');
+$t->wait_current;
 is($reader->value('SELECT count(*) FROM kv'), '0', 'a read');
 $_->[0]->query("BEGIN; INSERT INTO kv VALUES ('$_->[1]')") for [ $between, 'between' ], [ $within, 'within' ];
 

@@ -13,7 +13,8 @@ my $c = TanistCluster->new(replicas => 2);
 Load->prepare($c);
 my $t = Tanist->new(cluster => $c, settings => { failover => { synchronous => 'quorum', receiver_timeout => 0 } });
 $t->start;
-$t->wait_ready(catalog => 'app');
+$t->wait_ready;
+$t->wait_current;
 
 my $w = $t->wire;
 ok(!$w->query(q(INSERT INTO load.rows VALUES ('kept', 1)))->{error}, 'a session commits');

@@ -23,7 +23,8 @@ sub has { my ($node, $k) = @_; return $c->sql($node, "SELECT count(*) FROM t WHE
 sub send_query { my ($w, $sql) = @_; $w->send_message('Q', Wire::cstr($sql)) }
 eventually_ok(\&safe, 'the quorum is there');
 # Without the catalog, any write may change its session, and tanist does not read its transaction id.
-$t->wait_ready(catalog => 'app');
+$t->wait_ready;
+$t->wait_current;
 
 # The walsenders of a node stand still: commits wait for their quorum until they go on.
 my @stopped;

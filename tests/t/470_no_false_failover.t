@@ -21,7 +21,8 @@ my $t = Tanist->new(cluster => $c);
 $t->set('node pg2', port => $far->port);
 $t->set(failover => client_hold => '5min');    # however slow this machine is
 $t->start;
-$t->wait_ready(catalog => 'app');
+$t->wait_ready;
+$t->wait_current;
 
 sub cluster_row { my ($row) = $t->console('SHOW CLUSTERS'); return $row }
 sub node_row { my ($name) = @_; my ($row) = grep { $_->{node} eq $name } $t->console('SHOW NODES'); return $row // {} }

@@ -19,7 +19,8 @@ my $t = Tanist->new(cluster => $c);
 $t->set('node pg1', port => $relay->port);
 $t->set(failover => client_hold => '5min');    # however slow this machine is
 $t->start;
-$t->wait_ready(catalog => 'app');
+$t->wait_ready;
+$t->wait_current;
 
 sub primary_row { return (grep { $_->{node} eq 'pg1' } $t->console('SHOW NODES'))[0] }
 
