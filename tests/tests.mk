@@ -102,11 +102,12 @@ check-all: deps ## every end-to-end test but those of check-release, in parallel
 	@$(MAKE) --no-print-directory e2e TESTS=all
 
 # For CI, after `make check`: all other end-to-end runs in one queue, so that no core idles while a part ends. The files of check-release
-# run if their paths differ from the commit CI_BASE, or if there is none.
+# run if their paths differ from the commit CI_BASE, or if there is none. The group versions runs only on PostgreSQL 18, if that can be had.
 e2e-ci: all build-tests
 	@failed=0; [ -z "$$($(RUN_E2E) --list release-changed)" ] || $(MAKE) --no-print-directory deps-page || failed=1; \
 	newest=$$(tests/tools/server-version 18 $(SERVER_CACHE)) || failed=1; \
-	$(RUN_E2E) release-changed $(E2E_ASAN) $(E2E_TSAN) $${newest:+pg18: PG_CONFIG=$$newest versions} rest: all ^check && exit $$failed
+	$(RUN_E2E) release-changed $(E2E_ASAN) $(E2E_TSAN) $${newest:+pg18: PG_CONFIG=$$newest versions} \
+	  rest: all ^check $${newest:+^versions} && exit $$failed
 
 check-upgrade: all ## the last release, built from git, is taken over by this one
 	tests/release/check-upgrade
@@ -114,7 +115,7 @@ check-upgrade: all ## the last release, built from git, is taken over by this on
 check-musl: ## the daemon compiles and links with musl
 	tests/release/check-musl
 
-# PostgreSQL 13, 14 and 16 need micromamba.
+# PostgreSQL 13 to 16 need micromamba.
 check-release: deps deps-page deps-drivers ## package, browser, real pgbouncer and Patroni, other versions of PostgreSQL, drivers, long runs (hours)
 	@$(MAKE) --no-print-directory $(JOBS) all build-tests $(B)/classify_oracle
 	@tests/release/check-release
