@@ -94,7 +94,7 @@ export TSAN_OPTIONS ?= exitcode=99:halt_on_error=0:second_deadlock_stack=1
 
 check: deps-check ## build, unit tests, simulator, and end-to-end tests of the main job (five minutes)
 	@$(MAKE) --no-print-directory $(JOBS) all build-tests
-	@$(MAKE) --no-print-directory $(JOBS) -O lint-calls lint-includes lint-owners lint-size lint-tokens lint-runbook lint-conf unit sim SIM_SEEDS=$(or $(SIM_SEEDS),200)
+	@$(MAKE) --no-print-directory $(JOBS) -O lint-calls lint-includes lint-owners lint-size lint-tokens lint-runbook lint-schedule lint-conf unit sim SIM_SEEDS=$(or $(SIM_SEEDS),200)
 	@$(MAKE) --no-print-directory e2e TESTS=check
 
 check-all: deps ## every end-to-end test but those of check-release, in parallel
@@ -131,6 +131,10 @@ sim: $(B)/sim ## run the failover simulator over SEEDS
 
 e2e: all $(B)/tanist-test $(filter-out $(B)/sim,$(PROGRAM_BIN)) ## end-to-end tests on real servers (TESTS=... for some)
 	@$(RUN_E2E) $(TESTS)
+
+schedule: TESTS = untimed
+schedule: RUN_E2E += --record
+schedule: e2e ## run the end-to-end tests that have no times, and write these into tests/schedule (TESTS=all renews all)
 
 # Servers of other versions come from other releases of Debian and are kept outside the tree.
 SERVER_CACHE ?= $(or $(XDG_CACHE_HOME),/var/tmp)/tanist-servers-$(shell id -un)
@@ -307,7 +311,7 @@ bench-classify: ## nanoseconds per statement of the classifier
 
 # ---- Lints -----------------------------------------------------------------------------------------------------
 
-lint: lint-calls lint-includes lint-owners lint-headers lint-size lint-format lint-conf lint-tokens lint-runbook lint-page lint-new ## all lints
+lint: lint-calls lint-includes lint-owners lint-headers lint-size lint-format lint-conf lint-tokens lint-runbook lint-schedule lint-page lint-new ## all lints
 
 lint-calls: $(B)/tanist ## calls go down the folders of tests/folders, and circles are small
 	@tests/tools/lint-calls $(B)
@@ -339,6 +343,9 @@ lint-tokens: ## every log event token is documented once
 lint-runbook: ## the runbook has each alert and all that `tanist status` advises
 	@tests/tools/lint-runbook
 
+lint-schedule: ## every end-to-end test has its times in tests/schedule
+	@tests/tools/lint-schedule
+
 lint-page: ## types, size and vendored files of the page in the browser (typescript from npm)
 	@if tests/page/install $(B)/page-lint typescript@7.1.2 prettier@3.10.3 uplot@1.6.32; then tests/page/lint $(B)/page-lint; \
 	else tests/tools/skipped lint-page "its npm packages are missing"; fi
@@ -353,7 +360,7 @@ compdb: ## write compile_commands.json
 	@$(MAKE) -Bn V=1 CC=$(CC) all $(UNIT_BIN) | tests/tools/compdb >compile_commands.json
 
 .PHONY: check-upgrade check-musl check-all check-release e2e-ci asan-build asan-unit tsan-build tsan-unit fuzz-seeds-build
-.PHONY: check build-tests unit sim e2e check-version diff diff-wrapped diff-shared check-consistency soak chaos chaos-members check-drivers asan tsan \
+.PHONY: check build-tests unit sim e2e schedule check-version diff diff-wrapped diff-shared check-consistency soak chaos chaos-members check-drivers asan tsan \
 	memcheck fuzz fuzz-build fuzz-run fuzz-seeds fuzz-seeds-run cov check-regress check-classify bench bench-failover bench-steady \
 	bench-resolution bench-routing bench-applications bench-pages bench-cpu bench-rules bench-catalog bench-logins bench-bad-input bench-http bench-behind-slow bench-workers bench-classify lint lint-calls lint-includes lint-owners lint-headers lint-size lint-format lint-new lint-conf \
-	lint-tokens lint-runbook lint-page format check-install compdb
+	lint-tokens lint-runbook lint-schedule lint-page format check-install compdb

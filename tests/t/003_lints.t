@@ -127,5 +127,20 @@ unlink 'proxy/writer.c';
 put('proxy/client/state/client.h', "struct client {\n    int stray;\n$client};\n");
 is(lint('owners'), "1 proxy/client/state/client.h: client.stray has no owner\n", 'a member without an owner');
 
+# ---- lint-schedule ----
+
+put("tests/t/$_.t", '') for qw(timed packaged);
+my $rows = "timed 3/1.5 check\npackaged 300 release\n";
+put('tests/schedule', $rows);
+is(lint('schedule'), '0 ', 'a file with both times, and a file of the release check with its wall time pass');
+
+put('tests/t/new.t', '');
+my $untimed = "1 tests/t/new.t: tests/schedule lacks its wall and CPU time; run 'make schedule'\n";
+is(lint('schedule'), $untimed, 'a file without a row');
+put('tests/schedule', "${rows}new 20\n");
+is(lint('schedule'), $untimed, 'a row without a CPU time');
+put('tests/schedule', "${rows}new 2/0.5\ngone 2/0.5\n");
+like(lint('schedule'), qr{^[1-9]\d* tests/schedule:4: there is no tests/t/gone\.t}, 'a row without a file');
+
 chdir $top or die "$top: $!\n";
 done_testing();
