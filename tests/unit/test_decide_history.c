@@ -280,6 +280,83 @@ static void adopt_marks_those_ahead(void **state)
     assert_int_equal(history_mark_of(&m, "pg2")->history, HISTORY_DIVERGED);
 }
 
+/* The primary hangs in a WAL switch. The replicas have received its flushed part, and replayed the switch record. */
+static void stall_in_switch(uint32_t segment_size)
+{
+    const lsn_t end = 4 * (lsn_t)segment_size, flush = end - 8192;
+    coreview_primary(&v, 0, 1, flush);
+    v.nodes[0].obs.segment_size = segment_size;
+    v.nodes[0].obs.insert_lsn = end + 40;
+    for (int i = 1; i < 3; i++) {
+        coreview_replica(&v, i, 0, flush, end);
+        v.nodes[i].obs.latest_end_lsn = flush;
+        v.nodes[i].obs.segment_size = segment_size;
+    }
+}
+
+/* Returns the number of marks after the primary was asked later than the replicas. */
+static int marks_after_later_probe(void)
+{
+    coreview_ok(&v, 0, now += SEC);
+    acknowledged_watch(&v.acknowledged, &v, 0, 0, now);
+    (void)history_judge(&m, &v, &p);
+    return m.n_marks;
+}
+
+static void replayed_switch_is_not_ahead(void **state)
+{
+    for (uint32_t size = 1U << 20; size <= 1U << 30; size *= 2) {
+        /* With `restarted`, tanist has started during the stall. */
+        for (int restarted = 0; restarted < 2; restarted++) {
+            assert_int_equal(setup(state), 0);
+            if (!restarted)
+                acknowledged_reset(&v.acknowledged, COREVIEW_SYSID, 1, m.writer_lsn, 1);
+            stall_in_switch(size);
+            assert_int_equal(marks_after_later_probe(), 0);
+            assert_int_equal(marks_after_later_probe(), 0);
+            lose_primary();
+            assert_int_equal(round_of_probes(), DECIDE_FAILOVER);
+        }
+    }
+}
+
+static void only_the_primarys_own_switch_explains_a_lead(void **state)
+{
+    static const struct {
+        const char *name;
+        lsn_t flush, insert, receive, replay;
+    } rows[] = {
+        {"the primary has not switched", 63 * MB, 63 * MB, 0, 64 * MB},
+        {"the replica has received more", 63 * MB, 64 * MB + 40, 63 * MB + 8, 64 * MB},
+        {"the replica is in the next segment", 63 * MB, 65 * MB, 0, 64 * MB + 48},
+        {"the position ends no segment of this size", 62 * MB, 64 * MB + 40, 0, 63 * MB},
+        {"the primary has flushed nothing of the segment", 48 * MB, 64 * MB + 40, 0, 64 * MB},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        assert_int_equal(setup(state), 0);
+        assert_int_equal(round_of_probes(), DECIDE_STEADY);
+        coreview_primary(&v, 0, 1, rows[i].flush);
+        v.nodes[0].obs.segment_size = 16 * MB;
+        v.nodes[0].obs.insert_lsn = rows[i].insert;
+        coreview_replica(&v, 2, -1, rows[i].receive, rows[i].replay);
+        if (marks_after_later_probe() != 1 ||
+            history_mark_of(&m, "pg3")->history != HISTORY_DIVERGED)
+            fail_msg("%s", rows[i].name);
+    }
+}
+
+static void primary_in_a_switch_is_discovered_and_adopted(void **state)
+{
+    (void)state;
+    struct err e = {0};
+    m = (struct decide_memory){0};
+    stall_in_switch(16 * MB);
+    assert_int_equal(round_of_probes(), DECIDE_DISCOVERED);
+    coreview_unfollow(&v, 1);
+    assert_int_equal(adopt(&v, TOPO_NO_WRITER, 0, &m, &e), 0);
+    assert_int_equal(m.n_marks, 0);
+}
+
 static void protection(void **state)
 {
     (void)state;
@@ -368,6 +445,9 @@ int main(void)
         cmocka_unit_test_setup(former_primary_from_a_snapshot, setup),
         cmocka_unit_test_setup(followers_share_the_refusal, setup),
         cmocka_unit_test_setup(adopt_marks_those_ahead, setup),
+        cmocka_unit_test(replayed_switch_is_not_ahead),
+        cmocka_unit_test(only_the_primarys_own_switch_explains_a_lead),
+        cmocka_unit_test_setup(primary_in_a_switch_is_discovered_and_adopted, setup),
         cmocka_unit_test_setup(protection, setup),
         cmocka_unit_test(replica_is_compared_after_a_restart),
         cmocka_unit_test(promotion_before_the_comparison),

@@ -117,6 +117,23 @@ static void replicas_are_evidence(void **state)
 }
 
 /* A busy primary: the replicas are ahead of the last good probe, and each later probe hangs in its heartbeat. */
+static void a_replayed_switch_is_no_progress(void **state)
+{
+    enum { SEGMENT = 16 << 20 };
+    for (int flushed = 0; flushed < 2; flushed++) {
+        assert_int_equal(set_up(state), 0);
+        view.nodes[0].obs.segment_size = SEGMENT;
+        view.nodes[0].obs.insert_lsn = SEGMENT + 40;
+        probe(OBSERVE_OK, true, 0);
+        for (int i = 0; i < 20; i++) {
+            keepalive(flushed ? SEGMENT : view.nodes[0].obs.flush_lsn);
+            view.nodes[1].obs.replay_lsn = SEGMENT;
+            probe(OBSERVE_TIMEOUT, false, 0);
+        }
+        assert_int_equal(stalled(), !flushed);
+    }
+}
+
 static void hanging_heartbeats_are_evidence(void **state)
 {
     (void)state;
@@ -153,6 +170,7 @@ int main(void)
         cmocka_unit_test_setup(the_stall_lasts_while_wal_is_unflushed, set_up),
         cmocka_unit_test_setup(no_false_alarm, set_up),
         cmocka_unit_test_setup(replicas_are_evidence, set_up),
+        cmocka_unit_test(a_replayed_switch_is_no_progress),
         cmocka_unit_test_setup(hanging_heartbeats_are_evidence, set_up),
         cmocka_unit_test_setup(nothing_vetoes_the_failover, set_up),
     };

@@ -52,7 +52,8 @@ static void mark_those_ahead(struct decide_memory *next, const struct view *v,
         const struct history_mark *old = history_mark_of(m, n->name);
         if (i == node || (n->seen && n->obs.system_identifier != w->obs.system_identifier))
             continue;
-        const lsn_t has = n->seen ? view_position(v, i) : m->writer_lsn;
+        const lsn_t at = set_back ? view_position(v, i) : view_position_against(v, i, node);
+        const lsn_t has = n->seen ? at : m->writer_lsn;
         if (old && old->history == HISTORY_DIVERGED)
             history_set_mark(next, n->name, HISTORY_DIVERGED, old->lsn);
         else if (has > kept && (set_back || (n->timeline == w->timeline &&

@@ -34,7 +34,8 @@ static bool replica_has_more(const struct scene *s, const struct decide_policy *
         const struct view_node *n = &s->v->nodes[i];
         if (!view_of_cluster(n, s->system_identifier) || n->obs.role != ROLE_REPLICA || n->found)
             continue;
-        const lsn_t has = view_position(s->v, i), shared = history_shared(s->v, w, n->timeline);
+        const lsn_t has = view_position_against(s->v, i, w);
+        const lsn_t shared = history_shared(s->v, w, n->timeline);
         if (has <= shared)
             continue;
         if (n->timeline == primary->timeline

@@ -330,20 +330,21 @@ static bool judge_replica(const struct trial *t, int i)
 }
 
 /* A replica that was away when the primary was admitted has replayed more than the primary has, although that was asked later. */
-static bool is_ahead(const struct trial *t, const struct view_node *n)
+static bool is_ahead(const struct trial *t, int i)
 {
-    const struct view_node *a = &t->v->nodes[t->announced];
+    const struct view_node *n = &t->v->nodes[i], *a = &t->v->nodes[t->announced];
     return t->rightful && t->p->mode != FAILOVER_FOLLOW && !n->found &&
            t->v->acknowledged.state == ACKNOWLEDGED_CONFIRMED &&
            view_of_cluster(n, t->m->system_identifier) && n->obs.role == ROLE_REPLICA &&
            n->timeline == a->timeline && n->obs.replay_lsn > a->obs.flush_lsn &&
+           view_position_against(t->v, i, t->announced) > a->obs.flush_lsn &&
            n->obs.position_at == n->obs.sent_at && a->obs.position_at > n->obs.received_at;
 }
 
 static bool judge_other(const struct trial *t, int i)
 {
     const struct view_node *n = &t->v->nodes[i];
-    if (is_ahead(t, n) && !is_judged(t->m, n->name)) {
+    if (is_ahead(t, i) && !is_judged(t->m, n->name)) {
         history_set_mark(t->m, n->name, HISTORY_DIVERGED, n->obs.replay_lsn);
         return true;
     }

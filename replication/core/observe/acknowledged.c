@@ -109,8 +109,9 @@ void acknowledged_watch(struct acknowledged *a, const struct view *v, int primar
         a->others = replicas > reported ? replicas : reported;
         a->compared_at = now;
     }
+    const lsn_t others = observe_discount_switch(o, a->others);
     /* Only a position that was asked for later can show that the primary is behind them. */
-    if (a->compared_at && o->flush_lsn >= a->others && o->flush_lsn >= a->lsn)
+    if (a->compared_at && o->flush_lsn >= others && o->flush_lsn >= a->lsn)
         confirm(a, o);
     else if (a->compared_at && o->position_at > a->compared_at)
         set_back(a, had_at_start(o), now);

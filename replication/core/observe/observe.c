@@ -333,6 +333,16 @@ static enum observe_peer_state peer_state(const char *s)
     return PEER_NONE;
 }
 
+/* A switch reserves the rest of its segment, so the insert position shows that the primary has made it. Source: ReserveXLogSwitch in
+ * xlog.c. */
+lsn_t observe_discount_switch(const struct observation *primary, lsn_t replayed)
+{
+    const lsn_t flushed = primary->flush_lsn, size = primary->segment_size;
+    const bool ends_segment =
+        size != 0 && flushed % size != 0 && replayed == flushed - flushed % size + size;
+    return ends_segment && primary->insert_lsn >= replayed ? flushed : replayed;
+}
+
 int observe_peers_add(struct observe_peers *p, const char *const *fields, int n, struct err *e)
 {
     if (n != OBSERVE_PEERS_COLUMNS)

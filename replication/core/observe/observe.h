@@ -125,6 +125,11 @@ const char *observe_sql(struct observe_parts parts);
 int observe_parse(const char *const *fields, int n, struct observe_parts parts,
                   struct observation *out, struct err *e) MUST_CHECK;
 
+/* Returns a replica's replay position in a form that can be compared with this primary's flush position. The replay of a WAL switch
+ * goes to the end of the segment at once, while the primary may still be flushing the unused rest. The result is then the flush
+ * position. Source: XLogDecodeNextRecord in xlogreader.c. */
+lsn_t observe_discount_switch(const struct observation *primary, lsn_t replayed);
+
 /* The one value is observation.manager, or NULL. The query calls no WAL function. */
 extern const char OBSERVE_MANAGER_SQL[];
 

@@ -21,7 +21,7 @@ static struct evidence evidence_of_replicas(const struct view *v, int primary)
             n->timeline != v->nodes[primary].timeline)
             continue;
         /* A replica that still has WAL to fetch cannot tell that there is no newer WAL. */
-        const lsn_t has = view_position(v, i);
+        const lsn_t has = view_position_against(v, i, primary);
         const usec_t message_at = n->obs.received_at - n->obs.message_age;
         if (has >= v->nodes[primary].stall.flushed && message_at > e.at)
             e.at = message_at;

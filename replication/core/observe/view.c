@@ -68,6 +68,17 @@ lsn_t view_position(const struct view *v, int i)
     return v->nodes[i].seen ? position(&v->nodes[i].obs) : 0;
 }
 
+lsn_t view_position_against(const struct view *v, int i, int primary)
+{
+    BUG_ON(primary < 0 || primary >= v->n_nodes);
+    const lsn_t has = view_position(v, i);
+    const struct view_node *n = &v->nodes[i], *w = &v->nodes[primary];
+    if (n->obs.role != ROLE_REPLICA || n->timeline != w->timeline || has <= n->obs.receive_lsn)
+        return has;
+    const lsn_t replayed = observe_discount_switch(&w->obs, has);
+    return n->obs.receive_lsn > replayed ? n->obs.receive_lsn : replayed;
+}
+
 /* The control file of a replica without a receiver may name an older timeline than it was known to be on. What was
  * known holds as long as the node did not go back (a rebuilt one does, and one that was a primary has been rebuilt, or it
  * was stopped cleanly and its control file is right). */

@@ -151,6 +151,8 @@ int view_upstream(const struct view *v, int i);
 int view_at(const struct view *v, const char *host, uint16_t port, int but);
 /* i's last position in the WAL: primary flush, replica max(receive, replay). */
 lsn_t view_position(const struct view *v, int i);
+/* The same for a comparison with the flush position of node `primary`: see observe_discount_switch(). */
+lsn_t view_position_against(const struct view *v, int i, int primary);
 /* Whether one of replica i's limits is below that of `primary`, as last seen. False if `primary` is -1 or no primary. */
 bool view_limits_below(const struct view *v, int i, int primary);
 /* Returns the nodes that were found by a name: bit i is node i. */
