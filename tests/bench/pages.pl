@@ -1,12 +1,15 @@
 #!/usr/bin/perl
 # The pages of a shop through one and two tanists, beside pgbouncer on the primary, as Markdown tables.
 #
-#   make bench-pages ONLY='network|selects|stream|nodes' ROUNDS=3 SECONDS=3 MEGABYTES=1024 PGBOUNCER=command
+#   make bench-pages ONLY='network|selects|stream|nodes|transactions' ROUNDS=3 SECONDS=3 MEGABYTES=1024 PGBOUNCER=command
 #
 # network   The time of a page at 200 pages a second, with a round trip of 0.5 ms between proxy and nodes.
 # selects   Single selects of 64 clients, as a ratio to one tanist at its defaults.
 # stream    tanist's CPU and memory while a direct bulk load writes about MEGABYTES of WAL, with and without the WAL stream.
 # nodes     Pages a second if each node has a quarter of a core, so that the nodes are the bottleneck. This needs root.
+# transactions
+#           The same with each page in a transaction, and the p99 of a page's time. ONLY may also name single rows, such as
+#           ONLY=^pages-read-only. A list is a point read and a join with a small answer; a tenant's page begins with a local setting.
 #
 # A page has six reads of five tables, and every tenth also writes three of them. A ratio compares runs of one round; cells are medians.
 # Each target runs alone, because a tanist works differently when it sees another.
@@ -76,17 +79,39 @@ SELECT review.*, name FROM review JOIN customer ON customer.id = customer WHERE 
 SELECT id, reviews FROM article WHERE seller = :seller ORDER BY id DESC LIMIT 5;
 SQL
 my $review = <<'SQL';
-BEGIN;
 INSERT INTO review (article, customer, words) VALUES (:what, :who, 'good');
 UPDATE article SET reviews = reviews + 1 WHERE id = :what;
-UPDATE visit SET pages = pages + 1, last_page = now() WHERE customer = :who;
-COMMIT;
 SQL
+my $visit = "UPDATE visit SET pages = pages + 1, last_page = now() WHERE customer = :who;\n";
+my $list  = $select . <<'SQL';
+\set seller random(0, 4989)
+SELECT article.id, name, count(review.id) FROM article JOIN customer ON customer.id = seller LEFT JOIN review ON review.article = article.id
+WHERE seller BETWEEN :seller::int AND :seller::int + 10 GROUP BY 1, 2 ORDER BY 3 DESC, 1 LIMIT 10;
+SQL
+my $tenant = "\\set tenant random(0, 49999)\nSELECT set_config('app.tenant', :tenant::text, true);\n";
+
+sub ordinary  { my (@statements) = @_; return join '', "BEGIN;\n",           @statements, "COMMIT;\n" }
+sub read_only { my (@statements) = @_; return join '', "BEGIN READ ONLY;\n", @statements, "COMMIT;\n" }
+
+# Each has a name, the ratio to reach, the script of nine pages in ten, and that of the tenth.
+my @transactions = (
+    [ 'lists-in-transactions',  '>= 2.0',  ordinary($list),           ordinary($list, $visit) ],
+    [ 'pages-read-only',        '>= 2.0',  read_only($page),          ordinary($page, $review, $visit) ],
+    [ 'tenant-pages-read-only', '>= 2.0',  read_only($tenant, $page), ordinary($tenant, $page, $review, $visit) ],
+    [ 'pages-in-transactions',  '>= 0.91', ordinary($page),           ordinary($page, $review, $visit) ]);
 
 my $pgbouncer = Tanist->new(name => 'pgbouncer');
 my @selects   = script($pgbouncer, 'select', $select);
-my @pages     = (script($pgbouncer, 'review', $page . $review), script($pgbouncer, 'page', $page));
-$pages[-1] .= '@9';
+
+sub nine_in_ten
+{
+    my ($name, $usual, $tenth) = @_;
+    my @arguments = (script($pgbouncer, "$name-tenth", $tenth), script($pgbouncer, $name, $usual));
+    $arguments[-1] .= '@9';
+    return @arguments;
+}
+
+my @pages = nine_in_ten('page', $page, $page . ordinary($review, $visit));
 
 # ---- Targets ----
 
@@ -131,11 +156,21 @@ sub with_target
 
 # ---- Measuring ----
 
+# Returns the 99th percentile of the times in pgbench's logs, in milliseconds, and removes the logs.
+sub take_p99
+{
+    my @logs  = glob $pgbouncer->dir . '/times.*';
+    my @times = sort { $a <=> $b } map { slurp_file($_) =~ /^\d+ \d+ (\d+) /mg } @logs or die "pgbench has logged no page\n";
+    unlink @logs;
+    return $times[ 0.99 * @times ] / 1000;
+}
+
 # Two runs of pgbench share the load, whether there are two proxies or one. The servers count the reads.
 sub run_load
 {
     my ($part, $duration, @proxies) = @_;
     my @options = (qw(-n -M extended -T), $duration, '-c', $part->{clients} / 2, $part->{rate} ? ('-R', $part->{rate} / 2) : (), @{ $part->{scripts} });
+    push @options, '--log', '--log-prefix', $pgbouncer->dir . '/times' if $part->{p99};
     $c->sql($_, 'SELECT pg_stat_statements_reset()') for $c->names;
     my @out = ('', '');
     my @runs = map { IPC::Run::start([ 'pgbench', @options, $proxies[$_]->conninfo ], '<', \undef, '>&', \$out[$_]) } 0, -1;
@@ -148,6 +183,7 @@ SQL
     my $all = sum0(values %reads) or die "pgbench has read nothing; raise SECONDS:\n@out\n";
     return {
         value => $part->{rate} ? ($total->('latency average =') - $total->('rate limit schedule lag: avg')) / 2 : $total->('tps ='),
+        p99   => $part->{p99} ? take_p99() : undef,
         share => 100 * sum0(@reads{@replicas}) / $all };
 }
 
@@ -162,7 +198,9 @@ sub cell
     return sprintf '%.2f (%.0f %%)', median(map { $own->[$_]{value} / $base->[$_]{value} } 0 .. $#$own), median(map { $_->{share} } @$own);
 }
 
-# Returns a row for each lag. Ratios are to the first target.
+sub p99_cell { my ($runs) = @_; return $runs ? sprintf '%.0f ms', median(map { $_->{p99} } @$runs) : '' }
+
+# Returns a row for each lag, and with p99 a second one. Ratios are to the first target.
 sub compare
 {
     my (%part) = @_;
@@ -185,6 +223,7 @@ sub compare
     }
     for my $lag (@{ $part{lags} }) {
         push @rows, table_row($part{name} . ($lag ? ", replicas $lag ms behind" : ''), (map { cell(\%part, $runs{$lag}, $_) } @targets), $part{goal});
+        push @rows, table_row('its p99', (map { p99_cell($runs{$lag}{$_}) } @targets), $part{p99_goal} // '') if $part{p99};
     }
     note $_ for @rows;
     return @rows;
@@ -210,17 +249,30 @@ sub measure_selects
     return compare(name => 'selects a second, 64 clients', goal => '>= 0.9', targets => [ @targets[ 1 .. 3 ] ], lags => [0], scripts => \@selects, clients => 64);
 }
 
-# The nodes keep their limits, so this part comes last.
-sub measure_nodes
+# The nodes keep their limits, so the parts that use this come last.
+sub compare_on_limited_nodes
 {
-    my $name = 'pages a second, three nodes of equal CPU';
-    my $groups = $ENV{BENCH_CPU_GROUPS} or return table_row("$name: not measured without root and cgroups", ('') x (@targets + 1));
+    my (%part) = @_;
+    my $groups = $ENV{BENCH_CPU_GROUPS} or return table_row("$part{name}: not measured without root and cgroups", ('') x (@targets + 1));
     for my $node ($c->names) {
         open my $group, '>', "$groups/$node/cgroup.procs" or die "$groups/$node: $!\n";
         syswrite $group, $_ or $!{ESRCH} or die "$groups/$node: $!\n" for server_pids($c->node($node));
         close $group;
     }
-    return compare(name => $name, goal => '>= 2.5', targets => [ @targets[ 0, 1, 2, 4 ] ], lags => [ 0, 50 ], scripts => \@pages, clients => 32, warm_up => 4);
+    return compare(%part, clients => 32, warm_up => 4);
+}
+
+sub measure_nodes
+{
+    return compare_on_limited_nodes(name => 'pages a second, three nodes of equal CPU', goal => '>= 2.5', targets => [ @targets[ 0, 1, 2, 4 ] ],
+        lags => [ 0, 50 ], scripts => \@pages);
+}
+
+sub measure_transactions
+{
+    my ($name, $goal, @scripts) = @_;
+    return compare_on_limited_nodes(name => $name, goal => $goal, p99 => 1, p99_goal => $name =~ /read-only/ ? q(<= pgbouncer's) : undef,
+        targets => [ @targets[ 0 .. 2 ] ], lags => [0], scripts => [ nine_in_ten($name, @scripts) ]);
 }
 
 # Each row is a WAL record of about 256 bytes. COPY would give the parser fewer records.
@@ -258,6 +310,7 @@ push @ratios, measure_network() if 'network' =~ /$only/;
 push @ratios, measure_selects() if 'selects' =~ /$only/;
 @loads = map { measure_stream($_) } qw(off on) if 'stream' =~ /$only/;
 unshift @ratios, measure_nodes() if 'nodes' =~ /$only/;
+push @ratios, map { measure_transactions(@$_) } grep { 'transactions' =~ /$only/ || $_->[0] =~ /$only/ } @transactions;
 print_table([ 'ratio (reads on replicas)', @targets, 'to reach' ], @ratios);
 print_table([ 'wal_stream', 'WAL', 'time of the load', 'CPU of tanist', 'CPU of its WAL sender', 'memory before', 'peak' ], @loads);
 ok(@ratios + @loads, 'measured');
