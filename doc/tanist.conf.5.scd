@@ -355,7 +355,7 @@ Where statements go, and which replicas may serve reads\.
 	Read the primary's WAL to learn which tables each commit has changed, so that lagging replicas can serve the other tables\. This tanist then receives as much as a replica\. off: every level keeps its promise, and more reads use the primary\.
 
 *transaction_reads* (primary \| replica; default primary)
-	Where a READ COMMITTED transaction that may write runs while it only reads\. replica: each read is routed like one outside of a transaction, and with its first other statement the transaction begins again on the primary\. That can change answers: its now() is then later than its first reads (see applications\.md)\. READ ONLY transactions use replicas in any case\.
+	Where the cheap reads of a READ COMMITTED transaction run before its first write\. replica: each is routed like one outside of a transaction, which begins on the primary only when it must\. That can change answers: its now() is then later than its first reads (see applications\.md)\. Expensive reads and READ ONLY transactions use replicas in any case\.
 
 *table_lock_wait* (duration, at most 1h, or off; default 2s)
 	How long ALTER TABLE and the like are held back until the locks of readers on replicas are taken on the primary\. Then the statement is sent anyway\. Its wait for those locks ends by lock\_timeout\. off: DDL does not wait for readers on replicas\.
@@ -364,7 +364,7 @@ Where statements go, and which replicas may serve reads\.
 	How long a read waits for a replica that has what it must not miss, before it goes to the primary\. It waits only if a replica is likely to get there in time\. A busy primary can prolong the wait to 250 ms, unless this is below 20 ms\. off: it goes to the primary at once\.
 
 *read_only_wait* (duration, at most 1h, or off; default 2s)
-	How long a later read of a READ ONLY transaction waits until its replica is fresh enough\. Then the transaction moves to another node, where now() fails with 40001\. One that cannot move waits up to client\_hold\. off: it moves at once\.
+	Has no effect\. A read of a READ ONLY transaction waits for freshness\_wait, like any other\.
 
 *catch_up_wait* (duration, at most 1min, or off; default 500ms)
 	Without the WAL stream, a session that has read on the primary needs a replica that is as far\. While others write and replicas lag by more than freshness\_wait, a busy session finds none\. When it has only read there for five times this long, one read waits up to this long, which takes the session back to the replicas\. off: the session stays on the primary\.

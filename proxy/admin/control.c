@@ -125,6 +125,8 @@ static void kill_client(struct client *c)
         cancel_server(c->session.server); /* or the node would go on with it by itself */
     if (c->session.server)
         c->session.server->close_after = true;
+    if (c->session.parked)
+        c->session.parked->close_after = true;
     client_fatal(c, ERRRESP_ADMIN_SHUTDOWN,
                  "terminating connection due to administrator command (KILL)", NULL);
 }

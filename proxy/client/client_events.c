@@ -184,6 +184,10 @@ static bool is_within_message(const struct client *c, const struct server *s)
 static void lost(struct lease *l, struct server *s, const struct err *e, bool aborted)
 {
     struct client *c = client_of(l);
+    if (s->parked) {
+        client_on_parked_lost(c, e);
+        return;
+    }
     const bool cut_off = is_within_message(c, s);
     char why[ERR_TEXT_MAX];
     str_copy(why, sizeof(why), e->text);

@@ -14,11 +14,11 @@
 #include "proxy/client/transaction/commit_xid.h"
 #include "proxy/client/login/login.h"
 #include "proxy/client/own/hangup.h"
-#include "proxy/client/request/idle_move.h"
+#include "proxy/client/request/batch_begin.h"
+#include "proxy/client/request/primary_begin.h"
 #include "proxy/client/own/own_answers.h"
 #include "proxy/client/route/rule_limits.h"
 #include "proxy/client/state/rules.h"
-#include "proxy/client/transaction/table_locks.h"
 #include "proxy/client/recovery/termination.h"
 #include "proxy/client/route/transaction_node.h"
 
@@ -128,12 +128,12 @@ static void enforce_limits(struct client *c, usec_t now)
         if (c->session
                 .server) /* a commit that takes long: its transaction id is there, and may be needed */
             stream_expect_any(&c->session.server->st);
-        txn_release_idle(c, now);
-        send_unfinished(c);
-        if (UNLIKELY(c->batch->facts & BATCH_LOCKS))
-            table_locks_renew(c);
-        else if (c->state == CLIENT_READY && !client_woken(c))
-            idle_move_tick(c);
+        txn_yield_primary(c, now);
+        client_batch_tick(c);
+        if (UNLIKELY(txn_is_at(&c->txn, TXN_STARTING)))
+            primary_begin_tick(c);
+        else
+            send_unfinished(c);
         return;
     }
 }

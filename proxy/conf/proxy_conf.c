@@ -374,11 +374,11 @@ static const struct conf_setting routing_rows[] = {
             "off: every level keeps its promise, and more reads use the primary."},
     {ROW(struct routing_conf, transaction_reads), .type = CONF_ENUM, .def = "primary",
      .values = transaction_reads, .flags = CONF_RELOAD,
-     .doc = "Where a READ COMMITTED transaction that may write runs while it only reads. replica: "
-            "each read is routed like one outside of a transaction, and with its first other "
-            "statement the transaction begins again on the primary. That can change answers: "
-            "its now() is then later than its first reads (see applications.md). READ ONLY "
-            "transactions use replicas in any case."},
+     .doc = "Where the cheap reads of a READ COMMITTED transaction run before its first write. "
+            "replica: each is routed like one outside of a transaction, which begins on the "
+            "primary only when it must. That can change answers: its now() is then later than "
+            "its first reads (see applications.md). Expensive reads and READ ONLY transactions "
+            "use replicas in any case."},
     {ROW(struct routing_conf, table_lock_wait), .type = CONF_DURATION, .def = "2s", .unit = "ms",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 3600 * USEC_PER_SEC,
      .doc = "How long ALTER TABLE and the like are held back until the locks of readers on "
@@ -392,9 +392,8 @@ static const struct conf_setting routing_rows[] = {
             "the primary at once."},
     {ROW(struct routing_conf, read_only_wait), .type = CONF_DURATION, .def = "2s", .unit = "ms",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 3600 * USEC_PER_SEC,
-     .doc = "How long a later read of a READ ONLY transaction waits until its replica is fresh "
-            "enough. Then the transaction moves to another node, where now() fails with 40001. "
-            "One that cannot move waits up to client_hold. off: it moves at once."},
+     .doc = "Has no effect. A read of a READ ONLY transaction waits for freshness_wait, like any "
+            "other."},
     {ROW(struct routing_conf, catch_up_wait), .type = CONF_DURATION, .def = "500ms", .unit = "ms",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 60 * USEC_PER_SEC,
      .doc =

@@ -3,7 +3,7 @@
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
 
-static struct read_lock *entry(struct read_locks *l, uint32_t database, unsigned slot)
+static struct exclusion *entry(struct read_locks *l, uint32_t database, unsigned slot)
 {
     return &l->entries[(database + slot) % READ_LOCKS_NR];
 }
@@ -22,7 +22,7 @@ void read_locks_announce(struct read_locks *l, uint32_t database, const struct s
                          int by)
 {
     SLOTSET_FOR_EACH (slot, tables) {
-        _Atomic int32_t *count = &entry(l, database, slot)->exclusion.announced;
+        _Atomic int32_t *count = &entry(l, database, slot)->announced;
         BUG_ON(atomic_fetch_add_explicit(count, by, memory_order_relaxed) + by < 0);
         atomic_fetch_add_explicit(&l->any.announced, by, memory_order_relaxed);
     }
@@ -34,8 +34,7 @@ void read_locks_queue(struct read_locks *l, uint32_t database, const struct slot
     struct slotset slots = *tables;
     slotset_add(&slots, SLOT_ANY_WRITE);
     SLOTSET_FOR_EACH (slot, &slots)
-        atomic_store_explicit(&entry(l, database, slot)->exclusion.queued_until, until,
-                              memory_order_relaxed);
+        atomic_store_explicit(&entry(l, database, slot)->queued_until, until, memory_order_relaxed);
     atomic_store_explicit(&l->any.queued_until, until, memory_order_relaxed);
 }
 
@@ -49,7 +48,7 @@ bool read_locks_excluded(struct read_locks *l, uint32_t database, const struct s
                          usec_t now)
 {
     SLOTSET_FOR_EACH (slot, tables) {
-        if (excludes(&entry(l, database, slot)->exclusion, now))
+        if (excludes(entry(l, database, slot), now))
             return true;
     }
     return false;
@@ -60,50 +59,39 @@ bool read_locks_quiet(struct read_locks *l, usec_t since)
     return !excludes(&l->any, since);
 }
 
-void read_locks_take(struct read_locks *l, uint32_t database, const struct slotset *tables)
+static struct read_holders *holders_of(struct read_locks *l, uint32_t database)
 {
-    SLOTSET_FOR_EACH (slot, tables)
-        atomic_fetch_add_explicit(&entry(l, database, slot)->holders, 1, memory_order_relaxed);
+    return &l->holders[database % READ_HOLDERS_NR];
 }
 
-void read_locks_release(struct read_locks *l, uint32_t database, const struct slotset *tables)
+void read_locks_take(struct read_locks *l, uint32_t database)
 {
-    SLOTSET_FOR_EACH (slot, tables) {
-        struct read_lock *e = entry(l, database, slot);
-        const int32_t left = atomic_fetch_sub_explicit(&e->holders, 1, memory_order_relaxed) - 1;
-        BUG_ON(left < 0);
-        if (load(&e->overdue) > left)
-            atomic_store_explicit(&e->overdue, left, memory_order_relaxed);
-    }
+    atomic_fetch_add(&holders_of(l, database)->count, 1);
 }
 
-bool read_locks_want(struct read_locks *l, uint32_t database, const struct slotset *tables,
-                     usec_t until)
+void read_locks_release(struct read_locks *l, uint32_t database)
 {
-    bool held = false;
-    SLOTSET_FOR_EACH (slot, tables) {
-        struct read_lock *e = entry(l, database, slot);
-        atomic_store_explicit(&e->wanted_until, until, memory_order_relaxed);
-        held |= load(&e->holders) > load(&e->overdue);
-    }
-    return held;
+    struct read_holders *h = holders_of(l, database);
+    const int32_t left = atomic_fetch_sub(&h->count, 1) - 1;
+    BUG_ON(left < 0);
+    if (load(&h->overdue) > left)
+        atomic_store_explicit(&h->overdue, left, memory_order_relaxed);
 }
 
-void read_locks_give_up(struct read_locks *l, uint32_t database, const struct slotset *tables)
+bool read_locks_want(struct read_locks *l, uint32_t database, usec_t until)
 {
-    SLOTSET_FOR_EACH (slot, tables) {
-        struct read_lock *e = entry(l, database, slot);
-        atomic_store_explicit(&e->overdue, load(&e->holders), memory_order_relaxed);
-    }
+    struct read_holders *h = holders_of(l, database);
+    atomic_store(&h->wanted_until, until);
+    return atomic_load(&h->count) > load(&h->overdue);
 }
 
-bool read_locks_wanted(struct read_locks *l, uint32_t database, const struct slotset *tables,
-                       usec_t now)
+void read_locks_give_up(struct read_locks *l, uint32_t database)
 {
-    SLOTSET_FOR_EACH (slot, tables) {
-        if (now <
-            atomic_load_explicit(&entry(l, database, slot)->wanted_until, memory_order_relaxed))
-            return true;
-    }
-    return false;
+    struct read_holders *h = holders_of(l, database);
+    atomic_store_explicit(&h->overdue, load(&h->count), memory_order_relaxed);
+}
+
+bool read_locks_wanted(struct read_locks *l, uint32_t database, usec_t now)
+{
+    return now < atomic_load(&holders_of(l, database)->wanted_until);
 }

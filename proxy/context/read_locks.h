@@ -1,6 +1,6 @@
-/* Which tables DDL is about to lock, and how many transactions that may write have read each on a
- * replica. All workers share one table, without a lock. Tables that share an entry only cause a
- * needless move to the primary. */
+/* Which tables DDL is about to lock, and how many transactions of a database have read tables on a
+ * replica that they have not locked on the primary. All workers share one table, without a lock.
+ * What shares an entry only causes needless work on the primary. */
 #ifndef TANIST_CONTEXT_READ_LOCKS_H
 #define TANIST_CONTEXT_READ_LOCKS_H
 
@@ -11,7 +11,7 @@
 #include "replication/base/clock.h"
 #include "proxy/core/slotset.h"
 
-enum { READ_LOCKS_NR = 4096 };
+enum { READ_LOCKS_NR = 4096, READ_HOLDERS_NR = 256 };
 
 struct exclusion {
     /* The number of open transactions whose DDL names the table. */
@@ -20,15 +20,17 @@ struct exclusion {
     _Atomic usec_t queued_until;
 };
 
-/* All zero is an empty table. All atomics are relaxed: they publish nothing else. */
+/* All zero is an empty table. The atomics publish nothing else. */
 struct read_locks {
-    struct read_lock {
-        _Atomic int32_t holders;
+    /* A reader raises `count` and reads wanted_until, and DDL does the reverse. Both are sequentially
+     * consistent, so one of them sees the other. */
+    struct read_holders {
+        _Atomic int32_t count;
         /* The number of holders that were waited for in vain. */
         _Atomic int32_t overdue;
         _Atomic usec_t wanted_until;
-        struct exclusion exclusion;
-    } entries[READ_LOCKS_NR];
+    } holders[READ_HOLDERS_NR];
+    struct exclusion entries[READ_LOCKS_NR];
     /* The sum of all entries. */
     struct exclusion any;
 };
@@ -51,22 +53,18 @@ bool read_locks_excluded(struct read_locks *l, uint32_t database, const struct s
 /* True if no table of any database is announced, or was waited for after `since`. */
 bool read_locks_quiet(struct read_locks *l, usec_t since);
 
-/* A transaction has read these tables, which it does not hold yet. */
-void read_locks_take(struct read_locks *l, uint32_t database, const struct slotset *tables);
+/* Counts a transaction that reads tables without their locks; and its end, or its real locks. */
+void read_locks_take(struct read_locks *l, uint32_t database);
+void read_locks_release(struct read_locks *l, uint32_t database);
 
-/* It has ended, or has real locks. It must have taken each of them. */
-void read_locks_release(struct read_locks *l, uint32_t database, const struct slotset *tables);
-
-/* Asks for exclusive locks: until `until`, holders and new readers are to use the primary. True: a holder is left that is not
- * overdue. */
-bool read_locks_want(struct read_locks *l, uint32_t database, const struct slotset *tables,
-                     usec_t until);
+/* Asks the holders for real locks, and new readers to use the primary until `until`. Returns true if
+ * a holder is left that is not overdue. */
+bool read_locks_want(struct read_locks *l, uint32_t database, usec_t until);
 
 /* Stops waiting for the present holders, so that the next statement of a migration does not wait for them again. */
-void read_locks_give_up(struct read_locks *l, uint32_t database, const struct slotset *tables);
+void read_locks_give_up(struct read_locks *l, uint32_t database);
 
-/* True if an exclusive lock on one of these tables is wanted at `now`. */
-bool read_locks_wanted(struct read_locks *l, uint32_t database, const struct slotset *tables,
-                       usec_t now);
+/* Returns true if that is asked at `now`. */
+bool read_locks_wanted(struct read_locks *l, uint32_t database, usec_t now);
 
 #endif

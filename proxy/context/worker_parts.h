@@ -11,6 +11,7 @@
 #include "replication/base/slab.h"
 #include "replication/conf/repl_conf.h"
 #include "proxy/core/route/rules.h"
+#include "proxy/core/route/gate.h"
 #include "proxy/core/route/rebalance.h"
 #include "proxy/core/route/balance.h"
 #include "proxy/core/route/freshness.h"
@@ -99,6 +100,21 @@ struct shared_queues {
 struct worker_transactions {
     struct slab slab;
     struct txkinds kinds;
+    /* These transactions count in read_locks.holders. */
+    struct list holders;
+    /* A transaction last gave its connection to a waiting client then. */
+    usec_t yielded_at;
+    struct worker_gates {
+        /* The best recent time of any batch on the primary. */
+        usec_t round_trip;
+        /* The snapshot of the last gate, and the insert position at which it was first seen. */
+        struct gate_snapshot snapshot;
+        lsn_t inserted;
+        /* The stream has brought all commits that this one sees. Its xmax is 0 at first. */
+        struct gate_snapshot streamed;
+        /* They belong to this incarnation of the primary. */
+        int64_t incarnation;
+    } gates[REPL_CLUSTERS_MAX];
 };
 
 struct worker_routing {

@@ -21,6 +21,8 @@ void poolpolicy_note_blockers(struct poolpolicy_lock_wait *w, struct poolpolicy_
 enum poolpolicy_stuck poolpolicy_stuck(struct poolpolicy_use use,
                                        const struct poolpolicy_lock_wait *w, usec_t now)
 {
+    if (use.kind == USE_LENDING)
+        return STUCK_LENDING;
     if (use.kind == USE_RUNNING) {
         const bool waits =
             w->blockers && w->first_seen >= use.since && now - w->last_seen < BLOCKERS_VALID_FOR;
@@ -38,9 +40,15 @@ static int stuck_by_locks(const struct poolpolicy_size *s)
 
 int poolpolicy_most(const struct poolpolicy_size *s)
 {
+    const int size = s->size + s->stuck[STUCK_LENDING];
     if (s->reserve == POOLPOLICY_RESERVE_AUTO)
-        return s->size + s->stuck[STUCK_READER] + stuck_by_locks(s);
-    return s->size + s->reserve;
+        return size + s->stuck[STUCK_READER] + stuck_by_locks(s);
+    return size + s->reserve;
+}
+
+bool poolpolicy_crowded(const struct poolpolicy_size *s)
+{
+    return s->node_max > 0 && s->node_servers >= s->node_max - s->node_max / 10;
 }
 
 int poolpolicy_capacity(const struct poolpolicy_size *s, usec_t waited)
@@ -50,9 +58,9 @@ int poolpolicy_capacity(const struct poolpolicy_size *s, usec_t waited)
         waited >= s->reserve_timeout)
         return most;
     /* The queue of a lock can be of any length. It leaves a tenth of the node to other pools. */
-    const bool crowded = s->node_max > 0 && s->node_servers >= s->node_max - s->node_max / 10;
+    const bool crowded = poolpolicy_crowded(s);
     const int locks = crowded && stuck_by_locks(s) > s->size ? s->size : stuck_by_locks(s);
-    const int capacity = s->size + s->stuck[STUCK_READER] + locks;
+    const int capacity = s->size + s->stuck[STUCK_LENDING] + s->stuck[STUCK_READER] + locks;
     return capacity < most ? capacity : most;
 }
 

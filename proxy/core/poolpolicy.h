@@ -17,7 +17,9 @@ struct poolpolicy_use {
         USE_RUNNING,
         USE_IDLE,
         /* It is idle in a transaction that has only read. */
-        USE_IDLE_READER
+        USE_IDLE_READER,
+        /* Its transaction has its reads run on replicas. */
+        USE_LENDING
     } kind;
     usec_t since;
 };
@@ -39,6 +41,8 @@ enum poolpolicy_stuck {
     /* It waits for a lock whose queue does not move. More connections would lengthen a queue that
      * moves, such as that of a hot row. */
     STUCK_WAITER,
+    /* It has USE_LENDING, or is wanted for such a transaction. It never counts against the size. */
+    STUCK_LENDING,
     STUCK_NR
 };
 
@@ -63,6 +67,8 @@ struct poolpolicy_size {
 
 /* How many servers a pool may have while its longest waiting client has waited for so long. */
 int poolpolicy_capacity(const struct poolpolicy_size *s, usec_t waited);
+/* Returns true if less than a tenth of the node's connections is left. */
+bool poolpolicy_crowded(const struct poolpolicy_size *s);
 /* How many it may keep. */
 int poolpolicy_most(const struct poolpolicy_size *s);
 /* How many are kept open for clients that ask for nothing. */

@@ -12,6 +12,7 @@
 #include "proxy/pool/spread.h"
 #include "proxy/context/worker.h"
 #include "proxy/client/route/choose_node.h"
+#include "proxy/client/transaction/machine.h"
 
 static const usec_t REST = 200 * USEC_PER_MS;
 
@@ -21,11 +22,15 @@ static bool is_old(const struct server *s, usec_t now)
     return !server_current(s);
 }
 
-/* Nothing of its session is under way there, nor was a moment ago: it is not just between two statements. */
+/* Nothing of its session is under way there, nor was a moment ago: it is not just between two statements. A READ ONLY
+ * transaction goes on without the primary. */
 static bool rests(const struct server *s, usec_t now)
 {
     const struct client *c = client_of(s->lease);
-    return c->state == CLIENT_READY && c->session.tx == 'I' && !batch_opened(c->batch) &&
+    if (s->parked)
+        return txn_can_restart(c);
+    const bool is_free = c->session.tx == 'I' || (!c->on_replica && txn_can_restart(c));
+    return c->state == CLIENT_READY && is_free && !batch_opened(c->batch) &&
            pipeline_empty(&s->pl) && now - c->activity.ready_at >= REST;
 }
 

@@ -282,6 +282,7 @@ struct worker *worker_new(struct proxy *p, int id, struct err *e)
     slab_init(&w->requests.slab, "requests", sizeof(struct kept_request), w->clients.slab.max);
     slab_init(&w->shared.slab, "shared reads", sizeof(struct shared_queue), w->clients.slab.max);
     slab_init(&w->transactions.slab, "transactions", sizeof(struct txn_kept), w->clients.slab.max);
+    list_init(&w->transactions.holders);
     pstmt_cache_init(&w->pstmts);
     loop_on_mail(&w->loop, on_mail);
     return w;

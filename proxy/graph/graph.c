@@ -17,8 +17,8 @@ static const char *const trait_names[] = {
     "builtin",   "volatile", "immutable", "aggregate", "variadic", "sql",
     "plpgsql",   "c",        "internal",  "packaged",  "column",   "typed",
     "sequence",  "foreign",  "temporary", "unlogged",  "view",     "writes",
-    "isolation", "rules",    "cached",    "idle",      "not_heap"};
-_Static_assert(1U << (ARRAY_LEN(trait_names) - 1) == TRAIT_NOT_HEAP, "each trait has a name");
+    "isolation", "rules",    "cached",    "idle",      "not_heap", "no_gate"};
+_Static_assert(1U << (ARRAY_LEN(trait_names) - 1) == TRAIT_NO_GATE, "each trait has a name");
 
 /* A phase visits all rows, all nodes or the queue, or asks for the settings. */
 static const struct phase {

@@ -108,6 +108,14 @@ void graph_use(struct graph *g, struct node *user, struct node *used)
     graph_enqueue(g, used);
 }
 
+/* Returns the facts that a node has for its use of n. */
+static unsigned facts_by_use(const struct node *user, const struct node *n)
+{
+    const bool is_child = n->letter == 'r' && n->row && n->row->parent[0];
+    return n->facts | (user->letter == 'f' && !slotset_empty(&n->reads) ? FOOTPRINT_BY_CODE : 0U) |
+           (user->letter == 'r' && is_child ? FOOTPRINT_CHILDREN : 0U);
+}
+
 /* A node returns to the queue only with a further bit, so the closure ends, also with circles. */
 void graph_propagate(struct graph *g)
 {
@@ -121,9 +129,11 @@ void graph_propagate(struct graph *g)
         const bool reads = slotset_merge(&user->reads, &n->reads);
         const bool writes = slotset_merge(&user->writes, &n->writes);
         const bool varies = n->varies && !user->varies && !user->ignored;
+        const unsigned facts = facts_by_use(user, n) & ~user->facts;
+        user->facts |= facts;
         user->varies |= varies;
         user->effects |= added;
-        if (added || varies || reads || writes)
+        if (added || facts || varies || reads || writes)
             graph_enqueue(g, user);
     }
 }

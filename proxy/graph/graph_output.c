@@ -120,8 +120,11 @@ static void map_name(struct graph *g, const struct node *n, const struct node *w
         [EFFECT_OF_USE_READS] = n->reads, [EFFECT_OF_USE_WRITES] = n->writes};
     if (written)
         slots[EFFECT_OF_TARGET] = written->writes;
-    if (has_tables(n) || has_tables(written))
-        table_map_add(g->map, n->letter == NAME_CALLED ? mentions_call_key(key) : key, slots);
+    if (!has_tables(n) && !has_tables(written))
+        return;
+    const uint64_t mapped = n->letter == NAME_CALLED ? mentions_call_key(key) : key;
+    table_map_add(g->map, mapped, slots);
+    table_map_add_facts(g->map, mapped, n->facts);
 }
 
 static void map_hidden(struct graph *g, const struct node *n)
@@ -231,6 +234,7 @@ static void write_facts(struct graph *g, struct catalog *c)
                 (g->effects & EFFECT_FOLDS ? CATALOG_FACT_FOLDS : 0U) |
                 (g->effects & EFFECT_UNNAMED_SETTING ? CATALOG_FACT_HIDDEN : 0U) |
                 (g->traits & TRAIT_ISOLATION ? CATALOG_FACT_ISOLATION : 0U) |
+                (g->traits & TRAIT_NO_GATE ? CATALOG_FACT_NO_GATE : 0U) |
                 (g->traits & TRAIT_RULES ? CATALOG_FACT_RULES : 0U);
 }
 

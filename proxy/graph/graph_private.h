@@ -53,6 +53,8 @@ enum trait {
     TRAIT_IDLE = 1 << 21,
     /* The table has another access method than heap, so the WAL does not show its changes. */
     TRAIT_NOT_HEAP = 1 << 22,
+    /* See CATALOG_FACT_NO_GATE. */
+    TRAIT_NO_GATE = 1 << 23,
 };
 
 /* The letters of the nodes that stand for all objects of one name. A body refers to these. */
@@ -104,6 +106,8 @@ struct node {
     struct slice name;
     /* The node takes no `ignored` effects from those that it uses. */
     unsigned effects, ignored;
+    /* FOOTPRINT_BY_CODE and FOOTPRINT_CHILDREN. */
+    unsigned facts;
     struct slotset reads, writes;
     struct edge *users;
     /* An object has its row. NAME_CALLED has its overloads, NAME_USED one of its relations. */

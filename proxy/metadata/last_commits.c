@@ -1,5 +1,6 @@
 /* All atomics here are sequentially consistent. The stream raises slots before `seen`, and a worker
- * reads them after it. The mutex of a cluster orders only its stream and the manager. */
+ * reads them after it. The mutex of a cluster orders its stream, the manager, and the workers that
+ * judge a gate. */
 #include "last_commits.h"
 
 #include <stdlib.h>
@@ -52,6 +53,7 @@ struct cluster_commits {
     struct list databases;
     struct bucket buckets[BUCKETS];
     struct recent_ddl ddl;
+    struct gate_commits by_xid;
 };
 
 struct last_commits {
@@ -208,7 +210,7 @@ static void outdate_map(struct cluster_commits *k, struct database_commits *d, e
 }
 
 void last_commits_begin(struct proxy *p, int cluster, uint32_t timeline, int64_t incarnation,
-                        lsn_t from)
+                        lsn_t from, uint32_t next_xid)
 {
     BUG_ON(from == 0);
     struct cluster_commits *k = commits_of(p, cluster);
@@ -222,6 +224,7 @@ void last_commits_begin(struct proxy *p, int cluster, uint32_t timeline, int64_t
     atomic_store(&k->last, 0);
     k->began_at = worker_now();
     recent_ddl_reset(&k->ddl, from);
+    gate_commits_reset(&k->by_xid, next_xid);
     /* The positions of an earlier timeline can lie above those of this one. */
     for (int i = 0; i < BUCKETS; i++)
         k->buckets[i].last = 0;
@@ -315,6 +318,7 @@ void last_commits_apply(struct proxy *p, int cluster, const struct wal_commit *c
         return;
     uv_mutex_lock(&k->mutex);
     if (commit->end > atomic_load(&k->from)) {
+        gate_commits_add(&k->by_xid, commit->xid, commit->end);
         apply_to_cluster(k, commit);
         if (database != 0)
             apply_to_bucket(k, database, commit);
@@ -404,6 +408,25 @@ struct table_commits last_commits_of(const struct proxy *p, int cluster,
     t.committed = newest.end;
     t.last = higher(newest.end, newest.complete ? atomic_load(&k->from) : t.seen);
     return generation == atomic_load(&k->generation) ? t : (struct table_commits){0};
+}
+
+lsn_t last_commits_first_unseen(const struct proxy *p, int cluster, const struct gate_snapshot *s)
+{
+    struct cluster_commits *k = commits_of(p, cluster);
+    uv_mutex_lock(&k->mutex);
+    const lsn_t first = gate_first_unseen(&k->by_xid, s);
+    uv_mutex_unlock(&k->mutex);
+    return first;
+}
+
+lsn_t last_commits_last_added(const struct proxy *p, int cluster,
+                              const struct gate_snapshot *before, const struct gate_snapshot *s)
+{
+    struct cluster_commits *k = commits_of(p, cluster);
+    uv_mutex_lock(&k->mutex);
+    const lsn_t last = gate_last_added(&k->by_xid, before, s);
+    uv_mutex_unlock(&k->mutex);
+    return last;
 }
 
 unsigned last_commits_newest_slot(const struct proxy *p, int cluster,

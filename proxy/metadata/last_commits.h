@@ -7,6 +7,7 @@
 #ifndef TANIST_METADATA_LAST_COMMITS_H
 #define TANIST_METADATA_LAST_COMMITS_H
 
+#include "proxy/core/route/gate.h"
 #include "proxy/core/route/recent_ddl.h"
 #include "proxy/core/route/table_commits.h"
 
@@ -39,9 +40,10 @@ enum map_state last_commits_map_state(const struct catalog_ref *catalog);
 /* -- The thread of the cluster's stream -------------------------------------------------------- */
 
 /* A stream begins. Every commit that ends above `from` will be applied. Earlier commits are not
- * known, so `from` raises table_commits.last of every table, but not table_commits.committed. */
+ * known, so `from` raises table_commits.last of every table, but not table_commits.committed.
+ * No id from next_xid on has committed yet. */
 void last_commits_begin(struct proxy *p, int cluster, uint32_t timeline, int64_t incarnation,
-                        lsn_t from);
+                        lsn_t from, uint32_t next_xid);
 /* Records a commit. Commits must come in the order of the WAL. */
 void last_commits_apply(struct proxy *p, int cluster, const struct wal_commit *commit);
 /* All commits that end at or below `seen` have been applied. Wakes the workers that await it. */
@@ -56,6 +58,11 @@ void last_commits_end(struct proxy *p, int cluster);
 struct table_commits last_commits_of(const struct proxy *p, int cluster,
                                      const struct catalog_ref *catalog,
                                      const struct table_reads *reads);
+/* Returns gate_first_unseen() for the commits of the stream. It takes a lock. */
+lsn_t last_commits_first_unseen(const struct proxy *p, int cluster, const struct gate_snapshot *s);
+/* Returns gate_last_added() in the same way. */
+lsn_t last_commits_last_added(const struct proxy *p, int cluster,
+                              const struct gate_snapshot *before, const struct gate_snapshot *s);
 /* Returns the slot that gives table_commits.committed. It means nothing without a stream. */
 unsigned last_commits_newest_slot(const struct proxy *p, int cluster,
                                   const struct catalog_ref *catalog,

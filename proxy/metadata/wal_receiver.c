@@ -42,6 +42,8 @@ struct wal_receiver {
     struct wal_report report;
     bool report_unsent;
     struct wal_parser parser;
+    /* The primary's next transaction id, read after report.from. */
+    uint32_t next_xid;
 };
 
 struct wal_receivers {
@@ -113,7 +115,7 @@ static int on_wal_message(void *arg, const void *data, size_t n, struct err *e)
     struct wal_message m;
     if (is_first)
         last_commits_begin(r->all->proxy, a->cluster, a->timeline, a->primary.incarnation,
-                           r->report.from);
+                           r->report.from, r->next_xid);
     r->phase = RECEIVER_STREAMING;
     r->silent_ticks = 0;
     if (wal_message_read(reader_of(data, n), wal_parser_position(&r->parser), &m, e) < 0 ||
@@ -175,6 +177,7 @@ static int prepare_parser(struct wal_receiver *r, const struct pgresult *res, st
                                     .page_bytes = (uint32_t)number_at(res, COL_PAGE),
                                     .segment_bytes = (uint32_t)number_at(res, COL_SEGMENT),
                                     .next_xid = (uint32_t)number_at(res, COL_NEXT_XID)};
+    r->next_xid = start.next_xid;
     return wal_parser_init(&r->parser, &start, e);
 }
 

@@ -67,6 +67,8 @@ struct lease {
     struct server *home; /* home.h; NULL: none */
     struct server *last; /* that it had, and nobody since; NULL: none */
     enum lease_homing homing;
+    /* It waits for a connection that will have USE_LENDING. */
+    bool lends;
 };
 
 /* Returns the lease of a node in a queue of waits. */

@@ -109,6 +109,11 @@ struct pool {
     /* Its part of the counts in its limit, and when its node may next be asked (stuck.h). */
     int stuck[STUCK_NR];
     usec_t lock_check_at;
+    /* The most connections with STUCK_LENDING in the period that ends at `until`, and the one before. */
+    struct lending_peaks {
+        int current, before;
+        usec_t until;
+    } lending;
     int asked; /* other workers that have not answered whether they can spare a server */
     struct err last_error; /* of a login, until one succeeds */
 };
@@ -152,7 +157,6 @@ struct pool_group {
     bool
         uses_sequences; /* somebody asked for currval() or lastval(): who writes keeps its server */
     usec_t snapshots_leave_until; /* REPEATABLE READ transactions begin on the primary until then */
-    usec_t read_only_leave_until; /* the same for other READ ONLY ones */
     struct txlimits txlimits;     /* the defaults, as the primary last told them at a login */
     bool repeatable;              /* the same: default_transaction_isolation is REPEATABLE READ */
     bool paused, disabled;        /* by the console */
@@ -201,6 +205,10 @@ struct pool *pool_of_any(struct pool_group *g) MUST_CHECK;
 
 /* Links a server of the node now (true), or queues the lease, which hears then whether it is granted or refused. */
 bool pool_checkout(struct pool *p, struct lease *l);
+/* Returns true if any pool waits at a limit that this one shares. */
+bool pool_is_claimed(const struct pool *p);
+/* Returns true if the pool has an idle connection, or can open one that others will not miss. */
+bool pool_can_spare(const struct pool *p);
 /* Only queues it. */
 void pool_wait(struct pool *p, struct lease *l);
 /* A server came free (at last_used), clean and idle: to the first waiter, to another worker that starves, or to the idle list. */

@@ -214,9 +214,10 @@ void pool_groups_move(struct worker *w, int cluster, const struct topology *t)
         for (int i = 0; i < POOL_SLOTS; i++) {
             if (!g->pools[i])
                 continue;
-            LIST_FOR_EACH (n, &g->pools[i]->busy)
-                w->pools.in_flight[cluster][i] +=
-                    LIST_ENTRY(n, struct server, node)->state == SERVER_LINKED;
+            LIST_FOR_EACH (n, &g->pools[i]->busy) {
+                const struct server *s = LIST_ENTRY(n, struct server, node);
+                w->pools.in_flight[cluster][i] += s->state == SERVER_LINKED && !s->parked;
+            }
         }
     }
 }

@@ -175,7 +175,7 @@ void pool_group_reconnect(struct pool_group *g, usec_t before)
 
 static bool keeps_too_long(const struct server *s, usec_t now)
 {
-    return s->state == SERVER_LINKED && pool_recalls(s) &&
+    return s->state == SERVER_LINKED && !s->parked && pool_recalls(s) &&
            s->lease->ops->spares(s->lease, now) >= 0;
 }
 

@@ -91,6 +91,8 @@ const char *pool_waits_for(const struct pool *p)
 
 /* -- the window --------------------------------------------------------------------------------------------------- */
 
+static const usec_t ENDING_MAX = 250 * USEC_PER_MS;
+
 /* Holds have become long, or the window has grown: idle servers are offered again, and logins may begin. */
 static void on_recheck(uv_timer_t *t)
 {
@@ -123,12 +125,26 @@ static void withhold(struct pool *p, enum pool_withheld what)
         p->withheld = what;
 }
 
+/* Returns how many connections only await the COMMIT of a transaction that has lent its reads. */
+static size_t count_ending(const struct pool *p)
+{
+    const usec_t since = worker_now() - ENDING_MAX;
+    size_t count = 0;
+    LIST_FOR_EACH (n, &p->busy) {
+        const struct server *s = LIST_ENTRY(n, struct server, node);
+        count += s->state == SERVER_CLEANING && s->clean == CLEAN_ENDS && s->pl.n == 1 &&
+                 s->tx == 'T' && !s->discard && s->last_used > since;
+    }
+    return count;
+}
+
 /* A waiter that an idle or soon released server will serve needs no login. The welcome always needs one. */
 static bool window_allows_login(struct pool *p)
 {
     if (wants_welcome(p) && list_empty(&p->login))
         return true;
-    if ((p->withheld != WITHHELD_IDLE || list_empty(&p->idle)) && p->login.count < holds_logins(p))
+    if ((p->withheld != WITHHELD_IDLE || list_empty(&p->idle)) &&
+        p->login.count < holds_logins(p) && p->login.count + count_ending(p) < pool_demand(p))
         return true;
     withhold(p, WITHHELD_LOGIN);
     return false;
@@ -298,7 +314,8 @@ bool pool_take_back(struct pool *p)
     usec_t longest = -1;
     LIST_FOR_EACH (n, &p->busy) {
         const struct server *s = LIST_ENTRY(n, struct server, node);
-        const usec_t idle = s->state == SERVER_LINKED ? s->lease->ops->spares(s->lease, now) : -1;
+        const bool in_use = s->state == SERVER_LINKED && !s->parked;
+        const usec_t idle = in_use ? s->lease->ops->spares(s->lease, now) : -1;
         if (idle > longest) {
             longest = idle;
             most = s->lease;
@@ -344,6 +361,30 @@ bool pool_checkout(struct pool *p, struct lease *l)
     }
     pool_wait(p, l);
     return false;
+}
+
+static void ignore_claim(const struct limit_claim *c, void *arg)
+{
+    (void)c;
+    (void)arg;
+}
+
+bool pool_is_claimed(const struct pool *p)
+{
+    for (int i = 0; UNLIKELY(limits_claimed(p->limit)) && i < LIMIT_SHARED_NR; i++)
+        if (limit_oldest(p->limit->shared[i], NULL, ignore_claim, NULL))
+            return true;
+    return false;
+}
+
+bool pool_can_spare(const struct pool *p)
+{
+    if (pool_is_claimed(p) || p->group->paused)
+        return false;
+    if (!list_empty(&p->idle))
+        return true;
+    const struct poolpolicy_size size = pool_sizes(p);
+    return !poolpolicy_crowded(&size) && worker_now() >= p->retry_at && !must_share(p);
 }
 
 void pool_wait(struct pool *p, struct lease *l)

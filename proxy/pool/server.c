@@ -48,7 +48,7 @@ static void on_readable(struct stream *st)
     struct server *s = CONTAINER_OF(st, struct server, st);
     if (s->state < SERVER_IDLE)
         server_login_on_bytes(s);
-    else if (s->lease)
+    else if (s->lease && !s->parked)
         s->lease->ops->readable(s->lease, s);
     else
         server_unlinked_on_bytes(s);
@@ -289,7 +289,7 @@ static void forget_link(struct server *s)
 {
     struct worker *w = s->w;
     uint32_t *n = &w->pools.in_flight[s->pool->group->cluster][s->pool->node];
-    BUG_ON(*n == 0);
+    BUG_ON(*n == 0 || s->parked);
     (*n)--;
     spread_unlink(s);
     holds_end(s);
@@ -393,6 +393,14 @@ static void assign(struct server *s, struct lease *l)
     if (s->links++ == 0)
         s->login_user = reports_user(s);
     s->pool->group->stats.assignments++;
+}
+
+void server_park(struct server *s, bool parked)
+{
+    BUG_ON(s->state != SERVER_LINKED || s->parked == parked);
+    uint32_t *n = &s->w->pools.in_flight[s->pool->group->cluster][s->pool->node];
+    s->parked = parked;
+    *n = parked ? *n - 1 : *n + 1;
 }
 
 void server_uncount_link(struct server *s)

@@ -76,6 +76,8 @@ struct server {
     enum server_state state;
     uint8_t tx;       /* of the last ReadyForQuery */
     bool close_after; /* not to be used again */
+    /* It is linked, but its lease uses another connection now. It does not count as in flight. */
+    bool parked;
     bool
         other_way; /* its login is tried again with TLS instead of without, or the other way round */
     /* It has offered a client's password, so a refusal is not tried the other way. */
@@ -181,6 +183,8 @@ void server_hold(struct server *s, const uint8_t *p, size_t n);
 void server_release_held(struct server *s);
 
 void server_link(struct server *s, struct lease *l);
+/* Sets the member `parked` of a linked connection. Its answers must then be nobody's. */
+void server_park(struct server *s, bool parked);
 /* Records that the linked session has sent nothing, so that a new connection still counts as new. */
 void server_uncount_link(struct server *s);
 /* Passes a linked connection to a lease that does not wait in a queue, past the pool. Calls its `linked`; the old lease hears

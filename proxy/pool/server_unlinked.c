@@ -111,7 +111,7 @@ void server_unlinked_consume(struct server *s, const uint8_t *p, size_t n)
 {
     size_t at = 0;
     bool stepped = false;
-    BUG_ON(s->lease || s->state == SERVER_CLOSED);
+    BUG_ON((s->lease && !s->parked) || s->state == SERVER_CLOSED);
     if (n == 0)
         return;
     while (scan(s, p, n, &at, &stepped)) {

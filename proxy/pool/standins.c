@@ -194,7 +194,7 @@ static void on_visited(struct loop_msg *m, struct loop *on)
 
 static void visit_server(struct visit *v, const struct server *s)
 {
-    if (s->state != SERVER_LINKED || !s->lease->ops->standins_part)
+    if (s->state != SERVER_LINKED || s->parked || !s->lease->ops->standins_part)
         return;
     const struct standins_part part = s->lease->ops->standins_part(s->lease);
     if (part.reindexed) {

@@ -12,8 +12,12 @@
 
 static const usec_t SLOW_AFTER = 100 * USEC_PER_MS;
 
+static const usec_t PEAK_PERIOD = 5 * USEC_PER_SEC;
+
 static struct poolpolicy_use use_of(const struct server *s)
 {
+    if (s->parked)
+        return (struct poolpolicy_use){.kind = USE_LENDING};
     const bool known = s->state == SERVER_LINKED && s->lease->ops->use;
     return known ? s->lease->ops->use(s->lease) : (struct poolpolicy_use){0};
 }
@@ -95,6 +99,16 @@ static bool set_count(struct pool *p, enum poolpolicy_stuck kind, int count)
            atomic_fetch_add_explicit(&p->limit->stuck[kind], change, memory_order_relaxed) == 0;
 }
 
+/* The number changes with every transaction, and a login costs far more than an idle connection. */
+static int recent_peak(struct lending_peaks *peaks, int count, usec_t now)
+{
+    if (now >= peaks->until)
+        *peaks = (struct lending_peaks){.before = peaks->current, .until = now + PEAK_PERIOD};
+    if (count > peaks->current)
+        peaks->current = count;
+    return peaks->current > peaks->before ? peaks->current : peaks->before;
+}
+
 void stuck_tick(struct pool *p, usec_t now)
 {
     int counts[STUCK_NR] = {0}, slow = 0;
@@ -104,6 +118,9 @@ void stuck_tick(struct pool *p, usec_t now)
         counts[poolpolicy_stuck(use, &s->lock_wait, now)]++;
         slow += is_slow(use, now);
     }
+    LIST_FOR_EACH (n, &p->waiters)
+        counts[STUCK_LENDING] += lease_at(n)->lends;
+    (void)set_count(p, STUCK_LENDING, recent_peak(&p->lending, counts[STUCK_LENDING], now));
     (void)set_count(p, STUCK_READER, counts[STUCK_READER]);
     (void)set_count(p, STUCK_HOLDER, counts[STUCK_HOLDER]);
     if (set_count(p, STUCK_WAITER, counts[STUCK_WAITER]) && lacks_connections(p))

@@ -51,9 +51,8 @@ static bool may_run_older_code(const struct server *s)
 static bool needs_reset(const struct session *ss, const struct server *s)
 {
     struct pool_group *g = ss->group;
-    const bool begins = ss->deferred || (ss->batch->bits & CLASS_TX_BEGIN);
     if (g->conf.server_reset_query_always || (ss->asks & TOUCH_SETTINGS) ||
-        (begins && (g->custom.len > 0 || g->custom.unnamed)))
+        (session_begins_block(ss) && (g->custom.len > 0 || g->custom.unnamed)))
         return true;
     return s->unsure || !group_catalog_verified(g, s->used_by ? s->used_since : USEC_NEVER);
 }
@@ -130,14 +129,26 @@ void session_leaves_settings(struct server *s, const struct params *then)
             stray(s, n);
 }
 
+static void leave_names(struct server *s, const struct session *ss)
+{
+    uint16_t at = 0;
+    const char *n;
+    while (ss->names && look_name_next(ss->names, &at, &n))
+        stray(s, n);
+}
+
 void session_leaves_all(struct server *s, const struct session *ss)
 {
     static const struct params none;
-    uint16_t at = 0;
-    const char *n;
     session_leaves_settings(s, &none);
-    while (ss->names && look_name_next(ss->names, &at, &n))
-        stray(s, n);
+    leave_names(s, ss);
+}
+
+void session_leaves_locals(struct server *s, const struct session *ss)
+{
+    leave_names(s, ss);
+    if (ss->facts & FACT_ALL_SETTINGS)
+        session_composes(s);
 }
 
 void session_learn_name(struct pool_group *g, struct slice name)
@@ -148,19 +159,29 @@ void session_learn_name(struct pool_group *g, struct slice name)
         look_name_add(&g->custom, name);
 }
 
+/* A lent read follows the local settings of its transaction, whose names the session has noted. */
+static bool has_name(const struct session *ss, const char *name)
+{
+    uint16_t at = 0;
+    const char *n;
+    while (ss->loan && ss->names && look_name_next(ss->names, &at, &n))
+        if (strcmp(n, name) == 0)
+            return true;
+    return params_get(&ss->params->p, name) != NULL;
+}
+
 static NOINLINE bool knows_other_names(const struct session *ss, const struct server *s)
 {
-    const struct params *own = &ss->params->p;
     uint16_t at = 0;
     uint32_t kv = 0;
     const char *n, *v;
     if (s->knew < ss->group->custom.len && s->used_by != ss->serial)
         return true; /* a name that was learned later may have been set there */
     while (s->strays && look_name_next(s->strays, &at, &n))
-        if (!params_get(own, n))
+        if (!has_name(ss, n))
             return true;
     while (params_next(params_said(s->params), &kv, &n, &v))
-        if (is_noticeable(n) && !params_get(own, n))
+        if (is_noticeable(n) && !has_name(ss, n))
             return true;
     return false;
 }

@@ -139,9 +139,9 @@ unsigned discards_at_link(struct session *ss)
     if (binds_one_write(ss))
         uses &= ~(unsigned)DISCARD_SEQUENCES;
     /* Statements may follow that nobody has seen yet. */
-    if (ss->deferred || (b->bits & (CLASS_TX_BEGIN | CLASS_UNKNOWN)) || (b->facts & BATCH_FLUSH))
+    if (session_begins_block(ss) || (b->bits & CLASS_UNKNOWN) || (b->facts & BATCH_FLUSH))
         uses |= DISCARD_PLANS;
-    if ((ss->deferred || (b->bits & CLASS_TX_BEGIN)) && separates_numbers(ss, false))
+    if (session_begins_block(ss) && separates_numbers(ss, false))
         uses |= DISCARD_SEQUENCES;
     return uses & foreign_caches(ss, s);
 }

@@ -29,9 +29,8 @@ static struct server *unlink_server(struct session *ss)
     return s;
 }
 
-void session_give_back(struct session *ss, struct server_left left, usec_t now)
+static void give_back(struct session *ss, struct server *s, struct server_left left, usec_t now)
 {
-    struct server *s = unlink_server(ss);
     /* The answers that are still to come must not change the session's statements. */
     s->lease = NULL;
     left.discard |= answer_abandon(s);
@@ -43,6 +42,47 @@ void session_give_back(struct session *ss, struct server_left left, usec_t now)
     /* Answers to the reads of other sessions may be owed. */
     left.dirty |= !pipeline_empty(&s->pl);
     server_give_back(s, &left, now);
+}
+
+void session_give_back(struct session *ss, struct server_left left, usec_t now)
+{
+    give_back(ss, unlink_server(ss), left, now);
+}
+
+void session_park(struct session *ss)
+{
+    BUG_ON(ss->parked || session_awaits(ss));
+    ss->parked = unlink_server(ss);
+    server_park(ss->parked, true);
+}
+
+static struct server *take_parked(struct session *ss)
+{
+    struct server *s = ss->parked;
+    BUG_ON(!s);
+    server_park(s, false);
+    ss->parked = NULL;
+    return s;
+}
+
+void session_unpark(struct session *ss)
+{
+    BUG_ON(ss->server != NULL);
+    ss->server = take_parked(ss);
+    /* It may have been paused for want of a write lease. */
+    stream_resume(&ss->server->st);
+}
+
+void session_give_back_parked(struct session *ss, usec_t now)
+{
+    const struct server_left left = {.dirty = true, .discard = ss->touches != 0, .worth = true};
+    give_back(ss, take_parked(ss), left, now);
+}
+
+void session_give_up_parked(struct session *ss, const char *why)
+{
+    answer_drop(ss->parked);
+    server_give_up(take_parked(ss), why);
 }
 
 void session_pass_on(struct session *ss, struct lease *to)

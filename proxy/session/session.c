@@ -297,6 +297,9 @@ bool session_is_bound(const struct session *ss)
 void session_forget(struct session *ss)
 {
     session_settle_unnamed(ss);
+    /* A lent read changes nothing, and what was noticed belongs to its transaction. */
+    if (ss->loan)
+        return;
     session_noticed_nothing(ss);
     /* Numbers that an earlier connection still has may not be the latest. */
     if (ss->tx_wrote || (ss->discards.uses & DISCARD_SEQUENCES))
@@ -392,18 +395,13 @@ bool session_lends(const struct session *ss, usec_t rested)
 
 /* -- applying ------------------------------------------------------------------------------------------------------- */
 
-static bool begins(const struct session *ss)
-{
-    return ss->deferred || (ss->batch->bits & CLASS_TX_BEGIN);
-}
-
 /* What PREPARE has made is there when a transaction begins, and nothing of others: nobody can mend that behind a failure. Nor behind a
  * Flush, where more of the batch comes that nobody has looked at. */
 static bool needs_names(const struct session *ss)
 {
     return UNLIKELY(ss->sql->naming) ||
            (UNLIKELY(ss->made.all != NULL || ss->server->sqlnames.n > 0) &&
-            (begins(ss) || (ss->batch->facts & BATCH_FLUSH)));
+            (session_begins_block(ss) || (ss->batch->facts & BATCH_FLUSH)));
 }
 
 /* RESET, DISCARD ALL, SET ROLE: the way out for a session that no server can take over as it is. */

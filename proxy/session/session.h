@@ -26,6 +26,18 @@ void session_give_back(struct session *ss, struct server_left left, usec_t now);
 void session_pass_on(struct session *ss, struct lease *to);
 /* Closes the linked connection, which is broken or unusable. why goes to the log. */
 void session_give_up(struct session *ss, const char *why);
+/* Sets the linked connection aside with its open transaction; and links it again. Meanwhile it may
+ * only be sent internal statements whose callbacks do not use session.server. */
+void session_park(struct session *ss);
+void session_unpark(struct session *ss);
+/* These two do the same for the parked connection as those above for the linked one. */
+void session_give_back_parked(struct session *ss, usec_t now);
+void session_give_up_parked(struct session *ss, const char *why);
+/* Says how the request is lent, if at all. */
+static inline void session_set_loan(struct session *ss, enum session_loan loan)
+{
+    ss->loan = (uint8_t)loan;
+}
 /* Returns true while the session waits for an internal statement, or for listen_sync. */
 static inline bool session_awaits(const struct session *ss)
 {
@@ -138,6 +150,8 @@ void session_forgets(struct server *s, const struct session *ss);
 /* The server's label will be `then`, or nothing as the client has left it: what it has heard of. */
 void session_leaves_settings(struct server *s, const struct params *then);
 void session_leaves_all(struct server *s, const struct session *ss);
+/* The same for a connection that is about to repeat the transaction's local settings. */
+void session_leaves_locals(struct server *s, const struct session *ss);
 /* Does its batch ask for custom settings, and would it see there that others have had some? */
 bool session_would_notice(const struct session *ss, const struct server *s);
 /* Lets all sessions of the group be asked for this name after code has run, if it is that of a

@@ -5,7 +5,7 @@
 #include "proxy/pool/server.h"
 #include "session.h"
 
-static void on_ended(struct server *s, const struct pl_entry *e)
+void setup_on_ended(struct server *s, const struct pl_entry *e)
 {
     if (e->fate != PL_DONE)
         return;
@@ -16,11 +16,14 @@ static void on_ended(struct server *s, const struct pl_entry *e)
 }
 
 const struct internal setup_pipelined = {
-    .form = INTERNAL_PIPELINED, .answer = {.ended = on_ended, .error = ANSWER_ERROR_FAILS_SETUP}};
+    .form = INTERNAL_PIPELINED,
+    .answer = {.ended = setup_on_ended, .error = ANSWER_ERROR_FAILS_SETUP}};
 const struct internal setup_committed = {
-    .form = INTERNAL_COMMITTED, .answer = {.ended = on_ended, .error = ANSWER_ERROR_FAILS_SETUP}};
+    .form = INTERNAL_COMMITTED,
+    .answer = {.ended = setup_on_ended, .error = ANSWER_ERROR_FAILS_SETUP}};
 const struct internal setup_messages = {
-    .form = INTERNAL_MESSAGES, .answer = {.ended = on_ended, .error = ANSWER_ERROR_FAILS_SETUP}};
+    .form = INTERNAL_MESSAGES,
+    .answer = {.ended = setup_on_ended, .error = ANSWER_ERROR_FAILS_SETUP}};
 
 bool setup_may_retry(const struct session *ss, struct slice sqlstate, bool pipelined)
 {

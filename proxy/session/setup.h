@@ -18,6 +18,9 @@ struct session;
  * own, so that a rollback of the request does not undo it. */
 extern const struct internal setup_pipelined, setup_committed, setup_messages;
 
+/* Other pipelined setup must call this from its callback `ended`. */
+void setup_on_ended(struct server *s, const struct pl_entry *e);
+
 /* Setup on the linked connection failed with this SQLSTATE. True: the caller is to close the connection and try another one.
  * pipelined: as in struct setup_failure. */
 bool setup_may_retry(const struct session *ss, struct slice sqlstate, bool pipelined);

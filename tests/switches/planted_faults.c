@@ -1,10 +1,11 @@
-/* Faults of level `acknowledged` that tests/t/331_acknowledged_history.t must find; TANIST_FAULT names one. The linker's --wrap
+/* Faults of level `acknowledged` and of the gate that tests must find; TANIST_FAULT names one. The linker's --wrap
  * puts these functions in front of the product's, in tanist-test only. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "proxy/core/route/positions.h"
 #include "proxy/core/route/cutoff.h"
+#include "proxy/core/route/gate.h"
 #include "proxy/core/route/commit_effect.h"
 #include "proxy/pool/last_writes.h"
 #include "proxy/graph/graph.h"
@@ -83,5 +84,20 @@ struct commit_effect __wrap_commit_effect_local(const struct wal_commit *c,
     if (!slotset_has(&e.slots, SLOT_ANY_TABLE) && is_planted("missed-commit"))
         e.slots = (struct slotset){0};
     return e;
+}
+
+/* "no-a": the stream need not reach the replica's position. "flush": nor need it reach more than the
+ * primary has flushed. "flush-no-q": besides, the snapshot counts as seeing all commits below P. */
+__typeof__(gate_judge) __real_gate_judge, __wrap_gate_judge;
+enum gate_verdict __wrap_gate_judge(const struct gate_facts *facts)
+{
+    struct gate_facts f = *facts;
+    if (is_planted("no-a") && f.after)
+        f.after = 1;
+    if (is_planted("flush") || is_planted("flush-no-q"))
+        f.bound = 0;
+    if (is_planted("flush-no-q"))
+        f.first_unseen = UINT64_MAX;
+    return __real_gate_judge(&f);
 }
 /* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */

@@ -73,12 +73,16 @@ for my $lock ('LOCK t', 'SELECT FROM t FOR UPDATE') {
 }
 is($operator{pg1}->value('SELECT a FROM t'), 0, 'neither has changed anything');
 
-for my $case ([ pg1 => 'BEGIN', 'INSERT INTO t VALUES (1)' ], [ pg2 => 'BEGIN READ ONLY', 'SELECT * FROM t' ]) {
+for my $case (
+    [ pg1 => 'BEGIN',           'INSERT INTO t VALUES (1)' ],
+    [ pg1 => 'BEGIN READ ONLY', 'SELECT * FROM t' ],
+    [ pg2 => 'BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY', 'SELECT * FROM t' ])
+{
     my ($node, @statements) = @$case;
     my $w = $t->wire;
     $w->value($_) for @statements;
     terminate($node, q(state = 'idle in transaction'));
-    is_ended($w, "a session that is idle in a transaction on $node");
+    is_ended($w, "a session that is idle on $node after $statements[0]");
 }
 
 my $suicide = $t->wire;

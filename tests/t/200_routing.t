@@ -114,9 +114,8 @@ for my $begin ('BEGIN READ ONLY', 'START TRANSACTION READ ONLY', 'BEGIN ISOLATIO
     is(($w->query($begin)->{tags} // [])->[0], $begin =~ /^BEGIN/ ? 'BEGIN' : 'START TRANSACTION', $begin);
     my $first = node_of($w, 'SELECT here()');
     is(replica($first), 'a replica', "$begin: on a replica");
-    is(node_of($w, 'SELECT here()'), $first, "$begin: and stays there");
-    # A move would change its now().
-    is(node_of($w, 'SELECT here_volatile()'), $first, "$begin: a volatile function");
+    is(replica(node_of($w, 'SELECT here()')), 'a replica', "$begin: and so is the next read");
+    is(node_of($w, 'SELECT here_volatile()'), $begin =~ /REPEATABLE/ ? $first : 'pg1', "$begin: a volatile function runs on its backend");
     is($w->query('INSERT INTO log VALUES (1)')->{error}{C}, '25006', "$begin: writes are refused");
     is($w->query('ROLLBACK')->{tags}[0], 'ROLLBACK', "$begin: and rolled back");
     is($w->{status}, 'I', "$begin: idle");

@@ -1,5 +1,5 @@
-# A transaction that reads on a replica is answered as on the primary, whatever comes next in it: what is not a plain read lets it
-# begin again on the primary, unseen. transaction_reads = replica: the same for transactions that may write.
+# A transaction that reads on a replica is answered as on the primary, whatever comes next in it.
+# transaction_reads = replica: the same for transactions that may write.
 use strict;
 use warnings;
 use FindBin;
@@ -112,7 +112,7 @@ for my $b (\@begin, \@snapshot) {
         'LOCK TABLE t IN ACCESS SHARE MODE', 'COPY (SELECT 1) TO STDOUT', 'SELECT 1; COMMIT; SELECT 2', 'SAVEPOINT a; SELECT 1';
 }
 
-# ---- READ COMMITTED: it moves ----
+# ---- READ COMMITTED: the primary runs what is no read ----
 same("READ ONLY: $_", @begin, $_, 'SELECT 1', 'COMMIT')
     for 'LISTEN a', 'UNLISTEN *', 'COPY t FROM STDIN', 'LISTEN a; NOTIFY b', 'DO $$BEGIN LISTEN a; END$$', 'LOCK TABLE t IN EXCLUSIVE MODE', 'SELECT pg_try_advisory_xact_lock(9)', 'ANALYZE t', 'REINDEX TABLE t', 'VACUUM t',
     q(SELECT current_setting('transaction_read_only')),
@@ -278,8 +278,7 @@ for my $b (sort keys %where) {
     $w->query('COMMIT');
 }
 $w->query('BEGIN');
-$w->query('SELECT now()');
-is(at($w), 'primary', 'the time of the transaction is the primary\'s');
+is($w->value('SELECT here(), now()'), $primary, 'the time of the transaction is the primary\'s');
 $w->query('COMMIT');
 for my $level (qw(bounded global)) {
     $w->query("SET tanist.consistency = $level");

@@ -88,7 +88,7 @@ subtest 'a read that waits for a connection to the replica' => sub {
     my $witness = $t->wire;
     $witness->value('LISTEN news');
     my $holder = $t->wire;
-    $holder->value('BEGIN READ ONLY');
+    $holder->value('BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY');
     $holder->value('SELECT count(*) FROM t');
     $w->send_message('Q', Wire::cstr('SELECT count(*) FROM t WHERE a = ' . ($row + 1)));
     poll_until(sub { grep { $_->{state} eq 'waiting' } $t->console('SHOW CLIENTS') });

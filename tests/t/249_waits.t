@@ -259,11 +259,11 @@ my %cases  = (
         settings => { $c->relayed }, obstacle => \&outdate_catalog, enter => \&lose_answered_read, cancel => 'ignored',
         shown    => qr/^waiting/, limit => [ failover => 'client_hold' ], late => '08007' },
     OWN_REPLICA => {
-        client => sub { on_replica('BEGIN READ ONLY') }, obstacle => \&leave_replica_behind, settings => { routing => { freshness_wait => undef } },
-        enter  => $READ, shown => qr/^read recent-write$/, limit => [ routing => 'read_only_wait' ], late => 'ok' },
+        client => sub { on_replica('SET tanist.route = replica', 'BEGIN READ ONLY') }, obstacle => \&leave_replica_behind,
+        enter  => $READ, shown => qr/^read recent-write$/, limit => [ failover => 'client_hold' ], late => '40001' },
     STANDINS => {
-        obstacle => sub { push @others, on_replica('BEGIN READ ONLY'); freeze('pg2') },
-        enter    => 'TRUNCATE gate', shown => qr/^read$/, limit => [ routing => 'table_lock_wait' ], late => 'ok',
+        obstacle => sub { push @others, on_replica('BEGIN READ ONLY ISOLATION LEVEL REPEATABLE READ'); freeze('pg2') },
+        enter    => 'TRUNCATE gate', shown => qr/^read table-lock$/, limit => [ routing => 'table_lock_wait' ], late => 'ok',
         seconds  => 2, logs => qr/within table_lock_wait/ },
     UNCONFIRMED => {
         client => \&on_replica, obstacle => \&stop_samples,

@@ -185,7 +185,7 @@ sub blocked_ok
 subtest 'a read that waits for a lock holds up nobody' => sub {
     # A follower runs twice if the reads ahead of it are slow. So a transaction keeps the pool busy, and client 2 sends first.
     my $busy = $t->wire;
-    $busy->query($_) for 'BEGIN READ ONLY', 'SELECT 1';
+    $busy->query($_) for 'BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY', 'SELECT 1';
     blocked_ok(
         \@w,
         sub {

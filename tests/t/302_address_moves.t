@@ -16,6 +16,7 @@ $c->sql('pg1', q(CREATE FUNCTION here() RETURNS int LANGUAGE sql STABLE AS 'SELE
 Load->prepare($c);
 my %port = map { $_ => $c->node($_)->port } $c->names;
 my %name = reverse %port;
+my $SNAPSHOT = 'ISOLATION LEVEL REPEATABLE READ, READ ONLY';
 
 # Without slots and receiver_timeout to manage, tanist has no connection for actions before the address moves.
 sub start_tanist
@@ -42,15 +43,15 @@ sub begin
 subtest 'a load balancer in front of two replicas' => sub {
     my %relays = (rw => Relay->new(port => $port{pg1}), ro => Relay->new(port => $port{pg2}));
     my $t = start_tanist('follow', %relays);
-    poll_until(sub { (begin($t, 'READ ONLY'))[1] eq 'pg2' });
+    poll_until(sub { (begin($t, $SNAPSHOT))[1] eq 'pg2' });
     $relays{ro}->set(to => "$port{pg3},$port{pg2}");
-    my @open = map { [ begin($t, 'READ ONLY') ] } 1 .. 6;
+    my @open = map { [ begin($t, $SNAPSHOT) ] } 1 .. 6;
     is(join(' ', grep { $_ eq 'pg3' } map { $_->[1] } @open), '', 'the replica that is not observed gets no reads');
     cmp_ok(scalar(grep { $_->[1] eq 'pg2' } @open), '>', 2, 'new connections reach the observed one');
     is(scalar $t->events('node.moved', 0), 0, 'the node stays with its server');
 
     $relays{ro}->set(to => $port{pg3});
-    eventually_ok(sub { push @open, [ begin($t, 'READ ONLY') ]; shift @open if @open > 15; $open[-1][1] eq 'pg3' },
+    eventually_ok(sub { push @open, [ begin($t, $SNAPSHOT) ]; shift @open if @open > 15; $open[-1][1] eq 'pg3' },
         'the node moves when its server is out of the balancer');
     $t->stop(signal => 'INT');
 };

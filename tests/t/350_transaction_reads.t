@@ -20,9 +20,6 @@ CREATE ROLE tenant;
 GRANT tenant TO app;
 GRANT ALL ON t TO PUBLIC;
 CREATE FUNCTION here() RETURNS int LANGUAGE sql STABLE AS 'SELECT inet_server_port()';
--- The classifier cannot see which setting it reads.
-CREATE FUNCTION setting(name text) RETURNS text LANGUAGE plpgsql STABLE
-    AS $$ DECLARE r text; BEGIN EXECUTE format('SELECT current_' || 'setting(%L)', name) INTO r; RETURN r; END $$;
 CREATE VIEW began AS SELECT now() AS at;
 CREATE VIEW began_nested AS SELECT at FROM began;
 CREATE VIEW began_keyword AS SELECT CURRENT_TIMESTAMP AS at;
@@ -40,12 +37,13 @@ my $t = Tanist->new(
     cluster  => $c,
     settings => {
         tanist   => { workers => 1 },
-        routing  => { transaction_reads => 'replica', read_functions => 'setting', max_lag => 'off', max_lag_bytes => 0, freshness_wait => '30s' },
+        routing  => { transaction_reads => 'replica', max_lag => 'off', max_lag_bytes => 0, freshness_wait => '30s' },
         failover => { mode => 'manual' },
     });
 $t->start;
 my %role_at = ($c->node('pg1')->port => 'primary', $c->node('pg2')->port => 'replica');
 my $sync    = Wire::sync();
+my $HOUR    = q(date_part('hour', timestamptz '2000-01-01Z'));
 
 # The last row of a result has the port of its node first.
 sub node_of
@@ -69,7 +67,7 @@ sub unnamed { my ($sql, $limit) = @_; return Wire::parse('', $sql) . Wire::bind(
 sub freshness_wait
 {
     my ($value) = @_;
-    $t->set('routing', freshness_wait => $value, read_only_wait => $value);
+    $t->set('routing', freshness_wait => $value);
     $t->reload;
     return;
 }
@@ -82,7 +80,7 @@ subtest 'BEGIN by the extended protocol' => sub {
     is_deeply($w->extended('BEGIN')->{tags}, ['BEGIN'], 'alone, as psycopg 3 sends it');
     is(node_of($w->extended('SELECT here()')), 'replica', 'the read is on the replica');
     $w->extended('INSERT INTO t VALUES (1)');
-    is(at($w), 'primary', 'the write moves it');
+    is(at($w), 'primary', 'the write ends that');
     $w->extended('ROLLBACK');
 
     is(node_of(batch($w, unnamed('BEGIN'), unnamed('SELECT here()'))), 'replica', 'with the first read, as JDBC sends it');
@@ -99,9 +97,9 @@ subtest 'BEGIN by the extended protocol' => sub {
     $w->extended('COMMIT');
 
     batch($w, Wire::parse('begin', 'BEGIN'));
-    for my $node (qw(primary replica)) {
+    for my $use (qw(first second)) {
         batch($w, Wire::bind('', 'begin'), Wire::execute(''));
-        is(at($w), $node, "a named BEGIN, at its first use and at its second: $node");
+        is(at($w), 'replica', "a named BEGIN, at its $use use");
         run($w, 'COMMIT');
     }
 };
@@ -114,8 +112,8 @@ subtest 'every read is as fresh as the level demands' => sub {
                 my $l    = run($t->wire, "SET tanist.consistency = $level");
                 freshness_wait('30s');
                 eventually_ok(sub { at($l) eq 'replica' }, "$name: the session reads on the replica");
-                run($l, $begin, q(SET LOCAL work_mem = '7MB'), 'SAVEPOINT a');
-                my $count = 'SELECT here(), count(*), setting($$work_mem$$) FROM t';
+                run($l, $begin, q(SET LOCAL timezone = 'Asia/Tokyo'), 'SAVEPOINT a');
+                my $count = "SELECT here(), count(*), $HOUR FROM t";
                 my $first = $l->query($count);
                 is(node_of($first), 'replica', 'so does its transaction');
                 if ($flushes) {
@@ -128,7 +126,7 @@ subtest 'every read is as fresh as the level demands' => sub {
                 run($writer, 'INSERT INTO t VALUES (2)');
                 my $next = batch($l, unnamed($count));
                 is_deeply([ node_of($next), @{ $next->{rows}[0] }[ 1, 2 ] ],
-                    [ 'primary', $first->{rows}[0][1] + 1, '7MB' ],
+                    [ 'primary', $first->{rows}[0][1] + 1, 9 ],
                     'the next read sees a commit that the replica lacks, under the same settings');
                 is($l->query('ROLLBACK TO a')->{error}, undef, 'the savepoint is there');
                 run($l, 'COMMIT')->terminate;
@@ -151,8 +149,6 @@ subtest 'level acknowledged looks at the tables of each read' => sub {
     eventually_ok(sub { at($l) eq 'replica' }, 'the session reads on the replica');
     my $snapshot = run($t->wire, 'SET tanist.consistency = acknowledged', 'BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY', q(SET LOCAL work_mem = '7MB'));
     run($l, 'BEGIN', 'SELECT count(*) FROM t');
-    # An unexecuted Bind keeps the connection. A new one could not be checked within 10 ms.
-    batch($l, Wire::parse('', 'SELECT 1'), Wire::bind('', ''));
     freshness_wait('10ms');
     $c->pause_replay('pg2');
     run($writer, 'INSERT INTO t VALUES (4)');
@@ -235,20 +231,19 @@ subtest 'kinds that always write' => sub {
 };
 
 subtest 'an idle transaction does not stall the replica' => sub {
-    run($w, 'BEGIN', q(SET LOCAL work_mem = '7MB'));
+    run($w, 'BEGIN', q(SET LOCAL timezone = 'Asia/Tokyo'));
     is(node_of($w->query('SELECT here(), count(*) FROM altered')), 'replica', 'it has read a table there');
     $c->sql('pg1', 'ALTER TABLE altered ADD b int', 'app');
     eventually_ok(sub { $c->sql('pg2', q(SELECT count(*) FROM pg_attribute WHERE attrelid = 'altered'::regclass AND attname = 'b'), 'app') },
         'a change of that table is replayed');
-    my $r = $w->query('SELECT here(), setting($$work_mem$$)');
-    is_deeply([ node_of($r), $r->{rows}[0][1] ], [qw(replica 7MB)], 'the transaction goes on');
+    $t->wait_current;
+    my $r = $w->query("SELECT here(), $HOUR");
+    is_deeply([ node_of($r), $r->{rows}[0][1] ], [qw(replica 9)], 'the transaction goes on');
     is_deeply($w->query('COMMIT')->{tags}, ['COMMIT'], 'and commits');
 };
 
 subtest 'its replica is promoted' => sub {
     is(at(run($w, 'BEGIN')), 'replica', 'a transaction has read');
-    # An unexecuted Bind keeps the connection, however long the switchover takes.
-    batch($w, Wire::parse('', 'SELECT 1'), Wire::bind('', ''));
     $t->console('SWITCHOVER TO pg2');
     is_deeply($w->query('INSERT INTO t VALUES (9)')->{tags}, ['INSERT 0 1'], 'it can write afterwards');
     run($w, 'COMMIT');

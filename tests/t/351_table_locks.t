@@ -28,6 +28,7 @@ CREATE TABLE part PARTITION OF parent DEFAULT;
 CREATE TABLE "odd$$'" (a int, b int);
 CREATE SCHEMA one CREATE TABLE same (a int, b int);
 CREATE SCHEMA two CREATE TABLE same (a int, b int);
+CREATE FUNCTION counted() RETURNS bigint LANGUAGE plpgsql STABLE AS 'BEGIN RETURN (SELECT count(*) FROM other); END';
 RESET ROLE;
 CREATE TABLE partly (a int, secret int);
 GRANT SELECT (a) ON partly TO app;
@@ -63,10 +64,10 @@ sub lock_is_awaited
     return eventually_ok(sub { $monitor->value('SELECT count(*) FROM pg_locks WHERE NOT granted') }, $what);
 }
 
-sub change_sleeps
+sub change_is_held
 {
     my ($what) = @_;
-    return eventually_ok(sub { $monitor->value(q(SELECT count(*) FROM pg_stat_activity WHERE query ~ 'table_lock[_]wait')) }, $what);
+    return eventually_ok(sub { grep { $_->{waits_for} eq 'table-lock' } $t->console('SHOW CLIENTS') }, $what);
 }
 
 # The number of idle transactions that hold the relation on the primary.
@@ -133,7 +134,7 @@ subtest 'what does not wait' => sub {
     is(sqlstate($changer->query('ALTER TABLE other ADD b int')), 'none', 'a change of another table');
     is(sqlstate($changer->query('BEGIN; LOCK one.same IN EXCLUSIVE MODE; COMMIT')), 'none', 'a weaker lock');
     is(sqlstate($changer->query('TRUNCATE two.same')), 'none', 'a table of the same name in another schema');
-    eventually_ok(sub { holders_of('one.same') == 1 }, 'though the reader has moved for it');
+    eventually_ok(sub { holders_of('one.same') == 1 }, 'though the reader has taken its lock for it');
     $reader->terminate;
 
     $reader = reader_of('kept');
@@ -177,16 +178,16 @@ subtest 'deadlocks' => sub {
     $_->value('ROLLBACK') for @readers;
 };
 
-subtest 'a reader that cannot move' => sub {
-    my $bound_reader = sub {
+subtest 'a reader without a backend that is busy' => sub {
+    my $busy_reader = sub {
         my $w = reader_of('kept');
-        $w->send_raw(Wire::parse('', 'SELECT 1') . Wire::bind('', '') . Wire::flush());
-        $w->read_until('2');
+        $w->send_raw(query_message('SELECT /* tanist: replica */ pg_sleep(600)'));
+        poll_until(sub { $c->sql('pg2', q(SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep')) });
         return $w;
     };
-    my $reader = $bound_reader->();
+    my $reader = $busy_reader->();
     $changer->send_raw(query_message('DROP TABLE kept'));
-    change_sleeps('a DROP TABLE waits in tanist');
+    change_is_held('a DROP TABLE waits in tanist');
     my $late = $t->wire;
     $late->value('BEGIN');
     isnt($late->value('SELECT here(), count(*) FROM kept'), $replica, 'a later transaction reads the table on the primary');
@@ -197,19 +198,30 @@ subtest 'a reader that cannot move' => sub {
     $changer->send_raw(query_message('ALTER TABLE kept ADD d int'));
     $reader->close;
     is(sqlstate($changer->result), 'none', 'a reader that disconnects is not waited for');
+    poll_until(sub { !$c->sql('pg2', q(SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep')) });
 
-    $reader = $bound_reader->();
-    table_lock_wait('50ms');
+    $reader = $busy_reader->();
+    table_lock_wait('500ms');
     is(sqlstate($changer->query('ALTER TABLE kept ADD e int')), 'none', 'table_lock_wait ends the wait');
     table_lock_wait('1h');
     is(sqlstate($changer->query('ALTER TABLE kept ADD f int')), 'none', 'and the same transaction is not waited for again');
     $reader->close;
 };
 
-subtest 'the move of an idle reader waits for a connection' => sub {
+subtest 'a reader with a backend' => sub {
+    $t->wait_current;
+    my $reader = reader_of('counted()', 'SET TRANSACTION READ ONLY');
+    $reader->send_raw(query_message('SELECT /* tanist: replica */ pg_sleep(600)'));
+    $changer->send_raw(query_message('TRUNCATE other'));
+    lock_is_awaited('locks the table of a function while its next read runs on the replica');
+    $reader->close;
+    is(sqlstate($changer->result), 'none', 'and the change follows its end');
+};
+
+subtest 'the BEGIN of an idle reader waits for a connection' => sub {
     my $reader = reader_of('kept');
     $changer->value('BEGIN; INSERT INTO other VALUES (4)');
-    $t->set('pool *', pool_size => 1, reserve_pool_size => 0, query_wait_timeout => 0, query_wait_notify => '1ms');
+    $t->set('tanist', max_db_connections => 1)->set('pool *', query_wait_timeout => 0, query_wait_notify => '1ms');
     $t->reload;
     $t->console('RECONNECT');    # closes the idle connections
     $changer->send_raw(query_message('TRUNCATE kept'));
@@ -217,11 +229,11 @@ subtest 'the move of an idle reader waits for a connection' => sub {
     is($reader->query('COMMIT')->{types}, 'CZ', 'its COMMIT is answered, and nothing else is sent');
     is(sqlstate($changer->result), 'none', 'then the change is made');
     $changer->value('COMMIT');
-    $t->set('pool *', pool_size => 20, map { $_ => undef } qw(reserve_pool_size query_wait_timeout query_wait_notify));
+    $t->set('tanist', max_db_connections => undef)->set('pool *', map { $_ => undef } qw(query_wait_timeout query_wait_notify));
     $t->reload;
 };
 
-subtest 'the move of an idle reader fails' => sub {
+subtest 'the BEGIN of an idle reader fails' => sub {
     $c->sql('pg1', 'CREATE ROLE gone; GRANT gone TO app; GRANT SELECT ON kept TO gone', 'app');
     my $reader = reader_of('kept', 'SET LOCAL ROLE gone');
     $c->sql('pg1', 'REVOKE gone FROM app', 'app');
@@ -234,7 +246,7 @@ subtest 'the move of an idle reader fails' => sub {
 subtest 'a role without PL/pgSQL' => sub {
     $c->sql('pg1', 'REVOKE USAGE ON LANGUAGE plpgsql FROM PUBLIC', 'app');
     my $reader = reader_of('kept');
-    is(sqlstate($reader->query('INSERT INTO kept VALUES (4)')), 'none', 'its transaction moves without the locks');
+    is(sqlstate($reader->query('INSERT INTO kept VALUES (4)')), 'none', 'its transaction goes on without the locks');
     $reader->value('COMMIT');
 };
 

@@ -121,7 +121,7 @@ subtest 'how the wait ends' => sub {
     is(scalar @{ $late->result->{rows}[0] }, 3, 'a later read has queued behind the DDL');
 };
 
-subtest 'a report that moves to the primary' => sub {
+subtest 'a report that goes on on the primary' => sub {
     my $report = report_on('t', 'READ COMMITTED');
     send_query($ddl, 'SELECT 1; LOCK t');
     await_waiters($direct, 1);

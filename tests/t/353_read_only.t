@@ -1,4 +1,5 @@
-# A READ ONLY transaction keeps its replica and its now(), and the session's time limits hold wherever a transaction is.
+# A READ ONLY transaction at READ COMMITTED lives on the primary from its BEGIN, and lends its reads to the replicas.
+# 214_transaction_node.t compares many more answers with those of a direct connection.
 use strict;
 use warnings;
 use FindBin;
@@ -6,172 +7,185 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Wire;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok poll_until);
 use Test::More;
 
+local $ENV{TANIST_CHECK_LABELS} = 1;
 my $IDLE = 'idle_in_transaction_session_timeout';
 my $c    = TanistCluster->new(replicas => 1);
 $c->sql('pg1', <<'SQL', 'app');
 CREATE TABLE t (a int);
-CREATE TABLE locked (a int);
+CREATE TABLE ten AS SELECT generate_series(1, 10) AS a;
+CREATE UNLOGGED TABLE cache (a int);
 CREATE FUNCTION here() RETURNS int LANGUAGE sql STABLE AS 'SELECT inet_server_port()';
 CREATE FUNCTION began() RETURNS timestamptz LANGUAGE plpgsql AS 'BEGIN RETURN now(); END';
 CREATE FUNCTION total() RETURNS bigint LANGUAGE sql AS 'SELECT count(*) FROM t';
 CREATE FUNCTION announce() RETURNS void LANGUAGE sql AS 'NOTIFY news';
-CREATE FUNCTION dynamic() RETURNS void LANGUAGE plpgsql AS $$BEGIN EXECUTE 'SELECT 1'; END$$;
+CREATE FUNCTION set_tenant(t text) RETURNS text LANGUAGE sql AS $$SELECT set_config('app.tenant', t, true)$$;
+CREATE ROLE tenant;
+GRANT tenant TO app;
+CREATE TABLE tenants AS VALUES ('a'), ('b');
+ALTER TABLE tenants ENABLE ROW LEVEL SECURITY;
+CREATE POLICY own ON tenants USING (column1 = current_setting('app.tenant', true));
 GRANT CREATE ON SCHEMA public TO app;
-DO $$ BEGIN FOR i IN 0..7 LOOP EXECUTE format('CREATE ROLE u%s LOGIN PASSWORD ''u%s-secret''', i, i); END LOOP; END $$;
-ALTER ROLE u6 SET idle_in_transaction_session_timeout = '300ms';
-GRANT ALL ON t, locked TO PUBLIC;
+DO $$ BEGIN FOR i IN 0..2 LOOP EXECUTE format('CREATE ROLE u%s LOGIN PASSWORD ''u%s-secret''', i, i); END LOOP; END $$;
+ALTER ROLE u1 SET idle_in_transaction_session_timeout = '300ms';
+GRANT ALL ON t, ten, cache, tenants TO PUBLIC;
 SQL
-$c->wait_catchup;
-# The test pauses replay, and decides itself when a wait ends.
-my $t = Tanist->new(cluster => $c, settings => { routing => { read_only_wait => '1h', max_lag => 'off', freshness_wait => '30s' } });
+# The test pauses replay, and decides itself when a read waits for it.
+my $t = Tanist->new(cluster => $c, settings => { routing => { max_lag => 'off', freshness_wait => '30s' }, failover => { mode => 'manual' } });
 $t->start;
-my $replica = $c->node('pg2')->port;
-my $writer  = $t->wire;
-my $COUNT   = 'SELECT count(*) FROM t';
+$t->wait_current;
+my ($primary, $replica) = map { $c->node($_)->port } qw(pg1 pg2);
+my $writer = $t->wire;
+my $COUNT  = 'SELECT count(*) FROM t';
+my $SYNC   = Wire::sync();
 
 sub run { my ($w, @texts) = @_; $w->value($_) for @texts; return $w }
-sub unnamed { my ($sql) = @_; return Wire::parse('', $sql) . Wire::bind('', '') . Wire::execute('') }
-sub configure { my (@setting) = @_; $t->set(@setting); $t->reload; return }
+sub unnamed { my ($sql, $limit) = @_; return Wire::parse('', $sql) . Wire::bind('', '') . Wire::execute('', $limit) }
+sub batch { my ($w, @messages) = @_; $w->send_raw(join '', @messages, $SYNC); return $w->result }
+sub configure { my (@setting) = @_; $t->set(@setting)->reload; $t->console('SHOW POOLS'); return }
+sub at { my ($w) = @_; return $w->value('SELECT here(), count(*) FROM t') }
+sub sqlstate { my ($result) = @_; return $result->{error} ? $result->{error}{C} : 'none' }
+sub sleeps { return poll_until(sub { $c->sql('pg2', q(SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep')) }) }
 
-# Begins a transaction on the replica, and returns the time of its first query.
+# Begins a transaction that has read on the replica.
 sub begin
 {
     my ($w, $begin) = @_;
-    my $row;
-    poll_until(
-        sub {
-            $row = run($w, 'ROLLBACK', $begin // 'BEGIN READ ONLY')->query('SELECT here(), statement_timestamp(), count(*) FROM t')->{rows}[0];
-            $row->[0] == $replica;
-        }) or die "no transaction begins on the replica\n";
-    return $row->[1];
+    poll_until(sub { at(run($w, 'ROLLBACK', $begin // 'BEGIN READ ONLY')) == $replica }) or die "no read runs on the replica\n";
+    return $w;
 }
 
-# Commits a row that the replica lacks, and returns the number of rows.
-sub outdate
-{
-    $c->pause_replay('pg2');
-    return $writer->value("INSERT INTO t VALUES (1) RETURNING ($COUNT) + 1");
-}
-
-sub send_and_wait
-{
-    my ($w, $bytes) = @_;
-    $w->send_raw($bytes);
-    return ok(poll_until(sub { grep { $_->{state} eq 'waiting' } $t->console('SHOW CLIENTS') }), 'the read waits');
-}
-
-# Runs a query that ends with a Flush, so that its batch stays open.
-sub open_batch { my ($w) = @_; $w->send_raw(unnamed('SELECT 1') . Wire::flush()); $w->read_until('C'); return }
-
-subtest 'one now()' => sub {
+subtest 'now() is the time of BEGIN' => sub {
     for my $level (qw(eventual session acknowledged bounded global)) {
-        my $w     = run($t->wire, "SET tanist.consistency = $level");
-        my $first = begin($w);
-        run($writer, 'INSERT INTO t VALUES (1)');
+        my $w     = run(begin(run($t->wire, "SET tanist.consistency = $level")), 'COMMIT', 'BEGIN READ ONLY');
+        my $later = $writer->value('INSERT INTO t VALUES (1) RETURNING now()');
         run($w, $COUNT, 'SELECT pg_sleep(0), random(), clock_timestamp()', 'SHOW timezone');
         my $now = $w->extended('SELECT $1::timestamptz', 'now')->{rows}[0][0];
-        is($writer->value("SELECT '$now'::timestamptz <= '$first'"), 't', "$level: not later than the first query");
+        is($writer->value("SELECT '$now'::timestamptz <= '$later'"), 't', $level);
         is($w->value("SELECT $_"), $now, $_) for 'now()', 'CURRENT_TIMESTAMP', q('now'::timestamptz), 'began()';
-        is($w->value('SELECT here()'), $replica, 'on the replica');
-        run($w, 'COMMIT')->terminate;
+        is(at($w), $replica, 'the next read is lent again');
+        is(run($w, 'COMMIT')->value('SHOW tanist.node'), 'pg2', 'tanist.node names its replica');
+        $w->terminate;
     }
+    my $w = run(begin($t->wire), 'COMMIT');
+    my ($port, $read_at) = @{ batch($w, unnamed('BEGIN READ ONLY'), unnamed('SELECT here(), statement_timestamp()'))->{rows}[0] };
+    is($port, $replica, 'a read in one batch with the BEGIN is lent');
+    is($w->value("SELECT now() <= '$read_at'"), 't', 'after the BEGIN');
+    is($c->sql('pg2', q(SELECT count(*) FROM pg_stat_activity WHERE usename = 'app' AND state <> 'idle')), 0, 'the replica holds nothing');
+    $w->terminate;
 };
 
-subtest 'ordinary statements are not refused' => sub {
+subtest 'nothing is refused' => sub {
     my $w = $t->wire;
-    my @ordinary = ('SHOW work_mem', q(SET work_mem = '7MB'), 'SELECT total()', q(SELECT current_setting('server_version_num')),
-        q(SELECT set_config('app.a', (SELECT 'b'), true)), 'DECLARE c CURSOR FOR TABLE t; FETCH c', 'RESET work_mem');
-    for my $ddl ('SELECT 1', 'CREATE OR REPLACE VIEW v AS TABLE locked') {
-        for my $text (@ordinary) {
-            my $first = begin($w);
-            run($writer, $ddl, 'INSERT INTO t VALUES (1)');
-            is_deeply(run($w, $text)->query("SELECT now() <= '$first', total()")->{rows}, [ [ 't', $writer->value($COUNT) ] ], "$text, beside $ddl");
-        }
+    my %next_read = (
+        (map { $_ => $replica } 'SHOW work_mem', 'SHOW port', 'SELECT total()', 'TABLE cache', 'DECLARE c CURSOR FOR TABLE t', 'SAVEPOINT a',
+            'SELECT announce()'),
+        (map { $_ => $primary } q(SET work_mem = '7MB'), 'RESET work_mem', q(SELECT set_tenant('a')), q(SELECT set_config('role', (SELECT 'app'), true)),
+            'SELECT pg_advisory_xact_lock(1)', 'LOCK t IN SHARE MODE'));
+    for my $text (sort keys %next_read) {
+        my $now = begin($w)->value('SELECT now()');
+        is(run($w, $text)->value('SELECT now()'), $now, $text);
+        is(at($w), $next_read{$text}, 'and the node of the next read');
     }
-    for my $text ('SELECT announce()', 'SELECT dynamic()', 'SHOW port') {
-        begin($w);
-        isnt(run($w, $text)->value('SELECT here()'), $replica, "$text moves the transaction");
-    }
-    begin($w);
-    run($w, q(SET work_mem = '9MB'), 'COMMIT AND CHAIN', 'SELECT total()', 'COMMIT');
+    run(begin($w), q(SET work_mem = '9MB'), 'COMMIT AND CHAIN', 'SELECT total()', 'COMMIT');
     is($w->value('SHOW work_mem'), '9MB', 'a SET outlasts a chain');
 };
 
-subtest 'a later read waits for the replica' => sub {
-    for my $setting ('consistency = acknowledged', 'consistency = global', 'route = replica') {
-        for my $amid (0, 1) {
-            my $w     = run($t->wire, "SET tanist.$setting");
-            my $first = begin($w);
-            open_batch($w) if $amid;
-            my $rows = outdate();
-            send_and_wait($w, unnamed($COUNT) . Wire::sync());
-            $c->resume_replay('pg2');
-            is($w->result->{rows}[0][0], $rows, "$setting, behind a Flush $amid: it sees the commit");
-            is($w->value("SELECT now() <= '$first'"), 't', 'and keeps its now()');
-            run($w, 'COMMIT')->terminate;
+subtest 'a read that finds no fresh replica' => sub {
+    my $w   = run(begin($t->wire), q(SET LOCAL timezone = 'Asia/Tokyo'));
+    my $now = $w->value('SELECT now()');
+    configure('routing', freshness_wait => '1ms');
+    $c->pause_replay('pg2');
+    my $rows = $writer->value("INSERT INTO t VALUES (1) RETURNING ($COUNT) + 1");
+    is_deeply($w->query('SELECT here(), count(*) FROM t')->{rows}, [ [ $primary, $rows ] ], 'runs on the primary');
+    $c->resume_replay('pg2');
+    configure('routing', freshness_wait => '30s');
+    is_deeply($w->query(q(SELECT here(), count(*), timestamptz '2000-01-01Z' FROM t))->{rows}, [ [ $replica, $rows, '2000-01-01 09:00:00+09' ] ],
+        'and the next one is lent');
+    is($w->value('SELECT now()'), $now, 'now() has stayed');
+    $w->terminate;
+};
+
+subtest 'an error fails the transaction on the primary' => sub {
+    my $w    = run(begin($t->wire), 'SAVEPOINT a');
+    my $slow = Wire::message('Q', Wire::cstr('SELECT /* tanist: replica */ pg_sleep(600) FROM ten'));
+    my %ways = (
+        '22012 at once'         => sub { $w->query('SELECT 1 / (a - 1) FROM ten') },
+        '22012 after many rows' => sub { $w->query(q(SELECT repeat('x', 100000), 1 / (a - 10) FROM ten)) },
+        '57014 by a cancel'     => sub { $w->send_raw($slow); sleeps(); $w->cancel; $w->result },
+        '57014 by a timeout'    => sub { run($w, 'SET LOCAL statement_timeout = 200')->send_raw($slow); $w->result },
+        '57014 with a row limit' => sub { batch(run($w, 'SET LOCAL statement_timeout = 200'), unnamed('SELECT /* tanist: replica */ pg_sleep(600)', 1)) });
+    for my $way (sort keys %ways) {
+        is(sqlstate($ways{$way}->()) . $w->{status}, substr($way, 0, 5) . 'E', $way);
+        is(sqlstate($w->query($COUNT)), '25P02', 'it stays failed');
+        is(at(run($w, 'ROLLBACK TO a')), $replica, 'up to its savepoint');
+    }
+    $w->terminate;
+};
+
+subtest 'local settings go along' => sub {
+    my $w    = $t->wire;
+    my $read = q(SELECT here(), current_user, (SELECT string_agg(column1, ',') FROM tenants));
+    my %ways = (
+        'SET LOCAL'     => sub { run($w, q(SET LOCAL app.tenant = 'b'; SET LOCAL ROLE tenant)) },
+        'several calls' => sub { $w->extended(q(SELECT set_config($1, $2, true), set_config('role', $3, true)), 'app.tenant', 'b', 'tenant') },
+        'a joined name' => sub { $w->extended(q(SELECT set_config('app.' || $1, $2, true), set_config('role', 'tenant', true)), 'tenant', 'b') },
+        'names in JSON' => sub { $w->extended('SELECT set_config(el->>0, el->>1, true) FROM json_array_elements($1::json) el', '[["app.tenant","b"],["role","tenant"]]') },
+        'a row limit'   => sub { batch($w, unnamed(q(SELECT set_config('app.tenant', 'b', true), set_config('role', 'tenant', true)), 1)) },
+        'a savepoint'   => sub { run($w, 'SET LOCAL ROLE tenant', q(SET LOCAL app.tenant = 'b'), 'SAVEPOINT a', q(SET LOCAL app.tenant = 'a'), 'ROLLBACK TO a') });
+    for my $way (sort keys %ways) {
+        begin($w);
+        $ways{$way}->();
+        is_deeply($w->$_($read)->{rows}, [ [ $replica, 'tenant', 'b' ] ], "$way, $_") for qw(query extended);
+        is_deeply(run($w, 'COMMIT')->query($read)->{rows}, [ [ $replica, 'app', undef ] ], 'and they end with it');
+    }
+};
+
+sub answers { my ($w, @batches) = @_; return [ map { @{ batch($w, $_) }{qw(types rows names tags status)} } @batches ] }
+
+subtest 'a row limit' => sub {
+    my $direct = Wire->connect(port => $primary, database => 'app', user => 'app', password => 'app-secret');
+    my $w      = $t->wire;
+    my $kind   = 0;
+    for my $portal ('', 'p') {
+        for my $case ([ 3, 5, 'pg2' ], [ 3, 3, 'pg2' ], [ 0, 1, 'pg2' ], [ 10, 3, 'pg1' ]) {
+            my ($rows, $limit, $node) = @$case;
+            my $open = Wire::parse('', 'SELECT a AS kind' . ++$kind . ' FROM ten WHERE a <= $1 ORDER BY a') . Wire::bind($portal, '', $rows);
+            my @more = (Wire::describe('P', $portal), Wire::execute($portal, 4), Wire::execute($portal), $portal ? Wire::bind($portal, '', 1) : ());
+            run($_, 'ROLLBACK', 'BEGIN READ ONLY') for $w, $direct;
+            is_deeply(batch($w, $open, Wire::execute($portal, $limit)), batch($direct, $open, Wire::execute($portal, $limit)),
+                "$rows rows, a limit of $limit, portal '$portal'");
+            is($w->value('SHOW tanist.node'), $node, "on $node") if $portal;
+            is_deeply(answers($w, @more), answers($direct, @more), 'the portal can be described and executed');
         }
     }
+    my $fetch = sub { Wire::parse('', 'SELECT here() FROM ten LIMIT 2') . Wire::bind($_[0], '') . Wire::execute($_[0], 50) };
+    run($w, 'ROLLBACK', 'BEGIN READ ONLY');
+    batch($w, $fetch->('C_1'));
+    my $r = batch($w, Wire::close_message('P', 'C_1'), $fetch->('C_2'));
+    is_deeply([ $r->{types}, $r->{rows}[0][0] ], [ '312DDCZ', $replica ], 'a read behind the Close of the last portal is lent, as pgJDBC sends it');
+    is(sqlstate(batch($w, Wire::execute('C_1'))), '34000', 'which is gone');
+    $_->terminate for $w, $direct;
 };
 
-subtest 'the end of a wait' => sub {
-    my ($w, $amid, $gone) = map { $t->wire } 1 .. 3;
-    begin($_) for $w, $amid, $gone;
-    run($w, 'SAVEPOINT a');
-    open_batch($amid);
-    my $rows = outdate();
-    for my $l ($w, $amid) {
-        send_and_wait($l, unnamed($COUNT) . Wire::sync());
-        $l->cancel;
-        is($l->result->{error}{C}, '57014', 'a cancel request');
-        is($l->{status},           'E',     'fails the transaction');
-    }
-    send_and_wait($gone, unnamed($COUNT) . Wire::sync());
-    $gone->terminate;
-    configure('routing', read_only_wait => '50ms', freshness_wait => '1ms');
-    configure('failover', client_hold => '200ms');
-    like(run($w, 'ROLLBACK TO a')->query('SELECT now(), count(*) FROM t')->{error}{M}, qr/not replayed in time/, 'client_hold, for a read that cannot move');
-    is(run($w, 'ROLLBACK TO a')->value($COUNT), $rows, 'read_only_wait, for one that can');
-    run($_, 'ROLLBACK')->terminate for $w, $amid;
-    $c->resume_replay('pg2');
-    configure('routing', read_only_wait => '1h', freshness_wait => '30s');
-    configure('failover', client_hold => undef);
-};
+subtest 'connections' => sub {
+    configure('pool *', pool_size => 1, reserve_pool_size => 0);
+    $t->console('RECONNECT');
+    my @open = map { begin($t->wire) } 1 .. 5;
+    is(sqlstate($writer->query('INSERT INTO t VALUES (1)')), 'none', 'open transactions take no place in pool_size');
+    is(sqlstate($_->query('SELECT now()')), 'none', 'and each has its now()') for @open;
+    $_->terminate for @open;
 
-subtest 'no later now() after a move' => sub {
-    my $move = 'SELECT pg_advisory_xact_lock(1)';
-    my @asks = (
-        sub { run($_[0], $move)->query('SELECT now()') },
-        sub { run($_[0], $move)->query('SELECT began()') },
-        sub { run($_[0], $move)->extended('SELECT $1::timestamptz', 'now') },
-        sub { open_batch(run($_[0], $move)); $_[0]->extended('SELECT now()') },
-        sub { $_[0]->query("$move, now()") });
-    for my $i (0 .. $#asks) {
-        my $w = $t->wire('app', user => "u$i");
-        begin($w);
-        is($asks[$i]->($w)->{error}{C}, '40001', "way $i is refused");
-        is($asks[$i]->(run($w, 'ROLLBACK', 'BEGIN READ ONLY', $COUNT))->{error}, undef, 'and its retry succeeds');
-        run($w, 'COMMIT')->terminate;
-    }
-    my $w = $t->wire;
-    begin($w);
-    run($w, $move);
-    is($writer->query('BEGIN; LOCK t NOWAIT')->{error}{C}, '55P03', 'the lock on its table has moved along');
-    run($writer, 'ROLLBACK');
-    is(run($w, 'COMMIT AND CHAIN')->query('SELECT now()')->{error}, undef, 'the next transaction has its own now()');
-    run($w, 'COMMIT')->terminate;
-};
-
-subtest 'lock_timeout' => sub {
-    my $w = $t->wire;
-    begin($w);
-    run($writer, 'BEGIN', 'LOCK locked', 'SELECT pg_current_xact_id()');
-    $c->sql('pg1', 'INSERT INTO t VALUES (1)', 'app');
-    $c->wait_catchup;
-    is(run($w, q(SET LOCAL lock_timeout = '50ms'))->query('TABLE locked')->{error}{C}, '55P03', 'ends a read on the replica');
-    run($_, 'ROLLBACK') for $w, $writer;
+    $t->set('pool *', pool_size => undef, reserve_pool_size => undef);
+    configure('tanist', max_db_connections => 3);
+    $t->console('RECONNECT');
+    @open = map { run($t->wire, 'BEGIN READ ONLY', $COUNT) } 1 .. 8;
+    is(sqlstate($writer->query('INSERT INTO t VALUES (1)')), 'none', 'more of them than max_db_connections block no write');
+    is(sqlstate($_->query("$COUNT; COMMIT")), 'none', 'and go on') for @open;
+    $_->terminate for @open;
+    configure('tanist', max_db_connections => undef);
 };
 
 subtest 'advice' => sub {
@@ -182,42 +196,61 @@ subtest 'advice' => sub {
 };
 
 subtest 'another role has another default isolation' => sub {
+    run($writer, 'CREATE VIEW v AS TABLE t');
     $c->sql('pg1', q(ALTER ROLE u0 SET default_transaction_isolation = 'repeatable read'));
-    run($writer, 'CREATE OR REPLACE VIEW v AS TABLE locked');
-    my $w = $t->wire;
-    begin($w);
-    my $rows = outdate();
-    send_and_wait($w, unnamed($COUNT) . Wire::sync());
-    $c->resume_replay('pg2');
-    is($w->result->{rows}[0][0], $rows, 'each read is fresh all the same');
-    run($w, 'COMMIT');
+    $t->wait_current;
+    my ($w, $lasting) = (begin($t->wire), run($t->wire('app', user => 'u0'), 'BEGIN READ ONLY'));
+    my $before = $lasting->value($COUNT);
+    run($writer, 'INSERT INTO t VALUES (1)');
+    is_deeply($w->query('SELECT here(), count(*) FROM t')->{rows}, [ [ $replica, $before + 1 ] ], 'each read is fresh all the same');
+    is($c->sql('pg2', q(SELECT count(*) FROM pg_stat_activity WHERE usename = 'app' AND state <> 'idle')), 0, 'and is lent');
+    is($lasting->value($COUNT), $before, 'that role keeps its snapshot');
+    $_->terminate for $w, $lasting;
     $c->sql('pg1', 'ALTER ROLE u0 RESET ALL');
-    run($writer, 'CREATE OR REPLACE VIEW v AS TABLE locked');
+    run($writer, 'DROP VIEW v');
+    $t->wait_current;
 };
 
 sub ending { my ($w) = @_; my $m = $w->read_message; return $m && $m->[1] =~ /\0C(\w+)/ ? $1 : 'none' }
 
 subtest 'time limits of the session' => sub {
-    my @exempt = map { run($t->wire('app', user => 'u6'), @$_) } [ "SET $IDLE = 0", 'BEGIN' ], ["BEGIN; SET LOCAL $IDLE = 0"];
+    my @exempt = map { run($t->wire('app', user => 'u1'), @$_) } [ "SET $IDLE = 0", 'BEGIN' ], ["BEGIN; SET LOCAL $IDLE = 0"];
     my %idle = (
         'SET'       => run($t->wire, "SET $IDLE = '0.3s'", 'BEGIN'),
         'SET LOCAL' => run($t->wire, 'BEGIN READ ONLY', $COUNT, "SET LOCAL $IDLE = 300"),
         'options'   => run($t->wire('app', parameters => { options => "-c $IDLE=300" }), 'BEGIN READ ONLY'),
-        'role'      => run($t->wire('app', user => 'u6'), 'BEGIN'));
+        'role'      => run($t->wire('app', user => 'u1'), 'BEGIN'));
     is(ending($idle{$_}), '25P03', $_) for sort keys %idle;
     is($_->query('COMMIT')->{error}, undef, 'a session may turn its default off') for @exempt;
     is(ending(run($t->wire, 'SET transaction_timeout = 500', 'BEGIN')), '25P04', 'transaction_timeout') if $c->version >= 17;
 
-    # Only with this setting does an idle transaction give its replica connection back, after a second.
-    configure('routing', transaction_reads => 'replica');
-    my $released = run($t->wire, "SET $IDLE = 1500");
-    begin($released, 'BEGIN');
-    $c->sql('pg1', "ALTER SYSTEM SET $IDLE = 1000; SELECT pg_reload_conf()");
-    poll_until(sub { $c->sql('pg1', "SHOW $IDLE") eq '1s' });
-    my $w = $t->wire('app', user => 'u7');
-    begin($w);
-    is(ending($w),        '25P03', "the primary's configuration, on the replica");
-    is(ending($released), '25P03', 'without a replica connection');
+    my $w = run(begin($t->wire), 'COMMIT', "SET $IDLE = 1000");
+    $w->send_raw(join '', map { Wire::message('Q', Wire::cstr($_)) } 'BEGIN READ ONLY', 'SELECT /* tanist: replica */ here(), pg_sleep(1.5)', 'SELECT now()', $COUNT);
+    is_deeply([ map { $_->{error} // $_->{status} } map { $w->result } 1 .. 4 ], [ ('T') x 4 ], 'a long lent read is no idle time');
+    is(ending($w), '25P03', 'the time after one is');
+};
+
+subtest 'the backend on the primary ends' => sub {
+    my $w = begin(run($t->wire, 'SET application_name = victim'));
+    $w->send_message('Q', Wire::cstr('SELECT /* tanist: replica */ pg_sleep(600)'));
+    sleeps();
+    $c->sql('pg1', q(SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'victim' AND state ~ 'transaction'));
+    is(sqlstate($w->result), '57P01', 'pg_terminate_backend() ends the session during a lent read');
+
+    my ($plain, $local, $locked) = map { begin($t->wire) } 1 .. 3;
+    run($local,  q(SET LOCAL timezone = 'Asia/Tokyo'), 'SAVEPOINT a');
+    run($locked, 'SELECT pg_advisory_xact_lock(1)');
+    my $mark = $t->log_offset;
+    $c->stop('pg1', 'immediate');
+    $t->wait_for_event('node.down', $mark, node => 'pg1');
+    is(at($_), $replica, 'without a primary, transactions go on') for $plain, $local;
+    is(run($local, 'ROLLBACK TO a')->value(q(SELECT timestamptz '2000-01-01Z')), '2000-01-01 09:00:00+09', 'with their settings and savepoints');
+    is_deeply($local->query('COMMIT')->{tags}, ['COMMIT'], 'and commit');
+    is(sqlstate($locked->query($COUNT)), '40001', 'but not one that has lost a lock');
+    is(sqlstate($plain->query('SELECT now()')), '40001', 'and none gets a later now()');
+    is(at(run($plain, 'ROLLBACK', 'BEGIN READ ONLY')), $replica, 'new ones begin');
+    is(scalar @{ batch(run($plain, 'COMMIT', 'BEGIN READ ONLY', 'SELECT now()'), unnamed('TABLE ten', 3))->{rows} }, 3, 'also with now() first, and a cursor');
+    $_->terminate for $plain, $local, $locked, $writer;
 };
 
 $t->stop;

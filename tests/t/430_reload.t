@@ -130,7 +130,7 @@ eventually_ok(sub { $w->value("SELECT count(*) FROM load.rows WHERE client = 'no
 # Session mode comes while a session reads on a replica: it is not bound to that one.
 $w = $t->wire('app', parameters => { application_name => 'bound' });
 my $node = sub { my ($r) = grep { $_->{application_name} eq 'bound' } $t->console('SHOW CLIENTS'); return $r->{node} };
-eventually_ok(sub { $w->query($_) for 'ROLLBACK', 'BEGIN READ ONLY', 'SELECT count(*) FROM load.rows'; $node->() ne 'pg1' }, 'a transaction on a replica');
+eventually_ok(sub { $w->query($_) for 'ROLLBACK', 'BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY', 'SELECT count(*) FROM load.rows'; $node->() ne 'pg1' }, 'a transaction on a replica');
 $t->set('pool *' => pool_mode => 'session');
 is(($t->reload)[0], 0, 'pool_mode = session');
 is($w->query('COMMIT')->{error}, undef, 'the transaction ends');

@@ -39,7 +39,11 @@ sql('CREATE TABLE t ()');
 is($c->sql('pg1', q{SELECT string_agg(DISTINCT usename || ' ' || ssl, ', ') FROM pg_stat_activity JOIN pg_stat_ssl USING (pid) WHERE usename IN ('app', 'tanist')}),
     'app true, tanist true', 'server connections and probes are encrypted');
 
-my ($settings, $hints) = blocks('applications.md', 'sql');
+my ($transaction, $settings, $hints) = blocks('applications.md', 'sql');
+sql('CREATE TABLE orders (id int); CREATE TABLE offers (until timestamptz)');
+eventually_ok(sub { sql($transaction =~ s/.*offers.*//r . 'SHOW tanist.node') eq "7\npg2" }, 'a READ ONLY transaction lends its read');
+is(sql("${transaction}SHOW tanist.node"), "7\npg1", 'but not one with now()');
+
 is(($t->psql('app', $_, %tls))[0], 0, $_) for map { s/;.*/;/r } split /\n/, $settings . $hints;
 is(sql("SELECT /* tanist: primary */ 1;\nSHOW tanist.node"), "1\npg1", 'the hint primary');
 eventually_ok(sub { sql("SELECT /* tanist: replica */ random();\nSHOW tanist.node") =~ /\npg2$/ }, 'the hint replica');

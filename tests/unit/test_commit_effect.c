@@ -130,7 +130,7 @@ static int set_up(void **state)
     (void)state;
     worker.proxy = &proxy;
     metadata.last_commits = last_commits_new(NULL);
-    last_commits_begin(&proxy, 0, 1, 1, 10);
+    last_commits_begin(&proxy, 0, 1, 1, 10, 10);
     return load(10, "10:10:", NULL) == MAP_CURRENT ? 0 : -1;
 }
 
@@ -252,11 +252,35 @@ static void a_stream_wakes_workers_and_begins_anew(void **state)
     last_commits_end(&proxy, 0);
     assert_int_equal(wakeups, 2);
     assert_int_equal(ask("TABLE a").seen, 0);
-    last_commits_begin(&proxy, 0, 2, 1, 25);
+    last_commits_begin(&proxy, 0, 2, 1, 25, 25);
     assert_int_equal(ask("TABLE a").last, 25);
     assert_int_equal(last_commits_map_state(current), MAP_UNPROVEN);
     assert_int_equal(load(30, "15:30:15", NULL), MAP_UNPROVEN);
     assert_int_equal(load(30, NULL, NULL), MAP_CURRENT);
+}
+
+static lsn_t first_unseen(const char *snapshot)
+{
+    struct gate_snapshot s;
+    assert_true(gate_snapshot_parse(slice_of(snapshot), &s));
+    return last_commits_first_unseen(&proxy, 0, &s);
+}
+
+static void a_stream_knows_the_commits_from_its_next_xid_on(void **state)
+{
+    (void)state;
+    STREAM(20, ROWS(A));
+    STREAM(30, ROWS(B));
+    assert_int_equal(first_unseen("9:31:9"), 0);
+    assert_int_equal(first_unseen("20:31:20"), 20);
+    assert_int_equal(first_unseen("21:21:"), 30);
+    assert_int_equal(first_unseen("31:31:"), UINT64_MAX);
+    /* The next primary lacks the second commit, and uses its id again. */
+    last_commits_end(&proxy, 0);
+    last_commits_begin(&proxy, 0, 2, 1, 25, 21);
+    STREAM(40, ROWS(A));
+    assert_int_equal(first_unseen("20:21:20"), 0);
+    assert_int_equal(first_unseen("21:21:"), 40);
 }
 
 int main(void)
@@ -268,6 +292,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_map_may_be_newer_than_the_read_and_the_stream, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_stream_wakes_workers_and_begins_anew, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_stream_knows_the_commits_from_its_next_xid_on, set_up,
+                                        tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -22,6 +22,8 @@ static void test_stuck(void **state)
     assert_int_equal(poolpolicy_stuck(reader, &w, SEC + 100 * MS), STUCK_NOT);
     assert_int_equal(poolpolicy_stuck(reader, &w, 2 * SEC), STUCK_READER);
     assert_int_equal(poolpolicy_stuck(idle, &w, 2 * SEC), STUCK_HOLDER);
+    assert_int_equal(poolpolicy_stuck((struct poolpolicy_use){USE_LENDING, SEC}, &w, SEC),
+                     STUCK_LENDING);
     assert_int_equal(poolpolicy_stuck(first, &w, 2 * SEC), STUCK_NOT);
 
     /* The queue moves, and then stands still. */
@@ -61,6 +63,9 @@ static void test_capacity(void **state)
         {{AUTO_20, .stuck[STUCK_HOLDER] = 20}, 0, 20, 0},
         {{AUTO_20, .stuck = {[STUCK_HOLDER] = 19, [STUCK_WAITER] = 1}}, 0, 40, 0},
         {{.size = 20, .reserve = POOLPOLICY_RESERVE_AUTO, .reserve_timeout = 1}, 9 * SEC, 20, 0},
+        {{.size = 20, .reserve = 0, .stuck[STUCK_LENDING] = 30}, 0, 50, 0},
+        {{.size = 20, .reserve = 5, .stuck = {[STUCK_LENDING] = 30, [STUCK_READER] = 9}}, 0, 55, 0},
+        {{AUTO_20, .stuck[STUCK_LENDING] = 60, .node_servers = 99, .node_max = 100}, 0, 80, 0},
         {{.size = 20, .min = 7}, 0, 20, 7},
         {{.size = 5, .min = 7}, 0, 5, 5},
         {{.size = 1, .min = 1, .reserve = 1, .reserve_timeout = 1}, 1, 2, 1},
@@ -68,7 +73,19 @@ static void test_capacity(void **state)
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         assert_int_equal(poolpolicy_capacity(&rows[i].s, rows[i].waited), rows[i].capacity);
         assert_int_equal(poolpolicy_warm(&rows[i].s), rows[i].warm);
+        assert_true(poolpolicy_most(&rows[i].s) >= rows[i].capacity);
     }
+}
+
+static void test_crowded(void **state)
+{
+    (void)state;
+    assert_false(poolpolicy_crowded(&(struct poolpolicy_size){.node_servers = 1000}));
+    assert_false(
+        poolpolicy_crowded(&(struct poolpolicy_size){.node_servers = 89, .node_max = 100}));
+    assert_true(poolpolicy_crowded(&(struct poolpolicy_size){.node_servers = 90, .node_max = 100}));
+    assert_false(poolpolicy_crowded(&(struct poolpolicy_size){.node_servers = 4, .node_max = 5}));
+    assert_true(poolpolicy_crowded(&(struct poolpolicy_size){.node_servers = 5, .node_max = 5}));
 }
 
 static void test_node_budget(void **state)
@@ -361,7 +378,7 @@ int main(void)
         cmocka_unit_test(test_server),        cmocka_unit_test(test_yields),
         cmocka_unit_test(test_yields_settle), cmocka_unit_test(test_wait_over),
         cmocka_unit_test(test_client_over),   cmocka_unit_test(test_clean),
-        cmocka_unit_test(test_hands_over),
+        cmocka_unit_test(test_hands_over),    cmocka_unit_test(test_crowded),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

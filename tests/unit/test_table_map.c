@@ -225,6 +225,53 @@ static void reads_need_the_last_write(void **state)
     last_writes_registry_free(r);
 }
 
+static void parse_does_not_lock_some_tables(void **state)
+{
+    (void)state;
+    enum { CODE = FOOTPRINT_BY_CODE, CHILDREN = FOOTPRINT_CHILDREN };
+    static const struct {
+        const char *sql;
+        unsigned facts;
+    } cases[] = {{"SELECT pure() FROM plain, of_plain", 0},
+                 {"TABLE leaf", 0},
+                 {"TABLE root", CHILDREN},
+                 {"TABLE middle", CHILDREN},
+                 {"TABLE of_root", CHILDREN},
+                 {"SELECT reads()", CODE},
+                 {"SELECT calls()", CODE},
+                 {"TABLE of_reads", CODE},
+                 {"SELECT reads() FROM root", CODE | CHILDREN}};
+    struct graph *g = graph_new();
+    ADD_ROW(g, "relation", "r1", "plain");
+    ADD_ROW(g, "relation", "r2", "root");
+    ADD_ROW(g, "relation", "r3", "middle", "root");
+    ADD_ROW(g, "relation", "r4", "leaf", "root");
+    ADD_ROW(g, "relation", "r5", "of_plain");
+    ADD_ROW(g, "relation", "r6", "of_root");
+    ADD_ROW(g, "relation", "r7", "of_reads");
+    add_uses(g, "r2", "", "r3");
+    add_uses(g, "r3", "", "r4");
+    add_uses(g, "r5", "view", "r1");
+    add_uses(g, "r6", "view", "r2");
+    add_uses(g, "r7", "view", "f2");
+    add_function(g, "f1", "pure", "sql", "SELECT 1");
+    add_function(g, "f2", "reads", "sql", "SELECT i FROM plain");
+    add_function(g, "f3", "calls", "sql", "SELECT reads()");
+    struct table_map *m = map_of(g);
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct footprint f;
+        footprint_of(slice_of(cases[i].sql), m, false, &f);
+        if ((f.facts & (CODE | CHILDREN)) != cases[i].facts)
+            fail_msg("%s: %x", cases[i].sql, f.facts);
+    }
+    /* An operator or a cast reads a table. */
+    struct footprint f;
+    slotset_add(&m->hidden_reads, slot_of("plain"));
+    footprint_of(slice_of("TABLE leaf"), m, false, &f);
+    assert_true(f.facts & FOOTPRINT_BY_CODE);
+    free(m);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -232,6 +279,7 @@ int main(void)
         cmocka_unit_test(some_statements_see_no_data),
         cmocka_unit_test(a_full_map_misses_nothing),
         cmocka_unit_test(reads_need_the_last_write),
+        cmocka_unit_test(parse_does_not_lock_some_tables),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -37,6 +37,28 @@ static void test_texts(void **state)
     }
 }
 
+static void test_files(void **state)
+{
+    (void)state;
+    static const char expected[] = "a\0#1663#16384\0#0#4294967295";
+    struct table_names names = {0};
+    table_names_add(&names, slice_of("TABLE a"), false);
+    table_names_add_file(&names, 1663, 16384);
+    table_names_add_file(&names, 0, UINT32_MAX);
+    table_names_add_file(&names, 1663, 16384);
+    assert_int_equal(names.len, sizeof(expected));
+    assert_memory_equal(names.text, expected, sizeof(expected));
+    for (uint32_t file = 0; file < TABLE_NAMES_MAX; file++)
+        table_names_add_file(&names, 0, file);
+    assert_true(names.overflowed);
+
+    char sql[TABLE_NAMES_SQL_MAX];
+    struct strbuf out;
+    strbuf_init(&out, sql, sizeof(sql));
+    table_names_lock_sql(&names, names.len, &out);
+    assert_false(out.truncated);
+}
+
 static void test_full_list(void **state)
 {
     (void)state;
@@ -56,7 +78,7 @@ static void test_full_list(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_texts),
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_texts), cmocka_unit_test(test_files),
                                        cmocka_unit_test(test_full_list)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -21,6 +21,9 @@ static void test_spellings(void **state)
         txlimits_take(&l, slice_of("transaction_timeout"), slice_of(rows[i].text));
         txlimits_take(&l, slice_of("lock_timeout"), slice_of("7"));
         assert_int_equal(l.total, rows[i].ms * USEC_PER_MS);
+        assert_int_equal(l.statement, 0);
+        txlimits_take(&l, slice_of("Statement_Timeout"), slice_of(rows[i].text));
+        assert_int_equal(l.statement, rows[i].ms * USEC_PER_MS);
         assert_int_equal(l.idle, 1);
     }
 }

@@ -62,6 +62,7 @@ void client_close(struct client *c, const char *why)
     if (c->shared)
         shared_abandon(c);
     BUG_ON(c->session.server != NULL);
+    txn_forget(c);
     close_relay(c);
     lease_forget_last(&c->session.lease);
     client_move(c, CLIENT_CLOSED);
@@ -75,7 +76,6 @@ void client_close(struct client *c, const char *why)
     if (c->login && c->in.n > 0)
         crypto_wipe(c->in.p, c->in.n);
     inbuf_free(&c->in);
-    txn_forget(c);
     free(c->doubt);
     c->doubt = NULL;
     client_replay_free(c);

@@ -13,7 +13,7 @@
 #include "proxy/client/state/client.h"
 #include "proxy/client/state/kept_request.h"
 #include "proxy/client/state/server_lease.h"
-#include "proxy/client/transaction/table_locks.h"
+#include "proxy/client/transaction/lent_reads.h"
 #include "proxy/client/state/track_writes.h"
 #include "proxy/client/transaction/transaction.h"
 #include "proxy/client/transaction/transaction_replay.h"
@@ -165,15 +165,19 @@ void client_error(struct client *c, int code, const char *message, const char *h
         client_replay_fail(c);
         return;
     }
-    /* A cancel is meant for the request that waits behind the move. */
-    if (UNLIKELY(txn_moves_idle(&c->txn)) && !(code == ERRRESP_QUERY_CANCELED && c->in.n > 0)) {
-        table_locks_uncount(c);
-        txn_stop_idle_move(c);
-        return;
+    /* A cancel is meant for the request that waits behind the BEGIN. */
+    if (UNLIKELY(txn_is_at(&c->txn, TXN_STARTING))) {
+        txn_give_up_start(c);
+        if (code != ERRRESP_QUERY_CANCELED || c->in.n == 0)
+            return;
     }
     client_ready_since(c, worker_now());
     send_error(c, code, ERRRESP_SEV_ERROR, message, hint);
-    if (c->session.deferred) /* as any error in a block, it stays failed until the client ends it */
+    session_set_loan(&c->session, LOAN_NONE);
+    if (c->session.parked)
+        lent_reads_fail_parked(c);
+    else if (c->session
+                 .deferred) /* as any error in a block, it stays failed until the client ends it */
         client_lose_transaction(c, TX_LOST_REPORTED);
     if (batch_opened(c->batch))
         answer_and_skip(c);

@@ -13,7 +13,8 @@
 #include "proxy/client/own/own_answers.h"
 #include "retry.h"
 #include "proxy/client/state/server_lease.h"
-#include "proxy/client/transaction/table_locks.h"
+#include "proxy/client/transaction/gated_reads.h"
+#include "proxy/client/transaction/machine.h"
 #include "proxy/client/transaction/transaction_replay.h"
 
 static void on_answered(struct server *s, const struct err *refused);
@@ -25,10 +26,7 @@ static const struct internal failing_query = {.at_once = true, .answer.then = on
 
 static struct errresp cancel_error(const struct client *c)
 {
-    return (struct errresp){.code = ERRRESP_QUERY_CANCELED,
-                            .message = c->batch->canceled_at
-                                           ? "canceling statement due to query_timeout"
-                                           : "canceling statement due to user request"};
+    return (struct errresp){.code = ERRRESP_QUERY_CANCELED, .message = batch_cancel_text(c->batch)};
 }
 
 /* The result borrows the text of e. */
@@ -123,6 +121,7 @@ static void end_failed_request(struct client *c)
         return;
     }
     setup_on_failed(ss);
+    txn_set_request(c, REQUEST_NEW);
     input_inspect_anew(&c->input);
     client_ready_since(c, worker_now());
     client_batch_reset(c, false);
@@ -132,11 +131,31 @@ static void end_failed_request(struct client *c)
 
 /* -- waiting ---------------------------------------------------------------------------------------------------------- */
 
+/* Returns true if the batch goes on to a replica. An error of the gate was the client's answer. */
+static bool passes_gate(struct client *c)
+{
+    struct batch *b = c->batch;
+    b->gates = false;
+    session_settle_unnamed(&c->session);
+    txn_on_gate(c);
+    if (b->error != BATCH_FINE)
+        b->setup = BATCH_SETUP_FAILED;
+    if (b->setup == BATCH_SETUP_FAILED || b->cancel_sent || !gated_reads_open(c))
+        return false;
+    txn_set_request(c, REQUEST_GATED);
+    txn_park(c);
+    client_batch_reset(c, false);
+    client_wake(c);
+    return true;
+}
+
 static void on_answered(struct server *s, const struct err *refused)
 {
     struct client *c = client_of(s->lease);
     /* await_setup_on_error has seen every error that matters. */
     (void)refused;
+    if (c->batch->gates && passes_gate(c))
+        return;
     if (c->batch->cancel_sent) {
         const struct errresp e = cancel_error(c);
         if (c->batch->setup != BATCH_SETUP_FAILED && can_change_server(c)) {
@@ -156,7 +175,7 @@ static bool must_wait(const struct client *c)
 {
     const struct server *s = c->session.server;
     return s->pl.turns > 0 || c->batch->cancel_sent || c->batch->setup == BATCH_SETUP_FAILED ||
-           (s->setups > 0 && client_request(c)->retained.n == 0);
+           c->batch->gates || (s->setups > 0 && client_request(c)->retained.n == 0);
 }
 
 enum await_setup await_setup(struct client *c)
@@ -164,12 +183,10 @@ enum await_setup await_setup(struct client *c)
     struct session *ss = &c->session;
     BUG_ON(!ss->server || batch_opened(c->batch));
     if (c->batch->setup == BATCH_SETUP_OPEN) {
-        if (!session_precede(ss, client_next(c)))
+        if (!session_precede(ss, client_next(c)) || !txn_precede(c))
             return SETUP_NO_MEMORY;
         c->batch->setup = BATCH_SETUP_SENT;
     }
-    if (c->batch->setup == BATCH_SETUP_SENT && !table_locks_await(c))
-        return SETUP_NO_MEMORY;
     if (LIKELY(!must_wait(c)))
         return SETUP_PROTECTS;
     if (!internal_send(ss->server, &awaited_sync, ""))
@@ -204,7 +221,10 @@ bool await_setup_on_error(struct client *c, const struct err *e)
         return false;
     }
     /* The node may lack a role or another object that the settings name. */
-    if (c->batch->confirmation == BATCH_REFUTED) {
+    const bool declines = c->session.parked && !c->batch->cancel_sent;
+    if (c->batch->confirmation == BATCH_REFUTED || declines) {
+        if (declines)
+            txn_set_request(c, REQUEST_TRIED);
         close_server(c);
         if (c->state != CLIENT_CLOSED)
             client_run_again(c, false);
@@ -224,7 +244,6 @@ bool await_setup_on_error(struct client *c, const struct err *e)
 void await_setup_on_done(struct session *ss)
 {
     struct client *c = client_with(ss);
-    table_locks_on_setup(c);
     if (c->batch->retained_for_setup) {
         c->batch->retained_for_setup = false;
         client_retain_end(c);

@@ -1,6 +1,7 @@
 #include "server_lost.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "replication/base/log.h"
 #include "proxy/core/commit/loss.h"
@@ -17,6 +18,7 @@
 #include "proxy/client/own/own_answers.h"
 #include "proxy/client/route/inspect.h"
 #include "retry.h"
+#include "termination.h"
 #include "proxy/client/transaction/transaction.h"
 #include "proxy/client/transaction/transaction_replay.h"
 #include "proxy/client/transaction/machine.h"
@@ -28,7 +30,8 @@ static enum loss_verdict judge(const struct client *c, bool aborted)
                                      .runs = c->activity.lost_runs,
                                      .deferred = c->session.deferred,
                                      .retained = client_request(c)->retained.n > 0,
-                                     .on_replica = c->on_replica,
+                                     .on_replica = c->on_replica ||
+                                                   (c->session.deferred && txn_read_only(&c->txn)),
                                      .answered = c->session.reads_state || c->session.sync_in,
                                      .changes = session_unread_changes(&c->session),
                                      .prepared = c->session.ran_prepare,
@@ -126,6 +129,20 @@ void server_lost_end_read(struct client *c)
     go_on(c, verdict, false, false);
 }
 
+void client_on_parked_lost(struct client *c, const struct err *e)
+{
+    char why[ERR_TEXT_MAX];
+    const bool timed_out = strcmp(e->sqlstate, "25P03") == 0 || strcmp(e->sqlstate, "25P04") == 0;
+    const int code = (int)errresp_code_of(e->sqlstate, ERRRESP_TRANSACTION_TIMEOUT);
+    BUG_ON(!c->session.parked);
+    str_copy(why, sizeof(why), e->text);
+    if (strcmp(e->sqlstate, "57P01") == 0)
+        termination_of_parked(c);
+    txn_on_parked_lost(c, why);
+    if (timed_out)
+        client_fatal(c, code, why, NULL);
+}
+
 void client_on_server_lost(struct client *c, bool aborted, const char *why)
 {
     txn_on_server_gone(c); /* what has only read so far */
@@ -140,6 +157,8 @@ void client_on_server_lost(struct client *c, bool aborted, const char *why)
         client_count_run(c, true);
     if (UNLIKELY(c->session.defines) && c->session.reads_state)
         client_publish_ddl(c);
+    if (c->session.loan && a != LOSS_NOTHING && a != LOSS_AGAIN)
+        txn_forget(c);
     txn_undo_session(c);
     if (UNLIKELY(c->doubt != NULL) && !pinned) {
         client_doubt_retry(c);
@@ -157,8 +176,10 @@ void client_on_server_lost(struct client *c, bool aborted, const char *why)
     }
     listen_live(&c->session);
     LOG_AT(LOG_DEBUG, "client.server.lost", LOG_KV({"peer", c->id.peer}), "%s", why);
-    freshness_primary(&c->session.floor, false,
-                      worker_now()); /* whatever became of it, later reads must not be older */
+    /* Later reads must not be older than what the batch may have done. What a READ ONLY transaction
+     * has seen is recorded already. */
+    if (!c->session.deferred || !txn_read_only(&c->txn) || (a != LOSS_NOTHING && a != LOSS_AGAIN))
+        freshness_primary(&c->session.floor, false, worker_now());
     if (UNLIKELY(c->tx.replay != NULL) &&
         client_replay_lost(c, a == LOSS_TRANSACTION || (a == LOSS_AGAIN && c->session.deferred)))
         return;

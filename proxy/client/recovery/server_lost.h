@@ -8,10 +8,14 @@
 #include "replication/base/clock.h"
 
 struct client;
+struct err;
 
 /* The client's server connection is broken, and unlinked already. aborted: the server said FATAL before it completed anything.
  * May close the client. */
 void client_on_server_lost(struct client *c, bool aborted, const char *why);
+
+/* The client's parked connection is broken, with this error. May close the client. */
+void client_on_parked_lost(struct client *c, const struct err *e);
 
 /* After DDL, any read may run code that changes a setting, so a session-state query follows it. If
  * the server is lost in between, the client has its rows and lacks only ReadyForQuery. The next

@@ -6,6 +6,7 @@
 #include "proxy/client/state/client.h"
 #include "proxy/client/state/kept_request.h"
 #include "proxy/client/state/route_options.h"
+#include "proxy/client/transaction/machine.h"
 #include "retry.h"
 
 struct poolpolicy_use stalls_use(const struct lease *l)
@@ -17,10 +18,16 @@ struct poolpolicy_use stalls_use(const struct lease *l)
     /* No query can confirm these pins, and a guess must not starve the other sessions. */
     if (c->session.pinned & (LOOK_SETTING | TOUCH_SEED | TOUCH_LOAD | TOUCH_FUNCTION))
         return (struct poolpolicy_use){USE_IDLE_READER, 0};
+    if (txn_is_at(&c->txn, TXN_STARTING))
+        return (struct poolpolicy_use){USE_LENDING, 0};
+    if (c->session.lease.wait.reason == WAIT_OWN_REPLICA)
+        return (struct poolpolicy_use){USE_RUNNING, c->session.lease.wait.since};
     if (c->batch->started)
         return (struct poolpolicy_use){USE_RUNNING, c->batch->started};
     if (c->phase != PHASE_IDLE)
         return (struct poolpolicy_use){0};
+    if (txn_lending(c) == LENDS_FRESH)
+        return (struct poolpolicy_use){USE_LENDING, 0};
     const bool reader = c->session.tx != TX_IDLE && !c->tx.has_written &&
                         c->session.pin == PIN_NONE && c->group->conf.pool_mode != POOL_SESSION;
     return (struct poolpolicy_use){reader ? USE_IDLE_READER : USE_IDLE, c->activity.ready_at};
@@ -31,6 +38,11 @@ void stalls_on_blocked(struct lease *l)
     struct client *c = client_of(l);
     const struct batch *b = c->batch;
     BUG_ON(!c->session.server);
+    if (c->session.lease.wait.reason == WAIT_OWN_REPLICA) {
+        txn_set_request(c, REQUEST_BLOCKS_REPLAY);
+        client_wake(c);
+        return;
+    }
     if (!c->on_replica || client_route_mode(c) == ROUTE_REPLICA || c->phase != PHASE_SENT)
         return;
     if (b->read && !b->retry && b->sent == BATCH_WHOLE && b->error == BATCH_FINE && !b->delivered &&

@@ -12,7 +12,8 @@ struct lease;
 /* Returns what the client does with its linked server connection. */
 struct poolpolicy_use stalls_use(const struct lease *l);
 
-/* Takes in that the client's running request waits for a lock. It may release the connection. */
+/* Takes in that the client's running request waits for a lock, or for a replay that its own
+ * transaction blocks. It may release the connection. */
 void stalls_on_blocked(struct lease *l);
 
 #endif

@@ -43,6 +43,12 @@ void termination_of_server(struct client *c, bool began)
     record(c, c->session.server, began || long_ago || c->activity.lost_runs > 0);
 }
 
+void termination_of_parked(struct client *c)
+{
+    BUG_ON(!c->session.parked);
+    record(c, c->session.parked, true);
+}
+
 void termination_of_backend(struct server *s)
 {
     if (!s->home_of)

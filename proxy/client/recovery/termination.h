@@ -15,6 +15,9 @@ struct server;
  * this client. */
 void termination_of_server(struct client *c, bool began);
 
+/* So was its parked connection. The client goes on until the janitor has decided. */
+void termination_of_parked(struct client *c);
+
 /* s was terminated; this concerns the session whose dedicated backend it is (home.h), if any. */
 void termination_of_backend(struct server *s);
 

@@ -7,7 +7,10 @@
 #include "proxy/client/state/kept_request.h"
 #include "proxy/client/state/rules.h"
 #include "proxy/client/state/server_lease.h"
+#include "proxy/client/transaction/gated_reads.h"
+#include "proxy/client/transaction/machine.h"
 #include "proxy/context/worker.h"
+#include "proxy/core/session/lendable.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
 #include "proxy/wire/errresp.h"
@@ -15,6 +18,9 @@
 
 /* A refuted read gets this time to end. That spares its connection a cancel request and a reset. */
 static const usec_t FINISH_WAIT = 50 * USEC_PER_MS;
+
+/* The worker's buffer must have room for what comes next. */
+enum { WHOLE_MAX = WORKER_BUF - 1024 };
 
 bool unconfirmed_allows(const struct client *c, struct scanned scanned)
 {
@@ -28,7 +34,7 @@ bool unconfirmed_allows(const struct client *c, struct scanned scanned)
     /* A rule's cap may stop a batch between its statements, and a client has only one wait. */
     if (b->n_statements > 1 && client_rules_matched(c))
         return false;
-    return ss->tx == TX_IDLE && !ss->deferred && !ss->touches && !c->tx.replay &&
+    return (ss->loan || (ss->tx == TX_IDLE && !ss->touches)) && !c->tx.replay &&
            !c->requests.continues_pipeline && c->group->conf.pool_mode != POOL_SESSION;
 }
 
@@ -47,6 +53,42 @@ static void confirm(struct client *c)
     wait_end_if(&c->session.lease.wait, WAIT_UNCONFIRMED);
 }
 
+static enum confirmation judge(struct client *c, usec_t now)
+{
+    if (c->batch->answer == ANSWER_UNFIT)
+        return CONFIRM_NO;
+    if (c->session.loan != LOAN_GATED)
+        return client_route_confirm(c, now);
+    const enum gate_verdict verdict = gated_reads_judge(c);
+    return verdict == GATE_SAME      ? CONFIRM_YES
+           : verdict == GATE_PENDING ? CONFIRM_PENDING
+                                     : CONFIRM_NO;
+}
+
+enum whole_answer unconfirmed_take_whole(struct client *c, const uint8_t *p, size_t n)
+{
+    struct batch *b = c->batch;
+    struct slice message;
+    BUG_ON(!b->held_whole || !c->session.server);
+    b->answer = (uint8_t)lendable_answer(p, n, &message);
+    /* The rest of the batch may wait for an answer behind these. */
+    if (b->answer == ANSWER_INCOMPLETE && n > (b->sent == BATCH_WHOLE ? WHOLE_MAX : 0U))
+        b->answer = ANSWER_UNFIT;
+    if (b->answer == ANSWER_COMPLETE &&
+        (b->confirmation == BATCH_CONFIRMED || judge(c, worker_now()) == CONFIRM_YES)) {
+        confirm(c);
+        b->held_whole = false;
+        return WHOLE_PASSES;
+    }
+    if (b->answer != ANSWER_INCOMPLETE)
+        b->confirmation = BATCH_UNCONFIRMED;
+    if (b->confirmation == BATCH_UNCONFIRMED) {
+        unconfirmed_await(c);
+        wait_check_soon(&c->session.lease.wait);
+    }
+    return b->answer == ANSWER_INCOMPLETE ? WHOLE_NEEDS_MORE : WHOLE_IS_HELD;
+}
+
 bool unconfirmed_holds(struct client *c, const uint8_t *p, size_t n)
 {
     const enum confirmation verdict = client_route_confirm(c, worker_now());
@@ -63,8 +105,9 @@ bool unconfirmed_holds(struct client *c, const uint8_t *p, size_t n)
 
 usec_t unconfirmed_deadline(const struct client *c)
 {
-    return c->batch->confirmation == BATCH_REFUTED ? c->session.lease.wait.since + FINISH_WAIT
-                                                   : c->reads.confirm_by;
+    if (c->batch->confirmation == BATCH_REFUTED)
+        return c->session.lease.wait.since + FINISH_WAIT;
+    return c->session.loan == LOAN_GATED ? gated_reads_deadline(c) : c->reads.confirm_by;
 }
 
 /* The pool cancels what still runs, and discards the answers. Returns false if the client is closed. */
@@ -91,7 +134,13 @@ static void run_elsewhere(struct client *c)
 /* The answer is read to its end like one that a replica has refused, and client_retry follows. */
 static void refute(struct client *c)
 {
-    c->w->stats.refuted++;
+    if (c->session.loan == LOAN_GATED || c->batch->answer == ANSWER_UNFIT) {
+        gated_reads_missed(c);
+        txn_set_request(c, REQUEST_TRIED);
+    } else {
+        c->w->stats.refuted++;
+    }
+    c->batch->held_whole = false;
     c->batch->confirmation = BATCH_REFUTED;
     if (c->batch->sent != BATCH_WHOLE) {
         run_elsewhere(c);
@@ -103,6 +152,29 @@ static void refute(struct client *c)
     server_release_held(c->session.server);
 }
 
+static void fail_cancelled(struct client *c, const char *message)
+{
+    if (!leave_server(c))
+        return;
+    if (batch_opened(c->batch))
+        session_undo_batch(&c->session);
+    else
+        client_batch_reset(c, false);
+    client_error(c, ERRRESP_QUERY_CANCELED, message, NULL);
+}
+
+/* The rows in front of the replica's error may be wrong. */
+static void pass_cancel(struct client *c)
+{
+    const struct inbuf *held = &c->session.server->held;
+    struct slice message;
+    char text[ERR_TEXT_MAX];
+    const bool is_own = c->batch->canceled_at || c->batch->timed_out ||
+                        lendable_answer(held->p, held->n, &message) != ANSWER_CANCELED ||
+                        !slice_copy(text, sizeof(text), message);
+    fail_cancelled(c, is_own ? batch_cancel_text(c->batch) : text);
+}
+
 void unconfirmed_check(struct client *c)
 {
     const usec_t now = worker_now();
@@ -112,7 +184,11 @@ void unconfirmed_check(struct client *c)
             run_elsewhere(c);
         return;
     }
-    const enum confirmation verdict = client_route_confirm(c, now);
+    if (c->batch->answer == ANSWER_CANCELED) {
+        pass_cancel(c);
+        return;
+    }
+    const enum confirmation verdict = judge(c, now);
     if (verdict == CONFIRM_YES) {
         confirm(c);
         server_release_held(c->session.server);
@@ -127,12 +203,7 @@ void unconfirmed_check(struct client *c)
 bool unconfirmed_cancel(struct client *c)
 {
     BUG_ON(!c->session.server);
-    if (!leave_server(c))
-        return true;
-    if (batch_opened(c->batch))
-        session_undo_batch(&c->session);
-    else
-        client_batch_reset(c, false);
-    client_error(c, ERRRESP_QUERY_CANCELED, "canceling statement due to user request", NULL);
+    c->batch->cancel_sent = true;
+    fail_cancelled(c, batch_cancel_text(c->batch));
     return true;
 }

@@ -5,7 +5,10 @@
  *     BATCH_UNCONFIRMED -> BATCH_REFUTED      The answer is discarded, and the read runs again.
  *
  * The client is in WAIT_UNCONFIRMED from the send on, so a slow read is judged long before it ends.
- * At most one buffer of the answer is held. The rest stays in the socket. */
+ * At most one buffer of the answer is held. The rest stays in the socket.
+ *
+ * The answer of a lent read behind a gate, or with a row limit, is held as a whole (batch.held_whole).
+ * It is also refuted by an error, a further row or its size, and then runs on the primary. */
 #ifndef TANIST_CLIENT_UNCONFIRMED_H
 #define TANIST_CLIENT_UNCONFIRMED_H
 
@@ -20,6 +23,11 @@ void unconfirmed_await(struct client *c);
 /* Takes the n bytes that the server has sent for such a batch, and returns true; the client may then
  * have lost its server. Returns false if the read is confirmed by now. */
 bool unconfirmed_holds(struct client *c, const uint8_t *p, size_t n) MUST_CHECK;
+
+/* Takes all n bytes that have come of an answer that is held as a whole. With WHOLE_IS_HELD the
+ * caller must hand them to server_hold. */
+enum whole_answer { WHOLE_NEEDS_MORE = 1, WHOLE_IS_HELD, WHOLE_PASSES };
+enum whole_answer unconfirmed_take_whole(struct client *c, const uint8_t *p, size_t n) MUST_CHECK;
 
 /* These three are the row of WAIT_UNCONFIRMED (request/wait_reasons.c). */
 usec_t unconfirmed_deadline(const struct client *c);

@@ -20,9 +20,11 @@
 #include "proxy/client/route/rule_limits.h"
 #include "proxy/client/route/set_statements.h"
 #include "proxy/client/state/server_lease.h"
+#include "proxy/client/state/shared_queue.h"
 #include "shared_reads.h"
 #include "proxy/client/route/transaction_node.h"
 #include "proxy/client/own/weak_commits.h"
+#include "proxy/client/transaction/gated_reads.h"
 #include "proxy/client/transaction/machine.h"
 #include "proxy/session/listen/channels.h"
 
@@ -39,27 +41,26 @@ static bool is_serializable(const struct client *c)
     return UNLIKELY(c->session.params->serializable) || role_is_serializable(c);
 }
 
+/* A session that is pinned to a replica could not write. */
+static bool needs_primary(const struct client *c)
+{
+    return UNLIKELY(c->session.touches & LOOK_SETTING) ||
+           (is_serializable(c) && !batch_sets_anywhere(c->batch));
+}
+
 bool client_batch_reads(const struct client *c)
 {
     const unsigned bits = c->batch->bits;
-    /* A session that is pinned to a replica could not write. */
-    if (UNLIKELY(c->session.touches & LOOK_SETTING))
+    if (needs_primary(c))
         return false;
     if (UNLIKELY(batch_sets_anywhere(c->batch)))
         return true;
-    if (is_serializable(c))
-        return false;
-    if (c->session.deferred)
-        return client_begin_reads(c);
     if (bits == CLASS_READ || bits == 0)
         return true;
     /* Hints say that it reads; if not, a replica refuses and it runs again on the primary. But what may bind the session shall
      * not bind it to a replica. */
-    if (!(c->batch->facts & BATCH_DOUBTFUL) && c->batch->reason != REASON_NONE &&
-        c->session.touches == 0 && (bits & ~(unsigned)(CLASS_READ | CLASS_UNKNOWN)) == 0)
-        return true;
-    return (bits & CLASS_TX_BEGIN) && (bits & ~(unsigned)(CLASS_TX_BEGIN | CLASS_READ)) == 0 &&
-           client_begin_reads(c);
+    return !(c->batch->facts & BATCH_DOUBTFUL) && c->batch->reason != REASON_NONE &&
+           c->session.touches == 0 && (bits & ~(unsigned)(CLASS_READ | CLASS_UNKNOWN)) == 0;
 }
 
 /* PostgreSQL treats statements differently once a pipeline has executed one: it refuses VACUUM, and since version 18 a Query does
@@ -100,7 +101,10 @@ static enum step_stop link_ready(struct client *c, struct scanned scanned)
         client_let_go(c);
         return STEP_RESTART;
     }
-    c->batch->confirmation = unconfirmed ? BATCH_UNCONFIRMED : BATCH_CONFIRMED;
+    const bool gated = c->session.loan == LOAN_GATED;
+    c->batch->confirmation = unconfirmed || gated ? BATCH_UNCONFIRMED : BATCH_CONFIRMED;
+    c->batch->held_whole = c->batch->was_held =
+        gated || (c->session.loan && (c->batch->facts & BATCH_FETCHES));
     if (!session_claims(&c->session)) {
         phase_move(c, PHASE_PREPARING);
         return STEP_AWAITS_SERVER;
@@ -123,7 +127,7 @@ static enum step_stop link_ready(struct client *c, struct scanned scanned)
         return give_up(c, "cannot begin the transaction");
     if (scanned.end > 0 && (!scanned.flush || s->setups > 0) && client_retain(c, scanned.end))
         c->batch->retained_for_setup = scanned.flush;
-    else if (UNLIKELY(unconfirmed))
+    else if (UNLIKELY(unconfirmed || c->session.loan))
         return give_up(c, "no memory for the request");
     client_batch_starts(c, now, true);
     /* The pool's window does not limit writes: concurrent commits share a flush and a message to each replica. */
@@ -133,9 +137,68 @@ static enum step_stop link_ready(struct client *c, struct scanned scanned)
     struct node_stats *n = &c->w->stats.nodes[c->group->cluster][s->pool->node];
     if (c->batch->read)
         n->reads++;
-    else
+    else if (!txn_is_at(&c->txn, TXN_STARTING))
         n->writes++;
+    txn_plan_gate(c);
     return STEP_GOES_ON;
+}
+
+enum step_stop client_batch_goes_on(struct client *c)
+{
+    const usec_t now = worker_now();
+    BUG_ON(!c->session.server);
+    if (UNLIKELY(!c->on_replica && worker_bars(c->w, c->group->cluster, now)))
+        return STEP_AWAITS_WRITE_LEASE;
+    client_batch_starts(c, now, c->session.tx == TX_IDLE);
+    c->batch->facts |= c->tx.implicit ? BATCH_COMMITS : 0U;
+    client_aim(c);
+    return STEP_GOES_ON;
+}
+
+/* The batch is retained since a READ ONLY transaction outlives its connection. */
+static enum step_stop link_parked(struct client *c, struct scanned scanned)
+{
+    client_route_unpark(c);
+    wait_reset(&c->session.lease.wait);
+    if (scanned.end > 0 && !scanned.flush && txn_read_only(&c->txn))
+        (void)client_retain(c, scanned.end);
+    txn_plan_gate(c);
+    return client_batch_goes_on(c);
+}
+
+/* Routing makes a batch wait until the primary shows what its session has seen on replicas. */
+static bool skips_routing(const struct client *c)
+{
+    const struct batch *b = c->batch;
+    const bool sees_nothing =
+        b->n_statements > 0 && !(b->others & ~(unsigned)CLASS_TX) && !(b->facts & BATCH_FLUSH);
+    return sees_nothing || freshness_shown(&c->session.floor) || !txn_has_primary(c);
+}
+
+static enum step_stop decline_loan(struct client *c)
+{
+    wait_end(&c->session.lease.wait);
+    wait_reset(&c->session.lease.wait);
+    txn_set_request(c, REQUEST_TRIED);
+    return STEP_RESTART;
+}
+
+/* A transaction with a connection must not wait for one that others like it may never release. */
+static bool may_queue(const struct client *c)
+{
+    const struct pool *p = lease_pool(&c->session.lease);
+    return !c->session.parked ||
+           (c->session.loan != LOAN_GATED && (!p || !p->full || p->full == p->limit));
+}
+
+void client_batch_tick(struct client *c)
+{
+    if (LIKELY(!lease_pool(&c->session.lease)) || may_queue(c))
+        return;
+    if (c->shared)
+        shared_abandon(c);
+    (void)decline_loan(c);
+    client_wake(c);
 }
 
 enum step_stop client_batch_scan(struct client *c, struct scanned *out)
@@ -143,7 +206,73 @@ enum step_stop client_batch_scan(struct client *c, struct scanned *out)
     BUG_ON(c->session.server != NULL);
     client_batch_reset(c, c->batch->retry);
     spread_give(c->w, &c->session.lease);
+    session_set_loan(&c->session, LOAN_NONE);
+    /* A batch with a BEGIN may have failed without a server. */
+    if (UNLIKELY(txn_is_at(&c->txn, TXN_OPENING)) && c->session.tx == TX_IDLE)
+        txn_forget(c);
     return client_scan(c, out);
+}
+
+static enum step_stop refuse(struct client *c, enum route_reason reason)
+{
+    if (reason == RR_ZONE)
+        client_error(c, ERRRESP_CANNOT_CONNECT_NOW,
+                     "no node within allow_zones may serve this statement",
+                     "The settings forbid all others, the primary included. SHOW NODES lists "
+                     "zones and states.");
+    else
+        client_error(c, ERRRESP_CANNOT_CONNECT_NOW,
+                     "no replica may serve this read now (when_no_replica = error)",
+                     "SHOW LAG shows why each replica is not eligible.");
+    return STEP_RESTART;
+}
+
+static enum step_stop link_node(struct client *c, const struct route_out *r, struct scanned scanned)
+{
+    if (r->kind == ROUTE_QUEUE ||
+        !spread_take(c->w, c->group->cluster, r->node, &c->session.lease)) {
+        spread_wait(c->w, c->group->cluster, &c->session.lease,
+                    r->kind == ROUTE_QUEUE ? r->wanted : UINT64_MAX);
+        return may_queue(c) ? STEP_QUEUED : decline_loan(c);
+    }
+    struct pool *p = pool_of(c->group, r->node);
+    if (!p) {
+        client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory for a pool", NULL);
+        return STEP_CLOSED;
+    }
+    if (shared_reads_join(c, p, scanned.end))
+        return STEP_QUEUED;
+    if (pool_checkout(p, &c->session.lease))
+        return link_ready(c, scanned);
+    return may_queue(c) ? STEP_QUEUED : decline_loan(c);
+}
+
+static enum step_stop route(struct client *c, struct scanned scanned)
+{
+    const bool gated = c->session.loan == LOAN_GATED;
+    const struct route_out r = client_route(c, gated || !unconfirmed_allows(c, scanned));
+    const struct topology *t = worker_topo(c->w, c->group->cluster);
+    const bool to_primary = r.kind == ROUTE_TO_NODE && t && r.node == t->writer;
+    if (UNLIKELY(gated) && (r.kind != ROUTE_TO_NODE || to_primary)) {
+        gated_reads_missed(c);
+        return decline_loan(c);
+    }
+    if (r.kind == ROUTE_WAIT)
+        return STEP_QUEUED;
+    /* What the transaction's own backend has run cannot run again. */
+    if (to_primary && c->session.loan && c->reads.proof == PROOF_DEFERRED) {
+        client_route_refuted(c);
+        return STEP_RESTART;
+    }
+    client_route_note(c, &r);
+    if (r.kind == ROUTE_REFUSE || r.kind == ROUTE_HOLD)
+        return r.kind == ROUTE_HOLD ? STEP_QUEUED : refuse(c, r.reason);
+    if (to_primary)
+        session_set_loan(&c->session, LOAN_NONE);
+    if (LIKELY(!c->session.parked) || c->session.loan)
+        return link_node(c, &r, scanned);
+    c->w->stats.nodes[c->group->cluster][c->session.parked->pool->node].reads += c->batch->read;
+    return link_parked(c, scanned);
 }
 
 enum step_stop client_batch_link(struct client *c, struct scanned scanned)
@@ -158,47 +287,25 @@ enum step_stop client_batch_link(struct client *c, struct scanned scanned)
                      "pool_mode = transaction of this database and user would allow them.");
         return STEP_RESTART;
     }
-    if (UNLIKELY(txn_lost_time(&c->txn)) && txn_refuses_unlinked(c))
-        return STEP_RESTART;
     if (UNLIKELY(c->w->weak) && client_weak_refuses(c))
         return STEP_RESTART;
     if (UNLIKELY(c->batch->ruled) && !client_rules_admit(c))
         return c->phase == PHASE_QUEUED ? STEP_QUEUED : STEP_RESTART;
 
-    c->batch->read = client_batch_reads(c) || (UNLIKELY(c->batch->n_sets) && !is_serializable(c) &&
-                                               sets_run_anywhere(c, scanned.end));
-    const struct route_out r = client_route(c, !unconfirmed_allows(c, scanned));
-    if (r.kind == ROUTE_WAIT)
-        return STEP_QUEUED;
-    client_route_note(c, &r);
-    if (r.kind == ROUTE_REFUSE) {
-        if (r.reason == RR_ZONE)
-            client_error(c, ERRRESP_CANNOT_CONNECT_NOW,
-                         "no node within allow_zones may serve this statement",
-                         "The settings forbid all others, the primary included. SHOW NODES lists "
-                         "zones and states.");
-        else
-            client_error(c, ERRRESP_CANNOT_CONNECT_NOW,
-                         "no replica may serve this read now (when_no_replica = error)",
-                         "SHOW LAG shows why each replica is not eligible.");
+    if (LIKELY(!c->session.deferred && !(c->batch->bits & CLASS_TX_BEGIN))) {
+        c->batch->read =
+            client_batch_reads(c) || (UNLIKELY(c->batch->n_sets) && !is_serializable(c) &&
+                                      sets_run_anywhere(c, scanned.end));
+        return route(c, scanned);
+    }
+    const enum txnode verdict = txn_place_batch(c, needs_primary(c));
+    if (verdict == TXNODE_REFUSE)
         return STEP_RESTART;
-    }
-    if (r.kind == ROUTE_HOLD)
-        return STEP_QUEUED;
-    if (r.kind == ROUTE_QUEUE || !spread_take(c->w, c->group->cluster, r.node, &c->session.lease)) {
-        spread_wait(c->w, c->group->cluster, &c->session.lease,
-                    r.kind == ROUTE_QUEUE ? r.wanted : UINT64_MAX);
-        return STEP_QUEUED;
-    }
-
-    struct pool *p = pool_of(c->group, r.node);
-    if (!p) {
-        client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory for a pool", NULL);
-        return STEP_CLOSED;
-    }
-    if (shared_reads_join(c, p, scanned.end))
-        return STEP_QUEUED;
-    return pool_checkout(p, &c->session.lease) ? link_ready(c, scanned) : STEP_QUEUED;
+    if (verdict == TXNODE_LEND || !c->session.parked || !skips_routing(c))
+        return route(c, scanned);
+    const enum step_stop stop = link_parked(c, scanned);
+    client_route_stays(c);
+    return stop;
 }
 
 enum step_stop client_batch_resume(struct client *c)

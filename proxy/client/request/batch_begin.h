@@ -19,7 +19,13 @@ enum step_stop client_batch_link(struct client *c, struct scanned scanned) MUST_
 /* The same for PHASE_LINKED. The batch keeps its node, but is inspected again: the catalog or the rules may have changed. */
 enum step_stop client_batch_resume(struct client *c) MUST_CHECK;
 
-/* May a replica answer what has been seen of it? */
+/* Begins a batch on the connection that the client has kept, unless it must wait for the write lease. */
+enum step_stop client_batch_goes_on(struct client *c) MUST_CHECK;
+
+/* Takes a lent read that should no longer wait for a connection to the primary. Called by the janitor. */
+void client_batch_tick(struct client *c);
+
+/* Returns true if a replica may answer what has been seen of a batch outside of a transaction. */
 bool client_batch_reads(const struct client *c);
 
 #endif

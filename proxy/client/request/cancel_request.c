@@ -64,7 +64,7 @@ void cancel_batch(struct client *c)
     cancel_server(s);
 }
 
-static void cancel_client(struct client *c)
+void cancel_client(struct client *c)
 {
     if (c->state == CLIENT_RELAY)
         cancel_server(c->relay);

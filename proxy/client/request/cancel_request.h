@@ -18,4 +18,7 @@ bool cancel_request(struct client *canceller, uint32_t pid, const struct cancel_
 /* Cancels what its server runs for it, setup included, but no commit. */
 void cancel_batch(struct client *c);
 
+/* Cancels what the client waits for, within tanist or on its server. */
+void cancel_client(struct client *c);
+
 #endif

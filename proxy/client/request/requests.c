@@ -2,6 +2,7 @@
 #include "requests.h"
 
 #include "replication/base/bug.h"
+#include "proxy/core/session/lendable.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
 #include "proxy/session/named_settings.h"
@@ -24,7 +25,7 @@
 #include "proxy/client/own/failed_transaction.h"
 #include "proxy/client/own/forward.h"
 #include "proxy/client/own/hangup.h"
-#include "idle_move.h"
+#include "primary_begin.h"
 #include "proxy/client/route/inspect.h"
 #include "proxy/client/state/kept_request.h"
 #include "proxy/client/own/notifications.h"
@@ -41,7 +42,9 @@
 #include "proxy/client/state/track_writes.h"
 #include "proxy/client/route/transaction_node.h"
 #include "proxy/client/transaction/transaction_replay.h"
+#include "proxy/client/transaction/lent_portals.h"
 #include "proxy/client/transaction/machine.h"
+#include "proxy/client/transaction/transaction.h"
 #include "proxy/client/own/weak_commits.h"
 
 /* -- leaving a replica in the middle of a batch ------------------------------------------------------------------------ */
@@ -66,11 +69,12 @@ static bool must_leave(struct client *c, uint8_t type, unsigned before)
 /* Returns where the message that was just inspected goes, as txn_check_amid does. */
 static enum txnode check_amid(struct client *c, uint8_t type, unsigned before)
 {
-    if (LIKELY(!c->on_replica && !txn_lost_time(&c->txn)) || !batch_opened(c->batch))
-        return TXNODE_STAY;
+    if (LIKELY(!c->on_replica && !txn_lost_time(&c->txn)) || !batch_opened(c->batch) ||
+        c->session.loan)
+        return TXNODE_REPLICA;
     if (c->session.tx != TX_IDLE || (before & CLASS_TX))
         return txn_check_amid(c, before);
-    return must_leave(c, type, before) ? TXNODE_MOVE : TXNODE_STAY;
+    return must_leave(c, type, before) ? TXNODE_PRIMARY : TXNODE_REPLICA;
 }
 
 /* The replica has answered the Sync of `leave`. */
@@ -160,8 +164,7 @@ static bool has_by_sql(const struct session *s)
 /* Begins a further batch on the connection that the client has kept. f is its first message. */
 static enum step_stop begin_further(struct client *c, const struct frame *f)
 {
-    enum step_stop stop =
-        UNLIKELY(c->on_replica || txn_lost_time(&c->txn)) ? client_begin_check(c) : STEP_GOES_ON;
+    enum step_stop stop = c->session.tx != TX_IDLE ? txn_check_linked(c) : STEP_GOES_ON;
     if (!stop && UNLIKELY(has_by_sql(&c->session)) && c->input.inspected == 0 &&
         f->type != MSG_F_QUERY && f->type != MSG_F_FUNCTION_CALL) {
         struct scanned scanned;
@@ -170,14 +173,8 @@ static enum step_stop begin_further(struct client *c, const struct frame *f)
     }
     if (stop)
         return stop;
-    const usec_t now = worker_now();
-    if (UNLIKELY(!c->on_replica && worker_bars(c->w, c->group->cluster, now)))
-        return STEP_AWAITS_WRITE_LEASE;
-    client_batch_starts(c, now, c->session.tx == TX_IDLE);
     client_route_stays(c);
-    c->batch->facts |= c->tx.implicit ? BATCH_COMMITS : 0U;
-    client_aim(c);
-    return STEP_GOES_ON;
+    return client_batch_goes_on(c);
 }
 
 /* Adds f to the batch's account, unless that has it already. */
@@ -253,15 +250,19 @@ static struct step step_linked(struct client *c, const struct frame *f)
         return step_stops(STEP_RESTART);
     if (UNLIKELY(verdict == TXNODE_WAIT))
         return send_inspected(c, f, STEP_AWAITS_WRITE_LEASE);
-    if (UNLIKELY(verdict == TXNODE_MOVE)) {
+    if (UNLIKELY(verdict == TXNODE_PRIMARY)) {
         /* The message is inspected again on the primary, if it is not skipped. */
         session_unnote(&c->session, touched);
         return leave(c, before);
     }
     if (UNLIKELY(c->batch->ruled) && !client_rules_admit_message(c))
         return send_inspected(c, f, STEP_AWAITS_WRITE_LEASE);
-    if (UNLIKELY(c->tx.lock_request != NULL) && !replica_locks_admit(c))
+    if (UNLIKELY(c->tx.lock_request != NULL) && !replica_locks_admit(c)) {
+        /* A message stops the backend's idle_in_transaction_session_timeout. */
+        if (c->session.tx != TX_IDLE)
+            forward_flush(c);
         return send_inspected(c, f, STEP_AWAITS_WRITE_LEASE);
+    }
     if (!c->on_replica)
         track_writes_send(c);
     client_aim(c);
@@ -270,20 +271,43 @@ static struct step step_linked(struct client *c, const struct frame *f)
 
 /* -- any message ------------------------------------------------------------------------------------------------------- */
 
+/* A Close cannot fail, and no connection that the batch gets would have the portal. */
+static bool closes_portal(struct client *c, const struct frame *f)
+{
+    struct msg_target t;
+    if (LIKELY(f->type != MSG_F_CLOSE) || c->tx.replay ||
+        decode_target(c->input.view + FRAME_HEADER, f->body_len, &t) < 0 || t.kind != 'P' ||
+        t.name.n > LENDABLE_PORTAL_MAX)
+        return false;
+    lent_portals_close(c, t.name);
+    client_say_empty(c, MSG_B_CLOSE_COMPLETE);
+    return true;
+}
+
 static struct step step_unlinked(struct client *c, const struct frame *f)
 {
-    if (f->total <= c->input.view_n && (f->type == MSG_F_SYNC || f->type == MSG_F_FLUSH)) {
+    if (UNLIKELY(txn_has(&c->txn, TXN_BACKEND_LOST))) {
+        c->group->stats.lost++;
+        client_lose_transaction(c, TX_LOST);
+        txn_undo_session(c);
+        return step_stops(STEP_RESTART);
+    }
+    const bool whole = f->total <= c->input.view_n;
+    if (whole && (f->type == MSG_F_SYNC || f->type == MSG_F_FLUSH || closes_portal(c, f))) {
         if (f->type == MSG_F_SYNC)
             client_send_ready(c);
         return step_used(f->total);
     }
     struct scanned scanned;
     enum step_stop stop = client_batch_scan(c, &scanned);
-    if (!stop && (UNLIKELY(c->batch->n_sets) ? sets_answer(c, scanned.end)
-                                             : client_begin_answers(c, scanned.end)))
-        return step_used(scanned.end);
-    if (!stop)
-        stop = client_batch_link(c, scanned);
+    if (stop)
+        return step_stops(stop);
+    const size_t answered = LIKELY(!c->batch->n_sets)     ? client_begin_answers(c, scanned.end)
+                            : sets_answer(c, scanned.end) ? scanned.end
+                                                          : 0;
+    if (answered > 0)
+        return step_used(answered);
+    stop = client_batch_link(c, scanned);
     return stop ? step_stops(stop) : step_linked(c, f);
 }
 
@@ -341,8 +365,8 @@ static enum step_stop may_step(struct client *c)
         return STEP_QUEUED;
     if (phase_waits(c->phase))
         return c->input.view_n > 0 ? STEP_AWAITS_SERVER : STEP_NEEDS_INPUT;
-    if (UNLIKELY(txn_moves_idle(&c->txn)))
-        return idle_move_step(c);
+    if (UNLIKELY(txn_is_at(&c->txn, TXN_STARTING)))
+        return primary_begin_step(c);
     if (UNLIKELY(stream_kept(&c->st) > STREAM_HIGH))
         return STEP_AWAITS_CLIENT;
     if (c->input.view_n > 0)
@@ -458,6 +482,12 @@ static void run(struct client *c, const uint8_t *p, size_t n)
         stream_pause(&c->st);
     else
         stream_resume(&c->st);
+    if (UNLIKELY(c->session.parked != NULL) && !c->session.server && c->in.n == 0 &&
+        c->phase == PHASE_READ) {
+        client_route_unpark(c);
+        client_batch_reset(c, false);
+        input_inspect_anew(&c->input);
+    }
     if (UNLIKELY(c->rules != NULL))
         client_rules_settle(c);
     if (c->batch->confirmation == BATCH_UNCONFIRMED && c->session.server)

@@ -8,6 +8,8 @@
 #include "proxy/client/state/client.h"
 #include "proxy/client/state/kept_request.h"
 #include "proxy/client/transaction/commit_xid.h"
+#include "proxy/client/transaction/lent_portals.h"
+#include "proxy/client/transaction/lent_reads.h"
 #include "copy_in.h"
 #include "proxy/client/own/forward.h"
 #include "proxy/client/own/own_answers.h"
@@ -64,7 +66,11 @@ static struct step send_extended(struct client *c, const struct frame *f)
     if (f->type == MSG_F_EXECUTE) {
         c->group->stats.queries++;
         c->batch->asked++;
-        return forward_expecting(c, f, PL_EXECUTE);
+        const struct step sent = forward_expecting(c, f, PL_EXECUTE);
+        const bool probes = UNLIKELY(c->batch->held_whole) && !sent.stop;
+        return probes && !lent_reads_probe(c, c->input.view + FRAME_HEADER, have)
+                   ? forward_no_room(c)
+                   : sent;
     }
     if (UNLIKELY(session_names_may_vanish(ss)) && await_answers(c))
         return step_stops(STEP_AWAITS_SERVER);
@@ -100,9 +106,11 @@ static bool make_sync_commit(struct client *c)
 
 /* Takes the step that has sent the batch's last message. A Query behind extended messages can be
  * skipped, and may leave their transaction open. */
-static struct step follow_sets(struct client *c, struct step last)
+static struct step follow(struct client *c, struct step last)
 {
     const struct batch *b = c->batch;
+    if (c->session.loan && !last.stop && !lent_reads_follow(c))
+        return forward_no_room(c);
     if (UNLIKELY(batch_only_sets(b)) && !last.stop && !c->tx.implicit &&
         !c->requests.continues_pipeline && (b->form == BATCH_EXTENDED || b->used == 0))
         session_query_early(&c->session);
@@ -115,10 +123,12 @@ struct step client_send_message(struct client *c, const struct frame *f)
         return copy_in_send(c, f);
     if (client_server_skips(c, f->type))
         return forward_message(c, f);
+    if (!lent_portals_precede(c, f))
+        return forward_no_room(c);
     switch (f->type) {
     case MSG_F_QUERY:
     case MSG_F_FUNCTION_CALL:
-        return follow_sets(c, send_simple(c, f));
+        return follow(c, send_simple(c, f));
     case MSG_F_BIND:
         if (UNLIKELY(c->batch->ruled) && client_rules_refuse(c))
             return client_rules_fail_instead(c, f);
@@ -132,7 +142,7 @@ struct step client_send_message(struct client *c, const struct frame *f)
         if (!client_xid_before_sync(c) || (UNLIKELY(c->tx.implicit) && !make_sync_commit(c)))
             return forward_no_room(c);
         c->batch->sent = BATCH_WHOLE;
-        return follow_sets(c, forward_expecting(c, f, PL_SYNC));
+        return follow(c, forward_expecting(c, f, PL_SYNC));
     case MSG_F_FLUSH:
         gather_flush(&c->w->gather);
         client_send_synthesized(c, c->session.server);

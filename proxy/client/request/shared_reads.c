@@ -18,6 +18,7 @@
 #include "proxy/client/state/server_lease.h"
 #include "proxy/client/state/shared_queue.h"
 #include "proxy/client/state/statement_costs.h"
+#include "proxy/client/transaction/local_statements.h"
 
 /* A request searches this many queues for one that it can join, newest first. */
 enum { SEARCH_MAX = 16 };
@@ -28,7 +29,8 @@ static bool is_lone_read(const struct client *c)
 {
     const struct batch *b = c->batch;
     return b->read && b->bits == CLASS_READ && b->n_statements == 1 && b->calls == 1 &&
-           c->session.tx == TX_IDLE && !(b->facts & BATCH_FLUSH);
+           !(b->facts & (BATCH_FLUSH | BATCH_FETCHES)) &&
+           (c->session.tx == TX_IDLE || (c->session.loan == LOAN_BARE && !local_any(c)));
 }
 
 void shared_reads_note(struct client *c, usec_t now)

@@ -31,7 +31,7 @@ void shared_reads_send(struct client *head);
  * follower, or gives it back. */
 void shared_reads_pass_on(struct client *head, usec_t now);
 
-/* Adds a batch that has ended, with the session idle before and after it, to the history of its kind. */
+/* Adds a batch that has ended, and that was lent or has left the session idle, to the history of its kind. */
 void shared_reads_note(struct client *c, usec_t now);
 
 #endif

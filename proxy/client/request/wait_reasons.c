@@ -16,10 +16,12 @@
 #include "proxy/client/state/kept_request.h"
 #include "proxy/client/state/rules_private.h"
 #include "proxy/client/transaction/replica_locks.h"
+#include "proxy/client/transaction/session_timeouts.h"
 #include "proxy/context/worker.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/spread.h"
 #include "proxy/wire/errresp.h"
+#include "cancel_request.h"
 #include "requests.h"
 
 /* A row of the table. Every member is optional. */
@@ -42,6 +44,8 @@ struct reason {
     enum sample_need sample;
     /* query_wait_notify applies. */
     bool notifies;
+    /* The statement waits for the replicas, so its statement_timeout begins to count. */
+    bool timed;
 };
 
 /* -- deadlines --------------------------------------------------------------------------------- */
@@ -84,11 +88,14 @@ static usec_t max_in_flight_wait(const struct client *c)
     return c->rules->waits_since + (rule ? rule->max_in_flight_wait : 0);
 }
 
-/* A transaction that cannot move waits on, up to client_hold. The periodic check sees to that. */
-static usec_t read_only_wait(const struct client *c)
+/* A server counts the statements of a longer batch one by one. */
+static usec_t statement_timeout(const struct client *c)
 {
-    const usec_t at = c->session.lease.wait.since + c->w->conf->routing.read_only_wait;
-    return at > worker_now() ? at : USEC_NEVER;
+    const struct batch *b = c->batch;
+    if (batch_opened(b) && c->session.lease.wait.reason != WAIT_OWN_REPLICA &&
+        (b->sent != BATCH_WHOLE || b->n_statements != 1))
+        return USEC_NEVER;
+    return poolpolicy_deadline(c->activity.waits_since, session_timeouts_statement(c));
 }
 
 static usec_t table_lock_wait(const struct client *c)
@@ -185,8 +192,16 @@ static bool cancel_unsent(struct client *c)
 {
     if (c->doubt || c->termination.event.at)
         return false;
-    fail(c, ERRRESP_QUERY_CANCELED, "canceling statement due to user request", NULL);
+    fail(c, ERRRESP_QUERY_CANCELED, batch_cancel_text(c->batch), NULL);
     return true;
+}
+
+static void time_out(struct client *c, int error)
+{
+    (void)error;
+    client_waits_since(c, 0);
+    c->batch->timed_out = true;
+    cancel_client(c);
 }
 
 /* -- the table --------------------------------------------------------------------------------- */
@@ -215,16 +230,16 @@ static const struct reason reasons[WAIT_NR] = {
         .go_on = route_again, .cancel = cancel_unsent, .notifies = true},
     [WAIT_REPLICA] = {
         .deadline = query_wait_timeout_held, .expire = fail_held, .error = ERRRESP_CANNOT_CONNECT_NOW,
-        .go_on = route_again, .cancel = cancel_unsent, .notifies = true},
+        .go_on = route_again, .cancel = cancel_unsent, .notifies = true, .timed = true},
     [WAIT_FRESH] = {
         .deadline = sample_wait, .blocked = client_route_waits,
-        .go_on = resume, .cancel = cancel_unsent, .notifies = true},
+        .go_on = resume, .cancel = cancel_unsent, .notifies = true, .timed = true},
     [WAIT_REBALANCE] = {
         .deadline = sample_wait, .sample = SAMPLE_REBALANCE, .blocked = client_route_waits,
-        .go_on = resume, .cancel = cancel_unsent, .notifies = true},
+        .go_on = resume, .cancel = cancel_unsent, .notifies = true, .timed = true},
     [WAIT_VISIBLE] = {
         .deadline = sample_wait, .blocked = client_route_waits,
-        .go_on = resume, .cancel = cancel_unsent, .notifies = true},
+        .go_on = resume, .cancel = cancel_unsent, .notifies = true, .timed = true},
     [WAIT_POSITION] = {
         .deadline = sample_wait, .sample = SAMPLE_AWAITED, .blocked = lacks_position,
         .go_on = resume, .cancel = cancel_unsent, .notifies = true, .name = RR_DIRTY},
@@ -239,16 +254,18 @@ static const struct reason reasons[WAIT_NR] = {
         .go_on = server_lost_end_read, .period = 100 * USEC_PER_MS},
     /* The request loop decides whether the transaction stays, moves or fails. */
     [WAIT_OWN_REPLICA] = {
-        .deadline = read_only_wait, .go_on = client_wake,
-        .period = 100 * USEC_PER_MS, .cancel = txn_cancel_wait, .name = RR_RECENT},
+        .go_on = client_wake, .period = 100 * USEC_PER_MS,
+        .cancel = txn_cancel_wait, .name = RR_RECENT, .timed = true},
     [WAIT_RULE_CAP_LINKED] = {
         .deadline = max_in_flight_wait, .expire = client_rules_fail, .error = ERRRESP_CONFIGURATION_LIMIT,
         .cancel = client_rules_cancel},
     [WAIT_STANDINS] = {
-        .deadline = table_lock_wait, .expire = replica_locks_expire, .cancel = replica_locks_cancel},
+        .deadline = table_lock_wait, .expire = replica_locks_expire, .cancel = replica_locks_cancel,
+        .go_on = replica_locks_check, .period = 5 * USEC_PER_MS},
     [WAIT_UNCONFIRMED] = {
         .deadline = unconfirmed_deadline, .go_on = unconfirmed_check, .cancel = unconfirmed_cancel},
 };
+static const struct reason statement_limit = {.deadline = statement_timeout, .expire = time_out};
 /* clang-format on */
 
 static const struct reason *reason_of(const struct client *c)
@@ -273,7 +290,11 @@ static const struct reason *limit_of(const struct client *c)
         outer = &reasons[WAIT_STARTUP];
     else if (UNLIKELY(w->held_at) && w->reason == WAIT_FRESH)
         outer = &reasons[w->hold];
-    return outer && deadline_of(outer, c) <= deadline_of(own, c) ? outer : own;
+    const struct reason *first =
+        outer && deadline_of(outer, c) <= deadline_of(own, c) ? outer : own;
+    if (UNLIKELY(c->activity.waits_since) && statement_timeout(c) < deadline_of(first, c))
+        return &statement_limit;
+    return first;
 }
 
 /* -- what clients and operators see ------------------------------------------------------------ */
@@ -295,15 +316,17 @@ const char *wait_reasons_name(const struct client *c)
         return route_reason_token(name_of(c));
     if (c->session.lease.wait.reason == WAIT_UNCONFIRMED)
         return "confirmation";
+    if (c->session.lease.wait.reason == WAIT_STANDINS)
+        return route_reason_token(RR_LOCKED);
     return client_waits_for_write_lease(c) ? route_reason_token(RR_NO_WRITE_LEASE) : "";
 }
 
-/* A transaction that moves while idle has no request that a notice could belong to. */
+/* A transaction that starts on the primary has no request that a notice could belong to. */
 static usec_t notice_at(const struct client *c)
 {
     const struct wait *w = &c->session.lease.wait;
     const struct reason *r = reason_of(c);
-    if (!r->notifies || w->notified || c->phase != PHASE_QUEUED || txn_moves_idle(&c->txn))
+    if (!r->notifies || w->notified || c->phase != PHASE_QUEUED || txn_is_at(&c->txn, TXN_STARTING))
         return USEC_NEVER;
     const usec_t since = r->deadline == query_wait_timeout ? w->queued_at : wait_request_since(w);
     return poolpolicy_deadline(since, c->group->conf.query_wait_notify);
@@ -365,6 +388,9 @@ static void on_begun(struct wait *w)
             phase_move(c, PHASE_QUEUED);
         stream_pause(&c->st);
     }
+    const bool for_replica = w->reason == WAIT_NODE && c->route_reason == RR_NO_REPLICA;
+    if ((reason_of(c)->timed || for_replica) && !c->activity.waits_since)
+        client_waits_since(c, w->since);
     plan_check(c, w->since);
 }
 

@@ -56,9 +56,7 @@ static void settle_batch(struct client *c, uint8_t status)
     if (!c->on_replica)
         publish_heard(w->proxy->publish, w->id, c->group->cluster, now);
     if (status == TX_IDLE) {
-        st->xacts++;
-        st->xact_time += (uint64_t)(now - c->activity.request_at);
-        time_count(&w->stats.transactions, now - c->activity.request_at);
+        txn_count(c, now - c->activity.request_at);
         client_route_settle(c, s, now);
         shared_reads_note(c, now);
         if (c->batch->read && !batch_only_sets(c->batch))
@@ -68,10 +66,14 @@ static void settle_batch(struct client *c, uint8_t status)
         session_transaction_ends(&c->session, c->on_replica);
         if (UNLIKELY(c->session.defines))
             client_publish_ddl(c);
+    } else if (c->session.loan) {
+        client_route_settle(c, s, now);
+        shared_reads_note(c, now);
+        spread_measure(w, c->group->cluster, s->pool->node, now - c->batch->started);
     } else {
         /* An open transaction mostly waits for its client, and a limit on transactions would leave the node idle. */
         holds_end(s);
-        if (c->on_replica)
+        if (c->on_replica || txn_lending(c) == LENDS_FRESH)
             client_route_settle(c, s, now);
     }
     txn_settle(c, status);
@@ -144,11 +146,15 @@ void client_on_ready(struct client *c, uint8_t status)
         return;
     if (c->shared)
         shared_reads_pass_on(c, c->activity.ready_at);
-    else if (status == TX_IDLE && c->session.pin == PIN_NONE && !keeps && pipeline_empty(&s->pl))
+    else if (c->session.loan ||
+             (status == TX_IDLE && c->session.pin == PIN_NONE && !keeps && pipeline_empty(&s->pl)))
         client_let_go_at(c, c->activity.ready_at);
     else if (UNLIKELY(c->session.pin == PIN_SEQUENCE) && pool_wants_back(s) &&
              client_lends(c, c->activity.ready_at))
         client_lend(&c->session.lease);
+    session_set_loan(&c->session, LOAN_NONE);
+    if (c->session.parked)
+        client_route_unpark(c);
     if (UNLIKELY(c->answers.notes.n > 0 || c->answers.missed_notifications))
         client_deliver_notes(c);
     if (c->state == CLIENT_CLOSED || (UNLIKELY(c->group->moved) && client_moves_on(c)))

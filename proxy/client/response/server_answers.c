@@ -14,6 +14,7 @@
 #include "batch_end.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/recovery/commit_in_doubt.h"
+#include "proxy/client/transaction/lent_reads.h"
 #include "proxy/client/transaction/replica_locks.h"
 #include "proxy/client/own/definitions.h"
 #include "proxy/client/own/notifications.h"
@@ -89,6 +90,22 @@ void reply_synthesize_due(struct chunk *k)
     }
 }
 
+/* The client has the settings that the transaction's own backend reports, if there is one. */
+static void on_lent_ready(struct chunk *k)
+{
+    struct client *c = k->c;
+    k->status = lent_reads_status(c, k->s->tx);
+    k->ready = true;
+    if (reply_moves(k))
+        return;
+    struct writer w = gather_writer(k->g, REPORTS_ROOM + FRAME_HEADER + 1);
+    if (UNLIKELY(c->batch->n_local > 0) && c->session.reported != k->s->reports)
+        client_write_reports(c, &w);
+    encode_ready(&w, k->status);
+    if (LIKELY(!c->tx.replay) || !client_replay_hears(c, w.p, w.n))
+        gather_wrote(k->g, &w);
+}
+
 static void on_ready(struct chunk *k, const struct frame *f, const uint8_t *msg)
 {
     struct server *s = k->s;
@@ -106,7 +123,11 @@ static void on_ready(struct chunk *k, const struct frame *f, const uint8_t *msg)
             k->awaited = done.ops;
         return;
     }
-    const uint8_t status = s->tx;
+    if (k->c->session.loan) {
+        on_lent_ready(k);
+        return;
+    }
+    const uint8_t status = k->status = s->tx;
     track_writes_finish(k->c, status);
     if (UNLIKELY(k->c->batch->commit == BATCH_UNSYNCED) && !reply_moves(k)) {
         k->unsynced = true;
@@ -314,10 +335,17 @@ static bool ends_share(const struct chunk *k)
     return k->ready && k->c->shared && k->c->shared->owed > 0;
 }
 
+/* Returns true if the next message belongs to an answer that is held as a whole (unconfirmed.h). */
+static bool reaches_held(const struct chunk *k)
+{
+    return UNLIKELY(k->c->batch->held_whole) && batch_opened(k->c->batch) &&
+           k->s->forward_left == 0 && !pipeline_hidden(&k->s->pl);
+}
+
 static void scan(struct chunk *k)
 {
     struct server *s = k->s;
-    while (!k->dead && k->at < k->n && !ends_share(k)) {
+    while (!k->dead && k->at < k->n && !ends_share(k) && !reaches_held(k)) {
         if (s->forward_left > 0) {
             scan_rest_of_message(k);
             continue;
@@ -388,7 +416,7 @@ static void after_scan(struct chunk *k)
     } else if (k->ready && reply_moves(k)) {
         client_retry(c);
     } else if (k->ready) {
-        client_on_ready(c, s->tx);
+        client_on_ready(c, k->status);
     } else if (s->copy != COPY_NOT || c->in.n > 0) {
         client_wake(c);
     }
@@ -397,16 +425,23 @@ static void after_scan(struct chunk *k)
 /* Passes on what the n bytes have for the linked client. Returns how many at their end are for others. */
 static size_t reply_to(struct client *c, const uint8_t *p, size_t n)
 {
-    if (c->batch->confirmation == BATCH_UNCONFIRMED && unconfirmed_holds(c, p, n))
+    if (c->batch->confirmation == BATCH_UNCONFIRMED && !c->batch->held_whole &&
+        unconfirmed_holds(c, p, n))
         return 0;
     struct chunk k = {.s = c->session.server, .c = c, .g = &c->w->gather, .p = p, .n = n};
     k.continues = k.s->forward_left > 0;
     gather_begin(k.g, &c->st);
     scan(&k);
+    const enum whole_answer whole =
+        !k.dead && reaches_held(&k) ? unconfirmed_take_whole(c, p + k.at, n - k.at) : 0;
+    if (UNLIKELY(whole == WHOLE_PASSES))
+        scan(&k);
     if (!k.dead && ends_share(&k))
         k.n = k.at;
     if (!k.dead)
         after_scan(&k);
+    if (UNLIKELY(whole == WHOLE_IS_HELD) && c->session.server == k.s)
+        server_hold(k.s, p + k.at, n - k.at);
     client_check(c);
     return n - k.n;
 }

@@ -22,10 +22,11 @@ struct chunk {
     struct gather *g;
     const uint8_t *p;
     size_t n, at;
-    bool ready;    /* the client's ReadyForQuery is in it */
-    bool settles;  /* the same, but the server is asked first what the session has */
-    bool unsynced; /* ready, but its commit was not waited for */
-    bool dead;     /* the server is gone; nothing may be touched */
+    bool ready;     /* the client's ReadyForQuery is in it */
+    uint8_t status; /* with this status */
+    bool settles;   /* the same, but the server is asked first what the session has */
+    bool unsynced;  /* ready, but its commit was not waited for */
+    bool dead;      /* the server is gone; nothing may be touched */
     /* It begins with the rest of a message. */
     bool continues;
     /* The statement that the session waits for has ended in it, and has these callbacks. */

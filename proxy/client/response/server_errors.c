@@ -28,7 +28,7 @@ bool reply_error_may_move(const struct chunk *k)
 {
     const struct client *c = k->c;
     if (client_request(c)->retained.n == 0 || c->batch->delivered || k->g->sent ||
-        !c->batch->read || c->batch->retry)
+        !c->batch->read || c->batch->retry || (!c->on_replica && c->session.tx != TX_IDLE))
         return false;
     const struct topology *t = worker_topo(k->s->w, k->s->pool->group->cluster);
     return t && k->s->pool->node != t->writer;
@@ -103,10 +103,6 @@ static void pass_own(struct chunk *k, const struct errresp *e)
     errresp_write(&w, e);
     gather_wrote(k->g, &w);
 }
-
-/* It was not the user who cancelled it. */
-static const struct errresp timed_out = {.code = ERRRESP_QUERY_CANCELED,
-                                         .message = "canceling statement due to query_timeout"};
 
 /* An error that names a prepared statement names it as the client does. */
 static void pass_error(struct chunk *k, const uint8_t *msg, size_t total)
@@ -221,7 +217,10 @@ void reply_error_on(struct chunk *k, const struct frame *f, const uint8_t *msg, 
     s->rest = REST_PASSES;
     const struct slice refusal = refused_name(k, &m);
     const unsigned meaning = error_meaning_of(&m);
-    if (!reply_moves(k) && (meaning & MEANS_TRY_PRIMARY) && reply_error_may_move(k)) {
+    const bool is_cancel = slice_eq(m.sqlstate, "57014");
+    /* A transaction gets the errors of its lent reads from its own backend, which they abort. */
+    const bool moves = (meaning & MEANS_TRY_PRIMARY) || (k->c->session.parked && !is_cancel);
+    if (!reply_moves(k) && moves && reply_error_may_move(k)) {
         gather_drop(k->g);
         k->c->batch->error = BATCH_MOVES;
         if (meaning & MEANS_NO_READ)
@@ -235,8 +234,9 @@ void reply_error_on(struct chunk *k, const struct frame *f, const uint8_t *msg, 
         ; /* The client does not get it. */
     else if (have < f->total)
         reply_pass(k, msg, have);
-    else if (k->c->batch->canceled_at && slice_eq(m.sqlstate, "57014"))
-        pass_own(k, &timed_out);
+    else if ((k->c->batch->canceled_at || k->c->batch->timed_out) && is_cancel)
+        pass_own(k, &(struct errresp){.code = ERRRESP_QUERY_CANCELED,
+                                      .message = batch_cancel_text(k->c->batch)});
     else if ((meaning & MEANS_RECOVERY) && client_begin_strands(k->c))
         pass_own(k, &client_begin_stranded);
     else if (UNLIKELY(refusal.n > 0))

@@ -70,7 +70,7 @@ static struct route_scope scope_of(const struct client *c)
         client_rules_steer(c, &s);
     /* A SET, or a transaction that may write, is neither held nor refused for lack of a replica. */
     if (UNLIKELY(s.when_no_replica != NO_REPLICA_PRIMARY) && s.n_groups == 0 &&
-        (txn_may_write(c) || batch_sets_anywhere(c->batch)))
+        (txn_may_write(c) || batch_sets_anywhere(c->batch) || c->session.loan == LOAN_GATED))
         s.when_no_replica = NO_REPLICA_PRIMARY;
     return s;
 }
@@ -110,6 +110,11 @@ static struct eligible_in eligible_input(struct client *c, usec_t now, bool is_r
                              .full =
                                  UNLIKELY(w->spread[cluster].limited) ? spread_full(w, cluster) : 0,
                              .barred = worker_bars(w, cluster, now)};
+    /* The transaction has its connection there already. */
+    if (UNLIKELY(c->session.parked != NULL) && c->session.parked->pool->node < TOPO_NODES_MAX) {
+        in.full &= ~route_bit(c->session.parked->pool->node);
+        in.avoid &= ~route_bit(c->session.parked->pool->node);
+    }
     if (in.topo)
         fresh_reads_facts(c, &in, is_read);
     return in;
@@ -264,7 +269,7 @@ static void begin_routing(struct client *c, usec_t now)
                                       .catch_up = c->w->conf->routing.catch_up_wait};
     c->reads.began = now;
     const usec_t usual = route_wait_for(waits, &c->reads.behind_since, now);
-    c->reads.wait = route_wait_beside(usual, primary_delay(c));
+    c->reads.wait = c->session.loan == LOAN_GATED ? 0 : route_wait_beside(usual, primary_delay(c));
     c->reads.primary_is_busy = c->reads.wait > usual;
     if (c->reads.proof != PROOF_FAILED)
         c->reads.confirm_by = now + route_wait_for_position(usual);
@@ -462,6 +467,13 @@ void client_route_stays(struct client *c)
     c->route_reason = RR_GOES_ON;
 }
 
+void client_route_unpark(struct client *c)
+{
+    txn_unpark(c);
+    c->on_replica = false;
+    c->reads.proof = PROOF_NOT_NEEDED;
+}
+
 void client_route_answered(struct client *c, const struct server *s)
 {
     if (c->route_reason == RR_GOES_ON)
@@ -480,6 +492,13 @@ void client_route_settle(struct client *c, const struct server *s, usec_t now)
     /* The index lies beyond the last node if a reload has removed the node. */
     const int node = s->pool->node;
     const bool same = t && node < t->n_nodes && t->nodes[node].role_since == s->role_since;
+    /* The end of a transaction does not hide where its last read ran. */
+    if (c->session.loan || !txn_has(&c->txn, TXN_LENT_LAST) ||
+        (c->batch->others & ~(unsigned)CLASS_TX))
+        c->reads.last_node = (int16_t)(node + 1);
+    /* The session has seen what the primary shows, which the transaction's end records. */
+    if (c->session.loan == LOAN_GATED)
+        return;
     if (same && c->on_replica && node != t->writer && !batch_sets_anywhere(c->batch)) {
         fresh_reads_saw(c);
         freshness_replica(&c->session.floor, node, c->reads.incarnation, now);
@@ -491,7 +510,6 @@ void client_route_settle(struct client *c, const struct server *s, usec_t now)
     c->reads.saw_data = false;
     if (c->batch->xid && c->batch->error == BATCH_FINE && t)
         freshness_wrote(&c->session.floor, t, c->batch->xid, c->batch->learned);
-    c->reads.last_node = (int16_t)(node + 1);
     if (t && t->n_nodes > 1 && needs_sample(c, now))
         manager_want_sample(c->w->proxy->manager, c->group->cluster, SAMPLE_OF_USE);
 }

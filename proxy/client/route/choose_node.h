@@ -25,6 +25,8 @@ void client_route_refuted(struct client *c);
 
 /* Takes the place of client_route for a client that has kept its server connection. */
 void client_route_stays(struct client *c);
+/* Links the transaction's parked connection again. None must be linked. */
+void client_route_unpark(struct client *c);
 /* Counts the decision and, with log_routes, logs it without any SQL text. */
 void client_route_note(const struct client *c, const struct route_out *r);
 /* Returns true if a batch that got ROUTE_WAIT should go on waiting. */
@@ -39,7 +41,7 @@ bool client_route_enter(struct client *c, const struct server *s) MUST_CHECK;
  * releases it and waits for a sample (STEP_QUEUED) or goes to the primary (STEP_RESTART). */
 enum step_stop client_route_linked(struct client *c);
 
-/* Records what the session may have written or seen on s. Call it when a transaction has ended. */
+/* Records what the session may have written or seen on s. Call it before other nodes may follow. */
 void client_route_settle(struct client *c, const struct server *s, usec_t now);
 /* Records a batch that the linked connection s has answered. It precedes client_route_settle. */
 void client_route_answered(struct client *c, const struct server *s);

@@ -1,15 +1,16 @@
-/* BEGIN is answered at once and sent with the first statement, which tells where the transaction
- * goes. Until then it has no server, so nothing of it can be lost. Worker's thread. */
+/* tanist answers BEGIN itself. A transaction that lends all of its reads begins on the primary
+ * first, so that now() is right whatever comes. Any other takes its BEGIN along with its first
+ * statement, and has no server until then. Worker's thread. */
 #ifndef TANIST_CLIENT_DEFERRED_BEGIN_H
 #define TANIST_CLIENT_DEFERRED_BEGIN_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct client;
 
-/* Answers the inspected batch, the first `end` bytes of the view, if it is a lone BEGIN, or a lone SET TRANSACTION, COMMIT or
- * ROLLBACK of a transaction that has no server. True: it was answered. */
-bool client_begin_answers(struct client *c, size_t end);
+/* Answers the inspected batch, the first `end` bytes of the view, if it is a lone BEGIN, or a lone
+ * SET TRANSACTION, COMMIT or ROLLBACK of a transaction that has run nothing on a backend. It also
+ * answers a BEGIN in front of a read that may be lent. Returns the number of bytes answered. */
+size_t client_begin_answers(struct client *c, size_t end);
 
 #endif

@@ -26,22 +26,11 @@ static const usec_t FALLBACK_REPORT_GAP = 10 * USEC_PER_SEC;
 
 /* -- cutoffs --------------------------------------------------------------------------------- */
 
-/* Returns nothing if the stream is of another life of the primary than the snapshot. */
-static struct table_commits commits_to(const struct client *c, const struct table_reads *tables)
-{
-    const struct pool_group *g = c->group;
-    const struct topology *t = worker_topo(c->w, g->cluster);
-    const struct table_commits k = last_commits_of(c->w->proxy, g->cluster, g->catalog, tables);
-    const bool is_current = t && t->writer != TOPO_NO_WRITER && k.timeline == t->timeline &&
-                            k.incarnation == t->nodes[t->writer].incarnation;
-    return is_current ? k : (struct table_commits){0};
-}
-
 static struct table_commits commits_to_seen(const void *client)
 {
     const struct client *c = client;
     /* The tables of a session that came from another process are not known. */
-    return c->reads.seen_tables.map_id ? commits_to(c, &c->reads.seen_tables)
+    return c->reads.seen_tables.map_id ? track_writes_commits(c, &c->reads.seen_tables)
                                        : (struct table_commits){0};
 }
 
@@ -50,14 +39,13 @@ static struct table_commits commits_to_seen(const void *client)
 static bool has_unknown_sequel(const struct client *c, enum consistency level)
 {
     const struct batch *b = c->batch;
-    const bool in_block = c->session.deferred || c->session.tx != TX_IDLE;
+    const bool in_block = c->session.tx != TX_IDLE && !c->session.loan;
     if (client_route_mode(c) == ROUTE_REPLICA &&
         (b->bits != CLASS_READ || in_block || c->group->conf.pool_mode == POOL_SESSION))
         return true;
     if ((b->facts & BATCH_FLUSH) && !in_block)
         return true;
-    return level == CONSISTENCY_SESSION && (in_block || (b->each & CLASS_TX_BEGIN)) &&
-           txn_read_only(&c->txn);
+    return level == CONSISTENCY_SESSION && client_in_block(c) && txn_read_only(&c->txn);
 }
 
 /* The read's first look at the stream fixes the cutoff, so that it chases no later commits. */
@@ -86,7 +74,7 @@ void fresh_reads_begin(struct client *c, usec_t arrived)
         freshness_primary(f, client_async_anywhere(c), arrived);
     }
     if (UNLIKELY(has_unknown_sequel(c, level))) {
-        pin_streamed(&r->cutoffs, commits_to(c, &r->tables));
+        pin_streamed(&r->cutoffs, track_writes_commits(c, &r->tables));
         slotset_add(&r->tables.slots, SLOT_ANY_WRITE);
     }
     if (UNLIKELY(freshness_has_inferred_part(f)))
@@ -153,7 +141,7 @@ void fresh_reads_facts(struct client *c, struct eligible_in *in, bool is_read)
     in->arg = c;
     if (!is_read)
         return;
-    in->wal.commits = commits_to(c, &c->reads.tables);
+    in->wal.commits = track_writes_commits(c, &c->reads.tables);
     pin_streamed(&c->reads.cutoffs, in->wal.commits);
     /* Without a stream, the session's own writes would mostly refute an unconfirmed read. */
     if (f->dirty && !in->wal.commits.seen && client_route_level(c) == CONSISTENCY_SESSION)

@@ -2,6 +2,7 @@
 
 #include "proxy/core/route/hint.h"
 #include "proxy/core/sql/sqllex.h"
+#include "proxy/core/sql/txlocal.h"
 #include "proxy/pool/group_catalog.h"
 #include "proxy/pool/pool.h"
 #include "proxy/session/modules.h"
@@ -77,6 +78,13 @@ static const struct classification call = {.bits = CLASS_UNKNOWN,
                                            .facts = FACT_ALL_SETTINGS,
                                            .reason = REASON_VOLATILE_FUNCTION};
 
+/* Such a call of a transaction on a replica, if it only reads a large object. */
+static const struct classification large_object_call = {.bits = CLASS_READ,
+                                                        .each = CLASS_READ,
+                                                        .first = CLASS_READ,
+                                                        .n_statements = 1,
+                                                        .facts = BATCH_TIES};
+
 /* Views, triggers or defaults may call functions that the catalog does not list yet. */
 static bool runs_new_code(const struct client *c)
 {
@@ -149,6 +157,8 @@ static void batch_add(struct client *c, const struct classification *text)
         b->first = k->first;
     b->bits |= k->bits;
     b->each |= k->each;
+    b->others |= k->each;
+    b->changes |= (k->touches | k->releases) & ~(unsigned)(TOUCH_CUSTOM | TOUCH_MODULE);
     if (k->bits & (CLASS_TX_COMMIT | CLASS_TX_ROLLBACK))
         b->facts = (b->facts & ~(unsigned)BATCH_CHAINED) | (k->tx.chain ? BATCH_CHAINED : 0U);
     b->facts |= facts_of(k);
@@ -177,10 +187,28 @@ static void batch_add(struct client *c, const struct classification *text)
         group_catalog_miss(c->group);
 }
 
+/* n_local: the batch had that many local statements before this text. */
+static void batch_add_text(struct client *c, const struct classification *k, unsigned n_local)
+{
+    struct batch *b = c->batch;
+    const unsigned others = b->others, changes = b->changes;
+    batch_add(c, k);
+    if (UNLIKELY(b->n_local > n_local)) {
+        b->others = others;
+        b->changes = changes;
+    }
+}
+
+static void batch_add_bits(struct batch *b, unsigned bits)
+{
+    b->bits |= bits;
+    b->each |= bits;
+    b->others |= bits;
+}
+
 static void batch_unknown(struct client *c)
 {
-    c->batch->bits |= CLASS_UNKNOWN;
-    c->batch->each |= CLASS_UNKNOWN;
+    batch_add_bits(c->batch, CLASS_UNKNOWN);
     c->batch->facts |= BATCH_DOUBTFUL;
 }
 
@@ -210,6 +238,7 @@ static void inspect_sql(struct client *c, struct slice sql)
         k = &fresh;
     }
     const bool sets = named_settings_matter(k);
+    const unsigned n_local = c->batch->n_local;
     if (UNLIKELY(k->bits & (CLASS_TX | CLASS_SESSION)))
         c->batch->tx = k->tx;
     if (UNLIKELY(k->defines & DEFINES_DATABASE))
@@ -226,7 +255,7 @@ static void inspect_sql(struct client *c, struct slice sql)
         replica_locks_note(c, sql, k, opts.backslash);
     cost_begin(c, k, sql);
     c->batch->asked = k->empty ? 1 : k->n_statements;
-    batch_add(c, k);
+    batch_add_text(c, k, n_local);
     if (UNLIKELY(sets))
         named_settings_note(&c->session, k, sql, (struct slice){0});
 }
@@ -252,7 +281,7 @@ static uint64_t analysis_key(const struct classification *k, const struct catalo
     return memo_key(cat, opts) ^ (UNLIKELY(k->facts & FACT_BY_PATH) ? slice_hash(opts->path) : 0);
 }
 
-static void classify_stmt(const struct client *c, struct pstmt *p)
+void client_classify(const struct client *c, struct pstmt *p)
 {
     const struct catalog *cat = catalog_of(c);
     if (p->sql_len > CLIENT_INSPECT_MAX) {
@@ -339,7 +368,7 @@ static int inspect_parse(struct client *c, const struct frame *f, const uint8_t 
         pstmt_get(&c->w->pstmts, p.sql, p.types, p.n_types, params_backslash(c->session.reported));
     if (!st)
         return ERR_NOMEM;
-    classify_stmt(c, st);
+    client_classify(c, st);
     c->batch->parsed_bits |= st->cls.bits;
     footprint_merge_reads(&c->batch->footprint, &st->cls.footprint);
     if (((st->cls.touches | st->cls.releases) & TOUCH_LISTEN) ||
@@ -372,29 +401,31 @@ static int inspect_bind(struct client *c, const struct frame *f, const uint8_t *
         return rc;
     struct pstmt *st = session_foreseen(&c->session, b.statement);
     if (st) {
-        classify_stmt(c, st);
+        client_classify(c, st);
         if (UNLIKELY(st->cls.bits & CLASS_TX_BEGIN))
             note_transaction(c, st);
         if (UNLIKELY(st->cls.defines & DEFINES_DATABASE))
             idle_closing_begin(c, (struct slice){st->sql, st->sql_len});
         struct classification local;
         const struct classification *k = &st->cls;
+        const unsigned n_local = c->batch->n_local;
         if (UNLIKELY(!(k->bits & (CLASS_READ | CLASS_WRITE))) && have == f->body_len)
             k = local_note_bind(c, st, (struct slice){(const char *)body, have}, &local);
-        if (UNLIKELY(txn_is_kept(&c->txn)) && have == f->body_len)
-            txn_time_note_values(c, body + b.rest_off, b.rest_len);
+        const struct slice rest = {(const char *)body + b.rest_off, have - b.rest_off};
+        if (UNLIKELY(txn_is_kept(&c->txn)) && have == f->body_len &&
+            (txn_may_use_replica(c) || txn_lost_time(&c->txn)) && txn_time_in_values(rest))
+            c->batch->facts |= FACT_TELLS_TIME;
         if (UNLIKELY(txn_read_only(&c->txn))) {
             const struct classify_opts opts = opts_of(c);
             k = txn_time_reclassify(c, (struct slice){st->sql, st->sql_len}, &opts, k, &local);
         }
-        const struct slice rest = {(const char *)body + b.rest_off, have - b.rest_off};
         if (UNLIKELY(k->touches) && have == f->body_len)
             k = sets_note_bind(c, st, rest, k, &local);
         if (txn_is_kept(&c->txn) && (k->each & CLASS_READ))
             table_locks_note(c, (struct slice){st->sql, st->sql_len}, st->backslash);
         if (k->bits != CLASS_READ)
             replica_locks_note(c, (struct slice){st->sql, st->sql_len}, k, st->backslash);
-        batch_add(c, k);
+        batch_add_text(c, k, n_local);
         note_bound_text(c, st, rest);
         cost_begin(c, k, (struct slice){st->sql, st->sql_len});
         if (UNLIKELY(c->batch->values != NULL) && have == f->body_len)
@@ -405,15 +436,12 @@ static int inspect_bind(struct client *c, const struct frame *f, const uint8_t *
     } else if (!c->batch->parsed) {
         batch_unknown(c);
     } else { /* a name that nobody knows, or one of too many */
-        c->batch->bits |= c->batch->parsed_bits;
-        c->batch->each |= c->batch->parsed_bits;
+        batch_add_bits(c->batch, c->batch->parsed_bits);
     }
     c->batch->facts |= b.portal.n > 0 ? BATCH_PORTALS : 0U;
     if (b.portal.n > 0 && (c->batch->facts & BATCH_FLUSH) &&
-        c->session.tx == TX_IDLE) { /* it stays there until Sync */
-        c->batch->bits |= CLASS_UNKNOWN;
-        c->batch->each |= CLASS_UNKNOWN;
-    }
+        c->session.tx == TX_IDLE) /* it stays there until Sync */
+        batch_add_bits(c->batch, CLASS_UNKNOWN);
     return 0;
 }
 
@@ -469,6 +497,11 @@ static int inspect(struct client *c, const struct frame *f, const uint8_t *body,
     case 'C':
         return inspect_target(c, f, body);
     case 'F':
+        if (txn_is_at(&c->txn, TXN_REPLICA) && have >= 4 &&
+            txlocal_reads_large_object(be32(body))) {
+            batch_add(c, &large_object_call);
+            return 0;
+        }
         batch_add(c, &call);
         named_settings_note_call(&c->session, (struct slice){(const char *)body, have});
         return 0;
@@ -497,7 +530,7 @@ struct classification client_reclassify(struct client *c)
     struct slice sql;
     BUG_ON(kept->n == 0 || c->batch->n_statements != 1);
     if (c->batch->stmt) {
-        classify_stmt(c, c->batch->stmt);
+        client_classify(c, c->batch->stmt);
         k = c->batch->stmt->cls;
     } else if (c->batch->form != BATCH_EXTENDED &&
                decode_string(kept->p + FRAME_HEADER, kept->n - FRAME_HEADER, &sql) == 0) {

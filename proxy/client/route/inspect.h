@@ -12,6 +12,7 @@
 
 struct client;
 struct frame;
+struct pstmt;
 
 /* A complete message (Bind: at least its names) joins the batch's account. A Parse alone does nothing yet, and any node can
  * do it: what counts is Bind. 0, or ERR_PROTO if the client cannot be followed any more. */
@@ -32,6 +33,9 @@ struct scanned {
 /* Inspects the view up to a Sync, a Flush or a Query, or to its end if nothing more has come for a while. Returns STEP_GOES_ON if
  * the batch can be routed, else STEP_NEEDS_INPUT or STEP_CLOSED. */
 enum step_stop client_scan(struct client *c, struct scanned *out) MUST_CHECK;
+
+/* Brings p->cls up to date with the client's catalog and search_path. */
+void client_classify(const struct client *c, struct pstmt *p);
 
 /* Classifies the only statement of a retained batch by the present catalog, and assumes no code
  * that the catalog lacks. */

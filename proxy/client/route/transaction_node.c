@@ -3,9 +3,11 @@
 #include "replication/base/log.h"
 #include "replication/manager.h"
 #include "proxy/core/route/txnode.h"
+#include "proxy/core/session/lendable.h"
 #include "proxy/metadata/catalogs.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
+#include "proxy/wire/encode.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/wire/msgtype.h"
 #include "proxy/context/worker.h"
@@ -19,7 +21,9 @@
 #include "proxy/client/own/own_answers.h"
 #include "proxy/client/state/route_options.h"
 #include "proxy/client/state/server_lease.h"
-#include "proxy/client/transaction/table_locks.h"
+#include "proxy/client/transaction/gated_reads.h"
+#include "proxy/client/transaction/lent_reads.h"
+#include "proxy/client/transaction/transaction_time.h"
 #include "proxy/client/transaction/machine.h"
 
 enum {
@@ -27,7 +31,8 @@ enum {
     QUERIES = CLASS_READ | CLASS_WRITE | CLASS_UNKNOWN
 };
 
-static const usec_t IDLE_MAX = USEC_PER_SEC;
+/* A transaction that is idle for this long gives way, and one of a worker in this time. */
+static const usec_t YIELD_AFTER = 50 * USEC_PER_MS;
 
 const struct errresp client_begin_stranded = {
     .code = ERRRESP_SERIALIZATION_FAILURE,
@@ -35,10 +40,10 @@ const struct errresp client_begin_stranded = {
     .message = "this statement needs the primary, and the transaction's snapshot is a replica's",
     .hint = "Run the transaction again: it will begin on the primary."};
 
-static const struct errresp time_stranded = {
+static const struct errresp time_lost = {
     .code = ERRRESP_SERIALIZATION_FAILURE,
-    .message = "this statement needs the primary, and the transaction's now() is a replica's",
-    .hint = "Run the transaction again: it will begin on the primary."};
+    .message = "this statement needs the transaction's now(), which no server has",
+    .hint = "Run the transaction again. The primary was away, or had no free connection."};
 
 static const struct errresp replica_behind = {
     .code = ERRRESP_SERIALIZATION_FAILURE,
@@ -50,23 +55,36 @@ static const struct errresp replica_behind = {
 static struct txnode_in input(const struct client *c, unsigned before)
 {
     const struct batch *b = c->batch;
-    struct txnode_in in = txn_describe(c, TXNODE_BATCH);
+    struct txnode_in in = txn_describe(c);
     /* A write that is only prepared will be executed next. */
-    const unsigned prepares = in.read_only ? 0U : b->parsed_bits & CLASS_WRITE;
-    in.each = (b->each | prepares) & ~(before & CLASS_TX_BEGIN);
+    const unsigned prepares = in.read_only ? 0U : b->parsed_bits & ~(unsigned)CLASS_READ;
+    in.each = (b->others | prepares) & ~(before & CLASS_TX_BEGIN);
     in.first = b->first;
-    /* The operator may have said that the function needs the primary. */
-    const bool listed =
-        b->reason == REASON_VOLATILE_FUNCTION && *c->w->conf->routing.write_functions;
-    in.reason = listed ? REASON_UTILITY : b->reason;
+    in.changes = b->changes;
     in.touches = c->session.touches | (c->session.releases & TOUCH_LISTEN);
     /* A literal 'now' is read when its statement is parsed. */
     in.facts = b->facts | (b->parsed ? b->parsed->cls.facts & FACT_TELLS_TIME : 0U);
-    in.local |= b->n_local > 0;
-    in.pinned |= (before & BEGIN_BEFORE_PORTALS) || (b->facts & BATCH_TIES);
+    /* The operator may have said that the function needs the primary. */
+    if (b->reason == REASON_VOLATILE_FUNCTION && *c->w->conf->routing.write_functions)
+        in.facts |= FACT_NODAL;
+    in.sets = b->n_local > 0;
+    in.local |= in.sets;
+    in.repeatable &= !(before & BEGIN_BEFORE_PORTALS) && !(b->facts & BATCH_TIES);
+    in.has_primary = (in.read_only || in.lending == LENDS_FRESH) && txn_has_primary(c);
     if ((before & QUERIES) && in.progress < TXN_QUERIED)
         in.progress = TXN_QUERIED;
     return in;
+}
+
+/* Adds whether the batch, which begins at `from` in the view, could be lent. */
+static void add_loan(const struct client *c, struct txnode_in *in, size_t from)
+{
+    struct lendable l;
+    in->expensive = in->lending == LENDS_GATED && gated_reads_pays(c);
+    in->lendable = (in->expensive || (in->lending == LENDS_FRESH && !txn_will_write(c))) &&
+                   lent_reads_possible(c, from, &l);
+    if (in->expensive && in->lendable && txn_time_in_values(l.values))
+        in->facts |= FACT_TELLS_TIME;
 }
 
 /* Returns when the batch began to wait for the replica of its transaction, or 0. */
@@ -76,18 +94,16 @@ static usec_t replica_wait_since(const struct client *c)
     return w->reason == WAIT_OWN_REPLICA ? w->since : 0;
 }
 
-/* Returns which limit that wait has reached. */
-static enum txnode_waited replica_wait_judge(const struct client *c, usec_t now)
+static enum txnode_wait replica_wait_judge(const struct client *c, usec_t now)
 {
     const usec_t since = replica_wait_since(c), waited = since ? now - since : 0;
     const usec_t idle = session_timeouts_of(c).idle;
+    if (c->txn.request == REQUEST_BLOCKS_REPLAY)
+        return TXNODE_BLOCKS_REPLAY;
     /* The replica takes the wait for idle time, and must not end the session for it. */
     if (idle && since && 2 * waited >= c->activity.ready_at + idle - since)
-        return TXNODE_WAITED_LONG;
-    if (waited < c->w->conf->routing.read_only_wait)
-        return TXNODE_PATIENT;
-    return waited < c->w->conf->repl.failover.client_hold ? TXNODE_WAITED_SHORT
-                                                          : TXNODE_WAITED_LONG;
+        return TXNODE_WAITED;
+    return waited < c->w->conf->repl.failover.client_hold ? TXNODE_MAY_WAIT : TXNODE_WAITED;
 }
 
 /* -- refusals ---------------------------------------------------------------------------------- */
@@ -95,9 +111,8 @@ static enum txnode_waited replica_wait_judge(const struct client *c, usec_t now)
 /* For a while such transactions begin on the primary. */
 static void note_stranded(struct client *c)
 {
-    struct pool_group *g = c->group;
-    *(txn_lasts(&c->txn) ? &g->snapshots_leave_until : &g->read_only_leave_until) =
-        worker_now() + WORKER_LEARNED_FOR;
+    if (txn_lasts(&c->txn))
+        c->group->snapshots_leave_until = worker_now() + WORKER_LEARNED_FOR;
     log_debug("client.stranded", "a transaction of %s on a replica needs the primary", c->id.peer);
 }
 
@@ -120,15 +135,8 @@ static enum step_stop refuse_batch(struct client *c, const struct txnode_in *in)
     if (in->fit == FIT_BEHIND)
         return fail_batch(c, &replica_behind);
     note_stranded(c);
-    return fail_batch(c, !in->lasting && (in->facts & FACT_TELLS_TIME) ? &time_stranded
+    return fail_batch(c, !in->lasting && (in->facts & FACT_TELLS_TIME) ? &time_lost
                                                                        : &client_begin_stranded);
-}
-
-bool txn_refuses_unlinked(struct client *c)
-{
-    BUG_ON(c->session.server != NULL || !txn_lost_time(&c->txn));
-    const struct txnode_in in = input(c, 0);
-    return txnode_decide(&in) == TXNODE_REFUSE && refuse_batch(c, &in) == STEP_RESTART;
 }
 
 bool txn_cancel_wait(struct client *c)
@@ -142,10 +150,10 @@ bool txn_cancel_wait(struct client *c)
 static enum step_stop fail_cancelled(struct client *c)
 {
     return fail_batch(c, &(struct errresp){.code = ERRRESP_QUERY_CANCELED,
-                                           .message = "canceling statement due to user request"});
+                                           .message = batch_cancel_text(c->batch)});
 }
 
-/* -- the first batch ------------------------------------------------------------------------------------------------ */
+/* -- without a linked connection --------------------------------------------------------------- */
 
 /* A snapshot that lasts cannot be taken to another node, so its first one must be able to serve whatever comes. A transaction that reads
  * the system catalogs first will read all of the database, and lock it: pg_dump. */
@@ -158,42 +166,77 @@ static bool may_strand(const struct client *c)
            (c->batch->footprint.facts & FOOTPRINT_CATALOGS);
 }
 
-bool client_begin_reads(const struct client *c)
+static struct txnode_in unlinked_input(const struct client *c, bool needs_primary)
 {
-    const struct txn *b = &c->txn;
-    const struct batch *batch = c->batch;
-    const unsigned begins = batch->each & CLASS_TX_BEGIN;
-    const unsigned reads = CLASS_READ | (begins ? CLASS_TX_BEGIN : 0U);
-    if (txn_serializable(b) || (batch->bits & ~reads))
-        return false;
-    if (begins && batch->tx.access == ACCESS_READ_WRITE)
-        return false; /* it goes as it is */
-    /* A second BEGIN may change the modes. */
-    if (begins && c->session.deferred)
-        return false;
-    if (txn_lasts(b) && may_strand(c))
-        return false;
-    if (txn_read_only(b) && !txn_lasts(b) && worker_now() < c->group->read_only_leave_until)
-        return false;
-    if (!txn_read_only(b) && (!txn_shares_reads(c) || (begins && !batch_has_statement(batch)) ||
-                              txn_will_write(c) || table_locks_wanted(c)))
-        return false;
-    const struct txnode_in in = input(c, begins);
-    return txn_is_kept(b) && txnode_decide(&in) != TXNODE_MOVE;
+    const bool opens = !c->session.deferred;
+    struct txnode_in in = input(c, opens ? CLASS_TX_BEGIN : 0U);
+    in.avoids_replica = needs_primary || txn_serializable(&c->txn) ||
+                        (in.has_primary && c->txn.request != REQUEST_NEW) ||
+                        (in.read_only && in.lasting && may_strand(c));
+    if (!opens && !needs_primary)
+        add_loan(c, &in, 0);
+    return in;
 }
 
-/* -- further batches ------------------------------------------------------------------------------------------------ */
-
-static bool is_promoted(const struct client *c)
+enum txnode txn_place_batch(struct client *c, bool needs_primary)
 {
-    const struct topology *t = worker_topo(c->w, c->group->cluster);
-    return !t || c->session.server->pool->node == t->writer;
+    struct batch *b = c->batch;
+    BUG_ON(c->session.server != NULL);
+    if (c->txn.request == REQUEST_GATED) {
+        txn_set_request(c, REQUEST_TRIED);
+        session_set_loan(&c->session, LOAN_GATED);
+        b->read = !needs_primary;
+        return TXNODE_LEND;
+    }
+    struct txnode_in in = unlinked_input(c, needs_primary);
+    /* Only now() is worth a backend that takes no statements, or is about to be closed. */
+    if (UNLIKELY(!in.has_primary) && c->session.parked && txnode_can_restart(&in) &&
+        !(in.facts & FACT_TELLS_TIME)) {
+        txn_begin_again(c);
+        in = unlinked_input(c, needs_primary);
+    }
+    enum txnode verdict = txnode_decide(&in);
+    if (verdict == TXNODE_LEND && !lent_reads_begin(c))
+        verdict = TXNODE_PRIMARY;
+    if (verdict == TXNODE_REFUSE)
+        (void)refuse_batch(c, &in);
+    else
+        b->read = verdict == TXNODE_LEND || (verdict == TXNODE_REPLICA &&
+                                             (!in.confined || !(in.each & ~(unsigned)CLASS_READ)));
+    return verdict;
 }
+
+bool txn_lends_behind(const struct client *c, size_t n)
+{
+    struct lendable l;
+    BUG_ON(!txn_is_at(&c->txn, TXN_OPENING));
+    if (txn_starts_at_once(c))
+        return lendable_read(c->input.view + n, c->input.view_n - n, &l);
+    struct txnode_in in = input(c, CLASS_TX_BEGIN);
+    add_loan(c, &in, n);
+    const enum txnode verdict = txnode_decide(&in);
+    return verdict == TXNODE_LEND || verdict == TXNODE_GATE;
+}
+
+void txn_plan_gate(struct client *c)
+{
+    BUG_ON(!c->session.server);
+    if (LIKELY(!txn_is_repeatable(&c->txn) || !gated_reads_pays(c)) || c->on_replica ||
+        c->session.loan || c->session.tx != TX_OPEN)
+        return;
+    struct txnode_in in = input(c, 0);
+    add_loan(c, &in, 0);
+    c->batch->gates = txnode_decide(&in) == TXNODE_GATE;
+}
+
+/* -- on the linked connection ------------------------------------------------------------------ */
 
 /* A transaction that began on a replica stays READ ONLY there after a promotion. */
 static bool is_on_replica(const struct client *c)
 {
-    return c->on_replica && c->session.server && (!txn_read_only(&c->txn) || !is_promoted(c)) &&
+    const struct topology *t = worker_topo(c->w, c->group->cluster);
+    return c->on_replica && c->session.server && !c->session.loan && t &&
+           c->session.server->pool->node != t->writer &&
            c->group->conf.pool_mode == POOL_TRANSACTION;
 }
 
@@ -201,8 +244,7 @@ static bool is_on_replica(const struct client *c)
 static bool needs_fresh(const struct client *c, const struct txnode_in *in)
 {
     const struct batch *b = c->batch;
-    if (in->place == TXN_PRIMARY || !txn_knows_modes(&c->txn) ||
-        (in->failed && !(b->first & CLASS_TX_EXIT)))
+    if (!txn_knows_modes(&c->txn) || (in->failed && !(b->first & CLASS_TX_EXIT)))
         return false;
     if (txn_surely_lasts(c) && in->progress >= TXN_SNAPSHOT && !(b->first & ENDS))
         return false;
@@ -210,90 +252,137 @@ static bool needs_fresh(const struct client *c, const struct txnode_in *in)
            ((b->each & CLASS_UNKNOWN) && !slotset_empty(&b->footprint.reads));
 }
 
-/* Decides about the inspected batch, and begins or ends its wait. Completes *in. */
-static enum txnode decide_batch(struct client *c, struct txnode_in *in)
+/* A finished portal keeps its snapshot, which would block the replay that the batch waits for. */
+static void close_portal(struct client *c)
+{
+    struct server *s = c->session.server;
+    struct lendable l;
+    if (batch_opened(c->batch) || !lendable_read(c->input.view, c->input.view_n, &l) ||
+        !answer_expect(s, PL_CLOSE_HIDDEN, NULL, NULL))
+        return;
+    client_aim(c);
+    struct writer w = gather_writer(&c->w->gather, 16);
+    encode_close(&w, 'P', "");
+    gather_wrote(&c->w->gather, &w);
+    forward_flush(c);
+}
+
+/* Decides whether the inspected batch stays on the linked connection, without a look at its node. */
+static enum txnode decide_by_kind(const struct client *c, struct txnode_in *in)
+{
+    in->place = is_on_replica(c) ? TXN_REPLICA : TXN_PRIMARY;
+    const enum txnode verdict = txnode_decide(in);
+    return in->place == TXN_PRIMARY && verdict != TXNODE_REFUSE ? TXNODE_REPLICA : verdict;
+}
+
+/* Does so in full, and begins or ends the batch's wait. Completes *in. */
+static enum txnode decide_linked(struct client *c, struct txnode_in *in)
 {
     const usec_t now = worker_now(), since = replica_wait_since(c);
-    if (!is_on_replica(c) || (in->confined && is_promoted(c)))
-        in->place = TXN_PRIMARY;
-    enum txnode verdict = txnode_decide(in);
-    if ((verdict == TXNODE_STAY || verdict == TXNODE_STAY_TIED) && needs_fresh(c, in)) {
+    enum txnode verdict = decide_by_kind(c, in);
+    if (verdict == TXNODE_REPLICA && in->place == TXN_REPLICA && needs_fresh(c, in)) {
         in->fit = client_route_fit(c, since ? since : now);
-        if (in->fit == FIT_SERVES &&
-            ((in->lasting && may_strand(c)) || table_locks_wanted(c) || txn_will_write(c)))
+        if (in->fit == FIT_SERVES && in->lasting && may_strand(c))
             in->fit = FIT_UNWANTED;
         if (in->fit != FIT_SERVES) {
-            in->waited = replica_wait_judge(c, now);
-            if (in->fit == FIT_PENDING && in->waited == TXNODE_WAITED_LONG)
-                in->fit = FIT_BEHIND;
+            in->wait = replica_wait_judge(c, now);
             verdict = txnode_decide(in);
         }
     }
+    if (verdict == TXNODE_WAIT && !since)
+        close_portal(c);
     if (verdict == TXNODE_WAIT)
         client_wait(c, WAIT_OWN_REPLICA, QUEUE_OWN_REPLICA);
     else if (verdict != TXNODE_REFUSE)
         wait_end_if(&c->session.lease.wait, WAIT_OWN_REPLICA);
-    c->batch->facts |= verdict == TXNODE_STAY_TIED ? BATCH_TIES : 0U;
+    if (verdict == TXNODE_REPLICA && (in->each & ~(unsigned)(CLASS_READ | ENDS)))
+        c->batch->facts |= BATCH_TIES;
     return verdict;
 }
 
 /* The transaction begins again with its next batch. touches: the session's before that batch was inspected. */
-static void release_server(struct client *c, enum txnode verdict, unsigned touches)
+static void release_server(struct client *c, unsigned touches)
 {
     const unsigned now = c->session.touches;
-    txn_begin_again(c, verdict);
+    txn_begin_again(c);
     session_unnote(&c->session, touches);
     client_let_go(c);
     session_note_touches(&c->session, now);
 }
 
 /* Keeps the batch, the first `end` bytes of the view, in case that the replica fails it. */
-static void stay(struct client *c, struct txnode_in in, size_t end)
+static void stay(struct client *c, const struct txnode_in *in, size_t end)
 {
     struct batch *b = c->batch;
-    if (in.place == TXN_PRIMARY || in.confined)
+    if (in->place != TXN_REPLICA || in->confined)
         return;
-    table_locks_take(c);
-    in.event = TXNODE_LOST;
-    b->read = txnode_decide(&in) == TXNODE_REROUTE && !in.failed &&
-              !(b->each & ~(unsigned)(CLASS_READ | CLASS_UNKNOWN));
+    b->read =
+        txn_can_restart(c) && !in->failed && !(b->each & ~(unsigned)(CLASS_READ | CLASS_UNKNOWN));
     if (end > 0 && !(b->facts & BATCH_FLUSH))
         (void)client_retain(c, end);
 }
 
-enum step_stop client_begin_check(struct client *c)
+static enum step_stop check_replica(struct client *c)
 {
     struct scanned scanned;
     const unsigned touches = c->session.touches;
-    const bool waited = replica_wait_since(c) != 0, cancelled = waited && c->batch->cancel_sent;
-    if (c->session.tx == TX_IDLE || c->session.deferred ||
-        !(is_on_replica(c) || waited || txn_lost_time(&c->txn)))
+    const bool cancelled = replica_wait_since(c) && c->batch->cancel_sent;
+    const bool timed_out = c->batch->timed_out;
+    client_batch_reset(c, false);
+    const enum step_stop stop = client_scan(c, &scanned);
+    c->batch->timed_out = timed_out;
+    if (stop || cancelled)
+        return stop ? stop : fail_cancelled(c);
+    struct txnode_in in = input(c, 0);
+    const enum txnode verdict = decide_linked(c, &in);
+    if (verdict == TXNODE_REPLICA) {
+        stay(c, &in, scanned.end);
+        return STEP_GOES_ON;
+    }
+    if (verdict == TXNODE_PRIMARY || verdict == TXNODE_RESTART) {
+        release_server(c, touches);
+        return STEP_RESTART;
+    }
+    session_unnote(&c->session, touches);
+    return verdict == TXNODE_WAIT ? STEP_AWAITS_WRITE_LEASE : refuse_batch(c, &in);
+}
+
+static enum step_stop park(struct client *c)
+{
+    txn_park(c);
+    return STEP_RESTART;
+}
+
+/* Only a parked transaction can wait until the primary shows what it has seen on replicas. */
+static enum step_stop check_primary(struct client *c)
+{
+    struct lendable l;
+    struct scanned scanned;
+    const enum txn_lending lending = txn_lending(c);
+    if (lending == LENDS_NOTHING || c->txn.request != REQUEST_NEW)
+        return STEP_GOES_ON;
+    const bool is_whole = lendable_read(c->input.view, c->input.view_n, &l);
+    if (lending == LENDS_FRESH)
+        return is_whole || !freshness_shown(&c->session.floor) ? park(c) : STEP_GOES_ON;
+    if (!is_whole)
         return STEP_GOES_ON;
     client_batch_reset(c, false);
     const enum step_stop stop = client_scan(c, &scanned);
-    if (stop)
+    if (!stop)
+        txn_plan_gate(c);
+    return c->batch->gates && l.closes_portal ? park(c) : stop;
+}
+
+enum step_stop txn_check_linked(struct client *c)
+{
+    BUG_ON(!c->session.server || c->session.tx == TX_IDLE);
+    if (c->session.deferred)
+        return STEP_GOES_ON;
+    const enum step_stop stop = txn_is_at(&c->txn, TXN_PRIMARY) ? check_primary(c) : STEP_GOES_ON;
+    if (LIKELY(!c->on_replica && !txn_lost_time(&c->txn)) || stop)
         return stop;
-    if (cancelled)
-        return fail_cancelled(c);
-    struct txnode_in in = input(c, 0);
-    const enum txnode verdict = decide_batch(c, &in);
-    switch (verdict) {
-    case TXNODE_WAIT:
-        session_unnote(&c->session, touches);
-        return STEP_AWAITS_WRITE_LEASE;
-    case TXNODE_REFUSE:
-        session_unnote(&c->session, touches);
-        return refuse_batch(c, &in);
-    case TXNODE_REROUTE:
-    case TXNODE_MOVE:
-        release_server(c, verdict, touches);
-        return STEP_RESTART;
-    case TXNODE_STAY:
-    case TXNODE_STAY_TIED:
-        break;
-    }
-    stay(c, in, scanned.end);
-    return STEP_GOES_ON;
+    return is_on_replica(c) || replica_wait_since(c) || txn_lost_time(&c->txn) ? check_replica(c)
+                                                                               : STEP_GOES_ON;
 }
 
 /* True if the message that was just inspected begins a statement that the routing of its batch has not seen. */
@@ -322,17 +411,18 @@ enum txnode txn_check_amid(struct client *c, unsigned before)
     BUG_ON(!c->session.server || !batch_opened(c->batch));
     if (c->session.server->pl.skipping || (c->session.tx == TX_IDLE && !(before & CLASS_TX))) {
         wait_end_if(&c->session.lease.wait, WAIT_OWN_REPLICA);
-        return TXNODE_STAY;
+        return TXNODE_REPLICA;
     }
     if (before & ENDS)
-        return may_leave(c) && leaves_behind_end(c) ? TXNODE_MOVE : TXNODE_STAY;
+        return may_leave(c) && leaves_behind_end(c) ? TXNODE_PRIMARY : TXNODE_REPLICA;
     if (c->session.tx == TX_IDLE && !(before & CLASS_TX_BEGIN))
-        return TXNODE_STAY;
+        return TXNODE_REPLICA;
     struct txnode_in in = input(c, before);
     if (!follows_flush(c) || (c->batch->each & ENDS))
-        return may_leave(c) && txnode_decide(&in) == TXNODE_MOVE ? TXNODE_MOVE : TXNODE_STAY;
+        return may_leave(c) && decide_by_kind(c, &in) == TXNODE_PRIMARY ? TXNODE_PRIMARY
+                                                                        : TXNODE_REPLICA;
     const bool cancelled = replica_wait_since(c) && c->batch->cancel_sent;
-    const enum txnode verdict = cancelled ? TXNODE_REFUSE : decide_batch(c, &in);
+    const enum txnode verdict = cancelled ? TXNODE_REFUSE : decide_linked(c, &in);
     if (verdict == TXNODE_REFUSE && txn_knows_modes(&c->txn) &&
         !pipeline_empty(&c->session.server->pl)) {
         /* The error must follow the answers to the messages before it. */
@@ -346,9 +436,7 @@ enum txnode txn_check_amid(struct client *c, unsigned before)
         txn_set_status(c, TX_OPEN, c->batch->started);
         (void)(cancelled ? fail_cancelled(c) : refuse_batch(c, &in));
     }
-    return verdict == TXNODE_REROUTE     ? TXNODE_MOVE
-           : verdict == TXNODE_STAY_TIED ? TXNODE_STAY
-                                         : verdict;
+    return verdict == TXNODE_RESTART ? TXNODE_PRIMARY : verdict;
 }
 
 bool client_begin_strands(struct client *c)
@@ -359,19 +447,13 @@ bool client_begin_strands(struct client *c)
     return true;
 }
 
-void txn_release_idle(struct client *c, usec_t now)
+void txn_yield_primary(struct client *c, usec_t now)
 {
-    if (now - c->activity.ready_at >= IDLE_MAX)
-        txn_release_replica(c);
-}
-
-void txn_release_replica(struct client *c)
-{
-    if (c->state != CLIENT_READY || c->phase != PHASE_IDLE || !is_on_replica(c))
+    if (LIKELY(!txn_read_only(&c->txn)) || !txn_is_at(&c->txn, TXN_PRIMARY) || !c->session.server ||
+        c->phase != PHASE_IDLE || now - c->activity.ready_at < YIELD_AFTER || !txn_can_restart(c) ||
+        !pool_is_claimed(c->session.server->pool) || !txn_may_yield(c, now, YIELD_AFTER))
         return;
-    const struct txnode_in in = txn_describe(c, TXNODE_IDLE);
-    if (txnode_decide(&in) != TXNODE_REROUTE)
-        return;
-    release_server(c, TXNODE_REROUTE, c->session.touches);
+    txn_park(c);
+    txn_begin_again(c);
     client_request_rest(c);
 }

@@ -1,12 +1,13 @@
-/* Which node a transaction runs on: the shell of core/route/txnode.h and core/route/txkinds.h. Worker's thread.
+/* Where each batch of a transaction runs: the shell of core/route/txnode.h. Worker's thread.
  *
- * A transaction that has only read may run on a replica. Each of its batches is routed like a read outside of a transaction. If the
- * replica is no longer fresh enough, or the batch needs the primary, the transaction is rolled back there and begins again
- * (client/transaction/machine.h). A READ ONLY transaction first waits for its replica. On the primary it stays. */
+ * A batch that may be lent is routed like a read outside of a transaction, while the connection to
+ * the primary is parked. A transaction on a replica waits until that is fresh enough for each new
+ * snapshot, or begins again elsewhere (client/transaction/machine.h). */
 #ifndef TANIST_CLIENT_TRANSACTION_NODE_H
 #define TANIST_CLIENT_TRANSACTION_NODE_H
 
 #include <stdbool.h>
+#include <stddef.h>
 
 #include "replication/base/clock.h"
 #include "proxy/core/route/txnode.h"
@@ -15,20 +16,22 @@
 struct client;
 struct errresp;
 
-/* May the batch that begins the transaction run on a replica? */
-bool client_begin_reads(const struct client *c);
+/* Decides about the inspected batch of a transaction that has no linked connection, and sets
+ * batch.read and session.loan. Returns TXNODE_REFUSE when it has answered with an error.
+ * needs_primary: no replica can serve the session. */
+enum txnode txn_place_batch(struct client *c, bool needs_primary) MUST_CHECK;
+/* Returns true if that batch, which begins with a BEGIN of n bytes, might be lent without it. */
+bool txn_lends_behind(const struct client *c, size_t n);
+/* Sets batch.gates if the inspected batch, whose connection to the primary is linked, gets a gate. */
+void txn_plan_gate(struct client *c);
 
-/* Refuses the batch of a transaction that has moved and has no server yet, if it asks for now().
- * Returns true if it did. */
-bool txn_refuses_unlinked(struct client *c);
-
-/* Inspects a further batch of a transaction that is on a replica or has lost its now(). Returns
- * STEP_GOES_ON if it is for the linked connection, STEP_AWAITS_WRITE_LEASE while it waits for the
- * replica, and STEP_RESTART if the connection was given back. Else as client_scan. */
-enum step_stop client_begin_check(struct client *c);
+/* Looks at a further batch of a transaction on its linked connection. Returns STEP_GOES_ON if it is
+ * for that one, STEP_AWAITS_WRITE_LEASE while it waits for its replica, and STEP_RESTART if the
+ * connection was parked or given back. Else as client_scan. */
+enum step_stop txn_check_linked(struct client *c);
 /* The same for a message in the middle of a batch, whose sent part did `before` (enum class_bits,
- * and perhaps opened portals). Returns TXNODE_STAY, TXNODE_WAIT, TXNODE_MOVE, or TXNODE_REFUSE when
- * it has answered with an error. */
+ * and perhaps opened portals). Returns TXNODE_REPLICA if it stays where it is, TXNODE_WAIT,
+ * TXNODE_PRIMARY if it must leave, or TXNODE_REFUSE when it has answered with an error. */
 enum { BEGIN_BEFORE_PORTALS = 1 << 30 };
 enum txnode txn_check_amid(struct client *c, unsigned before);
 /* Takes a cancel request for a batch in WAIT_OWN_REPLICA, and returns true. */
@@ -38,10 +41,8 @@ bool client_begin_strands(struct client *c);
 /* The primary would have done it; the transaction's snapshot is a replica's. */
 extern const struct errresp client_begin_stranded;
 
-/* Gives back the replica connection of a transaction that has been idle for a second, unless it is READ ONLY. Its locks would
- * stall the replay of schema changes. Called by the janitor. */
-void txn_release_idle(struct client *c, usec_t now);
-/* The same, however briefly it has been idle. */
-void txn_release_replica(struct client *c);
+/* Gives a connection to the primary that the transaction can do without to a client that waits at a
+ * shared limit. Called by the janitor. */
+void txn_yield_primary(struct client *c, usec_t now);
 
 #endif

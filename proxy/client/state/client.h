@@ -59,6 +59,8 @@ enum {
 struct client_activity {
     /* The last request began, and the client was last ready for a query, at these times. */
     usec_t request_at, ready_at;
+    /* The request first waited for a replica then, or 0. statement_timeout counts from there. */
+    usec_t waits_since;
     /* The request has lost this many server connections in a row. */
     uint8_t lost_runs;
     /* The request was released from a queue of shared reads, and joins no other. */
@@ -175,7 +177,7 @@ static inline void client_batch_starts(struct client *c, usec_t now, bool new_re
 {
     session_batch_begins(&c->session);
     c->batch->started = now;
-    if (new_request)
+    if (new_request && !c->session.parked)
         c->activity.request_at = now;
 }
 /* Counts a run of the request that lost its server connection. An answer ends the series. */
@@ -187,6 +189,18 @@ static inline void client_count_run(struct client *c, bool lost)
 static inline void client_ready_since(struct client *c, usec_t now)
 {
     c->activity.ready_at = now;
+    c->activity.waits_since = 0;
+}
+/* Starts the clock of statement_timeout, or stops it with 0. */
+static inline void client_waits_since(struct client *c, usec_t since)
+{
+    c->activity.waits_since = since;
+}
+
+/* Returns true if the batch is part of a transaction block on the connection that it gets. */
+static inline bool client_in_block(const struct client *c)
+{
+    return (c->session.tx != TX_IDLE && !c->session.loan) || (c->batch->each & CLASS_TX_BEGIN);
 }
 
 /* Returns the client that has this slot and serial, or NULL if it has gone. For a message that comes back to its worker. */

@@ -14,9 +14,9 @@ static enum consistency chosen_level(const struct client *c)
 enum consistency client_route_level(const struct client *c)
 {
     const enum consistency level = chosen_level(c);
-    return UNLIKELY(batch_sets_anywhere(c->batch)) && level != CONSISTENCY_PRIMARY
-               ? CONSISTENCY_EVENTUAL
-               : level;
+    /* A SET sees no data, and a gate is stricter than any level. */
+    const bool is_free = batch_sets_anywhere(c->batch) || c->session.loan == LOAN_GATED;
+    return UNLIKELY(is_free) && level != CONSISTENCY_PRIMARY ? CONSISTENCY_EVENTUAL : level;
 }
 
 /* A listener's fixed route holds whatever the session asks for. */

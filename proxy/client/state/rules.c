@@ -100,8 +100,8 @@ static bool is_stricter(const struct client *c, const struct rule *rule)
            is_narrower(own.max_lag_bytes, session.max_lag_bytes);
 }
 
-/* Returns true if no statement with another rule has to run on the node that the batch gets. A transaction qualifies while it can
- * begin again on another node (transaction_node.c). */
+/* Returns true if no statement with another rule has to run on the node that the batch gets. A transaction qualifies while it
+ * lends its reads, or can begin again on another node (transaction_node.c). */
 static bool stands_alone(const struct client *c)
 {
     const struct batch *b = c->batch;

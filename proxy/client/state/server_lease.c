@@ -46,6 +46,11 @@ void client_let_go_at(struct client *c, usec_t now)
             b->sent == BATCH_WHOLE &&
             (c->session.tx == TX_IDLE ? b->bits & ~(unsigned)CLASS_READ : b->facts & BATCH_COMMITS);
     }
+    /* A lent read leaves nothing, and mostly has ended but for its COMMIT. A refuted one ends soon. */
+    if (c->session.loan) {
+        left.discard = session_awaits(&c->session);
+        left.worth = !batch_opened(b) || b->confirmation == BATCH_REFUTED;
+    }
     if (c->shared) {
         /* Short reads behind an answered one need no cancel request. */
         left.worth |= !left.dirty;

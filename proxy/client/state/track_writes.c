@@ -119,14 +119,9 @@ struct slotset track_writes_reads(const struct client *c)
     return reads;
 }
 
-struct table_reads track_writes_tables(const struct client *c)
+struct table_reads track_writes_own_tables(const struct client *c)
 {
-    const bool in_block =
-        c->session.deferred || c->session.tx != TX_IDLE || (c->batch->each & CLASS_TX_BEGIN);
     struct slotset reads = track_writes_reads(c);
-    /* The snapshot of the first statement serves all later ones, whose tables are not known yet. */
-    if (in_block && txn_lasts(&c->txn))
-        slotset_add(&reads, SLOT_ANY_WRITE);
     const struct batch *b = c->batch;
     const uint64_t map_id = c->group->catalog ? c->group->catalog->tables->id : 0;
     /* The catalog may have been replaced since the batch was inspected. */
@@ -136,4 +131,23 @@ struct table_reads track_writes_tables(const struct client *c)
     const bool incomplete = (b->each & (CLASS_UNKNOWN | CLASS_WRITE)) || (b->facts & FACT_NODAL) ||
                             (b->footprint.facts & FOOTPRINT_ODD_NAME);
     return (struct table_reads){reads, map_id, incomplete};
+}
+
+struct table_reads track_writes_tables(const struct client *c)
+{
+    struct table_reads tables = track_writes_own_tables(c);
+    /* The snapshot of the first statement serves all later ones, whose tables are not known yet. */
+    if (client_in_block(c) && txn_lasts(&c->txn))
+        slotset_add(&tables.slots, SLOT_ANY_WRITE);
+    return tables;
+}
+
+struct table_commits track_writes_commits(const struct client *c, const struct table_reads *tables)
+{
+    const struct pool_group *g = c->group;
+    const struct topology *t = worker_topo(c->w, g->cluster);
+    const struct table_commits k = last_commits_of(c->w->proxy, g->cluster, g->catalog, tables);
+    const bool is_current = t && t->writer != TOPO_NO_WRITER && k.timeline == t->timeline &&
+                            k.incarnation == t->nodes[t->writer].incarnation;
+    return is_current ? k : (struct table_commits){0};
 }

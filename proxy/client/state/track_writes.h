@@ -39,5 +39,10 @@ struct slotset track_writes_reads(const struct client *c);
 /* Returns the tables whose commits the present batch must see. The result stays valid for
  * last_commits_of() when the catalog is replaced. */
 struct table_reads track_writes_tables(const struct client *c);
+/* Does the same without those that later statements of its snapshot may read. */
+struct table_reads track_writes_own_tables(const struct client *c);
+/* Returns what the WAL stream says of these tables; nothing if it is of another life of the primary
+ * than the worker's topology. */
+struct table_commits track_writes_commits(const struct client *c, const struct table_reads *tables);
 
 #endif

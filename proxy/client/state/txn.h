@@ -6,24 +6,52 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "replication/base/list.h"
 #include "proxy/core/route/txnode.h"
 #include "proxy/core/slotset.h"
 #include "proxy/core/sql/classify.h"
 #include "proxy/core/sql/table_names.h"
 
-struct local_statements;
+enum { BEGIN_TEXT_MAX = 252, BEGIN_ANSWER_MAX = 64 };
 
-enum { BEGIN_TEXT_MAX = 252 };
+/* Independent facts about a transaction. */
+enum txn_fact {
+    /* Its backend has run a request of the client. */
+    TXN_USED = 1,
+    /* That may have written, or set more than the local statements would set again. */
+    TXN_UNREPEATABLE = 2,
+    /* The backend may hold a named portal or the like, which no read needs. */
+    TXN_HOLDS = 4,
+    /* Its unnamed portal is not finished. */
+    TXN_OPEN_PORTAL = 8,
+    /* The last query was lent. */
+    TXN_LENT_LAST = 16,
+    /* The backend does not apply idle_in_transaction_session_timeout until its next request. */
+    TXN_TIMER_STOPPED = 32,
+    /* The backend was lost while it was parked. The next request learns of that. */
+    TXN_BACKEND_LOST = 64
+};
+
+/* What has become of the current request so far. */
+enum txn_request {
+    REQUEST_NEW = 0,
+    /* It has passed the gate on the primary, and looks for a replica. */
+    REQUEST_GATED,
+    /* It has had its turn on a replica. */
+    REQUEST_TRIED,
+    /* It waits for a replay that its own transaction blocks. */
+    REQUEST_BLOCKS_REPLAY
+};
 
 struct txn {
-    /* enum txn_place and enum txn_progress */
-    uint8_t place, progress;
+    /* enum txn_place, enum txn_progress, enum txn_request, and bits of enum txn_fact */
+    uint8_t place, progress, request, facts;
     bool read_only;
     /* enum classify_isolation, as asked for and as it is. An unknown default counts as REPEATABLE
      * READ. */
     uint8_t asked, isolation;
     /* The length of kept->sql; 0: the BEGIN is not kept. */
-    uint16_t len;
+    uint8_t len;
     /* The kind (core/route/txkinds.h); 0 before the first statement. */
     uint32_t kind;
     /* Both may be NULL. */
@@ -31,13 +59,26 @@ struct txn {
     struct txn_kept *kept;
 };
 
-struct txn_kept {
-    /* table_locks.h: what the transaction has read on replicas, and in which database. */
-    struct slotset tables;
+/* The tables of lent reads (table_locks.h). */
+struct txn_tables {
+    /* The node is in worker.transactions.holders while the transaction is counted. */
+    struct list_node node;
+    struct client *client;
     uint32_t database;
-    /* The first names_held bytes of names are of reads that were sent to a replica. */
-    uint16_t names_held;
+    /* So many bytes of `names` were read, were sent to be locked, and are locked. */
+    uint16_t read, sent, locked;
     struct table_names names;
+    /* Functions have read these slots, whose names are looked up when they are needed. */
+    struct slotset by_code;
+};
+
+struct txn_kept {
+    struct txn_tables tables;
+    /* Both are owned, and may be NULL (gated_reads.h, lent_portals.h). */
+    struct gated_read *gated;
+    struct lent_portal *portals;
+    /* The client gets this answer when the primary has the BEGIN. */
+    uint8_t answer_n, answer[BEGIN_ANSWER_MAX];
     /* The BEGIN, and the statements behind it that have changed the modes. */
     char sql[BEGIN_TEXT_MAX];
 };
@@ -65,9 +106,24 @@ static inline bool txn_is_kept(const struct txn *t)
 {
     return t->len > 0;
 }
-static inline bool txn_moves_idle(const struct txn *t)
+/* Returns true if the transaction has one of these facts. */
+static inline bool txn_has(const struct txn *t, unsigned facts)
 {
-    return t->place == TXN_MOVING_IDLE;
+    return (t->facts & facts) != 0;
+}
+/* Returns true if another backend can be given the transaction's settings. */
+static inline bool txn_is_repeatable(const struct txn *t)
+{
+    return t->len > 0 && !(t->facts & TXN_UNREPEATABLE);
+}
+static inline bool txn_is_at(const struct txn *t, enum txn_place place)
+{
+    return t->place == place;
+}
+/* Returns true if the client waits for the end of TXN_STARTING. */
+static inline bool txn_owes_answer(const struct txn *t)
+{
+    return t->kept->answer_n > 0;
 }
 static inline bool txn_lost_time(const struct txn *t)
 {
@@ -76,7 +132,7 @@ static inline bool txn_lost_time(const struct txn *t)
 /* Returns true if each read may get another node. */
 static inline bool txn_routes_each_read(const struct txn *t)
 {
-    return t->len > 0 && !txn_lasts(t) && t->place != TXN_TIED && t->progress != TXN_TIME_SHOWN;
+    return txn_is_repeatable(t) && !txn_lasts(t);
 }
 
 #endif

@@ -1,21 +1,23 @@
-/* The local statements (core/sql/txlocal.h) that a transaction has run on a replica. They are kept as messages and sent again after
- * its BEGIN when it moves to another server. Worker's thread.
+/* The local statements (core/sql/txlocal.h) of a transaction. They are kept as messages, and sent
+ * again ahead of each lent read and behind a new BEGIN. Worker's thread.
  *
- * A statement is noted when its batch is inspected, and is kept once the server has completed it. For routing it counts as a
- * statement that reads no table. What does not fit is not noted, keeps its class, and so moves the transaction to the primary. */
+ * A statement is noted when its batch is inspected, and is kept once a server has completed it. Where
+ * a replica may run it, it counts as a statement that reads no table. What does not fit is not
+ * noted, and so ends the lending. */
 #ifndef TANIST_CLIENT_LOCAL_STATEMENTS_H
 #define TANIST_CLIENT_LOCAL_STATEMENTS_H
 
 #include <stdbool.h>
 
 #include "replication/base/attrs.h"
+#include "replication/base/clock.h"
 #include "replication/base/str.h"
 
 struct classification;
 struct client;
 struct pstmt;
 
-/* Inspects a Query of class k. Returns k, or *copy with the class for routing if all its statements were noted. */
+/* Inspects a Query of class k. Returns k, or *copy with the class for routing. All of its statements are noted, or none. */
 const struct classification *local_note_query(struct client *c, struct slice sql,
                                               const struct classification *k,
                                               struct classification *copy);
@@ -24,11 +26,15 @@ const struct classification *local_note_query(struct client *c, struct slice sql
 const struct classification *local_note_bind(struct client *c, const struct pstmt *st,
                                              struct slice body, struct classification *copy);
 
-/* Keeps the noted statements that the server has completed. Called when a replica has answered the batch. */
-void local_settle(struct client *c);
+/* Keeps the noted statements that the server has completed. Returns false if that is not known. */
+bool local_settle(struct client *c) MUST_CHECK;
 
 /* True if the transaction has kept any. */
 bool local_any(const struct client *c);
+/* Returns true if they work only behind a BEGIN. */
+bool local_needs_block(const struct client *c);
+/* Returns the statement_timeout that they set, or `otherwise`. An unknown value counts as 0. */
+usec_t local_timeout(const struct client *c, usec_t otherwise);
 
 /* Collects the kept statements as setup for the newly linked server, behind the BEGIN. False: no memory. */
 bool local_send(struct client *c) MUST_CHECK;

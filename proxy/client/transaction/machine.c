@@ -1,5 +1,6 @@
 #include "machine.h"
 
+#include <assert.h>
 #include <string.h>
 
 #include "replication/base/bug.h"
@@ -9,19 +10,20 @@
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
 #include "proxy/session/setup.h"
+#include "proxy/wire/decode.h"
 #include "proxy/wire/msgtype.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/state/route_options.h"
+#include "gated_reads.h"
+#include "lent_portals.h"
+#include "lent_reads.h"
 #include "local_statements.h"
+#include "machine_private.h"
 #include "table_locks.h"
-#include "transaction.h"
 
-enum {
-    QUERIES = CLASS_READ | CLASS_WRITE | CLASS_UNKNOWN,
-    ENDS = CLASS_TX_COMMIT | CLASS_TX_ROLLBACK
-};
+static_assert(BEGIN_TEXT_MAX <= UINT8_MAX, "txn.len holds it");
 
-static void move_to(struct client *c, enum txn_place to)
+void txn_move_to(struct client *c, enum txn_place to)
 {
     if (UNLIKELY(!txn_place_leads_to(c->txn.place, to)))
         log_error("client.inconsistent", "the transaction of client %s goes from place %s to %s",
@@ -33,7 +35,7 @@ static void move_to(struct client *c, enum txn_place to)
         session_end_deferral(&c->session);
 }
 
-static void advance(struct txn *t, enum txn_progress to)
+void txn_advance(struct txn *t, enum txn_progress to)
 {
     if (t->progress < to)
         t->progress = (uint8_t)to;
@@ -42,12 +44,23 @@ static void advance(struct txn *t, enum txn_progress to)
 void txn_forget(struct client *c)
 {
     wait_end_if(&c->session.lease.wait, WAIT_OWN_REPLICA);
-    table_locks_release(c);
-    if (c->txn.kept)
+    if (UNLIKELY(c->session.parked != NULL))
+        lent_reads_end_parked(c);
+    session_set_loan(&c->session, LOAN_NONE);
+    if (c->txn.kept) {
+        table_locks_release(c);
+        lent_portals_forget(c);
+        gated_reads_forget(c);
         slab_put(&c->w->transactions.slab, c->txn.kept);
+    }
     local_forget(c);
-    move_to(c, TXN_NONE);
+    txn_move_to(c, TXN_NONE);
     c->txn = (struct txn){0};
+}
+
+void txn_set_request(struct client *c, enum txn_request request)
+{
+    c->txn.request = (uint8_t)request;
 }
 
 /* -- predicates -------------------------------------------------------------------------------- */
@@ -58,20 +71,33 @@ bool txn_surely_lasts(const struct client *c)
                                   c->session.params->repeatable || c->group->repeatable);
 }
 
-bool txn_shares_reads(const struct client *c)
+static bool session_may_lend(const struct client *c)
 {
-    return c->group->rules.transaction_reads == TRANSACTION_READS_REPLICA && txn_is_kept(&c->txn) &&
-           !txn_lasts(&c->txn) && client_route_mode(c) != ROUTE_REPLICA;
+    const struct topology *t = worker_topo(c->w, c->group->cluster);
+    return t && t->n_nodes > 1 && c->w->conf->routing.read_write_split &&
+           c->group->conf.pool_mode == POOL_TRANSACTION && c->session.pin == PIN_NONE &&
+           client_route_mode(c) == ROUTE_AUTO && client_route_level(c) != CONSISTENCY_PRIMARY;
+}
+
+enum txn_lending txn_lending(const struct client *c)
+{
+    const struct txn *t = &c->txn;
+    if (!txn_is_repeatable(t) || t->place == TXN_REPLICA || txn_serializable(t) ||
+        !session_may_lend(c))
+        return LENDS_NOTHING;
+    if (!txn_lasts(t) &&
+        (t->read_only || c->group->rules.transaction_reads == TRANSACTION_READS_REPLICA))
+        return LENDS_FRESH;
+    /* The log of transaction_replay.h would have a declined read twice. */
+    return c->tx.replay ? LENDS_NOTHING : LENDS_GATED;
 }
 
 bool txn_may_use_replica(const struct client *c)
 {
     const struct txn *t = &c->txn;
-    const bool begins = t->place == TXN_OPENING && (c->batch->each & CLASS_TX_BEGIN);
-    if (!begins && t->place != TXN_DEFERRED && t->place != TXN_MOVABLE && t->place != TXN_BOUND)
-        return false;
-    return txn_is_kept(t) && c->group->conf.pool_mode == POOL_TRANSACTION &&
-           (t->read_only || txn_shares_reads(c));
+    if (t->read_only && t->place != TXN_PRIMARY && t->place != TXN_PARKED)
+        return txn_is_repeatable(t) && c->group->conf.pool_mode == POOL_TRANSACTION;
+    return txn_lending(c) == LENDS_FRESH;
 }
 
 bool txn_may_write(const struct client *c)
@@ -80,27 +106,48 @@ bool txn_may_write(const struct client *c)
            client_route_mode(c) != ROUTE_REPLICA;
 }
 
-struct txnode_in txn_describe(const struct client *c, enum txnode_event event)
+bool txn_has_primary(const struct client *c)
+{
+    const struct server *s = c->session.parked;
+    if (s)
+        return server_current(s) && server_has_write_lease(s);
+    const struct topology *t = worker_topo(c->w, c->group->cluster);
+    return t && t->writer != TOPO_NO_WRITER && t->nodes[t->writer].unreadable != READ_DOWN &&
+           !((c->group->forbidden | pool_avoid(c->group)) & route_bit(t->writer)) &&
+           worker_has_write_lease(c->w, c->group->cluster, worker_now());
+}
+
+bool txn_starts_at_once(const struct client *c)
+{
+    return c->txn.read_only && !txn_surely_lasts(c) && txn_lending(c) != LENDS_NOTHING;
+}
+
+struct txnode_in txn_describe(const struct client *c)
 {
     const struct txn *t = &c->txn;
     return (struct txnode_in){
-        .event = event,
         .place = t->place,
         .progress = t->progress,
+        .lending = txn_lending(c),
         .read_only = t->read_only,
         .failed = c->session.tx == TX_FAILED,
         .lasting = txn_lasts(t),
-        .pinned = !txn_is_kept(t) || c->session.pin != PIN_NONE ||
-                  c->group->conf.pool_mode != POOL_TRANSACTION,
+        .repeatable = txn_is_repeatable(t) && !txn_has(t, TXN_HOLDS | TXN_OPEN_PORTAL) &&
+                      c->session.pin == PIN_NONE && c->group->conf.pool_mode == POOL_TRANSACTION,
         .confined = client_route_mode(c) == ROUTE_REPLICA,
-        .may_go_stale = client_route_level(c) > CONSISTENCY_SESSION || c->own.has_max_lag,
         .local = local_any(c),
     };
 }
 
+bool txn_can_restart(const struct client *c)
+{
+    const struct txnode_in in = txn_describe(c);
+    return c->session.tx != TX_IDLE && txnode_can_restart(&in);
+}
+
 /* -- the beginning ----------------------------------------------------------------------------- */
 
-static void adopt_modes(struct client *c, const struct classify_tx *tx)
+void txn_adopt_modes(struct client *c, const struct classify_tx *tx)
 {
     struct txn *t = &c->txn;
     if (tx->access != ACCESS_UNSPECIFIED)
@@ -123,7 +170,7 @@ static struct txn by_default(const struct client *c)
 }
 
 /* The line's end closes a comment. */
-static bool keep_text(struct client *c, struct slice sql)
+bool txn_keep_text(struct client *c, struct slice sql)
 {
     struct txn *t = &c->txn;
     if (!t->kept)
@@ -140,7 +187,7 @@ static bool keep_text(struct client *c, struct slice sql)
         to[t->len++] = ';';
     }
     memcpy(to + t->len, sql.p, n);
-    t->len = (uint16_t)(t->len + n);
+    t->len = (uint8_t)(t->len + n);
     to[t->len] = 0;
     return true;
 }
@@ -150,12 +197,12 @@ bool txn_defer(struct client *c, struct slice sql)
     BUG_ON(c->session.tx != TX_IDLE);
     txn_forget(c);
     c->txn = by_default(c);
-    if (!keep_text(c, sql)) {
+    if (!txn_keep_text(c, sql)) {
         txn_forget(c);
         return false;
     }
-    adopt_modes(c, &c->batch->tx);
-    move_to(c, TXN_DEFERRED);
+    txn_adopt_modes(c, &c->batch->tx);
+    txn_move_to(c, TXN_DEFERRED);
     return true;
 }
 
@@ -163,9 +210,10 @@ bool txn_defer_modes(struct client *c, struct slice sql)
 {
     BUG_ON(!c->session.deferred);
     if (c->txn.progress >= TXN_SNAPSHOT || c->session.tx == TX_FAILED || local_any(c) ||
-        !keep_text(c, sql))
+        txn_has(&c->txn, TXN_USED) || !txn_keep_text(c, sql))
         return false;
-    adopt_modes(c, &c->batch->tx);
+    txn_begin_again(c);
+    txn_adopt_modes(c, &c->batch->tx);
     return true;
 }
 
@@ -180,10 +228,10 @@ void txn_note_begin(struct client *c, struct slice sql, const struct classificat
         txn_forget(c);
         c->batch->n_local = 0;
         *t = by_default(c);
-        move_to(c, TXN_OPENING);
+        txn_move_to(c, TXN_OPENING);
     }
-    adopt_modes(c, &k->tx);
-    if ((second && !txn_is_kept(t)) || !keep_text(c, sql))
+    txn_adopt_modes(c, &k->tx);
+    if ((second && !txn_is_kept(t)) || !txn_keep_text(c, sql))
         t->len = 0;
 }
 
@@ -197,8 +245,16 @@ static bool must_fail(const struct client *c)
             (b->facts & BATCH_CHAINS));
 }
 
+static void on_isolation(struct server *s, const uint8_t *body, size_t n)
+{
+    struct reader r = reader_of(body, n);
+    struct slice value;
+    if (read_u16(&r) == 1 && decode_value_next(&r, &value) && slice_eq(value, "read committed"))
+        client_of(s->lease)->txn.isolation = ISOLATION_READ_COMMITTED;
+}
+
 /* The empty SELECT takes a snapshot, since what must come before one is refused behind it. */
-bool txn_send_begin(struct client *c)
+static bool send_own_begin(struct client *c)
 {
     static const char *const isolations[] = {
         [ISOLATION_UNSPECIFIED] = "",
@@ -206,190 +262,144 @@ bool txn_send_begin(struct client *c)
         [ISOLATION_REPEATABLE_READ] = ", ISOLATION LEVEL REPEATABLE READ",
         [ISOLATION_SERIALIZABLE] = ", ISOLATION LEVEL SERIALIZABLE",
     };
-    static const struct internal failing = {.form = INTERNAL_QUERY};
-    static const char fails[] =
-        "ROLLBACK TO SAVEPOINT \"tanist: the transaction failed on a replica\"";
-    const struct txn *b = &c->txn;
+    const struct txn *t = &c->txn;
+    const bool lent = c->session.loan != LOAN_NONE;
     struct strbuf s;
     char sql[BEGIN_TEXT_MAX + 128];
-    if (c->on_replica && (c->session.deferred || (c->batch->each & CLASS_TX_BEGIN)))
-        table_locks_take(c);
+    strbuf_init(&s, sql, sizeof(sql));
+    if (lent || c->on_replica)
+        strbuf_addf(&s, "BEGIN READ ONLY%s", isolations[lent ? t->isolation : t->asked]);
+    else
+        strbuf_adds(&s, t->kept->sql);
+    if (t->progress >= TXN_SNAPSHOT && !lent)
+        strbuf_adds(&s, "\n;SELECT");
+    return !s.truncated && internal_send(c->session.server, &setup_pipelined, sql);
+}
+
+bool txn_send_begin(struct client *c)
+{
+    static const struct internal failing = {.form = INTERNAL_QUERY};
+    static const struct internal show = {.form = INTERNAL_QUERY, .answer.row = on_isolation};
+    const struct txn *t = &c->txn;
+    struct server *s = c->session.server;
     if (!c->session.deferred)
         return true;
-    if (!b->kept)
+    if (!t->kept)
         return false;
-    strbuf_init(&s, sql, sizeof(sql));
-    if (c->on_replica)
-        strbuf_addf(&s, "BEGIN READ ONLY%s", isolations[b->asked]);
-    else
-        strbuf_adds(&s, b->kept->sql);
-    if (b->progress >= TXN_SNAPSHOT)
-        strbuf_adds(&s, "\n;SELECT");
-    return !s.truncated && internal_send(c->session.server, &setup_pipelined, sql) &&
-           local_send(c) && table_locks_send(c) &&
-           (!must_fail(c) || internal_send(c->session.server, &failing, fails));
+    if (c->session.loan && c->session.touches)
+        session_leaves_locals(s, &c->session);
+    if (c->session.loan == LOAN_GATED)
+        return gated_reads_send_begin(c) && local_send(c);
+    if (c->session.loan == LOAN_BARE)
+        return local_send(c);
+    if (!send_own_begin(c) || !local_send(c))
+        return false;
+    if (t->place == TXN_STARTING && txn_lasts(t))
+        return internal_send(s, &show, "SHOW transaction_isolation");
+    return table_locks_send_setup(c) &&
+           (!must_fail(c) || internal_send(s, &failing, TXN_FAILS_SQL));
+}
+
+bool txn_precede(struct client *c)
+{
+    const struct txn *t = &c->txn;
+    if (UNLIKELY(c->batch->gates))
+        return gated_reads_send_gate(c);
+    if (t->place != TXN_PRIMARY || !t->kept || c->session.tx != TX_OPEN)
+        return true;
+    /* The backend may have no snapshot yet, and would take new modes. */
+    if (UNLIKELY(c->batch->facts & FACT_SET_TRANSACTION) && txn_has(t, TXN_LENT_LAST) &&
+        !internal_send(c->session.server, &internal_setup, "SELECT"))
+        return false;
+    return table_locks_precede(c);
+}
+
+/* -- the backend on the primary ---------------------------------------------------------------- */
+
+void txn_start(struct client *c, struct slice answer)
+{
+    struct txn_kept *k = c->txn.kept;
+    BUG_ON(c->session.server || !k || answer.n > sizeof(k->answer));
+    memcpy(k->answer, answer.p, answer.n);
+    k->answer_n = (uint8_t)answer.n;
+    c->session.lease.lends = true;
+    txn_move_to(c, TXN_STARTING);
+}
+
+void txn_end_start(struct client *c)
+{
+    struct txn_kept *k = c->txn.kept;
+    BUG_ON(c->txn.place != TXN_STARTING);
+    c->session.lease.lends = false;
+    txn_move_to(c, c->session.server ? TXN_PRIMARY : TXN_DEFERRED);
+    if (k->answer_n > 0) {
+        client_ready_since(c, worker_now());
+        stream_send(&c->st, k->answer, k->answer_n);
+    }
+    k->answer_n = 0;
+}
+
+void txn_on_gate(struct client *c)
+{
+    BUG_ON(!c->session.server || c->on_replica);
+    c->txn.facts = (uint8_t)((c->txn.facts | TXN_USED) & ~TXN_TIMER_STOPPED);
+    c->txn.request = REQUEST_TRIED;
+    txn_advance(&c->txn, TXN_SNAPSHOT);
+    txn_move_to(c, TXN_PRIMARY);
+}
+
+void txn_park(struct client *c)
+{
+    session_park(&c->session);
+    txn_move_to(c, TXN_PARKED);
+    lent_reads_stop_timer(c);
+}
+
+void txn_unpark(struct client *c)
+{
+    session_set_loan(&c->session, LOAN_NONE);
+    session_unpark(&c->session);
+    txn_move_to(c, TXN_PRIMARY);
 }
 
 /* -- beginning again --------------------------------------------------------------------------- */
 
-void txn_begin_again(struct client *c, enum txnode verdict)
+void txn_begin_again(struct client *c)
 {
     struct txn *t = &c->txn;
-    BUG_ON(verdict != TXNODE_REROUTE && verdict != TXNODE_MOVE);
     wait_end_if(&c->session.lease.wait, WAIT_OWN_REPLICA);
+    if (c->session.parked)
+        lent_reads_end_parked(c);
     if (t->read_only && t->progress >= TXN_QUERIED)
-        advance(t, TXN_TIME_LOST);
-    move_to(c, verdict == TXNODE_MOVE ? TXN_MOVING : TXN_DEFERRED);
+        txn_advance(t, TXN_TIME_LOST);
+    t->facts &= TXN_UNREPEATABLE | TXN_LENT_LAST;
+    if (t->place == TXN_PRIMARY || t->place == TXN_PARKED)
+        table_locks_on_restart(c);
+    txn_move_to(c, TXN_DEFERRED);
 }
 
 void txn_on_server_gone(struct client *c)
 {
     wait_end_if(&c->session.lease.wait, WAIT_OWN_REPLICA);
-    if (c->session.tx == TX_IDLE || c->session.deferred)
-        return;
-    const struct txnode_in in = txn_describe(c, TXNODE_LOST);
-    if (txnode_decide(&in) == TXNODE_REROUTE)
-        txn_begin_again(c, TXNODE_REROUTE);
+    if (!c->session.deferred && txn_can_restart(c))
+        txn_begin_again(c);
+}
+
+void txn_on_parked_lost(struct client *c, const char *why)
+{
+    const bool goes_on = txn_can_restart(c);
+    session_give_up_parked(&c->session, why);
+    txn_begin_again(c);
+    c->txn.facts |= goes_on ? 0U : TXN_BACKEND_LOST;
 }
 
 void txn_rewind(struct client *c)
 {
     BUG_ON(!txn_is_kept(&c->txn));
     c->txn.progress = TXN_UNREAD;
+    c->txn.facts = TXN_UNREPEATABLE;
     local_forget(c);
-    move_to(c, TXN_MOVING);
-}
-
-void txn_begin_idle_move(struct client *c)
-{
-    BUG_ON(c->session.server != NULL);
-    move_to(c, TXN_MOVING_IDLE);
-}
-
-void txn_end_idle_move(struct client *c)
-{
-    BUG_ON(!txn_moves_idle(&c->txn));
-    if (c->session.server)
-        move_to(c, c->on_replica ? TXN_MOVABLE : TXN_PRIMARY);
-    else
-        move_to(c, TXN_MOVING);
-}
-
-/* -- the end of a batch ------------------------------------------------------------------------ */
-
-/* Returns what the answered batch has done. Analysing a query takes a snapshot too. */
-static enum txn_progress progress_of(const struct client *c)
-{
-    const struct batch *b = c->batch;
-    if (c->session.tx == TX_FAILED && b->completed == 0)
-        return TXN_UNREAD;
-    if (b->n_statements == 0 && (!b->parsed || b->parsed->cls.empty))
-        return TXN_UNREAD;
-    if ((b->each & QUERIES) && b->n_statements > b->n_local)
-        return b->facts & FACT_TELLS_TIME ? TXN_TIME_SHOWN : TXN_QUERIED;
-    return (b->each & (QUERIES | CLASS_SESSION)) || (b->parsed_bits & QUERIES) ? TXN_SNAPSHOT
-                                                                               : TXN_UNREAD;
-}
-
-static enum txn_place place_on_replica(const struct client *c, uint8_t status)
-{
-    const struct batch *b = c->batch;
-    /* Nothing stays of what is said to a failed transaction. */
-    const bool ran = status == TX_OPEN || c->session.tx != TX_FAILED;
-    if (c->txn.place == TXN_TIED || !txn_is_kept(&c->txn) ||
-        (ran && (b->facts & (BATCH_TIES | BATCH_PORTALS | BATCH_FETCHES))))
-        return TXN_TIED;
-    if (b->n_statements == 0 && b->executes == 0)
-        return c->txn.place == TXN_BOUND ? TXN_BOUND : TXN_MOVABLE;
-    return b->form == BATCH_EXTENDED && b->executes < b->n_statements ? TXN_BOUND : TXN_MOVABLE;
-}
-
-/* Takes in that a chain has begun a new transaction on the replica. An abort resets the modes that
- * a BEGIN has set, but not those that a chain has passed on. So the chain is kept too. */
-static void chain(struct client *c)
-{
-    static const char sql[] = "COMMIT AND CHAIN";
-    const size_t n = sizeof(sql) - 1;
-    struct txn *t = &c->txn;
-    local_forget(c);
-    t->progress = TXN_UNREAD;
-    /* A committed SET is known only to this server until no transaction is open. */
-    if (c->session.touches && (t->place == TXN_TIED || (c->batch->facts & BATCH_TIES)))
-        t->len = 0;
-    if (txn_is_kept(t) && (t->len < n || strcmp(t->kept->sql + t->len - n, sql) != 0) &&
-        !keep_text(c, slice_of(sql)))
-        t->len = 0;
-}
-
-/* A program whose READ ONLY transactions go on needing the primary is refused only once. */
-static void prolong_primary(struct client *c)
-{
-    struct pool_group *g = c->group;
-    usec_t *until = txn_lasts(&c->txn) ? &g->snapshots_leave_until : &g->read_only_leave_until;
-    const usec_t now = worker_now();
-    if (now < *until)
-        *until = now + WORKER_LEARNED_FOR;
-}
-
-void txn_settle(struct client *c, uint8_t status)
-{
-    struct txn *t = &c->txn;
-    const struct batch *b = c->batch;
-    if (t->kept)
-        txn_learn(c, status);
-    if (status == TX_IDLE) {
-        if (t->place != TXN_NONE)
-            txn_forget(c);
-        return;
-    }
-    wait_end_if(&c->session.lease.wait, WAIT_OWN_REPLICA);
-    const bool renewed =
-        (b->each & ENDS) && (status == TX_OPEN || ((b->first & ENDS) && b->completed > 0));
-    if (UNLIKELY(renewed)) {
-        table_locks_release(c);
-        t->progress = TXN_UNREAD;
-        c->tx.since = worker_now();
-    }
-    if (!c->on_replica) {
-        if (UNLIKELY(t->read_only) && (b->facts & FACT_NODAL))
-            prolong_primary(c);
-        move_to(c, TXN_PRIMARY);
-        return;
-    }
-    if (UNLIKELY(renewed) && (b->facts & BATCH_CHAINS)) {
-        chain(c);
-        move_to(c, txn_is_kept(t) ? TXN_MOVABLE : TXN_TIED);
-        /* The other statements may have come before the chain or behind it. */
-        if (!(b->first & ENDS))
-            return;
-    }
-    if (UNLIKELY(b->facts & FACT_SET_TRANSACTION) && status == TX_OPEN)
-        adopt_modes(c, b->stmt ? &b->stmt->cls.tx : &b->tx);
-    table_locks_take(c);
-    local_settle(c);
-    advance(t, progress_of(c));
-    move_to(c, place_on_replica(c, status));
-}
-
-void txn_settle_part(struct client *c)
-{
-    struct txn *t = &c->txn;
-    const struct batch *b = c->batch;
-    if (c->session.tx == TX_IDLE) {
-        txn_forget(c);
-        return;
-    }
-    if (c->session.tx == TX_FAILED) {
-        txn_settle(c, TX_FAILED);
-        return;
-    }
-    local_settle(c);
-    table_locks_take(c);
-    if (b->facts & BATCH_CHAINS)
-        chain(c);
-    /* The batch's account includes the statement that was not sent. */
-    const uint32_t others =
-        b->n_local + (t->place == TXN_OPENING ? 1U : 0U) + (b->facts & BATCH_CHAINS ? 1U : 0U);
-    advance(t, b->completed > others ? TXN_QUERIED : TXN_SNAPSHOT);
-    txn_begin_again(c, TXNODE_MOVE);
+    table_locks_release(c);
+    lent_portals_forget(c);
+    txn_move_to(c, TXN_DEFERRED);
 }

@@ -1,6 +1,6 @@
 /* The transaction machine: the shell of core/route/txnode.h. It keeps a transaction's place, and
- * what is needed to begin it again elsewhere. Only this folder uses the members of state/txn.h.
- * session.deferred mirrors the place for the folders below. Worker's thread. */
+ * what is needed to begin it on another connection. Only this folder uses the members of
+ * state/txn.h. session.deferred mirrors the place for the folders below. Worker's thread. */
 #ifndef TANIST_CLIENT_MACHINE_H
 #define TANIST_CLIENT_MACHINE_H
 
@@ -13,38 +13,60 @@ struct client;
 
 /* As txn_lasts, but the default that a login has shown counts where the catalog leaves it open. */
 bool txn_surely_lasts(const struct client *c);
-/* Returns true if the transaction reads on replicas until it writes (transaction_reads). */
-bool txn_shares_reads(const struct client *c);
-/* Returns true if the transaction is on a replica or may still begin on one. */
+/* Returns which reads the transaction can lend now. */
+enum txn_lending txn_lending(const struct client *c);
+/* Returns true if the transaction is on a replica, may begin on one, or lends all its reads. */
 bool txn_may_use_replica(const struct client *c);
 /* Returns true if the batch begins a transaction that may write. */
 bool txn_may_write(const struct client *c);
-/* Returns the input of txnode_decide, without the batch. */
-struct txnode_in txn_describe(const struct client *c, enum txnode_event event);
+/* Returns true if the transaction's backend on the primary, or else a new one, takes statements. */
+bool txn_has_primary(const struct client *c);
+/* Returns true if the transaction should begin on the primary before its first statement. */
+bool txn_starts_at_once(const struct client *c);
+/* Returns true if the transaction could give up its backend now, and go on. */
+bool txn_can_restart(const struct client *c);
+/* Returns the input of txnode_decide, without the batch and has_primary. */
+struct txnode_in txn_describe(const struct client *c);
 
 /* -- events ------------------------------------------------------------------------------------ */
 
-/* Takes in a lone BEGIN, or a SET TRANSACTION of a deferred one. False: a server must answer it. */
+/* Takes in a BEGIN that tanist answers, or such a SET TRANSACTION of a transaction whose backend
+ * has run nothing. False: a server must answer it. */
 bool txn_defer(struct client *c, struct slice sql) MUST_CHECK;
 bool txn_defer_modes(struct client *c, struct slice sql) MUST_CHECK;
 /* Takes in a BEGIN that the batch binds. */
 void txn_note_begin(struct client *c, struct slice sql, const struct classification *k);
 /* Collects what a newly linked server needs in front of the batch. False: no room. */
 bool txn_send_begin(struct client *c) MUST_CHECK;
+/* Collects what the transaction's backend needs in front of any batch. False: no room. */
+bool txn_precede(struct client *c) MUST_CHECK;
 /* Takes in that a server has answered the batch with this status. */
 void txn_settle(struct client *c, uint8_t status);
 /* Takes in that a replica has answered a part of the batch. The rest goes to the primary. */
 void txn_settle_part(struct client *c);
-/* Makes the transaction begin again. verdict is TXNODE_REROUTE or TXNODE_MOVE. */
-void txn_begin_again(struct client *c, enum txnode verdict);
+/* Records what has become of the current request. */
+void txn_set_request(struct client *c, enum txn_request request);
+
+/* Makes a deferred transaction begin on the primary. The client gets `answer`, which may be empty,
+ * at txn_end_start: then the transaction has its backend if one is linked, or else is deferred. */
+void txn_start(struct client *c, struct slice answer);
+void txn_end_start(struct client *c);
+/* Takes in that the linked connection to the primary has answered the BEGIN and a gate. */
+void txn_on_gate(struct client *c);
+/* Sets the connection to the primary aside, and links it again. */
+void txn_park(struct client *c);
+void txn_unpark(struct client *c);
+
+/* Makes the transaction begin again. The caller gives up the linked connection, and this function
+ * gives back a parked one. */
+void txn_begin_again(struct client *c);
 /* Makes the transaction begin again if it can, because its server is lost or has refused. */
 void txn_on_server_gone(struct client *c);
+/* Closes the parked connection, which is broken. A lent read goes on. */
+void txn_on_parked_lost(struct client *c, const char *why);
 /* Makes the transaction begin again on the primary, with nothing but its BEGIN. */
 void txn_rewind(struct client *c);
-/* Begins the move of an idle transaction that has no server; and ends it, linked or given up. */
-void txn_begin_idle_move(struct client *c);
-void txn_end_idle_move(struct client *c);
-/* Drops all that is known of the transaction. */
+/* Drops all that is known of the transaction, and gives back a parked connection. */
 void txn_forget(struct client *c);
 
 #endif

@@ -15,10 +15,13 @@
 #include "proxy/client/state/client.h"
 #include "proxy/client/state/route_options.h"
 #include "proxy/client/state/track_writes.h"
+#include "table_locks.h"
 
 struct lock_request {
     /* Each batch with DDL goes through these states in order. */
-    enum { LOCKS_NOTED = 1, LOCKS_ASKED, LOCKS_RUNNING, LOCKS_SETTLED } state;
+    enum { LOCKS_NOTED = 1, LOCKS_WANTED, LOCKS_ASKED, LOCKS_RUNNING, LOCKS_SETTLED } state;
+    /* The batch may lock tables that its text does not name. */
+    bool by_code;
     usec_t asked_at;
     uint32_t database;
     /* The tables that the transaction has announced (context/read_locks.h). */
@@ -28,30 +31,25 @@ struct lock_request {
 
 /* Returns true if the statement names tables, and the catalog lacks them all. They are temporary,
  * new or missing, so no replica has them. */
-static bool names_private_tables(const struct client *c, const struct slotset *named,
-                                 const struct footprint *known)
+static bool names_private_tables(const struct client *c, const struct exclusive_locks *locks)
 {
     const struct catalog_ref *catalog = c->group->catalog;
-    bool any = false;
-    if (!catalog || !catalog->tables ||
+    if (!catalog || !catalog->tables || locks->any_known ||
         (atomic_load_explicit(&catalog->outdated, memory_order_relaxed) &&
          !((c->session.pinned | c->session.touches) & TOUCH_TEMP)))
         return false;
-    SLOTSET_FOR_EACH (slot, named) {
-        if (slot >= SLOT_FIRST_TABLE && slotset_has(&known->reads, slot))
-            return false;
-        any |= slot >= SLOT_FIRST_TABLE;
-    }
-    return any;
+    SLOTSET_FOR_EACH (slot, &locks->tables)
+        if (slot >= SLOT_FIRST_TABLE)
+            return true;
+    return false;
 }
 
-static void announce_tables(struct client *c, struct slice sql, const struct footprint *footprint,
-                            bool backslash)
+static void announce_tables(struct client *c, struct slice sql, bool backslash)
 {
     struct lock_request *r = c->tx.lock_request;
     struct exclusive_locks locks = {.map = c->group->catalog ? c->group->catalog->tables : NULL};
     exclusive_locks_add(&locks, sql, backslash);
-    if (slotset_empty(&locks.tables) || names_private_tables(c, &locks.tables, footprint))
+    if (slotset_empty(&locks.tables) || names_private_tables(c, &locks))
         return;
     slotset_add(&locks.tables, SLOT_ANY_WRITE);
     const struct slotset added = slotset_without(locks.tables, &r->tables);
@@ -95,9 +93,10 @@ void replica_locks_note(struct client *c, struct slice sql, const struct classif
         c->tx.lock_request->database = read_locks_database(c->group->cluster, c->group->dbname);
     }
     c->tx.lock_request->state = LOCKS_NOTED;
+    c->tx.lock_request->by_code |= by_code;
     (void)str_copy(c->tx.lock_request->reindexed, sizeof(reindexed),
                    names.truncated ? LOCK_COMMANDS_ALL : reindexed);
-    announce_tables(c, sql, &k->footprint, backslash);
+    announce_tables(c, sql, backslash);
 }
 
 static void let_run(struct client *c)
@@ -115,20 +114,38 @@ static void on_standins(struct worker *w, const struct standins_asker *asker)
         let_run(c);
 }
 
+static void ask_standins(struct client *c)
+{
+    struct lock_request *r = c->tx.lock_request;
+    wait_end_if(&c->session.lease.wait, WAIT_STANDINS);
+    r->asked_at = worker_now();
+    const struct standins_asker asker = {c->links.slot, c->session.serial, r->asked_at,
+                                         on_standins};
+    r->state = standins_ask(c->group, &asker) ? LOCKS_ASKED : LOCKS_RUNNING;
+}
+
 bool replica_locks_admit(struct client *c)
 {
     struct lock_request *r = c->tx.lock_request;
     BUG_ON(!r || !c->session.server);
     if (r->state == LOCKS_NOTED && !c->on_replica) {
         wait_end_if(&c->session.lease.wait, WAIT_STANDINS);
-        r->asked_at = worker_now();
-        const struct standins_asker asker = {c->links.slot, c->session.serial, r->asked_at,
-                                             on_standins};
-        r->state = standins_ask(c->group, &asker) ? LOCKS_ASKED : LOCKS_RUNNING;
+        r->state = LOCKS_WANTED;
     }
-    if (r->state == LOCKS_ASKED)
+    if (r->state == LOCKS_WANTED &&
+        !((r->by_code || !slotset_empty(&r->tables)) && table_locks_want(c)))
+        ask_standins(c);
+    const bool waits = r->state == LOCKS_WANTED || r->state == LOCKS_ASKED;
+    if (waits)
         client_wait(c, WAIT_STANDINS, QUEUE_OTHER);
-    return r->state != LOCKS_ASKED;
+    return !waits;
+}
+
+void replica_locks_check(struct client *c)
+{
+    BUG_ON(!c->tx.lock_request);
+    if (c->tx.lock_request->state == LOCKS_WANTED)
+        client_wake(c);
 }
 
 bool replica_locks_cancel(struct client *c)
@@ -146,6 +163,12 @@ void replica_locks_expire(struct client *c, int error)
 {
     (void)error;
     BUG_ON(!c->tx.lock_request);
+    if (c->tx.lock_request->state == LOCKS_WANTED) {
+        read_locks_give_up(&c->w->proxy->read_locks, c->tx.lock_request->database);
+        ask_standins(c);
+        client_wake(c);
+        return;
+    }
     LOG_AT(
         LOG_WARNING, "locks.failed", LOG_KV({"database", c->group->dbname}),
         "DDL may not wait for readers on replicas: a node did not answer within table_lock_wait");
@@ -158,6 +181,7 @@ void replica_locks_settle(struct client *c, bool transaction_ends)
     BUG_ON(!r);
     wait_end_if(&c->session.lease.wait, WAIT_STANDINS);
     r->state = LOCKS_SETTLED;
+    r->by_code = false;
     r->reindexed[0] = '\0';
     if (!transaction_ends)
         return;
@@ -168,11 +192,6 @@ void replica_locks_settle(struct client *c, bool transaction_ends)
 
 /* -- readers ----------------------------------------------------------------------------------- */
 
-static bool is_in_block(const struct client *c)
-{
-    return c->session.tx != TX_IDLE || (c->batch->each & CLASS_TX_BEGIN);
-}
-
 bool replica_locks_divert(const struct client *c)
 {
     struct read_locks *locks = &c->w->proxy->read_locks;
@@ -182,7 +201,7 @@ bool replica_locks_divert(const struct client *c)
     struct slotset tables = track_writes_reads(c);
     slotset_add(&tables, SLOT_ANY_TABLE);
     /* The later statements of a transaction may read any table. */
-    if (is_in_block(c))
+    if (client_in_block(c))
         slotset_add(&tables, SLOT_ANY_WRITE);
     return read_locks_excluded(locks, read_locks_database(c->group->cluster, c->group->dbname),
                                &tables, worker_now());
@@ -195,9 +214,8 @@ struct standins_part replica_locks_part(const struct lease *l)
     if (!c->on_replica)
         return (struct standins_part){.reindexed =
                                           r && r->state != LOCKS_SETTLED ? r->reindexed : NULL};
-    /* A transaction that may write takes its locks itself (table_locks.h), or its write would wait
-     * behind the DDL that waits for it. */
-    if (is_in_block(c) && !c->txn.read_only && client_route_mode(c) != ROUTE_REPLICA)
+    if (c->session.loan == LOAN_GATED)
         return (struct standins_part){0};
-    return (struct standins_part){.reads_since = c->tx.since ? c->tx.since : c->batch->started};
+    return (struct standins_part){
+        .reads_since = c->tx.since && !c->session.loan ? c->tx.since : c->batch->started};
 }

@@ -1,6 +1,7 @@
 /* DDL meets the readers on replicas as it would on one server. Worker's thread.
  *
- * The statement is held back until the primary has stand-ins for their locks (pool/standins.h).
+ * The statement is held back until transactions have locked the tables of their lent reads
+ * (table_locks.h), and the primary has stand-ins for the locks on replicas (pool/standins.h).
  * Later reads of its tables run on the primary until its transaction ends, and queue there. */
 #ifndef TANIST_CLIENT_REPLICA_LOCKS_H
 #define TANIST_CLIENT_REPLICA_LOCKS_H
@@ -28,6 +29,9 @@ struct standins_part replica_locks_part(const struct lease *l);
 
 /* Returns true if the next message may go to the linked connection. Else the client waits. */
 bool replica_locks_admit(struct client *c);
+
+/* Lets a batch in WAIT_STANDINS look again whether transactions have taken their locks. */
+void replica_locks_check(struct client *c);
 
 /* Returns true if it has taken a cancel request for a batch in WAIT_STANDINS. */
 bool replica_locks_cancel(struct client *c);

@@ -3,6 +3,7 @@
 #include "replication/base/bug.h"
 #include "proxy/pool/pool.h"
 #include "proxy/client/state/client.h"
+#include "local_statements.h"
 
 struct txlimits session_timeouts_of(const struct client *c)
 {
@@ -14,17 +15,24 @@ struct txlimits session_timeouts_of(const struct client *c)
     return limits;
 }
 
-/* A statement that may change a limit is no local statement (core/sql/txlocal.h), so it ties the
- * transaction or moves it to the primary. That server alone applies the limits then. */
+usec_t session_timeouts_statement(const struct client *c)
+{
+    if (c->tx.changed_settings && !txn_is_repeatable(&c->txn))
+        return 0;
+    return local_timeout(c, session_timeouts_of(c).statement);
+}
+
+/* A statement that may change a limit is no local statement (core/sql/txlocal.h), so it ends the
+ * lending. The transaction's backend alone applies the limits then. */
 static bool limits_are_known(const struct client *c)
 {
     const struct session *ss = &c->session;
-    if (!ss->server)
+    if (!ss->server || ss->loan)
         return true;
     if (!txn_is_kept(&c->txn) || ss->pin != PIN_NONE ||
         c->group->conf.pool_mode != POOL_TRANSACTION || (c->batch->each & ~(unsigned)CLASS_READ))
         return false;
-    return c->txn.place == TXN_MOVABLE || !(c->tx.changed_settings || ss->tx_wrote || ss->touches);
+    return txn_is_repeatable(&c->txn) || !(c->tx.changed_settings || ss->tx_wrote || ss->touches);
 }
 
 enum poolpolicy_over session_timeouts_judge(const struct client *c, usec_t now)

@@ -1,6 +1,6 @@
-/* The session's idle_in_transaction_session_timeout and transaction_timeout, where a server cannot
- * apply them: the transaction has none, or began there later than the client believes. Worker's
- * thread. */
+/* The session's time limits, where a server cannot apply them: the transaction has no backend, that
+ * began later than the client believes or does not see the lent reads, or a statement waits within
+ * tanist. Worker's thread. */
 #ifndef TANIST_CLIENT_SESSION_TIMEOUTS_H
 #define TANIST_CLIENT_SESSION_TIMEOUTS_H
 
@@ -11,6 +11,9 @@ struct client;
 
 /* Returns the limits that the session had when its transaction began. */
 struct txlimits session_timeouts_of(const struct client *c);
+
+/* Returns the statement_timeout of the next statement, or 0 if it is off or not known. */
+usec_t session_timeouts_statement(const struct client *c);
 
 /* Returns POOLPOLICY_OVER_IDLE_TRANSACTION, POOLPOLICY_OVER_TRANSACTION or POOLPOLICY_OVER_NONE. */
 enum poolpolicy_over session_timeouts_judge(const struct client *c, usec_t now);

@@ -1,99 +1,185 @@
 #include "table_locks.h"
 
 #include "replication/base/bug.h"
-#include "proxy/core/sql/exclusive_locks.h"
-#include "proxy/metadata/catalogs.h"
-#include "proxy/pool/pool.h"
-#include "proxy/context/read_locks.h"
-#include "proxy/pool/server.h"
+#include "proxy/context/note.h"
 #include "proxy/context/proxy.h"
+#include "proxy/context/worker.h"
+#include "proxy/core/session/lendable.h"
+#include "proxy/core/sql/file_map.h"
+#include "proxy/metadata/catalog_ref.h"
+#include "proxy/pool/pool.h"
 #include "proxy/session/setup.h"
-#include "proxy/wire/decode.h"
 #include "proxy/wire/encode.h"
 #include "proxy/wire/frame.h"
 #include "proxy/wire/msgtype.h"
-#include "proxy/context/worker.h"
 #include "proxy/client/state/client.h"
-#include "proxy/client/state/route_options.h"
-#include "proxy/client/state/track_writes.h"
+#include "gated_reads.h"
+#include "lent_reads.h"
 #include "machine.h"
 
-/* After the statement's end, replicas have replayed its lock by then. */
-static const usec_t WANTED_FOR = USEC_PER_SEC;
+/* DDL repeats its request more often, and then keeps new readers away by replica_locks.h. */
+static const usec_t WANTED_FOR = 100 * USEC_PER_MS;
 
 static uint32_t database_of(const struct client *c)
 {
     return read_locks_database(c->group->cluster, c->group->dbname);
 }
 
-/* -- readers ---------------------------------------------------------------------------------------------------------- */
-
-static bool holds_tables(const struct client *c)
-{
-    return c->txn.kept && !slotset_empty(&c->txn.kept->tables);
-}
-
-static bool is_tracked(const struct client *c)
-{
-    return c->txn.kept && !c->txn.read_only && c->w->conf->routing.table_lock_wait > 0 &&
-           client_route_mode(c) != ROUTE_REPLICA;
-}
+/* -- counting ---------------------------------------------------------------------------------- */
 
 void table_locks_note(struct client *c, struct slice sql, bool backslash)
 {
-    if (txn_may_use_replica(c) && c->w->conf->routing.table_lock_wait > 0)
-        table_names_add(&c->txn.kept->names, sql, backslash);
+    if (txn_lending(c) == LENDS_FRESH && c->w->conf->routing.table_lock_wait > 0)
+        table_names_add(&c->txn.kept->tables.names, sql, backslash);
 }
 
-/* Every reader holds SLOT_ANY_TABLE, which a CASCADE wants. Every change wants SLOT_ANY_WRITE, which stands for unknown reads. */
-static struct slotset slots_of_reads(const struct client *c)
+static bool has_unsent(const struct txn_tables *t)
 {
-    struct slotset slots = track_writes_reads(c);
-    if (c->txn.kept->names.len == 0)
-        return (struct slotset){0};
-    slotset_add(&slots, SLOT_ANY_TABLE);
-    return slots;
+    return t->read > t->sent || !slotset_empty(&t->by_code);
 }
 
-void table_locks_take(struct client *c)
+static void count(struct client *c, struct txn_tables *t)
 {
-    struct txn_kept *t = c->txn.kept;
-    /* A READ ONLY transaction is not counted, but it locks its tables too if it moves. */
-    if (t)
-        t->names_held = t->names.len;
-    if (!t || !is_tracked(c))
+    if (list_linked(&t->node))
         return;
-    if (!holds_tables(c))
-        t->database = database_of(c);
-    const struct slotset added = slotset_without(slots_of_reads(c), &t->tables);
-    if (!slotset_merge(&t->tables, &added))
-        return;
-    read_locks_take(&c->w->proxy->read_locks, t->database, &added);
+    t->client = c;
+    t->database = database_of(c);
+    list_push_back(&c->w->transactions.holders, &t->node);
+    read_locks_take(&c->w->proxy->read_locks, t->database);
 }
 
 void table_locks_uncount(struct client *c)
 {
-    if (LIKELY(!holds_tables(c)))
+    struct txn_tables *t = c->txn.kept ? &c->txn.kept->tables : NULL;
+    if (!t || !list_linked(&t->node))
         return;
-    struct txn_kept *t = c->txn.kept;
-    read_locks_release(&c->w->proxy->read_locks, t->database, &t->tables);
-    t->tables = (struct slotset){0};
+    list_remove(&c->w->transactions.holders, &t->node);
+    read_locks_release(&c->w->proxy->read_locks, t->database);
 }
 
-/* The Flush makes the server answer before the client's statement, which may wait for the very session that waits for this one.
- * A second attempt does without the locks: the role may lack PL/pgSQL. */
-bool table_locks_send(struct client *c)
+static void uncount_if_locked(struct client *c, const struct txn_tables *t)
 {
-    const struct txn_kept *t = c->txn.kept;
+    if (t->locked == t->read && !has_unsent(t))
+        table_locks_uncount(c);
+}
+
+bool table_locks_wanted(const struct client *c)
+{
+    const struct txn_tables *t = &c->txn.kept->tables;
+    return list_linked(&t->node) &&
+           read_locks_wanted(&c->w->proxy->read_locks, t->database, worker_now());
+}
+
+bool table_locks_take(struct client *c)
+{
+    struct txn_tables *t = &c->txn.kept->tables;
+    const struct footprint *f = &c->batch->footprint;
+    const bool by_code = (f->facts & FOOTPRINT_BY_CODE) && c->w->conf->routing.table_lock_wait > 0;
+    if (t->names.overflowed || (t->names.len == t->locked && !by_code))
+        return !t->names.overflowed;
+    count(c, t);
+    if (UNLIKELY(table_locks_wanted(c))) {
+        uncount_if_locked(c, t);
+        return false;
+    }
+    t->read = t->names.len;
+    if (UNLIKELY(by_code))
+        slotset_merge(&t->by_code, &f->reads);
+    return true;
+}
+
+void table_locks_on_restart(struct client *c)
+{
+    struct txn_tables *t = &c->txn.kept->tables;
+    t->sent = t->locked = 0;
+    t->read = t->names.len;
+    if (has_unsent(t) && c->session.tx == TX_OPEN)
+        count(c, t);
+}
+
+void table_locks_release(struct client *c)
+{
+    struct txn_tables *t = c->txn.kept ? &c->txn.kept->tables : NULL;
+    if (!t || (t->names.len == 0 && !list_linked(&t->node)))
+        return;
+    table_locks_uncount(c);
+    t->names.len = t->read = t->sent = t->locked = 0;
+    t->names.overflowed = false;
+    t->by_code = (struct slotset){0};
+}
+
+/* -- real locks -------------------------------------------------------------------------------- */
+
+/* Writes the statement that locks all that was read. Returns false if there is nothing to lock. */
+static bool write_statement(struct client *c, struct strbuf *sql)
+{
+    struct txn_tables *t = &c->txn.kept->tables;
+    const struct file_map *map = c->group->catalog ? c->group->catalog->files : NULL;
+    const bool by_code = map && !slotset_empty(&t->by_code);
+    for (size_t i = 0; by_code && i < map->n_files && !t->names.overflowed; i++) {
+        const struct mapped_file *f = &map->files[i];
+        if (f->kind == FILE_TABLE && f->name && slotset_has(&t->by_code, f->slot))
+            table_names_add_file(&t->names, (uint32_t)(f->key >> 32), (uint32_t)f->key);
+    }
+    t->by_code = (struct slotset){0};
+    t->sent = t->read = by_code ? t->names.len : t->read;
+    if (t->read > 0)
+        table_names_lock_sql(&t->names, t->read, sql);
+    else
+        table_locks_uncount(c);
+    BUG_ON(sql->truncated);
+    return t->read > 0;
+}
+
+static void on_locked(struct server *s, const struct pl_entry *e)
+{
+    if (e->fate != PL_DONE)
+        return;
+    struct client *c = client_of(s->lease);
+    struct txn_tables *t = &c->txn.kept->tables;
+    t->locked = t->sent;
+    uncount_if_locked(c, t);
+}
+
+static void on_set_up(struct server *s, const struct pl_entry *e)
+{
+    on_locked(s, e);
+    setup_on_ended(s, e);
+}
+
+/* Returns true if the backend will be free for the locks in a moment, or will not need them. */
+static bool is_brief(const struct client *c)
+{
+    const struct batch *b = c->batch;
+    struct lendable l;
+    if (b->n_statements != 1 || b->changes || (b->facts & (BATCH_FETCHES | BATCH_PORTALS)) ||
+        !lendable_read(c->input.view, c->input.view_n, &l))
+        return false;
+    if (b->others == CLASS_TX_COMMIT || b->others == CLASS_TX_ROLLBACK)
+        return true;
+    return b->others == CLASS_READ && gated_reads_is_brief(c) &&
+           read_locks_quiet(&c->w->proxy->read_locks, worker_now());
+}
+
+/* The Flush makes the server answer before the client's statement, which may wait for the very
+ * session that waits for this one. A second attempt does without: the role may lack PL/pgSQL. */
+bool table_locks_send_setup(struct client *c)
+{
+    static const struct internal setup = {
+        .form = INTERNAL_PIPELINED,
+        .answer = {.ended = on_set_up, .error = ANSWER_ERROR_FAILS_SETUP}};
+    struct txn_tables *t = &c->txn.kept->tables;
     char sql[TABLE_NAMES_SQL_MAX];
     struct strbuf s;
-    if (c->on_replica || c->txn.progress == TXN_UNREAD || t->names_held == 0 ||
-        c->session.setup_failures > 0)
+    if (c->session.loan)
         return true;
+    if (c->on_replica || c->session.setup_failures > 0)
+        table_locks_release(c);
+    t->sent = t->locked = 0;
     strbuf_init(&s, sql, sizeof(sql));
-    table_names_lock_sql(&t->names, t->names_held, &s);
-    BUG_ON(s.truncated);
-    if (!internal_send(c->session.server, &setup_pipelined, sql))
+    if (LIKELY(!has_unsent(t)) || is_brief(c) || !write_statement(c, &s))
+        return true;
+    if (!internal_send(c->session.server, &setup, sql))
         return false;
     struct writer w = gather_writer(&c->w->gather, FRAME_HEADER);
     encode_empty(&w, MSG_F_FLUSH);
@@ -101,105 +187,69 @@ bool table_locks_send(struct client *c)
     return true;
 }
 
-void table_locks_on_setup(struct client *c)
+/* The second Query undoes the first one if that has failed, and else only its last savepoint. */
+static bool send_within(struct client *c, struct server *s, bool at_once)
 {
-    /* The session's settings may be awaited before the BEGIN is sent. */
-    const bool before_begin = session_awaits(&c->session) && c->batch->setup == BATCH_SETUP_OPEN;
-    if (!c->on_replica && !before_begin)
-        table_locks_uncount(c);
-}
-
-void table_locks_release(struct client *c)
-{
-    struct txn_kept *t = c->txn.kept;
-    if (!t)
-        return;
-    table_locks_uncount(c);
-    t->names.len = t->names_held = 0;
-    t->names.overflowed = false;
-}
-
-bool table_locks_wanted(const struct client *c)
-{
-    if (!is_tracked(c))
-        return false;
-    struct slotset slots = slots_of_reads(c);
-    slotset_merge(&slots, &c->txn.kept->tables);
-    return c->txn.kept->names.overflowed ||
-           read_locks_wanted(&c->w->proxy->read_locks, database_of(c), &slots, worker_now());
-}
-
-bool table_locks_waited_for(const struct client *c)
-{
-    const struct txn_kept *t = c->txn.kept;
-    return holds_tables(c) &&
-           read_locks_wanted(&c->w->proxy->read_locks, t->database, &t->tables, worker_now());
-}
-
-/* -- changes ---------------------------------------------------------------------------------------------------------- */
-
-static bool want(const struct client *c)
-{
-    return read_locks_want(&c->w->proxy->read_locks, database_of(c), &c->batch->locks,
-                           worker_now() + WANTED_FOR);
-}
-
-void table_locks_renew(const struct client *c)
-{
-    BUG_ON(!(c->batch->facts & BATCH_LOCKS));
-    (void)want(c);
-}
-
-/* The reason is that of the first statement, and a LOCK writes nothing. */
-static bool may_lock_tables(const struct batch *b)
-{
-    return (b->n_statements > 1 && !b->stmt) || b->reason == REASON_UTILITY ||
-           slotset_has(&b->footprint.writes, SLOT_ANY_TABLE) ||
-           (b->parsed && b->parsed->cls.reason == REASON_UTILITY);
-}
-
-/* Of the batch's Query, or of the last statement that it has bound or parsed. */
-static struct exclusive_locks locks_of(const struct client *c)
-{
-    const struct pstmt *st = c->batch->stmt ? c->batch->stmt : c->batch->parsed;
-    struct exclusive_locks locks = {.map = c->group->catalog ? c->group->catalog->tables : NULL};
-    struct frame f = {0};
-    struct slice sql;
-    if (st)
-        exclusive_locks_add(&locks, (struct slice){st->sql, st->sql_len}, st->backslash);
-    else if (frame_next(c->input.view, c->input.view_n, FRAME_FRONTEND, &f) == FRAME_OK &&
-             f.type == MSG_F_QUERY && f.total <= c->input.view_n && f.total <= CLIENT_INSPECT_MAX &&
-             decode_string(c->input.view + FRAME_HEADER, f.body_len, &sql) == 0)
-        exclusive_locks_add(&locks, sql, params_backslash(c->session.reported));
-    return locks;
-}
-
-/* The sleep takes a snapshot, which must not come before a SET TRANSACTION, nor before the LOCK of a transaction that keeps it. */
-static bool may_sleep(const struct client *c, const struct exclusive_locks *locks)
-{
-    if (c->session.tx == TX_FAILED || (c->batch->facts & FACT_SET_TRANSACTION))
-        return false;
-    return !locks->by_lock || c->session.tx == TX_IDLE || (c->txn.kept && !txn_lasts(&c->txn));
-}
-
-bool table_locks_await(struct client *c)
-{
-    struct batch *b = c->batch;
-    const usec_t wait_max = c->w->conf->routing.table_lock_wait;
-    if (LIKELY(!may_lock_tables(b)) || wait_max == 0 || c->on_replica)
+    static const struct internal locks[] = {{.at_once = false}, {.at_once = true}};
+    static const struct internal ends[] = {{.answer.ended = on_locked},
+                                           {.at_once = true, .answer.ended = on_locked}};
+    char sql[TABLE_NAMES_SQL_MAX + 128];
+    struct strbuf b;
+    strbuf_init(&b, sql, sizeof(sql));
+    strbuf_adds(&b, "SAVEPOINT tanist_locks;");
+    if (!write_statement(c, &b))
         return true;
-    const struct exclusive_locks locks = locks_of(c);
-    if (slotset_empty(&locks.tables))
-        return true;
-    b->facts |= BATCH_LOCKS;
-    b->locks = locks.tables;
-    slotset_add(&b->locks, SLOT_ANY_WRITE);
-    if (!want(c) || !may_sleep(c, &locks))
-        return true;
-    if (worker_now() - b->started >= wait_max) {
-        read_locks_give_up(&c->w->proxy->read_locks, database_of(c), &b->locks);
-        return true;
+    strbuf_adds(&b, ";RELEASE tanist_locks;SAVEPOINT tanist_locks");
+    c->txn.facts &= (uint8_t)~TXN_TIMER_STOPPED;
+    return internal_send(s, &locks[at_once], sql) &&
+           internal_send(s, &ends[at_once], "ROLLBACK TO tanist_locks;RELEASE tanist_locks");
+}
+
+bool table_locks_precede(struct client *c)
+{
+    const struct txn_tables *t = &c->txn.kept->tables;
+    return LIKELY(!has_unsent(t)) || is_brief(c) || send_within(c, c->session.server, false);
+}
+
+/* -- DDL --------------------------------------------------------------------------------------- */
+
+static void lock_now(struct client *c)
+{
+    struct session *ss = &c->session;
+    const bool is_free = txn_is_at(&c->txn, TXN_PRIMARY) && ss->server && !c->batch->started;
+    struct server *s = is_free ? ss->server : ss->parked;
+    if (s && !send_within(c, s, true))
+        s->close_after = true;
+    if (ss->parked)
+        lent_reads_stop_timer(c);
+    if (txn_is_at(&c->txn, TXN_DEFERRED) && c->phase == PHASE_IDLE && !client_woken(c) &&
+        c->answers.skip == SKIP_NOTHING) {
+        txn_start(c, slice_of(""));
+        client_wake(c);
     }
-    return internal_send(c->session.server, &internal_setup,
-                         "SELECT pg_catalog.pg_sleep(0.005) /* tanist: table_lock_wait */");
+}
+
+static void on_wanted(void *worker, const void *database)
+{
+    const struct list *holders = &((struct worker *)worker)->transactions.holders;
+    for (struct list_node *n = list_first(holders), *next; n; n = next) {
+        const struct txn_tables *t = LIST_ENTRY(n, struct txn_tables, node);
+        next = list_next(holders, n);
+        if (t->database == *(const uint32_t *)database && has_unsent(t) &&
+            t->client->session.tx == TX_OPEN)
+            lock_now(t->client);
+    }
+}
+
+bool table_locks_want(struct client *c)
+{
+    struct proxy *p = c->w->proxy;
+    const uint32_t database = database_of(c);
+    /* Its own locks go ahead of the statement. */
+    table_locks_uncount(c);
+    if (!read_locks_want(&p->read_locks, database, worker_now() + WANTED_FOR))
+        return false;
+    for (int i = 0; i < p->n_workers; i++)
+        (void)note_send(&p->workers[i]->loop, on_wanted, &database, sizeof(database));
+    return true;
 }

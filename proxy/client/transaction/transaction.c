@@ -2,7 +2,6 @@
 
 #include "replication/base/bug.h"
 #include "proxy/pool/pool.h"
-#include "proxy/pool/spread.h"
 #include "proxy/context/worker.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/state/kept_request.h"
@@ -30,6 +29,13 @@ void txn_note_batch(struct client *c, uint8_t status)
     c->tx.implicit =
         status == TX_OPEN && !(c->batch->each & CLASS_TX_BEGIN) &&
         (c->session.tx == TX_IDLE ? !(c->batch->facts & BATCH_PARTIAL) : c->tx.implicit);
+}
+
+void txn_count(struct client *c, usec_t took)
+{
+    c->group->stats.xacts++;
+    c->group->stats.xact_time += (uint64_t)took;
+    time_count(&c->w->stats.transactions, took);
 }
 
 void txn_undo_session(struct client *c)
@@ -63,15 +69,22 @@ void txn_end_lost(struct client *c)
     phase_rewind(c);
 }
 
-void txn_stop_idle_move(struct client *c)
+void txn_give_up_start(struct client *c)
 {
-    BUG_ON(!txn_moves_idle(&c->txn) || c->session.server);
+    BUG_ON(c->session.server != NULL);
     wait_end(&c->session.lease.wait);
-    spread_give(c->w, &c->session.lease);
     wait_reset(&c->session.lease.wait);
-    txn_end_idle_move(c);
+    txn_end_start(c);
     client_batch_reset(c, false);
     client_wake(c);
+}
+
+bool txn_may_yield(struct client *c, usec_t now, usec_t gap)
+{
+    if (now - c->w->transactions.yielded_at < gap)
+        return false;
+    c->w->transactions.yielded_at = now;
+    return true;
 }
 
 /* The kind of a transaction from which nothing is to be learned. */
@@ -79,8 +92,11 @@ static const uint32_t NO_KIND = UINT32_MAX;
 
 bool txn_will_write(const struct client *c)
 {
-    return !c->txn.read_only && !c->txn.kind && batch_has_statement(c->batch) &&
-           txkinds_writes(&c->w->transactions.kinds, txkinds_of(c->batch->cost));
+    const struct txn *t = &c->txn;
+    if (t->read_only || t->kind == NO_KIND || (!t->kind && !batch_has_statement(c->batch)))
+        return false;
+    return txkinds_writes(&c->w->transactions.kinds,
+                          t->kind ? t->kind : txkinds_of(c->batch->cost));
 }
 
 void txn_learn(struct client *c, uint8_t status)
@@ -90,8 +106,9 @@ void txn_learn(struct client *c, uint8_t status)
     if (!b->kind) {
         const bool reads = !(batch->each & ~(unsigned)(CLASS_READ | CLASS_TX_BEGIN));
         if (batch_has_statement(batch))
-            b->kind =
-                reads && !b->read_only && txn_shares_reads(c) ? txkinds_of(batch->cost) : NO_KIND;
+            b->kind = reads && !b->read_only && txn_lending(c) == LENDS_FRESH
+                          ? txkinds_of(batch->cost)
+                          : NO_KIND;
         return;
     }
     if (b->kind == NO_KIND)

@@ -10,6 +10,9 @@ void txn_set_status(struct client *c, enum tx_status status, usec_t began);
 /* Adds an answered batch to client.tx. The session must still have its status from before. */
 void txn_note_batch(struct client *c, uint8_t status);
 
+/* Counts a transaction that has ended after this time. */
+void txn_count(struct client *c, usec_t took);
+
 /* Undoes what the transaction did to the session. Its server connection must be gone. */
 void txn_undo_session(struct client *c);
 
@@ -22,10 +25,13 @@ bool txn_report_loss(struct client *c);
 /* Leaves PHASE_LOST: the client has ended that transaction. */
 void txn_end_lost(struct client *c);
 
-/* Gives up an idle move, which has no server connection. The client receives nothing: its transaction is still deferred. */
-void txn_stop_idle_move(struct client *c);
+/* Gives up TXN_STARTING, which has no server connection, and wakes the client. */
+void txn_give_up_start(struct client *c);
 
-/* Returns true if the batch has the first statement of a kind of transaction that always writes. */
+/* Returns true at most once in `gap` for a worker, whose transactions take turns in giving way. */
+bool txn_may_yield(struct client *c, usec_t now, usec_t gap) MUST_CHECK;
+
+/* Returns true if the transaction, with the batch, is of a kind that always writes. */
 bool txn_will_write(const struct client *c);
 
 /* Learns from a finished batch of a transaction whether its kind writes. status: that of the ReadyForQuery. */

@@ -8,15 +8,16 @@
 #include "proxy/client/state/client.h"
 #include "machine.h"
 
-void txn_time_note_values(struct client *c, const uint8_t *rest, size_t n)
+bool txn_time_in_values(struct slice rest)
 {
     struct msg_bind_rest values;
     struct slice value;
-    if ((!txn_may_use_replica(c) && !txn_lost_time(&c->txn)) ||
-        decode_bind_rest(rest, n, &values) < 0)
-        return;
+    if (rest.n == 0 || decode_bind_rest((const uint8_t *)rest.p, rest.n, &values) < 0)
+        return false;
     for (unsigned i = 0; i < values.n_params && decode_value_next(&values.params, &value); i++)
-        c->batch->facts |= txlocal_value_tells_time(value) ? FACT_TELLS_TIME : 0U;
+        if (txlocal_value_tells_time(value))
+            return true;
+    return false;
 }
 
 const struct classification *txn_time_reclassify(const struct client *c, struct slice sql,
@@ -26,19 +27,26 @@ const struct classification *txn_time_reclassify(const struct client *c, struct 
 {
     const struct txn *t = &c->txn;
     BUG_ON(!t->read_only);
-    if (k->reason == REASON_NONE || t->progress < TXN_QUERIED || !c->on_replica ||
-        c->session.deferred || !c->group->catalog || sql.n > CLIENT_INSPECT_MAX)
+    const bool lends = txn_lending(c) == LENDS_FRESH;
+    const bool on_replica = t->place == TXN_REPLICA && t->progress >= TXN_QUERIED;
+    if (k->reason == REASON_NONE || !(lends || on_replica) || !c->group->catalog ||
+        sql.n > CLIENT_INSPECT_MAX)
         return k;
-    if (!txn_lasts(t) && txlocal_asks_node_setting(sql, opts->backslash)) {
-        *copy = *k;
+    const struct catalog *cat = &c->group->catalog->cat;
+    const bool nodal = !txn_lasts(t) && txlocal_asks_node_setting(sql, opts->backslash);
+    const bool harmless = txlocal_is_harmless(sql, k, cat, opts, false);
+    /* A descriptor of a large object lasts to the end of the transaction. */
+    const bool ties = !harmless && on_replica && txlocal_is_harmless(sql, k, cat, opts, true);
+    if (!nodal && !harmless && !ties)
+        return k;
+    *copy = *k;
+    if (nodal && !(lends && harmless)) {
         copy->facts |= FACT_NODAL;
         return copy;
     }
-    if (!txlocal_is_harmless(sql, k, &c->group->catalog->cat, opts))
-        return k;
-    *copy = *k;
     copy->bits = copy->each = copy->first = CLASS_READ;
     copy->facts &= ~(unsigned)FACT_NODAL;
+    copy->facts |= nodal ? BATCH_PRIMARY : ties ? BATCH_TIES : BATCH_PREFERS_PRIMARY;
     copy->reason = REASON_NONE;
     return copy;
 }

@@ -41,7 +41,9 @@ static const struct {
     [REASON_TRANSACTION] = {"If the transaction only reads, begin it READ ONLY.", false},
     [REASON_SESSION] = {"Give settings in the connection string or with ALTER ROLE instead of SET.",
                         false},
-    [REASON_CURSOR] = {"Use the cursor in a READ ONLY transaction.", false},
+    [REASON_CURSOR] = {"Use the cursor in a READ ONLY transaction at REPEATABLE READ. Its later "
+                       "answers then lack what has been committed since its first.",
+                       false},
     [REASON_PREPARED] = {"Use the driver's prepared statements instead of PREPARE and EXECUTE.",
                          false},
     [REASON_NO_CATALOG] =
@@ -59,9 +61,10 @@ static const struct {
     [PRIMARY_UNWRITTEN] = {"in-transaction",
                            "If the transaction never writes, begin it READ ONLY. transaction_reads "
                            "= replica would also move this read, but can change answers."},
-    [PRIMARY_READ_ONLY] = {"in-transaction",
-                           "Look in SHOW STATEMENTS for the statement that took this READ ONLY "
-                           "transaction to the primary. It stays there to its end."},
+    [PRIMARY_READ_ONLY] =
+        {"in-transaction",
+         "A READ ONLY transaction runs now(), cursors and all behind a SET or a lock on "
+         "the primary. Pass the time as a parameter, or use SET LOCAL."},
     [PRIMARY_SERIALIZABLE] =
         {"serializable", "Replicas refuse SERIALIZABLE. If the transaction tolerates serialization "
                          "anomalies, use REPEATABLE READ" OR_WRONG},

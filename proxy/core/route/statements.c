@@ -115,3 +115,9 @@ struct share_history *statements_sharing(struct statements *s, uint64_t key)
     const int way = key ? way_of(s, set_of(key), key) : -1;
     return way < 0 ? NULL : &s->rows[set_of(key)][way].sharing;
 }
+
+struct gate_history *statements_gate(struct statements *s, uint64_t key)
+{
+    const int way = key ? way_of(s, set_of(key), key) : -1;
+    return way < 0 ? NULL : &s->rows[set_of(key)][way].gate;
+}

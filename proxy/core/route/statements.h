@@ -7,6 +7,7 @@
 #include <stdint.h>
 
 #include "replication/base/str.h"
+#include "gate.h"
 #include "primary_advice.h"
 #include "sharing.h"
 
@@ -24,6 +25,7 @@ struct statement {
     uint64_t calls, errors, rows, on_primary;
     uint64_t time_us, longest_us, wait_us;
     struct share_history sharing;
+    struct gate_history gate;
     /* Of its latest call on the primary. */
     struct primary_call why;
     /* Of its latest classification: enum classify_reason, and whether a replica has refused it. */
@@ -77,5 +79,7 @@ void statements_count(struct statements *s, uint64_t key, const struct statement
 const struct statement *statements_get(const struct statements *s, uint64_t key);
 /* The history of that row, borrowed until the next statements_find. NULL: the row has gone. */
 struct share_history *statements_sharing(struct statements *s, uint64_t key);
+/* The same for its history behind gates. */
+struct gate_history *statements_gate(struct statements *s, uint64_t key);
 
 #endif

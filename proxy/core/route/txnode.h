@@ -1,15 +1,13 @@
-/* The places of a transaction, and the decision whether it stays on its replica. Pure.
+/* The places of a transaction, and the decision where each of its batches runs. Pure.
  *
- * A transaction moves by a rollback and a new BEGIN on another node. Each statement of READ
- * COMMITTED has a snapshot of its own, and settings and savepoints are made again (txlocal.h). Three
- * things cannot move: a snapshot that lasts, a cursor, and the value of now(). A batch that needs
- * one of them and another node is refused, and the client's retry begins on the primary.
+ * A transaction has one backend, which is on the primary unless it reads one snapshot or its session
+ * is confined to replicas. Its now(), locks, cursors and status are that backend's. A *lent* read
+ * runs on a replica in a short transaction of its own, behind the local settings (txlocal.h).
  *
- *   NONE -> DEFERRED or OPENING -> MOVABLE (BOUND) -> TIED
- *              |     ^--------------'   |
- *              v                        v
- *           PRIMARY <-------------- MOVING (MOVING_IDLE)
- */
+ *   NONE -> OPENING or DEFERRED -> (STARTING ->) PRIMARY <-> PARKED
+ *                          '-----> REPLICA
+ *
+ * A transaction that has only read can return to DEFERRED, and begin again on another backend. */
 #ifndef TANIST_CORE_TXNODE_H
 #define TANIST_CORE_TXNODE_H
 
@@ -22,97 +20,99 @@ enum txn_place {
     TXN_NONE = 0,
     /* The client's own BEGIN is in the current batch. */
     TXN_OPENING,
-    /* The BEGIN was answered. The next batch takes it to any node. */
+    /* The transaction has no backend. The first batch that needs one takes the BEGIN there. */
     TXN_DEFERRED,
-    /* The transaction is on a replica, and has left nothing there. */
-    TXN_MOVABLE,
-    /* The same, but the unnamed portal is bound and waits for its Execute. */
-    TXN_BOUND,
-    /* The transaction has state on its replica that a new BEGIN would not make again. */
-    TXN_TIED,
-    /* The next batch takes the BEGIN to the primary. */
-    TXN_MOVING,
     /* The BEGIN goes to the primary without a request of the client. */
-    TXN_MOVING_IDLE,
+    TXN_STARTING,
     TXN_PRIMARY,
+    /* The connection to the primary is set aside while a batch is routed or lent. */
+    TXN_PARKED,
+    TXN_REPLICA,
     TXN_PLACE_NR
 };
 
-/* What the transaction has done on replicas. Each value includes those before it. */
+/* What the transaction has done. Each value includes those before it. */
 enum txn_progress {
     TXN_UNREAD = 0,
     /* A statement may have taken a snapshot, as a Parse and set_config() do. */
     TXN_SNAPSHOT,
     /* A query has run, so now() must not become later. */
     TXN_QUERIED,
-    /* The client has seen now(), and will probably ask again. */
-    TXN_TIME_SHOWN,
-    /* A READ ONLY transaction has moved after a query, so its server's now() is too late. */
+    /* A READ ONLY transaction has been without a backend since a query, so now() would be late. */
     TXN_TIME_LOST
+};
+
+/* Which reads a transaction can lend. */
+enum txn_lending {
+    LENDS_NOTHING = 0,
+    /* Expensive reads, whose answers count only if they equal the primary's (gate.h). */
+    LENDS_GATED,
+    /* All reads, each as fresh as one outside of a transaction. */
+    LENDS_FRESH
 };
 
 /* Returns true if the edge table allows that change of place. */
 bool txn_place_leads_to(enum txn_place from, enum txn_place to);
-/* Returns true if no server has confirmed the BEGIN that the client was told of. */
+/* Returns true if the next server connection that is linked lacks the transaction's BEGIN. */
 bool txn_place_owes_begin(enum txn_place place);
 /* Returns the name for the log. */
 const char *txn_place_name(enum txn_place place);
 
-enum txnode_event {
-    /* A batch is about to be sent. */
-    TXNODE_BATCH = 0,
-    /* The client is idle, and its replica connection is wanted. */
-    TXNODE_IDLE,
-    /* The replica is lost, or has refused the batch. */
-    TXNODE_LOST
-};
-
-/* How long the batch has waited for its replica: too long if it can move, or too long for any. */
-enum txnode_waited { TXNODE_PATIENT = 0, TXNODE_WAITED_SHORT, TXNODE_WAITED_LONG };
-
 struct txnode_in {
-    enum txnode_event event;
     enum txn_place place;
     enum txn_progress progress;
+    enum txn_lending lending;
     bool read_only, failed;
     /* The first snapshot lasts to the end. */
     bool lasting;
-    /* The session is pinned, the BEGIN is not kept, or a sent part of the batch has tied it. */
-    bool pinned;
+    /* The BEGIN and the local statements make all of the transaction's state again. */
+    bool repeatable;
     /* The session may use no primary (route = replica). */
     bool confined;
-    /* Commits of other sessions, or the passing of time, can make a replica too old. */
-    bool may_go_stale;
     /* The transaction has local settings, perhaps search_path. */
     bool local;
+    /* The primary takes statements now. */
+    bool has_primary;
+    /* A transaction that has no backend yet should not get one on a replica. */
+    bool avoids_replica;
 
-    /* The batch: enum class_bits as in struct classification, without its local statements. */
-    unsigned each, first;
-    /* enum classify_touch */
-    unsigned touches;
+    /* The batch: enum class_bits of its first statement, and of each that is not a local one. */
+    unsigned first, each;
+    /* enum classify_touch: what the same statements may change, and what the transaction has. */
+    unsigned changes, touches;
     /* enum classify_fact and enum batch_fact */
     unsigned facts;
-    /* Why the first statement that is no read is none. */
-    enum classify_reason reason;
+    /* The batch has local statements. */
+    bool sets;
+    /* The batch needs nothing of earlier ones and leaves nothing (session/lendable.h), and no replica
+     * has declined it. */
+    bool lendable;
+    /* The batch is a read that is worth a gate. */
+    bool expensive;
+    /* How the replica of TXN_REPLICA suits the batch, and whether the batch may wait for it. */
     enum route_fit fit;
-    enum txnode_waited waited;
+    enum txnode_wait { TXNODE_MAY_WAIT = 0, TXNODE_BLOCKS_REPLAY, TXNODE_WAITED } wait;
 };
 
 enum txnode {
-    /* The batch runs where the transaction is. Without a node yet, a replica will do. */
-    TXNODE_STAY = 1,
-    /* The same, and the batch ties the transaction. */
-    TXNODE_STAY_TIED,
-    /* The batch waits until the replica is fresh enough. */
+    /* The batch runs on the transaction's backend on the primary, which begins now if need be. A
+     * backend on a replica is given up for that. */
+    TXNODE_PRIMARY = 1,
+    TXNODE_LEND,
+    TXNODE_GATE,
+    /* The batch runs on the transaction's backend on a replica, which begins now if need be. */
+    TXNODE_REPLICA,
+    /* The batch waits until that replica is fresh enough. */
     TXNODE_WAIT,
-    /* The transaction begins again on any node that may serve it. */
-    TXNODE_REROUTE,
-    /* The transaction begins again on the primary. */
-    TXNODE_MOVE,
+    /* The transaction gives up that backend, and the batch is decided anew. */
+    TXNODE_RESTART,
     TXNODE_REFUSE
 };
 
-/* Decides about an open transaction. Events other than a batch give STAY, REROUTE or REFUSE. */
+/* Decides where a batch of an open transaction runs. */
 enum txnode txnode_decide(const struct txnode_in *in);
+
+/* Returns true if the transaction could give up its backend ahead of the batch, and begin again. */
+bool txnode_can_restart(const struct txnode_in *in);
 
 #endif

@@ -31,8 +31,8 @@ enum batch_fact {
     BATCH_FLUSH = FACT_NEXT << 10, /* was inspected as far as a Flush only */
     /* It leaves something on its replica that keeps the transaction there. */
     BATCH_TIES = FACT_NEXT << 11,
-    /* It wants batch.locks (client/transaction/table_locks.h). */
-    BATCH_LOCKS = FACT_NEXT << 12,
+    /* It counts as a read only because it leaves nothing, like SELECT random() or SHOW. */
+    BATCH_PREFERS_PRIMARY = FACT_NEXT << 12,
     /* A text has only plain SETs (core/sql/plain_set.h). */
     BATCH_PLAIN_SET = FACT_NEXT << 13
 };
@@ -88,6 +88,8 @@ struct batch {
     bool sets_on_primary;
     /* This many statements, of any class, are plain SETs of custom settings and so write nothing. */
     unsigned n_custom_sets;
+    /* `each`, and what may change in the session (enum classify_touch), without local statements. */
+    unsigned others, changes;
     uint32_t executes;           /* Execute messages that were inspected */
     uint8_t n_local;             /* statements noted by client/transaction/local_statements.h */
     enum classify_reason reason; /* why it is not a read */
@@ -108,12 +110,19 @@ struct batch {
     enum batch_form form;
     size_t used;        /* bytes that were forwarded */
     usec_t canceled_at; /* by query_timeout; 0: not */
+    /* That was for statement_timeout, which has also counted the wait for a replica. */
+    bool timed_out;
 
     /* For running again. */
     bool retry; /* it does; not once more */
     /* It ends with a Flush. It is retained, and later messages wait, only until its setup has succeeded. */
     bool retained_for_setup;
     uint8_t confirmation; /* enum batch_confirmation */
+    /* The whole answer of a lent read is held until it is judged, or was so; and enum lent_answer. */
+    bool held_whole, was_held;
+    uint8_t answer;
+    /* The gate of client/transaction/gated_reads.h goes ahead of it. */
+    bool gates;
 
     /* What was answered. */
     uint32_t asked, completed; /* statements, as far as they can be counted */
@@ -136,8 +145,6 @@ struct batch {
 
     /* Last, and not cleared for the next batch: held_n says how many count. */
     uint8_t held[BATCH_HELD_MAX]; /* a CommandComplete that waits for its commit */
-    /* Valid with BATCH_LOCKS. */
-    struct slotset locks;
 };
 
 /* Something of it was sent. */
@@ -166,6 +173,13 @@ static inline bool batch_sets_anywhere(const struct batch *b)
 static inline bool batch_xid_asked(const struct batch *b, uint8_t tx)
 {
     return b->learned > 0 && tx == 'I';
+}
+/* Returns the message for a batch that is cancelled. */
+static inline const char *batch_cancel_text(const struct batch *b)
+{
+    return b->timed_out     ? "canceling statement due to statement timeout"
+           : b->canceled_at ? "canceling statement due to query_timeout"
+                            : "canceling statement due to user request";
 }
 static inline void batch_failed(struct batch *b)
 {

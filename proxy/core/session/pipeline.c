@@ -137,7 +137,7 @@ static enum pl_verdict reply_setup(struct pipeline *p, uint8_t type, struct pl_e
 {
     if (type == '3')
         pop(p, done);
-    else if (type != '1' && type != '2' && type != 'D' && type != 'C')
+    else if (type != '1' && type != '2' && type != 'D' && type != 'C' && type != 's')
         return PL_BROKEN;
     return PL_SWALLOW;
 }

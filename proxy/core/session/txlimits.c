@@ -35,4 +35,6 @@ void txlimits_take(struct txlimits *l, struct slice name, struct slice value)
         l->idle = parse_time(value);
     else if (slice_ieq(name, "transaction_timeout"))
         l->total = parse_time(value);
+    else if (slice_ieq(name, "statement_timeout"))
+        l->statement = parse_time(value);
 }

@@ -5,9 +5,9 @@
 #include "replication/base/clock.h"
 #include "replication/base/str.h"
 
-/* idle_in_transaction_session_timeout and transaction_timeout; 0: off. */
+/* idle_in_transaction_session_timeout, transaction_timeout and statement_timeout; 0: off. */
 struct txlimits {
-    usec_t idle, total;
+    usec_t idle, total, statement;
 };
 
 /* The query returns their names and values, and those of the default isolation level.
@@ -15,7 +15,7 @@ struct txlimits {
 #define TXLIMITS_SQL                                                                         \
     "SELECT n,pg_catalog.current_setting(n,true) FROM (VALUES "                              \
     "('idle_in_transaction_session_timeout'),('transaction_timeout'),('default_transaction_" \
-    "isolation')) s(n)"
+    "isolation'),('statement_timeout')) s(n)"
 
 /* Takes a setting, in any spelling that PostgreSQL accepts. Other names are ignored. A value that
  * cannot be read turns the limit off. */

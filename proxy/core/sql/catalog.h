@@ -45,6 +45,9 @@ enum catalog_fact {
     CATALOG_FACT_HIDDEN = 1024,
     /* Some code has EFFECT_FOLDS, and dynamic SQL may reach it. */
     CATALOG_FACT_FOLDS = 2048,
+    /* Some roles may lack the right to call the functions of a gate (core/route/gate.h), or a view
+     * or policy uses cmin, xmax or cmax, which change without a commit. */
+    CATALOG_FACT_NO_GATE = 4096,
 };
 
 struct catalog {

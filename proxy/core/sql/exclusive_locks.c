@@ -27,6 +27,7 @@ struct statement {
     enum place place;
     const struct command *command;
     struct footprint named;
+    bool any_known;
 };
 
 static bool is_word(const struct mention *m, const char *word)
@@ -38,7 +39,7 @@ static void end_statement(struct statement *s)
 {
     if (s->command && s->place != IGNORED) {
         slotset_merge(&s->out->tables, &s->named.reads);
-        s->out->by_lock |= s->command->is_lock;
+        s->out->any_known |= s->any_known;
     }
     *s = (struct statement){.out = s->out};
 }
@@ -59,7 +60,7 @@ static enum place at_name(struct statement *s, const struct mention *m)
         m->name.n == 0 || lex_is_punct(&m->next, '.'))
         return AT_NAME;
     slotset_add(&s->named.reads, slot_of_key(m->key));
-    footprint_add_name(&s->named, s->out->map, m->key);
+    s->any_known |= footprint_add_name(&s->named, s->out->map, m->key);
     return BEHIND_NAME;
 }
 

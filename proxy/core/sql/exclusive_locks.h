@@ -14,8 +14,8 @@ struct exclusive_locks {
     const struct table_map *map;
     /* SLOT_ANY_TABLE: it reaches tables that it does not name. */
     struct slotset tables;
-    /* A LOCK is among the statements. Unlike the others it takes no snapshot. */
-    bool by_lock;
+    /* The map has one of the names. */
+    bool any_known;
 };
 
 /* Adds those of sql to *out. backslash: standard_conforming_strings is off. */

@@ -72,6 +72,15 @@ void table_map_add(struct table_map *m, uint64_t key, const struct slotset effec
     }
 }
 
+void table_map_add_facts(struct table_map *m, uint64_t key, unsigned facts)
+{
+    BUG_ON(m->id != 0);
+    if (facts & FOOTPRINT_BY_CODE)
+        filter_add(m->overflowed, spread_bits(key + FOOTPRINT_BY_CODE));
+    if (facts & FOOTPRINT_CHILDREN)
+        filter_add(m->overflowed, spread_bits(key + FOOTPRINT_CHILDREN));
+}
+
 static int compare_entries(const void *a, const void *b)
 {
     const uint32_t x = *(const uint32_t *)a, y = *(const uint32_t *)b;
@@ -112,6 +121,8 @@ static bool add_name(struct footprint *f, const struct table_map *m, uint64_t ke
         return false;
     if (filter_has(m->overflowed, hash))
         footprint_add_all(f);
+    for (unsigned fact = FOOTPRINT_BY_CODE; fact <= FOOTPRINT_CHILDREN; fact <<= 1)
+        f->facts |= filter_has(m->overflowed, spread_bits(key + fact)) ? fact : 0U;
     slotset_add(&f->reads, slot_of_key(key));
     add_entries(m, first_entry(hash, EFFECT_OF_USE_READS), &f->reads);
     add_entries(m, first_entry(hash, EFFECT_OF_USE_WRITES), &f->writes);
@@ -137,9 +148,9 @@ static void on_mention(void *arg, const struct mention *name)
     }
 }
 
-void footprint_add_name(struct footprint *f, const struct table_map *m, uint64_t key)
+bool footprint_add_name(struct footprint *f, const struct table_map *m, uint64_t key)
 {
-    (void)add_name(f, m, key, false);
+    return add_name(f, m, key, false);
 }
 
 void footprint_add_all(struct footprint *f)
@@ -172,6 +183,7 @@ void footprint_of(struct slice sql, const struct table_map *m, bool backslash,
         footprint_add_all(out);
         return;
     }
+    out->facts |= slotset_empty(&m->hidden_reads) ? 0U : FOOTPRINT_BY_CODE;
     slotset_merge(&out->reads, &m->hidden_reads);
     slotset_merge(&out->writes, &m->hidden_writes);
 }

@@ -27,7 +27,7 @@ enum { TABLE_MAP_FILTER_WORDS = 1024, TABLE_MAP_ENTRIES_MAX = 9216 };
 struct table_map {
     /* A hash of all the rest; set by table_map_seal. */
     uint64_t id;
-    /* Bloom filters of keys. */
+    /* Bloom filters of keys. The second one also has the facts of table_map_add_facts. */
     uint64_t known[TABLE_MAP_FILTER_WORDS], overflowed[TABLE_MAP_FILTER_WORDS];
     /* What any statement may read and write through operators, casts and domains. */
     struct slotset hidden_reads, hidden_writes;
@@ -39,6 +39,8 @@ struct table_map {
 /* Adds a name, by its mentions_key(), with the slots of each effect. */
 void table_map_add(struct table_map *m, uint64_t key,
                    const struct slotset effects[TABLE_EFFECT_NR]);
+/* Adds to a name FOOTPRINT_BY_CODE and FOOTPRINT_CHILDREN, as far as `facts` has them. */
+void table_map_add_facts(struct table_map *m, uint64_t key, unsigned facts);
 /* Ends the building. */
 void table_map_seal(struct table_map *m);
 
@@ -60,6 +62,10 @@ enum footprint_fact {
     FOOTPRINT_SEQUENCE = 128,
     /* It reaches code that may lock a table against its readers. */
     FOOTPRINT_EXCLUDES_READERS = 256,
+    /* It reads tables that are locked only when it runs: within a function, and as the partitions or
+     * children of another one. */
+    FOOTPRINT_BY_CODE = 512,
+    FOOTPRINT_CHILDREN = 1024,
 };
 
 /* The tables that a text may read and write. */
@@ -74,8 +80,9 @@ struct footprint {
 /* Finds the footprint of SQL text. Without a map (NULL), a text that sees data reads and writes every table. */
 void footprint_of(struct slice sql, const struct table_map *m, bool backslash,
                   struct footprint *out);
-/* Adds to f what the use of one name reads and writes. key: its mentions_key(). m may be NULL. */
-void footprint_add_name(struct footprint *f, const struct table_map *m, uint64_t key);
+/* Adds to f what the use of one name reads and writes. key: its mentions_key(). m may be NULL.
+ * Returns false if the map lacks the name. */
+bool footprint_add_name(struct footprint *f, const struct table_map *m, uint64_t key);
 /* Widens f to every table. */
 void footprint_add_all(struct footprint *f);
 /* Adds only the reads of `more` to f. Slots of two different maps stand for every table. */

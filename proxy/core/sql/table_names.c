@@ -45,6 +45,15 @@ void table_names_add(struct table_names *names, struct slice sql, bool backslash
                         (struct mentions_sink){on_mention, names});
 }
 
+void table_names_add_file(struct table_names *names, uint32_t tablespace, uint32_t filenode)
+{
+    char buf[QUALIFIED_MAX];
+    struct strbuf name;
+    strbuf_init(&name, buf, sizeof(buf));
+    strbuf_addf(&name, "#%u#%u", tablespace, filenode);
+    append(names, &name);
+}
+
 /* Names go in hexadecimal, so that no quote or encoding can end the literal. LOCK needs the privilege for the whole table and refuses
  * materialized views; a query does neither, but has no NOWAIT. Hundreds of partitions would fill the server's lock table. */
 void table_names_lock_sql(const struct table_names *names, size_t len, struct strbuf *out)
@@ -60,8 +69,11 @@ void table_names_lock_sql(const struct table_names *names, size_t len, struct st
             strbuf_addc(out, ',');
     }
     strbuf_adds(out, "}'::text[] LOOP BEGIN"
-                     " r := pg_catalog.to_regclass(pg_catalog.convert_from(pg_catalog.decode(n, "
-                     "'hex'), pg_catalog.pg_client_encoding()));"
+                     " n := pg_catalog.convert_from(pg_catalog.decode(n, 'hex'),"
+                     " pg_catalog.pg_client_encoding());"
+                     " r := CASE WHEN n LIKE '#%' THEN pg_catalog.pg_filenode_relation("
+                     "pg_catalog.split_part(n, '#', 2)::oid, pg_catalog.split_part(n, '#', 3)::oid)"
+                     " ELSE pg_catalog.to_regclass(n) END;"
                      " CONTINUE WHEN r IS NULL;"
                      " n := CASE WHEN EXISTS (SELECT FROM pg_catalog.pg_inherits WHERE inhparent = "
                      "r OFFSET 64) THEN 'ONLY ' ELSE '' END || r;"

@@ -10,7 +10,7 @@
 
 #include "replication/base/str.h"
 
-enum { TABLE_NAMES_MAX = 1000, TABLE_NAMES_SQL_MAX = 2 * TABLE_NAMES_MAX + 1024 };
+enum { TABLE_NAMES_MAX = 1000, TABLE_NAMES_SQL_MAX = 2 * TABLE_NAMES_MAX + 1536 };
 
 /* All zero is an empty list. */
 struct table_names {
@@ -23,6 +23,9 @@ struct table_names {
 
 /* Appends the names of sql that the list lacks. backslash: standard_conforming_strings is off. */
 void table_names_add(struct table_names *names, struct slice sql, bool backslash);
+
+/* Appends the table that has this file, unless the list has it. */
+void table_names_add_file(struct table_names *names, uint32_t tablespace, uint32_t filenode);
 
 /* Writes one statement of less than TABLE_NAMES_SQL_MAX bytes that takes ACCESS SHARE locks on the names in the first `len` bytes of
  * the list. It skips a relation that is missing, that the role may not read, or that is locked exclusively. */

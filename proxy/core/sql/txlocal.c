@@ -7,7 +7,7 @@
 #include "proxy/wire/decode.h"
 #include "sqllex.h"
 
-enum { PARAMETER_DIGITS_MAX = 4, OVERRIDE_BYTES = 2048 };
+enum { PARAMETER_DIGITS_MAX = 4, OVERRIDE_BYTES = 4096, DEPTH_MAX = 8 };
 
 struct parser {
     struct lexer *lx;
@@ -113,6 +113,8 @@ static bool skip_casts(struct parser *p)
         if (!lex_is_any(&p->at, types, ARRAY_LEN(types)))
             return false;
         advance(p);
+        if (accept_punct(p, '[') && !accept_punct(p, ']'))
+            return false;
     }
     return true;
 }
@@ -161,6 +163,132 @@ static bool parse_select(struct parser *p)
     return at_end(p);
 }
 
+/* Returns false if a word of the text is the name of a setting that cannot be repeated. */
+static bool names_repeatable_settings(struct slice text)
+{
+    for (size_t i = 0; i < text.n; i++) {
+        struct slice word = {text.p + i, 0};
+        for (;
+             i < text.n && (text.p[i] == '.' || lex_classes[(uint8_t)text.p[i]] & LEX_CLASS_IDENT);
+             i++)
+            word.n++;
+        if (word.n > 0 && !is_repeatable_setting(word))
+            return false;
+    }
+    return true;
+}
+
+static bool parse_expression(struct parser *p, int depth);
+
+/* NOLINTNEXTLINE(misc-no-recursion): DEPTH_MAX bounds it */
+static bool parse_list(struct parser *p, char closing, int depth)
+{
+    do {
+        if (!parse_expression(p, depth + 1))
+            return false;
+    } while (accept_punct(p, ','));
+    return accept_punct(p, closing);
+}
+
+/* A column of FROM, or a call of a built-in function that depends on its arguments alone. */
+/* NOLINTNEXTLINE(misc-no-recursion): DEPTH_MAX bounds it */
+static bool parse_name(struct parser *p, int depth)
+{
+    static const char *const functions[] = {"coalesce",
+                                            "concat",
+                                            "json_array_elements",
+                                            "json_each_text",
+                                            "jsonb_array_elements",
+                                            "jsonb_each_text",
+                                            "lower",
+                                            "unnest"};
+    static const char *const columns[] = {"key", "value"};
+    if (accept_word(p, "pg_catalog") && !accept_punct(p, '.'))
+        return false;
+    const struct lex_token name = p->at;
+    advance(p);
+    if (lex_is(&name, "array"))
+        return accept_punct(p, '[') && parse_list(p, ']', depth);
+    if (accept_punct(p, '('))
+        return lex_is_any(&name, functions, ARRAY_LEN(functions)) && parse_list(p, ')', depth);
+    /* Another name behind a dot may call a function. */
+    if (accept_punct(p, '.')) {
+        if (!lex_is_any(&p->at, columns, ARRAY_LEN(columns)))
+            return false;
+        advance(p);
+    }
+    return !lex_is(&name, "null") && !lex_is(&name, "select") && !lex_is(&name, "table");
+}
+
+/* NOLINTNEXTLINE(misc-no-recursion): DEPTH_MAX bounds it */
+static bool parse_operand(struct parser *p, int depth)
+{
+    struct slice value = p->at.text;
+    if (accept_punct(p, '('))
+        return parse_list(p, ')', depth);
+    if (p->at.kind == LEX_IDENT)
+        return parse_name(p, depth);
+    if (p->at.kind == LEX_PARAM ? !parameter_value(p, &value)
+                                : p->at.kind != LEX_STRING && p->at.kind != LEX_NUMBER)
+        return false;
+    /* A string may go on in the next line, or have escapes. */
+    if (p->at.kind == LEX_STRING &&
+        (memchr(value.p, '\n', value.n) || memchr(value.p, '\\', value.n)))
+        return false;
+    advance(p);
+    return names_repeatable_settings(value);
+}
+
+/* NOLINTNEXTLINE(misc-no-recursion): DEPTH_MAX bounds it */
+static bool parse_expression(struct parser *p, int depth)
+{
+    static const char *const operators[] = {"||", "->", "->>", "#>>"};
+    for (;; advance(p)) {
+        if (depth > DEPTH_MAX || !parse_operand(p, depth) || !skip_casts(p))
+            return false;
+        if (p->at.kind != LEX_OP || !slice_ieq_any(p->at.text, operators, ARRAY_LEN(operators)))
+            return true;
+    }
+}
+
+static bool parse_alias(struct parser *p)
+{
+    (void)accept_word(p, "as");
+    if (p->at.kind == LEX_IDENT && !lex_is(&p->at, "from"))
+        advance(p);
+    return !accept_punct(p, '(') || parse_list(p, ')', 0);
+}
+
+/* SELECT set_config(name, value, true), ... [FROM function(...) alias], with computed arguments. */
+static bool parse_computed(struct parser *p)
+{
+    do {
+        if (accept_word(p, "pg_catalog") && !accept_punct(p, '.'))
+            return false;
+        if (!accept_word(p, "set_config") || !accept_punct(p, '(') || !parse_expression(p, 0) ||
+            !accept_punct(p, ',') || !parse_expression(p, 0) || !accept_punct(p, ',') ||
+            p->at.kind != LEX_IDENT || !accept_word(p, "true") || !accept_punct(p, ')') ||
+            !parse_alias(p))
+            return false;
+    } while (accept_punct(p, ','));
+    if (!accept_word(p, "from"))
+        return at_end(p);
+    /* A name without arguments would be a table. */
+    return p->at.kind == LEX_IDENT && parse_name(p, 0) && p->end[-1] == ')' && parse_alias(p) &&
+           at_end(p);
+}
+
+static enum txlocal parse_calls(struct parser *p)
+{
+    const struct lexer lx = *p->lx;
+    const struct parser start = *p;
+    if (parse_select(p))
+        return TXLOCAL_SELECT;
+    *p = start;
+    *p->lx = lx;
+    return parse_computed(p) ? TXLOCAL_COMPUTED : TXLOCAL_OTHER;
+}
+
 static bool parse_savepoint(struct parser *p)
 {
     if (accept_word(p, "rollback")) {
@@ -183,12 +311,62 @@ enum txlocal txlocal_next(struct lexer *lx, const struct msg_bind_rest *values, 
     if (accept_word(&p, "set"))
         kind = parse_set(&p) ? TXLOCAL_SET : TXLOCAL_OTHER;
     else if (accept_word(&p, "select"))
-        kind = parse_select(&p) ? TXLOCAL_SELECT : TXLOCAL_OTHER;
+        kind = parse_calls(&p);
     else
         kind = parse_savepoint(&p) ? TXLOCAL_SAVEPOINT : TXLOCAL_OTHER;
     if (kind != TXLOCAL_OTHER)
         *text = (struct slice){from, (size_t)(p.end - from)};
     return kind;
+}
+
+/* Returns the text of a token without its quotes, or the value of a parameter. */
+static struct slice value_at(const struct parser *p)
+{
+    struct slice value = p->at.text;
+    if (p->at.kind == LEX_PARAM && !parameter_value(p, &value))
+        return (struct slice){"", 0};
+    const bool quoted = p->at.kind == LEX_STRING || p->at.kind == LEX_QIDENT;
+    return quoted ? (struct slice){value.p + 1, value.n - 2} : value;
+}
+
+static bool contains_word(struct slice text, struct slice word)
+{
+    for (size_t i = 0; i + word.n <= text.n; i++)
+        if (slice_ieq((struct slice){text.p + i, word.n}, word.p))
+            return true;
+    return false;
+}
+
+bool txlocal_sets_timeout(struct slice text, bool backslash, const struct msg_bind_rest *values,
+                          struct slice *value)
+{
+    const struct slice name = slice_of("statement_timeout");
+    struct lexer lx;
+    struct lex_token last = {0}, before = {0};
+    bool found = false;
+    lex_init(&lx, text, backslash);
+    for (struct parser p = {.lx = &lx, .at = lex_next(&lx), .values = values};
+         p.at.kind > LEX_ERROR; before = last, last = p.at, advance(&p)) {
+        const struct slice word = value_at(&p);
+        if (!contains_word(word, name))
+            continue;
+        const bool is_name =
+            word.n == name.n &&
+            (lex_is(&last, "local") || (lex_is_punct(&last, '(') && lex_is(&before, "set_config")));
+        found = true;
+        *value = (struct slice){0};
+        if (!is_name)
+            continue;
+        advance(&p);
+        if (!skip_casts(&p) || at_end(&p) || lex_is_punct(&p.at, '.'))
+            continue;
+        advance(&p);
+        const struct slice given = value_at(&p);
+        advance(&p);
+        if (skip_casts(&p) && (at_end(&p) || lex_is_punct(&p.at, ',')))
+            *value = given;
+    }
+    return found;
 }
 
 /* The word may stand beside a time of day, or in an array or range. Other words make it prose. */
@@ -266,12 +444,22 @@ static bool is_show(struct slice sql, bool backslash)
     return lex_is(&first, "show");
 }
 
-bool txlocal_is_harmless(struct slice sql, const struct classification *k,
-                         const struct catalog *cat, const struct classify_opts *opts)
+bool txlocal_reads_large_object(uint32_t oid)
 {
-    static const char *const functions[] = {"clock_timestamp", "current_setting", "gen_random_uuid",
-                                            "pg_sleep",        "pg_sleep_for",    "pg_sleep_until",
-                                            "random",          "timeofday"};
+    /* lo_open, lo_close, loread, lo_lseek, lo_tell and the last two for 64 bits: pg_proc.dat. */
+    return oid == 952 || oid == 953 || oid == 954 || oid == 956 || oid == 958 || oid == 3170 ||
+           oid == 3171;
+}
+
+bool txlocal_is_harmless(struct slice sql, const struct classification *k,
+                         const struct catalog *cat, const struct classify_opts *opts,
+                         bool large_objects)
+{
+    static const char *const functions[] = {
+        "clock_timestamp", "current_setting", "gen_random_uuid", "pg_sleep",
+        "pg_sleep_for",    "pg_sleep_until",  "random",          "timeofday",
+        "lo_close",        "lo_get",          "lo_lseek",        "lo_lseek64",
+        "lo_open",         "lo_tell",         "lo_tell64",       "loread"};
     _Alignas(8) char memory[OVERRIDE_BYTES];
     struct catalog harmless;
     BUG_ON(!cat || !opts);
@@ -282,7 +470,8 @@ bool txlocal_is_harmless(struct slice sql, const struct classification *k,
         catalog_init_plain(&harmless, memory, sizeof(memory)) < 0)
         return false;
     for (size_t i = 0; i < ARRAY_LEN(functions); i++) {
-        if (catalog_add_function(&harmless, slice_of(functions[i]), false) < 0)
+        if ((large_objects || strncmp(functions[i], "lo", 2) != 0) &&
+            catalog_add_function(&harmless, slice_of(functions[i]), false) < 0)
             return false;
     }
     catalog_seal(&harmless);

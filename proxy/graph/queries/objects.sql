@@ -92,6 +92,11 @@ SELECT 'database', pg_catalog.concat('D', (SELECT oid FROM here)), NULL,
                          AND v <> 'default_transaction_isolation=read committed') THEN 'isolation' END,
         CASE WHEN EXISTS (SELECT FROM pg_catalog.pg_rewrite WHERE ev_type <> '1' AND ev_class >= 16384
                           AND ev_action::text LIKE '%:commandType 1 %') THEN 'rules' END,
-        CASE WHEN EXISTS (SELECT FROM pg_catalog.pg_sequence WHERE seqcache > 1) THEN 'cached' END),
+        CASE WHEN EXISTS (SELECT FROM pg_catalog.pg_sequence WHERE seqcache > 1) THEN 'cached' END,
+        CASE WHEN EXISTS (SELECT FROM pg_catalog.pg_proc WHERE proacl IS NOT NULL AND proname IN (
+            'pg_current_snapshot', 'pg_current_wal_insert_lsn', 'pg_current_xact_id_if_assigned',
+            'current_setting', 'texteq'))
+             OR EXISTS (SELECT FROM pg_catalog.pg_depend WHERE refclassid = 'pg_catalog.pg_class'::regclass
+                        AND refobjid >= 16384 AND refobjsubid BETWEEN -5 AND -3) THEN 'no_gate' END),
     pg_catalog.current_setting('server_version_num'), NULL,
     CASE WHEN NOT pg_catalog.pg_is_in_recovery() THEN pg_catalog.pg_current_snapshot()::text END

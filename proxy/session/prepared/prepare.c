@@ -56,6 +56,13 @@ bool session_prepare_send(struct session *ss, const struct pstmt *p, const char 
     return send_parse(ss, p, name, pstmt_types(p), p->n_types);
 }
 
+bool session_prepare_aside(struct session *ss, struct pstmt *p)
+{
+    ss->server->unnamed = p->id;
+    return session_expect_unnamed(ss, PL_PARSE_HIDDEN, p, &expect_unnamed_ours) &&
+           session_prepare_send(ss, p, "");
+}
+
 /* PostgreSQL settles the types of parameters once, at the first Parse, whatever becomes of the columns they are compared with. */
 static bool send_parse_again(struct session *ss, const struct named *n, const char *name)
 {

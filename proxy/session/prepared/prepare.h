@@ -18,6 +18,8 @@ struct worker;
 
 /* Collects a Parse of it under that name. */
 bool session_prepare_send(struct session *ss, const struct pstmt *p, const char *name) MUST_CHECK;
+/* Makes p the unnamed statement of the server, but not of the session. Its error is the client's. */
+bool session_prepare_aside(struct session *ss, struct pstmt *p) MUST_CHECK;
 /* An id for what a server has prepared that nobody else uses. */
 uint64_t session_fresh_sid(struct worker *w);
 /* Sends a Parse under a name that is new on the server, and asks what came out of it. */
@@ -25,7 +27,16 @@ bool session_prepare(struct session *ss, struct named *n, enum pl_kind kind,
                      const struct answer_ops *ops) MUST_CHECK;
 
 /* A statement of our own and its name on the server, where it is made if need be. No statement of a client has these ids. */
-enum { SID_TAKEN = 1, SID_XID, SID_SEQUENCES, SID_PLANS, SID_BEGIN, SID_COMMIT };
+enum {
+    SID_TAKEN = 1,
+    SID_XID,
+    SID_SEQUENCES,
+    SID_PLANS,
+    SID_BEGIN,
+    SID_COMMIT,
+    SID_GATE,
+    SID_NO_ROWS
+};
 bool session_prepare_ours(struct session *ss, uint64_t sid, const char *sql,
                           char name[PSTMT_NAME_MAX]) MUST_CHECK;
 

@@ -8,6 +8,7 @@
 
 #include "replication/base/list.h"
 #include "proxy/core/route/freshness.h"
+#include "proxy/core/session/batch.h"
 #include "proxy/core/session/look.h"
 #include "proxy/core/sql/plain_set.h"
 #include "proxy/core/sql/setting_names.h"
@@ -15,7 +16,6 @@
 #include "proxy/pool/prepared.h"
 #include "proxy/pool/server.h"
 
-struct batch;
 struct batch_names;
 struct pool_group;
 struct params_ref;
@@ -32,6 +32,17 @@ enum session_undo {
     UNDO_MAY,     /* one would */
     UNDONE_MAYBE, /* one did, or was that of a savepoint: a COMMIT behind it counts */
     UNDONE
+};
+
+/* How a read of a transaction runs on a replica (core/route/txnode.h). */
+enum session_loan {
+    LOAN_NONE = 0,
+    /* The read's own implicit transaction is enough. */
+    LOAN_BARE,
+    /* The read follows a BEGIN of tanist's. */
+    LOAN_BLOCK,
+    /* So it does, and its answer must pass the gate. */
+    LOAN_GATED
 };
 
 enum session_refill { REFILL_NOTHING = 0, REFILL_LOCAL = 1, REFILL_SESSION = 2 };
@@ -124,6 +135,10 @@ struct session {
     uint8_t setup_failures;
     struct lease lease; /* of a server, or of whatever else it waits for */
     struct server *server;
+    /* The connection that has its transaction, while `server` is NULL or runs a lent read. */
+    struct server *parked;
+    /* enum session_loan: of the request that is being routed or run. */
+    uint8_t loan;
     uint64_t batch_no;          /* of the last batch that got a server */
     struct pstmt *unnamed_done; /* as far as answers tell */
     /* This continues the batch after listen_sync. It is NULL unless the batch waits for that. */
@@ -176,6 +191,12 @@ static inline struct session *session_of(const struct lease *l)
 static inline struct session *session_at(const struct server *s)
 {
     return s->lease ? session_of(s->lease) : NULL;
+}
+
+/* Returns true if the batch begins a transaction on its connection, so that more may follow there. */
+static inline bool session_begins_block(const struct session *ss)
+{
+    return (ss->deferred && !ss->loan) || (ss->batch->bits & CLASS_TX_BEGIN);
 }
 
 /* Returns true if the linked connection is in a failed transaction. One whose BEGIN is deferred fails there later. */

@@ -1,0 +1,17 @@
+/* TXN_STARTING: a transaction begins on the primary without a request of its client. That happens at
+ * the BEGIN of one that lends all reads, and when DDL needs its locks (table_locks.h). If the primary
+ * has no connection for it, the transaction goes on without. Worker's thread. */
+#ifndef TANIST_CLIENT_PRIMARY_BEGIN_H
+#define TANIST_CLIENT_PRIMARY_BEGIN_H
+
+#include "proxy/client/state/step.h"
+
+struct client;
+
+/* Takes the next step, in place of one of the request loop. Returns STEP_RESTART when it is done. */
+enum step_stop primary_begin_step(struct client *c);
+
+/* Gives up a start that has lost its chance or its purpose. Called by the janitor. */
+void primary_begin_tick(struct client *c);
+
+#endif

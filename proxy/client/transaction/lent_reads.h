@@ -1,0 +1,42 @@
+/* A read that a transaction lends to a replica (core/route/txnode.h): its own short transaction
+ * there, and the parked connection to the primary meanwhile. Worker's thread. */
+#ifndef TANIST_CLIENT_LENT_READS_H
+#define TANIST_CLIENT_LENT_READS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "replication/base/attrs.h"
+
+struct client;
+struct lendable;
+
+/* This statement fails an open transaction. Its text is for the server's log. */
+#define TXN_FAILS_SQL "ROLLBACK TO SAVEPOINT \"tanist: the transaction failed on a replica\""
+
+/* Returns true if the form of the inspected batch allows a loan. It begins at `from` in the view.
+ * *l then describes it. */
+bool lent_reads_possible(const struct client *c, size_t from, struct lendable *l);
+/* Sets session.loan for such a batch, which is as fresh as a read outside of a transaction. Returns
+ * false instead if DDL waits for the transaction's locks, and the primary can take them. */
+bool lent_reads_begin(struct client *c) MUST_CHECK;
+
+/* Collect what goes behind an Execute of the lent batch, and behind its last message. False: no
+ * room. */
+bool lent_reads_probe(struct client *c, const uint8_t *body, size_t n) MUST_CHECK;
+bool lent_reads_follow(struct client *c) MUST_CHECK;
+/* Returns the status for the client, when the replica has answered the batch with `status`. */
+uint8_t lent_reads_status(const struct client *c, uint8_t status);
+/* Takes in the end of the batch. Its connection is still linked. */
+void lent_reads_settle(struct client *c, uint8_t status);
+
+/* The following functions need a parked connection. */
+
+/* Keeps its backend from taking the loans for idle time. session_timeouts.h applies that limit. */
+void lent_reads_stop_timer(struct client *c);
+/* Fails its transaction, whose client has got an error from elsewhere. */
+void lent_reads_fail_parked(struct client *c);
+/* Ends its transaction, which has written nothing, and gives it back. */
+void lent_reads_end_parked(struct client *c);
+
+#endif
