@@ -153,6 +153,10 @@ diff-wrapped: all $(B)/tanist-test $(B)/diff ## the same with statements inside 
 diff-shared: all $(B)/tanist-test $(B)/diff ## the same for many sessions at once, whose reads share connections (DIFF_SHARED=300000 DIFF_SEED=1)
 	DIFF_SHARED=$(or $(DIFF_SHARED),300000) TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/t/243_differential_shared.t
 
+diff-neighbours: all ## transactions of real drivers beside writers, vacuum, migrations and lag (TRANSACTIONS=100000 SEED=1; DIRECT=1: without tanist)
+	NEIGHBOURS_TRANSACTIONS=$(or $(TRANSACTIONS),100000) NEIGHBOURS_SEED=$(SEED) NEIGHBOURS_DIRECT=$(DIRECT) TANIST_TEST_MAX=14400 \
+	  prove -I tests/lib --timer -v tests/t/244_differential_neighbours.t
+
 check-consistency: all $(B)/tanist-test $(B)/consistency ## the consistency checker with a million reads through two tanists, and for each level (READS=... ONLY=332)
 	TANIST_CONSISTENCY_READS=$(or $(READS),1000000) TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v \
 	  $(filter tests/t/$(ONLY)%,$(wildcard tests/t/332_history_*.t) tests/t/330_consistency.t tests/t/331_acknowledged_history.t)
@@ -360,7 +364,7 @@ compdb: ## write compile_commands.json
 	@$(MAKE) -Bn V=1 CC=$(CC) all $(UNIT_BIN) | tests/tools/compdb >compile_commands.json
 
 .PHONY: check-upgrade check-musl check-all check-release e2e-ci asan-build asan-unit tsan-build tsan-unit fuzz-seeds-build
-.PHONY: check build-tests unit sim e2e schedule check-version diff diff-wrapped diff-shared check-consistency soak chaos chaos-members check-drivers asan tsan \
+.PHONY: check build-tests unit sim e2e schedule check-version diff diff-wrapped diff-shared diff-neighbours check-consistency soak chaos chaos-members check-drivers asan tsan \
 	memcheck fuzz fuzz-build fuzz-run fuzz-seeds fuzz-seeds-run cov check-regress check-classify bench bench-failover bench-steady \
 	bench-resolution bench-routing bench-applications bench-pages bench-cpu bench-rules bench-catalog bench-logins bench-bad-input bench-http bench-behind-slow bench-workers bench-classify lint lint-calls lint-includes lint-owners lint-headers lint-size lint-format lint-new lint-conf \
 	lint-tokens lint-runbook lint-schedule lint-page format check-install compdb

@@ -1,0 +1,244 @@
+# Makes random transactions for the tables of schema.sql. The caller seeds rand().
+#
+# A step is a hash with `request` (the fields of a line for a driver program) or `pause` (seconds), and with what Judge.pm expects of it:
+#   rows      the whole answer
+#   error     its SQLSTATE
+#   read      a read whose answer depends on a book: see _read
+#   snapshot  the statement takes the snapshot of a REPEATABLE READ transaction, if there is none yet
+#   locks     the tables that the transaction has locked after this step
+#   outside   the step follows the end of the transaction
+package Transactions;
+
+use strict;
+use warnings;
+use Exporter 'import';
+use List::Util qw(pairs sum0);
+
+our @EXPORT_OK = qw(@BOOKS $ROWS chance one_of weighted);
+
+our @BOOKS = qw(busy slow calm);
+our $ROWS  = 40;
+my $ITEMS_OF_A_ROW    = 150;
+my %HOUR_OF_THE_EPOCH = (UTC => 0, 'Asia/Tokyo' => 9, 'America/Lima' => 19);
+
+sub chance { my ($percent) = @_; return rand(100) < $percent }
+sub one_of { my (@choices) = @_; return $choices[ rand @choices ] }
+
+# Takes pairs of a weight and a choice.
+sub weighted
+{
+    my (@list) = @_;
+    my $left = rand sum0(map { $_->[0] } pairs @list);
+    for my $pair (pairs @list) {
+        return $pair->[1] if ($left -= $pair->[0]) < 0;
+    }
+    return $list[-1];
+}
+
+# ---- What a read returns ----
+
+# The value of a row after commit n of its book.
+sub _value { my ($id, $n) = @_; return $n - ($n - $id) % $ROWS }
+
+# Each form returns the text after SELECT, its parameters, its tables, and a function that gives the rows after commit n. `$ids` are the
+# rows that row security shows. In the text, @ stands for the columns that every read has, and # for a further condition.
+
+# A finished portal with a LIMIT keeps its page pinned.
+sub _point_read
+{
+    my ($self, $book, $ids) = @_;
+    my ($table, $id) = (one_of("${book}_debit", "${book}_credit"), ($self->{newest}{$book} + int(rand 4) - 1) % $ROWS);
+    return ("d.v, @ FROM $table d WHERE d.id = ? # LIMIT 1", [$id], [$table], sub { my ($n) = @_; map { _value($_, $n) } grep { $_ == $id } @$ids });
+}
+
+sub _list_read
+{
+    my ($self, $book, $ids) = @_;
+    my ($table, $from) = (one_of("${book}_debit", "${book}_credit"), int rand $ROWS);
+    return ("d.id, d.v, @ FROM $table d WHERE d.id >= ? # ORDER BY d.id", [$from], [$table],
+        sub { my ($n) = @_; map { "$_," . _value($_, $n) } grep { $_ >= $from } @$ids });
+}
+
+sub _sums
+{
+    my ($n, @ids) = @_;
+    my $sum = @ids ? $ITEMS_OF_A_ROW * sum0(map { _value($_, $n) } @ids) : '';
+    return join ',', $ITEMS_OF_A_ROW * @ids, $sum, $sum;
+}
+
+sub _join { my ($book) = @_; return "FROM item JOIN ${book}_debit d USING (id) JOIN ${book}_credit c USING (id) WHERE d.id <> ? #" }
+
+sub _total_read
+{
+    my ($self, $book, $ids) = @_;
+    my $except = int rand $ROWS;
+    return ('count(*), sum(d.v), sum(c.v), @ ' . _join($book), [$except], [ "${book}_debit", "${book}_credit" ],
+        sub { my ($n) = @_; _sums($n, grep { $_ != $except } @$ids) });
+}
+
+sub _grouped_read
+{
+    my ($self, $book, $ids) = @_;
+    my $except = int rand $ROWS;
+    my @groups;
+    push @{ $groups[ $_ % 4 ] }, $_ for grep { $_ != $except } @$ids;
+    return ('mod(d.id, 4), count(*), sum(d.v), sum(c.v), @ ' . _join($book) . ' GROUP BY 1 ORDER BY 1', [$except], [ "${book}_debit", "${book}_credit" ],
+        sub { my ($n) = @_; map { "$_," . _sums($n, @{ $groups[$_] }) } grep { $groups[$_] } 0 .. 3 });
+}
+
+# Returns the statement with its parameters, and what the judge needs: the book, `rows_after` (the rows after commit n, without their last
+# two columns: now() or 0, and the server's port), and the traits by which reads on replicas are counted.
+sub _read
+{
+    my ($self) = @_;
+    my $state = $self->{state};
+    my ($book, $expensive, $now, $own) = (one_of(@BOOKS), chance(50), chance(12), chance($state->{wrote} ? 60 : 8));
+    ($book, $expensive, $now, $own) = ('busy', 0, chance(20), 0) if $self->{short};
+    my @ids = grep { $state->{role} ne 'other' || 't' . $_ % 3 eq $state->{'app.tenant'} } 0 .. $ROWS - 1;
+    my $form = $expensive ? one_of(\&_total_read, \&_grouped_read) : one_of(\&_point_read, \&_point_read, \&_list_read);
+    my ($sql, $parameters, $tables, $rows) = $form->($self, $book, \@ids);
+
+    my $columns = join ', ', $own ? '(SELECT v FROM own WHERE id = ?)' : 0, 'current_user',
+        (map { "current_setting('$_', true)" } qw(app.tenant app.request)), 'extract(hour FROM to_timestamp(0))::int',
+        $now ? '(extract(epoch FROM now()) * 1000000)::bigint' : 0, 'here()';
+    my $common = join ',', $own ? $state->{own} : 0, $state->{role} eq 'none' ? $self->{user} : $state->{role},
+        @$state{qw(app.tenant app.request)}, $HOUR_OF_THE_EPOCH{ $state->{TimeZone} };
+    $sql =~ s/@/$columns/;
+    $sql =~ s/ #/$now ? ' AND d.expires > CURRENT_TIMESTAMP' : ''/e;
+    $state->{locks} = { %{ $state->{locks} }, map { $_ => 1 } @$tables };
+    return ([ "SELECT $sql", $own ? $self->{session} : (), @$parameters ],
+        { book => $book, expensive => $expensive, has_settings => $state->{has_settings}, rows_after => sub { map { "$_,$common" } $rows->(@_) } });
+}
+
+# ---- Steps ----
+
+sub _add
+{
+    my ($self, $request, %expected) = @_;
+    push @{ $self->{steps} }, { request => $request, locks => $self->{state}{locks}, %expected };
+    return;
+}
+
+sub _add_select { my ($self, $statement, @rows) = @_; return $self->_add([ 'all', @$statement ], rows => \@rows, snapshot => 1) }
+
+sub _add_read
+{
+    my ($self, %expected) = @_;
+    my ($statement, $read) = $self->_read;
+    $read->{first_only} = $read->{limited} = !$self->{short} && chance(25);
+    return $self->_add([ $read->{first_only} ? 'first' : 'all', @$statement ], read => $read, snapshot => 1, %expected);
+}
+
+# The result may fit into the fetch size or not, and another read may come before its other rows.
+sub _add_fetches
+{
+    my ($self) = @_;
+    my ($statement, $read) = $self->_read;
+    $read->{limited} = 1;
+    $self->_add([ 'open', one_of(1, 2, 4, 50), @$statement ], read => $read, snapshot => 1);
+    $self->_add_read if chance(30);
+    return $self->_add(['rest'], read => $read);
+}
+
+sub _add_settings
+{
+    my ($self) = @_;
+    my %value = (role => one_of(qw(other other none)), 'app.tenant' => 't' . int(rand 3), 'app.request' => 'r' . int(rand 1000), TimeZone => one_of(qw(Asia/Tokyo America/Lima)));
+    my ($name, $custom, @all) = (one_of(sort keys %value), one_of(qw(tenant request)), sort keys %value);
+    my @two = qw(role app.tenant);
+    my $json = '[' . join(',', map { qq(["$_","$value{$_}"]) } @all) . ']';
+    my $set = one_of(
+        sub { $self->_add([ 'all', $name eq 'role' ? "SET LOCAL ROLE $value{role}" : "SET LOCAL $name = '$value{$name}'" ], rows => []); $name },
+        sub { $self->_add_select([ "SELECT set_config('$name', ?, true)", $value{$name} ], $value{$name}); $name },
+        sub { $self->_add_select([ 'SELECT ' . join(', ', map { "set_config('$_', ?, true)" } @all), @value{@all} ], join ',', @value{@all}); @all },
+        sub { $self->_add_select([ 'SELECT set_config(?, ?, true), set_config(?, ?, true)', %value{@two} ], join ',', @value{@two}); @two },
+        sub { $self->_add_select([ q(SELECT set_config('app.' || ?, ?, true)), $custom, $value{"app.$custom"} ], $value{"app.$custom"}); "app.$custom" },
+        sub { $self->_add_select([ 'SELECT set_config(el->>0, el->>1, true) FROM json_array_elements(?::json) el', $json ], @value{@all}); @all });
+    $self->{state}{$_} = $value{$_} for $set->();
+    $self->{state}{has_settings} = 1;
+    return;
+}
+
+sub _add_write
+{
+    my ($self) = @_;
+    @{ $self->{state} }{qw(own wrote)} = (1 + int rand 1e9, 1);
+    return $self->_add([ 'all', 'UPDATE own SET v = ? WHERE id = ?', $self->{state}{own}, $self->{session} ], rows => [], snapshot => 1);
+}
+
+# A statement that is no plain read, and is allowed in a READ ONLY transaction. A transaction that stays on its replica can only read
+# the large object there.
+sub _add_unusual
+{
+    my ($self) = @_;
+    my $kind = $self->{read_only} && $self->{repeatable} ? 'blob' : one_of(qw(blob function dynamic unlogged));
+    return $self->_add([ 'blob', 5000 ], rows => ['large']) if $kind eq 'blob';
+    return $self->_add_select([ 'SELECT count_rows(?)', 'item' ], $ROWS * $ITEMS_OF_A_ROW) if $kind eq 'dynamic';
+    return $self->_add_select(['SELECT v FROM cache'], 7) if $kind eq 'unlogged';
+    my $tenant = $self->{state}{'app.tenant'} = 't' . int rand 3;
+    return $self->_add_select([ 'SELECT set_tenant(?)', $tenant ], $tenant);
+}
+
+# The error releases the locks that were taken since the savepoint, and the next read must be refused.
+sub _add_failure
+{
+    my ($self, $locks_before) = @_;
+    $self->{state}{locks} = $locks_before;
+    my $divisor = chance(50) ? 'item' : 'own';
+    $self->_add([ 'all', "SELECT count(*) / ? FROM $divisor", 0 ], error => '22012');
+    $self->_add([ 'all', 'SELECT count(*) FROM item' ], error => '25P02') if chance(70);
+    return;
+}
+
+# Adds a transaction or a savepoint, with its statements and its end.
+sub _add_block
+{
+    my ($self, $depth, @request) = @_;
+    my %before = %{ $self->{state} };
+    $self->_add(\@request);
+    $self->_add_settings if !$depth && chance(40);
+    for (0 .. rand($depth ? 2 : 5)) {
+        push @{ $self->{steps} }, { pause => rand 0.02 } if chance(15);
+        weighted(
+            60 => sub { $self->_add_read },
+            12 => sub { $self->_add_fetches },
+            6  => sub { $self->_add_settings },
+            $depth < 2         ? 10 : 0 => sub { $self->_add_block($depth + 1, 'savepoint') },
+            $self->{read_only} ? 0  : 10 => sub { $self->_add_write },
+            $self->{unusual}   ? 15 : 0 => sub { $self->_add_unusual })->();
+    }
+    my $fails = chance($depth ? 20 : 3);
+    $self->_add_failure($before{locks}) if $fails;
+    my $end = $fails || chance($depth ? 40 : 10) ? 'rollback' : 'commit';
+    $self->{state} = \%before if $end eq 'rollback';
+    $self->{state} = { %before, own => $self->{state}{own} } unless $depth;
+    return $self->_add([$end]);
+}
+
+# A few cheap reads of the busy book, with time between them for a neighbour to change the page or the table.
+sub _add_short_reader
+{
+    my ($self, @begin) = @_;
+    $self->_add(\@begin);
+    for (0 .. 2 + rand 2) {
+        $self->_add_read;
+        push @{ $self->{steps} }, { pause => rand 0.05 };
+    }
+    $self->{state}{locks} = {};
+    return $self->_add(['commit']);
+}
+
+# Options: user, session (its row of the table `own`), own (the value there), newest (the last commit of each book), unusual (see
+# _add_unusual), short (see _add_short_reader). Returns a hash with steps, read_only, repeatable, and `own` as it is afterwards.
+sub generate
+{
+    my (%o) = @_;
+    my $self = bless { %o, steps => [], read_only => $o{short} || chance(50), repeatable => chance($o{short} ? 15 : 35) }, __PACKAGE__;
+    $self->{state} = { role => 'none', 'app.tenant' => '', 'app.request' => '', TimeZone => 'UTC', own => $o{own}, locks => {} };
+    my @begin = ('begin', $self->{repeatable} ? 'repeatable_read' : 'read_committed', $self->{read_only} ? 'read_only' : 'read_write');
+    $o{short} ? $self->_add_short_reader(@begin) : $self->_add_block(0, @begin);
+    $self->_add_read(outside => 1) if chance(30);
+    return { %$self{qw(steps read_only repeatable)}, own => $self->{state}{own} };
+}
+
+1;

@@ -1,0 +1,151 @@
+# Random transactions of pgJDBC, psycopg 3 and asyncpg run through one tanist and then through two, beside writers of the same pages,
+# vacuum, migrations and lag (tests/neighbours). Every answer must be one that the guarantees allow, no statement may fail that succeeds
+# on one server, no wait may last until a limit of tanist ends it, and replicas must serve reads of each kind of transaction.
+#
+# NEIGHBOURS_TRANSACTIONS (make diff-neighbours: 100,000) and NEIGHBOURS_SEED choose the run. NEIGHBOURS_DIRECT=1 connects everybody to the
+# primary instead, which tests the judge.
+use strict;
+use warnings;
+use FindBin;
+use lib "$FindBin::RealBin/../lib", "$FindBin::RealBin/../neighbours";
+use TanistCluster;
+use Tanist;
+use Judge;
+use Routes qw(wait_catalog);
+use Stage;
+use TestEnv qw($top poll_until);
+use WalStream qw(cluster_row);
+use List::Util qw(min sum0);
+use POSIX qw(ceil);
+use PostgreSQL::Test::Utils qw(slurp_file);
+use Test::More;
+
+plan skip_all => 'pgJDBC, psycopg 3 or asyncpg is missing' unless Stage::drivers_are_installed();
+
+my $transactions = $ENV{NEIGHBOURS_TRANSACTIONS} || 2000;
+my $seed         = $ENV{NEIGHBOURS_SEED}         || 1;
+my $direct       = $ENV{NEIGHBOURS_DIRECT};
+
+# Writers and vacuum are in every stage. Each stage has its own user, because tanist may keep a user's transactions on the primary after
+# one has failed, and that would hide the faults of the later stages.
+my @stages = (
+    { name => 'writers and vacuum',               user => 'plain' },
+    { name => 'lag',                              user => 'lagging',   lag           => 1 },
+    { name => 'migrations and lag',               user => 'migrating', migrations    => 1, lag => 1 },
+    { name => 'short readers',                    user => 'short',     short         => 1 },
+    { name => 'short readers and migrations',     user => 'overtaken', short         => 1, migrations => 1 },
+    { name => 'statements that need the primary', user => 'unusual',   unusual       => 1 },
+    { name => 'transaction_reads = replica',      user => 'deferring', replica_reads => 1 });
+
+# A long run repeats the stages, so that sessions and tanists also meet what the earlier ones left.
+my $rounds    = ceil($transactions / 2 / @stages / 1000);
+my $per_stage = ceil($transactions / 2 / @stages / $rounds);
+
+my $c = TanistCluster->new(replicas => 2, conf => "max_connections = 200\ntimezone = UTC");
+$c->sql('pg1', slurp_file("$top/tests/neighbours/schema.sql"), 'app');
+$c->sql('pg1', "CREATE ROLE $_ LOGIN PASSWORD '$_-secret' IN ROLE app, other") for map { $_->{user} } @stages;
+$c->wait_catchup;
+
+my $judge = Judge->new(direct => $direct, primary_port => $c->node('pg1')->port);
+my $stage = Stage->new(cluster => $c, judge => $judge, seed => $seed);
+
+# ---- Waits ----
+
+# Returns the shortest limit of a second or more on a request's wait for a node, in seconds. The longer limits of other sections end in an
+# error.
+sub shortest_limit
+{
+    my ($t) = @_;
+    my %seconds = (ms => 0.001, s => 1, min => 60);
+    my @limits = map { $_->{value} =~ /^(\d+)(ms|s|min)$/ ? $1 * $seconds{$2} : () } grep { $_->{key} =~ /^routing\.\w+_wait$/ } $t->console('SHOW CONFIG');
+    return min(grep { $_ >= 1 } @limits) // die "SHOW CONFIG has no limit of a second or more\n";
+}
+
+# The log tells when a limit has ended the wait of DDL for the locks of readers.
+sub judge_log
+{
+    my ($t, $mark) = @_;
+    $judge->fault(wait => "$t->{name}: $_->{line}") for $t->events('locks.failed', $mark);
+    return;
+}
+
+# ---- Reads on replicas ----
+
+my @kinds = ((map { ("$_, READ COMMITTED", "$_, REPEATABLE READ") } 'READ ONLY', 'ordinary'), 'ordinary, READ COMMITTED, transaction_reads = replica');
+my @traits = (@Stage::DRIVERS, 'local settings', 'row limit');
+
+# Returns the traits of which replicas have served no read in this kind of transaction.
+sub never_on_replicas
+{
+    my ($kind) = @_;
+    return grep { !$judge->counts->{$kind}{$_}{on_replicas} } @traits;
+}
+
+sub note_counts
+{
+    my ($counts) = @_;
+    for my $kind (@kinds) {
+        my @cells = map { sprintf '%s %d of %d', $_, map { $_ // 0 } @{ $counts->{$kind}{$_} }{qw(on_replicas reads)} } 'all', @traits;
+        note "reads on replicas, $kind: " . join ', ', @cells;
+    }
+    return;
+}
+
+# ---- The stages ----
+
+sub run_stage
+{
+    my ($name, $tanists, %options) = @_;
+    my @marks = map { $_->log_offset } @$tanists;
+    my $done = $stage->run(tanists => $tanists, transactions => $per_stage, %options);
+    judge_log($tanists->[$_], $marks[$_]) for 0 .. $#$tanists;
+    my @faults = $judge->take_faults;
+    is(scalar @faults, 0, "$name, $options{name}: no fault in $done transactions");
+    my %told;
+    diag(join "\n    ", "$_->{kind}: $_->{summary}", $told{ $_->{summary} }++ ? () : @{ $_->{story} }) for @faults;
+    return $done;
+}
+
+sub run_stages
+{
+    my ($name, @tanists) = @_;
+    my $done = sum0(map { run_stage($name, \@tanists, %$_) } (@stages) x $rounds);
+
+    # On a busy machine the replicas are seldom fresh, so a short run may need more transactions to see a read of each kind there.
+    for my $more ($direct ? () : ([ $stages[0], @kinds[ 0 .. 3 ] ], [ $stages[-1], $kinds[-1] ])) {
+        my ($options, @wanted) = @$more;
+        my $enough = sub { !grep { never_on_replicas($_) } @wanted };
+        $done += run_stage($name, \@tanists, %$options, transactions => 3000, enough => $enough) unless $enough->();
+        is(join(', ', never_on_replicas($_)), '', "$name: replicas serve every sort of read in transactions that are $_") for @wanted;
+    }
+    note_counts($judge->take_counts) unless $direct;
+    return $done;
+}
+
+# Only one tanist may run failovers. A busy machine must not put the primary out of reach, because reads may then miss the commits of the
+# other tanist.
+sub start_tanist
+{
+    my $t = Tanist->new(cluster => $c, settings => {
+        tanist               => { log_level => 'info' },
+        failover             => { mode => 'manual' },
+        'cluster prod'       => { check_timeout => '1min' },
+        'pool app.deferring' => { transaction_reads => 'replica' } });
+    $t->start;
+    wait_catalog($t, 'app');
+    $judge->set_wait_limit(shortest_limit($t));
+    return $t;
+}
+
+my @tanists;
+my $done = 0;
+for my $name ('one tanist', 'two tanists') {
+    push @tanists, start_tanist() unless $direct;
+    poll_until(sub { !grep { cluster_row($_)->{peers} != $#tanists } @tanists });
+    $done += run_stages($direct ? 'directly' : $name, @tanists);
+}
+note "seed $seed: $done transactions; " . $judge->conflicts . ' at READ ONLY and REPEATABLE READ have met a recovery conflict';
+
+$stage->finish;
+$_->stop for @tanists;
+done_testing;
