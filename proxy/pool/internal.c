@@ -170,3 +170,10 @@ bool internal_send_with(struct server *s, const struct internal *what, struct sl
     }
     return true;
 }
+
+void internal_add_flush(struct gather *g)
+{
+    struct writer w = gather_writer(g, FRAME_HEADER);
+    encode_empty(&w, MSG_F_FLUSH);
+    gather_wrote(g, &w);
+}

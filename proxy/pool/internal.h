@@ -47,4 +47,8 @@ static inline MUST_CHECK bool internal_send(struct server *s, const struct inter
     return internal_send_with(s, what, slice_of(text), NULL);
 }
 
+/* Adds a Flush of tanist's own to what is collected for a server. */
+struct gather;
+void internal_add_flush(struct gather *g);
+
 #endif

@@ -269,9 +269,7 @@ static enum rewrite verify_result(struct session *ss, struct named *n)
 {
     if (!prepare_again(ss, n))
         return REWRITE_NO_ROOM;
-    struct writer w = gather_writer(&ss->w->gather, 8);
-    encode_empty(&w, MSG_F_FLUSH);
-    gather_wrote(&ss->w->gather, &w);
+    internal_add_flush(&ss->w->gather);
     ss->awaiting = true;
     return REWRITE_WAITS;
 }

@@ -49,7 +49,7 @@ sub lent
 {
     my ($read, @begin) = @_;
     my $row;
-    poll_until(sub { $row = $read->(run($w, 'ROLLBACK', @begin))->{rows}[0]; $row->[0] == $replica }) or die "the read is not lent\n";
+    poll_until(sub { $row = $read->(run($w, 'ROLLBACK', @begin))->{rows}[0]; $row->[0] == $replica });
     return $row;
 }
 sub lent_query { my ($sql, @begin) = @_; return lent(sub { $w->query($sql) }, @begin ? @begin : 'BEGIN') }

@@ -24,7 +24,5 @@ void client_send_synthesized(struct client *c, struct server *s)
 void forward_flush(struct client *c)
 {
     client_aim(c);
-    struct writer w = gather_writer(&c->w->gather, FRAME_HEADER);
-    encode_empty(&w, MSG_F_FLUSH);
-    gather_wrote(&c->w->gather, &w);
+    internal_add_flush(&c->w->gather);
 }

@@ -65,7 +65,7 @@ struct txn_tables {
     struct list_node node;
     struct client *client;
     uint32_t database;
-    /* So many bytes of `names` were read, were sent to be locked, and are locked. */
+    /* Offsets into `names`: the end of the tables that were read, sent to be locked, and locked. */
     uint16_t read, sent, locked;
     struct table_names names;
     /* Functions have read these slots, whose names are looked up when they are needed. */

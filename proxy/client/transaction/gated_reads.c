@@ -13,8 +13,6 @@
 #include "proxy/session/setup.h"
 #include "proxy/wire/decode.h"
 #include "proxy/wire/encode.h"
-#include "proxy/wire/frame.h"
-#include "proxy/wire/msgtype.h"
 #include "proxy/client/state/client.h"
 
 /* A larger answer could not be held, and its time is mostly that of sending it. */
@@ -232,9 +230,7 @@ bool gated_reads_send_begin(struct client *c)
     BUG_ON(c->session.loan != LOAN_GATED);
     if (!internal_send(c->session.server, &begin, BEGIN_SQL))
         return false;
-    struct writer w = gather_writer(&c->w->gather, FRAME_HEADER);
-    encode_empty(&w, MSG_F_FLUSH);
-    gather_wrote(&c->w->gather, &w);
+    internal_add_flush(&c->w->gather);
     return true;
 }
 

@@ -9,9 +9,6 @@
 #include "proxy/metadata/catalog_ref.h"
 #include "proxy/pool/pool.h"
 #include "proxy/session/setup.h"
-#include "proxy/wire/encode.h"
-#include "proxy/wire/frame.h"
-#include "proxy/wire/msgtype.h"
 #include "proxy/client/state/client.h"
 #include "gated_reads.h"
 #include "lent_reads.h"
@@ -181,9 +178,7 @@ bool table_locks_send_setup(struct client *c)
         return true;
     if (!internal_send(c->session.server, &setup, sql))
         return false;
-    struct writer w = gather_writer(&c->w->gather, FRAME_HEADER);
-    encode_empty(&w, MSG_F_FLUSH);
-    gather_wrote(&c->w->gather, &w);
+    internal_add_flush(&c->w->gather);
     return true;
 }
 
