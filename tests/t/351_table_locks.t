@@ -178,6 +178,23 @@ subtest 'deadlocks' => sub {
     $_->value('ROLLBACK') for @readers;
 };
 
+subtest 'a reader whose own DDL is under way' => sub {
+    my $reader = reader_of('kept', 'SET TRANSACTION READ ONLY');
+    my $pid = $monitor->value(q(SELECT pid FROM pg_stat_activity WHERE state = 'idle in transaction' AND usename = 'app'));
+    is(holders_of('kept'), 0, 'has no lock on the primary yet');
+    TestEnv::suspend($pid);
+    $reader->send_raw(query_message('LOCK kept'));
+    change_is_held('waits for that lock');
+    $changer->send_raw(query_message('BEGIN; LOCK kept'));
+    eventually_ok(sub { 2 == grep { $_->{waits_for} eq 'table-lock' } $t->console('SHOW CLIENTS') }, 'and so does other DDL');
+    kill 'CONT', $pid;
+    is(sqlstate($reader->result), 'none', 'the reader, which holds the table, goes first');
+    $reader->value('COMMIT');
+    is(sqlstate($changer->result), 'none', 'then the other');
+    $changer->value('COMMIT');
+    $reader->terminate;
+};
+
 subtest 'a reader without a backend that is busy' => sub {
     my $busy_reader = sub {
         my $w = reader_of('kept');

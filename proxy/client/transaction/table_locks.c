@@ -240,8 +240,15 @@ bool table_locks_want(struct client *c)
 {
     struct proxy *p = c->w->proxy;
     const uint32_t database = database_of(c);
-    /* Its own locks go ahead of the statement. */
-    table_locks_uncount(c);
+    struct server *s = c->session.server;
+    BUG_ON(!s);
+    /* The client stays counted until it has its own locks, or other DDL would pass it. */
+    if (txn_is_at(&c->txn, TXN_PRIMARY) && c->txn.kept && c->session.tx == TX_OPEN &&
+        !batch_opened(c->batch) && has_unsent(&c->txn.kept->tables)) {
+        if (gather_empty(&c->w->gather))
+            gather_begin(&c->w->gather, &s->st);
+        s->close_after |= !send_within(c, s, false);
+    }
     if (!read_locks_want(&p->read_locks, database, worker_now() + WANTED_FOR))
         return false;
     for (int i = 0; i < p->n_workers; i++)

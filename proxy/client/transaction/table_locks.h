@@ -31,8 +31,8 @@ void table_locks_uncount(struct client *c);
 /* Also forgets the tables. */
 void table_locks_release(struct client *c);
 
-/* Asks the other transactions of the client's database for their real locks. Returns true if one has
- * yet to take them. The request holds for a moment only. */
+/* Asks the transactions of the client's database for their real locks, its own too. Returns true if
+ * one has yet to take them. The request holds for a moment only. */
 bool table_locks_want(struct client *c) MUST_CHECK;
 /* Returns true while the client's transaction is asked for them. */
 bool table_locks_wanted(const struct client *c);
