@@ -15,6 +15,7 @@ $c->sql('pg1', <<'SQL', 'app');
 CREATE TABLE t (a int);
 CREATE TABLE altered (a int);
 CREATE FUNCTION here() RETURNS int LANGUAGE sql STABLE AS 'SELECT inet_server_port()';
+CREATE FUNCTION tenant() RETURNS text LANGUAGE sql STABLE AS $$SELECT current_setting('app.tenant', true)$$;
 SELECT lo_from_bytea(5000, 'hello');
 GRANT SELECT ON LARGE OBJECT 5000 TO app;
 GRANT ALL ON t, altered TO app;
@@ -154,6 +155,17 @@ subtest 'large objects' => sub {
         is_deeply($w->query('COMMIT')->{tags}, ['COMMIT'], 'COMMIT');
         $w->terminate;
     }
+};
+
+subtest 'the first read needs a new connection' => sub {
+    my $w = run(begin($t->wire), 'COMMIT', 'BEGIN READ ONLY ISOLATION LEVEL REPEATABLE READ', q(SET LOCAL app.tenant = 'one'));
+    my $rows = outdate();
+    send_and_wait($w, 'SELECT tenant(), here(), count(*) FROM t');
+    $c->sql('pg2', q(SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'app'));
+    poll_until(sub { !grep { $_->{port} == $replica } $t->console('SHOW SERVERS') });
+    $c->resume_replay('pg2');
+    is_deeply($w->result->{rows}, [ [ 'one', $replica, $rows ] ], 'and gets one, although it has a local setting');
+    $w->terminate;
 };
 
 $writer->terminate;

@@ -433,10 +433,7 @@ enum step_stop client_route_linked(struct client *c)
     const usec_t wait =
         client_route_mode(c) == ROUTE_REPLICA ? SAMPLE_WAIT : c->group->rules.freshness_wait;
     manager_want_sample(c->w->proxy->manager, c->group->cluster, SAMPLE_AWAITED);
-    /* The last attempt at a setup takes only a new connection, and must find this one again. */
-    if (c->session.server->used_by == 0 && c->session.server->links == 1)
-        server_uncount_link(c->session.server);
-    client_let_go(c);
+    client_let_go_unused(c);
     if (c->state == CLIENT_CLOSED)
         return STEP_CLOSED;
     if (wait > 0) {

@@ -60,6 +60,21 @@ void client_let_go_at(struct client *c, usec_t now)
     session_give_back(&c->session, left, now);
 }
 
+void client_let_go_unused(struct client *c)
+{
+    struct server *s = c->session.server;
+    BUG_ON(!s || batch_opened(c->batch));
+    /* The last attempt at a setup takes only a new connection, and must find this one again. */
+    if (s->used_by == 0 && s->links == 1)
+        server_uncount_link(s);
+    if (s->used_by != 0 || c->shared) {
+        client_let_go(c);
+        return;
+    }
+    phase_rewind(c);
+    session_give_back(&c->session, (struct server_left){0}, worker_now());
+}
+
 void client_let_go(struct client *c)
 {
     client_let_go_at(c, worker_now());
