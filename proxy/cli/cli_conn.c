@@ -15,9 +15,11 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "replication/base/bug.h"
 #include "replication/base/clock.h"
 #include "replication/base/str.h"
 #include "replication/conf/repl_conf.h"
+#include "replication/core/control_session.h"
 #include "replication/base/table.h"
 #include "replication/base/login_error.h"
 
@@ -203,6 +205,27 @@ int cli_conn_open_console(const char *dir, int port, int timeout_s, struct cli_c
     return rc == ERR_IO && !*e->sqlstate ? cli_conn_missing(dir, port, e) : rc;
 }
 
+/* Takes pg, a login to PostgreSQL for SQL. */
+static int cli_conn_open_session(PGconn *pg, int timeout_s, struct cli_conn **out, struct err *e)
+{
+    char sql[CONTROL_SESSION_SQL_MAX];
+    struct strbuf b;
+    struct table *none = NULL;
+    int rc = cli_conn_open(pg, timeout_s, out, e);
+    if (rc != 0)
+        return rc;
+    strbuf_init(&b, sql, sizeof sql);
+    control_session_sql(PQserverVersion(pg), &b);
+    BUG_ON(b.truncated);
+    rc = cli_conn_query(*out, sql, timeout_s, &none, e);
+    table_free(none);
+    if (rc != 0) {
+        cli_conn_close(*out);
+        *out = NULL;
+    }
+    return rc;
+}
+
 static PGconn *start_node_login(const struct repl_conf *repl, const struct node_conf *node,
                                 const char *replication)
 {
@@ -211,17 +234,17 @@ static PGconn *start_node_login(const struct repl_conf *repl, const struct node_
     const int cluster = repl_conf_cluster_index(repl, node->cluster);
     const char *conninfo = cluster < 0 ? "" : repl->clusters[cluster].monitor;
     /* A connection string as dbname is expanded; keys behind it win, and empty values are ignored. */
-    const char *const keys[] = {"dbname",           "host",        "hostaddr", "port",
-                                "application_name", "replication", NULL};
-    const char *const values[] = {
-        conninfo, node->host, node->found_at, port_text, "tanist check", replication, NULL};
+    const char *const keys[] = {"dbname",           "host",        "hostaddr",        "port",
+                                "application_name", "replication", "client_encoding", NULL};
+    const char *const values[] = {conninfo,       node->host,  node->found_at, port_text,
+                                  "tanist check", replication, "UTF8",         NULL};
     return PQconnectStartParams(keys, values, 1);
 }
 
 int cli_conn_open_node(const struct repl_conf *repl, const struct node_conf *node, int timeout_s,
                        struct cli_conn **out, struct err *e)
 {
-    return cli_conn_open(start_node_login(repl, node, NULL), timeout_s, out, e);
+    return cli_conn_open_session(start_node_login(repl, node, NULL), timeout_s, out, e);
 }
 
 int cli_conn_open_walsender(const struct repl_conf *repl, const struct node_conf *node,
@@ -240,10 +263,12 @@ int cli_conn_open_login(const struct cli_conn_login *login, int timeout_s, struc
         return err_set(e, ERR_INVALID, "the connection string is not valid");
     PQconninfoFree(parsed);
     snprintf(port, sizeof port, "%u", login->port);
-    const char *const keys[] = {"password", "dbname", "host", "port", "application_name", NULL};
-    const char *const values[] = {login->password,           login->conninfo, login->host,
-                                  login->port ? port : NULL, "tanist init",   NULL};
-    return cli_conn_open(PQconnectStartParams(keys, values, 1), timeout_s, out, e);
+    const char *const keys[] = {"password",         "dbname",          "host", "port",
+                                "application_name", "client_encoding", NULL};
+    const char *const values[] = {
+        login->password, login->conninfo, login->host, login->port ? port : NULL,
+        "tanist init",   "UTF8",          NULL};
+    return cli_conn_open_session(PQconnectStartParams(keys, values, 1), timeout_s, out, e);
 }
 
 void cli_conn_option(const struct cli_conn *c, const char *keyword, char *out, size_t cap)

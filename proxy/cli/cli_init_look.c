@@ -210,8 +210,7 @@ static bool query_facts(struct cli_init *in, struct init_host *h, const char *qu
     struct strbuf b;
     strbuf_init(&b, sql, sizeof sql);
     strbuf_addf(&b,
-                "SET search_path = pg_catalog;"
-                " SELECT 'tanist: ' || key || '=' || translate(value, chr(10), ' ')"
+                "SELECT 'tanist: ' || key || '=' || translate(value, chr(10), ' ')"
                 " FROM (SELECT *, (%s) AS manager FROM (%s) q) r, json_each_text(to_json(r))"
                 " WHERE value IS NOT NULL",
                 manager, query);

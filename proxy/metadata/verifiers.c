@@ -115,7 +115,8 @@ void verifiers_read(struct login_entry *e, const struct login_request *first)
                                     .params = {first->key.subject.user},
                                     .n_params = 1,
                                     .timeout = 10 * USEC_PER_SEC,
-                                    .repeated = is_default};
+                                    .repeated = is_default,
+                                    .role_path = !is_default};
     struct err why = {0};
     /* Queries are answered in order, so the settings are there when a mock verifier needs them. */
     struct watch *settings =

@@ -21,9 +21,7 @@ static const usec_t QUEUED_FOR = 500 * USEC_PER_MS;
 static const usec_t DEADLOCK_AFTER = USEC_PER_SEC;
 
 /* The comment explains the connection to a DBA who finds it among the blockers of a migration. */
-static const char preamble_sql[] =
-    "/* tanist: locks of readers on replicas */ SET search_path = pg_catalog; SET jit = off;"
-    " SET idle_in_transaction_session_timeout = 0;";
+static const char preamble_sql[] = "/* tanist: locks of readers on replicas */";
 
 static void run_step(struct standins_primary *p);
 

@@ -5,6 +5,8 @@
 
 #include "actions_pg_private.h"
 #include "replication/base/bug.h"
+#include "replication/base/str.h"
+#include "replication/core/control_session.h"
 #include "fencing_lock.h"
 
 enum { POLL_MS = 10, LINGER_MS = 1000 };
@@ -103,7 +105,12 @@ static void on_discarded(void *arg, const struct pgresult *res, const struct err
 /* The action's locks and settings end with it, as they would with its session. */
 static void run_succeed(struct actions_run *r, usec_t left)
 {
-    const struct pgconn_query q = {.sql = "DISCARD ALL", .timeout = left};
+    const struct pgconn_query q = {.sql = r->sql, .timeout = left};
+    struct strbuf b;
+    strbuf_init(&b, r->sql, sizeof(r->sql));
+    strbuf_adds(&b, "SELECT pg_catalog.pg_advisory_unlock_all(); RESET ALL;");
+    control_session_sql(r->control.peer.version, &b);
+    BUG_ON(b.truncated);
     r->stage = RUN_ACHIEVED;
     if (r->before.node[0] || left <= 0)
         run_end(r);

@@ -42,9 +42,6 @@ static bool has_value(const struct pgresult *res)
 /* The change of the roles is WAL behind the fork, so the rewind that this server needs anyway undoes it. The monitoring role
  * keeps its right: a rejoin may use it. One session at a time changes the roles. */
 static const int64_t LOCK_KEY = 7308604759847528;
-static const char WRITABLE[] =
-    "SELECT pg_catalog.set_config('default_transaction_read_only', 'off', false),"
-    " pg_catalog.set_config('synchronous_commit', 'local', false)";
 static const char REVOKE[] =
     "DO $$DECLARE r name; BEGIN FOR r IN SELECT rolname FROM pg_catalog.pg_roles"
     " WHERE rolreplication AND NOT rolsuper AND rolname <> current_user"
@@ -59,21 +56,18 @@ enum actions_verdict actions_shut_out_step(struct actions_run *r, const struct p
         advisory_lock_sql(LOCK_KEY, r->sql, sizeof(r->sql));
         return STEP_SQL;
     case 1:
-        str_copy(r->sql, sizeof(r->sql), WRITABLE);
-        return STEP_SQL;
-    case 2:
         (void)with_slot(
             r,
             "SELECT pg_catalog.pg_drop_replication_slot(slot_name)::text FROM "
             "pg_catalog.pg_replication_slots WHERE slot_type = 'physical' AND slot_name = ",
             "");
         return STEP_OPTIONAL;
-    case 3:
+    case 2:
         if (has_value(prev))
             return STEP_DONE;
         str_copy(r->sql, sizeof(r->sql), REVOKE);
         return STEP_SQL;
-    case 4:
+    case 3:
         str_copy(r->sql, sizeof(r->sql), END_SENDERS);
         return STEP_OPTIONAL;
     default:

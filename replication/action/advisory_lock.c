@@ -13,7 +13,7 @@ struct lock {
 };
 
 /* Both statements go in one message, so that hardly any session can get in between. A lock that the first one got is taken again by
- * the second, and ends with the session or with DISCARD ALL. */
+ * the second, and ends with the session or with its action. */
 static void write_lock_sql(const struct lock *l, char *out, size_t cap)
 {
     const int n = snprintf(

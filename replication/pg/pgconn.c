@@ -293,8 +293,10 @@ static void step_connect(struct pgconn *c)
     c->state = PGCONN_STATE_IDLE;
     uv_timer_stop(&c->timer);
     const usec_t left = c->due_at - clock_now(clock_real());
-    const struct pgconn_query q = {.sql = PGCONN_IDENTITY_SQL, .timeout = left > 0 ? left : 0};
+    char sql[PGCONN_IDENTITY_SQL_MAX];
+    const struct pgconn_query q = {.sql = sql, .timeout = left > 0 ? left : 0};
     c->peer.version = PQserverVersion(c->pq);
+    pgconn_identity_sql(c->peer.version, sql);
     str_copy(c->peer.role, sizeof(c->peer.role), PQuser(c->pq));
     if (c->walsender)
         c->on_connect(c->connect_arg, &e, PGCONN_OK);

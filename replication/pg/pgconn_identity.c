@@ -1,13 +1,19 @@
 /* Which server a new connection has reached. */
 #include <string.h>
 
+#include "replication/base/bug.h"
 #include "replication/base/str.h"
 #include "replication/core/topology.h"
 #include "pgconn_private.h"
 
-/* The role's default isolation level may be one that a replica refuses. */
-const char PGCONN_IDENTITY_SQL[] = "SET TRANSACTION ISOLATION LEVEL READ COMMITTED; "
-                                   "SELECT " TOPO_SERVER_SQL ", pg_catalog.pg_is_in_recovery()";
+void pgconn_identity_sql(int version, char out[PGCONN_IDENTITY_SQL_MAX])
+{
+    struct strbuf b;
+    strbuf_init(&b, out, PGCONN_IDENTITY_SQL_MAX);
+    control_session_sql(version, &b);
+    strbuf_adds(&b, "SELECT " TOPO_SERVER_SQL ", pg_catalog.pg_is_in_recovery()");
+    BUG_ON(b.truncated);
+}
 
 enum pgconn_fail pgconn_identity_read(const struct pgresult *r, enum pgconn_fail fail,
                                       int64_t expected, struct pgconn_peer *peer, struct err *e)

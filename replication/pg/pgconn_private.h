@@ -6,6 +6,7 @@
 #include <stdbool.h>
 
 #include "replication/base/err.h"
+#include "replication/core/control_session.h"
 #include "pgconn.h"
 
 struct pgresult {
@@ -28,8 +29,9 @@ enum pgconn_fail pgconn_why(const PGconn *pq, bool unix_socket, struct err *e);
  * with e set only if the receiver has caused it. */
 bool pgconn_copy_read(PGconn *pq, const struct pgconn_copy *copy, struct err *e);
 
-/* The last step of a connect. */
-extern const char PGCONN_IDENTITY_SQL[];
+enum { PGCONN_IDENTITY_SQL_MAX = CONTROL_SESSION_SQL_MAX + 256 };
+/* Writes the last step of a connect, which also makes the session's settings. */
+void pgconn_identity_sql(int version, char out[PGCONN_IDENTITY_SQL_MAX]);
 /* Takes the outcome of that query (r, fail, e) into peer. Returns the outcome of the connect, and sets or clears e. */
 enum pgconn_fail pgconn_identity_read(const struct pgresult *r, enum pgconn_fail fail,
                                       int64_t expected, struct pgconn_peer *peer, struct err *e);

@@ -37,6 +37,7 @@ struct request {
     int n_params;
     /* As in struct query_spec. sql is then no copy, because its address names the statement. */
     bool prepared;
+    bool role_path;
     int repeats;
     char data[];
 };
@@ -52,6 +53,8 @@ struct line {
     char only[TOPO_NAME_MAX];
     struct pgcontrol control;
     usec_t connected_at;
+    /* The session has the search_path of its role now. */
+    bool role_path;
     usec_t crowded_until; /* the writer had no connection left for us */
     struct list waiting;
     struct request *current;
@@ -129,6 +132,7 @@ static struct request *request_new(const struct query_spec *spec, query_cb cb, v
     q->replica_until = now + REPLICA_WAIT;
     q->n_params = spec->n_params;
     q->prepared = spec->repeated;
+    q->role_path = spec->role_path;
     q->sql = q->prepared ? spec->sql : copy_in(&at, spec->sql);
     for (int i = 0; i < spec->n_params; i++)
         q->params[i] = spec->params[i] ? copy_in(&at, spec->params[i]) : NULL;
@@ -217,12 +221,12 @@ static int line_node(const struct line *l)
 }
 
 /* What is given up ends on the server, too: it looks whether we are still there (since version 14), and at the time. Large queries
- * on the catalogs have recursions that are estimated as huge, each ten times the one before: compiling them would take longer than
- * running them, and PostgreSQL 19 makes hash tables of that size, up to gigabytes. The factor came with version 15. */
+ * on the catalogs have recursions that are estimated as huge, each ten times the one before, and PostgreSQL 19
+ * makes hash tables of that size, up to gigabytes. The factor came with version 15. */
 static const char greeting[] =
     "SELECT pg_catalog.set_config(v.name, v.value, false) FROM (VALUES"
     " ('client_connection_check_interval', '500ms'), ('statement_timeout', '30s'),"
-    " ('jit', 'off'), ('recursive_worktable_factor', '0.001')) v(name, value)"
+    " ('recursive_worktable_factor', '0.001')) v(name, value)"
     " WHERE pg_catalog.current_setting(v.name, true) IS NOT NULL";
 
 /* Whatever it said: without the settings it works, too. */
@@ -241,16 +245,13 @@ static void on_greeted(void *arg, const struct pgresult *r, const struct err *e,
 static void on_connected(void *arg)
 {
     struct line *l = arg;
-    /* The operators of a user's database must not run as the monitor. In the monitor's own
-         * database, auth_query may rely on the search_path. */
-    static const char path[] = "SET search_path = pg_catalog;";
     static const char no_positions[] = "SET tanist.no_positions = on;";
     const struct topology *t = &l->service->m->clusters[l->cluster]->topo;
-    char sql[sizeof(path) + sizeof(no_positions) + sizeof(greeting)];
-    snprintf(sql, sizeof(sql), "%s%s%s", l->has_dbname ? path : "",
-             t->no_positions ? no_positions : "", greeting);
+    char sql[sizeof(no_positions) + sizeof(greeting)];
+    snprintf(sql, sizeof(sql), "%s%s", t->no_positions ? no_positions : "", greeting);
     const struct pgconn_query q = {.sql = sql, .timeout = GREETING_MAX};
     l->connected_at = clock_now(l->service->m->clock);
+    l->role_path = false;
     pgcontrol_query(&l->control, &q, on_greeted);
 }
 
@@ -340,6 +341,29 @@ static usec_t time_to_run(const struct request *q, usec_t now)
     return left > least ? left : least;
 }
 
+static void on_path_changed(void *arg, const struct pgresult *r, const struct err *e,
+                            enum pgconn_fail fail)
+{
+    struct line *l = arg;
+    if (!r)
+        pgcontrol_close(&l->control);
+    on_greeted(l, r, e, fail);
+}
+
+/* Returns true if the session has the search_path for the next request. Otherwise it changes it. */
+static bool line_ensure_path(struct line *l)
+{
+    const struct request *next = LIST_ENTRY(list_first(&l->waiting), struct request, link);
+    if (l->role_path == next->role_path)
+        return true;
+    l->role_path = next->role_path;
+    const struct pgconn_query q = {.sql = l->role_path ? "RESET search_path"
+                                                       : "SET search_path = pg_catalog",
+                                   .timeout = GREETING_MAX};
+    pgcontrol_query(&l->control, &q, on_path_changed);
+    return false;
+}
+
 static void line_step(struct line *l)
 {
     const struct cluster *c = l->service->m->clusters[l->cluster];
@@ -358,7 +382,7 @@ static void line_step(struct line *l)
     to.dbname = l->has_dbname ? l->dbname : NULL;
     if (!has_work)
         pgcontrol_check(&l->control, &to);
-    if (!has_work || !pgcontrol_ensure(&l->control, &to))
+    if (!has_work || !pgcontrol_ensure(&l->control, &to) || !line_ensure_path(l))
         return;
     const usec_t now = clock_now(l->service->m->clock);
     l->current = request_pop(&l->waiting);

@@ -38,6 +38,8 @@ struct query_spec {
     usec_t keep;
     /* sql is a constant that runs often, so each connection prepares it. */
     bool repeated;
+    /* sql is the operator's, and runs with the search_path that the monitoring role usually has. */
+    bool role_path;
     /* With node and dbname: the query shares no connection with others, and is also tried on a node
      * that is down. */
     bool tests_login;

@@ -123,12 +123,30 @@ to_primary() {
     : "${option[dbname]:=postgres}"
 }
 
-# log_in CONNINFO [replication]: sets `login` for a command line, and `secret` for PGPASSWORD.
+# session_options MAJOR: options that make a session independent of the settings of its server, database and role, as
+# replication/core/control_session.c does. The read-only default stays, because it shows a fence. MAJOR may be empty.
+session_options() {
+    local settings=({statement,lock,idle_in_transaction_session}_timeout=0 'default_transaction_isolation=read\ committed'
+        synchronous_commit=local exit_on_error=off role=none search_path=pg_catalog row_security=on standard_conforming_strings=on
+        array_nulls=on transform_null_equals=off 'DateStyle=ISO,MDY' IntervalStyle=postgres TimeZone=GMT extra_float_digits=1
+        bytea_output=hex quote_all_identifiers=off client_min_messages=notice jit=off max_parallel_workers_per_gather=0)
+    ((${1:-0} < 14)) || settings+=(idle_session_timeout=0)
+    ((${1:-0} < 17)) || settings+=(transaction_timeout=0)
+    REPLY=${settings[*]/#/-c }
+}
+
+# log_in CONNINFO [replication|writing]: sets `login` for a command line, and `secret` for PGPASSWORD.
 log_in() {
     to_primary "$1"
     secret=${option[password]-}
     option+=([password]='' [application_name]=tanist [connect_timeout]=5 [keepalives_idle]=5 [keepalives_interval]=2 [keepalives_count]=5)
-    [[ ! ${2-} ]] || option+=([replication]=true [dbname]=replication)
+    session_options "${primary_major-}"
+    # Names of files must arrive as they are, so nothing is converted.
+    option+=([client_encoding]=SQL_ASCII [options]="${option[options]:-${PGOPTIONS-}} $REPLY")
+    case ${2-} in
+    replication) option+=([replication]=true [dbname]=replication) ;;
+    writing) option[options]+=' -c default_transaction_read_only=off' ;;
+    esac
     format_conninfo
     login=$REPLY
 }

@@ -170,7 +170,7 @@ can_rewind() {
 # then. Those of databases are not tried. expect_readable PATTERN: neither are the directories that match.
 expect_readable() {
     local answer
-    answer=$(sql "SET jit = off; WITH RECURSIVE files(path, isdir) AS (SELECT '.', true UNION ALL
+    answer=$(sql "WITH RECURSIVE files(path, isdir) AS (SELECT '.', true UNION ALL
         SELECT path || '/' || name, (pg_stat_file(path || '/' || name, true)).isdir
         FROM (SELECT path FROM files WHERE isdir AND path !~ '^[.]/base/|/PG_[0-9]+_[0-9]+\$|$1') d, pg_ls_dir(path, true, false) name)
         SELECT count(pg_read_binary_file(path, 0, 0, true)) FROM files WHERE NOT isdir AND path !~ '/[.]s[.]PGSQL|^[.]/pg_wal/[0-9A-F]{8}'" 2>&1) ||

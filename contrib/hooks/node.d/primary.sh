@@ -4,10 +4,15 @@
 # Sets `primary_system`, `primary_major` and `primary_timeline`, from the primary itself: the caller may have lost the lead since it looked.
 read_primary() {
     local row fenced
+    # A setting of the role or database hides the fence. ts_stat() runs this text only for a role that may read the files.
+    local in_files="SELECT to_tsvector(''simple'', name) FROM pg_show_all_file_settings()
+        WHERE name = ''default_transaction_read_only'' AND setting = ''on'' AND sourcefile ~ ''auto[.]conf$''"
     [[ ${given[NEW_HOST]} && ${given[NEW_PORT]} ]] || fail "$REFUSED" "${given[ACTION]} needs TANIST_NEW_HOST and TANIST_NEW_PORT"
     primary=${given[NEW_HOST]}:${given[NEW_PORT]}
     row=$(sql "SELECT system_identifier, CASE WHEN NOT pg_is_in_recovery() THEN left(pg_walfile_name(pg_current_wal_lsn()), 8) END,
-        EXISTS (SELECT FROM pg_settings WHERE name = 'default_transaction_read_only' AND setting = 'on' AND sourcefile ~ 'auto[.]conf$'),
+        (SELECT CASE WHEN source IN ('global', 'database', 'user', 'database user') AND has_function_privilege('pg_show_all_file_settings()', 'execute')
+            THEN EXISTS (SELECT FROM ts_stat('$in_files')) ELSE setting = 'on' AND coalesce(sourcefile, '') ~ 'auto[.]conf$' END
+            FROM pg_settings WHERE name = 'default_transaction_read_only'),
         current_setting('server_version_num')::int / 10000
         FROM pg_control_system()" 2>&1) || fail "$AGAIN" "the node cannot log in to $primary. Check pg_hba.conf there, or set SOURCE: $row"
     IFS='|' read -r primary_system primary_timeline fenced primary_major <<<"${row##*$'\n'}"

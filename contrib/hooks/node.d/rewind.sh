@@ -152,7 +152,8 @@ $(</proc/sys/kernel/random/boot_id)"
 # pg_rewind removes every file that would keep a server from starting, but leaves the directory's mode, which PostgreSQL refuses.
 # An interrupted pg_rewind cannot be repeated, so it has a session of its own, and finishes even if the caller gives up.
 run_pg_rewind() {
-    log_in "${given[SOURCE]-}"
+    # That of PostgreSQL 13 makes a temporary table.
+    log_in "${given[SOURCE]-}" writing
     { echo 'set -o pipefail' && declare -p restore home data bin login fork segment_bytes && declare -f segment_of fetch_segment &&
         echo 'fetch_segment "$@"'; } >"$work/fetch"
     save_for_rewind "$1"
@@ -162,8 +163,7 @@ run_pg_rewind() {
     : >"$data/postgresql.auto.conf"
     # shellcheck disable=SC2016 # for pg_rewind's shell
     echo 'restore_command = '\''bash "$FETCH" %f'\' >"$data/postgresql.conf"
-    # Its list of files is a small query with large estimates: compiling it would take longer than all the rest.
-    FETCH=$work/fetch PGPASSWORD=$secret PGOPTIONS='-c jit=off' long_step rewind logged "$work/rewind.log" setsid -w "$bin/pg_rewind" \
+    FETCH=$work/fetch PGPASSWORD=$secret long_step rewind logged "$work/rewind.log" setsid -w "$bin/pg_rewind" \
         -D "$data" --source-server="$login" --progress --restore-target-wal --no-ensure-shutdown </dev/null || true
     grep -v ' kB (.*) copied' "$work/rewind.log" >&2 || true
     settle_rewind

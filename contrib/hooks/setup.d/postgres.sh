@@ -31,7 +31,9 @@ need_server() {
 
 # own_sql TEXT
 own_sql() {
-    printf '%s\n' "$1" | PGCLIENTENCODING=UTF8 PGCONNECT_TIMEOUT=10 LC_ALL=C \
+    local REPLY
+    session_options "$major"
+    printf '%s\n' "$1" | PGOPTIONS="$REPLY -c default_transaction_read_only=off" PGCLIENTENCODING=UTF8 PGCONNECT_TIMEOUT=10 LC_ALL=C \
         "$bin/psql" -XAtqw -v ON_ERROR_STOP=1 -v VERBOSITY=terse -h "${pid_file[4]:-localhost}" -p "${given[PORT]}" -d postgres
 }
 

@@ -86,10 +86,13 @@ SELECT 'database', pg_catalog.concat('D', (SELECT oid FROM here)), NULL,
     pg_catalog.concat_ws(' ',
         CASE WHEN pg_catalog.age(pg_catalog.pg_snapshot_xmin(pg_catalog.pg_current_snapshot())::xid) <= 0
             THEN 'idle' END,
-        CASE WHEN pg_catalog.current_setting('default_transaction_isolation') <> 'read committed'
+        -- A setting of this session's own role hides the server's value.
+        CASE WHEN (SELECT reset_val <> 'read committed' FROM pg_catalog.pg_settings
+                   WHERE name = 'default_transaction_isolation')
             OR EXISTS (SELECT FROM pg_catalog.pg_db_role_setting, pg_catalog.unnest(setconfig) v
                        WHERE v LIKE 'default_transaction_isolation=%'
-                         AND v <> 'default_transaction_isolation=read committed') THEN 'isolation' END,
+                         AND (v <> 'default_transaction_isolation=read committed'
+                              OR pg_catalog.pg_get_userbyid(setrole) = session_user)) THEN 'isolation' END,
         CASE WHEN EXISTS (SELECT FROM pg_catalog.pg_rewrite WHERE ev_type <> '1' AND ev_class >= 16384
                           AND ev_action::text LIKE '%:commandType 1 %') THEN 'rules' END,
         CASE WHEN EXISTS (SELECT FROM pg_catalog.pg_sequence WHERE seqcache > 1) THEN 'cached' END,

@@ -5,34 +5,36 @@
 #include "replication/base/attrs.h"
 #include "replication/base/embed_sql.h"
 
-#define VALUE(name)     "current_setting('" name "', true)"
+#define VALUE(name) "current_setting('" name "', true)"
+/* A control session has its own value of such a setting. */
+#define DEFAULT(name)   "(SELECT reset_val FROM s WHERE name = '" name "')"
 #define ON_OR_OFF(name) "replace(" VALUE(name) ", 'always', 'on')"
 /* Such a value may hold a password, or the node's own name. */
 #define IS_SET(name) "CASE WHEN " VALUE(name) " NOT IN ('', '(disabled)') THEN 'set' END"
 
 /* With another value, a successor would refuse clients, lose data or backups, or give other
  * answers. Settings that only tune a node are left out, because nodes may differ in size. */
-#define SETTINGS(X)                           \
-    X("max_connections", VALUE)               \
-    X("max_prepared_transactions", VALUE)     \
-    X("max_locks_per_transaction", VALUE)     \
-    X("max_wal_senders", VALUE)               \
-    X("max_replication_slots", VALUE)         \
-    X("max_worker_processes", VALUE)          \
-    X("wal_level", VALUE)                     \
-    X("wal_log_hints", VALUE)                 \
-    X("fsync", VALUE)                         \
-    X("full_page_writes", VALUE)              \
-    X("synchronous_commit", VALUE)            \
-    X("archive_mode", ON_OR_OFF)              \
-    X("archive_command", IS_SET)              \
-    X("archive_library", IS_SET)              \
-    X("shared_preload_libraries", VALUE)      \
-    X("track_commit_timestamp", VALUE)        \
-    X("ssl", VALUE)                           \
-    X("TimeZone", VALUE)                      \
-    X("default_transaction_isolation", VALUE) \
-    X("standard_conforming_strings", VALUE)
+#define SETTINGS(X)                             \
+    X("max_connections", VALUE)                 \
+    X("max_prepared_transactions", VALUE)       \
+    X("max_locks_per_transaction", VALUE)       \
+    X("max_wal_senders", VALUE)                 \
+    X("max_replication_slots", VALUE)           \
+    X("max_worker_processes", VALUE)            \
+    X("wal_level", VALUE)                       \
+    X("wal_log_hints", VALUE)                   \
+    X("fsync", VALUE)                           \
+    X("full_page_writes", VALUE)                \
+    X("synchronous_commit", DEFAULT)            \
+    X("archive_mode", ON_OR_OFF)                \
+    X("archive_command", IS_SET)                \
+    X("archive_library", IS_SET)                \
+    X("shared_preload_libraries", VALUE)        \
+    X("track_commit_timestamp", VALUE)          \
+    X("ssl", VALUE)                             \
+    X("TimeZone", DEFAULT)                      \
+    X("default_transaction_isolation", DEFAULT) \
+    X("standard_conforming_strings", DEFAULT)
 #define NAME(name, read)   name,
 #define COLUMN(name, read) read(name) ", "
 
@@ -41,8 +43,10 @@ _Static_assert(ARRAY_LEN(names) == OBSERVE_CONFIG_SETTINGS, "settings of OBSERVE
 
 enum { COL_MAY_READ_HBA = OBSERVE_CONFIG_SETTINGS, COL_ARCHIVES, COL_MISSING, COL_DATABASES };
 
-EMBED_SQL(OBSERVE_CONFIG_SQL,
-          SQL_TEXT("SELECT " SETTINGS(COLUMN) "* FROM (") SQL_FILE("config") SQL_TEXT(") c"));
+EMBED_SQL(
+    OBSERVE_CONFIG_SQL,
+    SQL_TEXT("WITH s AS (SELECT name, reset_val FROM pg_catalog.pg_settings) SELECT " SETTINGS(
+        COLUMN) "* FROM (") SQL_FILE("config") SQL_TEXT(") c"));
 _Static_assert(OBSERVE_CONFIG_DATABASES == 8, "the LIMIT of OBSERVE_CONFIG_SQL");
 EMBED_SQL(OBSERVE_HBA_SQL, SQL_FILE("hba_hash"));
 

@@ -2,10 +2,10 @@
 -- within a session must change the role, the sign or the version there.
 SELECT (pg_control_system()).system_identifier,
     current_setting('server_version_num'),
-    current_setting('synchronous_commit') <> 'off' AND NOT EXISTS
+    p.commit_level !~ '^(off|false|no|0)$' AND NOT EXISTS
         (SELECT FROM pg_catalog.pg_db_role_setting d, unnest(d.setconfig) x
          WHERE x ~* '^synchronous_commit=(off|false|no|0|f|n|of)$'),
-    current_setting('default_transaction_read_only'),
+    CASE WHEN p.read_only::boolean THEN 'on' ELSE 'off' END,
     current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int
         - coalesce(current_setting('reserved_connections', true), '0')::int,
     current_setting('synchronous_standby_names'),
@@ -25,7 +25,7 @@ SELECT (pg_control_system()).system_identifier,
         WHEN p.others = 2 THEN 'Patroni'
         ELSE s.sign END AS manager,
     -- Names have the encoding of the database that made them, so they travel as escaped bytes.
-    encode(decode(replace(chr(9) || chr(9) || current_setting('synchronous_commit') || chr(10) ||
+    encode(decode(replace(chr(9) || chr(9) || p.commit_level || chr(10) ||
         coalesce((SELECT string_agg(coalesce(ro.rolname, '') || chr(9) || coalesce(da.datname, '')
                 || chr(9) || substr(x, 20) || chr(10), '' ORDER BY ro.rolname, da.datname)
             FROM pg_catalog.pg_db_role_setting d CROSS JOIN unnest(d.setconfig) x
@@ -46,4 +46,18 @@ FROM (SELECT max(setting) FILTER (WHERE name = 'primary_conninfo') AS setting,
     string_agg(name, ', ') FILTER (WHERE pending_restart) AS pending,
     -- Patroni passes these settings on the command line of a server that it starts.
     count(*) FILTER (WHERE name IN ('wal_log_hints', 'track_commit_timestamp')
-        AND source = 'command line') AS others FROM pg_catalog.pg_settings) p
+        AND source = 'command line') AS others,
+    max(of_server) FILTER (WHERE name = 'default_transaction_read_only') AS read_only,
+    max(of_server) FILTER (WHERE name = 'synchronous_commit') AS commit_level
+    FROM (SELECT *, CASE
+        WHEN name NOT IN ('default_transaction_read_only', 'synchronous_commit') THEN NULL
+        -- A setting of this session's role or database hides the server's value. The files have it.
+        WHEN has_function_privilege('pg_catalog.pg_show_all_file_settings()', 'execute') AND EXISTS
+            (SELECT FROM pg_catalog.pg_db_role_setting d, unnest(d.setconfig) x
+             WHERE starts_with(x, name || '=') AND (d.setrole = 0 OR pg_get_userbyid(d.setrole) = session_user)
+                AND d.setdatabase IN (0, (SELECT oid FROM pg_catalog.pg_database WHERE datname = current_database())))
+        -- A role without that right could not run a query that names the function. ts_stat() runs a text.
+        THEN coalesce((SELECT word FROM ts_stat(format('SELECT array_to_tsvector(ARRAY[lower(setting)])
+            FROM pg_show_all_file_settings() WHERE lower(name) = %L AND applied ORDER BY seqno DESC LIMIT 1', name))),
+            boot_val)
+        ELSE reset_val END AS of_server FROM pg_catalog.pg_settings) g) p
