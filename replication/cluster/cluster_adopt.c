@@ -39,7 +39,12 @@ static void report_choice(const struct cluster *c, const struct decide_memory *n
     const lsn_t acknowledged = history_acknowledged(&c->view, &c->memory);
     char from[24], to[24];
     strbuf_addf(b, "primary: %s, timeline %u\n", next->writer, next->timeline);
-    if (kept < acknowledged)
+    if (!history_is_known(&c->view, node, c->memory.timeline))
+        strbuf_addf(b,
+                    "given up: any commit of timeline %u that %s lacks; its history file cannot "
+                    "be read\n",
+                    c->memory.timeline, next->writer);
+    else if (kept < acknowledged)
         strbuf_addf(b, "given up: the commits of timeline %u from %s to %s\n", c->memory.timeline,
                     lsn_text(kept, from), lsn_text(acknowledged, to));
     for (int k = 0; k < next->n_marks; k++)

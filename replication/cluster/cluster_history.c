@@ -135,6 +135,17 @@ static void log_loss(const struct cluster *c, int primary, lsn_t from, lsn_t to)
         cluster_node_name(c, primary), bytes);
 }
 
+static void log_unknown_loss(const struct cluster *c, int primary, lsn_t to)
+{
+    char to_text[24];
+    log_event(LOG_WARNING, "history.loss",
+              LOG_KV({"cluster", c->conf.name}, {"node", cluster_node_name(c, primary)},
+                     {"lsn_from", "0/0"}, {"lsn_to", lsn_text(to, to_text)}, {"bytes", "unknown"}),
+              5,
+              "%s is the primary, and may lack any earlier write: its history file cannot be read",
+              cluster_node_name(c, primary));
+}
+
 static void log_mark(const struct cluster *c, int i)
 {
     static const char *const texts[HISTORY_NR] = {
@@ -236,7 +247,10 @@ void cluster_history_announce(struct cluster *c, const struct decide_policy *pol
     if (m->writer[0] && n->timeline != m->timeline && policy->mode != FAILOVER_FOLLOW) {
         const lsn_t from = history_shared(&c->view, primary, m->timeline);
         const lsn_t to = history_acknowledged(&c->view, m);
-        log_loss(c, primary, from, to);
+        if (history_is_known(&c->view, primary, m->timeline))
+            log_loss(c, primary, from, to);
+        else
+            log_unknown_loss(c, primary, to);
         /* A switchover loses no commit, and neither does a promotion that the quorum has proven. */
         if (from && from < to && !policy->deliberate && !m->quorum.n &&
             m->kind != FAILOVER_SWITCHOVER)

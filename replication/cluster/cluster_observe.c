@@ -50,6 +50,17 @@ static void log_role(const struct cluster *c, int i, enum topo_role was)
                   4, "%s is a %s now", n->name, topo_role_name(n->obs.role));
 }
 
+/* Another manager compares the histories itself, and a managed service never grants the privilege. */
+static void log_unreadable_history(const struct cluster *c, int i, const char *error)
+{
+    const struct view_node *n = &c->view.nodes[i];
+    log_event(c->policy.decide.mode == FAILOVER_FOLLOW ? LOG_INFO : LOG_WARNING,
+              "history.unreadable", LOG_KV({"cluster", c->conf.name}, {"node", n->name}), 2,
+              "the history of timeline %u cannot be read on %s: %s. Check the file in pg_wal, and "
+              "that the role of monitor may execute pg_read_file(text, bigint, bigint, boolean)",
+              n->timeline, n->name, error);
+}
+
 static bool sample(struct cluster *c, int i, bool details)
 {
     const struct view_node *n = &c->view.nodes[i];
@@ -133,6 +144,8 @@ static void on_result(void *arg, struct node *node, const struct probe_result *r
     if (good) {
         log_role(c, i, role);
         cluster_respect_manager(c, n, &node->conf);
+        if (r->history_error.code)
+            log_unreadable_history(c, i, r->history_error.text);
     }
     node_schedule(node, &n->health, &c->policy.health);
     if (i == c->topo.writer && was.verdict == HEALTH_OK && n->health.verdict != HEALTH_OK)

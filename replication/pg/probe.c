@@ -30,6 +30,7 @@ static const usec_t CONFIG_AFTER_FAILURE = 60 * USEC_PER_SEC;
 
 static void probe_connect(struct probe *p);
 static void probe_observe(void *arg);
+static void ask_history(struct probe *p, enum probe_state state);
 static void probe_ask(struct probe *p, const char *sql, enum probe_state state, pgconn_query_cb cb);
 
 static enum observe_outcome outcome_of(enum pgconn_fail fail, const struct err *e, bool connecting)
@@ -151,12 +152,32 @@ static void on_history(void *arg, const struct pgresult *r, const struct err *e,
         probe_fail(p, e, outcome_of(fail, e, false));
         return;
     }
+    /* Class 22 says that the file is no text in the database's encoding. */
+    if (!r && p->state == PROBE_HISTORY && strncmp(e->sqlstate, "22", 2) == 0) {
+        ask_history(p, PROBE_HISTORY_BYTES);
+        return;
+    }
     const char *text = r && pgresult_rows(r) == 1 ? pgresult_text(r, 0, 0) : NULL;
-    p->history_of = r && !text ? 0 : o->timeline; /* a file that is not there yet */
-    if (!text || timeline_parse(o->timeline, text, strlen(text), &p->history, &pe) != 0)
+    const int rc = text ? timeline_parse(o->timeline, text, strlen(text), &p->history, &pe)
+                        : err_set(&pe, ERR_SERVER, "%s", r ? "the file is missing" : e->text);
+    /* A missing file may come back. Classes 53 and 57 are a lack of resources and a cancellation. */
+    const bool may_pass =
+        r ? !text : strncmp(e->sqlstate, "53", 2) == 0 || strncmp(e->sqlstate, "57", 2) == 0;
+    p->history_of = may_pass ? 0 : o->timeline;
+    if (rc != 0)
         p->history.timeline = 0;
+    if (rc != 0 && p->history_reported != o->timeline)
+        p->result.history_error = pe;
+    p->history_reported = rc != 0 ? o->timeline : 0;
     o->lineage = p->history;
     take_config(p);
+}
+
+static void ask_history(struct probe *p, enum probe_state state)
+{
+    char sql[TIMELINE_SQL_MAX];
+    timeline_sql(p->result.obs.timeline, state == PROBE_HISTORY_BYTES, sql);
+    probe_ask(p, sql, state, on_history);
 }
 
 /* What a timeline descends from does not change, so it is asked for once over each connection: a role that may not read the
@@ -164,17 +185,13 @@ static void on_history(void *arg, const struct pgresult *r, const struct err *e,
 static void take_history(struct probe *p)
 {
     struct observation *o = &p->result.obs;
-    char sql[128];
     if (o->role != ROLE_PRIMARY || o->timeline == 1 || o->timeline == p->history_of) {
         if (o->role == ROLE_PRIMARY && o->timeline != 1)
             o->lineage = p->history;
         take_config(p);
         return;
     }
-    snprintf(sql, sizeof(sql),
-             "SELECT pg_catalog.pg_read_file('pg_wal/%08X.history', 0, 100000, true)",
-             (unsigned)o->timeline);
-    probe_ask(p, sql, PROBE_HISTORY, on_history);
+    ask_history(p, PROBE_HISTORY);
 }
 
 static void on_slots(void *arg, const struct pgresult *r, const struct err *e,
@@ -319,8 +336,10 @@ static void on_observed(void *arg, const struct pgresult *r, const struct err *e
 static void probe_ask(struct probe *p, const char *sql, enum probe_state state, pgconn_query_cb cb)
 {
     p->state = state;
-    const struct pgconn_query q = {
-        .sql = sql, .timeout = time_left(p), .repeated = state != PROBE_HISTORY};
+    const struct pgconn_query q = {.sql = sql,
+                                   .timeout = time_left(p),
+                                   .repeated =
+                                       state != PROBE_HISTORY && state != PROBE_HISTORY_BYTES};
     pgcontrol_query(&p->control, &q, cb);
 }
 
@@ -396,6 +415,7 @@ void probe_run(struct probe *p, usec_t timeout)
     p->result.obs = (struct observation){.sent_at = now};
     p->result.has_peers = p->result.peers.more = false;
     p->result.peers.n = 0;
+    err_clear(&p->result.history_error);
     observe_slots_clear(&p->result.slots, 0);
     p->tries = 0;
     if (p->control.state == PGCONTROL_IDLE)

@@ -35,6 +35,8 @@ struct probe_result {
     struct observe_peers peers;
     /* asked_at is 0 if this probe did not ask for them. */
     struct observe_slots slots;
+    /* Why obs.lineage is not known. Only the first such result of a timeline has it. */
+    struct err history_error;
 };
 
 struct probe_sample {
@@ -68,6 +70,7 @@ enum probe_state {
     PROBE_PEERS,
     PROBE_SLOTS,
     PROBE_HISTORY,
+    PROBE_HISTORY_BYTES,
     PROBE_CONFIG,
     PROBE_SAMPLING
 };
@@ -86,6 +89,7 @@ struct probe {
     uint32_t
         history_of; /* the timeline whose history was asked for over this connection; 0: none */
     struct timeline_history history; /* timeline 0: we may not read it */
+    uint32_t history_reported;       /* the timeline of the last history_error */
     int tries;                       /* addresses tried by this connect */
     enum probe_wal wal;
     /* The last row with settings on this connection. Its outcome is OBSERVE_NONE while they must be read again. */

@@ -6,6 +6,7 @@ use lib "$FindBin::RealBin/../lib";
 use EtcdCluster;
 use JSON::PP qw(decode_json);
 use NodeRepair;
+use PostgreSQL::Test::Utils;
 use TanistCluster;
 use Tanist;
 use TestEnv qw(eventually_ok);
@@ -31,6 +32,21 @@ sub rehearse
     my ($c, $name) = @_;
     $c->promote($name);
     $c->sql($name, 'CREATE TABLE rehearsal (i int); SELECT pg_switch_wal(); DROP TABLE rehearsal');
+    return;
+}
+
+# The primary ends a recovery before its target timeline begins, as after a restore to before the last failover. The name of the
+# restore point is not UTF-8.
+sub restore_to_earlier_timeline
+{
+    my ($c) = @_;
+    my $data = $c->node('pg1')->data_dir;
+    $c->stop('pg1');
+    append_to_file("$data/pg_wal/00000002.history", qq(1\t1/0\tat restore point "fr\xfch"\n));
+    $c->node('pg1')->set_standby_mode;
+    $c->start('pg1');
+    $c->promote('pg1');
+    like(slurp_file("$data/pg_wal/00000003.history"), qr{\A1\t1/0\t.*^2\t0/}ms, 'the positions of the history file go down');
     return;
 }
 
@@ -66,21 +82,32 @@ subtest 'a refusal outlasts a restart, although the copy lacks less than failove
 };
 
 subtest 'a copy that tanist never saw beside the primary' => sub {
-    my $c = new_cluster(name => 'unseen', replicas => 2);
+    my $c = new_cluster(name => 'unseen', replicas => 0);
+    restore_to_earlier_timeline($c);
+    $c->add_replica for 1 .. 2;
+    $c->wait_catchup;
     my $t = Tanist->new(cluster => $c, name => 'unseen', settings => { failover => { mode => 'manual' } });
     $t->start;
     $t->stop;
     rehearse($c, 'pg3');
+    $c->stop('pg3', 'immediate');
+    $c->start('pg3');
+    my $history = $c->node('pg3')->data_dir . '/pg_wal/00000004.history';
+    rename $history, "$history.away" or die "$history: $!\n";
     $c->sql('pg1', 'INSERT INTO ledger SELECT generate_series(1, 40000)', 'app');
     replicate($c, 'pg2');
     $c->stop('pg1');
     $t->start(topology => 0);
-    ok($t->wait_for_event('history.marked', 0, node => 'pg3'), 'is refused, because a replica has more than its fork point');
+    ok($t->wait_for_event('history.marked', 0, node => 'pg3'), 'is refused, because nothing shows its fork point');
+    like($t->wait_for_event('history.unreadable', 0, node => 'pg3')->{msg}, qr/timeline 4 .* the file is missing/, 'the log says why');
     eventually_ok(sub { cluster($t)->{verdict} eq 'down-manual' }, 'nothing is promoted in mode manual');
-    like(cluster($t)->{advice}, qr/pg3 left timeline 1 at \S+ .* pg2 has timeline 1 up to .*tanist failover.*tanist adopt pg3/,
-        'status shows both histories, and the commands that choose');
+    like(cluster($t)->{advice}, qr/pg3 is on timeline 4, whose history file cannot be read/, 'status says it too');
+    like(($t->cli('adopt', 'pg3', '--dry-run'))[1], qr/given up: any commit of timeline 3/, 'and so does adopt --dry-run');
+    rename "$history.away", $history or die "$history: $!\n";
+    eventually_ok(sub { cluster($t)->{advice} =~ /pg3 left timeline 3 at \S+ .* pg2 has timeline 3 up to .*tanist failover.*tanist adopt pg3/ },
+        'with the file, status shows both histories, and the commands that choose');
     isnt(($t->cli('status'))[0], 0, 'and does not end with 0');
-    like(($t->cli('adopt', 'pg3', '--dry-run'))[1], qr/given up: the commits of timeline 1 from/, 'adopt --dry-run says what would be lost');
+    like(($t->cli('adopt', 'pg3', '--dry-run'))[1], qr/given up: the commits of timeline 3 from/, 'adopt --dry-run says what would be lost');
     is(($t->cli('adopt', 'pg3', '--yes'))[0], 0, 'adopt');
     writer_is($t, 'pg3', 'chooses the copy');
     is(rows($t), 0, 'with its data');

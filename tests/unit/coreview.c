@@ -32,6 +32,7 @@ void coreview_primary(struct view *v, int i, uint32_t timeline, lsn_t flush)
     n->obs.timeline = n->timeline = timeline;
     n->obs.timeline_received = false;
     n->obs.flush_lsn = n->obs.insert_lsn = flush;
+    n->obs.promoted_lsn = timeline > 1 ? flush : 0;
     n->obs.receive_lsn = n->obs.replay_lsn = 0;
     n->obs.receiver = n->obs.streaming = false;
     n->obs.has_primary_conninfo = false;

@@ -92,12 +92,50 @@ static void fork_points_count(void **state)
     assert_false(history_suffices(&v, &m, &p, 2));
     /* The role may not read the history file. */
     v.nodes[2].obs.lineage.timeline = 0;
-    v.nodes[2].obs.recovered_lsn = 5 * MB;
+    v.nodes[2].obs.promoted_lsn = 5 * MB;
     assert_false(history_suffices(&v, &m, &p, 2));
     assert_int_equal(round_of_probes(), DECIDE_FAILOVER);
     assert_int_equal(d.candidates.order[0], 1);
     p.mode = FAILOVER_FOLLOW;
     assert_true(history_suffices(&v, &m, &p, 2));
+}
+
+static void unknown_history_counts_against(void **state)
+{
+    (void)state;
+    static const struct {
+        uint32_t timeline;
+        lsn_t recovered, promoted;
+        enum decide_verdict verdict;
+    } rows[] = {
+        {2, 10 * MB, 10 * MB, DECIDE_SUCCEEDED},
+        /* It has restarted since its promotion, cleanly or after a crash. */
+        {2, 0, 0, DECIDE_FAILOVER},
+        {2, 40 * MB, 0, DECIDE_FAILOVER},
+        /* It may have been promoted from a copy. */
+        {3, 40 * MB, 40 * MB, DECIDE_FAILOVER},
+    };
+    for (size_t k = 0; k < ARRAY_LEN(rows); k++) {
+        assert_int_equal(setup(NULL), 0);
+        lose_primary();
+        coreview_primary(&v, 2, rows[k].timeline, 50 * MB);
+        v.nodes[2].primary_since = now;
+        v.nodes[2].obs.lineage.timeline = 0;
+        v.nodes[2].obs.recovered_lsn = rows[k].recovered;
+        v.nodes[2].obs.promoted_lsn = rows[k].promoted;
+        assert_int_equal(round_of_probes(), rows[k].verdict);
+        assert_int_equal(history_is_known(&v, 2, 1), rows[k].verdict == DECIDE_SUCCEEDED);
+    }
+}
+
+static void restore_to_before_the_last_failover(void **state)
+{
+    (void)state;
+    v.lineage = (struct timeline_history){.timeline = 2, .n = 1, .forks = {{1, 5 * MB}}};
+    coreview_primary(&v, 2, 3, 50 * MB);
+    v.nodes[2].obs.lineage =
+        (struct timeline_history){.timeline = 3, .n = 2, .forks = {{1, 4 * MB}, {2, 4 * MB}}};
+    assert_int_equal(history_shared(&v, 2, 2), 4 * MB);
 }
 
 static void twin_timelines_share_nothing(void **state)
@@ -433,6 +471,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(fork_points_count, setup),
+        cmocka_unit_test_setup(unknown_history_counts_against, setup),
+        cmocka_unit_test_setup(restore_to_before_the_last_failover, setup),
         cmocka_unit_test_setup(twin_timelines_share_nothing, setup),
         cmocka_unit_test_setup(successor_with_everything, setup),
         cmocka_unit_test_setup(refusal_is_journaled, setup),

@@ -72,6 +72,13 @@ static void lineage(void **state)
     row[9] = "3";
     assert_int_equal(observe_parse(row, OBSERVE_COLUMNS, all, &o, &e), 0);
     assert_int_equal(o.lineage.timeline, 0); /* in a file of its own */
+    /* Crash recovery leaves a replay position too, but no received one. */
+    row[24] = "0/3000000";
+    assert_int_equal(observe_parse(row, OBSERVE_COLUMNS, all, &o, &e), 0);
+    assert_true(o.recovered_lsn == 0x3000000 && o.promoted_lsn == 0);
+    row[13] = "0/3000000";
+    assert_int_equal(observe_parse(row, OBSERVE_COLUMNS, all, &o, &e), 0);
+    assert_true(o.promoted_lsn == 0x3000000 && o.receive_lsn == 0);
     assert_int_equal(observe_parse(replica_row, OBSERVE_COLUMNS, all, &o, &e), 0);
     assert_int_equal(o.lineage.timeline, 0);
 }

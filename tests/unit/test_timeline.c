@@ -61,6 +61,33 @@ static void can_follow(void **state)
     assert_false(timeline_can_follow(&h, 0, 0x1));
 }
 
+/* Timeline 4 was restored to a position of timeline 1, with timeline 3 as its target. */
+static void positions_go_down(void **state)
+{
+    (void)state;
+    struct timeline_history h;
+    lsn_t at;
+    assert_int_equal(parse(5, "1\t0/500\tx\n2\t0/600\tx\n3\t0/100\tx\n4\t0/900\tx\n", &h), 0);
+    for (uint32_t timeline = 1; timeline <= 4; timeline++) {
+        assert_true(timeline_fork_point(&h, timeline, &at));
+        assert_int_equal(at, timeline < 4 ? 0x100 : 0x900);
+    }
+    assert_true(timeline_can_follow(&h, 1, 0x100));
+    assert_false(timeline_can_follow(&h, 1, 0x101));
+    assert_false(timeline_can_follow(&h, 2, 0x500));
+}
+
+static void refuses_a_cut_file(void **state)
+{
+    (void)state;
+    static char text[TIMELINE_FILE_MAX + 1] = "1\t0/1";
+    struct timeline_history h;
+    memset(text + 5, '\n', TIMELINE_FILE_MAX - 5);
+    assert_int_equal(parse(2, text, &h), ERR_LIMIT);
+    text[TIMELINE_FILE_MAX - 1] = '\0';
+    assert_int_equal(parse(2, text, &h), 0);
+}
+
 static void refuses(void **state)
 {
     (void)state;
@@ -72,7 +99,8 @@ static void refuses(void **state)
         "0\t0/1\tr\n",
         "2\t0/1\n1\t0/2\n",
         "1\t0/2\n1\t0/3\n",
-        "1\t0/2\n2\t0/1\n",
+        "",
+        "# no ancestor\n",
         "5\t0/1\n",
         "6\t0/1\n",
         "4294967296\t0/1\n",
@@ -104,6 +132,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(parses),
         cmocka_unit_test(can_follow),
+        cmocka_unit_test(positions_go_down),
+        cmocka_unit_test(refuses_a_cut_file),
         cmocka_unit_test(refuses),
         cmocka_unit_test(keeps_the_newest),
     };

@@ -31,12 +31,26 @@ lsn_t history_acknowledged(const struct view *v, const struct decide_memory *m)
     return later(later(m->writer_lsn, replicas), same ? a->lsn : 0);
 }
 
-/* Two promotions may choose the same number. Their timelines are told apart by where they began. */
+/* Two promotions may choose the same number. Their timelines are told apart by where they began. A descendant that was restored to
+ * an earlier position has no WAL of either. */
 static bool begins_like(const struct timeline_history *descendant, const struct timeline_history *h)
 {
-    lsn_t end = 0;
-    return h->n == 0 || (timeline_fork_point(descendant, h->forks[h->n - 1].timeline, &end) &&
-                         end == h->forks[h->n - 1].end);
+    lsn_t begin = 0, end = 0;
+    if (h->n == 0)
+        return true;
+    const struct timeline_fork *parent = &h->forks[h->n - 1];
+    return timeline_fork_point(descendant, parent->timeline, &begin) &&
+           (begin == parent->end ||
+            (begin < parent->end && timeline_fork_point(descendant, h->timeline, &end) &&
+             end == begin));
+}
+
+bool history_is_known(const struct view *v, int i, uint32_t timeline)
+{
+    BUG_ON(i < 0 || i >= v->n_nodes);
+    const struct view_node *n = &v->nodes[i];
+    return n->timeline <= timeline || n->obs.lineage.timeline == n->timeline ||
+           (n->obs.promoted_lsn && n->timeline == timeline + 1);
 }
 
 lsn_t history_shared(const struct view *v, int i, uint32_t timeline)
@@ -47,7 +61,7 @@ lsn_t history_shared(const struct view *v, int i, uint32_t timeline)
     if (v->nodes[i].timeline <= timeline)
         return v->nodes[i].timeline == timeline ? o->flush_lsn : 0;
     if (o->lineage.timeline != v->nodes[i].timeline)
-        return o->recovered_lsn ? o->recovered_lsn : o->flush_lsn;
+        return history_is_known(v, i, timeline) ? o->promoted_lsn : 0;
     if (v->lineage.timeline == timeline && !begins_like(&o->lineage, &v->lineage))
         return 0;
     return timeline_fork_point(&o->lineage, timeline, &end) ? end : 0;

@@ -13,8 +13,11 @@
 uint64_t history_loss_allowed(const struct decide_memory *m, const struct decide_policy *p);
 /* Returns the highest position of the announced primary's timeline that tanist or a replica knows of. */
 lsn_t history_acknowledged(const struct view *v, const struct decide_memory *m);
-/* Returns the position up to which node i, a primary, has the WAL of `timeline`; 0 if it descends from another one. If the node's
- * history file cannot be read, the result is an upper bound. */
+/* Returns false if nothing shows where node i, a primary, has left `timeline`: its history file cannot be read, and its present
+ * incarnation was not promoted from there. */
+bool history_is_known(const struct view *v, int i, uint32_t timeline);
+/* Returns the position up to which node i, a primary, is proven to have the WAL of `timeline`. That is 0 if it descends from another
+ * one, or if its history is not known. */
 lsn_t history_shared(const struct view *v, int i, uint32_t timeline);
 /* The rule. Returns true if the history of node i, a primary, contains enough of what was acknowledged. */
 bool history_suffices(const struct view *v, const struct decide_memory *m,

@@ -66,7 +66,12 @@ static void describe_rival(const struct view *v, const struct decide_memory *m, 
     const lsn_t shared = history_shared(v, rival, timeline);
     char at[24], now[24];
     (void)lsn_text(n->obs.flush_lsn, now);
-    if (n->timeline > timeline && shared)
+    if (!history_is_known(v, rival, timeline))
+        strbuf_addf(b,
+                    "%s is on timeline %u, whose history file cannot be read (see tanist events), "
+                    "so it may lack any commit",
+                    n->name, n->timeline);
+    else if (n->timeline > timeline && shared)
         strbuf_addf(b, "%s left timeline %u at %s and is at %s of timeline %u", n->name, timeline,
                     lsn_text(shared, at), now, n->timeline);
     else if (n->timeline > timeline)

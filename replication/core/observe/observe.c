@@ -247,11 +247,13 @@ static void parse_wal(struct row *r, struct observation *o)
     o->timeline_received = row_bool(r, COL_TIMELINE_RECEIVED);
     o->flush_lsn = row_lsn(r, COL_FLUSH);
     o->insert_lsn = row_lsn(r, COL_INSERT);
-    o->receive_lsn = row_lsn(r, COL_RECEIVE);
+    const lsn_t received = row_lsn(r, COL_RECEIVE);
+    o->receive_lsn = o->role == ROLE_REPLICA ? received : 0;
     o->replay_lsn = row_lsn(r, COL_REPLAY);
     o->replay_paused = row_bool(r, COL_PAUSED);
     o->start_checkpoint = row_lsn(r, COL_START_CHECKPOINT);
     o->recovered_lsn = row_lsn(r, COL_RECOVERED);
+    o->promoted_lsn = o->role == ROLE_PRIMARY && received ? o->recovered_lsn : 0;
     o->unread_wal = row_bool(r, COL_UNREAD_WAL);
     parse_receiver(r, o);
     /* The first timeline has no ancestors; those of others stand in a file. */

@@ -75,6 +75,8 @@ struct observation {
     lsn_t start_checkpoint;
     /* Primary: the end of what it replayed before its promotion, or after a crash; 0: it has replayed nothing. */
     lsn_t recovered_lsn;
+    /* Primary: where its timeline begins, if it has been a streaming replica since its start; else 0. */
+    lsn_t promoted_lsn;
     int server_version_num;
     bool
         commit_flushes; /* synchronous_commit is not off, neither by default nor for any role or database */

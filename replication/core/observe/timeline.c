@@ -1,10 +1,11 @@
 #include "timeline.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "replication/base/str.h"
 
-enum { LINE_MAX_LEN = 1024, LINES_MAX = 100000 };
+enum { LINE_MAX_LEN = 1024 };
 
 /* "<tli> <lsn> [reason]", separated by white space; the reason is for people. Both words are short. */
 static bool parse_words(struct slice line, char words[2][32])
@@ -38,8 +39,11 @@ static int parse_line(struct slice line, struct timeline_history *h, struct err 
     if (tli <= last || tli >= h->timeline)
         return err_set(e, ERR_PROTO, "history of timeline %u: timeline %s is out of order",
                        h->timeline, words[0]);
-    if (h->n && end < h->forks[h->n - 1].end)
-        return err_set(e, ERR_PROTO, "history of timeline %u: positions go back", h->timeline);
+    /* A recovery that stops before its target timeline begins still names that timeline as the parent, and copies its lines. The
+     * WAL after this position belongs to none of these ancestors. Source: writeTimeLineHistory in timeline.c. */
+    for (int i = 0; i < h->n; i++)
+        if (h->forks[i].end > end)
+            h->forks[i].end = end;
     if (h->n == TIMELINE_FORKS_MAX) {
         memmove(&h->forks[0], &h->forks[1], sizeof(h->forks[0]) * (TIMELINE_FORKS_MAX - 1));
         h->n--;
@@ -53,9 +57,9 @@ int timeline_parse(uint32_t timeline, const char *text, size_t len, struct timel
 {
     struct timeline_history h = {.timeline = timeline, .n = 0};
     size_t at = 0;
-    for (int lines = 0; at < len; lines++) {
-        if (lines == LINES_MAX)
-            return err_set(e, ERR_LIMIT, "history of timeline %u has too many lines", timeline);
+    if (len >= TIMELINE_FILE_MAX)
+        return err_set(e, ERR_LIMIT, "history of timeline %u is too long", timeline);
+    while (at < len) {
         const char *nl = memchr(text + at, '\n', len - at);
         size_t n = nl ? (size_t)(nl - (text + at)) : len - at;
         struct slice line = slice_trim((struct slice){.p = text + at, .n = n});
@@ -66,8 +70,18 @@ int timeline_parse(uint32_t timeline, const char *text, size_t len, struct timel
         if (rc)
             return rc;
     }
+    if (timeline > 1 && h.n == 0)
+        return err_set(e, ERR_PROTO, "history of timeline %u is empty", timeline);
     *out = h;
     return 0;
+}
+
+void timeline_sql(uint32_t timeline, bool as_bytes, char out[TIMELINE_SQL_MAX])
+{
+    snprintf(out, TIMELINE_SQL_MAX, "SELECT %s('pg_wal/%08X.history', 0, %d, true)%s",
+             as_bytes ? "pg_catalog.encode(pg_catalog.pg_read_binary_file"
+                      : "pg_catalog.pg_read_file",
+             (unsigned)timeline, TIMELINE_FILE_MAX, as_bytes ? ", 'escape')" : "");
 }
 
 bool timeline_fork_point(const struct timeline_history *h, uint32_t timeline, lsn_t *end)

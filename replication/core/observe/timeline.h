@@ -8,7 +8,7 @@
 
 #include "replication/core/topology.h"
 
-enum { TIMELINE_FORKS_MAX = 64 };
+enum { TIMELINE_FORKS_MAX = 64, TIMELINE_FILE_MAX = 1 << 20, TIMELINE_SQL_MAX = 160 };
 
 struct timeline_fork {
     uint32_t timeline;
@@ -23,7 +23,11 @@ struct timeline_history {
     struct timeline_fork forks[TIMELINE_FORKS_MAX];
 };
 
-/* text: content of a .history file as TIMELINE_HISTORY sends it. */
+/* Writes the query for a timeline's history file. Its one value is NULL if there is no such file. The names of restore points in
+ * it may have any encoding. The query `as_bytes` accepts that, but needs another privilege. */
+void timeline_sql(uint32_t timeline, bool as_bytes, char out[TIMELINE_SQL_MAX]);
+/* Parses the content of a history file. Its positions may go down after a restore; those of the result never do. A text of
+ * TIMELINE_FILE_MAX bytes counts as cut. An error leaves *out unchanged. */
 int timeline_parse(uint32_t timeline, const char *text, size_t len, struct timeline_history *out,
                    struct err *e) MUST_CHECK;
 

@@ -10,7 +10,8 @@ SELECT
     CASE WHEN s.rec THEN NULL ELSE pg_current_wal_insert_lsn() END,
     -- A replica that requests the stream has "received" the start of its segment before anything
     -- has come. Source: RequestXLogStreaming in walreceiverfuncs.c.
-    CASE WHEN s.rec AND NOT (pg_last_wal_receive_lsn() < y.lsn
+    -- A promoted server keeps the position until it restarts.
+    CASE WHEN NOT s.rec OR NOT (pg_last_wal_receive_lsn() < y.lsn
         AND mod(pg_last_wal_receive_lsn() - '0/0', pg_size_bytes(current_setting('wal_segment_size'))) = 0)
         THEN pg_last_wal_receive_lsn() END,
     CASE WHEN s.rec THEN y.lsn END,
