@@ -604,7 +604,7 @@ Several tanists in front of one cluster, which agree by etcd\.
 	Whether this tanist may become the leader, which runs the failovers\. off: it serves clients and follows the others\.
 
 *patience* (duration, 2s \.\. 10min; default 5s; change needs a restart)
-	TTL of the write lease\. With asynchronous replication: how long clients can write while neither etcd nor failsafe mode renews it\. A failover waits as long for a tanist that does not answer\. The same for all tanists of a cluster\. In quorum mode writes go on without limit\.
+	TTL of the write lease\. With asynchronous replication: how long clients can write while neither etcd nor failsafe mode renews it\. A failover waits as long for a tanist that does not answer\. The same for all tanists of a cluster\. In quorum mode the replicas can renew the lease too\.
 
 *failsafe* (on or off; default on; change needs a restart)
 	Whether writes go on without etcd while all tanists confirm the primary to each other\. It takes effect if it is on in all of them, and not in follow mode\.

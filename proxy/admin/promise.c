@@ -1,6 +1,7 @@
 #include "promise.h"
 
 #include "replication/base/bug.h"
+#include "replication/publish/publish.h"
 #include "proxy/metadata/metadata.h"
 #include "proxy/metadata/peers.h"
 
@@ -15,6 +16,8 @@ static const struct promise of_level[CONSISTENCY_NR] = {
     [CONSISTENCY_ACKNOWLEDGED] =
         {"every-commit", "reads see every commit, because other tanists serve the cluster too"},
 };
+
+static const struct promise cut_off = {"none", "this tanist serves no reads while it is cut off"};
 
 #define ANY_TANIST  "reads see every commit made through any tanist"
 #define THIS_TANIST "reads see every commit made through this tanist"
@@ -41,7 +44,9 @@ static void add_promise_cells(struct table *t, const struct proxy *p, int cluste
     const enum wal_stream_state state = s->plan.state;
     const int peers = peers_count(p, cluster);
     const struct promise promise =
-        promise_of(&p->conf->routing, peers > 0, state == WAL_STREAM_STREAMING);
+        publish_is_cut_off(p->publish, cluster)
+            ? cut_off
+            : promise_of(&p->conf->routing, peers > 0, state == WAL_STREAM_STREAMING);
     table_cell(t, promise.name);
     table_cell(t, promise.text);
     table_cell_i64(t, peers);

@@ -231,6 +231,10 @@ static void health_run(const struct exchange *x, const struct subject *s, const 
     }
     if (!health_read_limits(x, &c) || !health_read_group(x, s->topo, &c))
         return;
+    if (publish_is_cut_off(x->proxy->publish, s->cluster)) {
+        health_answer(x, s, 503, s->node);
+        return;
+    }
     c.barred = publish_write_lease_until(x->proxy->publish, s->cluster) <= clock_now(clock_real());
     if (s->node >= 0) {
         health_answer(x, s, check_node(s->topo, s->node, &c) ? 200 : 503, s->node);

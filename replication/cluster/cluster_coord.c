@@ -260,6 +260,25 @@ static bool may_decide(const struct cluster *c)
            !(c->failover_conf.mode == FAILOVER_FOLLOW && uncompared);
 }
 
+/* Workers get a new primary only after they have left the old one (assigned.h). */
+static usec_t write_lease(struct cluster *c)
+{
+    const struct coord *k = c->coord;
+    const usec_t until = coord_write_lease(k);
+    if (until != USEC_NEVER)
+        return until;
+    const struct quorum_lease_facts f = {
+        .coord = k,
+        .view = &c->view,
+        .memory = &c->memory,
+        .health = &c->policy.health,
+        .follows_state =
+            c->member_status.revision == k->state_revision &&
+            (c->topo.writer >= 0 || publish_all_adopted(c->publish, c->index, c->topo.epoch)),
+        .now = clock_now(c->clock)};
+    return quorum_lease_renew(&c->member_status.quorum_lease, &f);
+}
+
 void cluster_coord_tick(struct cluster *c)
 {
     struct coord *k = c->coord;
@@ -280,10 +299,10 @@ void cluster_coord_tick(struct cluster *c)
         c->member_status.drained_at = clock_now(c->clock);
         coord_drained(k, k->state.generation);
     }
-    /* A write lease is good for whatever primary the workers still use. Quorum mode has none, and does not wait for silent members. */
+    /* A write lease is good for whatever primary the workers still use. No promotion in quorum mode waits for one. */
     if (c->member_status.revision == k->state_revision && (drained || coord_counted(k)))
         coord_follow(k);
-    publish_write_lease(c->publish, c->index, coord_write_lease(k));
+    publish_write_lease(c->publish, c->index, write_lease(c));
     cluster_failsafe_tick(c);
     cluster_etcd_send(c);
 }

@@ -2,6 +2,7 @@
 
 #include "cluster_state.h"
 #include "replication/base/bug.h"
+#include "replication/base/log.h"
 #include "replication/core/coordination/member_status.h"
 #include "replication/core/decide/split_brain.h"
 #include "replication/etcd/etcd.h"
@@ -135,6 +136,7 @@ static struct readiness_facts gather_facts(struct cluster *c, usec_t now)
         .excluded = c->coord && failsafe_state_of(c->coord, now) == FAILSAFE_EXCLUDED,
         .has_leader = has_leader(c, now),
         .has_write_lease = now < publish_write_lease_until(c->publish, c->index),
+        .has_short_lease = c->coord && coord_counted(c->coord),
         .others_reach_primary = others_reach_primary(c, primary, now),
         .differs = c->coord && coord_difference(c->coord),
         .writes_barred = c->coord && coord_writes_barred(c->coord),
@@ -153,6 +155,28 @@ static struct readiness_facts gather_facts(struct cluster *c, usec_t now)
     };
 }
 
+static bool is_cut_off(struct cluster *c, const struct readiness_facts *f, usec_t now)
+{
+    if (!c->coord)
+        return false;
+    const struct cut_off_facts facts = {.coord = c->coord,
+                                        .view = &c->view,
+                                        .memory = &c->memory,
+                                        .lacks_etcd = f->etcd == ETCD_LOST,
+                                        .has_write_lease = f->has_write_lease,
+                                        .now = now};
+    const bool was = c->readiness.cut_off.is_cut_off;
+    const bool is = cut_off_watch(&c->readiness.cut_off, &facts);
+    if (is && !was)
+        LOG_AT(LOG_ERROR, "member.cut_off", LOG_KV({"cluster", c->conf.name}),
+               "%s, so it closes its sessions and refuses logins: check the network of this host",
+               write_reason_text(WRITE_CUT_OFF));
+    else if (was && !is)
+        LOG_AT(LOG_NOTICE, "member.reconnected", LOG_KV({"cluster", c->conf.name}),
+               "this tanist is no longer cut off");
+    return is;
+}
+
 static const char *refusal(struct readiness_facts f, bool has_write_lease)
 {
     f.has_write_lease = has_write_lease;
@@ -166,8 +190,10 @@ struct readiness cluster_readiness(struct cluster *c, bool stopping)
     const usec_t now = clock_now(c->clock);
     cluster_loss_update(c);
     struct readiness_facts f = gather_facts(c, now);
+    f.cut_off = is_cut_off(c, &f, now);
     const struct publish_refusals refusals = {.with_write_lease = refusal(f, true),
-                                              .without_write_lease = refusal(f, false)};
+                                              .without_write_lease = refusal(f, false),
+                                              .cut_off = f.cut_off};
     publish_refusals(c->publish, c->index, refusals);
     f.stopping = stopping;
     /* Workers know this themselves, and sooner. */

@@ -4,6 +4,7 @@
 #define TANIST_CLUSTER_READINESS_H
 
 #include "cluster_loss.h"
+#include "replication/core/coordination/cut_off.h"
 #include "replication/core/decide/readiness.h"
 #include "replication/core/decide/sync_standbys.h"
 #include "replication/core/observe/archive_backlog.h"
@@ -62,6 +63,7 @@ struct cluster_readiness {
     /* When a failover or switchover was last seen to run; 0: never. */
     usec_t changing_at;
     struct sync_progress sync;
+    struct cut_off cut_off;
     /* Of the last assessment: who could be promoted, and why the others could not. */
     struct candidate_list candidates;
     struct cluster_loss loss;

@@ -16,6 +16,7 @@
 #include "replication/base/loop.h"
 #include "replication/core/coordination/coord.h"
 #include "replication/core/coordination/forwarded_command.h"
+#include "replication/core/coordination/quorum_lease.h"
 #include "replication/core/failover/failover.h"
 #include "replication/core/decide/planned.h"
 #include "replication/core/decide/prepare.h"
@@ -144,6 +145,7 @@ struct cluster_member_status {
     struct coord_mark journaled;
     struct cluster_agree agree;
     struct cluster_failsafe failsafe;
+    struct quorum_lease quorum_lease;
     /* When a failure of etcd is logged next (0: there is none), and whether it was. */
     usec_t etcd_log_at;
     bool etcd_logged;

@@ -50,7 +50,7 @@ const struct conf_setting coordination_rows[COORDINATION_ROWS] = {
          "TTL of the write lease. With asynchronous replication: how long clients can write while "
          "neither etcd nor failsafe mode renews it. A failover waits as long for a tanist that "
          "does not answer. The "
-         "same for all tanists of a cluster. In quorum mode writes go on without limit."},
+         "same for all tanists of a cluster. In quorum mode the replicas can renew the lease too."},
     {ROW(failsafe), .type = CONF_BOOL, .def = "on",
      .doc = "Whether writes go on without etcd while all tanists confirm the primary to each "
             "other. It takes effect if it is on in all of them, and not in follow mode."},

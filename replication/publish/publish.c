@@ -34,6 +34,7 @@ struct publish {
     _Atomic usec_t write_leases[REPL_CLUSTERS_MAX];   /* relaxed */
     /* Relaxed; [1]: with a write lease. */
     _Atomic(const char *) refusals[REPL_CLUSTERS_MAX][2];
+    _Atomic bool cut_off[REPL_CLUSTERS_MAX]; /* relaxed */
     void (*on_ack)(void *arg);
     void *on_ack_arg;
     void (*on_change)(void *arg, int cluster);
@@ -181,6 +182,12 @@ void publish_refusals(struct publish *p, int cluster, struct publish_refusals r)
     BUG_ON(cluster < 0 || cluster >= REPL_CLUSTERS_MAX);
     atomic_store_explicit(&p->refusals[cluster][0], r.without_write_lease, memory_order_relaxed);
     atomic_store_explicit(&p->refusals[cluster][1], r.with_write_lease, memory_order_relaxed);
+    atomic_store_explicit(&p->cut_off[cluster], r.cut_off, memory_order_relaxed);
+}
+
+bool publish_is_cut_off(const struct publish *p, int cluster)
+{
+    return atomic_load_explicit(&p->cut_off[cluster], memory_order_relaxed);
 }
 
 const char *publish_refusal(const struct publish *p, int cluster, usec_t now)

@@ -66,8 +66,8 @@ void publish_waited(struct publish *p, int worker, int cluster, usec_t waited);
 usec_t publish_take_longest_wait(struct publish *p, int cluster);
 void publish_on_ack(struct publish *p, void (*cb)(void *arg), void *arg);
 
-/* Manager thread: until when this tanist's clients may use the writer, and hear from it. USEC_NEVER before the first call: one daemon
- * and quorum mode need no write lease. Who has waited for a new one goes on soon after (proxy/daemon/write_lease.h). */
+/* Manager thread: until when this tanist's clients may use the writer, and hear from it. USEC_NEVER before the first call: a daemon
+ * without etcd needs no write lease. Who has waited for a new one goes on soon after (proxy/daemon/write_lease.h). */
 void publish_write_lease(struct publish *p, int cluster, usec_t until);
 /* Any thread, cheap. */
 usec_t publish_write_lease_until(const struct publish *p, int cluster);
@@ -75,11 +75,15 @@ usec_t publish_write_lease_until(const struct publish *p, int cluster);
  * are two because a write lease runs out by the clock, between two calls of the manager. */
 struct publish_refusals {
     const char *with_write_lease, *without_write_lease;
+    /* This member serves nobody but the console (core/coordination/cut_off.h). */
+    bool cut_off;
 };
 /* Manager thread. */
 void publish_refusals(struct publish *p, int cluster, struct publish_refusals r);
 /* Any thread, cheap: the one that applies at `now`. */
 const char *publish_refusal(const struct publish *p, int cluster, usec_t now);
+/* Any thread, cheap. */
+bool publish_is_cut_off(const struct publish *p, int cluster);
 
 /* What the LISTEN connections of a cluster (channels.h) hold up during a change of its primary.
  * Their owner bounds the time. */

@@ -19,10 +19,11 @@
     .mode = FAILOVER_AUTOMATIC, .verdict = DECIDE_STEADY, .client_hold = 30 * SEC,              \
     .has_leader = true, .has_write_lease = true, .primary = PRIMARY_ANSWERS, .published = true, \
     .n_nodes = 3, .n_candidates = 2
-#define LEADER    ALONE, .etcd = ETCD_CONNECTED
-#define FOLLOWER  LEADER, .verdict = DECIDE_NO_AUTHORITY
-#define ETCD_AWAY FOLLOWER, .etcd = ETCD_LOST, .has_leader = false
-#define DEAD      .primary = PRIMARY_DOWN, .published = false
+#define LEADER         ALONE, .etcd = ETCD_CONNECTED
+#define FOLLOWER       LEADER, .verdict = DECIDE_NO_AUTHORITY
+#define ETCD_AWAY      FOLLOWER, .etcd = ETCD_LOST, .has_leader = false
+#define NO_SHORT_LEASE .has_short_lease = true, .has_write_lease = false
+#define DEAD           .primary = PRIMARY_DOWN, .published = false
 
 static const struct {
     const char *state;
@@ -96,6 +97,11 @@ static const struct {
     {"the same during a pause", {ETCD_AWAY, .has_write_lease = false, .paused = true}, "no-permit", "no-etcd", ""},
     {"etcd went away in a failover", {ETCD_AWAY, DEAD, .changing = true}, "isolated", "no-etcd", ""},
     {"etcd is away and the primary is dead", {ETCD_AWAY, .primary = PRIMARY_DOWN}, "isolated", "no-etcd", ""},
+    {"a member is cut off", {ETCD_AWAY, .has_write_lease = false, .cut_off = true}, "cut-off", "no-etcd", ""},
+    {"etcd and the replicas pause in quorum mode", {FOLLOWER, NO_SHORT_LEASE}, "unconfirmed", "ok", "ready logins"},
+    {"because the primary's host has died", {FOLLOWER, NO_SHORT_LEASE, .primary = PRIMARY_SUSPECT}, "suspect", "ok", "ready logins"},
+    {"they stay away", {ETCD_AWAY, NO_SHORT_LEASE}, "no-permit", "no-etcd", ""},
+    {"and so does the primary", {ETCD_AWAY, NO_SHORT_LEASE, .primary = PRIMARY_DOWN}, "isolated", "no-etcd", ""},
     {"a member starts", {ETCD_AWAY, .etcd = ETCD_CONNECTING, .published = false, .has_write_lease = false}, "starting", "no-etcd", "logins"},
     {"it was started while etcd was away", {ETCD_AWAY, .etcd = ETCD_NEVER_REACHED, .published = false}, "no-etcd", "no-etcd", ""},
     /* clang-format on */

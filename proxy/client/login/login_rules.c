@@ -345,8 +345,10 @@ static bool is_served(struct client *c)
         client_fatal(c, ERRRESP_INVALID_CATALOG_NAME, text, NULL);
         return false;
     }
-    const char *reason = publish_refusal(c->w->proxy->publish, c->login->cluster, worker_now());
-    if (!reason || c->entry.route_mode == ROUTE_REPLICA)
+    const struct publish *publish = c->w->proxy->publish;
+    const char *reason = publish_refusal(publish, c->login->cluster, worker_now());
+    if (!reason ||
+        (c->entry.route_mode == ROUTE_REPLICA && !publish_is_cut_off(publish, c->login->cluster)))
         return true;
     /* Another member may serve the client better, and 57P03 makes drivers try their next host. */
     client_fatal(c, ERRRESP_CANNOT_CONNECT_NOW, reason,

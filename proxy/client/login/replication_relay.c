@@ -135,7 +135,9 @@ static void readable(struct lease *l, struct server *s)
         server_close(s, got == 0 ? "server closed the connection" : e.text);
         return;
     }
-    if (UNLIKELY(!server_has_write_lease(s))) {
+    /* The lease of quorum mode protects no commit, and a short gap in it must not end a backup. */
+    if (UNLIKELY(!server_has_write_lease(s)) &&
+        s->w->conf->repl.failover.synchronous != REPL_QUORUM) {
         server_close(s, route_reason_text(RR_NO_WRITE_LEASE));
         return;
     }

@@ -58,6 +58,25 @@ usec_t coord_write_lease(const struct coord *c)
     return until < whole ? until : whole;
 }
 
+bool coord_has_others(const struct coord *c)
+{
+    for (int i = 0; i < c->n_members; i++) {
+        const struct coord_member *m = &c->members[i];
+        if (m->drained != COORD_GONE && !m->outlived && strcmp(m->name, c->self.name) != 0)
+            return true;
+    }
+    return false;
+}
+
+bool coord_sees_later_timeline(const struct view *v, const struct decide_memory *m)
+{
+    for (int i = 0; i < v->n_nodes; i++)
+        if (view_of_cluster(&v->nodes[i], m->system_identifier) &&
+            v->nodes[i].timeline > m->timeline)
+            return true;
+    return false;
+}
+
 /* ---- the bound of a failover's loss ---- */
 
 static lsn_t lsn_on(struct coord_position p, uint64_t system_identifier, uint64_t timeline)

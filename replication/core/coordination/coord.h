@@ -192,6 +192,8 @@ struct coord {
     usec_t sent_at, renew_at, retry_at, race_for;
     /* When the oldest request without a later answer was sent; 0: there is none. */
     usec_t unanswered_since;
+    /* When the last request with a trusted answer was sent; 0: there was none. */
+    usec_t learned_at;
     bool watch_fired, leaving, left;
     bool has_pending; /* `pending` waits to be recorded */
     struct coord_state pending;
@@ -231,7 +233,7 @@ enum authority coord_authority(const struct coord *c, usec_t now);
 /* Returns the term in which we lead, or 0. A leader lease that expired and was taken again has a new term, even if no caller saw
  * AUTHORITY_LOST in between. */
 uint64_t coord_term_held(const struct coord *c, usec_t now);
-/* Returns until when clients may write and have commits acknowledged; USEC_NEVER in quorum mode. */
+/* Returns until when clients may write and have commits acknowledged; USEC_NEVER in quorum mode, but see quorum_lease.h. */
 usec_t coord_write_lease(const struct coord *c);
 
 /* Asynchronous mode: takes the primary's position from the view, and shortens the write lease if the lag nears max_lag (loss_bound.h).

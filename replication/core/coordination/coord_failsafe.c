@@ -50,12 +50,8 @@ static bool somebody_misses_etcd(const struct coord *c, usec_t now)
 static bool is_newest_primary(const struct view *v, int i, const struct decide_memory *m)
 {
     const struct view_node *n = &v->nodes[i];
-    for (int k = 0; k < v->n_nodes; k++)
-        if (view_of_cluster(&v->nodes[k], m->system_identifier) &&
-            v->nodes[k].timeline > m->timeline)
-            return false;
-    return n->obs.role == ROLE_PRIMARY && n->timeline == m->timeline &&
-           view_of_cluster(n, m->system_identifier);
+    return !coord_sees_later_timeline(v, m) && n->obs.role == ROLE_PRIMARY &&
+           n->timeline == m->timeline && view_of_cluster(n, m->system_identifier);
 }
 
 /* A listed member that reaches etcd withdraws for a new one, so that no revocation is needed. */
@@ -113,15 +109,29 @@ static bool is_needed(const struct failsafe *f, uint64_t id)
     return id != f->id || f->retired;
 }
 
+static bool is_present(const struct failsafe *f, uint64_t id, usec_t now)
+{
+    bool present = !is_needed(f, id);
+    for (int i = 0; i < f->n_sessions && !present; i++)
+        present = f->sessions[i].id == id && now - f->sessions[i].moved_at < SESSION_SILENT;
+    return present;
+}
+
+bool failsafe_hears_most(const struct coord *c, usec_t now)
+{
+    const struct roster *r = &c->failsafe.record.roster;
+    int present = 0;
+    for (int i = 0; i < r->n; i++)
+        present += is_present(&c->failsafe, r->members[i].id, now);
+    return 2 * present > r->n;
+}
+
 const char *failsafe_missing(const struct coord *c, usec_t now)
 {
     const struct failsafe *f = &c->failsafe;
     for (int i = 0; i < f->record.roster.n; i++) {
         const struct roster_member *m = &f->record.roster.members[i];
-        bool there = !is_needed(f, m->id);
-        for (int k = 0; k < f->n_sessions && !there; k++)
-            there = f->sessions[k].id == m->id && now - f->sessions[k].moved_at < SESSION_SILENT;
-        if (!there)
+        if (!is_present(f, m->id, now))
             return m->name;
     }
     return NULL;

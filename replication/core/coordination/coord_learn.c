@@ -233,6 +233,7 @@ void coord_learn(struct coord *c, const struct kv_answer *a, usec_t now)
         c->renew_at = now + c->policy.renew;
         return;
     }
+    c->learned_at = c->sent_at;
     learn_rights(c, asked, a->outcome == KV_DONE);
     const bool written = (asked == COORD_RENEW || asked == COORD_LEAVE) && a->outcome == KV_DONE;
     const bool withdraws = written && roster_adopt(c, now);

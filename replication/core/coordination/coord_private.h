@@ -34,6 +34,13 @@ static inline bool is_leader(const struct coord *c, usec_t now)
     return c->leader_until && now < c->leader_until;
 }
 
+/* Returns true if a member of another name may be running. */
+bool coord_has_others(const struct coord *c);
+/* Returns true if a node of the cluster was seen on a later timeline than that of the announced primary. */
+bool coord_sees_later_timeline(const struct view *v, const struct decide_memory *m);
+/* Returns true if more than half of the roster, with this member, send messages on the primary. */
+bool failsafe_hears_most(const struct coord *c, usec_t now);
+
 /* Updates the derived fields of c->agreement. */
 void coord_compare(struct coord *c);
 /* Returns true if the configuration lets this member take the leader lease. */

@@ -77,6 +77,11 @@ static const struct {
     [WRITE_REFUSES_SESSIONS] = {"refuses-sessions", EFFECT_READS_ONLY,
                                 "the primary runs, but refuses every new session",
                                 "check the log and the storage of the primary"},
+    [WRITE_CUT_OFF] = {"cut-off", EFFECT_REFUSED,
+                       "this tanist is cut off from etcd and from the other members",
+                       "check the network of this host, and etcd"},
+    [WRITE_UNCONFIRMED] = {"unconfirmed", EFFECT_HELD,
+                           "neither etcd nor the replicas have confirmed the primary lately", NULL},
 };
 
 static const struct {
@@ -132,6 +137,8 @@ static enum write_reason with_primary(const struct readiness_facts *f)
         return WRITE_PRIMARY_DOWN;
     if (f->primary == PRIMARY_DOWN || f->primary == PRIMARY_SUSPECT)
         return WRITE_SUSPECT;
+    if (!f->has_write_lease)
+        return WRITE_UNCONFIRMED;
     if (f->primary == PRIMARY_STALLED)
         return WRITE_STALLED;
     if (f->disk_full)
@@ -150,6 +157,8 @@ static enum write_reason why_write(const struct readiness_facts *f)
 {
     if (f->stopping)
         return WRITE_STOPPING;
+    if (f->cut_off)
+        return WRITE_CUT_OFF;
     if (f->writes_barred)
         return f->primary == PRIMARY_NOT_CONFIGURED ? WRITE_UNKNOWN_PRIMARY : WRITE_DIFFERS;
     if (f->etcd == ETCD_CONNECTING)
@@ -157,10 +166,12 @@ static enum write_reason why_write(const struct readiness_facts *f)
     if (f->etcd == ETCD_NEVER_REACHED)
         return WRITE_NO_ETCD;
     /* No write lease is renewed while transactions on an old primary are awaited. */
-    if (!f->has_write_lease && (f->published || f->etcd == ETCD_LOST))
+    if (!f->has_write_lease && !f->has_short_lease && (f->published || f->etcd == ETCD_LOST))
         return f->etcd == ETCD_CONNECTED && f->just_changed ? WRITE_CHANGING : WRITE_NO_LEASE;
     if (f->etcd == ETCD_LOST && (!f->published || f->primary == PRIMARY_DOWN))
         return WRITE_ISOLATED;
+    if (f->etcd == ETCD_LOST && !f->has_write_lease)
+        return WRITE_NO_LEASE;
     if (f->primary == PRIMARY_NOT_CONFIGURED)
         return WRITE_UNKNOWN_PRIMARY;
     if (f->primary == PRIMARY_DOWN && f->others_reach_primary && !f->changing)

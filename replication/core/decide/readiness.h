@@ -64,6 +64,10 @@ struct readiness_facts {
     /* A member holds the leader lease. */
     bool has_leader;
     bool has_write_lease;
+    /* The lease is that of quorum_lease.h, which ends whenever etcd and the replicas pause. */
+    bool has_short_lease;
+    /* The others may go on without this member (cut_off.h). */
+    bool cut_off;
     /* Another member has reached the primary since this one lost it. */
     bool others_reach_primary;
     /* This member's configuration is not the cluster's, so it does not lead; it may not even write. */
@@ -115,6 +119,8 @@ enum write_reason {
     WRITE_DIFFERS,
     WRITE_NO_RULES,
     WRITE_REFUSES_SESSIONS,
+    WRITE_CUT_OFF,
+    WRITE_UNCONFIRMED,
     WRITE_NR
 };
 
