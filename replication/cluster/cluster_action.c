@@ -4,20 +4,16 @@
 #include <stdlib.h>
 
 #include "cluster_failover.h"
+#include "cluster_node_repair.h"
 #include "cluster_publish.h"
 #include "cluster_quorum.h"
 #include "cluster_slots.h"
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
+#include "replication/core/decide/node_need.h"
 
-static const usec_t REPAIR_PAUSE = 5 * USEC_PER_SEC;
-static const usec_t STUCK_AFTER = 6 * USEC_PER_SEC; /* wal_retrieve_retry_interval and a bit */
-static const usec_t STUCK_AGAIN = 60 * USEC_PER_SEC;
-static const usec_t REJOIN_LOOK = 2 * USEC_PER_SEC;
-static const usec_t REJOIN_AGAIN = 60 * USEC_PER_SEC;
 static const usec_t REJOIN_TIMEOUT = 3600 * USEC_PER_SEC;
-static const usec_t WITNESS_AGAIN = 60 * USEC_PER_SEC;
 static const usec_t REPAIR_TIMEOUT = 10 * USEC_PER_SEC;
 
 /* ---- actions ---- */
@@ -181,16 +177,6 @@ int cluster_action(struct cluster *c, enum failover_effect_kind kind, int node, 
 
 /* ---- repairs outside of runs ---- */
 
-static bool may_repair(struct cluster *c, int i)
-{
-    const usec_t now = clock_now(c->clock);
-    if ((c->repairs.busy & BIT(i)) || now < c->repairs.next_at[i] ||
-        c->view.nodes[i].health.verdict != HEALTH_OK)
-        return false;
-    c->repairs.next_at[i] = now + REPAIR_PAUSE;
-    return true;
-}
-
 static void repair_next(struct cluster *c, const struct pending *p, const struct err *e)
 {
     const int node = view_find(&c->view, p->node), to = view_find(&c->view, p->to);
@@ -198,7 +184,7 @@ static void repair_next(struct cluster *c, const struct pending *p, const struct
         return;
     c->repairs.busy &= ~BIT(node);
     if (p->kind == FX_REJOIN)
-        c->nodes[node]->rejoin_failed = e->code != 0;
+        c->nodes[node]->repair.rejoin_failed = e->code != 0;
     /* A run that began meanwhile has noted a newer fence. */
     if (p->kind == FX_UNFENCE && !e->code && !failover_running(&c->failover) &&
         strcmp(c->memory.fenced, p->node) == 0) {
@@ -219,106 +205,11 @@ static void repair_next(struct cluster *c, const struct pending *p, const struct
         node_probe(c->nodes[node], c->policy.health.check_timeout);
 }
 
-static void repair(struct cluster *c, enum failover_effect_kind kind, int node, int to)
+static void log_rejoin(const struct cluster *c, int i)
 {
-    if (cluster_action(c, kind, node, to, REPAIR_TIMEOUT, true) == 0)
-        c->repairs.busy |= BIT(node);
-}
-
-/* Replicas whose receiver we stopped and never started again (an interrupted run). */
-static uint64_t left_stopped(const struct cluster *c)
-{
-    uint64_t bits = 0;
-    for (int i = 0; i < c->view.n_nodes; i++) {
-        const struct view_node *n = &c->view.nodes[i];
-        if (n->seen && n->obs.role == ROLE_REPLICA && !n->obs.streaming && i != c->topo.writer &&
-            strcmp(n->obs.primary_conninfo_host, ACTIONS_NOWHERE) == 0)
-            bits |= BIT(i);
-    }
-    return bits;
-}
-
-static bool points_at(const struct view_node *n, const struct view_node *w)
-{
-    const struct observation *o = &n->obs;
-    return o->primary_conninfo_port == w->port && (strcmp(o->primary_conninfo_host, w->host) == 0 ||
-                                                   strcmp(o->primary_conninfo_host, w->addr) == 0);
-}
-
-/* Replicas that point at the writer and yet do not stream for long: mostly a slot that is not there (a copy of another
- * node brings that node's slot name along). Making their own slot and pointing them again helps or does no harm. */
-static uint64_t stuck(struct cluster *c)
-{
-    const struct view_node *w = &c->view.nodes[c->decision.kept];
-    const usec_t now = clock_now(c->clock);
-    uint64_t bits = 0;
-    for (int i = 0; i < c->view.n_nodes; i++) {
-        const struct view_node *n = &c->view.nodes[i];
-        const struct observation *o = &n->obs;
-        if (!n->seen || o->role != ROLE_REPLICA || o->streaming || !points_at(n, w) ||
-            n->timeline > w->timeline)
-            c->repairs.silent_since[i] = 0;
-        else if (!c->repairs.silent_since[i])
-            c->repairs.silent_since[i] = now;
-        else if (now - c->repairs.silent_since[i] > STUCK_AFTER)
-            bits |= BIT(i);
-    }
-    return bits;
-}
-
-/* A fenced old primary of an older timeline. */
-static bool outcast(const struct cluster *c, int i)
-{
-    const struct view_node *n = &c->view.nodes[i];
-    return (c->decision.fenced & BIT(i)) && n->health.verdict == HEALTH_OK &&
-           n->obs.role == ROLE_PRIMARY && n->timeline < c->topo.timeline;
-}
-
-/* A replica that is pointed at the writer and has WAL that the writer's history does not have: it asks for the next timeline
- * again and again. What one probe says may be of two moments, so it must stay so. */
-static bool diverged(struct cluster *c, int i)
-{
-    const struct view_node *n = &c->view.nodes[i];
-    const usec_t now = clock_now(c->clock);
-    if (!n->seen || n->obs.role != ROLE_REPLICA || n->timeline >= c->topo.timeline ||
-        !points_at(n, &c->view.nodes[c->decision.kept]) ||
-        rejoin_need(&c->view, i) != REJOIN_REWIND)
-        c->repairs.diverged_since[i] = 0;
-    else if (!c->repairs.diverged_since[i])
-        c->repairs.diverged_since[i] = now;
-    return c->repairs.diverged_since[i] && now - c->repairs.diverged_since[i] > STUCK_AFTER;
-}
-
-/* A stopped node is for rejoin_command if that has failed on it, or takes the place of node_command. */
-static bool awaits_hook(struct cluster *c, int i)
-{
-    const struct view_node *n = &c->view.nodes[i];
-    struct node *node = c->nodes[i];
-    if (n->health.verdict == HEALTH_OK && (n->obs.streaming || i == c->decision.kept))
-        node->rejoin_failed = false;
-    return n->health.reason == HEALTH_REFUSED && !n->drained && c->planned.state == PLANNED_NONE &&
-           c->failover_conf.rejoin_command[0] &&
-           (node->rejoin_failed || node->repair.state == NODE_REPAIR_HOOK);
-}
-
-static void rejoin(struct cluster *c, int i, int w)
-{
-    const usec_t now = clock_now(c->clock);
-    const struct view_node *n = &c->view.nodes[i], *to = &c->view.nodes[w];
+    const struct view_node *n = &c->view.nodes[i], *to = &c->view.nodes[c->decision.kept];
     const enum rejoin need = rejoin_need(&c->view, i);
-    const bool asked = c->view.lineage.timeline == c->topo.timeline;
     const bool command = c->failover_conf.rejoin_command[0] != '\0';
-    const struct node_repair *r = &c->nodes[i]->repair;
-    if (view_is_protected(n))
-        return;
-    if ((c->repairs.busy & BIT(i)) || now < c->repairs.rejoin_at[i] || node_repair_running(r) ||
-        node_repair_rebuilding(r) || (c->failover_conf.node_command[0] && !command))
-        return;
-    if (!asked && !c->repairs.rejoin_at[i]) { /* the next probe of the writer brings its history */
-        c->repairs.rejoin_at[i] = now + REJOIN_LOOK;
-        return;
-    }
-    c->repairs.rejoin_at[i] = now + REJOIN_AGAIN;
     char from_text[24], to_text[24], bytes[24] = "0";
     lsn_t from = 0, upto = 0;
     const bool own = rejoin_own_wal(&c->view, i, &from, &upto);
@@ -334,64 +225,49 @@ static void rejoin(struct cluster *c, int i, int w)
               "--source-server='host=%s port=%u user=... dbname=postgres' (or pg_basebackup -R "
               "into an empty directory), start it",
               n->name, rejoin_text(need), to->host, (unsigned)to->port);
-    if (command && cluster_action(c, FX_REJOIN, i, w, REJOIN_TIMEOUT, true) == 0)
-        c->repairs.busy |= BIT(i);
 }
 
-/* The replica keeps a silent primary's silence to itself for too long. */
-static bool mute(const struct cluster *c, int i)
+/* A replica is repointed when its slot has been made (repair_next). */
+static void start_fix(struct cluster *c, int node, enum node_fix fix)
 {
-    const struct view_node *n = &c->view.nodes[i];
-    const usec_t wanted = c->failover_conf.receiver_timeout, has = n->obs.receiver_timeout;
-    return wanted > 0 && c->policy.decide.mode == FAILOVER_AUTOMATIC && n->seen &&
-           n->obs.role == ROLE_REPLICA && (has == 0 || has > wanted);
+    static const struct {
+        enum failover_effect_kind kind;
+        bool names_primary;
+    } fixes[NODE_FIX_NR] = {
+        [NODE_FIX_UNFENCE] = {FX_UNFENCE, false}, [NODE_FIX_FENCE] = {FX_FENCE, false},
+        [NODE_FIX_REJOIN] = {FX_REJOIN, true},    [NODE_FIX_REPOINT] = {FX_CREATE_SLOT, true},
+        [NODE_FIX_WITNESS] = {FX_WITNESS, false},
+    };
+    const bool rejoins = fix == NODE_FIX_REJOIN;
+    if (rejoins)
+        log_rejoin(c, node);
+    if (fix == NODE_FIX_NONE || (rejoins && !c->failover_conf.rejoin_command[0]))
+        return;
+    if (cluster_action(c, fixes[fix].kind, node, fixes[fix].names_primary ? c->decision.kept : -1,
+                       rejoins ? REJOIN_TIMEOUT : REPAIR_TIMEOUT, true) == 0)
+        c->repairs.busy |= BIT(node);
 }
 
 void cluster_repair(struct cluster *c)
 {
-    const int w = c->decision.kept;
-    if (c->policy.decide.mode == FAILOVER_FOLLOW || w < 0 || c->view.tilt ||
-        c->view.nodes[w].health.verdict != HEALTH_OK)
+    if (c->policy.decide.mode == FAILOVER_FOLLOW || c->decision.kept < 0)
         return;
-    const bool left_fenced = decide_unfence(&c->view, &c->memory, &c->topo) ||
-                             (c->interrupted && c->view.nodes[w].obs.read_only);
-    if (left_fenced && may_repair(c, w))
-        repair(c, FX_UNFENCE, w, -1);
-    else if (!c->view.nodes[w].obs.read_only)
+    struct node_repair_facts f = cluster_node_repair_facts(c);
+    f.published = c->topo.writer;
+    f.interrupted = c->interrupted;
+    f.misconfigured = c->quorum.step.unnamed | cluster_slots_unattached(c);
+    f.detached_host = ACTIONS_NOWHERE;
+    if (c->policy.decide.mode == FAILOVER_AUTOMATIC)
+        f.receiver_timeout = c->failover_conf.receiver_timeout;
+    for (int i = 0; i < c->n_nodes; i++)
+        start_fix(c, i, node_need_fix(&c->nodes[i]->repair, &f, i));
+    const struct view_node *primary = &c->view.nodes[c->decision.kept];
+    if (primary->health.verdict == HEALTH_OK && !primary->obs.read_only)
         c->interrupted = false;
-    const uint64_t lost = stuck(c);
-    const uint64_t strays = decide_strays(&c->view, &c->topo, w) | left_stopped(c) |
-                            c->quorum.step.unnamed | cluster_slots_unattached(c);
-    for (int i = 0; i < c->view.n_nodes; i++) {
-        const struct view_node *n = &c->view.nodes[i];
-        if (n->found || (n->history == HISTORY_DIVERGED && n->obs.role == ROLE_REPLICA))
-            continue;
-        /* node_command tells two primaries of one timeline apart by the fence. */
-        const bool twin = c->failover_conf.node_command[0] && n->timeline == c->topo.timeline;
-        const bool returned = (c->decision.fenced & BIT(i)) && i != w &&
-                              n->obs.role == ROLE_PRIMARY && !n->obs.read_only &&
-                              (n->timeline < c->topo.timeline || twin);
-        if (returned && may_repair(c, i))
-            repair(c, FX_FENCE, i, -1);
-        else if (awaits_hook(c, i) || outcast(c, i) || diverged(c, i))
-            rejoin(c, i, w);
-        else if (((strays | lost) & BIT(i)) && may_repair(c, i)) {
-            repair(c, FX_CREATE_SLOT, i, w);
-            if (lost & BIT(i))
-                c->repairs.silent_since[i] = clock_now(c->clock) + STUCK_AGAIN;
-        } else if (mute(c, i) && clock_now(c->clock) >= c->repairs.witness_at[i] &&
-                   may_repair(c, i)) {
-            c->repairs.witness_at[i] = clock_now(c->clock) + WITNESS_AGAIN;
-            c->repairs.next_at[i] = 0; /* nothing else has to wait for it */
-            repair(c, FX_WITNESS, i, -1);
-        }
-    }
 }
 
 void cluster_pause_repairs(struct cluster *c, usec_t now)
 {
-    for (int i = 0; i < c->view.n_nodes; i++) {
-        if (c->view.nodes[i].obs.role == ROLE_REPLICA)
-            c->repairs.next_at[i] = now + REPAIR_PAUSE;
-    }
+    for (int i = 0; i < c->n_nodes; i++)
+        node_need_pause(&c->nodes[i]->repair, &c->view.nodes[i], now);
 }

@@ -8,8 +8,8 @@
  * way. Its result goes to the failover machine, unless it is a `repair`. */
 int cluster_action(struct cluster *c, enum failover_effect_kind kind, int node, int to,
                    usec_t timeout, bool repair);
-/* Fences old primaries that came back, and points stray replicas at the primary. Not during a
- * failover. */
+/* Starts the fixes that core/decide/node_need.h asks for. Call it after a decision, and not during
+ * a failover or maintenance. */
 void cluster_repair(struct cluster *c);
 /* Suspends the repairs of replicas for a few seconds. */
 void cluster_pause_repairs(struct cluster *c, usec_t now);

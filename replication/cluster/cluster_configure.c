@@ -7,6 +7,7 @@
 #include "cluster_publish.h"
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
+#include "replication/core/decide/node_need.h"
 #include "replication/monitor/name_watch.h"
 
 void cluster_set_policies(struct cluster *c, const struct repl_conf *conf)
@@ -237,9 +238,8 @@ void cluster_reload(struct cluster *c, const struct repl_conf *conf)
     c->repairs.slotless = 0;
     c->preparing.wait.level = 0;
     c->quorum.watch = (struct quorum_watch){0};
-    memset(c->repairs.rejoin_at, 0, sizeof(c->repairs.rejoin_at));
-    memset(c->repairs.diverged_since, 0, sizeof(c->repairs.diverged_since));
-    memset(c->repairs.witness_at, 0, sizeof(c->repairs.witness_at));
+    for (int i = 0; i < n_nodes; i++)
+        node_need_reload(&c->nodes[i]->repair);
     c->decision.kept = -1;
     keep_history(&c->view, old);
     const int primary =

@@ -31,8 +31,10 @@ struct node_repair_facts cluster_node_repair_facts(const struct cluster *c)
         .run = run_of(c),
         .hands_off = c->maintenance || c->planned.state != PLANNED_NONE,
         .automatic_rebuild = c->failover_conf.rebuild == REPL_REBUILD_AUTOMATIC,
+        .has_node_command = c->failover_conf.node_command[0] != '\0',
         .has_rejoin_command = c->failover_conf.rejoin_command[0] != '\0',
         .busy = c->repairs.busy,
+        .fixing = c->repairs.busy,
         .now = clock_now(c->clock),
     };
     for (int i = 0; i < c->n_nodes; i++)
@@ -65,6 +67,14 @@ static void log_start(const struct cluster *c, int i)
               r->action == NODE_ACTION_START_PRIMARY ? " as the primary" : "");
 }
 
+static void log_needs_rebuild(const struct cluster *c, int i, const char *action, const char *error)
+{
+    const char *name = cluster_node_name(c, i);
+    log_event(LOG_ERROR, "repair.needs_rebuild",
+              LOG_KV({"cluster", c->conf.name}, {"node", name}, {"action", action}), 3,
+              "%s needs a new copy: %s", name, error);
+}
+
 static void end_action(struct cluster *c, int i, enum node_result result, const char *error)
 {
     struct node_repair *r = &c->nodes[i]->repair;
@@ -73,7 +83,7 @@ static void end_action(struct cluster *c, int i, enum node_result result, const 
     const bool logged = is_logged(r);
     node_repair_ended(r, result, error, clock_now(c->clock));
     if (r->state == NODE_REPAIR_NEEDS_REBUILD)
-        log_event(LOG_ERROR, "repair.needs_rebuild", kv, 3, "%s needs a new copy: %s", name, error);
+        log_needs_rebuild(c, i, action, error);
     else if (result != NODE_RESULT_DONE)
         log_event(logged ? LOG_WARNING : LOG_DEBUG, "repair.failed", kv, 3, "%s on %s: %s", action,
                   name, error);
@@ -123,6 +133,8 @@ static void repair_node(struct cluster *c, const struct node_repair_facts *f, in
                   LOG_KV({"cluster", c->conf.name}, {"node", cluster_node_name(c, i)}), 2,
                   "%s is back as %s", cluster_node_name(c, i),
                   i == cluster_last_primary(c) ? "the primary" : "a streaming replica");
+    if (step.gives_up)
+        log_needs_rebuild(c, i, node_report_action_name(NODE_ACTION_REWIND), r->error);
     if (step.cancel)
         cluster_node_command_cancel(c, i, step.cancel);
     if (step.action != NODE_ACTION_NONE)

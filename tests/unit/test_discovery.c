@@ -260,7 +260,7 @@ static void no_vote_on_the_identifier(void **state)
     assert_int_equal(decide_common_identifier(&v), 0);
 }
 
-static void never_promoted_or_repaired(void **state)
+static void never_promoted(void **state)
 {
     (void)state;
     world(1);
@@ -268,7 +268,7 @@ static void never_promoted_or_repaired(void **state)
     publish(0);
     coreview_unfollow(&v, 1);
     v.nodes[1].obs.has_primary_conninfo = false;
-    assert_int_equal(decide_strays(&v, &prev, 0) | view_ready(&v, 0), 0);
+    assert_int_equal(view_ready(&v, 0), 0);
     coreview_down(&v, 0, SEC);
     expect(DECIDE_DOWN_NO_CANDIDATE, TOPO_NO_WRITER);
     assert_int_equal(d.candidates.reason[1], CANDIDATE_FOUND);
@@ -343,7 +343,7 @@ int main(void)
         cmocka_unit_test(duplicates),
         cmocka_unit_test(limit_of_nodes),
         cmocka_unit_test(no_vote_on_the_identifier),
-        cmocka_unit_test(never_promoted_or_repaired),
+        cmocka_unit_test(never_promoted),
         cmocka_unit_test(primary_only_in_follow_mode),
         cmocka_unit_test(clients_wait_for_the_first_lookup),
         cmocka_unit_test(primary_at_another_address),

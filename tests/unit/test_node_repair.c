@@ -1,4 +1,4 @@
-/* What node_command is asked to do with a node, and when it is asked nothing. */
+/* What SQL, rejoin_command and node_command are asked to do with a node, and when they are asked nothing. */
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "replication/base/str.h"
-#include "replication/core/decide/node_repair.h"
+#include "replication/core/decide/node_need.h"
 
 enum { PRIMARY, REPLICA, NODE };
 
@@ -32,6 +32,7 @@ static void serve(int i, enum topo_role role, uint32_t timeline, lsn_t lsn)
                                   .streaming = role == ROLE_REPLICA,
                                   .sender_host = "pg0",
                                   .sender_port = 5432,
+                                  .has_primary_conninfo = true,
                                   .primary_conninfo_host = "pg0",
                                   .primary_conninfo_port = 5432};
 }
@@ -59,7 +60,8 @@ static int set_up(void **state)
     v.lineage = (struct timeline_history){.timeline = 2, .n = 1, .forks = {{1, 1000}}};
     m = (struct decide_memory){.system_identifier = 7, .timeline = 2, .writer = "pg0"};
     d = (struct decision){.verdict = DECIDE_STEADY, .kept = PRIMARY};
-    f = (struct node_repair_facts){.view = &v, .memory = &m, .decision = &d, .now = USEC_PER_SEC};
+    f = (struct node_repair_facts){
+        .view = &v, .memory = &m, .decision = &d, .detached_host = "/nowhere", .now = USEC_PER_SEC};
     r = (struct node_repair){0};
     (void)node_repair_next(&r, &f, NODE);
     return 0;
@@ -341,6 +343,174 @@ static void a_new_leader_discards_what_the_last_one_may_have_left(void **state)
     assert_int_equal(node_repair_shown(&r), NODE_REPAIR_NONE);
 }
 
+static void a_rewind_that_keeps_failing_gives_way_to_a_copy(void **state)
+{
+    (void)state;
+    static const struct {
+        enum node_result result;
+        uint32_t timeline;
+        bool automatic, copied;
+    } rows[] = {
+        {NODE_RESULT_FAILED, 1, true, true},
+        /* It reports success, and the replica is still diverged. */
+        {NODE_RESULT_DONE, 1, true, true},
+        {NODE_RESULT_FAILED, 1, false, false},
+        {NODE_RESULT_AGAIN, 1, true, false},
+        {NODE_RESULT_REFUSED, 1, true, false},
+        /* The replica does not stream for another reason than its history. */
+        {NODE_RESULT_DONE, 2, true, false},
+        {NODE_RESULT_FAILED, 2, true, false},
+    };
+    for (size_t k = 0; k < ARRAY_LEN(rows); k++) {
+        assert_int_equal(set_up(NULL), 0);
+        f.automatic_rebuild = rows[k].automatic;
+        serve(NODE, ROLE_REPLICA, rows[k].timeline, 1100);
+        v.nodes[NODE].obs.streaming = false;
+        for (int i = 0; i < (rows[k].copied ? 3 : 20); i++) {
+            ASKS(NODE, 100, REWIND);
+            node_repair_ended(&r, rows[k].result, rows[k].result == NODE_RESULT_DONE ? "" : "why",
+                              f.now);
+        }
+        assert_int_equal(step_within(NODE, 100).action,
+                         rows[k].copied ? NODE_ACTION_STOP : NODE_ACTION_REWIND);
+    }
+}
+
+static void a_protected_node_is_not_copied_after_failed_rewinds(void **state)
+{
+    (void)state;
+    f.automatic_rebuild = true;
+    serve(NODE, ROLE_REPLICA, 1, 1100);
+    for (int i = 0; i < 3; i++) {
+        ASKS(NODE, 100, REWIND);
+        ENDS(FAILED);
+    }
+    v.nodes[NODE].history = HISTORY_UNVERIFIED;
+    ASKS(NODE, 1000, NONE);
+    assert_int_equal(r.state, NODE_REPAIR_PROTECTED);
+}
+
+/* Returns the first fix within so many seconds. */
+static enum node_fix fix_within(int node, int seconds)
+{
+    enum node_fix fix = NODE_FIX_NONE;
+    for (int i = 0; i < seconds * 10 && !fix; i++) {
+        f.now += 100 * USEC_PER_MS;
+        fix = node_need_fix(&r, &f, node);
+    }
+    return fix;
+}
+
+#define FIXES(node, seconds, what) assert_int_equal(fix_within(node, seconds), NODE_FIX_##what)
+
+static void only_a_fence_of_tanist_is_removed(void **state)
+{
+    (void)state;
+    v.nodes[PRIMARY].obs.read_only = true;
+    FIXES(PRIMARY, 100, NONE);
+    f.interrupted = true;
+    FIXES(PRIMARY, 1, UNFENCE);
+    FIXES(PRIMARY, 4, NONE);
+    f.interrupted = false;
+    (void)str_copy(m.fenced, sizeof(m.fenced), "pg0");
+    FIXES(PRIMARY, 2, UNFENCE);
+    v.nodes[PRIMARY].health.verdict = HEALTH_SUSPECT;
+    FIXES(PRIMARY, 100, NONE);
+    serve(PRIMARY, ROLE_PRIMARY, 2, 2000);
+    FIXES(PRIMARY, 100, NONE);
+}
+
+static void stray_replicas_are_repointed(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *host, *slot;
+        bool streams, from_primary, found, stray;
+    } rows[] = {
+        {"pg0", "", .streams = true},
+        /* Its receiver will find the primary by itself. */
+        {"pg0", "", .stray = false},
+        {"", "", .stray = true},
+        {"", "", .found = true},
+        {"/nowhere", "", .stray = true},
+        {"pg1", "", .stray = true},
+        {"elsewhere", "", .stray = false},
+        {"pg1", "", .streams = true, .from_primary = true, .stray = true},
+        /* A cascade stays, unless tanist has made it when pg1 was the primary. */
+        {"pg1", "", .streams = true},
+        {"pg1", "tanist_pg2", .streams = true, .stray = true},
+    };
+    for (size_t k = 0; k < ARRAY_LEN(rows); k++) {
+        struct observation *o = &v.nodes[NODE].obs;
+        assert_int_equal(set_up(NULL), 0);
+        (void)str_copy(o->primary_conninfo_host, TOPO_HOST_MAX, rows[k].host);
+        (void)str_copy(o->sender_host, TOPO_HOST_MAX, rows[k].host);
+        (void)str_copy(o->receiver_slot, TOPO_NAME_MAX, rows[k].slot);
+        o->has_primary_conninfo = rows[k].host[0] != '\0';
+        o->streaming = rows[k].streams;
+        v.nodes[NODE].found = rows[k].found;
+        if (rows[k].from_primary)
+            serve(REPLICA, ROLE_PRIMARY, 1, 900);
+        assert_int_equal(fix_within(NODE, 5), rows[k].stray ? NODE_FIX_REPOINT : NODE_FIX_NONE);
+        lose_primary(DECIDE_DOWN_MANUAL);
+        FIXES(NODE, 100, NONE);
+    }
+}
+
+static void a_silent_replica_is_repointed_before_it_is_rewound(void **state)
+{
+    (void)state;
+    v.nodes[NODE].obs.streaming = false;
+    ASKS(NODE, 5, NONE);
+    FIXES(NODE, 2, REPOINT);
+    ASKS(NODE, 5, NONE);
+    ASKS(NODE, 2, REWIND);
+    FIXES(NODE, 55, NONE);
+    FIXES(NODE, 10, REPOINT);
+}
+
+static void an_old_primary_is_fenced_before_it_rejoins(void **state)
+{
+    (void)state;
+    serve(NODE, ROLE_PRIMARY, 1, 1100);
+    d.fenced = f.busy = 1 << NODE;
+    f.has_node_command = true;
+    FIXES(NODE, 1, FENCE);
+    v.nodes[NODE].obs.read_only = true;
+    FIXES(NODE, 100, NONE);
+    f.has_rejoin_command = true;
+    v.nodes[NODE].history = HISTORY_UNVERIFIED;
+    FIXES(NODE, 100, NONE);
+    v.nodes[NODE].history = HISTORY_SHARED;
+    FIXES(NODE, 1, REJOIN);
+    stop(NODE, HEALTH_REFUSED);
+    FIXES(NODE, 100, NONE);
+    r.rejoin_failed = true;
+    FIXES(NODE, 1, REJOIN);
+    FIXES(NODE, 50, NONE);
+    node_need_reload(&r);
+    FIXES(NODE, 1, REJOIN);
+}
+
+static void a_diverged_replica_rejoins_without_node_command(void **state)
+{
+    (void)state;
+    serve(NODE, ROLE_REPLICA, 1, 1100);
+    FIXES(NODE, 2, NONE);
+    FIXES(NODE, 2, REJOIN);
+}
+
+static void a_slow_witness_delays_no_other_fix(void **state)
+{
+    (void)state;
+    f.receiver_timeout = 2 * USEC_PER_SEC;
+    node_need_pause(&r, &v.nodes[NODE], f.now);
+    FIXES(NODE, 4, NONE);
+    FIXES(NODE, 2, WITNESS);
+    f.misconfigured = 1 << NODE;
+    FIXES(NODE, 1, REPOINT);
+}
+
 static void output_is_parsed(void **state)
 {
     (void)state;
@@ -382,7 +552,16 @@ int main(void)
         TEST(only_the_copy_that_was_ordered_so_is_in_place),
         TEST(only_replicas_that_confirm_commits_can_stand_in),
         TEST(a_new_leader_discards_what_the_last_one_may_have_left),
+        TEST(a_rewind_that_keeps_failing_gives_way_to_a_copy),
+        TEST(a_protected_node_is_not_copied_after_failed_rewinds),
+        TEST(only_a_fence_of_tanist_is_removed),
+        TEST(stray_replicas_are_repointed),
+        TEST(a_silent_replica_is_repointed_before_it_is_rewound),
+        TEST(an_old_primary_is_fenced_before_it_rejoins),
+        TEST(a_diverged_replica_rejoins_without_node_command),
+        TEST(a_slow_witness_delays_no_other_fix),
         TEST(output_is_parsed),
+
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

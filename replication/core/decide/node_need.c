@@ -4,28 +4,41 @@
 
 #include "rejoin.h"
 #include "replication/base/bug.h"
+#include "slots.h"
 
 /* A restart by somebody else is over within this time, or has reached the state "starting". */
 static const usec_t DOWN_FOR = USEC_PER_SEC;
 /* The timeline and the position of one probe may be of two moments. */
 static const usec_t DIVERGED_FOR = 3 * USEC_PER_SEC;
-/* A missing slot is made by SQL after 6 s, and a WAL receiver tries again after 5 s. */
-static const usec_t STUCK_FOR = 12 * USEC_PER_SEC;
-/* Each rewind without effect doubles that time, so many times at most. */
+/* A WAL receiver tries again within this time: wal_retrieve_retry_interval and a second. A replica
+ * that does not stream is repointed after one such period, and rewound after another. */
+static const usec_t RECEIVER_RETRY = 6 * USEC_PER_SEC;
+/* Each rewind without effect doubles the time until the next, so many times at most. */
 enum { STUCK_DOUBLINGS = 3 };
+/* The pauses after any statement, and after a fix that is unlikely to work a moment later. */
+static const usec_t SQL_PAUSE = 5 * USEC_PER_SEC, LONG_PAUSE = 60 * USEC_PER_SEC;
+/* The next probe of a new primary brings its history. */
+static const usec_t HISTORY_WAIT = 2 * USEC_PER_SEC;
+
+/* ---- what both fixes and needs look at ---- */
 
 struct node_need_scene node_need_gather(const struct node_repair_facts *f, int node)
 {
     BUG_ON(node < 0 || node >= f->view->n_nodes);
     struct node_need_scene s = {.f = f, .node = node, .n = &f->view->nodes[node], .primary = -1};
     s.announced = f->memory->writer[0] ? view_find(f->view, f->memory->writer) : -1;
-    if (s.announced < 0 || f->run != NODE_REPAIR_NO_RUN || f->decision->kept != s.announced)
-        return s;
-    const struct view_node *w = &f->view->nodes[s.announced];
-    if (w->health.verdict == HEALTH_OK && w->obs.role == ROLE_PRIMARY &&
-        w->timeline == f->memory->timeline)
-        s.primary = s.announced;
+    s.kept = f->run == NODE_REPAIR_NO_RUN ? f->decision->kept : -1;
+    if (s.kept >= 0 && f->view->nodes[s.kept].health.verdict != HEALTH_OK)
+        s.kept = -1;
+    if (s.kept >= 0 && s.kept == s.announced && f->view->nodes[s.kept].obs.role == ROLE_PRIMARY &&
+        f->view->nodes[s.kept].timeline == f->memory->timeline)
+        s.primary = s.kept;
     return s;
+}
+
+static bool has_bit(uint64_t nodes, const struct node_need_scene *s)
+{
+    return (nodes >> s->node) & 1;
 }
 
 static bool is_target(const struct node_need_scene *s)
@@ -52,10 +65,177 @@ static bool is_down(const struct node_need_scene *s)
 static bool has_other_history(const struct node_need_scene *s)
 {
     if (s->n->obs.role == ROLE_PRIMARY)
-        return (s->f->decision->fenced >> s->node) & 1;
+        return has_bit(s->f->decision->fenced, s);
     return s->n->timeline > s->f->memory->timeline ||
            rejoin_need(s->f->view, s->node) == REJOIN_REWIND;
 }
+
+static bool points_at_primary(const struct node_need_scene *s)
+{
+    const struct observation *o = &s->n->obs;
+    const struct view_node *w = &s->f->view->nodes[s->kept];
+    return o->primary_conninfo_port == w->port && (strcmp(o->primary_conninfo_host, w->host) == 0 ||
+                                                   strcmp(o->primary_conninfo_host, w->addr) == 0);
+}
+
+/* The replica asks the primary for WAL, and gets none. */
+static bool is_silent(const struct node_need_scene *s)
+{
+    return s->kept >= 0 && s->n->seen && s->n->obs.role == ROLE_REPLICA && !s->n->obs.streaming &&
+           points_at_primary(s);
+}
+
+/* Keeps in *since when a condition has begun to hold, or 0. */
+static void note_since(usec_t *since, bool holds, usec_t now)
+{
+    *since = !holds ? 0 : *since ? *since : now;
+}
+
+static void watch_conditions(struct node_repair *r, const struct node_need_scene *s)
+{
+    const bool answers = s->n->health.verdict == HEALTH_OK;
+    note_since(&r->diverged_at, answers && s->primary >= 0 && has_other_history(s), s->f->now);
+    note_since(&r->silent_at, is_silent(s) && s->n->timeline <= s->f->memory->timeline, s->f->now);
+    if (answers && (s->n->obs.streaming || s->node == s->kept))
+        r->rejoin_failed = false;
+}
+
+static bool has_diverged(const struct node_repair *r, const struct node_need_scene *s)
+{
+    const bool replaced = s->n->obs.role == ROLE_PRIMARY && s->n->timeline < s->f->memory->timeline;
+    return r->diverged_at && (replaced || s->f->now - r->diverged_at >= DIVERGED_FOR);
+}
+
+/* ---- fixes ---- */
+
+static bool is_left_fenced(const struct node_need_scene *s)
+{
+    const bool recorded =
+        s->f->published == s->node && strcmp(s->n->name, s->f->memory->fenced) == 0;
+    return s->n->obs.read_only && (recorded || s->f->interrupted);
+}
+
+/* node_command tells two primaries of one timeline apart by the fence. */
+static bool lacks_fence(const struct node_need_scene *s)
+{
+    const uint32_t timeline = s->f->memory->timeline;
+    return has_bit(s->f->decision->fenced, s) && s->n->obs.role == ROLE_PRIMARY &&
+           !s->n->obs.read_only &&
+           (s->n->timeline < timeline || (s->n->timeline == timeline && s->f->has_node_command));
+}
+
+/* A stopped node is for rejoin_command if that has failed on it, or takes the place of node_command.
+ * A diverged replica is repointed first. */
+static bool must_rejoin(const struct node_repair *r, const struct node_need_scene *s)
+{
+    if (s->n->health.reason == HEALTH_REFUSED)
+        return s->f->has_rejoin_command && !s->n->drained && !s->f->hands_off &&
+               (r->rejoin_failed || r->state == NODE_REPAIR_HOOK);
+    return has_diverged(r, s) && s->n->timeline < s->f->memory->timeline &&
+           (s->n->obs.role == ROLE_PRIMARY || points_at_primary(s));
+}
+
+static bool rejoin_is_due(struct node_repair *r, const struct node_need_scene *s)
+{
+    const struct node_repair_facts *f = s->f;
+    if (view_is_protected(s->n) || (f->has_node_command && !f->has_rejoin_command) ||
+        has_bit(f->fixing, s) || node_repair_running(r) || node_repair_rebuilding(r) ||
+        f->now < r->rejoin_not_before)
+        return false;
+    const bool waits = f->view->lineage.timeline != f->memory->timeline && !r->rejoin_not_before;
+    r->rejoin_not_before = f->now + (waits ? HISTORY_WAIT : LONG_PAUSE);
+    return !waits;
+}
+
+static bool uses_own_slot(const struct view_node *n)
+{
+    char slot[TOPO_NAME_MAX];
+    slots_name(n->name, slot);
+    return strcmp(n->obs.receiver_slot, slot) == 0;
+}
+
+/* The replica follows nobody, or a primary that may not serve, or a replica that was the primary
+ * when tanist pointed it there. One that follows an unknown server, or that the operator has put
+ * into a cascade, is left there. */
+static bool is_stray(const struct node_need_scene *s)
+{
+    const struct view *v = s->f->view;
+    const struct observation *o = &s->n->obs;
+    if (!s->n->seen || o->role != ROLE_REPLICA)
+        return false;
+    if (!o->streaming && strcmp(o->primary_conninfo_host, s->f->detached_host) == 0)
+        return true;
+    if (!view_of_cluster(s->n, s->f->memory->system_identifier) ||
+        s->n->timeline > s->f->memory->timeline)
+        return false;
+    if (o->streaming) {
+        const int from = view_upstream(v, s->node);
+        return from >= 0 && from != s->kept && v->nodes[from].seen &&
+               (v->nodes[from].obs.role == ROLE_PRIMARY || uses_own_slot(s->n));
+    }
+    const int to = view_at(v, o->primary_conninfo_host, o->primary_conninfo_port, s->node);
+    return !o->has_primary_conninfo || (to >= 0 && to != s->kept);
+}
+
+/* The replica would notice a dead primary too late. */
+static bool is_slow_witness(const struct node_need_scene *s)
+{
+    const usec_t wanted = s->f->receiver_timeout, has = s->n->obs.receiver_timeout;
+    return wanted > 0 && s->n->seen && s->n->obs.role == ROLE_REPLICA && (has == 0 || has > wanted);
+}
+
+static enum node_fix begin_sql(struct node_repair *r, const struct node_need_scene *s,
+                               enum node_fix fix)
+{
+    r->sql_not_before = s->f->now + SQL_PAUSE;
+    return fix;
+}
+
+enum node_fix node_need_fix(struct node_repair *r, const struct node_repair_facts *f, int node)
+{
+    BUG_ON(!f->detached_host);
+    const struct node_need_scene s = node_need_gather(f, node);
+    if (s.kept < 0 || f->view->tilt)
+        return NODE_FIX_NONE;
+    watch_conditions(r, &s);
+    const bool takes_sql =
+        s.n->health.verdict == HEALTH_OK && !has_bit(f->fixing, &s) && f->now >= r->sql_not_before;
+    if (node == s.kept)
+        return takes_sql && is_left_fenced(&s) ? begin_sql(r, &s, NODE_FIX_UNFENCE) : NODE_FIX_NONE;
+    if (s.n->found || (s.n->history == HISTORY_DIVERGED && s.n->obs.role == ROLE_REPLICA))
+        return NODE_FIX_NONE;
+    if (takes_sql && lacks_fence(&s))
+        return begin_sql(r, &s, NODE_FIX_FENCE);
+    if (must_rejoin(r, &s))
+        return rejoin_is_due(r, &s) ? NODE_FIX_REJOIN : NODE_FIX_NONE;
+    if (!takes_sql)
+        return NODE_FIX_NONE;
+    /* A silent replica mostly lacks its slot: a copy has the slot name of its original. */
+    if (r->silent_at && f->now - r->silent_at > RECEIVER_RETRY) {
+        r->silent_at = f->now + LONG_PAUSE;
+        return begin_sql(r, &s, NODE_FIX_REPOINT);
+    }
+    if (is_stray(&s) || has_bit(f->misconfigured, &s))
+        return begin_sql(r, &s, NODE_FIX_REPOINT);
+    if (!is_slow_witness(&s) || f->now < r->witness_not_before)
+        return NODE_FIX_NONE;
+    /* No other fix has to wait for this one. */
+    r->witness_not_before = f->now + LONG_PAUSE;
+    return NODE_FIX_WITNESS;
+}
+
+void node_need_pause(struct node_repair *r, const struct view_node *n, usec_t now)
+{
+    if (n->obs.role == ROLE_REPLICA)
+        r->sql_not_before = now + SQL_PAUSE;
+}
+
+void node_need_reload(struct node_repair *r)
+{
+    r->rejoin_not_before = r->witness_not_before = 0;
+}
+
+/* ---- needs ---- */
 
 /* A receiver says "streaming" for a moment before it learns that its WAL is gone, so only the
  * position shows that it works. */
@@ -70,10 +250,7 @@ bool node_need_watch(struct node_repair *r, const struct node_need_scene *s)
     r->position = at;
     if (moves || !r->moved_at || s->primary < 0 || !(answers || starts))
         r->moved_at = s->f->now;
-    if (!answers || s->primary < 0 || !has_other_history(s))
-        r->diverged_at = 0;
-    else if (!r->diverged_at)
-        r->diverged_at = s->f->now;
+    watch_conditions(r, s);
     /* An earlier leader may have made a copy that it did not see streaming. */
     if (r->old_data == OLD_DATA_UNKNOWN && h->verdict != HEALTH_UNKNOWN)
         r->old_data = streams || s->node == s->announced ? OLD_DATA_NONE : OLD_DATA_POSSIBLE;
@@ -83,7 +260,7 @@ bool node_need_watch(struct node_repair *r, const struct node_need_scene *s)
 static bool is_stuck(const struct node_repair *r, const struct node_need_scene *s)
 {
     const int doublings = r->rewinds < STUCK_DOUBLINGS ? r->rewinds : STUCK_DOUBLINGS;
-    return s->f->now - r->moved_at >= STUCK_FOR << doublings;
+    return s->f->now - r->moved_at >= (2 * RECEIVER_RETRY) << doublings;
 }
 
 static bool no_failover_follows(const struct node_need_scene *s)
@@ -150,14 +327,12 @@ static enum node_need need_of_running(const struct node_repair *r, const struct 
     const struct observation *o = &s->n->obs;
     if (s->primary < 0 || !view_of_cluster(s->n, s->f->memory->system_identifier))
         return NODE_NEED_TIME;
-    const bool replaced = o->role == ROLE_PRIMARY && s->n->timeline < s->f->memory->timeline;
-    if (r->diverged_at && (replaced || s->f->now - r->diverged_at >= DIVERGED_FOR))
+    if (has_diverged(r, s))
         return NODE_NEED_REWIND;
     /* Such replicas start no receiver before they have replayed what they have. */
-    if (o->role != ROLE_REPLICA || o->streaming || o->delayed || o->replay_paused)
+    if (o->delayed || o->replay_paused)
         return NODE_NEED_TIME;
-    const int to = view_at(s->f->view, o->primary_conninfo_host, o->primary_conninfo_port, s->node);
-    return to == s->primary && is_stuck(r, s) ? NODE_NEED_REWIND : NODE_NEED_TIME;
+    return is_silent(s) && is_stuck(r, s) ? NODE_NEED_REWIND : NODE_NEED_TIME;
 }
 
 static enum node_need need_of_other(const struct node_repair *r, const struct node_need_scene *s)

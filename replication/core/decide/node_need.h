@@ -1,9 +1,31 @@
-/* What a node needs to serve again, as the view shows it. Pure; private to node_repair.c, which
- * decides when node_command runs for it. */
+/* The repair planner: what a node needs to serve again, as the view shows it. Pure.
+ *
+ * A fix is what tanist does by SQL or by rejoin_command, and cluster_action.c runs it. A need is
+ * what takes node_command, and node_repair.c decides when that runs. */
 #ifndef TANIST_CORE_NODE_NEED_H
 #define TANIST_CORE_NODE_NEED_H
 
 #include "node_repair.h"
+
+enum node_fix {
+    NODE_FIX_NONE = 0,
+    NODE_FIX_UNFENCE, /* the primary still has a fence of tanist's */
+    NODE_FIX_FENCE,   /* a former primary accepts writes */
+    NODE_FIX_REJOIN,  /* rejoin_command runs; without one, the log has the commands */
+    NODE_FIX_REPOINT, /* a replica gets its slot, and is pointed at the primary */
+    NODE_FIX_WITNESS, /* a replica's wal_receiver_timeout is lowered */
+    NODE_FIX_NR
+};
+
+/* Decides about one node between failovers, outside of maintenance, and notes the result in `r` as
+ * begun. Its primary is decision->kept. */
+enum node_fix node_need_fix(struct node_repair *r, const struct node_repair_facts *f, int node);
+/* Delays the fixes of a replica, so that the effect of a failover's actions can show first. */
+void node_need_pause(struct node_repair *r, const struct view_node *n, usec_t now);
+/* Ends the long pauses between fixes, because a reload may have mended their cause. */
+void node_need_reload(struct node_repair *r);
+
+/* ---- for node_repair.c ---- */
 
 enum node_need {
     NODE_NEED_NOTHING = 1,
@@ -22,7 +44,8 @@ struct node_need_scene {
     int node;
     const struct view_node *n;
     int announced; /* -1: no primary is known */
-    int primary;   /* the same if it is well and no run is under way; else -1 */
+    int kept;      /* the node that stays the primary, if it is well and no run is under way */
+    int primary;   /* the announced node, if it is kept and on its timeline; else -1 */
 };
 
 /* Returns the scene of a node. It borrows `f`. */

@@ -15,6 +15,8 @@ static const usec_t REFUSED_PAUSE = 30 * USEC_PER_SEC;
 /* Pauses double: those between actions from 1 s to 8 s, those between copies from 5 s to 10 min. */
 static const usec_t PAUSE = USEC_PER_SEC, COPY_PAUSE = 5 * USEC_PER_SEC;
 enum { DOUBLINGS = 3, COPY_DOUBLINGS = 7, COUNT_MAX = 1 << 30 };
+/* After so many futile rewinds the obstacle counts as lasting. */
+enum { FUTILE_MAX = 3 };
 
 static const char NO_EFFECT[] = "the last try succeeded without effect: see PostgreSQL's log";
 static const char DIVERGED[] = "its WAL differs from the primary's within one timeline, so it "
@@ -100,7 +102,7 @@ static void start_over(struct node_repair *r)
 {
     r->state = NODE_REPAIR_NONE;
     r->action = NODE_ACTION_NONE;
-    r->tries = r->rewinds = r->copies = 0;
+    r->tries = r->rewinds = r->copies = r->futile = 0;
     r->not_before = r->copy_not_before = 0;
     r->error[0] = '\0';
 }
@@ -174,6 +176,27 @@ static bool is_for_hook(const struct node_need_scene *s)
            (s->n->obs.role == ROLE_PRIMARY || rejoin_need(s->f->view, s->node) == REJOIN_REWIND);
 }
 
+/* A node or a primary that cannot be reached says "try again", and what a guard refuses no copy may
+ * do either. A node on the primary's timeline has another trouble than its history. */
+static bool was_futile(const struct node_repair *r, const struct node_need_scene *s)
+{
+    return r->action == NODE_ACTION_REWIND && !node_need_on_timeline(s) &&
+           (r->result == NODE_RESULT_FAILED || (r->result == NODE_RESULT_DONE && r->diverged_at));
+}
+
+/* Without rebuild = automatic the tries go on, because the operator may remove the obstacle. */
+static struct node_repair_step rewind_or_give_up(struct node_repair *r,
+                                                 const struct node_need_scene *s)
+{
+    if (was_futile(r, s))
+        count(&r->futile);
+    if (r->futile < FUTILE_MAX || !s->f->automatic_rebuild)
+        return begin(r, s, NODE_ACTION_REWIND);
+    r->state = NODE_REPAIR_NEEDS_REBUILD;
+    r->futile = 0;
+    return (struct node_repair_step){.primary = -1, .gives_up = true};
+}
+
 static struct node_repair_step meet(struct node_repair *r, const struct node_need_scene *s,
                                     enum node_need need)
 {
@@ -207,10 +230,11 @@ static struct node_repair_step meet(struct node_repair *r, const struct node_nee
     } else {
         if (r->tries && r->result == NODE_RESULT_DONE)
             fail(r, r->state, NO_EFFECT);
+        if (need == NODE_NEED_REWIND)
+            return rewind_or_give_up(r, s);
         return begin(r, s,
-                     need == NODE_NEED_REWIND          ? NODE_ACTION_REWIND
-                     : need == NODE_NEED_START_PRIMARY ? NODE_ACTION_START_PRIMARY
-                                                       : NODE_ACTION_START_REPLICA);
+                     need == NODE_NEED_START_PRIMARY ? NODE_ACTION_START_PRIMARY
+                                                     : NODE_ACTION_START_REPLICA);
     }
     return NO_STEP;
 }
@@ -267,8 +291,9 @@ void node_repair_ended(struct node_repair *r, enum node_result result, const cha
         r->action = NODE_ACTION_NONE;
         return;
     }
-    const bool hopeless = result == NODE_RESULT_REFUSED && r->tries > DOUBLINGS;
-    r->not_before = now + (hopeless ? REFUSED_PAUSE : doubled(PAUSE, r->tries, DOUBLINGS));
+    const bool lasts = (result == NODE_RESULT_REFUSED && r->tries > DOUBLINGS) ||
+                       (result == NODE_RESULT_FAILED && r->futile >= FUTILE_MAX);
+    r->not_before = now + (lasts ? REFUSED_PAUSE : doubled(PAUSE, r->tries, DOUBLINGS));
     count(&r->tries);
     if (action == NODE_ACTION_STOP || action == NODE_ACTION_CLONE)
         r->copy_not_before = now + doubled(COPY_PAUSE, r->copies, COPY_DOUBLINGS);

@@ -1,7 +1,7 @@
 /* What node_command has to do so that a node serves again: start, rewind or rebuild. Pure.
  *
  *     NONE -> STARTING or REWINDING -> CATCHING_UP -> NONE
- *                 |-> RETRYING -> STARTING or REWINDING
+ *                 |-> RETRYING -> STARTING, REWINDING or NEEDS_REBUILD
  *                 `-> NEEDS_REBUILD
  *     REBUILD_DUE -> STOPPING -> REBUILD_DUE -> CLONING -> CATCHING_UP -> DISCARDING -> NONE
  *
@@ -41,11 +41,18 @@ struct node_repair {
     /* Since the node streamed last, or the primary's timeline became this one. */
     uint32_t timeline;
     int tries, rewinds, copies;
+    /* Rewinds that have failed or left the node diverged, although nothing was out of reach. */
+    int futile;
     usec_t not_before, copy_not_before;
 
     /* Its position and when that last advanced; since when its history is not the primary's. */
     lsn_t position;
     usec_t moved_at, diverged_at;
+    /* Since when it is pointed at the primary, and does not stream. */
+    usec_t silent_at;
+    /* The earliest times of the next fixes (node_need.h). */
+    usec_t sql_not_before, witness_not_before, rejoin_not_before;
+    bool rejoin_failed; /* the last rejoin_command did, and the node has not streamed since */
     enum { OLD_DATA_UNKNOWN = 0, OLD_DATA_NONE, OLD_DATA_POSSIBLE } old_data;
     bool copied;   /* the last rebuild has made its copy */
     bool in_place; /* an operator has ordered that it removes the old data first */
@@ -67,8 +74,18 @@ struct node_repair_facts {
     struct quorum_policy quorum;
     enum node_repair_run run;
     bool hands_off; /* maintenance or a pause */
-    bool automatic_rebuild, has_rejoin_command;
-    uint64_t busy; /* bit i: a hook, a command or a statement works on node i */
+    bool automatic_rebuild, has_node_command, has_rejoin_command;
+    uint64_t busy;   /* bit i: a hook, a command or a statement works on node i */
+    uint64_t fixing; /* the same without node_command, which no fence may wait for */
+
+    /* Only node_need_fix() looks at these. */
+    int published;    /* the writer of the newest snapshot, or -1 */
+    bool interrupted; /* an earlier process ended within a failover */
+    /* Replicas that lack their name in the quorum, or their slot. */
+    uint64_t misconfigured;
+    const char *detached_host; /* in the primary_conninfo of a replica that tanist has detached */
+    usec_t receiver_timeout;   /* the longest that a replica may have; 0: any */
+
     usec_t now;
 };
 
@@ -76,6 +93,7 @@ struct node_repair_step {
     enum node_action action; /* to be started now, and its end reported */
     int primary;             /* for it; -1: none */
     uint32_t timeline;       /* the newest one that the node may be on */
+    bool gives_up;           /* rewinds do not help, so the node has begun to need a rebuild */
     const char *cancel;      /* why the action under way must be ended, or NULL */
 };
 
