@@ -54,6 +54,15 @@ static struct look_ask wanted_state(const struct session *ss)
     };
 }
 
+/* A replica would refuse a query at a default isolation of SERIALIZABLE, and the session would be pinned there. */
+static const char OWN_ISOLATION[] = "SET TRANSACTION ISOLATION LEVEL READ COMMITTED;";
+
+/* Returns true if a query that is sent now begins a transaction on a replica. */
+static bool begins_on_replica(const struct server *s)
+{
+    return s->tx == TX_IDLE && s->fresh_at != USEC_NEVER;
+}
+
 /* A RESET took away what the client asked for at its start: it is set again, and reported to the client. */
 static bool restore(struct session *ss)
 {
@@ -66,6 +75,8 @@ static bool restore(struct session *ss)
     ss->unlisten = false;
     if (!listens && (s->params == ss->params || params_equal(have, &ss->params->p)))
         return false;
+    if (begins_on_replica(s))
+        strbuf_adds(&b, OWN_ISOLATION);
     if (listens)
         strbuf_adds(&b, "UNLISTEN *;");
     if (!params_diff_sql(have, &ss->params->p, &b) ||
@@ -97,6 +108,8 @@ static void refill(struct session *ss)
     char sql[GATHER_SCRATCH / 3];
     struct strbuf b;
     strbuf_init(&b, sql, sizeof(sql));
+    if (begins_on_replica(ss->server))
+        strbuf_adds(&b, OWN_ISOLATION);
     if (params_refill_sql(&ss->base->p, local, (ss->facts & FACT_RESETS_ROLE) != 0, &b) &&
         internal_send(ss->server, &restore_query, sql))
         return;
@@ -110,13 +123,17 @@ static bool discarded_all(const struct session *ss)
     return (b->facts & FACT_DISCARDS_ALL) && b->n_statements == 1 && b->completed == 1;
 }
 
-/* A replica has run the SETs, but would refuse a query at a default isolation of SERIALIZABLE. */
-static bool add_state_sql(const struct session *ss, const struct look_ask *ask, struct strbuf *sql)
+/* sql stays empty if there is nothing to ask. */
+static bool add_state_sql(const struct session *ss, const struct look_ask *ask, bool isolated,
+                          struct strbuf *sql)
 {
-    if (batch_sets_anywhere(ss->batch))
-        strbuf_adds(sql, "SET TRANSACTION ISOLATION LEVEL READ COMMITTED;");
+    if (isolated)
+        strbuf_adds(sql, OWN_ISOLATION);
+    const size_t empty = sql->n;
     if (look_sql(ask, sql) && ask->names)
         modules_add_unset(ss, ask->names, sql);
+    if (sql->n == empty && !sql->truncated)
+        strbuf_reset(sql);
     return !sql->truncated;
 }
 
@@ -151,7 +168,8 @@ static void query_state(struct session *ss)
     BUG_ON(s->look != NULL);
     ss->reads_state = true;
     const size_t room = CHANNELS_ROOM + ss->subs.count * (NAMED_LEN_MAX + 1);
-    s->look = add_state_sql(ss, &ask, &b) ? malloc(sizeof(*s->look) + room) : NULL;
+    const bool isolated = batch_sets_anywhere(ss->batch) || begins_on_replica(s);
+    s->look = add_state_sql(ss, &ask, isolated, &b) ? malloc(sizeof(*s->look) + room) : NULL;
     if (!s->look || (b.n && !internal_send(s, &state_query, sql))) {
         free(s->look);
         s->look = NULL;
@@ -223,7 +241,7 @@ void session_query_early(struct session *ss)
         return;
     const struct look_ask ask = {.names = &ss->sets->names, .base = &ss->base->p};
     strbuf_init(&b, sql, sizeof(sql));
-    if (add_state_sql(ss, &ask, &b) && ss->sets->may_learn)
+    if (add_state_sql(ss, &ask, batch_sets_anywhere(ss->batch), &b) && ss->sets->may_learn)
         placeholders_add_check(s, ss->sets->names.text, ss->sets->form, &b);
     struct look_seen *seen = b.truncated ? NULL : malloc(sizeof(*seen));
     if (!seen || !internal_send(s, &early, sql)) {

@@ -40,6 +40,13 @@ my $w = $t->wire('app', user => 'other');
 is(outcome($w->query($read)), 1, 'both roles run one statement');
 eventually_ok(sub { on_replica($plain) }, 'which the other role still reads from the replica');
 
+# tanist's own queries follow such a transaction on its replica.
+$t->restart;
+$w = $t->wire('app', user => 'other');
+eventually_ok(sub { $w->value($_) for 'ROLLBACK', 'BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY'; on_replica($w) }, 'a lower level runs on the replica');
+$w->value($_) for 'RESET DateStyle', 'COMMIT';
+is($w->query('UPDATE t SET a = 1')->{error}, undef, 'the session can write after its settings were read there');
+
 $c->stop('pg1');
 $w = $t->wire('app', user => 'other', parameters => { DateStyle => 'German' }, fail_ok => 1);
 is($w->{error}, undef, 'without a primary, the replica verifies start-up parameters') or diag explain $w->{error};
