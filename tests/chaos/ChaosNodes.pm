@@ -1,5 +1,6 @@
 # A primary and its replicas, each in a network namespace of its own. Nothing here ever repairs a node. By default each has a small
 # filesystem for its WAL, and an init system starts again what ended. With `bare` there is neither: only tanist starts a server.
+# The servers are lived in (LivedIn.pm).
 #
 #   ChaosNodes::own_world();                      # before anything else: namespaces for this program
 #   my $c = ChaosNodes->new(nodes => 3);
@@ -16,6 +17,7 @@ use strict;
 use warnings;
 use TestEnv qw(poll_until true_within);
 use IPC::Run ();
+use LivedIn;
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
 use Time::HiRes qw(time sleep);
@@ -46,6 +48,7 @@ sub new
     my ($class, %o) = @_;
     my $self = bless { dir => PostgreSQL::Test::Utils::tempdir_short(), nodes => {}, order => [], n => $o{nodes} // 3, bare => $o{bare} }, $class;
     $ENV{PGUSER} = 'postgres';
+    $self->{lived} = LivedIn->new(seed => LivedIn::seed_of_run());
     system('rm', '-rf', glob "$ENV{TESTDIR}/pg*");
     $self->_bridge if $has_net;
     $self->_node($_) for 1 .. $self->{n};
@@ -158,9 +161,11 @@ sub _first
     my ($self, $conf) = @_;
     my $n = $self->node('pg1');
     my @wal = $n->{small} ? ('-X', "$n->{small}/wal") : ();
-    _run(qw(initdb -U postgres -A trust -E UTF8 --locale=C -N --wal-segsize=1), '-D', $n->data_dir, @wal);
+    my $lived = $self->{lived};
+    _run(qw(initdb -U postgres -A trust -N --wal-segsize=1), $lived->initdb_options, '-D', $n->data_dir, @wal);
+    $lived->make_past($n->data_dir);
     $conf .= "wal_keep_size = 32MB\nmax_slot_wal_keep_size = 96MB\n" unless $self->{bare};
-    $self->{conf} = <<"END" . $conf;
+    $self->{conf} = $lived->conf . <<"END" . $conf;
 max_connections = 100
 shared_buffers = 32MB
 max_wal_senders = 10
@@ -178,14 +183,13 @@ log_line_prefix = '%m [%p] %q%a '
 END
     $self->_own_conf($n);
     open my $hba, '>', $n->data_dir . '/pg_hba.conf' or die;
-    print $hba "local all all trust\nlocal replication all trust\n",
-        map { "host all all $_ scram-sha-256\nhost replication all $_ scram-sha-256\n" } '127.0.0.1/32', '10.77.0.0/24';
+    print $hba $lived->hba('127.0.0.1/32', '10.77.0.0/24');
     close $hba;
     $self->start_node($n);
     poll_until(sub { defined $self->sql('pg1', 'SELECT 1') }) or die "pg1 does not start\n";
     $self->must('pg1', "CREATE ROLE $_->[0] LOGIN $_->[1] PASSWORD '$_->[0]-secret'")
         for [ 'tanist', 'SUPERUSER' ], [ 'app', '' ], [ 'replicator', 'REPLICATION' ];
-    $self->must('pg1', 'CREATE DATABASE app OWNER app');
+    $self->must('pg1', $_) for 'CREATE DATABASE app OWNER app', $lived->sql;
 }
 
 sub _own_conf

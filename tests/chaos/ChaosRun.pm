@@ -264,7 +264,7 @@ sub finish
     }
     my $n = $j->{count};
     is($n->{lost}, 0, 'no acknowledged write is lost') if $self->{quorum};
-    note(sprintf 'seed %d, %s mode, %d nodes, %d tanists, %d clients, %d faults, %.0f s', @$o{qw(seed mode)}, scalar($self->{cluster}->names),
+    note(sprintf 'seed %d, LIVED_IN=%d, %s mode, %d nodes, %d tanists, %d clients, %d faults, %.0f s', $o->{seed}, $self->{cluster}{lived}->seed, $o->{mode}, scalar($self->{cluster}->names),
         scalar @{ $self->{t} }, $o->{clients}, scalar(map { @$_ } values %{ $self->{by_kind} }), time - $self->{begun});
     note(sprintf '%-22s %d', $_, $n->{$_}) for sort keys %$n;
     note(sprintf '%-22s %d', "SQLSTATE $_", $j->{states}{$_}) for sort keys %{ $j->{states} // {} };

@@ -11,6 +11,8 @@
 #
 # The primary of the cluster `main` is a copy of a template; a cluster of another name has its own initdb, and so its own system
 # identifier. Replicas are made as users make them, by `pg_basebackup -R` over TCP.
+#
+# In the group versions, the servers may be lived in (LivedIn.pm). Only the cluster `main` then has earlier timelines.
 package TanistCluster;
 
 use strict;
@@ -22,6 +24,7 @@ use Fcntl qw(F_GETLEASE F_SETLEASE F_WRLCK LOCK_EX);
 use File::Path qw(remove_tree);
 use IPC::Run ();
 use IPC::SysV qw(IPC_RMID);
+use LivedIn;
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
 use Relay;
@@ -33,7 +36,8 @@ my %frozen;    # postmaster pid -> all pids
 # The shared memory of killed servers, by the process that killed them: ids of System V segments, and files.
 my (%left_segments, %left_files);
 
-# Options: name, replicas (2), slots (1: replicas use a slot each), conf (lines for every node), log_statement (none).
+# Options: name, replicas (2), slots (1: replicas use a slot each), conf (lines for every node), log_statement (none),
+# fresh (the traits of a lived-in server that the test cannot have), seed (of such a server, instead of the usual one).
 sub new
 {
     my ($class, %o) = @_;
@@ -45,11 +49,17 @@ sub new
     }, $class;
     $ENV{PGUSER} = 'postgres';
 
+    my %fresh = map { $_ => 1 } @{ $o{fresh} // [] }, $self->{name} eq 'main' ? () : 'timelines';
+    my $lived = $self->{lived} = LivedIn->new(seed => $o{seed} // LivedIn::seed_of_test(), fresh => [ keys %fresh ]);
     my $p = $self->_new_node(1);
-    $self->{name} eq 'main' ? system_or_bail('cp', '-a', _template(), $p->data_dir) : _initdb($p->data_dir);
-    $p->append_conf('postgresql.conf', _address($p) . _conf(%o));
-    _write_hba($p);
+    $self->{name} eq 'main' ? system_or_bail('cp', '-a', _template($lived), $p->data_dir) : _initdb($p->data_dir, $lived);
+    $p->append_conf('postgresql.conf', _address($p) . $lived->conf . _conf(%o));
+    _write_hba($p, $lived);
     $p->start;
+    # In other databases, the tests use the role tanist as a client.
+    $self->sql($p, $_) for $lived->sql('postgres');
+    # The tests expect reads on replicas, and no serialization failures.
+    $self->sql($p, q(ALTER DATABASE app SET default_transaction_isolation = 'read committed')) if $lived->has('default_transaction_isolation');
     $self->add_replica for 1 .. $o{replicas} // 2;
     $self->wait_streaming;
     return $self;
@@ -58,26 +68,29 @@ sub new
 # A stopped primary with the roles and the database app.
 sub _initdb
 {
-    my ($dir) = @_;
-    system_or_bail('initdb', '-D', $dir, qw(-A trust -N -U postgres -E UTF8 --locale=C));
+    my ($dir, $lived) = @_;
+    system_or_bail('initdb', '-D', $dir, qw(-A trust -N -U postgres), $lived->initdb_options);
     my %options = (tanist => 'SUPERUSER', app => '', other => '', replicator => 'REPLICATION');
     my $sql = join '', map { "CREATE ROLE $_ LOGIN $options{$_} PASSWORD '$_-secret'\n" } qw(tanist app other replicator);
     $sql .= "CREATE DATABASE app OWNER app\n";
     my @single = ('postgres', '--single', '-F', '-D', $dir, qw(-c exit_on_error=on -c password_encryption=scram-sha-256 postgres));
     my $out;
     IPC::Run::run(\@single, '<', \$sql, '>&', \$out) or die "postgres --single: $out\n";
+    $lived->make_past($dir);
 }
 
-# The result of _initdb, made once for each build of the server and version of this file. Templates unused for a day are removed.
+# The result of _initdb, made once for each build of the server, past, locale and version of these files. Templates unused for a day are removed.
 sub _template
 {
+    my ($lived) = @_;
     my $server = "$TestEnv::server_bindir/postgres";
-    my $dir = "$shared/template-" . md5_hex($server, (stat $server)[ 7, 9 ], slurp_file(__FILE__));
+    my @kind = ($lived->initdb_options, $lived->has('timelines') // '');
+    my $dir = "$shared/template-" . md5_hex($server, (stat $server)[ 7, 9 ], @kind, map { slurp_file($_) } __FILE__, $INC{'LivedIn.pm'});
     open my $lock, '>', "$shared/templates.lock" or die "$shared/templates.lock: $!\n";
     flock $lock, LOCK_EX or die "flock: $!\n";
     if (!-d $dir) {
         remove_tree("$dir.new", grep { -M > 1 } glob "$shared/template-*");
-        _initdb("$dir.new");
+        _initdb("$dir.new", $lived);
         rename "$dir.new", $dir or die "$dir: $!\n";
     }
     utime undef, undef, $dir;
@@ -122,11 +135,10 @@ END
 
 sub _write_hba
 {
-    my ($node) = @_;
+    my ($node, $lived) = @_;
     my $file = $node->data_dir . '/pg_hba.conf';
     open my $out, '>', $file or die "$file: $!\n";
-    print $out "local all all trust\nlocal replication all trust\n",
-        "host all all 127.0.0.1/32 scram-sha-256\nhost replication all 127.0.0.1/32 scram-sha-256\n";
+    print $out +($lived // LivedIn->new(seed => 0))->hba('127.0.0.1/32');
     close $out;
 }
 
@@ -176,6 +188,8 @@ sub replication_conninfo
 sub node { my ($self, $name) = @_; return ref $name ? $name : $self->{nodes}{$name} // die "no node $name\n" }
 # The major version of the servers.
 sub version { my ($self) = @_; return $self->node('pg1')->pg_version->major }
+# The timeline on which the cluster began.
+sub first_timeline { my ($self) = @_; return $self->{lived}->timeline }
 sub names { return @{ $_[0]{order} } }
 sub nodes { my ($self) = @_; return map { $self->{nodes}{$_} } @{ $self->{order} } }
 

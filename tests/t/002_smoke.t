@@ -92,7 +92,7 @@ ok($t->wait_for_event('switchover.done', $mark, node => 'pg2'), 'it is reported'
 is($w->query("INSERT INTO t VALUES (3, 'three')")->{tags}[0], 'INSERT 0 1', 'the same client writes');
 
 # An unplanned one, once pg3 is seen on the new timeline: before that it is not shown to be an heir.
-eventually_ok(sub { grep { $_->{node} eq 'pg3' && $_->{timeline} == 2 } $t->console('SHOW NODES') },
+eventually_ok(sub { grep { $_->{node} eq 'pg3' && $_->{timeline} == $c->first_timeline + 1 } $t->console('SHOW NODES') },
     'the other replica follows the new primary');
 my $status;
 eventually_ok(sub { ($status) = $t->console('SHOW CLUSTERS'); $status->{failover_possible} eq 't' }, 'and can take over from it');

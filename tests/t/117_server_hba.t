@@ -12,7 +12,8 @@ use TestEnv qw(eventually_ok);
 use PostgreSQL::Test::Cluster;
 use Test::More;
 
-my $c = TanistCluster->new(replicas => 1, conf => "listen_addresses = '127.0.0.1, 127.0.0.2'");
+# A role has a name in UTF-8.
+my $c = TanistCluster->new(replicas => 1, fresh => ['encoding'], conf => "listen_addresses = '127.0.0.1, 127.0.0.2'");
 $c->sql('pg1', <<'SQL');
 CREATE ROLE watcher LOGIN PASSWORD 'watcher-secret' IN ROLE pg_monitor;
 GRANT SELECT ON pg_authid TO watcher;

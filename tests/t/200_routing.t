@@ -263,7 +263,7 @@ is($ex{hint}{value}, 'node=pg2', 'hint');
 is($ex{route}{value}, 'pg1', 'route');
 like($ex{'node pg2'}{explanation}, qr/behind/, 'with the lag of each node');
 is($ex{floor}{value}, '0', 'and the floor: none');
-%ex = map { $_->{item} => $_ } $t->console(q(EXPLAIN ROUTE (DATABASE app, FLOOR '1/FF/0') SELECT here()));
+%ex = map { $_->{item} => $_ } $t->console(sprintf q(EXPLAIN ROUTE (DATABASE app, FLOOR '%d/FF/0') SELECT here()), $c->first_timeline);
 is($ex{'node pg2'}{value}, 'floor', 'a floor that no replica has reached');
 is($ex{route}{value}, 'pg1', 'leaves the primary');
 $w = $t->wire;

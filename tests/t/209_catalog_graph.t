@@ -11,7 +11,8 @@ use PostgreSQL::Test::Utils qw(slurp_file);
 use Test::More;
 
 # The WAL writer is slow, so that a commit that does not wait for it stays unflushed.
-my $c = TanistCluster->new(replicas => 1, conf => 'wal_writer_delay = 10s');
+# A new database must read on the replica.
+my $c = TanistCluster->new(replicas => 1, fresh => ['default_transaction_isolation'], conf => 'wal_writer_delay = 10s');
 
 # A way is a schema and a statement that evaluates the integer expression `?`. `#` is its prefix.
 my $function = 'CREATE FUNCTION #f(int = 0, int = 0) RETURNS int STABLE LANGUAGE plpgsql AS $$BEGIN RETURN ?; END$$';

@@ -9,7 +9,8 @@ use Tanist;
 use Wire;
 use Test::More;
 
-my $c = TanistCluster->new(replicas => 0);
+# The data is in UTF-8.
+my $c = TanistCluster->new(replicas => 0, fresh => ['encoding']);
 $c->sql('pg1', 'CREATE TABLE t (a int, b text); GRANT ALL ON t TO app', 'app');
 my $t = Tanist->new(cluster => $c, settings => { $c->relayed });
 $t->start;

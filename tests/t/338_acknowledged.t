@@ -68,7 +68,8 @@ my @opaque = (
         [ 'CREATE TRIGGER t AFTER INSERT ON # FOR EACH ROW EXECUTE FUNCTION #_f()', \&settle_and_pause, 'INSERT INTO # VALUES (1)' ], "${count}_log" ],
 );
 
-my $c = TanistCluster->new(replicas => 1, conf => 'max_prepared_transactions = 2');
+# The role tanist also writes as a client.
+my $c = TanistCluster->new(replicas => 1, fresh => ['monitor.default_transaction_read_only'], conf => 'max_prepared_transactions = 2');
 push @precise,
     [ merged => '', 'MERGE INTO # USING (SELECT 1 AS j) s ON i = j WHEN NOT MATCHED THEN INSERT VALUES (j)', $count ],
     [ atomic => 'CREATE FUNCTION #_f() RETURNS void LANGUAGE sql BEGIN ATOMIC INSERT INTO # VALUES (1); END', 'SELECT #_f()', $count ]

@@ -11,7 +11,8 @@ use Routes qw(state_queries);
 use TestEnv qw(eventually_ok poll_until);
 use Test::More;
 
-my $c = TanistCluster->new(replicas => 1);
+# The test loads auto_explain itself.
+my $c = TanistCluster->new(replicas => 1, fresh => ['shared_preload_libraries']);
 $c->sql('pg1', <<'SQL', 'app');
 CREATE TABLE t AS SELECT 1 id;
 CREATE ROLE strict LOGIN PASSWORD 'strict-secret';

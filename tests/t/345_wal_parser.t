@@ -11,7 +11,8 @@ use List::Util qw(first uniq);
 use Test::More;
 use Wire;
 
-my $c = TanistCluster->new(replicas => 0, conf => 'max_prepared_transactions = 2');
+# build/wal reads the files of timeline 1.
+my $c = TanistCluster->new(replicas => 0, fresh => ['timelines'], conf => 'max_prepared_transactions = 2');
 my $node = $c->node('pg1');
 my $folder = $node->data_dir . '/pg_wal';
 

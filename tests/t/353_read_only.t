@@ -12,7 +12,8 @@ use Test::More;
 
 local $ENV{TANIST_CHECK_LABELS} = 1;
 my $IDLE = 'idle_in_transaction_session_timeout';
-my $c    = TanistCluster->new(replicas => 1);
+# The test compares times as text.
+my $c    = TanistCluster->new(replicas => 1, fresh => ['DateStyle']);
 $c->sql('pg1', <<'SQL', 'app');
 CREATE TABLE t (a int);
 CREATE TABLE ten AS SELECT generate_series(1, 10) AS a;

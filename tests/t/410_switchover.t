@@ -10,7 +10,8 @@ use TestEnv qw(eventually_ok poll_until);
 use Wire;
 use Test::More;
 
-my $c = TanistCluster->new(replicas => 2, conf => 'wal_log_hints = on');
+# pg_rewind needs full_page_writes.
+my $c = TanistCluster->new(replicas => 2, fresh => ['full_page_writes'], conf => 'wal_log_hints = on');
 Load->prepare($c);
 my $t = Tanist->new(cluster => $c);
 $t->start;

@@ -14,7 +14,8 @@ use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
 use Test::More;
 
-my $c = TanistCluster->new(replicas => 2, conf => "wal_level = logical\nwal_keep_size = 0\nmin_wal_size = 32MB\nmax_replication_slots = 12");
+# pg_rewind needs full_page_writes.
+my $c = TanistCluster->new(replicas => 2, fresh => ['full_page_writes'], conf => "wal_level = logical\nwal_keep_size = 0\nmin_wal_size = 32MB\nmax_replication_slots = 12");
 my $port = PostgreSQL::Test::Cluster::get_free_port();
 my $t = Tanist->new(cluster => $c, settings => { failover => { demote => 'sql', min_interval => 0 }, http => { port => $port } });
 my $archive = PostgreSQL::Test::Utils::tempdir();

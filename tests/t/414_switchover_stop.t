@@ -12,7 +12,8 @@ use TestEnv qw(poll_until);
 use IPC::Run ();
 use Test::More;
 
-my $c = TanistCluster->new(replicas => 2, conf => "wal_keep_size = 0\nwal_level = logical");
+# pg_rewind needs full_page_writes.
+my $c = TanistCluster->new(replicas => 2, fresh => ['full_page_writes'], conf => "wal_keep_size = 0\nwal_level = logical");
 Load->prepare($c);
 my $nodes = NodeRepair->new($c);
 my $t = Tanist->new(cluster => $c, settings => { failover => { node_command => $nodes->command, mode => 'manual', min_interval => 0 } });

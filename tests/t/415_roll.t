@@ -13,7 +13,8 @@ use List::Util qw(max);
 use PostgreSQL::Test::Utils;
 use Test::More;
 
-my $c = TanistCluster->new(replicas => 2, conf => "wal_keep_size = 0\nwal_retrieve_retry_interval = 5s");
+# pg_rewind needs full_page_writes.
+my $c = TanistCluster->new(replicas => 2, fresh => ['full_page_writes'], conf => "wal_keep_size = 0\nwal_retrieve_retry_interval = 5s");
 my $nodes = NodeRepair->new($c);
 my $t = Tanist->new(cluster => $c, settings => { failover => { synchronous => $ENV{ROLLS_QUORUM} ? 'quorum' : 'off' } });
 $t->start;

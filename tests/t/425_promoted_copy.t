@@ -20,7 +20,8 @@ sub rows { my ($t) = @_; return $t->safe_psql('app', 'WITH w AS (INSERT INTO oth
 sub new_cluster
 {
     my (%o) = @_;
-    my $c = TanistCluster->new(%o);
+    # pg_rewind needs full_page_writes, and the test makes its own past.
+    my $c = TanistCluster->new(fresh => [qw(full_page_writes timelines)], %o);
     $c->sql('pg1', 'CREATE TABLE ledger (i int); CREATE TABLE other (i int); GRANT ALL ON ledger, other TO app', 'app');
     $c->wait_catchup;
     return $c;

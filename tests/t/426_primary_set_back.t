@@ -12,7 +12,8 @@ use Tanist;
 use TestEnv qw(eventually_ok poll_until);
 use Test::More;
 
-my $c = TanistCluster->new(replicas => 2);
+# pg_rewind needs full_page_writes.
+my $c = TanistCluster->new(replicas => 2, fresh => ['full_page_writes']);
 $c->sql('pg1', 'CREATE TABLE ledger (i int); CREATE TABLE other (i int); GRANT ALL ON ledger, other TO app', 'app');
 my $r = NodeRepair->new($c);
 my $t = Tanist->new(cluster => $c,
@@ -68,7 +69,8 @@ cli_ok(qw(maintenance on));
 $mark = $t->log_offset;
 $snapshot->restore;
 eventually_ok(sub { cluster()->{verdict} eq 'conflict' }, 'maintenance does not excuse a snapshot while the replicas have more');
-like(cluster()->{advice}, qr/$primary has gone back to \S+ of timeline 2; .* has timeline 2 up to .*tanist failover.*tanist adopt $primary/,
+my $second = $c->first_timeline + 1;
+like(cluster()->{advice}, qr/$primary has gone back to \S+ of timeline $second; .* has timeline $second up to .*tanist failover.*tanist adopt $primary/,
     'status shows both histories, and the commands that choose');
 isnt(($t->cli('status'))[0], 0, 'and does not end with 0');
 ok(cluster()->{failover_possible}, 'a failover is possible');

@@ -10,7 +10,8 @@ use TestEnv qw(eventually_ok);
 use PostgreSQL::Test::Utils qw(slurp_file);
 use Test::More;
 
-my $c = TanistCluster->new(replicas => 2, slots => 0);
+# pg_rewind needs full_page_writes.
+my $c = TanistCluster->new(replicas => 2, fresh => ['full_page_writes'], slots => 0);
 $c->sql('pg1', 'CREATE TABLE t (i int); ALTER TABLE t OWNER TO app', 'app');
 
 sub restart_with

@@ -11,7 +11,8 @@ use TestEnv qw(eventually_ok);
 use PostgreSQL::Test::Utils;
 use Test::More;
 
-my $c = TanistCluster->new(replicas => 2, conf => 'wal_log_hints = on');
+# pg_rewind needs full_page_writes.
+my $c = TanistCluster->new(replicas => 2, fresh => ['full_page_writes'], conf => 'wal_log_hints = on');
 Load->prepare($c);
 my $t = Tanist->new(cluster => $c, settings => { failover => { mode => 'automatic', synchronous => 'quorum', min_interval => 0 } });
 my $dir = $t->dir;

@@ -13,7 +13,8 @@ use Test::More;
 # As the command of PostgreSQL's manual does, this one refuses a file that the archive has.
 my $dir = abs_path(PostgreSQL::Test::Utils::tempdir());
 mkdir "$dir/archive";
-my $c = TanistCluster->new(replicas => 1, slots => 0,
+# pg_rewind needs full_page_writes.
+my $c = TanistCluster->new(replicas => 1, fresh => ['full_page_writes'], slots => 0,
     conf => "archive_mode = on\narchive_command = 'test ! -e $dir/away && test ! -e $dir/archive/%f && cp %p $dir/archive/%f'");
 my %data = map { $_ => abs_path($c->node($_)->data_dir) } $c->names;
 append_to_file("$dir/node.conf", "BINDIR='$TestEnv::server_bindir'\n" . join '', map { "DATADIR_$_='$data{$_}'\n" } keys %data);
