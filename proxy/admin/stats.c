@@ -472,8 +472,7 @@ static void stats_rows_routes(struct worker *w, struct table *t)
         {"learned", "statements that a replica refused; they go to the primary for a while",
          w->stats.learned},
         {"local fallback",
-         "reads that may have missed commits through other tanists, because the primary was out of "
-         "reach",
+         "reads that the replicas' positions admitted, because the primary was out of reach",
          w->stats.local_fallbacks},
         {"position query", "queries for a node's WAL position that were sent for reads",
          w->stats.position_queries},

@@ -124,10 +124,8 @@ struct worker_routing {
     /* The state of client/route/fresh_reads.h for each cluster. */
     struct worker_fresh {
         struct replay_delay delays[TOPO_NODES_MAX];
-        /* No read falls back before switches_until, and none is reported before reports_at. */
-        usec_t switches_until, reports_at;
-        /* The index + 1 of the epoch's primary, or 0. */
-        int primary;
+        /* No read without the primary is reported before this moment. */
+        usec_t reports_at;
     } fresh[REPL_CLUSTERS_MAX];
 };
 

@@ -12,7 +12,7 @@ usec_t peers_committed_by(const struct proxy *p, int cluster, usec_t arrived)
     if (!peers_alone(p, cluster, arrived))
         return arrived;
     const usec_t since = atomic_load(&p->metadata->peers[cluster].alone_since);
-    return since < arrived ? since : arrived;
+    return since && since < arrived ? since : arrived;
 }
 
 int peers_count(const struct proxy *p, int cluster)

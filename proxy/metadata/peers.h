@@ -24,7 +24,7 @@ struct peers {
  * it has no primary to ask. */
 bool peers_alone(const struct proxy *p, int cluster, usec_t now);
 /* Returns a moment by which the peers had made every commit that they acknowledged before
- * `arrived`. It is `arrived` unless this process is alone, and 0 before it has had a primary. */
+ * `arrived`. It is `arrived` unless this process is alone, which only a primary can have shown. */
 usec_t peers_committed_by(const struct proxy *p, int cluster, usec_t arrived);
 /* Returns how many peers the primary showed last. */
 int peers_count(const struct proxy *p, int cluster);

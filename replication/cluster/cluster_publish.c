@@ -153,7 +153,7 @@ static bool same_numbers(const struct topology *a, const struct topology *b)
             x->replay_lsn != y->replay_lsn || x->replay_at != y->replay_at ||
             x->incarnation != y->incarnation || x->timeline != y->timeline ||
             x->unreadable != y->unreadable || x->connections_max != y->connections_max ||
-            x->well != y->well)
+            x->well != y->well || x->covers_at != y->covers_at)
             return false;
     }
     return true;
@@ -220,6 +220,7 @@ void cluster_publish(struct cluster *c, int writer, bool holding, uint64_t epoch
     const bool moved = decide_topology(&c->view, &c->memory, &c->topo, &what, t);
     const struct term_known known = {.fork = &c->fork, .view = &c->view, .now = what.now};
     term_follow(&c->topo, &known, t);
+    received_follow(&c->publishing.received, &c->view, &c->memory, t);
     if (!moved && same_numbers(t, &c->topo))
         return;
     BUG_ON(topology_check(t, &e) != 0);

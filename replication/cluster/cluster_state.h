@@ -20,6 +20,7 @@
 #include "replication/core/failover/failover.h"
 #include "replication/core/decide/planned.h"
 #include "replication/core/decide/prepare.h"
+#include "replication/core/decide/received.h"
 #include "replication/core/decide/rejoin.h"
 #include "replication/core/observe/term.h"
 #include "replication/monitor/node.h"
@@ -209,6 +210,7 @@ struct cluster_journal {
 /* The way of the next snapshot to the workers (cluster_publish.c). */
 struct cluster_publishing {
     struct topology scratch;
+    struct received received;
     bool primary_moved;      /* see hold_if_moved() */
     usec_t no_primary_since; /* of no meaning while there is one */
 };

@@ -84,6 +84,8 @@ struct topo_node {
         fresh_at; /* a replica: it has everything that was flushed on the writer before; 0: not known */
     /* The same for all that was inserted there, flushed or not. */
     usec_t complete_at;
+    /* It has all that a failover can keep of the commits before then (received.h); 0: not known. */
+    usec_t covers_at;
     int64_t incarnation; /* another one after each restart of the server; 0: not known */
     uint32_t timeline;
     uint32_t connections_max; /* that ordinary roles may have there; 0: not known */

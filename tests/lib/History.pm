@@ -14,7 +14,7 @@ use Tanist;
 use TestEnv qw($binary $build poll_until);
 use WalStream qw(streams);
 use IPC::Run ();
-use List::Util qw(any sum0);
+use List::Util qw(sum0);
 use PostgreSQL::Test::Utils qw(append_to_file slurp_file);
 use Test::More;
 
@@ -36,13 +36,11 @@ SQL
     return;
 }
 
-# Returns a daemon that lists its fallbacks. Reads may use replicas of any lag, so that only the consistency level protects them.
+# Returns a daemon whose reads may use replicas of any lag, so that only the consistency level protects them.
 sub new_tanist
 {
     my ($c, %settings) = @_;
     my $t = Tanist->new(cluster => $c, program => "$binary-test", settings => \%settings);
-    $t->{env}{TANIST_FALLBACKS} = $t->dir . '/fallbacks';
-    append_to_file($t->{env}{TANIST_FALLBACKS}, '');
     return $t->set(tanist => log_level => 'info')->set(routing => max_lag => 0, max_lag_bytes => 0);
 }
 
@@ -154,27 +152,22 @@ sub result
     return \%r;
 }
 
-# The default level may miss another writer's commit in two cases: a tanist is alone, or the primary is out of reach. For the second,
-# the reader's tanist must have recorded a fallback of this very client while this very read ran.
+# The default level may miss another writer's commit only if a tanist is alone, and the commit has bypassed it.
 sub _is_excused
 {
-    my ($self, $read, %o) = @_;
+    my ($self, $read) = @_;
     my ($reader, $writer) = @$read{qw(reader writer)};
-    return 0 if $reader->{global} || $reader->{via} == $writer->{via};
-    return 1 if @{ $self->{tanists} } == 1;
-    $reader->{fallbacks} //= [ slurp_file($reader->{via}{env}{TANIST_FALLBACKS}) =~ /^$reader->{name} (\d+)$/mg ];
-    return $o{primary_lost} && any { $_ >= $o{primary_lost} && $_ >= $read->{from} && $_ <= $read->{to} } @{ $reader->{fallbacks} };
+    return @{ $self->{tanists} } == 1 && !$reader->{global} && $reader->{via} != $writer->{via};
 }
 
-# Lets the clients finish, and judges their history in one subtest. Option primary_lost: the microsecond of CLOCK_MONOTONIC from which
-# on a fallback is allowed. Option former_primary: a node whose reads do not count as those of a replica.
+# Lets the clients finish, and judges their history in one subtest. Option former_primary: a node whose reads do not count as those of a replica.
 sub check
 {
     my ($self, $name, %o) = @_;
     $self->wait_writes;
     $self->{run}->signal('USR1');
     my $r = $self->result;
-    my @stale = grep { !$self->_is_excused($_, %o) } @{ $r->{stale_reads} };
+    my @stale = grep { !$self->_is_excused($_) } @{ $r->{stale_reads} };
     my $on_primaries = sum0(map { $r->{ 'reads_on_' . $self->{cluster}->node($_)->port } // 0 } $self->{primary}, $o{former_primary} // ());
     note(sprintf '%s: %d reads, at least %d %% on replicas, %d excused', $name, $r->{reads}, 100 - 100 * $on_primaries / $r->{reads}, $r->{stale} - @stale);
     return if subtest $name => sub {

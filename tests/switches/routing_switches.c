@@ -1,43 +1,21 @@
 /* Switches of tanist-test that the linker's --wrap puts in front of the product's functions:
  *
- *     TANIST_FALLBACKS=FILE       gets a line for each read that falls back to the local promise,
- *                                 with its application_name and microsecond of CLOCK_MONOTONIC
  *     TANIST_CURRENT_CATALOG      EXPLAIN ROUTE calls a catalog "not loaded" while a newer one is due
  *     TANIST_ENDLESS_REBALANCE    makes the wait for a rebalance last an hour instead of 5 ms */
-#include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 
 #include "proxy/client/route/choose_node.h"
-#include "proxy/client/route/fresh_reads.h"
 #include "proxy/client/state/client.h"
 #include "proxy/metadata/catalogs_private.h"
 #include "proxy/metadata/last_commits.h"
 #include "proxy/pool/pool.h"
-#include "replication/base/bug.h"
 
 #define WRAP(name) __typeof__(name) __real_##name, __wrap_##name
 
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker chooses these names */
-WRAP(fresh_reads_fall_back);
 WRAP(client_wait);
 WRAP(client_route_waits);
 WRAP(catalogs_peek);
-
-void __wrap_fresh_reads_fall_back(struct client *c)
-{
-    __real_fresh_reads_fall_back(c);
-    const char *path = getenv("TANIST_FALLBACKS");
-    const char *name = params_get(params_said(c->session.reported), "application_name");
-    if (!path || !name)
-        return;
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    FILE *out = fopen(path, "ae");
-    BUG_ON(!out);
-    fprintf(out, "%s %lld%06ld\n", name, (long long)now.tv_sec, now.tv_nsec / 1000);
-    BUG_ON(fclose(out) != 0);
-}
 
 static bool is_endless(enum wait_reason reason)
 {

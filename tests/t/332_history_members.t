@@ -11,7 +11,6 @@ use EtcdCluster;
 use TestEnv qw(poll_until);
 use List::Util qw(all first);
 use Test::More;
-use Time::HiRes qw(CLOCK_MONOTONIC clock_gettime);
 
 plan skip_all => EtcdCluster::missing() if EtcdCluster::missing();
 
@@ -61,10 +60,9 @@ $h->wait_writes;
 wait_all_show(quorum => qr/$_/) for qw(pg3 pg4);
 wait_all_show(failover_safe => qr/t/);
 leader()->wait_candidates('pg3');
-my $killed = 1e6 * clock_gettime(CLOCK_MONOTONIC);
 $c->kill9('pg2');
 wait_all_show(writer => qr/pg3/);
-$h->check('a failover', former_primary => 'pg2', primary_lost => $killed);
+$h->check('a failover', former_primary => 'pg2');
 
 $_->stop for @t;
 done_testing;

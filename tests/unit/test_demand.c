@@ -34,8 +34,8 @@ static void test_needs_primary(void **state)
 static void test_what_a_replica_lacks(void **state)
 {
     (void)state;
-    static const struct topology t = {.n_nodes = 2,
-                                      .nodes[1] = {.replay_lsn = 50, .fresh_at = 900}};
+    static const struct topology t = {
+        .n_nodes = 2, .nodes[1] = {.replay_lsn = 50, .fresh_at = 900, .covers_at = 800}};
     static const struct {
         struct demand_in in;
         struct freshness session;
@@ -50,6 +50,10 @@ static void test_what_a_replica_lacks(void **state)
         {.in.hinted_max_lag = 99, .lacks = RR_BOUND},
         {.in = {.max_lag = 99, .hinted_max_lag = 100}, .lacks = RR_BOUND},
         {.in = {.max_lag = 100, .hinted_max_lag = 99}, .lacks = RR_BOUND},
+        {.in.cutoffs = {.peers_at = 899, .peers_proof = PEERS_BY_ANY}},
+        {.in.cutoffs = {.peers_at = 900, .peers_proof = PEERS_BY_ANY}, .lacks = RR_RECENT},
+        {.in.cutoffs = {.peers_at = 799, .peers_proof = PEERS_BY_REPLICAS}},
+        {.in.cutoffs = {.peers_at = 800, .peers_proof = PEERS_BY_REPLICAS}, .lacks = RR_RECENT},
         {.in.cutoffs.tables = {899, 0}},
         {.in.cutoffs.tables = {899, 899}, .lacks = RR_RECENT},
         {.in.cutoffs.tables = {900, 0}, .session.dirty = true, .lacks = RR_RECENT},

@@ -301,8 +301,9 @@ bool client_route_waits(struct client *c, usec_t now)
 static bool record_replica(struct client *c, const struct demand *d, const struct topology *t,
                            int node)
 {
-    if (UNLIKELY(c->reads.cutoffs.peers_at != d->cutoffs.peers_at) &&
-        t->nodes[node].fresh_at <= c->reads.cutoffs.peers_at)
+    if (UNLIKELY(d->cutoffs.peers_proof == PEERS_BY_REPLICAS) ||
+        (UNLIKELY(d->cutoffs.peers_proof == PEERS_BY_ANY) &&
+         t->nodes[node].fresh_at <= d->cutoffs.peers_at))
         fresh_reads_fall_back(c);
     return d->follows_session && freshness_has(d->session, t, node);
 }

@@ -157,9 +157,16 @@ struct read_cutoffs fresh_reads_cutoffs(const struct client *c, const struct eli
     if (obstacle != RR_NONE || ((in->full | in->avoid) & route_bit(in->topo->writer)) ||
         client_route_mode(c) == ROUTE_REPLICA)
         k.streamed = 0;
-    if (is_out_of_reach(obstacle) &&
-        in->now >= c->w->routing.fresh[c->group->cluster].switches_until)
-        k.peers_at = 0;
+    if (LIKELY(!is_out_of_reach(obstacle)))
+        return k;
+    /* The manager's samples, which bound a session's past, go on without the write lease. */
+    if (in->barred && client_route_level(c) == CONSISTENCY_GLOBAL)
+        k.peers_at = c->session.floor.dirty_since;
+    if (k.peers_at)
+        k.peers_proof =
+            k.peers_at < publish_write_lease_until(c->w->proxy->publish, c->group->cluster)
+                ? PEERS_BY_ANY
+                : PEERS_BY_REPLICAS;
     return k;
 }
 
@@ -371,8 +378,8 @@ void fresh_reads_fall_back(struct client *c)
     s->reports_at = now + FALLBACK_REPORT_GAP;
     LOG_AT(LOG_WARNING, "consistency.fallback",
            LOG_KV({"cluster", worker_topo(c->w, c->group->cluster)->cluster}),
-           "the primary is out of reach: reads on replicas may miss the last commits through "
-           "other tanists; set consistency = global to have them wait instead");
+           "the primary is out of reach: reads see the commits of other tanists that the replicas "
+           "have received");
 }
 
 void fresh_reads_saw(struct client *c)
@@ -388,19 +395,10 @@ void fresh_reads_saw(struct client *c)
         slotset_add(&seen->slots, SLOT_ANY_WRITE);
 }
 
-/* A primary that is withdrawn while it answers is being switched over. Reads then wait for the new
- * one rather than fall back, but not for so long that they would fail. */
 void fresh_reads_new_epoch(struct worker *w, int cluster)
 {
     const struct topology *t = worker_topo(w, cluster);
     struct worker_fresh *s = &w->routing.fresh[cluster];
     BUG_ON(!t);
-    const int was = s->primary - 1;
     memset(s->delays, 0, (size_t)t->n_nodes * sizeof(s->delays[0]));
-    if (t->writer == TOPO_NO_WRITER && was >= 0 && was < t->n_nodes)
-        s->switches_until =
-            t->nodes[was].well ? worker_now() + w->conf->repl.failover.client_hold / 2 : 0;
-    else if (t->writer != TOPO_NO_WRITER && t->nodes[t->writer].unreadable == READ_DOWN)
-        s->switches_until = 0;
-    s->primary = t->writer + 1;
 }

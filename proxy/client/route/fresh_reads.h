@@ -18,7 +18,7 @@ bool fresh_reads_cover_batch(const struct client *c);
 /* Adds to *in what is known of the WAL, and bounds the session's last use of the primary by it.
  * in->topo must not be NULL. is_read says that fresh_reads_begin was called for the batch. */
 void fresh_reads_facts(struct client *c, struct eligible_in *in, bool is_read);
-/* Returns the read's cutoffs, without those that are given up while the primary cannot serve it. */
+/* Returns the read's cutoffs, as they apply while the primary can or cannot serve it. */
 struct read_cutoffs fresh_reads_cutoffs(const struct client *c, const struct eligible_in *in);
 
 /* Requests the position of the primary and the progress of the stream that *s lacks, if any. */
@@ -37,7 +37,7 @@ enum cutoff_state fresh_reads_confirm(struct client *c, usec_t now);
  * this also ends the duty to wait until that shows what the session has read on replicas. */
 void fresh_reads_record_past(struct client *c, const struct eligible_in *in,
                              const struct eligible *e, const struct route_out *out);
-/* Counts and reports a read that runs on a replica although it may miss other tanists' commits. */
+/* Counts and reports a read that the replicas' positions have admitted in place of the primary's. */
 void fresh_reads_fall_back(struct client *c);
 /* Records the tables that the answered batch has read on a replica. It precedes freshness_replica. */
 void fresh_reads_saw(struct client *c);

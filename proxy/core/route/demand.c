@@ -87,6 +87,15 @@ static inline void need_moment(struct check *k, usec_t moment, bool unflushed,
     add_result(&k->lacks, cutoff_check(c, k->at, k->wal), reason);
 }
 
+static void need_peers(struct check *k, const struct read_cutoffs *c, int node)
+{
+    if (LIKELY(c->peers_proof == PEERS_BY_PRIMARY))
+        need_moment(k, c->peers_at, false, RR_POSITION);
+    else if (k->topo->nodes[node].covers_at <= c->peers_at &&
+             (c->peers_proof == PEERS_BY_REPLICAS || k->at->flushed_at <= c->peers_at))
+        need_sample(&k->lacks, RR_POSITION);
+}
+
 static void need_past(struct check *k, const struct freshness *f, usec_t seen_write_at)
 {
     const usec_t used_primary_at = f->dirty ? f->dirty_since : 0;
@@ -139,7 +148,7 @@ struct shortfall demand_of_replica(const struct demand *d, const struct topology
     if (k.lacks.commits.state == CUTOFF_LIKELY)
         k.lacks.commits.state = CUTOFF_UNKNOWN;
     need_position(&k, d->cutoffs.streamed, RR_RECENT);
-    need_moment(&k, d->cutoffs.peers_at, false, RR_POSITION);
+    need_peers(&k, &d->cutoffs, node);
     if (d->follows_session)
         need_session(&k, d, node);
     if (d->bounded && (at->flushed_at == 0 || at->flushed_at < d->oldest))

@@ -6,6 +6,15 @@
 #include "cutoff.h"
 #include "route.h"
 
+/* Who can tell that a replica has the commits of other tanists. */
+enum peers_proof {
+    PEERS_BY_PRIMARY = 0,
+    /* The primary is out of reach: a position that it has given, or those of the replicas. */
+    PEERS_BY_ANY,
+    /* The write lease had ended, so the primary may have been replaced. */
+    PEERS_BY_REPLICAS
+};
+
 /* The cutoffs of a read besides its session's past, fixed at its arrival. 0 demands nothing. */
 struct read_cutoffs {
     /* The last writes to its tables through this process, as inferred from their statements. */
@@ -14,6 +23,7 @@ struct read_cutoffs {
     usec_t seen_write_at;
     /* Other tanists had made by then all commits that they had acknowledged. */
     usec_t peers_at;
+    enum peers_proof peers_proof;
     /* The last commit to its tables that the stream had brought. This one is not promised. */
     lsn_t streamed;
 };

@@ -304,8 +304,11 @@ int observe_parse(const char *const *fields, int n, struct observe_parts parts,
     struct row r = {.f = fields, .e = e, .rc = 0};
     o.no_positions = !parts.wal;
     parse_base(&r, &o);
+    const bool awaits_wal = row_bool(&r, COL_IDLE);
     r.f = parts.wal ? fields + BASE_COLUMNS : no_wal;
     parse_wal(&r, &o);
+    /* A primary divides a record only at the end of a page, whose size is a multiple of 1 kB. */
+    o.torn_lsn = awaits_wal && !o.streaming && o.receive_lsn % 1024 == 0 ? o.receive_lsn : 0;
     r.f = fields + settings_at;
     if (parts.settings)
         parse_settings(&r, &o);

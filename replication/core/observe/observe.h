@@ -54,6 +54,8 @@ struct observation {
     lsn_t receive_lsn, replay_lsn; /* replica; receive is 0 if it never streamed since its start */
     /* Replica: it still replays the WAL that it found at its start, so it may have more than these positions. */
     bool unread_wal;
+    /* Replica: its received WAL ended here within a record, and it had replayed all before that record. Otherwise 0. */
+    lsn_t torn_lsn;
     /* wal_segment_size; 0: not known. */
     uint32_t segment_size;
     bool replay_paused;
