@@ -97,6 +97,30 @@ $program->ends(0, 'restart', 'restart', 'pg2');
 is($c->sql('pg2', 'SHOW cluster_name'), 'pg2', 'keeps the options of the command line');
 streams('pg2', 'pg1');
 
+# ---- An upgrade of the package ----
+
+SKIP: {
+    skip 'dpkg is not installed', 1 if !-x '/usr/bin/dpkg-query';
+    local $ENV{DPKG_ADMINDIR} = "$dir/dpkg";
+    mkdir $_ for "$dir/dpkg", "$dir/dpkg/updates";
+    my $package = 'postgresql-' . slurp_file("$data{pg2}/PG_VERSION");
+    my $reach = sub {
+        unlink "$dir/dpkg/status";
+        append_to_file("$dir/dpkg/status", "Package: ${package}Status: install ok $_[0]\nVersion: 1\nArchitecture: all\n");
+    };
+    append_to_file("$dir/dpkg/updates/tmp.i", '');
+    $reach->('half-configured');
+    $program->ends(75, 'no restart while dpkg works on the package', 'restart', 'pg2');
+    $program->ends(0, 'but a stop', 'stop', 'pg2');
+    $reach->('half-installed');
+    like($program->ends(75, 'no start while it unpacks', 'start', 'pg2', ROLE => 'replica')->{error}, qr/dpkg is replacing/, 'and the error says why');
+    utime 0, 0, "$dir/dpkg/updates/tmp.i";
+    $program->ends(0, 'a dpkg that was killed long ago prevents nothing', 'start', 'pg2', ROLE => 'replica');
+    utime undef, undef, "$dir/dpkg/updates/tmp.i";
+    $reach->('unpacked');
+    $program->ends(0, 'nor does one that has put the new files in place', 'start', 'pg2', ROLE => 'replica');
+}
+
 # ---- A switchover needs no rewind ----
 
 $r = $program->run('stop', 'pg1');

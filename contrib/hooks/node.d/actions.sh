@@ -60,6 +60,9 @@ action_check() {
     if under_systemd && [[ $manager == pg_ctlcluster ]]; then
         say warning "the server would run outside of its systemd unit. Add to sudoers: $(id -un) ALL = NOPASSWD: /usr/bin/systemctl start postgresql@${cluster/\//-}"
     fi
+    if runs_replaced_program; then
+        say warning "the server runs a program that has been replaced since its start. Restart it with tanist roll"
+    fi
     if [[ ${given[NEW_HOST]} ]]; then
         read_primary
         need_streaming
@@ -278,6 +281,7 @@ main() {
         exec {lock}>"$work/lock"
         flock -n "$lock" || fail "$AGAIN" "another action runs on $data"
     fi
+    [[ ! ${given[ACTION]} =~ ^(start|restart|rewind|clone)$ ]] || expect_package_settled
     [[ ${given[ACTION]} == stop ]] || remember_log
     "action_${given[ACTION]}"
     [[ ${given[ACTION]} =~ ^(check|status|stop|password)$ ]] || archive_kept

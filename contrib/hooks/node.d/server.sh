@@ -213,6 +213,17 @@ remember_log() {
     fi
 }
 
+# Debian's package stops the server, replaces its files, and then starts only what does not run. A server that starts in between keeps the
+# old program. dpkg has a journal while it works; an old one is left from a run that was killed, or that waits for an answer.
+expect_package_settled() {
+    local package=postgresql-$major
+    [[ $(find "${DPKG_ADMINDIR:-/var/lib/dpkg}/updates" -type f -mmin -10 2>/dev/null) ]] || return 0
+    [[ $(dpkg-query -W -f '${db:Status-Status}' "$package" 2>/dev/null) != half-* ]] ||
+        fail "$AGAIN" "dpkg is replacing $package. The server is started when it has finished"
+}
+
+runs_replaced_program() { runs && [[ $(readlink "/proc/$pid/exe") == *' (deleted)' ]]; }
+
 under_systemd() { [[ $cluster && -d /run/systemd/system && ! ${given[PG_CLUSTER_CONF_ROOT]-} ]]; }
 
 # Sets `manager`, the command `starter`, and `log`.
