@@ -52,6 +52,8 @@ struct answer_ops {
     bool names_statement;
     /* The client gets the notices, even if the request is an internal one. */
     bool passes_notices;
+    /* The request follows the client's Query, and its ReadyForQuery stands for both. */
+    bool ends_batch;
 };
 
 /* Adds the entry of a request, and takes ref. ops may be NULL. Returns false, having ended the

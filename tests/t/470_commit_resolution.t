@@ -138,6 +138,31 @@ is($stats->{total_in_doubt}, '0', 'no outcome stayed unknown');
 }
 
 # ---- the primary dies ----
+# Transactions whose backend never reads the COMMIT. Each function runs the statements before it.
+my $chains = 0;
+my %unread = (
+    'Query'    => sub { my ($w, $insert) = @_; $w->value($_) for 'BEGIN', $insert },
+    'extended' => sub { my ($w, $insert) = @_; $w->extended($_) for 'BEGIN', $insert },
+    'BEGIN in the same batch' => sub {
+        my ($w, $insert) = @_;
+        $w->send_raw(join('', map { Wire::parse('', $_) . Wire::bind('', '') . Wire::execute('') } 'BEGIN', $insert) . Wire::sync());
+        $w->result;
+    },
+    'the first write changes nothing' => sub { my ($w, $insert) = @_; $w->value($_) for 'BEGIN', 'DELETE FROM t WHERE false', $insert },
+    'after a chained commit' => sub { my ($w, $insert) = @_; $w->value($_) for 'BEGIN', "INSERT INTO t VALUES ('chained ${\ $chains++ }')", 'COMMIT AND CHAIN', $insert },
+);
+
+sub commit_unread
+{
+    my ($node, $way) = @_;
+    my $w = $t->wire;
+    $unread{$way}->($w, "INSERT INTO t VALUES ('unread: $way')");
+    my $pid = $c->sql($node, "SELECT pid FROM pg_stat_activity WHERE state = 'idle in transaction' AND query LIKE 'INSERT%unread: $way%'");
+    ok($pid && kill('STOP', $pid), "unread, $way: pg_stat_activity shows the client's statement") or BAIL_OUT('no backend');
+    send_query($w, 'COMMIT');
+    return $w;
+}
+
 # What its replicas have heard of when it does is up to the case: the walsenders stand still, or the replicas do.
 sub dies
 {
@@ -149,6 +174,7 @@ sub dies
     # After a read on a replica that then freezes, a write could wait for monotonic_wait, and get the notice of query_wait_notify.
     $_->value('/* tanist: primary */ SELECT 1') for values %w;
     $reader->value('SELECT 1');
+    my %unread_by = map { $_ => commit_unread($old, $_) } sort keys %unread;
     my $mark = $t->log_offset;
     if ($replicated) {
         $c->freeze($_) for @others;
@@ -192,6 +218,10 @@ sub dies
         is($r->{types}, $ways{$way}[1], "$what, $way: as if nothing had been") if $there;
         is($w{$way}->value('SELECT 1'), '1', "$what, $way: the session goes on");
         $w{$way}->terminate;
+    }
+    for my $way (sort keys %unread_by) {
+        is($unread_by{$way}->result->{error}{C}, '40001', "$what, unread, $way: certainly not committed");
+        $unread_by{$way}->terminate;
     }
     $reader->terminate;
     return $e->{node};

@@ -41,8 +41,10 @@ static struct step send_simple(struct client *c, const struct frame *f)
     }
     if (client_xid_converts(c, f))
         return client_xid_convert(c, f) ? step_used(f->total) : forward_no_room(c);
-    return answer_expect(c->session.server, PL_QUERY, NULL, &expect_unnamed) ? forward_message(c, f)
-                                                                             : forward_no_room(c);
+    if (!answer_expect(c->session.server, PL_QUERY, NULL, &expect_unnamed))
+        return forward_no_room(c);
+    const struct step sent = forward_message(c, f);
+    return sent.stop || client_xid_follow_query(c, f) ? sent : forward_no_room(c);
 }
 
 /* Asks the server for the answers that it owes. Returns false if there are none. */

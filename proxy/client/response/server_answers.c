@@ -14,6 +14,7 @@
 #include "batch_end.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/recovery/commit_in_doubt.h"
+#include "proxy/client/transaction/commit_xid.h"
 #include "proxy/client/transaction/lent_reads.h"
 #include "proxy/client/transaction/replica_locks.h"
 #include "proxy/client/own/definitions.h"
@@ -116,7 +117,9 @@ static void on_ready(struct chunk *k, const struct frame *f, const uint8_t *msg)
         reply_out_of_step(k, 'Z');
         return;
     }
-    if (v == PL_SWALLOW) {
+    const bool is_last = v == PL_SWALLOW ? done.ops && done.ops->ends_batch
+                                         : pipeline_empty(&s->pl) || !answer_next(s)->ends_batch;
+    if (!is_last) {
         /* The server may send nothing more before the next Flush. */
         reply_synthesize(k);
         if (done.ops && done.ops->then)
@@ -195,6 +198,10 @@ static void on_complete(struct chunk *k, const uint8_t *msg, size_t have)
     b->rows += cost_rows((const char *)msg + FRAME_HEADER, have - FRAME_HEADER);
     b->selects += cost_is_select((const char *)msg + FRAME_HEADER, have - FRAME_HEADER);
     b->completed++;
+    /* The status in ReadyForQuery does not show that a transaction was followed by another. */
+    if (k->c->tx.xid != 0 && (is_tag(msg, have, "COMMIT") || is_tag(msg, have, "ROLLBACK") ||
+                              is_tag(msg, have, "PREPARE TRANSACTION")))
+        client_xid_forget(k->c);
     if (UNLIKELY(ss->undo != UNDO_NOT))
         session_on_tag(ss, (const char *)msg + FRAME_HEADER, have - FRAME_HEADER);
     if (UNLIKELY(b->facts & FACT_DROPS_PREPARED) &&
@@ -467,5 +474,6 @@ void reply_on_linked(struct lease *l, struct server *s)
 {
     struct client *c = client_of(l);
     session_link(&c->session, s);
+    client_xid_forget(c);
     c->received_at_link = s->st.received;
 }

@@ -197,7 +197,9 @@ void reply_error_on(struct chunk *k, const struct frame *f, const uint8_t *msg, 
     if (UNLIKELY(pipeline_hidden(&s->pl)) && on_setup_error(k, &m))
         return;
     const struct answer_ops *ops = answer_next(s);
-    if (UNLIKELY(ops->error == ANSWER_ERROR_FAILS_BATCH)) {
+    /* If the client's Query has failed the transaction, the request behind it only says so again. */
+    if (UNLIKELY(ops->error == ANSWER_ERROR_FAILS_BATCH) &&
+        !(ops->ends_batch && s->tx == TX_FAILED)) {
         reply_pass(k, msg, have);
         if (k->c->batch->confirmation != BATCH_REFUTED)
             k->c->batch->error = BATCH_MUTED;

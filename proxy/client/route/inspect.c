@@ -1,7 +1,6 @@
 #include "inspect.h"
 
 #include "proxy/core/route/hint.h"
-#include "proxy/core/sql/sqllex.h"
 #include "proxy/core/sql/txlocal.h"
 #include "proxy/pool/group_catalog.h"
 #include "proxy/pool/pool.h"
@@ -66,7 +65,7 @@ static const struct classification anything = {.bits = CLASS_UNKNOWN,
                                                .touches = TOUCH_ANY,
                                                .releases = TOUCH_ANY,
                                                .facts = FACT_ALL_SETTINGS | FACT_RESETS |
-                                                        FACT_RESETS_ROLE,
+                                                        FACT_RESETS_ROLE | FACT_COPIES,
                                                .defines = DEFINES_NAMES | DEFINES_CODE};
 
 /* FunctionCall: any function, set_config() say, or one for large objects. */
@@ -144,8 +143,18 @@ static unsigned facts_of(const struct classification *k)
         return k->facts;
     return k->facts | (k->tx.chain ? BATCH_CHAINS : 0U) |
            (k->bits & CLASS_TX_COMMIT ? BATCH_COMMITS : 0U) |
-           (k->reason == REASON_COPY ? BATCH_COPIES : 0U) |
            (k->reason == REASON_UTILITY && commits_in_between(k->token) ? BATCH_PARTIAL : 0U);
+}
+
+/* LOCK, NOTIFY and FETCH take no snapshot. set_config() is a volatile function too. */
+static bool may_assign_xid(const struct classification *k)
+{
+    if (k->reason == REASON_DML || k->reason == REASON_LOCKING)
+        return true;
+    if (k->reason == REASON_UTILITY)
+        return commits_in_between(k->token);
+    return (k->reason == REASON_VOLATILE_FUNCTION || k->reason == REASON_PREPARED) &&
+           (k->each & (CLASS_WRITE | CLASS_UNKNOWN)) && !(k->facts & FACT_BY_VALUE);
 }
 
 static void batch_add(struct client *c, const struct classification *text)
@@ -162,6 +171,7 @@ static void batch_add(struct client *c, const struct classification *text)
     if (k->bits & (CLASS_TX_COMMIT | CLASS_TX_ROLLBACK))
         b->facts = (b->facts & ~(unsigned)BATCH_CHAINED) | (k->tx.chain ? BATCH_CHAINED : 0U);
     b->facts |= facts_of(k);
+    b->may_assign_xid |= k->bits != CLASS_READ && may_assign_xid(k);
     b->n_statements += k->n_statements;
     footprint_merge(&b->footprint, &k->footprint);
     /* The catalog lacks a function, or a replica has refused what looks like a read. */
@@ -340,7 +350,7 @@ static void note_transaction(struct client *c, const struct pstmt *st)
     txn_note_begin(c, (struct slice){st->sql, st->sql_len}, &st->cls);
 }
 
-/* Notes what only the text and its values show. A COPY can have any reason, such as its table. */
+/* Notes what only the text and its values show. */
 static void note_bound_text(struct client *c, const struct pstmt *st, struct slice values)
 {
     const struct slice sql = {st->sql, st->sql_len};
@@ -348,14 +358,6 @@ static void note_bound_text(struct client *c, const struct pstmt *st, struct sli
         named_settings_note(&c->session, &st->cls, sql, values);
     if (UNLIKELY(sql.n > CLIENT_INSPECT_MAX))
         named_settings_note_unseen(&c->session);
-    if (LIKELY(!(st->cls.bits & (CLASS_WRITE | CLASS_UNKNOWN))))
-        return;
-    struct lexer lx;
-    lex_init(&lx, sql, st->backslash);
-    struct lex_token t = lex_next(&lx);
-    while (t.kind == LEX_SEMI)
-        t = lex_next(&lx);
-    c->batch->facts |= lex_is(&t, "copy") ? BATCH_COPIES : 0U;
 }
 
 static int inspect_parse(struct client *c, const struct frame *f, const uint8_t *body)

@@ -106,6 +106,9 @@ struct client_tx {
     struct lock_request *lock_request;
     /* The log of transaction_replay.h may be NULL. */
     struct replay *replay;
+    /* Its id, or 0 if that is not known. The backend still had it after xid_valid_at. */
+    uint64_t xid;
+    usec_t xid_valid_at;
     /* It has no BEGIN, so the next Sync commits it. PostgreSQL 18 reports a Query within a pipeline
      * that way. */
     bool implicit;

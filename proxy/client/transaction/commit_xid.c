@@ -19,15 +19,26 @@ enum { TXID_CURRENT_IF_ASSIGNED = 3348 }; /* pg_proc.dat; the same in every vers
 /* 0: none, so that every answer has the same length. */
 static const char XID_SQL[] = "SELECT coalesce(pg_catalog.txid_current_if_assigned(), 0)";
 
-static void on_value(struct server *s, const uint8_t *body, size_t n)
+/* Reads a binary int8 with its length, and NULL as 0. Returns false for anything else. */
+static bool read_xid(const uint8_t *body, size_t n, uint64_t *xid)
 {
-    struct batch *b = client_of(s->lease)->batch;
     struct reader r = reader_of(body, n);
     const uint32_t len = read_u32(&r);
     const uint64_t high = read_u32(&r);
-    b->xid = len == 8 ? high << 32 | read_u32(&r) : 0;
-    if (len == UINT32_MAX || (len == 8 && b->xid == 0))
+    *xid = len == 8 ? high << 32 | read_u32(&r) : 0;
+    return len == 8 || len == UINT32_MAX;
+}
+
+static void on_value(struct server *s, const uint8_t *body, size_t n)
+{
+    struct batch *b = client_of(s->lease)->batch;
+    if (read_xid(body, n, &b->xid) && b->xid == 0)
         b->commit = BATCH_EMPTY;
+}
+
+static void on_block_xid(struct server *s, const uint8_t *body, size_t n)
+{
+    (void)read_xid(body, n, &client_of(s->lease)->tx.xid);
 }
 
 /* A row begins with the number of its columns. */
@@ -40,6 +51,11 @@ static void on_row(struct server *s, const uint8_t *body, size_t n)
 /* After an error of the call, such as a timeout, the COMMIT behind it rolls back. */
 static const struct internal xid_call = {
     .form = INTERNAL_CALL, .answer = {.row = on_value, .error = ANSWER_ERROR_FAILS_BATCH}};
+static const struct internal xid_before_sync = {
+    .form = INTERNAL_CALL, .answer = {.row = on_block_xid, .error = ANSWER_ERROR_FAILS_BATCH}};
+static const struct internal xid_behind_query = {
+    .form = INTERNAL_CALL,
+    .answer = {.row = on_block_xid, .error = ANSWER_ERROR_FAILS_BATCH, .ends_batch = true}};
 static const struct internal xid_fetch = {.form = INTERNAL_FETCH, .answer.row = on_row};
 
 static bool wanted(const struct client *c, enum commit_resolution at_least)
@@ -65,16 +81,54 @@ static bool is_whole(const struct client *c)
             !memcmp(c->input.view + c->input.view_n - sizeof(sync), sync, sizeof(sync)));
 }
 
+static bool send_xid_call(struct client *c, const struct internal *what)
+{
+    uint8_t call[32];
+    struct writer w = writer_of(call, sizeof(call));
+    encode_function_call(&w, TXID_CURRENT_IF_ASSIGNED);
+    return internal_send_with(c->session.server, what, (struct slice){(char *)call, w.n}, NULL);
+}
+
+/* Returns true if the call should follow the batch. A call takes a snapshot, so the batch must have
+ * taken one. It would also break a COPY, and commit a transaction that has no BEGIN. */
+static bool asks_in_block(const struct client *c)
+{
+    const struct batch *b = c->batch;
+    const struct server *s = c->session.server;
+    if (LIKELY(!b->may_assign_xid) || c->tx.xid != 0)
+        return false;
+    const bool in_block = c->session.tx == TX_IDLE ? (b->each & CLASS_TX_BEGIN) != 0
+                                                   : c->session.tx == TX_OPEN && !c->tx.implicit;
+    return in_block && !b->read && !txn_read_only(&c->txn) &&
+           !(b->each & (CLASS_TX_COMMIT | CLASS_TX_ROLLBACK)) && !(b->facts & FACT_COPIES) &&
+           !s->pl.skipping && s->copy == COPY_NOT && wanted(c, RESOLVE_TRANSACTIONS);
+}
+
+bool client_xid_follow_query(struct client *c, const struct frame *f)
+{
+    /* Extended messages before the Query may have failed, and then the server skips it. */
+    if (!asks_in_block(c) || c->batch->used > 0 || f->total > c->input.view_n)
+        return true;
+    return send_xid_call(c, &xid_behind_query);
+}
+
+void client_xid_forget(struct client *c)
+{
+    c->tx.xid = 0;
+}
+
 bool client_xid_precede(struct client *c)
 {
     struct batch *b = c->batch;
     if (LIKELY(((b->bits | b->parsed_bits) & ~(unsigned)CLASS_READ) != CLASS_TX_COMMIT) ||
         c->session.tx != TX_OPEN || !c->session.tx_wrote || !wanted(c, RESOLVE_TRANSACTIONS))
         return true;
-    uint8_t call[32];
-    struct writer w = writer_of(call, sizeof(call));
-    encode_function_call(&w, TXID_CURRENT_IF_ASSIGNED);
-    if (!internal_send_with(c->session.server, &xid_call, (struct slice){(char *)call, w.n}, NULL))
+    if (c->tx.xid != 0) {
+        b->xid = c->tx.xid;
+        b->learned = c->tx.xid_valid_at;
+        return true;
+    }
+    if (!send_xid_call(c, &xid_call))
         return false;
     b->learned = worker_now();
     if (is_whole(c)) /* the id, ReadyForQuery, and something of what answers the COMMIT */
@@ -116,9 +170,12 @@ static bool ask(struct client *c)
 bool client_xid_before_sync(struct client *c)
 {
     const struct batch *b = c->batch;
+    /* An Execute without its Bind may run any statement. */
+    if (asks_in_block(c))
+        return b->asked != b->n_statements || send_xid_call(c, &xid_before_sync);
     if (LIKELY(b->read) || c->session.tx != TX_IDLE || !(b->bits & (CLASS_WRITE | CLASS_UNKNOWN)) ||
         (b->bits & (CLASS_TX | CLASS_SESSION)) || b->asked == 0 ||
-        (b->facts & (BATCH_PARTIAL | BATCH_COPIES)) || (c->session.defines & DEFINES_NUMBERS) ||
+        (b->facts & (BATCH_PARTIAL | FACT_COPIES)) || (c->session.defines & DEFINES_NUMBERS) ||
         c->session.touches || c->session.server->pl.skipping ||
         c->session.server->copy != COPY_NOT || !wanted(c, RESOLVE_ALL))
         return true;

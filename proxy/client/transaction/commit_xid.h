@@ -1,8 +1,12 @@
 /* Transaction ids of commits, learned before they are sent: with them one can find out later what became of a commit whose
  * answer was lost (commit_in_doubt.h). Worker's thread. Only with commit_resolution.
  *
- * A COMMIT has a function call of ours in front of it, in the same packet; its answer, which is flushed, comes before the
- * commit begins. A write outside of a transaction commits at its Sync: our question, which each server prepares once, goes in front of that, with a Flush. A
+ * In a transaction block, a function call of ours follows each write in the same packet until one returns an id. The client gets
+ * ReadyForQuery only behind that answer, so the id is known before the COMMIT is sent. Unlike a query, the call leaves the unnamed
+ * statement, the unnamed portal and pg_stat_activity.query alone. A COMMIT whose id is still unknown has the call in front of it; the
+ * answer, which is flushed, comes before the commit begins.
+ *
+ * A write outside of a transaction commits at its Sync: our question, which each server prepares once, goes in front of that, with a Flush. A
  * Query would commit before its answer is flushed, so an INSERT, UPDATE, DELETE or MERGE outside of a transaction is sent as
  * extended requests instead, if it returns no rows. Its CommandComplete is held until ReadyForQuery, because it says nothing of the commit. */
 #ifndef TANIST_CLIENT_COMMIT_XID_H
@@ -19,6 +23,10 @@ struct frame;
 
 /* In front of the first message of a batch. False: no room. */
 bool client_xid_precede(struct client *c) MUST_CHECK;
+/* Behind a Query that was forwarded. False: no room. */
+bool client_xid_follow_query(struct client *c, const struct frame *f) MUST_CHECK;
+/* Forgets the id of the transaction block: the client has a new backend, or the block may have ended. */
+void client_xid_forget(struct client *c);
 /* In front of a Sync. False: no room. */
 bool client_xid_before_sync(struct client *c) MUST_CHECK;
 /* May the Query go as extended requests? */

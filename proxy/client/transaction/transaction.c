@@ -20,6 +20,9 @@ void txn_set_status(struct client *c, enum tx_status status, usec_t began)
 
 void txn_note_batch(struct client *c, uint8_t status)
 {
+    c->tx.xid_valid_at = c->batch->started;
+    if (status == TX_IDLE)
+        c->tx.xid = 0;
     c->tx.changed_settings =
         status != TX_IDLE && (c->tx.changed_settings || (c->batch->bits & CLASS_SESSION));
     /* set_config() is a volatile function too. */

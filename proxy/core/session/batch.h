@@ -20,7 +20,8 @@ enum batch_fact {
     BATCH_CHAINED = FACT_NEXT << 1,  /* the last end of a transaction was one */
     BATCH_COMMITS = FACT_NEXT << 2,  /* may end an explicit transaction successfully */
     BATCH_PARTIAL = FACT_NEXT << 3,  /* CALL, DO, VACUUM and the like: may commit in between */
-    BATCH_COPIES = FACT_NEXT << 4,   /* COPY is among them */
+    /* A text has only plain SETs (core/sql/plain_set.h). */
+    BATCH_PLAIN_SET = FACT_NEXT << 4,
     BATCH_DOUBTFUL = FACT_NEXT << 5, /* one may write, and no hint says that it reads */
     BATCH_PRIMARY = FACT_NEXT << 6,  /* a hint asks for the primary */
     BATCH_PARSES_LISTEN = FACT_NEXT
@@ -32,9 +33,7 @@ enum batch_fact {
     /* It leaves something on its replica that keeps the transaction there. */
     BATCH_TIES = FACT_NEXT << 11,
     /* It counts as a read only because it leaves nothing, like SELECT random() or SHOW. */
-    BATCH_PREFERS_PRIMARY = FACT_NEXT << 12,
-    /* A text has only plain SETs (core/sql/plain_set.h). */
-    BATCH_PLAIN_SET = FACT_NEXT << 13
+    BATCH_PREFERS_PRIMARY = FACT_NEXT << 12
 };
 
 enum batch_form {
@@ -86,6 +85,8 @@ struct batch {
     unsigned n_sets;
     /* Only the primary can check one of their values. */
     bool sets_on_primary;
+    /* A statement may give its transaction an id, and certainly takes a snapshot. */
+    bool may_assign_xid;
     /* This many statements, of any class, are plain SETs of custom settings and so write nothing. */
     unsigned n_custom_sets;
     /* `each`, and what may change in the session (enum classify_touch), without local statements. */

@@ -45,6 +45,7 @@ static enum word_id word_behind_parens(const struct scan *sc)
 static void copy(struct scan *sc)
 {
     struct slice word = sc->cur->lex.text;
+    sc->v.facts |= FACT_COPIES;
     scan_advance(sc);
     if (lex_is_punct(&sc->cur->lex, '(')) {
         if (!begins_query(word_behind_parens(sc)))

@@ -87,7 +87,9 @@ enum classify_fact {
     FACT_UNNAMED_SETTING = 1 << 16,
     FACTS_OF_READS = FACT_NODAL | FACT_TELLS_TIME | FACT_BY_PATH | FACT_BY_VALUE |
                      FACT_FOLDS_SESSION | FACT_UNNAMED_SETTING,
-    FACT_NEXT = 1 << 17 /* from here on, others may add theirs */
+    /* A statement is a COPY. This need not be said of one that only reads. */
+    FACT_COPIES = 1 << 17,
+    FACT_NEXT = 1 << 18 /* from here on, others may add theirs */
 };
 
 enum { CLASSIFY_SETTINGS_MAX = 4 };
