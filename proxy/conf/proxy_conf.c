@@ -22,6 +22,7 @@ static const char *const listen_bindings[] = {"offer", "disable", NULL};
 static const char *const route_modes[] = {"auto", "primary", "replica", NULL};
 static const char *const pool_modes[] = {"session", "transaction", "statement", NULL};
 static const char *const backend_pids[] = {"virtual", "server", NULL};
+static const char *const own_lost_transactions[] = {"auto", "error", "disconnect", NULL};
 static const char *const consistencies[] = {"eventual", "session",      "bounded", "global",
                                             "primary",  "acknowledged", NULL};
 static const char *const own_consistencies[] = {"auto",   "eventual", "session",      "bounded",
@@ -322,6 +323,9 @@ static const struct conf_setting pool_rows[] = {
     {ROW(struct pool_conf, log_values), .type = CONF_BOOL, .def = "off", .flags = CONF_RELOAD,
      .doc = "Log these statements as they came, with their values and parameters. off: without."},
     READ_ROWS(struct pool_conf, "[database]"),
+    {ROW(struct pool_conf, lost_transaction), .type = CONF_ENUM, .def = "auto",
+     .values = own_lost_transactions, .flags = CONF_RELOAD,
+     .doc = "failover.lost_transaction for these sessions. auto: that of [failover]."},
 };
 
 static const struct conf_setting server_tls_rows[] = {

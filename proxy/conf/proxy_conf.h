@@ -112,6 +112,8 @@ struct
     char name[2 * CONF_NAME_MAX];
     int pool_mode;   /* enum pool_mode */
     int backend_pid; /* enum backend_pid */
+    /* 1: auto, else enum lost_transaction + 1 */
+    int lost_transaction;
     bool server_reset_query_always;
     bool share_reads;
     int64_t pool_size, min_pool_size, reserve_pool_size;

@@ -19,6 +19,7 @@ static const char *const rebuild_values[] = {"manual", "automatic", NULL};
 static const char *const zone_values[] = {"any", "other", NULL};
 static const char *const sync_values[] = {"off", "quorum", NULL};
 static const char *const missed_values[] = {"warn", "disconnect", NULL};
+static const char *const lost_values[] = {"error", "disconnect", NULL};
 static const char *const resolution_values[] = {"off", "transactions", "on", NULL};
 
 static const char *const weak_values[] = {"mark", "refuse", "allow", NULL};
@@ -134,8 +135,14 @@ static const struct conf_setting failover_rows[] = {
      .values = resolution_values, .flags = CONF_RELOAD,
      .doc = "Whether tanist reads the transaction id of each write before it commits. If the "
             "server is lost during the commit, the client then receives the outcome instead of "
-            "08007. transactions: only in front of COMMIT, which costs next to nothing; on: in "
-            "front of writes outside of a transaction, too."},
+            "08007. transactions: only in transaction blocks, which costs next to nothing; on: for "
+            "writes outside of a transaction, too."},
+    {ROW(struct failover_conf, lost_transaction), .type = CONF_ENUM, .def = "error",
+     .values = lost_values, .flags = CONF_RELOAD,
+     .doc = "What a session gets if its write or its transaction is lost with the server, or if "
+            "the outcome of its commit is unknown. error: 40001 or 08007, and the session goes on. "
+            "disconnect: the session is closed, for programs that retry only after a lost "
+            "connection. Idle sessions, reads and READ ONLY transactions stay."},
     {ROW(struct failover_conf, transaction_replay), .type = CONF_BOOL, .def = "off",
      .flags = CONF_RELOAD,
      .doc = "Whether a transaction whose server is lost before its COMMIT runs again on the next "

@@ -23,6 +23,8 @@ enum repl_zone { REPL_ZONE_ANY = 1, REPL_ZONE_OTHER };
 
 enum commit_resolution { RESOLVE_OFF = 1, RESOLVE_TRANSACTIONS, RESOLVE_ALL };
 
+enum lost_transaction { LOST_TRANSACTION_ERROR = 1, LOST_TRANSACTION_DISCONNECT };
+
 enum missed_notifications { MISSED_WARN = 1, MISSED_DISCONNECT };
 
 struct node_conf {
@@ -64,6 +66,7 @@ struct failover_conf {
     uint64_t failover_max_lag; /* bytes */
     usec_t client_hold;
     int commit_resolution; /* enum commit_resolution */
+    int lost_transaction; /* enum lost_transaction */
     bool transaction_replay;
     uint64_t transaction_replay_bytes;
     usec_t transaction_replay_time;

@@ -121,7 +121,8 @@ static void test_new_cluster(void **state)
         debian(n);
         assert_has(
             printed(),
-            "synchronous = quorum\n      quorum_yield = 5s\n      node_command = /hooks/node\n");
+            "synchronous = quorum\n      quorum_yield = 5s\n"
+            "      lost_transaction = disconnect\n      node_command = /hooks/node\n");
         assert_int_equal(strstr(text, "max_wal_senders") != NULL, n > 4);
     }
     debian(2);

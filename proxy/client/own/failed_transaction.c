@@ -180,6 +180,10 @@ static struct step drop_query(struct client *c, const struct frame *f, size_t n)
 struct step client_lost_request(struct client *c, const struct frame *f)
 {
     const size_t n = c->input.view_n;
+    if (c->tx.end == TX_LOST_DISCONNECTS) {
+        client_disconnect_lost(c);
+        return step_stops(STEP_CLOSED);
+    }
     if (c->answers.skip == SKIP_QUERY)
         return drop_query(c, f, n);
     const bool skipping = c->answers.skip == SKIP_TO_SYNC && f->type != MSG_F_SYNC;

@@ -141,12 +141,28 @@ const struct errresp client_lost_transaction = {
     .message = "the transaction was lost with its server and certainly not committed",
     .hint = "Roll back and run the transaction again."};
 
+static const struct errresp in_doubt = {
+    .code = ERRRESP_RESOLUTION_UNKNOWN,
+    .severity = ERRRESP_SEV_ERROR,
+    .message = "the server was lost while it committed; the outcome is not known",
+    .hint = "Check whether the change was applied before retrying."};
+
 void client_say_in_doubt(struct client *c)
 {
     c->group->stats.in_doubt++;
-    client_say_error(c, ERRRESP_RESOLUTION_UNKNOWN,
-                     "the server was lost while it committed; the outcome is not known",
-                     "Check whether the change was applied before retrying.");
+    client_say(c, &in_doubt);
+}
+
+void client_disconnect_in_doubt(struct client *c)
+{
+    c->group->stats.in_doubt++;
+    client_fatal(c, (int)in_doubt.code, in_doubt.message, in_doubt.hint);
+}
+
+void client_disconnect_lost(struct client *c)
+{
+    client_fatal(c, ERRRESP_CONNECTION_FAILURE, client_lost_transaction.message,
+                 "Connect again, and run the transaction again.");
 }
 
 void client_answered(struct client *c)

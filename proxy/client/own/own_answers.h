@@ -47,6 +47,9 @@ void client_say_done(struct client *c, const char *tag);
 void client_say_no_parameters(struct client *c); /* ParameterDescription */
 /* Its commit may be done or not. */
 void client_say_in_doubt(struct client *c);
+/* These end the session in place of client_say_in_doubt and of client_lost_transaction. */
+COLD void client_disconnect_in_doubt(struct client *c);
+COLD void client_disconnect_lost(struct client *c);
 extern const struct errresp client_lost_transaction;
 /* An ErrorResponse, and nothing else. */
 void client_say_error(struct client *c, int code, const char *message, const char *hint);

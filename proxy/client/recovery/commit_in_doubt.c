@@ -130,8 +130,24 @@ static void end_on_server(struct client *c, const struct doubt *d, enum doubt_ve
         session_over(&c->session);
 }
 
+static void end_session(struct client *c, enum doubt_verdict v)
+{
+    log_end(c, v);
+    if (v == DOUBT_IS_LOST) {
+        c->group->stats.lost++;
+        client_disconnect_lost(c);
+    } else {
+        client_disconnect_in_doubt(c);
+    }
+}
+
+/* May close the client. */
 static void end(struct client *c, enum doubt_verdict v)
 {
+    if (v != DOUBT_IS_COMMITTED && txn_disconnects(c)) {
+        end_session(c, v);
+        return;
+    }
     const struct doubt d = *c->doubt;
     wait_end(&c->session.lease.wait);
     free(c->doubt);

@@ -49,6 +49,12 @@ static void lose_session(struct client *c, enum loss_verdict a, const char *why)
                  "connect again.");
 }
 
+static void disconnect_writer(struct client *c)
+{
+    c->group->stats.lost++;
+    client_disconnect_lost(c);
+}
+
 /* plain: it did nothing else to the session. wrote: in the transaction before. */
 static void go_on(struct client *c, enum loss_verdict a, bool plain, bool wrote)
 {
@@ -81,6 +87,10 @@ static void go_on(struct client *c, enum loss_verdict a, bool plain, bool wrote)
     case LOSS_IN_DOUBT:
         if (plain && client_doubt_begin(c, wrote))
             return;
+        if (txn_disconnects(c)) {
+            client_disconnect_in_doubt(c);
+            return;
+        }
         txn_set_status(c, TX_IDLE, 0);
         client_say_in_doubt(c);
         break;
@@ -134,6 +144,7 @@ void client_on_parked_lost(struct client *c, const struct err *e)
     char why[ERR_TEXT_MAX];
     const bool timed_out = strcmp(e->sqlstate, "25P03") == 0 || strcmp(e->sqlstate, "25P04") == 0;
     const int code = (int)errresp_code_of(e->sqlstate, ERRRESP_TRANSACTION_TIMEOUT);
+    const bool disconnects = txn_loss_disconnects(c);
     BUG_ON(!c->session.parked);
     str_copy(why, sizeof(why), e->text);
     if (strcmp(e->sqlstate, "57P01") == 0)
@@ -141,6 +152,8 @@ void client_on_parked_lost(struct client *c, const struct err *e)
     txn_on_parked_lost(c, why);
     if (timed_out)
         client_fatal(c, code, why, NULL);
+    else if (disconnects && txn_has(&c->txn, TXN_BACKEND_LOST))
+        disconnect_writer(c);
 }
 
 void client_on_server_lost(struct client *c, bool aborted, const char *why)
@@ -152,6 +165,8 @@ void client_on_server_lost(struct client *c, bool aborted, const char *why)
                         !listen_ready(&c->session) || c->group->conf.pool_mode == POOL_SESSION;
     const bool wrote = c->session.tx_wrote, plain = session_unread_changes(&c->session) == 0;
     const bool answered_read = a == LOSS_ABORTED && is_answered_read(c);
+    const bool disconnects =
+        (a == LOSS_TRANSACTION || a == LOSS_ABORTED) && txn_loss_disconnects(c);
     BUG_ON(c->session.server != NULL);
     if (a == LOSS_AGAIN)
         client_count_run(c, true);
@@ -187,6 +202,8 @@ void client_on_server_lost(struct client *c, bool aborted, const char *why)
         txn_forget(c);
     if (answered_read)
         client_wait(c, WAIT_CATALOG, QUEUE_OTHER);
+    else if (disconnects)
+        disconnect_writer(c);
     else
         go_on(c, a, plain, wrote);
 }

@@ -17,6 +17,7 @@
 #include "proxy/client/state/rules_private.h"
 #include "proxy/client/transaction/replica_locks.h"
 #include "proxy/client/transaction/session_timeouts.h"
+#include "proxy/client/transaction/transaction.h"
 #include "proxy/context/worker.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/spread.h"
@@ -184,8 +185,15 @@ static void fail_node_cap(struct client *c, int error)
 
 static void fail_held(struct client *c, int error)
 {
-    fail(c, error, c->batch->read ? "no node may serve this read now" : "there is no primary now",
-         "The statement was not sent anywhere: run it again. Check SHOW FAILOVER on the console.");
+    static const char hint[] =
+        "The statement was not sent anywhere: run it again. Check SHOW FAILOVER on the console.";
+    const char *message =
+        c->batch->read ? "no node may serve this read now" : "there is no primary now";
+    /* A program that retries only after a lost connection would drop this write as well. */
+    if (c->state == CLIENT_READY && txn_loss_disconnects(c))
+        client_fatal(c, error, message, hint);
+    else
+        fail(c, error, message, hint);
 }
 
 static bool cancel_unsent(struct client *c)

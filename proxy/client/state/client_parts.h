@@ -95,8 +95,9 @@ struct client_admission {
     uint32_t role;
 };
 
-/* A transaction that was lost with its server stays failed until the client ends it, which has heard of it or not. */
-enum client_tx_end { TX_KEPT = 0, TX_LOST, TX_LOST_REPORTED };
+/* A transaction that was lost with its server stays failed until the client ends it, which has heard of it or not.
+ * With TX_LOST_DISCONNECTS, the client's next request ends the session. */
+enum client_tx_end { TX_KEPT = 0, TX_LOST, TX_LOST_REPORTED, TX_LOST_DISCONNECTS };
 
 /* What the client's transaction has done, wherever it runs. */
 struct client_tx {

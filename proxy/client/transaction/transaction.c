@@ -5,6 +5,7 @@
 #include "proxy/context/worker.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/state/kept_request.h"
+#include "proxy/client/state/route_options.h"
 #include "proxy/client/state/track_writes.h"
 #include "transaction_replay.h"
 #include "machine.h"
@@ -56,6 +57,24 @@ void client_lose_transaction(struct client *c, enum client_tx_end end)
     c->tx.end = (uint8_t)end;
     txn_set_status(c, TX_FAILED, 0);
     phase_rewind(c);
+}
+
+bool txn_disconnects(const struct client *c)
+{
+    const int own = c->group->conf.lost_transaction - 1;
+    return (own > 0 ? own : c->w->conf->repl.failover.lost_transaction) ==
+           LOST_TRANSACTION_DISCONNECT;
+}
+
+bool txn_loss_disconnects(const struct client *c)
+{
+    const struct batch *b = c->batch;
+    if (!txn_disconnects(c) || client_route_mode(c) == ROUTE_REPLICA)
+        return false;
+    /* A program that drops a failed transaction also drops the writes that were still to come. */
+    if (c->session.tx != TX_IDLE || (b->each & CLASS_TX_BEGIN))
+        return !txn_read_only(&c->txn);
+    return !b->read && (b->bits & (CLASS_WRITE | CLASS_UNKNOWN));
 }
 
 bool txn_report_loss(struct client *c)

@@ -19,6 +19,12 @@ void txn_undo_session(struct client *c);
 /* Fails the transaction, which has no server any more, and enters PHASE_LOST. */
 void client_lose_transaction(struct client *c, enum client_tx_end end);
 
+/* Returns true if the session has lost_transaction = disconnect. */
+bool txn_disconnects(const struct client *c);
+
+/* Returns true if it has, and its transaction or else its batch may write. Ask before txn_forget. */
+bool txn_loss_disconnects(const struct client *c);
+
 /* Records that a client in PHASE_LOST gets an error. Returns true if it is the first. */
 bool txn_report_loss(struct client *c);
 

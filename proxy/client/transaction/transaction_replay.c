@@ -208,6 +208,6 @@ void client_replay_fail(struct client *c)
     forget_rest(c);
     c->group->stats.lost++;
     client_batch_reset(c, false);
-    client_lose_transaction(c, TX_LOST);
+    client_lose_transaction(c, txn_disconnects(c) ? TX_LOST_DISCONNECTS : TX_LOST);
     client_wake(c);
 }
