@@ -2,6 +2,7 @@
 
 #include "replication/base/bug.h"
 #include "replication/publish/publish.h"
+#include "proxy/metadata/last_commits.h"
 #include "proxy/metadata/metadata.h"
 #include "proxy/metadata/peers.h"
 
@@ -35,14 +36,16 @@ struct promise promise_of(const struct routing_conf *conf, bool has_peers, bool 
 }
 
 static const char *const promise_columns[] = {
-    "promise",           "promise_because",  "peers", "wal_stream", "wal_stream_because",
-    "wal_stream_advice", "wal_stream_starts"};
+    "promise",           "promise_because",   "peers",         "wal_stream", "wal_stream_because",
+    "wal_stream_advice", "wal_stream_starts", "wal_stream_lsn"};
 
 static void add_promise_cells(struct table *t, const struct proxy *p, int cluster)
 {
     const struct wal_stream *s = wal_stream_current(p, cluster);
     const enum wal_stream_state state = s->plan.state;
     const int peers = peers_count(p, cluster);
+    const lsn_t seen = last_commits_seen(p, cluster);
+    char text[24];
     const struct promise promise =
         publish_is_cut_off(p->publish, cluster)
             ? cut_off
@@ -54,6 +57,7 @@ static void add_promise_cells(struct table *t, const struct proxy *p, int cluste
     table_cell(t, s->because[0] ? s->because : NULL);
     table_cell(t, s->advice[state][0] ? s->advice[state] : NULL);
     table_cell_u64(t, s->starts);
+    table_cell(t, seen ? lsn_text(seen, text) : NULL);
 }
 
 struct table *promise_add_columns(const struct proxy *p, const struct table *clusters)

@@ -356,6 +356,11 @@ void last_commits_advance(struct proxy *p, int cluster, lsn_t seen)
     wake_workers(p, cluster, seen);
 }
 
+lsn_t last_commits_seen(const struct proxy *p, int cluster)
+{
+    return atomic_load(&commits_of(p, cluster)->seen);
+}
+
 void last_commits_end(struct proxy *p, int cluster)
 {
     atomic_store(&commits_of(p, cluster)->seen, 0);

@@ -36,6 +36,8 @@ struct map_verdict last_commits_adopt(struct proxy *p, int cluster,
 void last_commits_forget(struct proxy *p, int cluster, const struct catalog_ref *catalog);
 /* Returns the state of the catalog that was adopted last, or MAP_CURRENT for NULL. */
 enum map_state last_commits_map_state(const struct catalog_ref *catalog);
+/* Returns the position up to which the stream has been applied, or 0 without a stream. */
+lsn_t last_commits_seen(const struct proxy *p, int cluster);
 
 /* -- The thread of the cluster's stream -------------------------------------------------------- */
 

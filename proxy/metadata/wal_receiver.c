@@ -1,5 +1,6 @@
 #include "wal_receiver.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,8 +19,8 @@
 /* Silence is counted in ticks, so that a stall of this process does not count. */
 enum { TICK_MS = 400, SILENT_TICKS_MAX = 8, TIMEOUT = 5 * USEC_PER_SEC };
 
-/* A frozen tanist delays the primary's shutdown by this time. */
 static const char SENDER_OPTIONS[] = "-c wal_sender_timeout=2s";
+static_assert(WAL_SENDER_TIMEOUT == 2 * USEC_PER_SEC, "SENDER_OPTIONS must set that timeout");
 
 EMBED_SQL(wal_receiver_sql_start, SQL_FILE("wal_start"));
 enum { COL_LSN = 0, COL_TIMELINE, COL_INCARNATION, COL_PAGE, COL_SEGMENT, COL_NEXT_XID };
@@ -39,6 +40,8 @@ struct wal_receiver {
     struct pgcontrol session, sender;
     uv_timer_t timer;
     int silent_ticks;
+    /* The walsender last wanted a reply then, by its own clock. */
+    usec_t asked_at;
     struct wal_report report;
     bool report_unsent;
     struct wal_parser parser;
@@ -88,17 +91,11 @@ static void fail_attempt(void *arg, const struct err *e)
 
 /* ---- the stream ---- */
 
-static void send_status(struct wal_receiver *r, bool wants_reply)
+static void send_feedback(struct wal_receiver *r)
 {
-    uint8_t status[WAL_STATUS_BYTES];
-    wal_message_status(wal_parser_position(&r->parser), wants_reply, clock_wall(), status);
-    pgcontrol_copy_send(&r->sender, status, sizeof(status));
-}
-
-/* The first message begins the stream, and an idle primary may have none to send. */
-static void on_copy_started(void *arg)
-{
-    send_status(arg, true);
+    uint8_t feedback[WAL_FEEDBACK_BYTES];
+    wal_message_feedback(clock_wall(), feedback);
+    pgcontrol_copy_send(&r->sender, feedback, sizeof(feedback));
 }
 
 static void on_wal_commit(const struct wal_commit *commit, void *arg)
@@ -124,9 +121,12 @@ static int on_wal_message(void *arg, const void *data, size_t n, struct err *e)
     const lsn_t seen = wal_parser_position(&r->parser);
     if (seen > r->report.from)
         last_commits_advance(r->all->proxy, a->cluster, seen);
-    /* A primary that shuts down waits for this reply. */
-    if (m.wants_reply)
-        send_status(r, false);
+    if (wal_message_shows_shutdown(&m, r->asked_at))
+        return err_set(e, ERR_STATE, "the primary is shutting down");
+    if (m.wants_reply) {
+        r->asked_at = m.sent_at;
+        send_feedback(r);
+    }
     if (is_first)
         report_outcome(r, WAL_STREAM_STREAMING);
     return 0;
@@ -150,10 +150,11 @@ static void on_receiver_tick(uv_timer_t *timer)
         uv_timer_stop(timer);
     if (r->phase != RECEIVER_REQUESTED && r->phase != RECEIVER_STREAMING)
         return;
+    /* Only silence makes an idle walsender send a keepalive. */
     if (r->silent_ticks == SILENT_TICKS_MAX)
         fail_attempt(r, &silent);
-    else
-        send_status(r, r->silent_ticks++ > 0);
+    else if (r->silent_ticks++ == 0)
+        send_feedback(r);
 }
 
 /* ---- connecting, from the last step to the first ---- */
@@ -194,8 +195,7 @@ static void on_start_position(void *arg, const struct pgresult *res, const struc
     pgcontrol_close(&r->session);
     snprintf(sql, sizeof(sql), "START_REPLICATION PHYSICAL %s TIMELINE %" PRIu32,
              lsn_text(wal_parser_position(&r->parser), lsn), r->attempt.timeline);
-    const struct pgconn_query q = {
-        .sql = sql, .timeout = TIMEOUT, .copy = {on_copy_started, on_wal_message, r}};
+    const struct pgconn_query q = {.sql = sql, .timeout = TIMEOUT, .copy = {on_wal_message, r}};
     r->phase = RECEIVER_REQUESTED;
     pgcontrol_query(&r->sender, &q, on_stream_ended);
 }

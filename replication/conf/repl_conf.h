@@ -66,7 +66,7 @@ struct failover_conf {
     uint64_t failover_max_lag; /* bytes */
     usec_t client_hold;
     int commit_resolution; /* enum commit_resolution */
-    int lost_transaction; /* enum lost_transaction */
+    int lost_transaction;  /* enum lost_transaction */
     bool transaction_replay;
     uint64_t transaction_replay_bytes;
     usec_t transaction_replay_time;

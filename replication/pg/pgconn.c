@@ -508,7 +508,6 @@ static void step_query(struct pgconn *c)
             PQclear(res);
             uv_timer_stop(&c->timer);
             c->state = PGCONN_STATE_COPY;
-            c->copy.on_start(c->copy.arg);
             step_copy(c);
             return;
         }

@@ -77,9 +77,8 @@ void pgconn_connect(struct pgconn *c, const struct pgconn_target *t, usec_t time
                     pgconn_connect_cb cb, void *arg);
 
 /* The receiver of a command's COPY BOTH stream. The stream has no deadline, and its end fails the
- * query and the connection. The callbacks must not close it; on_data returns an error instead. */
+ * query and the connection. The callback must not close it, and returns an error instead. */
 struct pgconn_copy {
-    void (*on_start)(void *arg);
     int (*on_data)(void *arg, const void *data, size_t n, struct err *e);
     void *arg;
 };

@@ -30,15 +30,13 @@ sub peers
     return $presence && $presence->{event} eq $wanted ? () : "there is no event $wanted";
 }
 
-# A stream reports the position that it has parsed as write_lsn. The rows do not tell whose they are, so those of peers count as well.
 sub stream
 {
-    my ($t, $primary, $lsn) = @_;
-    my $state = cluster_row($t)->{wal_stream};
+    my ($t, $lsn) = @_;
+    my ($state, $seen) = @{ cluster_row($t) }{qw(wal_stream wal_stream_lsn)};
     return 'the WAL stream is starting' if $state eq 'starting';
     return if $state ne 'streaming';
-    my $sql = "SELECT bool_and(coalesce(write_lsn, '0/0') >= '$lsn') FROM pg_stat_replication WHERE application_name LIKE 'tanist-wal %'";
-    return $t->{cluster}->sql($primary, $sql) eq 't' ? () : "the WAL stream has not reached $lsn";
+    return reaches($seen, $lsn) ? () : "the WAL stream has not reached $lsn";
 }
 
 sub samples
@@ -90,7 +88,7 @@ sub wait_for
 
     $step->(\&peers, scalar @peers);
     # The stream comes before the catalog, which its DDL outdates.
-    $step->(\&stream,  $primary, $lsn);
+    $step->(\&stream,  $lsn);
     $step->(\&samples, $lsn,     \%replays);
     $step->(\&catalog, $db,      $primary, \%replays);
     return;

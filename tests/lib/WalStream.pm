@@ -3,6 +3,7 @@ package WalStream;
 
 use strict;
 use warnings;
+use Current ();
 use Exporter qw(import);
 use TestEnv qw(eventually_ok);
 use Test::More;
@@ -32,11 +33,13 @@ sub reaches_state_ok
 # Asserts that one stream runs on the node, and has parsed WAL that was written after it began.
 sub follows_ok
 {
-    my ($c, $node, $name) = @_;
+    my ($t, $node, $name) = @_;
+    my $c = $t->{cluster};
     my ($pid, $lsn) = ('', '0/0');
     my $follows = sub {
-        my ($now, $has) = streams($c, $node, "pid, write_lsn >= '$lsn'") =~ /\A(\d+)\|([tf])\z/ or return 0;
-        return $has eq 't' if $now eq $pid;
+        my $seen = cluster_row($t)->{wal_stream_lsn} or return 0;
+        my ($now) = streams($c, $node, 'pid') =~ /\A(\d+)\z/ or return 0;
+        return Current::reaches($seen, $lsn) if $now eq $pid;
         $pid = $now;
         $lsn = $c->sql($node, q(SELECT pg_logical_emit_message(true, 'test', repeat('x', 300000))));
         return 0;

@@ -8,6 +8,7 @@ use TanistCluster;
 use TestEnv qw(eventually_ok poll_until);
 use PostgreSQL::Test::Utils;
 use Test::More;
+use Current ();
 use Http;
 use WalStream qw(cluster_row cut_streams follows_ok reaches_state_ok streams);
 
@@ -25,11 +26,15 @@ sub set_routing
 
 sub stop_sender
 {
-    return poll_until(sub { my ($pid) = streams($c, 'pg1', 'pid, write_lsn IS NOT NULL') =~ /\A(\d+)\|t\z/; $pid && kill('STOP', $pid) && $pid });
+    return poll_until(sub { my ($pid) = streams($c, 'pg1', 'pid, reply_time IS NOT NULL') =~ /\A(\d+)\|t\z/; $pid && kill('STOP', $pid) && $pid });
 }
 
+# No level of synchronous_commit can be confirmed without a position.
+my $NOTHING = 'num_nonnulls(write_lsn, flush_lsn, replay_lsn, write_lag, flush_lag, replay_lag, backend_xmin) = 0';
+
 subtest 'at default settings' => sub {
-    follows_ok($c, 'pg1', 'the stream follows the primary');
+    follows_ok($t, 'pg1', 'the stream follows the primary');
+    is(poll_until(sub { streams($c, 'pg1', "CASE WHEN reply_time IS NOT NULL THEN $NOTHING END") }), 't', 'and shows neither a position nor a lag');
     my $row = reaches_state_ok($t, 'streaming', 'the console says so');
     is_deeply([ @$row{qw(promise peers wal_stream_because wal_stream_advice)} ], [ 'any-tanist', 0, undef, undef ], 'and has no advice');
     my $promise = qr/through any tanist, and others once the WAL stream/;
@@ -54,6 +59,14 @@ subtest 'settings' => sub {
     is(cluster_row($t)->{promise}, 'every-commit', 'does not weaken level global');
 };
 
+subtest 'an idle primary' => sub {
+    $t->set(failover => heartbeat => 'off')->reload;
+    my $reply = sub { return streams($c, 'pg1', 'pid, reply_time') =~ /\A(\d+)\|(.+)\z/ };
+    my %replies;
+    eventually_ok(sub { my ($pid, $at) = $reply->(); $pid && ($replies{$pid}{$at} = 1) && keys %{ $replies{$pid} } > 5 }, 'keeps its stream');
+    $t->set(failover => heartbeat => undef)->reload;
+};
+
 subtest 'faults' => sub {
     my $mark = $t->log_offset;
     poll_until(sub { cut_streams($c, 'pg1') });
@@ -69,7 +82,7 @@ subtest 'faults' => sub {
     $c->sql('pg1', q(SELECT pg_logical_emit_message(false, 'test', ''), pg_switch_wal() FROM generate_series(1, 6)));
     kill 'CONT', $pid;
     ok($t->wait_for_event('wal_stream.started', $mark), 'and one that is 80 MB behind');
-    follows_ok($c, 'pg1', 'the new stream follows');
+    follows_ok($t, 'pg1', 'the new stream follows');
 };
 
 subtest q(synchronous_standby_names = '*') => sub {
@@ -82,7 +95,9 @@ subtest q(synchronous_standby_names = '*') => sub {
     poll_until(sub { $w->result && $commit->() unless $w->silent_for(0); $c->sql('pg1', "SELECT count(*) $waiting") });
     my $lsn = $c->sql('pg1', 'SELECT pg_current_wal_flush_lsn()');
     $c->poll_sql('pg1', "SELECT flush_lsn >= '$lsn' FROM $TestEnv::senders");
-    eventually_ok(sub { streams($c, 'pg1', "write_lsn >= '$lsn', flush_lsn, sync_state") eq 't||async' }, 'the stream has a commit, and is no standby');
+    eventually_ok(sub { Current::reaches(cluster_row($t)->{wal_stream_lsn}, $lsn) }, 'the stream has a commit');
+    my $now = $c->sql('pg1', 'SELECT now()');
+    eventually_ok(sub { streams($c, 'pg1', "reply_time > '$now', $NOTHING, sync_state") eq 't|t|async' }, 'has replied since, and is no standby');
     is($c->sql('pg1', "SELECT count(*) $waiting"), 1, 'the commit still waits for a second standby');
 };
 

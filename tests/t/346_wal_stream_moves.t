@@ -15,26 +15,26 @@ my $c = TanistCluster->new(replicas => 2, conf => "wal_sender_timeout = 0\nlog_d
 my $t = Tanist->new(cluster => $c, settings => { $c->relayed, failover => { mode => 'manual' } });
 $t->start;
 
-follows_ok($c, 'pg1', 'the stream runs');
-ok($c->node('pg1')->stop('fast', fail_ok => 1), 'a clean shutdown gets the position that it waits for');
+follows_ok($t, 'pg1', 'the stream runs');
+ok($c->node('pg1')->stop('fast', fail_ok => 1), 'the stream does not prevent a clean shutdown');
 $c->start('pg1');
-follows_ok($c, 'pg1', 'the stream follows the restarted primary');
+follows_ok($t, 'pg1', 'the stream follows the restarted primary');
 
 kill 'STOP', $t->pid;
 ok($c->node('pg1')->stop('fast', fail_ok => 1), 'a frozen tanist does not prevent a shutdown, although the server sets no timeout');
 $c->start('pg1');
 kill 'CONT', $t->pid;
-follows_ok($c, 'pg1', 'the stream returns');
+follows_ok($t, 'pg1', 'the stream returns');
 $t->wait_ready(writer => 'pg1');
 
 is($t->ended($t->takeover), 0, 'the old process ends after a takeover');
-follows_ok($c, 'pg1', 'the new one has the only stream');
+follows_ok($t, 'pg1', 'the new one has the only stream');
 
 $t->wait_ready;
 my ($rc, $out, $err) = $t->cli('switchover', '--to', 'pg2', '--yes');
 is($rc, 0, 'a switchover') or diag($out, $err);
 $t->wait_ready(writer => 'pg2', replicas => ['pg3']);
-follows_ok($c, 'pg2', 'the stream follows on the new timeline');
+follows_ok($t, 'pg2', 'the stream follows on the new timeline');
 eventually_ok(sub { !streams($c, 'pg1', 'count(*)') }, 'and has left the old primary');
 
 # A replica would serve the stream too, but its position says nothing about the primary's commits.

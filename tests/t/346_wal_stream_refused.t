@@ -52,7 +52,7 @@ is(logged($refusal), $refusals, 'without another login');
 
 $primary->append_conf('pg_hba.conf', $line);
 $primary->reload;
-follows_ok($c, 'pg1', 'the reload of the primary brings a stream over TLS');
+follows_ok($t, 'pg1', 'the reload of the primary brings a stream over TLS');
 
 my $old = $c->sql('pg1', 'SELECT now()');
 $t->set('cluster prod', monitor => q('user=tanist dbname=postgres password=tanist-secret options=-cwork_mem=5MB'))->reload;

@@ -119,10 +119,9 @@ static void test_new_cluster(void **state)
                                 "access123 conf start copy23");
     for (int n = 2; n <= INIT_HOSTS_MAX; n++) {
         debian(n);
-        assert_has(
-            printed(),
-            "synchronous = quorum\n      quorum_yield = 5s\n"
-            "      lost_transaction = disconnect\n      node_command = /hooks/node\n");
+        assert_has(printed(),
+                   "synchronous = quorum\n      quorum_yield = 5s\n"
+                   "      lost_transaction = disconnect\n      node_command = /hooks/node\n");
         assert_int_equal(strstr(text, "max_wal_senders") != NULL, n > 4);
     }
     debian(2);

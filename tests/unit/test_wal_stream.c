@@ -50,12 +50,28 @@ static void messages(void **state)
     }
 }
 
-static void status_has_no_flush_position(void **state)
+static void feedback_has_no_position_and_no_xmin(void **state)
 {
-    uint8_t out[WAL_STATUS_BYTES];
+    uint8_t out[WAL_FEEDBACK_BYTES];
     (void)state;
-    wal_message_status(here, true, 946684800 * SEC, out);
-    assert_memory_equal(out, "r" HERE ZERO ZERO ZERO "\1", sizeof(out));
+    wal_message_feedback(946684800 * SEC, out);
+    assert_memory_equal(out, "h" ZERO ZERO ZERO, sizeof(out));
+}
+
+static void repeated_requests_show_a_shutdown(void **state)
+{
+    struct wal_message m;
+    (void)state;
+    assert_int_equal(wal_message_read(reader_of(BYTES("k" HERE HERE "\1")), here, &m, NULL), 0);
+    assert_int_equal(m.sent_at, here);
+    assert_true(wal_message_shows_shutdown(&m, m.sent_at));
+    assert_true(wal_message_shows_shutdown(&m, m.sent_at - SEC / 10));
+    assert_false(wal_message_shows_shutdown(&m, 0));
+    assert_false(wal_message_shows_shutdown(&m, m.sent_at - WAL_SENDER_TIMEOUT / 2));
+    /* The primary's clock was set back. */
+    assert_false(wal_message_shows_shutdown(&m, m.sent_at + SEC));
+    m.wants_reply = false;
+    assert_false(wal_message_shows_shutdown(&m, m.sent_at));
 }
 
 static void need(void **state)
@@ -143,9 +159,12 @@ static void pauses(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(messages), cmocka_unit_test(status_has_no_flush_position),
-        cmocka_unit_test(need),     cmocka_unit_test(places),
-        cmocka_unit_test(pauses),   cmocka_unit_test(unknown_version_is_not_tried)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(messages),
+                                       cmocka_unit_test(feedback_has_no_position_and_no_xmin),
+                                       cmocka_unit_test(repeated_requests_show_a_shutdown),
+                                       cmocka_unit_test(need),
+                                       cmocka_unit_test(places),
+                                       cmocka_unit_test(pauses),
+                                       cmocka_unit_test(unknown_version_is_not_tried)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -16,10 +16,10 @@ enum { BATCH_HELD_MAX = 80 };
 
 /* What its texts and messages do, besides enum classify_fact. */
 enum batch_fact {
-    BATCH_CHAINS = FACT_NEXT,        /* COMMIT or ROLLBACK AND CHAIN is among them */
-    BATCH_CHAINED = FACT_NEXT << 1,  /* the last end of a transaction was one */
-    BATCH_COMMITS = FACT_NEXT << 2,  /* may end an explicit transaction successfully */
-    BATCH_PARTIAL = FACT_NEXT << 3,  /* CALL, DO, VACUUM and the like: may commit in between */
+    BATCH_CHAINS = FACT_NEXT,       /* COMMIT or ROLLBACK AND CHAIN is among them */
+    BATCH_CHAINED = FACT_NEXT << 1, /* the last end of a transaction was one */
+    BATCH_COMMITS = FACT_NEXT << 2, /* may end an explicit transaction successfully */
+    BATCH_PARTIAL = FACT_NEXT << 3, /* CALL, DO, VACUUM and the like: may commit in between */
     /* A text has only plain SETs (core/sql/plain_set.h). */
     BATCH_PLAIN_SET = FACT_NEXT << 4,
     BATCH_DOUBTFUL = FACT_NEXT << 5, /* one may write, and no hint says that it reads */

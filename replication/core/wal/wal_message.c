@@ -22,7 +22,7 @@ int wal_message_read(struct reader in, lsn_t position, struct wal_message *out, 
     const uint8_t type = read_u8(&in);
     const lsn_t start = type == 'w' ? read_u64(&in) : position;
     const lsn_t primary = read_u64(&in);
-    (void)read_bytes(&in, sizeof(usec_t));
+    out->sent_at = (usec_t)(read_u64(&in) & INT64_MAX);
     out->wants_reply = type == 'k' && read_u8(&in) != 0;
     out->wal = in;
     if (!(type == 'w' && !in.bad) && !(type == 'k' && reader_done(&in)))
@@ -35,16 +35,19 @@ int wal_message_read(struct reader in, lsn_t position, struct wal_message *out, 
     return 0;
 }
 
-void wal_message_status(lsn_t position, bool wants_reply, usec_t unix_time,
-                        uint8_t out[WAL_STATUS_BYTES])
+void wal_message_feedback(usec_t unix_time, uint8_t out[WAL_FEEDBACK_BYTES])
 {
-    const lsn_t flushed = 0, replayed = 0;
-    struct writer w = writer_of(out, WAL_STATUS_BYTES);
-    write_u8(&w, 'r');
-    write_u64(&w, position);
-    write_u64(&w, flushed);
-    write_u64(&w, replayed);
+    const uint64_t no_xmin = 0, no_catalog_xmin = 0;
+    struct writer w = writer_of(out, WAL_FEEDBACK_BYTES);
+    write_u8(&w, 'h');
     write_u64(&w, (uint64_t)(unix_time - POSTGRES_EPOCH));
-    write_u8(&w, wants_reply);
-    BUG_ON(w.n != WAL_STATUS_BYTES);
+    write_u64(&w, no_xmin);
+    write_u64(&w, no_catalog_xmin);
+    BUG_ON(w.n != WAL_FEEDBACK_BYTES);
+}
+
+bool wal_message_shows_shutdown(const struct wal_message *m, usec_t asked_at)
+{
+    return m->wants_reply && asked_at > 0 && m->sent_at >= asked_at &&
+           m->sent_at - asked_at < WAL_SENDER_TIMEOUT / 4;
 }

@@ -12,12 +12,18 @@
 #define WAL_SENDER_IS_OTHER \
     "(r.flush_lsn IS NOT NULL OR r.application_name NOT LIKE '" WAL_SENDER_PREFIX "%')"
 
-enum { WAL_STATUS_BYTES = 34, WAL_BEHIND_MAX_MB = 64 };
+enum { WAL_FEEDBACK_BYTES = 25, WAL_BEHIND_MAX_MB = 64 };
+
+/* The walsender asks for a reply after half of this time without one. A frozen tanist delays the
+ * primary's shutdown by all of it. */
+#define WAL_SENDER_TIMEOUT (2 * USEC_PER_SEC)
 
 struct wal_message {
     /* The bytes are borrowed. A keepalive has none. */
     struct reader wal;
     bool wants_reply;
+    /* The time is that of the primary's clock. */
+    usec_t sent_at;
 };
 
 /* Reads a walsender's message to a receiver that has the WAL before `position`. Returns ERR_PROTO
@@ -26,9 +32,16 @@ struct wal_message {
 int wal_message_read(struct reader in, lsn_t position, struct wal_message *out, struct err *e)
     MUST_CHECK;
 
-/* Writes a status update with only a write position. A receiver without a flush position is never
- * a synchronous standby, and a walsender that shuts down then waits for the write position. */
-void wal_message_status(lsn_t position, bool wants_reply, usec_t unix_time,
-                        uint8_t out[WAL_STATUS_BYTES]);
+/* Writes hot standby feedback without an xmin, which only shows that the receiver lives.
+ *
+ * A receiver that sends no status update has neither positions nor lags in pg_stat_replication, and
+ * is never a synchronous standby. One with a flush position could confirm commits. One without it
+ * gets a flush_lag that grows for ever. Source: LagTrackerRead in walsender.c. */
+void wal_message_feedback(usec_t unix_time, uint8_t out[WAL_FEEDBACK_BYTES]);
+
+/* Returns true if m shows that the primary shuts down. Its walsender then waits for a position, and
+ * answers all feedback with another request. asked_at is sent_at of the last message before m that
+ * wanted a reply, or 0. Source: WalSndDone in walsender.c. */
+bool wal_message_shows_shutdown(const struct wal_message *m, usec_t asked_at);
 
 #endif
