@@ -300,6 +300,9 @@ Server connections for DATABASE\.USER, DATABASE\.\*, \*\.USER or \* (all others)
 *freshness_wait* (duration, at most 1min, or auto, or off; default auto)
 	routing\.freshness\_wait for these sessions\. auto: that of \[database\]\.
 
+*lost_transaction* (auto \| error \| disconnect; default auto)
+	failover\.lost\_transaction for these sessions\. auto: that of \[failover\]\.
+
 ## [user NAME]
 
 Limits of one user, over all its databases\.
@@ -495,7 +498,10 @@ What happens when the primary is down\.
 	How long clients that need the primary wait while there is none, before they get an error\.
 
 *commit_resolution* (off \| transactions \| on; default on)
-	Whether tanist reads the transaction id of each write before it commits\. If the server is lost during the commit, the client then receives the outcome instead of 08007\. transactions: only in front of COMMIT, which costs next to nothing; on: in front of writes outside of a transaction, too\.
+	Whether tanist reads the transaction id of each write before it commits\. If the server is lost during the commit, the client then receives the outcome instead of 08007\. transactions: only in transaction blocks, which costs next to nothing; on: for writes outside of a transaction, too\.
+
+*lost_transaction* (error \| disconnect; default error)
+	What a session gets if its write or its transaction is lost with the server, or if the outcome of its commit is unknown\. error: 40001 or 08007, and the session goes on\. disconnect: the session is closed, for programs that retry only after a lost connection\. Idle sessions, reads and READ ONLY transactions stay\.
 
 *transaction_replay* (on or off; default off)
 	Whether a transaction whose server is lost before its COMMIT runs again on the next primary\. Its client continues without an error if every result is the same, and gets 40001 if not\. Statements with effects that no rollback undoes (sequences, functions that reach out of the database) have them twice\.
