@@ -18,7 +18,7 @@ use JSON::PP qw(decode_json);
 use Test::More ();
 use Time::HiRes qw(sleep);
 
-our @EXPORT_OK = qw(@hosts address as_root power read_file sql status type wait_until wait_well append_to_file);
+our @EXPORT_OK = qw(@hosts address as_root network power read_file sql status type wait_until wait_well append_to_file);
 our @hosts = qw(pg1 pg2 pg3);
 
 my $top = abs_path(dirname(__FILE__) . '/../..');
@@ -88,6 +88,15 @@ sub power
     my ($state, $host) = @_;
     record(gmtime() . " power $state: $host\n");
     system('machine', $state, $host) == 0 or die "# died: $host cannot be switched $state\n";
+    return;
+}
+
+# The verb is `cut` or `join`.
+sub network
+{
+    my ($verb, $host) = @_;
+    record(gmtime() . " network $verb: $host\n");
+    system('machine', $verb, $host) == 0 or die "# died: machine $verb $host has failed\n";
     return;
 }
 

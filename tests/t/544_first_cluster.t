@@ -1,13 +1,15 @@
 # doc/first-cluster.md on three hosts with Debian's defaults. Each command is typed on pg1 as it stands on the page. After each half of
-# the page, the primary's host loses its power under pgbench.
+# the page, the primary's host loses its power under pgbench. At the end, each host is cut off from the others in turn.
 use strict;
 use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/../lib";
-use Machines qw(@hosts address as_root power read_file sql status type wait_until wait_well append_to_file);
+use Machines qw(@hosts address as_root network power read_file sql status type wait_until wait_well append_to_file);
 use File::Temp qw(tempdir);
 use IPC::Run ();
+use List::Util qw(max);
 use Test::More;
+use Time::HiRes qw(sleep time);
 
 my (undef, %section) = split /^## (.*)\n/m, read_file('doc/first-cluster.md');
 my @tanists;
@@ -44,8 +46,15 @@ sub could_switch
     return wait_until("$to can take over", sub { as_root('pg1', "tanist switchover --to $to --dry-run >&2 && echo yes || true") });
 }
 
-# Starts pgbench through the tanist of a host. A client notes the number of a row in a file once its commit is acknowledged. pgbench does
-# not connect again after an error, so a loop does.
+# pgbench does not connect again after an error, so a loop does.
+sub start_pgbench
+{
+    my ($script, @arguments) = @_;
+    my $loop = 'while ((SECONDS < 900)); do pgbench -n -T 900 --random-seed=rand -f "$@"; sleep 0.2; done';
+    return IPC::Run::start([ qw(unshare --pid --kill-child bash -c), $loop, 'load', $script, @arguments ], \undef, '>&', "$script.log");
+}
+
+# Starts pgbench through the tanist of a host. A client notes the number of a row in a file once its commit is acknowledged.
 sub start_load
 {
     my ($host) = @_;
@@ -56,10 +65,8 @@ sub start_load
 INSERT INTO written VALUES (:id);
 \\shell echo :id >>$dir/acknowledged
 END
-    my $loop = 'while ((SECONDS < 900)); do pgbench -n -c 4 -j 4 -R 200 -T 900 --random-seed=rand -f "$1" "$2"; sleep 0.2; done';
     my $uri = 'postgresql://app:app-secret@' . address($host) . ':6432/app?sslmode=require&connect_timeout=5';
-    my $process = IPC::Run::start([ qw(unshare --pid --kill-child bash -c), $loop, 'load', "$dir/script", $uri ], \undef, '>&', "$dir/log");
-    return { process => $process, dir => $dir, host => $host };
+    return { process => start_pgbench("$dir/script", qw(-c 4 -j 4 -R 200), $uri), dir => $dir, host => $host };
 }
 
 sub acknowledged { my (@loads) = @_; return map { read_file("$_->{dir}/acknowledged") =~ /^(\d+)\n/mg } @loads }
@@ -111,6 +118,79 @@ sub cut_power
     return;
 }
 
+# Starts a writer and a reader with the page's connection string, in which that host comes first. The reader looks for the row that any
+# writer has been told of last, which is the last line of the file $newest.
+sub start_application
+{
+    my ($host, $newest) = @_;
+    my $dir = tempdir(DIR => '/run');
+    my ($list, $rest) = $section{'A tanist on each host'} =~ /^psql 'host=(\S+) ([^']+)'/m or die "the page has no connection string\n";
+    my $conninfo = 'host=' . join(',', address($host), grep { $_ ne address($host) } split /,/, $list) . " $rest password=app-secret";
+    append_to_file("$dir/$_", '') for qw(acknowledged found);
+    append_to_file("$dir/write", <<"END");
+\\set id random(1, 2000000000)
+INSERT INTO written VALUES (:id);
+\\shell echo :id >>$dir/acknowledged && echo :id >>$newest
+END
+    append_to_file("$dir/read", <<"END");
+\\setshell id tail -n 1 $newest
+SELECT count(*) FROM written WHERE id = :id \\gset
+\\shell echo :count >>$dir/found
+END
+    return { processes => [ map { start_pgbench("$dir/$_", qw(-R 25), $conninfo) } qw(write read) ], dir => $dir, host => $host };
+}
+
+sub found { my (@applications) = @_; return map { read_file("$_->{dir}/found") =~ /^(\d+)\n/mg } @applications }
+
+# Watches the files for so long, and returns the longest time in which one of them did not grow.
+sub longest_pause
+{
+    my ($seconds, @files) = @_;
+    my ($began, $longest, %size) = (time, 0);
+    my %grown_at = map { $_ => $began } @files;
+    while (time < $began + $seconds) {
+        for my $file (@files) {
+            $longest = max($longest, time - $grown_at{$file});
+            $grown_at{$file} = time if -s $file > ($size{$file} // 0);
+            $size{$file} = -s $file;
+        }
+        sleep 0.05;
+    }
+    return $longest;
+}
+
+sub make_primary
+{
+    my ($host) = @_;
+    return if wait_well(@hosts) eq $host;
+    could_switch($host);
+    return as_root('pg1', "tanist switchover --to $host --yes");
+}
+
+sub cut_network
+{
+    my ($victim) = @_;
+    my $role = wait_well(@hosts) eq $victim ? 'the primary' : 'a replica';
+    my $newest = tempdir(DIR => '/run') . '/newest';
+    append_to_file($newest, "0\n");
+    my @applications = map { start_application($_, $newest) } @hosts;
+    wait_until("$_->{host} serves its application", sub { acknowledged($_) >= 10 && found($_) >= 10 }) for @applications;
+
+    network(cut => $victim);
+    my $pause = longest_pause(15, map { ("$_->{dir}/acknowledged", "$_->{dir}/found") } @applications);
+    cmp_ok($pause, '<', 10, sprintf "$victim is cut off with $role: applications write and read again after %.1f s", $pause);
+    network(join => $victim);
+    my $primary = wait_well(@hosts);
+    isnt($primary, $victim, "$victim serves again, and has a replica");
+    $_->signal('KILL') for map { @{ $_->{processes} } } @applications;
+    $_->finish for map { @{ $_->{processes} } } @applications;
+
+    my @found = found(@applications);
+    is(scalar(grep { !$_ } @found), 0, 'none of ' . @found . ' reads is stale');
+    is(missing($primary, acknowledged(@applications)), 0, 'no acknowledged commit is lost');
+    return $primary;
+}
+
 # The hosts have the page's packages already, and tanist from this tree.
 my @packages = grep { !/\.deb$/ } map { /^sudo apt install (.*)/ ? split ' ', $1 : die "$_ installs no package\n" } commands($section{'What you need'});
 ok(as_root('pg1', "dpkg-query --show @packages"), "the packages: @packages");
@@ -127,9 +207,14 @@ cut_power('pg2');
 follow('A tanist on each host', @hosts);
 # The worst case is that the primary and the leader of the tanists end together.
 my ($leader) = map { $_->{member} } grep { $_->{decides} } @{ status('pg1')->{members} };
-if (wait_well(@hosts) ne $leader) {
-    could_switch($leader);
-    as_root('pg1', "tanist switchover --to $leader --yes");
-}
+make_primary($leader);
 cut_power($leader);
+
+# Two hosts are cut off with the primary, and one with a replica.
+my $first = wait_well(@hosts);
+sql($first, 'INSERT INTO written VALUES (0)', 'app');
+my $second = cut_network($first);
+cut_network(grep { $_ ne $first && $_ ne $second } @hosts);
+make_primary($second);
+cut_network($second);
 done_testing();
