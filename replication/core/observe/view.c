@@ -68,6 +68,13 @@ lsn_t view_position(const struct view *v, int i)
     return v->nodes[i].seen ? position(&v->nodes[i].obs) : 0;
 }
 
+lsn_t view_position_on_timeline(const struct view *v, int i)
+{
+    BUG_ON(i < 0 || i >= v->n_nodes);
+    const struct view_node *n = &v->nodes[i];
+    return n->obs.position_at > n->obs.sent_at ? n->probed_lsn : view_position(v, i);
+}
+
 lsn_t view_position_against(const struct view *v, int i, int primary)
 {
     BUG_ON(primary < 0 || primary >= v->n_nodes);
@@ -226,6 +233,7 @@ static bool take_probe(struct view *v, int i, const struct health_policy *p,
     n->obs.position_at = n->clock_asked = o->sent_at;
     n->seen = true;
     n->timeline = timeline;
+    n->probed_lsn = position(o);
     return changed;
 }
 

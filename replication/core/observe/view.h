@@ -58,6 +58,8 @@ struct view_node {
     struct observation obs;    /* the last good one, however old (see health) */
     uint32_t timeline;         /* best knowledge: a stopped wal receiver does not make us forget */
     enum node_history history; /* set by history_mark_nodes() */
+    /* Its position at the last probe. A sample renews the positions in obs, but not the timeline. */
+    lsn_t probed_lsn;
     struct lag lag;
     usec_t fresh_at; /* a replica: has all that the writer had then; 0: not known */
     /* The same by view.inserted. */
@@ -151,6 +153,8 @@ int view_upstream(const struct view *v, int i);
 int view_at(const struct view *v, const char *host, uint16_t port, int but);
 /* i's last position in the WAL: primary flush, replica max(receive, replay). */
 lsn_t view_position(const struct view *v, int i);
+/* The same, as of the moment of which its timeline is known. A replica may have changed its timeline before a later sample. */
+lsn_t view_position_on_timeline(const struct view *v, int i);
 /* The same for a comparison with the flush position of node `primary`: see observe_discount_switch(). */
 lsn_t view_position_against(const struct view *v, int i, int primary);
 /* Whether one of replica i's limits is below that of `primary`, as last seen. False if `primary` is -1 or no primary. */
