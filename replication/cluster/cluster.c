@@ -167,11 +167,24 @@ static void set_beats(struct cluster *c)
         node_beat(c->nodes[i], on && i == c->topo.writer);
 }
 
+/* After a standstill, an answer from etcd or a node can bring a decision before the next tick does. */
+static void watch_tilt(struct cluster *c)
+{
+    const bool was = c->view.tilt;
+    const usec_t now = clock_now(c->clock);
+    view_tilt(&c->view, tilt_tick(&c->ticks.tilt, CLUSTER_TICK_MS * USEC_PER_MS, now), now);
+    if (c->view.tilt != was)
+        log_event(LOG_WARNING, c->view.tilt ? "tilt.on" : "tilt.off",
+                  LOG_KV({"cluster", c->conf.name}), 1,
+                  c->view.tilt ? "time jumped: observing only for a while" : "deciding again");
+}
+
 static void cluster_decide(struct cluster *c)
 {
     c->ticks.dirty = false;
     if (c->close.pending || c->member_status.parting)
         return;
+    watch_tilt(c);
     cluster_coord_tick(c);
     cluster_discover(c);
     cluster_outliers(c);
@@ -225,7 +238,6 @@ static bool in_doubt(const struct cluster *c)
 static void on_tick(uv_timer_t *t)
 {
     struct cluster *c = t->data;
-    const bool was = c->view.tilt;
     const usec_t now = clock_now(c->clock);
     if (c->member_status.parting) {
         cluster_parted(c);
@@ -236,11 +248,7 @@ static void on_tick(uv_timer_t *t)
         now - c->ticks.last_at > (CLUSTER_TICK_MS + CLUSTER_STALL_MS) * USEC_PER_MS)
         c->ticks.stalled_at = now;
     c->ticks.last_at = now;
-    view_tilt(&c->view, tilt_tick(&c->ticks.tilt, CLUSTER_TICK_MS * USEC_PER_MS, now), now);
-    if (c->view.tilt != was)
-        log_event(LOG_WARNING, c->view.tilt ? "tilt.on" : "tilt.off",
-                  LOG_KV({"cluster", c->conf.name}), 1,
-                  c->view.tilt ? "time jumped: observing only for a while" : "deciding again");
+    watch_tilt(c);
     if (in_doubt(c))
         cluster_probe_all(c);
     if (clock_now(c->clock) < c->past.settle_until)

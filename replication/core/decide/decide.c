@@ -90,6 +90,9 @@ bool decide_abandon(struct decide_memory *m, const struct view *v, const struct 
     if (d->kept < 0 || !m->quorum.n || !m->target[0] ||
         strcmp(v->nodes[d->kept].name, m->writer) != 0)
         return false;
+    /* A writer that is still starting may come up as a replica. */
+    if (v->nodes[d->kept].health.verdict != HEALTH_OK)
+        return false;
     m->target[0] = '\0';
     m->step = m->kind = 0;
     m->plan.n = 0;
