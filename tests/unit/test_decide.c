@@ -574,6 +574,10 @@ static void unreadable_reasons(void **state)
     v.nodes[1].obs.replay_lsn = view_position(&v, 0) + 1; /* what the writer does not have */
     (void)publish(0, false);
     assert_int_equal(next.nodes[1].unreadable, READ_NOT_STREAMING);
+    /* The lag is that against the writer before. */
+    coreview_replica(&v, 1, -1, 0, view_position(&v, 0) - 1);
+    (void)publish(0, false);
+    assert_int_equal(next.nodes[1].unreadable, READ_NOT_STREAMING);
     v.nodes[1].obs.replay_lsn = view_position(&v, 0);
     v.nodes[1].lag = (struct lag){.known = true, .bytes = 10};
     (void)publish(0, false);

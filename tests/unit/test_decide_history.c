@@ -467,6 +467,58 @@ static void promotion_before_the_comparison(void **state)
     }
 }
 
+static void promoted_replica_stays_protected(void **state)
+{
+    for (lsn_t fork = 10 * MB; fork <= 11 * MB; fork += MB) {
+        assert_int_equal(setup(state), 0);
+        restart_unwatched();
+        promote(1, fork);
+        coreview_ok(&v, 1, now);
+        (void)round_of_probes();
+        assert_int_equal(v.nodes[1].history, fork > 10 * MB ? HISTORY_DIVERGED : HISTORY_PROMOTED);
+    }
+}
+
+/* Only the copy has what was written between the start at 10 MB and the fork. */
+static void copy_is_protected_after_a_restart(void **state)
+{
+    for (lsn_t fork = 10 * MB; fork <= 11 * MB; fork += MB) {
+        assert_int_equal(setup(state), 0);
+        promote(1, fork);
+        assert_int_equal(round_of_probes(), DECIDE_STEADY);
+        assert_int_equal(v.nodes[1].history, HISTORY_PROMOTED);
+        m.writer_start = v.nodes[0].obs.postmaster_start;
+        coreview_down(&v, 1, SEC);
+        restart_primary(10 * MB, 20 * MB);
+        assert_int_equal(round_of_probes(), DECIDE_STEADY);
+        assert_int_equal(v.nodes[1].history, fork > 10 * MB ? HISTORY_DIVERGED : HISTORY_PROMOTED);
+    }
+}
+
+static void twin_of_the_primary_is_refused(void **state)
+{
+    for (lsn_t fork = 9 * MB; fork <= 10 * MB; fork += MB) {
+        assert_int_equal(setup(state), 0);
+        m.timeline = 2;
+        promote(0, 10 * MB);
+        promote(1, fork);
+        (void)round_of_probes();
+        /* With the same beginning it may be another address of the primary. */
+        assert_int_equal(v.nodes[1].history, fork < 10 * MB ? HISTORY_PROMOTED : HISTORY_SHARED);
+    }
+}
+
+static void snapshot_is_marked_after_its_crash(void **state)
+{
+    (void)state;
+    assert_int_equal(round_of_probes(), DECIDE_STEADY);
+    restart_primary(5 * MB, 6 * MB);
+    acknowledged_watch(&v.acknowledged, &v, 0, 0, now);
+    lose_primary();
+    assert_int_equal(round_of_probes(), DECIDE_FAILOVER);
+    assert_int_equal(v.nodes[0].history, HISTORY_DIVERGED);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -491,6 +543,10 @@ int main(void)
         cmocka_unit_test_setup(protection, setup),
         cmocka_unit_test(replica_is_compared_after_a_restart),
         cmocka_unit_test(promotion_before_the_comparison),
+        cmocka_unit_test(promoted_replica_stays_protected),
+        cmocka_unit_test(copy_is_protected_after_a_restart),
+        cmocka_unit_test(twin_of_the_primary_is_refused),
+        cmocka_unit_test_setup(snapshot_is_marked_after_its_crash, setup),
     };
     return cmocka_run_group_tests_name("decide_history", tests, NULL, NULL);
 }

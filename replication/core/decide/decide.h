@@ -48,7 +48,7 @@ void decide_policy_default(struct decide_policy *p); /* manual, 1MB, 2s */
 struct history_mark {
     char node[TOPO_NAME_MAX];
     enum node_history history;
-    /* HISTORY_DIVERGED: where the WAL that it had then ends. */
+    /* HISTORY_DIVERGED: where the WAL that it had then ends. HISTORY_PROMOTED: where it has left the primary's timeline, or 0. */
     lsn_t lsn;
 };
 

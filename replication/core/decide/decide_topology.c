@@ -41,6 +41,16 @@ static enum topo_unreadable why_no_writer(const struct view *v, int i, const str
     return t->timeline && v->nodes[i].timeline > t->timeline ? READ_PROMOTED : READ_FENCED;
 }
 
+/* Any other position may be one of another branch. The lag alone does not tell: in the first snapshot of a writer, it is still
+ * measured against the one before. */
+static bool is_level(const struct view *v, int i, int writer)
+{
+    const struct view_node *n = &v->nodes[i];
+    const lsn_t end = view_position(v, writer);
+    return n->lag.known && n->lag.bytes == 0 && n->obs.replay_lsn == end &&
+           view_position(v, i) == end;
+}
+
 static enum topo_unreadable why_unreadable(const struct view *v, int i, const struct topology *t)
 {
     const struct view_node *n = &v->nodes[i];
@@ -73,10 +83,7 @@ static enum topo_unreadable why_unreadable(const struct view *v, int i, const st
         return READ_EJECTED;
     /* While the writer is gone nobody can stream: then only the lag decides. */
     bool writer_ok = t->writer >= 0 && v->nodes[t->writer].health.verdict == HEALTH_OK;
-    /* Who has more than the writer, and does not stream from it, comes from another branch. */
-    bool caught_up = n->lag.known && n->lag.bytes == 0 &&
-                     (!writer_ok || view_position(v, i) <= view_position(v, t->writer));
-    if (writer_ok && !n->obs.streaming && !caught_up)
+    if (writer_ok && !n->obs.streaming && !is_level(v, i, t->writer))
         return READ_NOT_STREAMING;
     return n->lag_class;
 }

@@ -222,14 +222,21 @@ static bool is_compared(const struct trial *t, int i, lsn_t start)
 /* Marks each node of `timeline` that may have other WAL after `start` than the announced primary has. */
 static bool mark_uncompared(const struct trial *t, uint32_t timeline, lsn_t start)
 {
-    const int before = t->m->n_marks;
+    bool marked = false;
     for (int i = 0; i < t->v->n_nodes && t->p->mode != FAILOVER_FOLLOW; i++) {
         const struct view_node *n = &t->v->nodes[i];
-        if (i != t->announced && !n->found && n->timeline >= timeline &&
-            !history_mark_of(t->m, n->name) && !is_compared(t, i, start))
+        const struct history_mark *old = history_mark_of(t->m, n->name);
+        if (i == t->announced || n->found)
+            continue;
+        if (old && old->history == HISTORY_PROMOTED && old->lsn > start)
+            history_set_mark(t->m, n->name, HISTORY_DIVERGED, old->lsn);
+        else if (!old && n->timeline >= timeline && !is_compared(t, i, start))
             history_set_mark(t->m, n->name, HISTORY_UNCOMPARED, start);
+        else
+            continue;
+        marked = true;
     }
-    return t->m->n_marks != before;
+    return marked;
 }
 
 /* A snapshot looks like any restart if only the nodes that are away know better. */
@@ -299,6 +306,26 @@ static bool is_copy(const struct trial *t, int i)
            (t->all_asked && !t->p->deliberate && !history_suffices(t->v, t->m, t->p, i));
 }
 
+/* Node i is a primary whose timeline has the number of the announced one's, and another beginning. Once it runs as a replica, nothing
+ * shows that any more. */
+static bool is_twin(const struct trial *t, int i)
+{
+    const struct timeline_history *own = &t->v->nodes[i].obs.lineage;
+    const struct timeline_history *announced = &t->v->nodes[t->announced].obs.lineage;
+    return t->rightful && t->p->mode != FAILOVER_FOLLOW && own->timeline == t->m->timeline &&
+           announced->timeline == t->m->timeline && !begins_like(own, announced);
+}
+
+/* The node has left the announced timeline at `fork` (0: not known). If it was to be compared with a restarted primary, and may have
+ * WAL from after that start, it stays protected. */
+static void mark_promoted(const struct trial *t, int i, lsn_t fork)
+{
+    const char *name = t->v->nodes[i].name;
+    const struct history_mark *due = history_mark_of(t->m, name);
+    const bool has_more = due && (!fork || fork > due->lsn);
+    history_set_mark(t->m, name, has_more ? HISTORY_DIVERGED : HISTORY_PROMOTED, fork);
+}
+
 /* A former primary has at least the WAL up to the fork, unless it came back from a snapshot. */
 static bool is_former_set_back(const struct trial *t, int i)
 {
@@ -365,7 +392,9 @@ static bool judge_other(const struct trial *t, int i)
     if (!answers_as_primary(n, t->m) || is_judged(t->m, n->name))
         return false;
     if (n->timeline > t->m->timeline && is_copy(t, i))
-        history_set_mark(t->m, n->name, HISTORY_PROMOTED, 0);
+        mark_promoted(t, i, history_shared(t->v, i, t->m->timeline));
+    else if (is_twin(t, i))
+        mark_promoted(t, i, 0);
     else if (n->timeline < t->m->timeline && is_former_set_back(t, i))
         history_set_mark(t->m, n->name, HISTORY_DIVERGED, n->obs.flush_lsn);
     return is_judged(t->m, n->name);
@@ -375,11 +404,15 @@ static bool judge_announced(const struct trial *t)
 {
     const struct view_node *a = &t->v->nodes[t->announced];
     const struct acknowledged *known = &t->v->acknowledged;
-    if (!answers_as_primary(a, t->m) || is_patronis(t, a) || history_mark_of(t->m, a->name))
+    const bool set_back = a->timeline == t->m->timeline && known->timeline == a->timeline &&
+                          known->state == ACKNOWLEDGED_SET_BACK;
+    /* A member may become the leader only after the snapshot that it has seen is down. */
+    const bool was_seen = set_back && a->obs.role == ROLE_PRIMARY && t->p->mode != FAILOVER_FOLLOW;
+    if (!(answers_as_primary(a, t->m) || was_seen) || is_patronis(t, a) ||
+        history_mark_of(t->m, a->name))
         return false;
     const lsn_t acknowledged = history_acknowledged(t->v, t->m);
-    if (a->timeline == t->m->timeline && known->timeline == a->timeline &&
-        known->state == ACKNOWLEDGED_SET_BACK)
+    if (set_back)
         history_set_mark(t->m, a->name, HISTORY_DIVERGED, known->kept);
     else if (a->timeline < t->m->timeline && t->p->mode != FAILOVER_FOLLOW)
         history_set_mark(t->m, a->name, HISTORY_DIVERGED, a->obs.flush_lsn);

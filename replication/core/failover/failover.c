@@ -274,6 +274,8 @@ static void begin(struct failover *f, const struct failover_request *r,
     f->accept_loss = r->accept_loss;
     f->old_timeline = m.timeline;
     f->old_lsn = m.writer_lsn;
+    const int earlier = view_find(in->view, m.target);
+    f->superseded = earlier < 0 ? 0 : BIT(earlier);
     f->memory.target[0] = '\0';
 }
 

@@ -4,6 +4,7 @@
 
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
+#include "replication/core/decide/history.h"
 
 enum {
     STALLS_MAX =
@@ -288,6 +289,21 @@ static void make_plan(const struct failover_ctx *c)
     f->memory.plan.secret = c->in->random;
 }
 
+static void set_target(const struct failover_ctx *c)
+{
+    struct failover *f = c->f;
+    const struct view_node *n = failover_run_node(c, f->candidate);
+    const struct history_mark *mark = history_mark_of(&f->memory, n->name);
+    const int earlier = view_find(c->in->view, f->memory.target);
+    if (earlier >= 0)
+        f->superseded |= BIT(earlier);
+    (void)str_copy(f->memory.target, sizeof(f->memory.target), n->name);
+    /* The primary has restarted, and the candidate does not replay what it has received. So that primary may be a snapshot, and
+     * nothing tells where the two histories part. The promotion passes this mark on to the other nodes. */
+    if (mark && mark->history == HISTORY_UNCOMPARED && n->obs.replay_lsn < n->obs.receive_lsn)
+        history_set_mark(&f->memory, n->name, HISTORY_UNCOMPARED, 0);
+}
+
 bool failover_promote_promoting(const struct failover_ctx *c)
 {
     struct failover *f = c->f;
@@ -304,8 +320,7 @@ bool failover_promote_promoting(const struct failover_ctx *c)
     if (f->phase == 0) {
         if (c->in->policy->quorum.k > 0)
             make_plan(c);
-        (void)str_copy(f->memory.target, sizeof(f->memory.target),
-                       failover_run_node(c, f->candidate)->name);
+        set_target(c);
         failover_run_journal(c, FAILOVER_PROMOTING);
         f->phase = 1;
     }
@@ -361,13 +376,28 @@ static void report_loss(const struct failover_ctx *c)
     e->lost_bytes = e->lsn_to - e->lsn_from;
 }
 
+/* An earlier target may have been promoted unseen, to a timeline of the same number. Once it runs as a replica, nothing but this mark
+ * tells it from a replica of the candidate. */
+static void mark_superseded(const struct failover_ctx *c)
+{
+    struct failover *f = c->f;
+    for (int i = 0; i < c->in->view->n_nodes; i++) {
+        const char *name = failover_run_node(c, i)->name;
+        if ((f->superseded & BIT(i)) && i != f->candidate && !failover_run_ready(c, i) &&
+            !history_mark_of(&f->memory, name))
+            history_set_mark(&f->memory, name, HISTORY_PROMOTED, 0);
+    }
+}
+
 bool failover_promote_announcing(const struct failover_ctx *c)
 {
     struct failover *f = c->f;
     const struct view_node *n = failover_run_node(c, f->candidate);
     /* The loss is reported first, because this leader may not live to announce the node. */
-    if (f->phase == 0)
+    if (f->phase == 0) {
         report_loss(c);
+        mark_superseded(c);
+    }
     /* There is no way back behind a promotion: the journal is tried until it can be written. */
     if (f->phase == 0 ||
         (f->phase == 1 && f->journal_failed && c->in->now - f->asked_at >= JOURNAL_RETRY)) {
