@@ -84,7 +84,7 @@ export TANIST_BUILD := $(abspath $(B))
 TESTS ?= all
 RUN_E2E = tests/tools/run-e2e $(if $(E2E_JOBS),--jobs $(E2E_JOBS))
 PROVE_SKIPS := PERL5LIB=tests/lib$${PERL5LIB:+:$$PERL5LIB} prove --harness SkipHarness
-# SIM_SEEDS=100000 is short for SEEDS=1..100000.
+# SIM_SEEDS=1000 is short for SEEDS=1..1000. A fixed range gets tuned to, so long runs use sim-fresh.
 SEEDS ?= 1..$(or $(SIM_SEEDS),1000)
 
 # What a sanitizer finds must fail the test that met it.
@@ -128,6 +128,9 @@ unit: $(UNIT_BIN) ## build and run the unit tests
 # Sanitizers learn nothing from planted bugs, and these take longest.
 sim: $(B)/sim ## run the failover simulator over SEEDS
 	$(B)/sim $(if $(SAN),,--tap) --seeds $(SEEDS)
+
+sim-fresh: $(B)/sim ## the same for a long run, whose first seed is drawn anew (RUNS=20000)
+	$(B)/sim --go-on --fresh $(or $(RUNS),20000)
 
 e2e: all $(B)/tanist-test $(filter-out $(B)/sim,$(PROGRAM_BIN)) ## end-to-end tests on real servers (TESTS=... for some)
 	@$(RUN_E2E) $(TESTS)
@@ -364,7 +367,7 @@ compdb: ## write compile_commands.json
 	@$(MAKE) -Bn V=1 CC=$(CC) all $(UNIT_BIN) | tests/tools/compdb >compile_commands.json
 
 .PHONY: check-upgrade check-musl check-all check-release e2e-ci asan-build asan-unit tsan-build tsan-unit fuzz-seeds-build
-.PHONY: check build-tests unit sim e2e schedule check-version diff diff-wrapped diff-shared diff-neighbours check-consistency soak chaos chaos-members check-drivers asan tsan \
+.PHONY: check build-tests unit sim sim-fresh e2e schedule check-version diff diff-wrapped diff-shared diff-neighbours check-consistency soak chaos chaos-members check-drivers asan tsan \
 	memcheck fuzz fuzz-build fuzz-run fuzz-seeds fuzz-seeds-run cov check-regress check-classify bench bench-failover bench-steady \
 	bench-resolution bench-routing bench-applications bench-pages bench-cpu bench-rules bench-catalog bench-logins bench-bad-input bench-http bench-behind-slow bench-workers bench-classify lint lint-calls lint-includes lint-owners lint-headers lint-size lint-format lint-new lint-conf \
 	lint-tokens lint-runbook lint-schedule lint-page format check-install compdb

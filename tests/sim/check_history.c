@@ -24,7 +24,10 @@ static bool has_commit(const struct sim_node *n, const struct acknowledged_commi
 
 static void give_up_after(struct sim *s, const struct sim_node *primary, lsn_t from)
 {
-    for (int k = 0; k < s->history.n_acks; k++)
+    struct sim_history *h = &s->history;
+    h->taken_reported |=
+        from <= h->taken_after && !sim_pg_has(primary, h->taken_branch, h->taken_after + 1);
+    for (int k = 0; k < h->n_acks; k++)
         if (acks[k].lsn > from && !has_commit(primary, &acks[k]))
             acks[k].given_up = true;
 }
@@ -34,7 +37,10 @@ void sim_history_acknowledged(struct sim *s, uint32_t branch, lsn_t lsn)
     struct sim_history *h = &s->history;
     BUG_ON(h->n_acks == SIM_COMMITS_MAX);
     h->snapshot_served |= branch < SIM_BRANCHES_MAX && h->snapshot_branches[branch];
-    acks[h->n_acks++] = (struct acknowledged_commit){.branch = branch, .lsn = lsn};
+    /* A daemon that stood still passes on the answer to a commit from before the restore. */
+    const bool given_up = h->taken_reported && sim_history_was_taken(s, branch, lsn);
+    acks[h->n_acks++] =
+        (struct acknowledged_commit){.branch = branch, .lsn = lsn, .given_up = given_up};
 }
 
 void sim_history_give_up(struct sim *s, int node)
@@ -51,7 +57,7 @@ static const char *value_of(const struct log_kv *kv, int n, const char *key)
 }
 
 /* A report gives the least that is lost, so it has a beginning and no end. It says nothing of commits
- * that are acknowledged after it. */
+ * that a node makes after it. */
 void sim_history_logged(struct sim *s, const char *event, const struct log_kv *kv, int n)
 {
     lsn_t from;

@@ -64,7 +64,7 @@ void sim_history_daemon_crashed(struct sim *s)
     s->history.obscured |= s->history.set_back;
 }
 
-static void take_snapshot(struct sim *s, int i)
+void sim_history_take_snapshot(struct sim *s, int i)
 {
     sim_trace(s, "a snapshot of node %d at %llu", i, (unsigned long long)s->nodes[i].flush);
     snapshot = s->nodes[i];
@@ -78,8 +78,29 @@ static void put_snapshot_back(struct sim *s, int i)
     s->history.copies &= ~BIT(i);
     s->history.taken_branch = s->nodes[i].branch;
     s->history.taken_after = snapshot.flush;
+    s->history.taken_reported = false;
     sim_pg_set_back(s, i, &snapshot);
     s->slot_model.on[i] = snapshot_slots;
+}
+
+void sim_history_set_back(struct sim *s, int i)
+{
+    struct sim_history *h = &s->history;
+    h->obscured |= !is_known_to_all(s, i);
+    h->set_back = true;
+    put_snapshot_back(s, i);
+    if (!snapshot.recovery)
+        h->snapshot_branches[s->nodes[i].branch] = true;
+    sim_pg_start(s, i);
+}
+
+void sim_history_restore(struct sim *s, int i)
+{
+    const bool was_tampered = s->history.tampered;
+    put_snapshot_back(s, i);
+    sim_pg_end_restore(s, i);
+    sim_check_give_up(s, i);
+    s->history.restored = was_tampered ? 0 : s->nodes[i].branch;
 }
 
 bool sim_history_was_taken(const struct sim *s, uint32_t branch, lsn_t lsn)
@@ -99,7 +120,7 @@ static void restart_everything(struct sim *s)
 static usec_t step_snapshot(struct sim *s, struct sim_history *h)
 {
     if (h->step == 0) {
-        take_snapshot(s, h->node);
+        sim_history_take_snapshot(s, h->node);
         return some_ms(s, 500, 6000);
     }
     if (h->step == 2) {
@@ -107,12 +128,7 @@ static usec_t step_snapshot(struct sim *s, struct sim_history *h)
         s->repair.boot_at[h->node] = s->now + some_ms(s, 1000, 10000);
         return LAST_STEP;
     }
-    h->obscured |= !is_known_to_all(s, h->node);
-    h->set_back = true;
-    put_snapshot_back(s, h->node);
-    if (!snapshot.recovery)
-        h->snapshot_branches[s->nodes[h->node].branch] = true;
-    sim_pg_start(s, h->node);
+    sim_history_set_back(s, h->node);
     const bool alone = chance(s, 15) || s->bug == SIM_BUG_TRUSTS_RESTART;
     if (alone || chance(s, 30))
         restart_everything(s);
@@ -148,9 +164,8 @@ static usec_t step_promotion(struct sim *s, struct sim_history *h)
 static usec_t step_restore(struct sim *s, struct sim_history *h)
 {
     const struct sim_daemon *leader = sim_operator_leader(s);
-    const bool was_tampered = h->tampered;
     if (h->step == 0) {
-        take_snapshot(s, h->node);
+        sim_history_take_snapshot(s, h->node);
         return some_ms(s, 500, 4000);
     }
     if (h->step == 1) {
@@ -159,10 +174,7 @@ static usec_t step_restore(struct sim *s, struct sim_history *h)
     }
     if (h->step == 2 && leader && leader->cluster->maintenance && !snapshot.recovery &&
         leader->cluster->topo.writer == h->node && !failover_running(&leader->cluster->failover)) {
-        put_snapshot_back(s, h->node);
-        sim_pg_end_restore(s, h->node);
-        sim_check_give_up(s, h->node);
-        h->restored = was_tampered ? 0 : s->nodes[h->node].branch;
+        sim_history_restore(s, h->node);
         return some_ms(s, 3200, 6000);
     }
     s->operator.maintenance = false;
@@ -253,6 +265,7 @@ static void choose_history(struct sim *s, struct sim_daemon *leader)
     s->history.choices++;
     sim_history_allow_time(s);
     if (chosen < 0) {
+        s->by_hand |= BIT(0);
         (void)sim_pg_act(s, &(struct failover_effect){.kind = FX_PROMOTE, .to = -1});
         return;
     }

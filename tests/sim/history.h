@@ -45,6 +45,8 @@ struct sim_history {
     /* What the last node that was set back has lost: the WAL of a branch after a position. */
     uint32_t taken_branch;
     lsn_t taken_after;
+    /* A report has named all of that as lost. */
+    bool taken_reported;
     long faults[HISTORY_FAULT_NR];
     /* Rewinds and rebuilds that took WAL away, and the operator's choices of a history. */
     long removals, choices;
@@ -60,6 +62,13 @@ void sim_history_init(struct sim *s);
 /* Takes the step of a fault that is due. After the faults, the operator settles what tanist has left
  * to a human. */
 void sim_history_tick(struct sim *s);
+
+/* Takes a snapshot of node i. Only the last one is kept. */
+void sim_history_take_snapshot(struct sim *s, int i);
+/* Starts node i from that snapshot. */
+void sim_history_set_back(struct sim *s, int i);
+/* The same on purpose, and on a new timeline. Node i is the primary. */
+void sim_history_restore(struct sim *s, int i);
 
 /* What the operator does is a fault like any other: the time to recover counts from now. */
 void sim_history_allow_time(struct sim *s);

@@ -4,9 +4,12 @@
  *   sim --seeds A..B [--bug NAME]            many; exit 1 at the first that breaks, with the line to replay it
  *   sim --seeds A..B --go-on                 ... all of them, with a line for each that breaks
  *   sim --seeds A..B --history               ... only those with the faults of history.c
- *   sim --tap [--seeds A..B]                 for prove: the seeds, equal hashes, and that each planted bug is found */
+ *   sim --fresh COUNT                        in place of --seeds: draws the first seed, and prints it
+ *   sim --scenario NAME [--seed N]           one of scenarios.c
+ *   sim --tap [--seeds A..B]                 for prove: the seeds, the scenarios, equal hashes, and that each planted bug is found */
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
@@ -21,13 +24,21 @@ struct options {
 };
 
 enum { BUG_SEEDS_MAX = 1000 }; /* a planted bug must show within so many seeds */
+/* Each scenario runs with the delays of so many seeds. */
+enum { SCENARIO_SEEDS = 3 };
+/* A first seed is drawn from this number up to twice that, far from the ranges that people type. */
+#define FRESH_MIN UINT64_C(1000000000000)
 
 static int usage(void)
 {
-    fprintf(stderr, "usage: sim [--seed N | --seeds A..B] [--trace] [--tap] [--go-on] [--history]\n"
-                    "           [--daemons N] [--bug NAME]\nbugs:");
+    fprintf(stderr,
+            "usage: sim [--seed N | --seeds A..B | --fresh COUNT] [--trace] [--tap] [--go-on]\n"
+            "           [--history] [--daemons N] [--bug NAME | --scenario NAME]\nbugs:");
     for (int b = 1; b < SIM_BUG_NR; b++)
         fprintf(stderr, " %s", sim_bug_name((enum sim_bug)b));
+    fprintf(stderr, "\nscenarios:");
+    for (int k = 0; k < sim_n_scenarios; k++)
+        fprintf(stderr, " %s", sim_scenarios[k].name);
     fprintf(stderr, "\n");
     return 2;
 }
@@ -59,6 +70,26 @@ static bool parse_bug(const char *name, struct options *o)
     return false;
 }
 
+static bool parse_scenario(const char *name, struct options *o)
+{
+    for (int k = 0; k < sim_n_scenarios; k++)
+        if (!strcmp(name, sim_scenarios[k].name))
+            o->run.scenario = &sim_scenarios[k];
+    return o->run.scenario != NULL;
+}
+
+static bool draw_range(const char *count, struct options *o)
+{
+    uint64_t n, drawn;
+    if (!str_to_u64(count, &n) || n == 0 || n > FRESH_MIN)
+        return false;
+    BUG_ON(getentropy(&drawn, sizeof(drawn)) != 0);
+    o->from = FRESH_MIN + drawn % FRESH_MIN;
+    o->to = o->from + n - 1;
+    printf("# fresh seeds: %llu..%llu\n", (unsigned long long)o->from, (unsigned long long)o->to);
+    return true;
+}
+
 static bool parse(int argc, char **argv, struct options *o)
 {
     for (int i = 1; i < argc; i++) {
@@ -73,6 +104,12 @@ static bool parse(int argc, char **argv, struct options *o)
             o->tap = true;
         else if ((!strcmp(argv[i], "--seed") || !strcmp(argv[i], "--seeds")) && more) {
             if (!parse_range(argv[++i], o))
+                return false;
+        } else if (!strcmp(argv[i], "--fresh") && more) {
+            if (!draw_range(argv[++i], o))
+                return false;
+        } else if (!strcmp(argv[i], "--scenario") && more) {
+            if (!parse_scenario(argv[++i], o))
                 return false;
         } else if (!strcmp(argv[i], "--daemons") && more) {
             uint64_t n;
@@ -92,8 +129,12 @@ static void print_broken(const struct sim *s, const char *prefix)
 {
     printf("%sseed %llu at %.3f s: %s: %s\n", prefix, (unsigned long long)s->seed,
            (double)s->now / 1e6, s->check.broken, s->check.detail);
-    printf("%sreplay: sim --seed %llu --trace%s%s\n", prefix, (unsigned long long)s->seed,
-           s->bug ? " --bug " : "", s->bug ? sim_bug_name(s->bug) : "");
+    printf("%sreplay: sim --seed %llu --trace", prefix, (unsigned long long)s->seed);
+    if (s->bug)
+        printf(" --bug %s", sim_bug_name(s->bug));
+    if (s->script.scenario)
+        printf(" --scenario %s", s->script.scenario->name);
+    printf("\n");
 }
 
 struct sums {
@@ -195,6 +236,12 @@ static bool bug_is_found(enum sim_bug bug)
     return false;
 }
 
+static bool scenario_holds(const struct sim_scenario *scenario)
+{
+    const struct options o = {.from = 1, .to = SCENARIO_SEEDS, .run.scenario = scenario};
+    return run_seeds(&o, &(struct sums){0});
+}
+
 static int tap(const struct options *o)
 {
     struct sums t = {0};
@@ -202,9 +249,16 @@ static int tap(const struct options *o)
     bool good = run_seeds(o, &t);
     printf("%sok %d - seeds %llu..%llu\n", good ? "" : "not ", ++n, (unsigned long long)o->from,
            (unsigned long long)o->to);
-    if (!good)
+    if (!good && !o->go_on)
         print_broken(&sim, "# ");
     print_sums(&t, "# ");
+    for (int k = 0; k < sim_n_scenarios; k++) {
+        const bool holds = scenario_holds(&sim_scenarios[k]);
+        printf("%sok %d - scenario %s\n", holds ? "" : "not ", ++n, sim_scenarios[k].name);
+        if (!holds)
+            print_broken(&sim, "# ");
+        good = good && holds;
+    }
     bool same = same_hash(1) && same_hash(2) && same_hash(3);
     printf("%sok %d - one seed, one run\n", same ? "" : "not ", ++n);
     (void)run_one(&(struct options){0}, 1);
@@ -228,13 +282,13 @@ static void on_bug(const char *file, int line, const char *what)
 {
     sim_check_fail(&sim, "no assertion fails", "%s:%d: %s", file, line, what);
     print_broken(&sim, "# ");
-    (void)fflush(stdout);
 }
 
 int main(int argc, char **argv)
 {
     struct options o = {.from = 1, .to = 300};
     struct sums t = {0};
+    (void)setvbuf(stdout, NULL, _IOLBF, 0);
     if (!parse(argc, argv, &o))
         return usage();
     bug_set_hook(on_bug);

@@ -13,7 +13,7 @@ static uint32_t below(struct sim *s, uint32_t n)
 
 static bool goes_wrong(struct sim *s, uint32_t percent)
 {
-    return !s->healed && below(s, 100) < percent;
+    return !s->healed && !s->script.scenario && below(s, 100) < percent;
 }
 
 /* By a generator of its own: other seeds give the run that they always gave. */
@@ -202,7 +202,7 @@ static usec_t duration_of(struct sim *s, const struct node_command *j)
     if (j->of_run || j->action == NODE_ACTION_STATUS || j->action == NODE_ACTION_RESTART)
         return (usec_t)below(s, 100) * SIM_MS;
     const bool slow = below(s, j->action == NODE_ACTION_START_PRIMARY ? 2 : 4) == 0;
-    return (20 + (usec_t)below(s, slow ? 5000 : 500)) * SIM_MS;
+    return (20 + (usec_t)below(s, slow && !s->script.scenario ? 5000 : 500)) * SIM_MS;
 }
 
 WRAP(node_command_start);

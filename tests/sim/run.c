@@ -221,6 +221,20 @@ static void start(struct sim *s, int i)
     sim_daemon_start(s, d);
 }
 
+static void init_models(struct sim *s)
+{
+    sim_pg_init(s);
+    sim_found_init(s);
+    sim_layout_init(s);
+    sim_roll_init(s);
+    sim_slots_init(s);
+    sim_shares_init(s);
+    sim_history_init(s);
+    sim_node_repair_init(s);
+    if (s->store.on)
+        sim_etcd_init(s);
+}
+
 bool sim_run(struct sim *s, const struct sim_options *o)
 {
     struct sim_event ev;
@@ -233,18 +247,13 @@ bool sim_run(struct sim *s, const struct sim_options *o)
     prng_init(&s->prng, s->seed);
     configure_daemons(s, o->daemons);
     configure(s);
-    sim_pg_init(s);
-    sim_found_init(s);
-    sim_layout_init(s);
-    sim_roll_init(s);
-    sim_slots_init(s);
-    sim_shares_init(s);
-    sim_history_init(s);
+    s->script.scenario = o->scenario;
+    if (o->scenario)
+        sim_scenario_init(s);
+    else
+        init_models(s);
     if (o->history_only && !s->history.on)
         return true;
-    sim_node_repair_init(s);
-    if (s->store.on)
-        sim_etcd_init(s);
     for (int i = 0; i < s->n_daemons; i++)
         start(s, i);
     sim_faults_init(s);
@@ -255,7 +264,7 @@ bool sim_run(struct sim *s, const struct sim_options *o)
     sim_push(s, STREAM_EVERY, (struct sim_event){.kind = SIM_EV_STREAM});
     if (s->quorum.k)
         sim_push(s, SIM_SEC, (struct sim_event){.kind = SIM_EV_BYPASS});
-    if (sim_chance(s, 50) && !s->store_only && !s->layout.zones_only)
+    if (sim_chance(s, 50) && !s->store_only && !s->layout.zones_only && !o->scenario)
         sim_push(s, (5 + (usec_t)sim_below(s, 30)) * SIM_SEC,
                  (struct sim_event){.kind = SIM_EV_OPERATOR});
     while (!s->check.broken && sim_pop(s, &ev)) {
@@ -264,8 +273,10 @@ bool sim_run(struct sim *s, const struct sim_options *o)
         if (ev.kind == SIM_EV_STREAM)
             sim_check_healed(s);
         dispatch(s, &ev);
-        if (!is_of_client(ev.kind))
-            check_daemons(s, &s->daemons[ev.daemon]);
+        if (is_of_client(ev.kind))
+            continue;
+        check_daemons(s, &s->daemons[ev.daemon]);
+        sim_scenario_tick(s);
     }
     if (!s->check.broken)
         sim_check_end(s);

@@ -16,6 +16,7 @@
 #include "daemon.h"
 #include "event.h"
 #include "history.h"
+#include "scenario.h"
 #include "shares.h"
 #include "slotmodel.h"
 #include "etcd.h"
@@ -407,6 +408,7 @@ struct sim {
     enum step_down step_down;
     struct quorum_policy quorum;
     struct sim_layout layout;
+    struct sim_script script;
 };
 
 /* End points of a daemon. */
@@ -636,6 +638,8 @@ struct sim_options {
     /* A seed without the faults of history.c is not run. */
     bool history_only;
     int daemons; /* 0: as the seed says */
+    /* NULL: the seed chooses the cluster and its faults. */
+    const struct sim_scenario *scenario;
 };
 bool sim_run(struct sim *s, const struct sim_options *o);
 

@@ -7,7 +7,7 @@ static lsn_t shut_down(struct sim *s, int i)
 {
     struct sim_node *n = &s->nodes[i];
     const lsn_t checkpoint = n->flush;
-    const bool sent = !sim_chance(s, 15);
+    const bool sent = s->script.scenario || !sim_chance(s, 15);
     n->flush += 30;
     for (int j = 0; sent && j < s->n_nodes; j++) {
         struct sim_node *r = &s->nodes[j];
@@ -28,7 +28,7 @@ static lsn_t shut_down(struct sim *s, int i)
 lsn_t sim_stop_primary(struct sim *s, int i)
 {
     struct sim_node *n = &s->nodes[i];
-    const uint32_t how = s->healed ? 9 : sim_below(s, 10);
+    const uint32_t how = s->healed || s->script.scenario ? 9 : sim_below(s, 10);
     if (!n->up || n->starting || n->recovery || how == 0)
         return 0;
     if (how > 2)

@@ -1,0 +1,46 @@
+/* Scenarios: runs whose faults are a fixed list of steps. A step waits for a state of the cluster, so
+ * the seed chooses only delays. Every rule of the other runs holds for them too. */
+#ifndef TANIST_SIM_SCENARIO_H
+#define TANIST_SIM_SCENARIO_H
+
+#include <stdbool.h>
+
+#include "replication/base/clock.h"
+
+struct sim;
+
+/* Is called after every event of a daemon or a node, until it returns true. */
+typedef bool (*sim_step)(struct sim *s);
+
+enum { SIM_STEPS_MAX = 12 };
+
+struct sim_scenario {
+    const char *name;
+    /* Node 0 is the first primary. Of the replicas, the one with the lowest number is preferred. */
+    int nodes, daemons, quorum;
+    bool failsafe;
+    /* The first step comes when the cluster has settled. NULL ends the list. */
+    sim_step steps[SIM_STEPS_MAX];
+};
+
+struct sim_script {
+    /* NULL: the faults of the run are random. */
+    const struct sim_scenario *scenario;
+    /* The step that is due, and since when. */
+    int step;
+    usec_t since;
+    /* The daemon that led at the first step, and the next one. */
+    int leader, member;
+};
+
+/* scenarios.c */
+extern const struct sim_scenario sim_scenarios[];
+extern const int sim_n_scenarios;
+
+/* scenario.c */
+/* Gives the run its nodes and daemons, in place of the seed's choice. */
+void sim_scenario_init(struct sim *s);
+/* Takes the steps that are due. The run fails if a step is left when the faults end. */
+void sim_scenario_tick(struct sim *s);
+
+#endif
