@@ -243,10 +243,6 @@ struct cluster_scheduled {
 struct cluster_repairs {
     uint64_t busy;
     uint64_t slotless; /* its slot could not be made, so it streams without one */
-    /* The earliest times of the next actions. */
-    usec_t next_at[TOPO_NODES_MAX], witness_at[TOPO_NODES_MAX], rejoin_at[TOPO_NODES_MAX];
-    /* Since when a replica of the primary does not stream, or has WAL that the primary lacks. */
-    usec_t silent_since[TOPO_NODES_MAX], diverged_since[TOPO_NODES_MAX];
     /* Actions of node_command that are under way, in no order (cluster_node_command.c). */
     struct cluster_node_run *node_runs[TOPO_NODES_MAX];
 };
