@@ -67,8 +67,7 @@ action_check() {
         read_primary
         need_streaming
         check_own_login
-        [[ $(sql "SELECT has_function_privilege('pg_read_binary_file(text, bigint, bigint, boolean)', 'EXECUTE')") == t ]] ||
-            say warning "pg_rewind may not read the primary's files. Grant what its manual names, or set SOURCE to a superuser"
+        warn_of_source_obstacles
     fi
     warn_of_unarchived
     ! is_unfinished || return 0
@@ -164,6 +163,7 @@ action_rewind() {
     if was_primary && { ! runs || runs_as_primary; }; then retire; fi
     runs || clear_remains
     need_streaming
+    record_timeline
     find_fork
     if ((timeline == primary_timeline)) && { ((fork_timeline != timeline)) || { was_primary && ! runs; }; }; then
         fail "$NEEDS_COPY" "the node and $primary both began a timeline $timeline, which pg_rewind cannot tell apart. Make a new copy with tanist rebuild"

@@ -27,8 +27,9 @@ read_history() {
 }
 
 # Sets `fork` and `fork_timeline`: where the node's history and the primary's part. With one history, that is beyond all WAL.
+# After a restore a history's positions can go down. Sets `fork_hidden` if the fork then lies before the one that pg_rewind finds.
 find_fork() {
-    local text='' theirs i file
+    local text='' theirs i file later
     ((primary_timeline == 1)) || text=$(query "TIMELINE_HISTORY $primary_timeline" "$streaming" replication) ||
         fail "$AGAIN" "the history of $primary cannot be read"
     read_history "${text#*|}" "$primary_timeline"
@@ -46,6 +47,11 @@ find_fork() {
         fork_timeline=${history[i]} fork=$((history[i + 1] < theirs[i + 1] ? history[i + 1] : theirs[i + 1]))
         ((history[i + 1] == theirs[i + 1])) || break
     done
+    fork_hidden=''
+    later=("${history[@]:i}" "${theirs[@]:i}")
+    for ((i = 1; i < ${#later[@]}; i += 2)); do
+        ((later[i] >= fork)) || fork=${later[i]} fork_hidden=yes
+    done
 }
 
 # WAL that a standby has only received counts, too: it would replay it before it learns of the new timeline.
@@ -54,6 +60,28 @@ has_diverged() {
     printf -v start %X/%X $((fork >> 32)) $((fork & 0xFFFFFFFF))
     ((timeline != fork_timeline || checkpoint >= fork || replayed > fork)) ||
         "$bin/pg_waldump" -p "$data/pg_wal" -t "$timeline" -s "$start" -n 1 >/dev/null 2>&1
+}
+
+# A standby's control file names a new timeline only when a page or a restartpoint of it has been written, and pg_rewind believes
+# that file. Succeeds if the running standby has diverged on such a timeline.
+has_diverged_unrecorded() {
+    local path number recorded=$timeline timeline=$timeline fork fork_timeline fork_hidden
+    list_segments 0 $((2 ** 62))
+    for path in "${segments[@]}"; do
+        number=$((16#${path: -24:8}))
+        ((number <= timeline || number > primary_timeline)) || timeline=$number
+    done
+    ((timeline > recorded)) && runs && ! runs_as_primary || return 1
+    find_fork
+    ((fork < 2 ** 62)) && has_diverged
+}
+
+# A fast shutdown records how far the standby has replayed.
+record_timeline() {
+    has_diverged_unrecorded || return 0
+    expect_rewind_works
+    halt INT
+    expect_replaced
 }
 
 # expect_wal POSITION [local]: the primary or an archive has the WAL from there on. With "local", the node's own WAL may bridge a gap.
@@ -213,15 +241,39 @@ settle_rewind() {
     rm -rf "$work/own" "$work/wal" "$work/fetch"
 }
 
-# Refuses what would let pg_rewind fail. It changes nothing, so it can run before the node is stopped.
+# Sets `obstacles`: what keeps pg_rewind from using the primary as its source.
+list_source_obstacles() {
+    local row pages functions
+    obstacles=()
+    row=$(sql "SELECT current_setting('full_page_writes'), string_agg(f, ', ') FROM unnest(ARRAY['pg_ls_dir(text, boolean, boolean)',
+        'pg_stat_file(text, boolean)', 'pg_read_binary_file(text)', 'pg_read_binary_file(text, bigint, bigint, boolean)']) f
+        WHERE NOT has_function_privilege(f, 'EXECUTE')") || fail "$AGAIN" "$primary does not answer"
+    IFS='|' read -r pages functions <<<"$row"
+    [[ $pages == on ]] || obstacles+=("pg_rewind needs full_page_writes = on at $primary. Set it on every node")
+    [[ ! $functions ]] ||
+        obstacles+=("pg_rewind may not read the primary's files. Grant EXECUTE on $functions, or set SOURCE to a superuser")
+}
+
+warn_of_source_obstacles() {
+    local each
+    list_source_obstacles
+    for each in "${obstacles[@]}"; do say warning "$each"; done
+}
+
+# Refuses what would let pg_rewind fail. It changes nothing, so it can run before the node is stopped. An obstacle on the primary is a
+# failure and no refusal: the operator can remove it, and a new copy does not meet it.
 expect_rewind_works() {
     can_rewind || fail "$REFUSED" "$REPLY"
+    list_source_obstacles
+    ((${#obstacles[@]} == 0)) || fail 1 "${obstacles[0]}. Or make a new copy with tanist rebuild"
     expect_readable '^$'
 }
 
 rewind_data() {
     local first=0 why
     logs_hints || fail "$NEEDS_COPY" "pg_rewind needs wal_log_hints = on or data checksums. Make a new copy with tanist rebuild"
+    [[ ! $fork_hidden ]] ||
+        fail "$NEEDS_COPY" "a restore went back to before an earlier promotion, so pg_rewind would miss changes. Make a new copy with tanist rebuild"
     [[ ! -f $data/backup_label && ${control[Backup start location]} =~ ^0/0+$ ]] ||
         fail "$NEEDS_COPY" "the node diverged before its last copy or rewind was consistent. Make a new copy with tanist rebuild"
     if ((checkpoint < fork)); then
@@ -241,6 +293,8 @@ rewind_data() {
     unstage
     why=$(grep -m 1 -E 'error|fatal' "$work/rewind.log") || true
     if [[ $outcome == untouched ]] && ! grep -qE 'could not (restore|find previous|read) (file|WAL)' "$work/rewind.log"; then
+        [[ ! $why =~ connection\ to\ server|could\ not\ connect|closed\ the\ connection|terminating\ connection ]] ||
+            fail "$AGAIN" "pg_rewind has lost $primary: $why"
         fail 1 "pg_rewind could not begin: $why"
     fi
     [[ $outcome == whole && -f $data/backup_label ]] || fail "$NEEDS_COPY" "pg_rewind failed. Make a new copy with tanist rebuild. $why"
