@@ -192,6 +192,15 @@ groups:
           action: Run `tanist check`.
           runbook: /usr/share/doc/tanist/doc/runbook.md#tanistreloadfailed
 
+      - alert: TanistCertificateEnds
+        expr: tanist_certificate_end_timestamp_seconds - time() < 30 * 86400
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: On {{ $labels.instance }}, the certificate in {{ $labels.setting }} of [{{ $labels.section }}] has less than 30 days left
+          action: Run `tanist status` there, and renew the certificate that it names.
+          runbook: /usr/share/doc/tanist/doc/runbook.md#tanistcertificateends
+
       - alert: TanistPaused
         expr: tanist_paused == 1 or tanist_databases_paused > 0
         for: 15m

@@ -111,6 +111,7 @@ static const struct handler {
     [CONSOLE_SHOW_EVENTS] = {.status = status_events},
     [CONSOLE_SHOW_FAILOVER] = {.status = status_failover},
     [CONSOLE_SHOW_FAILED_CHECKS] = {.run = show_failed_checks},
+    [CONSOLE_SHOW_CERTIFICATES] = {.run = show_certificates},
     [CONSOLE_SHOW_POOLS] = {.from = STATS_POOLS, .n_keys = 2, .answer = traffic_pools},
     [CONSOLE_SHOW_STATS] = {.from = STATS_DATABASES, .n_keys = 1, .answer = traffic_stats},
     [CONSOLE_SHOW_STATS_TOTALS] = {.from = STATS_DATABASES, .n_keys = 1, .answer = traffic_stats},

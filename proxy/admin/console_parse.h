@@ -73,6 +73,7 @@ enum console_args_kind {
     X(SHOW_MEM, "SHOW MEM", "", LOOK, NONE, "what memory is used for")                             \
     X(SHOW_STATE, "SHOW STATE", "", LOOK, NONE, "is the daemon active")                            \
     X(SHOW_PAUSES, "SHOW PAUSES", "", LOOK, NONE, "what is paused or disabled, and since when")    \
+    X(SHOW_CERTIFICATES, "SHOW CERTIFICATES", "", LOOK, NONE, "when each certificate file ends")   \
     X(SHOW_CONFIG, "SHOW CONFIG", "", LOOK, NONE, "every setting, its value and default")          \
     X(SHOW_VERSION, "SHOW VERSION", "", LOOK, NONE, "version of tanist")                           \
     X(EXPLAIN_ROUTE, "EXPLAIN ROUTE",                                                              \

@@ -5,6 +5,7 @@
 #include "control.h"
 #include "proxy/metadata/metadata.h"
 #include "proxy/context/proxy.h"
+#include "proxy/net/certificates.h"
 #include "bouncer.h"
 #include "console_call.h"
 #include "promise.h"
@@ -39,6 +40,11 @@ void show_failed_checks(struct console_call *call)
 }
 
 /* ---- The daemon --------------------------------------------------------------------------------------------------- */
+
+void show_certificates(struct console_call *call)
+{
+    console_answer_rows(call, certificates_table(call->proxy->certificates, clock_wall()), tag);
+}
 
 static void show_config_section(struct table *t, const struct conf_section *s, const void *root)
 {

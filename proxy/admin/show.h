@@ -11,6 +11,7 @@ void show_help(struct console_call *call);
 struct table *show_cluster_rows(const struct proxy *p);
 void show_clusters(struct console_call *call);
 void show_failed_checks(struct console_call *call);
+void show_certificates(struct console_call *call);
 void show_pauses(struct console_call *call);
 void show_state(struct console_call *call);
 void show_config(struct console_call *call);

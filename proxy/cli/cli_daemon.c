@@ -22,12 +22,14 @@
 #include "cli_hba_check.h"
 #include "cli_slots.h"
 #include "cli_stream_check.h"
+#include "cli_text.h"
 #include "proxy/conf/system_paths.h"
 #include "proxy/daemon/core_dumps.h"
 #include "proxy/daemon/proxy.h"
 #include "proxy/daemon/service.h"
 #include "proxy/daemon/successor.h"
 #include "proxy/daemon/takeover.h"
+#include "proxy/net/certificates.h"
 #include "proxy/net/inherited.h"
 #include "proxy/net/tls.h"
 
@@ -201,6 +203,23 @@ static int check_tls(const struct config *c)
     }
     tls_ctx_unref(ctx);
     return bad;
+}
+
+static void check_certificates(const struct config *c)
+{
+    struct certificates *list = calloc(1, sizeof(*list));
+    const usec_t wall = clock_wall();
+    if (!list)
+        return;
+    certificates_update(list, c, &(struct certificate_contexts){0}, wall);
+    for (int i = 0; i < list->n; i++) {
+        char text[TABLE_CELL_MAX];
+        struct strbuf b;
+        strbuf_init(&b, text, sizeof(text));
+        if (certificates_warn(&list->files[i], wall, &b))
+            cli_text_printf(stderr, "warning: %s\n", text);
+    }
+    free(list);
 }
 
 /* clang-format off */
@@ -396,6 +415,7 @@ int cli_check(const struct cli *cli)
     if (!c)
         return CLI_USAGE;
     int bad = check_tls(c);
+    check_certificates(c);
     if (cli->live)
         bad +=
             check_live(cli, c) + etcd_check(&c->repl, cli->timeout_s ? cli->timeout_s : 5, stderr);

@@ -146,7 +146,7 @@ static int ask_newer(struct cli_conn *conn, const char *sql, struct table **out)
 
 static int status(const struct cli *cli, FILE *out)
 {
-    enum { CLUSTERS, NODES, PAUSES, MEMBERS, CHECKS, SLOTS, READS, PRIMARY_READS, PARTS };
+    enum { CLUSTERS, NODES, PAUSES, MEMBERS, CHECKS, SLOTS, READS, PRIMARY_READS, CERTS, PARTS };
     static const struct {
         const char *name, *sql;
     } sources[PARTS] = {
@@ -158,6 +158,7 @@ static int status(const struct cli *cli, FILE *out)
         [SLOTS] = {"slots", "SHOW SLOTS"},
         [READS] = {"reads", "SHOW READS"},
         [PRIMARY_READS] = {"primary_reads", "SHOW PRIMARY_READS"},
+        [CERTS] = {"certificates", "SHOW CERTIFICATES"},
     };
     struct cli_conn *conn;
     struct table *t[PARTS] = {0};
@@ -178,7 +179,8 @@ static int status(const struct cli *cli, FILE *out)
                                      .failed_checks = t[CHECKS],
                                      .slots = t[SLOTS],
                                      .reads = t[READS],
-                                     .primary_reads = t[PRIMARY_READS]};
+                                     .primary_reads = t[PRIMARY_READS],
+                                     .certificates = t[CERTS]};
         if (cli->format == CLI_TABLE)
             cli_status_print(&s, &cli->style, out);
         else

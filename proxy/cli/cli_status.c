@@ -170,6 +170,14 @@ static void print_failed_checks(const struct table *t, FILE *out)
     }
 }
 
+static void print_certificates(const struct table *t, FILE *out)
+{
+    for (int row = 0, n = 0; row < table_n_rows(t); row++)
+        if (has(t, row, "warning"))
+            cli_text_printf(out, "%swarning: %s\n", n++ ? "" : "\n",
+                            table_value(t, row, "warning"));
+}
+
 void cli_status_print(const struct cli_status *s, const struct cli_style *style, FILE *out)
 {
     if (s->pauses)
@@ -187,4 +195,6 @@ void cli_status_print(const struct cli_status *s, const struct cli_style *style,
         cli_reads_print(s->reads, s->primary_reads, out);
     if (s->failed_checks)
         print_failed_checks(s->failed_checks, out);
+    if (s->certificates)
+        print_certificates(s->certificates, out);
 }

@@ -16,6 +16,7 @@
 #include "console_ops.h"
 #include "stop_state.h"
 
+struct certificates;
 struct console;
 struct control;
 struct failure_delay;
@@ -70,6 +71,7 @@ struct proxy {
     struct listeners *listeners;
     /* The context of conf->server_tls, which the workers share; NULL if TLS is off. */
     struct tls_ctx *server_tls;
+    struct certificates *certificates;
     struct inherited *inherited; /* sockets that we were given, until they are used */
     struct takeover *takeover;   /* NULL: we have not taken over from anybody */
     struct successor *successor;

@@ -19,6 +19,7 @@
 #include "proxy/admin/control.h"
 #include "proxy/http/http.h"
 #include "proxy/net/inherited.h"
+#include "proxy/net/certificates.h"
 #include "proxy/net/tls.h"
 #include "proxy/session/listen/listen.h"
 #include "proxy/pool/last_writes.h"
@@ -205,7 +206,8 @@ static int proxy_init(struct proxy *p, struct err *e)
     p->hub = hub_new(p);
     p->shares = shares_new(p);
     p->standins = standins_new(p);
-    if (!p->hub || !p->shares || !p->standins)
+    p->certificates = calloc(1, sizeof(*p->certificates));
+    if (!p->hub || !p->shares || !p->standins || !p->certificates)
         return err_set(e, ERR_NOMEM, "no memory to start");
     rc = tls_ctx_server(&p->conf->server_tls, &p->server_tls, e);
     if (rc == 0)
@@ -247,6 +249,7 @@ static void proxy_fini(struct proxy *p)
     publish_free(p->publish);
     listeners_free(p->listeners);
     tls_ctx_unref(p->server_tls);
+    free(p->certificates);
     console_free(p->console);
     control_free(p->control);
     members_free(p->members);

@@ -3,7 +3,9 @@
 #include <stdio.h>
 
 #include "replication/base/log.h"
+#include "replication/base/str.h"
 #include "proxy/context/proxy.h"
+#include "proxy/net/certificates.h"
 #include "proxy/net/tls.h"
 #include "listener.h"
 
@@ -21,12 +23,32 @@ static void renew_section(struct tls_ctx *ctx, const char *section)
             e.text);
 }
 
+/* One line a day for each file. */
+static void warn_of_end(struct certificate *c, usec_t wall)
+{
+    static const usec_t AGAIN = 86400 * USEC_PER_SEC;
+    char text[TABLE_CELL_MAX];
+    struct strbuf b;
+    strbuf_init(&b, text, sizeof(text));
+    if (wall - c->warned_at < AGAIN || !certificates_warn(c, wall, &b))
+        return;
+    c->warned_at = wall;
+    LOG_AT(LOG_WARNING, "tls.expiring", LOG_KV({"section", c->section}, {"setting", c->setting}),
+           "%s", text);
+}
+
 void tls_renewal_tick(struct proxy *p)
 {
+    struct certificate_contexts contexts = {.server = p->server_tls};
+    const usec_t wall = clock_wall();
     for (int i = 0; i < p->conf->n_listens; i++) {
         char section[sizeof("listen ") + CONF_NAME_MAX];
         snprintf(section, sizeof(section), "listen %s", p->conf->listens[i].name);
         renew_section(listeners_tls(p->listeners, i), section);
+        contexts.listeners[i] = listeners_tls(p->listeners, i);
     }
     renew_section(p->server_tls, "server_tls");
+    certificates_update(p->certificates, p->conf, &contexts, wall);
+    for (int i = 0; i < p->certificates->n; i++)
+        warn_of_end(&p->certificates->files[i], wall);
 }

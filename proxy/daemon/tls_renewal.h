@@ -4,7 +4,8 @@
 
 struct proxy;
 
-/* Checks the files of each listener and of [server_tls], and logs a renewal or its failure. Call once a second. */
+/* Checks the files of each listener and of [server_tls], and logs a renewal or its failure. Then it
+ * updates p->certificates, and warns of those that end soon. Call once a second. */
 void tls_renewal_tick(struct proxy *p);
 
 #endif

@@ -10,6 +10,7 @@
 #include "proxy/admin/control.h"
 #include "proxy/client/login/failure_delay.h"
 #include "proxy/context/proxy.h"
+#include "proxy/net/certificates.h"
 #include "proxy/admin/stats.h"
 #include "proxy/core/version.h"
 #include "exposition.h"
@@ -234,6 +235,7 @@ void metrics_show(const struct exchange *x)
     s->r = x->r;
     s->waiting = 1;
     s->tables[FROM_DAEMON] = metrics_daemon(p);
+    s->tables[FROM_CERTIFICATES] = certificates_table(p->certificates, clock_wall());
     s->tables[FROM_CLUSTERS] = show_cluster_rows(p);
     s->tables[FROM_RUNS] = status_runs(p->manager);
     s->tables[FROM_MEMBERS] = metrics_members(p);

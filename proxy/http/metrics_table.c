@@ -53,6 +53,9 @@ const struct metric metrics[] = {
           .help = "When the process started, in Unix time."),
     GAUGE("tanist_memory_bytes", MEMORY, "name", .column = "memtotal",
           .help = "Memory by what it is used for, as in SHOW MEM."),
+    GAUGE("tanist_certificate_end_timestamp_seconds", CERTIFICATES, "section,setting",
+          .column = "ends_epoch",
+          .help = "When a certificate of the configuration ends, in Unix time."),
 
     /* Clusters */
     GAUGE("tanist_cluster_primary_known", CLUSTERS, "cluster", .column = "writer", .is = "",

@@ -27,6 +27,7 @@ enum metric_source {
     FROM_READ_OBJECTS,
     FROM_RULES,
     FROM_MEMORY,
+    FROM_CERTIFICATES,
     FROM_TIMES,
     FROM_NR
 };

@@ -173,8 +173,8 @@ static SSL_CTX *tls_load(const struct tls_settings *set, struct err *e)
     return s;
 }
 
-/* The stamp changes when a file is written, replaced or removed. stat() follows symbolic links, which certbot and Kubernetes swap. */
-static uint64_t tls_stamp_file(const char *path)
+/* stat() follows symbolic links, which certbot and Kubernetes swap. */
+uint64_t tls_stamp_file(const char *path)
 {
     struct stat st;
     if (!*path || stat(path, &st) != 0)
@@ -281,6 +281,11 @@ int tls_ctx_renew(struct tls_ctx *ctx, struct err *e)
     SSL_CTX_free(old);
     ctx->loaded_stamp = stamp;
     return 1;
+}
+
+bool tls_ctx_is_current(const struct tls_ctx *ctx)
+{
+    return tls_stamp(&ctx->settings) == ctx->loaded_stamp;
 }
 
 SSL *tls_ctx_new_ssl(struct tls_ctx *ctx)

@@ -146,3 +146,18 @@ tests:
               summary: The etcd of cluster prod has used half of its quota
               action: Start etcd with `--auto-compaction-retention=1h`, then run `etcdctl defrag`.
               runbook: /usr/share/doc/tanist/doc/runbook.md#tanistetcdquota
+  # The listener's certificate ends 30 days and 5 minutes after the start, the other one a day later.
+  - interval: 15s
+    input_series:
+      - {series: 'tanist_certificate_end_timestamp_seconds{job="tanist", instance="a", section="listen main", setting="tls_cert_file"}', values: '2592300x80'}
+      - {series: 'tanist_certificate_end_timestamp_seconds{job="tanist", instance="a", section="server_tls", setting="ca_file"}', values: '2678700x80'}
+    alert_rule_test:
+      - {alertname: TanistCertificateEnds, eval_time: 14m}
+      - alertname: TanistCertificateEnds
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: tanist, instance: a, section: listen main, setting: tls_cert_file}
+            exp_annotations:
+              summary: On a, the certificate in tls_cert_file of [listen main] has less than 30 days left
+              action: Run `tanist status` there, and renew the certificate that it names.
+              runbook: /usr/share/doc/tanist/doc/runbook.md#tanistcertificateends

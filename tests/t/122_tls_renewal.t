@@ -77,6 +77,8 @@ like($t->wire('app', fail_ok => 1)->{error}{M}, qr/certificate refused/, 'the ol
 like(psql_as('new'), qr/unknown ca|SSL/, 'nor the new client');
 my $early = TlsWire->handshake($port{certbot});
 is($early->common_name, 'old', 'a client has shaken hands with the old certificate');
+sub listed { my ($name) = @_; return join ' ', map { $_->{subject} } grep { $_->{section} eq "listen $name" } $t->console('SHOW CERTIFICATES') }
+eventually_ok(sub { listed('copied') eq '/CN=old' }, 'SHOW CERTIFICATES lists it');
 
 append_to_file($t->conf_file, "[half edited\n");
 point("certbot/tls.$_", "../new.$_") for qw(crt key);
@@ -99,6 +101,8 @@ eventually_ok(sub { psql_as('new') eq '' }, "a listener's new CA file admits the
 isnt(psql_as('old'), '', 'and no longer the old one');
 is(scalar $t->events('tls.failed', 0, section => "listen $_"), 1, "$_: logged once") for qw(copied cut);
 
+is(listed('copied') . listed('cut'), '/CN=old/CN=old', 'the list has the certificates in service, not those on disk');
+
 is($early->log_in, 'ok', 'the early client binds its login to the old certificate');
 is($t->safe_psql('app', 'SELECT 1', port => $port{certbot}, sslmode => 'require', channel_binding => 'require'), '1', 'psql to the new one');
 
@@ -106,6 +110,7 @@ install('new', 'copied', 'key');
 install('new', 'cut', qw(key crt));
 eventually_ok(sub { served($_) eq 'new' }, "$_: the completed files are used") for qw(copied cut);
 ok($t->wait_for_event('tls.renewed', 0, section => $_), "$_: the renewal is logged") for 'listen copied', 'server_tls';
+eventually_ok(sub { listed('copied') eq '/CN=new' }, 'the list follows');
 is(scalar $t->events(qr/^config\./, 0), 0, 'the configuration file was not read');
 $t->stop;
 done_testing();

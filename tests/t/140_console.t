@@ -44,6 +44,7 @@ my %columns = (
     TOTALS         => [ qw(name value) ],
     LISTS          => [ qw(list items) ],
     STATE          => [ qw(key value) ],
+    CERTIFICATES   => [ qw(section setting file subject ends ends_epoch warning) ],
     PAUSES         => [ qw(database state since since_ms) ],
     MEM            => [ qw(name size used free memtotal) ],
     CONFIG         => [ qw(key value default changeable) ],

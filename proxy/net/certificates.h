@@ -1,0 +1,49 @@
+/* The certificate files that the configuration names, and when each of them ends. Its owner's
+ * thread, never a worker: it reads files. */
+#ifndef TANIST_PROXY_CERTIFICATES_H
+#define TANIST_PROXY_CERTIFICATES_H
+
+#include "proxy/conf/proxy_conf.h"
+#include "tls_expiry.h"
+
+struct strbuf;
+struct table;
+struct tls_ctx;
+
+/* Two for each listener, for [server_tls] and for [coordination]; three for each cluster. */
+enum { CERTIFICATES_MAX = 2 * (CONF_LISTENS_MAX + 2) + 3 * REPL_CLUSTERS_MAX };
+
+struct certificate {
+    /* "listen main", and a constant such as "tls_cert_file". */
+    char section[sizeof("cluster ") + CONF_NAME_MAX];
+    const char *setting;
+    char path[CONF_PATH_MAX];
+    /* When the file was read, by the wall clock, and its tls_stamp_file() then. */
+    usec_t read_at;
+    uint64_t stamp;
+    struct tls_expiry expiry;
+    /* The owner's: when it has last warned of this file; 0 after a change. */
+    usec_t warned_at;
+};
+
+/* Zeroed: empty. */
+struct certificates {
+    int n;
+    struct certificate files[CERTIFICATES_MAX];
+};
+
+/* The contexts in service, each of which may be NULL. */
+struct certificate_contexts {
+    const struct tls_ctx *listeners[CONF_LISTENS_MAX], *server;
+};
+
+/* Makes the list that of `conf`, and reads the files that have changed. While a context does not
+ * use a changed file, its entry keeps describing the old one. */
+void certificates_update(struct certificates *list, const struct config *conf,
+                         const struct certificate_contexts *contexts, usec_t wall);
+/* Returns true if the certificate ends within 30 days, and then appends a sentence. */
+bool certificates_warn(const struct certificate *c, usec_t wall, struct strbuf *out);
+/* Returns the rows of SHOW CERTIFICATES, owned; NULL without memory. */
+struct table *certificates_table(const struct certificates *list, usec_t wall) MUST_CHECK;
+
+#endif
