@@ -20,6 +20,7 @@
 #include "cli_ask.h"
 #include "cli_conn.h"
 #include "cli_hba_check.h"
+#include "cli_passfile_check.h"
 #include "cli_slots.h"
 #include "cli_stream_check.h"
 #include "cli_text.h"
@@ -403,6 +404,7 @@ static int check_live(const struct cli *cli, const struct config *c)
     cli_print_rows(t, NULL, CLI_TABLE, stdout);
     (void)fflush(stdout);
     bad += cli_hba_check(c, t, cli->timeout_s ? cli->timeout_s : 5);
+    bad += cli_passfile_check(c, t, cli->timeout_s ? cli->timeout_s : 5);
     cli_stream_check(c, t, cli->timeout_s ? cli->timeout_s : 5);
     bad += node_check(&c->repl, t, stderr);
     table_free(t);

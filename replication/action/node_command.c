@@ -9,7 +9,7 @@
 #include "replication/base/str.h"
 
 /* The longest values are the monitor's connection string and two hosts. */
-enum { ENVIRONMENT_BYTES = 4096 };
+enum { ENVIRONMENT_BYTES = 4096 + NODE_COMMAND_SOURCES_MAX };
 static const usec_t GRACE = 5 * USEC_PER_SEC;
 
 struct node_command {
@@ -76,6 +76,8 @@ static void set_all(struct environment *env, const struct node_command_spec *s)
     set_text(env, "MONITOR", s->monitor);
     set_text(env, "SLOT", s->slot);
     set_text(env, "REPLICATION_USER", s->replication_user);
+    if (s->sources)
+        set_text(env, "SOURCES", s->sources);
 }
 
 static void on_line(void *arg, const char *line)

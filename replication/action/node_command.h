@@ -14,6 +14,8 @@ struct node_command_place {
     unsigned port;
 };
 
+enum { NODE_COMMAND_SOURCES_MAX = 4096 };
+
 /* The copy that a stop or a clone belongs to. */
 enum node_copy { NODE_COPY_NONE = 0, NODE_COPY_BESIDE, NODE_COPY_IN_PLACE };
 
@@ -27,6 +29,8 @@ struct node_command_spec {
     uint64_t epoch, system_identifier;
     uint32_t timeline;
     const char *monitor, *slot, *replication_user;
+    /* Of a check: the nodes that it may have to stream from, as HOST:PORT, one on each line. */
+    const char *sources;
     usec_t timeout; /* of a rewind and a clone: since their last line of output */
 };
 

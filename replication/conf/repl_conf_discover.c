@@ -65,3 +65,9 @@ void repl_conf_check_discover(const struct repl_conf *c, struct conf_diags *diag
         if (c->nodes[i].discover)
             check_discover_section(c, &c->nodes[i], diags);
 }
+
+bool repl_conf_may_follow(const struct node_conf *replica, const struct node_conf *source)
+{
+    return replica != source && !replica->discover && !source->discover && source->promotable &&
+           strcmp(replica->cluster, source->cluster) == 0;
+}

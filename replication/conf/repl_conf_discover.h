@@ -13,4 +13,7 @@ void repl_conf_found_node(const struct node_conf *section, const char *addr, str
 /* Adds to diags what is wrong with the sections that have discover = on. Each node's cluster must be filled in. */
 void repl_conf_check_discover(const struct repl_conf *c, struct conf_diags *diags);
 
+/* Returns true if a failover could point `replica` at `source`. */
+bool repl_conf_may_follow(const struct node_conf *replica, const struct node_conf *source);
+
 #endif

@@ -6,6 +6,7 @@
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
 #include "replication/base/table.h"
+#include "replication/conf/repl_conf_discover.h"
 
 static const usec_t TIMEOUT = 30 * USEC_PER_SEC;
 
@@ -65,15 +66,29 @@ static void add_source(const struct repl_conf *conf, const struct table *nodes,
     }
 }
 
+/* Those that do not fit are left out. */
+static void list_sources(const struct repl_conf *conf, const struct node_conf *n,
+                         char out[NODE_COMMAND_SOURCES_MAX])
+{
+    struct strbuf b;
+    strbuf_init(&b, out, NODE_COMMAND_SOURCES_MAX);
+    for (int i = 0; i < conf->n_nodes && b.n + TOPO_HOST_MAX + 8 < NODE_COMMAND_SOURCES_MAX; i++)
+        if (repl_conf_may_follow(n, &conf->nodes[i]))
+            strbuf_addf(&b, "%s%s:%u", b.n ? "\n" : "", conf->nodes[i].host,
+                        (unsigned)conf->nodes[i].port);
+}
+
 static bool check_one(uv_loop_t *loop, const struct repl_conf *conf, const struct table *nodes,
                       const struct node_conf *n, FILE *out)
 {
     struct err e = {0};
+    char sources[NODE_COMMAND_SOURCES_MAX];
     struct check k = {.node = n->name, .out = out, .failed = true};
     struct node_command_spec spec = {.command = conf->failover.node_command,
                                      .action = NODE_ACTION_CHECK,
                                      .cluster = n->cluster,
                                      .node = place_of(n),
+                                     .sources = sources,
                                      .timeout = TIMEOUT};
     for (int i = 0; i < conf->n_clusters; i++) {
         if (strcmp(conf->clusters[i].name, n->cluster) != 0)
@@ -82,6 +97,7 @@ static bool check_one(uv_loop_t *loop, const struct repl_conf *conf, const struc
         spec.replication_user = conf->clusters[i].replication_user;
     }
     add_source(conf, nodes, &spec);
+    list_sources(conf, n, sources);
     uv_update_time(loop);
     if (!node_command_start(loop, &spec, on_checked, &k, &e))
         print_line(&k, "error", e.text);

@@ -8,10 +8,28 @@ own_login_works() {
     refusal=$(query IDENTIFY_SYSTEM "$mine" replication 2>&1)
 }
 
+# A standby takes replication connections too, so the login of the time after a switchover can be tried now. A node that does not answer
+# proves nothing.
+check_other_sources() {
+    local sources source present=("${given[NEW_HOST]}" "${given[NEW_PORT]}") status
+    mapfile -t sources <<<"${given[SOURCES]-}"
+    for source in "${sources[@]}"; do
+        [[ $source && $source != "${present[0]}:${present[1]}" ]] || continue
+        given[NEW_HOST]=${source%:*} given[NEW_PORT]=${source##*:} status=0
+        own_login_works || status=$?
+        given[NEW_HOST]=${present[0]} given[NEW_PORT]=${present[1]}
+        [[ $status == 0 || ! $refusal =~ password|pg_hba\.conf ]] ||
+            fail "$AGAIN" "the node could not stream from $source after a switchover. Correct its password file, or pg_hba.conf there: $refusal"
+    done
+}
+
 # A connection that streams outlives its password. The server may have a password in its environment, which cannot be tried here.
 check_own_login() {
     local text="the node's primary_conninfo cannot log in to $primary, so it would not follow a new primary"
-    ! own_login_works || return 0
+    if own_login_works; then
+        check_other_sources
+        return
+    fi
     [[ $refusal != *'password authentication failed'* ]] || fail "$AGAIN" "$text. Correct its password: $refusal"
     say warning "$text: $refusal"
 }
