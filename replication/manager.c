@@ -12,6 +12,7 @@
 #include "replication/cluster/cluster_retire.h"
 #include "replication/conf/repl_conf_discover.h"
 #include "replication/service/manager_private.h"
+#include "replication/service/dry_run_check.h"
 #include "replication/etcd/etcd.h"
 
 static struct cluster_env env_of(struct manager *m)
@@ -120,6 +121,7 @@ int manager_new(struct loop *loop, struct publish *publish, const struct repl_co
     m->conf = *conf;
     m->wake.msg.run = wake_run;
     m->wake.owner = m;
+    list_init(&m->dry_runs);
     m->events = events_new();
     m->actions = actions_pg_new(&loop->uv, m->clock);
     m->query = query_service_new(m);
@@ -137,6 +139,7 @@ int manager_new(struct loop *loop, struct publish *publish, const struct repl_co
             clusters_drop(m);
             return e->code;
         }
+        dry_run_check_attach(m, m->clusters[i]);
         m->n_clusters++;
     }
     publish_on_ack(publish, on_ack, m);
@@ -184,6 +187,7 @@ void manager_close(struct manager *m, void (*done)(void *arg), void *arg)
     m->on_closed = done;
     m->closed_arg = arg;
     m->closing = 3 + m->n_clusters;
+    m->closing += dry_run_check_close(m, closed_one);
     for (int i = 0; i < m->n_clusters; i++)
         cluster_close(m->clusters[i], closed_one, m);
     query_service_close(m->query, closed_one, m);
@@ -261,6 +265,7 @@ int manager_reload(struct manager *m, const struct repl_conf *conf, struct err *
         m->clusters[i] = cluster_new(&env, conf, i, e);
         if (!m->clusters[i])
             return e->code;
+        dry_run_check_attach(m, m->clusters[i]);
         m->n_clusters++;
         cluster_start(m->clusters[i]);
     }

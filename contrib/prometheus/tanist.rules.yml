@@ -138,6 +138,16 @@ groups:
           action: Run `tanist status` for the reason.
           runbook: /usr/share/doc/tanist/doc/runbook.md#tanistfailoverimpossible
 
+      - alert: TanistHostLossStopsWrites
+        # The other reasons have alerts of their own, or are what the configuration has chosen.
+        expr: tanist_cluster_survives_host_loss == 0 and on (instance, job, cluster) tanist_cluster_host_loss_info{host_loss_reason=~"etcd|members|nodes|commits-wait"}
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The loss of one host can stop all writes to cluster {{ $labels.cluster }}
+          action: Run `tanist status`. It says what is missing.
+          runbook: /usr/share/doc/tanist/doc/runbook.md#tanisthostlossstopswrites
+
       - alert: TanistClusterUnhealthy
         expr: tanist_cluster_healthy == 0 and tanist_cluster_can_write == 1
         for: 10m

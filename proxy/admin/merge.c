@@ -116,6 +116,20 @@ struct table *merge_like(const struct table *t)
     return table_new(names, table_n_cols(t));
 }
 
+struct table *merge_beside(const struct table *left, const struct table *right)
+{
+    const char *names[TABLE_COLS_MAX];
+    const int n_left = table_n_cols(left), n = n_left + table_n_cols(right);
+    BUG_ON(n > TABLE_COLS_MAX);
+    for (int col = 0; col < n; col++)
+        names[col] = col < n_left ? table_column(left, col) : table_column(right, col - n_left);
+    struct table *t = table_new(names, n);
+    for (int row = 0; t && row < table_n_rows(left) && row < table_n_rows(right); row++)
+        for (int col = 0; col < n; col++)
+            table_copy(t, col < n_left ? left : right, row, col < n_left ? col : col - n_left);
+    return t;
+}
+
 struct table *merge_rows(const struct table *t, int n_keys)
 {
     int n = table_n_rows(t);

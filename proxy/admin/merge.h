@@ -12,6 +12,9 @@ struct table;
 /* New table with the same columns, ordered by the first n_keys columns, which are the key. NULL without memory. */
 struct table *merge_rows(const struct table *t, int n_keys) MUST_CHECK;
 
+/* Returns the rows of `left`, each followed by the same row of `right`. NULL without memory. */
+struct table *merge_beside(const struct table *left, const struct table *right) MUST_CHECK;
+
 /* Returns an empty table with the same columns, or NULL without memory. */
 struct table *merge_like(const struct table *t) MUST_CHECK;
 

@@ -8,6 +8,7 @@
 #include "proxy/net/certificates.h"
 #include "bouncer.h"
 #include "console_call.h"
+#include "merge.h"
 #include "promise.h"
 
 static const char tag[] = "SHOW";
@@ -24,7 +25,11 @@ struct table *show_cluster_rows(const struct proxy *p)
     }
     status_note_failed_checks(p->manager, failing);
     struct table *clusters = status_clusters(p->manager, p->leaves_until != 0);
-    struct table *t = clusters ? promise_add_columns(p, clusters) : NULL;
+    struct table *promised = clusters ? promise_add_columns(p, clusters) : NULL;
+    struct table *host_loss = status_host_loss(p->manager);
+    struct table *t = promised && host_loss ? merge_beside(promised, host_loss) : NULL;
+    table_free(host_loss);
+    table_free(promised);
     table_free(clusters);
     return t;
 }

@@ -44,11 +44,13 @@ void cli_slots_warn_of_loss(const struct cli *cli, const char *command)
     quiet.quiet = true;
     snprintf(sql, sizeof(sql), "%s DRY RUN", command);
     if (cli_ask_connect(&quiet, &conn) == CLI_OK &&
-        cli_conn_query(conn, sql, CLI_SHOW_TIMEOUT_S, &report, &e) == 0) {
+        cli_conn_query(conn, sql, CLI_CHANGE_TIMEOUT_S, &report, &e) == 0) {
         for (int row = 0; report && row < table_n_rows(report); row++) {
             const char *line = table_get(report, row, 0);
             if (line && slice_starts(slice_of(line), "slot "))
                 cli_text_printf(stderr, "warning: %s\n", line);
+            else if (line && slice_starts(slice_of(line), "warning: "))
+                cli_text_printf(stderr, "%s\n", line);
         }
     }
     table_free(report);

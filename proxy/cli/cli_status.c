@@ -84,6 +84,7 @@ static void print_clusters(const struct table *t, const struct cli_style *style,
         add_note(&b, "", table_value(t, row, "archive_backlog"));
         add_note(&b, "failover_possible", table_value(t, row, "because"));
         add_note(&b, "failover_safe", table_value(t, row, "safe_because"));
+        add_note(&b, "", table_value(t, row, "host_loss_because"));
         add_note(&b, "zones that may be lost",
                  is(t, row, "losable_zones", "") ? "none" : table_value(t, row, "losable_zones"));
         add_note(&b, "commits would wait without zone", table_value(t, row, "blocking_zones"));

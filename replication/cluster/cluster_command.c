@@ -5,6 +5,7 @@
 #include "cluster_adopt.h"
 #include "cluster_forwarded_command.h"
 #include "cluster_failover.h"
+#include "cluster_dry_run.h"
 #include "cluster_prepare.h"
 #include "cluster_publish.h"
 #include "cluster_rebuild.h"
@@ -22,7 +23,9 @@ static const usec_t PLAN_LATE =
         "cluster", (c)->conf.name \
     }
 
-static void candidates_text(struct cluster *c, const struct failover_request *r, struct strbuf *b)
+/* Appends the plan, and returns its nodes. */
+static struct cluster_dry_run candidates_text(struct cluster *c, const struct failover_request *r,
+                                              struct strbuf *b)
 {
     struct candidate_list list;
     const int writer = cluster_rank(c, r, &list), best = list.preferred;
@@ -33,6 +36,7 @@ static void candidates_text(struct cluster *c, const struct failover_request *r,
         strbuf_addf(b, "it would first fetch what %s has\n", cluster_node_name(c, list.order[0]));
     if (r->kind == FAILOVER_SWITCHOVER)
         cluster_prepare_plan(c, writer, best, b);
+    cluster_dry_run_warn(c, r, best, b);
     cluster_slots_plan(c, writer, best, b);
     cluster_warnings_plan(c, b);
     for (int i = 0; i < list.n; i++)
@@ -43,6 +47,8 @@ static void candidates_text(struct cluster *c, const struct failover_request *r,
             strbuf_addf(b, "  -  %s  %s\n", cluster_node_name(c, i),
                         candidate_reason_text(list.reason[i]));
     }
+    return (struct cluster_dry_run){
+        .switchover = r->kind == FAILOVER_SWITCHOVER, .primary = writer, .next = best};
 }
 
 static void command_run(struct cluster *c, const struct manager_cmd *cmd, int named,
@@ -57,18 +63,22 @@ static void command_run(struct cluster *c, const struct manager_cmd *cmd, int na
         .accept_loss = cmd->accept_data_loss,
     };
     strbuf_init(&b, text, sizeof(text));
-    candidates_text(c, &r, &b);
-    int rc;
+    struct cluster_dry_run dry_run = candidates_text(c, &r, &b);
     if (c->policy.decide.mode == FAILOVER_FOLLOW) {
-        rc = err_set(&e, ERR_REFUSED,
-                     "failover.mode is follow: another manager changes this cluster");
+        err_set(&e, ERR_REFUSED, "failover.mode is follow: another manager changes this cluster");
     } else if (cmd->dry_run) {
-        rc = cluster_run_check(c, &r, &e);
+        if (cluster_run_check(c, &r, &e) == 0) {
+            dry_run.text = text;
+            dry_run.done = done;
+            dry_run.arg = arg;
+            cluster_dry_run_finish(c, &dry_run);
+            return;
+        }
     } else {
         const struct cluster_command command = {
             .active = true, .kind = cmd->kind, .done = done, .arg = arg};
-        rc = r.kind == FAILOVER_SWITCHOVER ? cluster_prepare_start(c, &r, &command, &e)
-                                           : cluster_run_command(c, &r, &command, &e);
+        const int rc = r.kind == FAILOVER_SWITCHOVER ? cluster_prepare_start(c, &r, &command, &e)
+                                                     : cluster_run_command(c, &r, &command, &e);
         if (rc == 0)
             return;
     }
@@ -172,7 +182,7 @@ static void plan(struct cluster *c, const struct manager_cmd *cmd, int named, ma
     strbuf_init(&b, text, sizeof(text));
     snprintf(seconds, sizeof(seconds), "%lld", (long long)(cmd->delay / USEC_PER_SEC));
     strbuf_addf(&b, "planned: the switchover begins in %s s (CANCEL cancels it)\n", seconds);
-    candidates_text(c, &r, &b);
+    (void)candidates_text(c, &r, &b);
     if (c->policy.decide.mode == FAILOVER_FOLLOW) {
         err_set(&e, ERR_REFUSED, "failover.mode is follow: another manager changes this cluster");
     } else if (c->scheduled.at) {
@@ -286,7 +296,9 @@ void cluster_command(struct cluster *c, const struct manager_cmd *cmd, manager_d
         done(arg, &e, "");
         return;
     }
-    if (cluster_authority(c) != AUTHORITY_HELD && !cmd->dry_run) {
+    /* Only the leader knows whether it could promote. Other plans follow from what all members see. */
+    const bool local = cmd->dry_run && (cmd->kind == MANAGER_ROLL || cmd->kind == MANAGER_ADOPT);
+    if (cluster_authority(c) != AUTHORITY_HELD && !local) {
         cluster_send_command(c, cmd, done, arg);
         return;
     }

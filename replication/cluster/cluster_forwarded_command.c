@@ -13,32 +13,36 @@
 
 /* ---- a command as text: KIND LOSS DELAY NODE ---- */
 
+/* A dry run and a rebuild in place are kinds of their own, so that a leader of an older version
+ * refuses them, and does not run another command. */
 static const struct {
     const char *name;
     enum manager_cmd_kind kind;
-} kinds[] = {{"switchover", MANAGER_SWITCHOVER},
-             {"failover", MANAGER_FAILOVER},
-             {"roll", MANAGER_ROLL},
-             {"cancel", MANAGER_CANCEL},
-             {"adopt", MANAGER_ADOPT},
-             {"rebuild", MANAGER_REBUILD},
-             {"rebuild-wait", MANAGER_REBUILD_WAIT},
-             {"drain", MANAGER_DRAIN},
-             {"undrain", MANAGER_UNDRAIN},
-             {"maintenance-on", MANAGER_MAINTENANCE_ON},
-             {"maintenance-off", MANAGER_MAINTENANCE_OFF}};
-
-/* It is a kind of its own, so that a leader of an older version refuses it. */
-static const char REBUILD_IN_PLACE[] = "rebuild-in-place";
+    bool dry_run, in_place;
+} kinds[] = {{"switchover", .kind = MANAGER_SWITCHOVER},
+             {"switchover-dry-run", MANAGER_SWITCHOVER, .dry_run = true},
+             {"failover", .kind = MANAGER_FAILOVER},
+             {"failover-dry-run", MANAGER_FAILOVER, .dry_run = true},
+             {"roll", .kind = MANAGER_ROLL},
+             {"cancel", .kind = MANAGER_CANCEL},
+             {"adopt", .kind = MANAGER_ADOPT},
+             {"rebuild", .kind = MANAGER_REBUILD},
+             {"rebuild-in-place", MANAGER_REBUILD, .in_place = true},
+             {"rebuild-wait", .kind = MANAGER_REBUILD_WAIT},
+             {"drain", .kind = MANAGER_DRAIN},
+             {"undrain", .kind = MANAGER_UNDRAIN},
+             {"maintenance-on", .kind = MANAGER_MAINTENANCE_ON},
+             {"maintenance-off", .kind = MANAGER_MAINTENANCE_OFF}};
 
 static void write_command(const struct manager_cmd *cmd, char out[FORWARDED_COMMAND_WHAT_MAX])
 {
     struct strbuf b;
     strbuf_init(&b, out, FORWARDED_COMMAND_WHAT_MAX);
+    const bool in_place = cmd->in_place && cmd->kind == MANAGER_REBUILD;
     for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
-        if (kinds[i].kind == cmd->kind)
-            strbuf_adds(&b, cmd->in_place && cmd->kind == MANAGER_REBUILD ? REBUILD_IN_PLACE
-                                                                          : kinds[i].name);
+        if (kinds[i].kind == cmd->kind && kinds[i].dry_run == cmd->dry_run &&
+            kinds[i].in_place == in_place)
+            strbuf_adds(&b, kinds[i].name);
     strbuf_addf(&b, " %d %lld %s", cmd->accept_data_loss, (long long)cmd->delay, cmd->node);
 }
 
@@ -63,12 +67,13 @@ static bool read_command(const char *p, struct manager_cmd *out)
         return false;
     out->accept_data_loss = strcmp(loss, "1") == 0;
     out->delay = (usec_t)us;
-    for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
-        if (strcmp(kinds[i].name, kind) == 0)
-            out->kind = kinds[i].kind;
-    out->in_place = strcmp(kind, REBUILD_IN_PLACE) == 0;
-    if (out->in_place)
-        out->kind = MANAGER_REBUILD;
+    for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
+        if (strcmp(kinds[i].name, kind) != 0)
+            continue;
+        out->kind = kinds[i].kind;
+        out->dry_run = kinds[i].dry_run;
+        out->in_place = kinds[i].in_place;
+    }
     return out->kind != 0;
 }
 

@@ -30,7 +30,9 @@ static const char *fate_of_old_primary(const struct cluster *c)
         return "restarted as a replica (demote = sql)";
     if (c->policy.failover.step_down == STEP_DOWN_STOP)
         return "stopped cleanly, and started as a replica afterwards (node_command)";
-    return c->failover_conf.demote_command[0] ? "fenced, then given to demote_command"
+    if (c->failover_conf.demote_command[0])
+        return "fenced, then given to demote_command";
+    return c->failover_conf.rejoin_command[0] ? "fenced, then given to rejoin_command"
                                               : "fenced until an operator rebuilds it";
 }
 
@@ -101,7 +103,7 @@ static void on_status(struct cluster *c, int node, const struct node_report *r, 
         return;
     if (e->code)
         end_for_node_command(c, e->text);
-    else if (strcmp(r->state, "running") != 0 || strcmp(r->role, "primary") != 0)
+    else if (!node_report_runs_as_primary(r))
         end_for_node_command(c, "it finds no running primary there");
     else
         wait_for_replica(c);

@@ -5,11 +5,13 @@
 #include "cluster_action.h"
 #include "cluster_etcd.h"
 #include "cluster_publish.h"
+#include "cluster_warnings.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
 
 static const usec_t APPLY_TIMEOUT = 5 * USEC_PER_SEC;
 static const usec_t APPLY_PAUSE = 500 * USEC_PER_MS;
+static const usec_t WEAK_QUIET = 5 * USEC_PER_SEC;
 
 enum { STEPS_MAX = 4 }; /* of the record in one turn; more come with the next probe */
 
@@ -26,6 +28,13 @@ uint64_t cluster_quorum_weak(const struct cluster *c)
 {
     usec_t last;
     return publish_weak_count(c->publish, c->index, &last) - c->quorum.weak_covered;
+}
+
+bool cluster_quorum_weak_lately(const struct cluster *c)
+{
+    usec_t last;
+    return publish_weak_count(c->publish, c->index, &last) > c->quorum.weak_covered &&
+           clock_now(c->clock) - last <= WEAK_QUIET;
 }
 
 void cluster_quorum_weak_gone(struct cluster *c)
@@ -46,14 +55,13 @@ void cluster_quorum_weak_gone(struct cluster *c)
  * would have us say yes and no all the time. */
 static void cover_weak(struct cluster *c)
 {
-    static const usec_t QUIET = 5 * USEC_PER_SEC;
     usec_t last;
     const uint64_t n = publish_weak_count(c->publish, c->index, &last);
     const int w = c->decision.kept;
     if (n == c->quorum.weak_covered || w < 0 || !c->view.nodes[w].seen)
         return;
     const struct observation *o = &c->view.nodes[w].obs;
-    if (o->sent_at > last && clock_now(c->clock) - last > QUIET &&
+    if (o->sent_at > last && clock_now(c->clock) - last > WEAK_QUIET &&
         quorum_covered(&c->memory.quorum, &c->view, w, lsn_of_insert(o->insert_lsn)))
         c->quorum.weak_covered = n;
 }
@@ -67,14 +75,21 @@ enum quorum_reason cluster_quorum_safe(const struct cluster *c)
     return why == QUORUM_OK && cluster_quorum_weak(c) > 0 ? QUORUM_WEAK : why;
 }
 
+struct zones_facts cluster_quorum_facts(const struct cluster *c)
+{
+    return (struct zones_facts){.view = &c->view,
+                                .primary = c->topo.writer,
+                                .policy = &c->policy.quorum,
+                                .record = &c->memory.quorum,
+                                .safe = cluster_quorum_safe(c),
+                                .candidates = &c->readiness.candidates,
+                                .barred = cluster_warnings_barred(c)};
+}
+
 struct zones_loss cluster_quorum_zones(const struct cluster *c)
 {
-    return zones_judge(&(struct zones_facts){.view = &c->view,
-                                             .primary = c->topo.writer,
-                                             .policy = &c->policy.quorum,
-                                             .record = &c->memory.quorum,
-                                             .safe = cluster_quorum_safe(c),
-                                             .candidates = &c->readiness.candidates});
+    const struct zones_facts facts = cluster_quorum_facts(c);
+    return zones_judge(&facts);
 }
 
 static void log_record(const struct cluster *c, enum quorum_reason why)

@@ -1,6 +1,7 @@
 #include "cluster_readiness.h"
 
 #include "cluster_state.h"
+#include "cluster_warnings.h"
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/core/coordination/member_status.h"
@@ -121,6 +122,8 @@ static struct readiness_facts gather_facts(struct cluster *c, usec_t now)
     struct cluster_readiness *s = &c->readiness;
     const struct failover_request unplanned = {.kind = FAILOVER_UNPLANNED, .named = -1};
     const int primary = cluster_rank(c, &unplanned, &s->candidates);
+    const uint64_t barred = cluster_warnings_barred(c);
+    candidate_bar(&s->candidates, barred);
     const struct etcd_usage etcd = c->etcd ? etcd_usage(c->etcd) : (struct etcd_usage){0};
     return (struct readiness_facts){
         .check_fails = c->checks.check_fails,
@@ -150,8 +153,10 @@ static struct readiness_facts gather_facts(struct cluster *c, usec_t now)
         .n_nodes = c->n_nodes,
         .quorum_yielded = quorum_yielded(&c->memory.quorum),
         .n_candidates = s->candidates.n,
-        .quorum_unreachable = c->policy.quorum.k && !quorum_revoked(&c->memory.quorum, &c->view,
-                                                                    view_ready(&c->view, primary)),
+        .quorum_unreachable =
+            c->policy.quorum.k &&
+            !quorum_revoked(&c->memory.quorum, &c->view, view_ready(&c->view, primary) & ~barred),
+        .lacks_journal = c->journal.broken && c->policy.quorum.k && !c->coord,
     };
 }
 

@@ -3,6 +3,7 @@
 #ifndef TANIST_CLUSTER_READINESS_H
 #define TANIST_CLUSTER_READINESS_H
 
+#include "cluster_dry_run.h"
 #include "cluster_loss.h"
 #include "replication/core/coordination/cut_off.h"
 #include "replication/core/decide/readiness.h"
@@ -54,6 +55,7 @@ struct cluster_checks {
     struct write_check writes[WRITE_CHECK_NR];
     struct login_check logins;
     struct archive_check archive;
+    struct cluster_dry_run_check dry_run;
 };
 
 /* What is remembered between assessments. Part of struct cluster; zeroed at first. */

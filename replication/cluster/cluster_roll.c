@@ -6,6 +6,7 @@
 #include "cluster_etcd.h"
 #include "cluster_failover.h"
 #include "cluster_node_command.h"
+#include "cluster_dry_run.h"
 #include "cluster_prepare.h"
 #include "cluster_publish.h"
 #include "cluster_quorum.h"
@@ -388,8 +389,19 @@ static void limits_read(struct cluster *c)
     struct err e = {0};
     if (--r->reading > 0)
         return;
-    if (make_plan(c, &plan, &e) != 0 || r->dry_run) {
+    if (make_plan(c, &plan, &e) != 0 || (r->dry_run && plan.order != ROLL_SWITCHOVER)) {
         answer(c, &e, r->plan);
+        return;
+    }
+    if (r->dry_run) {
+        c->roll = NULL;
+        cluster_dry_run_finish(c, &(struct cluster_dry_run){.switchover = true,
+                                                            .primary = plan.primary,
+                                                            .next = plan.target,
+                                                            .text = r->plan,
+                                                            .done = r->done,
+                                                            .arg = r->arg});
+        free(r);
         return;
     }
     r->started_at = clock_now(c->clock);

@@ -45,3 +45,22 @@ void cluster_warnings_plan(const struct cluster *c, struct strbuf *out)
         strbuf_adds(out, "pg_hba.conf is not compared: the role of monitor may not execute "
                          "pg_hba_file_rules\n");
 }
+
+uint64_t cluster_warnings_barred(const struct cluster *c)
+{
+    uint64_t nodes = 0;
+    for (int i = 0; i < c->n_nodes; i++)
+        if (c->nodes[i]->access.barred)
+            nodes |= BIT(i);
+    return nodes;
+}
+
+const char *cluster_warnings_by_command(const struct cluster *c)
+{
+    if (c->maintenance)
+        return "maintenance";
+    if (c->policy.decide.mode != FAILOVER_AUTOMATIC)
+        return "failover.mode";
+    return c->planned.state == PLANNED_PAUSED && cluster_authority(c) == AUTHORITY_HELD ? "pause"
+                                                                                        : NULL;
+}

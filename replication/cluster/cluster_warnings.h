@@ -4,6 +4,8 @@
 #define TANIST_CLUSTER_WARNINGS_H
 
 struct archive_backlog;
+#include <stdint.h>
+
 struct cluster;
 struct strbuf;
 
@@ -14,5 +16,10 @@ int cluster_warnings_differences(const struct cluster *c, int node, struct strbu
 const struct archive_backlog *cluster_warnings_archive(const struct cluster *c);
 /* Appends the lines for the report of a failover or switchover. */
 void cluster_warnings_plan(const struct cluster *c, struct strbuf *out);
+
+/* Returns the replicas on which a failover could not act, by node index (struct node_access). */
+uint64_t cluster_warnings_barred(const struct cluster *c);
+/* Returns why a failover would wait for a command, or NULL. */
+const char *cluster_warnings_by_command(const struct cluster *c);
 
 #endif

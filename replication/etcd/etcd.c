@@ -10,6 +10,7 @@
 #include "replication/base/str.h"
 #include "replication/conf/repl_conf_coordination.h"
 #include "etcd_http.h"
+#include "etcd_survey.h"
 #include "etcd_text.h"
 
 enum { WATCH_PAUSE_MIN_MS = 100, WATCH_PAUSE_MAX_MS = 5000 };
@@ -32,6 +33,7 @@ struct etcd {
     enum etcd_login login;
     char *token; /* "" but for LOGIN_DONE */
     struct etcd_http *http;
+    struct etcd_survey *survey;
     uv_timer_t reopen; /* watches */
     struct list requests, watches;
 
@@ -392,6 +394,16 @@ struct etcd_usage etcd_usage(const struct etcd *s)
     return s->usage;
 }
 
+void etcd_check_members(struct etcd *s)
+{
+    etcd_survey_tick(s->survey, s->token);
+}
+
+const struct etcd_members *etcd_members(const struct etcd *s)
+{
+    return etcd_survey_members(s->survey);
+}
+
 /* ---- Life ---------------------------------------------------------------------------------------------------------- */
 
 int etcd_reload(struct etcd *s, struct err *e)
@@ -433,6 +445,7 @@ struct etcd *etcd_new(uv_loop_t *loop, const struct coordination_conf *conf, str
         etcd_free(s);
         return NULL;
     }
+    s->survey = etcd_survey_new(loop, &s->conf);
     list_init(&s->requests);
     list_init(&s->watches);
     BUG_ON(uv_timer_init(loop, &s->reopen) != 0);
@@ -462,7 +475,7 @@ void etcd_close(struct etcd *s, void (*done)(void *arg), void *arg)
     s->closing = true;
     s->done = done;
     s->done_arg = arg;
-    s->parts = 2;
+    s->parts = 3;
     LIST_FOR_EACH (at, &s->requests) {
         request_fail(LIST_ENTRY(at, struct request, node), "the etcd client is being closed");
     }
@@ -471,6 +484,7 @@ void etcd_close(struct etcd *s, void (*done)(void *arg), void *arg)
     }
     list_init(&s->watches);
     etcd_http_close(s->http, on_part_closed, s);
+    etcd_survey_close(s->survey, on_part_closed, s);
     uv_close((uv_handle_t *)&s->reopen, on_timer_closed);
 }
 

@@ -12,6 +12,7 @@
 #include "replication/conf/repl_conf.h"
 
 struct etcd;
+struct etcd_members;
 
 /* A login takes longer than the rest: passwords are made to be slow. */
 enum { ETCD_TIMEOUT_MS = 400, ETCD_LOGIN_MS = 1500, ETCD_TOTAL_MS = 2000 };
@@ -42,6 +43,11 @@ struct etcd_usage {
 /* Reads them from /metrics of one endpoint, unless that was tried in the last minute. The result comes later. */
 void etcd_measure(struct etcd *s);
 struct etcd_usage etcd_usage(const struct etcd *s);
+
+/* Asks all endpoints about their members, if that is due (etcd_survey.h). Call it once a second. */
+void etcd_check_members(struct etcd *s);
+/* Returns what they have said (borrowed). */
+const struct etcd_members *etcd_members(const struct etcd *s);
 
 /* For people: the endpoint that answered last, and why requests fail (empty: they do not). */
 const char *etcd_endpoint(const struct etcd *s);

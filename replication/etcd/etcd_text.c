@@ -324,6 +324,36 @@ uint64_t etcd_text_metric(const char *text, size_t n, const char *name)
     return value > 0 && value < 0x1p63 ? (uint64_t)value : 0;
 }
 
+bool etcd_text_healthy(const char *text, size_t n)
+{
+    struct etcd_failure ignored;
+    json_t *root = load(text, n, &ignored);
+    const bool healthy = strcmp(text_at(root, "health"), "true") == 0;
+    json_decref(root);
+    return healthy;
+}
+
+int etcd_text_members(const char *text, size_t n, struct etcd_member *answering)
+{
+    struct etcd_failure ignored;
+    json_t *root = load(text, n, &ignored);
+    const json_t *members = json_object_get(root, "members");
+    const char *own = text_at(json_object_get(root, "header"), "member_id");
+    int voters = 0;
+    for (size_t i = 0; i < json_array_size(members); i++) {
+        const json_t *member = json_array_get(members, i);
+        const bool learner = json_is_true(json_object_get(member, "isLearner"));
+        uint64_t id;
+        voters += !learner;
+        if (strcmp(text_at(member, "ID"), own) == 0 && str_to_u64(own, &id)) {
+            answering->id = id;
+            answering->learner = learner;
+        }
+    }
+    json_decref(root);
+    return voters;
+}
+
 bool etcd_text_wants_login(const struct etcd_failure *f)
 {
     return f->code == ETCD_CODE_TOKEN ||

@@ -8,6 +8,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#include "replication/core/coordination/etcd_members.h"
 #include "replication/core/coordination/kv.h"
 
 /* Return owned (free). Keys are PREFIX/CLUSTER/KEY; both branches of a transaction end with a range over all of them. */
@@ -35,6 +36,11 @@ char *etcd_text_token(const char *text, size_t n, struct etcd_failure *f);
 bool etcd_text_watched(const char *line, size_t n, struct etcd_failure *f);
 /* The value of a metric without labels in the text of /metrics; 0 if it is missing or not positive. */
 uint64_t etcd_text_metric(const char *text, size_t n, const char *name);
+/* Returns true if the answer of /health says that the member works. */
+bool etcd_text_healthy(const char *text, size_t n);
+/* Returns the voters in a member list, and sets the id and the role of the member that has answered.
+ * Returns 0, and changes nothing, if the text is no such list. */
+int etcd_text_members(const char *text, size_t n, struct etcd_member *answering);
 /* The error says that the token is missing, too old or unknown: nothing was done, and another login helps. */
 bool etcd_text_wants_login(const struct etcd_failure *f);
 

@@ -57,6 +57,17 @@ struct node_logins {
     char database[TOPO_NAME_MAX], error[ERR_TEXT_MAX];
 };
 
+/* Whether tanist could act on the replica (service/access_check.c). Zeroed: it could. */
+struct node_access {
+    bool running;
+    /* The last attempt has failed; so has the one before it. */
+    bool failed, barred;
+    /* The next attempt is made then, or once the node has other settings than at the last. */
+    usec_t ask_at;
+    uint64_t settings_version;
+    char error[ERR_TEXT_MAX];
+};
+
 struct node {
     struct node_conf conf;
     int index; /* in the view and in the topology */
@@ -80,6 +91,7 @@ struct node {
     struct observe_slots slots;
     struct node_slot_work slot_work;
     struct node_logins logins;
+    struct node_access access;
     /* What node_command said after a cold start, and when to ask again (service/cold_start.c). */
     struct last_primary_disk disk;
     usec_t disk_ask_at;

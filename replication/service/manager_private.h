@@ -5,6 +5,7 @@
 #include <stdatomic.h>
 
 #include "channels_private.h"
+#include "replication/base/list.h"
 #include "replication/cluster/cluster_state.h"
 #include "events.h"
 #include "query_private.h"
@@ -26,6 +27,8 @@ struct manager {
     struct events *events;
     struct query_service *query;
     struct channels *channels;
+    /* Dry runs that wait for the nodes (dry_run_check.c). */
+    struct list dry_runs;
     struct repl_conf conf;
     int n_clusters;
     struct cluster *clusters[REPL_CLUSTERS_MAX];

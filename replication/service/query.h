@@ -22,7 +22,8 @@ enum { QUERY_PENDING_MAX = 4096, QUERY_PARAMS_MAX = 4, QUERY_ROWS_MAX = 1000000 
 
 struct query_spec {
     int cluster;
-    const char *dbname; /* NULL: the monitor's database */
+    /* NULL: the monitor's database. Empty: the same, but by a connection that ends as `keep` says. */
+    const char *dbname;
     const char *sql;
     const char *params[QUERY_PARAMS_MAX];
     int n_params;

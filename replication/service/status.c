@@ -7,9 +7,9 @@
 #include "replication/base/str.h"
 #include "replication/core/decide/advice.h"
 #include "replication/core/decide/history.h"
-#include "replication/cluster/cluster_quorum.h"
 #include "replication/cluster/cluster_readiness.h"
 #include "manager_private.h"
+#include "status_promises.h"
 #include "status_warnings.h"
 
 static void cell_ms(struct table *t, usec_t v)
@@ -247,33 +247,6 @@ struct table *status_failover(struct manager *m)
 
 /* ---- clusters ---- */
 
-static const char *command_only_text(const struct cluster *c)
-{
-    if (c->maintenance)
-        return "; by command only: maintenance";
-    return c->policy.decide.mode == FAILOVER_AUTOMATIC ? "" : "; by command only: failover.mode";
-}
-
-/* Why a failover would work or not, with the names of the replicas. */
-static void because_cell(struct table *t, const struct cluster *c, enum failover_reason reason)
-{
-    const struct candidate_list *list = &c->readiness.candidates;
-    char why[512];
-    struct strbuf b;
-    strbuf_init(&b, why, sizeof(why));
-    if (reason == FAILOVER_WOULD_WORK) {
-        strbuf_addf(&b, "%s can take over (%d candidate%s%s)", c->view.nodes[list->preferred].name,
-                    list->n, list->n == 1 ? "" : "s", command_only_text(c));
-    } else if (reason == FAILOVER_NO_CANDIDATE) {
-        candidate_reasons(&c->view, list, cluster_last_primary(c), &b);
-    } else if (reason == FAILOVER_NO_PRIMARY && c->decision.verdict != DECIDE_NO_AUTHORITY) {
-        strbuf_adds(&b, decide_verdict_text(c->decision.verdict));
-    } else {
-        strbuf_adds(&b, failover_reason_text(reason));
-    }
-    table_cell(t, why);
-}
-
 static const char *mode_name(enum failover_mode mode)
 {
     switch (mode) {
@@ -287,25 +260,6 @@ static const char *mode_name(enum failover_mode mode)
         break;
     }
     return "?";
-}
-
-/* What commits wait for, and whether a failover now would lose nothing. */
-static void quorum_cells(struct table *t, const struct cluster *c)
-{
-    char text[1024];
-    struct strbuf b;
-    const struct quorum_config *newest = quorum_newest(&c->memory.quorum);
-    const enum quorum_reason why = cluster_quorum_safe(c);
-    strbuf_init(&b, text, sizeof(text));
-    if (newest && newest->k) {
-        strbuf_addf(&b, "any %d of", newest->k);
-        for (int i = 0; i < newest->n; i++)
-            strbuf_addf(&b, "%s %s", i ? "," : "", newest->members[i]);
-    }
-    table_cell(t, text[0] ? text : NULL);
-    table_cell_bool(t, why == QUORUM_OK);
-    table_cell(t, quorum_reason_text(why));
-    table_cell_u64(t, cluster_quorum_weak(c));
 }
 
 static bool starts_primary(const struct cluster *c)
@@ -351,26 +305,6 @@ static void readiness_cells(struct table *t, const struct readiness *r)
     table_cell_bool(t, r->healthy);
 }
 
-/* NULL if no node has a zone. */
-static void zones_cell(struct table *t, const struct view *v, uint64_t all, uint64_t zones)
-{
-    char text[TOPO_NODES_MAX * (TOPO_NAME_MAX + 2)];
-    struct strbuf b;
-    strbuf_init(&b, text, sizeof(text));
-    for (int i = 0; i < v->n_nodes; i++)
-        if ((zones >> i) & 1)
-            strbuf_addf(&b, "%s%s", b.n ? ", " : "", v->nodes[i].zone);
-    table_cell(t, all ? text : NULL);
-}
-
-static void protection_cells(struct table *t, const struct cluster *c)
-{
-    const struct zones_loss zones = cluster_quorum_zones(c);
-    table_cell_bool(t, quorum_yielded(&c->memory.quorum));
-    zones_cell(t, &c->view, zones.all, zones.losable);
-    zones_cell(t, &c->view, zones.all, zones.blocking);
-}
-
 static void cluster_row(struct table *t, struct cluster *c, bool stopping)
 {
     const struct readiness r = cluster_readiness(c, stopping);
@@ -382,14 +316,14 @@ static void cluster_row(struct table *t, struct cluster *c, bool stopping)
     table_cell(t, c->maintenance ? "maintenance" : mode_name(c->policy.decide.mode));
     table_cell(t, cluster_authority(c) == AUTHORITY_HELD ? "held" : "not held");
     table_cell_bool(t, r.can_fail_over);
-    because_cell(t, c, r.failover);
+    status_because_cell(t, c, &r);
     /* An identifier is no quantity, and programs that take it for one round it. */
     table_cellf(t, "%" PRIu64, c->topo.system_identifier);
     table_cell_i64(t, c->n_nodes);
-    quorum_cells(t, c);
+    status_quorum_cells(t, c, &r);
     advice_cells(t, c, r.hint);
     readiness_cells(t, &r);
-    protection_cells(t, c);
+    status_protection_cells(t, c, &r);
     status_warnings_cells(t, c);
 }
 

@@ -53,6 +53,8 @@ bool status_maintenance(const struct manager *m, int cluster);
  * ready, accepts_logins, healthy, quorum_yielded, losable_zones, blocking_zones, and those of status_warnings.h.
  * stopping: the daemon has begun a planned stop. */
 struct table *status_clusters(struct manager *m, bool stopping);
+/* survives_host_loss, host_loss_reason, host_loss_because: one row for each cluster, in the same order. */
+struct table *status_host_loss(struct manager *m);
 /* Gives later assessments a fact that only the proxy has. Bit i: a background query of cluster i
  * fails although its primary runs. */
 void status_note_failed_checks(struct manager *m, uint64_t clusters);

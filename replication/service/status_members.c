@@ -1,4 +1,5 @@
 #include "replication/cluster/cluster_agree.h"
+#include "replication/core/coordination/etcd_members.h"
 #include "replication/core/coordination/member_status.h"
 #include "manager_private.h"
 #include "status.h"
@@ -58,6 +59,17 @@ static void own_cells(struct table *t, const struct cluster *c, const struct mem
     }
 }
 
+/* What follows the loss of a member takes etcd's majority for granted. */
+static void if_lost_cell(struct table *t, const struct cluster *c, const struct member_status *s,
+                         const char *text)
+{
+    const enum etcd_reserve reserve = etcd_members_reserve(etcd_members(c->etcd));
+    if (*text && !s->failsafe && (reserve == ETCD_RESERVE_NONE || reserve == ETCD_RESERVE_MEMBER))
+        table_cellf(t, "%s; but if etcd loses its majority with it, no failover can start", text);
+    else
+        table_cell(t, *text ? text : NULL);
+}
+
 static void member_row(struct table *t, const struct cluster *c, int i)
 {
     const usec_t now = clock_now(c->clock);
@@ -80,7 +92,7 @@ static void member_row(struct table *t, const struct cluster *c, int i)
     table_cell(t, member_state_name(s.state));
     table_cell(t, s.primary);
     cell_age(t, s.write_lease_age);
-    table_cell(t, lost[0] ? lost : NULL);
+    if_lost_cell(t, c, &s, lost);
     table_cell(t, s.version);
     table_cell(t, reason(c, &s, &b));
     table_cell_bool(t, s.may_write);

@@ -8,12 +8,14 @@
 
 #include <string.h>
 
+#include "access_check.h"
 #include "archive_check.h"
 #include "cold_start.h"
 #include "login_check.h"
 #include "replication/base/bug.h"
 #include "replication/base/embed_sql.h"
 #include "replication/cluster/cluster_readiness.h"
+#include "replication/etcd/etcd.h"
 #include "manager_private.h"
 #include "query.h"
 
@@ -76,9 +78,12 @@ void manager_check_writes(struct manager *m)
 {
     loop_assert_owner(m->loop);
     const uint64_t hints = atomic_exchange_explicit(&m->disk_hints, 0, memory_order_relaxed);
+    if (m->store && !m->closing)
+        etcd_check_members(m->store);
     for (int i = 0; i < m->n_clusters && !m->closing; i++) {
         struct cluster *c = m->clusters[i];
         login_check_tick(m, c);
+        access_check_tick(m, c);
         archive_check_tick(m, c);
         cold_start_tick(c);
         const struct view_node *primary =

@@ -161,3 +161,20 @@ tests:
               summary: On a, the certificate in tls_cert_file of [listen main] has less than 30 days left
               action: Run `tanist status` there, and renew the certificate that it names.
               runbook: /usr/share/doc/tanist/doc/runbook.md#tanistcertificateends
+  # Cluster prod loses an etcd member. Cluster other has one tanist on purpose.
+  - interval: 15s
+    input_series:
+      - {series: 'tanist_cluster_survives_host_loss{job="tanist", instance="a", cluster="prod"}', values: '1x19 0x60'}
+      - {series: 'tanist_cluster_host_loss_info{job="tanist", instance="a", cluster="prod", host_loss_reason="etcd"}', values: '_x20 1x60'}
+      - {series: 'tanist_cluster_survives_host_loss{job="tanist", instance="a", cluster="other"}', values: '0x80'}
+      - {series: 'tanist_cluster_host_loss_info{job="tanist", instance="a", cluster="other", host_loss_reason="alone"}', values: '1x80'}
+    alert_rule_test:
+      - {alertname: TanistHostLossStopsWrites, eval_time: 14m}
+      - alertname: TanistHostLossStopsWrites
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: tanist, instance: a, cluster: prod}
+            exp_annotations:
+              summary: The loss of one host can stop all writes to cluster prod
+              action: Run `tanist status`. It says what is missing.
+              runbook: /usr/share/doc/tanist/doc/runbook.md#tanisthostlossstopswrites

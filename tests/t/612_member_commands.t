@@ -41,7 +41,7 @@ my $row = members($others[0])->{$name};
 is($row->{address}, '127.0.0.1:' . $decider->port, 'where it is');
 like($row->{since}, qr/^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d UTC$/, 'since when it decides');
 cmp_ok($row->{permit_ms}, '<', 5000, 'its write lease is fresh');
-like($row->{if_lost}, qr/^t\d or t\d becomes the leader within 4 s$/, 'who comes next');
+like($row->{if_lost}, qr/^t\d or t\d becomes the leader within 4 s(?:;|$)/, 'who comes next');
 my ($rc, $out, $err) = $others[0]->cli('status');
 is($rc, 0, 'status');
 like($out, qr/^$name\s+yes\s+following\s+pg1.*\n  decides since: .*\n  if it is lost: t\d or t\d becomes the leader/m, 'names who decides');

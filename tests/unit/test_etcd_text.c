@@ -190,6 +190,27 @@ static void metrics(void **state)
     assert_int_equal(etcd_text_metric(NULL, 0, "size"), 0);
 }
 
+static bool is_healthy(const char *text)
+{
+    return etcd_text_healthy(text, strlen(text));
+}
+
+static void members_and_health(void **state)
+{
+    static const char list[] = "{\"header\":{\"member_id\":\"18446744073709551615\"},\"members\":["
+                               "{\"ID\":\"1\"},{\"ID\":\"2\",\"name\":\"b\"},"
+                               "{\"ID\":\"18446744073709551615\",\"isLearner\":true}]}";
+    static const char refusal[] = "{\"error\":\"invalid auth token\",\"code\":16}";
+    struct etcd_member m = {0};
+    (void)state;
+    assert_int_equal(etcd_text_members(list, strlen(list), &m), 2);
+    assert_int_equal(etcd_text_members(refusal, strlen(refusal), &m), 0);
+    assert_true(m.id == UINT64_MAX && m.learner);
+    assert_true(is_healthy("{\"health\":\"true\",\"reason\":\"\"}"));
+    assert_false(is_healthy("{\"health\":\"false\",\"reason\":\"RAFT NO LEADER\"}"));
+    assert_false(is_healthy("404 page not found"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -200,6 +221,7 @@ int main(void)
         cmocka_unit_test(watches_and_logins),
         cmocka_unit_test(quotes_only_the_answer),
         cmocka_unit_test(metrics),
+        cmocka_unit_test(members_and_health),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -77,6 +77,7 @@ static const struct {
     {"the primary has lost its files", {ALONE, .primary = PRIMARY_REFUSES_SESSIONS}, "refuses-sessions", "ok", "logins"},
     {"and counts as down", {ALONE, .primary = PRIMARY_REFUSES_SESSIONS, .published = false, .verdict = DECIDE_DOWN_MANUAL}, "refuses-sessions", "ok", "logins"},
     {"it has lost one database", {ALONE, .refuses_some = true}, "ok", "ok", "write ready logins"},
+    {"the journal cannot be written", {ALONE, .lacks_journal = true}, "ok", "no-journal", "write ready logins healthy"},
     {"a second node takes writes", {ALONE, .has_rival = true}, "ok", "ok", "write ready logins"},
     {"Patroni has promoted another node", {ALONE, .mode = FAILOVER_FOLLOW, .published = false, .verdict = DECIDE_SUPERSEDED}, "awaits-manager", "follow", "ready logins"},
     {"the data disk is full", {ALONE, .disk_full = true}, "disk-full", "ok", "logins"},

@@ -10,7 +10,7 @@ import { clusterOf } from './findings.js';
  *   can_write: boolean, write_reason: string, write_because: string, failover_reason: string, accepts_logins: boolean,
  *   two_primaries: string | null, refused_sessions: string | null, lost_commits: string | null,
  *   last_primary_because: string | null, archive_backlog: string | null, promise_because: string,
- *   wal_stream_because: string | null, wal_stream_advice: string | null}} Cluster
+ *   host_loss_because: string | null, wal_stream_because: string | null, wal_stream_advice: string | null}} Cluster
  * @typedef {{cluster: string, node: string, host: string, port: number, role: string, state: string, readable: boolean, reason: string,
  *   timeline: number | null, lag_ms: number | null, lag_bytes: number | null, zone: string, server_version: string | null, reads: number,
  *   writes: number, in_flight: number, servers: number, share: string, drained: boolean, repair: string | null,

@@ -2,7 +2,7 @@
 
 import { act, openSwitchover } from './actions.js';
 import { byId, h, render } from './dom.js';
-import { bytes, duration, plural, rate } from './format.js';
+import { bytes, duration, plural, rate, sentence } from './format.js';
 import { List } from './list.js';
 import { chosen, nodeRates, state } from './state.js';
 
@@ -83,8 +83,9 @@ function row(n, c, reads) {
 
 /** @param {Cluster} c */
 function facts(c) {
-  const quorum = c.quorum ? `commits wait for ${c.quorum}` : 'commits wait for no replica';
-  return `Failover: ${c.mode}, ${c.failover_possible ? 'possible' : 'not possible'}: ${c.because}. Now ${quorum}. Timeline ${c.timeline}.`;
+  const quorum = c.quorum ? `commits wait for ${c.quorum}` : c.safe_because;
+  const hosts = c.host_loss_because ? ` ${sentence(c.host_loss_because)}` : '';
+  return `Failover: ${c.mode}, ${c.failover_possible ? 'possible' : 'not possible'}: ${c.because}. Now ${quorum}.${hosts} Timeline ${c.timeline}.`;
 }
 
 /** The primary first, then who has trouble. @param {Node_} n @param {Cluster} c */

@@ -216,6 +216,21 @@ int candidate_rank(const struct view *v, const struct candidate_rules *r,
     return out->n ? out->order[0] : -1;
 }
 
+void candidate_bar(struct candidate_list *list, uint64_t nodes)
+{
+    int n = 0;
+    for (int k = 0; k < list->n; k++) {
+        const int i = list->order[k];
+        if (nodes & (UINT64_C(1) << i))
+            list->reason[i] = CANDIDATE_BARRED;
+        else
+            list->order[n++] = i;
+    }
+    list->n = n;
+    if (n == 0 || (nodes & (UINT64_C(1) << list->preferred)))
+        list->preferred = n ? list->order[0] : -1;
+}
+
 static const char *const reasons[CANDIDATE_NR] = {
     [CANDIDATE_OK] = "may be promoted",
     [CANDIDATE_IS_WRITER] = "is the present or old primary",
@@ -244,6 +259,7 @@ static const char *const reasons[CANDIDATE_NR] = {
     [CANDIDATE_NO_PROMOTE] = "does not let the monitoring role call pg_promote()",
     [CANDIDATE_NOT_STREAMING] = "receives no WAL from the primary: see its log",
     [CANDIDATE_BEHIND] = "is behind in replay",
+    [CANDIDATE_BARRED] = "refuses what a failover needs",
 };
 
 const char *candidate_reason_text(enum candidate_reason r)

@@ -31,6 +31,7 @@ enum candidate_reason {
     CANDIDATE_NOT_STREAMING, /* the primary runs, and the replica receives nothing of it */
     CANDIDATE_BEHIND,        /* switchover: its replay did not keep up */
     CANDIDATE_FOUND,         /* one address of a name with discover = on */
+    CANDIDATE_BARRED,        /* tanist cannot log in anew, or lacks rights (candidate_bar) */
     CANDIDATE_NR
 };
 
@@ -67,6 +68,8 @@ struct candidate_list {
 /* Fills *out, and returns the most advanced candidate or -1. */
 int candidate_rank(const struct view *v, const struct candidate_rules *r,
                    struct candidate_list *out);
+/* Takes these nodes out of a ranking. A failover finds that out by trying, so only status needs it. */
+void candidate_bar(struct candidate_list *list, uint64_t nodes);
 /* < 0 when a is better than b; never 0 for a != b. Both eligible. */
 int candidate_compare(const struct view *v, int a, int b);
 

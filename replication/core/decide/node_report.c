@@ -63,6 +63,11 @@ int node_report_percent(const struct node_report *r)
     return r->total_kb ? (int)(r->done_kb * 100 / r->total_kb) : -1;
 }
 
+bool node_report_runs_as_primary(const struct node_report *r)
+{
+    return strcmp(r->state, "running") == 0 && strcmp(r->role, "primary") == 0;
+}
+
 enum node_result node_report_result(int exit_status)
 {
     switch (exit_status) {

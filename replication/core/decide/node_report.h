@@ -48,6 +48,8 @@ struct node_report {
 bool node_report_take(struct node_report *r, const char *line);
 /* Returns the progress of a copy from 0 to 100, or -1 if none was reported. */
 int node_report_percent(const struct node_report *r);
+/* Returns true if the action "status" has found a running primary. */
+bool node_report_runs_as_primary(const struct node_report *r);
 /* Returns the meaning of an exit status; -1 stands for a signal or a timeout. */
 enum node_result node_report_result(int exit_status);
 

@@ -101,6 +101,7 @@ static const struct {
     [FAILOVER_NO_CANDIDATE] = {"no-candidate", "no replica may be promoted"},
     [FAILOVER_DIFFERS] =
         {"differs", "no member is the leader, and the settings of this one are not the cluster's"},
+    [FAILOVER_NO_JOURNAL] = {"no-journal", "the journal in state_dir cannot be written"},
 };
 
 static bool lacks_etcd(const struct readiness_facts *f)
@@ -195,6 +196,8 @@ static enum failover_reason why_failover(const struct readiness_facts *f)
         return FAILOVER_NO_LEADER;
     if (f->primary == PRIMARY_NONE || f->primary == PRIMARY_NOT_CONFIGURED)
         return FAILOVER_NO_PRIMARY;
+    if (f->lacks_journal)
+        return FAILOVER_NO_JOURNAL;
     if (f->quorum_unreachable)
         return f->quorum_yielded ? FAILOVER_UNPROTECTED : FAILOVER_NO_QUORUM;
     return f->n_candidates > 0 ? FAILOVER_WOULD_WORK : FAILOVER_NO_CANDIDATE;

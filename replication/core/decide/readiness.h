@@ -93,6 +93,8 @@ struct readiness_facts {
     bool quorum_unreachable;
     /* The quorum has yielded, and is not in force again (quorum.h). */
     bool quorum_yielded;
+    /* The journal cannot be written, and no etcd records the quorum in its place. */
+    bool lacks_journal;
 };
 
 enum write_reason {
@@ -135,6 +137,7 @@ enum failover_reason {
     FAILOVER_UNPROTECTED,
     FAILOVER_NO_CANDIDATE,
     FAILOVER_DIFFERS,
+    FAILOVER_NO_JOURNAL,
     FAILOVER_REASON_NR
 };
 

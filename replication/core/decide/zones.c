@@ -13,14 +13,13 @@ static uint64_t nodes_in(const struct view *v, const char *zone)
     return bits;
 }
 
-/* Returns the primary after the loss of these nodes, or -1 if there is none with every acknowledged commit. */
-static int primary_without(const struct zones_facts *f, uint64_t lost)
+int zones_primary_without(const struct zones_facts *f, uint64_t lost)
 {
     const struct candidate_list *list = f->candidates;
     if (!(lost & BIT(f->primary)))
         return f->primary;
-    if (f->safe != QUORUM_OK || list->n == 0 ||
-        !quorum_revoked(f->record, f->view, view_ready(f->view, f->primary) & ~lost))
+    const uint64_t detached = view_ready(f->view, f->primary) & ~lost & ~f->barred;
+    if (list->n == 0 || (f->policy->k && !quorum_revoked(f->record, f->view, detached)))
         return -1;
     if (!(lost & BIT(list->preferred)))
         return list->preferred;
@@ -30,10 +29,20 @@ static int primary_without(const struct zones_facts *f, uint64_t lost)
     return -1;
 }
 
-static bool commits_would_wait(const struct zones_facts *f, int primary, uint64_t lost)
+/* A replica that answers but does not stream cannot be counted on. */
+static uint64_t streaming_nodes(const struct view *v)
+{
+    uint64_t bits = 0;
+    for (int i = 0; i < v->n_nodes; i++)
+        if (v->nodes[i].obs.streaming)
+            bits |= BIT(i);
+    return bits;
+}
+
+bool zones_commits_wait(const struct zones_facts *f, int primary, uint64_t lost)
 {
     const struct view *v = f->view;
-    const uint64_t left = view_ready(v, primary) & ~lost;
+    const uint64_t left = view_ready(v, primary) & streaming_nodes(v) & ~lost;
     const struct quorum_config *now = quorum_newest(f->record);
     struct quorum_record next;
     if (!f->policy->k || f->policy->yield_after || !now || !now->k)
@@ -54,12 +63,13 @@ struct zones_loss zones_judge(const struct zones_facts *f)
         if (v->nodes[i].found || (judged & BIT(i)))
             continue;
         const uint64_t lost = nodes_in(v, v->nodes[i].zone) | anywhere;
-        const int primary = serves ? primary_without(f, lost) : -1;
+        const bool loses_nothing = serves && (f->safe == QUORUM_OK || !(lost & BIT(f->primary)));
+        const int primary = loses_nothing ? zones_primary_without(f, lost) : -1;
         judged |= lost;
         out.all |= BIT(i);
         if (primary >= 0)
             out.losable |= BIT(i);
-        if (primary >= 0 && commits_would_wait(f, primary, lost))
+        if (primary >= 0 && zones_commits_wait(f, primary, lost))
             out.blocking |= BIT(i);
     }
     return out;

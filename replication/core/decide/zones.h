@@ -16,6 +16,8 @@ struct zones_facts {
     const struct quorum_record *record;
     enum quorum_reason safe;
     const struct candidate_list *candidates;
+    /* Replicas that a failover could not detach. */
+    uint64_t barred;
 };
 
 /* Bit i stands for the zone of node i, which is the first node of that zone. */
@@ -25,6 +27,11 @@ struct zones_loss {
     uint64_t blocking;
 };
 
+/* Returns the primary after the loss of these nodes, by a failover if need be, or -1. f->safe is not
+ * looked at. f->primary must be a node. */
+int zones_primary_without(const struct zones_facts *f, uint64_t lost);
+/* Returns true if the commits of `primary` would then wait for the quorum, which would not yield. */
+bool zones_commits_wait(const struct zones_facts *f, int primary, uint64_t lost);
 /* Judges the loss of each zone by itself, from the cluster as it is now. */
 struct zones_loss zones_judge(const struct zones_facts *f);
 

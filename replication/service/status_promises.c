@@ -1,0 +1,113 @@
+#include "status_promises.h"
+
+#include "replication/base/str.h"
+#include "replication/base/table.h"
+#include "replication/cluster/cluster_quorum.h"
+#include "replication/cluster/cluster_warnings.h"
+
+static void add_barred_replicas(const struct cluster *c, struct strbuf *b)
+{
+    const uint64_t barred = cluster_warnings_barred(c);
+    for (int i = 0; i < c->n_nodes; i++)
+        if (barred & BIT(i))
+            strbuf_addf(b, "; a new session on %s: %s", cluster_node_name(c, i),
+                        c->nodes[i]->access.error);
+}
+
+void status_because_cell(struct table *t, const struct cluster *c, const struct readiness *r)
+{
+    const struct candidate_list *list = &c->readiness.candidates;
+    const char *command = cluster_warnings_by_command(c);
+    char why[TABLE_CELL_MAX];
+    struct strbuf b;
+    strbuf_init(&b, why, sizeof(why));
+    if (r->failover == FAILOVER_WOULD_WORK)
+        strbuf_addf(&b, "%s can take over (%d candidate%s%s%s)",
+                    c->view.nodes[list->preferred].name, list->n, list->n == 1 ? "" : "s",
+                    command ? "; by command only: " : "", command ? command : "");
+    else if (r->failover == FAILOVER_NO_CANDIDATE)
+        candidate_reasons(&c->view, list, cluster_last_primary(c), &b);
+    else if (r->failover == FAILOVER_NO_PRIMARY && c->decision.verdict != DECIDE_NO_AUTHORITY)
+        strbuf_adds(&b, decide_verdict_text(c->decision.verdict));
+    else
+        strbuf_adds(&b, failover_reason_text(r->failover));
+    add_barred_replicas(c, &b);
+    table_cell(t, why);
+}
+
+/* Another member repeats the leader's last word. That gets old without a leader, and knows nothing
+ * of the weak commits here. */
+static enum quorum_reason shown_safety(const struct cluster *c, const struct readiness *r)
+{
+    const enum quorum_reason why = cluster_quorum_safe(c);
+    if (why != QUORUM_OK || cluster_authority(c) == AUTHORITY_HELD)
+        return why;
+    if (r->failover == FAILOVER_NO_ETCD || r->failover == FAILOVER_NO_LEADER ||
+        r->failover == FAILOVER_DIFFERS)
+        return QUORUM_UNTOLD;
+    return cluster_quorum_weak_lately(c) ? QUORUM_WEAK : why;
+}
+
+/* Outside of quorum mode, the primary's own setting tells whether commits wait. */
+static void describe_replication(const struct cluster *c, struct strbuf *b)
+{
+    const int primary = cluster_last_primary(c);
+    const bool seen = primary >= 0 && c->view.nodes[primary].seen;
+    const char *names = seen ? c->view.nodes[primary].obs.synchronous_standby_names : "";
+    const bool follows = c->policy.decide.mode == FAILOVER_FOLLOW;
+    if (*names)
+        strbuf_addf(b, "the primary has synchronous standbys, but %s",
+                    follows ? "it is up to the cluster's manager to promote one of them"
+                            : "only with synchronous = quorum does a failover make sure of their "
+                              "commits");
+    else if (!follows)
+        strbuf_adds(b, quorum_reason_text(QUORUM_OFF));
+    else
+        strbuf_adds(b, seen ? "replication is asynchronous" : "tanist has not seen the primary");
+}
+
+void status_quorum_cells(struct table *t, const struct cluster *c, const struct readiness *r)
+{
+    char text[TABLE_CELL_MAX];
+    struct strbuf b;
+    const struct quorum_config *newest = quorum_newest(&c->memory.quorum);
+    const enum quorum_reason why = shown_safety(c, r);
+    strbuf_init(&b, text, sizeof(text));
+    if (newest && newest->k) {
+        strbuf_addf(&b, "any %d of", newest->k);
+        for (int i = 0; i < newest->n; i++)
+            strbuf_addf(&b, "%s %s", i ? "," : "", newest->members[i]);
+    }
+    table_cell(t, text[0] ? text : NULL);
+    table_cell_bool(t, why == QUORUM_OK);
+    strbuf_reset(&b);
+    if (why == QUORUM_OFF)
+        describe_replication(c, &b);
+    else
+        strbuf_adds(&b, quorum_reason_text(why));
+    table_cell(t, text);
+    table_cell_u64(t, cluster_quorum_weak(c));
+}
+
+/* NULL if no node has a zone. */
+static void zones_cell(struct table *t, const struct view *v, uint64_t all, uint64_t zones)
+{
+    char text[TOPO_NODES_MAX * (TOPO_NAME_MAX + 2)];
+    struct strbuf b;
+    strbuf_init(&b, text, sizeof(text));
+    for (int i = 0; i < v->n_nodes; i++)
+        if ((zones >> i) & 1)
+            strbuf_addf(&b, "%s%s", b.n ? ", " : "", v->nodes[i].zone);
+    table_cell(t, all ? text : NULL);
+}
+
+void status_protection_cells(struct table *t, const struct cluster *c, const struct readiness *r)
+{
+    struct zones_facts facts = cluster_quorum_facts(c);
+    /* Without a failover, the primary's zone may not be lost. */
+    facts.safe = r->can_fail_over ? shown_safety(c, r) : QUORUM_UNREACHED;
+    const struct zones_loss zones = zones_judge(&facts);
+    table_cell_bool(t, quorum_yielded(&c->memory.quorum));
+    zones_cell(t, &c->view, zones.all, zones.losable);
+    zones_cell(t, &c->view, zones.all, zones.blocking);
+}
