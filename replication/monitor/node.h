@@ -87,7 +87,6 @@ struct node {
     bool has_miss, first_failed;
     int excused;               /* probes in a row that do not count (cluster_observe.c) */
     struct node_repair repair; /* cluster_node_repair.c */
-    bool rejoin_failed; /* the last rejoin_command did, and the node has not streamed since */
     struct observe_slots slots;
     struct node_slot_work slot_work;
     struct node_logins logins;

@@ -394,21 +394,6 @@ static void interrupted_promotion(void **state)
     expect(DECIDE_SUCCEEDED, 1, false);
 }
 
-static void soft_fence_left_behind(void **state)
-{
-    (void)state;
-    world(2);
-    v.nodes[0].obs.read_only = true; /* the operator's own wish */
-    assert_false(decide_unfence(&v, &m, &prev));
-    memcpy(m.fenced, "pg1", 4);
-    assert_true(decide_unfence(&v, &m, &prev));
-    v.nodes[0].obs.read_only = false;
-    assert_false(decide_unfence(&v, &m, &prev));
-    v.nodes[0].obs.read_only = true;
-    v.nodes[0].health.verdict = HEALTH_SUSPECT;
-    assert_false(decide_unfence(&v, &m, &prev));
-}
-
 static void rolled_back_writer(void **state)
 {
     (void)state;
@@ -630,33 +615,6 @@ static void readable_since(void **state)
     assert_int_equal(next.nodes[1].readable_since, publish_at);
 }
 
-static void strays(void **state)
-{
-    (void)state;
-    world(4);
-    assert_true(decide_strays(&v, &prev, prev.writer) == 0);
-    coreview_unfollow(&v, 1); /* still points at the writer: it will find it by itself */
-    assert_true(decide_strays(&v, &prev, prev.writer) == 0);
-    v.nodes[1].obs.has_primary_conninfo = false; /* we cut it off */
-    assert_true(decide_strays(&v, &prev, prev.writer) == 2);
-    v.nodes[1].obs.has_primary_conninfo = true;
-    memcpy(v.nodes[1].obs.primary_conninfo_host, v.nodes[3].host, TOPO_HOST_MAX);
-    assert_true(decide_strays(&v, &prev, prev.writer) == 2);
-    memcpy(v.nodes[1].obs.primary_conninfo_host, "elsewhere", 10);
-    assert_true(decide_strays(&v, &prev, prev.writer) == 0);
-    coreview_primary(&v, 3, 1, 900); /* pg3 follows a primary that may not serve */
-    coreview_replica(&v, 2, 3, 900, 900);
-    assert_true(decide_strays(&v, &prev, prev.writer) == 4);
-    coreview_replica(&v, 3, 0, 900, 900); /* now it is a cascade */
-    assert_true(decide_strays(&v, &prev, prev.writer) == 0);
-    memcpy(v.nodes[2].obs.receiver_slot, "tanist_pg3", 11); /* which nobody wanted: we pointed it */
-    assert_true(decide_strays(&v, &prev, prev.writer) == 4);
-    prev.writer = TOPO_NO_WRITER;
-    coreview_unfollow(&v, 1);
-    v.nodes[1].obs.has_primary_conninfo = false;
-    assert_true(decide_strays(&v, &prev, prev.writer) == 0);
-}
-
 /* ---- Exhaustive: 3 nodes x role 3 x verdict 3 x position 3 x priority 2, x 8 policies ---- */
 
 enum { PER_NODE = 54, POLICIES = 8 };
@@ -802,14 +760,12 @@ int main(void)
         cmocka_unit_test(successor_waits_for_the_barrier),
         cmocka_unit_test(forked_off),
         cmocka_unit_test(interrupted_promotion),
-        cmocka_unit_test(soft_fence_left_behind),
         cmocka_unit_test(rolled_back_writer),
         cmocka_unit_test(restart_asks_first),
         cmocka_unit_test(no_action_in_tilt_or_without_authority),
         cmocka_unit_test(snapshots),
         cmocka_unit_test(readable_since),
         cmocka_unit_test(unreadable_reasons),
-        cmocka_unit_test(strays),
         cmocka_unit_test(exhaustive),
     };
     return cmocka_run_group_tests_name("decide", tests, NULL, NULL);

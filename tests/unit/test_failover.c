@@ -857,7 +857,7 @@ static void unfence_is_tried_again(void **state)
     run();
     assert_int_equal(f.result, FAILOVER_KEPT);
     assert_string_equal(f.memory.fenced, "");
-    /* It never works: the writer is announced all the same, and decide_unfence goes on. */
+    /* It never works: the writer is announced all the same, and node_need_fix goes on. */
     setup_world(2);
     v.nodes[0].obs.flush_lsn = 5000;
     fails = BIT(FX_UNFENCE);

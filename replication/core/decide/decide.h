@@ -145,14 +145,6 @@ int decide_veto(const struct view *v, int writer, const struct decide_policy *p,
  * newer timeline whose history is not known counts. Nothing supersedes the writer of a managed service. */
 int decide_superseder(const struct view *v, int writer);
 
-/* Bit i: replica i follows nobody although it should follow the writer (its primary_conninfo is empty or names another of
- * our nodes); writer is decision.kept. The manager makes its slot and points it at the writer, with back-off, outside of runs; not in follow mode. */
-uint64_t decide_strays(const struct view *v, const struct topology *t, int writer);
-
-/* The writer still carries our soft fence (an undoing of it was lost): send FX_UNFENCE to it, with back-off, outside of
- * runs; when that is done clear memory.fenced. */
-bool decide_unfence(const struct view *v, const struct decide_memory *m, const struct topology *t);
-
 /* Memory after `t` (with its epoch) is to be published: journal this first. */
 void decide_remember(struct decide_memory *m, const struct topology *t);
 
