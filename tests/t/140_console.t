@@ -54,7 +54,7 @@ my %columns = (
         quorum failover_safe safe_because weak_commits verdict advice
         can_write write_reason write_because failover_reason ready accepts_logins healthy quorum_yielded losable_zones blocking_zones
         two_primaries refused_sessions lost_commits last_primary last_primary_because archive_backlog archive_segments archive_wait_ms
-        promise promise_because peers wal_stream wal_stream_because wal_stream_advice wal_stream_starts
+        promise promise_because peers wal_stream wal_stream_because wal_stream_advice wal_stream_starts wal_stream_lsn
         survives_host_loss host_loss_reason host_loss_because) ],
     NODES          => [ qw(cluster node host port role state readable reason timeline lag_ms lag_bytes replay_lsn weight zone last_probe_ms probe_ms
             probes probe_failures server_version epoch_since reads writes in_flight servers connects connect_failures
