@@ -243,7 +243,7 @@ const struct metric metrics[] = {
           .help = "Reads that ran again because their node was not confirmed as fresh."),
     COUNT("tanist_local_fallbacks_total", ROUTE_SUMS, "", .column = "local fallback",
           .help =
-              "Reads that may have missed other tanists' commits: the primary was out of reach."),
+              "Reads that the replicas' positions admitted while the primary was out of reach."),
     COUNT("tanist_rule_requests_total", RULES, "rule", .column = "requests",
           .help = "Requests that the rule applied to."),
     COUNT("tanist_rule_primary_requests_total", RULES, "rule", .column = "primary",
