@@ -35,7 +35,7 @@ my %of_server = (
     track_commit_timestamp              => ['on'],
     shared_preload_libraries            => [ 'pg_stat_statements,auto_explain', 'pg_stat_statements' ],
 );
-# Of the role tanist. For `fresh`, their names begin with "monitor.".
+# Of the role tanist. For `fresh`, their names begin with "monitor.", and "monitor" stands for all of them.
 my %of_monitor = (
     default_transaction_read_only       => ['on'],
     statement_timeout                   => ['10s'],
@@ -108,7 +108,8 @@ sub new
     my ($class, %o) = @_;
     my $self = bless { seed => $o{seed}, has => {} }, $class;
     my %values = (%of_server, %of_cluster, map { ("monitor.$_" => $of_monitor{$_}) } keys %of_monitor);
-    delete $values{$_} // die "a lived-in server has no trait $_\n" for @{ $o{fresh} // [] };
+    my @fresh = map { $_ eq 'monitor' ? grep { /^monitor\./ } keys %values : $_ } @{ $o{fresh} // [] };
+    delete $values{$_} // die "a lived-in server has no trait $_\n" for @fresh;
     return $self unless $self->{seed};
 
     my $has = $self->{has};
@@ -206,7 +207,7 @@ sub make_past
     $fail_over->() for 1 .. $before;
     _run('cp', '-aL', "$data/pg_wal", "$dir/archive");
     # pg_wal may be a link to another disk, which stays.
-    remove_tree("$data/pg_wal/", { keep_root => 1 });
+    remove_tree(glob "$data/pg_wal/*");
     remove_tree(grep { !m{/pg_wal$} } glob "$data/*");
     _run('cp', '-a', glob("$dir/backup/pg_wal/*"), "$data/pg_wal/");
     _run('cp', '-a', (grep { !m{/pg_wal$} } glob "$dir/backup/*"), $data);

@@ -10,7 +10,8 @@ use PostgreSQL::Test::Utils;
 use Test::More;
 use WalStream qw(follows_ok reaches_state_ok streams);
 
-my $c       = TanistCluster->new(replicas => 1);
+# The test narrows pg_hba.conf itself.
+my $c       = TanistCluster->new(replicas => 1, fresh => ['pg_hba']);
 my $primary = $c->node('pg1');
 my $dir     = $primary->data_dir;
 $c->sql('pg1', 'ALTER ROLE tanist NOSUPERUSER; GRANT pg_monitor TO tanist; GRANT SELECT ON pg_authid TO tanist');

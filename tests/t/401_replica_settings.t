@@ -10,7 +10,8 @@ use TestEnv qw(eventually_ok poll_until);
 use PostgreSQL::Test::Utils;
 use Test::More;
 
-my $c = TanistCluster->new(replicas => 3, conf => "log_min_duration_sample = 0\nlog_transaction_sample_rate = 1\nmax_slot_wal_keep_size = 10GB\n");
+# check --live would warn of rules that refuse clients.
+my $c = TanistCluster->new(replicas => 3, fresh => ['pg_hba'], conf => "log_min_duration_sample = 0\nlog_transaction_sample_rate = 1\nmax_slot_wal_keep_size = 10GB\n");
 $c->sql('pg1', 'CREATE TABLE t(i int); ALTER TABLE t OWNER TO app', 'app');
 sub set_on { my ($name, $setting) = @_; $c->sql($name, "ALTER SYSTEM SET $setting; SELECT pg_reload_conf()") }
 

@@ -12,7 +12,8 @@ use Test::More;
 my ($major) = `postgres --version` =~ /(\d+)/;
 plan skip_all => 'logical slots are synchronized since PostgreSQL 17' if $major < 17;
 
-my $c = TanistCluster->new(replicas => 2, conf => "wal_level = logical\nsync_replication_slots = on\n");
+# The role tanist also writes as a client, and the role replicator logs in to a database to synchronize slots.
+my $c = TanistCluster->new(replicas => 2, fresh => [qw(monitor pg_hba)], conf => "wal_level = logical\nsync_replication_slots = on\n");
 my $subscriber = TanistCluster->new(name => 'subscriber', replicas => 0, conf => "wal_retrieve_retry_interval = 100ms\n");
 $_->sql('pg1', 'CREATE TABLE t (a int PRIMARY KEY)') for $c, $subscriber;
 $c->sql('pg1', 'CREATE PUBLICATION feed FOR TABLE t');

@@ -11,7 +11,8 @@ use Load;
 use TestEnv qw(eventually_ok);
 use Test::More;
 
-my $c = TanistCluster->new(replicas => 2, conf => 'wal_keep_size = 0');
+# pg_rewind needs full_page_writes.
+my $c = TanistCluster->new(replicas => 2, fresh => ['full_page_writes'], conf => 'wal_keep_size = 0');
 Load->prepare($c);
 my $r = NodeRepair->new($c);
 my $t = Tanist->new(cluster => $c,
@@ -45,7 +46,7 @@ $r->whole($t, 'as a streaming replica');
 my $s = $load->stop;
 $c->wait_catchup;
 is(Load::describe($load->missing($s, $c->node('pg1'))), '', 'with every acknowledged write');
-ok(!$t->find_event('node.up', $mark, node => 'pg1', msg => 'pg1 answers as primary on timeline 1'), 'and has never run as a primary');
+ok(!$t->find_event('node.up', $mark, node => 'pg1', msg => 'pg1 answers as primary on timeline ' . $c->first_timeline), 'and has never run as a primary');
 
 # ---- A primary that was replaced, and that somebody starts ----
 

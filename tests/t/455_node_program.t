@@ -11,7 +11,8 @@ use Fcntl qw(LOCK_EX);
 use PostgreSQL::Test::Utils;
 use Test::More;
 
-my $c = TanistCluster->new(replicas => 1, slots => 0, conf => 'wal_keep_size = 0');
+# pg_rewind needs full_page_writes.
+my $c = TanistCluster->new(replicas => 1, fresh => ['full_page_writes'], slots => 0, conf => 'wal_keep_size = 0');
 my $dir = abs_path(PostgreSQL::Test::Utils::tempdir());
 my %data = map { $_ => abs_path($c->node($_)->data_dir) } $c->names;
 my $password = q{it's a \\ : & secret};
@@ -77,7 +78,7 @@ sub cannot_start { my ($node) = @_; return ok(!$c->node($node)->start(fail_ok =>
 # ---- check, status, stop, start, restart ----
 
 my $r = $program->ends(0, 'check', 'check', 'pg2', from => 'pg1');
-is_deeply([ @$r{qw(state role timeline manager warning)} ], [ 'running', 'replica', 1, 'pg_ctl', undef ], 'tells the facts');
+is_deeply([ @$r{qw(state role timeline manager warning)} ], [ 'running', 'replica', $c->first_timeline, 'pg_ctl', undef ], 'tells the facts');
 $r = $program->ends(75, 'check with a wrong password', 'check', 'pg2', from => 'pg1', MONITOR => 'postgresql://tanist:wr%6Fng@x/postgres');
 like($r->{error}, qr/cannot log in.*password authentication failed/, 'says so');
 $program->ends(77, 'an unknown action is refused', 'explode', 'pg1');
@@ -89,10 +90,10 @@ $program->ends(77, 'a running primary does not start as a replica', 'start', 'pg
     $program->ends(75, 'one action runs at a time', 'stop', 'pg1');
     close $lock;
 }
-$r = $program->ends(0, 'stop', 'stop', 'pg1', TIMELINE => 1);
+$r = $program->ends(0, 'stop', 'stop', 'pg1', TIMELINE => $c->first_timeline);
 eventually_ok(sub { $c->sql('pg2', "SELECT pg_last_wal_replay_lsn() > '$r->{checkpoint}'") eq 't' }, 'the replica gets the checkpoint that it names');
 is($program->run('status', 'pg1')->{role}, 'replica', 'the next start would make a standby');
-$program->ends(0, 'start as a primary undoes that', 'start', 'pg1', ROLE => 'primary', TIMELINE => 1);
+$program->ends(0, 'start as a primary undoes that', 'start', 'pg1', ROLE => 'primary', TIMELINE => $c->first_timeline);
 $program->ends(0, 'restart', 'restart', 'pg2');
 is($c->sql('pg2', 'SHOW cluster_name'), 'pg2', 'keeps the options of the command line');
 streams('pg2', 'pg1');
