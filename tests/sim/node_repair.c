@@ -376,6 +376,9 @@ int sim_node_repair_missing(struct sim *s)
 void sim_node_repair_by_hand(struct sim *s)
 {
     const int w = view_find(&s->names, sim_record(s)->writer);
+    /* tanist starts no node before it has seen a primary. */
+    for (int i = 0; w < 0 && i < s->n_nodes; i++)
+        sim_pg_start(s, i);
     for (int i = 0; w >= 0 && !sim_record(s)->target[0] && i < s->n_nodes; i++)
         if (s->nodes[i].timeline > s->nodes[w].timeline)
             sim_pg_start(s, w);

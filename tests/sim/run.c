@@ -43,7 +43,7 @@ static void configure(struct sim *s)
     s->bypass_every = (20 + (usec_t)sim_below(s, 480)) * SIM_MS;
     s->heal_at = SIM_FAULTS_END;
     s->end_at = SIM_FAULTS_END + SIM_REST;
-    s->check.newest_writer = s->still = -1;
+    s->check.newest_writer = s->check.reign.writer = s->still = -1;
 }
 
 /* What happens inside of a daemon waits while that stands still. */

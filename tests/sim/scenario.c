@@ -39,7 +39,7 @@ void sim_scenario_init(struct sim *s)
 void sim_scenario_tick(struct sim *s)
 {
     struct sim_script *p = &s->script;
-    if (!p->scenario || s->now < SETTLED)
+    if (!p->scenario || (s->now < SETTLED && !p->scenario->from_start))
         return;
     if (!p->since) {
         p->since = s->now;

@@ -19,7 +19,9 @@ struct sim_scenario {
     /* Node 0 is the first primary. Of the replicas, the one with the lowest number is preferred. */
     int nodes, daemons, quorum;
     bool failsafe;
-    /* The first step comes when the cluster has settled. NULL ends the list. */
+    /* The first step comes at once, and not when the cluster has settled. */
+    bool from_start;
+    /* NULL ends the list. */
     sim_step steps[SIM_STEPS_MAX];
 };
 

@@ -366,6 +366,15 @@ static bool wake_member_after_the_report(struct sim *s)
     return true;
 }
 
+/* ---- The primary is down before any daemon has seen it, and nothing starts it at boot. ---- */
+
+static bool lose_primary_for_good(struct sim *s)
+{
+    s->repair.alone = true;
+    power_off(s, 0);
+    return true;
+}
+
 const struct sim_scenario sim_scenarios[] = {
     {.name = "sample-of-a-new-timeline",
      .nodes = 3,
@@ -412,6 +421,11 @@ const struct sim_scenario sim_scenarios[] = {
      .quorum = 1,
      .steps = {snapshot_primary_under_maintenance, freeze_member_while_a_commit_waits,
                restore_primary, wake_member_after_the_report}},
+    {.name = "primary-that-was-never-seen",
+     .nodes = 1,
+     .daemons = 2,
+     .from_start = true,
+     .steps = {lose_primary_for_good}},
 };
 
 const int sim_n_scenarios = (int)ARRAY_LEN(sim_scenarios);
