@@ -42,6 +42,11 @@ subtest 'what a switchover loses' => sub {
 };
 
 subtest 'what it needs' => sub {
+    alter(pg2 => archive_command => "cp %p $dir/unmounted/%f");
+    like(dry_run(), qr{^warning: pg2: .* cannot write to \Q$dir\E/unmounted}m, 'a folder of the archive');
+    alter(pg2 => archive_command => "$dir/no-program %p");
+    like(dry_run(), qr{^warning: pg2: .* program \Q$dir\E/no-program of archive_command is missing}m, 'its program');
+    alter(pg2 => archive_command => 'true');
     $nodes->before('status', $_, 'echo tanist: error=no key; exit 75') for qw(pg1 pg2);
     like(dry_run(), qr/\A4: .*node_command cannot stop pg1.*no key/s,        'ssh to the primary');
     like(dry_run(), qr/\A0: .*warning: node_command fails on pg2.*no key/s, 'and to the candidate');

@@ -40,6 +40,7 @@ action_status() {
     say role "$role"
     say timeline "$timeline"
     say system_id "${control[Database system identifier]}"
+    [[ $state != running || $role != replica ]] || warn_of_archive_command
 }
 
 action_check() {

@@ -134,3 +134,25 @@ warn_of_unarchived() {
             say warning "WAL waits for the archive in $folder (files: ${#ready[@]}). Repair archive_command (see $work/archive.log), or archive and remove it by hand"
     done
 }
+
+# A standby does not run archive_command, and a test must not write to the archive. So this looks only for what can be read from the
+# command: its first program, and the folders of one that copies on this machine.
+warn_of_archive_command() {
+    local command words word path folder copies='^(test|\[|cp|cat|dd|gzip|install|lz4|rsync|xz|zstd)$'
+    [[ $(setting archive_mode) != off ]] && command=$(setting archive_command) && [[ $command ]] || return 0
+    read -r -a words <<<"${command//[\"\'<>;]/ }"
+    path=$(tr '\0' '\n' <"/proc/$pid/environ" 2>/dev/null | sed -n 's/^PATH=//p') || true
+    if [[ ${words[0]-} =~ ^[[:alnum:]/][[:alnum:]/._-]*$ ]] &&
+        ! (cd "$data" && PATH=$path:$PATH command -v "${words[0]}" >/dev/null); then
+        say warning "as a primary it could not archive WAL: the program ${words[0]} of archive_command is missing"
+        return
+    fi
+    [[ ${words[0]##*/} =~ $copies && ! $command =~ mkdir|ssh|sudo|\ -D|\\|[\"\'][^\"\']*\ [^\"\']*%f ]] || return 0
+    for word in "${words[@]}"; do
+        [[ ${word#of=} =~ ^(/[[:alnum:]/._+@-]*)/[[:alnum:]._-]*%f ]] || continue
+        folder=${BASH_REMATCH[1]}
+        [[ ! -d $folder || ! -w $folder ]] || continue
+        say warning "as a primary it could not archive WAL: $(id -un) cannot write to $folder, which archive_command names"
+        return
+    done
+}
