@@ -353,6 +353,7 @@ static void on_path_changed(void *arg, const struct pgresult *r, const struct er
 /* Returns true if the session has the search_path for the next request. Otherwise it changes it. */
 static bool line_ensure_path(struct line *l)
 {
+    BUG_ON(list_empty(&l->waiting));
     const struct request *next = LIST_ENTRY(list_first(&l->waiting), struct request, link);
     if (l->role_path == next->role_path)
         return true;
