@@ -4,20 +4,24 @@
 #include "replication/core/decide/discovery.h"
 #include "sim.h"
 
-/* By a generator of its own, so that the other seeds keep their runs. The quorum must be possible without the node. */
-void sim_found_init(struct sim *s)
+void sim_found_make_last(struct sim *s)
 {
-    struct prng prng;
-    prng_init(&prng, s->seed ^ UINT64_C(0x666f756e645f6e64));
-    s->found = -1;
-    if (s->n_nodes < 3 || s->n_nodes - 2 < s->quorum.k || prng_below(&prng, 5) != 0)
-        return;
     s->found = s->n_nodes - 1;
     struct view_node *n = &s->names.nodes[s->found];
     n->found = s->bug != SIM_BUG_TRUSTS_FOUND;
     n->promotable = !n->found;
     if (n->found)
         discovery_name(SIM_FOUND_SECTION, SIM_FOUND_ADDRESS, n->name);
+}
+
+/* By a generator of its own, so that the other seeds keep their runs. The quorum must be possible without the node. */
+void sim_found_init(struct sim *s)
+{
+    struct prng prng;
+    prng_init(&prng, s->seed ^ UINT64_C(0x666f756e645f6e64));
+    s->found = -1;
+    if (s->n_nodes >= 3 && s->n_nodes - 2 >= s->quorum.k && prng_below(&prng, 5) == 0)
+        sim_found_make_last(s);
 }
 
 void sim_found_follow(struct sim *s)

@@ -72,19 +72,26 @@ static bool all_stream(const struct sim *s, int primary)
     return true;
 }
 
-static void lose_zone(struct sim *s)
+static const char *draw_zone(struct sim *s)
+{
+    const int primary = s->check.newest_writer;
+    const int any = (int)prng_below(&s->layout.prng, (uint32_t)s->n_nodes);
+    return s->names.nodes[primary >= 0 && chance(s, 70) ? primary : any].zone;
+}
+
+void sim_layout_lose_zone(struct sim *s, const char *zone)
 {
     struct sim_layout *y = &s->layout;
     const int primary = s->check.newest_writer;
-    const int any = (int)prng_below(&y->prng, (uint32_t)s->n_nodes);
-    const char *zone = s->names.nodes[primary >= 0 && chance(s, 70) ? primary : any].zone;
     const struct zones_loss said = judge_zones(s);
     sim_trace(s, "zone %s is lost", zone);
     for (int i = 0; i < s->n_nodes; i++)
         if (strcmp(s->names.nodes[i].zone, zone) == 0)
             y->lost |= BIT(i);
     const bool whole = y->zones_only && all_stream(s, primary);
-    y->losable = whole && (said.losable & y->lost);
+    /* Status leaves out a zone that has only a found node, because no commit may depend on it. */
+    const bool only_found = s->found >= 0 && y->lost == BIT(s->found);
+    y->losable = whole && ((said.losable & y->lost) || only_found);
     y->writable = y->losable && !(said.blocking & y->lost);
     if (whole && s->quorum.other_zone && !y->zones_lost && !y->losable)
         sim_check_fail(s, "with quorum_zone any zone of a whole cluster may be lost", "%s", zone);
@@ -99,7 +106,7 @@ static void lose_zone(struct sim *s)
     y->next_at = s->now + (y->zones_only ? RECOVER_WITHIN : prng_below(&y->prng, 12000) * SIM_MS);
 }
 
-static void return_zone(struct sim *s)
+void sim_layout_return_zone(struct sim *s)
 {
     struct sim_layout *y = &s->layout;
     const int primary = s->check.newest_writer;
@@ -145,9 +152,9 @@ void sim_layout_tick(struct sim *s)
     if (!y->next_at || s->now < y->next_at)
         return;
     if (y->lost)
-        return_zone(s);
+        sim_layout_return_zone(s);
     else
-        lose_zone(s);
+        sim_layout_lose_zone(s, draw_zone(s));
 }
 
 /* ---- rules ---- */

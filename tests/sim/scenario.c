@@ -22,6 +22,9 @@ void sim_scenario_init(struct sim *s)
     sim_pg_init(s);
     for (int i = 0; i < s->n_nodes; i++)
         s->names.nodes[i].priority = s->n_nodes - i;
+    prng_init(&s->layout.prng, s->seed);
+    if (c->configure)
+        c->configure(s);
     sim_slots_init(s);
     sim_shares_init(s);
     /* That excludes all random faults, and keeps the operator who cleans up after them. */

@@ -21,6 +21,8 @@ struct sim_scenario {
     bool failsafe;
     /* The first step comes at once, and not when the cluster has settled. */
     bool from_start;
+    /* Changes the configuration before the daemons start. It may be NULL. */
+    void (*configure)(struct sim *s);
     /* NULL ends the list. */
     sim_step steps[SIM_STEPS_MAX];
 };

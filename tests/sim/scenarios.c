@@ -375,6 +375,30 @@ static bool lose_primary_for_good(struct sim *s)
     return true;
 }
 
+/* ---- A zone is lost whose only node was found by a name. ---- */
+
+static void give_found_node_its_own_zone(struct sim *s)
+{
+    sim_found_make_last(s);
+    for (int i = 0; i < s->n_nodes; i++)
+        s->names.nodes[i].zone[0] = (char)('a' + i);
+    s->quorum.other_zone = s->layout.zones_only = true;
+}
+
+static bool lose_zone_of_found_node(struct sim *s)
+{
+    sim_layout_lose_zone(s, s->names.nodes[s->found].zone);
+    return true;
+}
+
+static bool return_zone_when_due(struct sim *s)
+{
+    if (s->now < s->layout.next_at)
+        return false;
+    sim_layout_return_zone(s);
+    return true;
+}
+
 const struct sim_scenario sim_scenarios[] = {
     {.name = "sample-of-a-new-timeline",
      .nodes = 3,
@@ -426,6 +450,12 @@ const struct sim_scenario sim_scenarios[] = {
      .daemons = 2,
      .from_start = true,
      .steps = {lose_primary_for_good}},
+    {.name = "zone-of-a-found-node",
+     .nodes = 3,
+     .daemons = 1,
+     .quorum = 1,
+     .configure = give_found_node_its_own_zone,
+     .steps = {lose_zone_of_found_node, return_zone_when_due}},
 };
 
 const int sim_n_scenarios = (int)ARRAY_LEN(sim_scenarios);

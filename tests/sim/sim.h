@@ -424,6 +424,8 @@ static inline int sim_worker_end(int daemon, int worker)
 
 /* found.c: a node that was found by a name. */
 void sim_found_init(struct sim *s);
+/* Makes the last node a found one, before the daemons start. */
+void sim_found_make_last(struct sim *s);
 void sim_found_follow(struct sim *s);
 void sim_found_check_order(struct sim *s, const struct failover_effect *fx);
 void sim_found_check_state(struct sim *s);
@@ -534,6 +536,9 @@ void sim_cond_check_decision(struct sim *s, const struct sim_daemon *d,
 void sim_layout_init(struct sim *s);
 /* Loses a zone or brings it back, when that is due, and checks the deadlines. */
 void sim_layout_tick(struct sim *s);
+/* The zone is due to return at layout.next_at. Both calls check what status has said of it. */
+void sim_layout_lose_zone(struct sim *s, const char *zone);
+void sim_layout_return_zone(struct sim *s);
 /* Rules: a write was acknowledged under record r; a run has chosen its candidate; the faults are long over. */
 void sim_layout_check_served(struct sim *s, const struct quorum_record *r, int node, lsn_t lsn);
 void sim_layout_check_chosen(struct sim *s, const struct sim_daemon *d);
