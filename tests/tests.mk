@@ -102,11 +102,11 @@ check-all: deps ## every end-to-end test but those of check-release, in parallel
 	@$(MAKE) --no-print-directory e2e TESTS=all
 
 # For CI, after `make check`: all other end-to-end runs in one queue, so that no core idles while a part ends. The files of check-release
-# run if their paths differ from the commit CI_BASE, or if there is none. The group versions runs only on PostgreSQL 18, if that can be had.
+# run if their paths differ from the commit CI_BASE, or if there is none. The group versions runs only on lived-in servers of PostgreSQL 18, if that can be had.
 e2e-ci: all build-tests
 	@failed=0; [ -z "$$($(RUN_E2E) --list release-changed)" ] || $(MAKE) --no-print-directory deps-page || failed=1; \
 	newest=$$(tests/tools/server-version 18 $(SERVER_CACHE)) || failed=1; \
-	$(RUN_E2E) release-changed $(E2E_ASAN) $(E2E_TSAN) $${newest:+pg18: PG_CONFIG=$$newest versions} \
+	$(RUN_E2E) release-changed $(E2E_ASAN) $(E2E_TSAN) $${newest:+pg18: PG_CONFIG=$$newest LIVED_IN=1 versions} \
 	  rest: all ^check $${newest:+^versions} && exit $$failed
 
 check-upgrade: all ## the last release, built from git, is taken over by this one

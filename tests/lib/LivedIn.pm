@@ -73,14 +73,14 @@ sub _given_seed
 # A long run draws its seed anew.
 sub seed_of_run { return _given_seed('new') }
 
-# In the group versions of tests/schedule, LIVED_IN counts. Without it, a file of the group lived-in has seed 1.
+# LIVED_IN counts only for the group versions of tests/schedule.
 sub seed_of_test
 {
     my $name = TestEnv::test_name();
     open my $in, '<', "$top/tests/schedule" or die "tests/schedule: $!\n";
     my %words = map { $_ => 1 } map { split ' ' } grep { /^\Q$name\E / } <$in>;
     close $in;
-    return $words{versions} ? _given_seed($words{'lived-in'} ? 1 : 0) : 0;
+    return $words{versions} ? _given_seed(0) : 0;
 }
 
 sub _pg_config { my ($what) = @_; return _run("$TestEnv::server_bindir/pg_config", "--$what") =~ s/\n//r }

@@ -9,7 +9,9 @@ use PostgreSQL::Test::Utils;
 use Test::More;
 
 # No page and no restartpoint is written meanwhile, so a replica's control file keeps its first timeline.
-my $c = TanistCluster->new(replicas => 2, slots => 0, conf => "wal_keep_size = 200MB\nbgwriter_lru_maxpages = 0\ncheckpoint_timeout = 1h");
+# The test makes its own past, and turns full_page_writes off itself.
+my $c = TanistCluster->new(replicas => 2, slots => 0, fresh => [qw(full_page_writes timelines)],
+    conf => "wal_keep_size = 200MB\nbgwriter_lru_maxpages = 0\ncheckpoint_timeout = 1h");
 my $dir = PostgreSQL::Test::Utils::tempdir();
 my %data = map { $_ => $c->node($_)->data_dir } $c->names;
 append_to_file("$dir/node.conf", "BINDIR='$TestEnv::server_bindir'\n" . join '', map { "DATADIR_$_='$data{$_}'\n" } keys %data);
