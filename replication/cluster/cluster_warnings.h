@@ -3,9 +3,9 @@
 #ifndef TANIST_CLUSTER_WARNINGS_H
 #define TANIST_CLUSTER_WARNINGS_H
 
-struct archive_backlog;
 #include <stdint.h>
 
+struct archive_backlog;
 struct cluster;
 struct strbuf;
 
