@@ -92,7 +92,7 @@ SELECT 'database', pg_catalog.concat('D', (SELECT oid FROM here)), NULL,
             OR EXISTS (SELECT FROM pg_catalog.pg_db_role_setting, pg_catalog.unnest(setconfig) v
                        WHERE v LIKE 'default_transaction_isolation=%'
                          AND (v <> 'default_transaction_isolation=read committed'
-                              OR pg_catalog.pg_get_userbyid(setrole) = session_user)) THEN 'isolation' END,
+                              OR setrole = pg_catalog.quote_ident(session_user)::pg_catalog.regrole)) THEN 'isolation' END,
         CASE WHEN EXISTS (SELECT FROM pg_catalog.pg_rewrite WHERE ev_type <> '1' AND ev_class >= 16384
                           AND ev_action::text LIKE '%:commandType 1 %') THEN 'rules' END,
         CASE WHEN EXISTS (SELECT FROM pg_catalog.pg_sequence WHERE seqcache > 1) THEN 'cached' END,

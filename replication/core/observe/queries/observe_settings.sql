@@ -54,7 +54,7 @@ FROM (SELECT max(setting) FILTER (WHERE name = 'primary_conninfo') AS setting,
         -- A setting of this session's role or database hides the server's value. The files have it.
         WHEN has_function_privilege('pg_catalog.pg_show_all_file_settings()', 'execute') AND EXISTS
             (SELECT FROM pg_catalog.pg_db_role_setting d, unnest(d.setconfig) x
-             WHERE starts_with(x, name || '=') AND (d.setrole = 0 OR pg_get_userbyid(d.setrole) = session_user)
+             WHERE starts_with(x, name || '=') AND d.setrole IN (0, quote_ident(session_user)::regrole::oid)
                 AND d.setdatabase IN (0, (SELECT oid FROM pg_catalog.pg_database WHERE datname = current_database())))
         -- A role without that right could not run a query that names the function. ts_stat() runs a text.
         THEN coalesce((SELECT word FROM ts_stat(format('SELECT array_to_tsvector(ARRAY[lower(setting)])
