@@ -152,6 +152,8 @@ my %unread = (
     'after a chained commit' => sub { my ($w, $insert) = @_; $w->value($_) for 'BEGIN', "INSERT INTO t VALUES ('chained ${\ $chains++ }')", 'COMMIT AND CHAIN', $insert },
 );
 
+my @unread_backends;
+
 sub commit_unread
 {
     my ($node, $way) = @_;
@@ -159,6 +161,7 @@ sub commit_unread
     $unread{$way}->($w, "INSERT INTO t VALUES ('unread: $way')");
     my $pid = $c->sql($node, "SELECT pid FROM pg_stat_activity WHERE state = 'idle in transaction' AND query LIKE 'INSERT%unread: $way%'");
     ok($pid && kill('STOP', $pid), "unread, $way: pg_stat_activity shows the client's statement") or BAIL_OUT('no backend');
+    push @unread_backends, $pid;
     send_query($w, 'COMMIT');
     return $w;
 }
@@ -194,6 +197,7 @@ sub dies
     }
     is(came($admin), '', "$what: the console waits for them, too");
     $c->kill9($old);
+    kill 'KILL', splice @unread_backends;
     if ($replicated) {
         $c->thaw($_) for @others;
     } else {
