@@ -100,6 +100,20 @@ static void fork_points_count(void **state)
     assert_true(history_suffices(&v, &m, &p, 2));
 }
 
+static void quorum_mode_before_its_first_quorum(void **state)
+{
+    (void)state;
+    p.quorum.k = 1;
+    lose_primary();
+    promote(2, 10 * MB - 1);
+    assert_false(history_suffices(&v, &m, &p, 2));
+    promote(2, 10 * MB);
+    assert_int_equal(round_of_probes(), DECIDE_DOWN_QUORUM);
+    /* Another manager was found, whatever the configuration says. */
+    p.mode = FAILOVER_FOLLOW;
+    assert_int_equal(round_of_probes(), DECIDE_SUCCEEDED);
+}
+
 static void unknown_history_counts_against(void **state)
 {
     (void)state;
@@ -523,6 +537,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(fork_points_count, setup),
+        cmocka_unit_test_setup(quorum_mode_before_its_first_quorum, setup),
         cmocka_unit_test_setup(unknown_history_counts_against, setup),
         cmocka_unit_test_setup(restore_to_before_the_last_failover, setup),
         cmocka_unit_test_setup(twin_timelines_share_nothing, setup),

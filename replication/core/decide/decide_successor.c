@@ -27,7 +27,10 @@ int decide_newest_claim(const struct scene *s, uint64_t claims, uint32_t above)
 /* Quorum mode: only a node that tanist has promoted is known to have every acknowledged commit. */
 static bool titled(const struct scene *s, const struct decide_policy *p, int i)
 {
-    return !p->quorum.k || !s->m->quorum.n || decide_is_target(s->m, &s->v->nodes[i]);
+    /* tanist sets up no quorum where it has found another manager. */
+    if (p->mode == FAILOVER_FOLLOW && !s->m->quorum.n)
+        return true;
+    return !p->quorum.k || decide_is_target(s->m, &s->v->nodes[i]);
 }
 
 /* A refused node is accepted beside the announced one only if the operator has moved every replica to it. */

@@ -10,11 +10,12 @@
 
 /* ---- the rule ---- */
 
-uint64_t history_loss_allowed(const struct decide_memory *m, const struct decide_policy *p)
+/* Returns how many bytes of acknowledged WAL a primary may lack. */
+static uint64_t loss_allowed(const struct decide_policy *p)
 {
     if (p->mode == FAILOVER_FOLLOW)
         return UINT64_MAX;
-    return p->quorum.k && m->quorum.n ? 0 : p->failover_max_lag;
+    return p->quorum.k ? 0 : p->failover_max_lag;
 }
 
 static lsn_t later(lsn_t a, lsn_t b)
@@ -76,7 +77,7 @@ bool history_suffices(const struct view *v, const struct decide_memory *m,
                       const struct decide_policy *p, int i)
 {
     return is_within(history_shared(v, i, m->timeline), history_acknowledged(v, m),
-                     history_loss_allowed(m, p));
+                     loss_allowed(p));
 }
 
 /* ---- marks ---- */
@@ -442,7 +443,7 @@ static bool may_stay_set_back(const struct trial *t, lsn_t kept)
                       !replays_from(t->v, i, t->announced, UINT64_MAX))
             return false;
     }
-    return t->p->deliberate || is_within(kept, t->m->writer_lsn, history_loss_allowed(t->m, t->p));
+    return t->p->deliberate || is_within(kept, t->m->writer_lsn, loss_allowed(t->p));
 }
 
 enum history_finding history_judge(struct decide_memory *m, const struct view *v,

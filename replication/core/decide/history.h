@@ -9,8 +9,6 @@
 
 #include "decide.h"
 
-/* Returns the bytes of WAL that a primary may lack. */
-uint64_t history_loss_allowed(const struct decide_memory *m, const struct decide_policy *p);
 /* Returns the highest position of the announced primary's timeline that tanist or a replica knows of. */
 lsn_t history_acknowledged(const struct view *v, const struct decide_memory *m);
 /* Returns false if nothing shows where node i, a primary, has left `timeline`: its history file cannot be read, and its present
