@@ -48,6 +48,18 @@ void sim_operator_rebuild(struct sim *s, struct sim_daemon *leader, int node)
         s->history.rebuilds |= BIT(node);
 }
 
+/* tanist points no marked replica at a new primary, even if the operator has copied it from the old one. */
+static void copy_diverged_by_hand(struct sim *s, const struct cluster *c, int i)
+{
+    const int primary = c->decision.kept;
+    if (c->view.nodes[i].history == HISTORY_DIVERGED && primary >= 0 && s->nodes[i].recovery &&
+        s->nodes[i].upstream != primary && !failover_running(&c->failover)) {
+        s->history.needless_protection = true;
+        sim_history_allow_time(s);
+        sim_pg_rebuild(s, i, primary);
+    }
+}
+
 /* Status advises that for a node which tanist protects from automatic repairs. */
 static void rebuild_protected(struct sim *s, struct sim_daemon *leader)
 {
@@ -56,6 +68,8 @@ static void rebuild_protected(struct sim *s, struct sim_daemon *leader)
         return;
     for (int i = 0; i < c->n_nodes; i++) {
         const enum node_repair_state state = c->nodes[i]->repair.state;
+        if (!s->repair.on)
+            copy_diverged_by_hand(s, c, i);
         if (c->view.nodes[i].history == HISTORY_SHARED ||
             (state != NODE_REPAIR_PROTECTED && state != NODE_REPAIR_NEEDS_REBUILD))
             continue;

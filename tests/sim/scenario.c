@@ -23,14 +23,14 @@ void sim_scenario_init(struct sim *s)
     for (int i = 0; i < s->n_nodes; i++)
         s->names.nodes[i].priority = s->n_nodes - i;
     prng_init(&s->layout.prng, s->seed);
-    if (c->configure)
-        c->configure(s);
     sim_slots_init(s);
     sim_shares_init(s);
     /* That excludes all random faults, and keeps the operator who cleans up after them. */
     s->history = (struct sim_history){.on = true, .only = true, .step_at = SIM_FAULTS_END};
     sim_node_repair_init(s);
     s->repair.alone = false;
+    if (c->configure)
+        c->configure(s);
     if (s->store.on)
         sim_etcd_init(s);
     memset(&s->store.files, 0, sizeof(s->store.files));

@@ -1,6 +1,7 @@
 /* The failures that seeds have found, each reduced to the steps that cause it. */
 #include "replication/base/attrs.h"
 #include "replication/cluster/cluster_observe.h"
+#include "replication/core/decide/history.h"
 #include "sim.h"
 
 /* ---- what the steps look at and do ---- */
@@ -399,6 +400,42 @@ static bool return_zone_when_due(struct sim *s)
     return true;
 }
 
+/* ---- A replica is promoted by hand before the first quorum is in the journal. ---- */
+
+static bool lose_primary_when_announced(struct sim *s)
+{
+    if (!primary_is_announced(s, 0))
+        return false;
+    power_off(s, 0);
+    return true;
+}
+
+static bool node_1_stays_refused(struct sim *s)
+{
+    if (primary_is_announced(s, 1))
+        sim_check_fail(s, "quorum mode accepts no node that was promoted by hand", "node 1");
+    return has_waited(s, 10 * SIM_SEC);
+}
+
+/* ---- A marked node is copied by hand, and the primary changes before tanist has seen it replay. ---- */
+
+static void do_without_node_command(struct sim *s)
+{
+    s->step_down = STEP_DOWN_OFF;
+    s->repair.on = s->history.on = false;
+}
+
+static bool mark_node_2_while_hidden(struct sim *s)
+{
+    struct cluster *c = first_leader(s)->cluster;
+    set_cut(s, first_leader(s), 2, true);
+    if (seen_by(first_leader(s), 2)->health.verdict != HEALTH_DOWN)
+        return false;
+    history_set_mark(&c->memory, s->names.nodes[2].name, HISTORY_DIVERGED, s->nodes[2].flush);
+    sim_pg_rebuild(s, 2, 0);
+    return true;
+}
+
 const struct sim_scenario sim_scenarios[] = {
     {.name = "sample-of-a-new-timeline",
      .nodes = 3,
@@ -456,6 +493,17 @@ const struct sim_scenario sim_scenarios[] = {
      .quorum = 1,
      .configure = give_found_node_its_own_zone,
      .steps = {lose_zone_of_found_node, return_zone_when_due}},
+    {.name = "promoted-before-the-first-quorum",
+     .nodes = 3,
+     .daemons = 1,
+     .quorum = 1,
+     .from_start = true,
+     .steps = {lose_primary_when_announced, promote_node_1_by_hand, node_1_stays_refused}},
+    {.name = "copied-before-a-switchover",
+     .nodes = 3,
+     .daemons = 1,
+     .configure = do_without_node_command,
+     .steps = {mark_node_2_while_hidden, switch_over_to_1}},
 };
 
 const int sim_n_scenarios = (int)ARRAY_LEN(sim_scenarios);
