@@ -99,6 +99,9 @@ static int followed_by(const struct scene *s, const struct decide_policy *p)
     if (w < 0 || !(s->claims & BIT(w)) || !titled(s, p, w) ||
         s->v->nodes[s->announced].timeline != s->v->nodes[w].timeline)
         return -1;
+    /* An older timeline has none of the announced one's commits. A snapshot from before the promotion follows it by itself. */
+    if (s->v->nodes[w].timeline < s->m->timeline && p->mode != FAILOVER_FOLLOW && !p->deliberate)
+        return -1;
     return s->v->nodes[w].health.verdict == HEALTH_OK ? w : -1;
 }
 
