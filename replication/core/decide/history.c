@@ -336,6 +336,17 @@ static bool is_former_set_back(const struct trial *t, int i)
            timeline_fork_point(&a->obs.lineage, n->timeline, &fork) && n->obs.flush_lsn < fork;
 }
 
+/* The announced primary descends from another timeline with the number of node i's. A failover has then compared positions of two
+ * histories, and node i may have far more than was reported as lost. */
+static bool is_former_twin(const struct trial *t, int i)
+{
+    const struct view_node *n = &t->v->nodes[i], *a = &t->v->nodes[t->announced];
+    return t->rightful && t->p->mode != FAILOVER_FOLLOW && n->obs.lineage.timeline == n->timeline &&
+           a->obs.lineage.timeline == a->timeline &&
+           timeline_is_ancestor(&a->obs.lineage, n->timeline) &&
+           !begins_like(&a->obs.lineage, &n->obs.lineage);
+}
+
 /* The primary may be refused before a replica has answered, and the journal's position may be old. A replica that stands still beyond
  * all WAL of that primary has the acknowledged history. */
 static bool learn_from_replica(const struct trial *t, int i)
@@ -396,7 +407,7 @@ static bool judge_other(const struct trial *t, int i)
         mark_promoted(t, i, history_shared(t->v, i, t->m->timeline));
     else if (is_twin(t, i))
         mark_promoted(t, i, 0);
-    else if (n->timeline < t->m->timeline && is_former_set_back(t, i))
+    else if (n->timeline < t->m->timeline && (is_former_set_back(t, i) || is_former_twin(t, i)))
         history_set_mark(t->m, n->name, HISTORY_DIVERGED, n->obs.flush_lsn);
     return is_judged(t->m, n->name);
 }
