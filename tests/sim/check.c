@@ -122,6 +122,7 @@ void sim_check_announced(struct sim *s, struct sim_daemon *d, int writer, uint64
         has_all(s, writer, "what is announced has every acknowledged write");
     if (writer != c->newest_writer)
         c->acked_lsn = 0;
+    s->history.reattached = 0;
     c->newest_writer = writer;
     c->newest_writer_at = at;
 }
@@ -180,7 +181,8 @@ void sim_check_publish(struct sim *s, struct sim_daemon *d, const struct topolog
 static void check_revoked(struct sim *s, struct sim_daemon *d)
 {
     const struct quorum_record *r = &d->cluster->failover.memory.quorum;
-    uint64_t revoked = 0;
+    /* No daemon can keep the operator from undoing a detachment. */
+    uint64_t revoked = s->history.reattached;
     for (int i = 0; i < s->n_nodes; i++) {
         const struct sim_node *n = &s->nodes[i];
         const bool fetches = d->cluster->failover.fetch != FETCH_NOT_TRIED &&

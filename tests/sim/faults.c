@@ -428,15 +428,19 @@ static void aimed(struct sim *s, const struct sim_event *ev)
 static void choose_by_hand(struct sim *s)
 {
     const struct cluster *c = sim_leader(s)->cluster;
+    /* A found node may not be the first primary, and no node of an older timeline may either. */
+    const bool found_first = c->decision.verdict == DECIDE_FENCED && !sim_record(s)->writer[0] &&
+                             s->found >= 0 && (s->by_hand & BIT(s->found));
     int kept = -1;
     for (int i = 0; i < s->n_nodes; i++)
-        if (s->nodes[i].up && !s->nodes[i].recovery &&
+        if (s->nodes[i].up && !s->nodes[i].recovery && !(found_first && i == s->found) &&
             (kept < 0 || s->nodes[i].flush > s->nodes[kept].flush))
             kept = i;
     /* Before the first announcement the original primary is only one more candidate. */
     const bool several =
         (s->by_hand & (s->by_hand - 1)) != 0 || (s->by_hand && !sim_record(s)->writer[0]);
-    if (!several || kept < 0 || c->topo.writer >= 0 || c->decision.verdict != DECIDE_MANY)
+    if (!several || kept < 0 || c->topo.writer >= 0 ||
+        (c->decision.verdict != DECIDE_MANY && !found_first))
         return;
     for (int i = 0; i < s->n_nodes; i++)
         if (i != kept && (!s->nodes[i].recovery ||

@@ -79,6 +79,8 @@ static void put_snapshot_back(struct sim *s, int i)
     s->history.taken_branch = s->nodes[i].branch;
     s->history.taken_after = snapshot.flush;
     s->history.taken_reported = false;
+    if (s->nodes[i].recovery && !s->nodes[i].streaming && s->nodes[i].upstream < 0)
+        s->history.reattached |= BIT(i);
     sim_pg_set_back(s, i, &snapshot);
     s->slot_model.on[i] = snapshot_slots;
 }

@@ -1,6 +1,7 @@
 /* The failures that seeds have found, each reduced to the steps that cause it. */
 #include "replication/base/attrs.h"
 #include "replication/cluster/cluster_observe.h"
+#include "replication/cluster/cluster_quorum.h"
 #include "replication/core/decide/history.h"
 #include "sim.h"
 
@@ -436,6 +437,87 @@ static bool mark_node_2_while_hidden(struct sim *s)
     return true;
 }
 
+/* ---- The new primary comes back from a snapshot as a replica, and streams from the old one again. ---- */
+
+static bool lose_primary(struct sim *s)
+{
+    power_off(s, 0);
+    return true;
+}
+
+static bool set_back_beside_old_primary(struct sim *s)
+{
+    if (!primary_is_announced(s, 1) || !has_waited(s, 5 * SIM_SEC))
+        return false;
+    sim_history_set_back(s, 1);
+    sim_pg_start(s, 0);
+    return true;
+}
+
+static bool old_primary_stays_refused(struct sim *s)
+{
+    if (primary_is_announced(s, 0))
+        sim_check_fail(s, "a replaced primary does not return with its old timeline", "node 0");
+    return has_waited(s, 10 * SIM_SEC);
+}
+
+/* ---- A found node is promoted before any primary is recorded. ---- */
+
+static bool promote_found_node_unwatched(struct sim *s)
+{
+    lose_etcd(s);
+    s->by_hand = BIT(s->found);
+    return sim_pg_act(s, &(struct failover_effect){.kind = FX_PROMOTE, .node = s->found, .to = -1});
+}
+
+/* ---- A snapshot undoes the detachment of a replica, just before another one is promoted. ---- */
+
+static bool snapshot_node_2_in_quorum(struct sim *s)
+{
+    if (cluster_quorum_safe(first_leader(s)->cluster) != QUORUM_OK)
+        return false;
+    sim_history_take_snapshot(s, 2);
+    return true;
+}
+
+static bool set_back_when_candidate_is_chosen(struct sim *s)
+{
+    if (failover_state_of(&first_leader(s)->cluster->failover) != FAILOVER_CATCHUP)
+        return false;
+    sim_history_set_back(s, 2);
+    return true;
+}
+
+/* ---- Node 1 is promoted by hand unseen, and later succeeds node 2, whose timeline has the same number. ---- */
+
+static bool lose_primary_a_second_later(struct sim *s)
+{
+    return has_waited(s, SIM_SEC) && lose_primary(s);
+}
+
+static bool replace_node_2_by_its_twin(struct sim *s)
+{
+    if (!primary_is_announced(s, 2))
+        return false;
+    power_off(s, 2);
+    s->nodes[1].flush = s->nodes[2].flush;
+    set_cut(s, first_leader(s), 1, false);
+    return start_node_1_as_a_replica(s);
+}
+
+static bool start_node_2_when_twin_is_chosen(struct sim *s)
+{
+    if (!s->nodes[1].promoting)
+        return false;
+    sim_pg_start(s, 2);
+    return true;
+}
+
+static bool node_2_is_protected(struct sim *s)
+{
+    return view_is_protected(seen_by(first_leader(s), 2));
+}
+
 const struct sim_scenario sim_scenarios[] = {
     {.name = "sample-of-a-new-timeline",
      .nodes = 3,
@@ -504,6 +586,29 @@ const struct sim_scenario sim_scenarios[] = {
      .daemons = 1,
      .configure = do_without_node_command,
      .steps = {mark_node_2_while_hidden, switch_over_to_1}},
+    {.name = "snapshot-follows-the-old-primary",
+     .nodes = 3,
+     .daemons = 1,
+     .steps = {snapshot_node_1, lose_primary, set_back_beside_old_primary,
+               old_primary_stays_refused}},
+    {.name = "found-node-is-promoted-first",
+     .nodes = 3,
+     .daemons = 2,
+     .from_start = true,
+     .configure = sim_found_make_last,
+     .steps = {promote_found_node_unwatched}},
+    {.name = "detached-replica-is-set-back",
+     .nodes = 3,
+     .daemons = 1,
+     .quorum = 1,
+     .steps = {snapshot_node_2_in_quorum, lose_primary, set_back_when_candidate_is_chosen,
+               node_1_is_announced}},
+    {.name = "twin-is-promoted-again",
+     .nodes = 3,
+     .daemons = 1,
+     .configure = do_without_node_command,
+     .steps = {promote_node_1_by_hand, lose_node_1_when_promoted, lose_primary_a_second_later,
+               replace_node_2_by_its_twin, start_node_2_when_twin_is_chosen, node_2_is_protected}},
 };
 
 const int sim_n_scenarios = (int)ARRAY_LEN(sim_scenarios);
