@@ -66,6 +66,9 @@ void sim_history_logged(struct sim *s, const char *event, const struct log_kv *k
     const int primary = view_find(&s->names, value_of(kv, n, "node"));
     BUG_ON(primary < 0 || !lsn_parse(value_of(kv, n, "lsn_from"), &from));
     give_up_after(s, &s->nodes[primary], from);
+    /* By maintenance the operator accepts the primary's own snapshot, also in quorum mode. */
+    if (s->history.maintained && primary == s->check.newest_writer)
+        sim_check_give_up(s, primary);
 }
 
 static bool is_elsewhere(const struct sim *s, int but, const struct acknowledged_commit *c)

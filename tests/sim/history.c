@@ -90,6 +90,7 @@ void sim_history_set_back(struct sim *s, int i)
     struct sim_history *h = &s->history;
     h->obscured |= !is_known_to_all(s, i);
     h->set_back = true;
+    h->maintained = false;
     put_snapshot_back(s, i);
     if (!snapshot.recovery)
         h->snapshot_branches[s->nodes[i].branch] = true;
@@ -309,6 +310,7 @@ void sim_history_tick(struct sim *s)
     struct sim_history *h = &s->history;
     if (!h->on || s->store_only)
         return;
+    h->maintained |= h->set_back && s->operator.maintenance;
     if (!s->healed)
         write_to_copies(s, h);
     if (s->now < h->step_at)

@@ -54,6 +54,8 @@ struct sim_history {
     bool snapshot_served;
     /* The operator had to rebuild a node that was protected after an ordinary restart. */
     bool needless_protection;
+    /* The operator has had maintenance on since the last snapshot came back. */
+    bool maintained;
     /* Replicas that were detached when their snapshot came back, since a primary was last announced. */
     uint64_t reattached;
 };

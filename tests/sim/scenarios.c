@@ -518,6 +518,31 @@ static bool node_2_is_protected(struct sim *s)
     return view_is_protected(seen_by(first_leader(s), 2));
 }
 
+/* ---- All nodes come back from snapshots, and the operator's maintenance makes tanist accept that. ---- */
+
+static bool snapshot_primary(struct sim *s)
+{
+    sim_history_take_snapshot(s, 0);
+    return true;
+}
+
+static bool set_back_both_nodes(struct sim *s)
+{
+    if (!has_waited(s, 3 * SIM_SEC))
+        return false;
+    sim_history_set_back(s, 0);
+    sim_pg_rebuild(s, 1, 0);
+    s->nodes[1].upstream = -1;
+    s->operator.maintenance = true;
+    return true;
+}
+
+static bool end_maintenance_and_await_commits(struct sim *s)
+{
+    s->operator.maintenance = !has_waited(s, 8 * SIM_SEC);
+    return !s->operator.maintenance && s->history.snapshot_served;
+}
+
 const struct sim_scenario sim_scenarios[] = {
     {.name = "sample-of-a-new-timeline",
      .nodes = 3,
@@ -609,6 +634,11 @@ const struct sim_scenario sim_scenarios[] = {
      .configure = do_without_node_command,
      .steps = {promote_node_1_by_hand, lose_node_1_when_promoted, lose_primary_a_second_later,
                replace_node_2_by_its_twin, start_node_2_when_twin_is_chosen, node_2_is_protected}},
+    {.name = "snapshot-under-maintenance",
+     .nodes = 2,
+     .daemons = 1,
+     .quorum = 1,
+     .steps = {snapshot_primary, set_back_both_nodes, end_maintenance_and_await_commits}},
 };
 
 const int sim_n_scenarios = (int)ARRAY_LEN(sim_scenarios);
