@@ -461,6 +461,21 @@ static bool old_primary_stays_refused(struct sim *s)
     return has_waited(s, 10 * SIM_SEC);
 }
 
+/* ---- The operator then adopts the old primary, while node 2 is still on the newer timeline. ---- */
+
+static bool adopt_old_primary(struct sim *s)
+{
+    sim_history_give_up(s, 0);
+    sim_check_give_up(s, 0);
+    sim_operator_command(s, first_leader(s), MANAGER_ADOPT, 0);
+    return true;
+}
+
+static bool node_2_is_refused(struct sim *s)
+{
+    return view_is_refused(seen_by(first_leader(s), 2));
+}
+
 /* ---- A found node is promoted before any primary is recorded. ---- */
 
 static bool promote_found_node_unwatched(struct sim *s)
@@ -616,6 +631,11 @@ const struct sim_scenario sim_scenarios[] = {
      .daemons = 1,
      .steps = {snapshot_node_1, lose_primary, set_back_beside_old_primary,
                old_primary_stays_refused}},
+    {.name = "older-timeline-is-adopted",
+     .nodes = 3,
+     .daemons = 1,
+     .steps = {snapshot_node_1, lose_primary, set_back_beside_old_primary,
+               old_primary_stays_refused, adopt_old_primary, node_2_is_refused}},
     {.name = "found-node-is-promoted-first",
      .nodes = 3,
      .daemons = 2,

@@ -332,6 +332,19 @@ static void adopt_marks_those_ahead(void **state)
     assert_int_equal(history_mark_of(&m, "pg2")->history, HISTORY_DIVERGED);
 }
 
+/* A failover would prefer them for their newer timeline. */
+static void adopt_marks_replicas_of_a_newer_timeline(void **state)
+{
+    (void)state;
+    struct err e = {0};
+    m.timeline = v.nodes[1].timeline = 2;
+    v.nodes[2].seen = false;
+    assert_int_equal(adopt(&v, TOPO_NO_WRITER, 0, &m, &e), 0);
+    history_mark_nodes(&v, &m);
+    assert_int_equal(v.nodes[1].history, HISTORY_PROMOTED);
+    assert_int_equal(v.nodes[2].history, HISTORY_PROMOTED);
+}
+
 /* The primary hangs in a WAL switch. The replicas have received its flushed part, and replayed the switch record. */
 static void stall_in_switch(uint32_t segment_size)
 {
@@ -552,6 +565,7 @@ int main(void)
         cmocka_unit_test_setup(former_primary_from_a_snapshot, setup),
         cmocka_unit_test_setup(followers_share_the_refusal, setup),
         cmocka_unit_test_setup(adopt_marks_those_ahead, setup),
+        cmocka_unit_test_setup(adopt_marks_replicas_of_a_newer_timeline, setup),
         cmocka_unit_test(replayed_switch_is_not_ahead),
         cmocka_unit_test(only_the_primarys_own_switch_explains_a_lead),
         cmocka_unit_test_setup(primary_in_a_switch_is_discovered_and_adopted, setup),

@@ -39,7 +39,8 @@ static int refuse(const struct view *v, int primary, int node, const struct deci
     return 0;
 }
 
-/* The chosen primary has written other WAL under a timeline number that the cluster has used further. */
+/* Marks the nodes that have more of the chosen primary's timeline, or a newer one, which a failover would prefer. A node that was not
+ * seen is taken to have all of the former primary. */
 static void mark_those_ahead(struct decide_memory *next, const struct view *v,
                              const struct decide_memory *m, int node)
 {
@@ -59,7 +60,7 @@ static void mark_those_ahead(struct decide_memory *next, const struct view *v,
         else if (has > kept && (set_back || (n->timeline == w->timeline &&
                                              n->obs.role == ROLE_REPLICA && !n->obs.streaming)))
             history_set_mark(next, n->name, HISTORY_DIVERGED, has);
-        else if (n->obs.role == ROLE_PRIMARY && n->timeline > w->timeline)
+        else if ((n->seen ? n->timeline : m->timeline) > w->timeline)
             history_set_mark(next, n->name, HISTORY_PROMOTED, 0);
     }
 }
