@@ -19,7 +19,7 @@ my ($ini) = $page =~ /^```ini\n(.*?)^```$/ms;
 
 # One self-signed certificate stands for the provider's CA, its servers and tanist.
 my $etc = PostgreSQL::Test::Utils::tempdir_short();
-system_or_bail(qw(openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj /CN=test),
+system_or_bail(qw(openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 90 -subj /CN=test),
     '-addext', 'subjectAltName=DNS:db-rw.example.com,DNS:db-ro.example.com', '-keyout', "$etc/server.key", '-out', "$etc/server.crt");
 copy("$etc/server.crt", "$etc/provider.crt") or die "copy: $!\n";
 append_to_file("$etc/pgpass", "*:*:*:tanist:secret\n");
