@@ -579,8 +579,8 @@ What happens when the primary is down\.
 
 Several tanists in front of one cluster, which agree by etcd\.
 
-*etcd* (text; change needs a restart)
-	URLs of the members of an etcd cluster, separated by commas: http://10\.0\.0\.1:2379,http://10\.0\.0\.2:2379,http://10\.0\.0\.3:2379\. Several tanists with the same cluster and the same etcd elect a leader, which runs the failovers, and agree on the primary\. Empty: this tanist is alone\. Needs etcd 3\.4 or later\.
+*etcd* (text)
+	URLs of the members of an etcd cluster, separated by commas: http://10\.0\.0\.1:2379,http://10\.0\.0\.2:2379,http://10\.0\.0\.3:2379\. Several tanists with the same cluster and the same etcd elect a leader, which runs the failovers, and agree on the primary\. Empty: this tanist is alone\. Needs etcd 3\.4 or later\. A reload applies another list, but a change from or to an empty one needs a restart\.
 
 *name* (text; change needs a restart)
 	Name of this tanist among the others\. Empty: the host name, with the port if it is not 6432\.
@@ -597,13 +597,13 @@ Several tanists in front of one cluster, which agree by etcd\.
 *password_file* (text; change needs a restart)
 	File whose first line is the password of the user, in UTF-8\. A reload reads it again\.
 
-*ca_file* (text; change needs a restart)
-	Certificates (PEM) of the authorities that may have signed the certificates of the etcd members\. Empty: the system's\.
+*ca_file* (text)
+	Certificates (PEM) of the authorities that may have signed the certificates of the etcd members\. Empty: the system's\. A reload reads this file, cert\_file and key\_file again\.
 
-*cert_file* (text; change needs a restart)
+*cert_file* (text)
 	Client certificate (PEM), if etcd asks for one\. When authentication is on, etcd's HTTP interface needs user and password too, and a certificate without a common name\.
 
-*key_file* (text; change needs a restart)
+*key_file* (text)
 	Private key (PEM) of the client certificate\. Empty: it is in cert\_file\.
 
 *decide* (on or off; default on; change needs a restart)

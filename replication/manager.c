@@ -242,6 +242,8 @@ static int check_writer(const struct cluster *c, const struct repl_conf *conf, s
 /* Publish slots belong to clusters by index, so the clusters that run keep their place; new ones go behind them. */
 static int check_reload(const struct manager *m, const struct repl_conf *conf, struct err *e)
 {
+    if (m->closing)
+        return err_set(e, ERR_CANCELED, "the daemon stops");
     for (int i = 0; i < m->n_clusters; i++) {
         if (i >= conf->n_clusters || strcmp(conf->clusters[i].name, m->clusters[i]->conf.name) != 0)
             return err_set(e, ERR_REFUSED, "cluster %s was removed or moved: that needs a restart",
@@ -258,7 +260,7 @@ static int check_reload(const struct manager *m, const struct repl_conf *conf, s
 int manager_reload(struct manager *m, const struct repl_conf *conf, struct err *e)
 {
     loop_assert_owner(m->loop);
-    if (check_reload(m, conf, e) != 0 || (m->store && etcd_reload(m->store, e) != 0))
+    if (check_reload(m, conf, e) != 0)
         return e->code;
     const struct cluster_env env = env_of(m);
     for (int i = m->n_clusters; i < conf->n_clusters; i++) {
@@ -269,6 +271,8 @@ int manager_reload(struct manager *m, const struct repl_conf *conf, struct err *
         m->n_clusters++;
         cluster_start(m->clusters[i]);
     }
+    if (m->store && etcd_reload(m->store, &conf->coordination, e) != 0)
+        return e->code;
     for (int i = 0; i < m->n_clusters; i++)
         cluster_reload(m->clusters[i], conf);
     m->conf = *conf;

@@ -63,13 +63,23 @@ struct restart {
     const struct conf_section *sections;
     struct strbuf *names;
     int n;
+    /* The new file lists URLs of etcd. */
+    bool wants_etcd;
 };
+
+/* A member that cannot leave the coordination yet still needs all of its section. */
+static bool needs_restart(const struct restart *r, const char *section,
+                          const struct conf_setting *s)
+{
+    const bool joins_or_leaves = !r->old->repl.coordination.etcd[0] != !r->wants_etcd;
+    return !(s->flags & CONF_RELOAD) || (joins_or_leaves && strcmp(section, "coordination") == 0);
+}
 
 /* What is in force is what SHOW CONFIG shows, so the old value stays. No named section has such settings. */
 static void keep_old(const char *section, const char *name, const struct conf_setting *s, void *arg)
 {
     struct restart *r = arg;
-    if (!s || s->flags & CONF_RELOAD)
+    if (!s || !needs_restart(r, section, s))
         return;
     BUG_ON(*name);
     const struct conf_section *sec = r->sections;
@@ -92,7 +102,11 @@ static int keep_for_restart(const struct config *old, struct config *new, struct
 {
     int n;
     const struct conf_section *sections = config_sections(&n);
-    struct restart r = {.old = old, .new = new, .sections = sections, .names = names};
+    struct restart r = {.old = old,
+                        .new = new,
+                        .sections = sections,
+                        .names = names,
+                        .wants_etcd = new->repl.coordination.etcd[0] != '\0'};
     conf_diff(old, new, sections, n, keep_old, &r);
     str_copy(new->repl.state_dir, sizeof(new->repl.state_dir), new->tanist.state_dir);
     return r.n;
@@ -100,11 +114,29 @@ static int keep_for_restart(const struct config *old, struct config *new, struct
 
 /* -- taking over --------------------------------------------------------------------------------------------------------- */
 
+/* A reload replaces the connections to etcd, so files that are only half renewed would cut this member off. */
+static int check_etcd_tls_files(const struct coordination_conf *c, struct err *e)
+{
+    struct server_tls_conf files = {.mode = c->ca_file[0] ? TLS_VERIFY_CA : TLS_REQUIRE};
+    struct tls_ctx *ctx = NULL;
+    if (!strstr(c->etcd, "https://"))
+        return 0;
+    str_copy(files.ca_file, sizeof(files.ca_file), c->ca_file);
+    str_copy(files.cert_file, sizeof(files.cert_file), c->cert_file);
+    str_copy(files.key_file, sizeof(files.key_file), c->key_file);
+    if (tls_ctx_server(&files, &ctx, e) != 0)
+        return err_wrap(e, "[coordination]");
+    tls_ctx_unref(ctx);
+    return 0;
+}
+
 /* Takes c, if nobody refuses it. */
 static int apply(struct proxy *p, struct config *c, struct err *e)
 {
     struct tls_ctx *server_tls = NULL;
     int rc = tls_ctx_server(&c->server_tls, &server_tls, e);
+    if (rc == 0)
+        rc = check_etcd_tls_files(&c->repl.coordination, e);
     if (rc == 0)
         rc = http_prepare(p->http, c, e);
     if (rc == 0)

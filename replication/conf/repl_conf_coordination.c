@@ -13,11 +13,12 @@
     .size = sizeof(((struct coordination_conf *)0)->member)
 
 const struct conf_setting coordination_rows[COORDINATION_ROWS] = {
-    {ROW(etcd), .type = CONF_STRING,
+    {ROW(etcd), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc = "URLs of the members of an etcd cluster, separated by commas: "
             "http://10.0.0.1:2379,http://10.0.0.2:2379,http://10.0.0.3:2379. Several tanists with "
             "the same cluster and the same etcd elect a leader, which runs the failovers, and "
-            "agree on the primary. Empty: this tanist is alone. Needs etcd 3.4 or later."},
+            "agree on the primary. Empty: this tanist is alone. Needs etcd 3.4 or later. A "
+            "reload applies another list, but a change from or to an empty one needs a restart."},
     {ROW(name), .type = CONF_STRING,
      .doc = "Name of this tanist among the others. Empty: the host name, with the port if it is "
             "not 6432."},
@@ -32,14 +33,15 @@ const struct conf_setting coordination_rows[COORDINATION_ROWS] = {
     {ROW(password_file), .type = CONF_STRING,
      .doc =
          "File whose first line is the password of the user, in UTF-8. A reload reads it again."},
-    {ROW(ca_file), .type = CONF_STRING,
+    {ROW(ca_file), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc = "Certificates (PEM) of the authorities that may have signed the certificates of the "
-            "etcd members. Empty: the system's."},
-    {ROW(cert_file), .type = CONF_STRING,
+            "etcd members. Empty: the system's. A reload reads this file, cert_file and key_file "
+            "again."},
+    {ROW(cert_file), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc =
          "Client certificate (PEM), if etcd asks for one. When authentication is on, etcd's HTTP "
          "interface needs user and password too, and a certificate without a common name."},
-    {ROW(key_file), .type = CONF_STRING,
+    {ROW(key_file), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc = "Private key (PEM) of the client certificate. Empty: it is in cert_file."},
     {ROW(decide), .type = CONF_BOOL, .def = "on",
      .doc = "Whether this tanist may become the leader, which runs the failovers. off: it serves "

@@ -44,12 +44,15 @@ struct etcd {
     struct etcd_usage usage;
     /* When it is asked for next, in ms of the loop. */
     uint64_t measure_at;
+    /* Valid while usage.asked. */
+    struct etcd_call *measure_call;
 
     char trouble[KV_WHY_MAX];
     /* A write has failed, and none has succeeded since. A full quota, for one, lets reads succeed. */
     bool writes_fail;
     bool closing;
-    int parts; /* that have to close */
+    /* What has not closed yet: the timer, and the HTTP client and the survey of each configuration. */
+    int parts;
     void (*done)(void *arg);
     void *done_arg;
 };
@@ -61,7 +64,9 @@ struct request {
     char cluster[TOPO_NAME_MAX], *body;
     bool changes;
     bool renewed; /* logged in for it once: a second time would not help */
-    int endpoint, tries;
+    /* -1: a reload has removed its URL. */
+    int endpoint;
+    int tries;
     uint64_t began; /* ms of the loop */
     int64_t
         at_revision; /* what had been seen when it was sent: an answer that knows less is stale */
@@ -88,7 +93,8 @@ static void watch_close(struct watch *b, uint64_t pause);
 
 static void set_trouble(struct etcd *s, int endpoint, const char *why)
 {
-    snprintf(s->trouble, sizeof(s->trouble), "%.80s: %.310s", s->urls[endpoint], why);
+    snprintf(s->trouble, sizeof(s->trouble), "%.80s: %.310s",
+             endpoint < 0 ? "a removed URL" : s->urls[endpoint], why);
 }
 
 /* Whatever failed there, the next endpoint is asked from now on; the watches go along. */
@@ -381,12 +387,11 @@ void etcd_measure(struct etcd *s)
     enum { EVERY_MS = 60000, TIMEOUT_MS = 5000 };
     const uint64_t now = uv_now(s->reopen.loop);
     struct etcd_post p = {.timeout_ms = TIMEOUT_MS, .on_end = on_metrics_end, .arg = s};
-    struct etcd_call *call;
     if (s->closing || s->usage.asked || now < s->measure_at)
         return;
     s->usage.asked = true;
     s->measure_at = now + EVERY_MS;
-    post(s, "/metrics", &p, &call);
+    post(s, "/metrics", &p, &s->measure_call);
 }
 
 struct etcd_usage etcd_usage(const struct etcd *s)
@@ -406,22 +411,26 @@ const struct etcd_members *etcd_members(const struct etcd *s)
 
 /* ---- Life ---------------------------------------------------------------------------------------------------------- */
 
-int etcd_reload(struct etcd *s, struct err *e)
+/* Changes nothing on an error. */
+static int take_conf(struct etcd *s, const struct coordination_conf *conf, struct err *e)
 {
-    if (coordination_password(&s->conf, s->password, e) != 0)
+    const char *setting = "";
+    if (!conf->etcd[0])
+        return err_set(e, ERR_INVALID, "[coordination]: etcd has no URL");
+    if (coordination_check(conf, &setting, e) != 0)
+        return err_wrap(e, "[coordination]: %s", setting);
+    if (coordination_password(conf, s->password, e) != 0)
         return err_wrap(e, "[coordination]: password_file");
+    s->conf = *conf;
+    s->n_urls = coordination_urls(conf, s->urls, e);
+    BUG_ON(s->n_urls < 1);
     return 0;
 }
 
-static int prepare(struct etcd *s, struct err *e)
+static struct etcd_http *new_http(struct etcd *s, uv_loop_t *loop, struct err *e)
 {
-    const char *setting = "";
-    if (coordination_check(&s->conf, &setting, e) != 0)
-        return err_wrap(e, "[coordination]: %s", setting);
-    s->n_urls = coordination_urls(&s->conf, s->urls, e);
-    if (s->n_urls <= 0)
-        return err_set(e, ERR_INVALID, "[coordination]: etcd has no URL");
-    return etcd_reload(s, e);
+    const struct etcd_http_files files = {s->conf.ca_file, s->conf.cert_file, s->conf.key_file};
+    return etcd_http_new(loop, &files, e);
 }
 
 static void etcd_free(struct etcd *s)
@@ -437,11 +446,10 @@ struct etcd *etcd_new(uv_loop_t *loop, const struct coordination_conf *conf, str
 {
     struct etcd *s = calloc(1, sizeof(*s));
     BUG_ON(!s);
-    s->conf = *conf;
     s->answered = -1;
+    s->parts = 3;
     set_login(s, conf->user[0] ? LOGIN_WANTED : LOGIN_NEEDLESS, NULL);
-    const struct etcd_http_files files = {s->conf.ca_file, s->conf.cert_file, s->conf.key_file};
-    if (prepare(s, e) != 0 || !(s->http = etcd_http_new(loop, &files, e))) {
+    if (take_conf(s, conf, e) != 0 || !(s->http = new_http(s, loop, e))) {
         etcd_free(s);
         return NULL;
     }
@@ -475,9 +483,11 @@ void etcd_close(struct etcd *s, void (*done)(void *arg), void *arg)
     s->closing = true;
     s->done = done;
     s->done_arg = arg;
-    s->parts = 3;
     LIST_FOR_EACH (at, &s->requests) {
-        request_fail(LIST_ENTRY(at, struct request, node), "the etcd client is being closed");
+        struct request *r = LIST_ENTRY(at, struct request, node);
+        /* The call may be on a connection from before a reload. */
+        etcd_http_cancel(r->call);
+        request_fail(r, "the etcd client is being closed");
     }
     LIST_FOR_EACH (at, &s->watches) {
         free(LIST_ENTRY(at, struct watch, node));
@@ -486,6 +496,59 @@ void etcd_close(struct etcd *s, void (*done)(void *arg), void *arg)
     etcd_http_close(s->http, on_part_closed, s);
     etcd_survey_close(s->survey, on_part_closed, s);
     uv_close((uv_handle_t *)&s->reopen, on_timer_closed);
+}
+
+/* Returns the present index of an endpoint of the list before a reload, or -1. */
+static int find_endpoint(const struct etcd *s, char old[][COORDINATION_URL_MAX], int endpoint)
+{
+    for (int i = 0; i < s->n_urls && endpoint >= 0; i++)
+        if (strcmp(s->urls[i], old[endpoint]) == 0)
+            return i;
+    return -1;
+}
+
+/* libcurl cannot drop the connections and the authorities that it keeps, so its clients are replaced. */
+static void replace_connections(struct etcd *s)
+{
+    struct err e = {0};
+    struct etcd_http *http = new_http(s, s->reopen.loop, &e);
+    struct etcd_survey *survey = etcd_survey_new(s->reopen.loop, &s->conf);
+    BUG_ON(!http);
+    for (int i = 0; i < s->n_urls; i++)
+        etcd_http_keep_addresses(http, s->http, s->urls[i]);
+    etcd_survey_continue(survey, s->survey);
+    LIST_FOR_EACH (at, &s->watches) {
+        watch_close(LIST_ENTRY(at, struct watch, node), 0);
+    }
+    if (s->usage.asked) {
+        etcd_http_cancel(s->measure_call);
+        s->usage.asked = false;
+        s->measure_at = 0;
+    }
+    s->parts += 2;
+    etcd_http_retire(s->http, on_part_closed, s);
+    etcd_survey_close(s->survey, on_part_closed, s);
+    s->http = http;
+    s->survey = survey;
+}
+
+int etcd_reload(struct etcd *s, const struct coordination_conf *conf, struct err *e)
+{
+    char old[COORDINATION_URLS_MAX][COORDINATION_URL_MAX];
+    BUG_ON(s->closing);
+    memcpy(old, s->urls, sizeof(old));
+    if (take_conf(s, conf, e) != 0)
+        return e->code;
+    /* The endpoint in use stays, because a new one may not work yet. */
+    const int in_use = find_endpoint(s, old, s->at);
+    s->at = in_use < 0 ? 0 : in_use;
+    s->answered = find_endpoint(s, old, s->answered);
+    LIST_FOR_EACH (at, &s->requests) {
+        struct request *r = LIST_ENTRY(at, struct request, node);
+        r->endpoint = find_endpoint(s, old, r->endpoint);
+    }
+    replace_connections(s);
+    return 0;
 }
 
 const char *etcd_endpoint(const struct etcd *s)

@@ -23,8 +23,10 @@ struct etcd *etcd_new(uv_loop_t *loop, const struct coordination_conf *conf, str
  * more. It may be called from an answer or a watch. */
 void etcd_close(struct etcd *s, void (*done)(void *arg), void *arg);
 
-/* Reads the password file again, for the next login. On an error the old password stays. */
-int etcd_reload(struct etcd *s, struct err *e) MUST_CHECK;
+/* Takes the URLs and files of conf, which must have the same prefix and user. Later requests use new connections, and so the present
+ * contents of the TLS files; transactions under way end on their old ones. The password file is read for the next login. On an
+ * error nothing changes. */
+int etcd_reload(struct etcd *s, const struct coordination_conf *conf, struct err *e) MUST_CHECK;
 
 typedef void (*etcd_answer_cb)(void *arg, const struct kv_answer *a);
 /* `cluster` is the place of the keys. The answer never comes before the return. */

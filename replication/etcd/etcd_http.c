@@ -13,8 +13,9 @@
 struct etcd_http {
     uv_loop_t *loop;
     uv_timer_t timer;
-    /* For the first call that waits for addresses. */
+    /* For the first call that waits for addresses, and for the close after the last call. */
     uv_timer_t name_timer;
+    bool retired;
     int n_names;
     struct etcd_name names[ETCD_HOSTS_MAX];
     CURLM *multi; /* NULL: closed */
@@ -62,11 +63,24 @@ static void call_free(struct etcd_call *c)
     free(c);
 }
 
+static void on_last_call_ended(uv_timer_t *t)
+{
+    struct etcd_http *h = t->data;
+    etcd_http_close(h, h->done, h->done_arg);
+}
+
+static void close_if_retired(struct etcd_http *h)
+{
+    if (h->retired && list_empty(&h->calls))
+        uv_timer_start(&h->name_timer, on_last_call_ended, 0, 0);
+}
+
 static void call_unlink(struct etcd_call *c)
 {
     list_remove(&c->http->calls, &c->node);
     if (!c->wait_until)
         (void)curl_multi_remove_handle(c->http->multi, c->easy);
+    close_if_retired(c->http);
 }
 
 void etcd_http_cancel(struct etcd_call *c)
@@ -374,19 +388,34 @@ static struct etcd_name *find_name(struct etcd_http *h, const char *host)
     return n;
 }
 
-static void set_name(struct etcd_call *c, const char *url)
+/* Returns the port, unless the host is an IPv6 address. */
+static long split_url(const char *url, char host[ETCD_HOST_MAX])
 {
-    char host[ETCD_HOST_MAX];
-    unsigned char ipv4[4];
     const char *start = strstr(url, "://");
     BUG_ON(!start);
     start += strlen("://");
     const size_t n = strcspn(start, ":");
-    BUG_ON(n >= sizeof(host) || !start[n]);
-    snprintf(host, sizeof(host), "%.*s", (int)n, start);
+    BUG_ON(n >= ETCD_HOST_MAX || !start[n]);
+    snprintf(host, ETCD_HOST_MAX, "%.*s", (int)n, start);
+    return strtol(start + n + 1, NULL, 10);
+}
+
+void etcd_http_keep_addresses(struct etcd_http *h, const struct etcd_http *old, const char *url)
+{
+    char host[ETCD_HOST_MAX];
+    (void)split_url(url, host);
+    for (const struct etcd_name *n = old->names; n < old->names + old->n_names; n++)
+        if (strcmp(n->host, host) == 0)
+            memcpy(find_name(h, host)->addresses, n->addresses, sizeof(n->addresses));
+}
+
+static void set_name(struct etcd_call *c, const char *url)
+{
+    char host[ETCD_HOST_MAX];
+    unsigned char ipv4[4];
+    c->port = split_url(url, host);
     if (host[0] == '[' || uv_inet_pton(AF_INET, host, ipv4) == 0)
         return;
-    c->port = strtol(start + n + 1, NULL, 10);
     c->name = find_name(c->http, host);
     etcd_name_refresh(c->name);
 }
@@ -395,6 +424,7 @@ struct etcd_call *etcd_http_post(struct etcd_http *h, const struct etcd_post *p)
 {
     struct etcd_call *c = calloc(1, sizeof(*c));
     BUG_ON(!c);
+    BUG_ON(h->retired);
     c->http = h;
     c->post = *p;
     c->post.url = c->post.token = NULL; /* libcurl has copies */
@@ -447,6 +477,14 @@ struct etcd_http *etcd_http_new(uv_loop_t *loop, const struct etcd_http_files *f
     (void)curl_multi_setopt(h->multi, CURLMOPT_TIMERFUNCTION, want_timer);
     (void)curl_multi_setopt(h->multi, CURLMOPT_TIMERDATA, h);
     return h;
+}
+
+void etcd_http_retire(struct etcd_http *h, void (*done)(void *arg), void *arg)
+{
+    h->retired = true;
+    h->done = done;
+    h->done_arg = arg;
+    close_if_retired(h);
 }
 
 void etcd_http_close(struct etcd_http *h, void (*done)(void *arg), void *arg)

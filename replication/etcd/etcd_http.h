@@ -24,6 +24,10 @@ struct etcd_http *etcd_http_new(uv_loop_t *loop, const struct etcd_http_files *f
                                 struct err *e);
 /* Requests under way end without a word. */
 void etcd_http_close(struct etcd_http *h, void (*done)(void *arg), void *arg);
+/* Closes h when the requests under way have ended or were cancelled. No more may be posted, and the files are no longer borrowed. */
+void etcd_http_retire(struct etcd_http *h, void (*done)(void *arg), void *arg);
+/* Gives h the addresses that `old` has for the host of url, so that a failing name server does not stop its first requests. */
+void etcd_http_keep_addresses(struct etcd_http *h, const struct etcd_http *old, const char *url);
 
 struct etcd_http_end {
     bool whole;   /* an answer came to its end, whatever its status */

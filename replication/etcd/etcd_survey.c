@@ -116,6 +116,20 @@ struct etcd_survey *etcd_survey_new(uv_loop_t *loop, const struct coordination_c
     return s;
 }
 
+void etcd_survey_continue(struct etcd_survey *s, const struct etcd_survey *old)
+{
+    s->members.voters = old->members.voters;
+    for (int i = 0; i < s->members.n; i++) {
+        etcd_http_keep_addresses(s->http, old->http, s->members.at[i].url);
+        for (int k = 0; k < old->members.n; k++) {
+            if (strcmp(s->members.at[i].url, old->members.at[k].url) != 0)
+                continue;
+            s->members.at[i] = old->members.at[k];
+            s->endpoints[i].misses = old->endpoints[k].misses;
+        }
+    }
+}
+
 static void on_http_closed(void *arg)
 {
     struct etcd_survey *s = arg;

@@ -14,6 +14,8 @@ struct etcd_survey;
 
 /* Borrows `conf`, which must have valid URLs, until the close. Returns owned. No network yet. */
 struct etcd_survey *etcd_survey_new(uv_loop_t *loop, const struct coordination_conf *conf);
+/* Gives a new survey what `old` knows of the URLs that both have. All URLs are still asked at the next tick. */
+void etcd_survey_continue(struct etcd_survey *s, const struct etcd_survey *old);
 /* Ends what is under way; `done` comes when nothing of it is left. */
 void etcd_survey_close(struct etcd_survey *s, void (*done)(void *arg), void *arg);
 /* Asks the URLs that are due. `token` is that of the last login, or empty. Call it once a second. */
