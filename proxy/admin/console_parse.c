@@ -176,7 +176,7 @@ static int parse_cluster(const char **p, struct console_parsed *out, struct err 
 
 static int parse_node_args(const char **p, struct console_parsed *out, struct err *e)
 {
-    int rc = parse_name(p, "node", out->node, e);
+    int rc = parse_name(p, out->id == CONSOLE_FORGET_MEMBER ? "member" : "node", out->node, e);
     if (rc == 0)
         rc = parse_cluster(p, out, e);
     if (rc == 0 && out->id == CONSOLE_ADOPT)
@@ -339,6 +339,7 @@ static int parse_args(const char **p, struct console_parsed *out, struct err *e)
         *p += strlen(*p);
         return 0;
     case CONSOLE_ARGS_NODE:
+    case CONSOLE_ARGS_MEMBER:
         return parse_node_args(p, out, e);
     case CONSOLE_ARGS_CLUSTER:
         return parse_cluster(p, out, e);

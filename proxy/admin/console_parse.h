@@ -30,6 +30,7 @@ enum console_args_kind {
     CONSOLE_ARGS_DATABASES, /* [database] */
     CONSOLE_ARGS_DATABASE,  /* database */
     CONSOLE_ARGS_CLIENT,    /* the id of a client */
+    CONSOLE_ARGS_MEMBER,    /* name [CLUSTER name]; the name goes into `node` */
 };
 
 /* X(ID, words, usage after the words, access, arguments, doc) */
@@ -100,6 +101,8 @@ enum console_args_kind {
     X(UNDRAIN, "UNDRAIN", "node [CLUSTER name]", CHANGE, NODE, "undo DRAIN")                       \
     X(MAINTENANCE, "MAINTENANCE", "ON|OFF [CLUSTER name]", CHANGE, ON_OFF,                         \
       "while on, nothing is promoted by itself")                                                   \
+    X(FORGET_MEMBER, "FORGET MEMBER", "name [CLUSTER name]", CHANGE, MEMBER,                       \
+      "remove a member that is gone for good")                                                     \
     X(PAUSE, "PAUSE", "[database]", CHANGE, DATABASES,                                             \
       "let transactions end, close all servers, let new requests wait")                            \
     X(RESUME, "RESUME", "[database]", CHANGE, DATABASES, "undo PAUSE or KILL")                     \

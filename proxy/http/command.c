@@ -68,6 +68,8 @@ static const struct argument arguments[] = {
     {CONSOLE_ARGS_NODE, "dry_run", ARGUMENT_FLAG, AT(dry_run), false, CONSOLE_ADOPT},
     {CONSOLE_ARGS_NODE, "wait", ARGUMENT_FLAG, AT(wait), false, CONSOLE_REBUILD},
     {CONSOLE_ARGS_NODE, "in_place", ARGUMENT_FLAG, AT(in_place), false, CONSOLE_REBUILD},
+    {CONSOLE_ARGS_MEMBER, "member", ARGUMENT_NAME, AT(node), true, CONSOLE_EMPTY},
+    {CONSOLE_ARGS_MEMBER, "cluster", ARGUMENT_NAME, AT(cluster), false, CONSOLE_EMPTY},
     {CONSOLE_ARGS_CLUSTER, "cluster", ARGUMENT_NAME, AT(cluster), false, CONSOLE_EMPTY},
     {CONSOLE_ARGS_CHANGE, "to", ARGUMENT_NAME, AT(node), false, CONSOLE_SWITCHOVER},
     {CONSOLE_ARGS_CHANGE, "to", ARGUMENT_NAME, AT(node), false, CONSOLE_FAILOVER},

@@ -10,6 +10,7 @@
 #include "cluster_forwarded_command.h"
 #include "cluster_etcd.h"
 #include "cluster_failover.h"
+#include "cluster_forget.h"
 #include "cluster_follow.h"
 #include "cluster_history.h"
 #include "cluster_node_command.h"
@@ -372,6 +373,7 @@ static void close_all(struct cluster *c)
     cluster_roll_end(c, e.text);
     cluster_prepare_end(c, e.text);
     cluster_forwarded_commands_end(c, &e);
+    cluster_forget_end(c, &e);
     if (c->command.active) {
         c->command.active = false;
         c->command.done(c->command.arg, &e, "");

@@ -6,6 +6,7 @@
 #include "cluster_state.h"
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
+#include "replication/core/coordination/coord_forget.h"
 #include "replication/etcd/etcd.h"
 
 /* Between two lookups of the system identifier: after a failure, while it belongs to another name, and while it is ours. */
@@ -195,7 +196,8 @@ bool cluster_describe_difference(const struct cluster *c, struct strbuf *b)
         return false;
     strbuf_addf(b, "the configuration differs, so this tanist cannot be the leader%s: %s. ",
                 coord_writes_barred(k) ? " and takes no writes" : "", coord_difference(k));
-    const char *dissenter = coord_dissenter(k, clock_now(c->clock));
+    const usec_t now = clock_now(c->clock);
+    const char *dissenter = coord_dissenter(k, now);
     if (k->agreement.claim == COORD_CLAIM_OTHER)
         strbuf_addf(b,
                     "Correct the name; for a copy of that cluster set another prefix; to rename "
@@ -207,6 +209,10 @@ bool cluster_describe_difference(const struct cluster *c, struct strbuf *b)
                     dissenter);
     else
         strbuf_adds(b, "Correct the file, or make the same change on every member");
+    if (dissenter && !coord_writes_barred(k) &&
+        coord_forget_verdict(k, dissenter, now) == COORD_FORGET_DUE)
+        strbuf_addf(b, ". If %s is gone for good, run FORGET MEMBER %s on the console", dissenter,
+                    dissenter);
     return true;
 }
 

@@ -5,6 +5,7 @@
 #include "cluster_adopt.h"
 #include "cluster_forwarded_command.h"
 #include "cluster_failover.h"
+#include "cluster_forget.h"
 #include "cluster_dry_run.h"
 #include "cluster_prepare.h"
 #include "cluster_publish.h"
@@ -286,19 +287,34 @@ bool cluster_resume_left(struct cluster *c)
     return true;
 }
 
+static bool needs_leader(const struct manager_cmd *cmd)
+{
+    /* Only the leader knows whether it could promote. Other plans follow from what all members see. */
+    if (cmd->dry_run)
+        return cmd->kind != MANAGER_ROLL && cmd->kind != MANAGER_ADOPT;
+    return cmd->kind != MANAGER_FORGET;
+}
+
+static void set_maintenance(struct cluster *c, bool on)
+{
+    if (c->maintenance && !on && c->planned.state == PLANNED_NONE)
+        (void)planned_resume(&c->planned, clock_now(c->clock));
+    c->maintenance = on;
+    log_event(LOG_NOTICE, on ? "cluster.maintenance.on" : "cluster.maintenance.off",
+              LOG_KV(RUN_KV(c)), 1, "by command");
+}
+
 void cluster_command(struct cluster *c, const struct manager_cmd *cmd, manager_done_cb done,
                      void *arg)
 {
     struct err e = {0};
     const int node = cmd->node[0] ? view_find(&c->view, cmd->node) : -1;
-    if (cmd->node[0] && node < 0) {
+    if (cmd->node[0] && node < 0 && cmd->kind != MANAGER_FORGET) {
         err_set(&e, ERR_NOTFOUND, "cluster %s has no node %s", c->conf.name, cmd->node);
         done(arg, &e, "");
         return;
     }
-    /* Only the leader knows whether it could promote. Other plans follow from what all members see. */
-    const bool local = cmd->dry_run && (cmd->kind == MANAGER_ROLL || cmd->kind == MANAGER_ADOPT);
-    if (cluster_authority(c) != AUTHORITY_HELD && !local) {
+    if (cluster_authority(c) != AUTHORITY_HELD && needs_leader(cmd)) {
         cluster_send_command(c, cmd, done, arg);
         return;
     }
@@ -326,6 +342,9 @@ void cluster_command(struct cluster *c, const struct manager_cmd *cmd, manager_d
     case MANAGER_REBUILD_WAIT:
         cluster_rebuild(c, cmd, done, arg);
         return;
+    case MANAGER_FORGET:
+        cluster_forget(c, cmd->node, done, arg);
+        return;
     case MANAGER_DRAIN:
     case MANAGER_UNDRAIN:
         if (node < 0) {
@@ -339,12 +358,7 @@ void cluster_command(struct cluster *c, const struct manager_cmd *cmd, manager_d
         break;
     case MANAGER_MAINTENANCE_ON:
     case MANAGER_MAINTENANCE_OFF:
-        if (c->maintenance && cmd->kind == MANAGER_MAINTENANCE_OFF &&
-            c->planned.state == PLANNED_NONE)
-            (void)planned_resume(&c->planned, clock_now(c->clock));
-        c->maintenance = cmd->kind == MANAGER_MAINTENANCE_ON;
-        log_event(LOG_NOTICE, c->maintenance ? "cluster.maintenance.on" : "cluster.maintenance.off",
-                  LOG_KV(RUN_KV(c)), 1, "by command");
+        set_maintenance(c, cmd->kind == MANAGER_MAINTENANCE_ON);
         break;
     }
     if (!e.code) {

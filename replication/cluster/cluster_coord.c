@@ -9,6 +9,7 @@
 #include "cluster_etcd.h"
 #include "cluster_failover.h"
 #include "cluster_failsafe.h"
+#include "cluster_forget.h"
 #include "cluster_history.h"
 #include "cluster_observe.h"
 #include "cluster_publish.h"
@@ -304,6 +305,7 @@ void cluster_coord_tick(struct cluster *c)
         coord_follow(k);
     publish_write_lease(c->publish, c->index, write_lease(c));
     cluster_failsafe_tick(c);
+    cluster_forget_tick(c);
     cluster_etcd_send(c);
 }
 

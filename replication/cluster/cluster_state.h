@@ -10,6 +10,7 @@
 
 #include "cluster_agree.h"
 #include "cluster_failsafe.h"
+#include "cluster_forget.h"
 #include "cluster_readiness.h"
 #include "journal.h"
 #include "replication/action/actions.h"
@@ -146,6 +147,7 @@ struct cluster_member_status {
     struct coord_mark journaled;
     struct cluster_agree agree;
     struct cluster_failsafe failsafe;
+    struct cluster_forget forget;
     struct quorum_lease quorum_lease;
     /* When a failure of etcd is logged next (0: there is none), and whether it was. */
     usec_t etcd_log_at;

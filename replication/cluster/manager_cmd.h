@@ -26,6 +26,7 @@ struct manager_cmd {
         MANAGER_MAINTENANCE_OFF,
         MANAGER_REBUILD,      /* node gets a new copy; the command ends at once */
         MANAGER_REBUILD_WAIT, /* ends when that has advanced */
+        MANAGER_FORGET,       /* node is the name of a member */
     } kind;
     int cluster;
     char node[TOPO_NAME_MAX]; /* target; empty: choose */

@@ -7,7 +7,6 @@ use EtcdCluster;
 use TanistCluster;
 use Tanist;
 use TestEnv qw(eventually_ok poll_until);
-use PostgreSQL::Test::Utils;
 use Test::More;
 
 plan skip_all => EtcdCluster::missing() if EtcdCluster::missing();
@@ -56,12 +55,14 @@ change_ok('asynchronous mode', sub { $_[0]->set('failover', synchronous => 'off'
 eventually_ok(sub { $c->sql('pg1', 'SHOW synchronous_standby_names') eq '' }, 'the primary waits for no replica');
 
 subtest 'a member that is gone for good' => sub {
+    like(eval { $t[0]->console("FORGET MEMBER $_") } // $@, qr/member $_ cannot be forgotten/, "$_ is not forgotten while it runs") for qw(t1 t3);
     pop(@t)->stop;
     $_->set('failover', mode => 'follow')->reload for @t;
-    eventually_ok(sub { (own($t[0])->{reason} // '') =~ /next: t3/ }, 'holds up a change, and is named');
+    eventually_ok(sub { (own($t[0])->{reason} // '') =~ /next: t3.*FORGET MEMBER t3/ }, 'holds up a change, and is named');
     like(recorded(), qr/mode automatic/, 'the old value holds');
-    system_or_bail('env', 'ETCDCTL_API=3', 'etcdctl', '--endpoints', $etcd->urls, 'del', '--prefix', '/tanist/prod/member/t3.');
-    eventually_ok(sub { recorded() =~ /mode follow/ }, 'without its key the change takes effect');
+    eventually_ok(sub { ($t[0]->cli('status'))[1] =~ /no member is the leader/ }, 'status says that there is no leader');
+    $t[0]->console("FORGET MEMBER $_") for qw(t3 t3 unknown);
+    eventually_ok(sub { recorded() =~ /mode follow/ }, 'once it is forgotten, the change takes effect');
 };
 
 subtest 'follow mode on all members' => sub {

@@ -9,6 +9,7 @@
 
 #include "replication/base/str.h"
 #include "replication/core/coordination/coord.h"
+#include "replication/core/coordination/coord_forget.h"
 #include "replication/core/coordination/coord_text.h"
 
 #define SEC USEC_PER_SEC
@@ -717,6 +718,128 @@ static bool may_write(const struct world *w, int i)
     return w->now < coord_write_lease(&w->c[i]);
 }
 
+/* ---- members that are gone ---- */
+
+static const char WITHOUT_PG2[] = "node.pg1 on\n";
+
+static void reload_members(struct world *w, unsigned members, const char *settings)
+{
+    for (int i = 0; i < MEMBERS; i++)
+        if (members >> i & 1)
+            coord_set_settings(&w->c[i], settings);
+}
+
+/* Returns the whole seconds until one of `members` leads, or -1 after two minutes. */
+static int seconds_without_leader(struct world *w, unsigned members)
+{
+    for (int seconds = 0; seconds < 120; seconds++) {
+        pass(w, SEC, members);
+        for (int i = 0; i < MEMBERS; i++)
+            if ((members >> i & 1) && decides(w, i))
+                return seconds;
+    }
+    return -1;
+}
+
+static void test_nodes_change_without_gone_member(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *settings;
+        unsigned all, living;
+        bool stopped;
+        int at_least, at_most;
+    } cases[] = {
+        {WITHOUT_PG2, 7, 6, true, 0, 1},
+        {WITHOUT_PG2, 7, 6, false, 3, 7},
+        {"node.pg1 on\nnode.pg2 on\nnode.pg3 on\n", 7, 6, false, 3, 7},
+        /* Another setting changes too, or the rest is no majority. */
+        {"node.pg1 off\n", 7, 6, true, 58, 62},
+        {WITHOUT_PG2, 3, 2, true, 58, 62},
+        {"node.pg1 off\n", 3, 2, true, -1, -1},
+        /* The primary is missing. */
+        {"node.pg2 on\n", 7, 6, true, -1, -1},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct world *w = make_failsafe(cases[i].all);
+        if (cases[i].stopped) {
+            coord_leave(&w->c[0]);
+            settle(w, 0);
+        }
+        reload_members(w, cases[i].living, cases[i].settings);
+        const int seconds = seconds_without_leader(w, cases[i].living);
+        if (seconds < cases[i].at_least || seconds > cases[i].at_most)
+            fail_msg("case %zu: %d s", i, seconds);
+        if (seconds < 0)
+            continue;
+        pass(w, 70 * SEC, cases[i].living);
+        assert_int_equal(find(w, "member/t1.1"), -1);
+        assert_int_equal(w->c[1].failsafe.roster.n, __builtin_popcount(cases[i].living));
+        assert_int_equal(failsafe_state_of(&w->c[1], w->now), FAILSAFE_READY);
+    }
+}
+
+static void test_old_file_never_leads(void **state)
+{
+    (void)state;
+    struct world *w = make_failsafe(7);
+    reload_members(w, 6, WITHOUT_PG2);
+    assert_true(seconds_without_leader(w, 6) >= 0);
+    pass(w, 5 * SEC, 7);
+    assert_int_equal(seconds_without_leader(w, 1), -1);
+}
+
+/* After an outage of etcd every key is old. */
+static void test_outage_is_no_absence(void **state)
+{
+    (void)state;
+    struct world *w = make_failsafe(7);
+    reload_members(w, 6, WITHOUT_PG2);
+    pass(w, 3 * SEC, 7);
+    pass(w, 2 * SEC, 6);
+    w->now += 100 * SEC;
+    pass(w, 3 * SEC, 6);
+    assert_false(decides(w, 1) || decides(w, 2));
+}
+
+static enum coord_forget forget_t3(struct world *w)
+{
+    const enum coord_forget verdict = coord_forget_verdict(&w->c[1], "t3", w->now);
+    coord_forget(&w->c[1], "t3");
+    settle(w, 1);
+    coord_forget(&w->c[1], "");
+    return verdict;
+}
+
+static void test_forget_by_command(void **state)
+{
+    (void)state;
+    struct world *w = make_failsafe(7);
+    assert_int_equal(coord_forget_verdict(&w->c[1], "t2", w->now), COORD_FORGET_SELF);
+    assert_int_equal(coord_forget_verdict(&w->c[1], "t9", w->now), COORD_FORGET_DONE);
+    assert_int_equal(forget_t3(w), COORD_FORGET_MAY_RUN);
+    outage(w, 10 * SEC, 7, 0);
+    assert_int_equal(forget_t3(w), COORD_FORGET_NO_ETCD);
+    outage(w, 10 * SEC, 7, 3);
+    assert_true(may_write(w, 2));
+    for (; may_write(w, 2); pass(w, 100 * MS, 3))
+        assert_int_equal(forget_t3(w), COORD_FORGET_FAILSAFE);
+    pass(w, SEC, 3);
+    assert_true(find(w, "member/t3.3") >= 0);
+
+    /* It renews its key just before the deletion. */
+    settle(w, 2);
+    assert_int_equal(forget_t3(w), COORD_FORGET_DUE);
+    assert_int_equal(forget_t3(w), COORD_FORGET_MAY_RUN);
+
+    pass(w, 7 * SEC, 3);
+    assert_int_equal(forget_t3(w), COORD_FORGET_DUE);
+    assert_int_equal(forget_t3(w), COORD_FORGET_DONE);
+    pass(w, 7 * SEC, 3);
+    assert_int_equal(w->c[0].n_members, 1);
+    assert_int_equal(w->c[0].failsafe.roster.n, 2);
+}
+
 /* The file goes through its text. */
 static void restart(struct world *w, int i, uint64_t journaled_generation)
 {
@@ -923,6 +1046,10 @@ int main(void)
         cmocka_unit_test(test_unanimous_change),
         cmocka_unit_test(test_differing_member_keeps_recorded_lease),
         cmocka_unit_test(test_claim),
+        cmocka_unit_test(test_forget_by_command),
+        cmocka_unit_test(test_nodes_change_without_gone_member),
+        cmocka_unit_test(test_old_file_never_leads),
+        cmocka_unit_test(test_outage_is_no_absence),
         cmocka_unit_test(test_keys_without_settings),
         cmocka_unit_test(test_compare),
         cmocka_unit_test(test_failsafe_needs_all),

@@ -5,7 +5,7 @@
  *        decider        The leader's name. The leader rewrites it before its leader lease expires.
  *        member/NAME.B  The write lease of one process (B is its boot id), which rewrites it every second or two.
  *        settings       What must be equal in all members' files (coord_settings.h). The leader writes it. So does a member
- *                       that takes the leader lease with new values, if every other member has announced them too.
+ *                       that takes the leader lease with new values, if coord_dissenter() finds no member against them.
  *        failsafe       The members that confirm each other's write leases without etcd (coord_failsafe.h). The leader writes it.
  *
  * Both leases follow one rule. The owner counts from the moment before it sent the write, and the others from the moment when
@@ -104,6 +104,7 @@ enum coord_ask {
     COORD_RECORD, /* the state */
     COORD_LEAVE,
     COORD_EXTEND, /* the leader lease alone: our workers drain, or our write lease is fresh */
+    COORD_FORGET, /* another member's key is deleted */
     COORD_ASK_NR
 };
 
@@ -141,6 +142,9 @@ struct coord_agreement {
     bool differs, writes_barred;
     char why[COORD_DIFFERENCE_MAX];
     struct coord_lease_rules lease;
+    struct coord_change change;
+    /* The digest of `recorded` when `own` last agreed with it; 0: it never did, or `recorded` has changed since. */
+    uint64_t agreed;
 
     /* coord_announcement() in the member key that is under way, and in the one that etcd has. */
     uint64_t sent, said;
@@ -194,6 +198,10 @@ struct coord {
     usec_t unanswered_since;
     /* When the last request with a trusted answer was sent; 0: there was none. */
     usec_t learned_at;
+    /* Since when such answers have come without an outage. */
+    usec_t learning_since;
+    /* The member that an operator has told us to forget; empty: none. */
+    char forgetting[TOPO_NAME_MAX];
     bool watch_fired, leaving, left;
     bool has_pending; /* `pending` waits to be recorded */
     struct coord_state pending;
@@ -212,8 +220,9 @@ void coord_set_claim(struct coord *c, enum coord_claim claim, const char *owner)
 const char *coord_difference(const struct coord *c);
 /* Returns true if the difference leaves this member without a trustworthy primary. It then has no write lease in any mode. */
 bool coord_writes_barred(const struct coord *c);
-/* Returns the name of a member that has not announced the same new settings as this one, or NULL. Stopped and silent members
- * count for as long as their keys exist: a planned stop must not change a setting. */
+/* Returns the name of a member that has not announced the same new settings as this one, or NULL; one that runs comes first.
+ * Stopped and silent members count for as long as their keys exist: a planned stop must not change a setting. Only a change that
+ * adds or removes a node goes on without them, because hosts leave together with their members. */
 const char *coord_dissenter(const struct coord *c, usec_t now);
 /* Return policy.counted and policy.lease_ttl, or the recorded values where those are stricter. */
 bool coord_counted(const struct coord *c);

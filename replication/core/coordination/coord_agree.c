@@ -13,6 +13,9 @@ static void compare_with_record(struct coord *c, struct strbuf *why)
         a->own[0] && c->state.primary[0] && !coord_settings_has_node(a->own, c->state.primary);
     a->differs = d != COORD_EQUAL;
     a->writes_barred = d == COORD_SWAPPED || lacks_primary;
+    a->change = a->differs ? coord_settings_change(texts) : (struct coord_change){0};
+    const uint64_t recorded = a->revision ? coord_settings_digest(a->recorded) : 0;
+    a->agreed = !a->differs || a->agreed == recorded ? recorded : 0;
     /* The leader is of a version that records no settings. */
     if (lacks_primary && !a->differs)
         strbuf_addf(why, "[node %s] is missing", c->state.primary);
@@ -71,28 +74,83 @@ usec_t coord_lease_ttl(const struct coord *c)
     return recorded < c->policy.lease_ttl ? recorded : c->policy.lease_ttl;
 }
 
-/* The process has ended or is silent, and a later one has its name. */
-static bool is_superseded(const struct coord *c, const struct coord_member *m, usec_t now)
+usec_t coord_recorded_ttl(const struct coord *c)
 {
     const usec_t recorded = c->agreement.lease.lease_ttl;
-    const usec_t lease_ttl = recorded == USEC_NEVER ? c->policy.lease_ttl : recorded;
-    if (m->drained != COORD_GONE && now - m->changed_at < lease_ttl + MARGIN)
-        return false;
+    return recorded == USEC_NEVER ? c->policy.lease_ttl : recorded;
+}
+
+usec_t coord_member_silence(const struct coord *c, const struct coord_member *m)
+{
+    const usec_t since = m->changed_at > c->learning_since ? m->changed_at : c->learning_since;
+    return c->learned_at > since ? c->learned_at - since : 0;
+}
+
+bool coord_member_absent(const struct coord *c, const struct coord_member *m)
+{
+    return m->drained == COORD_GONE || coord_member_silence(c, m) >= coord_recorded_ttl(c) + MARGIN;
+}
+
+static bool has_later_process(const struct coord *c, const struct coord_member *m)
+{
     bool later = strcmp(m->name, c->self.name) == 0;
     for (int i = 0; i < c->n_members && !later; i++)
         later = c->members[i].revision > m->revision && strcmp(c->members[i].name, m->name) == 0;
     return later;
 }
 
+/* The process has ended or is silent, and a later one has its name. */
+static bool is_superseded(const struct coord *c, const struct coord_member *m, usec_t now)
+{
+    if (m->drained != COORD_GONE && now - m->changed_at < coord_recorded_ttl(c) + MARGIN)
+        return false;
+    return has_later_process(c, m);
+}
+
+static bool wants_same(const struct coord *c, const struct coord_member *m)
+{
+    return m->difference[0] && m->settings == c->agreement.digest;
+}
+
+static bool majority_wants_same(const struct coord *c)
+{
+    int lead = 1;
+    for (int i = 0; i < c->n_members; i++)
+        if (!has_later_process(c, &c->members[i]))
+            lead += wants_same(c, &c->members[i]) ? 1 : -1;
+    return lead > 0;
+}
+
+/* Returns how long an absent member holds up our settings, or USEC_NEVER. Its key stays, so a promotion still waits for its lease.
+ *
+ * Other nodes alone change no lease, and a majority shows that they are no mistake in one file. Where one of the two is lacking, the
+ * wait is as long as a leader's before it forgets the member. A minority must have had the recorded settings before a reload:
+ * otherwise a removed member that returns could bring its old file back. */
+static usec_t wait_for_absent(const struct coord *c)
+{
+    const struct coord_agreement *a = &c->agreement;
+    const usec_t until_forgotten = FORGET_AFTER * coord_recorded_ttl(c);
+    if (!a->change.nodes || a->writes_barred)
+        return USEC_NEVER;
+    if (majority_wants_same(c))
+        return a->change.values ? until_forgotten : 0;
+    return a->agreed && !a->change.values ? until_forgotten : USEC_NEVER;
+}
+
 const char *coord_dissenter(const struct coord *c, usec_t now)
 {
+    const usec_t wait = wait_for_absent(c);
+    const char *absent = NULL;
     for (int i = 0; i < c->n_members; i++) {
         const struct coord_member *m = &c->members[i];
-        const bool wants_same = m->difference[0] && m->settings == c->agreement.digest;
-        if (!wants_same && !is_superseded(c, m, now))
+        if (wants_same(c, m) || is_superseded(c, m, now))
+            continue;
+        if (!coord_member_absent(c, m))
             return m->name;
+        if (!absent && coord_member_silence(c, m) < wait)
+            absent = m->name;
     }
-    return NULL;
+    return absent;
 }
 
 bool coord_may_lead(const struct coord *c, usec_t now)

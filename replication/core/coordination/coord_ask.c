@@ -82,6 +82,14 @@ static void put_member(struct coord *c, struct kv_txn *t, usec_t now)
     change(t, key, c->text[1]);
 }
 
+static void delete_member(struct kv_txn *t, const struct coord_member *m)
+{
+    char key[KV_KEY_MAX];
+    snprintf(key, sizeof(key), "member/%s.%llx", m->name, (unsigned long long)m->boot);
+    compare(t, key, m->revision);
+    change(t, key, NULL);
+}
+
 /* A key that has not been written for long belongs to a process that crashed. The key of one that left cleanly is kept
  * as long, unless many restarts in a row would fill the list of members. A member with a lease from failsafe
  * mode is silent in etcd, but alive. */
@@ -94,10 +102,7 @@ static void forget_one(const struct coord *c, struct kv_txn *t, usec_t now)
         const bool crowds = m->drained == COORD_GONE && c->n_members > COORD_MEMBERS_MAX / 4;
         if (m->vanished || (!crowds && now - m->changed_at < FORGET_AFTER * c->policy.lease_ttl))
             continue;
-        char key[KV_KEY_MAX];
-        snprintf(key, sizeof(key), "member/%s.%llx", m->name, (unsigned long long)m->boot);
-        compare(t, key, m->revision);
-        change(t, key, NULL);
+        delete_member(t, m);
         return;
     }
 }
@@ -241,6 +246,8 @@ static enum coord_ask choose(const struct coord *c, usec_t now)
         !gives_up_leader_lease(c) &&
         now >= c->leader_until - c->policy.leader_lease + c->policy.renew / 2)
         return COORD_EXTEND;
+    if (coord_forget_next(c, now))
+        return COORD_FORGET;
     /* The leader's writes fire the watch twice a second. If they do not, an outage has begun or the watch is broken. */
     if (now - c->sent_at >= IDLE_READ && roster_armed(c))
         return COORD_READ;
@@ -277,6 +284,9 @@ bool coord_next(struct coord *c, usec_t now, uint64_t random, struct kv_txn *t)
     }
     case COORD_RECORD:
         fill_record(c, t, now, random);
+        break;
+    case COORD_FORGET:
+        delete_member(t, coord_forget_next(c, now));
         break;
     case COORD_ASK_NR:
         BUG("no question");

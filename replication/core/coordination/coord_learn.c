@@ -7,6 +7,8 @@
 #include "coord_text.h"
 
 static const usec_t RETRY = 50 * USEC_PER_MS;
+/* A member gets an answer every second, so a gap of this length is an outage. */
+static const usec_t OUTAGE = 2 * USEC_PER_SEC;
 
 static enum coord_trouble learn_leader_lease(struct coord *c, const struct kv_row *r, usec_t now)
 {
@@ -233,6 +235,8 @@ void coord_learn(struct coord *c, const struct kv_answer *a, usec_t now)
         c->renew_at = now + c->policy.renew;
         return;
     }
+    if (now - c->learned_at > OUTAGE)
+        c->learning_since = now;
     c->learned_at = c->sent_at;
     learn_rights(c, asked, a->outcome == KV_DONE);
     const bool written = (asked == COORD_RENEW || asked == COORD_LEAVE) && a->outcome == KV_DONE;

@@ -145,3 +145,18 @@ enum coord_difference coord_settings_compare(struct coord_settings_pair texts, s
     }
     return worst;
 }
+
+struct coord_change coord_settings_change(struct coord_settings_pair texts)
+{
+    struct coord_change change = {0};
+    struct line l, other;
+    for (struct slice rest = slice_of(texts.own); line_next(&rest, &l);) {
+        if (find_key(texts.recorded, l.key, &other))
+            change.values |= !has_prefix(&l, ADDRESS) && strcmp(l.value, other.value) != 0;
+        else
+            change.nodes |= has_prefix(&l, NODE);
+    }
+    for (struct slice rest = slice_of(texts.recorded); line_next(&rest, &l);)
+        change.nodes |= has_prefix(&l, NODE) && !find_key(texts.own, l.key, &other);
+    return change;
+}

@@ -54,4 +54,14 @@ struct coord_settings_pair {
 /* Returns the worst difference, and appends a description of each one to `why`. */
 enum coord_difference coord_settings_compare(struct coord_settings_pair texts, struct strbuf *why);
 
+struct coord_change {
+    /* A node is added or removed. */
+    bool nodes;
+    /* A setting or a node that both sides have has another value. */
+    bool values;
+};
+
+/* Returns what would change if texts.own were recorded, apart from addresses. */
+struct coord_change coord_settings_change(struct coord_settings_pair texts);
+
 #endif
