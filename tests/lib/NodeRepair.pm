@@ -65,7 +65,17 @@ sub _pid
 }
 
 # Tells the test's nodes which servers run now.
-sub find_servers { my ($self) = @_; $self->{cluster}->node($_)->{_pid} = _pid($self->{data}{$_}) for $self->{cluster}->names; return }
+sub find_servers { my ($self) = @_; $_->{_pid} = _pid($_->data_dir) for $self->{cluster}->nodes; return }
+
+# Ends a node's server as a crash does. No later action finds its data.
+sub lose
+{
+    my ($self, $name) = @_;
+    my $data = $self->{data}{$name};
+    $self->add($name, "/nonexistent/$name");
+    kill 'QUIT', _pid($data);
+    return poll_until(sub { !_pid($data) });
+}
 
 # One assertion: every node serves, and none is being repaired.
 sub whole
@@ -103,8 +113,8 @@ END {
     for my $self (@all) {
         $self->release($_) for qw(start rewind clone discard block);
         $self->find_servers;
-        my %known = map { $_ => 1 } $self->{cluster}->names;
-        kill 'QUIT', map { _pid($self->{data}{$_}) // () } grep { !$known{$_} } keys %{ $self->{data} };
+        my %known = map { $_->data_dir => 1 } $self->{cluster}->nodes;
+        kill 'QUIT', map { _pid($_) // () } grep { !$known{$_} } values %{ $self->{data} };
     }
 }
 
