@@ -43,7 +43,12 @@ SELECT (pg_control_system()).system_identifier,
     current_setting('max_wal_senders'), current_setting('max_prepared_transactions'),
     current_setting('max_locks_per_transaction')
 FROM (SELECT max(setting) FILTER (WHERE name = 'primary_conninfo') AS setting,
-    string_agg(name, ', ') FILTER (WHERE pending_restart) AS pending,
+    -- PostgreSQL keeps the flag for a setting that was added to the files and taken out again.
+    string_agg(name, ', ') FILTER (WHERE CASE WHEN pending_restart AND source = 'default'
+            AND has_function_privilege('pg_catalog.pg_show_all_file_settings()', 'execute')
+        THEN EXISTS (SELECT FROM ts_stat(format('SELECT array_to_tsvector(ARRAY[name])
+            FROM pg_show_all_file_settings() WHERE lower(name) = %L', name)))
+        ELSE pending_restart END) AS pending,
     -- Patroni passes these settings on the command line of a server that it starts.
     count(*) FILTER (WHERE name IN ('wal_log_hints', 'track_commit_timestamp')
         AND source = 'command line') AS others,
