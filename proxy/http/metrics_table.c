@@ -143,7 +143,7 @@ const struct metric metrics[] = {
     GAUGE("tanist_node_rebuild_ratio", REPAIRS, "cluster,node", .column = "repair_percent",
           .scale = 0.01, .help = "Progress of the copy, from 0 to 1."),
     GAUGE("tanist_node_differs", DIFFERENCES, "cluster,node", .column = "differs", .is = "",
-          .help = "1 if a candidate's pg_hba.conf or vital settings are not the primary's."),
+          .help = "1 if a node's settings or rules for logins are not the primary's."),
     GAUGE("tanist_node_ejected", NODE_LOAD, "cluster,node", .column = "ejected_ms", .is = "",
           .help = "1 if the node gets no reads because it answers worse than the others."),
     COUNT("tanist_node_requests_total", TRAFFIC, "cluster,node", .fixed = "kind=\"read\"",

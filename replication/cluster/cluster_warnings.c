@@ -8,11 +8,13 @@ int cluster_warnings_differences(const struct cluster *c, int node, struct strbu
     BUG_ON(node < 0 || node >= c->n_nodes);
     const int primary = cluster_last_primary(c);
     const struct view_node *n = &c->view.nodes[node];
-    if (primary < 0 || node == primary || n->health.verdict != HEALTH_OK ||
-        n->obs.role != ROLE_REPLICA || !n->promotable || n->found || n->obs.delayed)
+    /* A node that is away counts as it was last seen: it misses a change, or is the old primary and
+     * has one that its successor missed. */
+    if (primary < 0 || node == primary || n->found)
         return 0;
     return observe_config_differences(&c->nodes[node]->probe.config,
-                                      &c->nodes[primary]->probe.config, out);
+                                      &c->nodes[primary]->probe.config,
+                                      n->promotable && !n->obs.delayed, out);
 }
 
 const struct archive_backlog *cluster_warnings_archive(const struct cluster *c)

@@ -9,7 +9,7 @@ struct archive_backlog;
 struct cluster;
 struct strbuf;
 
-/* Appends what a replica that could be promoted has otherwise than the present or last primary.
+/* Appends what a node has otherwise than the present or last primary.
  * Returns the number of differences. */
 int cluster_warnings_differences(const struct cluster *c, int node, struct strbuf *out);
 /* Returns the backlog of the present or last primary (borrowed), or NULL if it is not known. */

@@ -109,12 +109,48 @@ static void end_config(struct probe *p, const struct err *e, enum pgconn_fail fa
     probe_deliver(p);
 }
 
+static void on_ident(void *arg, const struct pgresult *r, const struct err *e,
+                     enum pgconn_fail fail)
+{
+    struct probe *p = arg;
+    const char *hash = r && pgresult_rows(r) == 1 ? pgresult_text(r, 0, 0) : NULL;
+    str_copy(p->config.ident, sizeof(p->config.ident), hash ? hash : "");
+    if (r)
+        p->config.files_version_read = p->config.files_version;
+    end_config(p, e, fail);
+}
+
+static void on_file_settings(void *arg, const struct pgresult *r, const struct err *e,
+                             enum pgconn_fail fail)
+{
+    struct probe *p = arg;
+    const char *fields[OBSERVE_FILE_SETTING_COLUMNS];
+    p->config.files = (struct observe_files){.known = r != NULL};
+    if (!r) {
+        end_config(p, e, fail);
+        return;
+    }
+    for (int i = 0; i < pgresult_rows(r); i++) {
+        const int n = row_of(r, i, fields, OBSERVE_FILE_SETTING_COLUMNS);
+        observe_config_add_setting(&p->config.files, fields, n);
+    }
+    probe_ask(p, OBSERVE_IDENT_SQL, PROBE_CONFIG, on_ident);
+}
+
+static void take_files(struct probe *p, const struct err *e, enum pgconn_fail fail)
+{
+    if (fail == PGCONN_OK && p->config.files_version != p->config.files_version_read)
+        probe_ask(p, OBSERVE_FILE_SETTINGS_SQL, PROBE_CONFIG, on_file_settings);
+    else
+        end_config(p, e, fail);
+}
+
 static void on_hba(void *arg, const struct pgresult *r, const struct err *e, enum pgconn_fail fail)
 {
     struct probe *p = arg;
     const char *hash = r && pgresult_rows(r) == 1 ? pgresult_text(r, 0, 0) : NULL;
     str_copy(p->config.hba, sizeof(p->config.hba), hash ? hash : "");
-    end_config(p, e, fail);
+    take_files(p, e, fail);
 }
 
 static void on_config(void *arg, const struct pgresult *r, const struct err *e,
@@ -126,7 +162,7 @@ static void on_config(void *arg, const struct pgresult *r, const struct err *e,
     if (observe_config_parse(fields, n, &p->config) && p->config.may_read_hba)
         probe_ask(p, OBSERVE_HBA_SQL, PROBE_CONFIG, on_hba);
     else
-        end_config(p, e, fail);
+        take_files(p, e, fail);
 }
 
 /* The last step of a good probe. One that has used half of its time leaves it to a later one. */

@@ -94,6 +94,9 @@ is($program->ends(0, 'the copy', 'clone', 'fresh', @rebuild)->{warning}, undef, 
 eventually_ok(sub { sql('fresh', $settings) eq "123|11MB|9MB|$text" }, "the replica has the settings of all of the primary's files, but its own port");
 is(sql('fresh', $rules), sql('one', $rules), 'its rules');
 is(slurp_file("$etc/fresh/pg_ident.conf"), slurp_file("$etc/one/pg_ident.conf"), 'and its maps');
+my $compared = 'SELECT * FROM (' . slurp_file("$top/replication/core/observe/queries/file_settings.sql")
+    . q{) s WHERE name !~ '_(file|directory)$|^(port|cluster_name|primary_.*)$'};
+is(sql('fresh', $compared), sql('one', $compared) || 'some settings', 'status would find no difference');
 is(scalar(() = slurp_file("$etc/fresh/postgresql.conf") =~ /^#?(?:max_connections|work_mem) =/mg), 2, 'each setting stands in one place');
 is(slurp_file("$etc/fresh/postgresql.conf.before-tanist"), $before, "the package's file is kept");
 

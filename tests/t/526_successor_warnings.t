@@ -22,12 +22,12 @@ sub hba { my ($name, $text) = @_; return append_to_file($c->node($name)->data_di
 sub switch_wal { return $c->sql('pg1', 'SELECT txid_current(); SELECT pg_switch_wal()') }
 
 subtest 'pg_hba.conf and settings' => sub {
-    # Neither comments nor the addresses of other nodes are a difference, and neither is tuning.
+    # Neither comments nor the addresses of other nodes are a difference.
     hba('pg3', "# a comment\nhost replication all 127.0.0.9/32 scram-sha-256\n");
     hba('pg2', "host app all 127.0.0.2/32 scram-sha-256\n");
     $c->sql('pg3', $_) for q{ALTER SYSTEM SET work_mem = '7MB'}, q{ALTER SYSTEM SET archive_command = ''}, 'ALTER SYSTEM SET full_page_writes = off';
     $c->node($_)->reload for qw(pg2 pg3);
-    my $settings = 'full_page_writes (off, primary: on), archive_command (empty, primary: set)';
+    my $settings = 'full_page_writes (off, primary: on), archive_command (empty, primary: set), work_mem (7MB, primary: default)';
     eventually_ok(sub { differs() eq "pg2: pg_hba.conf; pg3: $settings" }, 'SHOW NODES') or diag(differs());
     Readiness::prints($t, qr/pg2 .* differs from the primary in: pg_hba\.conf pg3 .* full_page_writes/, 'status');
     like(dry_run($_), qr/pg2 differs from the primary in pg_hba\.conf\n.*pg3 differs from the primary in \Q$settings\E/, "$_ --dry-run")

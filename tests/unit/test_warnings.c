@@ -161,7 +161,7 @@ static void expect_differences(const struct observe_config *a, const struct obse
     char text[256];
     struct strbuf out;
     strbuf_init(&out, text, sizeof(text));
-    assert_int_equal(observe_config_differences(a, b, &out) > 0, expected[0] != '\0');
+    assert_int_equal(observe_config_differences(a, b, true, &out) > 0, expected[0] != '\0');
     assert_string_equal(text, expected);
 }
 
@@ -183,6 +183,40 @@ static void only_what_is_known_differs(void **state)
     expect_differences(&node, &primary, "pg_hba.conf, max_connections (50, primary: 100)");
 }
 
+static void add_setting(struct observe_config *c, const char *name, const char *value,
+                        const char *altered)
+{
+    const char *const fields[] = {name, value, str_is_digit(*value) ? value : NULL, altered};
+    c->known = c->files.known = true;
+    observe_config_add_setting(&c->files, fields, OBSERVE_FILE_SETTING_COLUMNS);
+}
+
+static void shared_settings_of_the_files_differ(void **state)
+{
+    static struct observe_config primary, node;
+    char text[64];
+    struct strbuf out;
+    (void)state;
+    add_setting(&primary, "app.key", "secret", "f");
+    add_setting(&primary, "archive_command", "to pg1", "f");
+    add_setting(&primary, "ssl_cert_file", "pg1.crt", "t");
+    add_setting(&primary, "work_mem", "32MB", "t");
+    add_setting(&node, "archive_command", "to pg2", "f");
+    add_setting(&node, "port", "5433", "f");
+    add_setting(&node, "temp_buffers", "1GB", "f");
+    expect_differences(
+        &node, &primary,
+        "app.key, temp_buffers (1GB, primary: default), work_mem (default, primary: 32MB)");
+    strbuf_init(&out, text, sizeof(text));
+    assert_int_equal(observe_config_differences(&node, &primary, false, &out), 1);
+    assert_string_equal(text, "work_mem (default, primary: 32MB)");
+    node.files.cut = true;
+    expect_differences(&node, &primary, "app.key, temp_buffers (1GB, primary: default)");
+    for (int i = 0; i < OBSERVE_FILE_SETTINGS_MAX; i++)
+        add_setting(&primary, "x.y", "1", "f");
+    assert_true(primary.files.cut);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -192,6 +226,7 @@ int main(void)
         cmocka_unit_test(a_loss_is_kept_for_a_day),
         cmocka_unit_test(a_backlog_is_late_or_failing),
         cmocka_unit_test(only_what_is_known_differs),
+        cmocka_unit_test(shared_settings_of_the_files_differ),
     };
     return cmocka_run_group_tests_name("warnings", tests, NULL, NULL);
 }

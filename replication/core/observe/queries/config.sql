@@ -6,6 +6,9 @@ SELECT has_function_privilege('pg_catalog.pg_hba_file_rules()', 'execute') AS ma
     CASE WHEN set_config('lock_timeout', '50ms', true) <> ''
         THEN pg_relation_size('pg_catalog.pg_am') = 0 OR pg_relation_size('pg_catalog.pg_database') = 0
     END AS files_missing,
+    -- The files are read after each reload, and once a minute for edits that were not reloaded.
+    CASE WHEN has_function_privilege('pg_catalog.pg_show_all_file_settings()', 'execute')
+        THEN concat(pg_conf_load_time(), date_trunc('minute', now())) END AS files_version,
     -- A name with other bytes than ASCII may be invalid in this session's encoding.
     array_to_string(ARRAY(SELECT datname FROM pg_catalog.pg_database
         WHERE datallowconn AND datconnlimit <> -2 AND datname ~ '^[ -~]+$'
