@@ -105,9 +105,9 @@ $(B)/pages/%.gz: proxy/http/pages/%
 
 # A file that includes embed_sql.h takes in queries by assembler code, which neither link-time optimisation nor ccache would see.
 define embed-sql
-$(1): $(wildcard $(2)queries/*.sql)
+$(1): $(wildcard $(2)queries/*)
 $(1): ALL_CFLAGS += -fno-lto -Wa,-I$(2)
-$(1): export CCACHE_EXTRAFILES := $(subst $() ,:,$(wildcard $(2)queries/*.sql))
+$(1): export CCACHE_EXTRAFILES := $(subst $() ,:,$(wildcard $(2)queries/*))
 endef
 $(foreach c,$(shell grep -l 'embed_sql\.h"' $(PURE_SRC) $(SHELL_SRC)),$(eval $(call embed-sql,$(call obj,$(c)),$(dir $(c)))))
 

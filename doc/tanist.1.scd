@@ -28,9 +28,23 @@ tanist - replication middleware for PostgreSQL: one port in front of a primary a
 
 *tanist* *roll* [*--dry-run*] [*--yes*] [*-c* _file_]
 
+*tanist* *postgres* *set* _name_ _value_|*reset* _name_|*copy-hba* [*--dry-run*] [*--yes*] [*-c* _file_]
+
 *tanist* *drain*|*undrain* _node_ [*-c* _file_]
 
-*tanist* *adopt* _node_ [*--dry-run*] [*--yes*] [*-c* _file_]
+*tanist* *postgres set* _name_ _value_
+	Changes a setting of PostgreSQL on all nodes with ALTER SYSTEM, reloads them, and says whether *roll* is needed.
+	Each node checks the value first. A node that is away is left out: run the command again when it is back. The
+	role of _monitor_ must be a superuser.
+
+*postgres reset* _name_
+	Undoes *postgres set*, so that the value in each node's postgresql.conf applies.
+
+*postgres copy-hba*
+	Copies pg_hba.conf, pg_ident.conf and the files that they name from the primary to the other nodes, and reloads
+	all. Rules that would lock out a tanist or a replica are refused.
+
+*adopt* _node_ [*--dry-run*] [*--yes*] [*-c* _file_]
 
 *tanist* *rebuild* _node_ [*--in-place*] [*--yes*] [*-c* _file_]
 
@@ -198,7 +212,7 @@ missing. The exit code is 4 if it refuses, 1 if a step fails, and 3 if you must 
 	How long to wait for the daemon's answer.
 
 *--yes*
-	Does not ask. Without a terminal to ask at, *switchover*, *failover*, *adopt* and *rebuild* need it.
+	Does not ask. Without a terminal to ask at, *switchover*, *failover*, *postgres*, *adopt* and *rebuild* need it.
 
 # EXIT STATUS
 

@@ -147,6 +147,13 @@ static const struct command commands[] = {
      cli_switchover, "make another node the primary, planned, without losing anything"},
     {"roll", "", 0, 0, OPT_DAEMON | OPT_CLUSTER | OPT_DRY_RUN | OPT_YES, cli_roll,
      "restart all nodes in turn, for a changed setting or a minor upgrade"},
+    {"postgres set", "NAME VALUE", 2, 2, OPT_DAEMON | OPT_CLUSTER | OPT_DRY_RUN | OPT_YES,
+     cli_postgres_set, "change a setting of PostgreSQL on all nodes"},
+    {"postgres reset", "NAME", 1, 1, OPT_DAEMON | OPT_CLUSTER | OPT_DRY_RUN | OPT_YES,
+     cli_postgres_set, "undo postgres set. The value in postgresql.conf applies again"},
+    {"postgres copy-hba", "", 0, 0, OPT_DAEMON | OPT_CLUSTER | OPT_DRY_RUN | OPT_YES,
+     cli_postgres_copy_hba,
+     "copy the primary's rules for logins to all nodes: pg_hba.conf and pg_ident.conf"},
     {"cancel", "", 0, 0, OPT_DAEMON | OPT_CLUSTER, cli_cancel,
      "cancel a planned switchover, one that has not promoted yet, a roll or a rebuild"},
     {"failover", "", 0, 0, OPT_DAEMON | OPT_TO | OPT_CLUSTER | OPT_DRY_RUN | OPT_ACCEPT | OPT_YES,
@@ -219,7 +226,7 @@ static void print_overview(FILE *out)
         char text[40];
         snprintf(text, sizeof text, "%s %s", commands[i].words, commands[i].args);
         /* The first sentence is enough here. */
-        fprintf(out, "  %-20s %.*s\n", text, (int)strcspn(commands[i].doc, ".:"), commands[i].doc);
+        fprintf(out, "  %-24s %.*s\n", text, (int)strcspn(commands[i].doc, ".:"), commands[i].doc);
     }
     fputs("\nExit codes: 0 done, 1 usage or configuration, 2 no answer from the daemon, 3 daemon "
           "not running, 4 refused,\n"
@@ -393,7 +400,7 @@ static bool parse_arguments(struct cli *cli, const struct command *c, char **arg
     for (int i = 0; argv[i]; i++) {
         if (!only_args && strcmp(argv[i], "--") == 0) {
             only_args = true;
-        } else if (!only_args && argv[i][0] == '-' && argv[i][1]) {
+        } else if (!only_args && argv[i][0] == '-' && argv[i][1] && !str_is_digit(argv[i][1])) {
             if (!parse_option(cli, c, argv, &i))
                 return false;
         } else if (cli->n_args == c->max_args) {

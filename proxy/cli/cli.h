@@ -63,6 +63,8 @@ int cli_explain_login(const struct cli *cli);
 int cli_top(const struct cli *cli);
 int cli_switchover(const struct cli *cli);
 int cli_roll(const struct cli *cli);
+int cli_postgres_set(const struct cli *cli);
+int cli_postgres_copy_hba(const struct cli *cli);
 int cli_cancel(const struct cli *cli);
 int cli_failover(const struct cli *cli);
 int cli_adopt(const struct cli *cli);

@@ -10,6 +10,8 @@ static const char SPACES[] = " \t\n\r\f\v";
 
 /* One rewrite: the pair that was read last, and the result so far. */
 struct rewrite {
+    /* Each pair is kept, as a line of a service file. */
+    bool as_lines;
     const struct conninfo_place *to;
     /* Not NULL: the result is only the last value of this keyword. */
     const char *wanted;
@@ -36,6 +38,10 @@ static bool is_replaced(const struct rewrite *w)
 
 static void keep_pair(struct rewrite *w)
 {
+    if (w->as_lines) {
+        strbuf_addf(&w->out, "%s=%s\n", w->keyword, w->value);
+        return;
+    }
     if (w->wanted) {
         if (strcmp(w->keyword, w->wanted) == 0) {
             strbuf_init(&w->out, w->out.p, w->out.cap);
@@ -184,4 +190,12 @@ bool conninfo_value(const char *conninfo, const char *keyword, char out[CONNINFO
     strbuf_init(&w.out, out, CONNINFO_TEXT_MAX);
     const char *uri = uri_body(conninfo);
     return (uri ? read_uri(&w, uri) : read_keywords(&w, conninfo)) && w.out.n > 0;
+}
+
+bool conninfo_service_lines(const char *keywords, char *out, size_t cap)
+{
+    struct rewrite w = {.as_lines = true};
+    BUG_ON(keywords == out);
+    strbuf_init(&w.out, out, cap);
+    return read_keywords(&w, keywords) && !w.out.truncated;
 }

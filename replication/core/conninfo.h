@@ -30,5 +30,7 @@ int conninfo_repoint(const char *old, const struct conninfo_place *to, char *out
 /* Returns true if `conninfo` gives the keyword a value, which is in out then. The hosts of a URI are not found. */
 bool conninfo_value(const char *conninfo, const char *keyword, char out[CONNINFO_TEXT_MAX])
     MUST_CHECK;
+/* Writes a list of keywords as the lines of a connection service file. Returns false if it is none, or does not fit. */
+bool conninfo_service_lines(const char *keywords, char *out, size_t cap) MUST_CHECK;
 
 #endif

@@ -48,7 +48,7 @@ sub settings
 sub commands
 {
     my @facts;
-    for my $command (output('help') =~ /^  ((?:config )?[a-z-]+) /mg) {
+    for my $command (output('help') =~ /^  ([a-z-]+(?: [a-z-]+)?) /mg) {
         push @facts, "command $command";
         my $help = output('help', split / /, $command);
         while ($help =~ /^  (?:(-\w), | {4})(--[\w-]+)( [A-Za-z])?/mg) {
