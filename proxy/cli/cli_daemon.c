@@ -24,6 +24,7 @@
 #include "cli_slots.h"
 #include "cli_stream_check.h"
 #include "cli_text.h"
+#include "cli_user.h"
 #include "proxy/conf/system_paths.h"
 #include "proxy/daemon/core_dumps.h"
 #include "proxy/daemon/proxy.h"
@@ -416,7 +417,10 @@ int cli_check(const struct cli *cli)
     struct config *c = load_config(cli, NULL, false);
     if (!c)
         return CLI_USAGE;
-    int bad = check_tls(c);
+    /* With another file, root may be the one who will run the daemon. */
+    const bool as_service = cli->live && slice_eq(slice_of(cli->src.file), SYSTEM_CONF_FILE);
+    int bad = as_service && !cli_user_become_daemon(c->tanist.state_dir);
+    bad += check_tls(c);
     check_certificates(c);
     if (cli->live)
         bad +=

@@ -1,11 +1,8 @@
 #include "cli_postgres.h"
 
-#include <grp.h>
-#include <pwd.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "replication/base/bug.h"
@@ -16,6 +13,7 @@
 #include "cli_ask.h"
 #include "cli_conn.h"
 #include "cli_text.h"
+#include "cli_user.h"
 
 enum { STATEMENT_TIMEOUT_S = 30 };
 
@@ -91,21 +89,6 @@ static int choose_cluster(struct cli_postgres *p)
     return CLI_OK;
 }
 
-/* Under sudo, the logins must still be the daemon's: its home may have the password or the key. */
-static int become_daemon_user(const struct cli_postgres *p)
-{
-    struct stat st;
-    if (geteuid() != 0 || stat(p->conf->repl.state_dir, &st) != 0 || st.st_uid == 0)
-        return CLI_OK;
-    const struct passwd *user = getpwuid(st.st_uid);
-    if (!user ||
-        (setenv("HOME", user->pw_dir, 1) == 0 && initgroups(user->pw_name, user->pw_gid) == 0 &&
-         setgid(user->pw_gid) == 0 && setuid(st.st_uid) == 0))
-        return CLI_OK;
-    fprintf(stderr, "tanist: cannot become the user %s: run this as that user\n", user->pw_name);
-    return CLI_REFUSED;
-}
-
 static int add_node(struct cli_postgres *p, const char *name)
 {
     const struct repl_conf *repl = &p->conf->repl;
@@ -176,7 +159,7 @@ int cli_postgres_open(const struct cli *cli, struct cli_postgres **out)
     if (rc == CLI_OK)
         rc = choose_cluster(p);
     if (rc == CLI_OK)
-        rc = become_daemon_user(p);
+        rc = cli_user_become_daemon(p->conf->repl.state_dir) ? CLI_OK : CLI_REFUSED;
     if (rc == CLI_OK)
         rc = add_nodes(p, nodes);
     table_free(nodes);
