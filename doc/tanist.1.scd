@@ -6,7 +6,13 @@ tanist - replication middleware for PostgreSQL: one port in front of a primary a
 
 # SYNOPSIS
 
-*tanist* *init* _primary_ [_host_]... [*--clients* _network_] [*--members*] [*--cluster* _name_] [*--dry-run*] [*--yes*] [*-c* _file_]
+*tanist* *init* _primary_ [_host_]... [*--clients* _network_] [*--members*] [*--witness* _host_] [*--cluster* _name_] [*--dry-run*] [*--yes*] [*-c* _file_]
+
+*tanist* *host* *add* [*--witness*] _host_|*replace* _old_ [_new_]|*remove* _host_... [*--dry-run*] [*--yes*] [*-c* _file_]
+
+*tanist* *undo*|*config push* [*--dry-run*] [*--yes*] [*-c* _file_]
+
+*tanist* *forget* _member_ [*-c* _file_]
 
 *tanist* *serve* [*-c* _file_] [*--set* _section.name=value_]... [_conninfo_]
 
@@ -32,19 +38,7 @@ tanist - replication middleware for PostgreSQL: one port in front of a primary a
 
 *tanist* *drain*|*undrain* _node_ [*-c* _file_]
 
-*tanist* *postgres set* _name_ _value_
-	Changes a setting of PostgreSQL on all nodes with ALTER SYSTEM, reloads them, and says whether *roll* is needed.
-	Each node checks the value first. A node that is away is left out: run the command again when it is back. The
-	role of _monitor_ must be a superuser.
-
-*postgres reset* _name_
-	Undoes *postgres set*, so that the value in each node's postgresql.conf applies.
-
-*postgres copy-hba*
-	Copies pg_hba.conf, pg_ident.conf and the files that they name from the primary to the other nodes, and reloads
-	all. Rules that would lock out a tanist or a replica are refused.
-
-*adopt* _node_ [*--dry-run*] [*--yes*] [*-c* _file_]
+*tanist* *adopt* _node_ [*--dry-run*] [*--yes*] [*-c* _file_]
 
 *tanist* *rebuild* _node_ [*--in-place*] [*--yes*] [*-c* _file_]
 
@@ -70,13 +64,33 @@ from the servers, and failover is manual. A file (see *tanist.conf*(5)) says eve
 *init* _primary_ [_host_]...
 	Sets up a cluster from a running primary. See *INIT*.
 
+*host add* _host_..., *host add --witness* _host_
+	Makes a replica of an empty host. In a cluster of members it also gets a tanist and an etcd member. This command and the
+	next four work as *init* does, and have its exit codes.
+
+*host replace* _old_ [_new_]
+	Puts an empty host in the place of a dead one. Without _new_, the empty host has the old address.
+
+*host remove* _host_...
+	Takes living or dead hosts out of the cluster, after a switchover if one has the primary. Their data stays.
+
+*undo*
+	Ends all tanists, and leaves the primary as an ordinary server. No data directory is removed.
+
+*config push*
+	Lets all members check this member's tanist.conf, gives it to them, and reloads them. The exit code is 3 if one is away.
+
+*forget* _member_
+	Stops waiting for a member that is gone. It is refused while that member may still write.
+
 *serve*
 	The daemon. Logs to stderr. With *--takeover* it takes over from the one that runs: clients notice nothing.
 	See *RESTART*.
 
 *check*
 	Reads the configuration and prints every error as file:line:column. With *--live* it also connects to every node and
-	says its role, what the monitor's role lacks, and which lines of pg_hba.conf tanist does not apply.
+	says its role, what the monitor's role lacks, and which lines of pg_hba.conf tanist does not apply. Root does that as
+	the daemon's user, unless *-c* names another file than the service's.
 
 *status*, *topology*, *events*, *pools*
 	Ask the running daemon, through the control socket in _state_dir_. *events --follow* keeps printing new events, one
@@ -103,6 +117,18 @@ from the servers, and failover is manual. A file (see *tanist.conf*(5)) says eve
 
 *roll*
 	Restarts all nodes in turn by _node_command_. Ctrl-C cancels it.
+
+*postgres set* _name_ _value_
+	Changes a setting of PostgreSQL on all nodes with ALTER SYSTEM, reloads them, and says whether *roll* is needed.
+	Each node checks the value first. A node that is away is left out: run the command again when it is back. The
+	role of _monitor_ must be a superuser.
+
+*postgres reset* _name_
+	Undoes *postgres set*, so that the value in each node's postgresql.conf applies.
+
+*postgres copy-hba*
+	Copies pg_hba.conf, pg_ident.conf and the files that they name from the primary to the other nodes, and reloads
+	all. Rules that would lock out a tanist or a replica are refused.
 
 *adopt* _node_
 	Accepts a cluster that pg_upgrade or initdb re-created, and that has another system identifier. _node_ is its
@@ -159,14 +185,17 @@ _~/.pgpass_ or the terminal. An administrator who is no superuser gets the confi
 	sudo tanist init postgresql://admin@db-rw.example.com/postgres db-ro.example.com
 
 *init* installs no packages, and prints the work that it may not do. It replaces tanist.conf only if that is the package's
-example, and only appends to one that it has written. After an interruption, or with a further host, run it again: it does what is
+example, and keeps your edits of one that it has written. After an interruption, or with a further host, run it again: it does what is
 missing. The exit code is 4 if it refuses, 1 if a step fails, and 3 if you must start the daemon before it can go on.
 
 *--clients* _network_
-	Lets all roles log in from this network with their passwords, by a line at the end of pg_hba.conf.
+	Lets all roles log in from this network with their passwords, unless pg_hba.conf admits anybody from there already.
 
 *--members*
 	Runs a tanist and an etcd member on each of three to nine hosts. Install both packages there first.
+
+*--witness* _host_
+	Implies *--members*, and adds a host that has only a tanist and an etcd member.
 
 *--cluster* _name_
 	Names the new cluster. The default is main.

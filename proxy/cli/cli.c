@@ -42,6 +42,8 @@ enum option_id {
     OPT_IN_PLACE = 1 << 24,
     OPT_CLIENTS = 1 << 25,
     OPT_MEMBERS = 1 << 26,
+    OPT_WITNESS = 1 << 27,
+    OPT_PLAN = OPT_CONFIG | OPT_DRY_RUN | OPT_YES,
     OPT_DAEMON = OPT_CONFIG | OPT_SET | OPT_TIMEOUT, /* of every command that talks to the daemon */
     OPT_LOOK = OPT_DAEMON | OPT_FORMAT | OPT_WIDE | OPT_WATCH,
 };
@@ -91,8 +93,10 @@ static const struct option options[] = {
     {"in-place", 0, NULL, OPT_IN_PLACE, AT(in_place),
      "remove the old data first, where two copies do not fit"},
     {"clients", 0, "NETWORK", OPT_CLIENTS, AT(clients),
-     "let applications log in from this network, such as 10.0.0.0/24"},
+     "admit all roles from this network, unless pg_hba.conf has rules for it"},
     {"members", 0, NULL, OPT_MEMBERS, AT(members), "run a tanist and an etcd member on each host"},
+    {"witness", 0, "HOST", OPT_WITNESS, AT(witness),
+     "a host with tanist and etcd, but no PostgreSQL; implies --members"},
     {"yes", 'y', NULL, OPT_YES, AT(yes), "do not ask"},
     {"takeover", 0, NULL, OPT_TAKEOVER, AT(takeover),
      "take over from the daemon that runs, without a pause"},
@@ -115,13 +119,21 @@ static int cli_version(const struct cli *cli);
 
 static const struct command commands[] = {
     {"init", "HOST...", 1, CLI_ARGS_MAX,
-     OPT_CONFIG | OPT_CLUSTER | OPT_CLIENTS | OPT_MEMBERS | OPT_DRY_RUN | OPT_YES, cli_init,
+     OPT_PLAN | OPT_CLUSTER | OPT_CLIENTS | OPT_MEMBERS | OPT_WITNESS, cli_init,
      "set up a cluster from a running primary. It prints a plan and asks; --yes also allows a "
      "restart of the primary.\n"
      "A HOST may be HOST:PORT. The first is the primary, and the others are replicas or empty. "
      "init logs in to them by ssh.\n"
      "For a managed service, name the primary by its administrator's connection string: init then "
      "uses only SQL"},
+    {"host add", "[HOST]...", 0, CLI_ARGS_MAX, OPT_PLAN | OPT_WITNESS, cli_host_add,
+     "make a replica of an empty host. In a cluster of members it also gets a tanist and etcd"},
+    {"host replace", "OLD [NEW]", 1, 2, OPT_PLAN, cli_host_replace,
+     "put an empty host in the place of a dead one. Without NEW, it has the same address"},
+    {"host remove", "HOST...", 1, CLI_ARGS_MAX, OPT_PLAN, cli_host_remove,
+     "take a living or dead host out of the cluster. Its data stays"},
+    {"undo", "", 0, 0, OPT_PLAN, cli_undo,
+     "undo init, so that the primary is an ordinary server again. No data directory is removed"},
     {"serve", "[CONNINFO]", 0, 1, OPT_CONFIG | OPT_SET | OPT_TAKEOVER | OPT_CRASH_AT, cli_serve,
      "run the daemon in the foreground. With CONNINFO (many hosts) and no file it needs no "
      "configuration: it listens on "
@@ -166,6 +178,8 @@ static const struct command commands[] = {
      "interrupted"},
     {"drain", "NODE", 1, 1, OPT_DAEMON | OPT_CLUSTER, cli_drain, "send no new reads to a node"},
     {"undrain", "NODE", 1, 1, OPT_DAEMON | OPT_CLUSTER, cli_undrain, "undo drain"},
+    {"forget", "MEMBER", 1, 1, OPT_DAEMON | OPT_CLUSTER, cli_forget,
+     "stop waiting for a member that is gone"},
     {"pause", "[DATABASE]", 0, 1, OPT_DAEMON, cli_pause,
      "let transactions end, close all server connections, let new requests wait"},
     {"resume", "[DATABASE]", 0, 1, OPT_DAEMON, cli_resume, "undo pause"},
@@ -184,6 +198,8 @@ static const struct command commands[] = {
     {"config sample", "", 0, 0, 0, cli_config_sample, "a commented sample file"},
     {"config man", "", 0, 0, 0, cli_config_man,
      "the settings as a part of the manual page (scdoc)"},
+    {"config push", "", 0, 0, OPT_PLAN, cli_config_push,
+     "check this member's file, give it to all members, and reload them"},
     {"version", "", 0, 0, 0, cli_version, "version of this program"},
     {"help", "[COMMAND]", 0, 2, 0, cli_help, "this list, or one command's options"},
 };
@@ -257,15 +273,20 @@ static int unknown_command(const char *first)
 {
     const char *best = NULL;
     unsigned best_distance = 3;
+    char text[256];
+    struct strbuf group;
+    strbuf_init(&group, text, sizeof text);
     for (size_t i = 0; i < ARRAY_LEN(commands); i++) {
+        if (slice_eq((struct slice){commands[i].words, strcspn(commands[i].words, " ")}, first))
+            strbuf_addf(&group, "%s%s`", group.n ? ", `" : "`tanist ", commands[i].words);
         unsigned distance = str_distance(first, commands[i].words, 2);
         if (distance < best_distance) {
             best = commands[i].words;
             best_distance = distance;
         }
     }
-    if (strcmp(first, "config") == 0)
-        fputs("tanist: which? `tanist config dump`, `config sample` or `config man`\n", stderr);
+    if (group.n)
+        fprintf(stderr, "tanist: which? %s\n", text);
     else if (best)
         fprintf(stderr, "tanist: unknown command \"%s\", did you mean \"%s\"?\n", first, best);
     else

@@ -35,6 +35,7 @@ struct cli {
     const char *database; /* --database NAME */
     const char *user;     /* --user NAME */
     const char *clients;  /* --clients NETWORK */
+    const char *witness;  /* --witness HOST */
     const char *application, *address, *listener;
     bool tls, replication;
     int timeout_s; /* --timeout SECONDS; 0: the command's own */
@@ -79,6 +80,12 @@ int cli_restart(const struct cli *cli);
 int cli_stop(const struct cli *cli);
 int cli_import(const struct cli *cli);
 int cli_init(const struct cli *cli);
+int cli_host_add(const struct cli *cli);
+int cli_host_replace(const struct cli *cli);
+int cli_host_remove(const struct cli *cli);
+int cli_undo(const struct cli *cli);
+int cli_config_push(const struct cli *cli);
+int cli_forget(const struct cli *cli);
 
 /* Rebuilds a node without asking, and prints each line of progress behind `indent`. Returns the exit
  * code. */

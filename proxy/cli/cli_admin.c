@@ -228,6 +228,11 @@ int cli_undrain(const struct cli *cli)
     return change_cluster(cli, "UNDRAIN", cli->args[0]);
 }
 
+int cli_forget(const struct cli *cli)
+{
+    return change_cluster(cli, "FORGET MEMBER", cli->args[0]);
+}
+
 static const char *database_command(const struct cli *cli, const char *word, char sql[CLI_SQL_MAX])
 {
     struct strbuf b;

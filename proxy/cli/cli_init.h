@@ -1,5 +1,6 @@
-/* The parts of `tanist init`. It looks at the hosts, lets proxy/core/init make a plan, asks, and
- * applies the steps. All of it blocks, in the main thread.
+/* The parts of `tanist init`, `host`, `undo` and `config push`. Each command lists the hosts, looks at
+ * them, lets proxy/core/init make a plan, asks, applies the steps, and verifies the result. All of it
+ * blocks, in the main thread.
  *
  * A function that returns false has printed the reason. */
 #ifndef TANIST_PROXY_CLI_INIT_H
@@ -11,6 +12,7 @@
 #include "proxy/core/init/init_plan.h"
 #include "cli.h"
 
+/* A file reaches hooks/setup in one environment variable, which has at most 128 kB. */
 enum { CLI_INIT_FILE_MAX = 96 * 1024, CLI_INIT_LOGIN_TIMEOUT_S = 10 };
 
 struct cli_init {
@@ -18,8 +20,14 @@ struct cli_init {
     struct cli cli;
     struct init_facts facts;
     char program[INIT_PATH_MAX];
+    /* tanist.conf as it was at the start; NULL: there was none. */
+    struct config *conf;
+    /* The address by which other hosts reach this machine; empty: there are none. */
+    char own_address[INIT_NAME_MAX];
+    /* The lines that the last action or query has reported as `text`. Owned. */
+    char *answer;
     /* The daemon's user. */
-    char owner[INIT_NAME_MAX], owner_home[INIT_PATH_MAX];
+    char owner[INIT_NAME_MAX];
     uid_t uid;
     gid_t gid;
     /* The password of the role tanist. */
@@ -37,12 +45,16 @@ bool cli_init_fail(const char *fmt, ...) PRINTF_LIKE(1, 2);
 /* Runs an action of hooks/setup with TANIST_TEXT, and stores the facts that it reports in h. */
 bool cli_init_action(struct cli_init *in, struct init_host *h, const char *action, const char *text)
     MUST_CHECK;
+/* Runs the action look. A failure is not printed, but stored in h. */
+void cli_init_look_at(struct cli_init *in, struct init_host *h);
+/* Appends to one of the host's texts. */
+void cli_init_append(struct init_host *h, enum init_text kind, const char *text);
 /* Runs SQL as the administrator, and stores the facts in its rows in h. */
 bool cli_init_sql(struct cli_init *in, struct init_host *h, const char *sql) MUST_CHECK;
 /* Tries to log in as the role tanist. Returns 0, or the code of e. Prints nothing. */
 int cli_init_try_login(const struct cli_init *in, const struct init_host *h, struct err *e)
     MUST_CHECK;
-/* Runs `tanist check --live` as the daemon's user. */
+/* Runs `tanist check --live`. */
 bool cli_init_check(const struct cli_init *in) MUST_CHECK;
 
 /* ---- cli_init_files.c: the files of this machine ---- */
@@ -55,16 +67,20 @@ bool cli_init_read(const char *path, char text[CLI_INIT_FILE_MAX]) MUST_CHECK;
 bool cli_init_read_password(struct cli_init *in) MUST_CHECK;
 /* Makes a random password, and appends it to the password file. */
 bool cli_init_store_password(struct cli_init *in) MUST_CHECK;
-/* Appends the text of `write` to tanist.conf, or makes a new file of it. */
-bool cli_init_write_conf(struct cli_init *in,
-                         void (*write)(const struct init_facts *f, struct strbuf *b)) MUST_CHECK;
+/* Replaces tanist.conf by the planned text, unless it was edited since the look. */
+bool cli_init_write_conf(struct cli_init *in) MUST_CHECK;
+/* Appends [coordination] to tanist.conf. */
+bool cli_init_add_coordination(struct cli_init *in) MUST_CHECK;
 
 /* ---- cli_init_daemon.c: the daemon of this machine ---- */
 
 /* Returns how much of the configuration the daemon has taken up. Prints nothing. */
 enum init_daemon cli_init_daemon_state(const struct cli_init *in);
-/* Sends a command that has no arguments. */
-bool cli_init_daemon_command(const struct cli_init *in, const char *command) MUST_CHECK;
+/* Adds the hosts of the members that the daemon lists, and notes which hosts answer. */
+bool cli_init_daemon_hosts(struct cli_init *in) MUST_CHECK;
+/* Sends a command, which ends with the name of a node unless that is NULL. */
+bool cli_init_daemon_command(const struct cli_init *in, const char *command, const char *node)
+    MUST_CHECK;
 /* Waits for the copies that the daemon is making, as after an interrupted run. Their hosts cannot be
  * judged meanwhile. */
 bool cli_init_daemon_await_copies(const struct cli_init *in) MUST_CHECK;
@@ -76,9 +92,33 @@ bool cli_init_daemon_join(const struct cli_init *in) MUST_CHECK;
  * safe. */
 bool cli_init_daemon_await_ready(const struct cli_init *in) MUST_CHECK;
 
+/* ---- cli_init_etcd.c: the members of init's etcd ---- */
+
+/* Adds the hosts that tanist.conf or etcd itself names, and notes their entries in etcd. */
+bool cli_init_etcd_hosts(struct cli_init *in) MUST_CHECK;
+/* Makes h a learner, starts its etcd, and lets it vote when it has caught up. */
+bool cli_init_etcd_add(struct cli_init *in, struct init_host *h) MUST_CHECK;
+bool cli_init_etcd_remove(const struct cli_init *in, const struct init_host *h) MUST_CHECK;
+
+/* ---- cli_init_roster.c ---- */
+
+/* Reads tanist.conf, and completes the list of hosts from it, the daemon, etcd and the arguments. */
+bool cli_init_list_hosts(struct cli_init *in) MUST_CHECK;
+/* Returns the host of HOST:PORT (borrowed), which is added if it is new, or NULL after an error. */
+struct init_host *cli_init_host_at(struct cli_init *in, const char *endpoint);
+
 /* ---- cli_init_look.c ---- */
 
-/* Gathers all facts about the hosts that in->facts names. Changes nothing. */
+/* Gathers all facts. Changes nothing. */
 bool cli_init_look(struct cli_init *in) MUST_CHECK;
+/* Gathers the facts of the servers again, with the rules that they still lack. */
+bool cli_init_look_again(struct cli_init *in) MUST_CHECK;
+
+/* ---- cli_init_steps.c ---- */
+
+/* Prints the title of a step of the plan, and applies it. */
+bool cli_init_apply(struct cli_init *in, const struct init_plan *p, int index) MUST_CHECK;
+/* Checks that the plan has had its effect. */
+bool cli_init_verify(struct cli_init *in, const struct init_plan *p) MUST_CHECK;
 
 #endif

@@ -10,6 +10,7 @@
 #include "replication/base/table.h"
 #include "replication/service/etcd_check.h"
 #include "proxy/conf/proxy_conf.h"
+#include "proxy/core/init/init_roster.h"
 #include "cli_ask.h"
 #include "cli_conn.h"
 #include "cli_find.h"
@@ -78,14 +79,15 @@ static int count_rows(const struct table *t, const char *column, const char *val
     return n;
 }
 
-static int count_known_hosts(const struct daemon_view *v)
+static int count_known_servers(const struct daemon_view *v)
 {
     const struct table *t = v->nodes;
     int n = 0;
-    for (const struct init_host *h = v->facts->hosts; h < v->facts->hosts + v->facts->n_hosts; h++)
+    for (const struct init_host *h = v->facts->hosts; h < v->facts->hosts + v->facts->n_servers;
+         h++)
         for (int row = 0; t && row < table_n_rows(t); row++)
             n += strcmp(cell_text(t, row, "node"), h->node) == 0 &&
-                 strcmp(cell_text(t, row, "host"), h->host) == 0 &&
+                 (h->machine.loopback || strcmp(cell_text(t, row, "host"), h->host) == 0) &&
                  table_number(t, row, table_find(t, "port")) == h->port;
     return n;
 }
@@ -101,11 +103,11 @@ static bool runs_example(const struct daemon_view *v)
 enum init_daemon cli_init_daemon_state(const struct cli_init *in)
 {
     struct daemon_view v = view_daemon(in);
-    const int known = count_known_hosts(&v);
+    const int known = count_known_servers(&v);
     enum init_daemon state = INIT_DAEMON_HAS_NODES;
-    if (known == 0 || runs_example(&v))
+    if (!v.nodes || (known == 0 && in->facts.n_servers > 0) || runs_example(&v))
         state = INIT_DAEMON_NONE;
-    else if (known < in->facts.n_hosts)
+    else if (known < in->facts.n_servers)
         state = INIT_DAEMON_RUNS;
     else if (v.members && table_n_rows(v.members) > 0)
         state = INIT_DAEMON_MEMBER;
@@ -113,11 +115,40 @@ enum init_daemon cli_init_daemon_state(const struct cli_init *in)
     return state;
 }
 
+static bool take_member(struct cli_init *in, const struct table *members, int row)
+{
+    struct init_host *h = cli_init_host_at(in, cell_text(members, row, "address"));
+    if (!h)
+        return false;
+    h->runs_tanist = true;
+    h->listed |= !h->port;
+    h->answers |= !init_facts_lists("silent left", cell_text(members, row, "state"));
+    h->machine.outdated = slice_eq(slice_of(cell_text(members, row, "state")), "following") && strverscmp(cell_text(members, row, "version"), "0.4") < 0;
+    (void)str_copy(h->member, sizeof h->member, cell_text(members, row, "member"));
+    return true;
+}
+
+bool cli_init_daemon_hosts(struct cli_init *in)
+{
+    struct daemon_view v = view_daemon(in);
+    bool taken = true;
+    for (int row = 0; v.nodes && row < table_n_rows(v.nodes); row++) {
+        struct init_host *h = init_roster_find_name(&in->facts, cell_text(v.nodes, row, "node"));
+        if (h)
+            h->answers =
+                !init_facts_lists("unknown suspect down", cell_text(v.nodes, row, "state"));
+    }
+    for (int row = 0; taken && v.members && row < table_n_rows(v.members); row++)
+        taken = take_member(in, v.members, row);
+    release_view(&v);
+    return taken;
+}
+
 /* ---- Waiting. Each of these returns what is not ready yet, or NULL. ---- */
 
 static const char *lacks_primary(const struct daemon_view *v)
 {
-    if (count_known_hosts(v) < v->facts->n_hosts)
+    if (count_known_servers(v) < v->facts->n_servers)
         return "no daemon runs with these nodes";
     return count_rows(v->clusters, "can_write", "t") ? NULL
                                                      : cell_text(v->clusters, 0, "write_because");
@@ -128,20 +159,28 @@ static const char *lacks_leader(const struct daemon_view *v)
     return count_rows(v->members, "decides", "t") ? lacks_primary(v) : "there is no leader";
 }
 
+static const char *lacks_agreement(const struct daemon_view *v)
+{
+    if (count_rows(v->members, "state", "differs"))
+        return "the members have different settings";
+    return v->members && table_n_rows(v->members) > 0 ? lacks_leader(v) : lacks_primary(v);
+}
+
 static const char *lacks_safety(const struct daemon_view *v)
 {
     const struct init_facts *f = v->facts;
     const struct failover_conf *failover = &v->conf->repl.failover;
-    int members = 1;
-    if (lacks_primary(v) || failover->synchronous != REPL_QUORUM || init_facts_manager(f))
-        return lacks_primary(v);
+    int members = 0;
+    if (lacks_agreement(v) || !init_facts_grows(f) || failover->synchronous != REPL_QUORUM ||
+        init_facts_manager(f))
+        return lacks_agreement(v);
     for (const struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++) {
-        members += !h->machine.here;
-        if (!h->listed && !init_facts_in_cluster(f, h) &&
+        members += h->runs_tanist && h->fate != INIT_FATE_LEAVES;
+        if (h->port && h->fate == INIT_FATE_JOINS && !init_facts_in_cluster(f, h) && !h->listed &&
             !init_facts_lists(cell_text(v->clusters, 0, "quorum"), h->node))
             return "a new replica has not joined the quorum";
     }
-    if (f->members && count_rows(v->members, "state", "following") < members)
+    if (count_rows(v->members, "state", "following") < members)
         return "not all tanists have joined";
     return count_rows(v->clusters, "failover_safe", "t")
                ? NULL
@@ -205,12 +244,21 @@ bool cli_init_daemon_await_copies(const struct cli_init *in)
 
 /* ---- Changes ---- */
 
-bool cli_init_daemon_command(const struct cli_init *in, const char *command)
+bool cli_init_daemon_command(const struct cli_init *in, const char *command, const char *node)
 {
+    char sql[CLI_SQL_MAX];
+    struct strbuf b;
     struct cli_conn *conn = NULL;
     struct table *t = NULL;
+    const bool reloads = strcmp(command, "RELOAD") == 0;
+    strbuf_init(&b, sql, sizeof sql);
+    strbuf_addf(&b, "%s ", command);
+    if (node)
+        strbuf_add_sql_ident(&b, node);
     const bool done = cli_ask_connect(&in->cli, &conn) == CLI_OK &&
-                      cli_ask(&in->cli, conn, command, CLI_CHANGE_TIMEOUT_S, &t) == CLI_OK;
+                      cli_ask(&in->cli, conn, sql, CLI_CHANGE_TIMEOUT_S, &t) == CLI_OK;
+    if (t && reloads)
+        fprintf(stderr, "warning: this machine: %s\n", cell_text(t, 0, "report"));
     table_free(t);
     cli_conn_close(conn);
     return done;
@@ -236,7 +284,7 @@ static int64_t print_node_warnings(const struct cli_init *in, int64_t after)
 bool cli_init_daemon_copy(const struct cli_init *in, const struct init_host *h)
 {
     BUG_ON(init_facts_in_cluster(&in->facts, h));
-    if (!await_daemon(in, lacks_primary))
+    if (!await_daemon(in, lacks_agreement))
         return false;
     const int64_t before = print_node_warnings(in, INT64_MAX);
     const int rc = cli_rebuild_node(&in->cli, h->node, "      ");
@@ -264,5 +312,5 @@ static bool await_etcd(const struct cli_init *in)
 bool cli_init_daemon_join(const struct cli_init *in)
 {
     return await_etcd(in) && await_daemon(in, lacks_primary) &&
-           cli_init_daemon_command(in, "RESTART") && await_daemon(in, lacks_leader);
+           cli_init_daemon_command(in, "RESTART", NULL) && await_daemon(in, lacks_leader);
 }

@@ -71,7 +71,6 @@ static bool locate_owner(struct cli_init *in)
     if (!user)
         return cli_init_fail("this user has no name. Add it to /etc/passwd");
     (void)str_copy(in->owner, sizeof in->owner, user->pw_name);
-    (void)str_copy(in->owner_home, sizeof in->owner_home, user->pw_dir);
     in->uid = user->pw_uid;
     in->gid = user->pw_gid;
     return true;
@@ -170,18 +169,27 @@ bool cli_init_store_password(struct cli_init *in)
     return stored;
 }
 
-bool cli_init_write_conf(struct cli_init *in,
-                         void (*write)(const struct init_facts *f, struct strbuf *b))
+bool cli_init_write_conf(struct cli_init *in)
 {
-    struct init_facts *f = &in->facts;
-    char old[CLI_INIT_FILE_MAX] = "", added[INIT_FILES_TEXT_MAX];
+    const struct init_facts *f = &in->facts;
+    char old[CLI_INIT_FILE_MAX];
+    BUG_ON(f->file == INIT_FILE_FOREIGN);
+    if (!cli_init_read(f->path, old))
+        return false;
+    if (strcmp(old, init_host_text(&f->local, INIT_TEXT_CONF)) != 0)
+        return cli_init_fail("%s has changed since the plan was made", f->path);
+    return replace_file(f->path, "", init_host_text(&f->local, INIT_TEXT_NEW_CONF),
+                        (struct stat){.st_mode = 0644});
+}
+
+bool cli_init_add_coordination(struct cli_init *in)
+{
+    const struct init_facts *f = &in->facts;
+    char old[CLI_INIT_FILE_MAX], added[INIT_FILES_TEXT_MAX];
     struct strbuf b;
     strbuf_init(&b, added, sizeof added);
-    write(f, &b);
-    BUG_ON(b.truncated || f->file == INIT_FILE_FOREIGN);
-    if (f->file == INIT_FILE_NONE)
-        f->file = INIT_FILE_OURS;
-    else if (!cli_init_read(f->path, old))
-        return false;
-    return replace_file(f->path, old, added, (struct stat){.st_mode = 0644});
+    init_files_coordination(f, &b);
+    BUG_ON(b.truncated);
+    return cli_init_read(f->path, old) &&
+           replace_file(f->path, old, added, (struct stat){.st_mode = 0644});
 }

@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <grp.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -12,6 +11,7 @@
 
 #include "replication/base/bug.h"
 #include "replication/base/table.h"
+#include "proxy/conf/proxy_conf.h"
 #include "proxy/core/init/init_files.h"
 #include "cli_ask.h"
 #include "cli_conn.h"
@@ -63,30 +63,33 @@ static void export_number(const char *name, uint64_t value)
     export_text(name, value ? text : "");
 }
 
-/* Exports one text of each host; `member` is its offset in struct init_host. */
+/* Exports one text of each host that stays; `member` is its offset in struct init_host. */
 static void export_list(const struct init_facts *f, const char *name, size_t member)
 {
     char text[INIT_HOSTS_MAX * INIT_VALUE_MAX];
     struct strbuf b;
     strbuf_init(&b, text, sizeof text);
-    for (int i = 0; i < f->n_hosts; i++)
-        strbuf_addf(&b, "%s%s", i ? " " : "", (const char *)&f->hosts[i] + member);
+    for (const struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++)
+        if (!init_facts_departs(f, h))
+            strbuf_addf(&b, "%s%s", b.n ? " " : "", (const char *)h + member);
     export_text(name, text);
 }
 
 static void export_facts(const struct cli_init *in, const struct init_host *h)
 {
     const struct init_facts *f = &in->facts;
-    char hba[INIT_FILES_TEXT_MAX];
-    struct strbuf b;
-    strbuf_init(&b, hba, sizeof hba);
-    init_files_hba(f, &b);
-    export_text("TANIST_HBA", hba);
-    export_text("TANIST_HOST", h->host);
+    export_text("TANIST_HBA", init_host_text(h, INIT_TEXT_NEW_RULES));
+    export_text("TANIST_HOST", h->name);
+    export_text("TANIST_LOGIN", h->machine.login);
+    export_text("TANIST_NODE_HOST", h->host);
+    export_text("TANIST_ADDRESS", h->address);
     export_number("TANIST_PORT", h->port);
     export_text("TANIST_CONF_FILE", f->path);
     export_text("TANIST_OWNER", in->owner);
-    export_list(f, "TANIST_HOSTS", offsetof(struct init_host, host));
+    export_text("TANIST_PROGRAM", in->program);
+    export_text("TANIST_STATE_DIR", in->conf ? in->conf->tanist.state_dir : "");
+    export_text("TANIST_NAME", f->cluster);
+    export_list(f, "TANIST_HOSTS", offsetof(struct init_host, name));
     export_list(f, "TANIST_ADDRESSES", offsetof(struct init_host, address));
     export_number("TANIST_MAJOR", f->hosts[0].server.major);
     export_text("TANIST_CLUSTER", f->hosts[0].machine.cluster);
@@ -97,36 +100,72 @@ static const char *value_behind(const char *line, const char *prefix)
     return slice_starts(slice_of(line), prefix) ? line + strlen(prefix) : NULL;
 }
 
-/* Takes the facts, and prints what is meant for the user. Free text explains only a failure. */
-static void read_report(FILE *output, struct init_host *h, bool failed, char error[LINE_BYTES])
+void cli_init_append(struct init_host *h, enum init_text kind, const char *text)
+{
+    char *joined = NULL;
+    BUG_ON(asprintf(&joined, "%s%s", init_host_text(h, kind), text) < 0);
+    free(h->texts[kind]);
+    h->texts[kind] = joined;
+}
+
+static FILE *open_answer(struct cli_init *in, size_t *size)
+{
+    free(in->answer);
+    FILE *answer = open_memstream(&in->answer, size);
+    BUG_ON(!answer);
+    return answer;
+}
+
+static void take_line(struct init_host *h, const char *line, FILE *answer)
 {
     const char *place = *h->host ? h->host : "this machine", *value;
-    char line[LINE_BYTES];
+    init_host_take(h, line);
+    if ((value = value_behind(line, "tanist: text="))) {
+        fprintf(answer, "%s\n", value);
+    } else if ((value = value_behind(line, "tanist: problem="))) {
+        cli_init_append(h, INIT_TEXT_PROBLEMS, value);
+        cli_init_append(h, INIT_TEXT_PROBLEMS, "\n");
+    } else if ((value = value_behind(line, "tanist: warning="))) {
+        fprintf(stderr, "warning: %s: %s\n", place, value);
+    } else if ((value = value_behind(line, "tanist: todo="))) {
+        cli_text_printf(stdout, "    Left for you, on %s:\n      %s\n", place, value);
+    }
+}
+
+/* Takes the facts, and prints what is meant for the user. Free text explains only a failure. */
+static void read_report(struct cli_init *in, FILE *output, struct init_host *h, bool failed,
+                        char error[LINE_BYTES])
+{
+    char *line = NULL;
+    size_t size = 0, answer_size = 0;
+    FILE *answer = open_answer(in, &answer_size);
     rewind(output);
-    while (fgets(line, sizeof line, output)) {
-        line[strcspn(line, "\r\n")] = '\0';
-        init_facts_take(h, line);
-        if ((value = value_behind(line, "tanist: warning=")))
-            fprintf(stderr, "warning: %s: %s\n", place, value);
-        else if ((value = value_behind(line, "tanist: todo=")))
-            cli_text_printf(stdout, "    Left for you, on %s:\n      %s\n", place, value);
-        else if (!*error && (value = value_behind(line, "tanist: error=")))
+    while (getline(&line, &size, output) > 0) {
+        line[strcspn(line, "\n")] = '\0';
+        const char *value = value_behind(line, "tanist: error=");
+        take_line(h, line, answer);
+        if (value && !*error)
             (void)str_copy(error, LINE_BYTES, value);
         else if (failed && !value_behind(line, "tanist: "))
             fprintf(stderr, "%s\n", line);
     }
+    free(line);
+    BUG_ON(fclose(answer) != 0);
 }
 
 /* Unlike the daemon's hooks, the program stays in our process group, so that ssh can ask at the
  * terminal and Ctrl-C ends both. It writes to a file, because a server that it starts could keep a
  * pipe open. */
-bool cli_init_action(struct cli_init *in, struct init_host *h, const char *action, const char *text)
+static bool run_action(struct cli_init *in, struct init_host *h, const char *action,
+                       const char *text, struct strbuf *why)
 {
     char program[INIT_PATH_MAX + 8], error[LINE_BYTES] = "";
     const int fd = memfd_create("setup", MFD_CLOEXEC);
     FILE *output = fd < 0 ? NULL : fdopen(fd, "a+");
-    if (!output)
-        return cli_init_fail("cannot make a temporary file: %s", strerror(errno));
+    if (!output) {
+        strbuf_addf(why, "cannot make a temporary file: %s", strerror(errno));
+        return false;
+    }
     (void)snprintf(program, sizeof program, "%s/setup", in->facts.hooks);
     const pid_t pid = fork();
     if (pid == 0) {
@@ -139,14 +178,32 @@ bool cli_init_action(struct cli_init *in, struct init_host *h, const char *actio
         exit_unstarted(program);
     }
     const bool done = child_succeeds(pid);
-    read_report(output, h, !done, error);
+    read_report(in, output, h, !done, error);
     (void)fclose(output);
     if (done)
         return true;
     if (!*error)
         (void)snprintf(error, sizeof error, "the action %s of %s failed", action, program);
-    return strstr(error, h->host) ? cli_init_fail("%s", error)
-                                  : cli_init_fail("%s: %s", h->host, error);
+    if (!strstr(error, h->name))
+        strbuf_addf(why, "%s: ", h->name);
+    strbuf_adds(why, error);
+    return false;
+}
+
+bool cli_init_action(struct cli_init *in, struct init_host *h, const char *action, const char *text)
+{
+    char why[LINE_BYTES];
+    struct strbuf b;
+    strbuf_init(&b, why, sizeof why);
+    return run_action(in, h, action, text, &b) || cli_init_fail("%s", why);
+}
+
+void cli_init_look_at(struct cli_init *in, struct init_host *h)
+{
+    struct strbuf b;
+    strbuf_init(&b, h->failure, sizeof h->failure);
+    if (run_action(in, h, "look", "", &b))
+        cli_init_append(h, INIT_TEXT_CONF, in->answer);
 }
 
 /* ---- Connections ---- */
@@ -160,9 +217,12 @@ bool cli_init_sql(struct cli_init *in, struct init_host *h, const char *sql)
         return cli_init_action(in, h, "sql", sql);
     if (cli_conn_query(in->admin[h - in->facts.hosts], sql, CLI_CHANGE_TIMEOUT_S, &rows, &e) != 0)
         return cli_init_fail("%s: %s", h->host, e.text);
+    size_t size = 0;
+    FILE *answer = open_answer(in, &size);
     for (int row = 0; rows && row < table_n_rows(rows); row++)
         if (table_get(rows, row, 0))
-            init_facts_take(h, table_get(rows, row, 0));
+            take_line(h, table_get(rows, row, 0), answer);
+    BUG_ON(fclose(answer) != 0);
     table_free(rows);
     return true;
 }
@@ -180,21 +240,11 @@ int cli_init_try_login(const struct cli_init *in, const struct init_host *h, str
     return rc;
 }
 
-static bool become_owner(const struct cli_init *in)
-{
-    if (in->uid == geteuid())
-        return true;
-    export_text("HOME", in->owner_home);
-    return unsetenv("SSH_AUTH_SOCK") == 0 && chdir("/") == 0 &&
-           initgroups(in->owner, in->gid) == 0 && setgid(in->gid) == 0 && setuid(in->uid) == 0;
-}
-
 bool cli_init_check(const struct cli_init *in)
 {
     const pid_t pid = fork();
     if (pid == 0) {
-        if (become_owner(in))
-            execl(in->program, in->program, "check", "--live", "-c", in->facts.path, (char *)NULL);
+        execl(in->program, in->program, "check", "--live", "-c", in->facts.path, (char *)NULL);
         exit_unstarted(in->program);
     }
     return child_succeeds(pid) || cli_init_fail("the check has found the errors above");

@@ -1,22 +1,23 @@
 /* The first stage of `tanist init`, which gathers the facts. */
 #include "cli_init.h"
 
-#include <netdb.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 #include "replication/base/bug.h"
 #include "replication/base/embed_sql.h"
 #include "replication/core/observe/observe.h"
-#include "replication/pg/resolver.h"
-#include "proxy/conf/proxy_conf.h"
 #include "proxy/conf/system_paths.h"
+#include "proxy/core/init/init_conf.h"
 #include "proxy/core/init/init_files.h"
+#include "proxy/core/init/init_hba.h"
+#include "proxy/core/init/init_needs.h"
+#include "proxy/core/init/init_roster.h"
 #include "proxy/wire/scram.h"
 #include "cli_conn.h"
 
+EMBED_SQL(cli_sql_init_rules, SQL_FILE("init_rules"));
 EMBED_SQL(cli_sql_init_server, SQL_FILE("init_server"));
 EMBED_SQL(cli_sql_init_superuser, SQL_FILE("init_superuser"));
 
@@ -79,128 +80,45 @@ static bool take_admin_options(struct cli_init *in)
         return cli_init_fail("tanist needs the authority's certificate too. Name a file that it "
                              "can read as sslrootcert in the connection string");
     (void)snprintf(place, sizeof place, "[%s]%s%s", host, *port ? ":" : "", port);
-    return init_facts_parse_host(&f->hosts[0], place) ||
+    return init_host_parse(&f->hosts[0], place) ||
            cli_init_fail("the connection string must name one host, and no Unix socket. Name the "
                          "other hosts behind it");
 }
 
 static bool connect_admin(struct cli_init *in)
 {
-    for (int i = 0; i < in->facts.n_hosts; i++)
+    for (int i = 0; i < in->facts.n_servers; i++)
         if (!log_in_as_admin(in, i))
             return false;
     return take_admin_options(in);
 }
 
-/* ---- Addresses ---- */
-
-/* Connecting a UDP socket chooses the route, and sends nothing. */
-static bool find_source_address(struct init_host *h)
-{
-    const struct addrinfo hints = {.ai_socktype = SOCK_DGRAM, .ai_flags = AI_NUMERICHOST};
-    struct addrinfo *to = NULL;
-    struct sockaddr_storage own;
-    socklen_t size = sizeof own;
-    if (getaddrinfo(h->address, "5432", &hints, &to) != 0)
-        return false;
-    const int fd = socket(to->ai_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    const bool found = fd >= 0 && connect(fd, to->ai_addr, to->ai_addrlen) == 0 &&
-                       getsockname(fd, (struct sockaddr *)&own, &size) == 0 &&
-                       getnameinfo((struct sockaddr *)&own, size, h->source, sizeof h->source, NULL,
-                                   0, NI_NUMERICHOST) == 0;
-    if (fd >= 0)
-        (void)close(fd);
-    freeaddrinfo(to);
-    return found;
-}
-
-static bool find_addresses(struct init_facts *f)
-{
-    const struct init_host *remote = NULL;
-    for (struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++) {
-        struct resolver_answer answer = {0};
-        resolver_lookup(h->host, &answer);
-        if (answer.error)
-            return cli_init_fail("%s cannot be reached: %s. Check its name", h->host, answer.error);
-        (void)str_copy(h->address, sizeof h->address, answer.addrs[0]);
-        if (!find_source_address(h))
-            return cli_init_fail("%s cannot be reached: there is no route to it. Check its address",
-                                 h->host);
-        if (!remote && !init_facts_is_loopback(h->address))
-            remote = h;
-    }
-    /* The other hosts cannot use the loopback, to which Debian also maps a machine's own name. */
-    for (struct init_host *h = f->hosts; remote && h < f->hosts + f->n_hosts; h++) {
-        if (!init_facts_is_loopback(h->address))
-            continue;
-        (void)str_copy(h->host, sizeof h->host, remote->source);
-        (void)str_copy(h->address, sizeof h->address, remote->source);
-        (void)str_copy(h->source, sizeof h->source, remote->source);
-    }
-    return true;
-}
-
-/* ---- This machine ---- */
-
-static bool match_node(struct init_facts *f, const struct node_conf *n)
-{
-    for (struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++) {
-        if (h->listed || h->port != n->port ||
-            (strcmp(h->host, n->host) != 0 && strcmp(h->address, n->host) != 0))
-            continue;
-        h->listed = true;
-        (void)str_copy(h->node, sizeof h->node, n->name);
-        (void)str_copy(h->host, sizeof h->host, n->host);
-        return true;
-    }
-    if (strcmp(n->host, "localhost") == 0 || init_facts_is_loopback(n->host))
-        if (!init_facts_is_loopback(f->hosts[0].address))
-            return cli_init_fail("other hosts cannot reach node %s as %s. Set its host to %s in %s",
-                                 n->name, n->host, f->hosts[0].source, f->path);
-    return cli_init_fail("%s has node %s (%s port %d). Name its host too, or a new file with -c",
-                         f->path, n->name, n->host, (int)n->port);
-}
-
-static bool take_own_conf(struct cli_init *in)
-{
-    static struct conf_diags diags;
-    struct init_facts *f = &in->facts;
-    struct config *c = NULL;
-    if (config_load(&in->cli.src, NULL, &c, &diags) != 0) {
-        conf_diags_print(&diags, stderr);
-        return cli_init_fail("%s has the errors above. Correct them, or move it away", f->path);
-    }
-    bool fits = c->repl.n_clusters == 1 &&
-                (!in->cli.cluster || strcmp(in->cli.cluster, c->repl.clusters[0].name) == 0);
-    if (!fits)
-        cli_init_fail("%s has another cluster. Name a new file with -c", f->path);
-    for (int i = 0; fits && i < c->repl.n_nodes; i++)
-        fits = match_node(f, &c->repl.nodes[i]);
-    f->file = *c->repl.coordination.etcd ? INIT_FILE_MEMBER : INIT_FILE_OURS;
-    f->listen_port = (unsigned)c->listens[0].port;
-    config_unref(c);
-    return fits;
-}
+/* ---- The hosts ---- */
 
 static bool look_here(struct cli_init *in)
 {
     struct init_facts *f = &in->facts;
-    char text[CLI_INIT_FILE_MAX];
-    if (!cli_init_action(in, &f->local, "look", "") || !cli_init_read(f->path, text))
+    if (!cli_init_action(in, &f->local, "look", "") || !cli_init_list_hosts(in))
         return false;
-    const bool ours = strstr(text, INIT_FILES_MARK) != NULL;
-    if (ours && !take_own_conf(in))
-        return false;
-    if (!ours && *text && strcmp(f->local.machine.conf, "packaged") != 0)
-        f->file = INIT_FILE_FOREIGN;
-    init_facts_name_nodes(f);
     f->local.machine.service &= strcmp(f->path, SYSTEM_CONF_FILE) == 0;
-    f->daemon = ours ? cli_init_daemon_state(in) : INIT_DAEMON_NONE;
-    return cli_init_read_password(in) &&
-           (f->daemon == INIT_DAEMON_NONE || cli_init_daemon_await_copies(in));
+    f->daemon = in->conf ? cli_init_daemon_state(in) : INIT_DAEMON_NONE;
+    if (f->command == INIT_PUSH && f->daemon != INIT_DAEMON_MEMBER)
+        return cli_init_fail(
+            "no member runs on this machine, so the others are not known. Start tanist");
+    return !init_facts_grows(f) ||
+           (cli_init_read_password(in) &&
+            (f->daemon == INIT_DAEMON_NONE || cli_init_daemon_await_copies(in)));
 }
 
-/* ---- The hosts ---- */
+static void look_at_machine(struct cli_init *in, struct init_host *h)
+{
+    cli_init_look_at(in, h);
+    /* The tanist of that host could not reach its server by the name. */
+    if (h->machine.loopback)
+        (void)str_copy(h->host, sizeof h->host, h->address);
+    if (in->facts.file != INIT_FILE_MEMBER && strcmp(h->machine.conf, "member") == 0)
+        (void)str_copy(h->machine.conf, sizeof h->machine.conf, "other");
+}
 
 /* Each column of the query's one row becomes a fact, and so does that of `manager`. */
 static bool query_facts(struct cli_init *in, struct init_host *h, const char *query,
@@ -218,24 +136,24 @@ static bool query_facts(struct cli_init *in, struct init_host *h, const char *qu
     return cli_init_sql(in, h, sql);
 }
 
-static bool look_at_machine(struct cli_init *in, struct init_host *h)
+static void replace_text(struct init_host *h, enum init_text kind, const char *text)
 {
-    h->machine = (struct init_machine){0};
-    return in->facts.sql_only || cli_init_action(in, h, "look", "");
+    free(h->texts[kind]);
+    h->texts[kind] = NULL;
+    cli_init_append(h, kind, text);
 }
 
-static bool look_at_host(struct cli_init *in, struct init_host *h)
+static bool query_server(struct cli_init *in, struct init_host *h)
 {
-    const struct init_facts *f = &in->facts;
-    if (!look_at_machine(in, h))
+    if (!query_facts(in, h, cli_sql_init_server, OBSERVE_MANAGER_SQL))
         return false;
-    if (!f->sql_only && !(h->server.running && init_facts_in_cluster(f, h)))
+    if (!h->server.superuser || !init_facts_grows(&in->facts))
         return true;
-    if (!query_facts(in, h, cli_sql_init_server, OBSERVE_MANAGER_SQL) ||
-        (h->server.superuser && !query_facts(in, h, cli_sql_init_superuser, "NULL")))
+    if (!query_facts(in, h, cli_sql_init_superuser, "NULL") ||
+        !cli_init_sql(in, h, cli_sql_init_rules))
         return false;
-    /* The lines of pg_hba.conf depend on the first server's answers, so they are judged again. */
-    return h != f->hosts || !init_facts_owns_machines(f) || look_at_machine(in, h);
+    replace_text(h, INIT_TEXT_RULES, in->answer);
+    return true;
 }
 
 /* The stored verifier judges where pg_hba.conf admits no login yet. */
@@ -248,7 +166,7 @@ static enum init_password judge_password(struct cli_init *in)
         return INIT_PASSWORD_NONE;
     if (scram_verifier_parse(f->hosts[0].server.verifier, &stored) == 0)
         wrong = scram_verifier_check(&stored, slice_of(in->password), NULL) != 0;
-    for (struct init_host *h = f->hosts; h < f->hosts + f->n_hosts && !wrong; h++) {
+    for (struct init_host *h = f->hosts; h < f->hosts + f->n_servers && !wrong; h++) {
         struct err e = {0};
         h->admits = h->server.has_role && cli_init_try_login(in, h, &e) == 0;
         wrong = h == f->hosts && strcmp(e.sqlstate, "28P01") == 0;
@@ -256,15 +174,169 @@ static enum init_password judge_password(struct cli_init *in)
     return wrong ? INIT_PASSWORD_WRONG : INIT_PASSWORD_STORED;
 }
 
+/* ---- The new text of the files ---- */
+
+static bool plan_rules(struct init_facts *f)
+{
+    char text[CLI_INIT_FILE_MAX];
+    struct strbuf b;
+    for (int i = 0; i < f->n_servers && f->hosts[0].server.superuser; i++) {
+        strbuf_init(&b, text, sizeof text);
+        init_hba_missing(f, &f->hosts[i], &b);
+        if (b.truncated)
+            return cli_init_fail("pg_hba.conf has too many rules to copy them for tanist's hosts. "
+                                 "Add a line for all roles from each of those hosts");
+        replace_text(&f->hosts[i], INIT_TEXT_NEW_RULES, text);
+    }
+    return true;
+}
+
+static bool is_still_used(const struct init_facts *f, const char *address)
+{
+    for (const struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++)
+        if (h->fate != INIT_FATE_LEAVES &&
+            (strcmp(h->address, address) == 0 ||
+             (strcmp(h->source, address) == 0 && !init_facts_departs_here(f))))
+            return true;
+    return false;
+}
+
+static bool find_old_lines(struct cli_init *in, struct init_host *h)
+{
+    const struct init_facts *f = &in->facts;
+    char addresses[INIT_HOSTS_MAX * INIT_NAME_MAX];
+    struct strbuf b;
+    strbuf_init(&b, addresses, sizeof addresses);
+    for (const struct init_host *old = f->hosts; old < f->hosts + f->n_hosts; old++)
+        if (old->fate == INIT_FATE_LEAVES && !is_still_used(f, old->address))
+            strbuf_addf(&b, "%s ", old->address);
+    if (f->command == INIT_UNDO)
+        strbuf_adds(&b, "all");
+    if (!b.n || h->fate == INIT_FATE_LEAVES || !init_facts_in_cluster(f, h))
+        return true;
+    if (!cli_init_action(in, h, "lines", addresses))
+        return false;
+    replace_text(h, INIT_TEXT_OLD_LINES, in->answer);
+    return true;
+}
+
+/* Each tanist judges its new file before any gets one. */
+static bool plan_conf(struct cli_init *in, struct init_host *h)
+{
+    const struct init_facts *f = &in->facts;
+    const char *own = init_host_text(&f->local, INIT_TEXT_CONF);
+    char text[CLI_INIT_FILE_MAX];
+    struct strbuf b;
+    strbuf_init(&b, text, sizeof text);
+    if (f->command == INIT_UNDO || f->file == INIT_FILE_FOREIGN || h->fate == INIT_FATE_LEAVES)
+        return true;
+    if (f->file == INIT_FILE_NONE)
+        init_files_conf(f, &b);
+    else if (f->command != INIT_PUSH)
+        init_conf_edit(f, h, &b);
+    else if (h != &f->local)
+        init_conf_share(f, h, own, &b);
+    else
+        return cli_init_action(in, h, "try", own);
+    if (b.truncated)
+        return cli_init_fail("%s is too long. Move a part of it into an included file", f->path);
+    replace_text(h, INIT_TEXT_NEW_CONF, text);
+    return f->file == INIT_FILE_NONE || !init_conf_changes(h) ||
+           cli_init_action(in, h, "try", text);
+}
+
+/* ---- What would fail later ---- */
+
+static bool is_new(const struct init_facts *f, const struct init_host *h)
+{
+    return init_needs_etcd(f, h) || (h->fate == INIT_FATE_JOINS &&
+                                     (!h->listed || (h->port && !init_facts_in_cluster(f, h))));
+}
+
+static void add_ports(const struct init_facts *f, const struct init_host *h, struct strbuf *b)
+{
+    for (const struct init_host *to = f->hosts; to < f->hosts + f->n_hosts; to++) {
+        if (to == h || *to->failure || to->fate == INIT_FATE_LEAVES ||
+            !(is_new(f, h) || is_new(f, to)))
+            continue;
+        if (to->port)
+            strbuf_addf(b, "port %s %u\n", to->address, to->port);
+        if (to->runs_etcd && h->runs_etcd)
+            strbuf_addf(b, "port %s %d\nport %s %d\n", to->address, INIT_ETCD_CLIENT_PORT,
+                        to->address, INIT_ETCD_PEER_PORT);
+    }
+}
+
+/* Lists what the host needs, in the words of hooks/setup.d/needs.sh, and lets that look for it. */
+static bool check_host_needs(struct cli_init *in, struct init_host *h)
+{
+    const struct init_facts *f = &in->facts;
+    struct init_host *primary = &in->facts.hosts[init_facts_primary(f) - f->hosts];
+    char text[CLI_INIT_FILE_MAX];
+    struct strbuf b;
+    strbuf_init(&b, text, sizeof text);
+    if (h->port && h != primary && (!h->listed || !init_facts_in_cluster(f, h))) {
+        if (!primary->texts[INIT_TEXT_NEEDS]) {
+            if (!cli_init_action(in, primary, "needs", ""))
+                return false;
+            replace_text(primary, INIT_TEXT_NEEDS, in->answer);
+        }
+        strbuf_adds(&b, primary->texts[INIT_TEXT_NEEDS]);
+    }
+    if (h->port && h->server.running && (init_needs_hba(f, h) || init_needs_settings(f, h)))
+        strbuf_adds(&b, "reload\n");
+    if (h->port && init_needs_ssh(f, h) && is_new(f, h))
+        strbuf_adds(&b, "sshd\n");
+    if (is_new(f, h) && (h->runs_tanist || h->machine.here))
+        strbuf_addf(&b, "tanist %u\n", f->listen_port);
+    add_ports(f, h, &b);
+    return !b.n || cli_init_action(in, h, "check", text);
+}
+
+static bool look_ahead(struct cli_init *in)
+{
+    struct init_facts *f = &in->facts;
+    if (init_facts_grows(f)) {
+        f->password = judge_password(in);
+        if (!plan_rules(f))
+            return false;
+    }
+    for (struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++) {
+        const bool checked =
+            init_facts_grows(f) && init_facts_owns_machines(f) && h->fate != INIT_FATE_LEAVES;
+        if (*h->failure)
+            continue;
+        if ((checked && !check_host_needs(in, h)) || !find_old_lines(in, h) ||
+            (init_facts_is_other_member(h) && !plan_conf(in, h)))
+            return false;
+    }
+    return init_facts_departs_here(f) || plan_conf(in, &f->local);
+}
+
 bool cli_init_look(struct cli_init *in)
 {
     struct init_facts *f = &in->facts;
-    BUG_ON(f->n_hosts < 1);
-    if ((f->sql_only && !connect_admin(in)) || !find_addresses(f) || !look_here(in))
+    if ((f->sql_only && !connect_admin(in)) || !look_here(in))
         return false;
-    for (int i = 0; i < f->n_hosts; i++)
-        if (!look_at_host(in, &f->hosts[i]))
+    for (int i = 0; i < f->n_hosts && !f->sql_only; i++)
+        look_at_machine(in, &f->hosts[i]);
+    init_roster_choose_first(f);
+    for (struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++) {
+        const bool runs =
+            f->sql_only || (!*h->failure && h->server.running && init_facts_in_cluster(f, h));
+        if (h->port && runs && !query_server(in, h))
             return false;
-    f->password = judge_password(in);
-    return true;
+    }
+    /* Without a primary, the refusal follows. */
+    return (f->command != INIT_PUSH && !init_facts_primary(f)) || look_ahead(in);
+}
+
+bool cli_init_look_again(struct cli_init *in)
+{
+    struct init_facts *f = &in->facts;
+    for (int i = 0; i < f->n_servers; i++)
+        if (!query_server(in, &f->hosts[i]))
+            return false;
+    return init_facts_primary(f) ? plan_rules(f)
+                                 : cli_init_fail("there is no primary now. See tanist status");
 }

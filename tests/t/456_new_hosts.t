@@ -36,7 +36,7 @@ sub setup
     local %ENV = (%ENV, map { ("TANIST_$_" => $env{$_}) } keys %env);
     IPC::Run::run(["$top/contrib/hooks/setup"], '<', \undef, '>&', \my $text, IPC::Run::timeout($TestEnv::timeout));
     is($? >> 8, $status, "$action of " . ($name // 'tanist') . " ends with $status") or diag($text);
-    return { text => $text, $text =~ /^tanist: (\w+)=(.*)$/mg };
+    return { output => $text, $text =~ /^tanist: (\w+)=(.*)$/mg };
 }
 
 mkdir "$dir/etc";
@@ -65,14 +65,19 @@ like(setup(1, 'sql', 'one', TEXT => 'SELECT 1 / 0')->{error}, qr/division by zer
 
 append_to_file("$etc/one/staff", "reader\n");
 append_to_file("$etc/one/pg_hba.conf", "host all \@staff 192.0.2.0/24 md5\nhost all all 192.0.2.0/24 reject");
-my @hba = (HBA => "host  all  all  192.0.2.0/23  scram-sha-256\nhost  all,replication  tanist  192.0.2.1/32  scram-sha-256");
+my @hba = (HBA => "0 host all all 192.0.2.0/23 scram-sha-256\n1 host all,replication tanist 192.0.2.1/32 scram-sha-256" =~ tr/ /\t/r);
 setup(0, 'hba', 'one', @hba) for 1, 2;
 my $rules = "SELECT string_agg(user_name[1] || ' ' || auth_method, ', ' ORDER BY line_number) FROM pg_hba_file_rules WHERE address LIKE '192.%'";
 is(sql('one', $rules), 'tanist scram-sha-256, reader md5, all reject, all scram-sha-256', "each line is added once, and only tanist's comes before the operator's");
-like(setup(0, 'look', 'one', @hba)->{text}, qr/done=hba/, 'the look knows that');
 my $before = slurp_file("$etc/one/pg_hba.conf");
-setup(77, 'hba', 'one', HBA => 'host all all 192.0.2.0/99 md5');
+setup(77, 'hba', 'one', HBA => "0\thost all all 192.0.2.0/99 md5");
 is(slurp_file("$etc/one/pg_hba.conf"), $before, 'a line that the server refuses is taken back');
+
+# Version 0.3.0 marked whole blocks. The operator's next line looks like one of init.
+append_to_file("$etc/one/pg_hba.conf", "# Added by tanist init.\nhost all,replication tanist 198.51.100.1/32 md5\nhost all all 198.51.100.1/32 md5\n");
+my @own = setup(0, 'lines', 'one', TEXT => '198.51.100.1')->{output} =~ /^tanist: text=(.*)/mg;
+setup(0, 'unhba', 'one', TEXT => join "\n", @own);
+is(slurp_file("$etc/one/pg_hba.conf"), "${before}host all all 198.51.100.1/32 md5\n", "only init's line for that address is removed");
 
 # ---- The primary's configuration ----
 

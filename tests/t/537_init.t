@@ -67,7 +67,7 @@ sub refused
     my $before = everything();
     my ($status, undef, $err) = init(@args);
     is($status, 4, "$name: refused");
-    like($err, qr/\Atanist: .*$message.*\nNothing was changed\.\n\z/, "$name: one message");
+    like($err, qr/\Atanist: .*$message.*\nNothing was changed\.\n\z/, "$name: no other message");
     unlike($err, qr/secret/, "$name: without a password");
     is(everything(), $before, "$name: nothing has changed");
     return;
@@ -120,7 +120,8 @@ subtest 'a managed service' => sub {
     is(server_files(), $before, 'no setting has changed');
     $t->stop;
     $c->sql('pg1', q{ALTER ROLE tanist PASSWORD 'other'});
-    refused('an outdated password file', 'wrong password', $_, $replica, '--yes') for $admin, $primary;
+    refused('an outdated password file', 'wrong password', $admin, $replica, '--yes');
+    refused('all reasons at once', q{wrong password(?:.*\ntanist: .*not one of Debian's clusters){2}}, $primary, $replica, '--yes');
 };
 
 subtest Patroni => sub {

@@ -1,4 +1,4 @@
-/* The plan of `tanist init`, its refusals and its files. */
+/* The plans of `tanist init` and of the commands for hosts, their refusals and their files. */
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -8,17 +8,20 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "proxy/core/init/init_conf.h"
 #include "proxy/core/init/init_files.h"
 #include "proxy/core/init/init_refusal.h"
 #include "proxy/core/init/init_report.h"
+#include "proxy/core/init/init_roster.h"
 
 #define DEFAULTS                                                                                \
     "running=yes major=15 system_id=1 data=used cluster=main superuser=true database=postgres " \
     "listen_addresses=localhost wal_senders=10 slots=10 hot_standby=true size_kb=4096"
-#define PREPARED \
-    "has_role=true done=hba listen_addresses=* rewindable=true feedback=true slots_limited=true"
+#define PREPARED "has_role=true listen_addresses=* rewindable=true feedback=true slots_limited=true"
 
 static struct init_facts f;
+static char new_rule[] = "1\thost\tall\ttanist\t::1/128\tmd5\t\n";
+static char conf[INIT_FILES_TEXT_MAX], new_conf[INIT_FILES_TEXT_MAX];
 static char text[2 * INIT_FILES_TEXT_MAX];
 
 static struct strbuf *empty_text(void)
@@ -34,7 +37,7 @@ static void report(struct init_host *h, const char *facts)
     for (const char *p = facts; *p; p += strspn(p, " ")) {
         const size_t n = strcspn(p, " ");
         snprintf(line, sizeof line, "tanist: %.*s", (int)n, p);
-        init_facts_take(h, line);
+        init_host_take(h, line);
         p += n;
     }
 }
@@ -50,37 +53,65 @@ static void debian(int n)
                             .listen_port = 6432};
     for (int i = 0; i < n; i++) {
         struct init_host *h = &f.hosts[i];
-        *h = (struct init_host){.source = "10.0.0.1"};
+        *h = (struct init_host){
+            .source = "10.0.0.1", .fate = INIT_FATE_JOINS, .texts[INIT_TEXT_NEW_RULES] = new_rule};
         snprintf(h->address, sizeof h->address, "10.0.0.%d", i + 1);
-        assert_true(init_facts_parse_host(h, h->address));
+        assert_true(init_host_parse(h, h->address));
         report(h, "installed=15 tanist=yes etcd=unused conf=packaged");
         report(h, i ? "running=yes major=15 system_id=2 data=unused" : DEFAULTS " here=yes");
     }
     report(&f.local, "service=yes");
-    init_facts_name_nodes(&f);
+    init_roster_finish(&f);
 }
 
 /* Changes the facts to those after a complete run on the first n hosts. */
 static void finish(int n)
 {
+    struct strbuf b;
+    strbuf_init(&b, conf, sizeof conf);
+    f.n_servers = n;
+    init_files_conf(&f, &b);
+    f.n_servers = f.n_hosts;
+    f.local.texts[INIT_TEXT_CONF] = conf;
     for (int i = 0; i < n; i++) {
         report(&f.hosts[i], DEFAULTS " " PREPARED " done=access");
         f.hosts[i].server.in_recovery = i > 0;
         f.hosts[i].listed = true;
+        f.hosts[i].texts[INIT_TEXT_NEW_RULES] = NULL;
     }
     report(&f.local, "done=key done=certificate");
     f.password = INIT_PASSWORD_STORED;
     f.file = INIT_FILE_OURS;
-    f.daemon = n == f.n_hosts ? INIT_DAEMON_HAS_NODES : INIT_DAEMON_RUNS;
+    f.daemon = n == f.n_servers ? INIT_DAEMON_HAS_NODES : INIT_DAEMON_RUNS;
+}
+
+static void look_ahead(void)
+{
+    struct strbuf b;
+    strbuf_init(&b, new_conf, sizeof new_conf);
+    init_roster_finish(&f);
+    if (f.file == INIT_FILE_NONE)
+        init_files_conf(&f, &b);
+    else
+        init_conf_edit(&f, &f.local, &b);
+    f.local.texts[INIT_TEXT_NEW_CONF] = new_conf;
+    for (int i = 0; i < f.n_hosts; i++) {
+        f.hosts[i].texts[INIT_TEXT_CONF] = conf;
+        f.hosts[i].texts[INIT_TEXT_NEW_CONF] = new_conf;
+    }
 }
 
 /* Returns the refusal, or each step with the numbers of its hosts. */
 static const char *plan(void)
 {
     static const char *const names[INIT_STEP_NR] = {
-        "password",    "role", "hba",    "settings",     "restart", "RESTART",
-        "certificate", "key",  "vacate", "access",       "conf",    "start",
-        "reload",      "copy", "etcd",   "coordination", "join",    "member"};
+        "password",     "role",       "hba",    "settings", "restart", "RESTART", "roll",
+        "certificate",  "borrow",     "key",    "vacate",   "access",  "trust",   "found",
+        "authority",    "switchover", "drain",  "purge",    "stop",    "reset",   "drop",
+        "halt",         "slots",      "unlist", "erase",    "revoke",  "unhba",   "list",
+        "forget",       "push",       "conf",   "start",    "reload",  "copy",    "etcd",
+        "coordination", "join",       "member", "PURGE"};
+    look_ahead();
     struct strbuf *b = empty_text();
     if (init_refusal(&f, b))
         return text;
@@ -89,7 +120,7 @@ static const char *plan(void)
         strbuf_addf(b, "%s%s", k ? " " : "", names[p.steps[k].kind]);
         for (int i = 0; i < f.n_hosts; i++)
             if (p.steps[k].hosts >> i & 1)
-                strbuf_addf(b, "%d", i + 1);
+                strbuf_adds(b, strrchr(f.hosts[i].address, '.') + 1);
     }
     strbuf_adds(b, p.incomplete ? " ..." : "");
     return text;
@@ -97,6 +128,7 @@ static const char *plan(void)
 
 static const char *printed(void)
 {
+    look_ahead();
     struct strbuf *b = empty_text();
     const struct init_plan p = init_plan_make(&f);
     init_report_plan(&f, &p, b);
@@ -143,8 +175,8 @@ static void test_cluster_grows(void **state)
     assert_has(printed(), "synchronous = quorum");
     debian(3);
     finish(2);
-    init_files_conf(&f, empty_text());
-    assert_string_equal(text, "\n[node pg3]\nhost = 10.0.0.3\n");
+    look_ahead();
+    assert_string_equal(new_conf + strlen(conf), "\n[node pg3]\nhost = 10.0.0.3\n");
 }
 
 static void test_second_run_plans_the_rest(void **state)
@@ -159,6 +191,128 @@ static void test_second_run_plans_the_rest(void **state)
     assert_string_equal(plan(), "start copy3");
 }
 
+static void start_etcd(int n)
+{
+    f.file = INIT_FILE_MEMBER;
+    report(&f.local, "authority_key=yes");
+    for (int i = 0; i < n; i++) {
+        report(&f.hosts[i],
+               "etcd=ours etcd_data=yes done=etcd knows_authority=yes knows_hosts=yes");
+        f.hosts[i].etcd_id = 1;
+    }
+}
+
+/* The first n of all hosts are members. */
+static void members(enum init_command command, int n, int all)
+{
+    debian(all);
+    finish(n);
+    start_etcd(n);
+    f.command = command;
+    f.daemon = n == all ? INIT_DAEMON_MEMBER : INIT_DAEMON_RUNS;
+    for (struct init_host *h = f.hosts; h < f.hosts + n; h++) {
+        report(h, "conf=member done=member streams_as_tanist=yes");
+        h->fate = INIT_FATE_STAYS;
+        h->runs_tanist = h->runs_etcd = h->answers = true;
+    }
+}
+
+static void cut_power(struct init_host *h)
+{
+    h->machine = (struct init_machine){.away = true};
+    h->server = (struct init_server){0};
+    h->answers = false;
+    str_copy(h->failure, sizeof h->failure, "no route");
+}
+
+static void test_add(void **state)
+{
+    (void)state;
+    members(INIT_ADD, 3, 4);
+    assert_string_equal(plan(), "vacate4 access4 trust23 list4 push23 conf reload copy4 member4");
+    f.hosts[3].etcd_id = f.hosts[3].etcd_learner = true;
+    report(&f.local, "authority_key=no");
+    assert_has(plan(), "found authority123 unlist4 list4");
+    members(INIT_ADD, 4, 5);
+    assert_has(plan(), "settings1234 roll vacate5");
+    members(INIT_ADD, 3, 4);
+    f.hosts[3].port = 0;
+    assert_string_equal(plan(), "list4 reload member4");
+    cut_power(&f.hosts[1]);
+    assert_has(plan(), "tanist host remove pg2");
+}
+
+static void test_replace(void **state)
+{
+    (void)state;
+    members(INIT_REPLACE, 3, 4);
+    f.hosts[1].fate = INIT_FATE_LEAVES;
+    assert_has(plan(), "pg2 still works");
+    cut_power(&f.hosts[3]);
+    assert_string_equal(
+        plan(),
+        "vacate4 access4 trust3 drain2 unlist2 list4 forget2 push3 conf reload copy4 member4");
+    assert_has(printed(), "- [node pg2] host = 10.0.0.2\n      + [node pg4] host = 10.0.0.4\n");
+    f.hosts[3].answers = true;
+    assert_string_equal(plan(), "no route\n");
+}
+
+static void test_remove(void **state)
+{
+    (void)state;
+    members(INIT_REMOVE, 4, 4);
+    f.hosts[0].fate = INIT_FATE_LEAVES;
+    assert_string_equal(
+        plan(), "switchover1 drain1 stop halt1 unlist1 erase1 revoke1 forget1 push234 PURGE");
+    members(INIT_REMOVE, 4, 4);
+    for (int i = 2; i < 4; i++) {
+        f.hosts[i].fate = INIT_FATE_LEAVES;
+        cut_power(&f.hosts[i]);
+    }
+    assert_has(plan(), "only 2 of etcd's 4 members run");
+    members(INIT_REMOVE, 3, 3);
+    f.hosts[2].fate = INIT_FATE_LEAVES;
+    report(&f.hosts[1], "running=no");
+    assert_has(plan(), "no replica would be left");
+}
+
+static void test_undo(void **state)
+{
+    (void)state;
+    members(INIT_UNDO, 4, 4);
+    report(&f.hosts[1], "streams_as_tanist=no");
+    cut_power(&f.hosts[3]);
+    assert_string_equal(plan(),
+                        "purge23 stop reset123 drop1 halt3 slots12 erase123 revoke123 PURGE");
+    assert_has(printed(), "Erase 10.0.0.4");
+    report(&f.hosts[2], "in_recovery=false");
+    assert_has(plan(), "pg1 and pg3 both run as a primary");
+}
+
+static void test_edited_files(void **state)
+{
+    (void)state;
+    members(INIT_REMOVE, 3, 3);
+    f.hosts[2].fate = INIT_FATE_LEAVES;
+    str_copy(conf, sizeof conf,
+             "[node pg33]\r\nhost=a\r\n [ node pg3 ] # far\r\nhost=b\r\ninclude = x\r\n# Mine\r\n"
+             "[coordination]\r\netcd='https://10.0.0.3:2379'\r\n[node pg3]\nzone = z");
+    look_ahead();
+    assert_string_equal(new_conf,
+                        "[node pg33]\r\nhost=a\r\ninclude = x\r\n# Mine\r\n[coordination]\r\n"
+                        "etcd = https://10.0.0.1:2379,https://10.0.0.2:2379\n");
+
+    str_copy(conf, sizeof conf, "[coordination]\nname = two\n[routing]\nzones = b\nmax_lag = 1s\n");
+    init_conf_share(&f, &f.hosts[1],
+                    "[listen a]\naddress = 10.0.0.1\n[coordination]\nname = one\ndecide = off\n"
+                    "[cluster c]\nmonitor = 'password=secret'\n",
+                    empty_text());
+    str_copy(new_conf, sizeof new_conf, text);
+    init_conf_difference(&f.hosts[1], empty_text());
+    assert_string_equal(
+        text, "- [routing] max_lag = 1s\n+ [listen a] address = 10.0.0.2\n+ [cluster c] monitor\n");
+}
+
 static void test_members(void **state)
 {
     (void)state;
@@ -168,14 +322,14 @@ static void test_members(void **state)
     report(&f.hosts[0], "in_recovery=true done=etcd");
     report(&f.hosts[1], "in_recovery=false");
     assert_string_equal(plan(), "etcd23 coordination join member23");
-    f.file = INIT_FILE_MEMBER;
+    start_etcd(3);
     assert_string_equal(plan(), "join member23");
     f.daemon = INIT_DAEMON_MEMBER;
-    report(&f.hosts[1], "done=member conf=other");
+    report(&f.hosts[1], "done=member conf=member");
     assert_string_equal(plan(), "member3");
-    init_files_member(&f, &f.hosts[2],
-                      "[coordination]\n name=pg1\naddress = a\netcd = b\n[http]\naddress = c",
-                      empty_text());
+    init_conf_share(&f, &f.hosts[2],
+                    "[coordination]\n name=pg1\naddress = a\netcd = b\n[http]\naddress = c",
+                    empty_text());
     assert_string_equal(
         text,
         "[coordination]\nname = pg3\naddress = 10.0.0.3:6432\netcd = b\n[http]\naddress = c\n");
@@ -206,7 +360,7 @@ static void test_copies_listen_without_a_restart(void **state)
     (void)state;
     debian(2);
     report(&f.hosts[0], "listen_addresses=localhost,10.0.0.1 rewindable=true");
-    assert_has(printed(), "listen_addresses = '*'");
+    assert_null(strstr(printed(), "listen_addresses"));
     assert_null(strstr(text, "RESTART"));
 }
 
@@ -242,6 +396,9 @@ static void test_refusals(void **state)
         report(&f.hosts[rows[i].host], rows[i].facts);
         assert_has(plan(), rows[i].message);
     }
+    report(&f.hosts[1], "data=used etcd=none");
+    assert_has(plan(), "move its data away\netcd is not installed on 10.0.0.2");
+    assert_has(text, "on 10.0.0.3 was not written by init");
     debian(2);
     f.hosts[1] = f.hosts[0];
     assert_has(plan(), "named twice");
@@ -256,26 +413,18 @@ static void test_hosts(void **state)
                                       "[::1]1", "[::1", "u@a", "a,b", "/tmp"};
     struct init_host *h = &f.hosts[0];
     for (size_t i = 0; i < ARRAY_LEN(bad); i++)
-        assert_false(init_facts_parse_host(h, bad[i]));
-    assert_true(init_facts_parse_host(h, "fd00::1") && h->port == 5432);
-    assert_true(init_facts_parse_host(h, "[fd00::1]:7") && h->port == 7);
+        assert_false(init_host_parse(h, bad[i]));
+    assert_true(init_host_parse(h, "fd00::1") && h->port == 5432);
+    assert_true(init_host_parse(h, "[fd00::1]:7") && h->port == 7);
     assert_string_equal(h->host, "fd00::1");
-    f = (struct init_facts){.n_hosts = 2, .hosts[1].node = "pg1"};
-    init_facts_name_nodes(&f);
-    assert_string_equal(h->node, "pg2");
+    f = (struct init_facts){.n_hosts = 2, .hosts[0].port = 1, .hosts[1].node = "pg7"};
+    init_roster_finish(&f);
+    assert_string_equal(h->node, "pg8");
 }
 
 static void test_login_files(void **state)
 {
     (void)state;
-    debian(2);
-    str_copy(f.clients, sizeof f.clients, "fd00::5");
-    report(&f.hosts[0], "md5_passwords=true");
-    init_files_hba(&f, empty_text());
-    assert_string_equal(text, "host all,replication tanist 10.0.0.1/32 md5\n"
-                              "host all,replication tanist 10.0.0.2/32 md5\n"
-                              "host all all 10.0.0.1/32 md5\n"
-                              "host all all fd00::5/128 md5\n");
     init_files_password("\n#*:*:*:tanist:a\n*:*:*:app:b\n\\:\\:1:*:*:tanist:c\\:\\\\\r\n",
                         empty_text());
     assert_string_equal(text, "c:\\");
@@ -292,6 +441,11 @@ int main(void)
         cmocka_unit_test(test_cluster_grows),
         cmocka_unit_test(test_second_run_plans_the_rest),
         cmocka_unit_test(test_members),
+        cmocka_unit_test(test_add),
+        cmocka_unit_test(test_replace),
+        cmocka_unit_test(test_remove),
+        cmocka_unit_test(test_undo),
+        cmocka_unit_test(test_edited_files),
         cmocka_unit_test(test_existing_replicas),
         cmocka_unit_test(test_copies_listen_without_a_restart),
         cmocka_unit_test(test_refusals),

@@ -2,13 +2,16 @@
 # shellcheck shell=bash
 
 readonly ETCD_UNIT=/etc/systemd/system/etcd.service.d/tanist.conf ETCD_KEYS=/etc/etcd/tanist ETCD_DATA=/var/lib/etcd/tanist
+# At the level of warnings, etcd logs every request that comes by HTTP with a certificate.
+readonly ETCD_LOGGING='Environment=ETCD_LOGGER=zap ETCD_LOG_LEVEL=error'
 
 # etcd_url ADDRESS PORT
 etcd_url() { if [[ $1 == *:* ]]; then echo "https://[$1]:$2"; else echo "https://$1:$2"; fi; }
 
-# Prints the unit's line with all members, which does not depend on the order of the hosts.
+# Prints the unit's line with all members, which does not depend on the order of the hosts. TEXT has those of a cluster that exists.
 etcd_members() {
     local address list
+    [[ ! ${given[TEXT]} ]] || { echo "Environment=ETCD_INITIAL_CLUSTER=${given[TEXT]} ETCD_INITIAL_CLUSTER_STATE=existing" && return; }
     list=$(for address in ${given[ADDRESSES]}; do echo "$address=$(etcd_url "$address" 2380)"; done | LC_ALL=C sort -u)
     echo "Environment=ETCD_INITIAL_CLUSTER=${list//$'\n'/,}"
 }
@@ -29,13 +32,14 @@ Environment=ETCD_ADVERTISE_CLIENT_URLS=$(etcd_url "${given[ADDRESS]}" 2379)
 Environment=ETCD_INITIAL_ADVERTISE_PEER_URLS=$(etcd_url "${given[ADDRESS]}" 2380)
 Environment=ETCD_INITIAL_CLUSTER_TOKEN=tanist
 $(etcd_members)
+$ETCD_LOGGING
 END
     for side in ETCD ETCD_PEER; do
         printf "Environment=${side}_%s\n" CLIENT_CERT_AUTH=true "TRUSTED_CA_FILE=$ETCD_KEYS/ca.crt" "CERT_FILE=$ETCD_KEYS/member.pem" "KEY_FILE=$ETCD_KEYS/member.pem"
     done
 }
 
-etcd_listens() { grep -qsE ':094[BC] 0+:0000 0A ' /proc/net/tcp{,6}; }
+etcd_listens() { has_listener 2379 || has_listener 2380; }
 
 # The package starts an etcd of one member on localhost. The request is made by bash, because etcdctl is a package of its own.
 etcd_has_no_keys() {
@@ -65,21 +69,31 @@ etcd_has_started() { [[ -d $ETCD_DATA/member/wal ]] && etcd_listens; }
 look_at_etcd() {
     judge_etcd
     say etcd "$etcd"
-    if [[ $etcd == ours ]] && has_same_members && etcd_has_started; then say 'done' etcd; fi
+    [[ $etcd == ours ]] || return 0
+    [[ ! -d $ETCD_DATA/member/wal ]] || say etcd_data yes
+    if etcd_has_started && { [[ ${given[COORDINATED]} ]] || has_same_members; }; then say 'done' etcd; fi
+}
+
+expect_own_etcd() {
+    [[ ! -f $ETCD_KEYS/ca.crt ]] || grep -qxFf <(split_certificates <"$ETCD_KEYS/ca.crt") <(split_certificates <<<"${given[ETCD_CA]}") ||
+        fail "$REFUSED" "the etcd of ${given[HOST]} belongs to another cluster. Remove the host from that one first"
 }
 
 start_etcd() {
     local host=${given[HOST]} end=$((SECONDS + 60))
+    # The member is new to the cluster, so what the host has of an earlier one is void.
+    [[ ! ${given[TEXT]} ]] || erase_etcd
     judge_etcd
     case $etcd in
     none) fail "$REFUSED" "$host has no etcd.service. Install etcd-server there" ;;
     foreign) fail "$REFUSED" "the etcd of $host is in use. Name it in [coordination] yourself (doc/members.md)" ;;
     ours)
-        has_same_members || fail "$REFUSED" "the etcd of $host was set up with other hosts. Add or replace a member with etcdctl"
-        [[ $(<"$ETCD_KEYS/ca.crt") == "${given[ETCD_CA]}" ]] || fail "$REFUSED" "the etcd of $host was set up from another machine. Run tanist init there"
+        has_same_members || fail "$REFUSED" "the etcd of $host was set up with other hosts. Run tanist init with those"
+        expect_own_etcd
         ! etcd_has_started || return 0
         ;;
     unused)
+        store_authority
         put_file "$ETCD_KEYS/ca.crt" root 644 "${given[ETCD_CA]}"
         put_file "$ETCD_KEYS/member.pem" etcd 600 "${given[ETCD_CERTIFICATE]}"$'\n'"${given[ETCD_KEY]}"
         put_file "$ETCD_UNIT" root 644 "$(etcd_unit)"
@@ -87,6 +101,7 @@ start_etcd() {
     esac
     systemctl daemon-reload
     systemctl -q is-enabled etcd.service || systemctl -q enable etcd.service
+    systemctl reset-failed etcd.service 2>/dev/null || true
     # The start ends only when a majority of the members runs.
     systemctl --no-block restart etcd.service
     until etcd_has_started; do

@@ -7,7 +7,9 @@ look_at_host() {
         [[ ! $path =~ ([0-9]+)/bin ]] || versions+=("${BASH_REMATCH[1]}")
     done
     say installed "${versions[*]}"
-    if ((EUID != 0)) || has_user postgres; then
+    say addresses "$(hostname -I 2>/dev/null)"
+    [[ ${given[ADDRESS]} =~ ^(127\.|::1$|$) || ! $(getent ahosts "${given[NODE_HOST]}") =~ ^(127\.|::1\ ) ]] || say loopback yes
+    if has_postgres; then
         collect as_postgres look_at_server
         printf '%s\n' "$collected"
         lacks_sudo_rule || say managed yes
@@ -16,6 +18,7 @@ look_at_host() {
         say running no
     fi
     look_at_tanist
+    look_at_member
     look_at_etcd
 }
 
@@ -38,7 +41,7 @@ add_sudo_rule() {
 # The host's keys go back through a login that the operator trusts, which ssh-keyscan could not offer.
 grant_access() {
     local keys=(/etc/ssh/ssh_host_*_key.pub)
-    ((${#keys[@]} > 0)) || fail "$REFUSED" "${given[HOST]} has no ssh server, by which tanist starts PostgreSQL. Install openssh-server there"
+    ((${#keys[@]} > 0)) || fail "$REFUSED" "${given[HOST]} has no ssh server. Install openssh-server there"
     collect as_postgres look_at_server
     if lacks_sudo_rule; then add_sudo_rule; fi
     as_postgres admit_tanist

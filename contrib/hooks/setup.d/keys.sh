@@ -29,9 +29,13 @@ make_ssh_key() {
     sync "$folder"/id_ed25519{,.pub} "$folder"
 }
 
+# A host that was installed anew loses its old keys.
 add_known_hosts() {
+    local text
     make_ssh_folder
-    add_lines "$folder/known_hosts" "${given[KNOWN_HOSTS]}"
+    touch "$folder/known_hosts"
+    text=$(awk 'NR == FNR { if (!/^[@#]/) named[$1]; line[$0] } NF && (NR == FNR || !($1 in named || $0 in line))' - "$folder/known_hosts" <<<"${given[KNOWN_HOSTS]}")
+    write_file "$folder/known_hosts" <<<"$text"
 }
 
 is_authorized() {
@@ -63,12 +67,12 @@ alternative_names() {
     echo "subjectAltName=${list#,}"
 }
 
-# sign KEY SIGNER SUBJECT DAYS EXTENSION...: the certificate for the text KEY. SIGNER is the path of a pair without its ending, or empty.
+# sign KEY SIGNER SUBJECT DAYS EXTENSION...: the certificate for the text KEY. SIGNER is the certificate of etcd-ca.key, or empty.
 sign() {
-    local signer=(-signkey /dev/fd/3)
-    [[ ! $2 ]] || signer=(-CA "$2.crt" -CAkey "$2.key")
+    local by=(-signkey /dev/fd/3)
+    [[ ! $2 ]] || by=(-CA /dev/fd/3 -CAkey "${given[DIR]}/etcd-ca.key")
     REPLY=$(openssl req -new -key <(echo "$1") -subj "$3" |
-        openssl x509 -req "${signer[@]}" -days "$4" -set_serial "0x$(openssl rand -hex 16)" -extfile <(printf '%s\n' "${@:5}") 3< <(echo "$1"))
+        openssl x509 -req "${by[@]}" -days "$4" -set_serial "0x$(openssl rand -hex 16)" -extfile <(printf '%s\n' "${@:5}") 3< <(echo "${2:-$1}"))
 }
 
 # make_pair PATH OWNER SIGNER SUBJECT DAYS EXTENSION...: makes PATH.key and PATH.crt.
@@ -89,15 +93,14 @@ make_server_certificate() {
     make_pair "${given[DIR]}/server" "${given[OWNER]}" '' /CN=tanist "$SERVER_DAYS" "$(alternative_names "${names[@]}")"
 }
 
-# The authority and the pair of tanist stay on this machine; the member's pair goes into `given`. The HTTP gateway of etcd logs in with the
-# member's certificate, and refuses a common name once etcd has users.
-make_etcd_certificates() {
-    local ca=${given[DIR]}/etcd-ca
-    make_pair "$ca" root '' '/CN=tanist etcd authority' "$ETCD_DAYS" basicConstraints=critical,CA:TRUE keyUsage=critical,keyCertSign
-    make_pair "${given[DIR]}/etcd-client" "${given[OWNER]}" "$ca" /O=tanist "$ETCD_DAYS" extendedKeyUsage=clientAuth
-    new_key
-    given[ETCD_KEY]=$REPLY
-    sign "$REPLY" "$ca" /O=etcd "$ETCD_DAYS" extendedKeyUsage=serverAuth,clientAuth \
-        "$(alternative_names "${given[ADDRESS]}" "${given[HOST]}" localhost 127.0.0.1)"
-    given[ETCD_CERTIFICATE]=$REPLY given[ETCD_CA]=$(<"$ca.crt")
+# .copied.crt tells an undo that the original is elsewhere.
+copy_server_certificate() {
+    local dir=${given[DIR]} key
+    collect on_host as_postgres print_certificate
+    key=${fact[key_text]//|/$'\n'}
+    [[ ! -e $dir/server.crt && (! -e $dir/server.key || $(<"$dir/server.key") == "$key") ]] ||
+        fail "$REFUSED" "$dir has only one of server.crt and server.key. Bring the other, or move it away"
+    put_file "$dir/server.key" "${given[OWNER]}" 600 "$key"
+    put_file "$dir/.copied.crt" "${given[OWNER]}" 644 "${fact[certificate_text]//|/$'\n'}"
+    put_file "$dir/server.crt" "${given[OWNER]}" 644 "$(<"$dir/.copied.crt")"
 }

@@ -1,12 +1,14 @@
 # The tanist of a host: its files and its service.
 # shellcheck shell=bash
 
-readonly MEMBER_FILES=(pgpass server.key server.crt etcd-ca.crt etcd-client.key etcd-client.crt)
+readonly MEMBER_FILES=(pgpass server.key server.crt .copied.crt etcd-ca.crt etcd-client.key etcd-client.crt) NOT_RUNNING=3
 
 has_tanist() { has_program tanist && has_user "${given[OWNER]}"; }
 
 # The service counts only if it reads this very configuration.
 has_service() { ((EUID == 0)) && has_systemd && [[ $(systemctl show -p ExecStart tanist.service) == *" ${given[CONF_FILE]} "* ]]; }
+
+is_coordinated() { grep -qsi '^[[:space:]]*\[coordination\]' "${given[CONF_FILE]}"; }
 
 # Sets `conf`: none, packaged, member or other. `written` is a copy of what start_member wrote, which ends in .new until the daemon runs with it.
 judge_conf() {
@@ -16,7 +18,7 @@ judge_conf() {
         conf=none
     elif [[ ${given[PACKAGED]} && -r $file && $(<"$file") == "${given[PACKAGED]}" ]]; then
         conf=packaged
-    elif cmp -s "$file" "$written" || cmp -s "$file" "$written.new"; then
+    elif is_coordinated; then
         conf=member
     else
         conf=other
@@ -27,8 +29,60 @@ look_at_tanist() {
     if has_tanist; then say tanist yes; fi
     judge_conf
     say conf "$conf"
-    if [[ $conf =~ member|other && -f $written && ! -f $written.new ]] && has_service && systemctl -q is-active tanist.service; then say 'done' member; fi
+    if [[ $conf == member && ! -f $written.new ]] && has_service && systemctl -q is-active tanist.service; then say 'done' member; fi
 }
+
+look_at_member() {
+    local known
+    if has_tanist && ! "${given[PROGRAM]}" help forget >/dev/null 2>&1; then say outdated yes; fi
+    if knows_authority; then say knows_authority yes; fi
+    [[ $conf == member ]] || return 0
+    awk '{ print "tanist: text=" $0 }' "${given[CONF_FILE]}"
+    known=$(run_as "${given[OWNER]}" cat "$(ssh_folder "${given[OWNER]}")/known_hosts" 2>/dev/null) || true
+    grep -qvxFf <(printf '%s\n\n' "$known") <<<"${given[KNOWN_HOSTS]}" || say knows_hosts yes
+}
+
+# ---- The daemon ----
+
+# ask_tanist WORD...: runs a command of tanist. REPLY has its output.
+ask_tanist() { REPLY=$("${given[PROGRAM]}" "$@" -c "${given[CONF_FILE]}" 2>&1); }
+reload_tanist() { ask_tanist reload || (($? == NOT_RUNNING)); }
+
+# The copy lies beside the file, so that it includes the same files.
+try_conf() {
+    local copy=${given[DIR]}/.tanist-try.conf said
+    put_file "$copy" "${given[OWNER]}" 600 "${given[TEXT]}"
+    said=$(run_as "${given[OWNER]}" "${given[PROGRAM]}" check -c "$copy" 2>&1) ||
+        say problem "tanist on ${given[HOST]:-this machine} refuses the new configuration: ${said//"$copy"/${given[CONF_FILE]}}"
+    rm "$copy"
+}
+
+# The file keeps its owner and mode, unless the original is private: the operator may have written a password into it.
+replace_conf() {
+    local file before rights
+    file=$(realpath "${given[CONF_FILE]}")
+    before=$(<"$file")
+    read -r -a rights < <(stat -c '%u:%g %a' "$file")
+    [[ ${given[CONF_IS_PUBLIC]} || ${rights[1]} == *0 ]] || rights=("${given[OWNER]}" 600)
+    trap '' HUP INT TERM PIPE
+    [[ $before == "${given[TEXT]}" ]] || cp -p "$file" "$file.former"
+    put_file "$file" "${rights[@]}" "${given[TEXT]}"
+    reload_tanist || { put_file "$file" "${rights[@]}" "$before" && fail 1 "tanist on ${given[HOST]} keeps its former configuration: $REPLY"; }
+    [[ $REPLY != *'needs a restart'* ]] || say warning "$REPLY"
+}
+
+# The command is refused while the member's write lease may be valid.
+forget_member() {
+    local end=$((SECONDS + 90))
+    until ask_tanist forget "${given[TEXT]}"; do
+        ((SECONDS < end)) || fail 1 "the member ${given[TEXT]} cannot be forgotten: $REPLY"
+        pause 0.5
+    done
+}
+
+verify_member() { ask_tanist check --live || { echo "$REPLY" && fail 1 "tanist check --live has found the errors above on ${given[HOST]}"; }; }
+
+# ---- A new member ----
 
 start_service() {
     has_service || { say todo "tanist serve -c ${given[CONF_FILE]@Q}" && return; }
@@ -54,7 +108,8 @@ install_ssh_key() {
 install_member_files() {
     local name mode dir=${given[DIR]}
     # A host may have a certificate of its own for the clients.
-    [[ ! -e $dir/server.crt || ! -e $dir/server.key ]] || given+=([server.crt]='' [server.key]='')
+    [[ ! -e $dir/server.crt || ! -e $dir/server.key ]] || given+=([server.crt]='' [server.key]='' [.copied.crt]='')
+    [[ ! -f $ETCD_UNIT ]] || given[etcd-ca.crt]=''
     for name in "${MEMBER_FILES[@]}"; do expect_same_or_none "$dir/$name" "${given[$name]}"; done
     for name in "${MEMBER_FILES[@]}"; do
         if [[ $name == *.crt ]]; then mode=644; else mode=600; fi

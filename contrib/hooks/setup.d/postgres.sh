@@ -29,12 +29,12 @@ need_server() {
     [[ $data ]] || fail "$REFUSED" "${given[HOST]} has no cluster with port ${given[PORT]}. Check the address"
 }
 
-# own_sql TEXT
+# own_sql TEXT [DATABASE]
 own_sql() {
     local REPLY
     session_options "$major"
     printf '%s\n' "$1" | PGOPTIONS="$REPLY -c default_transaction_read_only=off" PGCLIENTENCODING=UTF8 PGCONNECT_TIMEOUT=10 LC_ALL=C \
-        "$bin/psql" -XAtqw -v ON_ERROR_STOP=1 -v VERBOSITY=terse -h "${pid_file[4]:-localhost}" -p "${given[PORT]}" -d postgres
+        PGDATABASE=${2:-postgres} "$bin/psql" -XAtqw -v ON_ERROR_STOP=1 -v VERBOSITY=terse -h "${pid_file[4]:-localhost}" -p "${given[PORT]}"
 }
 
 run_sql() {
@@ -59,10 +59,35 @@ judge_data() {
 }
 
 expect_free_port() {
-    local listeners
-    printf -v listeners ':%04X 0+:0000 0A ' "$((10#${given[PORT]}))"
-    ! grep -qsE "$listeners" /proc/net/tcp{,6} ||
+    ! has_listener "${given[PORT]}" ||
         fail "$REFUSED" "port ${given[PORT]} of ${given[HOST]} is in use, but not by a server of the user $(id -un). Use sudo, or give a connection string"
+}
+
+# Sets `certificate` and `key`, the files of the server.
+find_certificate() {
+    [[ $(setting ssl) == on ]] && certificate=$(setting ssl_cert_file) && key=$(setting ssl_key_file) || return 1
+    [[ $certificate == /* ]] || certificate=$data/$certificate
+    [[ $key == /* ]] || key=$data/$key
+}
+
+look_at_logins() {
+    local certificate key names
+    parse_conninfo "$(setting primary_conninfo)"
+    [[ ${option[user]:-tanist} != tanist ]] || say streams_as_tanist yes
+    find_certificate && [[ $certificate != *snakeoil* ]] || return 0
+    names=$(openssl x509 -in "$certificate" -noout -ext subjectAltName 2>/dev/null | sed -nE '2{s/^ +|DNS:|IP Address://g; p}') || return 0
+    say certificate "${names:-its common name}"
+    if openssl pkey -in "$key" -passin pass: -noout 2>/dev/null; then say certificate_usable yes; fi
+}
+
+# One file may hold both, and only the copy of the certificates is public. Nothing is printed unless all is there.
+print_certificate() {
+    local certificate key
+    need_server
+    find_certificate
+    key=$(openssl pkey -in "$key" -passin pass:)
+    certificate=$(sed -n '/^-----BEGIN CERTIFICATE/,/^-----END CERTIFICATE/p' "$certificate")
+    printf 'tanist: key_text=%s\ntanist: certificate_text=%s\n' "${key//$'\n'/|}" "${certificate//$'\n'/|}"
 }
 
 look_at_server() {
@@ -77,7 +102,7 @@ look_at_server() {
         if [[ $cluster ]]; then say cluster "${cluster#*/}"; fi
         if [[ $cluster ]]; then REPLY="sudo pg_ctlcluster ${cluster/\// } restart"; else REPLY="sudo -u $(id -un) $bin/pg_ctl restart -D ${data@Q}"; fi
         say restart_command "$REPLY"
-        if list_missing_hba && [[ ! $early$late ]]; then say 'done' hba; fi
+        if [[ $usage == used ]] && has_data; then look_at_logins; fi
         if is_authorized && ! starts_at_boot; then say authorized yes; fi
     else
         expect_free_port
@@ -88,52 +113,6 @@ look_at_server() {
     disk=${data:-/var/lib/postgresql}
     while [[ ! -d $disk ]]; do disk=$(dirname "$disk"); done
     say free_kb "$(df -Pk "$disk" | awk 'NR == 2 {print $4}')"
-}
-
-# ---- pg_hba.conf ----
-
-# Sets `hba`, the file, and the lines that it lacks. A line for one role is `early`, because a general rule would hide it. A line for all
-# roles is `late`, so that the operator's rules keep their effect.
-list_missing_hba() {
-    local line words present
-    early='' late=''
-    hba=$(setting hba_file) && present=$(active_lines <"$hba") || return 1
-    while IFS= read -r line; do
-        read -r -a words <<<"${line%%#*}"
-        if ((${#words[@]} == 0)) || grep -qxF -- "${words[*]}" <<<"$present"; then continue; fi
-        present+=$'\n'${words[*]}
-        if [[ ${words[2]-} == all ]]; then late+=$line$'\n'; else early+=$line$'\n'; fi
-    done <<<"${given[HBA]}"
-}
-
-# Fails if the running server would not load the file; REPLY then says why. A hostssl line without TLS has an error, but is loaded.
-hba_loads() {
-    runs || return 0
-    REPLY=$(own_sql "SELECT 'line ' || line_number || coalesce(': ' || error, '') FROM pg_hba_file_rules WHERE type IS NULL LIMIT 1") || true
-    [[ ! $REPLY ]]
-}
-
-extend_hba() {
-    local before after note=$'# Added by tanist init.\n'
-    list_missing_hba || fail "$REFUSED" "pg_hba.conf on ${given[HOST]} cannot be read. Check hba_file in $config"
-    [[ $early$late ]] || return 0
-    can_edit "$hba" || fail "$REFUSED" "$(id -un) may not change $hba on ${given[HOST]}. Add these lines, and reload the server: $early$late"
-    hba_loads || fail "$REFUSED" "$hba on ${given[HOST]} has an error. Correct $REPLY"
-    before=$(<"$hba")
-    after=$(EARLY=${early:+$note$early} LATE=${late:+$note$late} awk '
-        !placed && $1 ~ /^(host|include)/ { printf "%s", ENVIRON["EARLY"]; placed = 1 }
-        { print }
-        END { printf "%s%s", placed ? "" : ENVIRON["EARLY"], ENVIRON["LATE"] }' "$hba")
-    # The next look would take lines that were neither checked nor loaded for finished work.
-    trap '' HUP INT TERM
-    edit_file "$hba" "$after"
-    hba_loads || { edit_file "$hba" "$before" && fail "$REFUSED" "the server on ${given[HOST]} refuses a new line of $hba, which stays as it was: $REPLY"; }
-}
-
-add_hba_lines() {
-    need_server
-    extend_hba
-    if runs; then kill -HUP "$pid"; fi
 }
 
 # ---- Starts and stops ----
@@ -157,7 +136,7 @@ lock_server() {
     data=$(realpath -m "$data")
     make_work_folder
     exec {lock}>"$work/lock"
-    flock -w 30 "$lock" || fail "$AGAIN" "tanist works on $data of ${given[HOST]}. Run tanist init again when it has finished"
+    flock -w 30 "$lock" || fail "$AGAIN" "tanist works on $data of ${given[HOST]}. Run the command again when it has finished"
 }
 
 expect_restart_works() {

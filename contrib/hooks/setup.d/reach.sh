@@ -16,26 +16,46 @@ is_here() {
 
 last_line() { REPLY=${1##*$'\n'} && REPLY=${REPLY%$'\r'}; }
 
-# try_login USER DESTINATION: sets `remote`, which runs a command there as root. Otherwise it returns ssh's status, and REPLY says why.
-try_login() {
-    local answer status=0
-    remote=(run_as "$1" ssh "${SSH_OPTIONS[@]}" "$2")
-    answer=$("${remote[@]}" "sh -c 'id -u | grep -qx 0 || sudo -n bash -c \"echo tanist-needs-sudo\"'" 2>&1 </dev/null) || status=$?
-    [[ $answer != *tanist-needs-sudo* ]] || remote+=(sudo -n)
-    last_line "$answer"
-    return "$status"
+# tanist.conf may have the address of a host that the operator's ssh knows by name.
+find_name() {
+    local names
+    read -r -a names < <(getent hosts "${given[HOST]}") || return 1
+    REPLY=${names[-1]}
+    [[ ${names[0]} == "${given[HOST]}" && $REPLY =~ ^[[:alnum:]][[:alnum:].-]*$ && $(getent ahosts "$REPLY") == "${given[HOST]} "* ]]
 }
 
-# Sets `remote`. The error is that of the first login, which is the one that the operator knows.
+# use_login WAY [sudo]: sets `remote`, which runs a command on the host. `user` is the operator.
+use_login() {
+    case $1 in
+    own) remote=("$user" "${given[HOST]}") ;;
+    by-name) find_name && remote=("$user" "$REPLY") ;;
+    to-root) [[ $user != root ]] && remote=("$user" "root@${given[HOST]}") ;;
+    as-root) [[ $user != root ]] && ((EUID == 0)) && remote=(root "${given[HOST]}") ;;
+    *) false ;;
+    esac || return 1
+    remote=(run_as "${remote[0]}" ssh "${SSH_OPTIONS[@]}" "${remote[1]}")
+    [[ ! ${2-} ]] || remote+=(sudo -n)
+}
+
+# try_login WAY: sets `remote`, which runs a command there as root. Otherwise it returns ssh's status, and REPLY says why.
+try_login() {
+    local answer sudo='' status=0
+    use_login "$1" || return 1
+    answer=$("${remote[@]}" "sh -c 'id -u | grep -qx 0 || sudo -n bash -c \"echo tanist-needs-sudo\"'" 2>&1 </dev/null) || status=$?
+    ((status == 0)) || { last_line "$answer" && return "$status"; }
+    [[ $answer != *tanist-needs-sudo* ]] || sudo=sudo
+    use_login "$1" "$sudo" && say login "$1 $sudo"
+}
+
+# Sets `remote`. LOGIN is what an earlier action has found. The error is that of the first login, which is the one that the operator knows.
 choose_login() {
     local host=${given[HOST]} user=${SUDO_USER:-root} status=0 why
     ((EUID == 0)) || user=$(id -un)
     has_program ssh || fail "$REFUSED" "$host cannot be reached without ssh. Install openssh-client"
-    try_login "$user" "$host" && return || status=$? why=$REPLY
-    [[ $why != ssh:* ]] || fail "$AGAIN" "$host cannot be reached ($why). Check the address, and that sshd runs there"
-    if [[ $user != root ]]; then
-        if try_login "$user" "root@$host" || { ((EUID == 0)) && try_login root "$host"; }; then return; fi
-    fi
+    ! use_login "${given[LOGIN]% *}" "${given[LOGIN]#* }" || return 0
+    try_login own && return || status=$? why=$REPLY
+    [[ $why != ssh:* ]] || { say away yes && fail "$AGAIN" "$host cannot be reached ($why). Check the address, and that sshd runs there"; }
+    if try_login by-name || try_login to-root || try_login as-root; then return; fi
     ((status == 255)) || fail "$REFUSED" "$user cannot become root on $host ($why). Allow sudo with NOPASSWD there, or let root accept your ssh key"
     fail "$AGAIN" "$host cannot be reached ($why). Make 'ssh $host' work for $user without a question, as ssh-copy-id does. For a key in an agent, use sudo --preserve-env=SSH_AUTH_SOCK"
 }
@@ -45,14 +65,15 @@ on_host() {
     local status=0
     if is_here; then call_as root "$@" && return; fi
     choose_login
+    given[PROGRAM]=tanist
     "${remote[@]}" "bash -c '$READ_PROGRAM'" < <(program_of "$@") || status=$?
-    ((status != 255)) || fail "$AGAIN" "${given[HOST]} cannot be reached any more. Run tanist init again when it is back"
+    ((status != 255)) || fail "$AGAIN" "${given[HOST]} cannot be reached any more. Run the command again when it is back"
     ((status == 0)) || pass_on "$status"
 }
 
 # Tries the login that node_command uses. If it fails, REPLY says why.
 tanist_logs_in() {
-    REPLY=$(run_as "${given[OWNER]}" env -u SSH_AUTH_SOCK ssh "${SSH_OPTIONS[@]}" "postgres@${given[HOST]}" true 2>&1 </dev/null) && return
+    REPLY=$(run_as "${given[OWNER]}" env -u SSH_AUTH_SOCK ssh "${SSH_OPTIONS[@]}" "postgres@${given[NODE_HOST]}" true 2>&1 </dev/null) && return
     last_line "$REPLY"
     return 1
 }

@@ -43,18 +43,20 @@ collect() {
 
 has_user() { id -u "$1" >/dev/null 2>&1; }
 has_program() { command -v "$1" >/dev/null; }
+has_postgres() { [[ ${given[PORT]} ]] && { ((EUID != 0)) || has_user postgres; }; }
+has_listener() { grep -qsE "$(printf ':%04X 0+:0000 0A ' "$((10#$1))")" /proc/net/tcp{,6}; }
 has_systemd() { [[ -d /run/systemd/system ]]; }
 ssh_folder() { echo "$(getent passwd "$1" | cut -d : -f 6)/.ssh"; }
 make_folder() { (umask 022 && mkdir -p "$1"); }
 
-# put_file FILE OWNER MODE TEXT: all of it or nothing, durably.
+# put_file FILE OWNER[:GROUP] MODE TEXT: all of it or nothing, durably.
 put_file() {
     local new
     make_folder "${1%/*}"
     new=$(mktemp "${1%/*}/.tanist.XXXXXX")
     printf '%s\n' "$4" >"$new"
     chmod "$3" "$new"
-    ((EUID != 0)) || chown -h "$2:" "$new"
+    ((EUID != 0)) || chown -h "$2$([[ $2 == *:* ]] || echo :)" "$new"
     sync "$new"
     mv -fT "$new" "$1"
     sync "${1%/*}"

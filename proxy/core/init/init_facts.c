@@ -1,126 +1,40 @@
 #include "init_facts.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "replication/base/bug.h"
 #include "replication/base/networks.h"
 
-enum fact_type { FACT_FLAG = 1, FACT_NUMBER, FACT_TEXT, FACT_LIST };
-
-/* clang-format off */
-#define MACHINE(key, type) \
-    {#key, type, offsetof(struct init_host, machine.key), sizeof((struct init_machine){0}.key)}
-#define SERVER(key, type) \
-    {#key, type, offsetof(struct init_host, server.key), sizeof((struct init_server){0}.key)}
-/* clang-format on */
-
-static const struct fact {
-    const char *key;
-    enum fact_type type;
-    size_t offset, size;
-} facts[] = {
-    MACHINE(here, FACT_FLAG),
-    MACHINE(installed, FACT_TEXT),
-    MACHINE(data, FACT_TEXT),
-    MACHINE(data_directory, FACT_TEXT),
-    MACHINE(cluster, FACT_TEXT),
-    MACHINE(restart_command, FACT_TEXT),
-    MACHINE(free_kb, FACT_NUMBER),
-    MACHINE(tanist, FACT_FLAG),
-    MACHINE(service, FACT_FLAG),
-    MACHINE(etcd, FACT_TEXT),
-    MACHINE(conf, FACT_TEXT),
-    MACHINE(done, FACT_LIST),
-    SERVER(running, FACT_FLAG),
-    SERVER(major, FACT_NUMBER),
-    SERVER(system_id, FACT_NUMBER),
-    SERVER(in_recovery, FACT_FLAG),
-    SERVER(manager, FACT_TEXT),
-    SERVER(superuser, FACT_FLAG),
-    SERVER(creates_roles, FACT_FLAG),
-    SERVER(has_role, FACT_FLAG),
-    SERVER(verifier, FACT_TEXT),
-    SERVER(md5_passwords, FACT_FLAG),
-    SERVER(database, FACT_TEXT),
-    SERVER(replicas, FACT_TEXT),
-    SERVER(size_kb, FACT_NUMBER),
-    SERVER(encrypted, FACT_FLAG),
-    SERVER(listen_addresses, FACT_TEXT),
-    SERVER(wal_senders, FACT_NUMBER),
-    SERVER(slots, FACT_NUMBER),
-    SERVER(minimal_wal, FACT_FLAG),
-    SERVER(rewindable, FACT_FLAG),
-    SERVER(hot_standby, FACT_FLAG),
-    SERVER(feedback, FACT_FLAG),
-    SERVER(slots_limited, FACT_FLAG),
-    SERVER(other_slots, FACT_FLAG),
-    SERVER(synchronous, FACT_FLAG),
-};
-
-bool init_facts_parse_host(struct init_host *h, const char *text)
+bool init_facts_grows(const struct init_facts *f)
 {
-    const char *colon = strchr(text, ':'), *bracket = strchr(text, ']'), *rest = "";
-    struct slice host = slice_of(text);
-    uint64_t port = 5432;
-    if (*text == '[' && bracket) {
-        host = (struct slice){text + 1, (size_t)(bracket - text - 1)};
-        rest = bracket + 1;
-    } else if (colon && !strchr(colon + 1, ':')) {
-        host.n = (size_t)(colon - text);
-        rest = colon;
-    }
-    if (*rest && (*rest != ':' || !str_to_u64(rest + 1, &port) || port < 1 || port > UINT16_MAX))
-        return false;
-    for (size_t i = 0; i < host.n; i++)
-        if (!str_is_alnum(host.p[i]) && !strchr(".:_-", host.p[i]))
-            return false;
-    h->port = (unsigned)port;
-    /* ssh would take a leading hyphen for an option. */
-    return host.n > 0 && host.p[0] != '-' && slice_copy(h->host, sizeof h->host, host);
+    return f->command == INIT_SET_UP || f->command == INIT_ADD || f->command == INIT_REPLACE;
 }
 
-static void store_fact(const struct fact *fact, void *field, const char *value)
+bool init_facts_departs(const struct init_facts *f, const struct init_host *h)
 {
-    const size_t used = fact->type == FACT_LIST ? strlen(field) : 0;
-    if (fact->type == FACT_FLAG)
-        *(bool *)field = strcmp(value, "yes") == 0 || strcmp(value, "true") == 0;
-    else if (fact->type == FACT_NUMBER)
-        (void)str_to_u64(value, field);
-    else
-        (void)snprintf((char *)field + used, fact->size - used, "%s%s", used ? " " : "", value);
+    return f->command == INIT_UNDO || h->fate == INIT_FATE_LEAVES;
 }
 
-void init_facts_take(struct init_host *h, const char *line)
+bool init_facts_departs_here(const struct init_facts *f)
 {
-    static const char prefix[] = "tanist: ";
-    const char *equals = strchr(line, '=');
-    if (!equals || !slice_starts(slice_of(line), prefix))
-        return;
-    const char *key = line + strlen(prefix);
-    for (size_t i = 0; i < ARRAY_LEN(facts); i++)
-        if (slice_eq((struct slice){key, (size_t)(equals - key)}, facts[i].key))
-            store_fact(&facts[i], (char *)h + facts[i].offset, equals + 1);
-}
-
-static bool has_node_named(const struct init_facts *f, const char *name)
-{
-    for (int i = 0; i < f->n_hosts; i++)
-        if (strcmp(f->hosts[i].node, name) == 0)
+    for (const struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++)
+        if (h->fate == INIT_FATE_LEAVES && h->machine.here && h->runs_tanist)
             return true;
-    return false;
+    return f->command == INIT_UNDO;
 }
 
-void init_facts_name_nodes(struct init_facts *f)
+bool init_facts_is_other_member(const struct init_host *h)
 {
-    char name[INIT_NAME_MAX];
-    int number = 0;
-    for (int i = 0; i < f->n_hosts; i++)
-        while (!*f->hosts[i].node) {
-            (void)snprintf(name, sizeof name, "pg%d", ++number);
-            if (!has_node_named(f, name))
-                (void)str_copy(f->hosts[i].node, INIT_NAME_MAX, name);
-        }
+    return h->listed && h->runs_tanist && !h->machine.here &&
+           strcmp(h->machine.conf, "member") == 0;
+}
+
+int init_facts_etcd_members(const struct init_facts *f)
+{
+    int n = 0;
+    for (const struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++)
+        n += h->runs_etcd && h->fate != INIT_FATE_LEAVES;
+    return n;
 }
 
 bool init_facts_lists(const char *list, const char *word)

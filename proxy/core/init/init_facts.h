@@ -1,79 +1,17 @@
-/* What `tanist init` was asked for, and what it has found. Pure.
- *
- * The program hooks/setup and init's queries report in lines of the form "tanist: KEY=VALUE". A fact
- * that was not reported is zero. */
+/* What `tanist init` or a command for hosts was asked for, and what it has found. Pure. */
 #ifndef TANIST_CORE_INIT_FACTS_H
 #define TANIST_CORE_INIT_FACTS_H
 
-#include "replication/base/str.h"
+#include "init_host.h"
 
-enum { INIT_HOSTS_MAX = 16, INIT_NAME_MAX = 64, INIT_VALUE_MAX = 256, INIT_PATH_MAX = 512 };
+enum { INIT_HOSTS_MAX = 30 };
 
-/* One machine, as hooks/setup describes it. */
-struct init_machine {
-    /* init runs on this machine. */
-    bool here;
-    /* The major versions of the installed servers, separated by spaces. */
-    char installed[INIT_NAME_MAX];
-    /* The data directory on the node's port: none, unused (as initdb left it) or used. */
-    char data[INIT_NAME_MAX];
-    char data_directory[INIT_PATH_MAX];
-    /* Debian's name of that cluster. */
-    char cluster[INIT_NAME_MAX];
-    char restart_command[INIT_PATH_MAX];
-    uint64_t free_kb;
-    /* tanist is installed, and init can start it as a service. */
-    bool tanist, service;
-    /* etcd: none, unused, ours or foreign. */
-    char etcd[INIT_NAME_MAX];
-    /* tanist.conf: none, packaged, member or other. */
-    char conf[INIT_NAME_MAX];
-    /* The actions of hooks/setup that have nothing left to do, separated by spaces. */
-    char done[INIT_VALUE_MAX];
-};
-
-/* One PostgreSQL server. Only the first three facts are known of one that is not queried. */
-struct init_server {
-    bool running;
-    uint64_t major, system_id;
-    bool in_recovery;
-    /* The name of another program that does the failovers. */
-    char manager[INIT_NAME_MAX];
-    /* The rights of the role with which init has logged in. */
-    bool superuser, creates_roles;
-    /* The role tanist exists. Its stored password is known only to a superuser. */
-    bool has_role;
-    char verifier[INIT_VALUE_MAX];
-    bool md5_passwords;
-    /* The database for the monitor's connections. */
-    char database[INIT_NAME_MAX];
-    /* The addresses of the replicas that stream from it, separated by spaces. */
-    char replicas[INIT_PATH_MAX];
-    uint64_t size_kb;
-    /* init's own connection uses TLS. */
-    bool encrypted;
-    char listen_addresses[INIT_PATH_MAX];
-    uint64_t wal_senders, slots;
-    bool minimal_wal, rewindable, hot_standby, feedback, slots_limited, other_slots, synchronous;
-};
-
-struct init_host {
-    char node[INIT_NAME_MAX], host[INIT_VALUE_MAX];
-    unsigned port;
-    /* Its numeric address, and the one from which this machine reaches it. */
-    char address[INIT_NAME_MAX], source[INIT_NAME_MAX];
-    /* tanist.conf has this node. */
-    bool listed;
-    /* The role tanist can log in from this machine. */
-    bool admits;
-    struct init_machine machine;
-    struct init_server server;
-};
+enum init_command { INIT_SET_UP = 0, INIT_ADD, INIT_REPLACE, INIT_REMOVE, INIT_UNDO, INIT_PUSH };
 
 enum init_file {
     /* There is none, or only the example of the package. */
     INIT_FILE_NONE = 0,
-    /* An earlier run wrote it. It may have been edited since, so init only appends to it. */
+    /* An earlier run wrote it. It may have been edited since, so init changes single lines. */
     INIT_FILE_OURS,
     /* The same, with [coordination]. */
     INIT_FILE_MEMBER,
@@ -92,6 +30,7 @@ enum init_daemon {
 };
 
 struct init_facts {
+    enum init_command command;
     /* The primary was named by a connection string, so init logs in to no machine. */
     bool sql_only;
     char sslmode[INIT_NAME_MAX], sslrootcert[INIT_PATH_MAX];
@@ -101,24 +40,33 @@ struct init_facts {
     /* The absolute paths of tanist.conf, of its folder and of the hooks. */
     char path[INIT_PATH_MAX], folder[INIT_PATH_MAX], hooks[INIT_PATH_MAX];
     enum init_file file;
+    /* [coordination] names an etcd that init has not set up. */
+    bool foreign_etcd;
     unsigned listen_port;
     enum init_password password;
     enum init_daemon daemon;
-    /* This machine as the daemon's host. Only its `machine` is set. */
+    /* This machine as the daemon's host. Only its `machine` and `texts` are set. */
     struct init_host local;
-    /* The first host identifies the cluster. */
-    int n_hosts;
+    /* The servers that stay come first, and the first one identifies the cluster. The hosts
+     * without a server, and those that leave, follow. */
+    int n_servers, n_hosts;
     struct init_host hosts[INIT_HOSTS_MAX];
 };
 
-/* Sets host and port from HOST, HOST:PORT or [IPV6]:PORT. Returns false for any other text. */
-bool init_facts_parse_host(struct init_host *h, const char *text) MUST_CHECK;
+/* Returns true if the command sets hosts up. */
+bool init_facts_grows(const struct init_facts *f);
 
-/* Stores the fact in one line of output. Ignores other lines, and unknown keys. */
-void init_facts_take(struct init_host *h, const char *line);
+/* Returns true if the command takes tanist's files from that host. */
+bool init_facts_departs(const struct init_facts *f, const struct init_host *h);
 
-/* Names each node that has no name yet: pg1, pg2 and so on, leaving out the names in use. */
-void init_facts_name_nodes(struct init_facts *f);
+/* Returns true if the command ends the tanist of this machine. */
+bool init_facts_departs_here(const struct init_facts *f);
+
+/* Returns true if another machine has the configuration of a member of this cluster. */
+bool init_facts_is_other_member(const struct init_host *h);
+
+/* Returns how many members init's etcd has after the command. */
+int init_facts_etcd_members(const struct init_facts *f);
 
 /* Returns true if the word is in a list that spaces or commas separate. */
 bool init_facts_lists(const char *list, const char *word);

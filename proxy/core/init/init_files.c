@@ -5,7 +5,7 @@
 
 #include "replication/base/bug.h"
 
-enum { VALUE_BYTES = 4096, ETCD_PORT = 2379 };
+enum { VALUE_BYTES = 4096 };
 
 /* ---- Quoting ---- */
 
@@ -132,8 +132,7 @@ static void add_cluster_sections(const struct init_facts *f, struct strbuf *b)
     add_setting(b, "monitor", text);
 }
 
-static void add_node_section(const struct init_facts *f, const struct init_host *h,
-                             struct strbuf *b)
+void init_files_node(const struct init_facts *f, const struct init_host *h, struct strbuf *b)
 {
     const char *manager = init_facts_manager(f);
     strbuf_addf(b, "\n[node %s]\nhost = %s\n", h->node, h->host);
@@ -148,7 +147,7 @@ static void add_node_section(const struct init_facts *f, const struct init_host 
     }
 }
 
-static void add_failover_section(const struct init_facts *f, struct strbuf *b)
+void init_files_failover(const struct init_facts *f, struct strbuf *b)
 {
     char text[VALUE_BYTES];
     struct strbuf command;
@@ -172,32 +171,45 @@ static void add_failover_section(const struct init_facts *f, struct strbuf *b)
 void init_files_conf(const struct init_facts *f, struct strbuf *b)
 {
     const char *manager = init_facts_manager(f);
-    int listed = 0;
-    BUG_ON(f->file == INIT_FILE_FOREIGN);
-    if (f->file == INIT_FILE_NONE) {
-        strbuf_adds(b, INIT_FILES_MARK " You may edit it: see man tanist.conf.\n");
-        add_client_sections(f, b);
-        add_cluster_sections(f, b);
-    }
-    for (const struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++) {
-        listed += h->listed;
-        if (!h->listed)
-            add_node_section(f, h, b);
-    }
-    if (manager && f->file == INIT_FILE_NONE)
+    BUG_ON(f->file != INIT_FILE_NONE);
+    strbuf_adds(b, INIT_FILES_MARK " You may edit it: see man tanist.conf.\n");
+    add_client_sections(f, b);
+    add_cluster_sections(f, b);
+    for (int i = 0; i < f->n_servers; i++)
+        init_files_node(f, &f->hosts[i], b);
+    if (manager)
         strbuf_addf(b, "\n# Failovers are left to %s.\n[failover]\nmode = follow\n", manager);
-    /* A quorum needs a replica, so the section comes with the second node. */
-    if (!manager && listed <= 1 && f->n_hosts > 1)
-        add_failover_section(f, b);
+    else if (f->n_servers > 1)
+        init_files_failover(f, b);
 }
 
 /* A host name may be known only to its own machine, so members tell each other their addresses. */
-static void add_identity(const struct init_facts *f, const struct init_host *h, struct strbuf *b)
+void init_files_identity(const struct init_facts *f, const struct init_host *h, struct strbuf *b)
 {
+    strbuf_adds(b, "[coordination]\n");
     if (h)
         add_setting(b, "name", h->node);
     strbuf_adds(b, "address = ");
     add_endpoint(b, h ? h->address : f->hosts[0].source, f->listen_port);
+    strbuf_addc(b, '\n');
+}
+
+void init_files_etcd_url(const struct init_host *h, enum init_etcd_port port, struct strbuf *b)
+{
+    strbuf_adds(b, "https://");
+    add_endpoint(b, h->address, port);
+}
+
+void init_files_etcd(const struct init_facts *f, struct strbuf *b)
+{
+    const char *before = "etcd = ";
+    for (const struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++) {
+        if (!h->runs_etcd || h->fate == INIT_FATE_LEAVES)
+            continue;
+        strbuf_adds(b, before);
+        init_files_etcd_url(h, INIT_ETCD_CLIENT_PORT, b);
+        before = ",";
+    }
     strbuf_addc(b, '\n');
 }
 
@@ -209,67 +221,15 @@ void init_files_coordination(const struct init_facts *f, struct strbuf *b)
         if (f->hosts[i].machine.here)
             here = &f->hosts[i];
     strbuf_adds(
-        b, "\n# The tanists elect a leader in etcd. Only name and address differ between them.\n"
-           "[coordination]\n");
-    add_identity(f, here, b);
-    for (int i = 0; i < f->n_hosts; i++) {
-        strbuf_adds(b, i == 0 ? "etcd = https://" : ",https://");
-        add_endpoint(b, f->hosts[i].address, ETCD_PORT);
-    }
-    strbuf_addc(b, '\n');
+        b, "\n# The tanists elect a leader in etcd. Only name and address differ between them.\n");
+    init_files_identity(f, here, b);
+    init_files_etcd(f, b);
     add_file_setting(f, b, "ca_file", "etcd-ca.crt");
     add_file_setting(f, b, "cert_file", "etcd-client.crt");
     add_file_setting(f, b, "key_file", "etcd-client.key");
 }
 
-void init_files_member(const struct init_facts *f, const struct init_host *h, const char *own,
-                       struct strbuf *b)
-{
-    bool in_section = false;
-    BUG_ON(h->machine.here);
-    while (*own) {
-        const size_t n = strcspn(own, "\n");
-        const char *start = own + strspn(own, " \t");
-        const struct slice word = {start, strcspn(start, " \t=\r\n")};
-        if (*start == '[')
-            in_section = slice_ieq(word, "[coordination]");
-        if (!in_section || !(slice_ieq(word, "name") || slice_ieq(word, "address")))
-            strbuf_addf(b, "%.*s\n", (int)n, own);
-        if (in_section && *start == '[')
-            add_identity(f, h, b);
-        own += n + (own[n] == '\n');
-    }
-}
-
-/* ---- pg_hba.conf and the password file ---- */
-
-static void add_hba_line(struct strbuf *b, const char *who, const char *network, const char *method)
-{
-    char line[INIT_VALUE_MAX];
-    const char *mask = strchr(network, '/') ? "" : strchr(network, ':') ? "/128" : "/32";
-    (void)snprintf(line, sizeof line, "host %s %s%s %s\n", who, network, mask, method);
-    if (!strstr(b->p, line))
-        strbuf_adds(b, line);
-}
-
-void init_files_hba(const struct init_facts *f, struct strbuf *b)
-{
-    /* The method md5 uses SCRAM for each role that has such a password. */
-    const char *method = f->hosts[0].server.md5_passwords ? "md5" : "scram-sha-256";
-    const struct init_host *end = f->hosts + f->n_hosts;
-    for (const struct init_host *h = f->hosts; h < end; h++) {
-        add_hba_line(b, "all,replication tanist", h->source, method);
-        if (init_facts_owns_machines(f) && f->n_hosts > 1)
-            add_hba_line(b, "all,replication tanist", h->address, method);
-    }
-    for (const struct init_host *h = f->hosts; h < end; h++) {
-        add_hba_line(b, "all all", h->source, method);
-        if (f->members)
-            add_hba_line(b, "all all", h->address, method);
-    }
-    if (*f->clients)
-        add_hba_line(b, "all all", f->clients, method);
-}
+/* ---- The password file ---- */
 
 /* Appends one field without its backslashes. Returns the start of the next, or the line's end. */
 static const char *read_passfile_field(const char *p, struct strbuf *b)

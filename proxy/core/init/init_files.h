@@ -7,25 +7,31 @@
 /* A tanist.conf that contains these words is init's own. */
 #define INIT_FILES_MARK "# Written by tanist init."
 
-/* This many bytes hold any text below, apart from that of a member. */
+/* This many bytes hold any text below. */
 enum { INIT_FILES_TEXT_MAX = 24 * 1024 };
 
-/* Writes what tanist.conf lacks, without [coordination]. For a new file that is all of it. */
+enum init_etcd_port { INIT_ETCD_CLIENT_PORT = 2379, INIT_ETCD_PEER_PORT = 2380 };
+
+/* Writes a new tanist.conf, without [coordination]. */
 void init_files_conf(const struct init_facts *f, struct strbuf *b);
 
-/* Writes the section [coordination] of this machine. */
+/* Each of these writes one section. That of [coordination] is for this machine. */
+void init_files_node(const struct init_facts *f, const struct init_host *h, struct strbuf *b);
+void init_files_failover(const struct init_facts *f, struct strbuf *b);
 void init_files_coordination(const struct init_facts *f, struct strbuf *b);
 
-/* Writes tanist.conf for another host: `own`, this machine's file, with that member's name and
- * address. */
-void init_files_member(const struct init_facts *f, const struct init_host *h, const char *own,
-                       struct strbuf *b);
+/* Writes [coordination] with only the name and the address of a member. h is NULL for this machine,
+ * if that is none of the hosts. */
+void init_files_identity(const struct init_facts *f, const struct init_host *h, struct strbuf *b);
+
+/* Writes the line with the members of etcd that stay. */
+void init_files_etcd(const struct init_facts *f, struct strbuf *b);
+
+/* Writes a URL of the host's etcd. */
+void init_files_etcd_url(const struct init_host *h, enum init_etcd_port port, struct strbuf *b);
 
 /* Writes the monitor's connection string. */
 void init_files_monitor(const struct init_facts *f, struct strbuf *b);
-
-/* Writes the lines that pg_hba.conf of every server needs. */
-void init_files_hba(const struct init_facts *f, struct strbuf *b);
 
 /* Writes the first password of the role tanist in the text of a password file, if there is one. */
 void init_files_password(const char *pgpass, struct strbuf *b);

@@ -1,137 +1,105 @@
 #include "init_plan.h"
 
 #include "replication/base/bug.h"
-#include "init_settings.h"
+#include "init_needs.h"
 
-/* Each of these returns whether a step is needed at h. */
+enum place { HERE = 1, SERVERS, REACHED_HOSTS, ALL_HOSTS };
 
-static bool needs_password(const struct init_facts *f, const struct init_host *h)
-{
-    (void)h;
-    return f->password == INIT_PASSWORD_NONE;
-}
+/* Sets of enum init_command. */
+enum {
+    GROW = 1 << INIT_SET_UP | 1 << INIT_ADD | 1 << INIT_REPLACE,
+    LEAVE = 1 << INIT_REPLACE | 1 << INIT_REMOVE,
+    UNDO = 1 << INIT_UNDO,
+    PUSH = 1 << INIT_PUSH
+};
 
-static bool needs_role(const struct init_facts *f, const struct init_host *h)
-{
-    return h == init_facts_primary(f) && !h->server.has_role;
-}
-
-static bool needs_hba(const struct init_facts *f, const struct init_host *h)
-{
-    return init_facts_owns_machines(f) && init_facts_in_cluster(f, h);
-}
-
-static bool needs_settings(const struct init_facts *f, const struct init_host *h)
-{
-    return init_settings_missing(f, h).n > 0;
-}
-
-static bool needs_replica_restart(const struct init_facts *f, const struct init_host *h)
-{
-    return !f->sql_only && h->server.in_recovery && init_settings_missing(f, h).restart;
-}
-
-static bool needs_primary_restart(const struct init_facts *f, const struct init_host *h)
-{
-    return !f->sql_only && !h->server.in_recovery && init_settings_missing(f, h).restart;
-}
-
-static bool needs_certificate(const struct init_facts *f, const struct init_host *h)
-{
-    (void)h;
-    return f->file == INIT_FILE_NONE;
-}
-
-static bool needs_ssh(const struct init_facts *f, const struct init_host *h)
-{
-    (void)h;
-    return init_facts_owns_machines(f) && f->n_hosts > 1;
-}
-
-static bool needs_copy(const struct init_facts *f, const struct init_host *h)
-{
-    return !init_facts_in_cluster(f, h);
-}
-
-/* A host is listed only after it was prepared, but it may have been installed anew since. */
-static bool needs_vacating(const struct init_facts *f, const struct init_host *h)
-{
-    const bool prepared =
-        h->listed && !h->server.running && init_facts_lists(h->machine.done, "access");
-    return needs_copy(f, h) && !prepared;
-}
-
-static bool needs_conf(const struct init_facts *f, const struct init_host *h)
-{
-    (void)h;
-    for (int i = 0; i < f->n_hosts; i++)
-        if (!f->hosts[i].listed)
-            return true;
-    return false;
-}
-
-static bool needs_start(const struct init_facts *f, const struct init_host *h)
-{
-    return f->daemon == INIT_DAEMON_NONE && h->machine.service;
-}
-
-static bool needs_reload(const struct init_facts *f, const struct init_host *h)
-{
-    (void)h;
-    return f->daemon == INIT_DAEMON_RUNS;
-}
-
-static bool needs_etcd(const struct init_facts *f, const struct init_host *h)
-{
-    (void)h;
-    return f->members && f->file != INIT_FILE_MEMBER;
-}
-
-static bool needs_joining(const struct init_facts *f, const struct init_host *h)
-{
-    const bool starts_as_member = f->file == INIT_FILE_MEMBER && needs_start(f, h);
-    return f->members && f->daemon != INIT_DAEMON_MEMBER && !starts_as_member;
-}
-
-static bool needs_member(const struct init_facts *f, const struct init_host *h)
-{
-    return f->members && !h->machine.here;
-}
-
-enum place { ON_THIS_MACHINE = 1, ON_HOSTS };
-
+/* clang-format off */
 static const struct step_rule {
+    unsigned commands;
     enum place place;
     bool (*needed)(const struct init_facts *f, const struct init_host *h);
     const char *action, *title;
 } rules[INIT_STEP_NR] = {
-    [INIT_STEP_PASSWORD] = {ON_THIS_MACHINE, needs_password, NULL,
-                            "store a random password for the role tanist"},
-    [INIT_STEP_ROLE] = {ON_HOSTS, needs_role, NULL, "create the role tanist"},
-    [INIT_STEP_HBA] = {ON_HOSTS, needs_hba, "hba", "add missing lines to pg_hba.conf"},
-    [INIT_STEP_SETTINGS] = {ON_HOSTS, needs_settings, NULL, "change settings with ALTER SYSTEM"},
-    [INIT_STEP_RESTART_REPLICA] = {ON_HOSTS, needs_replica_restart, "restart",
-                                   "restart the replica"},
-    [INIT_STEP_RESTART_PRIMARY] = {ON_HOSTS, needs_primary_restart, "restart",
-                                   "RESTART THE PRIMARY, which ends its sessions"},
-    [INIT_STEP_CERTIFICATE] = {ON_THIS_MACHINE, needs_certificate, "certificate",
-                               "make a self-signed certificate"},
-    [INIT_STEP_KEY] = {ON_THIS_MACHINE, needs_ssh, "key", "make an ssh key for tanist"},
-    [INIT_STEP_VACATE] = {ON_HOSTS, needs_vacating, "vacate",
-                          "prepare for a copy, and stop the unused server"},
-    [INIT_STEP_ACCESS] = {ON_HOSTS, needs_ssh, "access",
-                          "let tanist log in as postgres, and start the server after a reboot"},
-    [INIT_STEP_CONF] = {ON_THIS_MACHINE, needs_conf, NULL, "write the configuration"},
-    [INIT_STEP_START] = {ON_THIS_MACHINE, needs_start, "start", "start tanist with it"},
-    [INIT_STEP_RELOAD] = {ON_THIS_MACHINE, needs_reload, NULL, "reload tanist"},
-    [INIT_STEP_COPY] = {ON_HOSTS, needs_copy, NULL, "copy the primary and its configuration"},
-    [INIT_STEP_ETCD] = {ON_HOSTS, needs_etcd, "etcd", "set up etcd, with certificates of its own"},
-    [INIT_STEP_COORDINATION] = {ON_THIS_MACHINE, needs_etcd, NULL, "add etcd to the configuration"},
-    [INIT_STEP_JOIN] = {ON_THIS_MACHINE, needs_joining, NULL,
-                        "restart tanist; clients with TLS must reconnect"},
-    [INIT_STEP_MEMBER] = {ON_HOSTS, needs_member, "member",
-                          "start a tanist with this configuration, password and keys"},
+    [INIT_STEP_PASSWORD] = {GROW, HERE, init_needs_password, NULL,
+        "store a random password for the role tanist"},
+    [INIT_STEP_ROLE] = {GROW, SERVERS, init_needs_role, NULL,
+        "create the role tanist"},
+    [INIT_STEP_HBA] = {GROW, SERVERS, init_needs_hba, "hba",
+        "add lines to pg_hba.conf"},
+    [INIT_STEP_SETTINGS] = {GROW, SERVERS, init_needs_settings, NULL,
+        "change settings with ALTER SYSTEM"},
+    [INIT_STEP_RESTART_REPLICA] = {GROW, SERVERS, init_needs_replica_restart, "restart",
+        "restart the replica"},
+    [INIT_STEP_RESTART_PRIMARY] = {GROW, SERVERS, init_needs_primary_restart, "restart",
+        "RESTART THE PRIMARY, which ends its sessions"},
+    [INIT_STEP_ROLL] = {GROW, HERE, init_needs_roll, NULL,
+        "restart all servers in turn, as tanist roll does"},
+    [INIT_STEP_CERTIFICATE] = {GROW, HERE, init_needs_certificate, "certificate",
+        "make a self-signed certificate"},
+    [INIT_STEP_SERVER_CERTIFICATE] = {GROW, SERVERS, init_needs_server_certificate, "borrow",
+        "give tanist a copy of the server's certificate and key"},
+    [INIT_STEP_KEY] = {GROW, HERE, init_needs_ssh, "key",
+        "make an ssh key for tanist"},
+    [INIT_STEP_VACATE] = {GROW, SERVERS, init_needs_vacating, "vacate",
+        "prepare for a copy, and stop the unused server"},
+    [INIT_STEP_ACCESS] = {GROW, SERVERS, init_needs_ssh, "access",
+        "let tanist log in as postgres, and start the server after a reboot"},
+    [INIT_STEP_HOST_KEYS] = {GROW, REACHED_HOSTS, init_needs_host_keys, "trust",
+        "give tanist the ssh keys of all hosts"},
+    [INIT_STEP_NEW_AUTHORITY] = {GROW, HERE, init_needs_new_authority, "found",
+        "make another authority for etcd, because this machine lacks the first one's key"},
+    [INIT_STEP_AUTHORITY] = {GROW | LEAVE, REACHED_HOSTS, init_needs_authority, "authority",
+        "share etcd's authority and its key; etcd may restart"},
+    [INIT_STEP_SWITCHOVER] = {LEAVE, REACHED_HOSTS, init_needs_switchover, NULL,
+        "make another node the primary"},
+    [INIT_STEP_DRAIN] = {LEAVE, ALL_HOSTS, init_needs_drain, NULL,
+        "drain the node"},
+    [INIT_STEP_PURGE] = {LEAVE | UNDO, REACHED_HOSTS, init_needs_purge, "purge",
+        "STOP TANIST, and remove its password and keys"},
+    [INIT_STEP_STOP_HERE] = {LEAVE | UNDO, HERE, init_needs_purge_here, "stop",
+        "STOP TANIST"},
+    [INIT_STEP_RESET] = {UNDO, REACHED_HOSTS, init_needs_reset, "reset",
+        "reset tanist's settings, so that no commit waits for a replica"},
+    [INIT_STEP_DROP_ROLE] = {UNDO, REACHED_HOSTS, init_needs_role_dropped, NULL,
+        "drop the role tanist"},
+    [INIT_STEP_HALT] = {LEAVE | UNDO, REACHED_HOSTS, init_needs_halt, "halt",
+        "STOP THE REPLICA; its data stays"},
+    [INIT_STEP_DROP_SLOTS] = {UNDO, REACHED_HOSTS, init_needs_slots_dropped, "slots",
+        "drop tanist's replication slots, and start the server at boot again"},
+    [INIT_STEP_ETCD_REMOVE] = {GROW | LEAVE, ALL_HOSTS, init_needs_etcd_removed, NULL,
+        "remove it from etcd's members"},
+    [INIT_STEP_ETCD_ERASE] = {LEAVE | UNDO, REACHED_HOSTS, init_needs_etcd_erased, "erase",
+        "stop etcd, and remove its data and keys"},
+    [INIT_STEP_REVOKE] = {LEAVE | UNDO, REACHED_HOSTS, init_needs_revoking, "revoke",
+        "end tanist's login as postgres, and remove the sudo rule"},
+    [INIT_STEP_HBA_REMOVE] = {LEAVE | UNDO, REACHED_HOSTS, init_needs_hba_removed, "unhba",
+        "remove lines from pg_hba.conf"},
+    [INIT_STEP_ETCD_ADD] = {GROW, REACHED_HOSTS, init_needs_etcd_added, NULL,
+        "add it to etcd's members"},
+    [INIT_STEP_FORGET] = {LEAVE, ALL_HOSTS, init_needs_forgetting, NULL,
+        "let the other members forget its tanist"},
+    [INIT_STEP_CONF_OTHERS] = {GROW | LEAVE | PUSH, REACHED_HOSTS, init_needs_member_conf, "conf",
+        "change the configuration, and reload tanist"},
+    [INIT_STEP_CONF] = {GROW | LEAVE, HERE, init_needs_conf, NULL,
+        "write the configuration"},
+    [INIT_STEP_START] = {GROW, HERE, init_needs_start, "start",
+        "start tanist with it"},
+    [INIT_STEP_RELOAD] = {GROW | LEAVE | PUSH, HERE, init_needs_reload, NULL,
+        "reload tanist"},
+    [INIT_STEP_COPY] = {GROW, SERVERS, init_needs_copy, NULL,
+        "copy the primary and its configuration"},
+    [INIT_STEP_ETCD] = {GROW, REACHED_HOSTS, init_needs_etcd, "etcd",
+        "set up etcd, with certificates of its own"},
+    [INIT_STEP_COORDINATION] = {GROW, HERE, init_needs_etcd, NULL,
+        "add etcd to the configuration"},
+    [INIT_STEP_JOIN] = {GROW, HERE, init_needs_joining, NULL,
+        "restart tanist; clients with TLS must reconnect"},
+    [INIT_STEP_MEMBER] = {GROW, REACHED_HOSTS, init_needs_member, "member",
+        "start a tanist with this configuration, password and keys"},
+    [INIT_STEP_PURGE_HERE] = {LEAVE | UNDO, HERE, init_needs_purge_here, "purge",
+        "remove tanist's password and keys"},
 };
+/* clang-format on */
 
 static bool is_missing(const struct step_rule *r, const struct init_facts *f,
                        const struct init_host *h)
@@ -139,22 +107,36 @@ static bool is_missing(const struct step_rule *r, const struct init_facts *f,
     return r->needed(f, h) && !(r->action && init_facts_lists(h->machine.done, r->action));
 }
 
+static unsigned hosts_that_miss(const struct step_rule *r, const struct init_facts *f)
+{
+    unsigned hosts = 0;
+    for (int i = 0; i < (r->place == SERVERS ? f->n_servers : f->n_hosts); i++)
+        if ((r->place == ALL_HOSTS || !*f->hosts[i].failure) && is_missing(r, f, &f->hosts[i]))
+            hosts |= 1U << i;
+    return hosts;
+}
+
 struct init_plan init_plan_make(const struct init_facts *f)
 {
+    const bool lacks_daemon =
+        init_facts_grows(f) && f->daemon == INIT_DAEMON_NONE && !f->local.machine.service;
     struct init_plan p = {0};
-    BUG_ON(!init_facts_primary(f) || f->n_hosts > INIT_HOSTS_MAX);
+    BUG_ON(f->n_hosts > INIT_HOSTS_MAX);
+    BUG_ON(f->command != INIT_PUSH && !init_facts_primary(f));
     for (enum init_step_kind kind = 0; kind < INIT_STEP_NR; kind++) {
         const struct step_rule *r = &rules[kind];
-        struct init_step step = {.kind = kind};
-        for (int i = 0; i < f->n_hosts && r->place == ON_HOSTS; i++)
-            step.hosts |= (unsigned)is_missing(r, f, &f->hosts[i]) << i;
-        if (r->place == ON_HOSTS ? !step.hosts : !is_missing(r, f, &f->local))
+        if (!(r->commands >> f->command & 1))
             continue;
-        if (kind > INIT_STEP_START && f->daemon == INIT_DAEMON_NONE && !f->local.machine.service)
+        const struct init_step step = {kind, r->place == HERE ? 0 : hosts_that_miss(r, f)};
+        if (r->place == HERE ? !is_missing(r, f, &f->local) : !step.hosts)
+            continue;
+        if (kind > INIT_STEP_START && lacks_daemon)
             p.incomplete = true;
         else
             p.steps[p.n++] = step;
     }
+    for (int i = 0; i < f->n_hosts; i++)
+        p.incomplete |= f->command == INIT_PUSH && *f->hosts[i].failure;
     return p;
 }
 

@@ -1,4 +1,4 @@
-/* The plan of `tanist init`: the steps that are still missing, in their order. Pure.
+/* The plan of `tanist init` or of a command for hosts: the missing steps, in their order. Pure.
  *
  * init keeps no record of its own. Each step shows in the facts when it is done, or can be repeated,
  * so the plan after an interruption is the rest of the first one. */
@@ -16,10 +16,36 @@ enum init_step_kind {
     /* A replica must raise its limits before the primary does. */
     INIT_STEP_RESTART_REPLICA,
     INIT_STEP_RESTART_PRIMARY,
+    INIT_STEP_ROLL,
     INIT_STEP_CERTIFICATE,
+    INIT_STEP_SERVER_CERTIFICATE,
     INIT_STEP_KEY,
     INIT_STEP_VACATE,
     INIT_STEP_ACCESS,
+    /* Any member may be the leader, which makes the copies. */
+    INIT_STEP_HOST_KEYS,
+    INIT_STEP_NEW_AUTHORITY,
+    /* The key is passed on before its host can leave. */
+    INIT_STEP_AUTHORITY,
+    INIT_STEP_SWITCHOVER,
+    INIT_STEP_DRAIN,
+    INIT_STEP_PURGE,
+    INIT_STEP_STOP_HERE,
+    /* Commits must stop waiting for the replicas before those stop. */
+    INIT_STEP_RESET,
+    INIT_STEP_DROP_ROLE,
+    INIT_STEP_HALT,
+    INIT_STEP_DROP_SLOTS,
+    /* etcd takes no new member while it has a dead one. */
+    INIT_STEP_ETCD_REMOVE,
+    INIT_STEP_ETCD_ERASE,
+    INIT_STEP_REVOKE,
+    INIT_STEP_HBA_REMOVE,
+    INIT_STEP_ETCD_ADD,
+    /* A member that is remembered would delay the new list of nodes. */
+    INIT_STEP_FORGET,
+    /* This machine's file is the last to lose a host, because a second run reads it. */
+    INIT_STEP_CONF_OTHERS,
     INIT_STEP_CONF,
     INIT_STEP_START,
     INIT_STEP_RELOAD,
@@ -30,6 +56,7 @@ enum init_step_kind {
     /* The daemon that knows the cluster enters etcd first. */
     INIT_STEP_JOIN,
     INIT_STEP_MEMBER,
+    INIT_STEP_PURGE_HERE,
     INIT_STEP_NR
 };
 
@@ -42,7 +69,7 @@ struct init_step {
 struct init_plan {
     int n;
     struct init_step steps[INIT_STEP_NR];
-    /* Further steps need the daemon, which init cannot start. */
+    /* Further steps need a daemon that init cannot start, or a member that is away. */
     bool incomplete;
 };
 

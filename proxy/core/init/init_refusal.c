@@ -4,14 +4,18 @@
 #include <string.h>
 
 #include "replication/base/bug.h"
+#include "init_needs.h"
 
 enum { MAJOR_MIN = 13, MEMBERS_MIN = 3, MEMBERS_MAX = 9 };
 
-/* Each check appends at most one reason. It may rely on the checks before it. */
+/* Each check appends at most one reason. All but check_first_host() and check_reached() rely on a
+ * primary, unless the command needs none. */
 
 static void check_first_host(const struct init_facts *f, struct strbuf *why)
 {
     const struct init_host *h = &f->hosts[0];
+    if (*h->failure)
+        return;
     if (!h->server.running)
         strbuf_addf(why,
                     "no PostgreSQL server runs on port %u of %s. Start the primary, or name it as "
@@ -20,6 +24,8 @@ static void check_first_host(const struct init_facts *f, struct strbuf *why)
     else if (h->server.major < MAJOR_MIN)
         strbuf_addf(why, "%s has major version %u of PostgreSQL. Upgrade it to %d or later",
                     h->host, (unsigned)h->server.major, MAJOR_MIN);
+    else if (!init_facts_primary(f) && f->command != INIT_SET_UP)
+        strbuf_adds(why, "none of the hosts that answer has the primary. See tanist status");
     else if (!init_facts_primary(f) || (h->server.in_recovery && !h->listed))
         strbuf_addf(why, "%s is a replica. Name the primary first", h->host);
 }
@@ -58,8 +64,11 @@ static void check_options(const struct init_facts *f, struct strbuf *why)
     else if (f->members && f->sql_only)
         strbuf_adds(why, "--members must log in to the machines. Name the primary by its host, not "
                          "by a connection string");
-    else if (f->members && (f->n_hosts < MEMBERS_MIN || f->n_hosts > MEMBERS_MAX))
-        strbuf_addf(why, "--members needs %d to %d hosts, so that etcd survives the loss of one",
+    else if (init_facts_etcd_members(f) > MEMBERS_MAX ||
+             (init_needs_etcd(f, &f->local) && init_facts_etcd_members(f) < MEMBERS_MIN))
+        strbuf_addf(why,
+                    "--members needs %d to %d hosts, so that etcd survives the loss of one. A "
+                    "--witness counts too",
                     MEMBERS_MIN, MEMBERS_MAX);
 }
 
@@ -68,16 +77,11 @@ static void check_place(const struct init_facts *f, const struct init_host *h, s
     bool twice = false;
     /* Two endpoints of a service may lead to one server. */
     for (const struct init_host *other = f->hosts; other < h; other++)
-        twice |= (other->port == h->port || f->members) &&
+        twice |= (other->port == h->port || (other->runs_etcd && h->runs_etcd)) &&
                  (init_facts_manager(f) ? strcmp(other->host, h->host)
                                         : strcmp(other->address, h->address)) == 0;
     if (twice)
         strbuf_addf(why, "%s is named twice", h->host);
-    else if (f->file == INIT_FILE_MEMBER && !h->listed)
-        strbuf_addf(why,
-                    "%s is new, and several tanists share the list of nodes. Add it to the file of "
-                    "each (doc/members.md), and run this again",
-                    h->host);
 }
 
 static void check_major(const struct init_facts *f, const struct init_host *h, struct strbuf *why)
@@ -115,7 +119,7 @@ static void check_replica(const struct init_facts *f, const struct init_host *h,
 /* Without a file of its own, the shipped node_command finds only Debian's clusters. */
 static void check_layout(const struct init_facts *f, const struct init_host *h, struct strbuf *why)
 {
-    if (init_facts_owns_machines(f) && f->n_hosts > 1 && init_facts_in_cluster(f, h) &&
+    if (init_facts_owns_machines(f) && f->n_servers > 1 && init_facts_in_cluster(f, h) &&
         !*h->machine.cluster)
         strbuf_addf(why,
                     "the server on %s is not one of Debian's clusters. Name the primary by a "
@@ -130,7 +134,10 @@ static void check_empty_host(const struct init_facts *f, const struct init_host 
     const char *manager = init_facts_manager(f);
     if (init_facts_in_cluster(f, h))
         return;
-    if (manager)
+    if (h->fate != INIT_FATE_JOINS)
+        strbuf_addf(why, "%s has no data of this cluster. Run tanist host replace %s first",
+                    h->host, h->node);
+    else if (manager)
         strbuf_addf(why, "%s is no replica of this cluster. Let %s make it one, or leave it out",
                     h->host, manager);
     else if (f->sql_only)
@@ -154,36 +161,169 @@ static void check_empty_host(const struct init_facts *f, const struct init_host 
 static void check_member(const struct init_facts *f, const struct init_host *h, struct strbuf *why)
 {
     const struct init_machine *m = &h->machine;
-    const bool needs_etcd = f->file != INIT_FILE_MEMBER;
-    if (!f->members)
+    if (!h->runs_tanist || init_facts_departs(f, h))
         return;
-    if (!m->tanist)
+    if (!m->tanist && !m->here)
         strbuf_addf(why, "tanist is not installed on %s. Install its package there", h->host);
-    else if (needs_etcd && strcmp(m->etcd, "none") == 0)
+    else if (m->outdated && f->command != INIT_PUSH)
+        strbuf_addf(why,
+                    "%s has an older tanist. Upgrade its package, and run tanist restart there",
+                    h->host);
+    else if (m->here || init_facts_is_other_member(h))
+        return;
+    else if (f->command == INIT_PUSH)
+        strbuf_addf(why, "%s on %s is not that of a member. Run tanist host add %s", f->path,
+                    h->host, h->host);
+    else if (init_needs_member(f, h) && !init_facts_lists("none packaged", m->conf))
+        strbuf_addf(why, "%s on %s was not written by init for this cluster. Move it away", f->path,
+                    h->host);
+}
+
+static void check_etcd(const struct init_facts *f, const struct init_host *h, struct strbuf *why)
+{
+    const struct init_machine *m = &h->machine;
+    if (!h->runs_etcd || h->fate == INIT_FATE_LEAVES)
+        return;
+    if (!init_needs_etcd(f, h) && !init_needs_etcd_added(f, h)) {
+        if (!init_facts_lists(m->done, "etcd"))
+            strbuf_addf(why,
+                        "etcd does not run on %s. Start it there, or run tanist host replace %s",
+                        h->host, h->node);
+    } else if (strcmp(m->etcd, "none") == 0) {
         strbuf_addf(why, "etcd is not installed on %s. Install it there: apt install etcd-server",
                     h->host);
-    else if (needs_etcd && !init_facts_lists("unused ours", m->etcd))
+    } else if (!init_facts_lists("unused ours", m->etcd)) {
         strbuf_addf(why,
-                    "etcd on %s is in use already. Name it in [coordination] of %s "
-                    "(doc/members.md), and run this again",
+                    "etcd on %s is in use already. Name another host, or name that etcd in "
+                    "[coordination] of %s (doc/members.md)",
                     h->host, f->path);
-    else if (!m->here && !init_facts_lists(m->done, "member") &&
-             !init_facts_lists("none packaged member", m->conf))
-        strbuf_addf(why, "%s on %s was not written by init. Move it away", f->path, h->host);
+    }
+}
+
+/* ---- Hosts that leave, or do not answer ---- */
+
+static void check_reached(const struct init_facts *f, const struct init_host *h, struct strbuf *why)
+{
+    /* A member that is remembered with the old file could leave the others without a leader. */
+    const bool may_be_away = f->command == INIT_UNDO || (f->command == INIT_PUSH && !*h->member);
+    if (!*h->failure ||
+        (!h->answers && (h->fate == INIT_FATE_LEAVES || (may_be_away && h->machine.away))))
+        return;
+    strbuf_adds(why, h->failure);
+    if (f->command == INIT_PUSH && h->machine.away && !h->answers)
+        strbuf_addf(why, ". To go on without it, run tanist forget %s", h->member);
+    else if (h->listed && h->machine.away && !h->answers)
+        strbuf_addf(why,
+                    ". If it is gone for good, run tanist host remove %s, or name a new host "
+                    "behind tanist host replace %s",
+                    h->node, h->node);
+}
+
+static void check_leaving(const struct init_facts *f, const struct init_host *h, struct strbuf *why)
+{
+    if (h->fate == INIT_FATE_LEAVES && f->command == INIT_REPLACE &&
+        (h->answers || h->machine.here))
+        strbuf_addf(
+            why,
+            "%s still works. Run tanist host add for the new host, and then tanist host remove %s",
+            h->node, h->node);
+    else if (init_facts_departs(f, h) && init_facts_in_cluster(f, h) && h->server.running &&
+             !h->server.in_recovery && h != init_facts_primary(f))
+        strbuf_addf(
+            why, "%s and %s both run as a primary. Stop the one that tanist status does not name",
+            init_facts_primary(f)->node, h->node);
+}
+
+static void check_remainder(const struct init_facts *f, struct strbuf *why)
+{
+    const char *manager = init_facts_manager(f);
+    int running = 0;
+    bool stops_server = false;
+    for (const struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++) {
+        running += h->fate != INIT_FATE_LEAVES && h->server.running && init_facts_in_cluster(f, h);
+        stops_server |= h->fate == INIT_FATE_LEAVES && h->server.running;
+    }
+    if (manager && f->command != INIT_SET_UP && f->command != INIT_ADD)
+        strbuf_addf(why, "the servers belong to %s. Change them there, and then edit %s", manager,
+                    f->path);
+    else if (f->command == INIT_REMOVE && (f->n_servers < 2 || (stops_server && running < 2)))
+        strbuf_adds(why, "no replica would be left. Add or start one first, or run tanist undo");
+    else if (f->command == INIT_REMOVE && f->daemon == INIT_DAEMON_NONE &&
+             !init_facts_departs_here(f))
+        strbuf_adds(why, "tanist does not run on this machine. Start it, or use another member");
+}
+
+static void check_majority(const struct init_facts *f, struct strbuf *why)
+{
+    int voters = 0, running = 0;
+    for (const struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++) {
+        const bool votes = h->etcd_id && !h->etcd_learner;
+        voters += votes;
+        running +=
+            votes && (init_facts_lists(h->machine.done, "etcd") || (*h->failure && h->answers));
+    }
+    if (voters && 2 * running <= voters)
+        strbuf_addf(why,
+                    "only %d of etcd's %d members run, which is no majority. Start another one, or "
+                    "run tanist undo and then tanist init",
+                    running, voters);
+}
+
+/* ---- All reasons ---- */
+
+static void end_reason(struct strbuf *why)
+{
+    if (why->n > 0 && why->p[why->n - 1] != '\n')
+        strbuf_addc(why, '\n');
+}
+
+static void check_cluster(const struct init_facts *f,
+                          void (*check)(const struct init_facts *, struct strbuf *),
+                          struct strbuf *why)
+{
+    check(f, why);
+    end_reason(why);
+}
+
+static void check_host(const struct init_facts *f, const struct init_host *h, struct strbuf *why)
+{
+    const bool grows = init_facts_grows(f), server = grows && h < f->hosts + f->n_servers;
+    const struct {
+        bool applies;
+        void (*check)(const struct init_facts *, const struct init_host *, struct strbuf *);
+    } rows[] = {{grows, check_place},   {server, check_major},      {server, check_replica},
+                {server, check_layout}, {server, check_empty_host}, {true, check_member},
+                {grows, check_etcd},    {true, check_leaving}};
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        if (rows[i].applies)
+            rows[i].check(f, h, why);
+        end_reason(why);
+    }
+    strbuf_adds(why, init_host_text(h, INIT_TEXT_PROBLEMS));
 }
 
 bool init_refusal(const struct init_facts *f, struct strbuf *why)
 {
-    static void (*const of_all[])(const struct init_facts *, struct strbuf *) = {
-        check_first_host, check_own_files, check_options};
-    static void (*const of_host[])(const struct init_facts *, const struct init_host *,
-                                   struct strbuf *) = {
-        check_place, check_major, check_replica, check_layout, check_empty_host, check_member};
+    const bool needs_primary = f->command != INIT_PUSH;
     BUG_ON(f->n_hosts < 1 || why->n > 0);
-    for (size_t k = 0; k < ARRAY_LEN(of_all) && !why->n; k++)
-        of_all[k](f, why);
-    for (int i = 0; i < f->n_hosts; i++)
-        for (size_t k = 0; k < ARRAY_LEN(of_host) && !why->n; k++)
-            of_host[k](f, &f->hosts[i], why);
+    if (needs_primary)
+        check_cluster(f, check_first_host, why);
+    const bool can_judge = !needs_primary || (!why->n && init_facts_primary(f));
+    if (can_judge && init_facts_grows(f)) {
+        check_cluster(f, check_own_files, why);
+        check_cluster(f, check_options, why);
+    }
+    if (can_judge && needs_primary)
+        check_cluster(f, check_remainder, why);
+    check_cluster(f, check_majority, why);
+    strbuf_adds(why, init_host_text(&f->local, INIT_TEXT_PROBLEMS));
+    for (const struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++) {
+        check_reached(f, h, why);
+        end_reason(why);
+        if (can_judge && !*h->failure)
+            check_host(f, h, why);
+    }
+    if (!can_judge && !why->n)
+        strbuf_adds(why, "no server of this cluster runs. Start the primary\n");
     return why->n > 0;
 }

@@ -1,34 +1,68 @@
 #include "init_report.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "replication/base/bug.h"
+#include "init_conf.h"
 #include "init_files.h"
+#include "init_hba.h"
+#include "init_needs.h"
+#include "init_rule.h"
 #include "init_settings.h"
 
 #define INDENT "      "
 
-static void add_indented(const struct init_facts *f,
-                         void (*write)(const struct init_facts *, struct strbuf *),
-                         struct strbuf *b)
+/* Leaves out comments, empty lines, and the lines that b has behind `shown`, unless that is NULL. */
+static void add_indented(const char *text, const char *shown, struct strbuf *b)
+{
+    char line[2 * INIT_PATH_MAX];
+    for (const char *p = text + strspn(text, "\n"); *p; p += strspn(p, "\n")) {
+        const size_t n = strcspn(p, "\n");
+        (void)snprintf(line, sizeof line, INDENT "%.*s\n", (int)n, p);
+        if (*p != '#' && !(shown && strstr(shown, line)))
+            strbuf_addf(b, INDENT "%.*s\n", (int)n, p);
+        p += n;
+    }
+}
+
+static void add_new_rules(const struct init_host *h, const char *shown, struct strbuf *b)
+{
+    char text[INIT_FILES_TEXT_MAX];
+    struct strbuf line;
+    const char *list = init_host_text(h, INIT_TEXT_NEW_RULES);
+    for (struct init_rule r; init_rule_next(&list, &r);) {
+        strbuf_init(&line, text, sizeof text);
+        init_rule_format(&r, &line);
+        add_indented(text, shown, b);
+    }
+}
+
+/* Hosts mostly get the same lines, so each is shown once. */
+static void add_lines_of(const struct init_facts *f, enum init_step_kind kind,
+                         const struct init_host *h, const char *shown, struct strbuf *b)
 {
     char text[INIT_FILES_TEXT_MAX];
     struct strbuf lines;
     strbuf_init(&lines, text, sizeof text);
-    write(f, &lines);
-    for (const char *p = text + strspn(text, "\n"); *p; p += strspn(p, "\n")) {
-        const size_t n = strcspn(p, "\n");
-        if (*p != '#')
-            strbuf_addf(b, INDENT "%.*s\n", (int)n, p);
-        p += n;
-    }
+    if (kind == INIT_STEP_HBA)
+        add_new_rules(h, shown, b);
+    else if (kind == INIT_STEP_HBA_REMOVE)
+        add_indented(init_host_text(h, INIT_TEXT_OLD_LINES), shown, b);
+    else if (kind == INIT_STEP_CONF && f->file == INIT_FILE_NONE)
+        init_files_conf(f, &lines);
+    else if (kind == INIT_STEP_CONF || kind == INIT_STEP_CONF_OTHERS)
+        init_conf_difference(h, &lines);
+    else if (kind == INIT_STEP_COORDINATION)
+        init_files_coordination(f, &lines);
+    add_indented(text, shown, b);
 }
 
 /* Hosts mostly lack the same settings, so each is shown once. */
 static void add_settings(const struct init_facts *f, struct strbuf *b)
 {
     const char *shown = b->p + b->n;
-    for (int i = 0; i < f->n_hosts; i++) {
+    for (int i = 0; i < f->n_servers; i++) {
         const struct init_settings missing = init_settings_missing(f, &f->hosts[i]);
         for (const struct init_setting *s = missing.all; s < missing.all + missing.n; s++)
             if (!strstr(shown, s->purpose))
@@ -44,18 +78,18 @@ static void add_step(const struct init_facts *f, struct init_step step, struct s
     else if (step.kind == INIT_STEP_ROLE)
         strbuf_adds(b, f->hosts[0].server.superuser ? ", a superuser" : ", a member of pg_monitor");
     else if (step.kind == INIT_STEP_CONF)
-        strbuf_addf(b, " to %s%s", f->file == INIT_FILE_NONE ? "" : "the end of ", f->path);
+        strbuf_addf(b, " to %s", f->path);
     else if (step.kind == INIT_STEP_COPY)
         strbuf_addf(b, " (about %llu MB)", (unsigned long long)f->hosts[0].server.size_kb / 1024);
     strbuf_addc(b, '\n');
-    if (step.kind == INIT_STEP_HBA)
-        add_indented(f, init_files_hba, b);
-    else if (step.kind == INIT_STEP_SETTINGS)
+    const char *shown = b->p + b->n;
+    if (step.kind == INIT_STEP_SETTINGS)
         add_settings(f, b);
-    else if (step.kind == INIT_STEP_CONF)
-        add_indented(f, init_files_conf, b);
-    else if (step.kind == INIT_STEP_COORDINATION)
-        add_indented(f, init_files_coordination, b);
+    else if (!step.hosts)
+        add_lines_of(f, step.kind, &f->local, f->file == INIT_FILE_MEMBER ? b->p : NULL, b);
+    for (int i = 0; i < f->n_hosts; i++)
+        if (step.hosts >> i & 1)
+            add_lines_of(f, step.kind, &f->hosts[i], shown, b);
 }
 
 static void add_unnamed_replicas(const struct init_facts *f, const char *list, struct strbuf *b)
@@ -63,7 +97,7 @@ static void add_unnamed_replicas(const struct init_facts *f, const char *list, s
     for (const char *p = list; *p; p += strspn(p, " ")) {
         const struct slice address = {p, strcspn(p, " ")};
         bool named = false;
-        for (const struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++)
+        for (const struct init_host *h = f->hosts; h < f->hosts + f->n_servers; h++)
             named |= h->server.in_recovery && slice_eq(address, h->address);
         if (!named)
             strbuf_addf(b,
@@ -74,61 +108,103 @@ static void add_unnamed_replicas(const struct init_facts *f, const char *list, s
     }
 }
 
+static const char *role_of(const struct init_facts *f, const struct init_host *h)
+{
+    if (*h->failure)
+        return h->machine.away ? "no answer" : h->failure;
+    if (!h->port)
+        return h->runs_etcd && f->command != INIT_PUSH ? "witness" : "member";
+    if (!init_facts_in_cluster(f, h))
+        return strcmp(h->machine.data, "used") == 0 ? "another cluster" : "empty";
+    return !h->server.running ? "stopped" : h->server.in_recovery ? "replica" : "primary";
+}
+
+static void add_hosts(const struct init_facts *f, struct strbuf *b)
+{
+    if (f->command == INIT_PUSH)
+        strbuf_adds(b, "Found:\n");
+    else
+        strbuf_addf(b, "Found PostgreSQL %u:\n", (unsigned)f->hosts[0].server.major);
+    for (const struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++) {
+        strbuf_addf(b, "  %-4s %s", strcmp(h->node, h->host) == 0 && !h->port ? "" : h->node,
+                    h->host);
+        if (h->port)
+            strbuf_addf(b, " port %u", h->port);
+        strbuf_addf(b, ": %s%s\n", role_of(f, h), h->machine.here ? " (here)" : "");
+    }
+}
+
 static void add_findings(const struct init_facts *f, struct strbuf *b)
 {
     const struct init_host *primary = init_facts_primary(f);
     const char *manager = init_facts_manager(f);
     bool has_replica = false;
     BUG_ON(!primary);
-    strbuf_addf(b, "Found PostgreSQL %u:\n", (unsigned)primary->server.major);
-    for (const struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++) {
-        const char *role = h->server.in_recovery ? "replica" : "primary";
-        strbuf_addf(b, "  %-4s %s port %u: %s%s\n", h->node, h->host, h->port,
-                    init_facts_in_cluster(f, h) ? role : "empty", h->machine.here ? " (here)" : "");
-        has_replica |= h->server.in_recovery;
-    }
+    for (int i = 0; i < f->n_servers; i++)
+        has_replica |= f->hosts[i].server.in_recovery;
     if (primary->server.superuser)
         add_unnamed_replicas(f, primary->server.replicas, b);
     else if (!*primary->server.manager)
         strbuf_adds(b, "This user is no superuser. If the servers are your own, log in as one.\n");
     if (manager)
         strbuf_addf(b, "Failovers are left to %s, and tanist follows them.\n", manager);
-    else if (f->n_hosts == 1)
+    else if (f->n_servers == 1)
         strbuf_adds(
             b, "One server cannot fail over. To add replicas, run init again with more hosts.\n");
     else if (f->file == INIT_FILE_NONE && has_replica)
         strbuf_adds(b,
                     "tanist will do the failovers. No other program may promote these servers.\n");
-    if (!manager && f->n_hosts > 1 && !f->hosts[1].listed && primary->server.synchronous)
+    if (!manager && f->n_servers > 1 && !f->hosts[1].listed && primary->server.synchronous)
         strbuf_adds(b, "tanist will replace the primary's synchronous_standby_names.\n");
+}
+
+static void add_logins(const struct init_facts *f, struct strbuf *b)
+{
+    enum { WIDTH = 100 };
+    char *line = b->p + b->n, *space = NULL;
+    init_hba_explain(f, b);
+    for (char *p = line; *p; p++) {
+        if (*p == ' ' || *p == '\n')
+            space = p;
+        if (space && (*p == '\n' || p - line >= WIDTH)) {
+            *space = '\n';
+            line = space + 1;
+            space = NULL;
+        }
+    }
 }
 
 void init_report_plan(const struct init_facts *f, const struct init_plan *p, struct strbuf *b)
 {
-    add_findings(f, b);
+    add_hosts(f, b);
+    if (f->command == INIT_SET_UP)
+        add_findings(f, b);
     strbuf_adds(b, p->n ? "\nPlan:\n" : p->incomplete ? "" : "\nNothing to do.\n");
     for (int i = 0; i < p->n; i++) {
         strbuf_addf(b, "%2d. ", i + 1);
         add_step(f, p->steps[i], b);
     }
+    if (p->n && init_facts_grows(f) && f->hosts[0].server.superuser)
+        add_logins(f, b);
+    if (f->command == INIT_UNDO)
+        strbuf_addf(b, "Warning: port %u closes. Move the applications to port %u of %s first.\n",
+                    f->listen_port, init_facts_primary(f)->port, init_facts_primary(f)->host);
 }
 
 static void add_server_tasks(const struct init_facts *f, struct strbuf *b)
 {
     const char *manager = init_facts_manager(f);
-    bool admitted = true;
-    for (const struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++) {
-        admitted &= h->admits;
+    for (const struct init_host *h = f->hosts; h < f->hosts + f->n_servers; h++) {
         if (init_settings_missing(f, h).restart)
             strbuf_addf(b,
                         "  * Restart %s%s for its new settings. On Debian:\n" INDENT
                         "sudo systemctl restart postgresql\n",
                         h->node, h->server.in_recovery ? "" : ", after its replicas,");
     }
-    if (f->hosts[0].server.superuser && (!admitted || f->file == INIT_FILE_NONE || *f->clients)) {
+    if (*init_host_text(init_facts_primary(f), INIT_TEXT_NEW_RULES)) {
         strbuf_addf(b, "  * See that pg_hba.conf of each server allows these logins%s%s:\n",
                     manager ? ", by the configuration of " : "", manager ? manager : "");
-        add_indented(f, init_files_hba, b);
+        add_new_rules(init_facts_primary(f), NULL, b);
     }
     if (f->file != INIT_FILE_NONE)
         return;
@@ -136,9 +212,56 @@ static void add_server_tasks(const struct init_facts *f, struct strbuf *b)
         strbuf_addf(b,
                     "  * Set patroni of each node in %s, so that writes stop before a promotion.\n",
                     f->path);
-    if (!manager && f->n_hosts > 1)
+    if (!manager && f->n_servers > 1)
         strbuf_adds(b, "  * Set node_command, so that a failed server comes back by itself "
                        "(doc/failover.md).\n");
+}
+
+static void add_certificate_task(const struct init_facts *f, const struct init_plan *p,
+                                 struct strbuf *b)
+{
+    const struct init_machine *m = &init_facts_primary(f)->machine;
+    if (init_plan_find(p, INIT_STEP_SERVER_CERTIFICATE))
+        strbuf_addf(
+            b,
+            "  * tanist shows the server's certificate, for %s. Clients that verify it keep\n"
+            "    their authority, but sslmode=verify-full accepts no other name. For more names, "
+            "and at each\n"
+            "    renewal, replace server.crt and server.key in %s on each host with a tanist.\n",
+            m->certificate, f->folder);
+    else if (init_plan_find(p, INIT_STEP_CERTIFICATE) && f->hosts[0].server.ssl)
+        strbuf_addf(
+            b,
+            "  * Give clients that verify the certificate %s/server.crt as their sslrootcert,\n"
+            "    or replace that file and server.key by your own.\n",
+            f->folder);
+}
+
+static void add_host_tasks(const struct init_facts *f, const struct init_host *h, struct strbuf *b)
+{
+    if (*h->failure && f->command == INIT_PUSH)
+        strbuf_addf(b, "  * Run this command again when %s is back.\n", h->node);
+    else if (*h->failure)
+        strbuf_addf(b, "  * Erase %s, or keep it off: it still has tanist's keys.\n", h->host);
+    else if (init_facts_departs(f, h) && init_facts_in_cluster(f, h) &&
+             !init_needs_slots_dropped(f, h))
+        strbuf_addf(b, "  * Remove %s on %s when you no longer need it.\n",
+                    h->machine.data_directory, h->host);
+    if (h->runs_tanist && h->fate == INIT_FATE_LEAVES)
+        strbuf_addf(b, "  * Take %s out of the connection strings and load balancers.\n", h->host);
+    else if (h->runs_tanist && !h->listed && f->file == INIT_FILE_MEMBER)
+        strbuf_addf(b, "  * Add %s to the connection strings or load balancers.\n", h->host);
+}
+
+static void add_cluster_tasks(const struct init_facts *f, struct strbuf *b)
+{
+    if (f->command == INIT_REMOVE && init_facts_etcd_members(f) == 2)
+        strbuf_adds(b, "  * Add a host or a witness. With two members of etcd, there is no "
+                       "failover after the loss of one.\n");
+    if (f->command == INIT_UNDO && f->n_servers > 1)
+        strbuf_adds(b, "  * listen_addresses and the settings for replicas stay in "
+                       "postgresql.auto.conf. Take back those\n"
+                       "    that you do not want with ALTER SYSTEM RESET.\n");
 }
 
 void init_report_remaining(const struct init_facts *f, const struct init_plan *p, struct strbuf *b)
@@ -146,9 +269,14 @@ void init_report_remaining(const struct init_facts *f, const struct init_plan *p
     char text[INIT_FILES_TEXT_MAX];
     struct strbuf tasks;
     strbuf_init(&tasks, text, sizeof text);
-    if (!init_facts_owns_machines(f))
+    if (init_facts_grows(f) && !init_facts_owns_machines(f))
         add_server_tasks(f, &tasks);
-    if (f->daemon == INIT_DAEMON_NONE && !f->local.machine.service) {
+    if (init_facts_grows(f))
+        add_certificate_task(f, p, &tasks);
+    for (int i = 0; i < f->n_hosts; i++)
+        add_host_tasks(f, &f->hosts[i], &tasks);
+    add_cluster_tasks(f, &tasks);
+    if (init_facts_grows(f) && f->daemon == INIT_DAEMON_NONE && !f->local.machine.service) {
         strbuf_addf(&tasks, "  * Start tanist%s:\n" INDENT "tanist serve -c ",
                     p->incomplete ? ", and run init again for the other hosts" : "");
         init_files_shell_word(f->path, &tasks);
@@ -156,4 +284,16 @@ void init_report_remaining(const struct init_facts *f, const struct init_plan *p
     }
     if (tasks.n)
         strbuf_addf(b, "\nLeft for you:\n%s", text);
+}
+
+void init_report_done(const struct init_facts *f, struct strbuf *b)
+{
+    const struct init_host *primary = init_facts_primary(f);
+    strbuf_adds(b, "\nDone.");
+    if (f->command == INIT_SET_UP)
+        strbuf_addf(b, " Applications connect to port %u of %s.", f->listen_port,
+                    f->members ? "any of the hosts" : "this machine");
+    else if (f->command == INIT_UNDO)
+        strbuf_addf(b, " Applications connect to port %u of %s.", primary->port, primary->host);
+    strbuf_addc(b, '\n');
 }

@@ -11,4 +11,7 @@ void init_report_plan(const struct init_facts *f, const struct init_plan *p, str
 /* Writes what init leaves to the user, if anything. */
 void init_report_remaining(const struct init_facts *f, const struct init_plan *p, struct strbuf *b);
 
+/* Writes the last line of a command that has succeeded. */
+void init_report_done(const struct init_facts *f, struct strbuf *b);
+
 #endif

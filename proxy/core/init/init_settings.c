@@ -5,44 +5,37 @@
 
 #include "replication/base/bug.h"
 
-static bool listens_everywhere(const struct init_host *h)
+bool init_settings_listens_at(const struct init_host *h, const char *address)
 {
     const char *list = h->server.listen_addresses;
-    return init_facts_lists(list, "*") ||
-           init_facts_lists(list, strchr(h->address, ':') ? "::" : "0.0.0.0");
+    return init_facts_lists(list, "*") || init_facts_lists(list, address) ||
+           init_facts_lists(list, strchr(address, ':') ? "::" : "0.0.0.0") ||
+           (init_facts_lists("127.0.0.1 ::1", address) && init_facts_lists(list, "localhost"));
 }
 
-static bool listens_at_address(const struct init_host *h)
+static unsigned count_staying(const struct init_facts *f)
 {
-    const char *list = h->server.listen_addresses;
-    return listens_everywhere(h) || init_facts_lists(list, h->address) ||
-           (init_facts_lists("127.0.0.1 ::1", h->address) && init_facts_lists(list, "localhost"));
-}
-
-/* A copy has the primary's settings, but cannot listen at the primary's address. */
-static bool is_copied_elsewhere(const struct init_facts *f, const struct init_host *h)
-{
-    for (const struct init_host *to = f->hosts; to < f->hosts + f->n_hosts; to++)
-        if (!init_facts_in_cluster(f, to) && strcmp(to->address, h->address) != 0)
-            return h == init_facts_primary(f);
-    return false;
+    unsigned n = 0;
+    for (int i = 0; i < f->n_hosts; i++)
+        n += f->hosts[i].fate != INIT_FATE_LEAVES;
+    return n;
 }
 
 struct init_settings init_settings_missing(const struct init_facts *f, const struct init_host *h)
 {
     const struct init_server *s = &h->server;
-    const bool replicated = f->n_hosts > 1;
-    const bool unreachable = !f->sql_only && !h->admits && !listens_at_address(h);
+    const bool replicated = f->n_servers > 1;
+    const bool unreachable = !f->sql_only && !h->admits && !init_settings_listens_at(h, h->address);
     /* doc/operations.md explains both numbers. Each host may come to run a tanist. */
-    const unsigned senders = 2 * (unsigned)f->n_hosts + 2, slots = (unsigned)f->n_hosts + 3;
+    const unsigned senders = (unsigned)f->n_servers + count_staying(f) + 2;
+    const unsigned slots = (unsigned)f->n_servers + 3;
     const struct {
         bool missing, restart;
         const char *name, *text;
         unsigned number;
         const char *purpose;
     } rows[INIT_SETTINGS_MAX] = {
-        {unreachable || (is_copied_elsewhere(f, h) && !listens_everywhere(h)), unreachable,
-         "listen_addresses", "*", 0, "other hosts can connect"},
+        {unreachable, true, "listen_addresses", "*", 0, "other hosts can connect"},
         {replicated && s->minimal_wal, true, "wal_level", "replica", 0, "replicas can stream"},
         {replicated && s->wal_senders < senders, true, "max_wal_senders", NULL, senders,
          "all replicas and tanists can stream"},

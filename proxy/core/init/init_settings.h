@@ -20,4 +20,7 @@ struct init_settings {
  * primary's settings. Neither does a server that has another manager. */
 struct init_settings init_settings_missing(const struct init_facts *f, const struct init_host *h);
 
+/* Returns true if listen_addresses of the host's server covers that numeric address. */
+bool init_settings_listens_at(const struct init_host *h, const char *address);
+
 #endif

@@ -1,0 +1,92 @@
+# The authority that signs the certificates of etcd. Each host of etcd has its key, so that any of them can add a member. If the key is lost,
+# a second authority joins the first one in etcd-ca.crt.
+# shellcheck shell=bash
+
+readonly AUTHORITY='tanist etcd authority'
+
+# Prints the certificates of the standard input, each in one line with | for a newline.
+split_certificates() { awk '{ printf "%s%s", $0, /^-----END/ ? "\n" : "|" }'; }
+
+# Sets `signer` to the certificate that fits this machine's key.
+find_signer() {
+    local ca=${given[DIR]}/etcd-ca public
+    [[ -f $ca.crt ]] && public=$(openssl pkey -in "$ca.key" -pubout 2>/dev/null) || return 1
+    while IFS= read -r signer; do
+        signer=${signer//|/$'\n'}
+        [[ $(openssl x509 -noout -pubkey <<<"$signer") != "$public" ]] || return 0
+    done < <(split_certificates <"$ca.crt")
+    return 1
+}
+
+has_authorities() { [[ -f $1 ]] && ! grep -qvxFf "$1" <<<"${given[ETCD_CA]}"; }
+
+# add_authorities FILE
+add_authorities() {
+    has_authorities "$1" ||
+        put_file "$1" root 644 "$({ [[ ! -f $1 ]] || cat "$1" && echo "${given[ETCD_CA]}"; } | split_certificates | awk '!seen[$0]++' | tr '|' '\n')"
+}
+
+# Two authorities with one name would be taken for each other.
+make_authority() {
+    local key
+    ! find_signer || return 0
+    new_key
+    key=$REPLY
+    sign "$key" '' "/CN=$AUTHORITY $(openssl rand -hex 4)" "$ETCD_DAYS" basicConstraints=critical,CA:TRUE keyUsage=critical,keyCertSign
+    given[ETCD_CA]=$REPLY
+    add_authorities "${given[DIR]}/etcd-ca.crt"
+    put_file "${given[DIR]}/etcd-ca.key" root 600 "$key"
+}
+
+read_authority() {
+    given[ETCD_CA]=$(cat "${given[DIR]}/etcd-ca.crt" 2>/dev/null) || true
+    given[ETCD_CA_KEY]=$(cat "${given[DIR]}/etcd-ca.key" 2>/dev/null) || true
+}
+
+look_at_own_authority() {
+    [[ $(openssl x509 -in "${given[DIR]}/etcd-ca.crt" -noout -subject 2>/dev/null) != *"$AUTHORITY"* ]] || say own_authority yes
+    if find_signer; then say authority_key yes; fi
+}
+
+# The pair of tanist stays on this machine; the member's pair goes into `given`. The HTTP gateway of etcd logs in with the member's
+# certificate, and refuses a common name once etcd has users.
+make_etcd_certificates() {
+    make_authority
+    find_signer
+    read_authority
+    make_pair "${given[DIR]}/etcd-client" "${given[OWNER]}" "$signer" /O=tanist "$ETCD_DAYS" extendedKeyUsage=clientAuth
+    new_key
+    given[ETCD_KEY]=$REPLY
+    sign "$REPLY" "$signer" /O=etcd "$ETCD_DAYS" extendedKeyUsage=serverAuth,clientAuth \
+        "$(alternative_names "${given[ADDRESS]}" "${given[HOST]}" localhost 127.0.0.1)"
+    given[ETCD_CERTIFICATE]=$REPLY
+}
+
+# ---- On a host ----
+
+lacks_authority_key() { [[ ${given[ETCD_CA_KEY]} && ! -e ${given[DIR]}/etcd-ca.key ]]; }
+etcd_is_current() { has_authorities "$ETCD_KEYS/ca.crt" && grep -q ETCD_LOG_LEVEL "$ETCD_UNIT" && [[ ! -e $ETCD_KEYS/restart ]]; }
+
+knows_authority() {
+    has_authorities "${given[DIR]}/etcd-ca.crt" || return 1
+    [[ ! -f $ETCD_UNIT ]] || { etcd_is_current && ! lacks_authority_key; }
+}
+
+store_authority() {
+    add_authorities "${given[DIR]}/etcd-ca.crt"
+    if lacks_authority_key; then put_file "${given[DIR]}/etcd-ca.key" root 600 "${given[ETCD_CA_KEY]}"; fi
+}
+
+# etcd reads its authorities only when it starts. The file `restart` says that it has not done so yet.
+share_authority() {
+    [[ -f $ETCD_UNIT ]] || given[ETCD_CA_KEY]=''
+    store_authority
+    reload_tanist || fail 1 "tanist on ${given[HOST]} does not reload: $REPLY"
+    [[ -f $ETCD_UNIT ]] && ! etcd_is_current || return 0
+    put_file "$ETCD_KEYS/restart" root 644 ''
+    add_authorities "$ETCD_KEYS/ca.crt"
+    grep -q ETCD_LOG_LEVEL "$ETCD_UNIT" || add_lines "$ETCD_UNIT" "$ETCD_LOGGING"
+    systemctl daemon-reload
+    systemctl restart etcd.service || fail 1 "etcd does not restart on ${given[HOST]}. Read journalctl -u etcd there"
+    rm "$ETCD_KEYS/restart"
+}

@@ -1,0 +1,86 @@
+#include "init_roster.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "replication/base/bug.h"
+
+struct init_host *init_roster_find(struct init_facts *f, const char *address, unsigned port)
+{
+    for (struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++)
+        if (strcmp(h->address, address) == 0 && (!port || h->port == port))
+            return h;
+    return NULL;
+}
+
+struct init_host *init_roster_find_name(struct init_facts *f, const char *name)
+{
+    for (struct init_host *h = f->hosts; *name && h < f->hosts + f->n_hosts; h++)
+        if (strcmp(h->node, name) == 0 || strcmp(h->member, name) == 0)
+            return h;
+    return NULL;
+}
+
+struct init_host *init_roster_append(struct init_facts *f, const struct init_host *h)
+{
+    if (f->n_hosts == INIT_HOSTS_MAX)
+        return NULL;
+    f->hosts[f->n_hosts] = *h;
+    return &f->hosts[f->n_hosts++];
+}
+
+/* A new node does not get the name of the one that it replaces: if that one came back, its
+ * acknowledgements would count in the quorum. */
+static void name_hosts(struct init_facts *f)
+{
+    uint64_t last = 0, number;
+    for (const struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++)
+        if (slice_starts(slice_of(h->node), "pg") && str_to_u64(h->node + 2, &number))
+            last = number > last ? number : last;
+    for (struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++)
+        if (!*h->node && h->port)
+            (void)snprintf(h->node, sizeof h->node, "pg%llu", (unsigned long long)++last);
+        else if (!*h->node)
+            (void)str_copy(h->node, sizeof h->node, *h->member ? h->member : h->address);
+}
+
+/* Without --members, init adds a plain replica, also to a cluster of members. */
+static bool becomes_member(const struct init_facts *f, const struct init_host *h)
+{
+    if (f->file != INIT_FILE_MEMBER)
+        return f->members;
+    return h->fate == INIT_FATE_JOINS && (f->members || f->command != INIT_SET_UP);
+}
+
+static void move_forward(struct init_facts *f, int from, int to)
+{
+    const struct init_host moved = f->hosts[from];
+    BUG_ON(to > from);
+    memmove(&f->hosts[to + 1], &f->hosts[to], (size_t)(from - to) * sizeof moved);
+    f->hosts[to] = moved;
+}
+
+void init_roster_finish(struct init_facts *f)
+{
+    name_hosts(f);
+    f->n_servers = 0;
+    for (int i = 0; i < f->n_hosts; i++) {
+        struct init_host *h = &f->hosts[i];
+        h->runs_tanist |= becomes_member(f, h);
+        h->runs_etcd |= becomes_member(f, h) && !f->foreign_etcd;
+        if (h->port && h->fate != INIT_FATE_LEAVES)
+            move_forward(f, i, f->n_servers++);
+    }
+}
+
+void init_roster_choose_first(struct init_facts *f)
+{
+    for (int i = 0; i < f->n_servers; i++) {
+        const struct init_host *h = &f->hosts[i];
+        if (h->fate == INIT_FATE_STAYS && h->server.running &&
+            strcmp(h->machine.data, "used") == 0) {
+            move_forward(f, i, 0);
+            return;
+        }
+    }
+}
