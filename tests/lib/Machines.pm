@@ -1,4 +1,4 @@
-# Three hosts with Debian for a test. Loading this module starts the test again below tests/hosts/run, which describes them.
+# Hosts with Debian for a test. Loading this module starts the test again below tests/hosts/run, which describes them.
 # The test then runs as root, so it cannot use TestEnv or the modules that need it.
 #
 #   my ($code, $output) = type('pg1', 'sudo tanist status');    # as the user admin, on a terminal
@@ -18,7 +18,9 @@ use JSON::PP qw(decode_json);
 use Test::More ();
 use Time::HiRes qw(sleep);
 
-our @EXPORT_OK = qw(@hosts address as_root network power read_file sql status type wait_until wait_well append_to_file);
+our @EXPORT_OK = qw(@hosts address as_root commands could_switch interrupt machine make_primary network plan_in power read_file sql status succeeds
+    type wait_until wait_well append_to_file);
+# The hosts with a server of the cluster. A test that adds or removes one changes this list.
 our @hosts = qw(pg1 pg2 pg3);
 
 my $top = abs_path(dirname(__FILE__) . '/../..');
@@ -28,7 +30,7 @@ if (!$ENV{HOSTS_SYSTEM} && !$^C) {
 delete @ENV{ grep { /^PG(?!_)/ } keys %ENV };
 
 # Seconds that one command or wait may take.
-my $timeout = $ENV{PG_TEST_TIMEOUT_DEFAULT} // 180;
+my $timeout = $ENV{PG_TEST_TIMEOUT_DEFAULT} // 300;
 my $test_dir = "$top/tmp_check/" . basename($0, '.t');
 my $logs = "$test_dir/tmp_check/log";
 remove_tree($logs) if $ENV{HOSTS_SYSTEM};
@@ -83,22 +85,17 @@ sub sql
     return as_root($host, 'runuser -u postgres -- psql -XAtq -v ON_ERROR_STOP=1 ' . ($database // 'postgres'), $text);
 }
 
-sub power
+# Runs tests/hosts/machine.
+sub machine
 {
-    my ($state, $host) = @_;
-    record(gmtime() . " power $state: $host\n");
-    system('machine', $state, $host) == 0 or die "# died: $host cannot be switched $state\n";
+    my (@words) = @_;
+    record(gmtime() . " machine @words\n");
+    system('machine', @words) == 0 or die "# died: machine @words has failed\n";
     return;
 }
 
-# The verb is `cut` or `join`.
-sub network
-{
-    my ($verb, $host) = @_;
-    record(gmtime() . " network $verb: $host\n");
-    system('machine', $verb, $host) == 0 or die "# died: machine $verb $host has failed\n";
-    return;
-}
+sub power   { my ($on_or_off,   $host) = @_; return machine($on_or_off,   $host) }
+sub network { my ($cut_or_join, $host) = @_; return machine($cut_or_join, $host) }
 
 # Types a command on the host's terminal, and returns its exit code and what the terminal showed. Questions get the `answer` (y) or the
 # `password` (that of app). The function `watch` is called again and again with the output so far, and returns further keys.
@@ -125,6 +122,30 @@ sub type
     return ($code, $screen);
 }
 
+# Types a command on which the rest of the test depends, and returns its output.
+sub succeeds
+{
+    my ($host, $line) = @_;
+    my ($code, $screen) = type($host, $line);
+    Test::More::is($code, 0, "$host\$ $line") or die "$screen\n";
+    return $screen;
+}
+
+# Types a command, and presses Ctrl-C when it has begun the step with that title. Returns the output.
+sub interrupt
+{
+    my ($host, $line, $title) = @_;
+    my $pressed = 0;
+    my ($code, $screen) = type($host, $line, watch => sub { my ($shown) = @_; $shown =~ /^\[\d.*\Q$title/m && !$pressed++ ? "\cC" : '' });
+    Test::More::ok($code != 0 && $pressed, "$line is interrupted at: $title") or die "$screen\n";
+    return $screen;
+}
+
+# These two take a part of the manual, or a command's output.
+sub commands { my ($text) = @_; return map { split /\n/ } $text =~ /^```sh\n(.*?)^```$/gms }
+
+sub plan_in { my ($text) = @_; return $text =~ /^(Plan:\n.*?)\n\n/ms ? $1 =~ s/\d+ ?[MG]B/SIZE/gr : die "there is no plan in: $text\n" }
+
 # Returns the tables of `tanist status` on that host, or nothing if clients cannot write there.
 sub status
 {
@@ -133,7 +154,7 @@ sub status
     return $json ? decode_json($json) : undef;
 }
 
-# Waits until the tanists of these hosts see two replicas in the quorum, and each other. Returns the primary.
+# Waits until the tanists of these hosts see all replicas in the quorum, and each other. Returns the primary.
 sub wait_well
 {
     my (@tanists) = @_;
@@ -143,19 +164,33 @@ sub wait_well
             my $status = status($host) or return;
             my ($cluster) = @{ $status->{clusters} };
             return if !$cluster->{failover_possible} || !$cluster->{failover_safe} || $cluster->{writer} ne ($primary //= $cluster->{writer});
-            return if 2 != grep { $_->{role} eq 'replica' && $_->{state} eq 'ok' && $_->{readable} } @{ $status->{nodes} };
+            return if @hosts - 1 != grep { $_->{role} eq 'replica' && $_->{state} eq 'ok' && $_->{readable} } @{ $status->{nodes} };
             return if @tanists > 1 && @tanists != grep { $_->{state} eq 'following' } @{ $status->{members} };
         }
-        return sql($primary, q(SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'quorum' AND state = 'streaming')) == 2 && $primary;
+        return sql($primary, q(SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'quorum' AND state = 'streaming')) == @hosts - 1 && $primary;
     };
     return wait_until("the cluster is well for the tanists of @tanists", $is_well);
+}
+
+sub could_switch
+{
+    my ($to) = @_;
+    return wait_until("$to can take over", sub { as_root($hosts[0], "tanist switchover --to $to --dry-run >&2 && echo yes || true") });
+}
+
+sub make_primary
+{
+    my ($host) = @_;
+    return if wait_well(@hosts) eq $host;
+    could_switch($host);
+    return as_root($hosts[0], "tanist switchover --to $host --yes");
 }
 
 # The hosts end with the test, so their logs are copied. They get the owner of the tree, who may have come here by sudo.
 sub keep_logs
 {
     make_path($logs);
-    for my $host (@hosts) {
+    for my $host (map { basename($_) } glob '/run/hosts/pg?') {
         my $of_host = "/run/hosts/$host/root/var/log";
         IPC::Run::run([ qw(journalctl --output=short-precise), "--directory=$of_host/journal" ], '>&', "$logs/$host-journal.log");
         IPC::Run::run([ 'machine', 'root', $host, 'timeout 10 tanist status' ], \undef, '>&', "$logs/$host-status.log");

@@ -4,19 +4,15 @@ use strict;
 use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/../lib";
-use Machines qw(@hosts address as_root network power read_file sql status type wait_until wait_well append_to_file);
+use Machines qw(@hosts address as_root commands could_switch make_primary network plan_in power read_file sql status type wait_until wait_well append_to_file);
+use MachineLoad qw(acknowledged missing start_load start_pgbench stop_loads wait_commits);
 use File::Temp qw(tempdir);
-use IPC::Run ();
 use List::Util qw(max);
 use Test::More;
 use Time::HiRes qw(sleep time);
 
 my (undef, %section) = split /^## (.*)\n/m, read_file('doc/first-cluster.md');
 my @tanists;
-
-sub commands { my ($text) = @_; return map { split /\n/ } $text =~ /^```sh\n(.*?)^```$/gms }
-
-sub plan_in { my ($text) = @_; return $text =~ /^(Plan:\n.*?)\n\n/ms ? $1 =~ s/\d+ ?[MG]B/SIZE/gr : die "there is no plan in: $text\n" }
 
 # Types the commands below that heading. `tanist init` must leave a tanist on each of the named hosts.
 sub follow
@@ -40,55 +36,6 @@ sub follow
     return;
 }
 
-sub could_switch
-{
-    my ($to) = @_;
-    return wait_until("$to can take over", sub { as_root('pg1', "tanist switchover --to $to --dry-run >&2 && echo yes || true") });
-}
-
-# pgbench does not connect again after an error, so a loop does.
-sub start_pgbench
-{
-    my ($script, @arguments) = @_;
-    my $loop = 'while ((SECONDS < 900)); do pgbench -n -T 900 --random-seed=rand -f "$@"; sleep 0.2; done';
-    return IPC::Run::start([ qw(unshare --pid --kill-child bash -c), $loop, 'load', $script, @arguments ], \undef, '>&', "$script.log");
-}
-
-# Starts pgbench through the tanist of a host. A client notes the number of a row in a file once its commit is acknowledged.
-sub start_load
-{
-    my ($host) = @_;
-    my $dir = tempdir(DIR => '/run');
-    append_to_file("$dir/acknowledged", '');
-    append_to_file("$dir/script", <<"END");
-\\set id random(1, 9000000000000000000)
-INSERT INTO written VALUES (:id);
-\\shell echo :id >>$dir/acknowledged
-END
-    my $uri = 'postgresql://app:app-secret@' . address($host) . ':6432/app?sslmode=require&connect_timeout=5';
-    return { process => start_pgbench("$dir/script", qw(-c 4 -j 4 -R 200), $uri), dir => $dir, host => $host };
-}
-
-sub acknowledged { my (@loads) = @_; return map { read_file("$_->{dir}/acknowledged") =~ /^(\d+)\n/mg } @loads }
-
-sub wait_commits
-{
-    my (@loads) = @_;
-    my %before = map { $_->{host} => scalar acknowledged($_) } @loads;
-    for my $load (@loads) {
-        wait_until("commits through $load->{host}", sub { acknowledged($load) >= $before{ $load->{host} } + 200 });
-    }
-    return 1;
-}
-
-# Returns how many of the rows with these numbers the host's server lacks.
-sub missing
-{
-    my ($host, @ids) = @_;
-    my $list = join ',', @ids;
-    return sql($host, "SELECT count(*) FROM (SELECT unnest('{$list}'::bigint[]) EXCEPT TABLE written) lost", 'app');
-}
-
 sub cut_power
 {
     my ($victim) = @_;
@@ -107,8 +54,7 @@ sub cut_power
     like(as_root($victim, 'cat /proc/$(head -1 /var/lib/postgresql/*/main/postmaster.pid)/cgroup'), qr/postgresql\@/, "in Debian's unit");
     push @loads, start_load($victim) if @loads > @survivors;
     ok(wait_commits($loads[-1]), "the tanist of $loads[-1]{host} serves");
-    $_->{process}->signal('KILL') for @loads;
-    $_->{process}->finish for @loads;
+    stop_loads(@loads);
 
     my @ids = acknowledged(@loads);
     is(missing($primaries[0], @ids), 0, 'none of ' . @ids . ' acknowledged commits is lost') or die "commits are lost\n";
@@ -157,14 +103,6 @@ sub longest_pause
         sleep 0.05;
     }
     return $longest;
-}
-
-sub make_primary
-{
-    my ($host) = @_;
-    return if wait_well(@hosts) eq $host;
-    could_switch($host);
-    return as_root('pg1', "tanist switchover --to $host --yes");
 }
 
 sub cut_network

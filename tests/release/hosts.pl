@@ -1,0 +1,38 @@
+# hosts.pl OLD-TREE, run by check-upgrade: init of the previous release makes a cluster. After the upgrade, the host on which it ran dies
+# for good and is replaced, and an undo leaves the server's rules as they were.
+use strict;
+use warnings;
+use FindBin;
+use lib "$FindBin::RealBin/../lib";
+use Machines qw(@hosts as_root machine power sql succeeds wait_well);
+use MachineLoad qw(acknowledged missing start_load stop_loads wait_commits);
+use Test::More;
+
+my $hba = as_root('pg1', 'cat /etc/postgresql/*/main/pg_hba.conf');
+sql('pg1', 'SET ROLE app; CREATE TABLE written (id bigint PRIMARY KEY)', 'app');
+machine(install => $_, $ARGV[0]) for @hosts;
+succeeds('pg1', "sudo tanist init @hosts --clients 10.0.0.0/24 --members");
+for my $host (reverse @hosts) {
+    machine(install => $host);
+    succeeds($host, 'sudo tanist restart');
+    wait_well(@hosts);
+}
+succeeds('pg1', 'sudo tanist check --live');
+
+my @loads = map { start_load($_, rate => 20) } qw(pg2 pg3);
+wait_commits(@loads);
+power(off => shift @hosts);
+machine(create => 'pg4');
+wait_well(@hosts);
+succeeds('pg2', 'sudo tanist host replace pg1 pg4');
+push @hosts, 'pg4';
+succeeds('pg4', 'sudo tanist postgres set work_mem 32MB');
+succeeds('pg3', 'sudo tanist config push');
+my $primary = wait_well(@hosts);
+wait_commits(@loads);
+
+succeeds('pg3', 'sudo tanist undo');
+stop_loads(@loads);
+is(missing($primary, acknowledged(@loads)), 0, 'none of ' . acknowledged(@loads) . ' acknowledged commits is lost');
+is(as_root($primary, 'cat /etc/postgresql/*/main/pg_hba.conf'), $hba, 'pg_hba.conf is as at the start');
+done_testing();
