@@ -120,10 +120,16 @@ static bool take_member(struct cli_init *in, const struct table *members, int ro
     struct init_host *h = cli_init_host_at(in, cell_text(members, row, "address"));
     if (!h)
         return false;
+    if (in->facts.command != INIT_SET_UP && *h->member &&
+        strcmp(h->member, cell_text(members, row, "member")) != 0)
+        return cli_init_fail("the members %s and %s are both on %s. Forget the one that is gone, "
+                             "or make the change by hand",
+                             h->member, cell_text(members, row, "member"), h->host);
     h->runs_tanist = true;
     h->listed |= !h->port;
     h->answers |= !init_facts_lists("silent left", cell_text(members, row, "state"));
-    h->machine.outdated = slice_eq(slice_of(cell_text(members, row, "state")), "following") && strverscmp(cell_text(members, row, "version"), "0.4") < 0;
+    h->machine.outdated = slice_eq(slice_of(cell_text(members, row, "state")), "following") &&
+                          strverscmp(cell_text(members, row, "version"), "0.4") < 0;
     (void)str_copy(h->member, sizeof h->member, cell_text(members, row, "member"));
     return true;
 }

@@ -131,6 +131,19 @@ static bool take_node(struct cli_init *in, const struct node_conf *n)
     return true;
 }
 
+static bool fits_all_members(const struct init_facts *f, const struct repl_conf *repl)
+{
+    if (f->file != INIT_FILE_MEMBER)
+        return cli_init_fail(
+            "%s has no [coordination], so there are no other members. Run tanist reload", f->path);
+    for (const struct node_conf *n = repl->nodes; n < repl->nodes + repl->n_nodes; n++)
+        if (*n->host == '/' || strcmp(n->host, "localhost") == 0 || init_facts_is_loopback(n->host))
+            return cli_init_fail("the host %s of node %s means another server on each machine. Set "
+                                 "its address in %s",
+                                 n->host, n->name, f->path);
+    return true;
+}
+
 static bool take_own_conf(struct cli_init *in)
 {
     static struct conf_diags diags;
@@ -143,10 +156,7 @@ static bool take_own_conf(struct cli_init *in)
     f->file = *repl->coordination.etcd ? INIT_FILE_MEMBER : INIT_FILE_OURS;
     f->listen_port = (unsigned)in->conf->listens[0].port;
     if (f->command == INIT_PUSH)
-        return f->file == INIT_FILE_MEMBER ||
-               cli_init_fail(
-                   "%s has no [coordination], so there are no other members. Run tanist reload",
-                   f->path);
+        return fits_all_members(f, repl);
     if (repl->n_clusters != 1 ||
         (in->cli.cluster && strcmp(in->cli.cluster, repl->clusters[0].name) != 0))
         return cli_init_fail("%s has another cluster. Name a new file with -c", f->path);

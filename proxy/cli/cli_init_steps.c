@@ -184,7 +184,6 @@ static bool probe_login(const struct init_host *h, const char *who)
                    h->server.ssl ? "require" : "disable");
     const int rc = cli_conn_open_login(&login, CLI_INIT_LOGIN_TIMEOUT_S, &conn, &e);
     cli_conn_close(conn);
-    /* A trusting rule for a group may come first, so a success is no fault. */
     return rc != ERR_AUTH || !*e.sqlstate ||
            cli_init_fail("%s refuses tanist's login for a client that the rules admit: %s. Correct "
                          "its pg_hba.conf",

@@ -125,6 +125,7 @@ succeeds('pg2', command('Remove a host'));
 load_on(6432, @hosts);
 my $victim = wait_well(@hosts);
 ok(wait_until('status is content', sub { as_root('pg5', 'tanist status') =~ /survives the loss of any one host/ }), 'the three that remain are complete');
+ok(wait_until('two slots are gone', sub { !sql($victim, q(SELECT 1 FROM pg_replication_slots WHERE slot_name ~ 'pg[13]$')) }), 'no slot keeps WAL for the two others');
 is(admitted('pg5', 6432), $logins, 'the newest tanist admits the same logins');
 
 power(off => $victim);

@@ -299,8 +299,14 @@ static void test_edited_files(void **state)
              "[coordination]\r\netcd='https://10.0.0.3:2379'\r\n[node pg3]\nzone = z");
     look_ahead();
     assert_string_equal(new_conf,
-                        "[node pg33]\r\nhost=a\r\ninclude = x\r\n# Mine\r\n[coordination]\r\n"
-                        "etcd = https://10.0.0.1:2379,https://10.0.0.2:2379\n");
+                        "[node pg33]\r\nhost=a\r\n" INIT_FILES_REMOVED
+                        "pg3\ninclude = x\r\n# Mine\r\n[coordination]\r\n"
+                        "etcd = https://10.0.0.1:2379,https://10.0.0.2:2379\n" INIT_FILES_REMOVED
+                        "pg3\n");
+    str_copy(conf, sizeof conf, new_conf);
+    f.hosts[2] = (struct init_host){.port = 5432};
+    init_roster_finish(&f);
+    assert_string_equal(f.hosts[2].node, "pg4");
 
     str_copy(conf, sizeof conf, "[coordination]\nname = two\n[routing]\nzones = b\nmax_lag = 1s\n");
     init_conf_share(&f, &f.hosts[1],

@@ -22,5 +22,5 @@ SELECT 'tanist: text=' || concat_ws(chr(9), number, type,
 FROM rules LEFT JOIN text USING (number),
     LATERAL (SELECT auth_method IN ('ldap', 'pam', 'radius', 'bsd') AS external,
         CASE WHEN strpos(line, chr(92)) = 0 THEN substring(regexp_replace(line, ' # tanist init$', '')
-            FROM '^[[:space:]]*(?:[^[:space:]]+[[:space:]]+){4,5}' || auth_method || '((?:[[:space:]].*)?)$') END AS written) o
+            FROM '^[[:space:]]*(?:(?:"[^"]*"|, *|[^"[:space:]])+[[:space:]]+){4,5}' || auth_method || '((?:[[:space:]].*)?)$') END AS written) o
 ORDER BY place

@@ -134,6 +134,8 @@ void init_conf_edit(const struct init_facts *f, const struct init_host *h, struc
         /* A comment at the end of a section is about the next one. */
         const bool outlives_section =
             slice_starts(slice_trim(l.text), "#") || slice_starts(l.key, "include");
+        if (node && node->fate == INIT_FATE_LEAVES && l.is_header)
+            strbuf_addf(b, INIT_FILES_REMOVED "%s\n", node->node);
         if (node && node->fate == INIT_FATE_LEAVES && !outlives_section)
             continue;
         if (node && node->machine.loopback && init_facts_grows(f) && sets(&l, "node", "host") &&
@@ -153,7 +155,7 @@ static const struct member_setting {
     const char *kind, *key;
 } of_one_member[] = {
     {"coordination", "name"}, {"coordination", "address"},      {"coordination", "decide"},
-    {"routing", "zones"},     {"routing", "consistency_scope"},
+    {"routing", "zones"},     {"routing", "consistency_scope"}, {"tanist", "state_dir"},
 };
 
 static const struct member_setting *member_setting_of(const struct conf_line *l)

@@ -7,6 +7,9 @@
 /* A tanist.conf that contains these words is init's own. */
 #define INIT_FILES_MARK "# Written by tanist init."
 
+/* This comment and a name take the place of a node that was removed. */
+#define INIT_FILES_REMOVED "# Do not use the name of this removed node again: "
+
 /* This many bytes hold any text below. */
 enum { INIT_FILES_TEXT_MAX = 24 * 1024 };
 

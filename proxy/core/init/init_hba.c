@@ -383,6 +383,16 @@ void init_hba_explain(const struct init_facts *f, struct strbuf *b)
                        "rule, or name their network with --clients.\n");
 }
 
+/* A trusted login goes on, and fails for a role that does not exist. */
+static bool may_be_trusted(const char *rules, const struct init_rule *login)
+{
+    for (struct init_rule r; init_rule_next(&rules, &r);)
+        if (init_rule_method(&r) == INIT_METHOD_TRUST && init_rule_overlaps(&r, login) &&
+            (init_rule_is_by_name(&r) || init_rule_contains(&r, login->network)))
+            return true;
+    return false;
+}
+
 void init_hba_probes(const struct init_facts *f, const struct init_host *h, struct strbuf *b)
 {
     const struct hba_view v = view_rules(f, h);
@@ -391,7 +401,7 @@ void init_hba_probes(const struct init_facts *f, const struct init_host *h, stru
     for (struct init_rule r; n < PROBES_MAX && next_admitting(&v, &list, &r);) {
         struct init_rule login = copy_for(&v, &r, h->source), first;
         if (!init_rule_sample(&login) || judge_wanted(&v, &login, &first) != HBA_HOLDS ||
-            init_rule_method(&first) != INIT_METHOD_STORED)
+            init_rule_method(&first) != INIT_METHOD_STORED || may_be_trusted(v.rules, &login))
             continue;
         strbuf_addf(b, "user=%.*s dbname=%.*s\n", (int)login.users.n, login.users.p,
                     (int)login.databases.n, login.databases.p);

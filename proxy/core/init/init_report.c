@@ -186,6 +186,12 @@ void init_report_plan(const struct init_facts *f, const struct init_plan *p, str
     }
     if (p->n && init_facts_grows(f) && f->hosts[0].server.superuser)
         add_logins(f, b);
+    for (int i = 0; i < f->n_servers && f->command == INIT_UNDO; i++)
+        if (*f->hosts[i].failure)
+            strbuf_addf(b,
+                        "Warning: make sure that %s is off. If it is only cut off, it may be the "
+                        "primary.\n",
+                        f->hosts[i].node);
     if (f->command == INIT_UNDO)
         strbuf_addf(b, "Warning: port %u closes. Move the applications to port %u of %s first.\n",
                     f->listen_port, init_facts_primary(f)->port, init_facts_primary(f)->host);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "replication/base/bug.h"
+#include "init_files.h"
 
 struct init_host *init_roster_find(struct init_facts *f, const char *address, unsigned port)
 {
@@ -29,19 +30,34 @@ struct init_host *init_roster_append(struct init_facts *f, const struct init_hos
     return &f->hosts[f->n_hosts++];
 }
 
-/* A new node does not get the name of the one that it replaces: if that one came back, its
- * acknowledgements would count in the quorum. */
+/* Returns the greater of `least` and the N of a text that begins with pgN. */
+static uint64_t raise_to_name(uint64_t least, const char *text)
+{
+    uint64_t n = 0;
+    const bool numbered =
+        strncmp(text, "pg", 2) == 0 &&
+        slice_to_u64((struct slice){text + 2, strspn(text + 2, "0123456789")}, &n);
+    return numbered && n > least ? n : least;
+}
+
+/* A new node never gets the name of a former one. If that host came back, its tanist would take the
+ * name for its own server. A host that is called pg7 gives that name to its node, if it is free. */
 static void name_hosts(struct init_facts *f)
 {
-    uint64_t last = 0, number;
+    uint64_t last = 0;
+    for (const char *p = init_host_text(&f->local, INIT_TEXT_CONF);
+         (p = strstr(p, INIT_FILES_REMOVED)); p++)
+        last = raise_to_name(last, p + strlen(INIT_FILES_REMOVED));
     for (const struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++)
-        if (slice_starts(slice_of(h->node), "pg") && str_to_u64(h->node + 2, &number))
-            last = number > last ? number : last;
-    for (struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++)
-        if (!*h->node && h->port)
-            (void)snprintf(h->node, sizeof h->node, "pg%llu", (unsigned long long)++last);
-        else if (!*h->node)
+        last = raise_to_name(last, h->node);
+    for (struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++) {
+        if (!*h->node && h->port) {
+            last = raise_to_name(last + 1, f->command == INIT_SET_UP ? "" : h->name);
+            (void)snprintf(h->node, sizeof h->node, "pg%llu", (unsigned long long)last);
+        } else if (!*h->node) {
             (void)str_copy(h->node, sizeof h->node, *h->member ? h->member : h->address);
+        }
+    }
 }
 
 /* Without --members, init adds a plain replica, also to a cluster of members. */
