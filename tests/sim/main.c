@@ -5,7 +5,7 @@
  *   sim --seeds A..B --go-on                 ... all of them, with a line for each that breaks
  *   sim --seeds A..B --history               ... only those with the faults of history.c
  *   sim --fresh COUNT                        in place of --seeds: draws the first seed, and prints it
- *   sim --scenario NAME [--seed N]           one of scenarios.c
+ *   sim --scenario NAME [--seed N]           one of scenarios_*.c
  *   sim --tap [--seeds A..B]                 for prove: the seeds, the scenarios, equal hashes, and that each planted bug is found */
 #include <stdlib.h>
 #include <string.h>
@@ -37,8 +37,8 @@ static int usage(void)
     for (int b = 1; b < SIM_BUG_NR; b++)
         fprintf(stderr, " %s", sim_bug_name((enum sim_bug)b));
     fprintf(stderr, "\nscenarios:");
-    for (int k = 0; k < sim_n_scenarios; k++)
-        fprintf(stderr, " %s", sim_scenarios[k].name);
+    for (int k = 0; sim_scenario_at(k); k++)
+        fprintf(stderr, " %s", sim_scenario_at(k)->name);
     fprintf(stderr, "\n");
     return 2;
 }
@@ -72,9 +72,9 @@ static bool parse_bug(const char *name, struct options *o)
 
 static bool parse_scenario(const char *name, struct options *o)
 {
-    for (int k = 0; k < sim_n_scenarios; k++)
-        if (!strcmp(name, sim_scenarios[k].name))
-            o->run.scenario = &sim_scenarios[k];
+    for (int k = 0; sim_scenario_at(k); k++)
+        if (!strcmp(name, sim_scenario_at(k)->name))
+            o->run.scenario = sim_scenario_at(k);
     return o->run.scenario != NULL;
 }
 
@@ -252,9 +252,9 @@ static int tap(const struct options *o)
     if (!good && !o->go_on)
         print_broken(&sim, "# ");
     print_sums(&t, "# ");
-    for (int k = 0; k < sim_n_scenarios; k++) {
-        const bool holds = scenario_holds(&sim_scenarios[k]);
-        printf("%sok %d - scenario %s\n", holds ? "" : "not ", ++n, sim_scenarios[k].name);
+    for (int k = 0; sim_scenario_at(k); k++) {
+        const bool holds = scenario_holds(sim_scenario_at(k));
+        printf("%sok %d - scenario %s\n", holds ? "" : "not ", ++n, sim_scenario_at(k)->name);
         if (!holds)
             print_broken(&sim, "# ");
         good = good && holds;

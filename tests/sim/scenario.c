@@ -2,10 +2,22 @@
 
 #include <string.h>
 
+#include "replication/base/attrs.h"
 #include "sim.h"
 
 /* By then there is a leader, the replicas have their slots, and a quorum is in force. */
 #define SETTLED (4 * SIM_SEC)
+
+const struct sim_scenario *sim_scenario_at(int k)
+{
+    static const struct sim_scenario *const lists[] = {
+        sim_failover_scenarios, sim_promotion_scenarios, sim_snapshot_scenarios};
+    for (size_t i = 0; i < ARRAY_LEN(lists); i++)
+        for (const struct sim_scenario *c = lists[i]; c->name; c++)
+            if (k-- == 0)
+                return c;
+    return NULL;
+}
 
 void sim_scenario_init(struct sim *s)
 {

@@ -37,11 +37,14 @@ struct sim_script {
     int leader, member;
 };
 
-/* scenarios.c */
-extern const struct sim_scenario sim_scenarios[];
-extern const int sim_n_scenarios;
+/* scenarios_*.c: the failures that seeds have found, each reduced to the steps that cause it. A row without a name ends a list. */
+extern const struct sim_scenario sim_failover_scenarios[];
+extern const struct sim_scenario sim_promotion_scenarios[];
+extern const struct sim_scenario sim_snapshot_scenarios[];
 
 /* scenario.c */
+/* Returns scenario k of all lists (borrowed), or NULL after the last one. */
+const struct sim_scenario *sim_scenario_at(int k);
 /* Gives the run its nodes and daemons, in place of the seed's choice. */
 void sim_scenario_init(struct sim *s);
 /* Takes the steps that are due. The run fails if a step is left when the faults end. */

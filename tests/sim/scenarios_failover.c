@@ -1,0 +1,177 @@
+/* Scenarios of failovers, switchovers and members. */
+#include "replication/cluster/cluster_observe.h"
+#include "scenario_steps.h"
+
+/* ---- A sample tells a replica's position, but not its timeline. ---- */
+
+static bool freeze_member_between_probes(struct sim *s)
+{
+    for (int i = 0; i < SIM_PROBES_MAX; i++)
+        if (member(s)->process.probes[i].query)
+            return false;
+    member(s)->stopped = true;
+    set_cut(s, member(s), SIM_STORE_END, true);
+    set_cut(s, member(s), 1, true);
+    set_cut(s, first_leader(s), 0, true);
+    sim_pg_crash(s, 0);
+    return true;
+}
+
+static bool start_old_primary_when_passed(struct sim *s)
+{
+    if (s->nodes[2].replay < s->nodes[0].flush + 10000)
+        return false;
+    sim_pg_start(s, 0);
+    return true;
+}
+
+static bool wake_member_with_a_sample(struct sim *s)
+{
+    if (!is_primary(s, 0))
+        return false;
+    member(s)->stopped = false;
+    s->who = s->script.member;
+    cluster_want_sample(member(s)->cluster, SAMPLE_AWAITED);
+    return true;
+}
+
+static bool lose_the_probe_after_the_sample(struct sim *s)
+{
+    if (seen_by(member(s), 2)->obs.replay_lsn <= s->nodes[0].flush)
+        return false;
+    set_cut(s, member(s), 2, true);
+    return true;
+}
+
+static bool member_accepts_the_restart(struct sim *s)
+{
+    const struct acknowledged *a = &member(s)->cluster->view.acknowledged;
+    return seen_by(member(s), 2)->timeline == 1 && a->state == ACKNOWLEDGED_CONFIRMED &&
+           a->incarnation == (int64_t)s->nodes[0].incarnation;
+}
+
+/* ---- A switchover loses its leader after the promotion, while the old primary starts as a replica. ---- */
+
+static bool hide_candidate_from_member(struct sim *s)
+{
+    set_cut(s, member(s), 1, true);
+    return true;
+}
+
+static bool lose_leader_and_start_old_primary(struct sim *s)
+{
+    first_leader(s)->stopped = true;
+    s->nodes[0].up = s->nodes[0].starting = true;
+    return true;
+}
+
+static bool finish_start_under_new_leader(struct sim *s)
+{
+    if (member(s)->cluster->decision.verdict != DECIDE_REFILLING)
+        return false;
+    sim_pg_crash(s, 0);
+    sim_pg_start(s, 0);
+    set_cut(s, member(s), 1, false);
+    return true;
+}
+
+/* ---- After a standstill, another timer may fire before the tick. ---- */
+
+static bool freeze_leader(struct sim *s)
+{
+    first_leader(s)->stopped = true;
+    return true;
+}
+
+static bool decide_before_the_tick(struct sim *s)
+{
+    struct cluster *c = first_leader(s)->cluster;
+    if (!has_waited(s, 3 * SIM_SEC))
+        return false;
+    first_leader(s)->stopped = false;
+    s->who = s->script.leader;
+    c->ticks.on_soon(&c->ticks.soon);
+    if (c->decision.verdict != DECIDE_TILT)
+        sim_check_fail(s, "nothing is decided by what was seen before a standstill", "verdict %s",
+                       decide_verdict_name(c->decision.verdict));
+    return true;
+}
+
+/* ---- The primary is down before any daemon has seen it, and nothing starts it at boot. ---- */
+
+static bool lose_primary_for_good(struct sim *s)
+{
+    s->repair.alone = true;
+    power_off(s, 0);
+    return true;
+}
+
+/* ---- A zone is lost whose only node was found by a name. ---- */
+
+static void give_found_node_its_own_zone(struct sim *s)
+{
+    sim_found_make_last(s);
+    for (int i = 0; i < s->n_nodes; i++)
+        s->names.nodes[i].zone[0] = (char)('a' + i);
+    s->quorum.other_zone = s->layout.zones_only = true;
+}
+
+static bool lose_zone_of_found_node(struct sim *s)
+{
+    sim_layout_lose_zone(s, s->names.nodes[s->found].zone);
+    return true;
+}
+
+static bool return_zone_when_due(struct sim *s)
+{
+    if (s->now < s->layout.next_at)
+        return false;
+    sim_layout_return_zone(s);
+    return true;
+}
+
+/* ---- A found node is promoted before any primary is recorded. ---- */
+
+static bool promote_found_node_unwatched(struct sim *s)
+{
+    lose_etcd(s);
+    s->by_hand = BIT(s->found);
+    return sim_pg_act(s, &(struct failover_effect){.kind = FX_PROMOTE, .node = s->found, .to = -1});
+}
+
+const struct sim_scenario sim_failover_scenarios[] = {
+    {.name = "sample-of-a-new-timeline",
+     .nodes = 3,
+     .daemons = 2,
+     .steps = {freeze_member_between_probes, start_old_primary_when_passed,
+               wake_member_with_a_sample, lose_the_probe_after_the_sample,
+               member_accepts_the_restart}},
+    {.name = "old-primary-starts-as-a-replica",
+     .nodes = 3,
+     .daemons = 2,
+     .quorum = 1,
+     .steps = {hide_candidate_from_member, switch_over_to_1, lose_leader_and_start_old_primary,
+               finish_start_under_new_leader, node_1_is_announced}},
+    {.name = "decision-after-a-standstill",
+     .nodes = 3,
+     .daemons = 1,
+     .steps = {freeze_leader, decide_before_the_tick}},
+    {.name = "primary-that-was-never-seen",
+     .nodes = 1,
+     .daemons = 2,
+     .from_start = true,
+     .steps = {lose_primary_for_good}},
+    {.name = "zone-of-a-found-node",
+     .nodes = 3,
+     .daemons = 1,
+     .quorum = 1,
+     .configure = give_found_node_its_own_zone,
+     .steps = {lose_zone_of_found_node, return_zone_when_due}},
+    {.name = "found-node-is-promoted-first",
+     .nodes = 3,
+     .daemons = 2,
+     .from_start = true,
+     .configure = sim_found_make_last,
+     .steps = {promote_found_node_unwatched}},
+    {0},
+};

@@ -1,0 +1,139 @@
+/* Scenarios in which a node is promoted or copied unseen. */
+#include "replication/core/decide/history.h"
+#include "scenario_steps.h"
+
+/* ---- Node 1 is promoted unseen, and node 2 then gives its timeline the same number. ---- */
+
+static bool lose_primary_and_cut_member(struct sim *s)
+{
+    if (s->nodes[1].flush != s->nodes[0].flush)
+        return false;
+    power_off(s, 0);
+    set_cut(s, member(s), SIM_STORE_END, true);
+    return true;
+}
+
+static bool lose_node_1_when_promoted(struct sim *s)
+{
+    if (!is_primary(s, 1))
+        return false;
+    power_off(s, 1);
+    set_cut(s, first_leader(s), 1, true);
+    return true;
+}
+
+static bool start_node_1_as_a_replica(struct sim *s)
+{
+    if (!primary_is_announced(s, 2))
+        return false;
+    s->nodes[1].recovery = true;
+    s->nodes[1].replay = s->nodes[1].flush;
+    sim_pg_start(s, 1);
+    return true;
+}
+
+static bool connect_member_when_it_sees_node_1(struct sim *s)
+{
+    const struct view_node *n = seen_by(member(s), 1);
+    if (n->health.verdict != HEALTH_OK || n->timeline != 2 || outlier_ejected(&n->outlier))
+        return false;
+    set_cut(s, member(s), SIM_STORE_END, false);
+    return true;
+}
+
+static bool member_refuses_node_1(struct sim *s)
+{
+    return member(s)->cluster->topo.writer == 2 && view_is_refused(seen_by(member(s), 1));
+}
+
+/* ---- A replica is promoted by hand before the first quorum is in the journal. ---- */
+
+static bool lose_primary_when_announced(struct sim *s)
+{
+    if (!primary_is_announced(s, 0))
+        return false;
+    power_off(s, 0);
+    return true;
+}
+
+static bool node_1_stays_refused(struct sim *s)
+{
+    if (primary_is_announced(s, 1))
+        sim_check_fail(s, "quorum mode accepts no node that was promoted by hand", "node 1");
+    return has_waited(s, 10 * SIM_SEC);
+}
+
+/* ---- A marked node is copied by hand, and the primary changes before tanist has seen it replay. ---- */
+
+static void do_without_node_command(struct sim *s)
+{
+    s->step_down = STEP_DOWN_OFF;
+    s->repair.on = s->history.on = false;
+}
+
+static bool mark_node_2_while_hidden(struct sim *s)
+{
+    struct cluster *c = first_leader(s)->cluster;
+    set_cut(s, first_leader(s), 2, true);
+    if (seen_by(first_leader(s), 2)->health.verdict != HEALTH_DOWN)
+        return false;
+    history_set_mark(&c->memory, s->names.nodes[2].name, HISTORY_DIVERGED, s->nodes[2].flush);
+    sim_pg_rebuild(s, 2, 0);
+    return true;
+}
+
+/* ---- Node 1 is promoted by hand unseen, and later succeeds node 2, whose timeline has the same number. ---- */
+
+static bool lose_primary_a_second_later(struct sim *s)
+{
+    return has_waited(s, SIM_SEC) && lose_primary(s);
+}
+
+static bool replace_node_2_by_its_twin(struct sim *s)
+{
+    if (!primary_is_announced(s, 2))
+        return false;
+    power_off(s, 2);
+    s->nodes[1].flush = s->nodes[2].flush;
+    set_cut(s, first_leader(s), 1, false);
+    return start_node_1_as_a_replica(s);
+}
+
+static bool start_node_2_when_twin_is_chosen(struct sim *s)
+{
+    if (!s->nodes[1].promoting)
+        return false;
+    sim_pg_start(s, 2);
+    return true;
+}
+
+static bool node_2_is_protected(struct sim *s)
+{
+    return view_is_protected(seen_by(first_leader(s), 2));
+}
+
+const struct sim_scenario sim_promotion_scenarios[] = {
+    {.name = "two-timelines-of-one-number",
+     .nodes = 3,
+     .daemons = 2,
+     .steps = {lose_primary_and_cut_member, lose_node_1_when_promoted, start_node_1_as_a_replica,
+               connect_member_when_it_sees_node_1, member_refuses_node_1}},
+    {.name = "promoted-before-the-first-quorum",
+     .nodes = 3,
+     .daemons = 1,
+     .quorum = 1,
+     .from_start = true,
+     .steps = {lose_primary_when_announced, promote_node_1_by_hand, node_1_stays_refused}},
+    {.name = "copied-before-a-switchover",
+     .nodes = 3,
+     .daemons = 1,
+     .configure = do_without_node_command,
+     .steps = {mark_node_2_while_hidden, switch_over_to_1}},
+    {.name = "twin-is-promoted-again",
+     .nodes = 3,
+     .daemons = 1,
+     .configure = do_without_node_command,
+     .steps = {promote_node_1_by_hand, lose_node_1_when_promoted, lose_primary_a_second_later,
+               replace_node_2_by_its_twin, start_node_2_when_twin_is_chosen, node_2_is_protected}},
+    {0},
+};

@@ -1,0 +1,276 @@
+/* Scenarios in which a node comes back from a snapshot or a backup. */
+#include "replication/cluster/cluster_quorum.h"
+#include "scenario_steps.h"
+
+/* ---- A snapshot serves and restarts while nobody leads, and a replica of the other history takes over. ---- */
+
+static bool snapshot_primary_without_leader(struct sim *s)
+{
+    if (sim_daemon_leads(first_leader(s)))
+        return false;
+    snapshot_primary_unwatched(s);
+    return true;
+}
+
+static bool start_only_the_snapshot(struct sim *s)
+{
+    if (!has_waited(s, 200 * SIM_MS))
+        return false;
+    power_off(s, 1);
+    sim_history_set_back(s, 0);
+    for (int i = 0; i < s->n_daemons; i++) {
+        sim_faults_crash(s, &s->daemons[i]);
+        set_cut(s, &s->daemons[i], 0, false);
+    }
+    return true;
+}
+
+static bool restart_snapshot_and_replica(struct sim *s)
+{
+    if (!s->history.snapshot_served || s->nodes[0].flush < s->nodes[1].flush + 2000)
+        return false;
+    sim_pg_crash(s, 0);
+    sim_pg_start(s, 0);
+    sim_pg_start(s, 1);
+    return true;
+}
+
+static bool lose_snapshot_when_all_see_its_stream(struct sim *s)
+{
+    for (int i = 0; i < s->n_daemons; i++) {
+        const struct sim_daemon *d = &s->daemons[i];
+        if (!d->alive || !s->nodes[1].misled ||
+            seen_by(d, 1)->obs.receive_lsn <= s->nodes[1].flush ||
+            seen_by(d, 0)->obs.postmaster_start != (int64_t)s->nodes[0].incarnation)
+            return false;
+    }
+    power_off(s, 0);
+    return true;
+}
+
+static bool find_etcd_when_primary_is_down(struct sim *s)
+{
+    for (int i = 0; i < s->n_daemons; i++)
+        if (seen_by(&s->daemons[i], 0)->health.verdict != HEALTH_DOWN)
+            return false;
+    for (int i = 0; i < s->n_daemons; i++)
+        set_cut(s, &s->daemons[i], SIM_STORE_END, false);
+    return true;
+}
+
+static bool start_snapshot_after_the_failover(struct sim *s)
+{
+    if (!primary_is_announced(s, 1))
+        return false;
+    sim_pg_start(s, 0);
+    return true;
+}
+
+/* ---- The primary comes back from a snapshot as the replica that it was, so the operator promotes a node. ---- */
+
+static bool snapshot_node_1(struct sim *s)
+{
+    sim_history_take_snapshot(s, 1);
+    return true;
+}
+
+static bool set_back_when_all_follow(struct sim *s)
+{
+    if (!primary_is_announced(s, 1) || !sim_check_calm(s))
+        return false;
+    sim_history_set_back(s, 1);
+    /* The operator will promote node 0, and sets no quorum there. */
+    sim_pg_set_sync(s, 0, "");
+    return true;
+}
+
+/* ---- The only replica with the WAL that a snapshot lacks is promoted by hand. ---- */
+
+static bool snapshot_primary_and_stop_node_2(struct sim *s)
+{
+    snapshot_primary_unwatched(s);
+    power_off(s, 2);
+    return true;
+}
+
+static bool start_both_replicas_when_it_serves(struct sim *s)
+{
+    if (!s->history.snapshot_served || seen_by(first_leader(s), 1)->history != HISTORY_UNCOMPARED)
+        return false;
+    s->nodes[1].upstream = -1;
+    sim_pg_start(s, 1);
+    sim_pg_start(s, 2);
+    set_cut(s, first_leader(s), 1, true);
+    return true;
+}
+
+/* A node of a later timeline than the primary's is not repaired, so the cluster needs a switchover first. */
+static bool switch_over_when_node_1_is_refused(struct sim *s)
+{
+    set_cut(s, first_leader(s), 1, !is_primary(s, 1));
+    s->operator.switchover = view_is_refused(seen_by(first_leader(s), 1)) && s->nodes[2].recovery;
+    return !s->nodes[2].recovery;
+}
+
+/* ---- A member that stood still acknowledges a commit which a restore has given up meanwhile. ---- */
+
+static bool snapshot_primary_under_maintenance(struct sim *s)
+{
+    s->operator.maintenance = true;
+    if (!first_leader(s)->cluster->maintenance)
+        return false;
+    sim_history_take_snapshot(s, 0);
+    return true;
+}
+
+static bool freeze_member_while_a_commit_waits(struct sim *s)
+{
+    for (int i = 0; i < s->n_waiters && has_waited(s, 100 * SIM_MS); i++)
+        member(s)->stopped |= s->waiters[i].daemon == s->script.member && s->waiters[i].a >= 0 &&
+                              s->waiters[i].kind == SIM_EV_WRITE_BACK;
+    return member(s)->stopped;
+}
+
+static bool restore_primary(struct sim *s)
+{
+    if (!has_waited(s, 200 * SIM_MS))
+        return false;
+    sim_history_restore(s, 0);
+    return true;
+}
+
+static bool wake_member_after_the_report(struct sim *s)
+{
+    if (first_leader(s)->cluster->topo.writer != 0 || first_leader(s)->cluster->topo.timeline != 2)
+        return false;
+    member(s)->stopped = s->operator.maintenance = false;
+    /* Its workers read the primary's answer before they get the next snapshot. */
+    for (int w = 0; w < SIM_WORKERS; w++)
+        member(s)->workers[w].slow = 100 * SIM_MS;
+    return true;
+}
+
+/* ---- The new primary comes back from a snapshot as a replica, and streams from the old one again. ---- */
+
+static bool set_back_beside_old_primary(struct sim *s)
+{
+    if (!primary_is_announced(s, 1) || !has_waited(s, 5 * SIM_SEC))
+        return false;
+    sim_history_set_back(s, 1);
+    sim_pg_start(s, 0);
+    return true;
+}
+
+static bool old_primary_stays_refused(struct sim *s)
+{
+    if (primary_is_announced(s, 0))
+        sim_check_fail(s, "a replaced primary does not return with its old timeline", "node 0");
+    return has_waited(s, 10 * SIM_SEC);
+}
+
+/* ---- The operator then adopts the old primary, while node 2 is still on the newer timeline. ---- */
+
+static bool adopt_old_primary(struct sim *s)
+{
+    sim_history_give_up(s, 0);
+    sim_check_give_up(s, 0);
+    sim_operator_command(s, first_leader(s), MANAGER_ADOPT, 0);
+    return true;
+}
+
+static bool node_2_is_refused(struct sim *s)
+{
+    return view_is_refused(seen_by(first_leader(s), 2));
+}
+
+/* ---- A snapshot undoes the detachment of a replica, just before another one is promoted. ---- */
+
+static bool snapshot_node_2_in_quorum(struct sim *s)
+{
+    if (cluster_quorum_safe(first_leader(s)->cluster) != QUORUM_OK)
+        return false;
+    sim_history_take_snapshot(s, 2);
+    return true;
+}
+
+static bool set_back_when_candidate_is_chosen(struct sim *s)
+{
+    if (failover_state_of(&first_leader(s)->cluster->failover) != FAILOVER_CATCHUP)
+        return false;
+    sim_history_set_back(s, 2);
+    return true;
+}
+
+/* ---- All nodes come back from snapshots, and the operator's maintenance makes tanist accept that. ---- */
+
+static bool snapshot_primary(struct sim *s)
+{
+    sim_history_take_snapshot(s, 0);
+    return true;
+}
+
+static bool set_back_both_nodes(struct sim *s)
+{
+    if (!has_waited(s, 3 * SIM_SEC))
+        return false;
+    sim_history_set_back(s, 0);
+    sim_pg_rebuild(s, 1, 0);
+    s->nodes[1].upstream = -1;
+    s->operator.maintenance = true;
+    return true;
+}
+
+static bool end_maintenance_and_await_commits(struct sim *s)
+{
+    s->operator.maintenance = !has_waited(s, 8 * SIM_SEC);
+    return !s->operator.maintenance && s->history.snapshot_served;
+}
+
+const struct sim_scenario sim_snapshot_scenarios[] = {
+    {.name = "snapshot-without-a-leader",
+     .nodes = 2,
+     .daemons = 2,
+     .failsafe = true,
+     .steps = {lose_etcd, snapshot_primary_without_leader, start_only_the_snapshot,
+               restart_snapshot_and_replica, lose_snapshot_when_all_see_its_stream,
+               find_etcd_when_primary_is_down, start_snapshot_after_the_failover}},
+    {.name = "primary-returns-as-a-replica",
+     .nodes = 3,
+     .daemons = 1,
+     .quorum = 1,
+     .steps = {snapshot_node_1, switch_over_to_1, set_back_when_all_follow}},
+    {.name = "protected-replica-is-promoted",
+     .nodes = 3,
+     .daemons = 1,
+     .steps = {snapshot_primary_and_stop_node_2, start_only_the_snapshot,
+               start_both_replicas_when_it_serves, promote_node_1_by_hand,
+               switch_over_when_node_1_is_refused}},
+    {.name = "acknowledged-after-a-restore",
+     .nodes = 3,
+     .daemons = 2,
+     .quorum = 1,
+     .steps = {snapshot_primary_under_maintenance, freeze_member_while_a_commit_waits,
+               restore_primary, wake_member_after_the_report}},
+    {.name = "snapshot-follows-the-old-primary",
+     .nodes = 3,
+     .daemons = 1,
+     .steps = {snapshot_node_1, lose_primary, set_back_beside_old_primary,
+               old_primary_stays_refused}},
+    {.name = "older-timeline-is-adopted",
+     .nodes = 3,
+     .daemons = 1,
+     .steps = {snapshot_node_1, lose_primary, set_back_beside_old_primary,
+               old_primary_stays_refused, adopt_old_primary, node_2_is_refused}},
+    {.name = "detached-replica-is-set-back",
+     .nodes = 3,
+     .daemons = 1,
+     .quorum = 1,
+     .steps = {snapshot_node_2_in_quorum, lose_primary, set_back_when_candidate_is_chosen,
+               node_1_is_announced}},
+    {.name = "snapshot-under-maintenance",
+     .nodes = 2,
+     .daemons = 1,
+     .quorum = 1,
+     .steps = {snapshot_primary, set_back_both_nodes, end_maintenance_and_await_commits}},
+    {0},
+};
