@@ -226,6 +226,23 @@ static bool end_maintenance_and_await_commits(struct sim *s)
     return !s->operator.maintenance && s->history.snapshot_served;
 }
 
+/* ---- A snapshot serves and restarts while nobody leads. The replica with the lost commits then seems only to lag. ---- */
+
+static bool find_etcd_while_replica_cannot_stream(struct sim *s)
+{
+    s->cut[0][1] = 1;
+    if (!is_primary(s, 0))
+        return false;
+    for (int i = 0; i < s->n_daemons; i++)
+        set_cut(s, &s->daemons[i], SIM_STORE_END, false);
+    return true;
+}
+
+static bool node_1_stays_protected(struct sim *s)
+{
+    return has_waited(s, 10 * SIM_SEC) && view_is_protected(seen_by(sim_leader(s), 1));
+}
+
 const struct sim_scenario sim_snapshot_scenarios[] = {
     {.name = "snapshot-without-a-leader",
      .nodes = 2,
@@ -272,5 +289,12 @@ const struct sim_scenario sim_snapshot_scenarios[] = {
      .daemons = 1,
      .quorum = 1,
      .steps = {snapshot_primary, set_back_both_nodes, end_maintenance_and_await_commits}},
+    {.name = "two-starts-without-a-leader",
+     .nodes = 2,
+     .daemons = 2,
+     .failsafe = true,
+     .steps = {lose_etcd, snapshot_primary_without_leader, start_only_the_snapshot,
+               restart_snapshot_and_replica, find_etcd_while_replica_cannot_stream,
+               node_1_stays_protected}},
     {0},
 };

@@ -243,11 +243,14 @@ static bool mark_uncompared(const struct trial *t, uint32_t timeline, lsn_t star
 /* A snapshot looks like any restart if only the nodes that are away know better. */
 static bool judge_restart(const struct trial *t)
 {
-    const struct observation *o = &t->v->nodes[t->announced].obs;
-    if (!t->rightful || !t->m->writer_start || t->m->writer_start == o->postmaster_start)
+    const struct view_node *a = &t->v->nodes[t->announced];
+    if (!t->rightful || !t->m->writer_start || t->m->writer_start == a->obs.postmaster_start)
         return false;
-    const lsn_t start = acknowledged_before_start(o);
-    return mark_uncompared(t, t->m->timeline, start ? start : t->m->writer_lsn);
+    lsn_t start = acknowledged_before_start(&a->obs);
+    /* The primary tells only its last start. The snapshot may have come back at an earlier one, which no leader has judged. */
+    if (!start || (a->previous_start != t->m->writer_start && t->m->writer_lsn < start))
+        start = t->m->writer_lsn;
+    return mark_uncompared(t, t->m->timeline, start);
 }
 
 /* A replica was promoted before it was compared. Now it is the other nodes that may have what the primary lacks. */

@@ -221,6 +221,7 @@ static bool take_probe(struct view *v, int i, const struct health_policy *p,
         n->stall = (struct stall){0};
         n->outgrown = false;
         n->incarnation_since = o->received_at;
+        n->previous_start = n->obs.postmaster_start;
         n->wal_end_at = 0;
     }
     watch_replay(n, o);

@@ -79,6 +79,8 @@ struct view_node {
     usec_t primary_since; /* first observed as a primary on this timeline; 0: it is none */
     /* When the first answer of its present incarnation came. */
     usec_t incarnation_since;
+    /* The postmaster_start of the incarnation that answered before that one; 0: none did. */
+    int64_t previous_start;
     /* A replica had WAL up to `wal_end` at `wal_end_at`. It has replayed WAL that it still lacked at `extended_after`. 0: not known. */
     lsn_t wal_end;
     usec_t wal_end_at, extended_after;
