@@ -265,8 +265,11 @@ static void do_journal(struct cluster *c)
     /* These two are followed by a snapshot, which is journaled; until then a coordination has them in its store. */
     const bool later =
         c->coord && (c->memory.step == FAILOVER_HOLDING || c->memory.step == FAILOVER_ANNOUNCING);
-    /* A full disk was logged. It stops a failover only where nothing else records a quorum. */
-    if (!later && cluster_journal(c, &c->memory, &e) != 0 && (!c->policy.quorum.k || c->coord))
+    /* A full disk was logged. It stops a run only where nothing else records a quorum, or that a switchover demotes the primary. The
+     * next process would take that demotion for the operator's, and promote no node. */
+    const bool demotes = failover_state_of(&c->failover) == FAILOVER_CATCHUP;
+    const bool needed = !c->coord && (c->policy.quorum.k || demotes);
+    if (!later && cluster_journal(c, &c->memory, &e) != 0 && !needed)
         err_clear(&e);
     c->member_status.record_awaited = !cluster_recorded(c, &c->memory);
     if (!c->member_status.record_awaited)
