@@ -55,6 +55,15 @@ static bool needs_operator(const struct sim *s)
     return false;
 }
 
+/* A change of the roster lasts until every daemon has had an answer from etcd. */
+static bool rosters_differ(const struct sim *s, const struct coord *k)
+{
+    for (int i = 0; i < s->n_daemons; i++)
+        if (s->daemons[i].cluster->coord->failsafe.roster.mark != k->failsafe.roster.mark)
+            return true;
+    return false;
+}
+
 void sim_failsafe_tick(struct sim *s, struct sim_daemon *d)
 {
     struct coord *k = d->cluster->coord;
@@ -62,7 +71,7 @@ void sim_failsafe_tick(struct sim *s, struct sim_daemon *d)
         return;
     const enum failsafe_state state = failsafe_state_of(k, sim_daemon_now(s, d));
     if (state < FAILSAFE_READY || state == FAILSAFE_EXCLUDED || coord_difference(k) || k->risk ||
-        d->cluster->topo.writer < 0)
+        d->cluster->topo.writer < 0 || rosters_differ(s, k))
         s->store.unready_at = s->now;
     if (state == FAILSAFE_EXCLUDED && needs_operator(s))
         k->failsafe.released = k->failsafe.roster.mark;

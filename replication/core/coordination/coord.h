@@ -81,6 +81,9 @@ struct coord_member {
     /* Its id, 0 without failsafe mode; the mark of a roster that it has withdrawn from; another process has the id now. */
     uint64_t id, withdrawn_from;
     bool retired;
+    /* The mark of the roster that it would confirm; 0: none. Versions up to 0.3.0 do not tell it. */
+    bool tells_roster;
+    uint64_t roster;
     /* A later process with its id has left. */
     bool outlived;
     /* How far it has seen the primary write. */

@@ -63,6 +63,8 @@ static void put_member(struct coord *c, struct kv_txn *t, usec_t now)
                              .position = c->position,
                              .id = c->policy.failsafe ? c->failsafe.id : 0,
                              .withdrawn_from = roster_withdrawal(c),
+                             .tells_roster = c->policy.failsafe,
+                             .roster = c->failsafe.record.roster.mark,
                              .retired = c->failsafe.retired,
                              .settings = c->agreement.digest,
                              .writes_barred = coord_writes_barred(c)};

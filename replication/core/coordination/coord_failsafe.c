@@ -282,6 +282,22 @@ void failsafe_learn(struct coord *c, const struct failsafe_answer *a, const stru
 
 /* ---- for operators ---- */
 
+/* A member learns a new roster only from etcd, and members with different rosters do not confirm each other. */
+static bool all_have_roster(const struct coord *c)
+{
+    for (int i = 0; i < c->failsafe.roster.n; i++) {
+        const uint64_t id = c->failsafe.roster.members[i].id;
+        bool has = id == c->failsafe.id;
+        for (int k = 0; k < c->n_members && !has; k++) {
+            const struct coord_member *m = &c->members[k];
+            has = m->id == id && (!m->tells_roster || m->roster == c->failsafe.roster.mark);
+        }
+        if (!has)
+            return false;
+    }
+    return true;
+}
+
 enum failsafe_state failsafe_state_of(const struct coord *c, usec_t now)
 {
     const struct failsafe *f = &c->failsafe;
@@ -294,7 +310,9 @@ enum failsafe_state failsafe_state_of(const struct coord *c, usec_t now)
         return FAILSAFE_OFF;
     if (!roster_armed(c))
         return FAILSAFE_UNREADY;
-    return now < c->write_lease_until ? FAILSAFE_READY : FAILSAFE_WAITING;
+    if (now >= c->write_lease_until)
+        return FAILSAFE_WAITING;
+    return all_have_roster(c) ? FAILSAFE_READY : FAILSAFE_UNREADY;
 }
 
 const char *failsafe_state_name(enum failsafe_state s)

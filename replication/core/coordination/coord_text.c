@@ -107,6 +107,8 @@ void coord_write_member(const struct coord_member *m, usec_t now, struct strbuf 
         strbuf_addf(b, "note.id %llu\n", (unsigned long long)m->id);
     if (m->withdrawn_from)
         strbuf_addf(b, "note.withdrawn %llu\n", (unsigned long long)m->withdrawn_from);
+    if (m->tells_roster)
+        strbuf_addf(b, "note.roster %llu\n", (unsigned long long)m->roster);
     if (m->retired)
         strbuf_adds(b, "note.retired 1\n");
     if (m->difference[0])
@@ -137,6 +139,8 @@ bool coord_read_member(const char *text, usec_t now, struct coord_member *out)
     while (line_next(&rest, &l)) {
         if (time_of(&l, "heard", &age))
             out->answered_at = now > age ? now - age : 1;
+        else if (line_u64(&l, "note.roster", &out->roster))
+            out->tells_roster = true;
         else if (!line_text(&l, "member", out->name, sizeof(out->name)) &&
                  !line_u64(&l, "boot", &out->boot) &&
                  !line_text(&l, "address", out->address, sizeof(out->address)) &&
