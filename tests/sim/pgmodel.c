@@ -204,6 +204,9 @@ static void stream_one(struct sim *s, int i)
         return;
     }
     lsn_t goal = n->flush + n->wal_rate < u->flush ? n->flush + n->wal_rate : u->flush;
+    /* No replay ends within a record. This is the one record whose bounds tanist relies on. */
+    if (goal > u->stop_checkpoint && u->flush == u->stop_checkpoint + SIM_CHECKPOINT_BYTES)
+        goal = u->flush;
     if (n->branch != u->branch) {
         n->branch = u->branch;
         n->timeline = u->timeline;
@@ -343,7 +346,7 @@ static void step_down(struct sim *s, int i)
 {
     struct sim_node *n = &s->nodes[i];
     const bool cleanly = !sim_chance(s, 10);
-    n->flush += 30;
+    n->flush += SIM_CHECKPOINT_BYTES;
     for (int j = 0; cleanly && j < s->n_nodes; j++) {
         struct sim_node *r = &s->nodes[j];
         if (r->upstream == i && r->streaming && works(r) && connected(s, i, j))

@@ -45,6 +45,7 @@ enum {
     SIM_EPOCHS_MAX = 4096,
 
     SIM_WAITERS_MAX = 256,
+    SIM_CHECKPOINT_BYTES = 30,
 
     /* End points of the network: nodes, then the manager and the workers of each daemon. */
     SIM_DAEMON_ENDS = 1 + SIM_WORKERS,
@@ -111,6 +112,8 @@ struct sim_node {
     bool detached;
     /* A switchover's stop is under way; it has ended, and the node has not started since. */
     bool stopping, stopped;
+    /* Where the checkpoint record of that stop begins; 0: there was none. */
+    lsn_t stop_checkpoint;
     /* Now, and when that began last; 0: never in this run. */
     bool disk_hangs;
     usec_t disk_hung;

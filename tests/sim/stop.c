@@ -8,7 +8,8 @@ static lsn_t shut_down(struct sim *s, int i)
     struct sim_node *n = &s->nodes[i];
     const lsn_t checkpoint = n->flush;
     const bool sent = s->script.scenario || !sim_chance(s, 15);
-    n->flush += 30;
+    n->stop_checkpoint = checkpoint;
+    n->flush += SIM_CHECKPOINT_BYTES;
     for (int j = 0; sent && j < s->n_nodes; j++) {
         struct sim_node *r = &s->nodes[j];
         if (r->upstream == i && r->streaming && r->up && !r->frozen && !s->cut[i][j] &&
