@@ -139,6 +139,78 @@ static bool promote_found_node_unwatched(struct sim *s)
     return sim_pg_act(s, &(struct failover_effect){.kind = FX_PROMOTE, .node = s->found, .to = -1});
 }
 
+/* ---- The journal cannot be written during a switchover, and the daemon crashes when the primary is a replica. ---- */
+
+static void demote_by_sql(struct sim *s)
+{
+    s->step_down = STEP_DOWN_SQL;
+    s->repair.on = s->history.on = false;
+}
+
+static bool switch_over_with_full_disk(struct sim *s)
+{
+    s->journal_fail_percent = 100;
+    s->operator.switchover = true;
+    return true;
+}
+
+static bool crash_leader_if_primary_is_demoted(struct sim *s)
+{
+    if (!s->nodes[0].recovery)
+        return has_waited(s, 5 * SIM_SEC);
+    sim_faults_crash(s, first_leader(s));
+    return true;
+}
+
+/* ---- The candidate misses the shutdown checkpoint, and then gets it slowly from the old primary, which is started by hand. ---- */
+
+static bool cut_candidate_before_the_stop(struct sim *s)
+{
+    s->operator.switchover = first_leader(s)->cluster->failover.stop != STOP_SENT;
+    if (s->operator.switchover)
+        return false;
+    s->cut[0][1] = 1;
+    return true;
+}
+
+static bool stream_slowly_after_the_stop(struct sim *s)
+{
+    if (first_leader(s)->cluster->failover.stop != STOP_CLEAN)
+        return false;
+    s->cut[0][1] = 0;
+    s->nodes[1].wal_rate = 1;
+    sim_pg_start(s, 0);
+    return true;
+}
+
+/* ---- etcd is lost when only some members have the new roster. ---- */
+
+static void cut_daemon_2_from_etcd(struct sim *s)
+{
+    s->cut[sim_manager_end(2)][SIM_STORE_END] = 1;
+    s->store_only = true;
+}
+
+static bool admit_daemon_2_and_cut_a_member(struct sim *s)
+{
+    set_cut(s, &s->daemons[2], SIM_STORE_END, false);
+    set_cut(s, &s->daemons[1 - sim_leader(s)->index], SIM_STORE_END, true);
+    return true;
+}
+
+static bool lose_etcd_after_the_new_roster(struct sim *s)
+{
+    if (!has_waited(s, 2 * SIM_SEC) || sim_leader(s)->cluster->coord->failsafe.record.roster.n != 3)
+        return false;
+    const struct sim_daemon *d = sim_leader(s);
+    if (failsafe_state_of(d->cluster->coord, sim_daemon_now(s, d)) != FAILSAFE_UNREADY)
+        sim_check_fail(s, "failsafe mode is unready until every member has the roster", "t%d",
+                       d->index);
+    s->store.lost = true;
+    s->store.lost_at = s->now;
+    return true;
+}
+
 const struct sim_scenario sim_failover_scenarios[] = {
     {.name = "sample-of-a-new-timeline",
      .nodes = 3,
@@ -173,5 +245,20 @@ const struct sim_scenario sim_failover_scenarios[] = {
      .from_start = true,
      .configure = sim_found_make_last,
      .steps = {promote_found_node_unwatched}},
+    {.name = "switchover-with-a-full-disk",
+     .nodes = 3,
+     .daemons = 1,
+     .configure = demote_by_sql,
+     .steps = {switch_over_with_full_disk, crash_leader_if_primary_is_demoted}},
+    {.name = "slow-shutdown-checkpoint",
+     .nodes = 3,
+     .daemons = 1,
+     .steps = {cut_candidate_before_the_stop, stream_slowly_after_the_stop, node_1_is_announced}},
+    {.name = "roster-that-a-member-lacks",
+     .nodes = 3,
+     .daemons = 3,
+     .failsafe = true,
+     .configure = cut_daemon_2_from_etcd,
+     .steps = {admit_daemon_2_and_cut_a_member, lose_etcd_after_the_new_roster}},
     {0},
 };
