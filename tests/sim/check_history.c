@@ -110,6 +110,11 @@ void sim_history_check_end(struct sim *s, int primary)
 
 /* ---- The planted bugs are the product as it was before core/decide/history.h. ---- */
 
+static bool trusts_restart(void)
+{
+    return sim_world->bug == SIM_BUG_TRUSTS_SNAPSHOT || sim_world->bug == SIM_BUG_TRUSTS_RESTART;
+}
+
 WRAP(history_suffices);
 bool __wrap_history_suffices(const struct view *v, const struct decide_memory *m,
                              const struct decide_policy *p, int i)
@@ -120,6 +125,8 @@ bool __wrap_history_suffices(const struct view *v, const struct decide_memory *m
 WRAP(cluster_history_judge);
 void __wrap_cluster_history_judge(struct cluster *c, const struct decide_policy *policy)
 {
+    for (int i = 0; trusts_restart() && i < c->view.n_nodes; i++)
+        c->view.nodes[i].previous_start = c->memory.writer_start;
     if (sim_world->bug != SIM_BUG_TRUSTS_COPY)
         __real_cluster_history_judge(c, policy);
 }
@@ -135,9 +142,7 @@ void __wrap_cluster_history_announce(struct cluster *c, const struct decide_poli
 WRAP(acknowledged_before_start);
 lsn_t __wrap_acknowledged_before_start(const struct observation *o)
 {
-    const bool trusts =
-        sim_world->bug == SIM_BUG_TRUSTS_SNAPSHOT || sim_world->bug == SIM_BUG_TRUSTS_RESTART;
-    return trusts ? UINT64_MAX : __real_acknowledged_before_start(o);
+    return trusts_restart() ? UINT64_MAX : __real_acknowledged_before_start(o);
 }
 
 WRAP(acknowledged_watch);

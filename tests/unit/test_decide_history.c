@@ -75,6 +75,7 @@ static void lose_primary(void)
 
 static void restart_primary(lsn_t checkpoint, lsn_t flush)
 {
+    v.nodes[0].previous_start = v.nodes[0].obs.postmaster_start;
     coreview_primary(&v, 0, 1, flush);
     v.nodes[0].obs.postmaster_start++;
     v.nodes[0].obs.start_checkpoint = checkpoint;
@@ -477,6 +478,21 @@ static void replica_is_compared_after_a_restart(void **state)
     }
 }
 
+static void missed_start_counts_from_the_record(void **state)
+{
+    for (int missed = 0; missed <= 1; missed++) {
+        assert_int_equal(setup(state), 0);
+        assert_int_equal(round_of_probes(), DECIDE_STEADY);
+        m.writer_start = v.nodes[0].obs.postmaster_start;
+        m.writer_lsn = 9 * MB;
+        if (missed)
+            restart_primary(9 * MB, 15 * MB);
+        restart_primary(15 * MB, 20 * MB);
+        (void)round_of_probes();
+        assert_int_equal(v.nodes[1].history, missed ? HISTORY_UNCOMPARED : HISTORY_SHARED);
+    }
+}
+
 static void promotion_before_the_comparison(void **state)
 {
     for (lsn_t fork = 10 * MB; fork <= 11 * MB; fork += MB) {
@@ -571,6 +587,7 @@ int main(void)
         cmocka_unit_test_setup(primary_in_a_switch_is_discovered_and_adopted, setup),
         cmocka_unit_test_setup(protection, setup),
         cmocka_unit_test(replica_is_compared_after_a_restart),
+        cmocka_unit_test(missed_start_counts_from_the_record),
         cmocka_unit_test(promotion_before_the_comparison),
         cmocka_unit_test(promoted_replica_stays_protected),
         cmocka_unit_test(copy_is_protected_after_a_restart),
