@@ -120,6 +120,7 @@ static void decide_steady(struct cluster *c)
     if (c->maintenance && policy.mode == FAILOVER_AUTOMATIC)
         policy.mode = FAILOVER_MANUAL;
     policy.deliberate = cluster_history_deliberate(c);
+    policy.coordinated = c->coord != NULL;
     cluster_history_judge(c, &policy);
     c->view.drained =
         publish_all_drained(c->publish, c->index, c->topo.epoch) && cluster_others_drained(c);

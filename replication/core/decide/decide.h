@@ -37,6 +37,8 @@ struct decide_policy {
     struct quorum_policy quorum;
     bool planned;    /* work on the writer is under way (planned.h): its silence is no failure */
     bool deliberate; /* the operator works on the nodes, and may restore the writer (history.h) */
+    /* There are members, which may serve the primary while none of them leads. */
+    bool coordinated;
     /* A replica vetoes when its last message of the writer is at most this old, clients when its last answer is. More
      * than the pause between two messages that the replicas ask for themselves (half of wal_receiver_timeout). */
     usec_t veto_fresh;

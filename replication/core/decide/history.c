@@ -247,8 +247,11 @@ static bool judge_restart(const struct trial *t)
     if (!t->rightful || !t->m->writer_start || t->m->writer_start == a->obs.postmaster_start)
         return false;
     lsn_t start = acknowledged_before_start(&a->obs);
-    /* The primary tells only its last start. The snapshot may have come back at an earlier one, which no leader has judged. */
-    if (!start || (a->previous_start != t->m->writer_start && t->m->writer_lsn < start))
+    /* The primary tells only its last start. The snapshot may have come back at an earlier one, which no leader has judged.
+     * A daemon that is alone has journaled each start that it served. */
+    const bool missed =
+        a->previous_start ? a->previous_start != t->m->writer_start : t->p->coordinated;
+    if (!start || (missed && t->m->writer_lsn < start))
         start = t->m->writer_lsn;
     return mark_uncompared(t, t->m->timeline, start);
 }
