@@ -262,6 +262,9 @@ static void check_standstill(struct sim *s, int writer)
 void sim_check_start(struct sim *s, struct sim_daemon *d, enum failover_kind kind)
 {
     int writer = s->check.newest_writer;
+    /* A primary that lacks acknowledged WAL is replaced although it is alive. */
+    if (writer >= 0 && s->history.tampered && view_is_refused(&d->cluster->view.nodes[writer]))
+        return;
     if (kind == FAILOVER_UNPLANNED && writer >= 0 &&
         !s->store.on) /* another daemon may have been away itself */
         check_standstill(s, writer);
@@ -269,8 +272,7 @@ void sim_check_start(struct sim *s, struct sim_daemon *d, enum failover_kind kin
         return; /* paused with its clock, it acts on what it saw before; the next probe ends such a run */
     if (kind != FAILOVER_UNPLANNED || writer < 0 || !s->nodes[writer].up ||
         s->nodes[writer].recovery || s->nodes[writer].frozen ||
-        d->cluster->view.nodes[writer].health.reason == HEALTH_STALLED ||
-        (s->history.tampered && view_is_refused(&d->cluster->view.nodes[writer])))
+        d->cluster->view.nodes[writer].health.reason == HEALTH_STALLED)
         return;
     if (d->cluster->view.nodes[writer].timeline != s->nodes[writer].timeline)
         return;

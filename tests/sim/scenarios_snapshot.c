@@ -243,6 +243,40 @@ static bool node_1_stays_protected(struct sim *s)
     return has_waited(s, 10 * SIM_SEC) && view_is_protected(seen_by(sim_leader(s), 1));
 }
 
+/* ---- All nodes stand still while the primary is refused, and the failover follows when they go on. ---- */
+
+static bool set_back_while_replica_is_drained(struct sim *s)
+{
+    s->operator.drained = BIT(1);
+    if (!has_waited(s, 3 * SIM_SEC))
+        return false;
+    sim_history_set_back(s, 0);
+    return true;
+}
+
+static bool freeze_nodes_when_primary_is_refused(struct sim *s)
+{
+    if (!view_is_refused(seen_by(first_leader(s), 0)))
+        return false;
+    s->still = 0;
+    s->still_inc = s->nodes[0].incarnation;
+    s->woken_at = 0;
+    for (int i = 0; i < s->n_nodes; i++)
+        sim_pg_freeze(s, i, true);
+    return true;
+}
+
+static bool wake_nodes_and_undrain(struct sim *s)
+{
+    if (!has_waited(s, 3 * SIM_SEC))
+        return false;
+    s->operator.drained = 0;
+    s->woken_at = s->now;
+    for (int i = 0; i < s->n_nodes; i++)
+        sim_pg_freeze(s, i, false);
+    return true;
+}
+
 const struct sim_scenario sim_snapshot_scenarios[] = {
     {.name = "snapshot-without-a-leader",
      .nodes = 2,
@@ -296,5 +330,10 @@ const struct sim_scenario sim_snapshot_scenarios[] = {
      .steps = {lose_etcd, snapshot_primary_without_leader, start_only_the_snapshot,
                restart_snapshot_and_replica, find_etcd_while_replica_cannot_stream,
                node_1_stays_protected}},
+    {.name = "standstill-of-a-refused-primary",
+     .nodes = 2,
+     .daemons = 1,
+     .steps = {snapshot_primary, set_back_while_replica_is_drained,
+               freeze_nodes_when_primary_is_refused, wake_nodes_and_undrain, node_1_is_announced}},
     {0},
 };
