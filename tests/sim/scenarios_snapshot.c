@@ -277,6 +277,57 @@ static bool wake_nodes_and_undrain(struct sim *s)
     return true;
 }
 
+/* ---- Commits are in doubt on a promoted node. It is announced once more, and then restored with these commits. ---- */
+
+static void cut_replicas_from_node_1(struct sim *s, bool cut)
+{
+    s->cut[1][0] = s->cut[1][2] = cut;
+}
+
+static bool let_commits_wait_under_maintenance(struct sim *s)
+{
+    if (!has_waited(s, 5 * SIM_SEC) || cluster_quorum_safe(first_leader(s)->cluster) != QUORUM_OK)
+        return false;
+    s->operator.maintenance = true;
+    cut_replicas_from_node_1(s, true);
+    return true;
+}
+
+static bool snapshot_and_freeze_node_1(struct sim *s)
+{
+    if (!has_waited(s, SIM_SEC))
+        return false;
+    sim_history_take_snapshot(s, 1);
+    sim_pg_freeze(s, 1, true);
+    return true;
+}
+
+static bool wake_node_1_when_writes_are_held(struct sim *s)
+{
+    if (!has_waited(s, 4 * SIM_SEC) || member(s)->cluster->topo.writer >= 0)
+        return false;
+    sim_pg_freeze(s, 1, false);
+    return true;
+}
+
+/* The member sees the new timeline before the leader announces it. */
+static bool restore_node_1_when_announced(struct sim *s)
+{
+    if (!has_waited(s, SIM_SEC) || member(s)->cluster->topo.writer != 1)
+        return false;
+    sim_history_restore(s, 1);
+    cut_replicas_from_node_1(s, false);
+    set_cut(s, first_leader(s), 1, true);
+    return true;
+}
+
+static bool show_restored_node_to_leader(struct sim *s)
+{
+    set_cut(s, first_leader(s), 1, seen_by(member(s), 1)->timeline != 3);
+    s->operator.maintenance = member(s)->cluster->memory.timeline != 3;
+    return !s->operator.maintenance;
+}
+
 const struct sim_scenario sim_snapshot_scenarios[] = {
     {.name = "snapshot-without-a-leader",
      .nodes = 2,
@@ -335,5 +386,12 @@ const struct sim_scenario sim_snapshot_scenarios[] = {
      .daemons = 1,
      .steps = {snapshot_primary, set_back_while_replica_is_drained,
                freeze_nodes_when_primary_is_refused, wake_nodes_and_undrain, node_1_is_announced}},
+    {.name = "commit-in-doubt-over-a-restore",
+     .nodes = 3,
+     .daemons = 2,
+     .quorum = 1,
+     .steps = {switch_over_to_1, let_commits_wait_under_maintenance, snapshot_and_freeze_node_1,
+               wake_node_1_when_writes_are_held, restore_node_1_when_announced,
+               show_restored_node_to_leader}},
     {0},
 };

@@ -43,6 +43,14 @@ static usec_t watched(const struct term_known *k, const struct topo_term *last, 
     return k->view->nodes[i].watched_from;
 }
 
+/* What a promotion has told is kept, and a leader repeats it with each announcement of that node. It says nothing of a later
+ * timeline of the same node, which a restore has begun. */
+static bool began_by_promotion(const struct term_fork *f, const struct topo_term *last,
+                               const char *node)
+{
+    return last && f->frontier && strcmp(f->node, node) == 0 && strcmp(last->node, node) != 0;
+}
+
 static void begin(const struct topology *prev, const struct term_known *k, struct topology *out,
                   int node)
 {
@@ -63,7 +71,7 @@ static void begin(const struct topology *prev, const struct term_known *k, struc
             t->after = prev->nodes[was].replay_at;
         t->frontier = k->view->nodes[node].obs.start_xid;
         t->exact = true;
-    } else if (last && k->fork->frontier && strcmp(k->fork->node, n->name) == 0) {
+    } else if (began_by_promotion(k->fork, last, n->name)) {
         t->after = k->fork->at;
         t->frontier = k->fork->frontier;
         t->exact = is_exact(out, k->fork);
