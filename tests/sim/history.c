@@ -15,6 +15,8 @@ enum { SET_BACK_MIN = 512 };
 /* The disk of the fault's node, as it was. */
 static struct sim_node snapshot;
 static struct sim_node_slots snapshot_slots;
+/* The last node that was set back, just before and after that. */
+static struct sim_node before_set_back, after_set_back;
 
 static bool chance(struct sim *s, uint32_t percent)
 {
@@ -81,6 +83,8 @@ static void put_snapshot_back(struct sim *s, int i)
     s->history.taken_reported = false;
     if (s->nodes[i].recovery && !s->nodes[i].streaming && s->nodes[i].upstream < 0)
         s->history.reattached |= BIT(i);
+    before_set_back = s->nodes[i];
+    after_set_back = snapshot;
     sim_pg_set_back(s, i, &snapshot);
     s->slot_model.on[i] = snapshot_slots;
 }
@@ -108,7 +112,8 @@ void sim_history_restore(struct sim *s, int i)
 
 bool sim_history_was_taken(const struct sim *s, uint32_t branch, lsn_t lsn)
 {
-    return branch == s->history.taken_branch && lsn > s->history.taken_after;
+    return s->history.taken_branch && sim_pg_has(&before_set_back, branch, lsn) &&
+           !sim_pg_has(&after_set_back, branch, lsn);
 }
 
 /* The daemons may be on the machines of the nodes, or elsewhere. */

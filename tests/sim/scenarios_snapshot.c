@@ -328,6 +328,36 @@ static bool show_restored_node_to_leader(struct sim *s)
     return !s->operator.maintenance;
 }
 
+/* ---- The new primary has answered about a commit of the old one, and is set back before the client is told. ---- */
+
+static bool lose_answers_and_primary(struct sim *s)
+{
+    for (int w = 0; w < SIM_WORKERS; w++)
+        for (int c = 0; c < SIM_COMMITTERS; c++) {
+            const struct sim_committer *k = &first_leader(s)->workers[w].committers[c];
+            s->cut[0][sim_worker_end(s->script.leader, w)] |= k->conn && k->xid;
+        }
+    if (!has_waited(s, SIM_SEC))
+        return false;
+    sim_pg_crash(s, 0);
+    return true;
+}
+
+static bool set_back_before_the_client_is_told(struct sim *s)
+{
+    for (int w = 0; w < SIM_WORKERS; w++)
+        for (int c = 0; c < SIM_COMMITTERS; c++) {
+            struct sim_worker *x = &first_leader(s)->workers[w];
+            const struct sim_committer *k = &x->committers[c];
+            if (!k->in_doubt || doubt_judge(&k->fact, &x->snapshot->topo) != DOUBT_IS_COMMITTED)
+                continue;
+            x->slow = 100 * SIM_MS;
+            sim_history_set_back(s, 1);
+            return true;
+        }
+    return false;
+}
+
 const struct sim_scenario sim_snapshot_scenarios[] = {
     {.name = "snapshot-without-a-leader",
      .nodes = 2,
@@ -393,5 +423,9 @@ const struct sim_scenario sim_snapshot_scenarios[] = {
      .steps = {switch_over_to_1, let_commits_wait_under_maintenance, snapshot_and_freeze_node_1,
                wake_node_1_when_writes_are_held, restore_node_1_when_announced,
                show_restored_node_to_leader}},
+    {.name = "answer-from-before-a-snapshot",
+     .nodes = 3,
+     .daemons = 1,
+     .steps = {snapshot_node_1, lose_answers_and_primary, set_back_before_the_client_is_told}},
     {0},
 };
