@@ -112,6 +112,34 @@ static bool node_2_is_protected(struct sim *s)
     return view_is_protected(seen_by(first_leader(s), 2));
 }
 
+/* ---- A failover promotes a replica that has followed an unseen copy, and so has left the primary's timeline long before. ---- */
+
+static bool hide_node_1_and_let_node_2_follow(struct sim *s)
+{
+    set_cut(s, first_leader(s), 1, true);
+    s->nodes[2].upstream = 1;
+    s->nodes[2].use_slot = false;
+    s->history.tampered = s->history.obscured = true;
+    s->history.copies = BIT(1);
+    return true;
+}
+
+static bool lose_primary_and_copy(struct sim *s)
+{
+    if (!has_waited(s, 2 * SIM_SEC))
+        return false;
+    power_off(s, 1);
+    return lose_primary(s);
+}
+
+static bool start_old_primary_after_node_2(struct sim *s)
+{
+    if (!primary_is_announced(s, 2))
+        return false;
+    sim_pg_start(s, 0);
+    return true;
+}
+
 const struct sim_scenario sim_promotion_scenarios[] = {
     {.name = "two-timelines-of-one-number",
      .nodes = 3,
@@ -135,5 +163,10 @@ const struct sim_scenario sim_promotion_scenarios[] = {
      .configure = do_without_node_command,
      .steps = {promote_node_1_by_hand, lose_node_1_when_promoted, lose_primary_a_second_later,
                replace_node_2_by_its_twin, start_node_2_when_twin_is_chosen, node_2_is_protected}},
+    {.name = "replica-of-a-copy-is-promoted",
+     .nodes = 3,
+     .daemons = 1,
+     .steps = {promote_node_1_by_hand, hide_node_1_and_let_node_2_follow, lose_primary_and_copy,
+               start_old_primary_after_node_2}},
     {0},
 };

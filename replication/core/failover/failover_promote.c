@@ -367,12 +367,24 @@ void failover_promote_announce(const struct failover_ctx *c, int node)
     e->epoch = c->f->announce_epoch;
 }
 
+/* A candidate that had followed another promotion has the old primary's WAL only up to that fork. */
+static lsn_t shared_with_old_primary(const struct failover_ctx *c)
+{
+    const struct failover *f = c->f;
+    const struct timeline_history *h = &failover_run_node(c, f->candidate)->obs.lineage;
+    lsn_t fork = 0;
+    const bool left_earlier = h->n > 0 && h->forks[h->n - 1].timeline > f->old_timeline &&
+                              timeline_fork_point(h, f->old_timeline, &fork) &&
+                              fork < f->candidate_lsn;
+    return left_earlier ? fork : f->candidate_lsn;
+}
+
 static void report_loss(const struct failover_ctx *c)
 {
     const struct failover *f = c->f;
     struct failover_effect *e = failover_run_emit(c, FX_REPORT_LOSS, f->candidate);
-    e->lsn_from = f->candidate_lsn;
-    e->lsn_to = f->old_lsn > f->candidate_lsn ? f->old_lsn : f->candidate_lsn;
+    e->lsn_from = shared_with_old_primary(c);
+    e->lsn_to = f->old_lsn > e->lsn_from ? f->old_lsn : e->lsn_from;
     e->lost_bytes = e->lsn_to - e->lsn_from;
 }
 
