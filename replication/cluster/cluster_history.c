@@ -255,6 +255,7 @@ void cluster_history_announce(struct cluster *c, const struct decide_policy *pol
         if (from && from < to && !policy->deliberate && !m->quorum.n &&
             m->kind != FAILOVER_SWITCHOVER)
             cluster_loss_record(c, from, to);
+        history_refuse_newer(m, &c->view, primary);
     }
     /* The members of a restored primary's quorum have another history. */
     if (strcmp(n->name, m->writer) == 0 && !history_suffices(&c->view, m, policy, primary))

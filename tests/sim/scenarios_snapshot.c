@@ -358,6 +358,14 @@ static bool set_back_before_the_client_is_told(struct sim *s)
     return false;
 }
 
+/* ---- As with the adoption of an older timeline, but it is maintenance that accepts the old primary. ---- */
+
+static bool accept_old_primary_by_maintenance(struct sim *s)
+{
+    s->operator.maintenance = !primary_is_announced(s, 0);
+    return !s->operator.maintenance;
+}
+
 const struct sim_scenario sim_snapshot_scenarios[] = {
     {.name = "snapshot-without-a-leader",
      .nodes = 2,
@@ -427,5 +435,10 @@ const struct sim_scenario sim_snapshot_scenarios[] = {
      .nodes = 3,
      .daemons = 1,
      .steps = {snapshot_node_1, lose_answers_and_primary, set_back_before_the_client_is_told}},
+    {.name = "older-timeline-under-maintenance",
+     .nodes = 3,
+     .daemons = 1,
+     .steps = {snapshot_node_1, lose_primary, set_back_beside_old_primary,
+               old_primary_stays_refused, accept_old_primary_by_maintenance, node_2_is_refused}},
     {0},
 };

@@ -118,6 +118,18 @@ void history_admit(struct decide_memory *m, const char *node)
         history_set_mark(m, node, HISTORY_SHARED, 0);
 }
 
+void history_refuse_newer(struct decide_memory *m, const struct view *v, int primary)
+{
+    BUG_ON(primary < 0 || primary >= v->n_nodes);
+    const uint32_t kept = v->nodes[primary].timeline;
+    for (int i = 0; i < v->n_nodes && kept < m->timeline; i++) {
+        const struct view_node *n = &v->nodes[i];
+        if (!n->found && !view_is_refused(n) && (!n->seen || n->timeline > kept))
+            history_set_mark(m, n->name, view_is_protected(n) ? HISTORY_DIVERGED : HISTORY_PROMOTED,
+                             0);
+    }
+}
+
 void history_mark_nodes(struct view *v, const struct decide_memory *m)
 {
     for (int i = 0; i < v->n_nodes; i++) {

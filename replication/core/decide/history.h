@@ -44,6 +44,10 @@ void history_set_mark(struct decide_memory *m, const char *node, enum node_histo
 /* The node is about to be announced as the primary, so no finding against it holds any more. */
 void history_admit(struct decide_memory *m, const char *node);
 
+/* Node `primary` is about to be announced. If its timeline is older than the announced one, marks the nodes of the timelines that
+ * are given up, which a failover would prefer. A node that was not seen is taken to be on the announced timeline. */
+void history_refuse_newer(struct decide_memory *m, const struct view *v, int primary);
+
 /* The second guard. Node `primary` is about to be announced without a failover or a command, so nothing records what the other nodes
  * may lose. Marks those that may have more than the allowed loss as HISTORY_UNVERIFIED. */
 void history_protect(struct decide_memory *m, const struct view *v, const struct decide_policy *p,
