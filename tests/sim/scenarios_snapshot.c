@@ -366,6 +366,39 @@ static bool accept_old_primary_by_maintenance(struct sim *s)
     return !s->operator.maintenance;
 }
 
+/* ---- New members find a snapshot, and have never seen the replica that has more. ---- */
+
+static bool replace_members(struct sim *s)
+{
+    for (int i = 0; i < s->n_daemons; i++)
+        sim_failsafe_replace(s, &s->daemons[i]);
+    return true;
+}
+
+static bool boot_host_of_node_1(struct sim *s)
+{
+    s->nodes[1].dead_host = !s->history.snapshot_served;
+    return s->history.snapshot_served;
+}
+
+/* ---- They find the successor restarted, and have never seen the old primary, which needs only its rewind. ---- */
+
+static bool restart_successor_unwatched(struct sim *s)
+{
+    if (!primary_is_announced(s, 1) || !has_waited(s, 5 * SIM_SEC))
+        return false;
+    sim_pg_crash(s, 1);
+    sim_pg_start(s, 1);
+    return replace_members(s);
+}
+
+static bool start_old_primary_and_await_rewind(struct sim *s)
+{
+    if (has_waited(s, 10 * SIM_SEC))
+        sim_pg_start(s, 0);
+    return s->nodes[0].streaming;
+}
+
 const struct sim_scenario sim_snapshot_scenarios[] = {
     {.name = "snapshot-without-a-leader",
      .nodes = 2,
@@ -440,5 +473,14 @@ const struct sim_scenario sim_snapshot_scenarios[] = {
      .daemons = 1,
      .steps = {snapshot_node_1, lose_primary, set_back_beside_old_primary,
                old_primary_stays_refused, accept_old_primary_by_maintenance, node_2_is_refused}},
+    {.name = "replica-that-no-member-has-seen",
+     .nodes = 3,
+     .daemons = 2,
+     .steps = {snapshot_primary_and_stop_node_2, start_only_the_snapshot, replace_members,
+               boot_host_of_node_1}},
+    {.name = "old-primary-that-no-member-has-seen",
+     .nodes = 3,
+     .daemons = 2,
+     .steps = {lose_primary, restart_successor_unwatched, start_old_primary_and_await_rewind}},
     {0},
 };

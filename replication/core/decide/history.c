@@ -211,7 +211,7 @@ struct trial {
     bool all_asked;
 };
 
-/* Returns true if replica i is known to have none of the WAL that a primary lost when it started again at `start`. */
+/* Returns true if node i is known to have none of the WAL that a primary lost when it started again at `start`. */
 static bool is_compared(const struct trial *t, int i, lsn_t start)
 {
     const struct view_node *n = &t->v->nodes[i], *a = &t->v->nodes[t->announced];
@@ -219,6 +219,10 @@ static bool is_compared(const struct trial *t, int i, lsn_t start)
         return false;
     if (n->obs.system_identifier != t->m->system_identifier || alias_of(t->v, i, t->announced))
         return true;
+    /* A primary that was replaced before that start has never been on the timeline. */
+    lsn_t fork = 0;
+    if (n->obs.role == ROLE_PRIMARY && t->rightful && n->timeline < a->timeline)
+        return timeline_fork_point(&a->obs.lineage, n->timeline, &fork) && fork < start;
     if (n->obs.role != ROLE_REPLICA || n->obs.unread_wal)
         return false;
     /* WAL that it has received and does not replay may be that of an earlier snapshot. */
@@ -241,9 +245,12 @@ static bool mark_uncompared(const struct trial *t, uint32_t timeline, lsn_t star
         const struct history_mark *old = history_mark_of(t->m, n->name);
         if (i == t->announced || n->found)
             continue;
+        /* etcd does not record which nodes have followed the primary, and a new member has no journal that does. */
+        const bool may_have_followed =
+            n->timeline >= timeline || (!n->timeline && t->p->coordinated);
         if (old && old->history == HISTORY_PROMOTED && old->lsn > start)
             history_set_mark(t->m, n->name, HISTORY_DIVERGED, old->lsn);
-        else if (!old && n->timeline >= timeline && !is_compared(t, i, start))
+        else if (!old && may_have_followed && !is_compared(t, i, start))
             history_set_mark(t->m, n->name, HISTORY_UNCOMPARED, start);
         else
             continue;
