@@ -400,7 +400,7 @@ Where statements go, and which replicas may serve reads\.
 	Comma-separated names of functions that write although they are declared stable or immutable; statements that call them go to the primary\.
 
 *read_functions* (text; may be repeated)
-	Comma-separated names of functions that only read although they are declared volatile; statements that call them may go to a replica\. Listing a function that takes a lock or uses the state of its server gives wrong answers\.
+	Comma-separated names of functions that only read although they are declared volatile; statements that call them may go to a replica\. A function that is known to use the state of its session is ignored with a warning\. Listing another one that takes a lock or uses the state of its server gives wrong answers\.
 
 *max_lag* (duration, at most 365d, or off; default 1s)
 	A replica that is behind the primary by more time than this gets no reads\. off: no limit\.

@@ -238,8 +238,12 @@ static void explain_plan(struct plan *p, const struct explain *x, bool controls_
     explain_route(p, p->read && pooled, out);
 }
 
-static void explain_hint(struct slice text, struct table *out)
+static void explain_hint(const struct classification *k, struct table *out)
 {
+    const struct slice text = k->hint;
+    const char *replica = classify_uses_session(k)
+                              ? "is ignored: the statement may use the state of its session"
+                              : "is taken for a read";
     const struct hint h = hint_parse(text);
     char value[128];
     if (!text.n)
@@ -248,7 +252,7 @@ static void explain_hint(struct slice text, struct table *out)
     row(out, "hint", value,
         h.odd       ? "partly not understood: primary, replica, node=NAME, max_lag=2s"
         : h.primary ? "goes to the primary"
-        : h.replica ? "is taken for a read"
+        : h.replica ? replica
         : h.node.n  ? "a read goes to that node if it may serve it, else to the primary"
                     : "a read goes to no replica that is further behind");
 }
@@ -291,11 +295,12 @@ void explain(struct proxy *p, const struct explain *x, struct table *out)
     row(out, "catalog", cat ? "loaded" : "not loaded",
         cat ? "function names of the database are known"
             : "calls of functions go to the primary until it is");
-    explain_hint(k.hint, out);
+    explain_hint(&k, out);
     const struct hint hint = hint_parse(k.hint);
     if (hint.primary)
         read = false;
-    else if (hint.replica && (k.bits & ~(unsigned)(CLASS_READ | CLASS_UNKNOWN)) == 0)
+    else if (hint.replica && !classify_uses_session(&k) &&
+             (k.bits & ~(unsigned)(CLASS_READ | CLASS_UNKNOWN)) == 0)
         read = true;
     struct plan plan = {.conf = p->conf, .t = publish_current(p->publish, cluster), .read = read};
     const struct table_reads tables = {.slots = k.footprint.reads,

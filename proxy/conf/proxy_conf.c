@@ -461,7 +461,8 @@ static const struct conf_setting routing_rows[] = {
      .flags = CONF_RELOAD | CONF_REPEAT,
      .doc = "Comma-separated names of functions that only read although they are declared "
             "volatile; statements that call "
-            "them may go to a replica. Listing a function that takes a lock or uses the state of "
+            "them may go to a replica. A function that is known to use the state of its session is "
+            "ignored with a warning. Listing another one that takes a lock or uses the state of "
             "its server gives wrong answers."},
 };
 

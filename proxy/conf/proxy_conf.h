@@ -249,6 +249,9 @@ const struct database_conf *config_login_database(const struct config *c, const 
 int config_database_cluster(const struct config *c, const struct database_conf *d);
 /* Functions that the settings declare, for classify_opts.override; NULL when there are none. Borrowed. */
 const struct catalog *config_functions(const struct config *c);
+/* Takes the next item from a list of functions; returns false at its end. `name` is as the catalogs
+ * store it, in lower case and without its schema, or empty if the item is no name. */
+bool config_next_function(const char **list, char name[CONF_NAME_MAX], struct slice *item);
 /* The most specific pool rule; never NULL (defaults exist). Borrowed. */
 const struct pool_conf *config_pool(const struct config *c, const char *database, const char *user);
 /* The rules for the reads of a database and user, by pool, database and [routing]. */

@@ -12,6 +12,7 @@
 #include "replication/base/bug.h"
 #include "replication/base/ini.h"
 #include "replication/base/map.h"
+#include "proxy/core/sql/catalog_names.h"
 #include "replication/base/networks.h"
 #include "replication/base/str.h"
 #include "replication/conf/repl_conf_discover.h"
@@ -286,8 +287,7 @@ static void config_check(struct config *c, struct conf_diags *diags)
 /* ---- Function lists -----------------------------------------------------------------------------------------------
  */
 
-/* The next item of a comma-separated list, as the catalogs would store the name: without its schema, in lower case. */
-static bool next_function(const char **list, char name[CONF_NAME_MAX], struct slice *item)
+bool config_next_function(const char **list, char name[CONF_NAME_MAX], struct slice *item)
 {
     while (**list) {
         const char *comma = strchrnul(*list, ',');
@@ -314,12 +314,13 @@ static void config_add_functions(struct config *c, const char *setting, const ch
     char name[CONF_NAME_MAX];
     struct slice item;
     bool writes = strcmp(setting, "write_functions") == 0;
-    while (next_function(&list, name, &item)) {
-        if (!writes && (slice_starts(slice_of(name), "pg_advisory_") ||
-                        slice_starts(slice_of(name), "pg_try_advisory_")))
-            conf_diag_add(
-                diags, true, "routing", setting,
-                "%s would run on replicas, so two sessions could hold one lock: remove it", name);
+    while (config_next_function(&list, name, &item)) {
+        if (!writes && *name && catalog_names_uses_session(slice_of(name), 0)) {
+            conf_diag_add(diags, true, "routing", setting,
+                          "%s is ignored, because it uses the state of its session: remove it",
+                          name);
+            continue;
+        }
         if (catalog_add_function(&c->functions, slice_of(name), writes) != 0)
             conf_diag_add(diags, false, "routing", setting, "\"%.*s\" is not a function's name",
                           (int)(item.n < 80 ? item.n : 80), item.p);

@@ -38,6 +38,8 @@ ALTER DATABASE app SET app.region = 'b';
 CREATE FUNCTION tenant() RETURNS text LANGUAGE sql STABLE AS $$ SELECT current_setting('app.tenant', true) $$;
 CREATE FUNCTION site() RETURNS text LANGUAGE sql STABLE AS $$ SELECT current_setting('site.name', true) $$;
 CREATE FUNCTION count_unset() RETURNS int8 LANGUAGE sql STABLE AS 'SELECT count(*) FROM unset';
+CREATE FUNCTION enter(t text) RETURNS text LANGUAGE sql AS $$ SELECT set_config('app.tenant', t, true) $$;
+CREATE FUNCTION enter_dynamic(t text) RETURNS void LANGUAGE plpgsql AS $$ BEGIN EXECUTE format('SET LOCAL app.tenant = %L', t); END $$;
 CREATE VIEW me AS SELECT current_setting('app.tenant', true);
 CREATE VIEW port AS SELECT current_setting('port');
 GRANT SELECT ON ALL TABLES IN SCHEMA public TO app;
@@ -82,6 +84,29 @@ is(role_of($w, 'SELECT 1'), 'replica', 'a transaction with a snapshot on a repli
 $w->send_raw(Wire::parse('', 'TABLE by_function') . Wire::bind('named', '') . Wire::execute('named') . Wire::sync());
 is_deeply($w->result->{rows}, [ ['a'] ], 'reads such a table there through a named portal');
 $w->query('COMMIT');
+
+subtest 'no setting or hint hides what a function does to the session' => sub {
+    my $mark = $t->log_offset;
+    $t->set('routing', read_functions => 'set_config, enter, enter_dynamic, pg_try_advisory_xact_lock', transaction_reads => 'replica');
+    is(($t->reload)[0], 0, 'the entries are accepted');
+    like($t->wait_for_event('config.warning', $mark)->{msg}, qr/set_config is ignored/, 'with a warning');
+    $t->console('SHOW POOLS');    # each worker answers this after it has taken the settings
+    for my $select ('SELECT', 'SELECT /* tanist: replica */') {
+        is(role_of($w, "$select $_"), 'primary', "$select $_") for q(enter('b')), 'pg_try_advisory_xact_lock(1)', 'pg_advisory_unlock_all()';
+        for my $call (q(set_config('app.tenant', 'b', true)), q(enter('b')), q(enter_dynamic('b')),
+            q(set_config(p->>0, p->>1, true) FROM json_array_elements('[["app.tenant", "b"]]') p))
+        {
+            for my $begin ('BEGIN', 'BEGIN READ ONLY') {
+                $w->value($_) for $begin, "$select $call";
+                is(join('', map { $w->value("TABLE by_policy $_") } '', '/* tanist: primary */', ''), 'bbb', "$begin; $select $call");
+                $w->value('COMMIT');
+            }
+        }
+        $w->value($_) for 'BEGIN', "$select set_config('work_mem', '7MB', true) FROM by_policy";
+        is($w->value('SHOW work_mem'), '7MB', "$select: a local setting that depends on a table");
+        $w->value('COMMIT');
+    }
+};
 
 $_->terminate for map { @$_{qw(direct through)} } @sessions;
 $t->stop;

@@ -758,7 +758,10 @@ static void test_options(void **state)
     assert_int_equal(c.reason, REASON_VOLATILE_FUNCTION);
     classify_sql(slice_of("select set_config('a.b', 'x', false)"), classify_test_catalog(),
                  &override, &c);
-    assert_true(c.bits == CLASS_READ && (c.touches & TOUCH_SETTINGS));
+    assert_true(c.bits == CLASS_UNKNOWN && (c.touches & TOUCH_SETTINGS));
+    classify_sql(slice_of("select set_config('role', 'x', true)"), classify_test_catalog(),
+                 &override, &c);
+    assert_true(c.bits == CLASS_UNKNOWN && classify_uses_session(&c));
 }
 
 /* f(int) is safe, app.f(int, int) and old.f(text) are volatile: which one a call can mean. */

@@ -324,7 +324,9 @@ static void test_functions(void **state)
     config_unref(c);
     assert_true(complains(NODES "[routing]\nread_functions = app.\n", "is not a function's name"));
     assert_true(complains(NODES "[routing]\nread_functions = pg_try_advisory_lock\n",
-                          "two sessions could hold one lock"));
+                          "pg_try_advisory_lock is ignored"));
+    assert_true(complains(NODES "[routing]\nread_functions = pg_catalog.SET_CONFIG\n",
+                          "set_config is ignored"));
 }
 
 static void test_complaints(void **state)

@@ -190,7 +190,8 @@ static void batch_add(struct client *c, const struct classification *text)
     }
     if (b->reason == REASON_NONE)
         b->reason = k->reason;
-    const bool vouched = UNLIKELY(k->hint.n) && take_hint(c, k->hint);
+    const bool vouched =
+        UNLIKELY(k->hint.n) && take_hint(c, k->hint) && !classify_uses_session(text);
     if (k->reason != REASON_NONE && !vouched)
         b->facts |= BATCH_DOUBTFUL;
     if (c->group && UNLIKELY(k->reason == REASON_UNKNOWN_FUNCTION || !c->group->catalog))

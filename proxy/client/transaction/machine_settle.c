@@ -58,9 +58,10 @@ static unsigned facts_after(const struct client *c, uint8_t status)
         return facts;
     if (b->others & ~plain)
         facts |= leaves_reads_alone(c) ? TXN_HOLDS : TXN_UNREPEATABLE;
-    /* On a replica, a guess about new code must not get later statements refused. */
-    if ((b->changes && !c->on_replica) || (b->facts & BATCH_TIES) ||
-        ((b->facts & FACT_BY_PATH) && local_any(c)))
+    /* On a replica, a guess about new code must not get later statements refused. Dynamic SQL
+     * that read_functions lists is more than that guess: it may have run a SET LOCAL. */
+    const bool changes = c->on_replica ? (b->changes & TOUCH_ANY) == TOUCH_ANY : b->changes != 0;
+    if (changes || (b->facts & BATCH_TIES) || ((b->facts & FACT_BY_PATH) && local_any(c)))
         facts |= TXN_UNREPEATABLE;
     if (b->others & QUERIES)
         facts &= ~(unsigned)TXN_LENT_LAST;

@@ -248,6 +248,18 @@ unsigned catalog_names_use(struct slice name)
                : 0U;
 }
 
+bool catalog_names_uses_session(struct slice name, uint64_t bits)
+{
+    const unsigned of_session = EFFECT_SESSION | EFFECT_PINS | EFFECT_SEED | EFFECT_LOAD |
+                                EFFECT_LOCKS | EFFECT_SEQUENCE | EFFECT_SYNC_COMMIT |
+                                EFFECT_RESETS | EFFECT_UNNAMED_SETTING | EFFECT_PREPARED_NAMES;
+    const unsigned effects =
+        catalog_names_call(name) | catalog_if_called(bits) | catalog_if_named(bits);
+    const unsigned guessed = effects & EFFECT_OPAQUE ? EFFECTS_OF_OPAQUE : 0U;
+    return (effects & of_session & ~guessed) || slice_starts(name, "pg_advisory_") ||
+           slice_starts(name, "pg_try_advisory_");
+}
+
 bool catalog_names_harmless(struct slice name)
 {
     BUG_ON(name.n == 0);

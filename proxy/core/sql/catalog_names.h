@@ -1,5 +1,4 @@
-/* What is known of PostgreSQL's own names without asking a server; the catalog graph has the rest. Pure; private to the
- * catalog and the classifier. */
+/* What is known of PostgreSQL's own names without asking a server; the catalog graph has the rest. Pure. */
 #ifndef TANIST_CORE_CATALOG_NAMES_H
 #define TANIST_CORE_CATALOG_NAMES_H
 
@@ -13,6 +12,9 @@ size_t catalog_names_count(void);
 unsigned catalog_names_call(struct slice name);
 /* Returns enum effect of code that has this folded name without calling it. */
 unsigned catalog_names_use(struct slice name);
+/* Returns whether the function with this folded name is known to change its session, to use what an
+ * earlier statement has left there, or to be one of advisory locks. bits: the name's in a catalog, or 0. */
+bool catalog_names_uses_session(struct slice name, uint64_t bits);
 /* Returns whether a volatile function of pg_catalog with this name may run on a replica. */
 bool catalog_names_harmless(struct slice name);
 /* Returns whether date and time types compute this quoted string from the transaction's start. */

@@ -274,6 +274,7 @@ static void merge(struct classification *out, const struct scan *sc)
     out->bits |= bits;
     out->facts |= sc->v.facts & FACTS_OF_READS;
     out->defines |= sc->v.defines;
+    out->calls_session_function |= sc->v.calls_session_function;
     if (out->reason == REASON_NONE) {
         out->reason = sc->v.reason;
         out->token = sc->v.token;

@@ -187,6 +187,9 @@ struct classification {
     struct classify_tx tx;
     struct footprint footprint;
     bool empty; /* no statement at all: comments, white space, semicolons */
+    /* It calls a built-in function of catalog_names_uses_session. `touches` lacks those whose effect
+     * ends with the transaction. */
+    bool calls_session_function;
     /* PREPARE, EXECUTE and DEALLOCATE: the name, as it is written; of the last such statement. */
     struct slice prepared;
     uint8_t defines; /* enum classify_defines */
@@ -203,6 +206,10 @@ void classify_sql(struct slice sql, const struct catalog *cat, const struct clas
 /* Adds to *k what it means to reach code with these effects (enum effect). The caller decides
  * whether the text is still a read. */
 void classify_add_effects(struct classification *k, unsigned effects);
+
+/* Returns true if the text may change or use the state of its session or transaction. No hint makes
+ * it a read then. */
+bool classify_uses_session(const struct classification *k);
 
 /* Adds what a parameter of the type with this OID means to *k, the result of classify_sql with the same catalog: a Parse message
  * can name a type that its text does not. cat may be NULL. */

@@ -43,6 +43,13 @@ void classify_add_effects(struct classification *k, unsigned effects)
     }
 }
 
+bool classify_uses_session(const struct classification *k)
+{
+    BUG_ON(!k);
+    return k->calls_session_function || (k->facts & FACT_LOCKS) ||
+           ((k->touches | k->releases) & ~(unsigned)(TOUCH_CUSTOM | TOUCH_MODULE));
+}
+
 void classify_parameter(const struct catalog *cat, uint32_t type, struct classification *k)
 {
     BUG_ON(!k);

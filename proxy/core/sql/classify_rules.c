@@ -349,6 +349,7 @@ static void check_call(struct scan *sc, uint64_t bits, bool known)
     if (UNLIKELY((bits & CATALOG_BIT_UNSAFE) && (bits & CATALOG_BIT_SAFE)))
         bits = scan_call_bits(sc, bits);
     add_call_effects(sc, bits);
+    sc->v.calls_session_function |= known && catalog_names_uses_session(t->name, 0);
     if (!sc->cat && !known)
         sc->v.effects |= EFFECT_SESSION;
     if (bits & CATALOG_BIT_UNSAFE) {

@@ -6,17 +6,25 @@
 #include "replication/base/bug.h"
 #include "catalog_names.h"
 
+/* Returns the bits of a name after the settings have said where it may run. What it does to the
+ * session stays. */
+static uint64_t apply_override(const struct scan_token *t, uint64_t listed)
+{
+    if (listed & CATALOG_BIT_UNSAFE)
+        return listed | (t->bits & ~CATALOG_BIT_SAFE);
+    if (!listed || catalog_names_uses_session(t->name, t->bits))
+        return t->bits;
+    const bool guessed = catalog_if_called(t->bits) & EFFECT_OPAQUE;
+    const unsigned node = guessed ? EFFECTS_OF_ROUTING : EFFECT_PRIMARY | EFFECT_NODAL;
+    return listed | (t->bits & ~(CATALOG_NAMED(node) | CATALOG_CALLED(node)));
+}
+
 /* Without a catalog nothing is a read; what matters is not to blame a name for it. */
 static void look_up_slowly(const struct scan *sc, struct scan_token *t)
 {
     t->bits = sc->cat ? catalog_lookup(sc->cat, t->name) : CATALOG_BIT_SAFE;
-    if (sc->override) { /* of the settings: where it may run; what it does to the session stays */
-        const bool guessed = catalog_if_called(t->bits) & EFFECT_OPAQUE;
-        const unsigned node = guessed ? EFFECTS_OF_ROUTING : EFFECT_PRIMARY | EFFECT_NODAL;
-        const uint64_t where = CATALOG_BIT_SAFE | CATALOG_NAMED(node) | CATALOG_CALLED(node);
-        const uint64_t bits = catalog_lookup(sc->override, t->name);
-        t->bits = bits ? bits | (t->bits & ~where) : t->bits;
-    }
+    if (sc->override)
+        t->bits = apply_override(t, catalog_lookup(sc->override, t->name));
     if (!sc->cat)
         t->word = word_find(t->name);
 }

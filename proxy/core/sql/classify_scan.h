@@ -34,6 +34,8 @@ struct scan_verdict {
     unsigned effects;
     /* A call among them runs SQL that cannot be read, which may come from the statement's strings. */
     bool calls_opaque;
+    /* As in struct classification. */
+    bool calls_session_function;
     /* These effects are added if it writes. */
     unsigned if_written;
     /* CREATE TEMP VIEW: statements can reach other relations by a name that the catalog lacks. */
