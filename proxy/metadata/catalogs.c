@@ -8,6 +8,7 @@
 #include "replication/manager.h"
 #include "catalogs_private.h"
 #include "last_commits.h"
+#include "read_functions.h"
 #include "proxy/context/worker.h"
 
 enum { DATABASES_MAX = 10000 };
@@ -181,6 +182,7 @@ void catalogs_loaded(struct catalog_entry *e, struct catalog_ref *ref, const str
     e->watch.too_early = lacks && lacks <= e->source.inserted ? e->watch.too_early + 1 : 0;
     if (e->watch.too_early)
         manager_want_sample(e->proxy->manager, e->cluster, SAMPLE_VISIBLE);
+    read_functions_check_catalog(e, ref);
     catalog_unref(e->current);
     e->current = ref;
     str_copy(e->code, sizeof(e->code), e->loading_code);

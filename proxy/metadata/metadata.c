@@ -7,6 +7,7 @@
 #include "last_commits.h"
 #include "lookup_sources.h"
 #include "peer_census.h"
+#include "read_functions.h"
 
 struct metadata *metadata_new(struct proxy *p, const struct metadata_ops *ops)
 {
@@ -34,6 +35,7 @@ void metadata_configure(struct proxy *p)
 {
     verifiers_configure(p);
     wal_streams_configure(p);
+    read_functions_check_all(p);
     watch_set_restart(metadata_watches(p, WATCH_HBA), 0);
 }
 

@@ -108,6 +108,8 @@ subtest 'no setting or hint hides what a function does to the session' => sub {
     }
 };
 
+ok($t->wait_for_event('config.function.ignored', 0, function => 'enter'), "the log warns of a user's function in read_functions");
+
 $_->terminate for map { @$_{qw(direct through)} } @sessions;
 $t->stop;
 done_testing();
