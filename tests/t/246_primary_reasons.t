@@ -14,6 +14,9 @@ $c->sql('pg1', <<'SQL', 'app');
 CREATE TABLE t (a int);
 GRANT ALL ON t TO app;
 CREATE FUNCTION price(text) RETURNS int VOLATILE LANGUAGE sql AS 'SELECT 1';
+CREATE FUNCTION enter() RETURNS text LANGUAGE sql AS $$ SELECT set_config('role', 'app', true) $$;
+CREATE FUNCTION store() RETURNS void LANGUAGE sql AS 'INSERT INTO t VALUES (0)';
+CREATE FUNCTION dynamic() RETURNS void LANGUAGE plpgsql AS $$ BEGIN EXECUTE 'SELECT 1'; END $$;
 CREATE FUNCTION claim() RETURNS bool LANGUAGE sql AS 'SELECT pg_try_advisory_lock(3)';
 SQL
 $c->wait_catchup;
@@ -48,13 +51,18 @@ $_->query('SELECT a AS plain FROM t') for @sessions;
 is_deeply([ @{ row('SELECT a AS plain FROM t') }{qw(primary primary_reason primary_advice)} ], [ 0, undef, undef ], 'a read on a replica has no reason');
 
 session(q{SELECT price('secret')}, 'SELECT a FROM t FOR UPDATE', q{SELECT 'secret});
-is_explained('SELECT price(?)',            'write volatile-function price', qr/read_functions.*wrong answers/);
+is_explained('SELECT price(?)',            'write volatile-function price', qr/read_functions.*wrong answers.*every caller/);
 is_explained('SELECT a FROM t FOR UPDATE', 'write locking',                 qr/FOR UPDATE/);
 is_deeply([ grep { defined && /secret/ } map { values %$_ } $t->console('SHOW STATEMENTS') ], [], 'no column shows a value');
 
 session('SELECT pg_try_advisory_xact_lock(2)', 'SELECT pg_try_advisory_lock(2)', 'SELECT claim()', 'SELECT lastval()');
 is_explained("SELECT $_(?)", "write volatile-function $_", qr/^Nothing/) for qw(pg_try_advisory_lock pg_try_advisory_xact_lock);
 is_explained("SELECT $_()",  "write volatile-function $_", qr/^Nothing/) for qw(claim lastval);
+
+session(map { "SELECT $_" } 'enter()', 'store()', 'dynamic()', q(set_config('role', user, true) FROM t), 'lo_creat(1)');
+is_explained("SELECT $_()", "write volatile-function $_", qr/^Nothing/) for qw(enter store dynamic);
+is_explained('SELECT set_config(?, user, true) FROM t', 'write volatile-function set_config', qr/^Nothing/);
+is_explained('SELECT lo_creat(?)',                      'write volatile-function lo_creat',   qr/^Nothing/);
 
 session('BEGIN', 'SELECT a AS first FROM t FOR SHARE', 'INSERT INTO t VALUES (1)', 'SELECT a AS later FROM t', 'COMMIT');
 is_explained('INSERT INTO t VALUES (?)', 'write dml',              qr/^Nothing/);

@@ -138,7 +138,7 @@ static void bound(void **state)
 
 static void every_call_on_the_primary_has_advice(void **state)
 {
-    /* Advice with these words can change answers, and must say so. */
+    /* Advice with these words can change answers, and must say so unless it changes nothing. */
     static const char *const risky[] = {"read_functions", "STABLE",    "hint",
                                         "consistency",    "max_lag",   "REPEATABLE",
                                         "FOR UPDATE",     "pool_mode", "transaction_reads"};
@@ -152,7 +152,8 @@ static void every_call_on_the_primary_has_advice(void **state)
                 assert_true(a.reason && *a.reason);
                 assert_true(a.advice && a.advice[strlen(a.advice) - 1] == '.');
                 for (size_t i = 0; a.advice && i < ARRAY_LEN(risky); i++)
-                    assert_true(!strstr(a.advice, risky[i]) || strstr(a.advice, "answers"));
+                    assert_true(!strstr(a.advice, risky[i]) || strstr(a.advice, "answers") ||
+                                slice_starts(slice_of(a.advice), "Nothing to change"));
             }
 }
 

@@ -110,8 +110,8 @@ static enum primary_context context_of(const struct client *c)
     if (ss->params->serializable || (in_transaction && txn_serializable(&c->txn)))
         return PRIMARY_SERIALIZABLE;
     if (in_transaction && c->group->rules.transaction_reads == TRANSACTION_READS_PRIMARY &&
-        txn_is_kept(&c->txn) && !txn_read_only(&c->txn) && !txn_lasts(&c->txn) && !ss->tx_wrote &&
-        !(c->batch->facts & FACT_TELLS_TIME))
+        txn_is_repeatable(&c->txn) && !txn_read_only(&c->txn) && !txn_lasts(&c->txn) &&
+        !ss->tx_wrote && !(c->batch->facts & FACT_TELLS_TIME))
         return PRIMARY_UNWRITTEN;
     if (in_transaction && txn_read_only(&c->txn))
         return PRIMARY_READ_ONLY;

@@ -4,46 +4,55 @@
 
 #include "replication/base/bug.h"
 #include "proxy/core/session/look.h"
+#include "proxy/core/sql/catalog_names.h"
+#include "proxy/core/sql/sqllex.h"
 #include "route.h"
 
 static const char NOTHING[] = "Nothing to change: only the primary can run it.";
-/* Advice that makes tanist trust the user says what a mistake costs. */
+static const char UNPROVEN[] =
+    "Nothing to change: the statement may write, lock, or use the state of its session or server.";
+/* Such advice is given only if the code shows nothing against it. It says what a mistake costs, and what else changes. */
 #define ONLY_READS "reads only tables and takes no lock"
 #define OR_WRONG   "; otherwise that gives wrong answers."
+#define ALL_CALLS \
+    " STABLE affects every caller: PostgreSQL may then reuse a result within a statement."
 static const char DECLARE_STABLE[] =
-    "If the function " ONLY_READS ", declare it STABLE or list it in read_functions" OR_WRONG;
-static const char USE_HINT[] =
-    "If the statement " ONLY_READS ", add the hint /* tanist: replica */" OR_WRONG;
-static const char REDUCE_LAG[] = "Reduce the replicas' lag, or raise freshness_wait above it.";
+    "If the function " ONLY_READS
+    ", declare it STABLE or list it in read_functions" OR_WRONG ALL_CALLS
+    " The list affects that name in every schema and database.";
+static const char REDUCE_LAG[] =
+    "Reduce the replicas' lag, or raise freshness_wait above it, which lets reads wait longer.";
 
-/* A class without a row gets USE_HINT. */
+/* A class without a row gets UNPROVEN. */
 static const struct {
     const char *advice;
     bool has_name;
 } by_class[REASON_NR] = {
     [REASON_DML] = {NOTHING, false},
-    [REASON_LOCKING] = {"If the rows need no lock, remove FOR UPDATE or FOR SHARE" OR_WRONG, false},
+    [REASON_LOCKING] =
+        {"Nothing to change: only the primary can lock rows FOR UPDATE or FOR SHARE.", false},
     [REASON_INTO] = {NOTHING, false},
     [REASON_VOLATILE_FUNCTION] = {DECLARE_STABLE, true},
     [REASON_UNKNOWN_FUNCTION] =
         {"Check that the function exists. A new one is known after a moment.", true},
-    [REASON_OPERATOR] = {"If the operator " ONLY_READS ", declare its function STABLE" OR_WRONG,
+    [REASON_OPERATOR] = {"If the operator " ONLY_READS
+                         ", declare its function STABLE" OR_WRONG ALL_CALLS,
                          true},
     [REASON_HIDDEN] = {"If the function of a cast or operator class " ONLY_READS
-                       ", declare it STABLE" OR_WRONG,
+                       ", declare it STABLE" OR_WRONG ALL_CALLS,
                        false},
-    [REASON_PRIMARY_RELATION] = {"Make an unlogged table LOGGED. Sequences, statistics and views "
+    [REASON_PRIMARY_RELATION] = {"Make an unlogged table LOGGED, which makes its writes slower. "
+                                 "Sequences, statistics and views "
                                  "with volatile functions stay on the primary.",
                                  true},
     [REASON_TEMP] = {"Use a WITH query instead of the temporary object.", false},
     [REASON_COPY] = {NOTHING, false},
     [REASON_UTILITY] = {NOTHING, false},
-    [REASON_TRANSACTION] = {"If the transaction only reads, begin it READ ONLY.", false},
-    [REASON_SESSION] = {"Give settings in the connection string or with ALTER ROLE instead of SET.",
-                        false},
-    [REASON_CURSOR] = {"Use the cursor in a READ ONLY transaction at REPEATABLE READ. Its later "
-                       "answers then lack what has been committed since its first.",
-                       false},
+    [REASON_TRANSACTION] =
+        {"If the transaction only reads, begin it READ ONLY. A write in it then fails.", false},
+    [REASON_CURSOR] =
+        {"Nothing to change: a cursor uses a replica only if its whole transaction runs there.",
+         false},
     [REASON_PREPARED] = {"Use the driver's prepared statements instead of PREPARE and EXECUTE.",
                          false},
     [REASON_NO_CATALOG] =
@@ -53,26 +62,29 @@ static const struct {
 static const struct {
     const char *cause, *advice;
 } by_context[PRIMARY_CONTEXT_NR] = {
-    [PRIMARY_BATCH] = {"batch",
-                       "If the read need not share their transaction, send it apart from the "
-                       "statements that need the primary" OR_WRONG},
-    [PRIMARY_TRANSACTION] = {"in-transaction", "If the read need not share this transaction, run "
-                                               "it in a READ ONLY one or outside of any" OR_WRONG},
-    [PRIMARY_UNWRITTEN] = {"in-transaction",
-                           "If the transaction never writes, begin it READ ONLY. transaction_reads "
-                           "= replica would also move this read, but can change answers."},
+    [PRIMARY_BATCH] =
+        {"batch",
+         "Nothing to change: the read shares a transaction with statements that need the primary."},
+    [PRIMARY_TRANSACTION] = {"in-transaction",
+                             "If the transaction never writes, begin it READ ONLY. Otherwise the "
+                             "read may depend on its writes, locks and local settings."},
+    [PRIMARY_UNWRITTEN] =
+        {"in-transaction",
+         "If the transaction never writes, begin it READ ONLY. transaction_reads = replica would "
+         "also move this read, but can change answers in every transaction: now() is then later "
+         "than the first reads, which are only as fresh as the consistency level."},
     [PRIMARY_READ_ONLY] =
         {"in-transaction",
          "A READ ONLY transaction runs now(), cursors and all behind a SET or a lock on "
-         "the primary. Pass the time as a parameter, or use SET LOCAL."},
-    [PRIMARY_SERIALIZABLE] =
-        {"serializable", "Replicas refuse SERIALIZABLE. If the transaction tolerates serialization "
-                         "anomalies, use REPEATABLE READ" OR_WRONG},
+         "the primary. Pass the time as a parameter, or use SET LOCAL, whose value ends with the "
+         "transaction."},
+    [PRIMARY_SERIALIZABLE] = {"serializable", "Nothing to change: replicas refuse SERIALIZABLE, "
+                                              "and REPEATABLE READ would allow anomalies."},
     [PRIMARY_PINNED] = {"pinned",
                         "Release what pins the session (SHOW PINS) when it is no longer needed."},
     [PRIMARY_SESSION_MODE] =
-        {"session-mode",
-         "If no extension keeps state in the backend, set pool_mode = transaction" OR_WRONG},
+        {"session-mode", "Nothing to change for this read alone: only pool_mode = transaction uses "
+                         "replicas, and it loses the state that extensions keep in a backend."},
     [PRIMARY_LEARNED] =
         {"learned", "A replica refused it as a write. Declare the function that writes VOLATILE."},
 };
@@ -80,14 +92,13 @@ static const struct {
 /* A reason without a row gets a pointer to EXPLAIN ROUTE. */
 static const char *const by_route[RR_NR] = {
     [RR_FORCED_PRIMARY] =
-        "If a replica is fresh enough for the read, remove the listener's route, the rule, the "
-        "setting or the hint that asks for the primary" OR_WRONG,
-    [RR_SPLIT_OFF] = "Set read_write_split = on.",
+        "Nothing to change: a listener's route, a rule, a setting or a hint asks for the primary.",
+    [RR_SPLIT_OFF] = "Set read_write_split = on. All reads may then use replicas.",
     [RR_DIRTY] = REDUCE_LAG,
     [RR_FLOOR] = REDUCE_LAG,
     [RR_OPEN] = REDUCE_LAG,
     [RR_NEW] = "Raise min_pool_size, so that replicas have connections ready.",
-    [RR_BOUND] = "Reduce the replicas' lag, or raise max_lag if the read may be older" OR_WRONG,
+    [RR_BOUND] = "Reduce the replicas' lag.",
     [RR_BACK] = "Check why commits wait on the primary, or raise monotonic_wait.",
     [RR_NO_REPLICA] = "Check SHOW LAG: it says why each replica is not eligible.",
     [RR_SHARE] = "Lower primary_weight.",
@@ -95,8 +106,7 @@ static const char *const by_route[RR_NR] = {
     [RR_RETRY] =
         "Check the replicas' logs. hot_standby_feedback = on prevents most recovery conflicts.",
     [RR_LOCKED] = "Keep transactions with DDL short, and set lock_timeout in them.",
-    [RR_RECENT] = "Reduce the replicas' lag, or raise freshness_wait above it. Use consistency "
-                  "session if the read may miss other sessions' commits" OR_WRONG,
+    [RR_RECENT] = REDUCE_LAG,
     [RR_POSITION] = "Check the primary's load, the network to it, and wal_stream in SHOW CLUSTERS.",
 };
 
@@ -108,9 +118,22 @@ bool primary_token_is_name(const struct classification *k)
            !(t.p[0] >= '0' && t.p[0] <= '9') && !memchr(t.p, '\'', t.n);
 }
 
+/* Returns true for nextval(), current_setting() and the like. */
+static bool calls_node_function(const struct classification *k)
+{
+    char folded[LEX_NAME_MAX + 1];
+    struct slice name;
+    return k->reason == REASON_VOLATILE_FUNCTION && k->token.n > 0 &&
+           lex_name_written(k->token, folded, &name) && name.n > 0 &&
+           (catalog_names_call(name) & EFFECT_PRIMARY);
+}
+
 bool primary_is_required(const struct classification *k)
 {
-    return (k->facts & (FACT_LOCKS | FACT_NODAL)) || (k->touches & TOUCH_SEQUENCE);
+    return classify_uses_session(k) || (k->facts & FACT_NODAL) ||
+           !slotset_empty(&k->footprint.writes) ||
+           (k->footprint.facts & (FOOTPRINT_OPAQUE_CODE | FOOTPRINT_EXCLUDES_READERS)) ||
+           calls_node_function(k);
 }
 
 bool primary_context_decides(const struct primary_call *call)
@@ -130,9 +153,9 @@ struct primary_advice primary_advice(const struct primary_call *call, const char
         a.reason = route_reason_token(RR_WRITE);
         a.cause = classify_reason_name((enum classify_reason)call->cls);
         a.token = by_class[call->cls].has_name && *token ? token : NULL;
-        a.advice = by_class[call->cls].advice ? by_class[call->cls].advice : USE_HINT;
+        a.advice = by_class[call->cls].advice ? by_class[call->cls].advice : UNPROVEN;
         if (call->required && strstr(a.advice, ONLY_READS))
-            a.advice = NOTHING;
+            a.advice = UNPROVEN;
     } else if (primary_context_decides(call)) {
         a.cause = by_context[call->context].cause;
         a.token = call->context == PRIMARY_PINNED ? pin_name((enum pin)call->pin) : NULL;

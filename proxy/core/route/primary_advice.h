@@ -50,8 +50,8 @@ struct primary_advice {
  * SHOW STATEMENTS must not reveal. */
 bool primary_token_is_name(const struct classification *k);
 
-/* Returns true if the statement is known to lock, or to use the state of its server. No advice
- * then suggests declaring it a read. */
+/* Returns true if the statement may write, lock, or use the state of its session or server, or
+ * reaches code that cannot be read. No advice then suggests declaring it a read. */
 bool primary_is_required(const struct classification *k);
 
 /* Returns true if the context, and not the route, explains why a read ran on the primary. */
