@@ -238,10 +238,10 @@ Server connections for DATABASE\.USER, DATABASE\.\*, \*\.USER or \* (all others)
 	Number of server connections that are kept open to each usable node while a client is connected\. At most pool\_size counts\.
 
 *reserve_pool_size* (number, 0 \.\. 100000, or auto; default auto)
-	Number of connections above pool\_size that a pool may open once a client has waited for reserve\_pool\_timeout, or in place of connections that wait for a lock or are idle in a transaction that has only read\. auto: only in place of those, as far as the other limits allow\. 0: pool\_size is a hard limit\.
+	Number of connections above pool\_size that a pool may open once a client has waited for reserve\_pool\_timeout, or in place of connections that wait for a lock or whose client is idle\. auto: only in place of those, as far as the other limits and pools allow\. 0: pool\_size is a hard limit\.
 
 *reserve_pool_timeout* (duration, at most 1d, or off; default 5s)
-	How long a client waits before the reserve is used\. 0: it never is\.
+	How long the queue of a pool stands still before idle transactions that have written stop counting against pool\_size, and how long a client waits before a number in reserve\_pool\_size is used in full\. 0: neither happens\.
 
 *query_wait_timeout* (duration, at most 1d, or off; default 30s)
 	A client that waited this long for a server connection gets an error\. 0: waits for ever\.

@@ -266,12 +266,14 @@ static const struct conf_setting pool_rows[] = {
     {ROW(struct pool_conf, reserve_pool_size), .type = CONF_INT, .def = "auto", .min = 0,
      .max = 100000, .flags = CONF_RELOAD | CONF_AUTO,
      .doc = "Number of connections above pool_size that a pool may open once a client has waited "
-            "for reserve_pool_timeout, or in place of connections that wait for a lock or are idle "
-            "in a transaction that has only read. auto: only in place of those, as far as the "
-            "other limits allow. 0: pool_size is a hard limit."},
+            "for reserve_pool_timeout, or in place of connections that wait for a lock or whose "
+            "client is idle. auto: only in place of those, as far as the other limits and pools "
+            "allow. 0: pool_size is a hard limit."},
     {ROW(struct pool_conf, reserve_pool_timeout), .type = CONF_DURATION, .def = "5s", .unit = "s",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 86400 * USEC_PER_SEC,
-     .doc = "How long a client waits before the reserve is used. 0: it never is."},
+     .doc = "How long the queue of a pool stands still before idle transactions that have written "
+            "stop counting against pool_size, and how long a client waits before a number in "
+            "reserve_pool_size is used in full. 0: neither happens."},
     {ROW(struct pool_conf, query_wait_timeout), .type = CONF_DURATION, .def = "30s", .unit = "s",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 86400 * USEC_PER_SEC,
      .doc = "A client that waited this long for a server connection gets an error. 0: waits for "

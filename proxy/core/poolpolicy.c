@@ -28,21 +28,43 @@ enum poolpolicy_stuck poolpolicy_stuck(struct poolpolicy_use use,
             w->blockers && w->first_seen >= use.since && now - w->last_seen < BLOCKERS_VALID_FOR;
         return waits && w->last_seen - w->first_seen >= WAIT_STUCK_AFTER ? STUCK_WAITER : STUCK_NOT;
     }
+    /* Any pause counts then: a pinned session that polls often is never idle for long. */
+    if (use.kind != USE_UNKNOWN && use.held_up_queue)
+        return STUCK_IDLE;
     if (use.kind == USE_UNKNOWN || now - use.since < IDLE_STUCK_AFTER)
         return STUCK_NOT;
-    return use.kind == USE_IDLE_READER ? STUCK_READER : STUCK_HOLDER;
+    return use.kind == USE_IDLE ? STUCK_IDLE : STUCK_WRITER;
+}
+
+bool poolpolicy_stands_still(struct poolpolicy_queue q, usec_t now)
+{
+    return q.timeout > 0 && now - q.waits_since >= q.timeout && now - q.released_at >= q.timeout;
+}
+
+int poolpolicy_need(struct poolpolicy_members m)
+{
+    BUG_ON(m.clients < 0);
+    if (m.clients > 0 && m.servers > m.size)
+        return m.servers;
+    return m.clients < m.size ? m.clients : m.size;
+}
+
+int poolpolicy_spare(int size, int node_max)
+{
+    BUG_ON(node_max < 0);
+    return size < node_max / 4 ? size : node_max / 4;
 }
 
 static int stuck_by_locks(const struct poolpolicy_size *s)
 {
-    return s->stuck[STUCK_WAITER] > 0 ? s->stuck[STUCK_WAITER] + s->stuck[STUCK_HOLDER] : 0;
+    return s->stuck[STUCK_WAITER] > 0 ? s->stuck[STUCK_WAITER] + s->stuck[STUCK_WRITER] : 0;
 }
 
 int poolpolicy_most(const struct poolpolicy_size *s)
 {
     const int size = s->size + s->stuck[STUCK_LENDING];
     if (s->reserve == POOLPOLICY_RESERVE_AUTO)
-        return size + s->stuck[STUCK_READER] + stuck_by_locks(s);
+        return size + s->stuck[STUCK_IDLE] + stuck_by_locks(s);
     return size + s->reserve;
 }
 
@@ -60,7 +82,10 @@ int poolpolicy_capacity(const struct poolpolicy_size *s, usec_t waited)
     /* The queue of a lock can be of any length. It leaves a tenth of the node to other pools. */
     const bool crowded = poolpolicy_crowded(s);
     const int locks = crowded && stuck_by_locks(s) > s->size ? s->size : stuck_by_locks(s);
-    const int capacity = s->size + s->stuck[STUCK_LENDING] + s->stuck[STUCK_READER] + locks;
+    const int base = s->size + s->stuck[STUCK_LENDING] + locks;
+    int capacity = base + s->stuck[STUCK_IDLE];
+    if (s->ceiling > 0 && capacity > s->ceiling)
+        capacity = base > s->ceiling ? base : s->ceiling;
     return capacity < most ? capacity : most;
 }
 

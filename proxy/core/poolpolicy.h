@@ -16,12 +16,14 @@ struct poolpolicy_use {
         USE_UNKNOWN = 0,
         USE_RUNNING,
         USE_IDLE,
-        /* It is idle in a transaction that has only read. */
-        USE_IDLE_READER,
+        /* It is idle in a transaction that has written. */
+        USE_IDLE_WRITER,
         /* Its transaction has its reads run on replicas. */
         USE_LENDING
     } kind;
     usec_t since;
+    /* The client has kept this connection while the pool's queue stood still. */
+    bool held_up_queue;
 };
 
 /* What the node has said about the request of a server connection. All zero: nothing. */
@@ -34,10 +36,11 @@ struct poolpolicy_lock_wait {
 /* Why a server connection that is in use gives its node no work. */
 enum poolpolicy_stuck {
     STUCK_NOT = 0,
-    /* It is idle in a transaction that has only read. */
-    STUCK_READER,
-    /* It is idle otherwise, and may hold the lock that others wait for. */
-    STUCK_HOLDER,
+    /* Its client is idle. */
+    STUCK_IDLE,
+    /* It is idle in a transaction that has written, and has not held up the queue. It counts against
+     * the size unless others wait for a lock, which it may hold. */
+    STUCK_WRITER,
     /* It waits for a lock whose queue does not move. More connections would lengthen a queue that
      * moves, such as that of a hot row. */
     STUCK_WAITER,
@@ -63,7 +66,27 @@ struct poolpolicy_size {
     int stuck[STUCK_NR];
     /* The connections of all pools to its node, and their limit; 0: none. */
     int node_servers, node_max;
+    /* Idle clients let it grow to this number at most, because other pools need the rest. 0: no limit. */
+    int ceiling;
 };
+
+/* A pool on all workers: when its first client began to wait, and when a client last released a
+ * connection. waits_since is the present time if nobody waits. */
+struct poolpolicy_queue {
+    usec_t waits_since, released_at;
+    /* 0: the queue never counts as standing still. */
+    usec_t timeout;
+};
+/* Returns true if a client has waited for the timeout, and nobody has released a connection in that time. */
+bool poolpolicy_stands_still(struct poolpolicy_queue q, usec_t now);
+
+struct poolpolicy_members {
+    int size, clients, servers;
+};
+/* Returns how many connections other pools must leave to this one when they exceed their size. */
+int poolpolicy_need(struct poolpolicy_members m);
+/* Returns how many of its node's connections a pool leaves for clients that have yet to connect. */
+int poolpolicy_spare(int size, int node_max);
 
 /* How many servers a pool may have while its longest waiting client has waited for so long. */
 int poolpolicy_capacity(const struct poolpolicy_size *s, usec_t waited);

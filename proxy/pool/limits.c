@@ -303,6 +303,55 @@ void limit_give(struct limit *l)
     limit_unref(l);
 }
 
+static int recorded_need(const struct limit *l)
+{
+    return atomic_load_explicit(&l->need, memory_order_relaxed);
+}
+
+static int present_need(const struct limit *l, int size)
+{
+    const int clients = atomic_load_explicit(&l->clients, memory_order_relaxed);
+    return poolpolicy_need(
+        (struct poolpolicy_members){.size = size, .clients = clients, .servers = limit_servers(l)});
+}
+
+void limit_update_need(struct limit *l, int size, int more_clients)
+{
+    BUG_ON(!l->shared[LIMIT_NODE]);
+    if (more_clients == 0 && present_need(l, size) == recorded_need(l))
+        return;
+    uv_mutex_lock(&l->of->mutex);
+    atomic_fetch_add_explicit(&l->clients, more_clients, memory_order_relaxed);
+    const int change = present_need(l, size) - recorded_need(l);
+    atomic_fetch_add_explicit(&l->need, change, memory_order_relaxed);
+    for (int i = 0; i < LIMIT_SHARED_NR; i++)
+        atomic_fetch_add_explicit(&l->shared[i]->need, change, memory_order_relaxed);
+    uv_mutex_unlock(&l->of->mutex);
+}
+
+int limit_left_to_others(const struct limit *l, int size, int which)
+{
+    BUG_ON(which < 0 || which >= LIMIT_SHARED_NR);
+    const struct limit *at = l->shared[which];
+    const int spare = which == LIMIT_NODE ? poolpolicy_spare(size, limit_max(at)) : 0;
+    /* Another worker may be between the two updates. */
+    const int others = recorded_need(at) - recorded_need(l);
+    return others > 0 ? spare + others : spare;
+}
+
+int limit_ceiling(const struct limit *l, int size)
+{
+    int ceiling = 0;
+    BUG_ON(size < 1);
+    for (int i = 0; i < LIMIT_SHARED_NR; i++) {
+        const int max = limit_max(l->shared[i]), left = limit_left_to_others(l, size, i);
+        /* With nothing to leave, the shared limit itself stops the pool, and its clients see that name. */
+        if (max > 0 && left > 0 && (ceiling == 0 || max - left < ceiling))
+            ceiling = max - left > size ? max - left : size;
+    }
+    return ceiling;
+}
+
 bool limit_wants_controls(const struct limit *node, int max)
 {
     return atomic_load_explicit(&node->demand, memory_order_relaxed) >

@@ -37,6 +37,11 @@ struct limit {
     _Atomic bool sequences; /* relaxed; of a pool: somebody has asked for currval() or lastval() */
     _Atomic int stuck[STUCK_NR];   /* relaxed; of a pool: stuck.h */
     _Atomic int in_flight, places; /* relaxed; of a node with max_in_flight (spread.h) */
+    /* Relaxed; of a pool. The last tick before which a client had released a connection. */
+    _Atomic usec_t released_at;
+    /* Relaxed, and written under the mutex. A pool has its clients and its poolpolicy_need, and a
+     * shared limit has the sum of its pools' needs. */
+    _Atomic int clients, need;
     /* Relaxed; of a node. What other processes leave to this one (shares.h); 0: all. */
     _Atomic int share;
     /* Relaxed; of a node. Server connections in use, and clients that wait for this limit. */
@@ -112,6 +117,13 @@ static inline int limit_max(const struct limit *l)
  * limit that stands in the way (l itself: the pool's own). */
 struct limit *limit_take(struct limit *l, int capacity, usec_t since) MUST_CHECK;
 void limit_give(struct limit *l);
+
+/* Adds to the clients of a pool of this size, and updates its need. Locks only for a change. */
+void limit_update_need(struct limit *l, int size, int more_clients);
+/* Returns what a pool that exceeds this size leaves to other pools of its limit shared[which]. */
+int limit_left_to_others(const struct limit *l, int size, int which);
+/* Returns poolpolicy_size.ceiling for a pool of this size. */
+int limit_ceiling(const struct limit *l, int size);
 
 /* Counts a worker's control connection against the entry of a node that allows `max` connections, and
  * takes a reference. The count may then exceed max, until the pools have closed an idle connection.

@@ -103,7 +103,10 @@ struct pool {
     /* Logins before this time do not prefer channel binding, because the node has refused it. */
     usec_t unbound_until;
     struct key_test key_test;
-    uint32_t grants;
+    /* A client has released a connection since the last tick. */
+    bool released;
+    /* Its part of the clients in its limit. */
+    int clients;
     /* Its part of the demand in the limit of its node. */
     int demand;
     /* Its part of the counts in its limit, and when its node may next be asked (stuck.h). */

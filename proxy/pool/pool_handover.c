@@ -189,6 +189,14 @@ static int longest_waiting(const struct pool *p)
     return best;
 }
 
+usec_t pool_waits_since(const struct pool *p, usec_t now)
+{
+    const int other = longest_waiting(p);
+    const usec_t mine = p->full ? pool_demand_since(p, now) : now;
+    const usec_t theirs = other >= 0 ? wanted_since(p, other) : now;
+    return mine < theirs ? mine : theirs;
+}
+
 /* Returns an offer for the worker whose turn it is, which the caller must give; else NULL. */
 static struct offer *offer_for_next(const struct pool *p)
 {

@@ -190,6 +190,14 @@ static void take_back(struct pool *p, usec_t now)
             break;
 }
 
+static bool waits_at_ceiling(const struct pool *p)
+{
+    if (p->full != p->limit || pool_demand(p) == 0)
+        return false;
+    const int ceiling = pool_sizes(p).ceiling;
+    return ceiling > 0 && limit_servers(p->limit) >= ceiling;
+}
+
 /* A connection that was used a moment ago is in use: a tick sees few short statements. */
 static int count_demand(const struct pool *p, usec_t now)
 {
@@ -200,7 +208,11 @@ static int count_demand(const struct pool *p, usec_t now)
             break;
         n++;
     }
-    if (p->full == p->limit->shared[LIMIT_NODE])
+    /* The ceiling rises only if this member's share of the node also covers what the pool leaves free. */
+    const bool at_ceiling = waits_at_ceiling(p);
+    if (at_ceiling)
+        n += (size_t)limit_left_to_others(p->limit, (int)size, LIMIT_NODE);
+    if (at_ceiling || p->full == p->limit->shared[LIMIT_NODE])
         n += pool_demand(p) < size ? pool_demand(p) : size;
     return (int)n;
 }

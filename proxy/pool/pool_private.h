@@ -38,6 +38,8 @@ bool pool_too_many(const struct pool *p);
 
 /* All tokens are taken, and not all by us: which other worker has an idle server of this pool? */
 void pool_ask_others(struct pool *p);
+/* Returns since when a client of any worker has waited at a limit, or now if none does. */
+usec_t pool_waits_since(const struct pool *p, usec_t now);
 /* Tells the other workers that the first client has left the queue. */
 void pool_queue_advanced(struct pool *p);
 /* Tells the other workers whether this one can spare a connection, and that it wants none if nobody

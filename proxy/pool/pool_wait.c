@@ -69,6 +69,8 @@ struct poolpolicy_size pool_sizes(const struct pool *p)
                                        atomic_load_explicit(&node->max, memory_order_relaxed)};
     for (int kind = 0; kind < STUCK_NR; kind++)
         size.stuck[kind] = atomic_load_explicit(&p->limit->stuck[kind], memory_order_relaxed);
+    if (size.stuck[STUCK_IDLE] > 0)
+        size.ceiling = limit_ceiling(p->limit, size.size);
     return size;
 }
 
@@ -216,6 +218,7 @@ void pool_grow(struct pool *p)
             return;
         }
         opened = true;
+        limit_update_need(p->limit, (int)p->group->conf.pool_size, 0);
         if (p->group->replication)
             belongs_to_first(s);
     }
@@ -414,6 +417,7 @@ bool pool_too_many(const struct pool *p)
 void pool_release(struct pool *p, struct server *s)
 {
     BUG_ON(s->state != SERVER_CANCELING || s->lease);
+    p->released |= s->links > 0;
     if (!pool_keeps(s, s->last_used) || UNLIKELY(pool_too_many(p) && !role_spares(s))) {
         server_close(s, "it is not to be used again");
         return;

@@ -148,6 +148,8 @@ struct server {
     /* When the last cancel request for it was begun, with or without success. */
     usec_t cancel_sent_at;
     struct poolpolicy_lock_wait lock_wait;
+    /* The value of `links` when its pool's queue last stood still. */
+    uint64_t held_up_link;
     usec_t connected_at, last_used, deadline;
     usec_t ready_at;            /* the login was over */
     uint32_t jitter;            /* its share of server_lifetime's spread */

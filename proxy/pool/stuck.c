@@ -5,7 +5,7 @@
 #include "replication/base/log.h"
 #include "proxy/metadata/lock_waits.h"
 #include "lease.h"
-#include "pool.h"
+#include "pool_private.h"
 #include "server.h"
 #include "proxy/context/test_switches.h"
 #include "proxy/context/worker.h"
@@ -109,20 +109,46 @@ static int recent_peak(struct lending_peaks *peaks, int count, usec_t now)
     return peaks->current > peaks->before ? peaks->current : peaks->before;
 }
 
+static void set_clients(struct pool *p, int clients)
+{
+    limit_update_need(p->limit, (int)p->group->conf.pool_size, clients - p->clients);
+    p->clients = clients;
+}
+
+static bool queue_stands_still(const struct pool *p, usec_t now)
+{
+    const struct poolpolicy_queue q = {
+        .waits_since = pool_waits_since(p, now),
+        .released_at = atomic_load_explicit(&p->limit->released_at, memory_order_relaxed),
+        .timeout = p->group->conf.reserve_pool_timeout};
+    return poolpolicy_stands_still(q, now);
+}
+
 void stuck_tick(struct pool *p, usec_t now)
 {
     int counts[STUCK_NR] = {0}, slow = 0;
+    set_clients(p, (int)p->group->n_clients);
+    if (p->released)
+        atomic_store_explicit(&p->limit->released_at, now, memory_order_relaxed);
+    p->released = false;
+    const bool stands_still = queue_stands_still(p, now);
     LIST_FOR_EACH (n, &p->busy) {
-        const struct server *s = LIST_ENTRY(n, struct server, node);
-        const struct poolpolicy_use use = use_of(s);
+        struct server *s = LIST_ENTRY(n, struct server, node);
+        struct poolpolicy_use use = use_of(s);
+        /* pool_take_back gets this connection without a login. */
+        if (use.kind == USE_IDLE && s->lease->ops->spares(s->lease, now) >= 0)
+            continue;
+        if (stands_still)
+            s->held_up_link = s->links;
+        use.held_up_queue = s->links > 0 && s->held_up_link == s->links;
         counts[poolpolicy_stuck(use, &s->lock_wait, now)]++;
         slow += is_slow(use, now);
     }
     LIST_FOR_EACH (n, &p->waiters)
         counts[STUCK_LENDING] += lease_at(n)->lends;
     (void)set_count(p, STUCK_LENDING, recent_peak(&p->lending, counts[STUCK_LENDING], now));
-    (void)set_count(p, STUCK_READER, counts[STUCK_READER]);
-    (void)set_count(p, STUCK_HOLDER, counts[STUCK_HOLDER]);
+    (void)set_count(p, STUCK_IDLE, counts[STUCK_IDLE]);
+    (void)set_count(p, STUCK_WRITER, counts[STUCK_WRITER]);
     if (set_count(p, STUCK_WAITER, counts[STUCK_WAITER]) && lacks_connections(p))
         LOG_AT(LOG_INFO, "pool.stuck",
                LOG_KV({"database", p->group->dbname}, {"user", p->group->user}),
@@ -133,6 +159,7 @@ void stuck_tick(struct pool *p, usec_t now)
 
 void stuck_forget(struct pool *p)
 {
+    set_clients(p, 0);
     for (int kind = 0; kind < STUCK_NR; kind++)
         (void)set_count(p, (enum poolpolicy_stuck)kind, 0);
 }

@@ -13,7 +13,7 @@ my $c = TanistCluster->new(replicas => 1);
 $c->sql('pg1', 'CREATE TABLE t (a int); GRANT ALL ON t TO app; GRANT CREATE ON SCHEMA public TO app', 'app');
 my $t = Tanist->new(
     cluster  => $c,
-    settings => { tanist => { workers => 3 }, 'pool *' => { pool_size => 2 }, routing => { max_lag => 'off', freshness_wait => '20s' } });
+    settings => { tanist => { workers => 3 }, 'pool *' => { pool_size => 2, reserve_pool_timeout => 0 }, routing => { max_lag => 'off', freshness_wait => '20s' } });
 $t->start;
 
 sub send_query { my ($w, $sql) = @_; $w->send_message('Q', Wire::cstr($sql)) }

@@ -25,8 +25,8 @@ my $t = Tanist->new(
     cluster  => $c,
     settings => {
         tanist           => { workers => 4 },
-        'pool *'         => { pool_mode => 'transaction', pool_size => 2 },
-        'pool app.other' => { pool_mode => 'session', pool_size => 2 },
+        'pool *'         => { pool_mode => 'transaction', pool_size => 2, reserve_pool_size => 0 },
+        'pool app.other' => { pool_mode => 'session', pool_size => 2, reserve_pool_size => 0 },
     });
 $t->start;
 

@@ -1,4 +1,4 @@
-# Server connections that wait for a lock, or are idle in a transaction that has only read, do not starve their pool.
+# Server connections that wait for a lock, or whose client is idle, do not starve their pool.
 use strict;
 use warnings;
 use FindBin;
@@ -72,6 +72,28 @@ subtest 'reading transactions that are left open' => sub {
     eventually_ok(sub { connections() <= 4 }, 'the pool shrinks when they end');
 };
 
+subtest 'idle sessions that are pinned' => sub {
+    my @pinned = map { $t->wire } 0 .. 7;
+    $pinned[$_]->value($_ % 2 ? 'CREATE TEMP TABLE staging (a int)' : "SELECT pg_advisory_lock($_)") for 0 .. 7;
+    is($busy[0]->query('INSERT INTO t VALUES (2)')->{error}, undef, 'a write works beside twice pool_size of them');
+    $_->terminate for @pinned;
+    eventually_ok(sub { connections() <= 4 }, 'the pool shrinks when they leave');
+};
+
+# Each worker answers SHOW POOLS after it has taken the settings.
+sub configure { my (@settings) = @_; $t->set(@settings)->reload; return $t->console('SHOW POOLS') }
+
+subtest 'idle transactions that have written' => sub {
+    $_->value('BEGIN; INSERT INTO t VALUES (4)') for @busy[ 0 .. 3 ];
+    configure('pool *', reserve_pool_timeout => '1h', query_wait_timeout => '1s');
+    is($busy[4]->query('TABLE hot')->{error}{C}, '53300', 'they count before reserve_pool_timeout');
+    configure('pool *', reserve_pool_timeout => '200ms', query_wait_timeout => '60s');
+    is($busy[4]->query('TABLE hot')->{error}, undef, 'and not after it');
+    $_->value('COMMIT') for @busy[ 0 .. 3 ];
+    eventually_ok(sub { connections() <= 4 }, 'the pool shrinks when they end');
+    configure('pool *', reserve_pool_timeout => undef);
+};
+
 subtest 'a long queue for one table' => sub {
     my ($holder, @waiters) = map { $t->wire } 1 .. 13;
     $holder->value('BEGIN; LOCK hot');
@@ -97,6 +119,21 @@ for my $limit ([ 'pool *', reserve_pool_size => 1 ], [ 'tanist', max_db_connecti
     $_->value('COMMIT') for @busy[ 0 .. 4 ];
     $t->set($section, $name => undef);
 }
+
+subtest 'the pool leaves what another one needs' => sub {
+    my @neighbours = map { $t->wire('app', user => 'other') } 1 .. 4;
+    $_->value('SELECT 1') for @neighbours;
+    $t->set('tanist', max_db_connections => 9);
+    configure('pool *', query_wait_timeout => '60s');
+    $_->value('BEGIN; TABLE hot') for @busy[ 0 .. 4 ];
+    configure('pool *', query_wait_timeout => '1s');
+    is($busy[5]->query('TABLE hot')->{error}{C}, '53300', 'it stops short of max_db_connections');
+    configure('pool *', query_wait_timeout => '60s');
+    is($_->query('BEGIN; SELECT txid_current()')->{error}, undef, 'the other pool gets its connection') for @neighbours;
+    $_->terminate for @neighbours;
+    is($busy[5]->query('TABLE hot')->{error}, undef, 'it grows when those clients have left');
+    $_->value('COMMIT') for @busy[ 0 .. 4 ];
+};
 
 $t->stop;
 done_testing();

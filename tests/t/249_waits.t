@@ -219,7 +219,7 @@ my %cases  = (
     CONNECTION  => { %queued, obstacle => sub { $t->console('PAUSE') }, shown => qr/^waiting paused$/, reloads => 1 },
     SHARED_READ => {
         %queued,
-        settings => { tanist => { workers => 1 }, routing => { read_write_split => 'off' }, 'pool *' => { pool_size => 1 } },
+        settings => { tanist => { workers => 1 }, routing => { read_write_split => 'off' }, 'pool *' => { pool_size => 1, reserve_pool_timeout => 0 } },
         client   => sub { session('TABLE t') }, obstacle => $occupy, enter => \&follow_read },
     NODE_CAP => {
         %queued,

@@ -51,6 +51,25 @@ static void test_shared(void **state)
     assert_ptr_equal(limits_node(all, "n1"), a->shared[LIMIT_NODE]);
 }
 
+static void test_ceiling(void **state)
+{
+    (void)state;
+    struct limit *a = pool("n1", "db", "a"), *b = pool("n1", "db", "b");
+    limit_update_need(a, 20, 500);
+    assert_int_equal(limit_ceiling(a, 20), 0);
+    limit_set_max(a->shared[LIMIT_NODE], 100);
+    assert_int_equal(limit_ceiling(a, 20), 80);
+    assert_int_equal(limit_ceiling(a, 40), 75);
+    limit_update_need(b, 10, 3);
+    assert_int_equal(limit_ceiling(a, 20), 77);
+    limit_update_need(b, 10, 47);
+    assert_int_equal(limit_ceiling(a, 20), 70);
+    limit_set_max(a->shared[LIMIT_DB], 25);
+    assert_int_equal(limit_ceiling(a, 20), 20);
+    limit_update_need(b, 10, -50);
+    assert_int_equal(limit_ceiling(a, 20), 80);
+}
+
 static void test_tokens(void **state)
 {
     (void)state;
@@ -216,6 +235,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_shared, make, end),
         cmocka_unit_test_setup_teardown(test_tokens, make, end),
+        cmocka_unit_test_setup_teardown(test_ceiling, make, end),
         cmocka_unit_test_setup_teardown(test_claims, make, end),
         cmocka_unit_test_setup_teardown(test_gone_nodes_are_freed, make, end),
         cmocka_unit_test_setup_teardown(test_threads, make, end),

@@ -16,14 +16,17 @@
 static void test_stuck(void **state)
 {
     (void)state;
-    const struct poolpolicy_use reader = {USE_IDLE_READER, SEC}, idle = {USE_IDLE, SEC};
-    const struct poolpolicy_use first = {USE_RUNNING, SEC}, next = {USE_RUNNING, 5 * SEC};
+    const struct poolpolicy_use reader = {.kind = USE_IDLE, .since = SEC},
+                                idle = {.kind = USE_IDLE_WRITER, .since = SEC};
+    const struct poolpolicy_use first = {.kind = USE_RUNNING, .since = SEC},
+                                next = {.kind = USE_RUNNING, .since = 5 * SEC};
     struct poolpolicy_lock_wait w = {0};
     assert_int_equal(poolpolicy_stuck(reader, &w, SEC + 100 * MS), STUCK_NOT);
-    assert_int_equal(poolpolicy_stuck(reader, &w, 2 * SEC), STUCK_READER);
-    assert_int_equal(poolpolicy_stuck(idle, &w, 2 * SEC), STUCK_HOLDER);
-    assert_int_equal(poolpolicy_stuck((struct poolpolicy_use){USE_LENDING, SEC}, &w, SEC),
-                     STUCK_LENDING);
+    assert_int_equal(poolpolicy_stuck(reader, &w, 2 * SEC), STUCK_IDLE);
+    assert_int_equal(poolpolicy_stuck(idle, &w, 2 * SEC), STUCK_WRITER);
+    assert_int_equal(
+        poolpolicy_stuck((struct poolpolicy_use){.kind = USE_LENDING, .since = SEC}, &w, SEC),
+        STUCK_LENDING);
     assert_int_equal(poolpolicy_stuck(first, &w, 2 * SEC), STUCK_NOT);
 
     /* The queue moves, and then stands still. */
@@ -38,6 +41,24 @@ static void test_stuck(void **state)
     assert_int_equal(poolpolicy_stuck(next, &w, 5 * SEC), STUCK_NOT);
     poolpolicy_note_blockers(&w, next, 9, 6 * SEC);
     assert_int_equal(poolpolicy_stuck(next, &w, 6 * SEC), STUCK_NOT);
+}
+
+static void test_standstill(void **state)
+{
+    (void)state;
+    const struct poolpolicy_lock_wait w = {0};
+    struct poolpolicy_queue q = {.waits_since = 2 * SEC, .timeout = 5 * SEC};
+    assert_false(poolpolicy_stands_still(q, 6 * SEC));
+    assert_true(poolpolicy_stands_still(q, 7 * SEC));
+    q.released_at = 3 * SEC;
+    assert_false(poolpolicy_stands_still(q, 7 * SEC));
+    q.timeout = 0;
+    assert_false(poolpolicy_stands_still(q, 60 * SEC));
+
+    struct poolpolicy_use use = {.kind = USE_IDLE_WRITER, .since = SEC, .held_up_queue = true};
+    assert_int_equal(poolpolicy_stuck(use, &w, SEC), STUCK_IDLE);
+    use.kind = USE_RUNNING;
+    assert_int_equal(poolpolicy_stuck(use, &w, 9 * SEC), STUCK_NOT);
 }
 
 static void test_capacity(void **state)
@@ -55,17 +76,20 @@ static void test_capacity(void **state)
         {{.size = 20, .reserve = 5, .reserve_timeout = 5 * SEC}, 5 * SEC, 25, 0},
         {{.size = 20, .reserve = 5, .reserve_timeout = 0}, 100 * SEC, 20, 0}, /* 0 disables it */
         {{.size = 20, .reserve = 5, .stuck[STUCK_WAITER] = 20}, 0, 25, 0},
-        {{.size = 20, .reserve = 5, .stuck[STUCK_READER] = 2}, 0, 22, 0},
+        {{.size = 20, .reserve = 5, .stuck[STUCK_IDLE] = 2}, 0, 22, 0},
         {{.size = 20, .reserve = 0, .stuck[STUCK_WAITER] = 20}, 0, 20, 0},
-        {{AUTO_20, .stuck[STUCK_READER] = 60, .node_servers = 99, .node_max = 100}, 0, 80, 0},
+        {{AUTO_20, .stuck[STUCK_IDLE] = 60, .node_servers = 99, .node_max = 100}, 0, 80, 0},
         {{AUTO_20, .stuck[STUCK_WAITER] = 60, .node_servers = 89, .node_max = 100}, 0, 80, 0},
         {{AUTO_20, .stuck[STUCK_WAITER] = 60, .node_servers = 90, .node_max = 100}, 0, 40, 0},
-        {{AUTO_20, .stuck[STUCK_HOLDER] = 20}, 0, 20, 0},
-        {{AUTO_20, .stuck = {[STUCK_HOLDER] = 19, [STUCK_WAITER] = 1}}, 0, 40, 0},
+        {{AUTO_20, .stuck[STUCK_WRITER] = 20}, 0, 20, 0},
+        {{AUTO_20, .stuck = {[STUCK_WRITER] = 19, [STUCK_WAITER] = 1}}, 0, 40, 0},
         {{.size = 20, .reserve = POOLPOLICY_RESERVE_AUTO, .reserve_timeout = 1}, 9 * SEC, 20, 0},
         {{.size = 20, .reserve = 0, .stuck[STUCK_LENDING] = 30}, 0, 50, 0},
-        {{.size = 20, .reserve = 5, .stuck = {[STUCK_LENDING] = 30, [STUCK_READER] = 9}}, 0, 55, 0},
+        {{.size = 20, .reserve = 5, .stuck = {[STUCK_LENDING] = 30, [STUCK_IDLE] = 9}}, 0, 55, 0},
         {{AUTO_20, .stuck[STUCK_LENDING] = 60, .node_servers = 99, .node_max = 100}, 0, 80, 0},
+        {{AUTO_20, .stuck[STUCK_IDLE] = 60, .ceiling = 90}, 0, 80, 0},
+        {{AUTO_20, .stuck[STUCK_IDLE] = 60, .ceiling = 70}, 0, 70, 0},
+        {{AUTO_20, .stuck = {[STUCK_IDLE] = 9, [STUCK_WAITER] = 5}, .ceiling = 20}, 0, 25, 0},
         {{.size = 20, .min = 7}, 0, 20, 7},
         {{.size = 5, .min = 7}, 0, 5, 5},
         {{.size = 1, .min = 1, .reserve = 1, .reserve_timeout = 1}, 1, 2, 1},
@@ -373,12 +397,13 @@ static void test_hands_over(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_stuck),         cmocka_unit_test(test_capacity),
-        cmocka_unit_test(test_node_budget),   cmocka_unit_test(test_lifetime),
-        cmocka_unit_test(test_server),        cmocka_unit_test(test_yields),
-        cmocka_unit_test(test_yields_settle), cmocka_unit_test(test_wait_over),
-        cmocka_unit_test(test_client_over),   cmocka_unit_test(test_clean),
-        cmocka_unit_test(test_hands_over),    cmocka_unit_test(test_crowded),
+        cmocka_unit_test(test_stuck),     cmocka_unit_test(test_standstill),
+        cmocka_unit_test(test_capacity),  cmocka_unit_test(test_node_budget),
+        cmocka_unit_test(test_lifetime),  cmocka_unit_test(test_server),
+        cmocka_unit_test(test_yields),    cmocka_unit_test(test_yields_settle),
+        cmocka_unit_test(test_wait_over), cmocka_unit_test(test_client_over),
+        cmocka_unit_test(test_clean),     cmocka_unit_test(test_hands_over),
+        cmocka_unit_test(test_crowded),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

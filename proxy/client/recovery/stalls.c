@@ -17,20 +17,19 @@ struct poolpolicy_use stalls_use(const struct lease *l)
         return (struct poolpolicy_use){0};
     /* No query can confirm these pins, and a guess must not starve the other sessions. */
     if (c->session.pinned & (LOOK_SETTING | TOUCH_SEED | TOUCH_LOAD | TOUCH_FUNCTION))
-        return (struct poolpolicy_use){USE_IDLE_READER, 0};
+        return (struct poolpolicy_use){.kind = USE_IDLE};
     if (txn_is_at(&c->txn, TXN_STARTING))
-        return (struct poolpolicy_use){USE_LENDING, 0};
+        return (struct poolpolicy_use){.kind = USE_LENDING};
     if (c->session.lease.wait.reason == WAIT_OWN_REPLICA)
-        return (struct poolpolicy_use){USE_RUNNING, c->session.lease.wait.since};
+        return (struct poolpolicy_use){.kind = USE_RUNNING, .since = c->session.lease.wait.since};
     if (c->batch->started)
-        return (struct poolpolicy_use){USE_RUNNING, c->batch->started};
+        return (struct poolpolicy_use){.kind = USE_RUNNING, .since = c->batch->started};
     if (c->phase != PHASE_IDLE)
         return (struct poolpolicy_use){0};
     if (txn_lending(c) == LENDS_FRESH)
-        return (struct poolpolicy_use){USE_LENDING, 0};
-    const bool reader = c->session.tx != TX_IDLE && !c->tx.has_written &&
-                        c->session.pin == PIN_NONE && c->group->conf.pool_mode != POOL_SESSION;
-    return (struct poolpolicy_use){reader ? USE_IDLE_READER : USE_IDLE, c->activity.ready_at};
+        return (struct poolpolicy_use){.kind = USE_LENDING};
+    return (struct poolpolicy_use){.kind = c->tx.has_written ? USE_IDLE_WRITER : USE_IDLE,
+                                   .since = c->activity.ready_at};
 }
 
 void stalls_on_blocked(struct lease *l)
