@@ -63,6 +63,10 @@ my @opaque = (
     [ truncated => 'INSERT INTO # VALUES (0)', 'TRUNCATE #', 'SELECT 1 - count(*) FROM #' ],
     [ two_phase => '', [ 'BEGIN', 'INSERT INTO # VALUES (1)', q(PREPARE TRANSACTION 'x'), \&settle_and_pause, q(COMMIT PREPARED 'x') ], $count ],
     [ indexed => '', 'CREATE INDEX #_more ON # (i)', q(SELECT count(*) FROM pg_class WHERE relname = '#_more') ],
+    [ index_in_block => '', [ 'BEGIN', 'CREATE INDEX #_more ON # (i)', \&flush_wal, \&settle_and_pause, 'COMMIT' ],
+        q(SELECT count(*) FROM pg_indexes WHERE indexname = '#_more') ],
+    [ analyze_in_block => 'INSERT INTO # VALUES (1)', [ 'BEGIN; ANALYZE #', \&flush_wal, \&settle_and_pause, 'COMMIT' ],
+        q(SELECT count(*) FROM pg_stats WHERE tablename = '#') ],
     [ created => '', [ 'CREATE TABLE #_new (i int)', 'INSERT INTO #_new VALUES (1)' ], "${count}_new" ],
     [ new_trigger => "CREATE TABLE #_log (i int); $trigger",
         [ 'CREATE TRIGGER t AFTER INSERT ON # FOR EACH ROW EXECUTE FUNCTION #_f()', \&settle_and_pause, 'INSERT INTO # VALUES (1)' ], "${count}_log" ],
@@ -124,6 +128,8 @@ sub node_of
     $s->terminate unless $session;
     return $node;
 }
+
+sub flush_wal { $c->sql('pg1', 'INSERT INTO busy VALUES (0)', 'app'); return {} }
 
 sub settle_and_pause
 {

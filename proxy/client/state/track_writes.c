@@ -70,6 +70,10 @@ void track_writes_send(struct client *c)
             slotset_add(&slots, SLOT_ANY_TABLE);
             group_catalog_miss(c->group);
         }
+        /* In a transaction block, a new index or new statistics show only with the commit. */
+        if ((b->footprint.facts & FOOTPRINT_MAINTENANCE) &&
+            (c->session.tx != TX_IDLE || (b->each & CLASS_TX_BEGIN)))
+            slotset_add(&slots, SLOT_ANY_TABLE);
         /* A function that writes nothing today may have been replaced. */
         if (!slotset_empty(&slots) ||
             ((b->footprint.facts & FOOTPRINT_SEES_DATA) &&
