@@ -182,8 +182,11 @@ static void take_sample(struct cluster *c, int i, const struct probe_sample *s)
         const bool streams = o->receive_lsn != 0 || s->insert_or_receive >= s->flush_or_replay;
         if (streams && s->insert_or_receive > o->receive_lsn)
             o->receive_lsn = s->insert_or_receive;
-        if (c->view.nodes[i].timeline == c->view.visible.timeline)
-            visible_answer(&c->view.visible, &s->said);
+        if (c->view.nodes[i].timeline != c->view.visible.timeline)
+            return;
+        visible_answer(&c->view.visible, &s->said);
+        if (visible_covers_replica(&c->view.visible, &s->said, o->replay_lsn))
+            c->view.nodes[i].visible_at = s->sent_at;
     }
 }
 

@@ -80,6 +80,11 @@ struct topo_node {
     uint64_t lag_bytes; /* behind the newest known primary position */
     lsn_t replay_lsn;   /* latest observed; monotonic within an incarnation */
     usec_t replay_at;   /* moment just before the question for replay_lsn was sent */
+    /* The replica may have been replaying the record behind replay_lsn. It shows a commit before it
+     * has finished that record, which takes long if there are files to remove. */
+    bool mid_record;
+    /* The primary shows every commit that this replica showed before then; 0: not known. */
+    usec_t visible_at;
     usec_t
         fresh_at; /* a replica: it has everything that was flushed on the writer before; 0: not known */
     /* The same for all that was inserted there, flushed or not. */

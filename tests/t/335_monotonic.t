@@ -126,6 +126,21 @@ for my $v (10 .. 14) {
     eventually_ok(sub { $w->value($READ) == $v }, "the replica shows $v");
     is($w->value($ON_PRIMARY), $v, 'and the primary at once, though older transactions run there');
 }
+
+# A replica with WAL left to replay may show one commit more than its position says.
+$c->wait_catchup;
+$c->pause_replay($_) for qw(pg2 pg3);
+$c->sql('pg1', 'UPDATE kv SET v = 15', 'app');
+$c->poll_sql('pg2', 'SELECT pg_last_wal_receive_lsn() > pg_last_wal_replay_lsn()');
+my $late = $t->wire('app', parameters => { options => '-c tanist.consistency=session' });
+is($late->value($READ), 14, 'a session reads on a replica that stands still');
+my ($needed) = poll_until(sub { $late->query('SHOW tanist.floor')->{rows}[0][0] }) =~ m{^\d+/(.+)};
+is($c->sql('pg2', "SELECT '$needed' > pg_last_wal_replay_lsn()"), 't', 'other nodes must have passed its position');
+is($late->value($ON_PRIMARY), 15, 'the primary does not wait for its replay');
+$c->resume_replay($_) for qw(pg2 pg3);
+$c->wait_catchup;
+poll_until(sub { here($w) == $port{pg2} });
+
 hang_commits();
 $pid = hanging_commit(20);
 is($w->value($READ), 20, 'another commit hangs');

@@ -19,6 +19,8 @@ struct model {
     unsigned changed[EVENTS + 2];
     /* These count commits. Node 0 is the primary, which may show a commit later than a replica. */
     uint32_t inserted, flushed, streamed, shown[NODES];
+    /* The replica is still replaying the last commit that it shows. */
+    bool replaying[NODES];
     /* Commits are visible before their flush, and come from other sessions of this process. */
     bool async;
     usec_t written_at[TABLES];
@@ -49,14 +51,27 @@ static void advance(struct model *m, uint32_t *count, uint32_t most)
     *count += prng_below(&m->prng, most - *count + 1);
 }
 
+static uint32_t replayed(const struct model *m, int node)
+{
+    return m->shown[node] - (m->replaying[node] ? 1 : 0);
+}
+
+static void show_more(struct model *m, int node)
+{
+    const uint32_t before = replayed(m, node);
+    advance(m, &m->shown[node], node == 0 && m->async ? m->inserted : m->flushed);
+    m->replaying[node] = node && m->shown[node] > before && prng_below(&m->prng, 2);
+}
+
 static void ask(struct model *m, int node, bool as_sample)
 {
-    const lsn_t lsn = end_of(node ? m->shown[node] : m->flushed);
+    const lsn_t lsn = end_of(node ? replayed(m, node) : m->flushed);
     const lsn_t inserted = node ? lsn : end_of(m->inserted);
     positions_add(&m->known[node], (struct position){m->now, lsn, inserted});
     if (as_sample && node) {
         m->topo.nodes[node].replay_lsn = lsn;
         m->topo.nodes[node].replay_at = m->now;
+        m->topo.nodes[node].mid_record = replayed(m, node) < m->flushed;
     } else if (as_sample) {
         m->topo.sample = (struct topo_sample){.sent_at = m->now,
                                               .flush_lsn = lsn,
@@ -125,7 +140,9 @@ static void try_read(struct model *m, int node)
         return;
     const uint32_t read = last_to(m, 1U << table, m->shown[node]);
     m->read = read > m->read ? read : m->read;
-    m->past = m->shown[node] > m->past ? m->shown[node] : m->past;
+    /* A commit that is still being replayed counts once the session has read its rows. */
+    const uint32_t past = read > replayed(m, node) ? read : replayed(m, node);
+    m->past = past > m->past ? past : m->past;
 }
 
 static void run_event(struct model *m)
@@ -140,7 +157,7 @@ static void run_event(struct model *m)
     else if (event == 2)
         advance(m, &m->streamed, m->flushed);
     else if (event == 3)
-        advance(m, &m->shown[node], node == 0 && m->async ? m->inserted : m->flushed);
+        show_more(m, node);
     else if (event < 8)
         ask(m, node, event > 4);
     else

@@ -224,6 +224,41 @@ static void open_reads(void **state)
     }
 }
 
+/* Replica 1 stands at 800, and may show the commit that begins there. */
+static void a_replica_shows_more_than_its_position(void **state)
+{
+    (void)state;
+    struct topology t = cluster();
+    struct freshness f = {0}, other = {0};
+    char token[FRESHNESS_TOKEN_MAX];
+    freshness_replica(&f, 1, 101, 100);
+    set_replay(&t, 1, 200, 800);
+    set_replay(&t, 2, 200, 800);
+    t.nodes[1].mid_record = true;
+    set_sample(&t, 50, 800, 800);
+    freshness_update(&f, &t, 0);
+    assert_true(f.open);
+    set_sample(&t, 200, 9000, 9000);
+    /* A page ends within that commit. */
+    t.sample.visible_lsn = 8192;
+    freshness_update(&f, &t, 0);
+    assert_true(freshness_settled(&f) && freshness_has(&f, &t, 1));
+    assert_false(freshness_has(&f, &t, 2) || freshness_shown(&f));
+    assert_int_equal(freshness_take_token(&other, freshness_token(&f, token)), 0);
+    assert_false(freshness_has(&other, &t, 2));
+    t.nodes[1].visible_at = 200;
+    set_replay(&t, 2, 300, 9000);
+    freshness_update(&f, &t, 0);
+    assert_true(freshness_shown(&f) && freshness_has(&f, &t, 2) && freshness_has(&other, &t, 2));
+    t.nodes[1].incarnation++;
+    assert_false(freshness_has(&f, &t, 1));
+    t.timeline = 2;
+    t.forks[t.n_forks++] = (struct topo_fork){.timeline = 1, .end = 800};
+    freshness_update(&f, &t, 0);
+    freshness_update(&other, &t, 0);
+    assert_true(f.lsn == 800 && !f.lost && !other.lost);
+}
+
 static void an_older_replica_closes_no_read_of_another(void **state)
 {
     (void)state;
@@ -633,6 +668,7 @@ int main(void)
         cmocka_unit_test(flush_or_insert),
         cmocka_unit_test(commits_without_a_flush),
         cmocka_unit_test(open_reads),
+        cmocka_unit_test(a_replica_shows_more_than_its_position),
         cmocka_unit_test(an_older_replica_closes_no_read_of_another),
         cmocka_unit_test(unknown_incarnations_bound_nothing),
         cmocka_unit_test(the_primary_may_show_less),

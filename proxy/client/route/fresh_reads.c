@@ -386,6 +386,10 @@ void fresh_reads_saw(struct client *c)
 {
     struct table_reads *seen = &c->reads.seen_tables;
     const struct batch *b = c->batch;
+    /* Nothing has kept this read from seeing the unfinished record on a second replica. */
+    if (UNLIKELY(client_route_level(c) == CONSISTENCY_EVENTUAL) &&
+        c->reads.incarnation != c->session.floor.unfinished.incarnation)
+        c->session.floor.unfinished.lsn = 0;
     if (!c->session.floor.seen_at)
         *seen = (struct table_reads){.map_id = c->reads.tables.map_id};
     slotset_merge(&seen->slots, &c->reads.tables.slots);

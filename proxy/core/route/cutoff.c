@@ -29,12 +29,12 @@ static bool is_unflushed(lsn_t p, const struct wal_facts *wal)
 static struct cutoff_result check_position(lsn_t p, lsn_t reached, const struct wal_facts *wal)
 {
     const lsn_t seen = wal->commits.seen, last = wal->commits.last;
-    const lsn_t needed = seen >= p && last < p ? last : p;
+    const lsn_t needed = position_covers(seen, p) && last < p ? last : p;
     if (reached >= needed)
         return (struct cutoff_result){.state = CUTOFF_MET};
     if (is_unflushed(p, wal))
         return (struct cutoff_result){.state = CUTOFF_UNFLUSHED, .node_at = p};
-    if (reached >= last && stream_keeps_up(wal))
+    if (seen < p && reached >= last && stream_keeps_up(wal))
         return (struct cutoff_result){.state = CUTOFF_LIKELY, .stream_at = p};
     return (struct cutoff_result){.state = CUTOFF_BEHIND, .node_at = needed};
 }

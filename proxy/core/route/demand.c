@@ -96,19 +96,20 @@ static void need_peers(struct check *k, const struct read_cutoffs *c, int node)
         need_sample(&k->lacks, RR_POSITION);
 }
 
-static void need_past(struct check *k, const struct freshness *f, usec_t seen_write_at)
+static void need_past(struct check *k, const struct freshness *f, int node, usec_t seen_write_at)
 {
     const usec_t used_primary_at = f->dirty ? f->dirty_since : 0;
     const bool unflushed = f->dirty_async || f->notified;
     struct check inferred = *k;
     need_moment(k, used_primary_at, unflushed || f->async_of_others, RR_DIRTY);
-    need_position(k, f->lsn, RR_FLOOR);
+    need_position(k, freshness_needed(f, k->topo, node, f->lsn), RR_FLOOR);
     if (!seen_write_at || !k->wal->commits.seen)
         return;
     /* The flushed part of the past and the inferred writes together are as good as all of it. */
     need_moment(&inferred, seen_write_at, true, RR_RECENT);
     need_moment(&inferred, used_primary_at, unflushed, RR_DIRTY);
-    need_position(&inferred, f->lsn - f->others_bytes, RR_FLOOR);
+    need_position(&inferred, freshness_needed(f, k->topo, node, f->lsn - f->others_bytes),
+                  RR_FLOOR);
     if (inferred.lacks.commits.state <= k->lacks.commits.state)
         *k = inferred;
 }
@@ -120,7 +121,7 @@ static void need_session(struct check *k, const struct demand *d, int node)
     const struct freshness *f = d->session;
     const bool is_comparable = !f->lsn || f->timeline == k->topo->timeline;
     if (is_comparable && (f->dirty || f->lsn > k->at->lsn))
-        need_past(k, f, d->cutoffs.seen_write_at);
+        need_past(k, f, node, d->cutoffs.seen_write_at);
     if (!freshness_allows(f, k->topo, node))
         need_sample(&k->lacks, RR_OPEN);
     if (!is_comparable && !freshness_has(f, k->topo, node))
@@ -171,6 +172,8 @@ struct shortfall demand_of_primary(const struct demand *d, lsn_t visible,
         return s;
     }
     const struct cutoff seen = {.lsn = f->seen_upto, .moment = f->seen_upto ? 0 : f->seen_at};
+    if (visible >= seen.lsn && !position_covers(visible, seen.lsn))
+        visible = seen.lsn - 1;
     const struct cutoff_result r = cutoff_check(seen, &(struct progress){.lsn = visible}, wal);
     if (r.state >= CUTOFF_BEHIND)
         need_sample(&s, RR_SHOWN);

@@ -209,6 +209,31 @@ static bool knows_read(const struct freshness *f, const struct topology *t)
            n->replay_at > f->read_at && n->timeline == t->timeline;
 }
 
+/* Returns the bound that the replica's own sample gives the last read, or 0 if it gives none yet. */
+static lsn_t bound_of_read(const struct freshness *f, const struct topology *t)
+{
+    if (!knows_read(f, t))
+        return 0;
+    const struct topo_node *n = &t->nodes[f->node];
+    if (!n->mid_record || (t->sample.sent_at > f->read_at && t->sample.flush_lsn <= n->replay_lsn))
+        return n->replay_lsn;
+    /* An idle primary may never write a further record. Its next sample tells. */
+    return t->sample.flush_lsn == n->replay_lsn ? 0 : n->replay_lsn + 1;
+}
+
+/* If the session needed the record before, this replica has served only tables that the record
+ * does not change. The server that may have shown it then stays the same. */
+static void raise_to_read(struct freshness *f, const struct topology *t, lsn_t bound)
+{
+    raise_to(f, t, t->nodes[f->node].replay_lsn);
+    if (bound <= f->lsn - f->others_bytes)
+        return;
+    add_margin(f, bound);
+    f->unfinished.lsn = bound;
+    f->unfinished.node = f->node;
+    f->unfinished.incarnation = f->incarnation;
+}
+
 /* Under steady writes a replica that lags never has the primary's position. As the session's floor, that position would send it
  * to the primary, so the replica's own next sample is awaited for this long. */
 static const usec_t OWN_SAMPLE_WAIT = 500 * USEC_PER_MS;
@@ -224,8 +249,9 @@ static bool awaits_own_sample(const struct freshness *f, const struct topology *
 /* The replica's replay is never ahead of what the primary has flushed, so the primary's later position will do as well. */
 static void close_read(struct freshness *f, const struct topology *t)
 {
-    if (knows_read(f, t))
-        raise_to(f, t, t->nodes[f->node].replay_lsn);
+    const lsn_t bound = bound_of_read(f, t);
+    if (bound)
+        raise_to_read(f, t, bound);
     else if (t->sample.sent_at > f->read_at && !awaits_own_sample(f, t))
         raise_to_flushed(f, t, &t->sample);
     else
@@ -244,6 +270,13 @@ static void begin_anew(struct freshness *f, const struct topology *t, usec_t now
     f->system_identifier = t->system_identifier;
 }
 
+/* The end of all WAL is the end of a record, also where a page ends. */
+static bool primary_shows(const struct topo_sample *s, lsn_t lsn)
+{
+    return position_covers(s->visible_lsn, lsn) ||
+           (s->visible_lsn >= lsn && s->visible_lsn == lsn_of_insert(s->insert_lsn));
+}
+
 void freshness_update(struct freshness *f, const struct topology *t, usec_t now)
 {
     if (f->system_identifier != t->system_identifier && t->system_identifier)
@@ -256,13 +289,17 @@ void freshness_update(struct freshness *f, const struct topology *t, usec_t now)
         close_dirty(f, t, &t->sample);
     if (f->open)
         close_read(f, t);
-    if (f->seen_at && f->seen_upto == 0 && !f->seen_on_several && knows_read(f, t))
-        f->seen_upto = t->nodes[f->node].replay_lsn;
+    if (f->seen_at && !f->seen_on_several && knows_read(f, t)) {
+        if (f->seen_upto == 0)
+            f->seen_upto = bound_of_read(f, t);
+        if (f->seen_at < t->nodes[f->node].visible_at)
+            f->seen_at = 0;
+    }
     /* A replica that was promoted shows all that it has shown. */
     if (f->seen_at < t->sample.visible_at || (f->read_at && f->node == t->writer) ||
-        (f->seen_upto && f->seen_upto <= t->sample.visible_lsn))
+        (f->seen_upto && primary_shows(&t->sample, f->seen_upto)))
         f->seen_at = 0;
-    if (f->seen <= t->sample.visible_lsn)
+    if (primary_shows(&t->sample, f->seen))
         f->seen = 0;
 }
 
@@ -272,7 +309,8 @@ bool freshness_has(const struct freshness *f, const struct topology *t, int i)
     const struct topo_node *n = &t->nodes[i];
     if (f->dirty || !freshness_allows(f, t, i))
         return false;
-    return f->lsn == 0 || (n->timeline == f->timeline && n->replay_lsn >= f->lsn);
+    return f->lsn == 0 ||
+           (n->timeline == f->timeline && n->replay_lsn >= freshness_needed(f, t, i, f->lsn));
 }
 
 const char *freshness_token(const struct freshness *f, char out[FRESHNESS_TOKEN_MAX])
@@ -302,10 +340,13 @@ int freshness_take_token(struct freshness *f, const char *text)
     /* Even if the token is no higher: lsn may be the primary's position, which the replica lacks. */
     f->met = false;
     f->others_bytes = 0;
+    /* The token may come from another replica. */
+    if (lsn == f->unfinished.lsn)
+        f->unfinished.lsn = 0;
     /* Of two timelines the newer one wins: a position of the older one above the fork is lost anyway, one below is lower. */
     if (f->lsn == 0 || tli > f->timeline || (tli == f->timeline && lsn > f->lsn)) {
         f->timeline = (uint32_t)tli;
-        f->margin = 0;
+        f->margin = position_is_in_record(lsn) ? 1 : 0;
         f->lsn = f->seen = lsn; /* the other session may have seen it on a replica */
     }
     return 0;

@@ -8,6 +8,7 @@
  * * A session that read on a replica has seen anything up to that replica's replay position then. A later position of the
  *   replica (the same incarnation: a server that restarts may replay less at first) or of the primary bounds it. Until
  *   there is one the read is *open*: only that replica, or the primary, is certainly not older.
+ * * A replica can also show the commit that it is still replaying. Every other server must then have passed its position.
  * * The primary has all that a replica shows, but it may show it later: a commit that waits for a standby is on replicas before
  *   it is seen on the primary (visible.h). So it is kept when the session read on a replica last (and what another one may
  *   have seen there, whose floor it took over), until the primary shows all that was flushed before.
@@ -77,6 +78,12 @@ struct freshness {
     lsn_t margin;
     /* The bytes of lsn that are there only for async_of_others. */
     lsn_t others_bytes;
+    /* The session needs the record that `lsn` lies in only because this server may have shown it. */
+    struct {
+        lsn_t lsn;
+        int64_t incarnation;
+        int16_t node;
+    } unfinished;
     uint64_t system_identifier; /* all of it is of that cluster; 0: not known yet */
 };
 
@@ -105,6 +112,15 @@ static inline bool freshness_allows(const struct freshness *f, const struct topo
 {
     return !f->open ||
            (i == f->node && f->incarnation && t->nodes[i].incarnation == f->incarnation);
+}
+
+/* Returns what node i must have replayed for the session's past up to `lsn`. */
+static inline lsn_t freshness_needed(const struct freshness *f, const struct topology *t, int i,
+                                     lsn_t lsn)
+{
+    const bool is_source = lsn && lsn == f->unfinished.lsn && i == f->unfinished.node &&
+                           t->nodes[i].incarnation == f->unfinished.incarnation;
+    return is_source ? lsn - 1 : lsn;
 }
 
 /* After freshness_update: is everything below the floor on node i, and everything that is not known as a floor yet? */

@@ -44,4 +44,19 @@ static inline const struct position *positions_newest(const struct positions *h)
     return h->n > 0 ? &h->all[h->n - 1] : NULL;
 }
 
+/* Records are aligned, so one byte more than a record's start is no position of a server. It stands
+ * for the unknown end of that record: a replica passes both in one step. */
+static inline bool position_is_in_record(lsn_t p)
+{
+    return p % 8 == 1;
+}
+
+/* Returns true if the WAL up to `upto` certainly has all that p stands for. WAL is flushed and sent
+ * up to the end of a record or of a page, and a page can end within a record. */
+static inline bool position_covers(lsn_t upto, lsn_t p)
+{
+    enum { SMALLEST_PAGE = 1024 };
+    return upto >= p && (!position_is_in_record(p) || upto % SMALLEST_PAGE != 0);
+}
+
 #endif

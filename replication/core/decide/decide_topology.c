@@ -135,6 +135,10 @@ static void fill_node(const struct view *v, int i, const struct topology *prev, 
     t->lag_bytes = n->lag.bytes;
     t->timeline = n->timeline;
     t->replay_at = n->seen ? n->obs.position_at : 0;
+    /* WAL from an archive is replayed without being received. */
+    t->mid_record = t->role == ROLE_REPLICA && (n->obs.receive_lsn != n->obs.replay_lsn ||
+                                                (!n->obs.streaming && n->lag.bytes > 0));
+    t->visible_at = n->visible_at;
     t->fresh_at = n->fresh_at;
     t->complete_at = n->complete_at;
     t->incarnation = n->seen ? n->obs.postmaster_start : 0;

@@ -64,6 +64,8 @@ struct view_node {
     usec_t fresh_at; /* a replica: has all that the writer had then; 0: not known */
     /* The same by view.inserted. */
     usec_t complete_at;
+    /* As in struct topo_node. */
+    usec_t visible_at;
     struct outlier outlier;
     struct stall stall;
     /* A replica: since its start, a primary had higher limits than it has (OBSERVE_LIMITS). */

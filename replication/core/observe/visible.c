@@ -138,3 +138,10 @@ void visible_answer(struct visible *v, const struct visible_said *a)
     if (a->ended == 0 && v->lsn < all)
         v->lsn = all;
 }
+
+/* A record that begins below `known` is of a transaction that had its id before the snapshot. So
+ * the snapshot sees it, or the replica was asked about it. */
+bool visible_covers_replica(const struct visible *v, const struct visible_said *a, lsn_t replayed)
+{
+    return a->given && a->timeline == v->timeline && a->ended == 0 && replayed < a->known;
+}

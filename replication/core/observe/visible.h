@@ -72,5 +72,8 @@ struct visible_said {
     uint64_t ended;    /* the oldest of the ids that is not in progress there; 0: none */
 };
 void visible_answer(struct visible *v, const struct visible_said *a);
+/* Returns true if the answer proves that the writer shows all that the replica showed when it was
+ * asked, even a commit that it was still replaying. `replayed` came with the answer. */
+bool visible_covers_replica(const struct visible *v, const struct visible_said *a, lsn_t replayed);
 
 #endif
