@@ -105,6 +105,11 @@ void graph_use(struct graph *g, struct node *user, struct node *used)
         return;
     *e = (struct edge){.next = used->users, .user = user};
     used->users = e;
+    /* An extension's IMMUTABLE function is believed not to depend on writes to other tables. */
+    if (used->written_unseen && user->letter != 'b') {
+        slotset_add(&user->reads, SLOT_ANY_WRITE);
+        graph_enqueue(g, user);
+    }
     graph_enqueue(g, used);
 }
 

@@ -102,6 +102,8 @@ static void declare_relation(struct graph *g, struct row *r, struct node *read)
             slotset_add(&read->reads, SLOT_ANY_WRITE);
         if (r->traits & TRAIT_PACKAGED)
             slotset_add(&write->writes, SLOT_ANY_TABLE);
+        if ((r->traits & TRAIT_PACKAGED) && r->filenode)
+            read->written_unseen = used->written_unseen = true;
     }
 }
 

@@ -118,6 +118,8 @@ static void map_name(struct graph *g, const struct node *n, const struct node *w
     const uint64_t key = mentions_key(n->name);
     struct slotset slots[TABLE_EFFECT_NR] = {
         [EFFECT_OF_USE_READS] = n->reads, [EFFECT_OF_USE_WRITES] = n->writes};
+    if (n->written_unseen)
+        slotset_add(&slots[EFFECT_OF_USE_READS], SLOT_ANY_WRITE);
     if (written)
         slots[EFFECT_OF_TARGET] = written->writes;
     if (!has_tables(n) && !has_tables(written))

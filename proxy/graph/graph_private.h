@@ -32,7 +32,8 @@ enum trait {
     TRAIT_C = 1 << 7,
     TRAIT_INTERNAL = 1 << 8,
     /* The function belongs to an extension, or is in the library of one. A table has this trait if
-     * IMMUTABLE C code of its extension may read it unseen, as PostGIS reads spatial_ref_sys. */
+     * C code of an extension may read or write it in any statement. PostGIS reads spatial_ref_sys
+     * so, and TimescaleDB its compressed chunks. */
     TRAIT_PACKAGED = 1 << 9,
     /* It can be called as a column: t.name. */
     TRAIT_COLUMN = 1 << 10,
@@ -100,6 +101,8 @@ struct node {
     bool queued;
     /* The node has no effect for it, but its value may differ between sessions. */
     bool varies;
+    /* The node is a table with TRAIT_PACKAGED, or its name. Any write may have changed it. */
+    bool written_unseen;
     char letter;
     /* The id is an OID, or the hash of the name. */
     uint64_t id;

@@ -16,7 +16,13 @@ my $c = TanistCluster->new(replicas => 1, conf => "autovacuum = off\nlog_stateme
 $c->sql('pg1', $_) for q(CREATE TABLESPACE far LOCATION ''), 'GRANT ALL ON TABLESPACE far TO app';
 $c->sql('pg1', <<'SQL', 'app');
 CREATE ACCESS METHOD other TYPE TABLE HANDLER heap_tableam_handler;
+CREATE EXTENSION tcn;
+CREATE SCHEMA inside AUTHORIZATION app; ALTER EXTENSION tcn ADD SCHEMA inside;
+CREATE TABLE belonging (i int); ALTER EXTENSION tcn ADD TABLE belonging;
 SET ROLE app;
+CREATE TABLE inside.packed (i int); CREATE TABLE packed_child () INHERITS (inside.packed);
+CREATE TABLE inside.ledger (i int); CREATE VIEW ledger_view AS TABLE inside.ledger;
+CREATE TABLE series (i int); CREATE TABLE inside.chunk () INHERITS (series);
 CREATE TABLE quiet (i int PRIMARY KEY); INSERT INTO quiet VALUES (1);
 CREATE TABLE busy (i int);
 CREATE TABLE stage (i int);
@@ -73,6 +79,7 @@ my @writes = (
     [ 'INSERT INTO exotic VALUES (1)', counts('exotic') ],
     [ 'INSERT INTO part VALUES (1)', counts('whole', 'part') ],
     [ 'INSERT INTO heir VALUES (1)', counts('mother', 'father', 'heir') ],
+    [ 'INSERT INTO inside.chunk VALUES (1)', counts('series') ],
     [ q(SELECT lo_from_bytea(0, 'x')), counts('pg_largeobject_metadata') ],
     [ 'ANALYZE quiet', counts(q(pg_stats WHERE tablename = 'quiet')), 'EXPLAIN TABLE quiet' ],
     [ 'VACUUM quiet' ],
@@ -81,6 +88,17 @@ fresh_ok(@$_) for @writes;
 
 # A stream that begins anew, as on a stalled machine, rightly spoils a round.
 eventually_ok(sub { settle(); direct($_->[0]) for @writes; quiet_is_on_replica() }, 'none of these takes another table off the replica');
+
+# C code can use these in any statement, as TimescaleDB reads a compressed chunk for its hypertable.
+subtest 'tables that an extension keeps for itself' => sub {
+    for my $table (qw(belonging inside.packed packed_child)) {
+        settle();
+        direct("INSERT INTO $table VALUES (1)");
+        ok(!quiet_is_on_replica(), "a commit to $table counts for every read");
+    }
+    settle();
+    isnt(role_of($reader, "TABLE $_"), 'replica', "every commit counts for a read of $_") for qw(inside.ledger ledger_view);
+};
 
 subtest 'DDL that bypasses tanist' => sub {
     fresh_ok('REFRESH MATERIALIZED VIEW kept', counts('kept'));

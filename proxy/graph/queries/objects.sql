@@ -1,11 +1,11 @@
 -- Relations, types, operators, and what is true of the whole database. graph.h describes the
 -- columns. OIDs below 16384 are built in.
-WITH RECURSIVE family(oid, root) AS (
-    SELECT i.inhrelid, c.relname
+WITH RECURSIVE family(oid, root, root_oid) AS (
+    SELECT i.inhrelid, c.relname, c.oid
     FROM pg_catalog.pg_inherits i JOIN pg_catalog.pg_class c ON c.oid = i.inhparent
     WHERE NOT EXISTS (SELECT FROM pg_catalog.pg_inherits up WHERE up.inhrelid = i.inhparent)
     UNION
-    SELECT i.inhrelid, f.root FROM family f JOIN pg_catalog.pg_inherits i ON i.inhparent = f.oid
+    SELECT i.inhrelid, f.root, f.root_oid FROM family f JOIN pg_catalog.pg_inherits i ON i.inhparent = f.oid
 ),
 -- Most types are the row types of plain tables, which run no code and are left out.
 wanted(oid) AS MATERIALIZED (
@@ -17,14 +17,23 @@ wanted(oid) AS MATERIALIZED (
                           'pg_catalog.pg_opclass'::regclass)
           AND refclassid = 'pg_catalog.pg_type'::regclass
 ),
--- These relations belong to an extension that has IMMUTABLE functions in C (language 13).
-packaged(oid) AS MATERIALIZED (
-    SELECT objid FROM pg_catalog.pg_depend
-    WHERE refclassid = 'pg_catalog.pg_extension'::regclass AND classid = 'pg_catalog.pg_class'::regclass
+-- These relations and schemas belong to an extension that has functions in C (language 13).
+owned AS MATERIALIZED (
+    SELECT classid, objid FROM pg_catalog.pg_depend
+    WHERE refclassid = 'pg_catalog.pg_extension'::regclass
+      AND classid IN ('pg_catalog.pg_class'::regclass, 'pg_catalog.pg_namespace'::regclass)
       AND refobjid = ANY (ARRAY(
           SELECT DISTINCT d.refobjid FROM pg_catalog.pg_depend d JOIN pg_catalog.pg_proc p ON p.oid = d.objid
           WHERE d.refclassid = 'pg_catalog.pg_extension'::regclass AND d.classid = 'pg_catalog.pg_proc'::regclass
-            AND p.prolang = 13 AND p.provolatile = 'i'))
+            AND p.prolang = 13))
+),
+-- A table that an extension makes later is no member of it, but lies in its schema. A child there
+-- counts as its root does, since the catalogs show who reads it.
+packaged(oid) AS MATERIALIZED (
+    SELECT objid FROM owned WHERE classid = 'pg_catalog.pg_class'::regclass
+    UNION ALL SELECT c.oid FROM owned JOIN pg_catalog.pg_class c ON c.relnamespace = objid
+        WHERE classid = 'pg_catalog.pg_namespace'::regclass
+          AND NOT EXISTS (SELECT FROM pg_catalog.pg_inherits WHERE inhrelid = c.oid)
 ),
 here AS MATERIALIZED (
     SELECT oid, dattablespace FROM pg_catalog.pg_database WHERE datname = pg_catalog.current_database()
@@ -37,7 +46,8 @@ SELECT 'relation' AS kind, pg_catalog.concat('r', c.oid) AS node,
     pg_catalog.concat_ws(' ',
         CASE WHEN c.oid < 16384 THEN 'builtin' END,
         CASE WHEN c.relam NOT IN (0, 2) THEN 'not_heap' END,
-        CASE WHEN c.oid IN (SELECT oid FROM packaged) THEN 'packaged' END,
+        CASE WHEN c.oid IN (SELECT oid FROM packaged) OR f.root_oid IN (SELECT oid FROM packaged)
+            THEN 'packaged' END,
         CASE c.relkind WHEN 'S' THEN 'sequence' WHEN 'f' THEN 'foreign' END,
         CASE c.relpersistence WHEN 't' THEN 'temporary' WHEN 'u' THEN 'unlogged' END) AS traits,
     -- pg_relation_filenode() ignores the snapshot, so it serves only where pg_class names no file.
