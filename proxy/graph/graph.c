@@ -14,11 +14,11 @@ static const char *const kind_names[ROW_KIND_NR] = {
 
 /* The names are in the order of enum trait. */
 static const char *const trait_names[] = {
-    "builtin",   "volatile", "immutable", "aggregate", "variadic", "sql",
-    "plpgsql",   "c",        "internal",  "packaged",  "column",   "typed",
-    "sequence",  "foreign",  "temporary", "unlogged",  "view",     "writes",
-    "isolation", "rules",    "cached",    "idle",      "not_heap", "no_gate"};
-_Static_assert(1U << (ARRAY_LEN(trait_names) - 1) == TRAIT_NO_GATE, "each trait has a name");
+    "builtin",   "volatile", "immutable", "aggregate",  "variadic",  "sql",      "plpgsql",
+    "c",         "internal", "packaged",  "column",     "typed",     "sequence", "foreign",
+    "temporary", "unlogged", "view",      "writes",     "isolation", "rules",    "cached",
+    "idle",      "not_heap", "no_gate",   "unconverted"};
+_Static_assert(1U << (ARRAY_LEN(trait_names) - 1) == TRAIT_UNCONVERTED, "each trait has a name");
 
 /* A phase visits all rows, all nodes or the queue, or asks for the settings. */
 static const struct phase {
@@ -157,6 +157,7 @@ struct table_map *graph_take_table_map(struct graph *g)
     BUG_ON(g->phase != ARRAY_LEN(phases) || !g->map);
     struct table_map *map = g->map;
     g->map = NULL;
+    map->unconverted = (g->traits & TRAIT_UNCONVERTED) != 0;
     table_map_seal(map);
     return map;
 }

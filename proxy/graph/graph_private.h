@@ -56,6 +56,8 @@ enum trait {
     TRAIT_NOT_HEAP = 1 << 22,
     /* See CATALOG_FACT_NO_GATE. */
     TRAIT_NO_GATE = 1 << 23,
+    /* See table_map.unconverted. */
+    TRAIT_UNCONVERTED = 1 << 24,
 };
 
 /* The letters of the nodes that stand for all objects of one name. A body refers to these. */

@@ -57,6 +57,7 @@ enum watch_step watch_follow(struct watch *k, struct query_spec spec, watch_pars
     spec.cluster = k->cluster;
     spec.dbname = k->dbname;
     spec.node = k->node;
+    spec.any_text = true;
     spec.timeout = spec.timeout ? spec.timeout : k->set->row->timeout;
     k->parser = parser;
     if (!spec.sql || manager_query(k->proxy->manager, &spec, on_watch_result, k, &e) < 0)

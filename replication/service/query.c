@@ -37,7 +37,9 @@ struct request {
     int n_params;
     /* As in struct query_spec. sql is then no copy, because its address names the statement. */
     bool prepared;
-    bool role_path;
+    bool role_path, any_text;
+    /* The conversion of text has failed, so the request runs without it. */
+    bool unconverted;
     int repeats;
     char data[];
 };
@@ -55,6 +57,8 @@ struct line {
     usec_t connected_at;
     /* The session has the search_path of its role now. */
     bool role_path;
+    /* The session converts no text now. */
+    bool unconverted;
     usec_t crowded_until; /* the writer had no connection left for us */
     struct list waiting;
     struct request *current;
@@ -133,6 +137,7 @@ static struct request *request_new(const struct query_spec *spec, query_cb cb, v
     q->n_params = spec->n_params;
     q->prepared = spec->repeated;
     q->role_path = spec->role_path;
+    q->any_text = spec->any_text;
     q->sql = q->prepared ? spec->sql : copy_in(&at, spec->sql);
     for (int i = 0; i < spec->n_params; i++)
         q->params[i] = spec->params[i] ? copy_in(&at, spec->params[i]) : NULL;
@@ -251,7 +256,7 @@ static void on_connected(void *arg)
     snprintf(sql, sizeof(sql), "%s%s", t->no_positions ? no_positions : "", greeting);
     const struct pgconn_query q = {.sql = sql, .timeout = GREETING_MAX};
     l->connected_at = clock_now(l->service->m->clock);
-    l->role_path = false;
+    l->role_path = l->unconverted = false;
     pgcontrol_query(&l->control, &q, on_greeted);
 }
 
@@ -306,6 +311,12 @@ static void line_leave_down_node(struct line *l)
         line_repeat(l);
 }
 
+/* The bytes are no text in their encoding, or Unicode has no such character. */
+static bool is_conversion_error(const struct err *e)
+{
+    return strcmp(e->sqlstate, "22021") == 0 || strcmp(e->sqlstate, "22P05") == 0;
+}
+
 static void on_answer(void *arg, const struct pgresult *r, const struct err *e,
                       enum pgconn_fail fail)
 {
@@ -319,6 +330,12 @@ static void on_answer(void *arg, const struct pgresult *r, const struct err *e,
     }
     l->current = NULL;
     l->used_at = clock_now(l->service->m->clock);
+    if (!r && q->any_text && !q->unconverted && is_conversion_error(e)) {
+        q->unconverted = true;
+        list_push_front(&l->waiting, &q->link);
+        line_step(l);
+        return;
+    }
     if (r && pgresult_rows(r) > QUERY_ROWS_MAX) {
         err_set(&err, ERR_LIMIT, "more than %d rows", QUERY_ROWS_MAX);
         r = NULL;
@@ -341,8 +358,8 @@ static usec_t time_to_run(const struct request *q, usec_t now)
     return left > least ? left : least;
 }
 
-static void on_path_changed(void *arg, const struct pgresult *r, const struct err *e,
-                            enum pgconn_fail fail)
+static void on_settings_changed(void *arg, const struct pgresult *r, const struct err *e,
+                                enum pgconn_fail fail)
 {
     struct line *l = arg;
     if (!r)
@@ -350,18 +367,22 @@ static void on_path_changed(void *arg, const struct pgresult *r, const struct er
     on_greeted(l, r, e, fail);
 }
 
-/* Returns true if the session has the search_path for the next request. Otherwise it changes it. */
-static bool line_ensure_path(struct line *l)
+/* Returns true if the session has the settings for the next request. Otherwise it changes one. */
+static bool line_ensure_settings(struct line *l)
 {
     BUG_ON(list_empty(&l->waiting));
     const struct request *next = LIST_ENTRY(list_first(&l->waiting), struct request, link);
-    if (l->role_path == next->role_path)
+    struct pgconn_query q = {.timeout = GREETING_MAX};
+    if (l->role_path != next->role_path) {
+        l->role_path = next->role_path;
+        q.sql = l->role_path ? "RESET search_path" : "SET search_path = pg_catalog";
+    } else if (l->unconverted != next->unconverted) {
+        l->unconverted = next->unconverted;
+        q.sql = l->unconverted ? "SET client_encoding = SQL_ASCII" : "SET client_encoding = UTF8";
+    } else {
         return true;
-    l->role_path = next->role_path;
-    const struct pgconn_query q = {.sql = l->role_path ? "RESET search_path"
-                                                       : "SET search_path = pg_catalog",
-                                   .timeout = GREETING_MAX};
-    pgcontrol_query(&l->control, &q, on_path_changed);
+    }
+    pgcontrol_query(&l->control, &q, on_settings_changed);
     return false;
 }
 
@@ -383,7 +404,7 @@ static void line_step(struct line *l)
     to.dbname = l->has_dbname ? l->dbname : NULL;
     if (!has_work)
         pgcontrol_check(&l->control, &to);
-    if (!has_work || !pgcontrol_ensure(&l->control, &to) || !line_ensure_path(l))
+    if (!has_work || !pgcontrol_ensure(&l->control, &to) || !line_ensure_settings(l))
         return;
     const usec_t now = clock_now(l->service->m->clock);
     l->current = request_pop(&l->waiting);

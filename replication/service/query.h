@@ -41,6 +41,9 @@ struct query_spec {
     bool repeated;
     /* sql is the operator's, and runs with the search_path that the monitoring role usually has. */
     bool role_path;
+    /* If stored text cannot be converted to UTF-8, the query runs again and returns all text as the
+     * bytes that are stored. */
+    bool any_text;
     /* With node and dbname: the query shares no connection with others, and is also tried on a node
      * that is down. */
     bool tests_login;

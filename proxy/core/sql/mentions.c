@@ -66,6 +66,9 @@ static void decode_odd_name(struct scanner *s)
     s->m.name.n = utf8_prefix((struct slice){name, n});
     s->m.key = mentions_key((struct slice){name, n});
     s->facts |= MENTIONS_ODD_NAME;
+    /* A body is matched by whole names, and it is not known where this encoding's characters end. */
+    if (s->language != MENTIONS_STATEMENTS && utf8_prefix(text) < text.n)
+        s->facts |= MENTIONS_UNREADABLE;
 }
 
 /* Computes mentions_key() of the token's name, a word at a time. */

@@ -137,6 +137,8 @@ static void on_mention(void *arg, const struct mention *name)
 {
     const struct table_map *m = ((struct lookup *)arg)->map;
     struct footprint *f = ((struct lookup *)arg)->out;
+    if (m && UNLIKELY(m->unconverted) && !slice_is_ascii(name->name))
+        f->facts |= FOOTPRINT_ODD_NAME;
     if (name->roles & MENTION_CALL)
         (void)add_name(f, m, mentions_call_key(name->key), false);
     if (add_name(f, m, name->key, name->roles & MENTION_TARGET))

@@ -31,6 +31,8 @@ struct table_map {
     uint64_t known[TABLE_MAP_FILTER_WORDS], overflowed[TABLE_MAP_FILTER_WORDS];
     /* What any statement may read and write through operators, casts and domains. */
     struct slotset hidden_reads, hidden_writes;
+    /* The catalog has its names in the database's encoding, so a name in UTF-8 may be any of them. */
+    bool unconverted;
     uint32_t n_entries;
     /* A part of the key, the effect and a slot; sorted. A table's own slot needs no entry. */
     uint32_t entries[TABLE_MAP_ENTRIES_MAX];

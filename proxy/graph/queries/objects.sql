@@ -96,6 +96,8 @@ SELECT 'database', pg_catalog.concat('D', (SELECT oid FROM here)), NULL,
     pg_catalog.concat_ws(' ',
         CASE WHEN pg_catalog.age(pg_catalog.pg_snapshot_xmin(pg_catalog.pg_current_snapshot())::xid) <= 0
             THEN 'idle' END,
+        CASE WHEN pg_catalog.pg_client_encoding() <> 'UTF8' AND pg_catalog.getdatabaseencoding() <> 'SQL_ASCII'
+            THEN 'unconverted' END,
         -- A setting of this session's own role hides the server's value.
         CASE WHEN (SELECT reset_val <> 'read committed' FROM pg_catalog.pg_settings
                    WHERE name = 'default_transaction_isolation')
