@@ -30,7 +30,9 @@ conflict AS (
             AND pid IN (SELECT pid FROM l WHERE locktype = 'virtualxid' AND NOT granted)))
 SELECT oid, CASE WHEN oid IN (SELECT oid FROM conflict) THEN 'c' ELSE 'l' END, ''::name FROM wanted
 UNION ALL
-SELECT t.oid, 'a', relname FROM tree t JOIN pg_class c ON c.oid = tab
+-- A table's slot ignores characters beyond ASCII, and these may have no form in UTF-8.
+SELECT t.oid, 'a', regexp_replace(relname, '[^[:ascii:]]', '', 'g')::name
+FROM tree t JOIN pg_class c ON c.oid = tab
 WHERE t.oid IN (SELECT oid FROM conflict WHERE NOT granted)
 UNION ALL
 SELECT relation, 's', '' FROM l
