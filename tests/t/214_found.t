@@ -164,6 +164,27 @@ $plain->same('DISCARD of something else leaves the sequences', Q('BEGIN'), Q('CR
 $plain->same('EXPLAIN of a write, and a write behind a comment', Q('EXPLAIN (costs off) INSERT INTO t VALUES (1)'), Q('/* one */ INSERT INTO t VALUES (1)'),
     Q('WITH w AS (SELECT 2) INSERT INTO t SELECT * FROM w'), Q('EXPLAIN (analyze, buffers off, costs off, timing off, summary off) DELETE FROM t'));
 
+$t->wait_current;
+$plain->same('the notices of parser and planner', Q('DELETE FROM t AS ' . 'x' x 70 . ' WHERE false'),
+    Q(q(DELETE FROM t WHERE to_tsvector('english', t::text) @@ to_tsquery('english', 'the'))));
+
+my %audits = (by_body => [ 'NULL', 'current_query()' ], by_default => [ 'current_query()', 'DEFAULT' ]);
+for my $database (sort keys %audits) {
+    my ($default, $value) = @{ $audits{$database} };
+    $c->sql('pg1', "CREATE DATABASE $database");
+    $c->sql('pg1', <<"SQL", $database);
+CREATE TABLE orders (a int); CREATE TABLE audit (query text DEFAULT $default); GRANT ALL ON orders, audit TO app;
+CREATE FUNCTION audit() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO audit VALUES ($value); RETURN NULL; END';
+CREATE CONSTRAINT TRIGGER audit AFTER INSERT ON orders INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION audit();
+SQL
+    my $writer = $t->wire($database);
+    $writer->value('TABLE orders');
+    $t->wait_current($database);
+    $writer->value('INSERT INTO orders VALUES (1)');
+    is($writer->value('TABLE audit'), 'INSERT INTO orders VALUES (1)', "$database: a deferred trigger has current_query()");
+    $writer->terminate;
+}
+
 # As soon as the catalog is known to have such a rule, a Query that writes is sent as it is. A reading that is under way may lack it:
 # the function tells which one has it.
 sub knows_function { return ($t->cli('explain', '-d', 'app', 'SELECT behind_the_rule()'))[1] =~ /^class\s+read/m }

@@ -196,7 +196,7 @@ static bool is_command(const char *sql)
 }
 
 /* What it returns would be described before it has run, and an error come behind that; what a rule returns would not be sent
- * at all. A parameter would be an error in a Query; a dollar may be one. */
+ * at all, and a deferred trigger would run without a current query. A parameter would be an error in a Query; a dollar may be one. */
 static bool is_plain(const struct client *c, const char *sql, size_t n)
 {
     const struct catalog_ref *cat = c->group->catalog;
@@ -213,6 +213,9 @@ bool client_xid_converts(const struct client *c, const struct frame *f)
            wanted(c, RESOLVE_ALL) && f->total <= c->input.view_n &&
            is_plain(c, (const char *)c->input.view + FRAME_HEADER, f->body_len);
 }
+
+/* Notices of the planner belong to the client's Query. */
+static const struct answer_ops expect_bound = {.passes_notices = true};
 
 bool client_xid_convert(struct client *c, const struct frame *f)
 {
@@ -231,8 +234,8 @@ bool client_xid_convert(struct client *c, const struct frame *f)
     encode_execute(&w, "", 0);
     gather_wrote(g, &w);
     c->batch->form = BATCH_CONVERTED;
-    if (!answer_expect(s, PL_PARSE_HIDDEN, NULL, &expect_unnamed) ||
-        !answer_expect(s, PL_BIND_HIDDEN, NULL, NULL) ||
+    if (!answer_expect(s, PL_PARSE_HIDDEN, NULL, &expect_converted) ||
+        !answer_expect(s, PL_BIND_HIDDEN, NULL, &expect_bound) ||
         !answer_expect(s, PL_EXECUTE, NULL, NULL) || !ask(c) ||
         !answer_expect(s, PL_SYNC, NULL, NULL))
         return false;

@@ -34,7 +34,7 @@ enum catalog_fact {
     CATALOG_FACT_UNSAFE = 8, /* nothing is a read: what no text shows is volatile */
     CATALOG_FACT_ISOLATION =
         32,                  /* transactions may begin with another isolation than READ COMMITTED */
-    CATALOG_FACT_RULES = 64, /* a rule for a change of data may return rows */
+    CATALOG_FACT_RULES = 64, /* a rule may return rows, or a deferred trigger ask for the query */
     CATALOG_FACT_LIKE = 16,  /* LIKE, ILIKE or SIMILAR TO may be a volatile operator */
     CATALOG_FACT_PARTLY =
         128, /* replicas do not have all of its relations: there are unlogged or foreign ones */

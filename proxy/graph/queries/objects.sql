@@ -106,7 +106,17 @@ SELECT 'database', pg_catalog.concat('D', (SELECT oid FROM here)), NULL,
                          AND (v <> 'default_transaction_isolation=read committed'
                               OR setrole = pg_catalog.quote_ident(session_user)::pg_catalog.regrole)) THEN 'isolation' END,
         CASE WHEN EXISTS (SELECT FROM pg_catalog.pg_rewrite WHERE ev_type <> '1' AND ev_class >= 16384
-                          AND ev_action::text LIKE '%:commandType 1 %') THEN 'rules' END,
+                          AND ev_action::text LIKE '%:commandType 1 %') THEN 'rules'
+             -- A deferred trigger may reach code that asks for the query. 817 is current_query().
+             WHEN NOT EXISTS (SELECT FROM pg_catalog.pg_trigger WHERE tgdeferrable AND NOT tgisinternal) THEN NULL
+             WHEN EXISTS (SELECT FROM pg_catalog.pg_proc p WHERE oid >= 16384
+                          AND pg_catalog.lower(p::text COLLATE pg_catalog."C") LIKE ANY (
+                              '{%current_query%, %pg_stat_activity%, %pg_stat_get_%activity%, "%:funcid 817 %"}'))
+               OR EXISTS (SELECT FROM pg_catalog.pg_attrdef WHERE adbin::text LIKE '%:funcid 817 %')
+               OR EXISTS (SELECT FROM pg_catalog.pg_rewrite WHERE ev_class >= 16384
+                          AND ev_action::text LIKE '%:funcid 817 %')
+               OR EXISTS (SELECT FROM pg_catalog.pg_trigger JOIN pg_catalog.pg_proc p ON p.oid = tgfoid
+                          WHERE tgdeferrable AND probin IS NOT NULL) THEN 'rules' END,
         CASE WHEN EXISTS (SELECT FROM pg_catalog.pg_sequence WHERE seqcache > 1) THEN 'cached' END,
         CASE WHEN EXISTS (SELECT FROM pg_catalog.pg_proc WHERE proacl IS NOT NULL AND proname IN (
             'pg_current_snapshot', 'pg_current_wal_insert_lsn', 'pg_current_xact_id_if_assigned',

@@ -8,6 +8,8 @@
 /* The ref of these is the struct pstmt that becomes the unnamed statement, or NULL, as for a Query.
  * With the second, only the server lacked it. */
 extern const struct answer_ops expect_unnamed, expect_unnamed_ours;
+/* This is expect_unnamed for the hidden Parse of a client's Query, which gets its notices. */
+extern const struct answer_ops expect_converted;
 /* The ref of this Close is a struct sstmt that has left the server's set. */
 extern const struct answer_ops expect_evicted;
 

@@ -32,6 +32,7 @@ static void on_ended(struct server *s, const struct pl_entry *e)
 
 const struct answer_ops expect_unnamed = {.ended = on_ended};
 const struct answer_ops expect_unnamed_ours = {.ended = on_ended};
+const struct answer_ops expect_converted = {.ended = on_ended, .passes_notices = true};
 
 void session_set_unnamed(struct session *ss, struct pstmt *p)
 {
