@@ -325,7 +325,7 @@ struct client *client_new(struct worker *w, int fd, const struct client_entry *e
         unmake(c);
         return NULL;
     }
-    c->id.key_pid = cancel_pid(w->proxy->member, w->id, c->links.slot);
+    c->id.key_pid = cancel_pid(w->proxy->member, w->id, c->links.slot ^ w->clients.pid_mask);
     if (stream_open(&c->st, &stream_ops, &w->loop, fd, &e) < 0) {
         unmake(c);
         return NULL;

@@ -64,6 +64,8 @@ struct worker_clients {
     /* A client's slot is a part of its cancel key. */
     struct client **slots;
     uint32_t n_slots, next_slot;
+    /* A process id has its slot XOR this random number, so that those of two processes differ. */
+    uint32_t pid_mask;
     /* client_timeouts_tick checks this slot next. */
     uint32_t sweep;
 };

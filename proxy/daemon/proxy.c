@@ -203,6 +203,7 @@ static int proxy_init(struct proxy *p, struct err *e)
     if (rc < 0)
         return rc;
     p->member = members_own(p->members);
+    members_announce(p->members, p->manager);
     p->hub = hub_new(p);
     p->shares = shares_new(p);
     p->standins = standins_new(p);

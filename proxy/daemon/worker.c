@@ -267,6 +267,7 @@ struct worker *worker_new(struct proxy *p, int id, struct err *e)
     w->server_tls = p->server_tls;
     tls_ctx_ref(w->server_tls);
     prng_init(&w->prng, seed);
+    w->clients.pid_mask = (uint32_t)seed;
     list_init(&w->clients.all);
     list_init(&w->logins.all);
     list_init(&w->pools.all);

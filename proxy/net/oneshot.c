@@ -34,9 +34,13 @@ static void on_ready(struct stream *st)
 
 static void on_readable(struct stream *st)
 {
-    uint8_t byte;
-    if (stream_recv(st, &byte, 1, NULL) != ERR_AGAIN)
-        end(CONTAINER_OF(st, struct oneshot, st), NULL);
+    struct oneshot *c = CONTAINER_OF(st, struct oneshot, st);
+    const long got =
+        stream_recv(st, c->answer + c->answer_n, sizeof(c->answer) - c->answer_n, NULL);
+    if (got > 0)
+        c->answer_n += (size_t)got;
+    if (got > 0 ? c->answer_n == sizeof(c->answer) : got != ERR_AGAIN)
+        end(c, NULL);
 }
 
 static void on_gone(struct stream *st)

@@ -340,7 +340,7 @@ void cluster_coord_configure(struct cluster *c, const struct repl_conf *conf)
     if (!c->etcd)
         return;
     if (!c->coord) {
-        struct coord_self self;
+        struct coord_self self = {0};
         struct coord_policy none = {0};
         c->coord = calloc(1, sizeof(*c->coord));
         BUG_ON(!c->coord);

@@ -193,5 +193,69 @@ is($c->sql('pg1', 'SELECT count(*) FROM t WHERE a = 1', 'app'), 200, 'all of the
 my $quiet = poll_until(sub { !grep { $_->{sv_active} || $_->{sv_active_cancel} || $_->{sv_being_canceled} } grep { $_->{database} eq 'app' } $t->console('SHOW POOLS') });
 ok($quiet, 'no server is left with a cancel') or diag(explain([ $t->console('SHOW POOLS') ]));
 $_->terminate for @bystanders, @hold, $w, $other;
+
+# ---- pg_cancel_backend() and pg_terminate_backend() with the id from the login ----
+
+$c->sql('pg1', "CREATE ROLE $_ LOGIN PASSWORD '$_-secret'") for qw(stranger colleague signaller chief);
+$c->sql('pg1', 'GRANT app TO colleague; GRANT pg_signal_backend TO signaller; ALTER ROLE chief SUPERUSER');
+$c->wait_catchup;
+sub outcome { my ($result) = @_; return $result->{error} ? $result->{error}{C} : $result->{rows}[0][0] }
+sub direct { my ($user) = @_; return Wire->connect(port => $c->node('pg1')->port, database => 'app', user => $user, password => "$user-secret") }
+
+subtest 'a call cancels the query of that session' => sub {
+    my ($caller, $target) = map { $t->wire } 1, 2;
+    my $pid = $target->{backend_pid};
+    $caller->send_raw(Wire::parse('stop', 'SELECT pg_cancel_backend($1)') . Wire::sync());
+    $caller->result;
+    my $binary = Wire::message('B', "p\0stop\0" . pack('nnnNNn', 1, 1, 1, 4, $pid, 0)) . Wire::execute('p', 1) . Wire::sync();
+    my %calls  = (
+        simple   => sub { $caller->query("select pg_catalog.pg_cancel_backend($pid);") },
+        extended => sub { $caller->extended('SELECT pg_cancel_backend($1)', $pid) },
+        prepared => sub { $caller->send_raw($binary); $caller->result });
+    for my $begin ('', 'BEGIN', 'BEGIN READ ONLY') {
+        $caller->value($begin);
+        for my $form (sort keys %calls) {
+            send_query($target, sleeper($form));
+            sleeps($form);
+            is(outcome($calls{$form}->()), 't', "$form call after '$begin'") or $target->cancel;
+            is(outcome($target->result), '57014', 'cancels the query');
+        }
+        $caller->value('COMMIT');
+    }
+    is_deeply($calls{$_}->()->{names}, ['pg_cancel_backend'], "$_: the column has its name") for qw(simple extended);
+    $caller->send_raw(Wire::bind('', '', $pid ^ 2**17) . Wire::execute('') . Wire::sync());
+    is(outcome($caller->result), 'f', 'the unnamed statement stays, and is false for an id that no session has');
+
+    my $reader = $t->wire('app', parameters => { 'tanist.route' => 'replica' });
+    my $asleep = q(SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep');
+    for ([ cancel => '57014' ], [ terminate => '57P01' ]) {
+        my ($verb, $code) = @$_;
+        send_query($reader, '/* tanist: replica */ SELECT pg_sleep(600)');
+        ok($c->poll_sql('pg2', $asleep, '1'), 'a read sleeps on the replica');
+        is($caller->value("SELECT pg_${verb}_backend($reader->{backend_pid})"), 't', $verb) or $reader->cancel;
+        is(outcome($reader->result), $code, 'ends the read');
+        ok($c->poll_sql('pg2', $asleep, '0'), 'also on the replica');
+    }
+};
+
+subtest 'who may terminate a session' => sub {
+    my $attempt = sub {
+        my ($connect, $extended, $user, $victim, @before) = @_;
+        my ($caller, $target) = map { $connect->($_) } $user, $victim;
+        $caller->query($_) for 'BEGIN', @before;
+        my $sql    = "SELECT pg_terminate_backend($target->{backend_pid})";
+        my $result = $extended ? $caller->extended($sql) : $caller->query($sql);
+        $caller->query('ROLLBACK');
+        return join ' ', outcome($result), $result->{status}, outcome(outcome($result) eq 't' ? $target->result : $target->query('SELECT 1'));
+    };
+    for my $case ((map { ([ $_, 'app' ], [ $_, 'chief' ]) } qw(app stranger colleague signaller chief)),
+        [ 'chief', 'app', 'SET ROLE stranger' ], [ 'app', 'app', 'SELECT 1/0' ],
+        [ 'chief', 'app', 'REVOKE ALL ON FUNCTION pg_terminate_backend FROM PUBLIC', 'SET ROLE app' ])
+    {
+        my $expected = $attempt->(\&direct, 0, @$case);
+        is($attempt->(sub { $t->wire('app', user => shift) }, $_, @$case), $expected, "@$case: $expected") for 0, 1;
+    }
+};
+
 $t->stop;
 done_testing();

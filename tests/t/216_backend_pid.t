@@ -68,7 +68,7 @@ $w[3]->query('UNLISTEN *');
 my $more = $t->wire;
 cmp_ok($more->{backend_pid}, '>=', 2**24, 'one session more gets a number that no process has');
 is($more->value('INSERT INTO t VALUES (20) RETURNING a'), 20, 'and runs on a server that is free');
-is($w[2]->value("SELECT pg_terminate_backend($more->{backend_pid})"), 'f', 'nobody is hit by that number');
+is($w[2]->value("SELECT pg_cancel_backend($more->{backend_pid})"), 't', 'that number stands for the session');
 is($w[$_]->value('SELECT 1 FROM t LIMIT 1'), 1, "session $_ goes on") for 0 .. 3;
 send_query($more, 'INSERT INTO t SELECT 5 FROM (SELECT pg_sleep(600)) s');
 ok($c->poll_sql('pg1', "SELECT count(*) = 1 FROM pg_stat_activity WHERE wait_event = 'PgSleep'"), 'its query sleeps');

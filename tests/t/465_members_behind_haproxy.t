@@ -63,6 +63,40 @@ subtest 'a cancel request is passed on' => sub {
     $w->terminate;
 };
 
+sub session_at
+{
+    my ($t, $user) = @_;
+    my $w = as_proxy($t);
+    $w->{user} = $user;
+    $w->send_raw(Wire::startup_packet(Wire::PROTOCOL_30(), user => $user, database => 'app'));
+    $w->login("$user-secret") or die "$user cannot log in\n";
+    return $w;
+}
+
+subtest 'pg_cancel_backend() and pg_terminate_backend() reach another member' => sub {
+    $c->sql('pg1', q(CREATE ROLE stranger LOGIN PASSWORD 'stranger-secret'));
+    my ($target, $caller, $stranger) = (session_at($by_login, 'app'), session_at($stays, 'app'), session_at($stays, 'stranger'));
+    my $pid = $target->{backend_pid};
+    eventually_ok(sub { ($stranger->query("SELECT pg_terminate_backend($pid)")->{error}{C} // '') eq '42501' }, 'another role may not');
+
+    my $cluster = 2_166_136_261;
+    $cluster = ($cluster ^ $_) * 16_777_619 % 2**32 for unpack 'C*', 'prod';
+    my $role     = $c->sql('pg1', q(SELECT 'app'::regrole::oid));
+    my $unsigned = as_proxy($by_login);
+    $unsigned->send_raw(Wire::request(Wire::CANCEL_REQUEST(), pack('NCNNx32', $pid + 2**31, 3, $cluster, $role)));
+    $unsigned->result;
+    is($target->value('SELECT 1'), 1, 'a signal with a wrong signature does nothing');
+
+    $target->send_message('Q', Wire::cstr('SELECT pg_sleep(30)'));
+    poll_until(sub { $c->sql('pg1', q(SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep')) });
+    is($caller->value("SELECT pg_cancel_backend($pid)"),    't',     'the same role may cancel');
+    is($target->result->{error}{C},                         '57014', 'which ends the query');
+    is($caller->value("SELECT pg_terminate_backend($pid)"), 't',     'and terminate');
+    is($target->result->{error}{C},                         '57P01', 'which ends the session');
+    is($caller->value("SELECT pg_terminate_backend($pid)"), 'f',     'so that no session has the id');
+    $_->terminate for $caller, $stranger;
+};
+
 subtest 'a member that no balancer checks' => sub {
     $unchecked->stop;
     is(scalar $unchecked->events('daemon.stop.announced'), 0, 'stops without a delay');

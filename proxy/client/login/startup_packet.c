@@ -16,6 +16,7 @@
 #include "proxy/context/worker.h"
 #include "proxy/client/own/admit.h"
 #include "proxy/client/request/cancel_request.h"
+#include "proxy/client/request/signals.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/own/hangup.h"
 #include "login.h"
@@ -187,7 +188,7 @@ static bool cancelled(struct client *c, const struct startup *s)
 {
     struct cancel_key k = {.len = s->key_len};
     memcpy(k.bytes, s->key, s->key_len);
-    return cancel_request(c, s->pid, &k);
+    return !signals_receive(c, s->pid, &k) && cancel_request(c, s->pid, &k);
 }
 
 /* Bytes used; 0: more are needed, or the client is gone. */

@@ -39,7 +39,7 @@ static bool same_key(const struct client *c, const struct cancel_key *k)
 static struct client *find(const struct worker *w, uint32_t pid, const struct cancel_key *k)
 {
     if (pid >= KEY_PID_VIRTUAL) {
-        const uint32_t slot = pid & ((1U << KEY_SLOT_BITS) - 1);
+        const uint32_t slot = (pid ^ w->clients.pid_mask) & ((1U << KEY_SLOT_BITS) - 1);
         struct client *c = slot < w->clients.n_slots ? w->clients.slots[slot] : NULL;
         if (c && c->id.key_pid == pid && same_key(c, k))
             return c; /* else one that got its key from the process before this one */

@@ -5,17 +5,20 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "replication/base/bug.h"
 #include "replication/base/fnv.h"
 #include "replication/base/list.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
 #include "replication/base/table.h"
+#include "replication/service/member_secrets.h"
 #include "proxy/core/cancel_key.h"
 #include "proxy/net/oneshot.h"
 #include "proxy/net/fdpass.h"
+#include "proxy/wire/crypto.h"
 #include "proxy/wire/startup.h"
 
-enum { SENDERS_MAX = 256, TIMEOUT_MS = 5000, ADDRESS_MAX = 256 };
+enum { SENDERS_MAX = 256, TIMEOUT_MS = 5000, ADDRESS_MAX = 256, SIGNED_KEY_MAX = 32 };
 
 struct members {
     struct loop *loop;
@@ -23,6 +26,8 @@ struct members {
     void *arg;
     struct list senders;
     int elder;
+    /* These hexadecimal digits never change. */
+    char secret[CRYPTO_KEY + 1];
     /* Set by members_close. */
     void (*closed)(void *arg);
     void *closed_arg;
@@ -32,6 +37,7 @@ struct members {
 struct request {
     int left;
     const struct members_cancel *cancel; /* while it is given to them */
+    struct members_answers *answers;
     void (*done)(void *arg);
     void *arg;
 };
@@ -52,11 +58,14 @@ int members_number(const char *name)
 
 struct members *members_new(struct loop *l, struct table *(*rows)(void *arg), void *arg)
 {
-    struct members *m = calloc(1, sizeof(*m));
+    struct crypto_key random;
+    struct members *m = crypto_random(&random, sizeof(random)) < 0 ? NULL : calloc(1, sizeof(*m));
     if (!m)
         return NULL;
     *m = (struct members){.loop = l, .rows = rows, .arg = arg, .elder = -1};
     list_init(&m->senders);
+    for (int i = 0; i < CRYPTO_KEY; i++)
+        m->secret[i] = "0123456789abcdef"[random.b[i] % 16];
     return m;
 }
 
@@ -91,6 +100,10 @@ static void on_end(struct oneshot *c, const struct err *why)
     if (why)
         log_debug("cancel.member.failed", "cannot pass a cancel request on to %s: %s", k->host,
                   why->text);
+    if (k->r->answers && c->answer_n == sizeof(c->answer)) {
+        k->r->answers->count++;
+        k->r->answers->last = be32(c->answer);
+    }
     release(k->r);
 }
 
@@ -204,15 +217,25 @@ static bool is_repeated(const struct table *t, int row, const char *address)
     return false;
 }
 
+/* Returns NULL if the request is done already. */
+static struct request *request_new(const struct members *m, const struct members_cancel *k,
+                                   void (*done)(void *arg), void *arg)
+{
+    struct request *r = m->closed ? NULL : calloc(1, sizeof(*r));
+    if (r)
+        *r = (struct request){
+            .left = 1, .cancel = k, .answers = k->answers, .done = done, .arg = arg};
+    else
+        done(arg);
+    return r;
+}
+
 void members_cancel(struct members *m, const struct members_cancel *k, void (*done)(void *arg),
                     void *arg)
 {
-    struct request *r = m->closed ? NULL : calloc(1, sizeof(*r));
-    if (!r) {
-        done(arg);
+    struct request *r = request_new(m, k, done, arg);
+    if (!r)
         return;
-    }
-    *r = (struct request){.left = 1, .cancel = k, .done = done, .arg = arg};
     if (m->elder >= 0)
         send_to(m, "the old process", r, start_to_elder);
     struct table *t = k->passed_on ? NULL : m->rows(m->arg);
@@ -224,6 +247,54 @@ void members_cancel(struct members *m, const struct members_cancel *k, void (*do
     }
     table_free(t);
     release(r);
+}
+
+void members_announce(const struct members *m, struct manager *manager)
+{
+    member_secrets_announce(manager, m->secret);
+}
+
+static bool sign_request(const char *secret, const struct members_cancel *k, uint8_t *signature)
+{
+    struct crypto_key key;
+    uint8_t text[4 + SIGNED_KEY_MAX];
+    BUG_ON(k->key_len > SIGNED_KEY_MAX);
+    if (!secret || strlen(secret) != sizeof(key.b))
+        return false;
+    memcpy(key.b, secret, sizeof(key.b));
+    put_be32(text, k->pid);
+    memcpy(text + 4, k->key, k->key_len);
+    return crypto_hmac(&key, text, 4 + k->key_len, signature) == 0;
+}
+
+void members_signal(struct members *m, const struct manager *manager,
+                    const struct members_cancel *k, void (*done)(void *arg), void *arg)
+{
+    uint8_t key[SIGNED_KEY_MAX + CRYPTO_KEY];
+    struct members_cancel with_signature = *k;
+    BUG_ON(k->key_len > SIGNED_KEY_MAX);
+    memcpy(key, k->key, k->key_len);
+    with_signature.key = key;
+    with_signature.key_len += CRYPTO_KEY;
+    struct request *r = request_new(m, &with_signature, done, arg);
+    if (!r)
+        return;
+    struct table *t = member_secrets_list(manager);
+    for (int i = 0; t && i < table_n_rows(t); i++) {
+        const char *address = table_value(t, i, "address");
+        if (address && members_number(table_value(t, i, "member")) == k->number &&
+            sign_request(table_value(t, i, "secret"), k, key + k->key_len))
+            send_to(m, address, r, start_to_member);
+    }
+    table_free(t);
+    release(r);
+}
+
+bool members_verify(const struct members *m, const struct members_cancel *k,
+                    const uint8_t *signature)
+{
+    uint8_t right[CRYPTO_KEY];
+    return sign_request(m->secret, k, right) && crypto_equal(right, signature, sizeof(right));
 }
 
 void members_set_elder(struct members *m, int fd)

@@ -7,6 +7,7 @@
 #include <stdint.h>
 
 struct loop;
+struct manager;
 struct members;
 struct table;
 
@@ -33,15 +34,33 @@ bool members_have_other(struct members *m);
  * cancel request from now on. -1: that process has ended. */
 void members_set_elder(struct members *m, int fd);
 
+/* How many members have answered a request with a number, and the last such number. */
+struct members_answers {
+    int count;
+    uint32_t last;
+};
+
 struct members_cancel {
     /* It comes from another member, so only our own old process may get it. */
     bool passed_on;
     int number; /* of the member that has the session; 0: any may have it */
     uint32_t pid, key_len;
     const uint8_t *key;
+    /* Answers are added here. It is NULL, or lent until the request is done. */
+    struct members_answers *answers;
 };
 /* Sends it to whom it may concern. done: they have all taken it, or none can. */
 void members_cancel(struct members *m, const struct members_cancel *k, void (*done)(void *arg),
                     void *arg);
+
+/* Gives the other members our secret, through etcd. */
+void members_announce(const struct members *m, struct manager *manager);
+/* Like members_cancel, but only to the other members with k->number. Behind the key, of at most 32
+ * bytes, each gets an HMAC of the process id and the key, made with its own secret. */
+void members_signal(struct members *m, const struct manager *manager,
+                    const struct members_cancel *k, void (*done)(void *arg), void *arg);
+/* Returns true if the 32 bytes of the signature are that HMAC with our secret. Any thread. */
+bool members_verify(const struct members *m, const struct members_cancel *k,
+                    const uint8_t *signature);
 
 #endif

@@ -37,6 +37,7 @@
 #include "send_message.h"
 #include "proxy/client/state/server_lease.h"
 #include "shared_reads.h"
+#include "signal_calls.h"
 #include "tanist_settings.h"
 #include "proxy/client/state/statement_costs.h"
 #include "proxy/client/state/track_writes.h"
@@ -263,6 +264,9 @@ static struct step step_linked(struct client *c, const struct frame *f)
             forward_flush(c);
         return send_inspected(c, f, STEP_AWAITS_WRITE_LEASE);
     }
+    stop = signal_calls_hold(c, f);
+    if (stop)
+        return send_inspected(c, f, stop);
     if (!c->on_replica)
         track_writes_send(c);
     client_aim(c);
@@ -414,7 +418,7 @@ static bool follows_on(struct client *c, struct frame *f)
     if (c->phase != PHASE_SENT || c->batch->sent != BATCH_OPEN ||
         c->session.server->pl.n >= PL_HIGH ||
         frame_next(c->input.view, c->input.view_n, FRAME_FRONTEND, f) != FRAME_OK ||
-        f->total > c->input.inspected || f->total > c->input.view_n)
+        f->total > c->input.inspected || f->total > c->input.view_n || signal_calls_hold(c, f))
         return false;
     (void)input_use_inspected(&c->input, f->total);
     client_aim(c);

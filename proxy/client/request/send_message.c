@@ -11,6 +11,7 @@
 #include "proxy/client/transaction/lent_portals.h"
 #include "proxy/client/transaction/lent_reads.h"
 #include "copy_in.h"
+#include "signal_calls.h"
 #include "proxy/client/own/forward.h"
 #include "proxy/client/own/own_answers.h"
 #include "proxy/client/route/rule_limits.h"
@@ -39,6 +40,9 @@ static struct step send_simple(struct client *c, const struct frame *f)
         named_settings_feed(&c->session,
                             (struct slice){(const char *)c->input.view + FRAME_HEADER, have});
     }
+    struct step call;
+    if (signal_calls_send(c, f, &call))
+        return call;
     if (client_xid_converts(c, f))
         return client_xid_convert(c, f) ? step_used(f->total) : forward_no_room(c);
     if (!answer_expect(c->session.server, PL_QUERY, NULL, &expect_unnamed))
@@ -64,11 +68,13 @@ static struct step send_extended(struct client *c, const struct frame *f)
 {
     const size_t have = (f->total < c->input.view_n ? f->total : c->input.view_n) - FRAME_HEADER;
     struct session *ss = &c->session;
+    struct step call;
     BUG_ON(!ss->server || have > f->body_len);
     if (f->type == MSG_F_EXECUTE) {
         c->group->stats.queries++;
         c->batch->asked++;
-        const struct step sent = forward_expecting(c, f, PL_EXECUTE);
+        const struct step sent =
+            signal_calls_send(c, f, &call) ? call : forward_expecting(c, f, PL_EXECUTE);
         const bool probes = UNLIKELY(c->batch->held_whole) && !sent.stop;
         return probes && !lent_reads_probe(c, c->input.view + FRAME_HEADER, have)
                    ? forward_no_room(c)
@@ -76,6 +82,8 @@ static struct step send_extended(struct client *c, const struct frame *f)
     }
     if (UNLIKELY(session_names_may_vanish(ss)) && await_answers(c))
         return step_stops(STEP_AWAITS_SERVER);
+    if (signal_calls_send(c, f, &call))
+        return call;
     switch (session_rewrite(ss, f, c->input.view + FRAME_HEADER, have, c->tx.changed_settings)) {
     case REWRITE_AS_IS:
         return forward_message(c, f);

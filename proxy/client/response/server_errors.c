@@ -16,6 +16,7 @@
 #include "proxy/client/route/inspect.h"
 #include "proxy/client/state/kept_request.h"
 #include "proxy/client/route/rule_limits.h"
+#include "proxy/client/request/signal_calls.h"
 #include "server_answers_private.h"
 #include "proxy/client/recovery/termination.h"
 #include "proxy/client/route/transaction_node.h"
@@ -115,8 +116,11 @@ static void pass_error(struct chunk *k, const uint8_t *msg, size_t total)
         to++;
     const struct answer_ops *ops = answer_next(k->s);
     const struct named *n = to && ops->names_statement ? pipeline_at(&k->s->pl, 0)->ref : NULL;
-    if (ops->own_error) {
-        pass_own(k, ops->own_error);
+    const struct errresp *own =
+        ops->own_error ? ops->own_error
+                       : signal_calls_error(k->s, (struct slice){(const char *)msg, total});
+    if (own) {
+        pass_own(k, own);
         return;
     }
     struct rule_error ruled;

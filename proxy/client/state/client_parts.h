@@ -195,6 +195,10 @@ struct client_requests {
     bool continues_pipeline;
     /* The session has prepared a SET or SHOW of tanist.*, so a Bind may begin one. */
     bool prepared_setting;
+    /* The search for the session that the next message signals (request/signals.h): its enum
+     * signal_search, the process id, and the role that was found. */
+    uint8_t search;
+    uint32_t searched_pid, found_role;
 };
 
 struct client_console {

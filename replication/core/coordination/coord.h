@@ -63,6 +63,8 @@ struct coord_mark {
 };
 bool coord_mark_before(struct coord_mark a, struct coord_mark b);
 
+enum { COORD_SECRET_MAX = 33 };
+
 struct coord_member {
     char name[TOPO_NAME_MAX];
     uint64_t boot;
@@ -86,6 +88,8 @@ struct coord_member {
     uint64_t roster;
     /* A later process with its id has left. */
     bool outlived;
+    /* See service/member_secrets.h. It is empty if the member announces none. */
+    char secret[COORD_SECRET_MAX];
     /* How far it has seen the primary write. */
     struct coord_position position;
     int64_t revision;
@@ -97,6 +101,7 @@ struct coord_self {
     uint64_t boot; /* random, another one in each process */
     char address[COORD_ADDRESS_MAX];
     char version[COORD_VERSION_MAX];
+    char secret[COORD_SECRET_MAX];
 };
 
 enum coord_ask {
@@ -278,5 +283,8 @@ usec_t coord_answered_at(const struct coord *c);
 
 /* Leaves the cluster, once our workers serve no clients. Keep calling coord_next() until `left` is set. */
 void coord_leave(struct coord *c);
+
+/* Sets the secret that our key has from its next write on. */
+void coord_set_secret(struct coord *c, const char *secret);
 
 #endif

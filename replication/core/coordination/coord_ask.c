@@ -51,6 +51,11 @@ static struct coord_leader_lease our_leader_lease(const struct coord *c, uint64_
     return o;
 }
 
+void coord_set_secret(struct coord *c, const char *secret)
+{
+    (void)str_copy(c->self.secret, sizeof(c->self.secret), secret);
+}
+
 static void put_member(struct coord *c, struct kv_txn *t, usec_t now)
 {
     char key[KV_KEY_MAX];
@@ -73,6 +78,7 @@ static void put_member(struct coord *c, struct kv_txn *t, usec_t now)
     (void)str_copy(m.name, sizeof(m.name), c->self.name);
     (void)str_copy(m.address, sizeof(m.address), c->self.address);
     (void)str_copy(m.version, sizeof(m.version), c->self.version);
+    (void)str_copy(m.secret, sizeof(m.secret), c->self.secret);
     c->position_sent = m.position;
     c->failsafe.sent = m.withdrawn_from;
     c->sent = m.drained;

@@ -109,6 +109,8 @@ void coord_write_member(const struct coord_member *m, usec_t now, struct strbuf 
         strbuf_addf(b, "note.withdrawn %llu\n", (unsigned long long)m->withdrawn_from);
     if (m->tells_roster)
         strbuf_addf(b, "note.roster %llu\n", (unsigned long long)m->roster);
+    if (m->secret[0])
+        strbuf_addf(b, "note.secret %s\n", m->secret);
     if (m->retired)
         strbuf_adds(b, "note.retired 1\n");
     if (m->difference[0])
@@ -125,6 +127,7 @@ static bool read_member_note(const struct line *l, struct coord_member *out)
            line_u64(l, "note.lsn", &out->position.lsn) ||
            line_u64(l, "note.settings", &out->settings) || line_u64(l, "note.id", &out->id) ||
            line_u64(l, "note.withdrawn", &out->withdrawn_from) ||
+           line_text(l, "note.secret", out->secret, sizeof(out->secret)) ||
            flag(l, "note.retired", &out->retired) ||
            line_text(l, "note.differs", out->difference, sizeof(out->difference)) ||
            flag(l, "note.barred", &out->writes_barred) || line_is_note(l);
