@@ -18,6 +18,7 @@
 #include "proxy/core/session/batch.h"
 #include "proxy/core/session/settings.h"
 #include "proxy/core/sql/catalog_watch.h"
+#include "proxy/core/sql/set_parse.h"
 #include "proxy/pool/group_catalog.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/reports.h"

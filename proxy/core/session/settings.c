@@ -5,7 +5,7 @@
 
 #include "replication/base/attrs.h"
 #include "replication/base/bug.h"
-#include "proxy/core/sql/sqllex.h"
+#include "proxy/core/sql/set_parse.h"
 
 static const char *const names[SETTINGS_NR] = {
     [SETTINGS_CONSISTENCY] = "tanist.consistency",
@@ -64,23 +64,10 @@ static bool may_begin(struct slice sql)
     return (a == 's' && (c == 't' || c == 'o')) || (a == 'r' && c == 's');
 }
 
-/* 'text', a word, or a number with a unit behind it. */
-static bool read_value(struct lexer *lx, struct lex_token *t, struct settings_command *out)
+static bool copy_value(const struct set_value *v, struct settings_command *out)
 {
-    struct slice v = t->text;
-    if (t->kind == LEX_STRING) {
-        if (v.n < 2 || v.p[0] != '\'' || memchr(v.p + 1, '\'', v.n - 2) || memchr(v.p, '\\', v.n))
-            return false;
-        v = (struct slice){v.p + 1, v.n - 2};
-    } else if (t->kind == LEX_IDENT) {
-        out->is_default = lex_is(t, "default");
-    } else if (t->kind != LEX_NUMBER) {
-        return false;
-    }
-    if (!slice_copy(out->value, sizeof(out->value), v))
-        return false;
-    *t = lex_next(lx);
-    return true;
+    return (v->verbatim || v->token.kind == LEX_IDENT || v->token.kind == LEX_NUMBER) &&
+           slice_copy(out->value, sizeof(out->value), v->verbatim ? v->text : v->token.text);
 }
 
 static enum settings_verb verb_of(const struct lex_token *t)
@@ -91,19 +78,12 @@ static enum settings_verb verb_of(const struct lex_token *t)
                                 : SETTINGS_NONE;
 }
 
-static void read_name(const struct lex_token *t, struct settings_command *out)
-{
-    char word[LEX_NAME_MAX + 1];
-    struct slice name = {0};
-    if (!lex_name(t, word, &name))
-        return;
-    snprintf(out->column, sizeof(out->column), "tanist.%.*s", (int)(name.n > 20 ? 20 : name.n),
-             name.p);
-    out->name = settings_find(out->column);
-}
-
 bool settings_parse(struct slice sql, bool backslash, struct settings_command *out)
 {
+    static const enum set_verb verbs[] = {[SETTINGS_SET] = SET_VERB_SET,
+                                          [SETTINGS_SHOW] = SET_VERB_SHOW,
+                                          [SETTINGS_RESET] = SET_VERB_RESET};
+    struct set_command c;
     struct lexer lx;
     if (LIKELY(!may_begin(sql)))
         return false;
@@ -113,26 +93,21 @@ bool settings_parse(struct slice sql, bool backslash, struct settings_command *o
     out->verb = verb_of(&t);
     if (out->verb == SETTINGS_NONE)
         return false;
-    t = lex_next(&lx);
-    if (out->verb == SETTINGS_SET && (lex_is(&t, "session") || lex_is(&t, "local"))) {
-        out->local = lex_is(&t, "local");
-        t = lex_next(&lx);
-    }
-    if (!lex_is(&t, "tanist"))
+    set_parse_command(&lx, verbs[out->verb], &c);
+    /* A name that is quoted as a whole, or has more parts, is left to a server. */
+    if (!slice_starts(slice_of(c.name), "tanist.") || strchr(c.name, '.') != strrchr(c.name, '.') ||
+        (c.form == SET_FORM_QUOTED && c.borrowed.n > 0))
         return false;
-    t = lex_next(&lx);
-    if (!lex_is_punct(&t, '.'))
-        return false;
-    t = lex_next(&lx);
-    read_name(&t, out);
+    snprintf(out->column, sizeof(out->column), "%.27s", c.name);
+    out->name = settings_find(out->column);
+    out->local = c.local;
+    out->is_default = c.resets;
     t = lex_next(&lx);
     if (out->verb == SETTINGS_SET) {
-        const bool to = lex_is(&t, "to") || (t.kind == LEX_OP && slice_eq(t.text, "="));
-        t = lex_next(&lx);
-        if (!to || !read_value(&lx, &t, out))
+        if (!copy_value(&c.value, out))
             return false;
+        t = lex_next(&lx);
     }
-    out->is_default |= out->verb == SETTINGS_RESET;
     if (t.kind == LEX_SEMI)
         t = lex_next(&lx);
     return t.kind == LEX_END;

@@ -3,11 +3,7 @@
 
 #include "catalog_names.h"
 #include "classify_scan.h"
-
-enum {
-    SCAN_AHEAD_MAX =
-        64, /* tokens of a set_config call that are read ahead: calls nest, and the time must stay linear */
-};
+#include "set_parse.h"
 
 /* Without ASCII case, as setting names are compared; anywhere in the token, so that quoting and bodies of functions do
  * not matter. */
@@ -60,9 +56,17 @@ static enum classify_commit value_behind(const struct scan *sc)
     return classify_commit_value(unquoted(&value));
 }
 
-void scan_sync_commit(struct scan *sc)
+void scan_sync_commit(struct scan *sc, const struct lex_token *value)
 {
-    found_commit(sc, value_behind(sc));
+    found_commit(sc, classify_commit_value(unquoted(value)));
+}
+
+void scan_reset(struct scan *sc, struct slice name)
+{
+    /* The default of the session's authorization takes the role along. */
+    const bool role =
+        !name.n || slice_ieq(name, "role") || slice_ieq(name, "session_authorization");
+    sc->v.facts |= FACT_ALL_SETTINGS | FACT_RESETS | (role ? FACT_RESETS_ROLE : 0U);
 }
 
 /* In a command that is no SET: a word like many others, but for these. */
@@ -81,39 +85,15 @@ static void command_names_commit(struct scan *sc)
 static void look_at_set_config(struct scan *sc)
 {
     struct lexer ahead = sc->lx;
-    struct lex_token t, arg = {LEX_END, {NULL, 0}};
-    struct slice name = {NULL, 0};
-    enum classify_commit to = COMMIT_MAYBE;
-    unsigned depth = 1, args = 1, tokens = 0;
-    sc->v.facts |= FACT_BY_VALUE;
-    for (int n = 0; depth > 0 && n < SCAN_AHEAD_MAX; n++) {
-        t = lex_next(&ahead);
-        if (t.kind == LEX_END || t.kind == LEX_ERROR)
-            break;
-        if (lex_is_punct(&t, '(') || lex_is_punct(&t, '['))
-            depth++;
-        else if (lex_is_punct(&t, ')') || lex_is_punct(&t, ']'))
-            depth--;
-        if (depth == 1 && lex_is_punct(&t, ',')) {
-            if (args == 1 && tokens == 1 && arg.kind == LEX_STRING && arg.text.n > 2)
-                name = (struct slice){arg.text.p + 1, arg.text.n - 2};
-            if (args == 2 && tokens == 1)
-                to = classify_commit_value(unquoted(&arg));
-            if (args == 2 && tokens == 1 && lex_is(&arg, "null")) /* as RESET */
-                sc->v.facts |= FACT_ALL_SETTINGS | FACT_RESETS | FACT_RESETS_ROLE;
-            args++;
-            tokens = 0;
-        } else if (depth > 0) {
-            arg = t;
-            tokens++;
-        }
-    }
-    if (name.n && scan_names_sync_commit(name))
-        found_commit(sc, to);
-    sc->v.facts |= !name.n ? FACT_SYNC_COMMIT : 0U;
-    const bool local =
-        depth == 0 && args == 3 && tokens == 1 && arg.kind == LEX_IDENT && lex_is(&arg, "true");
-    if (!local)
+    struct set_call c;
+    (void)set_parse_call(&ahead, (struct set_source){0}, &c);
+    const struct slice name = c.name.verbatim && !c.name.cast ? c.name.text : slice_of(NULL);
+    sc->v.facts |= FACT_BY_VALUE | (!name.n ? FACT_SYNC_COMMIT : 0U);
+    if (c.value.is_null)
+        scan_reset(sc, name);
+    if (scan_names_sync_commit(name))
+        scan_sync_commit(sc, c.value.cast ? &(struct lex_token){0} : &c.value.token);
+    if (!c.local)
         scan_touch(sc, TOUCH_SETTINGS);
     else if (!name.n || memchr(name.p, '.', name.n) || (sc->v.facts & FACT_RESETS))
         scan_touch(sc, TOUCH_LOCAL);

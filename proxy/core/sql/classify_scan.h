@@ -130,8 +130,10 @@ bool scan_depth_bit(const struct scan *sc, uint64_t mask);
 void scan_deny(struct scan *sc, unsigned bits, enum classify_reason reason, struct slice token);
 /* Does a token mention synchronous_commit, anywhere and in any case? */
 bool scan_names_sync_commit(struct slice s);
-/* cur does, in SET: what is it set to? */
-void scan_sync_commit(struct scan *sc);
+/* Notes that it is set to this token, which is LEX_END if the value is computed. */
+void scan_sync_commit(struct scan *sc, const struct lex_token *value);
+/* Notes that a setting returns to its default. An empty name stands for any. */
+void scan_reset(struct scan *sc, struct slice name);
 void scan_touch(struct scan *sc, unsigned touches);
 /* Notes that the statement asks for this setting, which a module may define. name is a part of the text. */
 void scan_module(struct scan *sc, struct slice name);

@@ -2,93 +2,44 @@
 #include <string.h>
 
 #include "classify_scan.h"
+#include "set_parse.h"
 
-/* SET name { TO | = } value, cur being the name: which setting, if one can tell. */
-static void set_named(struct scan *sc, bool local)
+/* cur is the verb. Afterwards it is the token behind the name. */
+static void scan_set_command(struct scan *sc, enum set_verb verb, struct set_command *c)
 {
-    struct slice name = sc->cur->lex.text;
-    bool plain = sc->cur->lex.kind == LEX_IDENT;
-    scan_advance(sc);
-    while (lex_is_punct(&sc->cur->lex, '.') && !scan_at_end(sc)) {
+    struct lexer ahead = sc->lx;
+    ahead.p = sc->cur->lex.text.p + sc->cur->lex.text.n;
+    set_parse_command(&ahead, verb, c);
+    scan_deny(sc, CLASS_SESSION, REASON_SESSION, sc->cur->lex.text);
+    while (!scan_at_end(sc) && sc->cur->lex.text.p < c->written.p + c->written.n)
         scan_advance(sc);
-        plain = plain && sc->cur->lex.kind == LEX_IDENT;
-        name.n = (size_t)(sc->cur->lex.text.p + sc->cur->lex.text.n - name.p);
-        scan_advance(sc);
+    if (c->resets) {
+        scan_touch(sc, c->local ? TOUCH_LOCAL : TOUCH_SETTINGS);
+        scan_reset(sc, slice_of(c->name));
     }
-    if (!plain)
-        name.n = 0;
-    if (local && plain && !memchr(name.p, '.', name.n))
-        return;
-    scan_touch(sc, local ? TOUCH_LOCAL : TOUCH_SETTINGS);
-    scan_setting(sc, name);
 }
 
-static void set_what(struct scan *sc, bool local)
+static void set_what(struct scan *sc, const struct set_command *c)
 {
-    static const struct {
-        const char *word, *setting;
-    } forms[] = {{"names", "client_encoding"}, {"schema", "search_path"}, {"role", "role"}};
-    if (scan_is(sc, WORD_CONSTRAINTS))
-        return;
-    if (scan_is(sc, WORD_TIME) && sc->next->word.id == WORD_ZONE) {
-        if (!local) {
-            scan_touch(sc, TOUCH_SETTINGS);
-            scan_setting(sc, slice_of("timezone"));
-        }
-        return;
-    }
-    if (lex_is(&sc->cur->lex, "seed"))
+    const struct slice name = c->form == SET_FORM_QUOTED ? slice_of(NULL) : c->borrowed;
+    if (slice_ieq(slice_of(c->name), "seed"))
         scan_touch(sc, TOUCH_SEED);
-    const bool session = scan_is(sc, WORD_SESSION) || lex_is(&sc->cur->lex, "xml");
-    if (session) { /* SESSION AUTHORIZATION, SESSION CHARACTERISTICS, XML OPTION */
-        if (!local)
-            scan_touch(sc, TOUCH_SETTINGS);
+    if ((c->form == SET_FORM_QUOTED && !c->name[0]) || scan_names_sync_commit(c->written))
+        scan_sync_commit(sc, &c->value.token);
+    if (c->form == SET_FORM_CLAUSE) {
+        scan_touch(sc, c->local ? 0 : TOUCH_SETTINGS);
         sc->v.facts |= FACT_ALL_SETTINGS;
-        return;
-    }
-    for (size_t i = 0; i < sizeof(forms) / sizeof(*forms); i++)
-        if (lex_is(&sc->cur->lex, forms[i].word) && !lex_is_punct(&sc->next->lex, '.') &&
-            sc->next->word.id != WORD_TO && sc->next->lex.kind != LEX_OP) {
-            if (!local) {
-                scan_touch(sc, TOUCH_SETTINGS);
-                scan_setting(sc, slice_of(forms[i].setting));
-            }
-            return;
-        }
-    set_named(sc, local);
-}
-
-/* ROLE, or SESSION AUTHORIZATION, whose default takes the role along. */
-static bool is_role(const struct lex_token *name)
-{
-    return lex_is(name, "role") || lex_is(name, "session");
-}
-
-/* To the end of the statement; a DEFAULT among the values is not a value that one could read back. */
-static void set_value(struct scan *sc, bool local, bool role)
-{
-    while (!scan_at_end(sc)) {
-        if (lex_is(&sc->cur->lex, "default") ||
-            (sc->prev_word == WORD_ZONE && lex_is(&sc->cur->lex, "local"))) {
-            sc->v.facts |= FACT_ALL_SETTINGS | FACT_RESETS;
-            sc->v.facts |= role ? FACT_RESETS_ROLE : 0U;
-            scan_touch(sc, local ? TOUCH_LOCAL : 0);
-        }
-        scan_command_token(sc);
+    } else if (!c->local || name.n == 0 || memchr(name.p, '.', name.n)) {
+        scan_touch(sc, c->local ? TOUCH_LOCAL : TOUCH_SETTINGS);
+        scan_setting(sc, name);
     }
 }
 
 static void set(struct scan *sc, struct classification *out)
 {
-    scan_deny(sc, CLASS_SESSION, REASON_SESSION, sc->cur->lex.text);
-    scan_advance(sc);
-    bool local = scan_accept(sc, WORD_LOCAL);
-    if (!local && scan_is(sc, WORD_SESSION) && sc->next->word.id != WORD_AUTHORIZATION &&
-        sc->next->word.id != WORD_CHARACTERISTICS)
-        scan_advance(sc);
-    const bool role = is_role(&sc->cur->lex);
-    if (scan_is(sc, WORD_TRANSACTION)) {
-        scan_advance(sc);
+    struct set_command c;
+    scan_set_command(sc, SET_VERB_SET, &c);
+    if (c.form == SET_FORM_TRANSACTION) {
         struct classify_tx tx = {0};
         if (scan_transaction_modes(sc, &tx)) {
             out->tx = tx;
@@ -97,12 +48,21 @@ static void set(struct scan *sc, struct classification *out)
         }
         /* SET TRANSACTION SNAPSHOT, or a mistake: not for the session. */
         scan_deny(sc, CLASS_UNKNOWN, REASON_SESSION, sc->cur->lex.text);
-    } else {
-        if (sc->cur->lex.kind == LEX_UIDENT || scan_names_sync_commit(sc->cur->lex.text))
-            scan_sync_commit(sc);
-        set_what(sc, local);
+    } else if (c.form != SET_FORM_CONSTRAINTS) {
+        set_what(sc, &c);
     }
-    set_value(sc, local, role);
+    scan_rest(sc);
+}
+
+static void reset(struct scan *sc)
+{
+    struct set_command c;
+    scan_set_command(sc, SET_VERB_RESET, &c);
+    sc->v.facts |= scan_names_sync_commit(c.written) ? FACT_SYNC_COMMIT : 0U;
+    /* RESET ALL means less for these: settings.h */
+    if (slice_starts(slice_of(c.name), "tanist."))
+        scan_setting(sc, c.borrowed);
+    scan_rest(sc);
 }
 
 static void discard(struct scan *sc, struct classification *out)
@@ -197,15 +157,7 @@ bool scan_session_command(struct scan *sc, struct classification *out)
         set(sc, out);
         return true;
     case WORD_RESET:
-        scan_touch(sc, TOUCH_SETTINGS);
-        sc->v.facts |= FACT_ALL_SETTINGS | FACT_RESETS;
-        sc->v.facts |= is_role(&sc->next->lex) ? FACT_RESETS_ROLE : 0U;
-        scan_deny(sc, CLASS_SESSION, REASON_SESSION, sc->cur->lex.text);
-        if (lex_is(&sc->next->lex, "tanist")) { /* RESET ALL means less for these: settings.h */
-            scan_advance(sc);
-            set_named(sc, false);
-        }
-        scan_rest(sc);
+        reset(sc);
         return true;
     case WORD_SHOW:
         show(sc);

@@ -5,10 +5,8 @@
 #include "replication/base/bug.h"
 #include "catalog_names.h"
 #include "code_strings.h"
+#include "set_parse.h"
 #include "sqlwords.h"
-
-/* Calls nest, so only a bound on the tokens that are read ahead keeps the time linear. */
-enum { AHEAD_MAX = 256 };
 
 struct code {
     const struct code_sink *sink;
@@ -69,54 +67,24 @@ unsigned code_setting(struct slice name, enum setting_use use, const struct code
            (!named && use == SETTING_SET ? EFFECT_UNNAMED_SETTING : 0U);
 }
 
-static struct slice without_quotes(struct slice s)
+/* set_config() and current_setting() */
+static unsigned setting_call(const struct code *c, struct lexer ahead, enum setting_use use)
 {
-    return (struct slice){s.p + 1, s.n - 2};
+    struct set_call call;
+    (void)set_parse_call(&ahead, (struct set_source){0}, &call);
+    return code_setting(call.name.verbatim ? call.name.text : slice_of(NULL),
+                        call.local ? SETTING_SET_LOCAL : use, c->sink);
 }
 
-/* Returns the first argument of a call if it is a constant, else nothing. */
-static struct slice constant_argument(struct lexer ahead)
+static unsigned setting_command(const struct code *c, const struct mention *m, enum set_verb verb)
 {
-    const struct lex_token value = lex_next(&ahead);
-    struct lex_token then = lex_next(&ahead);
-    if (slice_eq(then.text, "::") && lex_next(&ahead).kind == LEX_IDENT)
-        then = lex_next(&ahead);
-    const bool alone = lex_is_punct(&then, ',') || lex_is_punct(&then, ')');
-    return value.kind == LEX_STRING && alone ? without_quotes(value.text) : slice_of(NULL);
-}
-
-static bool last_argument_is_true(struct lexer ahead)
-{
-    struct lex_token last = {0}, before = {0};
-    for (int n = 0, depth = 1; n < AHEAD_MAX; n++) {
-        const struct lex_token t = lex_next(&ahead);
-        depth += lex_is_punct(&t, '(') - lex_is_punct(&t, ')');
-        if (depth == 0)
-            return lex_is_punct(&before, ',') && slice_ieq(last.text, "true");
-        before = last;
-        last = t;
-    }
-    return false;
-}
-
-/* SET [LOCAL | SESSION] name, and SHOW name */
-static unsigned setting_command(const struct code *c, const struct mention *m, enum setting_use use)
-{
+    struct set_command command;
     struct lexer ahead = m->lexer;
-    struct lex_token first = m->next, t = lex_next(&ahead);
-    if ((lex_is(&first, "local") || lex_is(&first, "session")) && !lex_is_punct(&t, '.')) {
-        use = use == SETTING_SET && lex_is(&first, "local") ? SETTING_SET_LOCAL : use;
-        first = t;
-        t = lex_next(&ahead);
-    }
-    struct slice name = first.kind == LEX_QIDENT ? without_quotes(first.text) : first.text;
-    for (; lex_is_punct(&t, '.'); t = lex_next(&ahead)) {
-        t = lex_next(&ahead);
-        name.n = (size_t)(t.text.p + t.text.n - name.p);
-    }
-    const struct lex_token value = lex_next(&ahead);
-    return code_setting(name, use, c->sink) |
-           (slice_ieq(value.text, "default") ? EFFECT_RESETS : 0U);
+    ahead.p = m->token.text.p + m->token.text.n;
+    set_parse_command(&ahead, verb, &command);
+    const enum setting_use use = command.local ? SETTING_SET_LOCAL : SETTING_SET;
+    return code_setting(command.borrowed, verb == SET_VERB_SHOW ? SETTING_ASKED : use, c->sink) |
+           (command.resets ? EFFECT_RESETS : 0U);
 }
 
 static unsigned definition_command(struct code *c, const struct mention *m)
@@ -177,9 +145,9 @@ static unsigned command_effects(struct code *c, const struct mention *m)
 {
     const bool string_follows = lex_is_string(&m->next);
     if (slice_eq(m->name, "set"))
-        return setting_command(c, m, SETTING_SET);
+        return setting_command(c, m, SET_VERB_SET);
     if (slice_eq(m->name, "show"))
-        return setting_command(c, m, SETTING_ASKED);
+        return setting_command(c, m, SET_VERB_SHOW);
     if (slice_eq(m->name, "load") && string_follows)
         return EFFECT_PRIMARY | EFFECT_SESSION | EFFECT_LOAD;
     if (slice_eq(m->name, "do") && (string_follows || lex_is(&m->next, "language")))
@@ -215,11 +183,9 @@ static void on_name(struct code *c, const struct mention *m)
     if (bare)
         on_key_word(c, m);
     if (call && slice_eq(m->name, "current_setting")) {
-        c->out.effects |= code_setting(constant_argument(m->lexer), SETTING_ASKED, c->sink);
+        c->out.effects |= setting_call(c, m->lexer, SETTING_ASKED);
     } else if (call && slice_eq(m->name, "set_config")) {
-        const enum setting_use use =
-            last_argument_is_true(m->lexer) ? SETTING_SET_LOCAL : SETTING_SET;
-        c->out.effects |= code_setting(constant_argument(m->lexer), use, c->sink);
+        c->out.effects |= setting_call(c, m->lexer, SETTING_SET);
     } else if ((m->roles & MENTION_TARGET) && slice_eq(m->name, "pg_settings")) {
         c->out.effects |= code_setting(slice_of(NULL), SETTING_SET_LOCAL, c->sink);
     } else if (!slice_starts(m->name, "inet_server_")) {

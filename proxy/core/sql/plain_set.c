@@ -2,8 +2,7 @@
 
 #include "replication/base/attrs.h"
 #include "replication/base/bug.h"
-#include "proxy/wire/decode.h"
-#include "sqllex.h"
+#include "set_parse.h"
 
 struct set_parser {
     struct lexer lx;
@@ -69,110 +68,59 @@ static struct slice if_printable(struct slice text)
     return text;
 }
 
-static struct slice constant_value(const struct lex_token *t)
+static struct slice constant_value(const struct set_value *v)
 {
     enum { INTEGER_DIGITS_MAX = 9 };
-    const struct slice text = t->text, unknown = {0};
+    const struct slice text = v->text, unknown = {0};
     uint64_t number = 0;
-    if (t->kind == LEX_NUMBER) {
+    if (v->token.kind == LEX_NUMBER) {
         const bool canonical = text.n <= INTEGER_DIGITS_MAX && (text.n == 1 || text.p[0] != '0');
         return canonical && slice_to_u64(text, &number) ? text : unknown;
     }
-    if (t->kind != LEX_STRING || text.p[0] != '\'')
-        return unknown;
-    const struct slice inner = {text.p + 1, text.n - 2};
-    const bool escapes = memchr(inner.p, '\'', inner.n) || memchr(inner.p, '\\', inner.n);
-    return escapes ? unknown : if_printable(inner);
+    return v->verbatim ? if_printable(text) : unknown;
 }
 
-/* -- SET ------------------------------------------------------------------------------------- */
-
-/* Reads the name with TO or =, or the key words that stand for both. */
-static bool read_set_name(struct set_parser *p, struct plain_set *set)
-{
-    const struct lex_token first = p->at;
-    set->name = first.text;
-    if (skip_if(p, first.kind == LEX_QIDENT)) {
-        set->form = PLAIN_SET_QUOTED;
-        set->name = (struct slice){first.text.p + 1, first.text.n - 2};
-        return skip_word(p, "to") || skip_sign(p, "=");
-    }
-    do {
-        if (p->at.kind != LEX_IDENT)
-            return false;
-        set->name.n = (size_t)(p->at.text.p + p->at.text.n - first.text.p);
-        p->at = lex_next(&p->lx);
-    } while (skip_sign(p, "."));
-    if (skip_word(p, "to") || skip_sign(p, "="))
-        return true;
-    if (slice_ieq(set->name, "time") && skip_word(p, "zone"))
-        set->name = slice_of("timezone");
-    else if (slice_ieq(set->name, "names"))
-        set->name = slice_of("client_encoding");
-    else if (slice_ieq(set->name, "schema"))
-        set->name = slice_of("search_path");
-    else
-        return slice_ieq(set->name, "role");
-    return true;
-}
-
-/* DEFAULT, LOCAL as a time zone, and SET NAMES without a value all reset the setting. */
 static bool read_set_command(struct set_parser *p)
 {
-    struct plain_set set = {.form = PLAIN_SET_BARE, .local = skip_word(p, "local")};
-    if (!set.local)
-        (void)skip_word(p, "session");
-    if (!read_set_name(p, &set))
+    struct set_command c;
+    set_parse_command(&p->lx, SET_VERB_SET, &c);
+    p->at = lex_next(&p->lx);
+    if (c.form > SET_FORM_KEYWORD || !c.assigns || c.resets || lex_ends_statement(&p->at))
         return false;
-    unsigned tokens = 0;
-    for (; !lex_ends_statement(&p->at); p->at = lex_next(&p->lx)) {
-        if (lex_is(&p->at, "default") || lex_is(&p->at, "local"))
-            return false;
-        set.value = tokens++ == 0 ? constant_value(&p->at) : (struct slice){0};
-    }
-    return tokens > 0 && add_plain_set(p, &set);
-}
-
-/* -- set_config() ---------------------------------------------------------------------------- */
-
-/* A NULL resets the setting. */
-static bool read_next_parameter(struct set_parser *p, struct slice *value)
-{
-    uint64_t number = 0;
-    if (!p->values || !slice_to_u64((struct slice){p->at.text.p + 1, p->at.text.n - 1}, &number) ||
-        number != p->out->n_params + 1 || number > p->values->n_params)
-        return false;
-    struct reader params = p->values->params;
-    for (unsigned i = 0; i < number; i++)
-        if (!decode_value_next(&params, value) || !value->p)
-            return false;
-    p->out->n_params++;
-    *value = if_printable(*value);
-    return true;
+    while (!lex_ends_statement(&p->at))
+        p->at = lex_next(&p->lx);
+    const struct plain_set set = {.form =
+                                      c.form == SET_FORM_QUOTED ? PLAIN_SET_QUOTED : PLAIN_SET_BARE,
+                                  .local = c.local,
+                                  .name = c.borrowed,
+                                  .value = constant_value(&c.value)};
+    return add_plain_set(p, &set);
 }
 
 /* An argument of another type than text could select a user's function of the same name. */
-static bool read_text_argument(struct set_parser *p, struct slice *value)
+static bool take_text_argument(struct set_parser *p, const struct set_value *v)
 {
-    const bool is_number = p->at.kind == LEX_NUMBER;
-    *value = constant_value(&p->at);
-    if (!skip_if(p, p->at.kind == LEX_PARAM ? read_next_parameter(p, value)
-                                            : is_number || lex_is_string(&p->at)))
+    if (v->cast > SET_CAST_TEXT || v->is_null)
         return false;
-    return (skip_sign(p, "::") ? skip_word(p, "text") : !is_number) && skip_sign(p, ",");
+    if (v->token.kind == LEX_PARAM)
+        return v->parameter == ++p->out->n_params;
+    return lex_is_string(&v->token) || (v->token.kind == LEX_NUMBER && v->cast == SET_CAST_TEXT);
 }
 
 static bool read_set_call(struct set_parser *p)
 {
-    struct plain_set set = {.form = PLAIN_SET_CALL};
+    struct set_call c;
     if (skip_word(p, "pg_catalog") && !skip_sign(p, "."))
         return false;
-    if (!skip_word(p, "set_config") || !skip_sign(p, "(") || !read_text_argument(p, &set.name) ||
-        !read_text_argument(p, &set.value))
+    if (!skip_word(p, "set_config") || !lex_is_punct(&p->at, '(') ||
+        !skip_if(p, set_parse_call(&p->lx, (struct set_source){.values = p->values}, &c)) ||
+        !take_text_argument(p, &c.name) || !take_text_argument(p, &c.value) ||
+        c.scope.cast != SET_CAST_NONE || !(c.local || lex_is_word(&c.scope.token, "false")))
         return false;
-    set.local = skip_word(p, "true");
-    if ((!set.local && !skip_word(p, "false")) || !skip_sign(p, ")"))
-        return false;
+    struct plain_set set = {.form = PLAIN_SET_CALL,
+                            .local = c.local,
+                            .name = constant_value(&c.name),
+                            .value = constant_value(&c.value)};
     if (skip_word(p, "as")) {
         set.value = (struct slice){0};
         if (!skip_if(p, p->at.kind == LEX_IDENT || p->at.kind == LEX_QIDENT))
@@ -183,7 +131,7 @@ static bool read_set_call(struct set_parser *p)
 
 static bool read_set_statement(struct set_parser *p)
 {
-    if (skip_word(p, "set"))
+    if (lex_is_word(&p->at, "set"))
         return read_set_command(p);
     if (!skip_word(p, "select"))
         return false;

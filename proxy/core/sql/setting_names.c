@@ -4,15 +4,10 @@
 
 #include "replication/base/attrs.h"
 #include "replication/base/bug.h"
-#include "proxy/wire/decode.h"
-#include "sqllex.h"
+#include "set_parse.h"
 
-enum {
-    /* Texts within each other: a statement, its body, dynamic SQL, and a body in that. */
-    LEVELS_MAX = 4,
-    /* Tokens of a call that are read ahead. Calls nest, and the time must stay linear. */
-    CALL_AHEAD_MAX = 512,
-};
+/* Texts within each other: a statement, its body, dynamic SQL, and a body in that. */
+enum { LEVELS_MAX = 4 };
 
 struct level {
     struct lexer lx;
@@ -47,73 +42,12 @@ static void report_name(const struct walk *w, struct slice name, bool local)
                      w->defines ? SETTING_DEFINED : scope);
 }
 
-/* Returns the text between the quotes of a string, as it is written. */
-static struct slice string_content(const struct lex_token *t)
+/* Returns the text of an argument that is a constant or parameter, else nothing. */
+static struct slice constant_argument(const struct set_value *v)
 {
-    const struct slice s = t->text;
-    const bool dollar = t->kind == LEX_DOLLAR;
-    const char *open = dollar ? memchr(s.p + 1, '$', s.n - 1) : memchr(s.p, '\'', s.n);
-    BUG_ON(!open);
-    const size_t head = (size_t)(open - s.p) + 1;
-    return (struct slice){open + 1, s.n - head - (dollar ? head : 1)};
-}
-
-/* -- set_config() ------------------------------------------------------------------------------ */
-
-static struct slice parameter_value(const struct walk *w, struct slice token)
-{
-    const struct msg_bind_rest *values = w->depth == 0 ? w->search->values : NULL;
-    struct slice value = {0};
-    unsigned number = 0;
-    for (size_t i = 1; i < token.n && number <= UINT16_MAX; i++)
-        number = 10 * number + (unsigned)(token.p[i] - '0');
-    if (!values || number > values->n_params || number > CALL_AHEAD_MAX)
-        return value;
-    struct reader params = values->params;
-    while (number-- > 0)
-        if (!decode_value_next(&params, &value))
-            return (struct slice){0};
-    return value;
-}
-
-/* Returns the value of the next argument if that is a constant or parameter, else nothing. */
-static struct slice constant_argument(const struct walk *w, struct lexer lx)
-{
-    static const char *const types[] = {"text", "varchar", "bool", "boolean"};
-    struct slice value = {0};
-    struct lex_token t = lex_next(&lx);
-    if (w->levels[w->depth].doubled && slice_eq(t.text, "''")) {
-        const char *close = memchr(lx.p, '\'', (size_t)(lx.end - lx.p));
-        if (!close || lx.end - close < 2)
-            return value;
-        value = (struct slice){lx.p, (size_t)(close - lx.p)};
-        lx.p = close + 2;
-    } else if (lex_is_string(&t)) {
-        value = string_content(&t);
-    } else if (t.kind == LEX_PARAM) {
-        value = parameter_value(w, t.text);
-    } else if (t.kind == LEX_IDENT && lex_is(&t, "true")) {
-        value = t.text;
-    }
-    for (t = lex_next(&lx); slice_eq(t.text, "::"); t = lex_next(&lx)) {
-        t = lex_next(&lx);
-        if (!lex_is_any(&t, types, ARRAY_LEN(types)))
-            return (struct slice){0};
-    }
-    return lex_is_punct(&t, ',') || lex_is_punct(&t, ')') ? value : (struct slice){0};
-}
-
-/* Moves behind the next comma of the call. Returns false if none is found. */
-static bool skip_argument(struct lexer *lx)
-{
-    for (int n = 0, depth = 0; n < CALL_AHEAD_MAX && depth >= 0; n++) {
-        const struct lex_token t = lex_next(lx);
-        if (depth == 0 && lex_is_punct(&t, ','))
-            return true;
-        depth += lex_is_punct(&t, '(') || lex_is_punct(&t, '[');
-        depth -= lex_is_punct(&t, ')') || lex_is_punct(&t, ']');
-    }
-    return false;
+    const bool constant =
+        lex_is_string(&v->token) || v->parameter || lex_is_word(&v->token, "true");
+    return constant && v->cast <= SET_CAST_NEUTRAL ? v->text : (struct slice){0};
 }
 
 static bool is_true(struct slice value)
@@ -127,58 +61,23 @@ static void read_set_config(const struct walk *w, struct lexer lx)
     const struct lex_token paren = lex_next(&lx);
     if (!lex_is_punct(&paren, '('))
         return;
-    const struct slice name = constant_argument(w, lx);
-    const bool has_value = skip_argument(&lx);
-    report_name(w, name, has_value && skip_argument(&lx) && is_true(constant_argument(w, lx)));
-}
-
-/* -- SET --------------------------------------------------------------------------------------- */
-
-static bool dot_follows(struct lexer lx)
-{
-    const struct lex_token t = lex_next(&lx);
-    return lex_is_punct(&t, '.');
-}
-
-/* SET has words of its own for some settings. */
-static struct slice canonical_name(struct slice word)
-{
-    static const char *const forms[][2] = {{"time", "timezone"},
-                                           {"xml", "xmloption"},
-                                           {"session", "session_authorization"},
-                                           {"authorization", "session_authorization"}};
-    for (size_t i = 0; i < ARRAY_LEN(forms); i++)
-        if (slice_ieq(word, forms[i][0]))
-            return slice_of(forms[i][1]);
-    return word;
+    const struct set_source source = {.values = w->depth == 0 ? w->search->values : NULL,
+                                      .doubled = w->levels[w->depth].doubled};
+    struct set_call c;
+    (void)set_parse_call(&lx, source, &c);
+    report_name(w, constant_argument(&c.name), is_true(constant_argument(&c.scope)));
 }
 
 static void read_set(const struct walk *w, struct lexer lx)
 {
-    char text[SETTING_NAME_MAX + 1], buf[LEX_NAME_MAX + 1];
-    struct strbuf name;
-    struct slice part;
-    struct lex_token t = lex_next(&lx);
-    const bool local = lex_is(&t, "local") && !dot_follows(lx);
-    if (local || (lex_is(&t, "session") && !dot_follows(lx)))
-        t = lex_next(&lx);
-    strbuf_init(&name, text, sizeof(text));
-    for (; lex_name(&t, buf, &part); t = lex_next(&lx)) {
-        strbuf_add(&name, part.p, part.n);
-        const char *const end = lx.p;
-        /* Dynamic SQL may continue the name, by concatenation or by format(). */
-        if (name.truncated || (w->depth > 0 && (end == lx.end || *end == '%')))
-            break;
-        t = lex_next(&lx);
-        if (!lex_is_punct(&t, '.')) {
-            report_name(w, canonical_name((struct slice){text, name.n}), local);
-            return;
-        }
-        strbuf_addc(&name, '.');
-    }
+    struct set_command c;
+    set_parse_command(&lx, SET_VERB_SET, &c);
+    /* Dynamic SQL may continue the name, by concatenation or by format(). */
+    const char *const end = c.written.p + c.written.n;
+    const bool continued = w->depth > 0 && (end == lx.end || *end == '%');
     /* A statement without a name is a syntax error. */
-    if (w->depth > 0 || (t.kind >= LEX_IDENT && t.kind <= LEX_UIDENT))
-        report_name(w, (struct slice){0}, local);
+    if (w->depth > 0 || c.form != SET_FORM_NONE)
+        report_name(w, slice_of(continued ? NULL : c.name), c.local);
 }
 
 /* -- texts ------------------------------------------------------------------------------------- */
@@ -207,13 +106,14 @@ static void search_words(const struct walk *w, struct slice text)
 
 static void enter_string(struct walk *w, const struct lex_token *t)
 {
+    const struct slice content = set_parse_token(t, NULL).text;
     if (w->depth + 1 == LEVELS_MAX) {
-        search_words(w, string_content(t));
+        search_words(w, content);
         return;
     }
     struct level *l = &w->levels[++w->depth];
     *l = (struct level){.doubled = t->kind != LEX_DOLLAR};
-    lex_init(&l->lx, string_content(t), w->search->backslash);
+    lex_init(&l->lx, content, w->search->backslash);
     l->has_dynamic_sql = has_execute(l->lx);
 }
 

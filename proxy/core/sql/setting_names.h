@@ -10,8 +10,6 @@
 
 struct msg_bind_rest;
 
-enum { SETTING_NAME_MAX = 127 };
-
 enum setting_scope {
     SETTING_SESSION = 1,
     SETTING_LOCAL,

@@ -4,10 +4,9 @@
 
 #include "replication/base/attrs.h"
 #include "replication/base/bug.h"
-#include "proxy/wire/decode.h"
-#include "sqllex.h"
+#include "set_parse.h"
 
-enum { PARAMETER_DIGITS_MAX = 4, OVERRIDE_BYTES = 4096, DEPTH_MAX = 8 };
+enum { OVERRIDE_BYTES = 4096, DEPTH_MAX = 8 };
 
 struct parser {
     struct lexer *lx;
@@ -49,11 +48,13 @@ static bool is_repeatable_setting(struct slice name)
 {
     static const char *const prefixes[] = {"transaction", "idle_in_transaction", "temp_",
                                            "tanist."};
-    static const char *const names[] = {"client_encoding",
+    static const char *const names[] = {"characteristics",
+                                        "client_encoding",
                                         "constraints",
                                         "names",
                                         "seed",
                                         "session",
+                                        "session_authorization",
                                         "standard_conforming_strings",
                                         "synchronous_commit",
                                         "tanist"};
@@ -67,85 +68,53 @@ static bool is_repeatable_setting(struct slice name)
     return name.n > 0;
 }
 
-/* Skips to the statement's end. DEFAULT, and LOCAL as a time zone, reset a setting, which takes a query of ours. */
 static bool skip_values(struct parser *p)
 {
-    for (; !at_end(p); advance(p)) {
-        if (p->at.kind == LEX_ERROR || lex_is(&p->at, "default") || lex_is(&p->at, "local"))
-            return false;
-    }
-    return true;
+    while (!lex_ends_statement(&p->at))
+        advance(p);
+    return at_end(p);
 }
 
+/* Goes on behind what set_parse.h has read. */
+static void resume(struct parser *p)
+{
+    p->end = p->lx->p;
+    p->at = lex_next(p->lx);
+}
+
+/* A reset takes a query of ours. */
 static bool parse_set(struct parser *p)
 {
-    char buf[LEX_NAME_MAX + 1];
-    struct slice name;
-    return accept_word(p, "local") && (p->at.kind == LEX_IDENT || p->at.kind == LEX_QIDENT) &&
-           lex_name(&p->at, buf, &name) && is_repeatable_setting(name) && skip_values(p);
+    struct set_command c;
+    set_parse_command(p->lx, SET_VERB_SET, &c);
+    resume(p);
+    return c.local && !c.resets && is_repeatable_setting(slice_of(c.name)) && skip_values(p);
 }
 
-/* False: the parameter is missing or NULL. */
-static bool parameter_value(const struct parser *p, struct slice *value)
+static bool is_constant(const struct set_value *v)
 {
-    const struct slice text = p->at.text;
-    uint64_t number = 0;
-    if (!p->values || text.n > 1 + PARAMETER_DIGITS_MAX)
-        return false;
-    if (!slice_to_u64((struct slice){text.p + 1, text.n - 1}, &number) || number == 0 ||
-        number > p->values->n_params)
-        return false;
-    struct reader params = p->values->params;
-    for (unsigned i = 0; i < number; i++) {
-        if (!decode_value_next(&params, value))
-            return false;
-    }
-    return value->p != NULL;
+    return v->cast < SET_CAST_OTHER &&
+           (v->verbatim || lex_is_string(&v->token) || v->token.kind == LEX_NUMBER);
 }
 
-/* Drivers and programs add these to constants. Others may run a user's code. */
-static bool skip_casts(struct parser *p)
+/* Reads a call of set_config() whose scope is local. *arguments stands behind its parenthesis. */
+static bool parse_local_call(struct parser *p, struct set_call *c, struct lexer *arguments)
 {
-    static const char *const types[] = {"text",    "varchar", "uuid", "int",
-                                        "integer", "bigint",  "json", "jsonb"};
-    while (p->at.kind == LEX_OP && slice_eq(p->at.text, "::")) {
-        advance(p);
-        if (!lex_is_any(&p->at, types, ARRAY_LEN(types)))
-            return false;
-        advance(p);
-        if (accept_punct(p, '[') && !accept_punct(p, ']'))
-            return false;
-    }
-    return true;
-}
-
-/* A constant or a parameter, and its comma. *value is empty if it would have to be decoded. */
-static bool parse_argument(struct parser *p, struct slice *value)
-{
-    const struct slice text = p->at.text;
-    *value = (struct slice){0};
-    if (p->at.kind == LEX_PARAM) {
-        if (!parameter_value(p, value))
-            return false;
-    } else if (p->at.kind == LEX_STRING) {
-        const struct slice inner = {text.p + 1, text.n - 2};
-        if (!memchr(inner.p, '\'', inner.n) && !memchr(inner.p, '\\', inner.n))
-            *value = inner;
-    } else if (p->at.kind != LEX_ESTRING && p->at.kind != LEX_DOLLAR && p->at.kind != LEX_NUMBER) {
+    if ((accept_word(p, "pg_catalog") && !accept_punct(p, '.')) || !accept_word(p, "set_config") ||
+        !lex_is_punct(&p->at, '('))
         return false;
-    }
-    advance(p);
-    return skip_casts(p) && accept_punct(p, ',');
+    *arguments = *p->lx;
+    (void)set_parse_call(p->lx, (struct set_source){.values = p->values}, c);
+    resume(p);
+    return c->local;
 }
 
 static bool parse_call(struct parser *p)
 {
-    struct slice name, value;
-    if (accept_word(p, "pg_catalog") && !accept_punct(p, '.'))
-        return false;
-    if (!accept_word(p, "set_config") || !accept_punct(p, '(') || !parse_argument(p, &name) ||
-        !is_repeatable_setting(name) || !parse_argument(p, &value) || p->at.kind != LEX_IDENT ||
-        !accept_word(p, "true") || !accept_punct(p, ')'))
+    struct set_call c;
+    struct lexer arguments;
+    if (!parse_local_call(p, &c, &arguments) || !is_constant(&c.name) || !c.name.verbatim ||
+        !is_repeatable_setting(c.name.text) || !is_constant(&c.value))
         return false;
     if (!accept_word(p, "as"))
         return true;
@@ -223,13 +192,13 @@ static bool parse_name(struct parser *p, int depth)
 /* NOLINTNEXTLINE(misc-no-recursion): DEPTH_MAX bounds it */
 static bool parse_operand(struct parser *p, int depth)
 {
-    struct slice value = p->at.text;
+    const struct slice value = set_parse_token(&p->at, p->values).text;
     if (accept_punct(p, '('))
         return parse_list(p, ')', depth);
     if (p->at.kind == LEX_IDENT)
         return parse_name(p, depth);
-    if (p->at.kind == LEX_PARAM ? !parameter_value(p, &value)
-                                : p->at.kind != LEX_STRING && p->at.kind != LEX_NUMBER)
+    if (!value.p ||
+        (p->at.kind != LEX_PARAM && p->at.kind != LEX_STRING && p->at.kind != LEX_NUMBER))
         return false;
     /* A string may go on in the next line, or have escapes. */
     if (p->at.kind == LEX_STRING &&
@@ -244,7 +213,8 @@ static bool parse_expression(struct parser *p, int depth)
 {
     static const char *const operators[] = {"||", "->", "->>", "#>>"};
     for (;; advance(p)) {
-        if (depth > DEPTH_MAX || !parse_operand(p, depth) || !skip_casts(p))
+        if (depth > DEPTH_MAX || !parse_operand(p, depth) ||
+            set_parse_casts(p->lx, &p->at) == SET_CAST_OTHER)
             return false;
         if (p->at.kind != LEX_OP || !slice_ieq_any(p->at.text, operators, ARRAY_LEN(operators)))
             return true;
@@ -263,12 +233,12 @@ static bool parse_alias(struct parser *p)
 static bool parse_computed(struct parser *p)
 {
     do {
-        if (accept_word(p, "pg_catalog") && !accept_punct(p, '.'))
+        struct set_call c;
+        struct lexer lx;
+        if (!parse_local_call(p, &c, &lx))
             return false;
-        if (!accept_word(p, "set_config") || !accept_punct(p, '(') || !parse_expression(p, 0) ||
-            !accept_punct(p, ',') || !parse_expression(p, 0) || !accept_punct(p, ',') ||
-            p->at.kind != LEX_IDENT || !accept_word(p, "true") || !accept_punct(p, ')') ||
-            !parse_alias(p))
+        struct parser arguments = {.lx = &lx, .at = lex_next(&lx), .values = p->values};
+        if (!parse_list(&arguments, ')', -1) || !parse_alias(p))
             return false;
     } while (accept_punct(p, ','));
     if (!accept_word(p, "from"))
@@ -308,7 +278,7 @@ enum txlocal txlocal_next(struct lexer *lx, const struct msg_bind_rest *values, 
         return TXLOCAL_END;
     const char *const from = p.at.text.p;
     enum txlocal kind;
-    if (accept_word(&p, "set"))
+    if (lex_is(&p.at, "set"))
         kind = parse_set(&p) ? TXLOCAL_SET : TXLOCAL_OTHER;
     else if (accept_word(&p, "select"))
         kind = parse_calls(&p);
@@ -319,16 +289,6 @@ enum txlocal txlocal_next(struct lexer *lx, const struct msg_bind_rest *values, 
     return kind;
 }
 
-/* Returns the text of a token without its quotes, or the value of a parameter. */
-static struct slice value_at(const struct parser *p)
-{
-    struct slice value = p->at.text;
-    if (p->at.kind == LEX_PARAM && !parameter_value(p, &value))
-        return (struct slice){"", 0};
-    const bool quoted = p->at.kind == LEX_STRING || p->at.kind == LEX_QIDENT;
-    return quoted ? (struct slice){value.p + 1, value.n - 2} : value;
-}
-
 static bool contains_word(struct slice text, struct slice word)
 {
     for (size_t i = 0; i + word.n <= text.n; i++)
@@ -337,34 +297,41 @@ static bool contains_word(struct slice text, struct slice word)
     return false;
 }
 
+/* Returns the value that a SET or set_config() at t gives to this setting, or nothing. */
+static struct set_value value_given(const struct lex_token *t, struct lexer lx,
+                                    const struct msg_bind_rest *values, const char *name)
+{
+    struct set_command command;
+    struct set_call call;
+    if (lex_is(t, "set")) {
+        set_parse_command(&lx, SET_VERB_SET, &command);
+        if (slice_ieq(slice_of(command.name), name))
+            return command.value;
+    } else if (lex_is(t, "set_config") && slice_eq(lex_next(&lx).text, "(") &&
+               set_parse_call(&lx, (struct set_source){.values = values}, &call) &&
+               slice_ieq(call.name.text, name)) {
+        return call.value;
+    }
+    return (struct set_value){0};
+}
+
 bool txlocal_sets_timeout(struct slice text, bool backslash, const struct msg_bind_rest *values,
                           struct slice *value)
 {
     const struct slice name = slice_of("statement_timeout");
     struct lexer lx;
-    struct lex_token last = {0}, before = {0};
+    struct slice next = {0};
     bool found = false;
     lex_init(&lx, text, backslash);
-    for (struct parser p = {.lx = &lx, .at = lex_next(&lx), .values = values};
-         p.at.kind > LEX_ERROR; before = last, last = p.at, advance(&p)) {
-        const struct slice word = value_at(&p);
-        if (!contains_word(word, name))
-            continue;
-        const bool is_name =
-            word.n == name.n &&
-            (lex_is(&last, "local") || (lex_is_punct(&last, '(') && lex_is(&before, "set_config")));
-        found = true;
-        *value = (struct slice){0};
-        if (!is_name)
-            continue;
-        advance(&p);
-        if (!skip_casts(&p) || at_end(&p) || lex_is_punct(&p.at, '.'))
-            continue;
-        advance(&p);
-        const struct slice given = value_at(&p);
-        advance(&p);
-        if (skip_casts(&p) && (at_end(&p) || lex_is_punct(&p.at, ',')))
-            *value = given;
+    for (struct lex_token t = lex_next(&lx); t.kind > LEX_ERROR; t = lex_next(&lx)) {
+        if (!next.p)
+            next = value_given(&t, lx, values, name.p).text;
+        /* Any other mention of the name may set it to anything. */
+        if (contains_word(set_parse_token(&t, values).text, name)) {
+            found = true;
+            *value = next;
+            next = (struct slice){0};
+        }
     }
     return found;
 }
