@@ -1,9 +1,11 @@
 #include "named_settings.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "replication/base/bug.h"
 #include "proxy/core/session/batch.h"
+#include "proxy/core/session/resets.h"
 #include "proxy/core/session/settings.h"
 #include "proxy/core/sql/sqllex.h"
 #include "proxy/metadata/catalog_ref.h"
@@ -72,10 +74,61 @@ static void on_setting(void *arg, struct slice name, enum setting_scope scope)
         ss->touches |= LOOK_SETTING;
 }
 
+static bool has_resets(struct session *ss)
+{
+    if (!ss->resets)
+        ss->resets = calloc(1, sizeof(*ss->resets));
+    return ss->resets != NULL;
+}
+
+static void on_step(void *arg, const struct setting_step *step)
+{
+    struct session *ss = arg;
+    if (step->action == SETTING_ROLLS_BACK) {
+        if (ss->resets)
+            resets_doubt(ss->resets);
+    } else if ((ss->resets || step->action != SETTING_FILLS) &&
+               resets_concern(&ss->base->p, step->name) && has_resets(ss)) {
+        resets_note(ss->resets, &ss->base->p, step);
+    }
+}
+
+static void on_possible_step(void *arg, const struct setting_step *step)
+{
+    struct setting_step possible = *step;
+    possible.certain = false;
+    on_step(arg, &possible);
+}
+
+static const struct setting_step any_reset = {.action = SETTING_RESETS};
+
+void named_settings_settle(struct session *ss)
+{
+    const struct batch *b = ss->batch;
+    BUG_ON(!ss->resets);
+    if (b->error != BATCH_FINE && !(b->each & CLASS_TX_EXIT) && !(b->facts & BATCH_PARTIAL))
+        resets_forget(ss->resets);
+    else if (b->error != BATCH_FINE || b->completed < b->n_statements)
+        resets_doubt(ss->resets);
+}
+
+const struct params *named_settings_resettable(struct session *ss)
+{
+    BUG_ON(!ss->server);
+    if (!resets_concern(&ss->base->p, slice_of(NULL)))
+        return &ss->base->p;
+    if (!has_resets(ss))
+        return params_said(NULL);
+    named_settings_settle(ss);
+    return resets_select(ss->resets, &ss->base->p, &ss->params->p, ss->server->tx == TX_IDLE);
+}
+
 static void scan_statement(struct session *ss, const struct named *n)
 {
-    const struct setting_search search = {
-        .backslash = n->stmt->backslash, .found = on_setting, .arg = ss};
+    const struct setting_search search = {.backslash = n->stmt->backslash,
+                                          .found = on_setting,
+                                          .stepped = on_possible_step,
+                                          .arg = ss};
     setting_names_scan(&search, (struct slice){n->stmt->sql, n->stmt->sql_len});
 }
 
@@ -101,8 +154,10 @@ static void scan_executed(struct session *ss, const struct named_map *map,
 static void scan_parameters(struct session *ss, const struct classification *k,
                             const struct msg_bind_rest *values)
 {
-    const struct setting_search search = {
-        .backslash = params_backslash(ss->reported), .found = on_setting, .arg = ss};
+    const struct setting_search search = {.backslash = params_backslash(ss->reported),
+                                          .found = on_setting,
+                                          .stepped = on_possible_step,
+                                          .arg = ss};
     if (!values) {
         ss->touches |= k->defines & DEFINES_CODE ? LOOK_SETTING : 0U;
         return;
@@ -125,6 +180,7 @@ void named_settings_note(struct session *ss, const struct classification *k, str
     const struct setting_search search = {.backslash = params_backslash(ss->reported),
                                           .values = bound ? &rest : NULL,
                                           .found = on_setting,
+                                          .stepped = on_step,
                                           .arg = ss};
     setting_names_scan(&search, sql);
     if (values.p && (k->footprint.facts & FOOTPRINT_OPAQUE_CODE))
@@ -154,6 +210,10 @@ void named_settings_note_code(struct session *ss, const struct classification *k
         (may_set && ss->group->custom.full && (k->touches & TOUCH_ANY) == TOUCH_ANY) ||
         (may_set && ss->defined_unnamed && runs_own_new_code(ss, k)))
         ss->touches |= LOOK_SETTING;
+    /* These are the traces of EFFECT_RESETS and EFFECT_ASKS. */
+    if (UNLIKELY(k->facts & FACT_RESETS_ROLE) && (k->touches & TOUCH_CUSTOM) &&
+        (k->touches & TOUCH_ANY) == TOUCH_ANY)
+        on_step(ss, &any_reset);
 }
 
 void named_settings_note_unseen(struct session *ss)
@@ -161,6 +221,8 @@ void named_settings_note_unseen(struct session *ss)
     const struct catalog_ref *ref = ss->group->catalog;
     if ((ss->touches & TOUCH_FUNCTION) || (ref && (ref->cat.facts & CATALOG_FACT_HIDDEN)))
         ss->touches |= LOOK_SETTING;
+    if (ss->refill)
+        on_step(ss, &any_reset);
     ss->discards.unsettled = true;
     ss->discards.uses |= DISCARD_SEQUENCES | DISCARD_PLANS;
 }

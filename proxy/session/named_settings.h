@@ -9,14 +9,15 @@
 #include "replication/base/str.h"
 #include "proxy/core/sql/classify.h"
 
+struct params;
 struct session;
 
 /* Returns true if a text of this kind must be given to named_settings_note. */
 static inline bool named_settings_matter(const struct classification *k)
 {
     return (k->touches & (TOUCH_SETTINGS | TOUCH_LOCAL | TOUCH_EXECUTE)) ||
-           (k->bits & CLASS_SESSION) || (k->defines & DEFINES_CODE) ||
-           (k->bits != CLASS_READ && (k->facts & FACT_BY_VALUE));
+           (k->bits & (CLASS_SESSION | CLASS_TX_ROLLBACK | CLASS_TX_SAVEPOINT)) ||
+           (k->defines & DEFINES_CODE) || (k->bits != CLASS_READ && (k->facts & FACT_BY_VALUE));
 }
 
 /* Notes a text of the batch, behind session_note_statement. values is its Bind behind the names,
@@ -30,6 +31,11 @@ void named_settings_note_code(struct session *ss, const struct classification *k
 void named_settings_commit(struct session *ss, usec_t now);
 /* Notes a request that was not classified, and may reach any function of the database. */
 void named_settings_note_unseen(struct session *ss);
+/* Takes in whether the answered batch has run all of its resets. */
+void named_settings_settle(struct session *ss);
+/* Returns the start-up parameters that the answered batch may have reset, borrowed until the
+ * session's state has been read. */
+const struct params *named_settings_resettable(struct session *ss);
 /* Notes a FunctionCall with this body. */
 void named_settings_note_call(struct session *ss, struct slice body);
 /* Begins a Query that is too long to inspect. */

@@ -283,6 +283,10 @@ void session_noticed_nothing(struct session *ss)
         free(ss->names);
         ss->names = NULL;
     }
+    if (UNLIKELY(ss->resets != NULL)) {
+        free(ss->resets);
+        ss->resets = NULL;
+    }
     if (UNLIKELY(ss->modules != NULL)) {
         free(ss->modules);
         ss->modules = NULL;

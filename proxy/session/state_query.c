@@ -3,6 +3,7 @@
 
 #include "replication/base/log.h"
 #include "proxy/core/session/batch.h"
+#include "proxy/core/session/resets.h"
 #include "proxy/core/sql/sqllex.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
@@ -11,6 +12,7 @@
 #include "proxy/session/listen/channels.h"
 #include "proxy/session/listen/listen.h"
 #include "modules.h"
+#include "named_settings.h"
 #include "placeholders.h"
 #include "session_private.h"
 #include "proxy/session/prepared/sql_names.h"
@@ -37,7 +39,7 @@ static bool code_changed_user(const struct session *ss, const struct look_seen *
     return now && (!before || strcmp(before, now) != 0) && !look_names_have(ss->names, name);
 }
 
-static struct look_ask wanted_state(const struct session *ss)
+static struct look_ask wanted_state(struct session *ss)
 {
     const bool all = (ss->touches & TOUCH_SETTINGS) &&
                      ((ss->facts & FACT_ALL_SETTINGS) || session_spells_anew(ss));
@@ -47,7 +49,7 @@ static struct look_ask wanted_state(const struct session *ss)
         .all = all,
         .names = ss->touches & TOUCH_SETTINGS ? ss->names : NULL,
         .custom = &ss->group->custom,
-        .base = &ss->base->p,
+        .base = ss->refill ? named_settings_resettable(ss) : &ss->base->p,
         .reset = ss->refill != REFILL_NOTHING,
         .reset_role = (ss->facts & FACT_RESETS_ROLE) != 0,
         .known = &ss->params->p,
@@ -102,15 +104,19 @@ unsigned session_unread_changes(const struct session *ss)
     return ss->touches | (ss->releases & ends);
 }
 
-static void refill(struct session *ss)
+static void refill(struct session *ss, const struct params *base)
 {
+    if (base->n == 0) {
+        on_restored(ss->server, NULL);
+        return;
+    }
     const bool local = ss->refill == REFILL_LOCAL;
     char sql[GATHER_SCRATCH / 3];
     struct strbuf b;
     strbuf_init(&b, sql, sizeof(sql));
     if (begins_on_replica(ss->server))
         strbuf_adds(&b, OWN_ISOLATION);
-    if (params_refill_sql(&ss->base->p, local, (ss->facts & FACT_RESETS_ROLE) != 0, &b) &&
+    if (params_refill_sql(base, local, (ss->facts & FACT_RESETS_ROLE) != 0, &b) &&
         internal_send(ss->server, &restore_query, sql))
         return;
     session_set_pins(ss, ss->pinned | LOOK_STATE);
@@ -155,7 +161,7 @@ static void query_state(struct session *ss)
     if (UNLIKELY(s->tx != TX_IDLE) && advisory_locks_settle(ss))
         return;
     if (ss->refill && session_refills(ss, s->tx)) {
-        refill(ss);
+        refill(ss, ask.base);
         return;
     }
     if (!session_unread_changes(ss)) {
@@ -377,6 +383,8 @@ static void on_restored(struct server *s, const struct err *refused)
         params_become(&s->params, ss->params);
     }
     ss->refill = REFILL_NOTHING;
+    if (ss->resets)
+        resets_forget(ss->resets);
     ss->facts &= ~(unsigned)FACT_RESETS_ROLE;
     session_over(ss);
 }

@@ -5,6 +5,7 @@
 
 #include "replication/base/bug.h"
 #include "proxy/core/session/batch.h"
+#include "named_settings.h"
 #include "session_private.h"
 
 void session_defer_begin(struct session *ss)
@@ -60,6 +61,8 @@ void session_batch_ends(struct session *ss, enum tx_status status)
     /* The statement that would have reset the role has failed, or is undone. */
     if (status == TX_FAILED)
         ss->facts &= ~(unsigned)FACT_RESETS_ROLE;
+    if (UNLIKELY(ss->resets != NULL))
+        named_settings_settle(ss);
     if (UNLIKELY(ss->touches & TOUCH_LISTEN) && status != TX_IDLE)
         ss->listen_answered = true;
     /* A rollback has taken the channels off the server, and the next transaction is open already. */

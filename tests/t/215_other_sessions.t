@@ -30,6 +30,8 @@ CREATE FUNCTION peek() RETURNS int STABLE LANGUAGE plpgsql AS 'BEGIN RETURN (SEL
 CREATE FUNCTION moment() RETURNS text STABLE LANGUAGE plpgsql AS $$ BEGIN RETURN extract(epoch FROM '01/02/2020'::timestamptz); END $$;
 CREATE FUNCTION escaped() RETURNS int STABLE LANGUAGE plpgsql AS $$ BEGIN RETURN length('a\tb'); END $$;
 CREATE FUNCTION runs(command text) RETURNS void LANGUAGE plpgsql AS 'BEGIN EXECUTE command; END';
+CREATE FUNCTION logs_out() RETURNS void LANGUAGE plpgsql AS $$ BEGIN SET my.plain = ''; RESET ROLE; END $$;
+CREATE FUNCTION resets() RETURNS void LANGUAGE plpgsql AS 'BEGIN RESET ALL; END';
 CREATE PROCEDURE commits() LANGUAGE plpgsql AS 'BEGIN COMMIT; END';
 GRANT ALL ON t, staging, keywords, closed.t TO PUBLIC;
 GRANT CREATE ON SCHEMA public TO app;
@@ -230,6 +232,20 @@ subtest 'custom settings' => sub {
     $cmp->same("$_ leads to the start-up parameter", $set, Q($_), $show, other(Q('DELETE FROM t')), $show) for 'DISCARD ALL', 'RESET my.preset';
     $cmp->same("$_ does so in a transaction", $set, Q('BEGIN'), Q('SET LOCAL my.plain = 3'), Q($_), $show, Q('COMMIT'), $show)
         for 'RESET ALL', 'RESET my.preset', 'SET LOCAL my.preset TO DEFAULT';
+
+    # These values are what a RESET leaves on the server.
+    my $empty = q(SET my.preset = 'default'; SET my.plain = '');
+    for my $sql ('RESET ROLE', 'SET timezone TO DEFAULT', 'RESET my.preset', 'RESET "MY".plain', 'RESET ALL', 'DISCARD ALL', "RESET ALL; $empty",
+        "$empty; RESET ALL", 'RESET ALL; SELECT 1 / 0', 'RESET my.plain; ROLLBACK', 'ROLLBACK; RESET ALL', 'SET LOCAL my.plain TO DEFAULT',
+        q(SELECT set_config('my.plain', NULL, false) IS NULL), 'DO $$ BEGIN RESET jit; END $$')
+    {
+        $cmp->same("emptied settings and $sql", Q($empty), Q($sql), $show, other(Q('DELETE FROM t')), $show,
+            Q($empty), Q('BEGIN'), Q($sql), $show, Q('COMMIT'), $show);
+    }
+    $cmp->same('one that is emptied locally', Q('BEGIN'), Q(q(SET LOCAL my.plain = '')), Q('RESET ROLE'), $show, Q('COMMIT'), $show);
+    $cmp->same('a RESET that is bound, and one that is run', Q($empty), P('', 'RESET my.plain') . B('', '') . S(), $show, run('RESET ALL') . S(), $show);
+    $t->wait_current;
+    $cmp->same("a function that $_", $set, Q("SELECT $_()"), $show) for qw(logs_out resets);
 };
 
 subtest 'statements and names of tanist' => sub {

@@ -74,7 +74,7 @@ struct look_ask {
     const struct look_names *names; /* those that may have changed; may be NULL */
     const struct look_names
         *custom; /* with all: custom settings of others, which no view shows; may be NULL */
-    const struct params *base;  /* start-up parameters; may be NULL */
+    const struct params *base;  /* start-up parameters, with reset those of resets.h; may be NULL */
     bool reset;                 /* with all: there was a RESET, maybe of one of them */
     bool reset_role;            /* maybe of the role or the session's authorization */
     const struct params *known; /* with all: more names to ask for; may be NULL */

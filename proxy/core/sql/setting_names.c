@@ -23,6 +23,8 @@ struct walk {
     struct level levels[LEVELS_MAX];
     unsigned depth;
     bool defines;
+    /* The statement is a SELECT, and so runs its calls. */
+    bool selects;
 };
 
 static bool is_name_byte(char c)
@@ -40,6 +42,18 @@ static void report_name(const struct walk *w, struct slice name, bool local)
     const enum setting_scope scope = local ? SETTING_LOCAL : SETTING_SESSION;
     w->search->found(w->search->arg, readable ? name : (struct slice){0},
                      w->defines ? SETTING_DEFINED : scope);
+}
+
+static void report_step(const struct walk *w, struct setting_step step)
+{
+    step.certain &= w->depth == 0;
+    if (w->search->stepped && !w->defines)
+        w->search->stepped(w->search->arg, &step);
+}
+
+static enum setting_action action_of(bool resets, struct slice value)
+{
+    return resets ? SETTING_RESETS : value.n > 0 ? SETTING_FILLS : SETTING_MAY_EMPTY;
 }
 
 /* Returns the text of an argument that is a constant or parameter, else nothing. */
@@ -65,19 +79,34 @@ static void read_set_config(const struct walk *w, struct lexer lx)
                                       .doubled = w->levels[w->depth].doubled};
     struct set_call c;
     (void)set_parse_call(&lx, source, &c);
-    report_name(w, constant_argument(&c.name), is_true(constant_argument(&c.scope)));
+    const struct slice name = constant_argument(&c.name);
+    const bool local = is_true(constant_argument(&c.scope));
+    const bool named = name.n > 0 && !memchr(name.p, '\\', name.n);
+    report_name(w, name, local);
+    report_step(
+        w, (struct setting_step){.action = action_of(c.value.is_null, constant_argument(&c.value)),
+                                 .name = named ? name : slice_of(NULL),
+                                 .local = local,
+                                 .certain = named && w->selects});
 }
 
-static void read_set(const struct walk *w, struct lexer lx)
+static void read_set(const struct walk *w, struct lexer lx, enum set_verb verb)
 {
     struct set_command c;
-    set_parse_command(&lx, SET_VERB_SET, &c);
+    set_parse_command(&lx, verb, &c);
     /* Dynamic SQL may continue the name, by concatenation or by format(). */
     const char *const end = c.written.p + c.written.n;
     const bool continued = w->depth > 0 && (end == lx.end || *end == '%');
+    const struct slice name = slice_of(continued ? NULL : c.name);
     /* A statement without a name is a syntax error. */
-    if (w->depth > 0 || c.form != SET_FORM_NONE)
-        report_name(w, slice_of(continued ? NULL : c.name), c.local);
+    if (w->depth == 0 && c.form == SET_FORM_NONE)
+        return;
+    if (verb == SET_VERB_SET)
+        report_name(w, name, c.local);
+    report_step(w, (struct setting_step){.action = action_of(c.resets, c.value.text),
+                                         .name = c.form == SET_FORM_ALL ? slice_of(NULL) : name,
+                                         .local = c.local,
+                                         .certain = name.n > 0});
 }
 
 /* -- texts ------------------------------------------------------------------------------------- */
@@ -137,9 +166,15 @@ static void take_token(struct walk *w, const struct lex_token *t)
     if (first && w->depth == 0) {
         w->defines = lex_is(t, "create") && creates_code(l->lx);
         l->has_body |= w->defines;
+        w->selects = lex_is(t, "select");
     }
     if (first && lex_is(t, "set"))
-        read_set(w, l->lx);
+        read_set(w, l->lx, SET_VERB_SET);
+    /* DISCARD ALL includes RESET ALL, and its other forms name no setting. */
+    else if (first && (lex_is(t, "reset") || lex_is(t, "discard")))
+        read_set(w, l->lx, SET_VERB_RESET);
+    else if (first && (lex_is(t, "rollback") || lex_is(t, "abort")))
+        report_step(w, (struct setting_step){.action = SETTING_ROLLS_BACK});
     else if (lex_is(t, "set_config"))
         read_set_config(w, l->lx);
     else if (lex_is_string(t) && (l->has_body || l->has_dynamic_sql))

@@ -17,6 +17,18 @@ enum setting_scope {
     SETTING_DEFINED
 };
 
+enum setting_action { SETTING_FILLS = 1, SETTING_MAY_EMPTY, SETTING_RESETS, SETTING_ROLLS_BACK };
+
+/* What one command or call does to the values of settings. */
+struct setting_step {
+    enum setting_action action;
+    /* An empty name stands for all settings if the step is certain, and otherwise for any. */
+    struct slice name;
+    bool local;
+    /* It takes place if its statement succeeds. That is not known of code. */
+    bool certain;
+};
+
 struct setting_search {
     /* The session's standard_conforming_strings is off. */
     bool backslash;
@@ -24,6 +36,8 @@ struct setting_search {
     const struct msg_bind_rest *values;
     /* Takes each name, lent for the call. An empty name is computed, too long or not ASCII. */
     void (*found)(void *arg, struct slice name, enum setting_scope scope);
+    /* Takes each step in the order of the text. May be NULL. */
+    void (*stepped)(void *arg, const struct setting_step *step);
     void *arg;
 };
 

@@ -19,6 +19,7 @@
 struct batch_names;
 struct pool_group;
 struct params_ref;
+struct resets;
 struct worker;
 
 struct session;
@@ -167,6 +168,8 @@ struct session {
     enum pin pin;    /* the same, as it is shown */
     uint8_t defines; /* enum classify_defines */
     uint8_t refill;  /* enum session_refill: a RESET may have hit a start-up parameter */
+    /* This is NULL unless a custom start-up parameter may have changed. */
+    struct resets *resets;
     /* A statement may have set tanist.* for the transaction only. */
     bool local_tanist_setting;
     /* The text of a statement was PREPARE. TOUCH_PREPARED alone may be a guess. */
