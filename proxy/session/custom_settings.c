@@ -31,6 +31,11 @@ static const uint64_t SEVERAL = UINT64_MAX; /* used_by: others than one session 
 void session_composes(struct server *s)
 {
     s->unsure = true;
+    session_composes_locals(s);
+}
+
+void session_composes_locals(struct server *s)
+{
     if (s->knew == KNEW_ALL)
         s->knew = s->pool->group->custom.len;
 }
@@ -150,6 +155,8 @@ void session_leaves_locals(struct server *s, const struct session *ss)
     leave_names(s, ss);
     if (ss->facts & FACT_ALL_SETTINGS)
         session_composes(s);
+    if (ss->unnamed_locals)
+        session_composes_locals(s);
 }
 
 void session_learn_name(struct pool_group *g, struct slice name)

@@ -221,7 +221,11 @@ static void note_changes(struct session *ss, const struct classification *k)
     ss->touches |= t;
     if (!(t & TOUCH_SETTINGS))
         return;
-    ss->facts |= all;
+    /* Local settings leave only their names behind, which pg_settings does not show. */
+    if ((k->touches & TOUCH_SETTINGS) || (k->facts & FACT_RESETS))
+        ss->facts |= all;
+    else
+        ss->unnamed_locals |= all != 0;
     for (unsigned i = 0; i < k->n_settings; i++) {
         const enum look_name kind = look_name_kind(k->settings[i]);
         if (kind != LOOK_NAME_PLAIN) {
@@ -278,7 +282,7 @@ void session_noticed_nothing(struct session *ss)
     ss->refill = REFILL_NOTHING;
     ss->replayed = REPLAYED_NOT;
     ss->undo = UNDO_NOT;
-    ss->unlistens = ss->local_tanist_setting = ss->ran_prepare = false;
+    ss->unlistens = ss->local_tanist_setting = ss->unnamed_locals = ss->ran_prepare = false;
     if (UNLIKELY(ss->names != NULL)) {
         free(ss->names);
         ss->names = NULL;

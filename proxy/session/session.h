@@ -142,6 +142,8 @@ void session_set_pins(struct session *ss, unsigned pinned);
 
 /* custom_settings.c. Settings that nobody knows of. The linked server has run code that may have set more than the session-state query finds. */
 void session_composes(struct server *s);
+/* The same for local settings, of which only the names stay. */
+void session_composes_locals(struct server *s);
 /* The linked server is about to run the client's batch: must it forget first what others have set there? */
 bool session_takes_over(struct session *ss) MUST_CHECK;
 /* And it does, or has done DISCARD ALL (c is NULL). */

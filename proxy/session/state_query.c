@@ -158,6 +158,8 @@ static void query_state(struct session *ss)
         sticky |= (ss->pinned | ss->touches) & LOOK_SETTING;
     if (UNLIKELY((ss->facts & FACT_ALL_SETTINGS) || (ss->touches & LOOK_SETTING)))
         session_composes(s);
+    if (ss->unnamed_locals)
+        session_composes_locals(s);
     if (UNLIKELY(s->tx != TX_IDLE) && advisory_locks_settle(ss))
         return;
     if (ss->refill && session_refills(ss, s->tx)) {

@@ -70,6 +70,13 @@ subtest 'no search' => sub {
     $w->extended('SELECT set_config($1, $2, false)', 'random_page_cost', '1.5');
     $w->extended('SELECT set_config($1, $2, true), set_config($3, $4, true)', 'role', 'app', 'request.path', '/');
     is(state_queries($c), $before, 'many names, rare names, and names in parameters');
+
+    $w->value('BEGIN');
+    $w->extended('SELECT set_config(p->>0, p->>1, true) FROM json_array_elements($1::json) p', '[["claims.id", "7"], ["enable_seqscan", "on"]]');
+    is($w->value(q(SELECT current_setting('claims.id') FROM t)), 7, 'a local setting with a computed name');
+    $w->value('COMMIT');
+    is(state_queries($c), $before, 'needs no search either');
+    is($w->value(q(SELECT concat(current_setting('claims.id', true), current_setting('enable_seqscan')))), 'off', 'and ends with its transaction');
 };
 
 subtest 'answers and values are those of a direct connection' => sub {

@@ -172,6 +172,8 @@ struct session {
     struct resets *resets;
     /* A statement may have set tanist.* for the transaction only. */
     bool local_tanist_setting;
+    /* A statement may have set local settings that `names` lacks. */
+    bool unnamed_locals;
     /* The text of a statement was PREPARE. TOUCH_PREPARED alone may be a guess. */
     bool ran_prepare;
 
