@@ -116,6 +116,8 @@ struct server {
     bool unsure;       /* it may have settings that params does not tell */
     uint16_t
         knew; /* so many bytes of the group's names were known when code first set there what it liked; KNEW_ALL: it never did */
+    /* This session was the last to overwrite settings in place of a reset. */
+    uint64_t overwritten_by;
     /* These belong to session/discards.h. */
     struct cached_numbers numbers;
     struct cached_plans plans;

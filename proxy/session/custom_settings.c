@@ -4,7 +4,7 @@
  * session-state query; and code that was made past tanist runs unnoticed until the catalog is read again. So a session that takes a server over from
  * others lets it forget everything (RESET ALL), in the same packet as what follows. That is left out while the catalog is known to
  * describe the node's code (group_catalog_verified), no code that sets has run there, and the session's own batch asks for no
- * setting. A new catalog marks every used server as unsure (pool/group_catalog.c), which covers what ran before the change was noticed.
+ * setting or the session overwrites them all (overwrite.h). A new catalog marks every used server as unsure (pool/group_catalog.c), which covers what ran before the change was noticed.
  *
  * Custom settings that a server has seen: nothing makes PostgreSQL forget such a name: where it was set once it is
  * '' from then on, while a fresh server says NULL, or 42704. So a server remembers the names that its tracked state does not list any
@@ -79,6 +79,21 @@ bool session_takes_over(struct session *ss)
     mark_used(s, others ? SEVERAL : ss->serial);
     s->unsure |= may_run_older_code(s);
     return false;
+}
+
+bool session_skips_reset(struct session *ss)
+{
+    struct server *s = ss->server;
+    BUG_ON(!s || s->used_by == 0);
+    if (ss->group->conf.server_reset_query_always || s->unsure || may_run_older_code(s) ||
+        !group_catalog_verified(ss->group, s->used_since))
+        return false;
+    /* A session that keeps coming back is better off with one reset, after which it needs nothing. */
+    if (s->overwritten_by == ss->serial)
+        return false;
+    s->overwritten_by = ss->serial;
+    mark_used(s, SEVERAL);
+    return true;
 }
 
 void session_forgets(struct server *s, const struct session *ss)

@@ -10,6 +10,10 @@ struct session;
 /* Returns the statements, each with its semicolon, that take from the server whatever others can have set there. */
 const char *session_reset_sql(const struct server *s);
 
+/* A reset of the linked connection is due, and the session can overwrite all of its tracked custom
+ * settings. Returns true, and records the use, if the catalog shows that it has no others. */
+bool session_skips_reset(struct session *ss);
+
 /* May the session's inspected batch run on s, which is of its group and need not be linked to it, between the batches of other
  * sessions? True if the batch is a read that can set nothing, and no reset would be due before it or behind it. The caller compares
  * the tracked settings. A call keeps the check of the database's code running, without which the answer is false. */

@@ -17,6 +17,7 @@
 #include "proxy/session/listen/listen.h"
 #include "modules.h"
 #include "named_settings.h"
+#include "overwrite.h"
 #include "session_private.h"
 #include "setup.h"
 #include "proxy/session/prepared/sql_names.h"
@@ -503,11 +504,16 @@ static NOINLINE enum session_sent send_difference(struct session *ss, struct sli
 {
     struct server *s = ss->server;
     const struct params *have = params_said(s->params), *want = &ss->params->p;
-    const bool differs = afresh || !params_equal(have, want);
+    bool differs = afresh || !params_equal(have, want);
     char sql[GATHER_SCRATCH / 2];
     struct strbuf b;
     strbuf_init(&b, sql, sizeof(sql));
 
+    if (differs && overwrite_suffices(ss) && (!afresh || session_skips_reset(ss))) {
+        if (!overwrite_send(ss))
+            return SESSION_FAILED;
+        differs = afresh = false;
+    }
     /* Names beyond ASCII cannot be reset one by one: their encoding may be reset before them. */
     afresh |= differs && !params_plain_ascii(have);
     /* A connection survives a Query that it refuses, so settings that may be refused go that way. */

@@ -44,7 +44,7 @@ SQL
 my $QUIET = q(CREATE OR REPLACE FUNCTION f(int, int) RETURNS text STABLE LANGUAGE plpgsql AS $$ BEGIN RETURN 'quiet'; END $$);
 
 my $c = TanistCluster->new(replicas => 1);
-$c->sql('pg1', q(CREATE ROLE second LOGIN PASSWORD 'second-secret'));
+$c->sql('pg1', q(CREATE ROLE second LOGIN PASSWORD 'second-secret'; CREATE ROLE tenant LOGIN PASSWORD 'tenant-secret'));
 $c->sql('pg1', "CREATE DATABASE $_") for keys %cases;
 $c->sql('pg1', <<"SQL", $_) for 'app', keys %cases;
 $QUIET;
@@ -107,6 +107,20 @@ subtest 'at the defaults' => sub {
     must($many[0], 'SELECT loud(1, 1)');
     is(resets('pg1', sub { is($many[1]->value('SELECT name FROM place'), 'here', 'known code leaks nothing') }), 1, 'there is a reset behind it');
     must($many[0], 'RESET search_path');
+};
+
+subtest 'tenants' => sub {
+    my @tenants = ('a', q(it's), '');
+    my @w       = map { $t->wire('app', user => 'tenant') } @tenants;
+    my $ask     = q(SELECT current_setting('my.tenant'));
+    $w[$_]->extended(q(SELECT set_config('my.tenant', $1, false)), $tenants[$_]) for 0 .. $#w;
+    eventually_ok(sub { resets('pg1', sub { must($_, $ask) for @w[ 0, 1, 0, 1 ] }) == 0 }, 'take turns without a reset');
+    for my $sql ('SELECT 1', 'SELECT 1 / 0', 'BEGIN ISOLATION LEVEL SERIALIZABLE; ROLLBACK', 'DEALLOCATE ALL') {
+        is_deeply([ map { $_->query($sql); $_->value($ask) } @w ], \@tenants, "each has its own value after $sql");
+    }
+    must($w[0], q(SET my.extra = 'x'), $ask);
+    is($w[1]->value(q(SELECT current_setting('my.extra', true))), undef, 'a further name does not pass');
+    $_->terminate for @w;
 };
 
 sub kept { return $c->sql('pg1', q(SELECT string_agg(datname, ',' ORDER BY datname) FROM pg_stat_activity WHERE usename = 'tanist' AND query LIKE '%pg_event_trigger%' AND query NOT LIKE '%pg_stat_get%' AND pid <> pg_backend_pid())) }

@@ -34,6 +34,8 @@ enum {
     SID_PLANS,
     SID_BEGIN,
     SID_COMMIT,
+    SID_SET,
+    SID_EMPTY,
     SID_GATE,
     SID_NO_ROWS
 };

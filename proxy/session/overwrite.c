@@ -1,0 +1,103 @@
+#include "overwrite.h"
+
+#include <string.h>
+
+#include "replication/base/bug.h"
+#include "proxy/core/session/settings.h"
+#include "proxy/pool/pool.h"
+#include "proxy/pool/reports.h"
+#include "proxy/session/prepared/prepare.h"
+#include "proxy/wire/encode.h"
+#include "session.h"
+#include "setup.h"
+
+enum {
+    /* For more settings, one statement that is parsed anew is cheaper. */
+    OVERWRITTEN_MAX = 8,
+    /* The messages take at most this many bytes besides the names and values. */
+    OVERWRITE_FRAMING = 4096
+};
+
+static const char SET_SQL[] = "SELECT pg_catalog.set_config($1,$2,false)";
+/* A setting that a module defines on this server may not take an empty value, and is reset. */
+static const char EMPTY_SQL[] =
+    "SELECT pg_catalog.set_config($1,CASE WHEN 'NO_SHOW_ALL' OPERATOR(pg_catalog.=) "
+    "ANY(pg_catalog.pg_settings_get_flags($1)) THEN $2::pg_catalog.text END,false)";
+
+static bool is_overwritten(const char *name)
+{
+    return strchr(name, '.') && !settings_has_prefix(slice_of(name));
+}
+
+bool overwrite_suffices(const struct session *ss)
+{
+    BUG_ON(!ss->server);
+    const struct params *have = params_said(ss->server->params), *want = &ss->params->p;
+    const char *name, *value, *old_name, *old_value;
+    unsigned n = 0;
+    if (have->n != want->n || ss->setup_failures > 0)
+        return false;
+    for (uint32_t at = 0, old = 0; params_next(want, &at, &name, &value);) {
+        if (!params_next(have, &old, &old_name, &old_value) || strcmp(name, old_name) != 0)
+            return false;
+        if (is_overwritten(name) ? !*value && !reports_has_setting_flags(ss->server)
+                                 : strcmp(value, old_value) != 0)
+            return false;
+        n += is_overwritten(name);
+    }
+    return n > 0 && n <= OVERWRITTEN_MAX && params_plain_ascii(want) && !params_fragile(want);
+}
+
+/* A Close would end the answer to the setup, so a full connection gets the unnamed statement. */
+static void add_parse(const struct session *ss, struct writer *w, uint64_t sid, const char *sql,
+                      char name[PSTMT_NAME_MAX])
+{
+    struct sstmt_set *set = &ss->server->prepared;
+    const struct sstmt *e = sstmt_use(set, sid);
+    const bool is_prepared = e != NULL;
+    if (!e && (int64_t)set->lru.count < ss->group->conf.max_prepared_statements)
+        e = sstmt_add(set, sid);
+    name[0] = '\0';
+    if (e)
+        sstmt_name(e, name);
+    if (!is_prepared)
+        encode_parse(w, name, slice_of(sql), NULL, 0);
+}
+
+static void add_run(struct writer *w, const char *statement, const struct slice *values, uint16_t n)
+{
+    size_t bytes = ENCODE_BIND_REST_EMPTY;
+    for (size_t i = 0; i < n; i++)
+        bytes += sizeof(uint32_t) + values[i].n;
+    encode_bind_head(w, "", statement, (uint32_t)bytes);
+    write_u16(w, 0);
+    write_u16(w, n);
+    for (size_t i = 0; i < n; i++) {
+        write_u32(w, (uint32_t)values[i].n);
+        write_bytes(w, values[i].p, values[i].n);
+    }
+    write_u16(w, 0);
+    encode_execute(w, "", 0);
+}
+
+bool overwrite_send(struct session *ss)
+{
+    char messages[PARAMS_BYTES_MAX + OVERWRITE_FRAMING], statement[PSTMT_NAME_MAX];
+    struct writer w = writer_of(messages, sizeof(messages));
+    const char *name, *value;
+    BUG_ON(!ss->server);
+    /* Without a transaction of their own, a failure of the request would bring the old values back. */
+    add_parse(ss, &w, SID_BEGIN, "BEGIN", statement);
+    add_run(&w, statement, NULL, 0);
+    for (uint32_t at = 0; params_next(&ss->params->p, &at, &name, &value);) {
+        if (!is_overwritten(name))
+            continue;
+        const struct slice values[] = {slice_of(name), slice_of(value)};
+        add_parse(ss, &w, *value ? SID_SET : SID_EMPTY, *value ? SET_SQL : EMPTY_SQL, statement);
+        add_run(&w, statement, values, ARRAY_LEN(values));
+    }
+    add_parse(ss, &w, SID_COMMIT, "COMMIT", statement);
+    add_run(&w, statement, NULL, 0);
+    BUG_ON(w.bad);
+    return internal_send_with(ss->server, &setup_messages, (struct slice){messages, w.n}, NULL);
+}
