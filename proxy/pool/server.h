@@ -124,6 +124,8 @@ struct server {
     uint64_t plans_catalog;
     /* Each value of standard_conforming_strings that its queries have had is a bit. */
     uint8_t string_syntaxes;
+    /* A hash of the temp_buffers with which it may have used temporary tables, 0, or CACHE_SEVERAL. */
+    uint64_t temp_buffers;
     struct sstmt_set prepared;
     struct sqlname_set sqlnames;
     uint64_t

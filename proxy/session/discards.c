@@ -253,8 +253,37 @@ bool discards_allow_sharing(const struct session *ss, const struct server *s)
            s->plans.key == plan_key(ss);
 }
 
+static const char *temp_buffers_of(const struct session *ss)
+{
+    return params_get(params_said(ss->params), "temp_buffers");
+}
+
+static uint64_t temp_buffers_key(const char *value)
+{
+    return slice_hash(slice_of(value ? value : "")) | 1;
+}
+
+void discards_add_temp(const struct session *ss, struct server *s)
+{
+    BUG_ON(!s);
+    if (!((ss->touches | ss->pinned) & TOUCH_TEMP))
+        return;
+    const bool changed = ss->discards.sets_temp_buffers || (ss->facts & FACT_RESETS);
+    s->temp_buffers = cache_add_user(
+        s->temp_buffers, changed ? CACHE_SEVERAL : temp_buffers_key(temp_buffers_of(ss)));
+}
+
+/* A backend that has used a temporary table takes no other value: check_temp_buffers(). */
+static bool refuses_temp_buffers(const struct session *ss, const struct server *s)
+{
+    const char *value = temp_buffers_of(ss);
+    return ss->discards.sets_temp_buffers || (value && temp_buffers_key(value) != s->temp_buffers);
+}
+
 bool discards_cannot_help(const struct session *ss, const struct server *s)
 {
+    if (UNLIKELY(s->temp_buffers != 0) && refuses_temp_buffers(ss, s))
+        return true;
     return ss->discards.uses && (s->string_syntaxes & ~string_syntax(ss)) &&
            s->last_of != &ss->lease;
 }

@@ -37,6 +37,8 @@ static void give_back(struct session *ss, struct server *s, struct server_left l
     /* A rollback does not undo nextval(). */
     if (left.dirty && (ss->tx_wrote || (ss->batch->bits & (CLASS_WRITE | CLASS_UNKNOWN))))
         s->numbers.mixed = true;
+    if (UNLIKELY(ss->touches | ss->pinned))
+        discards_add_temp(ss, s);
     if (left.discard)
         session_leaves_all(s, ss);
     /* Answers to the reads of other sessions may be owed. */

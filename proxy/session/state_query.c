@@ -154,6 +154,7 @@ static void query_state(struct session *ss)
         ask.objects &= ~(unsigned)TOUCH_LISTEN; /* A dedicated backend keeps its channels. */
         sticky |= TOUCH_LISTEN;
     }
+    discards_add_temp(ss, s);
     if (!discarded_all(ss))
         sticky |= (ss->pinned | ss->touches) & LOOK_SETTING;
     if (UNLIKELY((ss->facts & FACT_ALL_SETTINGS) || (ss->touches & LOOK_SETTING)))

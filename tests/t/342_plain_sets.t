@@ -151,6 +151,23 @@ subtest 'a setting of a module that was named, but not set' => sub {
     }
 };
 
+subtest 'temp_buffers after the temporary table of another session' => sub {
+    my ($w, $other) = ($t->wire, $t->wire);
+    my $table = 'CREATE TEMP TABLE scratch ON COMMIT DROP AS SELECT 1';
+    my $show  = q(UPDATE t SET id = 1 RETURNING current_setting('temp_buffers'));
+    $other->value($table);
+    is($w->query(q(SET temp_buffers = '20MB'))->{error}{C}, undef, 'SET');
+    $other->value($table);
+    is($w->value($show), '20MB', 'the setting follows the session');
+    $other->value($table);
+    is($t->wire('app', parameters => { options => '-c temp_buffers=21MB' })->value($show), '21MB', 'a start-up parameter');
+    $other->value('CREATE TEMP TABLE scratch AS SELECT 1');
+    is($other->query(q(SET temp_buffers = '22MB'))->{error}{C}, '22023', 'its own table forbids it');
+    $other->terminate;
+    $w = $t->wire;
+    is($w->query($_)->{error}{C}, undef, $_) for 'BEGIN', q(SET LOCAL temp_buffers = '23MB'), 'COMMIT';
+};
+
 subtest 'a role whose default isolation a replica refuses' => sub {
     my $w = Wire->connect(port => $t->port, user => 'strict', database => 'app', password => 'strict-secret');
     $w->query($_) for q(SET work_mem = 'much'), 'SET work_mem = 2048', 'SET jit = off';
