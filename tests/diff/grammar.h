@@ -45,7 +45,8 @@
     X(LOGIN, "login")         \
     X(ABRUPT, "abrupt")       \
     X(OPTIONS, "options")     \
-    X(WRAP, "wrap")
+    X(WRAP, "wrap")           \
+    X(TENANT, "tenant")
 /* clang-format on */
 
 enum feature {

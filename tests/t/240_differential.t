@@ -20,6 +20,7 @@ for my $first (map { $seed + 2 * $_ } 0 .. $runs - 1) {
     $d->run("random sessions, seed $first", $statements, '--seed', $first);
     $d->run("the same with seed @{[$first + 1]}, replicas lag", $lagging, '--seed', $first + 1, '--lag', 'pause');
 }
+$d->run("sessions with tenants, seed $seed", $lagging, '--seed', $seed, '--only', 'tenant,set,tx,savepoint,discard,login');
 
 # Transactions that move between nodes. At level global one leaves its replica before each read, and begins again.
 for my $level (qw(session global)) {
