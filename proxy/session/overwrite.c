@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "replication/base/bug.h"
+#include "proxy/core/session/batch.h"
 #include "proxy/core/session/settings.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/reports.h"
@@ -80,12 +81,27 @@ static void add_run(struct writer *w, const char *statement, const struct slice 
     encode_execute(w, "", 0);
 }
 
+/* Local settings leave their names behind, empty. A transaction that begins by setting custom ones
+ * again needs nothing on a connection that has only these same names. */
+static bool overwrites_by_itself(const struct session *ss)
+{
+    const struct batch *b = ss->batch;
+    const char *name, *value;
+    for (uint32_t at = 0; params_next(&ss->params->p, &at, &name, &value);)
+        if (is_overwritten(name) && *value)
+            return false;
+    return ss->server->params == ss->params && b->n_custom_sets > 0 &&
+           b->n_custom_sets == b->n_statements;
+}
+
 bool overwrite_send(struct session *ss)
 {
     char messages[PARAMS_BYTES_MAX + OVERWRITE_FRAMING], statement[PSTMT_NAME_MAX];
     struct writer w = writer_of(messages, sizeof(messages));
     const char *name, *value;
     BUG_ON(!ss->server);
+    if (overwrites_by_itself(ss))
+        return true;
     /* Without a transaction of their own, a failure of the request would bring the old values back. */
     add_parse(ss, &w, SID_BEGIN, "BEGIN", statement);
     add_run(&w, statement, NULL, 0);

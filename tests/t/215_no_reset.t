@@ -118,6 +118,17 @@ subtest 'tenants' => sub {
     for my $sql ('SELECT 1', 'SELECT 1 / 0', 'BEGIN ISOLATION LEVEL SERIALIZABLE; ROLLBACK', 'DEALLOCATE ALL') {
         is_deeply([ map { $_->query($sql); $_->value($ask) } @w ], \@tenants, "each has its own value after $sql");
     }
+    my @local   = map { $t->wire('app', user => 'tenant') } 1, 2;
+    my @request = ('BEGIN', q(SET LOCAL my.tenant = 'b'), $ask, 'COMMIT');
+    my $log     = $c->node('pg1')->logfile;
+    my $no_setup = sub { my $from = -s $log; must($_, @request) for @local; slurp_file($log, $from) !~ /set_config[(][\$]1|: RESET ALL/ };
+    eventually_ok($no_setup, 'local settings need no setup') if $c->sql('pg1', 'SHOW server_version_num') >= 150_000;
+    must($local[0], @request);
+    must($w[0], $ask);
+    must($local[0], @request[ 0, 1 ]);
+    is($local[0]->value("ROLLBACK; $ask"), '', 'and hide no value of another session');
+    push @w, @local;
+
     must($w[0], q(SET my.extra = 'x'), $ask);
     is($w[1]->value(q(SELECT current_setting('my.extra', true))), undef, 'a further name does not pass');
     $_->terminate for @w;

@@ -24,7 +24,7 @@ my @workloads = (
     [ 'TPC-B',            [ 'BEGIN', $WRITE, $READ, $WRITE, $WRITE, 'INSERT INTO history VALUES (%d)', 'END' ], '6 1', '6 1' ],
     [ 'search_path-read', [ 'SET search_path = tenant%d, public', $READ ], '2 2', '2 10' ],
     [ 'set-read',         [ q(SELECT set_config('app.user', %d::text, false)), $READ ], '1 3', '1 3' ],
-    [ 'set-local-read',   [ 'BEGIN', q(SELECT set_config('app.user', %d::text, true)), $READ, 'COMMIT' ], '3 0', '3 3' ],
+    [ 'set-local-read',   [ 'BEGIN', q(SELECT set_config('app.user', %d::text, true)), $READ, 'COMMIT' ], '3 0', '3 0' ],
 );
 
 my $c = TanistCluster->new(replicas => 0);
