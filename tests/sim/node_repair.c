@@ -93,9 +93,14 @@ static enum node_result start_replica(struct sim *s, int i)
     return NODE_RESULT_DONE;
 }
 
+/* A daemon goes on without a journal that it cannot write. The primary is then the announced one. */
 static void check_replaceable(struct sim *s, int i)
 {
-    if (!s->nodes[i].recovery && strcmp(sim_record(s)->writer, s->names.nodes[i].name) == 0)
+    const struct sim_daemon *d = &s->daemons[0];
+    const bool unrecorded = !s->store.on && d->alive && d->cluster->journal.broken;
+    const bool is_primary = unrecorded ? s->check.newest_writer == i
+                                       : strcmp(sim_record(s)->writer, s->names.nodes[i].name) == 0;
+    if (!s->nodes[i].recovery && is_primary)
         sim_check_fail(s, "the primary is never rewound or copied over", "node %d", i);
 }
 

@@ -1,5 +1,6 @@
 /* Scenarios of failovers, switchovers and members. */
 #include "replication/cluster/cluster_observe.h"
+#include "replication/cluster/cluster_quorum.h"
 #include "scenario_steps.h"
 
 /* ---- A sample tells a replica's position, but not its timeline. ---- */
@@ -162,6 +163,31 @@ static bool crash_leader_if_primary_is_demoted(struct sim *s)
     return true;
 }
 
+/* ---- The daemon crashes after a promotion, and the next one cannot write the journal. ---- */
+
+static bool lose_primary_with_a_quorum(struct sim *s)
+{
+    return cluster_quorum_safe(first_leader(s)->cluster) == QUORUM_OK && lose_primary(s);
+}
+
+static bool crash_leader_after_the_promotion(struct sim *s)
+{
+    if (!is_primary(s, 1))
+        return false;
+    sim_faults_crash(s, first_leader(s));
+    s->journal_fail_percent = 100;
+    s->nodes[0].dead_host = false;
+    return true;
+}
+
+static bool free_disk_after_the_rewind(struct sim *s)
+{
+    if (s->nodes[0].timeline < 2)
+        return false;
+    s->journal_fail_percent = 0;
+    return true;
+}
+
 /* ---- The candidate misses the shutdown checkpoint, and then gets it slowly from the old primary, which is started by hand. ---- */
 
 static bool cut_candidate_before_the_stop(struct sim *s)
@@ -250,6 +276,12 @@ const struct sim_scenario sim_failover_scenarios[] = {
      .daemons = 1,
      .configure = demote_by_sql,
      .steps = {switch_over_with_full_disk, crash_leader_if_primary_is_demoted}},
+    {.name = "rewind-with-a-full-disk",
+     .nodes = 3,
+     .daemons = 1,
+     .quorum = 1,
+     .steps = {lose_primary_with_a_quorum, crash_leader_after_the_promotion,
+               free_disk_after_the_rewind}},
     {.name = "slow-shutdown-checkpoint",
      .nodes = 3,
      .daemons = 1,
