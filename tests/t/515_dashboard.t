@@ -78,7 +78,7 @@ shows('#pools', $evil, 'a name is text');
 shows('#timeline', 'tanist is ready', 'events are shown');
 my $past = Http->new(port => $port)->get('/api/v1/history')->{json};
 is_deeply([ sort keys %{ $past->[0]{counters} } ], [qw(cluster queries query_time reads waiting writes)], 'the past is known');
-shows('#statements tr', $_, "a statement on the primary: $_") for $evil, 'volatile-function', 'only the primary can run it';
+shows('#statements tr', $_, "a statement on the primary: $_") for $evil, 'volatile-function', 'Nothing to change: the statement may write';
 unlike($b->run('return await page.locator("#statements").innerText()'), qr/written/, 'writes are hidden');
 $b->run('await page.getByLabel("also writes").check()');
 shows('#statements tr', 'CREATE TABLE written', 'writes are shown on request');
