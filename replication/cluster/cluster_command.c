@@ -39,7 +39,8 @@ static struct cluster_dry_run candidates_text(struct cluster *c, const struct fa
         cluster_prepare_plan(c, writer, best, b);
     cluster_dry_run_warn(c, r, best, b);
     cluster_slots_plan(c, writer, best, b);
-    cluster_warnings_plan(c, b);
+    if (best >= 0)
+        cluster_warnings_plan(c, b);
     for (int i = 0; i < list.n; i++)
         strbuf_addf(b, "  %d. %s  %llu bytes behind\n", i + 1, cluster_node_name(c, list.order[i]),
                     (unsigned long long)list.missing[list.order[i]]);
@@ -48,6 +49,9 @@ static struct cluster_dry_run candidates_text(struct cluster *c, const struct fa
             strbuf_addf(b, "  -  %s  %s\n", cluster_node_name(c, i),
                         candidate_reason_text(list.reason[i]));
     }
+    /* The text is then the detail of an error, which is short. The reasons must not be cut off. */
+    if (best < 0)
+        cluster_warnings_plan(c, b);
     return (struct cluster_dry_run){
         .switchover = r->kind == FAILOVER_SWITCHOVER, .primary = writer, .next = best};
 }
