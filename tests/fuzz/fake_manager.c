@@ -11,6 +11,7 @@
 #include "proxy/metadata/metadata.h"
 #include "proxy/metadata/peer_census.h"
 #include "replication/service/channels.h"
+#include "replication/service/member_secrets.h"
 #include "replication/service/login_check.h"
 #include "replication/service/query.h"
 #include "replication/service/status.h"
@@ -303,6 +304,7 @@ struct table *__wrap_status_members(struct manager *m)
 
 /* clang-format off */
 WRAP(manager_want_sample); void __wrap_manager_want_sample(struct manager *m, int cluster, enum sample_need need) { manager.sample_wanted = true; }
+WRAP(member_secrets_announce); void __wrap_member_secrets_announce(struct manager *m, const char *secret) {}
 
 WRAP(limit_take_control); bool __wrap_limit_take_control(struct limit *node, int budget) { return false; }
 WRAP(manager_hint); void __wrap_manager_hint(struct manager *m, int cluster, int node) {}
