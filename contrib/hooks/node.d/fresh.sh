@@ -67,6 +67,8 @@ create_first_cluster() {
     find_debian_cluster
 }
 
+has_locale() { [[ ! $(env "LC_ALL=$1" locale 2>&1 >/dev/null) ]]; }
+
 # Refuses a host that could not run a copy of the primary.
 expect_same_programs() {
     local own name names
@@ -76,7 +78,7 @@ expect_same_programs() {
     command -v locale >/dev/null || return 0
     names=$(sql 'SELECT datcollate FROM pg_database UNION SELECT datctype FROM pg_database') || fail "$AGAIN" "the locales of $primary cannot be read"
     while IFS= read -r name; do
-        [[ ! $(env "LC_ALL=$name" locale 2>&1 >/dev/null) ]] ||
+        has_locale "$name" ||
             fail "$REFUSED" "the node lacks the locale $name, which a database has. Add it there: dpkg-reconfigure locales"
     done <<<"$names"
 }

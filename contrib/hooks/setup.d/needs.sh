@@ -55,7 +55,7 @@ lacks() {
     if [[ $data ]] && runs && ! starts_as_primary; then say warning "the host lacks $1"; else say problem "${given[HOST]} lacks $1"; fi
 }
 
-server_needs_locale() { [[ ! $(env "LC_ALL=$1" locale 2>&1 >/dev/null) ]] || lacks "the locale $1. Add it there: dpkg-reconfigure locales"; }
+server_needs_locale() { has_locale "$1" || lacks "the locale $1. Add it there: dpkg-reconfigure locales"; }
 server_needs_program() { has_program "$1" || lacks "the program $1 of archive_command. Install it there"; }
 server_needs_file() { [[ -e $1 ]] || lacks "$1, which archive_command names. Copy it there"; }
 server_needs_folder() { [[ -d $1 && -w $1 ]] || lacks "the folder $1 of archive_command. Mount or make it there, writable for $(id -un)"; }
