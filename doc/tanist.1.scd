@@ -189,7 +189,7 @@ example, and keeps your edits of one that it has written. After an interruption,
 missing. The exit code is 4 if it refuses, 1 if a step fails, and 3 if you must start the daemon before it can go on.
 
 *--clients* _network_
-	Lets all roles log in from this network with their passwords, unless pg_hba.conf admits anybody from there already.
+	Lets all roles log in from this network with their passwords, unless pg_hba.conf admits a client from there already.
 
 *--members*
 	Runs a tanist and an etcd member on each of three to nine hosts. Install both packages there first.

@@ -1,5 +1,5 @@
-/* Signals to the session that got a process id at its login, on any worker and member. Whoever
- * sends one has checked the right to do so (signal_calls.h). Worker's thread.
+/* Signals to the session that got a process id at its login, on any worker and member. The
+ * sender has checked the right to do so (signal_calls.h). Worker's thread.
  *
  * A signal visits the worker that the id names, and then the other members that have the id's
  * number. To these it goes as a cancel request whose key is signed (members.h). */

@@ -2,7 +2,7 @@
  *
  * tanist applies the primary's rules to its clients, and then logs in as the client's role, from its
  * own host. So each rule that admits clients must also hold for the hosts of the tanists. Where it
- * does not yet, it gets a copy for those addresses, behind all rules that admit anybody there. */
+ * does not yet, it gets a copy for those addresses, behind all rules that admit clients there. */
 #ifndef TANIST_CORE_INIT_HBA_H
 #define TANIST_CORE_INIT_HBA_H
 
