@@ -46,7 +46,10 @@ struct group_role {
     uint32_t expected;
     /* Older server connections have other defaults, and are not used if there can be new ones. */
     usec_t since;
-    usec_t altered_at;  /* the last change of the role or its defaults was learned then; 0: none */
+    usec_t altered_at; /* the last change of the role or its defaults was learned then; 0: none */
+    /* `since` and `altered_at` when the key was last proven. Sessions may have begun with those
+     * defaults, so an older connection is not even kept for want of a key. */
+    usec_t proven_since, proven_altered_at;
     usec_t prove_after; /* only a younger one can tell the welcome; 0: any */
     usec_t proven;      /* when the connection that reported it was opened */
     /* A replica has refused its default isolation, SERIALIZABLE: reads use the primary until then. */

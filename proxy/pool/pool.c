@@ -138,6 +138,8 @@ void pool_welcome_offered(struct pool_group *g, struct params_ref *welcome, usec
         return;
     params_become(&g->welcome, welcome);
     g->role.proven = connected_at;
+    g->role.proven_since = g->role.since;
+    g->role.proven_altered_at = g->role.altered_at;
     g->role.key = ROLE_KEY_GOOD;
     g->role.due = false;
     pool_refuse_all(&g->welcome_waiters, NULL);

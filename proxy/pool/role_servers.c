@@ -57,6 +57,8 @@ bool role_spares(const struct server *s)
         return false;
     if (LIKELY(g->role.key == ROLE_KEY_GOOD))
         return awaits_test(s);
+    if (s->connected_at < g->role.proven_since || s->fresh_at < g->role.proven_altered_at)
+        return false;
     if (g->n_clients == 0 && worker_now() - s->last_used > ELSEWHERE_MAX &&
         (pool_close_needed(s) || limits_claimed(s->limit) || count_clients(g) == 0))
         return false;

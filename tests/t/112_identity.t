@@ -158,6 +158,21 @@ $c->resume_replay('pg2');
 becomes(sub { $lagging->value($default) }, qr/^true 24MB$/, 'its connections are replaced when it has');
 $lagging->terminate;
 
+# A pool without a key keeps its connections, but none whose defaults are older than a session.
+$c->sql('pg1', q(CREATE ROLE twice LOGIN PASSWORD 'twice-secret'));
+my $holder = $t->wire('app', user => 'twice');
+my $outdated = $holder->value('BEGIN; SELECT pg_backend_pid() FROM txid_current()');
+$c->sql('pg1', q(ALTER ROLE twice SET work_mem = '9MB'));
+becomes(sub { join ' ', map { once('SHOW work_mem', 'twice') } 1 .. 4 }, qr/^9MB 9MB 9MB 9MB$/, 'sessions begin with a new default');
+my @later = map { $t->wire('app', user => 'twice') } 1 .. 4; # on both workers
+$mark = $t->log_offset;
+$c->sql('pg1', q(ALTER ROLE twice PASSWORD 'unknown'));
+$t->wait_for_event('roles.changed', $mark, user => 'twice');
+$holder->query('COMMIT');
+becomes(sub { $c->sql('pg1', "SELECT count(*) FROM pg_stat_activity WHERE pid = $outdated") }, qr/^0$/, 'a second change does not keep an older connection');
+is(join(' ', map { $_->value('SHOW work_mem') } @later), '9MB 9MB 9MB 9MB', 'so no session goes back to the old default');
+$_->terminate for $holder, @later;
+
 # ---- A password is changed while clients are connected ----
 
 sub pids { my ($user, $node) = @_; return $c->sql($node // 'pg1', "SELECT string_agg(pid::text, ' ' ORDER BY pid) FROM pg_stat_activity WHERE usename = '$user'") }
