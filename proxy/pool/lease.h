@@ -10,6 +10,7 @@
 #include "replication/base/list.h"
 #include "proxy/core/poolpolicy.h"
 #include "proxy/context/wait.h"
+#include "reservation.h"
 #include "standins.h"
 
 struct err;
@@ -66,6 +67,7 @@ struct lease {
     struct limit *place; /* that it has on a node with max_in_flight, until a server has it */
     struct server *home; /* home.h; NULL: none */
     struct server *last; /* that it had, and nobody since; NULL: none */
+    struct reservation reservation;
     enum lease_homing homing;
     /* It waits for a connection that will have USE_LENDING. */
     bool lends;

@@ -20,6 +20,7 @@
 #include "limits.h"
 #include "proxy/conf/proxy_conf.h"
 #include "group_role.h"
+#include "reservation.h"
 #include "proxy/context/counters.h"
 #include "proxy/wire/md5auth.h"
 #include "proxy/wire/scram.h"
@@ -77,8 +78,8 @@ static inline void params_become(struct params_ref **at, struct params_ref *r)
     params_unref(old);
 }
 
-/* What the window keeps from the waiters of a pool. Unless nothing, the pool's timer runs. */
-enum pool_withheld { WITHHELD_NOTHING = 0, WITHHELD_LOGIN, WITHHELD_IDLE };
+/* What the window or a reservation keeps from the waiters of a pool. Unless nothing, the pool's timer runs. */
+enum pool_withheld { WITHHELD_NOTHING = 0, WITHHELD_LOGIN, WITHHELD_RESERVED, WITHHELD_IDLE };
 
 struct pool {
     struct list_node all; /* in the worker's list */
@@ -159,6 +160,8 @@ struct pool_group {
     usec_t missed_at;       /* when a name was looked for that the catalog has not got */
     bool
         uses_sequences; /* somebody asked for currval() or lastval(): who writes keeps its server */
+    /* How often the statements of each slot were not followed by such a call. */
+    uint8_t unasked[RESERVATION_SLOTS];
     usec_t snapshots_leave_until; /* REPEATABLE READ transactions begin on the primary until then */
     struct txlimits txlimits;     /* the defaults, as the primary last told them at a login */
     bool repeatable;              /* the same: default_transaction_isolation is REPEATABLE READ */

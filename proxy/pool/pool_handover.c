@@ -115,7 +115,9 @@ static void give(struct offer *o, struct pool *p, struct server *s)
 static struct server *find_spare(const struct pool *p, bool for_home)
 {
     struct server *s = list_empty(&p->waiters) ? home_spare(p, for_home) : NULL;
-    return s && pool_keeps(s, worker_now()) && s->in.n == 0 && stream_kept(&s->st) == 0 ? s : NULL;
+    if (!s || reservation_delays(s, NULL))
+        return NULL;
+    return pool_keeps(s, worker_now()) && s->in.n == 0 && stream_kept(&s->st) == 0 ? s : NULL;
 }
 
 static void on_question(struct loop_msg *m, struct loop *on)

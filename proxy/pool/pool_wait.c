@@ -95,16 +95,31 @@ const char *pool_waits_for(const struct pool *p)
 
 static const usec_t ENDING_MAX = 250 * USEC_PER_MS;
 
+/* Returns the first idle connection that is not reserved, or else the one with the oldest reservation. */
+static struct server *next_to_offer(const struct pool *p)
+{
+    struct server *oldest = NULL;
+    LIST_FOR_EACH (n, &p->idle) {
+        struct server *s = LIST_ENTRY(n, struct server, node);
+        if (LIKELY(!reservation_excludes(s, NULL)))
+            return s;
+        if (!oldest || s->last_used < oldest->last_used)
+            oldest = s;
+    }
+    BUG_ON(!oldest);
+    return oldest;
+}
+
 /* Holds have become long, or the window has grown: idle servers are offered again, and logins may begin. */
 static void on_recheck(uv_timer_t *t)
 {
     struct pool *p = t->data;
-    size_t left = p->withheld == WITHHELD_IDLE ? p->idle.count : 0;
+    size_t left = p->withheld >= WITHHELD_RESERVED ? p->idle.count : 0;
     p->withheld = WITHHELD_NOTHING;
     for (; left > 0; left--) {
-        if (list_empty(&p->waiters) || list_empty(&p->idle) || p->withheld == WITHHELD_IDLE)
+        if (list_empty(&p->waiters) || list_empty(&p->idle) || p->withheld >= WITHHELD_RESERVED)
             break;
-        struct server *s = LIST_ENTRY(list_first(&p->idle), struct server, node);
+        struct server *s = next_to_offer(p);
         /* The cut message is most likely the error with which its backend ends. */
         if (s->in.n > 0) {
             server_close(s, "sent a message while idle");
@@ -270,6 +285,11 @@ bool pool_recalls(const struct server *s)
     return s->pool->group->paused || pool_close_needed(s);
 }
 
+static int rank(const struct lease *l, const struct server *s)
+{
+    return UNLIKELY(reservation_excludes(s, l)) ? LEASE_UNFIT - 1 : suits(l, s);
+}
+
 /* The idle server that suits best; of equals the one used last, whose backend is warm. Looking at BEST_OF costs far less than
  * the reset of another session's server, whose owner then takes the next one's. */
 static struct server *best_idle(const struct pool *p, const struct lease *l)
@@ -278,7 +298,7 @@ static struct server *best_idle(const struct pool *p, const struct lease *l)
         return NULL;
     struct server *best = LIST_ENTRY(list_first(&p->idle), struct server, node);
     int score = -1, left = BEST_OF;
-    if (suits(l, best) >= LEASE_BEST)
+    if (rank(l, best) >= LEASE_BEST)
         return best;
     best = l->last;
     if (best && best->pool == p && best->state == SERVER_IDLE && suits(l, best) >= LEASE_BEST)
@@ -286,7 +306,7 @@ static struct server *best_idle(const struct pool *p, const struct lease *l)
     best = NULL;
     for (struct list_node *n = list_first(&p->idle); n && left-- > 0; n = list_next(&p->idle, n)) {
         struct server *s = LIST_ENTRY(n, struct server, node);
-        const int now = suits(l, s);
+        const int now = rank(l, s);
         if (now > score) {
             best = s;
             score = now;
@@ -329,8 +349,16 @@ bool pool_take_back(struct pool *p)
     return most != NULL;
 }
 
+static bool has_reserved(const struct pool *p, const struct lease *l)
+{
+    return UNLIKELY(l->reservation.held) && l->last && l->last->pool == p &&
+           l->last->state == SERVER_IDLE;
+}
+
 static struct server *choose(struct pool *p, const struct lease *l)
 {
+    if (has_reserved(p, l))
+        return l->last;
     return p->n_homes ? home_choose(p, l) : best_idle(p, l);
 }
 
@@ -338,7 +366,7 @@ bool pool_checkout(struct pool *p, struct lease *l)
 {
     struct server *s;
     /* Nobody overtakes the clients that the window holds back. */
-    if (!list_empty(&p->idle) &&
+    if (!list_empty(&p->idle) && !has_reserved(p, l) &&
         ((p->withheld == WITHHELD_IDLE && !list_empty(&p->waiters)) || !holds_admit(p))) {
         withhold(p, WITHHELD_IDLE);
         pool_wait(p, l);
@@ -362,6 +390,8 @@ bool pool_checkout(struct pool *p, struct lease *l)
         }
         server_close(s, "its node changed");
     }
+    if (!s && !p->n_homes && !list_empty(&p->idle))
+        withhold(p, WITHHELD_RESERVED);
     pool_wait(p, l);
     return false;
 }
@@ -427,7 +457,7 @@ void pool_release(struct pool *p, struct server *s)
         return;
     }
     if (UNLIKELY(atomic_load_explicit(&p->limit->wanted, memory_order_relaxed) != 0) &&
-        pool_offer_away(p, s))
+        !reservation_delays(s, NULL) && pool_offer_away(p, s))
         return;
     list_remove(&p->busy, &s->node);
     s->state = SERVER_IDLE;
@@ -441,6 +471,10 @@ void pool_release(struct pool *p, struct server *s)
         return;
     }
     struct lease *l = home_first_waiter(p, s);
+    if (UNLIKELY(reservation_delays(s, l))) {
+        withhold(p, WITHHELD_RESERVED);
+        return;
+    }
     if (UNLIKELY(l && l->home != s && !suits(l, s)) && list_empty(&p->login) &&
         worker_now() - l->wait.since > PASSED_OVER && !must_share(p)) {
         server_close(s, "holds custom settings that the first waiting client must not see");

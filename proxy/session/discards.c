@@ -75,13 +75,25 @@ static unsigned caches_of(const struct session *ss, const struct classification 
     return DISCARD_PLANS | (numbers ? DISCARD_SEQUENCES : 0U);
 }
 
+/* A statement without a shape is known by the tables that it writes. */
+static uint64_t statement_key(const struct classification *k)
+{
+    const struct slotset *tables = &k->footprint.writes;
+    return k->shape ? k->shape : slice_hash((struct slice){(const char *)tables, sizeof(*tables)});
+}
+
 void discards_note(struct session *ss, const struct classification *k)
 {
     refresh_key(ss);
     /* The client's DISCARD reaches only one of the connections that have its plans. */
     if (UNLIKELY(k->releases & TOUCH_PLANS))
         ss->discards.planner = session_fresh_sid(ss->w);
-    ss->discards.uses |= (uint8_t)caches_of(ss, k);
+    const unsigned uses = caches_of(ss, k);
+    ss->discards.uses |= (uint8_t)uses;
+    if (UNLIKELY(ss->lease.reservation.held) && uses && !(k->touches & TOUCH_SEQUENCE))
+        reservation_end(&ss->lease, ss->group);
+    if (k->draws_number && (uses & DISCARD_SEQUENCES))
+        reservation_note(&ss->lease, ss->group, statement_key(k));
 }
 
 static unsigned foreign_caches(const struct session *ss, const struct server *s)

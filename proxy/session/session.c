@@ -23,9 +23,6 @@
 #include "proxy/session/prepared/sql_names.h"
 
 enum {
-    /* Who asks for currval() does so right behind the INSERT. One that wrote so often without asking never will, it seems. */
-    ASKED_WITHIN_MS = 50,
-    UNASKED_MAX = 8,
     /* These facts of a prepared statement hold for its EXECUTE. */
     FACTS_EXECUTED = FACT_SYNC_COMMIT | FACT_LOCKS | FACT_FOLDS_SESSION | FACT_UNNAMED_SETTING
 };
@@ -387,9 +384,11 @@ void session_wrote(struct session *ss)
     numbers_add(&ss->server->numbers, ss->serial, session_owns(ss, ss->server));
     ss->discards.numbers_at = ss->server->id;
     ss->wrote = true;
+    if (UNLIKELY(ss->lease.reservation.drawn))
+        reservation_begin(&ss->lease);
     if (LIKELY(!ss->group->uses_sequences) || ss->group->conf.pool_mode == POOL_SESSION)
         return;
-    if (ss->unasked < UNASKED_MAX)
+    if (ss->unasked < NUMBER_UNASKED_MAX)
         ss->unasked++;
     session_set_pins(ss, ss->pinned | TOUCH_SEQUENCE);
 }
@@ -398,8 +397,8 @@ bool session_lends(const struct session *ss, usec_t rested)
 {
     return ss->pinned == TOUCH_SEQUENCE && ss->tx == TX_IDLE && !session_awaits(ss) &&
            pipeline_empty(&ss->server->pl) &&
-           (ss->unasked == 0 || ss->unasked == UNASKED_MAX ||
-            rested >= ASKED_WITHIN_MS * USEC_PER_MS);
+           (ss->unasked == 0 || ss->unasked == NUMBER_UNASKED_MAX ||
+            rested >= NUMBER_ASKED_WITHIN_MS * USEC_PER_MS);
 }
 
 /* -- applying ------------------------------------------------------------------------------------------------------- */

@@ -11,7 +11,7 @@ use PostgreSQL::Test::Utils qw(slurp_file);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 1);
-my @databases = qw(bound computed constant flushed numbers cached_simple cached_extended cached_failed cached_function cached_dynamic cached_stale);
+my @databases = qw(bound computed constant flushed numbers first_simple first_bound first_block first_nextval unasked cached_simple cached_extended cached_failed cached_function cached_dynamic cached_stale);
 $c->sql('pg1', "CREATE DATABASE $_") for @databases;
 $c->sql('pg1', 'CREATE SEQUENCE q CACHE ' . (/cached/ ? 100 : 1) . '; CREATE TABLE t (a int); GRANT ALL ON q, t TO app', $_) for @databases;
 $c->sql('pg1', <<'SQL', $_) for qw(cached_function cached_dynamic);
@@ -91,6 +91,29 @@ subtest 'the first lastval() of a pool' => sub {
     $two->query('COMMIT');
     is(send_all($one, Q('SELECT lastval()')), '55000', 'an earlier connection does not give an earlier number');
     $three->query('COMMIT');
+};
+
+subtest 'others write before the first lastval() of a pool' => sub {
+    my $insert = "INSERT INTO t $NEXT";
+    my %draws = (first_simple => [ Q($insert) ], first_nextval => [ Q($NEXT) ], first_block => [ map { Q($_) } 'BEGIN', $insert, 'TABLE t', 'COMMIT' ],
+        first_bound => [ P('s', $insert) . S(), B('', 's') . E('') . S(), Q('DEALLOCATE s') ]);
+    for my $database (sort keys %draws) {
+        my ($deleter, @sessions) = map { $t->wire($database) } 0 .. 10;
+        for my $session (@sessions) {
+            send_all($session, @{ $draws{$database} });
+            $deleter->query('DELETE FROM t');
+        }
+        is(join(' ', map { send_all($_, Q('SELECT lastval()')) } @sessions), join(' ', 1 .. 10), "$database: each session gets its number");
+        $_->terminate for $deleter, @sessions;
+        $t->console("RECONNECT $database");
+    }
+
+    my @sessions = map { $t->wire('unasked') } 1 .. 10;
+    $sessions[0]->query($insert) for 1 .. 10;
+    $_->query($insert) for @sessions;
+    $_->query("$insert RETURNING a") for @sessions;
+    is(scalar(grep { $_->{database} eq 'unasked' && $_->{node} eq 'pg1' } $t->console('SHOW SERVERS')),
+        1, 'writers that do not ask share one connection');
 };
 
 subtest 'plans' => sub {

@@ -684,6 +684,13 @@ static void test_counts_and_flags(void **state)
     assert_int_equal(
         classify("create function f() begin atomic select 1; end; select 1").n_statements, 2);
 
+    assert_true(classify("insert into t default values").draws_number);
+    assert_true(classify("begin; with v as (select 1) insert into t table v; commit").draws_number);
+    assert_true(classify("select pg_catalog.nextval('q')").draws_number);
+    assert_false(classify("insert into t values (nextval('q')) returning a").draws_number);
+    assert_false(classify("update t set a = 'insert'").draws_number);
+    assert_false(classify("grant insert on t to public").draws_number);
+
     assert_true(classify("discard all").facts & FACT_DISCARDS_ALL);
     assert_true(classify("DISCARD ALL;").facts & FACT_DISCARDS_ALL);
     assert_false(classify("discard all; select 1").facts & FACT_DISCARDS_ALL);

@@ -64,6 +64,8 @@ void client_close(struct client *c, const char *why)
     BUG_ON(c->session.server != NULL);
     txn_forget(c);
     close_relay(c);
+    if (c->session.lease.reservation.held)
+        reservation_end(&c->session.lease, c->group);
     lease_forget_last(&c->session.lease);
     client_move(c, CLIENT_CLOSED);
     loop_unschedule(&w->loop, &c->links.task);

@@ -273,6 +273,7 @@ static void merge(struct classification *out, const struct scan *sc)
         out->first = bits;
     out->bits |= bits;
     out->facts |= sc->v.facts & FACTS_OF_READS;
+    out->draws_number |= sc->v.draws_number && sc->v.reason != REASON_UTILITY;
     out->defines |= sc->v.defines;
     out->calls_session_function |= sc->v.calls_session_function;
     if (out->reason == REASON_NONE) {

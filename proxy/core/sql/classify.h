@@ -190,6 +190,8 @@ struct classification {
     /* It calls a built-in function of catalog_names_uses_session. `touches` lacks those whose effect
      * ends with the transaction. */
     bool calls_session_function;
+    /* It has an INSERT without RETURNING, or a query calls nextval(), so lastval() may follow. */
+    bool draws_number;
     /* PREPARE, EXECUTE and DEALLOCATE: the name, as it is written; of the last such statement. */
     struct slice prepared;
     uint8_t defines; /* enum classify_defines */

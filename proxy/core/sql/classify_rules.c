@@ -372,9 +372,17 @@ static void check_for(struct scan *sc)
     scan_deny(sc, CLASS_UNKNOWN, REASON_LOCKING, token);
 }
 
+static void look_at_insert(struct scan *sc)
+{
+    const enum word_id word = sc->cur->word.id;
+    if (word == WORD_INSERT || word == WORD_RETURNING)
+        sc->v.draws_number = word == WORD_INSERT;
+}
+
 static void check_word(struct scan *sc)
 {
     struct slice token = sc->cur->lex.text;
+    look_at_insert(sc);
     switch ((unsigned)sc->cur->word.id) {
     case WORD_INSERT:
     case WORD_UPDATE:
@@ -409,6 +417,7 @@ void scan_rule_name(struct scan *sc)
         return;
     }
     const bool known = call && look_at_call(sc);
+    sc->v.draws_number |= call && name_is(t, "nextval");
     look_at_temp(sc);
     if (t->name.n == 0)
         scan_deny(sc, CLASS_UNKNOWN, REASON_NAME, t->lex.text);
@@ -480,6 +489,7 @@ void scan_command_token(struct scan *sc)
         look_at_relation(sc);
         look_at_temp(sc);
         look_at_names(sc);
+        look_at_insert(sc);
         count_body(sc);
     }
     if (t->lex.kind == LEX_OP && sc->cat)

@@ -36,6 +36,7 @@ struct scan_verdict {
     bool calls_opaque;
     /* As in struct classification. */
     bool calls_session_function;
+    bool draws_number;
     /* These effects are added if it writes. */
     unsigned if_written;
     /* CREATE TEMP VIEW: statements can reach other relations by a name that the catalog lacks. */

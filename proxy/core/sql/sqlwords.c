@@ -172,7 +172,7 @@ static const struct word_row rows[] = {
     ROW("repeatable", WORD_REPEATABLE, S),
     ROW("replace", WORD_REPLACE, 0),
     ROW("reset", WORD_RESET, 0),
-    ROW("returning", WORD_OTHER, Q),
+    ROW("returning", WORD_RETURNING, Q),
     ROW("revoke", WORD_OTHER, U),
     ROW("rollback", WORD_ROLLBACK, 0),
     ROW("rollup", WORD_ROLLUP, S),
