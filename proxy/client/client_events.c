@@ -11,6 +11,7 @@
 #include "proxy/core/session/setup_retry.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
+#include "proxy/session/login_settings.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/context/worker.h"
 #include "proxy/client/own/admit.h"
@@ -168,6 +169,11 @@ static int suits(const struct lease *l, const struct server *s)
     return score >= most ? LEASE_BEST : score;
 }
 
+static struct params_ref *login_settings_of(const struct lease *l)
+{
+    return login_settings_needed(&client_of(l)->session);
+}
+
 static void writable(struct lease *l, struct server *s)
 {
     (void)s;
@@ -225,6 +231,7 @@ static void matched(struct session *ss, const struct err *refusal)
 }
 
 static const struct lease_ops lease_ops = {.suits = suits,
+                                           .login_settings = login_settings_of,
                                            .linked = reply_on_linked,
                                            .granted = granted,
                                            .refused = refused,

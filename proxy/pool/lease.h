@@ -16,6 +16,7 @@
 struct err;
 struct lease;
 struct limit;
+struct params_ref;
 struct pool;
 struct rule_state;
 struct server;
@@ -26,6 +27,8 @@ enum { LEASE_UNFIT = 0, LEASE_BEST = 100 };
 
 struct lease_ops {
     int (*suits)(const struct lease *l, const struct server *s);
+    /* Returns the settings that its connection must have logged in with, or NULL. May be NULL. */
+    struct params_ref *(*login_settings)(const struct lease *l);
     /* A connection is its own now: at once, and, behind it, to a holder that has waited for it. */
     void (*linked)(struct lease *l, struct server *s);
     void (*granted)(struct lease *l, struct server *s);

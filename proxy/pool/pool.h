@@ -46,6 +46,7 @@ struct params_ref {
     const char *path;           /* search_path; NULL: what role and database say */
     struct params_ref *told;    /* of start-up parameters that a server has taken: reports.h */
     struct list_node node;      /* in the group's list, which holds a reference */
+    usec_t refused_until;       /* no connection logs in with these before */
     struct params p;            /* allocated only as far as p.len */
 };
 
@@ -152,6 +153,8 @@ struct pool_group {
     /* These belong to session/named_settings.h. They are the moments of the group's last commit of
      * code that sets a custom setting, and of the last one until then whose names it lacks. */
     usec_t own_setter_at, unknown_setter_at;
+    /* A session has sent a DO that may reset a setting. */
+    bool resets_in_do;
     /* These belong to session/placeholders.h. */
     struct look_names placeholders;
     usec_t placeholders_until;

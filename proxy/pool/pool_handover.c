@@ -310,6 +310,9 @@ void pool_ask_others(struct pool *p)
 
 bool pool_offer_away(struct pool *p, struct server *s)
 {
+    /* It has just logged in for a certain client of this worker. */
+    if (s->login_settings && s->links == 0 && !list_empty(&p->waiters))
+        return false;
     struct offer *o = offer_for_next(p);
     if (!o)
         return false;

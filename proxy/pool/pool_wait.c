@@ -209,6 +209,34 @@ static void belongs_to_first(struct server *s)
     l->ops->linked(l, s);
 }
 
+static struct params_ref *login_settings_for(const struct lease *l)
+{
+    return l->ops->login_settings ? l->ops->login_settings(l) : NULL;
+}
+
+static bool has_login_with(const struct pool *p, const struct params_ref *settings)
+{
+    LIST_FOR_EACH (n, &p->login)
+        if (LIST_ENTRY(n, struct server, node)->login_settings == settings)
+            return true;
+    return false;
+}
+
+/* The next login is for the first waiter that none of the running ones will serve. */
+static struct params_ref *next_login_settings(const struct pool *p)
+{
+    size_t ahead = p->login.count;
+    if (wants_welcome(p) && !has_login_with(p, NULL))
+        return NULL;
+    LIST_FOR_EACH (n, &p->waiters) {
+        struct params_ref *settings = login_settings_for(lease_at(n));
+        if (ahead == 0 || !has_login_with(p, settings))
+            return settings;
+        ahead--;
+    }
+    return NULL;
+}
+
 void pool_grow(struct pool *p)
 {
     const usec_t now = worker_now();
@@ -223,12 +251,14 @@ void pool_grow(struct pool *p)
         full = limit_take(p->limit, capacity(p, now - since), since);
         if (full)
             break;
+        struct params_ref *settings = next_login_settings(p);
         struct server *s = server_open(p, &e);
         if (!s) {
             limit_give(p->limit);
             pool_login_failed(p, &e);
             return;
         }
+        s->login_settings = params_take(settings);
         opened = true;
         limit_update_need(p->limit, (int)p->group->conf.pool_size, 0);
         if (p->group->replication)
@@ -359,6 +389,19 @@ static struct server *choose(struct pool *p, const struct lease *l)
     return p->n_homes ? home_choose(p, l) : best_idle(p, l);
 }
 
+/* A connection with other login settings stays for its own sessions, while the pool can grow. */
+static bool keeps_for_others(const struct server *s, const struct lease *l)
+{
+    const struct pool *p = s->pool;
+    for (int i = 0; i < LIMIT_SHARED_NR; i++) {
+        const struct limit *shared = p->limit->shared[i];
+        if (limit_max(shared) > 0 && limit_servers(shared) >= limit_max(shared))
+            return false;
+    }
+    return s->login_settings != login_settings_for(l) && p->last_error.code == 0 &&
+           limit_servers(p->limit) < p->group->conf.pool_size;
+}
+
 bool pool_checkout(struct pool *p, struct lease *l)
 {
     struct server *s;
@@ -377,7 +420,7 @@ bool pool_checkout(struct pool *p, struct lease *l)
             (l->home == s ? server_current(s) : server_usable(s)) && !pool_close_needed(s);
         if ((usable || role_spares(s)) && s->in.n == 0) {
             if (UNLIKELY(l->home != s && !suits(l, s))) {
-                if (!pool_must_share(p))
+                if (!pool_must_share(p) && !keeps_for_others(s, l))
                     server_close(s, "holds custom settings that the next session must not see");
                 break;
             }

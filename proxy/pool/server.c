@@ -316,6 +316,7 @@ static void release_all(struct server *s)
     sqlname_fini(&s->sqlnames);
     params_unref(s->params);
     params_unref(s->reports);
+    params_become(&s->login_settings, NULL);
     s->params = s->reports = NULL;
     free(s->news);
     s->news = NULL;

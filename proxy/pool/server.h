@@ -109,6 +109,8 @@ struct server {
     struct params *news;        /* the same, as it will be at the next one; NULL: no other */
     struct look_names
         *strays; /* custom settings that it has heard of, beyond params; may be NULL */
+    /* Its start-up packet had these, so RESET leads to them (session/login_settings.h). May be NULL. */
+    struct params_ref *login_settings;
     /* custom_settings.c */
     uint64_t
         used_by; /* serial of the only client since all its settings were known; 0: none; UINT64_MAX: several */

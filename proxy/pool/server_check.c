@@ -89,12 +89,13 @@ bool server_check_begin(struct server *s)
 }
 
 /* Is everything that was set in the server's session known? */
-static bool is_known(const struct params *known, const struct params *set)
+static bool is_known(const struct server *s, const struct params *set)
 {
     uint32_t at = 0;
     const char *n, *v;
     while (params_next(set, &at, &n, &v))
-        if (!params_get(known, n) && !params_left_behind(n, v))
+        if (!params_get(params_said(s->params), n) &&
+            !params_get(params_said(s->login_settings), n) && !params_left_behind(n, v))
             return false;
     return true;
 }
@@ -115,7 +116,7 @@ void server_check_end(struct server *s)
     const char *n, *v;
     s->look = NULL;
     if (seen->found == 0 && s->names_checked == certain_names(&s->sqlnames) &&
-        is_known(p, &seen->settings)) {
+        is_known(s, &seen->settings)) {
         free(seen);
         return;
     }

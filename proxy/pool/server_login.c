@@ -24,6 +24,8 @@ enum { OUT_MAX = 16 * 1024, REPLICA_MISSES_MAX = 8 };
 
 /* A node that has refused the channel binding is asked again after this time. */
 static const usec_t UNBOUND_TIME = 600 * USEC_PER_SEC;
+/* So is one that has refused the settings of a login. */
+static const usec_t SETTINGS_REFUSED_TIME = 10 * USEC_PER_SEC;
 
 static enum channel_binding binding_setting(const struct server *s)
 {
@@ -43,12 +45,16 @@ static void send_startup(struct server *s)
 {
     uint8_t out[OUT_MAX];
     struct writer w = writer_of(out, sizeof(out));
-    const struct startup_pair pairs[] = {{"user", s->pool->group->user},
-                                         {"database", s->pool->group->dbname}};
+    struct startup_pair pairs[2 + PARAMS_MAX] = {{"user", s->pool->group->user},
+                                                 {"database", s->pool->group->dbname}};
+    size_t n = 2;
+    uint32_t at = 0;
+    for (const char *name, *value; params_next(params_said(s->login_settings), &at, &name, &value);)
+        pairs[n++] = (struct startup_pair){name, value};
     if (s->lease)
         s->lease->ops->startup(s->lease, s, &w);
     else
-        startup_write(&w, STARTUP_MINOR, pairs, 2);
+        startup_write(&w, STARTUP_MINOR, pairs, n);
     BUG_ON(w.bad);
     s->state = SERVER_LOGIN;
     /* This may be a second attempt on a new connection. */
@@ -106,9 +112,23 @@ void server_login_begin(struct server *s)
     send_startup(s);
 }
 
+/* The settings of one session, such as a dropped role, must not fail the others that wait. Returns
+ * true if the login is tried again without them. The classes are those of guc.c's errors. */
+static bool try_without_settings(struct server *s, const struct err *e)
+{
+    static const char *const classes[] = {"0A", "22", "42", "55"};
+    struct err again = {0};
+    if (!s->login_settings ||
+        !slice_ieq_any((struct slice){e->sqlstate, 2}, classes, ARRAY_LEN(classes)))
+        return false;
+    s->login_settings->refused_until = worker_now() + SETTINGS_REFUSED_TIME;
+    params_become(&s->login_settings, NULL);
+    return server_open_again(s, &again) == 0;
+}
+
 void server_login_fail(struct server *s, const struct err *e)
 {
-    if (try_unbound(s, e) || try_other_way(s, e))
+    if (try_unbound(s, e) || try_other_way(s, e) || try_without_settings(s, e))
         return;
     struct pool *p = s->pool;
     struct err copy = *e;
@@ -227,7 +247,7 @@ static void on_login_done(struct server *s)
     p->retry_at = 0;
     err_clear(&p->last_error);
     struct lease *l = s->lease;
-    const bool tells = role_key_worked(s);
+    const bool tells = role_key_worked(s) && !s->login_settings;
     role_servers_tested(p, s->ready_at);
     reports_settle(s);
     struct params_ref *welcome = params_take(s->reports);

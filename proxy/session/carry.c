@@ -7,6 +7,7 @@
 #include "proxy/session/listen/listen.h"
 #include "proxy/session/prepared/prepare.h"
 #include "session.h"
+#include "login_settings.h"
 #include "proxy/session/prepared/sql_names.h"
 
 bool session_is_idle(const struct session *ss)
@@ -164,7 +165,7 @@ bool session_take_up(struct session *ss, const struct carried *c, struct reader 
     ss->params = params_of(ss->group, c->params);
     ss->base = params_of(ss->group, c->base);
     ss->reported = params_of(ss->group, c->told);
-    if (!ss->params || !ss->base || !ss->reported)
+    if (!ss->params || !ss->base || !ss->reported || !login_settings_init(ss))
         return false;
     ss->prepared = (struct session_prepared){
         .touches = c->touches, .releases = c->releases, .facts = c->facts, .defines = c->defines};

@@ -24,6 +24,7 @@
 #include "proxy/pool/reports.h"
 #include "proxy/pool/server.h"
 #include "proxy/context/worker.h"
+#include "login_settings.h"
 #include "session.h"
 
 static const uint64_t SEVERAL = UINT64_MAX; /* used_by: others than one session */
@@ -116,7 +117,8 @@ bool session_can_share(const struct session *ss, const struct server *s)
 {
     BUG_ON(s->pool->group != ss->group);
     return ss->batch->bits == CLASS_READ && !(ss->touches | ss->releases | ss->asks) &&
-           !needs_reset(ss, s) && !may_run_older_code(s) && discards_allow_sharing(ss, s);
+           !needs_reset(ss, s) && !may_run_older_code(s) && discards_allow_sharing(ss, s) &&
+           login_settings_suit(ss, s);
 }
 
 void session_shares(struct server *s)
@@ -212,5 +214,5 @@ static NOINLINE bool knows_other_names(const struct session *ss, const struct se
 bool session_would_notice(const struct session *ss, const struct server *s)
 {
     return (UNLIKELY(ss->asks & TOUCH_CUSTOM) && knows_other_names(ss, s)) ||
-           discards_cannot_help(ss, s);
+           discards_cannot_help(ss, s) || !login_settings_suit(ss, s);
 }

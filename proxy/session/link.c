@@ -19,6 +19,18 @@ void session_link(struct session *ss, struct server *s)
         server_forget_unnamed(s);
 }
 
+bool session_may_change_backend(const struct session *ss)
+{
+    const struct pool_group *g = ss->group;
+    const struct batch *b = ss->batch;
+    BUG_ON(!g || !b);
+    if (ss->loan)
+        return false;
+    return ss->touches || ss->tx != TX_IDLE || session_begins_block(ss) ||
+           (b->facts & BATCH_FLUSH) || (ss->asks & ASKS_UNSEEN) ||
+           g->conf.pool_mode == POOL_SESSION || (b->bits & ~(unsigned)CLASS_READ);
+}
+
 static struct server *unlink_server(struct session *ss)
 {
     struct server *s = ss->server;

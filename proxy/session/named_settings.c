@@ -101,7 +101,11 @@ static void on_possible_step(void *arg, const struct setting_step *step)
     on_step(arg, &possible);
 }
 
-static const struct setting_step any_reset = {.action = SETTING_RESETS};
+/* The statement reaches code that may set any setting. */
+static bool runs_setting_code(const struct classification *k)
+{
+    return (k->touches & TOUCH_ANY) == TOUCH_ANY && k->bits != CLASS_SESSION;
+}
 
 void named_settings_settle(struct session *ss)
 {
@@ -121,6 +125,8 @@ const struct params *named_settings_resettable(struct session *ss)
     if (!has_resets(ss))
         return params_said(NULL);
     named_settings_settle(ss);
+    if (ss->server->login_settings)
+        resets_forget(ss->resets);
     return resets_select(ss->resets, &ss->base->p, &ss->params->p, ss->server->tx == TX_IDLE);
 }
 
@@ -180,6 +186,7 @@ void named_settings_note(struct session *ss, const struct classification *k, str
         values.n > 0 && decode_bind_rest((const uint8_t *)values.p, values.n, &rest) == 0;
     const struct setting_search search = {.backslash = params_backslash(ss->reported),
                                           .values = bound ? &rest : NULL,
+                                          .runs_code = runs_setting_code(k),
                                           .found = on_setting,
                                           .stepped = on_step,
                                           .arg = ss};
@@ -211,10 +218,8 @@ void named_settings_note_code(struct session *ss, const struct classification *k
         (may_set && ss->group->custom.full && (k->touches & TOUCH_ANY) == TOUCH_ANY) ||
         (may_set && ss->defined_unnamed && runs_own_new_code(ss, k)))
         ss->touches |= LOOK_SETTING;
-    /* These are the traces of EFFECT_RESETS and EFFECT_ASKS. */
-    if (UNLIKELY(k->facts & FACT_RESETS_ROLE) && (k->touches & TOUCH_CUSTOM) &&
-        (k->touches & TOUCH_ANY) == TOUCH_ANY)
-        on_step(ss, &any_reset);
+    if (UNLIKELY(k->facts & FACT_RESETS) && slice_ieq(k->token, "do"))
+        ss->group->resets_in_do = true;
 }
 
 void named_settings_note_unseen(struct session *ss)
@@ -222,8 +227,7 @@ void named_settings_note_unseen(struct session *ss)
     const struct catalog_ref *ref = ss->group->catalog;
     if ((ss->touches & TOUCH_FUNCTION) || (ref && (ref->cat.facts & CATALOG_FACT_HIDDEN)))
         ss->touches |= LOOK_SETTING;
-    if (ss->refill)
-        on_step(ss, &any_reset);
+    on_step(ss, &(struct setting_step){.action = SETTING_MAY_EMPTY});
     ss->discards.unsettled = true;
     ss->discards.uses |= DISCARD_SEQUENCES | DISCARD_PLANS;
 }

@@ -15,6 +15,7 @@
 #include "proxy/session/listen/channels.h"
 #include "custom_settings.h"
 #include "proxy/session/listen/listen.h"
+#include "login_settings.h"
 #include "modules.h"
 #include "named_settings.h"
 #include "overwrite.h"
@@ -59,7 +60,7 @@ bool session_begin(struct session *ss)
     params_unref(ss->params);
     ss->base = own;
     ss->params = params_take(own);
-    return true;
+    return login_settings_init(ss);
 }
 
 bool session_join(struct session *ss, struct pool_group *g, const struct params *startup)
@@ -266,7 +267,7 @@ void session_note_touches(struct session *ss, unsigned touches)
 
 void session_note_partial(struct session *ss)
 {
-    ss->asks |= TOUCH_SETTINGS;
+    ss->asks |= TOUCH_SETTINGS | ASKS_UNSEEN;
 }
 
 void session_unnote(struct session *ss, unsigned touches)
@@ -344,7 +345,8 @@ void session_free(struct session *ss)
     params_unref(ss->params);
     params_unref(ss->reported);
     params_unref(ss->base);
-    ss->params = ss->reported = ss->base = NULL;
+    params_unref(ss->login_settings);
+    ss->params = ss->reported = ss->base = ss->login_settings = NULL;
 }
 
 /* -- sequences -------------------------------------------------------------------------------------------------------- */
@@ -480,8 +482,11 @@ static bool add_settings(struct session *ss, bool afresh, bool as_query, struct 
     const struct params *have = params_said(ss->server->params), *want = &ss->params->p;
     struct params between;
     session_leaves_settings(ss->server, want);
-    if (afresh) {
+    /* RESET leads to the role of the login, which may lack the right to the other settings. */
+    const bool has_login_role = params_get(params_said(ss->server->login_settings), "role") != NULL;
+    if (afresh || has_login_role) {
         strbuf_adds(sql, session_reset_sql(ss->server));
+        strbuf_adds(sql, has_login_role ? "SET ROLE NONE;" : "");
         if (ss->server->unsure)
             add_user_check(ss, sql);
         have = &nothing;

@@ -172,4 +172,8 @@ enum session_sent { SESSION_SENT = 1, SESSION_WAIT, SESSION_FAILED };
  * the server may refuse them, so the batch goes on when it has answered. */
 enum session_sent session_send(struct session *ss, struct slice next) MUST_CHECK;
 
+/* Returns true if the inspected batch may change the state of its backend, or keep the connection
+ * for statements that are not known yet. */
+bool session_may_change_backend(const struct session *ss);
+
 #endif

@@ -16,6 +16,9 @@ enum {
     SESSION_STICKY = TOUCH_LOAD | TOUCH_SEED | TOUCH_FUNCTION | LOOK_STATE | LOOK_ROLE,
 };
 
+/* This bit of `asks` says that a part of the batch has not arrived. */
+enum { ASKS_UNSEEN = 1 << 30 };
+
 void session_noticed_nothing(struct session *ss);
 /* Lets the next session-state query ask for this setting. Returns false if there is no room. */
 bool session_note_setting(struct session *ss, struct slice name);

@@ -39,6 +39,12 @@ static bool code_changed_user(const struct session *ss, const struct look_seen *
     return now && (!before || strcmp(before, now) != 0) && !look_names_have(ss->names, name);
 }
 
+static bool must_restore_role(const struct session *ss)
+{
+    return (ss->facts & FACT_RESETS_ROLE) &&
+           !params_get(params_said(ss->server->login_settings), "role");
+}
+
 static struct look_ask wanted_state(struct session *ss)
 {
     const bool all = (ss->touches & TOUCH_SETTINGS) &&
@@ -51,7 +57,7 @@ static struct look_ask wanted_state(struct session *ss)
         .custom = &ss->group->custom,
         .base = ss->refill ? named_settings_resettable(ss) : &ss->base->p,
         .reset = ss->refill != REFILL_NOTHING,
-        .reset_role = (ss->facts & FACT_RESETS_ROLE) != 0,
+        .reset_role = must_restore_role(ss),
         .known = &ss->params->p,
     };
 }
@@ -116,7 +122,7 @@ static void refill(struct session *ss, const struct params *base)
     strbuf_init(&b, sql, sizeof(sql));
     if (begins_on_replica(ss->server))
         strbuf_adds(&b, OWN_ISOLATION);
-    if (params_refill_sql(base, local, (ss->facts & FACT_RESETS_ROLE) != 0, &b) &&
+    if (params_refill_sql(base, local, must_restore_role(ss), &b) &&
         internal_send(ss->server, &restore_query, sql))
         return;
     session_set_pins(ss, ss->pinned | LOOK_STATE);

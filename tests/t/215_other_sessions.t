@@ -30,8 +30,6 @@ CREATE FUNCTION peek() RETURNS int STABLE LANGUAGE plpgsql AS 'BEGIN RETURN (SEL
 CREATE FUNCTION moment() RETURNS text STABLE LANGUAGE plpgsql AS $$ BEGIN RETURN extract(epoch FROM '01/02/2020'::timestamptz); END $$;
 CREATE FUNCTION escaped() RETURNS int STABLE LANGUAGE plpgsql AS $$ BEGIN RETURN length('a\tb'); END $$;
 CREATE FUNCTION runs(command text) RETURNS void LANGUAGE plpgsql AS 'BEGIN EXECUTE command; END';
-CREATE FUNCTION logs_out() RETURNS void LANGUAGE plpgsql AS $$ BEGIN SET my.plain = ''; RESET ROLE; END $$;
-CREATE FUNCTION resets() RETURNS void LANGUAGE plpgsql AS 'BEGIN RESET ALL; END';
 CREATE PROCEDURE commits() LANGUAGE plpgsql AS 'BEGIN COMMIT; END';
 GRANT ALL ON t, staging, keywords, closed.t TO PUBLIC;
 GRANT CREATE ON SCHEMA public TO app;
@@ -260,15 +258,40 @@ subtest 'custom settings' => sub {
     my $empty = q(SET my.preset = 'default'; SET my.plain = '');
     for my $sql ('RESET ROLE', 'SET timezone TO DEFAULT', 'RESET my.preset', 'RESET "MY".plain', 'RESET ALL', 'DISCARD ALL', "RESET ALL; $empty",
         "$empty; RESET ALL", 'RESET ALL; SELECT 1 / 0', 'RESET my.plain; ROLLBACK', 'ROLLBACK; RESET ALL', 'SET LOCAL my.plain TO DEFAULT',
-        q(SELECT set_config('my.plain', NULL, false) IS NULL), 'DO $$ BEGIN RESET jit; END $$')
+        q(SELECT set_config('my.plain', NULL, false) IS NULL))
     {
         $cmp->same("emptied settings and $sql", Q($empty), Q($sql), $show, other(Q('DELETE FROM t')), $show,
             Q($empty), Q('BEGIN'), Q($sql), $show, Q('COMMIT'), $show);
     }
     $cmp->same('one that is emptied locally', Q('BEGIN'), Q(q(SET LOCAL my.plain = '')), Q('RESET ROLE'), $show, Q('COMMIT'), $show);
     $cmp->same('a RESET that is bound, and one that is run', Q($empty), P('', 'RESET my.plain') . B('', '') . S(), $show, run('RESET ALL') . S(), $show);
+    $cmp->same('code that empties it behind a RESET', Q('BEGIN'), $set, Q(q(RESET ALL; SELECT runs('SET my.plain = ' || quote_literal('')))), Q('SHOW my.plain'), Q('COMMIT'));
+    $cmp->same('dynamic SQL that resets', Q($empty), Q(q(SELECT runs('RESET ALL'))), $show);
+    $cmp->same("a long text with $_", Q("$long $_"), $show) for $empty, "$empty; RESET ALL";
+};
+
+subtest 'start-up parameters and code that resets' => sub {
+    my @bodies = ('RESET ALL', 'RESET jit', 'RESET ROLE', 'IF false THEN RESET ALL; END IF', q(RESET ALL; SET my.plain = ''; SET ROLE NONE),
+        q(SET my.plain = ''; RESET my.plain), q(SET my.plain = ''; RESET my.preset), q(PERFORM set_config('my.plain', NULL, false)));
+    $other->value("CREATE FUNCTION resets$_() RETURNS void LANGUAGE plpgsql AS \$\$ BEGIN $bodies[$_]; END \$\$") for 0 .. $#bodies;
     $t->wait_current;
-    $cmp->same("a function that $_", $set, Q("SELECT $_()"), $show) for qw(logs_out resets);
+    local $startup{options} = '-c my.preset=mine -c my.plain=mine -c role=clerk';
+    my $show  = Q('SHOW my.preset; SHOW my.plain; SELECT current_user');
+    my $empty = Q(q(SET my.preset = 'default'; SET my.plain = ''; SET ROLE NONE));
+    for my $i (0 .. $#bodies) {
+        $cmp->same("$bodies[$i] by " . substr($_, 0, 2), Q($_), $show, $empty, Q('BEGIN'), $show, Q($_), $show, Q('COMMIT'), other(Q('DELETE FROM t')), $show)
+            for "SELECT resets$i()", "DO \$\$ BEGIN $bodies[$i]; END \$\$";
+    }
+
+    my @tenants = ($t->wire, map { $t->wire('app', parameters => { options => "-c my.preset=$_" }) } qw(a b));
+    is(join(' ', map { send_all($_, Q('SELECT resets0()'), Q('SHOW my.preset')) } @tenants, @tenants), 'default a b default a b', 'no session gets those of another');
+
+    $c->sql('pg1', 'CREATE ROLE brief; GRANT brief TO app');
+    $c->wait_catchup;
+    my $w = $t->wire('app', parameters => { options => '-c role=brief' });
+    $c->sql('pg1', 'REVOKE brief FROM app');
+    $w->query('SELECT resets0()');
+    is(scalar(() = $t->events('server.login.failed')), 0, 'a role that is refused does not stop the logins of the pool');
 };
 
 subtest 'statements and names of tanist' => sub {

@@ -242,6 +242,8 @@ static enum step_stop link_node(struct client *c, const struct route_out *r, str
     }
     if (shared_reads_join(c, p, scanned.end))
         return STEP_QUEUED;
+    if (scanned.end == 0)
+        session_note_partial(&c->session);
     if (pool_checkout(p, &c->session.lease))
         return link_ready(c, scanned);
     return may_queue(c) ? STEP_QUEUED : decline_loan(c);

@@ -1,7 +1,7 @@
 /* A session's settings, and what makes a server's equal to them. Pure; storage is the caller's.
  *
  * A set is name\0value\0 pairs, sorted by name (ASCII, case folded to lower), later duplicates win. Servers log in
- * without any, so RESET always leads back to the defaults of role and database. */
+ * mostly without any (session/login_settings.h), so RESET leads back to the defaults of role and database. */
 #ifndef TANIST_CORE_PARAMS_H
 #define TANIST_CORE_PARAMS_H
 

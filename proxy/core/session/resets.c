@@ -5,6 +5,9 @@
 #include "replication/base/bug.h"
 #include "settings.h"
 
+/* A start-up packet has 10000 bytes, and names the user and the database too. */
+enum { LOGIN_BYTES_MAX = 9500 };
+
 enum mark {
     /* The last change is a reset; the last one that outlasts the transaction is. */
     MARK_CURRENT = 1,
@@ -82,4 +85,21 @@ const struct params *resets_select(struct resets *r, const struct params *base,
             params_remove(&r->selected, n);
     }
     return &r->selected;
+}
+
+void resets_select_for_login(const struct params *base, struct params *out)
+{
+    BUG_ON(!base || base == out);
+    /* The right to a role depends on the session user, which is not set at a login. */
+    const bool with_role = !params_get(base, "session_authorization");
+    bool has_protocol_option = false;
+    uint32_t at = 0;
+    params_copy(out, base);
+    for (const char *n, *v; params_next(base, &at, &n, &v);) {
+        has_protocol_option |= slice_starts(slice_of(n), "_pq_.");
+        if (!is_tracked_as(n, slice_of(NULL)) && !(with_role && strcmp(n, "role") == 0))
+            params_remove(out, n);
+    }
+    if (has_protocol_option || out->len > LOGIN_BYTES_MAX)
+        params_init(out);
 }

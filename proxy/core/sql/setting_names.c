@@ -154,6 +154,14 @@ static bool creates_code(struct lexer lx)
     return lex_is_any(&t, kinds, ARRAY_LEN(kinds));
 }
 
+static bool may_run_code(const struct lex_token *command)
+{
+    static const char *const never[] = {"abort",     "begin", "close",   "commit", "deallocate",
+                                        "discard",   "end",   "release", "reset",  "rollback",
+                                        "savepoint", "set",   "show",    "start",  "unlisten"};
+    return command->kind != LEX_SEMI && !lex_is_any(command, never, ARRAY_LEN(never));
+}
+
 static void take_token(struct walk *w, const struct lex_token *t)
 {
     struct level *l = &w->levels[w->depth];
@@ -167,6 +175,8 @@ static void take_token(struct walk *w, const struct lex_token *t)
         w->defines = lex_is(t, "create") && creates_code(l->lx);
         l->has_body |= w->defines;
         w->selects = lex_is(t, "select");
+        if (w->search->runs_code && may_run_code(t))
+            report_step(w, (struct setting_step){.action = SETTING_MAY_EMPTY});
     }
     if (first && lex_is(t, "set"))
         read_set(w, l->lx, SET_VERB_SET);

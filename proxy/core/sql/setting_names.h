@@ -32,6 +32,8 @@ struct setting_step {
 struct setting_search {
     /* The session's standard_conforming_strings is off. */
     bool backslash;
+    /* The text reaches code that may set any setting. */
+    bool runs_code;
     /* The parameters of the text; NULL if they are not known. */
     const struct msg_bind_rest *values;
     /* Takes each name, lent for the call. An empty name is computed, too long or not ASCII. */

@@ -156,6 +156,8 @@ struct session {
     /* This is NULL unless the batch has such SETs. */
     struct batch_sets *sets;
     struct discards discards;
+    /* See login_settings.h. NULL if it has none. */
+    struct params_ref *login_settings;
     /* The session has defined code that sets a custom setting whose name was not kept. */
     bool defined_unnamed;
     /* A Query that is too long to inspect is passing (named_settings.h). */

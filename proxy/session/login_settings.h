@@ -1,0 +1,25 @@
+/* Server connections that log in with a session's start-up parameters. Worker's thread.
+ *
+ * PostgreSQL shows no source of a custom setting or of the role, so nothing tells whether code has
+ * reset one or set it. A session that may run such code therefore gets a connection whose own
+ * start-up packet had these parameters, and PostgreSQL does the reset. That connection serves only
+ * sessions with the same ones. On any other, core/session/resets.h decides. */
+#ifndef TANIST_SESSION_LOGIN_SETTINGS_H
+#define TANIST_SESSION_LOGIN_SETTINGS_H
+
+#include <stdbool.h>
+
+#include "replication/base/attrs.h"
+
+struct params_ref;
+struct server;
+struct session;
+
+/* Selects them from the session's accepted start-up parameters. Returns false without memory. */
+bool login_settings_init(struct session *ss) MUST_CHECK;
+/* Returns, borrowed, those that a connection for the inspected batch must have, or NULL. */
+struct params_ref *login_settings_needed(const struct session *ss);
+/* Returns true if the way in which s has logged in suits the inspected batch. */
+bool login_settings_suit(const struct session *ss, const struct server *s);
+
+#endif
