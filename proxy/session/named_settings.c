@@ -7,6 +7,7 @@
 #include "proxy/core/session/batch.h"
 #include "proxy/core/session/resets.h"
 #include "proxy/core/session/settings.h"
+#include "proxy/core/sql/set_parse.h"
 #include "proxy/core/sql/sqllex.h"
 #include "proxy/metadata/catalog_ref.h"
 #include "proxy/pool/last_writes.h"
@@ -82,9 +83,23 @@ static bool has_resets(struct session *ss)
     return ss->resets != NULL;
 }
 
+/* The classifier sees no parameters, and a NULL makes set_config() a reset. */
+static void note_bound_reset(struct session *ss, const struct setting_step *step)
+{
+    char name[SETTING_NAME_MAX + 1];
+    if (!slice_copy(name, sizeof(name), step->name) || !params_get(&ss->base->p, name))
+        return;
+    ss->refill |= step->local ? REFILL_LOCAL : REFILL_SESSION;
+    ss->touches |= TOUCH_SETTINGS;
+    ss->facts |=
+        FACT_ALL_SETTINGS | FACT_RESETS | (slice_ieq(step->name, "role") ? FACT_RESETS_ROLE : 0U);
+}
+
 static void on_step(void *arg, const struct setting_step *step)
 {
     struct session *ss = arg;
+    if (step->action == SETTING_RESETS && step->certain && step->name.n > 0 && !ss->refill)
+        note_bound_reset(ss, step);
     if (step->action == SETTING_ROLLS_BACK) {
         if (ss->resets)
             resets_doubt(ss->resets);

@@ -253,6 +253,7 @@ subtest 'custom settings' => sub {
     $cmp->same("$_ leads to the start-up parameter", $set, Q($_), $show, other(Q('DELETE FROM t')), $show) for 'DISCARD ALL', 'RESET my.preset';
     $cmp->same("$_ does so in a transaction", $set, Q('BEGIN'), Q('SET LOCAL my.plain = 3'), Q($_), $show, Q('COMMIT'), $show)
         for 'RESET ALL', 'RESET my.preset', 'SET LOCAL my.preset TO DEFAULT';
+    $cmp->same('so does a NULL that is bound', $set, run(q(SELECT set_config('my.plain', $1, false) IS NULL), undef) . S(), $show);
 
     # These values are what a RESET leaves on the server.
     my $empty = q(SET my.preset = 'default'; SET my.plain = '');

@@ -15,7 +15,8 @@ static void test_commands(void **state)
 {
     static const char *const rows[][2] = {
         {"Work_Mem TO '1MB'; x", "work_mem=1MB"},
-        {"LOCAL a . \"B\" = 7", "local a.B=7"},
+        {"LOCAL a . \"B\" = 7", "local a.b=7"},
+        {"tanist.\"Route\" TO x", "tanist.route=x"},
         {"local.x = y", "local.x=y"},
         {"SESSION a = 1, 2", "a=?"},
         {"a = 'default'", "a=default"},

@@ -215,8 +215,9 @@ static void read_dotted_name(struct lexer *lx, struct set_command *out)
         if (out->form != SET_FORM_QUOTED)
             out->form = t.kind == LEX_IDENT ? SET_FORM_BARE : SET_FORM_QUOTED;
         out->written = (struct slice){first.text.p, (size_t)(lx->p - first.text.p)};
-        if (readable)
-            strbuf_add(&name, part.p, part.n);
+        /* Quotes do not make the name of a setting case-sensitive: guc_name_compare(). */
+        for (size_t i = 0; readable && i < part.n; i++)
+            strbuf_addc(&name, str_lower(part.p[i]));
         if (!take_if(lx, "."))
             break;
         strbuf_addc(&name, '.');

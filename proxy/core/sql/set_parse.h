@@ -56,9 +56,9 @@ struct set_command {
     bool assigns;
     /* The setting returns to its default. */
     bool resets;
-    /* The name as the server reads it. It is empty if it is incomplete, too long or has escapes. */
+    /* The name in lower case. It is empty if it is incomplete, too long or has escapes. */
     char name[SETTING_NAME_MAX + 1];
-    /* The same as a slice that outlives this struct. It is empty if the text has it in pieces. */
+    /* The same in any case, and outliving this struct. It is empty if the text has it in pieces. */
     struct slice borrowed;
     /* The name or its key words in the text. */
     struct slice written;
