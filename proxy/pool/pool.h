@@ -155,6 +155,8 @@ struct pool_group {
     usec_t own_setter_at, unknown_setter_at;
     /* A session has sent a DO that may reset a setting. */
     bool resets_in_do;
+    /* A session has sent a SET of temp_buffers. */
+    bool sets_temp_buffers;
     /* These belong to session/placeholders.h. */
     struct look_names placeholders;
     usec_t placeholders_until;

@@ -270,9 +270,18 @@ static const char *temp_buffers_of(const struct session *ss)
     return params_get(params_said(ss->params), "temp_buffers");
 }
 
-static uint64_t temp_buffers_key(const char *value)
+/* Assuming this of every pool would cost a login for each table with ON COMMIT DROP. */
+static bool expects_temp_buffers(const struct pool_group *g)
 {
-    return slice_hash(slice_of(value ? value : "")) | 1;
+    return g->sets_temp_buffers || g->conf.pool_mode == POOL_SESSION;
+}
+
+/* Where sessions change the value, no two of them have the same key. */
+static uint64_t temp_buffers_key(const struct session *ss)
+{
+    const char *value = temp_buffers_of(ss);
+    const uint64_t owner = expects_temp_buffers(ss->group) ? ss->serial : 0;
+    return (slice_hash(slice_of(value ? value : "")) + 2 * owner) | 1;
 }
 
 void discards_add_temp(const struct session *ss, struct server *s)
@@ -280,16 +289,15 @@ void discards_add_temp(const struct session *ss, struct server *s)
     BUG_ON(!s);
     if (!((ss->touches | ss->pinned) & TOUCH_TEMP))
         return;
-    const bool changed = ss->discards.sets_temp_buffers || (ss->facts & FACT_RESETS);
     s->temp_buffers = cache_add_user(
-        s->temp_buffers, changed ? CACHE_SEVERAL : temp_buffers_key(temp_buffers_of(ss)));
+        s->temp_buffers, ss->facts & FACT_RESETS ? CACHE_SEVERAL : temp_buffers_key(ss));
 }
 
 /* A backend that has used a temporary table takes no other value: check_temp_buffers(). */
 static bool refuses_temp_buffers(const struct session *ss, const struct server *s)
 {
-    const char *value = temp_buffers_of(ss);
-    return ss->discards.sets_temp_buffers || (value && temp_buffers_key(value) != s->temp_buffers);
+    const bool may_set = expects_temp_buffers(ss->group) && session_may_change_backend(ss);
+    return (may_set || temp_buffers_of(ss)) && temp_buffers_key(ss) != s->temp_buffers;
 }
 
 bool discards_cannot_help(const struct session *ss, const struct server *s)

@@ -5,7 +5,6 @@
 
 #include "replication/base/bug.h"
 #include "proxy/core/session/batch.h"
-#include "proxy/pool/pool.h"
 #include "named_settings.h"
 #include "session_private.h"
 
@@ -85,9 +84,6 @@ void session_transaction_ends(struct session *ss, bool on_replica)
     if (ss->tx_wrote && !on_replica)
         session_wrote(ss);
     ss->tx_wrote = ss->discards.unsettled = false;
-    /* Session pooling tracks no settings, so the connection must learn of it when it is given back. */
-    if (UNLIKELY(ss->discards.sets_temp_buffers))
-        ss->discards.sets_temp_buffers = ss->group->conf.pool_mode == POOL_SESSION;
 }
 
 unsigned session_take_defines(struct session *ss)

@@ -166,6 +166,14 @@ subtest 'temp_buffers after the temporary table of another session' => sub {
     $other->terminate;
     $w = $t->wire;
     is($w->query($_)->{error}{C}, undef, $_) for 'BEGIN', q(SET LOCAL temp_buffers = '23MB'), 'COMMIT';
+
+    for my $holds ('BEGIN; UPDATE t SET id = 1', 'SELECT pg_advisory_lock(1)') {
+        $t->wire->value($table);
+        $w = $t->wire;
+        $w->value($holds);
+        is($w->query(q(SET temp_buffers = '24MB'))->{error}{C}, undef, "after $holds");
+        $w->terminate;
+    }
 };
 
 subtest 'a role whose default isolation a replica refuses' => sub {

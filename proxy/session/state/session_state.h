@@ -95,8 +95,6 @@ struct discards {
     bool bound;
     /* The transaction has changed a setting that plans depend on. */
     bool unsettled;
-    /* The transaction has a SET of temp_buffers. */
-    bool sets_temp_buffers;
     /* The id of the connection that has the session's latest numbers. */
     uint64_t numbers_at;
     /* The plans of the session are recorded under this number. */
