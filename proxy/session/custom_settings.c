@@ -89,7 +89,8 @@ bool session_skips_reset(struct session *ss)
     if (ss->group->conf.server_reset_query_always || s->unsure || may_run_older_code(s) ||
         !group_catalog_verified(ss->group, s->used_since))
         return false;
-    /* A session that keeps coming back is better off with one reset, after which it needs nothing. */
+    /* A session that keeps coming back is better off with one reset, after which it needs nothing.
+     * The row "set-reads" of tests/bench/throughput.pl needs this. */
     if (s->overwritten_by == ss->serial)
         return false;
     s->overwritten_by = ss->serial;

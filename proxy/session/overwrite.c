@@ -13,10 +13,10 @@
 #include "setup.h"
 
 enum {
-    /* For more settings, one statement that is parsed anew is cheaper. */
+    /* This bounds the messages, which are built on the stack. */
     OVERWRITTEN_MAX = 8,
     /* The messages take at most this many bytes besides the names and values. */
-    OVERWRITE_FRAMING = 4096
+    OVERWRITE_FRAMING = 512 * OVERWRITTEN_MAX
 };
 
 static const char SET_SQL[] = "SELECT pg_catalog.set_config($1,$2,false)";

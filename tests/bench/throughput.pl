@@ -43,6 +43,7 @@ my $select       = "${pick_account}SELECT abalance FROM pgbench_accounts WHERE a
 my $read         = "SELECT * FROM visit WHERE id = :who;\n";
 my $write        = "UPDATE visit SET seen = now() WHERE id = :who;\n";
 my $tenant       = "SELECT set_config('app.tenant', :who::text, %s);\n";
+my $tenant_read  = "SELECT * FROM visit WHERE id = current_setting('app.tenant')::int;\n";
 my $sleepy       = 'SELECT abalance, pg_sleep(:ms / 1000.0) FROM pgbench_accounts WHERE aid = :aid';
 
 # Returns a row in which 32 clients send these statements, as a driver does. Its database has a sequence, and commits wait for the flush.
@@ -78,6 +79,7 @@ my @workloads = (
         targets => ['defaults'],
     },
     application_row('set-read',                       sprintf($tenant, 'false') . $read),
+    application_row('set-reads',                      sprintf($tenant, 'false') . $tenant_read x 50, name => 'set-reads, 4 clients', clients => 4),
     application_row('set-local-read',                 "BEGIN;\n" . sprintf($tenant, 'true') . "${read}COMMIT;\n"),
     application_row('write',                          $write,         writes => 1),
     application_row('write-read',                     $write . $read, writes => 1),
