@@ -88,7 +88,8 @@ static bool is_undescribed(const uint8_t *d, const uint8_t *p)
 static bool is_placeless(const uint8_t *m)
 {
     return has_code(m, "25P02") || has_code(m, "0A000") ||
-           slice_eq(error_field(m, 'M'), "canceling statement due to user request");
+           slice_eq(error_field(m, 'M'), "canceling statement due to user request") ||
+           slice_eq(error_field(m, 'M'), "canceling statement due to statement timeout");
 }
 
 /* The next field that is not among those. */

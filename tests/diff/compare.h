@@ -9,6 +9,7 @@
  * - file, line and routine of 25P02 and 0A000: a server that has not got the session's statement cannot be given it in a failed
  *   transaction, or it would be another one; tanist says so in its place.
  * - file, line and routine of a cancel: tanist answers it itself for a request that waits or shares a connection.
+ *   So it does with the statement_timeout of a request that has waited for a replica, as the server has not counted that time.
  * - in a failed transaction, the rest up to ReadyForQuery behind a 25P02 of a hidden Parse: a statement that the server has not
  *   got cannot be given to it there (tests/diff/README).
  * - in a failed transaction, the warning of an escape in a string that then turns out to be wrong (tests/diff/README).
