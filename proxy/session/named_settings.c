@@ -172,7 +172,8 @@ static void scan_executed(struct session *ss, const struct named_map *map,
 }
 
 /* Dynamic SQL may run a parameter. values is NULL if they have not all arrived, which pins only
- * the caller of code that may run any command, and so counts as DDL (code_effects.c). */
+ * the caller of code that may run any command, and so counts as DDL (code_effects.c). Of a read
+ * that is not known: read_functions has removed the DDL. */
 static void scan_parameters(struct session *ss, const struct classification *k,
                             const struct msg_bind_rest *values)
 {
@@ -181,7 +182,7 @@ static void scan_parameters(struct session *ss, const struct classification *k,
                                           .stepped = on_possible_step,
                                           .arg = ss};
     if (!values) {
-        ss->touches |= k->defines & DEFINES_CODE ? LOOK_SETTING : 0U;
+        ss->touches |= (k->defines & DEFINES_CODE) || k->bits == CLASS_READ ? LOOK_SETTING : 0U;
         return;
     }
     struct reader params = values->params;
@@ -227,7 +228,9 @@ static bool runs_own_new_code(const struct session *ss, const struct classificat
 
 void named_settings_note_code(struct session *ss, const struct classification *k)
 {
-    const bool may_set = (k->bits & (CLASS_WRITE | CLASS_UNKNOWN)) && k->reason != REASON_SESSION;
+    const bool may_set = ((k->bits & (CLASS_WRITE | CLASS_UNKNOWN)) ||
+                          (k->footprint.facts & FOOTPRINT_OPAQUE_CODE)) &&
+                         k->reason != REASON_SESSION;
     if ((k->facts & FACT_UNNAMED_SETTING) ||
         (k->reason == REASON_UNKNOWN_FUNCTION && lacks_new_names(ss->group)) ||
         (may_set && ss->group->custom.full && (k->touches & TOUCH_ANY) == TOUCH_ANY) ||

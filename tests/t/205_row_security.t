@@ -40,6 +40,13 @@ CREATE FUNCTION site() RETURNS text LANGUAGE sql STABLE AS $$ SELECT current_set
 CREATE FUNCTION count_unset() RETURNS int8 LANGUAGE sql STABLE AS 'SELECT count(*) FROM unset';
 CREATE FUNCTION enter(t text) RETURNS text LANGUAGE sql AS $$ SELECT set_config('app.tenant', t, true) $$;
 CREATE FUNCTION enter_dynamic(t text) RETURNS void LANGUAGE plpgsql AS $$ BEGIN EXECUTE format('SET LOCAL app.tenant = %L', t); END $$;
+CREATE FUNCTION claim() RETURNS bool LANGUAGE sql AS 'SELECT pg_try_advisory_xact_lock(1)';
+CREATE FUNCTION run(q text, OUT r text) LANGUAGE plpgsql AS $$ BEGIN EXECUTE 'SELECT ' || q INTO r; END $$;
+CREATE ROLE visitor ROLE app;
+CREATE TABLE note (author text);
+ALTER TABLE note OWNER TO app, ENABLE ROW LEVEL SECURITY;
+CREATE POLICY own ON note USING (author = current_setting('claims.user', true));
+GRANT ALL ON note TO visitor;
 CREATE VIEW me AS SELECT current_setting('app.tenant', true);
 CREATE VIEW port AS SELECT current_setting('port');
 GRANT SELECT ON ALL TABLES IN SCHEMA public TO app;
@@ -87,13 +94,14 @@ $w->query('COMMIT');
 
 subtest 'no setting or hint hides what a function does to the session' => sub {
     my $mark = $t->log_offset;
-    $t->set('routing', read_functions => 'set_config, enter, enter_dynamic, pg_try_advisory_xact_lock', transaction_reads => 'replica');
+    $t->set('routing', read_functions => 'set_config, enter, enter_dynamic, claim, run, pg_try_advisory_xact_lock', transaction_reads => 'replica');
     is(($t->reload)[0], 0, 'the entries are accepted');
     like($t->wait_for_event('config.warning', $mark)->{msg}, qr/set_config is ignored/, 'with a warning');
     $t->console('SHOW POOLS');    # each worker answers this after it has taken the settings
     for my $select ('SELECT', 'SELECT /* tanist: replica */') {
-        is(role_of($w, "$select $_"), 'primary', "$select $_") for q(enter('b')), 'pg_try_advisory_xact_lock(1)', 'pg_advisory_unlock_all()';
-        for my $call (q(set_config('app.tenant', 'b', true)), q(enter('b')), q(enter_dynamic('b')),
+        is(role_of($w, "$select $_"), 'primary', "$select $_")
+            for q(enter('b')), q(enter_dynamic('b')), 'claim()', q(run('claim()')), 'pg_try_advisory_xact_lock(1)', 'pg_advisory_unlock_all()';
+        for my $call (q(set_config('app.tenant', 'b', true)), q(enter('b')), q(enter_dynamic('b')), q{run('ent' || 'er(''b'')')},
             q(set_config(p->>0, p->>1, true) FROM json_array_elements('[["app.tenant", "b"]]') p))
         {
             for my $begin ('BEGIN', 'BEGIN READ ONLY') {
@@ -105,6 +113,31 @@ subtest 'no setting or hint hides what a function does to the session' => sub {
         $w->value($_) for 'BEGIN', "$select set_config('work_mem', '7MB', true) FROM by_policy";
         is($w->value('SHOW work_mem'), '7MB', "$select: a local setting that depends on a table");
         $w->value('COMMIT');
+    }
+};
+
+subtest 'dynamic SQL in read_functions' => sub {
+    my ($own, $other) = map { $t->wire } 1, 2;
+    is(role_of($own, q(SELECT run('1'))), 'replica', 'may use a replica');
+    $own->extended('SELECT run($1)', q(set_config('passed.name', 'own', false)));
+    for my $hint ('', '/* tanist: primary */') {
+        my $show = "SELECT $hint run(\$\$concat(current_setting('passed.' || 'name', true))\$\$)";
+        is(join('|', map { $_->value($show) } $other, $own), '|own', "what its parameter sets stays with the session $hint");
+    }
+};
+
+# As in PostGraphile, the table's owner takes a role for each request. The replica could run that statement, but not the next one.
+subtest 'a role that a listed set_config() takes while the replica lags' => sub {
+    $t->set('routing', freshness_wait => '1ms')->reload;
+    $t->console('SHOW POOLS');
+    $c->pause_replay('pg2');
+    $t->wire->value(q(INSERT INTO note VALUES ('a'), ('b')));
+    for my $user (qw(a b)) {
+        my $api = $t->wire;
+        $api->value('BEGIN');
+        $api->query(qq(SELECT set_config(p->>0, p->>1, true) FROM json_array_elements('[["role", "visitor"], ["claims.user", "$user"]]') p));
+        is_deeply($api->query('TABLE note')->{rows}, [ [$user] ], "user $user sees no other's note");
+        $api->terminate;
     }
 };
 

@@ -117,7 +117,7 @@ same("READ ONLY: $_", @begin, $_, 'SELECT 1', 'COMMIT')
     for 'LISTEN a', 'UNLISTEN *', 'COPY t FROM STDIN', 'LISTEN a; NOTIFY b', 'DO $$BEGIN LISTEN a; END$$', 'LOCK TABLE t IN EXCLUSIVE MODE', 'SELECT pg_try_advisory_xact_lock(9)', 'ANALYZE t', 'REINDEX TABLE t', 'VACUUM t',
     q(SELECT current_setting('transaction_read_only')),
     'SHOW transaction_read_only', 'SELECT pg_is_in_recovery()', 'SELECT set_config($$work_mem$$, $$7MB$$, true)', 'CALL no_such()',
-    q(SELECT liar('nextval(''s'')')), q(SELECT length(liar('pg_current_xact_id()')) > 0), 'DECLARE c CURSOR WITH HOLD FOR SELECT 1', 'PREPARE p AS SELECT 1; EXECUTE p';
+    q(SELECT liar('next' || 'val(''s'')')), q(SELECT length(liar('pg_current_xact_id()')) > 0), 'DECLARE c CURSOR WITH HOLD FOR SELECT 1', 'PREPARE p AS SELECT 1; EXECUTE p';
 same('savepoints come along', @begin, 'SAVEPOINT a', 'SELECT 1/0', 'ROLLBACK TO a', 'SAVEPOINT "b ""c"', 'SAVEPOINT a', 'RELEASE a', 'LISTEN x', 'RELEASE "b ""c"', 'ROLLBACK TO a', 'RELEASE a', 'RELEASE a', 'ROLLBACK');
 same('savepoints come along in a failed one', @begin, 'SAVEPOINT a', $begun, 'SELECT 1/0', 'SELECT 1', 'ROLLBACK TO a; LISTEN x', 'SELECT 1', 'RELEASE a', 'COMMIT');
 same('many savepoints', @begin, (map { ("SAVEPOINT s$_", $begun, $_ % 2 ? "RELEASE s$_" : ()) } 1 .. 30), 'LISTEN x', 'ROLLBACK TO s2', 'RELEASE s4', 'COMMIT');
@@ -296,7 +296,7 @@ my @open = ('BEGIN', $begun);
 $forgets_kinds = 1;
 same("transaction_reads: $_", @open, $_, 'SHOW transaction_read_only', 'UPDATE t SET a = a WHERE false', 'ROLLBACK')
     for 'SET TRANSACTION READ ONLY', 'SET TRANSACTION READ WRITE', 'SET TRANSACTION ISOLATION LEVEL REPEATABLE READ', 'SAVEPOINT a', 'SELECT 1/0', 'ROLLBACK AND CHAIN', 'COMMIT AND CHAIN', 'COMMIT; INSERT INTO t VALUES (60); DELETE FROM t WHERE a = 60',
-    'BEGIN READ WRITE', 'SELECT * FROM t ORDER BY a FOR UPDATE', q(SELECT nextval('s') > 0), q(SELECT liar('nextval(''s'')') <> ''), q(SET LOCAL work_mem = '7MB'), 'LOCK TABLE t IN ROW EXCLUSIVE MODE', 'SELECT pg_is_in_recovery()',
+    'BEGIN READ WRITE', 'SELECT * FROM t ORDER BY a FOR UPDATE', q(SELECT nextval('s') > 0), q(SELECT liar('next' || 'val(''s'')') <> ''), q(SET LOCAL work_mem = '7MB'), 'LOCK TABLE t IN ROW EXCLUSIVE MODE', 'SELECT pg_is_in_recovery()',
     q(SELECT current_setting('transaction_read_only')), 'CREATE TEMP TABLE x (a int) ON COMMIT DROP', 'DECLARE c CURSOR FOR SELECT 1', 'SELECT * FROM no_table';
 same('transaction_reads: savepoints come along', @open, 'SAVEPOINT a', $begun, 'SELECT 1/0', 'ROLLBACK TO a', 'INSERT INTO t VALUES (70)', 'ROLLBACK TO a', $begun, 'RELEASE a', 'COMMIT');
 same('transaction_reads: failed, then written to', @open, 'SAVEPOINT a', 'SELECT 1/0', 'ROLLBACK TO a; INSERT INTO t VALUES (71)', 'SELECT count(*) FROM t WHERE a = 71', 'ROLLBACK');
@@ -319,7 +319,7 @@ for my $begin ('BEGIN', 'BEGIN READ ONLY') {
     same("$begin: $_ takes no snapshot", $begin, $_, 'SET TRANSACTION ISOLATION LEVEL REPEATABLE READ', 'SHOW transaction_isolation', 'COMMIT') for q(SET LOCAL work_mem = '7MB'), ';';
     same("$begin: set_config() takes one", $begin, q(SELECT set_config('work_mem', '7MB', true)), 'SET TRANSACTION ISOLATION LEVEL REPEATABLE READ', 'COMMIT');
     same("$begin: modes as a setting", $begin, 'SET LOCAL transaction_read_only = off', $begun, $write, 'COMMIT');
-    same("$begin: the unnamed statement outlasts a retry", $begin, [ Wire::parse('', q(SELECT liar('nextval(''s'')') <> '')) . $sync, 1 ], [ Wire::bind('', '') . Wire::execute('') . $sync, 1 ], 'ROLLBACK');
+    same("$begin: the unnamed statement outlasts a retry", $begin, [ Wire::parse('', q(SELECT liar('next' || 'val(''s'')') <> '')) . $sync, 1 ], [ Wire::bind('', '') . Wire::execute('') . $sync, 1 ], 'ROLLBACK');
 }
 same('transaction_reads: extended, nothing but its ends', map { [ Wire::parse('', $_) . Wire::bind('', '') . Wire::describe('P', '') . Wire::execute('') . $sync, 1 ] } 'BEGIN', 'SET TRANSACTION READ ONLY', 'COMMIT');
 same('transaction_reads: extended, a chain at once', (map { [ x($_) . $sync, 1 ] } 'BEGIN', 'COMMIT AND CHAIN'), 'COMMIT');

@@ -17,6 +17,9 @@ CREATE FUNCTION price(text) RETURNS int VOLATILE LANGUAGE sql AS 'SELECT 1';
 CREATE FUNCTION enter() RETURNS text LANGUAGE sql AS $$ SELECT set_config('role', 'app', true) $$;
 CREATE FUNCTION store() RETURNS void LANGUAGE sql AS 'INSERT INTO t VALUES (0)';
 CREATE FUNCTION dynamic() RETURNS void LANGUAGE plpgsql AS $$ BEGIN EXECUTE 'SELECT 1'; END $$;
+CREATE SEQUENCE s;
+GRANT ALL ON s TO app;
+CREATE FUNCTION draw() RETURNS int8 LANGUAGE sql AS $$ SELECT nextval('s') $$;
 CREATE FUNCTION claim() RETURNS bool LANGUAGE sql AS 'SELECT pg_try_advisory_lock(3)';
 SQL
 $c->wait_catchup;
@@ -59,8 +62,8 @@ session('SELECT pg_try_advisory_xact_lock(2)', 'SELECT pg_try_advisory_lock(2)',
 is_explained("SELECT $_(?)", "write volatile-function $_", qr/^Nothing/) for qw(pg_try_advisory_lock pg_try_advisory_xact_lock);
 is_explained("SELECT $_()",  "write volatile-function $_", qr/^Nothing/) for qw(claim lastval);
 
-session(map { "SELECT $_" } 'enter()', 'store()', 'dynamic()', q(set_config('role', user, true) FROM t), 'lo_creat(1)');
-is_explained("SELECT $_()", "write volatile-function $_", qr/^Nothing/) for qw(enter store dynamic);
+session(map { "SELECT $_" } 'enter()', 'store()', 'dynamic()', 'draw()', q(set_config('role', user, true) FROM t), 'lo_creat(1)');
+is_explained("SELECT $_()", "write volatile-function $_", qr/^Nothing/) for qw(enter store dynamic draw);
 is_explained('SELECT set_config(?, user, true) FROM t', 'write volatile-function set_config', qr/^Nothing/);
 is_explained('SELECT lo_creat(?)',                      'write volatile-function lo_creat',   qr/^Nothing/);
 

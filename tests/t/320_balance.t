@@ -17,9 +17,9 @@ my @replicas = qw(pg2 pg3 pg4 pg5);
 my $c = TanistCluster->new(replicas => 4);
 $c->sql('pg1', <<'SQL', 'app');
 CREATE FUNCTION here() RETURNS int STABLE LANGUAGE sql AS 'SELECT inet_server_port()';
--- Waits for the test, which holds the lock.
+-- Waits for the test, which holds a lock. A function that took the lock itself would run on the primary.
 CREATE FUNCTION hold() RETURNS int STABLE LANGUAGE plpgsql AS
-  'BEGIN PERFORM pg_advisory_xact_lock_shared(1); RETURN inet_server_port(); END';
+  $$BEGIN WHILE EXISTS (SELECT FROM pg_locks WHERE locktype = 'advisory') LOOP PERFORM pg_sleep(0.02); END LOOP; RETURN inet_server_port(); END$$;
 CREATE TABLE t (a int);
 GRANT ALL ON t TO app, other;
 SQL

@@ -211,7 +211,8 @@ static void test_rows(void **state)
     assert_int_equal(catalog_lookup(&c, slice_of("quiet")), CATALOG_BIT_SAFE);
     assert_int_equal(catalog_lookup(&c, slice_of("loud")), CATALOG_BIT_UNSAFE | any);
     assert_int_equal(catalog_lookup(&c, slice_of("set_config")), CATALOG_BIT_UNSAFE);
-    assert_int_equal(catalog_lookup(&c, slice_of("dblink_exec")), CATALOG_BIT_UNSAFE | any);
+    assert_int_equal(catalog_lookup(&c, slice_of("dblink_exec")),
+                     CATALOG_BIT_UNSAFE | any | CATALOG_CALLED(EFFECT_STATEFUL));
     assert_int_equal(catalog_lookup(&c, slice_of("v")), CATALOG_NAMED(EFFECT_SESSION));
     assert_true(catalog_operator(&c, slice_of("===")));
     assert_true(catalog_operator(&c, slice_of("===-"))); /* and a sign */

@@ -756,8 +756,14 @@ static void test_options(void **state)
     assert_int_equal(catalog_add_function(&own, slice_of("current_setting"), false), 0);
     assert_int_equal(catalog_add_function(&own, slice_of("lower"), true), 0);
     assert_int_equal(catalog_add_function(&own, slice_of("set_config"), false), 0);
+    assert_int_equal(catalog_add_function(&own, slice_of("new_reader"), false), 0);
+    assert_int_equal(catalog_add_function(&own, slice_of("new_writer"), true), 0);
     catalog_seal(&own);
     struct classify_opts override = {.override = &own};
+    classify_sql(slice_of("select new_reader()"), classify_test_catalog(), &override, &c);
+    assert_true(c.reason == REASON_UNKNOWN_FUNCTION && c.touches == TOUCH_ANY);
+    classify_sql(slice_of("select new_writer()"), classify_test_catalog(), &override, &c);
+    assert_true(c.reason == REASON_UNKNOWN_FUNCTION && c.touches == TOUCH_ANY);
     classify_sql(slice_of("select volatile_fn(current_setting('a.b'))"), classify_test_catalog(),
                  &override, &c);
     assert_int_equal(c.bits, CLASS_READ);

@@ -13,7 +13,8 @@
 
 enum {
     PRIMARY = EFFECT_PRIMARY,
-    SESSION = PRIMARY | EFFECT_SESSION,
+    SESSION = EFFECTS_OF_CHANGE,
+    STATEFUL = PRIMARY | EFFECT_STATEFUL,
     NODAL = PRIMARY | EFFECT_NODAL,
     NAMES = EFFECT_DEFINES_NAMES,
     CODE = NAMES | EFFECT_DEFINES_CODE,
@@ -71,7 +72,10 @@ static const struct {
     {"PERFORM FROM pg_stat_activity", NODAL},
     {"PERFORM FROM pg_class", EFFECT_CATALOGS},
     {"PERFORM FROM pg_prepared_statements", NODAL | EFFECT_PREPARED_NAMES},
-    {"OPEN c FOR SELECT 1", PRIMARY},
+    {"OPEN c FOR SELECT 1", STATEFUL},
+    {"RETURN nextval(s)", STATEFUL},
+    {"RETURN pg_try_advisory_xact_lock(1)", STATEFUL | NODAL},
+    {"EXECUTE 'SELECT 1'; SET LOCAL ROLE r", OPAQUE | STATEFUL},
     {"RETURN current_setting('App.Tenant'::text, true)", EFFECT_ASKS},
     {"RETURN current_setting('in.file')", PRIMARY | EFFECT_ASKS},
     {"RETURN current_setting('port')", PRIMARY},
@@ -82,7 +86,7 @@ static const struct {
     {"PERFORM setseed(0)", SESSION | EFFECT_SEED},
     {"IF x THEN LOAD 'm'; END IF", SESSION | EFFECT_LOAD},
     {"DEALLOCATE ALL", SESSION | EFFECT_PREPARED_NAMES},
-    {"PERFORM pg_buffercache_pages()", SESSION | NODAL},
+    {"PERFORM pg_buffercache_pages()", EFFECT_SESSION | NODAL},
     {"FOR r IN EXPLAIN (COSTS OFF) EXECUTE p LOOP END LOOP", OPAQUE | CODE | EFFECT_PREPARED_NAMES},
     {"EXECUTE 'CREATE TEMP TABLE t AS EXECUTE p'", OPAQUE | EFFECT_PREPARED_NAMES},
     {"EXECUTE $e$SELECT \"Odd $(\"()$e$ || '' || $$$$ || E''", OPAQUE | EFFECT_SEQUENCE},
@@ -92,8 +96,9 @@ static const struct {
     {"CREATE TABLE t ()", SESSION | NAMES},
     {"CREATE VIEW v AS SELECT 1", SESSION | CODE},
     {"EXECUTE 'UPDATE ' || t || ' SET ' || c; RAISE 'create view failed'", OPAQUE},
-    {"EXECUTE format('SET a.%I = 1', n)", OPAQUE | UNNAMED},
-    {"EXECUTE 'SELECT set_config(''a.b'', $1, false), setseed(0)'", OPAQUE | EFFECT_SEED},
+    {"EXECUTE format('SET a.%I = 1', n)", OPAQUE | STATEFUL | UNNAMED},
+    {"EXECUTE 'SELECT set_config(''a.b'', $1, false), setseed(0)'",
+     OPAQUE | STATEFUL | EFFECT_SEED},
     {"EXECUTE $q$ALTER TABLE $q$ || t", OPAQUE | CODE | EFFECT_EXCLUDES_READERS},
     {"EXECUTE command", OPAQUE | CODE},
 };
@@ -105,6 +110,7 @@ static void check_way(const char *sql, const char *body, unsigned effects)
     classify_add_effects(&wanted, effects);
     if ((wanted.touches & ~got.touches) || (wanted.facts & ~got.facts) ||
         (wanted.defines & ~got.defines) || (wanted.footprint.facts & ~got.footprint.facts) ||
+        (wanted.calls_session_function && !got.calls_session_function) ||
         ((effects & PRIMARY) && got.bits == CLASS_READ))
         fail_msg("[%s] lacks an effect of [%s]", sql, body);
 }

@@ -105,16 +105,17 @@ int catalog_init_plain(struct catalog *c, void *mem, size_t cap) MUST_CHECK;
 #define CATALOG_BIT_PRIMARY      CATALOG_NAMED(EFFECT_PRIMARY)
 /* At least one function of the name is not safe on a replica, or at least one is. */
 #define CATALOG_BIT_UNSAFE CATALOG_CALLED(EFFECT_PRIMARY)
-#define CATALOG_BIT_SAFE   (UINT64_C(1) << 63)
+#define CATALOG_BIT_SAFE   CATALOG_WRITTEN(EFFECT_TIME)
 
-/* The keys that are no names use bits that no write has (EFFECTS_OF_ROUTING). */
+/* That bit and those of keys that are no names are bits that no write has (EFFECTS_OF_ROUTING). */
 /* A custom setting is not in the server's configuration, so it has one value on every node. */
 #define CATALOG_BIT_PORTABLE CATALOG_WRITTEN(EFFECT_PRIMARY)
 /* "prefix.": a library of the database may define settings with this prefix when it is loaded. */
 #define CATALOG_BIT_MODULE CATALOG_WRITTEN(EFFECT_NODAL)
 /* "#oid": the code of this type reads or writes tables. */
-#define CATALOG_BIT_TABLES CATALOG_WRITTEN(EFFECT_TIME)
-_Static_assert(3 * EFFECTS_NR <= 63, "the effects leave room for the other bits");
+#define CATALOG_BIT_TABLES CATALOG_WRITTEN(EFFECT_NODAL)
+_Static_assert((EFFECTS_ALL - EFFECTS_OF_ROUTING) >> (64 - 2 * EFFECTS_NR) == 0,
+               "the effects of a write fit");
 
 static inline unsigned catalog_if_named(uint64_t bits)
 {

@@ -8,7 +8,7 @@
  * in a statement, so the effects count only within code. */
 enum {
     QUIET = 0,
-    LOUD = EFFECT_SESSION,
+    LOUD = EFFECT_SESSION | EFFECT_STATEFUL,
     RUNS_SQL = EFFECTS_OF_OPAQUE,
     KNOWN = 1 << EFFECTS_NR,
     LOCKS = KNOWN | LOUD | EFFECT_LOCKS
@@ -36,7 +36,7 @@ static const struct {
     {"lastval", KNOWN | EFFECT_SEQUENCE},
     {"lo_creat", QUIET},
     {"lo_open", QUIET},
-    {"nextval", QUIET},
+    {"nextval", EFFECT_STATEFUL},
     {"pg_advisory_lock", LOCKS},
     {"pg_advisory_lock_shared", LOCKS},
     {"pg_advisory_unlock", LOCKS},
@@ -91,7 +91,7 @@ static const struct {
     {"schema_to_xml_and_xmlschema", RUNS_SQL},
     {"set_config", KNOWN | LOUD},
     {"setseed", KNOWN | LOUD | EFFECT_SEED},
-    {"setval", QUIET},
+    {"setval", EFFECT_STATEFUL},
     {"table_to_xml", RUNS_SQL},
     {"table_to_xml_and_xmlschema", RUNS_SQL},
     {"ts_rewrite", RUNS_SQL},
@@ -110,7 +110,7 @@ static const struct {
     {"dblink_connect", LOUD | EFFECT_PINS},
     {"dblink", LOUD},
     {"lo_", QUIET},
-    {"pg_advisory", QUIET},
+    {"pg_advisory", EFFECT_STATEFUL},
     {"pg_control_", QUIET},
     {"pg_current_wal", QUIET},
     {"pg_get_backend_", QUIET},
@@ -130,7 +130,7 @@ static const struct {
     {"pg_statio_", QUIET},
     {"pg_temp", KNOWN | LOUD},
     {"pg_toast_temp", QUIET},
-    {"pg_try_advisory", QUIET},
+    {"pg_try_advisory", EFFECT_STATEFUL},
 };
 
 /* Relations of pg_catalog that show the node. (pg_stat_* and the like go by prefix.) */
@@ -250,14 +250,10 @@ unsigned catalog_names_use(struct slice name)
 
 bool catalog_names_uses_session(struct slice name, uint64_t bits)
 {
-    const unsigned of_session = EFFECT_SESSION | EFFECT_PINS | EFFECT_SEED | EFFECT_LOAD |
-                                EFFECT_LOCKS | EFFECT_SEQUENCE | EFFECT_SYNC_COMMIT |
-                                EFFECT_RESETS | EFFECT_UNNAMED_SETTING | EFFECT_PREPARED_NAMES;
     const unsigned effects =
         catalog_names_call(name) | catalog_if_called(bits) | catalog_if_named(bits);
-    const unsigned guessed = effects & EFFECT_OPAQUE ? EFFECTS_OF_OPAQUE : 0U;
-    return (effects & of_session & ~guessed) || slice_starts(name, "pg_advisory_") ||
-           slice_starts(name, "pg_try_advisory_");
+    return (effects & EFFECTS_OF_STATE) ||
+           (effects & (EFFECT_SESSION | EFFECT_OPAQUE)) == EFFECT_SESSION;
 }
 
 bool catalog_names_harmless(struct slice name)

@@ -13,7 +13,7 @@ unsigned catalog_names_call(struct slice name);
 /* Returns enum effect of code that has this folded name without calling it. */
 unsigned catalog_names_use(struct slice name);
 /* Returns whether the function with this folded name is known to change its session, to use what an
- * earlier statement has left there, or to be one of advisory locks. bits: the name's in a catalog, or 0. */
+ * earlier statement has left there, or to take an advisory lock. bits: the name's in a catalog, or 0. */
 bool catalog_names_uses_session(struct slice name, uint64_t bits);
 /* Returns whether a volatile function of pg_catalog with this name may run on a replica. */
 bool catalog_names_harmless(struct slice name);

@@ -261,7 +261,7 @@ static void add_code(struct scan *sc, struct slice statement, struct classificat
         v->effects |= EFFECT_FOLDS;
     /* A function that read_functions makes a read writes nothing. */
     if (!v->bits)
-        v->effects &= ~(unsigned)(EFFECTS_OF_DDL | EFFECT_OPAQUE);
+        v->effects &= ~(unsigned)EFFECTS_OF_DDL;
     classify_add_effects(out, v->effects & ~(unsigned)EFFECT_PRIMARY);
 }
 

@@ -187,7 +187,7 @@ struct classification {
     struct classify_tx tx;
     struct footprint footprint;
     bool empty; /* no statement at all: comments, white space, semicolons */
-    /* It calls a built-in function of catalog_names_uses_session. `touches` lacks those whose effect
+    /* It reaches a function of catalog_names_uses_session. `touches` lacks those whose effect
      * ends with the transaction. */
     bool calls_session_function;
     /* It has an INSERT without RETURNING, or a query calls nextval(), so lastval() may follow. */

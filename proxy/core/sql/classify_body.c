@@ -85,6 +85,9 @@ void scan_strings(struct scan *sc, struct slice statement)
     const unsigned found = code_search_strings(statement, sc->lx.backslash, &sink).effects;
     sc->v.effects |= found;
     sc->v.facts |= FACT_BY_VALUE;
+    /* read_functions lists the function, but not the SQL that it is given. */
+    if (!sc->v.bits && (sc->v.effects & EFFECTS_OF_STATE))
+        scan_deny(sc, CLASS_UNKNOWN, REASON_VOLATILE_FUNCTION, slice_of(NULL));
 }
 
 unsigned scan_pins_of_body(const struct scan *sc, struct slice statement)

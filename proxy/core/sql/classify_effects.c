@@ -6,6 +6,7 @@
 static const struct {
     unsigned effect, touches, facts, footprint;
     uint8_t defines;
+    bool stateful;
 } meanings[] = {
     {EFFECT_NODAL, .facts = FACT_NODAL},
     {EFFECT_SESSION, .touches = TOUCH_ANY, .facts = FACT_ALL_SETTINGS},
@@ -27,6 +28,7 @@ static const struct {
     {EFFECT_PREPARED_NAMES, .touches = TOUCH_NAMES | TOUCH_EXECUTE, .facts = FACT_MORE_PREPARED},
     {EFFECT_OPAQUE, .footprint = FOOTPRINT_OPAQUE_CODE},
     {EFFECT_EXCLUDES_READERS, .footprint = FOOTPRINT_EXCLUDES_READERS},
+    {EFFECT_STATEFUL, .stateful = true},
 };
 _Static_assert(ARRAY_LEN(meanings) == EFFECTS_NR - 1, "each effect but EFFECT_PRIMARY has a row");
 
@@ -40,6 +42,7 @@ void classify_add_effects(struct classification *k, unsigned effects)
         k->facts |= meanings[i].facts;
         k->footprint.facts |= meanings[i].footprint;
         k->defines |= meanings[i].defines;
+        k->calls_session_function |= meanings[i].stateful;
     }
 }
 

@@ -7,15 +7,17 @@
 #include "catalog_names.h"
 
 /* Returns the bits of a name after the settings have said where it may run. What it does to the
- * session stays. */
+ * session stays, and a function that the catalog lacks may still do anything. */
 static uint64_t apply_override(const struct scan_token *t, uint64_t listed)
 {
+    if (!(t->bits & (CATALOG_BIT_SAFE | CATALOG_BIT_UNSAFE)))
+        return t->bits;
     if (listed & CATALOG_BIT_UNSAFE)
         return listed | (t->bits & ~CATALOG_BIT_SAFE);
     if (!listed || catalog_names_uses_session(t->name, t->bits))
         return t->bits;
     const bool guessed = catalog_if_called(t->bits) & EFFECT_OPAQUE;
-    const unsigned node = guessed ? EFFECTS_OF_ROUTING : EFFECT_PRIMARY | EFFECT_NODAL;
+    const unsigned node = EFFECT_PRIMARY | EFFECT_NODAL | (guessed ? EFFECT_CATALOGS : 0U);
     return listed | (t->bits & ~(CATALOG_NAMED(node) | CATALOG_CALLED(node)));
 }
 

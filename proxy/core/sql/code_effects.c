@@ -62,7 +62,7 @@ unsigned code_setting(struct slice name, enum setting_use use, const struct code
         sink->on_setting(sink->arg, name, use);
     if (use == SETTING_ASKED)
         return (custom ? 0U : EFFECT_PRIMARY) | (custom || !named ? EFFECT_ASKS : 0U);
-    return EFFECT_PRIMARY | EFFECT_SESSION | (slice_ieq(name, "seed") ? EFFECT_SEED : 0U) |
+    return EFFECTS_OF_CHANGE | (slice_ieq(name, "seed") ? EFFECT_SEED : 0U) |
            (!named || slice_ieq(name, "synchronous_commit") ? EFFECT_SYNC_COMMIT : 0U) |
            (!named && use == SETTING_SET ? EFFECT_UNNAMED_SETTING : 0U);
 }
@@ -93,7 +93,7 @@ static unsigned definition_command(struct code *c, const struct mention *m)
     struct lexer ahead = m->lexer;
     struct lex_token object = m->next;
     const unsigned effects = code_definition(m->name, object.text);
-    const unsigned always = EFFECT_PRIMARY | EFFECT_SESSION;
+    const unsigned always = EFFECTS_OF_CHANGE;
     if (slice_eq(m->name, "create") && !effects) {
         c->out.creates_temporary = true;
         while (is_temporary(object.text))
@@ -112,7 +112,7 @@ static unsigned definition_command(struct code *c, const struct mention *m)
 
 unsigned code_command(struct slice word)
 {
-    enum { SESSION = EFFECT_PRIMARY | EFFECT_SESSION };
+    enum { SESSION = EFFECTS_OF_CHANGE, STATEFUL = EFFECT_PRIMARY | EFFECT_STATEFUL };
     static const struct {
         const char *word;
         unsigned effects;
@@ -129,12 +129,12 @@ unsigned code_command(struct slice word)
         {"refresh", EFFECT_PRIMARY | EFFECT_EXCLUDES_READERS},
         {"cluster", EFFECT_PRIMARY | EFFECT_EXCLUDES_READERS},
         {"reindex", EFFECT_PRIMARY | EFFECT_EXCLUDES_READERS},
-        {"notify", EFFECT_PRIMARY},
+        {"notify", STATEFUL},
         /* A cursor exists on one node only. */
-        {"open", EFFECT_PRIMARY},
-        {"fetch", EFFECT_PRIMARY},
-        {"move", EFFECT_PRIMARY},
-        {"close", EFFECT_PRIMARY},
+        {"open", STATEFUL},
+        {"fetch", STATEFUL},
+        {"move", STATEFUL},
+        {"close", STATEFUL},
     };
     for (size_t i = 0; i < ARRAY_LEN(commands); i++)
         if (slice_eq(word, commands[i].word))
@@ -150,7 +150,7 @@ static unsigned command_effects(struct code *c, const struct mention *m)
     if (slice_eq(m->name, "show"))
         return setting_command(c, m, SET_VERB_SHOW);
     if (slice_eq(m->name, "load") && string_follows)
-        return EFFECT_PRIMARY | EFFECT_SESSION | EFFECT_LOAD;
+        return EFFECTS_OF_CHANGE | EFFECT_LOAD;
     if (slice_eq(m->name, "do") && (string_follows || lex_is(&m->next, "language")))
         return EFFECTS_OF_OPAQUE;
     return code_command(m->name) | definition_command(c, m);
@@ -170,7 +170,7 @@ static void on_key_word(struct code *c, const struct mention *m)
     if ((m->roles & MENTION_COMMAND) || slice_eq(m->name, "create"))
         c->out.effects |= command_effects(c, m);
     if (slice_eq(m->name, "with") && lex_is(&m->next, "hold"))
-        c->out.effects |= EFFECT_PRIMARY | EFFECT_SESSION;
+        c->out.effects |= EFFECTS_OF_CHANGE;
     if (c->creates_table && slice_ieq_any(m->name, with_code, ARRAY_LEN(with_code)))
         c->out.effects |= EFFECT_DEFINES_CODE;
     if (slice_ieq_any(m->name, matches, ARRAY_LEN(matches)))
@@ -221,7 +221,7 @@ struct code_summary code_scan(struct slice body, enum mentions_language language
     c.out.facts = facts;
     c.out.effects |= c.out.creates_temporary ? 0U : c.unless_temporary;
     if (facts & MENTIONS_SELECT_INTO)
-        c.out.effects |= EFFECT_PRIMARY | EFFECT_SESSION | EFFECT_DEFINES_NAMES;
+        c.out.effects |= EFFECTS_OF_CHANGE | EFFECT_DEFINES_NAMES;
     if (facts & MENTIONS_UNREADABLE) {
         c.out.effects |= EFFECTS_OF_OPAQUE | code_search_text(body, sink).effects;
     } else if ((facts & MENTIONS_EXECUTES) || (c.out.effects & EFFECT_OPAQUE)) {

@@ -37,25 +37,35 @@ enum effect {
     EFFECT_DEFINES_DEFAULTS = 1 << 15,
     /* The planner may replace it by its value, which may depend on the session. */
     EFFECT_FOLDS = 1 << 16,
-    /* It reads the system catalogs. */
-    EFFECT_CATALOGS = 1 << 17,
+    /* It may lock a table against its readers. */
+    EFFECT_EXCLUDES_READERS = 1 << 17,
     /* It makes, runs, drops or lists prepared statements. */
     EFFECT_PREPARED_NAMES = 1 << 18,
     /* It cannot be read: dynamic SQL, or another language. */
     EFFECT_OPAQUE = 1 << 19,
-    /* It may lock a table against its readers. */
-    EFFECT_EXCLUDES_READERS = 1 << 20,
-    EFFECTS_NR = 21,
+    /* It reads the system catalogs. */
+    EFFECT_CATALOGS = 1 << 20,
+    /* Its text shows that it uses the state of its session or transaction, so no setting or hint
+     * makes it a read. EFFECT_SESSION alone may be a guess. */
+    EFFECT_STATEFUL = 1 << 21,
+    EFFECTS_NR = 22,
     EFFECTS_ALL = (1 << EFFECTS_NR) - 1,
 
     EFFECTS_OF_DDL = EFFECT_DEFINES_NAMES | EFFECT_DEFINES_CODE | EFFECT_DEFINES_DEFAULTS,
     /* These effects only choose the node, so they do not matter for a write. */
-    EFFECTS_OF_ROUTING = EFFECT_PRIMARY | EFFECT_NODAL | EFFECT_TIME | EFFECT_CATALOGS,
+    EFFECTS_OF_ROUTING =
+        EFFECT_PRIMARY | EFFECT_NODAL | EFFECT_TIME | EFFECT_CATALOGS | EFFECT_STATEFUL,
+    /* Code that is seen to change its session has these. */
+    EFFECTS_OF_CHANGE = EFFECT_PRIMARY | EFFECT_SESSION | EFFECT_STATEFUL,
+    /* Each of these shows a use of the session, and none is a guess. */
+    EFFECTS_OF_STATE = EFFECT_STATEFUL | EFFECT_PINS | EFFECT_SEED | EFFECT_LOAD | EFFECT_LOCKS |
+                       EFFECT_SEQUENCE | EFFECT_SYNC_COMMIT | EFFECT_RESETS |
+                       EFFECT_UNNAMED_SETTING | EFFECT_PREPARED_NAMES,
     /* Code that cannot be read has every effect whose cost ends with the transaction. The others
      * pin a session or concern the whole database, and are taken from its strings. So is
      * EFFECT_TIME, for which a READ ONLY transaction can be refused. */
-    EFFECTS_OF_OPAQUE =
-        (EFFECTS_OF_ROUTING - EFFECT_TIME) | EFFECT_OPAQUE | EFFECT_SESSION | EFFECT_ASKS,
+    EFFECTS_OF_OPAQUE = EFFECT_PRIMARY | EFFECT_NODAL | EFFECT_CATALOGS | EFFECT_OPAQUE |
+                        EFFECT_SESSION | EFFECT_ASKS,
 };
 
 #endif
