@@ -87,7 +87,7 @@ static bool is_undescribed(const uint8_t *d, const uint8_t *p)
 /* What tanist says in place of a server that cannot: the place in PostgreSQL's source is another one, or missing. */
 static bool is_placeless(const uint8_t *m)
 {
-    return has_code(m, "25P02") || has_code(m, "0A000") ||
+    return has_code(m, "25P02") || has_code(m, "0A000") || has_code(m, "57P01") ||
            slice_eq(error_field(m, 'M'), "canceling statement due to user request") ||
            slice_eq(error_field(m, 'M'), "canceling statement due to statement timeout");
 }

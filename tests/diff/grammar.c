@@ -4,12 +4,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { GROUPS = 256, DEPTH = 24 };
+enum { GROUPS = 512, DEPTH = 24 };
 
 struct group {
     const char *name;
     size_t len;
-    int first, n;
+    const struct rule *first;
+    int n;
 };
 
 static struct group groups[GROUPS];
@@ -34,33 +35,39 @@ static bool is_special(const char *name, size_t n)
     return n > 0 && (name[0] == '#' || (n == 1 && strchr("ijw", name[0])));
 }
 
-void grammar_check(void)
+static void add_rules(const struct rule *rules)
 {
-    for (int i = 0; grammar_rules[i].name; i++) {
-        const char *name = grammar_rules[i].name;
+    for (int i = 0; rules[i].name; i++) {
+        const char *name = rules[i].name;
         if (n_groups && strcmp(groups[n_groups - 1].name, name) == 0) {
             groups[n_groups - 1].n++;
             continue;
         }
         if (find(name, strlen(name)) || n_groups == GROUPS)
             die("rules of one name must stand together", name);
-        groups[n_groups++] = (struct group){name, strlen(name), i, 1};
+        groups[n_groups++] = (struct group){name, strlen(name), &rules[i], 1};
     }
-    for (int i = 0; grammar_rules[i].name; i++) {
-        for (const char *at = strchr(grammar_rules[i].text, '@'); at;) {
+    for (int i = 0; rules[i].name; i++) {
+        for (const char *at = strchr(rules[i].text, '@'); at;) {
             const char *end = strchr(at + 1, '@');
             if (!end || (!is_special(at + 1, (size_t)(end - at - 1)) &&
                          !find(at + 1, (size_t)(end - at - 1))))
-                die("a rule that is not there is named in", grammar_rules[i].text);
+                die("a rule that is not there is named in", rules[i].text);
             at = strchr(end + 1, '@');
         }
     }
 }
 
+void grammar_check(void)
+{
+    add_rules(grammar_rules);
+    add_rules(scene_rules);
+}
+
 static const struct rule *choose(struct expansion *x, const struct group *g)
 {
     unsigned sum = 0;
-    const struct rule *r = &grammar_rules[g->first];
+    const struct rule *r = g->first;
     for (int i = 0; i < g->n; i++)
         if ((r[i].features & ~x->features) == 0)
             sum += r[i].weight;

@@ -66,7 +66,7 @@ struct rule {
     const char *text;
 };
 
-extern const struct rule grammar_rules[];
+extern const struct rule grammar_rules[], scene_rules[];
 
 struct expansion {
     struct prng *prng;

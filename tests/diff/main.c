@@ -35,6 +35,7 @@ static const char usage[] =
     "set,temp,... --check N\n"
     "  --differences N (1, then stop) --shrink MS (60000; 0: print the whole history) "
     "--superuser --exact-unpin --wrap\n"
+    "  --scene KIND (each step is a script of scene_rules.c)\n"
     "  --concurrent SESSIONS (16 to 64; takes only --statements, --seed and) --period N (40 "
     "rounds)\n";
 
@@ -93,6 +94,7 @@ enum option_value {
     O_SHRINK,
     O_CONCURRENT,
     O_PERIOD,
+    O_SCENE,
     O_SUPERUSER,
     O_EXACT_UNPIN,
     O_WRAP
@@ -122,6 +124,7 @@ static const struct option_row {
             {"shrink", O_SHRINK},
             {"concurrent", O_CONCURRENT},
             {"period", O_PERIOD},
+            {"scene", O_SCENE},
             {"superuser", O_SUPERUSER},
             {"exact-unpin", O_EXACT_UNPIN},
             {"wrap", O_WRAP}};
@@ -163,6 +166,12 @@ static bool set_run(struct options *o, int option, const char *arg)
                o->c.n_sessions <= CONCURRENT_SESSIONS_MAX;
     case O_PERIOD:
         o->c.period = (unsigned)number(arg);
+        return true;
+    case O_SCENE:
+        o->r.scene = arg;
+        o->r.features = 0;
+        o->r.shrink_ms = 0;
+        o->t.scenes = true;
         return true;
     case O_WRAP:
         o->r.features |= F(WRAP);

@@ -8,6 +8,7 @@
 
 #include "proxy/wire/frame.h"
 #include "grammar.h"
+#include "scene.h"
 
 struct history {
     struct step *steps;
@@ -49,6 +50,7 @@ struct round {
     const struct round_options *o;
     struct gen g;
     struct history h;
+    struct buf scene_sql;
     const char *user;
     bool fresh;
 };
@@ -62,7 +64,11 @@ static void reset(struct round *r)
 {
     tester_reset(r->t, r->user, r->fresh);
     if (r->g.features & F(WRAP))
-        tester_define(r->t, (const char *)r->g.wrappers.sql.p);
+        tester_define(r->t, (const char *)r->g.wrappers.sql.p, false);
+    if (r->o->scene) {
+        tester_define(r->t, (const char *)r->scene_sql.p, true);
+        (void)tester_run(r->t, &(struct step){.kind = STEP_SETTLE});
+    }
 }
 
 static const char *begin(struct round *r)
@@ -109,13 +115,23 @@ static const char *next(struct round *r, unsigned i)
     return run_last(r);
 }
 
+static const char *play_scene(struct round *r)
+{
+    struct scene scene = scene_make(&r->g, r->o->scene);
+    const char *what = NULL;
+    while (!what && scene.at < scene.text.n) {
+        scene_next(&scene, &r->g, push(&r->h));
+        what = run_last(r);
+    }
+    buf_free(&scene.text);
+    return what;
+}
+
 static void add_query(struct history *h, int client, const char *sql)
 {
     struct step *s = push(h);
-    *s = (struct step){.kind = STEP_BATCH, .client = client, .n_ready = 1, .n_statements = 1};
-    const size_t at = buf_begin(&s->bytes, 'Q');
-    buf_cstr(&s->bytes, sql);
-    buf_end(&s->bytes, at);
+    *s = (struct step){.kind = STEP_BATCH, .client = client};
+    step_add_statement(s, sql, false);
 }
 
 static const char *end(struct round *r)
@@ -303,9 +319,11 @@ const char *round_run(struct tester *t, const struct round_options *o, uint64_t 
         r.g.features = wrap_choose_features(&r.g.prng, o->features);
         wrappers_make(&r.g.wrappers, &r.g.prng, r.g.features, r.g.n_clients);
     }
+    if (o->scene)
+        scene_setup(&r.g, o->scene, &r.scene_sql);
     const char *w = begin(&r);
     for (unsigned i = 0; !w && !t->apart && i < o->steps; i++)
-        w = next(&r, i);
+        w = o->scene ? play_scene(&r) : next(&r, i);
     if (!w && !t->apart)
         w = end(&r);
     if (w) {
@@ -319,6 +337,7 @@ const char *round_run(struct tester *t, const struct round_options *o, uint64_t 
         w = t->what;
     }
     history_free(&r.h);
+    buf_free(&r.scene_sql);
     wrappers_free(&r.g.wrappers);
     return w;
 }

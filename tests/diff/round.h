@@ -11,6 +11,7 @@
 struct round_options {
     uint64_t seed;
     uint64_t features;
+    const char *scene;   /* NULL, or the kind of scene that each step is */
     unsigned steps;      /* of each round */
     unsigned check_each; /* settings are looked at after every n-th step; 0: never */
     unsigned shrink_ms;  /* how long to cut a history down */

@@ -9,6 +9,24 @@
 
 enum { SHOW_MAX = 2000 };
 
+void step_add_statement(struct step *s, const char *sql, bool extended)
+{
+    static const char run[] = "B\0\0\0\14\0\0\0\0\0\0\0\0"
+                              "E\0\0\0\11\0\0\0\0\0"
+                              "S\0\0\0\4";
+    const size_t at = buf_begin(&s->bytes, extended ? 'P' : 'Q');
+    if (extended)
+        buf_cstr(&s->bytes, "");
+    buf_cstr(&s->bytes, sql);
+    if (extended)
+        buf_u16(&s->bytes, 0);
+    buf_end(&s->bytes, at);
+    if (extended)
+        buf_add(&s->bytes, run, sizeof(run) - 1);
+    s->n_ready++;
+    s->n_statements++;
+}
+
 void step_fini(struct step *s)
 {
     buf_free(&s->bytes);
@@ -140,7 +158,10 @@ void step_print(FILE *out, const struct step *s)
         return;
     }
     if (s->kind != STEP_BATCH) {
-        fputs(s->kind == STEP_PAUSE ? "replay pauses\n" : "replay goes on\n", out);
+        fputs(s->kind == STEP_PAUSE    ? "replay pauses\n"
+              : s->kind == STEP_SETTLE ? "replicas catch up\n"
+                                       : "replay goes on\n",
+              out);
         return;
     }
     int wait = 0;
@@ -154,6 +175,8 @@ void step_print(FILE *out, const struct step *s)
         if (wait < s->n_waits && s->waits[wait].at == i)
             fprintf(out, "c%d (waits for %u messages)\n", s->client, s->waits[wait++].messages);
     }
+    if (s->signal)
+        fprintf(out, "c%d (the next client calls %s)\n", s->client, s->signal);
     if (s->copy.n) {
         fprintf(out, "c%d (copies)  ", s->client);
         step_print_text(out, s->copy.p, s->copy.n);

@@ -13,7 +13,8 @@ enum step_kind {
     STEP_BATCH, /* bytes are sent; answered by n_ready ReadyForQuery */
     STEP_LOGIN, /* the client ends its session (abrupt or not) and begins another; bytes: name\0value\0... */
     STEP_PAUSE, /* replicas stop to replay */
-    STEP_RESUME
+    STEP_RESUME,
+    STEP_SETTLE /* replicas catch up, and tanist learns that */
 };
 
 /* Why the session may hold a server; a bit each. */
@@ -49,10 +50,14 @@ struct step {
     unsigned pins, unpins;
     struct buf bytes;
     struct buf copy; /* what answers CopyInResponse */
+    /* NULL, or the function by which the next client stops this batch once it sleeps. */
+    const char *signal;
     int n_waits;
     struct step_wait waits[STEP_WAITS];
 };
 
+/* Appends a Query, or the messages that run the unnamed statement and a Sync. */
+void step_add_statement(struct step *s, const char *sql, bool extended);
 void step_fini(struct step *s);
 void step_copy(struct step *to, const struct step *from);
 /* For people: one line for each message. */

@@ -91,6 +91,44 @@ static const char *fail(struct tester *t, const char *what)
     return t->what;
 }
 
+static bool sleeps(struct link *node)
+{
+    return *link_value(node, "SELECT 1 FROM pg_stat_activity WHERE wait_event = 'PgSleep'") != '\0';
+}
+
+static void await_sleepers(struct tester *t, bool wanted)
+{
+    for (const int64_t began = now_ms();; await_more(began, 1000, "a sleep begins or ends")) {
+        bool any = sleeps(&t->primary);
+        for (int i = 0; i < t->o.n_replicas; i++)
+            any = any || sleeps(&t->replicas[i]);
+        if (any == wanted && sleeps(&t->twin) == wanted)
+            return;
+    }
+}
+
+/* Sends the batch, and stops it by the process id that its session has in each world. */
+static const char *send_and_signal(struct tester *t, const struct step *s)
+{
+    struct link *worlds[2] = {t->direct, t->proxied};
+    const int caller = (s->client + 1) % t->o.n_clients;
+    for (int i = 0; i < 2; i++)
+        link_send(&worlds[i][s->client]);
+    await_sleepers(t, true);
+    for (int i = 0; i < 2; i++) {
+        char sql[64];
+        snprintf(sql, sizeof(sql), "SELECT %s(%" PRIu32 ")", s->signal, worlds[i][s->client].pid);
+        (void)link_try(&worlds[i][caller], sql);
+    }
+    if (compare_messages(&t->oids, &t->direct[caller].got, &t->proxied[caller].got, t->what,
+                         sizeof(t->what))) {
+        t->oids.at[0] = t->oids.at[1] = 0;
+        return t->what;
+    }
+    await_sleepers(t, false);
+    return NULL;
+}
+
 static const char *run_batch(struct tester *t, const struct step *s)
 {
     struct link *d = &t->direct[s->client], *p = &t->proxied[s->client];
@@ -108,6 +146,8 @@ static const char *run_batch(struct tester *t, const struct step *s)
         buf_add(&d->out, s->bytes.p + sent, to - sent);
         buf_add(&p->out, s->bytes.p + sent, to - sent);
         sent = to;
+        if (s->signal && send_and_signal(t, s))
+            return t->what;
         if (!wait_for(d, p, &g)) {
             snprintf(t->what, sizeof(t->what), "no answer %s%s",
                      reached(d, &g) ? "through the port" : "directly", last ? "" : " at Flush");
@@ -120,7 +160,7 @@ static const char *run_batch(struct tester *t, const struct step *s)
     const char *what = compare_messages(&t->oids, &d->got, &p->got, t->what, sizeof(t->what));
     const bool known =
         what == compare_stranded || what == compare_lent || what == compare_new_columns;
-    if (known && d->fd >= 0 && p->fd >= 0) {
+    if (known && !t->o.scenes && d->fd >= 0 && p->fd >= 0) {
         t->stranded[s->client] = true;
         t->apart |= s->n_statements > 1;
         t->n_stranded += what == compare_stranded;
@@ -219,15 +259,37 @@ static void wait_replayed(struct tester *t)
             await_more(began, 300, "replicas have replayed all");
 }
 
+/* The first pair names the user. */
 static void open_pair(struct tester *t, int client, const char *const *pairs, int rc[2])
 {
     const struct target direct = {.host = t->o.twin_host, .port = t->o.twin, .database = "app"};
     char password[64];
-    snprintf(password, sizeof(password), "%s-secret", t->user);
+    snprintf(password, sizeof(password), "%s-secret", pairs[1]);
     const struct target proxied = {
         .host = "127.0.0.1", .port = t->o.port, .database = "app", .password = password};
     rc[0] = link_open(&t->direct[client], &direct, pairs);
     rc[1] = link_open(&t->proxied[client], &proxied, pairs);
+}
+
+/* A replica serves a read of the catalogs only if tanist knows that it has every commit. */
+static void await_replica_read(struct tester *t)
+{
+    const char *const pairs[] = {"user", "app", NULL};
+    const struct target proxied = {
+        .host = "127.0.0.1", .port = t->o.port, .database = "app", .password = "app-secret"};
+    struct link l;
+    char primary[64];
+    wait_replayed(t);
+    const int rc = link_open(&l, &proxied, pairs);
+    BUG_ON(rc < 0);
+    link_value(&l, "SELECT /* tanist: primary */ 1");
+    snprintf(primary, sizeof(primary), "%s", link_value(&l, "SHOW tanist.node"));
+    for (const int64_t began = now_ms();; await_more(began, 5000, "a replica serves reads")) {
+        link_value(&l, "SELECT count(*) FROM pg_am");
+        if (strcmp(link_value(&l, "SHOW tanist.node"), primary) != 0)
+            break;
+    }
+    link_close(&l, false);
 }
 
 static const char *log_in(struct tester *t, int client, const struct buf *text)
@@ -309,6 +371,10 @@ const char *tester_run(struct tester *t, const struct step *s)
     const char *what;
     if (s->kind == STEP_LOGIN)
         return run_login(t, s);
+    if (s->kind == STEP_SETTLE) {
+        await_replica_read(t);
+        return NULL;
+    }
     if (s->kind != STEP_BATCH) {
         set_paused(t, s->kind == STEP_PAUSE);
         return NULL;
@@ -401,7 +467,7 @@ void tester_open(struct tester *t, const struct tester_options *o)
         .host = "127.0.0.1", .port = o->port, .database = "tanist", .password = "tanist-secret"};
     open_own(&t->console, &console, "tanist");
     link_value(&t->console, "RELOAD");
-    for (const int64_t began = now_ms(); o->n_replicas && !catalog_loaded(t);)
+    for (const int64_t began = now_ms(); o->n_replicas && !o->scenes && !catalog_loaded(t);)
         await_more(began, 2000, "the catalog is loaded");
     if (o->sequences)
         ask_sequences(t);
@@ -420,9 +486,10 @@ void tester_reset(struct tester *t, const char *user, bool fresh)
     wait_replayed(t);
 }
 
-void tester_define(struct tester *t, const char *definitions)
+void tester_define(struct tester *t, const char *definitions, bool superuser)
 {
-    const char *const pairs[] = {"user", t->user, "client_min_messages", "error", NULL};
+    const char *const pairs[] = {"user", superuser ? "su" : t->user, "client_min_messages", "error",
+                                 NULL};
     const int64_t began = now_ms();
     struct link *both[2] = {&t->direct[0], &t->proxied[0]};
     struct buf sql = {0};

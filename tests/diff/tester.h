@@ -25,6 +25,7 @@ struct tester_options {
     unsigned pin_mask; /* enum pin_bits that hold a server */
     bool exact_unpin;  /* also by UNLISTEN *, CLOSE ALL and the like, not only DISCARD ALL */
     enum lag_mode lag;
+    bool scenes;    /* they define their own objects, and a documented refusal is a difference */
     bool sequences; /* somebody will ask for currval(), which holds every session that writes */
 };
 
@@ -47,8 +48,9 @@ struct tester {
 void tester_open(struct tester *t, const struct tester_options *o);
 /* Both worlds as they are at the beginning of a round: nobody is connected. fresh: tanist opens new servers. */
 void tester_reset(struct tester *t, const char *user, bool fresh);
-/* After tester_reset: runs the definitions of wrappers in both worlds, as a client does, and waits until tanist knows them. */
-void tester_define(struct tester *t, const char *definitions);
+/* After tester_reset: runs the definitions of wrappers in both worlds, as a client does, and waits until tanist knows them.
+ * They run as the role app; with `superuser` they may leave it. */
+void tester_define(struct tester *t, const char *definitions, bool superuser);
 /* NULL, or what differs. */
 const char *tester_run(struct tester *t, const struct step *s);
 bool tester_is_pinned(const struct tester *t, int client);

@@ -17,11 +17,17 @@ use Test::More;
 # A lock that is waited for makes an error soon, and the same one on both sides: no vacuum may hold one.
 my $conf = "autovacuum = off\nmax_prepared_transactions = 20\nlock_timeout = 250ms\nmax_standby_streaming_delay = -1\nlog_min_messages = fatal\n";
 
+# The option `encoding` is that of the database.
 sub new
 {
-    my ($class) = @_;
+    my ($class, %o) = @_;
     my $c = TanistCluster->new(replicas => 2, conf => $conf);
     my $twin = TanistCluster->new(name => 'twin', replicas => 0, conf => $conf)->node('pg1');
+    my $locale = q(LOCALE 'C') . ($c->version >= 15 ? ' LOCALE_PROVIDER libc' : '');
+    for my $node ($o{encoding} ? ($c->node('pg1'), $twin) : ()) {
+        $node->safe_psql('postgres', "DROP DATABASE app (FORCE); CREATE DATABASE app OWNER app ENCODING '$o{encoding}' $locale TEMPLATE template0");
+        $c->wait_catchup;
+    }
     # Six clients share two connections, so that these change hands. Paused replicas stay eligible, so that a read can be stale.
     my $t = Tanist->new(
         cluster  => $c,
@@ -78,6 +84,13 @@ sub run
     $self->_compare("$what, without DDL and pins", $unpinned, @options, '--without', 'ddl,temp,long,code,call,seq,seed,advisory,hold,sqlprep') if $unpinned;
     my $reads = $self->_replica_reads - $before;
     return cmp_ok($reads, '>', 0, "$what: replicas took part, with $reads reads");
+}
+
+# Asserts that no answer differs in so many scenes of a kind.
+sub run_scenes
+{
+    my ($self, $kind, $scenes, $seed) = @_;
+    return $self->_compare("scenes of the kind $kind, seed $seed", $scenes, '--scene', $kind, '--steps', $scenes, '--round', 0, '--seed', $seed);
 }
 
 1;
