@@ -173,6 +173,12 @@ static bool is_told_late(const uint8_t *d, const struct buf *proxied, size_t at)
            same_error(d, proxied->p + next);
 }
 
+/* A backend sends what precedes its first row only together with the error that terminates it. */
+static bool is_cut_off(const uint8_t *d, const uint8_t *p)
+{
+    return strchr("12T", d[0]) && has_code(p, "57P01");
+}
+
 /* The snapshot of a READ ONLY transaction is a replica's, and the statement needs the primary: documented. */
 static bool is_stranded(const uint8_t *m)
 {
@@ -290,7 +296,7 @@ const char *compare_messages(struct oids *o, const struct buf *direct, const str
             at[1] += be32(p + 1) + 1;
             continue;
         }
-        if (is_told_early(direct, at[0], p)) {
+        if (is_told_early(direct, at[0], p) || is_cut_off(d, p)) {
             at[0] += be32(d + 1) + 1;
             continue;
         }

@@ -10,7 +10,8 @@
  *   transaction, or it would be another one; tanist says so in its place.
  * - file, line and routine of a cancel: tanist answers it itself for a request that waits or shares a connection.
  *   So it does with the statement_timeout of a request that has waited for a replica, as the server has not counted that time.
- * - file, line and routine of 57P01: tanist itself ends the session that pg_terminate_backend() names.
+ * - file, line and routine of 57P01: tanist itself ends the session that pg_terminate_backend() names. A ParseComplete,
+ *   BindComplete or RowDescription that the backend has not sent by then is missing, as if the signal had come earlier.
  * - in a failed transaction, the rest up to ReadyForQuery behind a 25P02 of a hidden Parse: a statement that the server has not
  *   got cannot be given to it there (tests/diff/README).
  * - in a failed transaction, the warning of an escape in a string that then turns out to be wrong (tests/diff/README).
