@@ -11,6 +11,7 @@ enum { FIRST_NORMAL_OID = 16384, FIELDS = 18 /* of a column in RowDescription, b
 
 const char compare_new_columns[] = "what was prepared again returns other columns";
 const char compare_stranded[] = "a transaction must run again on the primary";
+const char compare_undescribed[] = "a Describe has kept a failed transaction from ending";
 const char compare_lent[] = "currval() is not known any more";
 
 static bool same_oid(struct oids *o, uint32_t d, uint32_t p)
@@ -303,6 +304,8 @@ const char *compare_messages(struct oids *o, const struct buf *direct, const str
         if (is_undescribed(d, p)) {
             at[0] = next_ready(direct, at[0]);
             at[1] = next_ready(proxied, at[1]);
+            if (at[0] < direct->n && direct->p[at[0] + FRAME_HEADER] != 'E')
+                return compare_undescribed;
             continue;
         }
         if (!same(o, d, p) && !not_analysed(d, p)) {

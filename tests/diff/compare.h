@@ -45,6 +45,8 @@ const char *compare_messages(struct oids *o, const struct buf *direct, const str
 /* compare_messages: the last of the cases above. And a name for one that is known (tests/diff/README): what SQL executes after the
  * columns of its table changed returns the new ones if it was prepared again on another server, where PostgreSQL says 0A000. */
 extern const char compare_stranded[], compare_lent[], compare_new_columns[];
+/* The 25P02 of a hidden Parse has skipped the statement that ends the transaction, so the sessions differ from here on. */
+extern const char compare_undescribed[];
 const char *compare_notes(const struct buf *direct, const struct buf *proxied);
 const char *compare_hello(const struct buf *direct, const struct buf *proxied, char *what,
                           size_t cap);

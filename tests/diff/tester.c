@@ -158,8 +158,8 @@ static const char *run_batch(struct tester *t, const struct step *s)
     t->n_messages += d->n_got;
     t->n_statements += s->n_statements;
     const char *what = compare_messages(&t->oids, &d->got, &p->got, t->what, sizeof(t->what));
-    const bool known =
-        what == compare_stranded || what == compare_lent || what == compare_new_columns;
+    const bool known = what == compare_stranded || what == compare_lent ||
+                       what == compare_new_columns || what == compare_undescribed;
     if (known && !t->o.scenes && d->fd >= 0 && p->fd >= 0) {
         t->stranded[s->client] = true;
         t->apart |= s->n_statements > 1;
