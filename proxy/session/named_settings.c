@@ -126,10 +126,19 @@ void named_settings_settle(struct session *ss)
 {
     const struct batch *b = ss->batch;
     BUG_ON(!ss->resets);
-    if (b->error != BATCH_FINE && !(b->each & CLASS_TX_EXIT) && !(b->facts & BATCH_PARTIAL))
+    if (b->error != BATCH_FINE && !(b->each & CLASS_TX_EXIT) && !(b->facts & BATCH_PARTIAL)) {
         resets_forget(ss->resets);
-    else if (b->error != BATCH_FINE || b->completed < b->n_statements)
+        if (ss->resets->discarded && (b->facts & FACT_DISCARDS_ALL))
+            on_step(ss, &(struct setting_step){.action = SETTING_RESETS, .certain = true});
+    } else if (b->error != BATCH_FINE || b->completed < b->n_statements) {
         resets_doubt(ss->resets);
+    }
+}
+
+void named_settings_on_discarded(struct session *ss)
+{
+    BUG_ON(!ss->resets);
+    ss->resets->discarded = true;
 }
 
 const struct params *named_settings_resettable(struct session *ss)

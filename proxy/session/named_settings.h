@@ -33,6 +33,8 @@ void named_settings_commit(struct session *ss, usec_t now);
 void named_settings_note_unseen(struct session *ss);
 /* Takes in whether the answered batch has run all of its resets. */
 void named_settings_settle(struct session *ss);
+/* Notes that the server has completed a DISCARD ALL. The session must have `resets`. */
+void named_settings_on_discarded(struct session *ss);
 /* Returns the start-up parameters that the answered batch may have reset, borrowed until the
  * session's state has been read. */
 const struct params *named_settings_resettable(struct session *ss);

@@ -251,6 +251,8 @@ subtest 'custom settings' => sub {
     my $show = Q('SHOW my.preset; SHOW my.plain');
     my $set  = Q('SET my.preset = 1; SET my.plain = 2');
     $cmp->same("$_ leads to the start-up parameter", $set, Q($_), $show, other(Q('DELETE FROM t')), $show) for 'DISCARD ALL', 'RESET my.preset';
+    $cmp->same("a pipeline of @$_", Q(q(SET my.plain = '')), join('', map { run($_) } @$_) . S(), $show)
+        for [ 'DISCARD ALL', 'SELECT 1 / 0' ], [ 'SELECT 1 / 0', 'DISCARD ALL' ], [ 'DISCARD ALL', q(SET my.plain = ''), 'SELECT 1 / 0' ];
     $cmp->same("$_ does so in a transaction", $set, Q('BEGIN'), Q('SET LOCAL my.plain = 3'), Q($_), $show, Q('COMMIT'), $show)
         for 'RESET ALL', 'RESET my.preset', 'SET LOCAL my.preset TO DEFAULT';
     $cmp->same('so does a NULL that is bound', $set, run(q(SELECT set_config('my.plain', $1, false) IS NULL), undef) . S(), $show);

@@ -27,6 +27,7 @@
 #include "proxy/client/transaction/transaction_replay.h"
 #include "proxy/client/state/shared_queue.h"
 #include "proxy/session/listen/channels.h"
+#include "proxy/session/named_settings.h"
 
 enum { TAG_MAX = 256, NOTICE_WHOLE_MAX = 4096 };
 
@@ -207,6 +208,8 @@ static void on_complete(struct chunk *k, const uint8_t *msg, size_t have)
     if (UNLIKELY(b->facts & FACT_DROPS_PREPARED) &&
         (is_tag(msg, have, "DISCARD ALL") || is_tag(msg, have, "DEALLOCATE ALL")))
         session_drop_names(ss);
+    if (UNLIKELY(ss->resets != NULL) && is_tag(msg, have, "DISCARD ALL"))
+        named_settings_on_discarded(ss);
     if (UNLIKELY(ss->sql->naming) && is_tag(msg, have, "DEALLOCATE"))
         session_on_deallocated(ss);
 }

@@ -14,6 +14,8 @@
 struct resets {
     /* One for each entry of base. */
     uint8_t marks[PARAMS_MAX];
+    /* A DISCARD ALL has completed. It commits by itself, so no later error undoes it. */
+    bool discarded;
     struct params selected;
 };
 
