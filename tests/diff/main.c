@@ -260,12 +260,11 @@ static struct tester tester;
 
 int main(int argc, char **argv)
 {
-    struct options o = {
-        .t = {.n_clients = 6, .pool_size = 2, .pin_mask = PINS},
-        .r = {.seed = 1, .features = ~(F(WRAP) | F(TENANT)), .steps = 1000, .shrink_ms = 60000},
-        .c = {.period = 40},
-        .statements = 20000,
-        .differences = 1};
+    struct options o = {.t = {.n_clients = 6, .pool_size = 2, .pin_mask = PINS},
+                        .r = {.seed = 1, .features = ~F(WRAP), .steps = 1000, .shrink_ms = 60000},
+                        .c = {.period = 40},
+                        .statements = 20000,
+                        .differences = 1};
     char *known[KNOWN_MAX];
     int n_known = 0, found = 0;
     setvbuf(stdout, NULL, _IOLBF, 0);
