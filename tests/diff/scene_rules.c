@@ -125,5 +125,45 @@ R("extension.setup", ITEMS "RESET ROLE; CREATE EXTENSION tablefunc SCHEMA app; A
     "CREATE VIEW series AS SELECT total FROM front, unpack('SELECT 1, 1, sum(v) FROM item') AS (one int, total int8);"),
 R("extension", "!settle\n!pause\na @item.write@\na TABLE series\nb TABLE series\n"),
 
+/* -- Others write before a session asks for its number. The pool must have room for them all. -- */
+R("numbers.setup", ITEMS),
+R("numbers", "@numbers.drawn@b @numbers.draw@\nc @item.write@\na @numbers.ask@\nb @numbers.ask@\nc @numbers.ask@\n"
+             "a!login\nb!login\nC DISCARD ALL\n"),
+R("numbers.drawn", "a @numbers.draw@\n"),
+R("numbers.drawn", "a BEGIN\na @numbers.draw@\na @scene.end@\n"),
+R("numbers.draw", "INSERT INTO item (v) VALUES (@#1-9@)"),
+R("numbers.draw", "SELECT nextval('item_id_seq')"),
+R("numbers.ask", "SELECT lastval()"),
+R("numbers.ask", "SELECT currval('item_id_seq')"),
+
+/* -- Code resets or empties what a session has from its login. -- */
+#define RESETS(n) PLPGSQL("code" n "() RETURNS void", "@resets.step@; @resets.step@")
+R("resets.setup", RESETS("1") RESETS("2") RESETS("3") RESETS("4") RESETS("5") RESETS("6")),
+R("resets", "@resets.start@a @resets.run@\na @resets.show@\nb @resets.show@\n"),
+R("resets", "@resets.start@a BEGIN\na @resets.run@\na @resets.show@\na @scene.end@\nb @resets.show@\na @resets.show@\n"),
+R("resets.start", "a!login -c my.var=t@#1-3@\na SET my.var = ''\n"),
+R("resets.start", "a!login -c my.var=t@#1-3@ -c role=r1\n"),
+R("resets.run", "SELECT app.code@#1-6@()"),
+R("resets.run", "DO $$BEGIN @resets.step@; @resets.step@; END$$"),
+R("resets.step", "RESET @resets.name@"),
+R("resets.step", "IF false THEN RESET @resets.name@; END IF"),
+R("resets.step", "SET my.var = ''"),
+R("resets.step", "PERFORM set_config('my.var', NULL, false)"),
+R("resets.name", "ALL"),
+R("resets.name", "ROLE"),
+R("resets.name", "my.var"),
+R("resets.name", "my.list"),
+R("resets.show", "SELECT @scene.node@ current_user, current_setting('my.var')"),
+
+/* -- As "buffers", but the transaction already has its backend. The pool must have seen such a SET before (README). -- */
+R("late_buffers.setup", ITEMS),
+R("late_buffers", "a!login\na @buffers.set@\na RESET temp_buffers\n@buffers.spoil@"
+                  "a BEGIN\na @late_buffers.first@\na @late_buffers.set@\na @buffers.show@\n"
+                  "a @scene.end@\na @buffers.show@\n"),
+R("late_buffers.first", "@item.read@"),
+R("late_buffers.first", "@item.write@"),
+R("late_buffers.set", "@buffers.set@"),
+R("late_buffers.set", "SET LOCAL temp_buffers = '@#1-7@MB'"),
+
 {0}};
 /* clang-format on */
