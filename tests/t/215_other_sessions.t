@@ -11,12 +11,16 @@ use PostgreSQL::Test::Utils qw(slurp_file);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 1);
-my @databases = qw(bound computed constant flushed numbers first_simple first_bound first_block first_nextval unasked cached_simple cached_extended cached_failed cached_function cached_dynamic cached_stale);
+my @databases = qw(bound computed constant dedicated flushed numbers first_simple first_bound first_block first_nextval unasked cached_simple cached_extended cached_failed cached_function cached_dynamic cached_stale);
 $c->sql('pg1', "CREATE DATABASE $_") for @databases;
 $c->sql('pg1', 'CREATE SEQUENCE q CACHE ' . (/cached/ ? 100 : 1) . '; CREATE TABLE t (a int); GRANT ALL ON q, t TO app', $_) for @databases;
 $c->sql('pg1', <<'SQL', $_) for qw(cached_function cached_dynamic);
 CREATE FUNCTION last_id() RETURNS bigint STABLE LANGUAGE sql AS 'SELECT lastval()';
 CREATE FUNCTION composed(OUT n bigint) LANGUAGE plpgsql AS $$ BEGIN EXECUTE 'SELECT last' || 'val()' INTO n; END $$;
+SQL
+$c->sql('pg1', <<'SQL', 'dedicated');
+CREATE FUNCTION logs_out() RETURNS void LANGUAGE plpgsql AS $$ BEGIN SET my.plain = ''; RESET ROLE; END $$;
+CREATE FUNCTION resets() RETURNS void LANGUAGE plpgsql AS 'BEGIN RESET ALL; END';
 SQL
 $c->sql('pg1', <<'SQL', 'app');
 CREATE FUNCTION tenant() RETURNS int IMMUTABLE LANGUAGE sql AS $$ SELECT current_setting('my.tenant')::int $$;
@@ -38,7 +42,7 @@ SQL
 $c->wait_catchup;
 
 # With one worker, sessions that take turns get the same server connection.
-my $t = Tanist->new(cluster => $c, settings => { tanist => { workers => 1 } });
+my $t = Tanist->new(cluster => $c, settings => { tanist => { workers => 1 }, 'pool dedicated' => { backend_pid => 'server' } });
 $t->start;
 my %startup;
 my $cmp = Compare->new(port => sub { $t->wire('app', parameters => \%startup) },
@@ -295,6 +299,15 @@ subtest 'start-up parameters and code that resets' => sub {
     $c->sql('pg1', 'REVOKE brief FROM app');
     $w->query('SELECT resets0()');
     is(scalar(() = $t->events('server.login.failed')), 0, 'a role that is refused does not stop the logins of the pool');
+};
+
+subtest 'code that resets on a dedicated backend, which logs in without the parameters' => sub {
+    $t->wait_current('dedicated');
+    my $w = $t->wire('dedicated', parameters => { options => '-c my.plain=mine -c role=clerk' });
+    my %leaves = ('SELECT resets()' => 'mine', 'SELECT logs_out()' => '', 'DO $$ BEGIN RESET ALL; END $$' => 'mine',
+        q(DO $$ BEGIN RESET ALL; SET my.plain = ''; END $$) => '');
+    is(send_all($w, Q('SET my.plain = 2'), Q($_), Q(q(SELECT current_user || ' ' || current_setting('my.plain')))), "clerk $leaves{$_}", $_)
+        for reverse sort keys %leaves;
 };
 
 subtest 'statements and names of tanist' => sub {
