@@ -73,6 +73,7 @@ static const struct {
     {"PERFORM FROM pg_class", EFFECT_CATALOGS},
     {"PERFORM FROM pg_prepared_statements", NODAL | EFFECT_PREPARED_NAMES},
     {"OPEN c FOR SELECT 1", STATEFUL},
+    {"OPEN c FOR SELECT 1; FETCH c INTO v; CLOSE c", PRIMARY},
     {"RETURN nextval(s)", STATEFUL},
     {"RETURN pg_try_advisory_xact_lock(1)", STATEFUL | NODAL},
     {"EXECUTE 'SELECT 1'; SET LOCAL ROLE r", OPAQUE | STATEFUL},

@@ -17,6 +17,8 @@ struct code {
     bool creates_table;
     /* It has EXPLAIN or CREATE, behind which EXECUTE runs a prepared statement. */
     bool wraps_query;
+    /* The commands for cursors. */
+    int opens, closes, fetches;
 };
 
 static bool is_temporary(struct slice word)
@@ -147,6 +149,19 @@ unsigned code_command(struct slice word)
     return 0;
 }
 
+static bool count_cursor_command(struct code *c, struct slice word)
+{
+    if (slice_eq(word, "open"))
+        c->opens++;
+    else if (slice_eq(word, "close"))
+        c->closes++;
+    else if (slice_eq(word, "fetch") || slice_eq(word, "move"))
+        c->fetches++;
+    else
+        return false;
+    return true;
+}
+
 static unsigned command_effects(struct code *c, const struct mention *m)
 {
     const bool string_follows = lex_is_string(&m->next);
@@ -160,6 +175,8 @@ static unsigned command_effects(struct code *c, const struct mention *m)
         return EFFECTS_OF_CHANGE | EFFECT_LOAD;
     if (slice_eq(m->name, "do") && (string_follows || lex_is(&m->next, "language")))
         return EFFECTS_OF_OPAQUE;
+    if (count_cursor_command(c, m->name))
+        return EFFECT_PRIMARY;
     return code_command(m->name) | definition_command(c, m);
 }
 
@@ -227,6 +244,9 @@ struct code_summary code_scan(struct slice body, enum mentions_language language
         mentions_scan(body, language, backslash, (struct mentions_sink){on_mention, &c});
     c.out.facts = facts;
     c.out.effects |= c.out.creates_temporary ? 0U : c.unless_temporary;
+    /* read_functions may list code that closes the cursors which it opens. */
+    if (c.opens != c.closes || (c.fetches > 0 && c.opens == 0))
+        c.out.effects |= EFFECT_STATEFUL;
     if (facts & MENTIONS_SELECT_INTO)
         c.out.effects |= EFFECTS_OF_CHANGE | EFFECT_DEFINES_NAMES;
     if (facts & MENTIONS_UNREADABLE) {
