@@ -237,6 +237,46 @@ static bool lose_etcd_after_the_new_roster(struct sim *s)
     return true;
 }
 
+/* ---- A member starts, and an operator deletes its key, while the leader is cut off from etcd. ---- */
+
+static void cut_daemon_1_from_etcd(struct sim *s)
+{
+    s->cut[sim_manager_end(1)][SIM_STORE_END] = 1;
+    s->step_down = STEP_DOWN_OFF;
+}
+
+static bool admit_member_and_cut_leader(struct sim *s)
+{
+    set_cut(s, first_leader(s), SIM_STORE_END, true);
+    set_cut(s, member(s), SIM_STORE_END, false);
+    return true;
+}
+
+static bool delete_key_of_member(struct sim *s)
+{
+    if (!has_waited(s, 6 * SIM_SEC) || member(s)->cluster->coord->asked)
+        return false;
+    set_cut(s, member(s), SIM_STORE_END, true);
+    sim_etcd_delete(s, s->script.member);
+    set_cut(s, first_leader(s), SIM_STORE_END, false);
+    return true;
+}
+
+/* ---- The only process that has seen such a key crashes while it waits for the lease. ---- */
+
+static bool crash_leader_when_it_has_drained(struct sim *s)
+{
+    const struct coord *k = first_leader(s)->cluster->coord;
+    s->operator.switchover = !k->state.holding;
+    if (!k->state.holding || k->said != k->state.generation)
+        return false;
+    power_off(s, 0);
+    s->nodes[0].dead_host = false;
+    sim_daemon_crash(s, first_leader(s));
+    sim_daemon_start(s, first_leader(s));
+    return true;
+}
+
 const struct sim_scenario sim_failover_scenarios[] = {
     {.name = "sample-of-a-new-timeline",
      .nodes = 3,
@@ -292,5 +332,15 @@ const struct sim_scenario sim_failover_scenarios[] = {
      .failsafe = true,
      .configure = cut_daemon_2_from_etcd,
      .steps = {admit_daemon_2_and_cut_a_member, lose_etcd_after_the_new_roster}},
+    {.name = "key-that-the-leader-never-saw",
+     .nodes = 3,
+     .daemons = 2,
+     .failsafe = true,
+     .configure = cut_daemon_1_from_etcd,
+     .steps = {admit_member_and_cut_leader, delete_key_of_member, switch_over_to_1}},
+    {.name = "key-that-is-deleted-before-a-start",
+     .nodes = 3,
+     .daemons = 2,
+     .steps = {delete_key_of_member, crash_leader_when_it_has_drained, node_1_is_announced}},
     {0},
 };

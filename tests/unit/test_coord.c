@@ -303,6 +303,25 @@ static void test_vanished(void **state)
     (void)state;
     vanish(900 * MS);
     vanish(7 * SEC);
+    vanish(70 * SEC);
+}
+
+/* No member has written during the outage, so none can have a lease that the leader does not know. */
+static void test_barrier_after_an_election(void **state)
+{
+    (void)state;
+    struct world *w = make(false);
+    settle(w, 0);
+    record(w, 0, "pg1");
+    pass(w, 2 * SEC, 3);
+    w->c[1].policy.decides = false;
+    w->now += 3 * SEC;
+    settle(w, 1);
+    settle(w, 0);
+    record(w, 0, "");
+    coord_drained(&w->c[1], 2);
+    pass(w, SEC, 3);
+    assert_true(coord_barrier(&w->c[0], 2, w->now, NULL));
 }
 
 static void test_counted(void **state)
@@ -402,7 +421,8 @@ static void test_leave(void **state)
     struct world *w = make(false);
     settle(w, 0);
     record(w, 0, "pg1");
-    pass(w, 2 * SEC, 7);
+    /* The leases from before the start of the next leader end. */
+    pass(w, 6 * SEC, 7);
     coord_leave(&w->c[0]);
     settle(w, 0);
     assert_true(w->c[0].left);
@@ -1032,6 +1052,7 @@ int main(void)
         cmocka_unit_test(test_old_pending_write),
         cmocka_unit_test(test_write_lease_and_barrier),
         cmocka_unit_test(test_vanished),
+        cmocka_unit_test(test_barrier_after_an_election),
         cmocka_unit_test(test_counted),
         cmocka_unit_test(test_unknown),
         cmocka_unit_test(test_write_on_old_state),

@@ -195,6 +195,12 @@ static bool is_given_up(const struct coord *c, const struct coord_member *m, use
            (!m->id || silence >= IDLE_RENEW + late || now - c->generation_seen_at >= late);
 }
 
+static bool may_miss_a_lease(const struct coord *c, usec_t now)
+{
+    return !c->policy.counted && c->blind_until &&
+           now - c->blind_until < c->policy.lease_ttl + MARGIN;
+}
+
 bool coord_barrier(const struct coord *c, uint64_t generation, usec_t now, const char **who)
 {
     const char *awaited = NULL;
@@ -205,7 +211,7 @@ bool coord_barrier(const struct coord *c, uint64_t generation, usec_t now, const
         awaited = roster_undrained(c, generation);
     if (awaited && who)
         *who = awaited;
-    return !awaited && c->state.generation >= generation;
+    return !awaited && !may_miss_a_lease(c, now) && c->state.generation >= generation;
 }
 
 usec_t coord_answered_at(const struct coord *c)

@@ -208,6 +208,8 @@ struct coord {
     usec_t learned_at;
     /* Since when such answers have come without an outage. */
     usec_t learning_since;
+    /* Until then a member may have renewed its write lease in a key that was deleted before we saw it; 0: never. */
+    usec_t blind_until;
     /* The member that an operator has told us to forget; empty: none. */
     char forgetting[TOPO_NAME_MAX];
     bool watch_fired, leaving, left;
@@ -276,7 +278,7 @@ void coord_doubts(struct coord *c, bool doubts);
 bool coord_others_doubt(const struct coord *c, usec_t now);
 
 /* Returns true if all other members have drained the primaries before this generation. Otherwise *who (may be NULL) is one that
- * has not. In quorum mode a silent member is awaited only briefly. */
+ * has not, if its name is known. In quorum mode a silent member is awaited only briefly. */
 bool coord_barrier(const struct coord *c, uint64_t generation, usec_t now, const char **who);
 /* Returns when the primary last answered a client of another member. */
 usec_t coord_answered_at(const struct coord *c);

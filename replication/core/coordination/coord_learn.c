@@ -189,6 +189,28 @@ static enum coord_trouble learn_rows(struct coord *c, const struct kv_answer *a,
     return trouble ? trouble : learn_roster(c, find_row(a, "failsafe"), now);
 }
 
+/* Returns how many of etcd's revisions after `since` have left no key in the answer. */
+static int64_t count_hidden_writes(const struct kv_answer *a, int64_t since)
+{
+    int64_t hidden = a->revision - since;
+    for (int i = 0; i < a->n_rows; i++) {
+        bool counts = a->rows[i].revision > since;
+        for (int k = 0; k < i && counts; k++)
+            counts = a->rows[k].revision != a->rows[i].revision;
+        hidden -= counts;
+    }
+    return hidden;
+}
+
+/* Returns true if a member may have got a write lease, and lost its key, between revision `since` and this answer. That takes two
+ * writes, so an election in etcd does not count. After a start, the roster names the members that have no key. */
+static bool may_hide_a_lease(const struct coord *c, const struct kv_answer *a, int64_t since)
+{
+    if (!c->state.generation || (!c->state.primary[0] && c->state_revision <= since))
+        return false;
+    return since ? count_hidden_writes(a, since) >= 2 : c->failsafe.roster.n == 0;
+}
+
 /* ---- our rights ---- */
 
 static void learn_rights(struct coord *c, enum coord_ask asked, bool done)
@@ -228,6 +250,8 @@ void coord_learn(struct coord *c, const struct kv_answer *a, usec_t now)
         return;
     }
     c->unanswered_since = 0;
+    /* An answer that was not trusted has not shown all members. */
+    const int64_t since = c->trouble ? 0 : c->revision;
     if (c->trouble != COORD_OTHER_ETCD)
         c->trouble = learn_rows(c, a, now);
     if (c->trouble) {
@@ -235,8 +259,11 @@ void coord_learn(struct coord *c, const struct kv_answer *a, usec_t now)
         c->renew_at = now + c->policy.renew;
         return;
     }
-    if (now - c->learned_at > OUTAGE)
+    if (now - c->learned_at > OUTAGE) {
         c->learning_since = now;
+        if (may_hide_a_lease(c, a, since))
+            c->blind_until = now;
+    }
     c->learned_at = c->sent_at;
     learn_rights(c, asked, a->outcome == KV_DONE);
     const bool written = (asked == COORD_RENEW || asked == COORD_LEAVE) && a->outcome == KV_DONE;
