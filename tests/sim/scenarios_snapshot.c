@@ -399,6 +399,33 @@ static bool start_old_primary_and_await_rewind(struct sim *s)
     return s->nodes[0].streaming;
 }
 
+/* ---- The leader learns a position that the snapshot lacks only after it has admitted it. The quorum then needs a new copy. ---- */
+
+static bool write_much_before_the_set_back(struct sim *s)
+{
+    s->nodes[0].flush += 500000;
+    return true;
+}
+
+static bool report_lost_position_late(struct sim *s)
+{
+    struct cluster *c = sim_leader(s)->cluster;
+    if (!sim_operator_leader(s) || c->view.acknowledged.state != ACKNOWLEDGED_CONFIRMED ||
+        c->decision.verdict != DECIDE_REFILLING)
+        return false;
+    c->memory.writer_lsn = s->nodes[1].flush;
+    sim_pg_start(s, 1);
+    return true;
+}
+
+static bool snapshot_primary_in_quorum(struct sim *s)
+{
+    if (cluster_quorum_safe(first_leader(s)->cluster) != QUORUM_OK)
+        return false;
+    snapshot_primary_unwatched(s);
+    return true;
+}
+
 const struct sim_scenario sim_snapshot_scenarios[] = {
     {.name = "snapshot-without-a-leader",
      .nodes = 2,
@@ -482,5 +509,11 @@ const struct sim_scenario sim_snapshot_scenarios[] = {
      .nodes = 3,
      .daemons = 2,
      .steps = {lose_primary, restart_successor_unwatched, start_old_primary_and_await_rewind}},
+    {.name = "position-that-the-primary-never-reaches",
+     .nodes = 2,
+     .daemons = 2,
+     .quorum = 1,
+     .steps = {snapshot_primary_in_quorum, write_much_before_the_set_back, start_only_the_snapshot,
+               report_lost_position_late}},
     {0},
 };

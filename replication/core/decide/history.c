@@ -309,7 +309,10 @@ static bool has_ended(const struct trial *t, const struct history_mark *mark)
     const int source = view_upstream(t->v, i);
     if (source >= 0 && source != t->announced && view_is_refused(&t->v->nodes[source]))
         return false;
-    return replays_from(t->v, i, t->announced, mark->lsn) && n->obs.replay_lsn >= t->m->writer_lsn;
+    /* A snapshot that was admitted may lack the recorded position, and cannot get there while its quorum waits for this node. */
+    return replays_from(t->v, i, t->announced, mark->lsn) &&
+           (n->obs.replay_lsn >= t->m->writer_lsn ||
+            replays_from(t->v, i, t->announced, UINT64_MAX));
 }
 
 /* Patroni compares the nodes itself, and holds a lease for the one that it has chosen. */
