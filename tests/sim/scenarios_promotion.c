@@ -114,6 +114,13 @@ static bool node_2_is_protected(struct sim *s)
 
 /* ---- A failover promotes a replica that has followed an unseen copy, and so has left the primary's timeline long before. ---- */
 
+static bool allow_a_large_loss(struct sim *s)
+{
+    struct cluster *c = first_leader(s)->cluster;
+    c->policy.decide.failover_max_lag = c->policy.failover.failover_max_lag = 1 << 20;
+    return true;
+}
+
 static bool hide_node_1_and_let_node_2_follow(struct sim *s)
 {
     set_cut(s, first_leader(s), 1, true);
@@ -138,6 +145,32 @@ static bool start_old_primary_after_node_2(struct sim *s)
         return false;
     sim_pg_start(s, 0);
     return true;
+}
+
+/* ---- The primary writes more than failover_max_lag after that fork, and so does the copy. ---- */
+
+static bool write_much_on_both_timelines(struct sim *s)
+{
+    if (s->nodes[2].timeline != 2)
+        return false;
+    for (int i = 0; i < 2; i++)
+        s->nodes[i].flush += 2 * first_leader(s)->cluster->policy.failover.failover_max_lag;
+    return true;
+}
+
+static bool node_2_is_not_promoted(struct sim *s)
+{
+    if (s->nodes[2].promoting)
+        sim_check_fail(s, "WAL of another timeline does not count for a candidate", "node 2");
+    return has_waited(s, 10 * SIM_SEC);
+}
+
+/* ---- The operator asks for a switchover instead. ---- */
+
+static bool ask_for_switchover_after_the_fork(struct sim *s)
+{
+    s->operator.switchover = has_waited(s, 3 * SIM_SEC);
+    return s->operator.switchover;
 }
 
 const struct sim_scenario sim_promotion_scenarios[] = {
@@ -166,7 +199,17 @@ const struct sim_scenario sim_promotion_scenarios[] = {
     {.name = "replica-of-a-copy-is-promoted",
      .nodes = 3,
      .daemons = 1,
-     .steps = {promote_node_1_by_hand, hide_node_1_and_let_node_2_follow, lose_primary_and_copy,
-               start_old_primary_after_node_2}},
+     .steps = {allow_a_large_loss, promote_node_1_by_hand, hide_node_1_and_let_node_2_follow,
+               lose_primary_and_copy, start_old_primary_after_node_2}},
+    {.name = "replica-of-a-copy-lacks-too-much",
+     .nodes = 3,
+     .daemons = 1,
+     .steps = {promote_node_1_by_hand, hide_node_1_and_let_node_2_follow,
+               write_much_on_both_timelines, lose_primary_and_copy, node_2_is_not_promoted}},
+    {.name = "switchover-to-a-replica-of-a-copy",
+     .nodes = 3,
+     .daemons = 1,
+     .steps = {promote_node_1_by_hand, hide_node_1_and_let_node_2_follow,
+               ask_for_switchover_after_the_fork, node_2_is_not_promoted}},
     {0},
 };

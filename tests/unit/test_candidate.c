@@ -129,7 +129,17 @@ static void lineage(void **state)
     assert_int_equal(candidate_rank(&v, &r, &list), 2);
     r.timeline = 1; /* somebody was promoted behind our back, and a replica followed him */
     expect(&r, 1, CANDIDATE_TIMELINE);
+    expect(&r, 2, CANDIDATE_FORKED);
+    v.nodes[2].replayed[1] = (struct view_replayed){.timeline = 1, .lsn = 899};
+    expect(&r, 2, CANDIDATE_FORKED);
+    r.accept_loss = true;
     expect(&r, 2, CANDIDATE_OK);
+    assert_int_equal(list.missing[2], 101);
+    r.accept_loss = false;
+    v.nodes[2].replayed[1].lsn = 900;
+    expect(&r, 2, CANDIDATE_OK);
+    r.will_catch_up = true;
+    expect(&r, 2, CANDIDATE_FORKED);
     r.timeline = 0; /* nothing remembered: the newest timeline seen */
     expect(&r, 2, CANDIDATE_OK);
     expect(&r, 1, CANDIDATE_TIMELINE);

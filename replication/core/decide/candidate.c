@@ -13,6 +13,21 @@ static uint64_t missing_bytes(const struct view *v, int i, lsn_t writer_lsn)
     return writer_lsn > at ? writer_lsn - at : 0;
 }
 
+/* Returns how much of the primary's WAL node i may lack. What it has of a later timeline does not make up for that. */
+static uint64_t loss_with(const struct view *v, const struct candidate_rules *r, int i)
+{
+    const lsn_t has = view_position_within(v, i, r->timeline ? r->timeline : UINT32_MAX);
+    return r->writer_lsn > has ? r->writer_lsn - has : 0;
+}
+
+/* A replica that has followed another promotion can get nothing more from the primary. */
+static bool has_forked(const struct view *v, const struct candidate_rules *r, int i)
+{
+    if (!r->timeline || v->nodes[i].timeline <= r->timeline)
+        return false;
+    return r->will_catch_up || (!r->accept_loss && loss_with(v, r, i) > r->max_lag);
+}
+
 /* A receiver that goes over to a new timeline begins with the start of a segment, in a new file. A promotion reads the last
  * replayed record again, there, and PANICs if that file does not reach so far. Source: FinishWalRecovery in xlogrecovery.c,
  * RequestXLogStreaming in walreceiverfuncs.c. What came from an archive was not received either, but its file is whole.
@@ -52,7 +67,8 @@ static bool is_left_behind(const struct view *v, const struct candidate_rules *r
 }
 
 /* The first reason that applies, from what cannot be helped to what the operator decided. */
-static enum candidate_reason judge(const struct view *v, const struct candidate_rules *r, int i)
+static enum candidate_reason judge(const struct view *v, const struct candidate_rules *r,
+                                   uint32_t newest, int i)
 {
     const struct view_node *n = &v->nodes[i];
     if (i == r->writer)
@@ -70,8 +86,10 @@ static enum candidate_reason judge(const struct view *v, const struct candidate_
     if (r->system_identifier && n->obs.system_identifier != r->system_identifier)
         return CANDIDATE_FOREIGN;
     /* One that is still on an older timeline, and could follow, would give its next one a number that is taken. */
-    if ((r->timeline && n->timeline != r->timeline) || view_is_refused(n))
+    if ((newest && n->timeline != newest) || view_is_refused(n))
         return CANDIDATE_TIMELINE;
+    if (has_forked(v, r, i))
+        return CANDIDATE_FORKED;
     if (refilling(&n->obs))
         return CANDIDATE_REFILLING;
     if (n->obs.server_version_num < PG_VERSION_MIN)
@@ -196,12 +214,11 @@ static void prefer_replayed(const struct view *v, struct candidate_list *list)
 int candidate_rank(const struct view *v, const struct candidate_rules *r,
                    struct candidate_list *out)
 {
-    struct candidate_rules rules = *r;
-    rules.timeline = newest_timeline(v, r);
+    const uint32_t newest = newest_timeline(v, r);
     out->n = 0;
     for (int i = 0; i < v->n_nodes; i++) {
-        out->reason[i] = judge(v, &rules, i);
-        out->missing[i] = missing_bytes(v, i, r->writer_lsn);
+        out->reason[i] = judge(v, r, newest, i);
+        out->missing[i] = loss_with(v, r, i);
         if (out->reason[i] != CANDIDATE_OK)
             continue;
         int at = out->n++;
@@ -260,6 +277,7 @@ static const char *const reasons[CANDIDATE_NR] = {
     [CANDIDATE_NOT_STREAMING] = "receives no WAL from the primary: see its log",
     [CANDIDATE_BEHIND] = "is behind in replay",
     [CANDIDATE_BARRED] = "refuses what a failover needs",
+    [CANDIDATE_FORKED] = "has followed another promoted node, and may lack commits of the primary",
 };
 
 const char *candidate_reason_text(enum candidate_reason r)

@@ -32,6 +32,7 @@ enum candidate_reason {
     CANDIDATE_BEHIND,        /* switchover: its replay did not keep up */
     CANDIDATE_FOUND,         /* one address of a name with discover = on */
     CANDIDATE_BARRED,        /* tanist cannot log in anew, or lacks rights (candidate_bar) */
+    CANDIDATE_FORKED,        /* on a later timeline, and may lack too much of the primary's */
     CANDIDATE_NR
 };
 

@@ -176,6 +176,7 @@ struct failover {
     lsn_t old_lsn;               /* last known flush position of the old writer */
     lsn_t goal_lsn;              /* CATCHUP: candidate's replay must reach it; 0 not known yet */
     lsn_t candidate_lsn;         /* what the candidate had when it was promoted */
+    lsn_t shared_lsn;            /* the part of that which is known to be the old primary's WAL */
     uint32_t old_timeline;
     uint64_t hold_epoch;     /* no-writer epoch of this run */
     uint64_t announce_epoch; /* epoch of the new (or kept) writer */

@@ -271,6 +271,8 @@ static void send_promote(const struct failover_ctx *c)
     BUG_ON(c->in->topology->writer != TOPO_NO_WRITER);
     BUG_ON(failover_run_strict(c) && !quorum_revoked(&f->memory.quorum, c->in->view, f->revoked));
     f->candidate_lsn = view_position(c->in->view, f->candidate);
+    f->shared_lsn = view_position_within(c->in->view, f->candidate,
+                                         f->old_timeline ? f->old_timeline : UINT32_MAX);
     f->attempted |= BIT(f->candidate);
     failover_run_emit(c, FX_PROMOTE, f->candidate);
 }
@@ -372,6 +374,8 @@ static lsn_t shared_with_old_primary(const struct failover_ctx *c)
 {
     const struct failover *f = c->f;
     const struct timeline_history *h = &failover_run_node(c, f->candidate)->obs.lineage;
+    if (!h->timeline)
+        return f->shared_lsn;
     lsn_t fork = 0;
     const bool left_earlier = h->n > 0 && h->forks[h->n - 1].timeline > f->old_timeline &&
                               timeline_fork_point(h, f->old_timeline, &fork) &&

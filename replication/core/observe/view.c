@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "replication/base/attrs.h"
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
 
@@ -84,6 +85,19 @@ lsn_t view_position_against(const struct view *v, int i, int primary)
         return has;
     const lsn_t replayed = observe_discount_switch(&w->obs, has);
     return n->obs.receive_lsn > replayed ? n->obs.receive_lsn : replayed;
+}
+
+/* A running replica follows no timeline that began before its replay position. Source: rescanLatestTimeLine in xlogrecovery.c. */
+lsn_t view_position_within(const struct view *v, int i, uint32_t timeline)
+{
+    BUG_ON(i < 0 || i >= v->n_nodes);
+    const struct view_node *n = &v->nodes[i];
+    if (n->timeline <= timeline)
+        return view_position(v, i);
+    for (size_t k = 0; k < ARRAY_LEN(n->replayed); k++)
+        if (n->replayed[k].timeline == timeline)
+            return n->replayed[k].lsn;
+    return 0;
 }
 
 /* The control file of a replica without a receiver may name an older timeline than it was known to be on. What was
@@ -199,6 +213,15 @@ static void watch_replay(struct view_node *n, const struct observation *o)
     }
 }
 
+static void watch_timeline(struct view_node *n, const struct observation *o)
+{
+    if (o->role != ROLE_REPLICA || !o->timeline_received)
+        return;
+    if (n->replayed[0].timeline != o->timeline)
+        n->replayed[1] = n->replayed[0];
+    n->replayed[0] = (struct view_replayed){.timeline = o->timeline, .lsn = o->replay_lsn};
+}
+
 static bool take_probe(struct view *v, int i, const struct health_policy *p,
                        const struct observation *o)
 {
@@ -223,8 +246,10 @@ static bool take_probe(struct view *v, int i, const struct health_policy *p,
         n->incarnation_since = o->received_at;
         n->previous_start = n->obs.postmaster_start;
         n->wal_end_at = 0;
+        memset(n->replayed, 0, sizeof(n->replayed));
     }
     watch_replay(n, o);
+    watch_timeline(n, o);
     bool new_primary = !n->seen || n->obs.role != ROLE_PRIMARY || n->timeline != timeline;
     if (o->role != ROLE_PRIMARY)
         n->primary_since = 0;

@@ -33,6 +33,12 @@ enum node_history {
     HISTORY_NR
 };
 
+/* How far a replica had replayed while it received a timeline. */
+struct view_replayed {
+    uint32_t timeline;
+    lsn_t lsn;
+};
+
 struct view_node {
     /* Configured; set by the manager at start and reload. */
     char name[TOPO_NAME_MAX];
@@ -60,6 +66,8 @@ struct view_node {
     enum node_history history; /* set by history_mark_nodes() */
     /* Its position at the last probe. A sample renews the positions in obs, but not the timeline. */
     lsn_t probed_lsn;
+    /* Of the last two timelines that its present incarnation was seen to receive, the newer one first. */
+    struct view_replayed replayed[2];
     struct lag lag;
     usec_t fresh_at; /* a replica: has all that the writer had then; 0: not known */
     /* The same by view.inserted. */
@@ -161,6 +169,8 @@ lsn_t view_position(const struct view *v, int i);
 lsn_t view_position_on_timeline(const struct view *v, int i);
 /* The same for a comparison with the flush position of node `primary`: see observe_discount_switch(). */
 lsn_t view_position_against(const struct view *v, int i, int primary);
+/* The same without the WAL of timelines after `timeline`. A node that has left it counts with what it was seen to replay there, or 0. */
+lsn_t view_position_within(const struct view *v, int i, uint32_t timeline);
 /* Whether one of replica i's limits is below that of `primary`, as last seen. False if `primary` is -1 or no primary. */
 bool view_limits_below(const struct view *v, int i, int primary);
 /* Returns the nodes that were found by a name: bit i is node i. */
