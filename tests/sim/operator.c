@@ -82,6 +82,22 @@ static void rebuild_protected(struct sim *s, struct sim_daemon *leader)
     }
 }
 
+/* No failover starts while the quorum has yielded. So the operator removes the standby.signal that a late stop has left. */
+static void restart_demoted_primary(struct sim *s, const struct cluster *c)
+{
+    if (!s->healed || c->decision.verdict != DECIDE_DOWN_QUORUM ||
+        !quorum_yielded(&c->memory.quorum))
+        return;
+    const int i = view_find(&s->names, c->memory.demoted);
+    if (i < 0 || !s->nodes[i].up || !s->nodes[i].recovery || s->history.tampered)
+        return;
+    sim_trace(s, "node %d is restarted as the primary by hand", i);
+    sim_pg_crash(s, i);
+    s->nodes[i].recovery = false;
+    sim_pg_start(s, i);
+    sim_history_allow_time(s);
+}
+
 void sim_operator_tick(struct sim *s)
 {
     struct sim_daemon *d = sim_operator_leader(s);
@@ -99,5 +115,6 @@ void sim_operator_tick(struct sim *s)
     if (s->operator.switchover)
         ask_for_switchover(s, d);
     rebuild_protected(s, d);
+    restart_demoted_primary(s, d->cluster);
     sim_roll_tick(s, d);
 }

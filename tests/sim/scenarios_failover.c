@@ -277,6 +277,25 @@ static bool crash_leader_when_it_has_drained(struct sim *s)
     return true;
 }
 
+/* ---- The stop of an aborted switchover arrives when the quorum has yielded, and the node then boots as a replica. ---- */
+
+static void let_quorum_yield(struct sim *s)
+{
+    s->quorum.yield_after = SIM_SEC;
+}
+
+static bool quorum_yields_after_the_abort(struct sim *s)
+{
+    return quorum_yielded(&sim_record(s)->quorum) && is_primary(s, 0);
+}
+
+static bool stop_primary_late(struct sim *s)
+{
+    (void)sim_stop_primary(s, 0);
+    sim_pg_start(s, 0);
+    return true;
+}
+
 const struct sim_scenario sim_failover_scenarios[] = {
     {.name = "sample-of-a-new-timeline",
      .nodes = 3,
@@ -342,5 +361,11 @@ const struct sim_scenario sim_failover_scenarios[] = {
      .nodes = 3,
      .daemons = 2,
      .steps = {delete_key_of_member, crash_leader_when_it_has_drained, node_1_is_announced}},
+    {.name = "late-stop-after-a-yield",
+     .nodes = 2,
+     .daemons = 1,
+     .quorum = 1,
+     .configure = let_quorum_yield,
+     .steps = {cut_candidate_before_the_stop, quorum_yields_after_the_abort, stop_primary_late}},
     {0},
 };

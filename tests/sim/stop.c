@@ -47,7 +47,7 @@ lsn_t sim_stop_primary(struct sim *s, int i)
 bool sim_stop_undo(struct sim *s, int i, int primary)
 {
     struct sim_node *n = &s->nodes[i];
-    if ((!s->healed && sim_chance(s, 10)) || (n->recovery && !n->stopped))
+    if ((!s->healed && !s->script.scenario && sim_chance(s, 10)) || (n->recovery && !n->stopped))
         return false;
     if (primary >= 0 && !n->stopped)
         return false;
