@@ -1,5 +1,5 @@
 /* What the files of the pool share: pool_group.c, pool.c, pool_wait.c (who gets a server), pool_handover.c (between workers and
- * pools), pool_failures.c (failed logins), pool_janitor.c (time). Worker's thread. */
+ * pools), pool_janitor.c (time). Worker's thread. */
 #ifndef TANIST_POOL_POOL_PRIVATE_H
 #define TANIST_POOL_POOL_PRIVATE_H
 
@@ -22,9 +22,6 @@ size_t pool_wanted(const struct pool *p);
 /* Of the sessions that keep a server for their currval() only (session_lends), the one that has asked for nothing for longest
  * gives it back. False: there is none. */
 bool pool_take_back(struct pool *p);
-
-/* Returns true if the primary refuses the key, so that clients share the connections of all workers. */
-bool pool_must_share(const struct pool *p);
 
 /* Logs in as often as clients wait and limits allow; else stands in the queue of the limit, and asks around. */
 void pool_grow(struct pool *p);

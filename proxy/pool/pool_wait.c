@@ -1,4 +1,6 @@
-/* Who gets a server: checkout and release, the queue, and logins. */
+/* Who gets a server: checkout and release, the queue, logins, and what a failed login means for those that wait. */
+#include <string.h>
+
 #include "replication/base/bug.h"
 #include "holds.h"
 #include "home.h"
@@ -26,7 +28,8 @@ static bool wants_welcome(const struct pool *p)
     return g->welcome_at == p && !g->welcome && (!list_empty(&g->welcome_waiters) || g->role.due);
 }
 
-bool pool_must_share(const struct pool *p)
+/* The primary refuses the key. Clients share the servers that there are, on whatever worker. */
+static bool must_share(const struct pool *p)
 {
     return UNLIKELY(p->group->role.key == ROLE_KEY_REFUSED) && !wants_welcome(p) &&
            limit_servers(p->limit) > 0;
@@ -172,7 +175,7 @@ static bool wants(const struct pool *p, usec_t now)
         return false;
     if (p->group->replication) /* a server that logs in has its client */
         return pool_demand(p) > 0;
-    return p->login.count < pool_demand(p) && now >= p->retry_at && !pool_must_share(p);
+    return p->login.count < pool_demand(p) && now >= p->retry_at && !must_share(p);
 }
 
 /* Idle servers have heard of custom settings that the first in the queue must not notice, and nobody is there to bring another
@@ -184,7 +187,7 @@ static bool make_way(struct pool *p)
         return false;
     const struct lease *l = lease_at(n);
     struct server *s = LIST_ENTRY(last, struct server, node);
-    if (s->home_of || suits(l, s) || pool_must_share(p))
+    if (s->home_of || suits(l, s) || must_share(p))
         return false;
     server_close(s, "holds custom settings that the waiting client must not see");
     return true;
@@ -273,7 +276,7 @@ void pool_grow(struct pool *p)
         if (fresh)
             pool_make_room(p);
     }
-    if ((full || (pool_must_share(p) && !list_empty(&p->waiters))) && list_empty(&p->login) &&
+    if ((full || (must_share(p) && !list_empty(&p->waiters))) && list_empty(&p->login) &&
         !(full == p->limit && make_way(p)))
         pool_ask_others(p);
 }
@@ -420,7 +423,7 @@ bool pool_checkout(struct pool *p, struct lease *l)
             (l->home == s ? server_current(s) : server_usable(s)) && !pool_close_needed(s);
         if ((usable || role_spares(s)) && s->in.n == 0) {
             if (UNLIKELY(l->home != s && !suits(l, s))) {
-                if (!pool_must_share(p) && !keeps_for_others(s, l))
+                if (!must_share(p) && !keeps_for_others(s, l))
                     server_close(s, "holds custom settings that the next session must not see");
                 break;
             }
@@ -457,7 +460,7 @@ bool pool_can_spare(const struct pool *p)
     if (!list_empty(&p->idle))
         return true;
     const struct poolpolicy_size size = pool_sizes(p);
-    return !poolpolicy_crowded(&size) && worker_now() >= p->retry_at && !pool_must_share(p);
+    return !poolpolicy_crowded(&size) && worker_now() >= p->retry_at && !must_share(p);
 }
 
 void pool_wait(struct pool *p, struct lease *l)
@@ -516,14 +519,14 @@ void pool_release(struct pool *p, struct server *s)
         return;
     }
     if (UNLIKELY(l && l->home != s && !suits(l, s)) && list_empty(&p->login) &&
-        worker_now() - l->wait.since > PASSED_OVER && !pool_must_share(p)) {
+        worker_now() - l->wait.since > PASSED_OVER && !must_share(p)) {
         server_close(s, "holds custom settings that the first waiting client must not see");
         return;
     }
     while (UNLIKELY(l && l->home != s && !suits(l, s))) {
         struct list_node *n = list_next(&p->waiters, &l->wait.node);
         l = n ? lease_at(n) : NULL;
-        if (!l && list_empty(&p->login) && !pool_must_share(p))
+        if (!l && list_empty(&p->login) && !must_share(p))
             server_close(s, "holds custom settings that other sessions must not see");
     }
     if (!l)
@@ -532,4 +535,87 @@ void pool_release(struct pool *p, struct server *s)
     server_link(s, l);
     pool_queue_advanced(p);
     l->ops->granted(l, s);
+}
+
+/* -- failures ------------------------------------------------------------------------------------------------------ */
+
+static void refuse(struct wait *w, const void *error)
+{
+    struct lease *l = lease_at(&w->node);
+    l->ops->refused(l, error);
+}
+
+void pool_refuse_all(struct list *queue, const struct err *e)
+{
+    wait_end_all(queue, refuse, e);
+}
+
+uint64_t pool_avoid_now(struct pool_group *g)
+{
+    const usec_t now = worker_now();
+    for (int i = 0; i < TOPO_NODES_MAX; i++) {
+        const struct pool *p = g->avoid >> i & 1 ? g->pools[i] : NULL;
+        if (!p || now >= p->retry_at || !list_empty(&p->idle) || !list_empty(&p->busy))
+            g->avoid &= ~(UINT64_C(1) << i);
+    }
+    return g->avoid;
+}
+
+void pool_back_off(struct pool *p)
+{
+    p->retry_at = worker_now() + p->group->conf.server_login_retry;
+    if (p->node < TOPO_NODES_MAX)
+        p->group->avoid |= UINT64_C(1) << p->node;
+}
+
+/* The node is full, although we thought otherwise: so many as there are now must do until it has told its limit. */
+static void learn_budget(const struct pool *p)
+{
+    struct limit *node = p->limit->shared[LIMIT_NODE];
+    const int n = limit_servers(node);
+    if (limit_max(node) == 0)
+        limit_set_max(node, n > 1 ? n : 1);
+}
+
+/* There is no place for the user or the database, and no server to share. Once every node has said so, who logs in hears it. */
+static void welcome_crowded(struct pool_group *g, const struct err *e)
+{
+    const struct pool *next = pool_of_any(g);
+    if (next && !(pool_avoid(g) >> next->node & 1))
+        pool_want_welcome(g);
+    else
+        pool_refuse_all(&g->welcome_waiters, e);
+}
+
+void pool_login_failed(struct pool *p, const struct err *e)
+{
+    const bool full = strcmp(e->sqlstate, "53300") == 0, final = pool_error_is_final(e);
+    const struct identity *who = &p->group->role.now;
+    const bool none = p->group->role.known && (who->role_limit == 0 || who->database_limit == 0);
+    /* Once may mean that a server we closed has not ended yet. */
+    const bool still_full = full && strcmp(p->last_error.sqlstate, "53300") == 0;
+    p->last_error = *e;
+    pool_back_off(p);
+    p->full = NULL;
+    limit_unclaim(&p->claim);
+    if (full)
+        learn_budget(p);
+    const struct topology *t = worker_topo(p->group->w, p->group->cluster);
+    const bool writer = t && t->writer == p->node;
+    const bool told = !p->group->welcome && (writer || p->group->welcome_at == p);
+    if (told && (final || (full && none)))
+        pool_refuse_all(&p->group->welcome_waiters, e);
+    else if (told && still_full && limit_servers(p->limit) == 0)
+        welcome_crowded(p->group, e);
+    /* A full node, or a key that is outdated: those that wait get one of the servers that there are. */
+    const bool serves = (full && (!list_empty(&p->busy) || !list_empty(&p->idle))) || must_share(p);
+    if ((final && !serves) || !(writer || serves))
+        pool_refuse_all(&p->waiters, e);
+    else if ((full || serves) && pool_demand(p) > 0)
+        pool_ask_others(p);
+}
+
+void pool_reroute(struct pool *p)
+{
+    pool_refuse_all(&p->waiters, NULL);
 }
