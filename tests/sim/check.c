@@ -177,20 +177,25 @@ void sim_check_publish(struct sim *s, struct sim_daemon *d, const struct topolog
                            "node %d beside %d", i, t->writer);
 }
 
+bool sim_check_detached(const struct sim *s, const struct sim_daemon *d, int i)
+{
+    const struct sim_node *n = &s->nodes[i];
+    const struct failover *f = &d->cluster->failover;
+    const bool fetches =
+        failover_running(f) && f->fetch != FETCH_NOT_TRIED && n->upstream != f->old_writer;
+    /* Who was promoted already, and is not known to be, confirms nothing to the old writer either. */
+    return fetches || (!n->streaming && (n->upstream < 0 || !n->recovery));
+}
+
 /* I2: in truth, not only as far as the manager was told. */
 static void check_revoked(struct sim *s, struct sim_daemon *d)
 {
     const struct quorum_record *r = &d->cluster->failover.memory.quorum;
     /* No daemon can keep the operator from undoing a detachment. */
     uint64_t revoked = s->history.reattached;
-    for (int i = 0; i < s->n_nodes; i++) {
-        const struct sim_node *n = &s->nodes[i];
-        const bool fetches = d->cluster->failover.fetch != FETCH_NOT_TRIED &&
-                             n->upstream != d->cluster->failover.old_writer;
-        /* Who was promoted already, and is not known to be, confirms nothing to the old writer either. */
-        if (fetches || (!n->streaming && (n->upstream < 0 || !n->recovery)))
+    for (int i = 0; i < s->n_nodes; i++)
+        if (sim_check_detached(s, d, i))
             revoked |= BIT(i);
-    }
     if (!quorum_revoked(r, &d->cluster->view, revoked))
         sim_check_fail(s, "I2: a quorum is revoked before a node is promoted", "revoked %llx",
                        (unsigned long long)revoked);

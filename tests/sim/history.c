@@ -81,7 +81,7 @@ static void put_snapshot_back(struct sim *s, int i)
     s->history.taken_branch = s->nodes[i].branch;
     s->history.taken_after = snapshot.flush;
     s->history.taken_reported = false;
-    if (s->nodes[i].recovery && !s->nodes[i].streaming && s->nodes[i].upstream < 0)
+    if (sim_check_detached(s, sim_leader(s), i))
         s->history.reattached |= BIT(i);
     before_set_back = s->nodes[i];
     after_set_back = snapshot;

@@ -426,6 +426,29 @@ static bool snapshot_primary_in_quorum(struct sim *s)
     return true;
 }
 
+/* ---- A snapshot points a replica at the old primary again while it fetches WAL from another replica. ---- */
+
+static bool snapshot_node_1_and_let_it_lag(struct sim *s)
+{
+    if (cluster_quorum_safe(first_leader(s)->cluster) != QUORUM_OK)
+        return false;
+    s->cut[0][1] = s->cut[2][1] = 1;
+    return snapshot_node_1(s);
+}
+
+static bool lose_primary_when_node_1_lags(struct sim *s)
+{
+    return s->nodes[2].flush > s->nodes[1].flush && lose_primary(s);
+}
+
+static bool set_back_during_the_fetch(struct sim *s)
+{
+    if (s->nodes[1].upstream != 2)
+        return false;
+    sim_history_set_back(s, 1);
+    return true;
+}
+
 const struct sim_scenario sim_snapshot_scenarios[] = {
     {.name = "snapshot-without-a-leader",
      .nodes = 2,
@@ -515,5 +538,11 @@ const struct sim_scenario sim_snapshot_scenarios[] = {
      .quorum = 1,
      .steps = {snapshot_primary_in_quorum, write_much_before_the_set_back, start_only_the_snapshot,
                report_lost_position_late}},
+    {.name = "fetching-replica-is-set-back",
+     .nodes = 3,
+     .daemons = 1,
+     .quorum = 1,
+     .steps = {snapshot_node_1_and_let_it_lag, lose_primary_when_node_1_lags,
+               set_back_during_the_fetch}},
     {0},
 };

@@ -614,6 +614,8 @@ void sim_check_quorum(struct sim *s);
 
 /* The operator has chosen the node's history: what it lacks need not be on the next primary. */
 void sim_check_give_up(struct sim *s, int node);
+/* Returns true if node i confirms no commit to the primary that d replaces. */
+bool sim_check_detached(const struct sim *s, const struct sim_daemon *d, int i);
 /* A node became a primary. */
 void sim_check_promoted(struct sim *s, int node);
 void sim_check_always(struct sim *s, struct sim_daemon *d);
