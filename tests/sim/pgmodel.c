@@ -104,7 +104,7 @@ void sim_pg_rebuild(struct sim *s, int i, int writer)
     n->use_slot = false;
     n->app = 0;
     n->sync = n->was_sync = (struct sim_sync){0};
-    sim_slots_wipe(s, i);
+    sim_slots_wipe(s, i, writer);
     sim_pg_start(s, i);
 }
 

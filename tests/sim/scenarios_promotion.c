@@ -173,6 +173,20 @@ static bool ask_for_switchover_after_the_fork(struct sim *s)
     return s->operator.switchover;
 }
 
+/* ---- A node is copied from the primary while a promoted node has a later checkpoint. ---- */
+
+static bool copy_node_2_beside_a_later_checkpoint(struct sim *s)
+{
+    s->history.tampered = true;
+    s->history.copies = BIT(1);
+    if (s->slot_model.on[1].redo <= s->nodes[0].flush)
+        return false;
+    sim_pg_rebuild(s, 2, 0);
+    if (s->slot_model.on[2].redo > s->nodes[2].flush)
+        sim_check_fail(s, "the checkpoint of a new copy is within its WAL", "node 2");
+    return true;
+}
+
 const struct sim_scenario sim_promotion_scenarios[] = {
     {.name = "two-timelines-of-one-number",
      .nodes = 3,
@@ -211,5 +225,9 @@ const struct sim_scenario sim_promotion_scenarios[] = {
      .daemons = 1,
      .steps = {promote_node_1_by_hand, hide_node_1_and_let_node_2_follow,
                ask_for_switchover_after_the_fork, node_2_is_not_promoted}},
+    {.name = "copy-beside-a-later-checkpoint",
+     .nodes = 3,
+     .daemons = 1,
+     .steps = {promote_node_1_by_hand, copy_node_2_beside_a_later_checkpoint}},
     {0},
 };

@@ -64,10 +64,10 @@ void sim_slots_init(struct sim *s)
         (void)add_named(s, s->n_nodes - 1, MINE, s->nodes[0].flush);
 }
 
-void sim_slots_wipe(struct sim *s, int i)
+void sim_slots_wipe(struct sim *s, int i, int source)
 {
     s->nodes[i].slots = 0;
-    s->slot_model.on[i] = (struct sim_node_slots){.redo = s->slot_model.checkpoint_max};
+    s->slot_model.on[i] = (struct sim_node_slots){.redo = s->slot_model.on[source].redo};
 }
 
 static void checkpoint(struct sim *s, int i)

@@ -34,8 +34,8 @@ struct sim_slots {
 void sim_slots_init(struct sim *s);
 /* Lets time pass: checkpoints, and the clients of slots. */
 void sim_slots_step(struct sim *s);
-/* Node i was rewound or copied. */
-void sim_slots_wipe(struct sim *s, int i);
+/* Node i was rewound to `source`, or copied from it. */
+void sim_slots_wipe(struct sim *s, int i, int source);
 void sim_slots_observe(const struct sim *s, int i, struct observe_slots *out);
 /* A plan arrives at node i. */
 void sim_slots_apply(struct sim *s, int i, const struct slots_plan *plan);
