@@ -315,7 +315,6 @@ void sim_history_tick(struct sim *s)
     struct sim_history *h = &s->history;
     if (!h->on || s->store_only)
         return;
-    h->maintained |= h->set_back && s->operator.maintenance;
     if (!s->healed)
         write_to_copies(s, h);
     if (s->now < h->step_at)

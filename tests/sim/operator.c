@@ -101,6 +101,7 @@ static void restart_demoted_primary(struct sim *s, const struct cluster *c)
 void sim_operator_tick(struct sim *s)
 {
     struct sim_daemon *d = sim_operator_leader(s);
+    s->history.maintained |= s->history.set_back && s->operator.maintenance;
     if (!d)
         return;
     const struct view *v = &d->cluster->view;

@@ -39,6 +39,7 @@ void sim_scenario_init(struct sim *s)
     sim_shares_init(s);
     /* That excludes all random faults, and keeps the operator who cleans up after them. */
     s->history = (struct sim_history){.on = true, .only = true, .step_at = SIM_FAULTS_END};
+    prng_init(&s->history.prng, s->seed);
     sim_node_repair_init(s);
     s->repair.alone = false;
     if (c->configure)

@@ -449,6 +449,36 @@ static bool set_back_during_the_fetch(struct sim *s)
     return true;
 }
 
+/* ---- The maintenance of a planned restore begins when a snapshot is refused, and makes tanist accept it at once. ---- */
+
+static bool set_back_both_without_maintenance(struct sim *s)
+{
+    const bool done = set_back_both_nodes(s);
+    s->operator.maintenance = false;
+    s->operator.drained = BIT(1);
+    return done;
+}
+
+static bool begin_restore_when_refused(struct sim *s)
+{
+    if (!has_waited(s, 5 * SIM_SEC) || !view_is_refused(seen_by(first_leader(s), 0)))
+        return false;
+    s->history.fault = HISTORY_FAULT_RESTORE;
+    s->history.step = 1;
+    s->history.step_at = s->now;
+    return true;
+}
+
+static bool call_off_the_restore(struct sim *s)
+{
+    if (!s->operator.maintenance)
+        return false;
+    s->history.fault = HISTORY_FAULT_NONE;
+    s->history.step_at = SIM_FAULTS_END;
+    s->operator.drained = 0;
+    return true;
+}
+
 const struct sim_scenario sim_snapshot_scenarios[] = {
     {.name = "snapshot-without-a-leader",
      .nodes = 2,
@@ -544,5 +574,11 @@ const struct sim_scenario sim_snapshot_scenarios[] = {
      .quorum = 1,
      .steps = {snapshot_node_1_and_let_it_lag, lose_primary_when_node_1_lags,
                set_back_during_the_fetch}},
+    {.name = "maintenance-after-a-refusal",
+     .nodes = 2,
+     .daemons = 1,
+     .quorum = 1,
+     .steps = {snapshot_primary, set_back_both_without_maintenance, begin_restore_when_refused,
+               call_off_the_restore, end_maintenance_and_await_commits}},
     {0},
 };
