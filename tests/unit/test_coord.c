@@ -415,6 +415,18 @@ static void test_taken_again(void **state)
     assert_int_equal(coord_term_held(&w->c[0], w->now), 2);
 }
 
+/* The member may not take its ended lease again, and renews only its own key. */
+static void test_renewal_after_the_lease(void **state)
+{
+    (void)state;
+    struct world *w = make(false);
+    settle(w, 0);
+    w->now += 3 * SEC;
+    coord_set_claim(&w->c[0], COORD_CLAIM_PENDING, "");
+    settle(w, 0);
+    assert_int_equal(coord_authority(&w->c[0], w->now), AUTHORITY_LOST);
+}
+
 static void test_leave(void **state)
 {
     (void)state;
@@ -1058,6 +1070,7 @@ int main(void)
         cmocka_unit_test(test_write_on_old_state),
         cmocka_unit_test(test_watch),
         cmocka_unit_test(test_taken_again),
+        cmocka_unit_test(test_renewal_after_the_lease),
         cmocka_unit_test(test_leave),
         cmocka_unit_test(test_restored),
         cmocka_unit_test(test_trouble),

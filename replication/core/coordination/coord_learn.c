@@ -220,8 +220,9 @@ static void learn_rights(struct coord *c, enum coord_ask asked, bool done)
         c->leader_until = 0;
     if (!done)
         return;
+    /* A renewal that was sent after the lease had ended has not rewritten its key. */
     if (asked == COORD_TAKE || asked == COORD_RECORD || asked == COORD_EXTEND ||
-        (asked == COORD_RENEW && ours))
+        (asked == COORD_RENEW && is_leader(c, c->sent_at)))
         c->leader_until = c->sent_at + c->policy.leader_lease;
     if (asked == COORD_TAKE) {
         c->has_pending = false; /* It is from an earlier term, and others have led since. */
