@@ -155,7 +155,7 @@ One PostgreSQL server\.
 	Share of the reads relative to other replicas\. 0: reads only when no other replica can serve them\.
 
 *zone* (text)
-	Location of the node; any word\. See zones and allow\_zones of \[routing\], and quorum\_zone of \[failover\]\.
+	Location of the node; any word\. See zones and allow\_zones of \[routing\], and quorum\_zone and standby\_zones of \[failover\]\.
 
 *group* (text; default default)
 	Groups of the node, comma-separated\. A replica outside of the group default serves only the reads that a \[rule\] sends to one of its groups\. Groups do not affect failover\.
@@ -494,6 +494,9 @@ What happens when the primary is down\.
 *failover_max_lag* (size, 0 \.\. 9223372036854775807B; default 1MB)
 	A replica that lacks more than this of the last known position of the primary is not promoted automatically\.
 
+*standby_zones* (text)
+	Zones that are sites of their own, comma-separated\. All other nodes form one site\. Nodes outside of the primary's site are promoted only by command and confirm no commits, and only one node of each such site streams from the primary\.
+
 *client_hold* (duration, 0 \.\. 1h; default 30s)
 	How long clients that need the primary wait while there is none, before they get an error\.
 
@@ -608,6 +611,9 @@ Several tanists in front of one cluster, which agree by etcd\.
 
 *decide* (on or off; default on; change needs a restart)
 	Whether this tanist may become the leader, which runs the failovers\. off: it serves clients and follows the others\.
+
+*zone* (text)
+	Zone of this tanist, if it is one of standby\_zones of \[failover\]\. A member at the primary's site is preferred as the leader\.
 
 *patience* (duration, 2s \.\. 10min; default 5s; change needs a restart)
 	TTL of the write lease\. With asynchronous replication: how long clients can write while neither etcd nor failsafe mode renews it\. A failover waits as long for a tanist that does not answer\. The same for all tanists of a cluster\. In quorum mode the replicas can renew the lease too\.

@@ -120,6 +120,15 @@ groups:
           action: Run `tanist status`. It says what to change.
           runbook: /usr/share/doc/tanist/doc/runbook.md#tanistslotnotready
 
+      - alert: TanistSiteBehind
+        expr: tanist_site_standby == 1 unless (tanist_site_loss_seconds < 60 and tanist_site_streaming == 1)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The standby site {{ $labels.site }} of cluster {{ $labels.cluster }} gets no WAL, or is over a minute behind
+          action: Run `tanist status`, and check the link between the sites.
+          runbook: /usr/share/doc/tanist/doc/runbook.md#tanistsitebehind
+
       - alert: TanistReplicaGetsNoReads
         expr: tanist_node_readable == 0 and tanist_node_up == 1 and tanist_node_primary == 0 and on (instance, job, cluster, node) tanist_node_drained == 0
         for: 10m

@@ -106,6 +106,7 @@ static const struct handler {
     [CONSOLE_SHOW_TOPOLOGY] = {.run = show_clusters},
     [CONSOLE_SHOW_NODES] = {.from = STATS_NODES, .n_keys = 2, .answer = traffic_nodes},
     [CONSOLE_SHOW_LAG] = {.status = status_lag},
+    [CONSOLE_SHOW_SITES] = {.status = status_sites},
     [CONSOLE_SHOW_SLOTS] = {.status = status_slots},
     [CONSOLE_SHOW_MEMBERS] = {.status = status_members},
     [CONSOLE_SHOW_EVENTS] = {.status = status_events},

@@ -40,6 +40,7 @@ enum console_args_kind {
     X(SHOW_TOPOLOGY, "SHOW TOPOLOGY", "", LOOK, NONE, "the same")                                  \
     X(SHOW_NODES, "SHOW NODES", "", LOOK, NONE, "role, state and lag of each node")                \
     X(SHOW_LAG, "SHOW LAG", "", LOOK, NONE, "may each replica be read from, and why not")          \
+    X(SHOW_SITES, "SHOW SITES", "", LOOK, NONE, "sites, and what each standby site lacks")         \
     X(SHOW_SLOTS, "SHOW SLOTS", "", LOOK, NONE, "replication slots, and the WAL that each keeps")  \
     X(SHOW_MEMBERS, "SHOW MEMBERS", "", LOOK, NONE, "the members of each cluster, and its leader") \
     X(SHOW_EVENTS, "SHOW EVENTS", "", LOOK, NONE, "the latest events, newest last")                \

@@ -146,7 +146,19 @@ static int ask_newer(struct cli_conn *conn, const char *sql, struct table **out)
 
 static int status(const struct cli *cli, FILE *out)
 {
-    enum { CLUSTERS, NODES, PAUSES, MEMBERS, CHECKS, SLOTS, READS, PRIMARY_READS, CERTS, PARTS };
+    enum {
+        CLUSTERS,
+        NODES,
+        PAUSES,
+        MEMBERS,
+        CHECKS,
+        SLOTS,
+        READS,
+        PRIMARY_READS,
+        CERTS,
+        SITES,
+        PARTS
+    };
     static const struct {
         const char *name, *sql;
     } sources[PARTS] = {
@@ -159,6 +171,7 @@ static int status(const struct cli *cli, FILE *out)
         [READS] = {"reads", "SHOW READS"},
         [PRIMARY_READS] = {"primary_reads", "SHOW PRIMARY_READS"},
         [CERTS] = {"certificates", "SHOW CERTIFICATES"},
+        [SITES] = {"sites", "SHOW SITES"},
     };
     struct cli_conn *conn;
     struct table *t[PARTS] = {0};
@@ -180,7 +193,8 @@ static int status(const struct cli *cli, FILE *out)
                                      .slots = t[SLOTS],
                                      .reads = t[READS],
                                      .primary_reads = t[PRIMARY_READS],
-                                     .certificates = t[CERTS]};
+                                     .certificates = t[CERTS],
+                                     .sites = t[SITES]};
         if (cli->format == CLI_TABLE)
             cli_status_print(&s, &cli->style, out);
         else

@@ -17,6 +17,7 @@ struct cli_status {
     const struct table *reads;            /* SHOW READS; likewise */
     const struct table *primary_reads;    /* SHOW PRIMARY_READS; likewise */
     const struct table *certificates;     /* SHOW CERTIFICATES; likewise */
+    const struct table *sites;            /* SHOW SITES; likewise */
 };
 
 /* CLI_OK: every cluster has its primary, this tanist may use it, and nothing is paused. Else CLI_WAITING: some clients wait

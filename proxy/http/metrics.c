@@ -243,6 +243,7 @@ void metrics_show(const struct exchange *x)
     s->tables[FROM_NODE_LOAD] = status_spread(p->manager);
     s->tables[FROM_REPAIRS] = status_repairs(p->manager);
     s->tables[FROM_DIFFERENCES] = status_differences(p->manager);
+    s->tables[FROM_SITES] = status_sites(p->manager);
     s->tables[FROM_SLOTS] = status_slots(p->manager);
     metrics_ask(p, s, FROM_TRAFFIC, 2, STATS_NODES);
     metrics_ask(p, s, FROM_POOLS, 2, STATS_POOLS);

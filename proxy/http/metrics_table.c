@@ -160,6 +160,16 @@ const struct metric metrics[] = {
     COUNT("tanist_node_connect_failures_total", TRAFFIC, "cluster,node",
           .column = "connect_failures", .help = "Server connections that could not be made."),
 
+    /* Sites */
+    GAUGE("tanist_site_standby", SITES, "cluster,site", .column = "role", .is = "standby",
+          .help = "1 if the primary is at another site."),
+    GAUGE("tanist_site_streaming", SITES, "cluster,site", .column = "relay", .is = "",
+          .help = "1 if a node of this standby site streams from the primary."),
+    GAUGE("tanist_site_loss_seconds", SITES, "cluster,site", .column = "loss_ms", .scale = MS,
+          .help = "How much of the latest commits a standby site may lack."),
+    GAUGE("tanist_site_loss_bytes", SITES, "cluster,site", .column = "loss_bytes",
+          .help = "The same in bytes of WAL."),
+
     /* Slots */
     GAUGE("tanist_slot_kept_bytes", SLOTS, "cluster,node,slot", .column = "kept_bytes",
           .help = "WAL that a replication slot keeps."),

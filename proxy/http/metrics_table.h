@@ -16,6 +16,7 @@ enum metric_source {
     FROM_NODE_LOAD,
     FROM_REPAIRS,
     FROM_DIFFERENCES,
+    FROM_SITES,
     FROM_SLOTS,
     FROM_TRAFFIC,
     FROM_POOLS,

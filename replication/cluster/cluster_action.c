@@ -196,7 +196,8 @@ static void repair_next(struct cluster *c, const struct pending *p, const struct
         cluster_quorum_confirmed(c, e, p->started_at);
     if (p->kind == FX_SET_SYNC && !e->code && c->quorum.clearing)
         cluster_quorum_cleared(c);
-    const bool on = p->kind == FX_CREATE_SLOT && !e->code && to >= 0 && to == c->decision.kept &&
+    const bool on = p->kind == FX_CREATE_SLOT && !e->code && to >= 0 &&
+                    (to == c->decision.kept || view_is_remote(&c->view, c->decision.kept, to)) &&
                     cluster_authority(c) == AUTHORITY_HELD;
     if (on && !failover_running(&c->failover) &&
         cluster_action(c, FX_REPOINT, node, to, REPAIR_TIMEOUT, true) == 0)
@@ -228,11 +229,11 @@ static void log_rejoin(const struct cluster *c, int i)
 }
 
 /* A replica is repointed when its slot has been made (repair_next). */
-static void start_fix(struct cluster *c, int node, enum node_fix fix)
+static void start_fix(struct cluster *c, int node, enum node_fix fix, int to)
 {
     static const struct {
         enum failover_effect_kind kind;
-        bool names_primary;
+        bool names_node;
     } fixes[NODE_FIX_NR] = {
         [NODE_FIX_UNFENCE] = {FX_UNFENCE, false}, [NODE_FIX_FENCE] = {FX_FENCE, false},
         [NODE_FIX_REJOIN] = {FX_REJOIN, true},    [NODE_FIX_REPOINT] = {FX_CREATE_SLOT, true},
@@ -243,9 +244,15 @@ static void start_fix(struct cluster *c, int node, enum node_fix fix)
         log_rejoin(c, node);
     if (fix == NODE_FIX_NONE || (rejoins && !c->failover_conf.rejoin_command[0]))
         return;
-    if (cluster_action(c, fixes[fix].kind, node, fixes[fix].names_primary ? c->decision.kept : -1,
+    if (cluster_action(c, fixes[fix].kind, node, fixes[fix].names_node ? to : -1,
                        rejoins ? REJOIN_TIMEOUT : REPAIR_TIMEOUT, true) == 0)
         c->repairs.busy |= BIT(node);
+}
+
+void cluster_point_at_primary(struct cluster *c, int node)
+{
+    BUG_ON(c->decision.kept < 0 || (c->repairs.busy & BIT(node)));
+    start_fix(c, node, NODE_FIX_REPOINT, c->decision.kept);
 }
 
 void cluster_repair(struct cluster *c)
@@ -259,8 +266,12 @@ void cluster_repair(struct cluster *c)
     f.detached_host = ACTIONS_NOWHERE;
     if (c->policy.decide.mode == FAILOVER_AUTOMATIC)
         f.receiver_timeout = c->failover_conf.receiver_timeout;
-    for (int i = 0; i < c->n_nodes; i++)
-        start_fix(c, i, node_need_fix(&c->nodes[i]->repair, &f, i));
+    for (int i = 0; i < c->n_nodes; i++) {
+        struct node_repair *r = &c->nodes[i]->repair;
+        const enum node_fix fix = node_need_fix(r, &f, i);
+        start_fix(c, i, fix,
+                  fix == NODE_FIX_REPOINT ? node_need_upstream(r, &f, i) : c->decision.kept);
+    }
     const struct view_node *primary = &c->view.nodes[c->decision.kept];
     if (primary->health.verdict == HEALTH_OK && !primary->obs.read_only)
         c->interrupted = false;
@@ -269,5 +280,6 @@ void cluster_repair(struct cluster *c)
 void cluster_pause_repairs(struct cluster *c, usec_t now)
 {
     for (int i = 0; i < c->n_nodes; i++)
-        node_need_pause(&c->nodes[i]->repair, &c->view.nodes[i], now);
+        if (!view_is_remote(&c->view, c->topo.writer, i))
+            node_need_pause(&c->nodes[i]->repair, &c->view.nodes[i], now);
 }

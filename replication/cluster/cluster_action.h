@@ -11,7 +11,9 @@ int cluster_action(struct cluster *c, enum failover_effect_kind kind, int node, 
 /* Starts the fixes that core/decide/node_need.h asks for. Call it after a decision, and not during
  * a failover or maintenance. */
 void cluster_repair(struct cluster *c);
-/* Suspends the repairs of replicas for a few seconds. */
+/* Points a replica at the primary, which the last decision has kept. No fix may be working on it. */
+void cluster_point_at_primary(struct cluster *c, int node);
+/* Suspends the repairs of the replicas at the primary's site for a few seconds. */
 void cluster_pause_repairs(struct cluster *c, usec_t now);
 
 #endif

@@ -8,6 +8,7 @@
 #include "replication/base/log.h"
 #include "replication/core/coordination/coord_forget.h"
 #include "replication/etcd/etcd.h"
+#include "replication/conf/repl_conf_sites.h"
 
 /* Between two lookups of the system identifier: after a failure, while it belongs to another name, and while it is ours. */
 static const usec_t CLAIM_RETRY = 200 * USEC_PER_MS;
@@ -62,9 +63,12 @@ static void add_failover(struct strbuf *b, const struct failover_conf *f)
 static void add_node(struct strbuf *b, const struct node_conf *n, const struct failover_conf *f)
 {
     char values[128], address[TOPO_HOST_MAX + 24];
-    const bool zoned = f->synchronous == REPL_QUORUM && f->quorum_zone == REPL_ZONE_OTHER;
+    const bool standby = repl_conf_site(f, n->zone) != 0;
+    const bool zoned =
+        standby || (f->synchronous == REPL_QUORUM && f->quorum_zone == REPL_ZONE_OTHER);
+    const char *label = standby ? " site=" : " zone=";
     snprintf(values, sizeof(values), "promotable=%s priority=%lld%s%.48s",
-             n->promotable ? "on" : "off", (long long)n->priority, zoned ? " zone=" : "",
+             n->promotable ? "on" : "off", (long long)n->priority, zoned ? label : "",
              zoned ? n->zone : "");
     /* The nodes that a name stands for differ between members, so only its section is compared. */
     if (n->discover)

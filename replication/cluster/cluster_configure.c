@@ -9,11 +9,13 @@
 #include "replication/base/str.h"
 #include "replication/core/decide/node_need.h"
 #include "replication/monitor/name_watch.h"
+#include "replication/conf/repl_conf_sites.h"
 
 void cluster_set_policies(struct cluster *c, const struct repl_conf *conf)
 {
     const struct cluster_conf *cc = &c->conf;
     c->failover_conf = conf->failover;
+    c->member_status.site = repl_conf_site(&conf->failover, conf->coordination.zone);
     health_policy_default(&c->policy.health);
     c->policy.health.check_interval = cc->check_interval;
     c->policy.health.check_timeout = cc->check_timeout;
@@ -53,8 +55,10 @@ void cluster_set_policies(struct cluster *c, const struct repl_conf *conf)
                                                                             : STEP_DOWN_OFF;
 }
 
-static void configure_view_node(struct view_node *v, const struct node_conf *n, const char *addr)
+static void configure_view_node(struct cluster *c, int i, const struct node_conf *n,
+                                const char *addr)
 {
+    struct view_node *v = &c->view.nodes[i];
     str_copy(v->name, sizeof(v->name), n->name);
     str_copy(v->zone, sizeof(v->zone), n->zone);
     str_copy(v->host, sizeof(v->host), n->host);
@@ -62,6 +66,7 @@ static void configure_view_node(struct view_node *v, const struct node_conf *n, 
     v->port = (uint16_t)n->port;
     v->weight = (uint32_t)n->weight;
     v->priority = (int)n->priority;
+    v->site = repl_conf_site(&c->failover_conf, n->zone);
     v->promotable = n->promotable;
     v->found = n->found_at[0] != '\0';
     v->leaving &= v->found;
@@ -80,7 +85,7 @@ int cluster_add_node(struct cluster *c, const struct node_conf *conf)
     n->index = view_add_node(&c->view, conf->name);
     BUG_ON(n->index < 0 || n->index != c->n_nodes);
     c->nodes[c->n_nodes++] = n;
-    configure_view_node(&c->view.nodes[n->index], conf, node_addr(n));
+    configure_view_node(c, n->index, conf, node_addr(n));
     return n->index;
 }
 
@@ -223,7 +228,7 @@ void cluster_reload(struct cluster *c, const struct repl_conf *conf)
             c->view.nodes[n->index] = old->nodes[was];
             repairing |= (c->repairs.busy >> was & 1) << n->index;
         }
-        configure_view_node(&c->view.nodes[n->index], nc, node_addr(n));
+        configure_view_node(c, n->index, nc, node_addr(n));
         cluster_respect_manager(c, &c->view.nodes[n->index], nc);
     }
     cluster_respect_found_primary(c);

@@ -12,6 +12,7 @@
 #include "cluster_forget.h"
 #include "cluster_history.h"
 #include "cluster_observe.h"
+#include "cluster_node_repair.h"
 #include "cluster_publish.h"
 #include "cluster_quorum.h"
 #include "replication/base/bug.h"
@@ -261,6 +262,26 @@ static bool may_decide(const struct cluster *c)
            !(c->failover_conf.mode == FAILOVER_FOLLOW && uncompared);
 }
 
+static bool is_working(const struct cluster *c)
+{
+    return c->decision.verdict != DECIDE_STEADY || failover_running(&c->failover) ||
+           c->preparing.command.active || c->roll || c->repairs.busy ||
+           cluster_node_repair_may_retire(c, NULL) != 0;
+}
+
+/* A leader hands over when its work is done, and the probes of the others have seen the result. */
+static bool leaves_lead(struct cluster *c)
+{
+    const int primary = cluster_last_primary(c);
+    const usec_t now = clock_now(c->clock);
+    if (primary < 0 || c->view.nodes[primary].site == c->member_status.site)
+        return false;
+    if (cluster_authority(c) == AUTHORITY_HELD && is_working(c))
+        c->member_status.worked_at = now;
+    return now - c->member_status.worked_at >
+           2 * (c->policy.health.check_interval + c->policy.health.check_timeout);
+}
+
 /* Workers get a new primary only after they have left the old one (assigned.h). */
 static usec_t write_lease(struct cluster *c)
 {
@@ -286,6 +307,7 @@ void cluster_coord_tick(struct cluster *c)
     if (!k)
         return;
     k->policy.decides = may_decide(c);
+    k->policy.remote = leaves_lead(c);
     cluster_agree_tick(c);
     check_leader_lease(c);
     check_primary(c);

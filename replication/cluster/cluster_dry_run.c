@@ -18,13 +18,19 @@ void cluster_dry_run_warn(const struct cluster *c, const struct failover_request
     const struct zones_facts facts = cluster_quorum_facts(c);
     const struct view_node *n = &c->view.nodes[next];
     const char *names = n->obs.synchronous_standby_names;
+    const int primary = cluster_last_primary(c);
+    const bool moves = view_is_remote(&c->view, primary, next);
+    if (moves)
+        strbuf_addf(out,
+                    "the site of %s would become the active one, and that of %s a standby site\n",
+                    n->name, cluster_node_name(c, primary));
     if (r->kind == FAILOVER_UNPLANNED && (!c->policy.quorum.k || r->accept_loss))
         strbuf_adds(out, "warning: commits may be lost, also beyond the bytes below, which count "
                          "from the last position that tanist saw\n");
     if (!c->policy.quorum.k && *names && !quorum_text_is_ours(names))
         strbuf_addf(out, "warning: commits would wait for the synchronous_standby_names of %s\n",
                     n->name);
-    if (!old_primary_returns(c, r) && zones_commits_wait(&facts, next, 0))
+    if ((moves || !old_primary_returns(c, r)) && zones_commits_wait(&facts, next, 0))
         strbuf_addf(out, "warning: commits would wait, as too few replicas stream for %s\n",
                     n->name);
     if (c->nodes[next]->logins.refusal.scope != REFUSES_NONE)

@@ -1,5 +1,6 @@
 #include "cluster_prepare.h"
 
+#include "cluster_action.h"
 #include "cluster_failover.h"
 #include "cluster_node_command.h"
 #include "cluster_sql.h"
@@ -183,6 +184,23 @@ static const char *overtaken(const struct cluster *c)
     return p->named[0] && view_find(&c->view, p->named) < 0 ? "the named node was removed" : NULL;
 }
 
+/* The switchover detaches the relay, so a remote candidate needs a stream of its own. Returns true
+ * until it has one. */
+static bool awaits_stream(struct cluster *c, int primary, int named)
+{
+    if (named < 0 || !view_is_remote(&c->view, primary, named))
+        return false;
+    if (c->repairs.busy & BIT(named))
+        return true;
+    if (view_upstream(&c->view, named) == primary)
+        return false;
+    if (!c->preparing.repointed && c->decision.kept == primary) {
+        c->preparing.repointed = true;
+        cluster_point_at_primary(c, named);
+    }
+    return true;
+}
+
 void cluster_prepare_tick(struct cluster *c)
 {
     struct cluster_preparing *p = &c->preparing;
@@ -202,6 +220,8 @@ void cluster_prepare_tick(struct cluster *c)
     struct candidate_list list;
     struct err e = {0};
     const int primary = cluster_rank(c, &r, &list);
+    if (awaits_stream(c, primary, r.named))
+        list.n = 0;
     switch (prepare_step(&p->wait, &c->view, primary, &list, now)) {
     case PREPARE_READY:
         r.level = p->wait.level;

@@ -106,7 +106,7 @@ uint64_t cluster_slots_unattached(const struct cluster *c)
     cluster_slots_look(c, &l);
     uint64_t bits = l.primary == c->decision.kept ? slots_unattached(&l) : 0;
     for (int i = 0; i < c->view.n_nodes; i++)
-        if (l.now < c->nodes[i]->slot_work.attach_at)
+        if (l.now < c->nodes[i]->slot_work.attach_at && !slots_is_overdrawn(&l, i))
             bits &= ~(UINT64_C(1) << i);
     return bits;
 }
@@ -115,7 +115,8 @@ void cluster_slots_choose(struct cluster *c, int node, int upstream, struct acti
 {
     struct slots_look l;
     cluster_slots_look(c, &l);
-    str_copy(a->slot, sizeof(a->slot), slots_choose(&l, node, upstream));
+    if (a->kind != FX_REPOINT || upstream != l.primary || !slots_is_overdrawn(&l, node))
+        str_copy(a->slot, sizeof(a->slot), slots_choose(&l, node, upstream));
     if (l.of[node]->server.syncs)
         str_copy(a->dbname, sizeof(a->dbname), l.of[node]->server.database);
     c->nodes[node]->slot_work.attach_at = l.now + ATTACH_AGAIN;

@@ -56,6 +56,8 @@ struct cluster_preparing {
     /* With node_command: a CHECKPOINT and a status come before the wait for a replica. */
     enum { PREPARING_REPLICA = 0, PREPARING_CHECKPOINT, PREPARING_STATUS } stage;
     uint64_t serial;
+    /* The named node, a remote one, was told to stream from the primary. */
+    bool repointed;
     struct prepare wait;
     usec_t probed_at;
 };
@@ -134,6 +136,8 @@ struct cluster_member_status {
     int64_t revision;    /* of the state that was taken last */
     uint64_t generation; /* of it, */
     uint64_t epoch;      /* and the epoch of its first snapshot */
+    int site;            /* of this member (core/decide/sites.h) */
+    usec_t worked_at;    /* as a leader at a standby site */
     bool may_decide;     /* by the configuration, and no stop has begun */
     uint64_t term;       /* our leader term at the last check; 0: we did not lead */
     enum coord_trouble trouble;

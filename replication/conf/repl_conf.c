@@ -8,6 +8,7 @@
 #include "repl_conf_coordination.h"
 #include "repl_conf_discover.h"
 #include "repl_conf_quorum.h"
+#include "repl_conf_sites.h"
 
 #define ROW(type_, member) \
     .name = #member, .offset = offsetof(type_, member), .size = sizeof(((type_ *)0)->member)
@@ -69,7 +70,7 @@ static const struct conf_setting node_rows[] = {
             "can serve them."},
     {ROW(struct node_conf, zone), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc = "Location of the node; any word. See zones and allow_zones of [routing], and "
-            "quorum_zone of [failover]."},
+            "quorum_zone and standby_zones of [failover]."},
     {ROW(struct node_conf, group), .type = CONF_STRING, .def = "default", .flags = CONF_RELOAD,
      .doc = "Groups of the node, comma-separated. A replica outside of the group default serves "
             "only the reads that a [rule] sends to one of its groups. Groups do not affect "
@@ -127,6 +128,10 @@ static const struct conf_setting failover_rows[] = {
      .max = INT64_MAX, .flags = CONF_RELOAD,
      .doc = "A replica that lacks more than this of the last known position of the primary is not "
             "promoted automatically."},
+    {ROW(struct failover_conf, standby_zones), .type = CONF_STRING, .flags = CONF_RELOAD,
+     .doc = "Zones that are sites of their own, comma-separated. All other nodes form one site. "
+            "Nodes outside of the primary's site are promoted only by command and confirm no "
+            "commits, and only one node of each such site streams from the primary."},
     {ROW(struct failover_conf, client_hold), .type = CONF_DURATION, .def = "30s", .unit = "s",
      .min = 0, .max = 3600 * USEC_PER_SEC, .flags = CONF_RELOAD,
      .doc = "How long clients that need the primary wait while there is none, before they get an "
@@ -504,6 +509,7 @@ void repl_conf_check(struct repl_conf *c, struct conf_diags *diags)
     for (int i = 0; i < c->n_clusters; i++)
         check_cluster(c, &c->clusters[i], diags);
     repl_conf_check_discover(c, diags);
+    repl_conf_sites_check(c, diags);
     repl_conf_quorum_check(c, diags);
     check_coordination(c, diags);
 }

@@ -64,6 +64,7 @@ struct failover_conf {
     usec_t quorum_yield;       /* 0: off */
     int weak_commits;          /* enum repl_weak */
     uint64_t failover_max_lag; /* bytes */
+    char standby_zones[256];
     usec_t client_hold;
     int commit_resolution; /* enum commit_resolution */
     int lost_transaction;  /* enum lost_transaction */
@@ -110,6 +111,7 @@ struct coordination_conf {
         [TOPO_NAME_MAX]; /* of this tanist; the caller makes it from the host's if it is empty */
     char address[128];   /* where others and clients reach it: HOST:PORT; made likewise */
     char prefix[64];     /* of all keys; default /tanist */
+    char zone[TOPO_NAME_MAX];
     char user[TOPO_NAME_MAX], password_file[512];
     char ca_file[512], cert_file[512], key_file[512];
     bool decide;   /* default on: it may decide */

@@ -46,6 +46,9 @@ const struct conf_setting coordination_rows[COORDINATION_ROWS] = {
     {ROW(decide), .type = CONF_BOOL, .def = "on",
      .doc = "Whether this tanist may become the leader, which runs the failovers. off: it serves "
             "clients and follows the others."},
+    {ROW(zone), .type = CONF_STRING, .flags = CONF_RELOAD,
+     .doc = "Zone of this tanist, if it is one of standby_zones of [failover]. A member at the "
+            "primary's site is preferred as the leader."},
     {ROW(patience), .type = CONF_DURATION, .def = "5s", .unit = "s", .min = 2 * USEC_PER_SEC,
      .max = 600 * USEC_PER_SEC,
      .doc =

@@ -3,10 +3,14 @@
 #include <stdio.h>
 #include <string.h>
 
-/* Nodes that are found by a name never confirm commits. */
-static bool is_node_of(const struct node_conf *n, const char *cluster)
+#include "repl_conf_sites.h"
+
+/* Nodes that are found by a name never confirm commits. A standby zone is checked when the primary is
+ * to move there. */
+static bool is_node_of(const struct repl_conf *c, const struct node_conf *n, const char *cluster)
 {
-    return !n->discover && strcmp(n->cluster, cluster) == 0;
+    return !n->discover && strcmp(n->cluster, cluster) == 0 &&
+           repl_conf_site(&c->failover, n->zone) == 0;
 }
 
 static void check_size(const struct repl_conf *c, const char *cluster, struct conf_diags *diags)
@@ -14,12 +18,13 @@ static void check_size(const struct repl_conf *c, const char *cluster, struct co
     const int quorum = (int)c->failover.quorum;
     int nodes = 0;
     for (int i = 0; i < c->n_nodes; i++)
-        nodes += is_node_of(&c->nodes[i], cluster);
+        nodes += is_node_of(c, &c->nodes[i], cluster);
     if (nodes <= quorum)
         conf_diag_add(diags, false, "failover", "quorum",
-                      "= %d needs at least %d nodes, and cluster %s has %d: no commit could "
+                      "= %d needs at least %d nodes, and cluster %s has %d%s: no commit could "
                       "ever be confirmed",
-                      quorum, quorum + 1, cluster, nodes);
+                      quorum, quorum + 1, cluster, nodes,
+                      c->failover.standby_zones[0] ? " outside of standby_zones" : "");
 }
 
 /* Any node may be the primary, so each zone needs a quorum outside of it. */
@@ -28,7 +33,7 @@ static void check_zone_of(const struct repl_conf *c, const struct node_conf *pri
 {
     int outside = 0;
     for (const struct node_conf *n = c->nodes; n < c->nodes + c->n_nodes; n++) {
-        if (!is_node_of(n, primary->cluster))
+        if (!is_node_of(c, n, primary->cluster))
             continue;
         const bool same = strcmp(n->zone, primary->zone) == 0;
         /* The first node of the zone has reported it. */
@@ -48,7 +53,7 @@ static void check_zones(const struct repl_conf *c, const char *cluster, struct c
     for (int i = 0; i < c->n_nodes; i++) {
         const struct node_conf *n = &c->nodes[i];
         char section[TOPO_NAME_MAX + 8];
-        if (!is_node_of(n, cluster))
+        if (!is_node_of(c, n, cluster))
             continue;
         snprintf(section, sizeof(section), "node %s", n->name);
         if (n->zone[0])

@@ -29,6 +29,8 @@ struct table *status_members(struct manager *m);
 
 /* cluster, node, slot, type, purpose, active, restart_lsn, kept_bytes, holds_xmin, state, advice */
 struct table *status_slots(struct manager *m);
+/* cluster, site, role, nodes, relay, candidate, loss_ms, loss_bytes */
+struct table *status_sites(struct manager *m);
 
 /* time, level, event, cluster, node, message, id: the newest last, at most 1000 kept. */
 struct table *status_events(struct manager *m);

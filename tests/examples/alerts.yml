@@ -116,6 +116,26 @@ tests:
               summary: A failover of cluster prod could lose slot feed
               action: Run `tanist status`. It says what to change.
               runbook: /usr/share/doc/tanist/doc/runbook.md#tanistslotnotready
+  # The site west falls behind, north keeps up, and east has the primary.
+  - interval: 15s
+    input_series:
+      - {series: 'tanist_site_standby{job="tanist", instance="a", cluster="prod", site="east"}', values: '0x40'}
+      - {series: 'tanist_site_standby{job="tanist", instance="a", cluster="prod", site="west"}', values: '1x40'}
+      - {series: 'tanist_site_standby{job="tanist", instance="a", cluster="prod", site="north"}', values: '1x40'}
+      - {series: 'tanist_site_streaming{job="tanist", instance="a", cluster="prod", site="west"}', values: '1x40'}
+      - {series: 'tanist_site_streaming{job="tanist", instance="a", cluster="prod", site="north"}', values: '1x40'}
+      - {series: 'tanist_site_loss_seconds{job="tanist", instance="a", cluster="prod", site="west"}', values: '0+15x40'}
+      - {series: 'tanist_site_loss_seconds{job="tanist", instance="a", cluster="prod", site="north"}', values: '1x40'}
+    alert_rule_test:
+      - {alertname: TanistSiteBehind, eval_time: 5m}
+      - alertname: TanistSiteBehind
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: tanist, instance: a, cluster: prod, site: west}
+            exp_annotations:
+              summary: The standby site west of cluster prod gets no WAL, or is over a minute behind
+              action: Run `tanist status`, and check the link between the sites.
+              runbook: /usr/share/doc/tanist/doc/runbook.md#tanistsitebehind
   # The archive of prod is away. That of busy keeps up, a few seconds behind.
   - interval: 15s
     input_series:

@@ -258,7 +258,9 @@ sub _not_in_quorum
     my %members = map { $_ => 1 } split /[ ,]+/, $cluster->{quorum} // '';
     my @missing = grep { !$members{$_} && $sets->{"node $_"} } @names;
     @missing = grep { $sets->{"node $_"}{zone} ne $sets->{"node $writer"}{zone} } @missing if ($sets->{failover}{quorum_zone} // '') eq 'other';
-    return @missing;
+    my %standby = map { $_ => $_ } split /[ ,]+/, $sets->{failover}{standby_zones} // '';
+    my $site = sub { $standby{ ($sets->{"node $_[0]"} // {})->{zone} // '' } // '' };
+    return grep { $site->($_) eq $site->($writer) } @missing;
 }
 
 # Waits until tanist's background work has caught up with all that was committed before the call (Current.pm). Dies with what is missing.

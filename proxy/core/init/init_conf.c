@@ -156,6 +156,7 @@ static const struct member_setting {
 } of_one_member[] = {
     {"coordination", "name"}, {"coordination", "address"},      {"coordination", "decide"},
     {"routing", "zones"},     {"routing", "consistency_scope"}, {"tanist", "state_dir"},
+    {"coordination", "zone"},
 };
 
 static const struct member_setting *member_setting_of(const struct conf_line *l)

@@ -35,6 +35,7 @@ enum {
 
 struct coord_policy {
     bool decides;        /* may take the leader lease */
+    bool remote;         /* is at a standby site, and leaves the lead to a member that is not */
     bool counted;        /* quorum mode: a silent member is harmless and needs no write lease */
     bool failsafe;       /* takes part in failsafe mode */
     usec_t lease_ttl;    /* how long a write lease is good for */
@@ -74,6 +75,7 @@ struct coord_member {
     usec_t answered_at; /* the primary's last answer to its clients, at the latest; 0: not known */
     bool decides;       /* may take the leader lease */
     bool doubts;        /* the primary seems unhealthy to it */
+    bool remote;        /* as in struct coord_policy */
     bool vanished;      /* its key is gone, but its last write lease may still be valid */
     /* Digest of its settings; 0: its version announces none. */
     uint64_t settings;

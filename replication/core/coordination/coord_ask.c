@@ -10,6 +10,9 @@
 static const usec_t RACE = 100 * USEC_PER_MS;
 /* The least time between reads, so that the writes of many members do not keep all of them reading. */
 static const usec_t READ_GAP = 5 * USEC_PER_MS;
+/* A remote member gives the others this head start. If none of them has used it, it leads for so long
+ * before it lets them try again. */
+static const usec_t HEAD_START = USEC_PER_SEC, REMOTE_LEADS = 5 * USEC_PER_SEC;
 
 static void own_key(const struct coord *c, char key[KV_KEY_MAX])
 {
@@ -64,6 +67,7 @@ static void put_member(struct coord *c, struct kv_txn *t, usec_t now)
                              .drained = c->leaving ? COORD_GONE : c->drained,
                              .answered_at = c->answered_at,
                              .decides = c->policy.decides,
+                             .remote = c->policy.remote,
                              .doubts = c->doubts,
                              .position = c->position,
                              .id = c->policy.failsafe ? c->failsafe.id : 0,
@@ -157,9 +161,22 @@ static bool put_roster(struct coord *c, struct kv_txn *t, usec_t now, uint64_t r
     return true;
 }
 
-static bool gives_up_leader_lease(const struct coord *c)
+/* Returns true if this member is remote, and one at the primary's site may lead. */
+static bool has_nearer_member(const struct coord *c, usec_t now)
 {
-    return c->leaving || !c->policy.decides || c->agreement.differs;
+    for (int i = 0; c->policy.remote && i < c->n_members; i++) {
+        const struct coord_member *m = &c->members[i];
+        if (m->decides && !m->remote && !m->difference[0] && !m->vanished &&
+            m->drained == c->state.generation && now - m->changed_at < c->policy.lease_ttl)
+            return true;
+    }
+    return false;
+}
+
+static bool gives_up_leader_lease(const struct coord *c, usec_t now)
+{
+    return c->leaving || !c->policy.decides || c->agreement.differs ||
+           (now - c->leader_since >= REMOTE_LEADS && has_nearer_member(c, now));
 }
 
 static void fill_renew(struct coord *c, struct kv_txn *t, usec_t now, uint64_t random)
@@ -170,12 +187,15 @@ static void fill_renew(struct coord *c, struct kv_txn *t, usec_t now, uint64_t r
     if (!is_leader(c, now))
         return;
     struct coord_leader_lease o = our_leader_lease(c, c->term, now);
-    if (gives_up_leader_lease(c))
+    if (gives_up_leader_lease(c, now))
         o.name[0] = '\0';
     put_leader_lease(c, t, &o);
     /* The leader's settings are recorded anew if a node has moved, or the key was deleted. */
-    if (!gives_up_leader_lease(c) && !put_settings(c, t) && !put_roster(c, t, now, random))
+    if (!gives_up_leader_lease(c, now) && !put_settings(c, t) && !put_roster(c, t, now, random))
         forget_one(c, t, now);
+    /* Another member may lead before the answer is here. */
+    if (!o.name[0] && c->policy.remote)
+        c->leader_until = 0;
 }
 
 static void fill_record(struct coord *c, struct kv_txn *t, usec_t now, uint64_t random)
@@ -204,9 +224,10 @@ static bool may_take(const struct coord *c, usec_t now)
     if (!p->decides || c->leaving || is_leader(c, now) || !coord_may_lead(c, now) ||
         !roster_may_lead(c))
         return false;
+    const usec_t wait = has_nearer_member(c, now) ? HEAD_START : 0;
     if (!c->leader_revision || !c->leader[0] || c->leader_boot == c->self.boot)
-        return true;
-    return now - c->leader_changed_at >= p->vacancy + c->race_for;
+        return now - c->leader_changed_at >= wait;
+    return now - c->leader_changed_at >= p->vacancy + c->race_for + wait;
 }
 
 usec_t coord_read_at(const struct coord *c)
@@ -221,7 +242,7 @@ static bool has_changes(const struct coord *c, usec_t now)
         c->agreement.said != coord_announcement(c) || roster_needs_renewal(c, now))
         return true;
     return is_leader(c, now) &&
-           (gives_up_leader_lease(c) || guard_is_outdated(c) || roster_next(c, now, &next));
+           (gives_up_leader_lease(c, now) || guard_is_outdated(c) || roster_next(c, now, &next));
 }
 
 /* No other member urgently needs this one's view of the primary, and failsafe mode covers a late renewal. */
@@ -251,7 +272,7 @@ static enum coord_ask choose(const struct coord *c, usec_t now)
     if (c->followed == c->state_revision && (due || has_changes(c, now)))
         return COORD_RENEW;
     if ((idle || c->followed != c->state_revision) && is_leader(c, now) &&
-        !gives_up_leader_lease(c) &&
+        !gives_up_leader_lease(c, now) &&
         now >= c->leader_until - c->policy.leader_lease + c->policy.renew / 2)
         return COORD_EXTEND;
     if (coord_forget_next(c, now))

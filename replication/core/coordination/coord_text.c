@@ -111,6 +111,8 @@ void coord_write_member(const struct coord_member *m, usec_t now, struct strbuf 
         strbuf_addf(b, "note.roster %llu\n", (unsigned long long)m->roster);
     if (m->secret[0])
         strbuf_addf(b, "note.secret %s\n", m->secret);
+    if (m->remote)
+        strbuf_adds(b, "note.remote 1\n");
     if (m->retired)
         strbuf_adds(b, "note.retired 1\n");
     if (m->difference[0])
@@ -128,7 +130,7 @@ static bool read_member_note(const struct line *l, struct coord_member *out)
            line_u64(l, "note.settings", &out->settings) || line_u64(l, "note.id", &out->id) ||
            line_u64(l, "note.withdrawn", &out->withdrawn_from) ||
            line_text(l, "note.secret", out->secret, sizeof(out->secret)) ||
-           flag(l, "note.retired", &out->retired) ||
+           flag(l, "note.retired", &out->retired) || flag(l, "note.remote", &out->remote) ||
            line_text(l, "note.differs", out->difference, sizeof(out->difference)) ||
            flag(l, "note.barred", &out->writes_barred) || line_is_note(l);
 }

@@ -100,6 +100,8 @@ static enum candidate_reason judge(const struct view *v, const struct candidate_
         return CANDIDATE_DELAYED;
     if (n->drained)
         return CANDIDATE_DRAINED;
+    if (view_is_remote(v, r->writer, i) && i != r->named && !(r->remote & BIT(i)))
+        return CANDIDATE_REMOTE;
     const enum candidate_reason unable = judge_promotion(v, r, i);
     if (unable != CANDIDATE_OK)
         return unable;
@@ -276,6 +278,7 @@ static const char *const reasons[CANDIDATE_NR] = {
     [CANDIDATE_NO_PROMOTE] = "does not let the monitoring role call pg_promote()",
     [CANDIDATE_NOT_STREAMING] = "receives no WAL from the primary: see its log",
     [CANDIDATE_BEHIND] = "is behind in replay",
+    [CANDIDATE_REMOTE] = "is at a standby site: only a command that names it promotes it",
     [CANDIDATE_BARRED] = "refuses what a failover needs",
     [CANDIDATE_FORKED] = "has followed another promoted node, and may lack commits of the primary",
 };

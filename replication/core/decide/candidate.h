@@ -33,6 +33,7 @@ enum candidate_reason {
     CANDIDATE_FOUND,         /* one address of a name with discover = on */
     CANDIDATE_BARRED,        /* tanist cannot log in anew, or lacks rights (candidate_bar) */
     CANDIDATE_FORKED,        /* on a later timeline, and may lack too much of the primary's */
+    CANDIDATE_REMOTE,        /* at a standby site, and not named */
     CANDIDATE_NR
 };
 
@@ -53,6 +54,8 @@ struct candidate_rules {
     bool accept_loss;           /* the operator said so: max_lag does not apply */
     bool
         will_catch_up; /* switchover: the writer lives and the candidate will get the rest; max_lag does not apply */
+    /* These remote nodes may be chosen, besides the named one. */
+    uint64_t remote;
     /* A node that would have to fetch WAL from another one is not preferred. */
     bool no_fetch;
 };

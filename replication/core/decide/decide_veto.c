@@ -47,7 +47,7 @@ bool decide_veto_pending(const struct view *v, int primary, const struct decide_
         health_down_but_running(&v->nodes[primary].health))
         return false;
     for (int i = 0; i < v->n_nodes; i++)
-        if (follows(v, primary, i))
+        if (follows(v, primary, i) && !view_is_remote(v, primary, i))
             return true;
     return false;
 }

@@ -290,6 +290,19 @@ static bool pass_mark_on(const struct trial *t)
     return true;
 }
 
+/* A site that was given up may have gone on unseen, and none of its commits is expendable. */
+static bool is_verified(const struct trial *t, int i)
+{
+    const struct view_node *n = &t->v->nodes[i];
+    if (view_is_remote(t->v, t->announced, i))
+        return n->obs.role == ROLE_REPLICA &&
+               n->obs.sent_at > t->v->nodes[t->announced].primary_since &&
+               n->timeline == t->m->timeline && is_expendable(t->v, i, t->announced, 0);
+    const int target = view_find(t->v, t->m->target);
+    return !view_is_remote(t->v, target, i) &&
+           is_expendable(t->v, i, t->announced, t->p->failover_max_lag);
+}
+
 static bool has_ended(const struct trial *t, const struct history_mark *mark)
 {
     const int i = view_find(t->v, mark->node);
@@ -304,7 +317,7 @@ static bool has_ended(const struct trial *t, const struct history_mark *mark)
     if (!t->rightful)
         return false;
     if (mark->history == HISTORY_UNVERIFIED)
-        return is_expendable(t->v, i, t->announced, t->p->failover_max_lag);
+        return is_verified(t, i);
     /* A refused primary may have a timeline of the same number. */
     const int source = view_upstream(t->v, i);
     if (source >= 0 && source != t->announced && view_is_refused(&t->v->nodes[source]))

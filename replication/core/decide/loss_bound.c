@@ -22,7 +22,7 @@ enum loss_risk loss_risk_of(const struct loss_facts *f)
     const lsn_t written = view_position(v, f->primary);
     uint64_t best = UINT64_MAX, worst_eligible = 0;
     for (int i = 0; i < v->n_nodes; i++) {
-        if (i == f->primary || !may_be_promoted(&v->nodes[i]))
+        if (i == f->primary || view_is_remote(v, f->primary, i) || !may_be_promoted(&v->nodes[i]))
             continue;
         const lsn_t received = view_position(v, i);
         const uint64_t lag = bytes_behind(received, written);

@@ -4,6 +4,7 @@
 
 #include "rejoin.h"
 #include "replication/base/bug.h"
+#include "sites.h"
 #include "slots.h"
 
 /* A restart by somebody else is over within this time, or has reached the state "starting". */
@@ -70,19 +71,33 @@ static bool has_other_history(const struct node_need_scene *s)
            rejoin_need(s->f->view, s->node) == REJOIN_REWIND;
 }
 
-static bool points_at_primary(const struct node_need_scene *s)
+static bool points_at(const struct node_need_scene *s, int upstream)
 {
     const struct observation *o = &s->n->obs;
-    const struct view_node *w = &s->f->view->nodes[s->kept];
+    const struct view_node *w = &s->f->view->nodes[upstream];
     return o->primary_conninfo_port == w->port && (strcmp(o->primary_conninfo_host, w->host) == 0 ||
                                                    strcmp(o->primary_conninfo_host, w->addr) == 0);
 }
 
-/* The replica asks the primary for WAL, and gets none. */
+static bool is_remote(const struct node_need_scene *s)
+{
+    return view_is_remote(s->f->view, s->kept, s->node);
+}
+
+/* A relay that is behind the replica has nothing to send yet. */
+static bool points_at_relay(const struct node_need_scene *s)
+{
+    const struct view *v = s->f->view;
+    const int relay = is_remote(s) ? sites_relay(v, s->kept, s->node) : -1;
+    return relay >= 0 && points_at(s, relay) && v->nodes[relay].timeline >= s->n->timeline &&
+           view_position(v, relay) >= view_position(v, s->node);
+}
+
+/* The replica asks the primary or its relay for WAL, and gets none. */
 static bool is_silent(const struct node_need_scene *s)
 {
     return s->kept >= 0 && s->n->seen && s->n->obs.role == ROLE_REPLICA && !s->n->obs.streaming &&
-           points_at_primary(s);
+           (points_at(s, s->kept) || points_at_relay(s));
 }
 
 /* Keeps in *since when a condition has begun to hold, or 0. */
@@ -96,6 +111,8 @@ static void watch_conditions(struct node_repair *r, const struct node_need_scene
     const bool answers = s->n->health.verdict == HEALTH_OK;
     note_since(&r->diverged_at, answers && s->primary >= 0 && has_other_history(s), s->f->now);
     note_since(&r->silent_at, is_silent(s) && s->n->timeline <= s->f->memory->timeline, s->f->now);
+    note_since(&r->no_relay_at,
+               answers && is_remote(s) && sites_relay(s->f->view, s->kept, s->node) < 0, s->f->now);
     if (answers && (s->n->obs.streaming || s->node == s->kept))
         r->rejoin_failed = false;
 }
@@ -132,7 +149,7 @@ static bool must_rejoin(const struct node_repair *r, const struct node_need_scen
         return s->f->has_rejoin_command && !s->n->drained && !s->f->hands_off &&
                (r->rejoin_failed || r->state == NODE_REPAIR_HOOK);
     return has_diverged(r, s) && s->n->timeline < s->f->memory->timeline &&
-           (s->n->obs.role == ROLE_PRIMARY || points_at_primary(s));
+           (s->n->obs.role == ROLE_PRIMARY || points_at(s, s->kept));
 }
 
 static bool rejoin_is_due(struct node_repair *r, const struct node_need_scene *s)
@@ -156,8 +173,8 @@ static bool uses_own_slot(const struct view_node *n)
 
 /* The replica follows nobody, or a primary that may not serve, or a replica that was the primary
  * when tanist pointed it there. One that follows an unknown server, or that the operator has put
- * into a cascade, is left there. */
-static bool is_stray(const struct node_need_scene *s)
+ * into a cascade at the primary's site, is left there. */
+static bool is_stray(const struct node_need_scene *s, int upstream)
 {
     const struct view *v = s->f->view;
     const struct observation *o = &s->n->obs;
@@ -170,11 +187,11 @@ static bool is_stray(const struct node_need_scene *s)
         return false;
     if (o->streaming) {
         const int from = view_upstream(v, s->node);
-        return from >= 0 && from != s->kept && v->nodes[from].seen &&
-               (v->nodes[from].obs.role == ROLE_PRIMARY || uses_own_slot(s->n));
+        return from >= 0 && from != upstream && v->nodes[from].seen &&
+               (v->nodes[from].obs.role == ROLE_PRIMARY || uses_own_slot(s->n) || is_remote(s));
     }
     const int to = view_at(v, o->primary_conninfo_host, o->primary_conninfo_port, s->node);
-    return !o->has_primary_conninfo || (to >= 0 && to != s->kept);
+    return !o->has_primary_conninfo || (to >= 0 && to != upstream);
 }
 
 /* The replica would notice a dead primary too late. */
@@ -189,6 +206,15 @@ static enum node_fix begin_sql(struct node_repair *r, const struct node_need_sce
 {
     r->sql_not_before = s->f->now + SQL_PAUSE;
     return fix;
+}
+
+int node_need_upstream(const struct node_repair *r, const struct node_repair_facts *f, int node)
+{
+    /* node_command removes the old data of a new copy only while that streams from the primary. */
+    if (r->old_data == OLD_DATA_POSSIBLE || r->state == NODE_REPAIR_CLONING)
+        return f->decision->kept;
+    const bool overdue = r->no_relay_at && f->now - r->no_relay_at > 2 * RECEIVER_RETRY;
+    return sites_upstream(f->view, f->decision->kept, node, overdue);
 }
 
 enum node_fix node_need_fix(struct node_repair *r, const struct node_repair_facts *f, int node)
@@ -208,14 +234,15 @@ enum node_fix node_need_fix(struct node_repair *r, const struct node_repair_fact
         return begin_sql(r, &s, NODE_FIX_FENCE);
     if (must_rejoin(r, &s))
         return rejoin_is_due(r, &s) ? NODE_FIX_REJOIN : NODE_FIX_NONE;
-    if (!takes_sql)
+    const int upstream = node_need_upstream(r, f, node);
+    if (!takes_sql || upstream < 0)
         return NODE_FIX_NONE;
     /* A silent replica mostly lacks its slot: a copy has the slot name of its original. */
     if (r->silent_at && f->now - r->silent_at > RECEIVER_RETRY) {
         r->silent_at = f->now + LONG_PAUSE;
         return begin_sql(r, &s, NODE_FIX_REPOINT);
     }
-    if (is_stray(&s) || has_bit(f->misconfigured, &s))
+    if (is_stray(&s, upstream) || has_bit(f->misconfigured, &s))
         return begin_sql(r, &s, NODE_FIX_REPOINT);
     if (!is_slow_witness(&s) || f->now < r->witness_not_before)
         return NODE_FIX_NONE;
@@ -388,5 +415,6 @@ bool node_need_in_quorum(const struct node_need_scene *s)
                   n->promotable && !n->drained && !n->obs.delayed &&
                   view_upstream(v, i) == s->primary;
     }
-    return q && others < q->k && s->n->health.verdict == HEALTH_OK && s->n->obs.streaming;
+    return q && others < q->k && !is_remote(s) && s->n->health.verdict == HEALTH_OK &&
+           s->n->obs.streaming;
 }

@@ -12,7 +12,7 @@ enum node_fix {
     NODE_FIX_UNFENCE, /* the primary still has a fence of tanist's */
     NODE_FIX_FENCE,   /* a former primary accepts writes */
     NODE_FIX_REJOIN,  /* rejoin_command runs; without one, the log has the commands */
-    NODE_FIX_REPOINT, /* a replica gets its slot, and is pointed at the primary */
+    NODE_FIX_REPOINT, /* a replica gets its slot, and is pointed at node_need_upstream() */
     NODE_FIX_WITNESS, /* a replica's wal_receiver_timeout is lowered */
     NODE_FIX_NR
 };
@@ -20,6 +20,8 @@ enum node_fix {
 /* Decides about one node between failovers, outside of maintenance, and notes the result in `r` as
  * begun. Its primary is decision->kept. */
 enum node_fix node_need_fix(struct node_repair *r, const struct node_repair_facts *f, int node);
+/* Returns the node from which a replica shall stream, or -1 if that is open. decision->kept must be a node. */
+int node_need_upstream(const struct node_repair *r, const struct node_repair_facts *f, int node);
 /* Delays the fixes of a replica, so that the effect of a failover's actions can show first. */
 void node_need_pause(struct node_repair *r, const struct view_node *n, usec_t now);
 /* Ends the long pauses between fixes, because a reload may have mended their cause. */

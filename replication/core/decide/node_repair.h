@@ -48,8 +48,10 @@ struct node_repair {
     /* Its position and when that last advanced; since when its history is not the primary's. */
     lsn_t position;
     usec_t moved_at, diverged_at;
-    /* Since when it is pointed at the primary, and does not stream. */
+    /* Since when it is pointed at the primary or its relay, and does not stream. */
     usec_t silent_at;
+    /* Since when its site, a standby site, has no relay. */
+    usec_t no_relay_at;
     /* The earliest times of the next fixes (node_need.h). */
     usec_t sql_not_before, witness_not_before, rejoin_not_before;
     bool rejoin_failed; /* the last rejoin_command did, and the node has not streamed since */

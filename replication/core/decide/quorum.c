@@ -80,10 +80,12 @@ bool quorum_yielded(const struct quorum_record *r)
 uint64_t quorum_allowed(const struct view *v, const struct quorum_policy *p, int primary)
 {
     BUG_ON(primary < 0 || primary >= v->n_nodes);
+    /* Only site 0 can have several zones. */
+    const bool other_zone = p->other_zone && v->nodes[primary].site == 0;
     uint64_t bits = 0;
     for (int i = 0; i < v->n_nodes; i++)
-        if (i != primary && !v->nodes[i].found &&
-            (!p->other_zone || strcmp(v->nodes[i].zone, v->nodes[primary].zone) != 0))
+        if (i != primary && !v->nodes[i].found && !view_is_remote(v, primary, i) &&
+            (!other_zone || strcmp(v->nodes[i].zone, v->nodes[primary].zone) != 0))
             bits |= BIT(i);
     return bits;
 }
@@ -253,7 +255,7 @@ static uint64_t unnamed(const struct quorum_record *r, const struct quorum_look 
     for (int i = 0; i < v->n_nodes; i++) {
         const struct view_node *n = &v->nodes[i];
         /* A paused replica keeps its WAL receiver, so it cannot take a name before it resumes. */
-        if (n->obs.replay_paused)
+        if (n->obs.replay_paused || view_is_remote(v, l->writer, i))
             continue;
         /* A member that streams from another replica confirms nothing: it is pointed at the writer again. */
         if (i != l->writer && n->seen && n->health.verdict == HEALTH_OK &&
@@ -488,6 +490,8 @@ enum quorum_reason quorum_safe(const struct quorum_record *r, const struct quoru
         return flushed(r, l, c, 0) < c->k ? QUORUM_SHORT : QUORUM_CHANGING;
     if (flushed(r, l, c, 0) < c->k)
         return QUORUM_SHORT;
+    if (quorum_members(c, l->view) & view_remote(l->view, l->writer))
+        return QUORUM_CHANGING;
     if (quorum_members(c, l->view) & ~quorum_allowed(l->view, l->policy, l->writer))
         return QUORUM_ZONE;
     return quorum_revoked(r, l->view, view_ready(l->view, l->writer)) ? QUORUM_OK

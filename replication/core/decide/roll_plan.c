@@ -133,7 +133,7 @@ static bool may_take_over(const struct roll_facts *f, uint64_t replicas, int i)
 {
     const struct view_node *n = &f->view->nodes[i];
     if (!n->promotable || n->drained || n->obs.delayed || n->obs.no_promote ||
-        n->obs.no_alter_system)
+        n->obs.no_alter_system || view_is_remote(f->view, f->primary, i))
         return false;
     return below(next_of(f, f->primary), next_of(f, i)) < 0 &&
            __builtin_popcountll(members_of(f, replicas, i)) >= f->quorum->k;
@@ -202,6 +202,13 @@ static int check_primary_first(const struct roll_facts *f, uint64_t replicas, st
     return 0;
 }
 
+/* A replica that has paused at a higher limit needs its restart to go on. */
+static bool keeps_up(const struct view_node *n)
+{
+    return n->health.verdict == HEALTH_OK && (roll_plan_outgrown(n) || n->obs.delayed ||
+                                              (n->obs.streaming && n->lag_class == READ_OK));
+}
+
 int roll_plan_make(const struct roll_facts *f, struct roll_plan *out, struct err *e)
 {
     const struct view *v = f->view;
@@ -216,6 +223,8 @@ int roll_plan_make(const struct roll_facts *f, struct roll_plan *out, struct err
             continue;
         if (n->drained && n->health.verdict != HEALTH_OK)
             out->absent |= BIT(i);
+        else if (view_is_remote(v, f->primary, i) && !keeps_up(n))
+            out->remote |= BIT(i);
         else if (check_node(f, i, e) != 0)
             return e->code;
         else
@@ -281,6 +290,9 @@ void roll_plan_text(const struct roll_facts *f, const struct roll_plan *p, struc
         "are unprotected",
         b);
     add_notes(v, p->absent, "is left out: it is drained and does not answer", b);
+    add_notes(v, p->remote,
+              "is left out: it is at a standby site, and lags or does not answer. Roll again later",
+              b);
     add_notes(v, p->too_late,
               "is left out: it is delayed. Restart it when it has replayed the lower limit", b);
 }

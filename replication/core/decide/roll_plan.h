@@ -51,6 +51,8 @@ struct roll_plan {
     int target;
     /* Drained nodes that do not answer, and delayed replicas that cannot start with their lower limits yet. */
     uint64_t absent, too_late;
+    /* These nodes of standby sites are left out, because they do not keep up. */
+    uint64_t remote;
     /* Replicas that pause their replay between the primary's restart and their own. */
     uint64_t pausing;
     /* Quorum mode: the replicas can form a quorum; and these are needed for it, so that it has to yield. */

@@ -54,6 +54,18 @@ bool slots_promotable(const struct slots_look *l, int node)
     return n->promotable && !n->found && !n->obs.delayed;
 }
 
+bool slots_may_succeed(const struct slots_look *l, int primary, int node)
+{
+    return node != primary && slots_promotable(l, node) && !view_is_remote(l->view, primary, node);
+}
+
+bool slots_is_overdrawn(const struct slots_look *l, int node)
+{
+    const struct view *v = l->view;
+    return view_is_remote(v, l->primary, node) && l->policy.keep_bytes &&
+           view_position(v, node) + l->policy.keep_bytes < view_position(v, l->primary);
+}
+
 bool slots_follows(const struct slots_look *l, int node)
 {
     BUG_ON(l->primary < 0);
@@ -92,7 +104,8 @@ const char *slots_choose(const struct slots_look *l, int node, int upstream)
     BUG_ON(upstream < 0 || upstream >= l->view->n_nodes);
     const struct observation *o = &l->view->nodes[node].obs;
     const char *own = o->primary_slot;
-    if (o->role != ROLE_REPLICA || !own[0] || has_prefix(own, SLOTS_PREFIX))
+    if (o->role != ROLE_REPLICA || !own[0] || has_prefix(own, SLOTS_PREFIX) ||
+        (l->policy.manage && view_is_remote(l->view, l->primary, node)))
         return l->names[node];
     if (o->streaming && view_upstream(l->view, node) == upstream)
         return own;

@@ -53,13 +53,19 @@ void slots_look_init(struct slots_look *l, const struct view *v);
 bool slots_known(const struct slots_look *l, int node);
 /* Returns true if the configuration lets the node become primary. */
 bool slots_promotable(const struct slots_look *l, int node);
+/* Returns true if a failover may promote the node in place of `primary`. */
+bool slots_may_succeed(const struct slots_look *l, int primary, int node);
+/* Returns true if the node is remote and more than slot_keep_size behind. A slot cannot be advanced
+ * while it is in use, so that node streams from the primary without one. */
+bool slots_is_overdrawn(const struct slots_look *l, int node);
 /* Returns true if the node answers and receives WAL of the primary's timeline. There must be a primary. */
 bool slots_follows(const struct slots_look *l, int node);
 /* Returns true if position a is in an earlier WAL segment than b. PostgreSQL keeps whole segments. */
 bool slots_before(const struct observe_slots *list, lsn_t a, lsn_t b);
 
 /* Returns the name (borrowed) of the slot by which `node` shall stream from `upstream`. A replica keeps a slot of the operator's
- * if the upstream has it, because that slot would otherwise be left unused. */
+ * if the upstream has it, because that slot would otherwise be left unused. A remote replica does not,
+ * because slot_keep_size bounds only the slots of tanist. */
 const char *slots_choose(const struct slots_look *l, int node, int upstream);
 
 enum slots_purpose {

@@ -80,7 +80,7 @@ static struct slots_advice advise_original(const struct slots_look *l, const str
     if (s->failover && slots_standby_is_absent(l))
         return (struct slots_advice){SLOTS_STANDBY_ABSENT, l->primary};
     for (int i = 0; i < l->view->n_nodes; i++) {
-        if (i == l->primary || !slots_promotable(l, i))
+        if (!slots_may_succeed(l, l->primary, i))
             continue;
         candidates = true;
         const enum slots_reason r = slots_follows(l, i) ? slots_ready(l, s, i) : SLOTS_FINE;

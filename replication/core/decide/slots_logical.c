@@ -11,7 +11,7 @@ uint64_t slots_standbys(const struct slots_look *l)
     uint64_t bits = 0;
     for (int i = 0; i < l->view->n_nodes; i++) {
         const struct view_node *n = &l->view->nodes[i];
-        if (i == l->primary || !slots_promotable(l, i) || n->health.verdict == HEALTH_DOWN)
+        if (!slots_may_succeed(l, l->primary, i) || n->health.verdict == HEALTH_DOWN)
             continue;
         const struct observe_slot *s =
             observe_slots_find(l->of[l->primary], slots_choose(l, i, l->primary));
@@ -82,10 +82,10 @@ static bool is_in_use(const struct slots_look *l, int node)
 /* With no replica that streams, subscribers wait for whichever comes back first. */
 static uint64_t awaited_nodes(const struct slots_look *l, int node)
 {
-    const uint64_t streaming = slots_standbys(l) & ~BIT(node);
+    const uint64_t streaming = slots_standbys(l) & ~BIT(node) & ~view_remote(l->view, node);
     uint64_t promotable = 0;
     for (int i = 0; i < l->view->n_nodes; i++)
-        if (i != node && slots_promotable(l, i))
+        if (slots_may_succeed(l, node, i))
             promotable |= BIT(i);
     return streaming ? streaming : promotable;
 }
@@ -178,10 +178,10 @@ static bool reconnects_at_once(const struct slots_look *l, int node)
 }
 
 /* A copy or a restore of another replica brings that replica's slot name along, and keeps it from streaming. */
-static bool has_slot_of_other_node(const struct slots_look *l, int node)
+static bool has_wrong_slot(const struct slots_look *l, int node)
 {
     const char *slot = l->view->nodes[node].obs.primary_slot;
-    return slice_starts(slice_of(slot), SLOTS_PREFIX) && strcmp(slot, l->names[node]) != 0;
+    return slot[0] && strcmp(slot, slots_choose(l, node, l->primary)) != 0;
 }
 
 static bool lacks_slot_or_dbname(const struct slots_look *l, int node)
@@ -201,7 +201,8 @@ uint64_t slots_unattached(const struct slots_look *l)
         if (n->found || !slots_known(l, i) || !slots_follows(l, i) || !n->obs.streaming ||
             view_upstream(l->view, i) != l->primary || !reconnects_at_once(l, i))
             continue;
-        if (lacks_slot_or_dbname(l, i) || has_slot_of_other_node(l, i))
+        if (slots_is_overdrawn(l, i) ? n->obs.primary_slot[0] != '\0'
+                                     : lacks_slot_or_dbname(l, i) || has_wrong_slot(l, i))
             bits |= BIT(i);
     }
     return bits;

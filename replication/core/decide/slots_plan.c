@@ -43,7 +43,7 @@ lsn_t slots_rewind_lsn(const struct slots_look *l)
         if (l->policy.leaderless && i != l->primary && slots_promotable(l, i) &&
             !slots_follows(l, i))
             return KEEP_ALL;
-        if (!slots_promotable(l, i) || !slots_follows(l, i) ||
+        if (!slots_may_succeed(l, l->primary, i) || !slots_follows(l, i) ||
             l->view->nodes[i].obs.replay_lsn > primary->checkpoint_lsn)
             continue;
         lsn = lower(lsn, slots_known(l, i) ? l->of[i]->server.redo_lsn : KEEP_ALL);
@@ -153,9 +153,10 @@ static bool is_awaited(const struct planning *p, const struct observe_slot *s)
 /* The operator's slot on the primary is dropped only when its node has been seen to go on without it. */
 static bool has_moved_on(const struct slots_look *l, int node)
 {
+    const char *slot = l->view->nodes[node].obs.receiver_slot;
     return node == l->primary ||
            (slots_follows(l, node) &&
-            strcmp(l->view->nodes[node].obs.receiver_slot, l->names[node]) == 0);
+            (strcmp(slot, l->names[node]) == 0 || (!slot[0] && slots_is_overdrawn(l, node))));
 }
 
 static bool is_unwanted(const struct planning *p, const struct observe_slot *s,

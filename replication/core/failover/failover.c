@@ -261,6 +261,29 @@ static int refuse_quorum(const struct failover *f, const struct failover_request
                    "changed: acknowledged writes could be lost");
 }
 
+static int refuse_site(const struct failover_request *r, const struct failover_input *in,
+                       int writer, struct err *e)
+{
+    const struct quorum_policy *p = &in->policy->quorum;
+    if (r->named < 0 || !view_is_remote(in->view, writer, r->named) ||
+        __builtin_popcountll(quorum_allowed(in->view, p, r->named)) >= p->k)
+        return 0;
+    return err_set(e, ERR_REFUSED,
+                   "the site of %s has too few nodes to confirm its commits: add a node there, "
+                   "lower quorum, or set synchronous = off",
+                   in->view->nodes[r->named].name);
+}
+
+/* A remote node takes part if the primary moves to its site, or if it may have commits that no other
+ * replica has: as a member of an earlier quorum, or as the candidate of an interrupted switchover. */
+static uint64_t nodes_left_out(const struct failover *f, const struct view *v)
+{
+    uint64_t nodes = failover_run_outsiders(f, v, f->old_writer) & ~f->superseded;
+    if (f->named >= 0)
+        nodes &= view_remote(v, f->named);
+    return strcmp(f->memory.demoted, f->memory.writer) == 0 ? 0 : nodes;
+}
+
 static void begin(struct failover *f, const struct failover_request *r,
                   const struct failover_input *in, int writer)
 {
@@ -277,6 +300,7 @@ static void begin(struct failover *f, const struct failover_request *r,
     const int earlier = view_find(in->view, m.target);
     f->superseded = earlier < 0 ? 0 : BIT(earlier);
     f->memory.target[0] = '\0';
+    f->remote = nodes_left_out(f, in->view);
 }
 
 int failover_start(struct failover *f, const struct failover_request *r,
@@ -293,7 +317,9 @@ int failover_start(struct failover *f, const struct failover_request *r,
     BUG_ON(r->named >= in->view->n_nodes);
     struct failover next = *f;
     begin(&next, r, in, writer);
-    rc = refuse_quorum(&next, r, in, e);
+    rc = refuse_site(r, in, writer, e);
+    if (rc == 0)
+        rc = refuse_quorum(&next, r, in, e);
     if (rc == 0)
         rc = refuse_candidates(&next, r, in, e);
     if (rc || !fx)

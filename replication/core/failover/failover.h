@@ -185,6 +185,7 @@ struct failover {
     uint64_t level;          /* of the request */
     uint64_t attempted;      /* nodes that were told to promote */
     uint64_t superseded;     /* targets, also of an earlier run, that another one has replaced */
+    uint64_t remote;         /* nodes of standby sites, for which the run does not wait */
     uint64_t stopped;        /* receivers that were told to stop */
     uint64_t revoked;        /* ... and durably have */
     usec_t revoked_at[TOPO_NODES_MAX];

@@ -35,7 +35,7 @@ uint64_t failover_end_followers(const struct failover_ctx *c, lsn_t candidate_ls
         if (i != c->f->candidate && failover_run_ready(c, i) && !forked)
             nodes |= BIT(i);
     }
-    return nodes;
+    return nodes & ~view_remote(c->in->view, c->f->candidate);
 }
 
 /* Slots that are made let their follower go. */

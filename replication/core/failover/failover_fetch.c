@@ -12,8 +12,10 @@ enum { FETCH_BEGIN = 0, FETCH_POINT, FETCH_RECEIVE, FETCH_DETACH };
 static int furthest_detached(const struct failover_ctx *c, int best)
 {
     const struct view *v = c->in->view;
+    const uint64_t sources =
+        c->f->only | (c->f->named < 0 ? failover_run_known(c) & view_remote(v, best) : 0);
     for (int i = 0; i < v->n_nodes; i++)
-        if ((c->f->only & BIT(i)) && v->nodes[i].timeline == v->nodes[best].timeline &&
+        if ((sources & BIT(i)) && v->nodes[i].timeline == v->nodes[best].timeline &&
             view_position(v, i) > view_position(v, best))
             best = i;
     return best;

@@ -16,6 +16,8 @@ enum {
 #define RECEIVER_STOP (250 * USEC_PER_MS)
 /* The other replicas are given up after this time. */
 #define RECEIVER_STOP_MAX (5 * USEC_PER_SEC)
+/* The relay of a standby site is awaited for so long. After that it may need a rewind. */
+#define RELAY_STOP_MAX USEC_PER_SEC
 
 /* Phases of a switchover's CATCHUP. */
 enum { PLAN_BEGIN = 0, PLAN_FOLLOW, PLAN_JOURNAL, PLAN_STEP_DOWN, PLAN_REVOKE };
@@ -27,7 +29,8 @@ static bool feeds_absent(const struct failover_ctx *c)
     int known = 0;
     for (int i = 0; i < v->n_nodes; i++)
         known += failover_run_ready(c, i) && view_upstream(v, i) == c->f->old_writer;
-    return failover_run_absent(c) && v->peers_of == c->f->old_writer && v->peers.n > known;
+    return (failover_run_absent(c) | failover_run_relays(c)) && v->peers_of == c->f->old_writer &&
+           v->peers.n > known;
 }
 
 /* The old primary goes on writing WAL behind the fence, and a replica that receives it cannot follow the candidate. A replica
@@ -38,6 +41,8 @@ static void isolate_candidate(const struct failover_ctx *c)
 {
     struct failover *f = c->f;
     if (f->alone_at || f->senders == SENDERS_ENDING)
+        return;
+    if (failover_run_relays(c) && c->in->now - f->since < RELAY_STOP_MAX)
         return;
     const bool due = f->senders != SENDERS_REFUSED && c->in->now - f->senders_at >= RECEIVER_STOP;
     if (f->pending ? due : f->senders == SENDERS_RUN && feeds_absent(c)) {
@@ -291,6 +296,20 @@ static void make_plan(const struct failover_ctx *c)
     f->memory.plan.secret = c->in->random;
 }
 
+/* No bound holds for what a failover to another site loses, so no repair may discard it. The marks are
+ * journaled before the promotion, and end by themselves if it does not happen. */
+static void protect_old_site(const struct failover_ctx *c)
+{
+    struct failover *f = c->f;
+    const struct view *v = c->in->view;
+    if (f->kind != FAILOVER_UNPLANNED || !view_is_remote(v, f->old_writer, f->candidate))
+        return;
+    for (int i = 0; i < v->n_nodes; i++)
+        if (view_is_remote(v, f->candidate, i) && !v->nodes[i].found &&
+            !history_mark_of(&f->memory, v->nodes[i].name))
+            history_set_mark(&f->memory, v->nodes[i].name, HISTORY_UNVERIFIED, 0);
+}
+
 static void set_target(const struct failover_ctx *c)
 {
     struct failover *f = c->f;
@@ -323,6 +342,7 @@ bool failover_promote_promoting(const struct failover_ctx *c)
         if (c->in->policy->quorum.k > 0)
             make_plan(c);
         set_target(c);
+        protect_old_site(c);
         failover_run_journal(c, FAILOVER_PROMOTING);
         f->phase = 1;
     }

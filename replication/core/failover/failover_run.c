@@ -115,7 +115,39 @@ bool failover_run_ready(const struct failover_ctx *c, int i)
 {
     const struct view_node *n = failover_run_node(c, i);
     return failover_run_ours(c, i) && n->health.verdict == HEALTH_OK &&
-           n->obs.role == ROLE_REPLICA && !n->found && !view_is_refused(n);
+           n->obs.role == ROLE_REPLICA && !n->found && !view_is_refused(n) &&
+           !(c->f->remote & BIT(i));
+}
+
+uint64_t failover_run_outsiders(const struct failover *f, const struct view *v, int node)
+{
+    uint64_t nodes = view_remote(v, node);
+    for (int i = 0; i < f->memory.quorum.n; i++)
+        nodes &= ~quorum_members(&f->memory.quorum.c[i], v);
+    return nodes;
+}
+
+uint64_t failover_run_relays(const struct failover_ctx *c)
+{
+    const struct view *v = c->in->view;
+    const uint64_t nodes = c->f->remote & ~c->f->revoked & view_ready(v, c->f->old_writer);
+    uint64_t relays = 0;
+    for (int i = 0; i < v->n_nodes; i++) {
+        const struct observation *o = &v->nodes[i].obs;
+        if ((nodes & BIT(i)) && failover_run_ours(c, i) &&
+            view_at(v, o->primary_conninfo_host, o->primary_conninfo_port, i) == c->f->old_writer)
+            relays |= BIT(i);
+    }
+    return relays;
+}
+
+/* No answer is awaited, and the repairs point these nodes at whichever primary remains. */
+static void detach_relays(const struct failover_ctx *c)
+{
+    const uint64_t relays = failover_run_relays(c);
+    for (int i = 0; i < c->in->view->n_nodes; i++)
+        if (relays & BIT(i))
+            failover_run_emit(c, FX_STOP_RECEIVER, i);
 }
 
 uint64_t failover_run_absent(const struct failover_ctx *c)
@@ -298,6 +330,7 @@ static bool step_revoking(const struct failover_ctx *c)
         }
         if (f->kind == FAILOVER_UNPLANNED)
             failover_run_stop(c, -1);
+        detach_relays(c);
         if (c->in->policy->has_fence && f->kind == FAILOVER_UNPLANNED && f->old_writer >= 0) {
             failover_run_hook(c, FX_FENCE_HOOK, f->old_writer);
             /* Asynchronous mode has no other fence that holds; quorum mode does not depend on it. */
@@ -334,7 +367,7 @@ static bool failover_run_all_asked(const struct failover_ctx *c, usec_t since)
     return true;
 }
 
-int failover_run_rank(const struct failover_ctx *c)
+static int rank_for(const struct failover_ctx *c, int named)
 {
     struct failover *f = c->f;
     learn_old_lsn(c);
@@ -343,7 +376,8 @@ int failover_run_rank(const struct failover_ctx *c)
         .timeline = f->old_timeline,
         .writer_lsn = f->old_lsn,
         .writer = f->old_writer,
-        .named = f->named,
+        .named = named,
+        .remote = f->named < 0 ? 0 : ~view_remote(c->in->view, f->named),
         .excluded = f->excluded,
         .max_lag = failover_run_strict(c) ? UINT64_MAX : c->in->policy->failover_max_lag,
         .only = f->only,
@@ -356,15 +390,18 @@ int failover_run_rank(const struct failover_ctx *c)
     return candidate_rank(c->in->view, &r, &f->candidates);
 }
 
+int failover_run_rank(const struct failover_ctx *c)
+{
+    return rank_for(c, c->f->named);
+}
+
 int failover_run_ahead(const struct failover_ctx *c)
 {
     struct failover *f = c->f;
     const int named = f->named;
     if (named < 0 || f->kind == FAILOVER_SWITCHOVER || f->accept_loss)
         return -1;
-    f->named = -1;
-    const int best = failover_run_rank(c);
-    f->named = named;
+    const int best = rank_for(c, -1);
     const enum candidate_reason why = f->candidates.reason[named];
     const bool may = why == CANDIDATE_OK || why == CANDIDATE_LAG;
     return may && best >= 0 && view_position(c->in->view, best) > view_position(c->in->view, named)
@@ -391,6 +428,7 @@ bool failover_run_proven(const struct failover_ctx *c, uint64_t known)
     if (f->candidate < 0 || !quorum_revoked(&f->memory.quorum, v, known))
         return false;
     const struct view_node *best = failover_run_node(c, f->candidate);
+    known &= ~failover_run_outsiders(f, v, f->candidate);
     for (int i = 0; i < v->n_nodes; i++) {
         const struct view_node *n = failover_run_node(c, i);
         if (!(known & BIT(i)) || i == f->candidate)

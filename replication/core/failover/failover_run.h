@@ -51,6 +51,10 @@ bool failover_run_ours(const struct failover_ctx *c, int i);
 bool failover_run_ready(const struct failover_ctx *c, int i);
 /* Bit i: node i does not answer, and may be a replica of the old writer. */
 uint64_t failover_run_absent(const struct failover_ctx *c);
+/* Returns the nodes that are remote from `node`, and in no quorum of the old writer. */
+uint64_t failover_run_outsiders(const struct failover *f, const struct view *v, int node);
+/* Returns the remote replicas that answer, and are still pointed at the old writer. */
+uint64_t failover_run_relays(const struct failover_ctx *c);
 bool failover_run_old_back(const struct failover_ctx *c, usec_t after);
 bool failover_run_old_fits(const struct failover_ctx *c);
 int failover_run_promoted(const struct failover_ctx *c);

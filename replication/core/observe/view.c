@@ -342,6 +342,10 @@ void view_refresh(struct view *v, int writer, const struct lag_policy *p, usec_t
         n->fresh_at = lag_fresh_at(&v->history, n->obs.replay_lsn);
         n->complete_at = lag_fresh_at(&v->inserted, n->obs.replay_lsn);
         n->lag_class = lag_judge(p, &n->lag, n->lag_class);
+        if (view_is_remote(v, writer, i) && n->timeline == v->nodes[writer].timeline) {
+            const usec_t until = lag_fresh_at(&v->history, view_position(v, i));
+            n->received_until = until ? until : n->received_until;
+        }
     }
 }
 
@@ -385,6 +389,16 @@ uint64_t view_found(const struct view *v)
     for (int i = 0; i < v->n_nodes; i++)
         if (v->nodes[i].found)
             bits |= UINT64_C(1) << i;
+    return bits;
+}
+
+uint64_t view_remote(const struct view *v, int node)
+{
+    BUG_ON(node >= v->n_nodes);
+    uint64_t bits = 0;
+    for (int i = 0; i < v->n_nodes; i++)
+        if (view_is_remote(v, node, i))
+            bits |= BIT(i);
     return bits;
 }
 

@@ -48,6 +48,7 @@ struct view_node {
     uint16_t port;
     uint32_t weight;
     int priority; /* higher is preferred for promotion */
+    int site;     /* core/decide/sites.h */
     bool promotable;
     bool drained;
     bool rolling; /* it is drained for its restart by a roll, not by the operator */
@@ -72,6 +73,8 @@ struct view_node {
     usec_t fresh_at; /* a replica: has all that the writer had then; 0: not known */
     /* The same by view.inserted. */
     usec_t complete_at;
+    /* The same for the WAL that it has received. This outlasts a change of the writer. */
+    usec_t received_until;
     /* As in struct topo_node. */
     usec_t visible_at;
     struct outlier outlier;
@@ -175,6 +178,13 @@ lsn_t view_position_within(const struct view *v, int i, uint32_t timeline);
 bool view_limits_below(const struct view *v, int i, int primary);
 /* Returns the nodes that were found by a name: bit i is node i. */
 uint64_t view_found(const struct view *v);
+/* Returns the nodes at other sites than `node`; none if that is -1. */
+uint64_t view_remote(const struct view *v, int node);
+/* Returns true if node i is one of them. */
+static inline bool view_is_remote(const struct view *v, int node, int i)
+{
+    return node >= 0 && v->nodes[i].site != v->nodes[node].site;
+}
 /* Configured replicas that answer and can be cut off by ALTER SYSTEM, without `but`: bit i is node i. */
 uint64_t view_ready(const struct view *v, int but);
 /* Bit i: the configured node i, other than `but`, does not answer and was not last seen as a primary. */

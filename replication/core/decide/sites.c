@@ -1,0 +1,130 @@
+#include "sites.h"
+
+#include "rejoin.h"
+#include "replication/base/bug.h"
+
+static bool is_replica_of(const struct view *v, int primary, int i)
+{
+    const struct view_node *n = &v->nodes[i], *p = &v->nodes[primary];
+    return view_of_cluster(n, p->obs.system_identifier) && n->obs.role == ROLE_REPLICA &&
+           !n->found && !n->obs.delayed && !view_is_refused(n);
+}
+
+/* A replica passes on a new timeline only when it has replayed up to it. */
+static bool may_relay(const struct view *v, int primary, int i)
+{
+    const struct view_node *n = &v->nodes[i];
+    return is_replica_of(v, primary, i) && n->health.verdict != HEALTH_DOWN &&
+           n->history == HISTORY_SHARED && !n->obs.replay_paused &&
+           n->timeline <= v->nodes[primary].timeline && rejoin_need(v, i) != REJOIN_REWIND;
+}
+
+/* Positions play no part, so that the choice stays the same while the others are repointed. */
+static bool is_better_relay(const struct view *v, int a, int b)
+{
+    const struct view_node *x = &v->nodes[a], *y = &v->nodes[b];
+    if (x->timeline != y->timeline)
+        return x->timeline > y->timeline;
+    if ((x->lag_class == READ_OK) != (y->lag_class == READ_OK))
+        return x->lag_class == READ_OK;
+    if (view_followers(v, a) != view_followers(v, b))
+        return view_followers(v, a) > view_followers(v, b);
+    return x->obs.postmaster_start < y->obs.postmaster_start;
+}
+
+int sites_relay(const struct view *v, int primary, int node)
+{
+    BUG_ON(!view_is_remote(v, primary, node));
+    int relay = -1;
+    for (int i = 0; i < v->n_nodes; i++)
+        if (!view_is_remote(v, node, i) && view_upstream(v, i) == primary &&
+            may_relay(v, primary, i) && (relay < 0 || is_better_relay(v, i, relay)))
+            relay = i;
+    return relay;
+}
+
+/* A node that is connecting to the primary comes first, and then the top of the cascade. */
+static int claim_to_relay(const struct view *v, int primary, int i)
+{
+    const struct observation *o = &v->nodes[i].obs;
+    const int to = view_at(v, o->primary_conninfo_host, o->primary_conninfo_port, i);
+    if (to == primary)
+        return 2;
+    return to < 0 || view_is_remote(v, i, to) ? 1 : 0;
+}
+
+/* Returns the node that is to become the relay of a site that has none, or -1. */
+static int next_relay(const struct view *v, int primary, int node)
+{
+    int best = -1, best_claim = -1;
+    for (int i = 0; i < v->n_nodes; i++) {
+        if (view_is_remote(v, node, i) || !may_relay(v, primary, i))
+            continue;
+        const int claim = claim_to_relay(v, primary, i);
+        if (claim > best_claim ||
+            (claim == best_claim && view_position(v, i) > view_position(v, best))) {
+            best = i;
+            best_claim = claim;
+        }
+    }
+    return best;
+}
+
+int sites_upstream(const struct view *v, int primary, int node, bool overdue)
+{
+    BUG_ON(primary < 0 || node < 0);
+    /* A replica with other WAL is repaired against the primary. */
+    if (!view_is_remote(v, primary, node) || rejoin_need(v, node) == REJOIN_REWIND)
+        return primary;
+    const int relay = sites_relay(v, primary, node);
+    if (relay >= 0)
+        return relay == node ? primary : relay;
+    const int from = view_upstream(v, node), next = next_relay(v, primary, node);
+    /* A former primary may go on writing, and so may a node that was promoted by hand. */
+    const bool astray =
+        from >= 0 && (view_is_remote(v, node, from) || v->nodes[from].obs.role == ROLE_PRIMARY);
+    return overdue || astray || next == node || (next < 0 && from < 0) ? primary : -1;
+}
+
+/* Returns how far node i has the primary's WAL, or 0. */
+static lsn_t shared_lsn(const struct view *v, int primary, int i)
+{
+    const lsn_t has = view_position(v, i);
+    lsn_t fork = 0;
+    if (v->nodes[i].timeline == v->nodes[primary].timeline)
+        return has;
+    if (!timeline_fork_point(&v->lineage, v->nodes[i].timeline, &fork))
+        return 0;
+    return has < fork ? has : fork;
+}
+
+/* While the link is down no node answers, and then their last positions count. */
+static bool is_better_copy(const struct view *v, int primary, int a, int b)
+{
+    const bool down = v->nodes[a].health.verdict == HEALTH_DOWN;
+    if (down != (v->nodes[b].health.verdict == HEALTH_DOWN))
+        return !down;
+    return shared_lsn(v, primary, a) > shared_lsn(v, primary, b);
+}
+
+struct sites_loss sites_loss(const struct view *v, int primary, int node, usec_t now)
+{
+    BUG_ON(!view_is_remote(v, primary, node));
+    struct sites_loss loss = {.node = -1, .bytes = -1, .time = -1};
+    for (int i = 0; i < v->n_nodes; i++)
+        if (!view_is_remote(v, node, i) && is_replica_of(v, primary, i) && v->nodes[i].promotable &&
+            shared_lsn(v, primary, i) > 0 &&
+            (loss.node < 0 || is_better_copy(v, primary, i, loss.node)))
+            loss.node = i;
+    if (loss.node < 0)
+        return loss;
+    const lsn_t has = shared_lsn(v, primary, loss.node), end = view_position(v, primary);
+    /* A primary that does not answer may still take commits. */
+    if (v->nodes[primary].health.verdict == HEALTH_OK)
+        loss.bytes = end > has ? (int64_t)(end - has) : 0;
+    if (loss.bytes == 0)
+        loss.time = 0;
+    else if (v->nodes[loss.node].received_until)
+        loss.time = now - v->nodes[loss.node].received_until;
+    return loss;
+}
