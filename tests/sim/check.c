@@ -367,6 +367,8 @@ static bool is_cascade(const struct sim *s, int i, int w)
 static bool strays(const struct sim *s, int i, int w)
 {
     const struct sim_node *n = &s->nodes[i];
+    if (view_is_remote(&s->names, w, i))
+        return may_follow(n, &s->nodes[w]) && !sim_sites_in_place(s, i, w);
     if (is_cascade(s, i, w))
         return false;
     return i != w && may_follow(n, &s->nodes[w]) && (!n->streaming || n->upstream != w);
@@ -378,6 +380,9 @@ bool sim_check_calm(struct sim *s)
     const int w = c->topo.writer;
     if (w < 0 || !sim_leader(s)->alive || failover_running(&c->failover) ||
         s->now - s->check.acked_at > 3 * SIM_SEC || !sim_check_all_serve(s, w))
+        return false;
+    /* A remote leader has just handed over. */
+    if (s->sites.n && !sim_daemon_leads(sim_leader(s)))
         return false;
     for (int i = 0; i < s->n_nodes; i++)
         if (strays(s, i, w) || sim_slots_unsettled(s, i, w) || s->nodes[i].starting)

@@ -183,7 +183,7 @@ void sim_layout_check_chosen(struct sim *s, const struct sim_daemon *d)
         s->layout.fetches++;
         sim_faults_fetch(s, f->candidate, f->source);
     }
-    if (f->fetch != FETCH_NOT_TRIED && f->source < 0)
+    if (f->named >= 0 || (f->fetch != FETCH_NOT_TRIED && f->source < 0))
         return;
     /* After a snapshot the WAL alone decides. */
     if (f->old_writer >= 0 && d->cluster->view.nodes[f->old_writer].history == HISTORY_DIVERGED)

@@ -4,6 +4,7 @@
  *   sim --seeds A..B [--bug NAME]            many; exit 1 at the first that breaks, with the line to replay it
  *   sim --seeds A..B --go-on                 ... all of them, with a line for each that breaks
  *   sim --seeds A..B --history               ... only those with the faults of history.c
+ *   sim --seeds A..B --sites                 ... with standby sites
  *   sim --fresh COUNT                        in place of --seeds: draws the first seed, and prints it
  *   sim --scenario NAME [--seed N]           one of scenarios_*.c
  *   sim --tap [--seeds A..B]                 for prove: the seeds, the scenarios, equal hashes, and that each planted bug is found */
@@ -26,6 +27,7 @@ struct options {
 enum { BUG_SEEDS_MAX = 1000 }; /* a planted bug must show within so many seeds */
 /* Each scenario runs with the delays of so many seeds. */
 enum { SCENARIO_SEEDS = 3 };
+enum { SITES_SEEDS = 100 };
 /* A first seed is drawn from this number up to twice that, far from the ranges that people type. */
 #define FRESH_MIN UINT64_C(1000000000000)
 
@@ -33,7 +35,7 @@ static int usage(void)
 {
     fprintf(stderr,
             "usage: sim [--seed N | --seeds A..B | --fresh COUNT] [--trace] [--tap] [--go-on]\n"
-            "           [--history] [--daemons N] [--bug NAME | --scenario NAME]\nbugs:");
+            "           [--history] [--sites] [--daemons N] [--bug NAME | --scenario NAME]\nbugs:");
     for (int b = 1; b < SIM_BUG_NR; b++)
         fprintf(stderr, " %s", sim_bug_name((enum sim_bug)b));
     fprintf(stderr, "\nscenarios:");
@@ -100,6 +102,8 @@ static bool parse(int argc, char **argv, struct options *o)
             o->run.trace = true;
         else if (!strcmp(argv[i], "--history"))
             o->run.history_only = true;
+        else if (!strcmp(argv[i], "--sites"))
+            o->run.sites = true;
         else if (!strcmp(argv[i], "--tap"))
             o->tap = true;
         else if ((!strcmp(argv[i], "--seed") || !strcmp(argv[i], "--seeds")) && more) {
@@ -130,6 +134,8 @@ static void print_broken(const struct sim *s, const char *prefix)
     printf("%sseed %llu at %.3f s: %s: %s\n", prefix, (unsigned long long)s->seed,
            (double)s->now / 1e6, s->check.broken, s->check.detail);
     printf("%sreplay: sim --seed %llu --trace", prefix, (unsigned long long)s->seed);
+    if (s->sites.n)
+        printf(" --sites");
     if (s->bug)
         printf(" --bug %s", sim_bug_name(s->bug));
     if (s->script.scenario)
@@ -140,7 +146,7 @@ static void print_broken(const struct sim *s, const char *prefix)
 struct sums {
     long runs, acks, failovers, switchovers, promotions, kept, gave_up, lost, restores;
     long doubts, committed, not_committed, unknown, wrong;
-    long zones_lost, yields, fetches;
+    long zones_lost, yields, fetches, moves;
     long history_faults[HISTORY_FAULT_NR], removals, choices, snapshots_served, needless;
 };
 
@@ -181,6 +187,7 @@ static bool run_seeds(const struct options *o, struct sums *t)
         t->zones_lost += sim.layout.zones_lost;
         t->yields += sim.layout.yields;
         t->fetches += sim.layout.fetches;
+        t->moves += sim.sites.moves;
         for (int f = 0; f < HISTORY_FAULT_NR; f++)
             t->history_faults[f] += sim.history.faults[f];
         t->removals += sim.history.removals;
@@ -206,8 +213,9 @@ static void print_sums(const struct sums *t, const char *prefix)
     printf("%s%ld commits in doubt: %ld told as committed, %ld as lost, %ld as not known; "
            "%ld as committed that were not, by a life that nobody saw\n",
            prefix, t->doubts, t->committed, t->not_committed, t->unknown, t->wrong);
-    printf("%s%ld zones lost, %ld quorums yielded, %ld candidates fetched WAL\n", prefix,
-           t->zones_lost, t->yields, t->fetches);
+    printf("%s%ld zones lost, %ld quorums yielded, %ld candidates fetched WAL, %ld moves between "
+           "sites\n",
+           prefix, t->zones_lost, t->yields, t->fetches, t->moves);
     printf("%s%ld snapshots, %ld promotions by hand, %ld restores, %ld restarts of everything\n",
            prefix, t->history_faults[HISTORY_FAULT_SNAPSHOT],
            t->history_faults[HISTORY_FAULT_PROMOTION], t->history_faults[HISTORY_FAULT_RESTORE],
@@ -242,6 +250,16 @@ static bool scenario_holds(const struct sim_scenario *scenario)
     return run_seeds(&o, &(struct sums){0});
 }
 
+static bool sites_hold(void)
+{
+    const struct options o = {.from = 1, .to = SITES_SEEDS, .run.sites = true};
+    struct sums t = {0};
+    const bool good = run_seeds(&o, &t);
+    if (!good)
+        print_broken(&sim, "# ");
+    return good && t.moves > 0;
+}
+
 static int tap(const struct options *o)
 {
     struct sums t = {0};
@@ -259,6 +277,9 @@ static int tap(const struct options *o)
             print_broken(&sim, "# ");
         good = good && holds;
     }
+    const bool sites = sites_hold();
+    printf("%sok %d - seeds 1..%d with standby sites\n", sites ? "" : "not ", ++n, SITES_SEEDS);
+    good = good && sites;
     bool same = same_hash(1) && same_hash(2) && same_hash(3);
     printf("%sok %d - one seed, one run\n", same ? "" : "not ", ++n);
     (void)run_one(&(struct options){0}, 1);

@@ -60,7 +60,7 @@ void sim_roll_check_restart(struct sim *s, const struct sim_daemon *d, int i)
                        "node %d", i);
     for (int j = 0; j < s->n_nodes; j++)
         if (!n->recovery && j != i && j != s->found && s->nodes[j].limit < s->roll_limit &&
-            !(roll->plan.absent & BIT(j)))
+            !((roll->plan.absent | roll->plan.remote) & BIT(j)))
             sim_check_fail(s, "a roll raises a limit on the replicas first", "node %d", j);
     if (n->recovery && c && c->k && (quorum_members(c, &s->names) & BIT(i)) &&
         sim_record(s)->quorum.n == 1 && c->n == c->k && !s->quorum.yield_after)

@@ -72,6 +72,7 @@ static void step_models(struct sim *s)
     sim_shares_step(s);
     sim_proxy_synced(s);
     sim_layout_tick(s);
+    sim_sites_tick(s);
     sim_history_tick(s);
     sim_operator_tick(s);
     for (int i = 0; s->store.on && i < s->n_daemons; i++) {
@@ -224,8 +225,12 @@ static void start(struct sim *s, int i)
 static void init_models(struct sim *s)
 {
     sim_pg_init(s);
-    sim_found_init(s);
-    sim_layout_init(s);
+    if (s->sites.n) {
+        sim_sites_init(s);
+    } else {
+        sim_found_init(s);
+        sim_layout_init(s);
+    }
     sim_roll_init(s);
     sim_slots_init(s);
     sim_shares_init(s);
@@ -247,6 +252,8 @@ bool sim_run(struct sim *s, const struct sim_options *o)
     prng_init(&s->prng, s->seed);
     configure_daemons(s, o->daemons);
     configure(s);
+    if (o->sites)
+        sim_sites_configure(s);
     s->script.scenario = o->scenario;
     if (o->scenario)
         sim_scenario_init(s);

@@ -71,6 +71,8 @@ const struct repl_conf *sim_settings(const struct sim *s, enum sim_file file, in
     conf = *common();
     set_nodes(s, &conf);
     set_failover(s, file, &conf.failover);
+    if (s->sites.n)
+        sim_sites_set(s, daemon, &conf);
     if (file == FILE_OTHER_TTL)
         conf.coordination.patience *= 4;
     conf.coordination.failsafe = s->store.failsafe[daemon].on;

@@ -18,6 +18,7 @@
 #include "history.h"
 #include "scenario.h"
 #include "shares.h"
+#include "sites.h"
 #include "slotmodel.h"
 #include "etcd.h"
 
@@ -411,6 +412,7 @@ struct sim {
     enum step_down step_down;
     struct quorum_policy quorum;
     struct sim_layout layout;
+    struct sim_sites sites;
     struct sim_script script;
 };
 
@@ -647,6 +649,7 @@ struct sim_options {
     bool trace;
     /* A seed without the faults of history.c is not run. */
     bool history_only;
+    bool sites;  /* sites.h */
     int daemons; /* 0: as the seed says */
     /* NULL: the seed chooses the cluster and its faults. */
     const struct sim_scenario *scenario;

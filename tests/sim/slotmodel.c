@@ -268,10 +268,11 @@ static bool names_streaming_replicas(const struct sim *s, int w)
     uint64_t streaming = 0, listed = 0;
     for (int j = 0; j < s->n_nodes; j++) {
         slots_name(s->names.nodes[j].name, name);
-        streaming |= is_used(s, w, j) ? BIT(j) : 0;
+        streaming |= is_used(s, w, j) && !view_is_remote(&s->names, w, j) ? BIT(j) : 0;
         listed |= strstr(s->slot_model.on[w].standby_slots, name) ? BIT(j) : 0;
     }
-    return streaming ? listed == streaming : listed != 0;
+    const bool alone = (view_remote(&s->names, w) | BIT(w)) == BIT(s->n_nodes) - 1;
+    return streaming || alone ? listed == streaming : listed != 0;
 }
 
 const char *sim_slots_unsettled(const struct sim *s, int i, int w)

@@ -135,6 +135,7 @@ void __wrap_failover_step(struct failover *f, const struct failover_event *ev,
         sim_cond_check_chosen(s, d);
         sim_layout_check_chosen(s, d);
     }
+    sim_sites_check_run(s, f);
     if (f->kind != FAILOVER_SWITCHOVER && failover_running(f))
         s->check.pure_switchover = false;
     check_effects(s, d, fx);
