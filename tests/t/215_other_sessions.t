@@ -42,7 +42,7 @@ SQL
 $c->wait_catchup;
 
 # With one worker, sessions that take turns get the same server connection.
-my $t = Tanist->new(cluster => $c, settings => { tanist => { workers => 1 }, 'pool dedicated' => { backend_pid => 'server' } });
+my $t = Tanist->new(cluster => $c, settings => { tanist => { workers => 1 }, 'pool dedicated.*' => { backend_pid => 'server' } });
 $t->start;
 my %startup;
 my $cmp = Compare->new(port => sub { $t->wire('app', parameters => \%startup) },
