@@ -231,6 +231,11 @@ void cluster_publish(struct cluster *c, int writer, bool holding, uint64_t epoch
     }
     if (moved) {
         decide_remember(&c->memory, t);
+        /* The old primary stays published until the hold, and that does not end the run. */
+        if (failover_state_of(&c->failover) == FAILOVER_HOLDING) {
+            c->memory.step = c->failover.memory.step;
+            c->memory.kind = c->failover.memory.kind;
+        }
         if (t->writer >= 0)
             c->memory.writer_start = c->view.nodes[t->writer].obs.postmaster_start;
         cluster_journal_now(c);

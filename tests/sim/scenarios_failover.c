@@ -296,6 +296,26 @@ static bool stop_primary_late(struct sim *s)
     return true;
 }
 
+/* ---- The old primary is published once more between the record of a hold and that hold. ---- */
+
+static bool freeze_leader_at_the_hold(struct sim *s)
+{
+    struct sim_daemon *d = first_leader(s);
+    d->stopped = failover_running(&d->cluster->failover);
+    d->stopped_at = sim_daemon_now(s, d);
+    s->operator.switchover = !d->stopped;
+    return d->stopped;
+}
+
+/* The leader keeps its lease, but only observes for a while. Each drain is a new epoch and a new record. */
+static bool drain_twice_after_the_standstill(struct sim *s)
+{
+    first_leader(s)->stopped = !has_waited(s, 2050 * SIM_MS);
+    const bool over = has_waited(s, 3500 * SIM_MS);
+    s->operator.drained = has_waited(s, 3 * SIM_SEC) && !over ? BIT(2) : 0;
+    return over;
+}
+
 const struct sim_scenario sim_failover_scenarios[] = {
     {.name = "sample-of-a-new-timeline",
      .nodes = 3,
@@ -367,5 +387,9 @@ const struct sim_scenario sim_failover_scenarios[] = {
      .quorum = 1,
      .configure = let_quorum_yield,
      .steps = {cut_candidate_before_the_stop, quorum_yields_after_the_abort, stop_primary_late}},
+    {.name = "drain-before-a-hold",
+     .nodes = 3,
+     .daemons = 2,
+     .steps = {freeze_leader_at_the_hold, drain_twice_after_the_standstill}},
     {0},
 };
