@@ -187,6 +187,41 @@ static bool copy_node_2_beside_a_later_checkpoint(struct sim *s)
     return true;
 }
 
+/* ---- A replica of a copy is first seen during a failover, whose timeline gets the copy's number. ---- */
+
+static bool let_hidden_node_3_follow(struct sim *s)
+{
+    set_cut(s, first_leader(s), 3, true);
+    s->nodes[3].upstream = 1;
+    s->nodes[3].use_slot = false;
+    s->history.tampered = true;
+    s->history.copies = BIT(1);
+    return has_waited(s, SIM_SEC);
+}
+
+static bool lose_primary_when_the_copy_is_refused(struct sim *s)
+{
+    return view_is_refused(seen_by(first_leader(s), 1)) && lose_primary(s);
+}
+
+static bool show_node_3_during_the_promotion(struct sim *s)
+{
+    if (!s->nodes[2].promoting && s->nodes[2].recovery)
+        return false;
+    const bool seen = seen_by(first_leader(s), 3)->timeline == 2;
+    set_cut(s, first_leader(s), 3, false);
+    set_cut(s, first_leader(s), 2, !seen);
+    return seen;
+}
+
+static bool node_3_is_refused(struct sim *s)
+{
+    if (s->nodes[3].upstream == 2)
+        sim_check_fail(s, "a replica of a twin timeline is not pointed at the primary", "node 3");
+    return primary_is_announced(s, 2) && view_is_refused(seen_by(first_leader(s), 3)) &&
+           !failover_running(&first_leader(s)->cluster->failover);
+}
+
 const struct sim_scenario sim_promotion_scenarios[] = {
     {.name = "two-timelines-of-one-number",
      .nodes = 3,
@@ -229,5 +264,11 @@ const struct sim_scenario sim_promotion_scenarios[] = {
      .nodes = 3,
      .daemons = 1,
      .steps = {promote_node_1_by_hand, copy_node_2_beside_a_later_checkpoint}},
+    {.name = "replica-of-a-twin-returns",
+     .nodes = 4,
+     .daemons = 1,
+     .steps = {let_hidden_node_3_follow, promote_node_1_by_hand,
+               lose_primary_when_the_copy_is_refused, show_node_3_during_the_promotion,
+               node_3_is_refused}},
     {0},
 };

@@ -412,15 +412,28 @@ static void report_loss(const struct failover_ctx *c)
     e->lost_bytes = e->lsn_to - e->lsn_from;
 }
 
+/* Node i has the candidate's new timeline number from another primary. No history is judged during a run. */
+static bool follows_twin(const struct failover_ctx *c, int i)
+{
+    const struct view *v = c->in->view;
+    const int source = view_upstream(v, i);
+    return source >= 0 && source != c->f->candidate && v->nodes[source].obs.role == ROLE_PRIMARY &&
+           v->nodes[i].timeline == v->nodes[c->f->candidate].timeline &&
+           v->nodes[source].timeline == v->nodes[i].timeline && !v->nodes[i].found;
+}
+
 /* An earlier target may have been promoted unseen, to a timeline of the same number. Once it runs as a replica, nothing but this mark
- * tells it from a replica of the candidate. */
+ * tells it from a replica of the candidate. The same holds for a replica of such a node. */
 static void mark_superseded(const struct failover_ctx *c)
 {
     struct failover *f = c->f;
     for (int i = 0; i < c->in->view->n_nodes; i++) {
         const char *name = failover_run_node(c, i)->name;
-        if ((f->superseded & BIT(i)) && i != f->candidate && !failover_run_ready(c, i) &&
-            !history_mark_of(&f->memory, name))
+        if (i == f->candidate || history_mark_of(&f->memory, name))
+            continue;
+        if (follows_twin(c, i))
+            history_set_mark(&f->memory, name, HISTORY_DIVERGED, view_position(c->in->view, i));
+        else if ((f->superseded & BIT(i)) && !failover_run_ready(c, i))
             history_set_mark(&f->memory, name, HISTORY_PROMOTED, 0);
     }
 }
