@@ -19,6 +19,7 @@ CREATE FUNCTION last_id() RETURNS bigint STABLE LANGUAGE sql AS 'SELECT lastval(
 CREATE FUNCTION composed(OUT n bigint) LANGUAGE plpgsql AS $$ BEGIN EXECUTE 'SELECT last' || 'val()' INTO n; END $$;
 SQL
 $c->sql('pg1', <<'SQL', 'dedicated');
+ALTER DATABASE dedicated SET default_transaction_isolation = 'read committed';
 CREATE FUNCTION logs_out() RETURNS void LANGUAGE plpgsql AS $$ BEGIN SET my.plain = ''; RESET ROLE; END $$;
 CREATE FUNCTION resets() RETURNS void LANGUAGE plpgsql AS 'BEGIN RESET ALL; END';
 SQL
