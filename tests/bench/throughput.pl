@@ -43,7 +43,7 @@ my $select       = "${pick_account}SELECT abalance FROM pgbench_accounts WHERE a
 my $read         = "SELECT * FROM visit WHERE id = :who;\n";
 my $write        = "UPDATE visit SET seen = now() WHERE id = :who;\n";
 my $tenant       = "SELECT set_config('app.tenant', :who::text, %s);\n";
-my $tenant_read  = "SELECT * FROM visit WHERE id = current_setting('app.tenant')::int;\n";
+my $tenant_read  = "SELECT * FROM visit WHERE id = nullif(current_setting('app.tenant', true), '')::int;\n";
 my $sleepy       = 'SELECT abalance, pg_sleep(:ms / 1000.0) FROM pgbench_accounts WHERE aid = :aid';
 
 # Returns a row in which 32 clients send these statements, as a driver does. Its database has a sequence, and commits wait for the flush.
