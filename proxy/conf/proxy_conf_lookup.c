@@ -98,14 +98,7 @@ int config_max_user_clients(const struct config *c, const char *user)
 
 bool config_list_has(const char *list, const char *name)
 {
-    while (*list) {
-        const char *comma = strchrnul(list, ',');
-        struct slice item = slice_trim((struct slice){list, (size_t)(comma - list)});
-        if (slice_eq(item, name) || slice_eq(item, "*"))
-            return true;
-        list = *comma ? comma + 1 : comma;
-    }
-    return false;
+    return str_list_index(list, name) >= 0 || str_list_index(list, "*") >= 0;
 }
 
 void config_control_dir(const struct config *c, char *out, size_t cap)

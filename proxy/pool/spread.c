@@ -20,14 +20,8 @@
 static uint8_t tier_of(const char *zones, const char *zone)
 {
     uint8_t at = 0;
-    while (*zones) {
-        const char *comma = strchrnul(zones, ',');
-        const struct slice item = slice_trim((struct slice){zones, (size_t)(comma - zones)});
-        if (slice_eq(item, zone) || at == UINT8_MAX)
-            return at;
+    while (*zones && at < UINT8_MAX && !slice_eq(str_list_next(&zones), zone))
         at++;
-        zones = *comma ? comma + 1 : comma;
-    }
     return at;
 }
 

@@ -357,3 +357,18 @@ unsigned str_distance(const char *a, const char *b, unsigned max)
     }
     return last[nb] > max ? max + 1 : last[nb];
 }
+
+struct slice str_list_next(const char **list)
+{
+    const struct slice item = {*list, strcspn(*list, ",")};
+    *list += item.n + (item.p[item.n] == ',');
+    return slice_trim(item);
+}
+
+int str_list_index(const char *list, const char *item)
+{
+    for (int at = 0; *list; at++)
+        if (slice_eq(str_list_next(&list), item))
+            return at;
+    return -1;
+}

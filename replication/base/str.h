@@ -107,4 +107,9 @@ int str_hex_digit(char c);
 /* Edit distance for "did you mean", at most `max`+1; both at most 64 bytes, else max+1. */
 unsigned str_distance(const char *a, const char *b, unsigned max);
 
+/* Returns the first item of a list with commas, without spaces around it, and moves *list past it. */
+struct slice str_list_next(const char **list);
+/* Returns the position of an item in such a list, or -1. */
+int str_list_index(const char *list, const char *item);
+
 #endif
