@@ -13,7 +13,7 @@
 #include "replication/conf/repl_conf_discover.h"
 #include "replication/service/manager_private.h"
 #include "replication/service/dry_run_check.h"
-#include "replication/etcd/etcd.h"
+#include "replication/conf/repl_conf_sites.h"
 
 static struct cluster_env env_of(struct manager *m)
 {
@@ -22,7 +22,7 @@ static struct cluster_env env_of(struct manager *m)
                                 .publish = m->publish,
                                 .actions = m->actions,
                                 .wishes = &m->wishes,
-                                .store = m->store};
+                                .etcds = &m->etcds};
 }
 
 /* ---- from other threads ---- */
@@ -127,11 +127,8 @@ int manager_new(struct loop *loop, struct publish *publish, const struct repl_co
     m->query = query_service_new(m);
     m->channels = channels_new(m);
     BUG_ON(!m->events || !m->actions || !m->query || !m->channels);
-    if (conf->coordination.etcd[0]) {
-        m->store = etcd_new(&loop->uv, &conf->coordination, e);
-        if (!m->store)
-            return e->code;
-    }
+    if (etcd_set_configure(&m->etcds, &loop->uv, conf, e) != 0)
+        return e->code;
     const struct cluster_env env = env_of(m);
     for (int i = 0; i < conf->n_clusters; i++) {
         m->clusters[i] = cluster_new(&env, conf, i, e);
@@ -167,10 +164,7 @@ static void closed_one(void *arg)
     if (--m->closing > 0)
         return;
     m->closing = 1; /* stays so: nothing is accepted any more */
-    if (m->store)
-        etcd_close(m->store, closed_all, m);
-    else
-        closed_all(m);
+    etcd_set_close(&m->etcds, closed_all, m);
 }
 
 void manager_leave(struct manager *m)
@@ -239,6 +233,17 @@ static int check_writer(const struct cluster *c, const struct repl_conf *conf, s
         c->memory.writer);
 }
 
+static int check_site(const struct cluster *c, const struct repl_conf *conf, struct err *e)
+{
+    const char *site = c->location ? c->location->core.newest.location.etcd : "";
+    if (!site[0] || repl_conf_site_section(conf, site))
+        return 0;
+    return err_set(e, ERR_REFUSED,
+                   "the members use the etcd of [site %s], which is missing in the new "
+                   "configuration; to take it out, run tanist site move first",
+                   site);
+}
+
 /* Publish slots belong to clusters by index, so the clusters that run keep their place; new ones go behind them. */
 static int check_reload(const struct manager *m, const struct repl_conf *conf, struct err *e)
 {
@@ -251,7 +256,7 @@ static int check_reload(const struct manager *m, const struct repl_conf *conf, s
         if (failover_running(&m->clusters[i]->failover))
             return err_set(e, ERR_STATE, "a failover of cluster %s is under way: reload later",
                            m->clusters[i]->conf.name);
-        if (check_writer(m->clusters[i], conf, e) != 0)
+        if (check_writer(m->clusters[i], conf, e) != 0 || check_site(m->clusters[i], conf, e) != 0)
             return e->code;
     }
     return 0;
@@ -271,7 +276,7 @@ int manager_reload(struct manager *m, const struct repl_conf *conf, struct err *
         m->n_clusters++;
         cluster_start(m->clusters[i]);
     }
-    if (m->store && etcd_reload(m->store, &conf->coordination, e) != 0)
+    if (etcd_set_configure(&m->etcds, &m->loop->uv, conf, e) != 0)
         return e->code;
     for (int i = 0; i < m->n_clusters; i++)
         cluster_reload(m->clusters[i], conf);

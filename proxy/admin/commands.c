@@ -91,6 +91,8 @@ static enum manager_cmd_kind commands_kind(const struct console_parsed *parsed)
         return MANAGER_DRAIN;
     case CONSOLE_UNDRAIN:
         return MANAGER_UNDRAIN;
+    case CONSOLE_SITE_TAKEOVER:
+        return MANAGER_TAKEOVER;
     case CONSOLE_FORGET_MEMBER:
         return MANAGER_FORGET;
     default:

@@ -156,6 +156,7 @@ static const struct handler {
     [CONSOLE_ADOPT] = {.run = commands_manager},
     [CONSOLE_REBUILD] = {.run = commands_manager},
     [CONSOLE_DRAIN] = {.run = commands_manager},
+    [CONSOLE_SITE_TAKEOVER] = {.run = commands_manager},
     [CONSOLE_FORGET_MEMBER] = {.run = commands_manager},
     [CONSOLE_UNDRAIN] = {.run = commands_manager},
     [CONSOLE_MAINTENANCE] = {.run = commands_manager},

@@ -176,10 +176,13 @@ static int parse_cluster(const char **p, struct console_parsed *out, struct err 
 
 static int parse_node_args(const char **p, struct console_parsed *out, struct err *e)
 {
-    int rc = parse_name(p, out->id == CONSOLE_FORGET_MEMBER ? "member" : "node", out->node, e);
+    const char *what = out->id == CONSOLE_FORGET_MEMBER   ? "member"
+                       : out->id == CONSOLE_SITE_TAKEOVER ? "site"
+                                                          : "node";
+    int rc = parse_name(p, what, out->node, e);
     if (rc == 0)
         rc = parse_cluster(p, out, e);
-    if (rc == 0 && out->id == CONSOLE_ADOPT)
+    if (rc == 0 && (out->id == CONSOLE_ADOPT || out->id == CONSOLE_SITE_TAKEOVER))
         out->dry_run = accept_words(p, "DRY RUN");
     if (rc == 0 && out->id == CONSOLE_REBUILD) {
         out->in_place = accept_words(p, "IN PLACE");
@@ -340,6 +343,7 @@ static int parse_args(const char **p, struct console_parsed *out, struct err *e)
         return 0;
     case CONSOLE_ARGS_NODE:
     case CONSOLE_ARGS_MEMBER:
+    case CONSOLE_ARGS_SITE:
         return parse_node_args(p, out, e);
     case CONSOLE_ARGS_CLUSTER:
         return parse_cluster(p, out, e);

@@ -31,6 +31,7 @@ enum console_args_kind {
     CONSOLE_ARGS_DATABASE,  /* database */
     CONSOLE_ARGS_CLIENT,    /* the id of a client */
     CONSOLE_ARGS_MEMBER,    /* name [CLUSTER name]; the name goes into `node` */
+    CONSOLE_ARGS_SITE,      /* name [CLUSTER name] [DRY RUN]; the name goes into `node` */
 };
 
 /* X(ID, words, usage after the words, access, arguments, doc) */
@@ -104,6 +105,8 @@ enum console_args_kind {
       "while on, nothing is promoted by itself")                                                   \
     X(FORGET_MEMBER, "FORGET MEMBER", "name [CLUSTER name]", CHANGE, MEMBER,                       \
       "remove a member that is gone for good")                                                     \
+    X(SITE_TAKEOVER, "SITE TAKEOVER", "name [CLUSTER name] [DRY RUN]", CHANGE, SITE,               \
+      "promote a standby site, because the active one is lost")                                    \
     X(PAUSE, "PAUSE", "[database]", CHANGE, DATABASES,                                             \
       "let transactions end, close all servers, let new requests wait")                            \
     X(RESUME, "RESUME", "[database]", CHANGE, DATABASES, "undo PAUSE or KILL")                     \

@@ -86,6 +86,9 @@ int cli_host_remove(const struct cli *cli);
 int cli_undo(const struct cli *cli);
 int cli_config_push(const struct cli *cli);
 int cli_forget(const struct cli *cli);
+int cli_site_move(const struct cli *cli);
+int cli_site_takeover(const struct cli *cli);
+int cli_site_rejoin(const struct cli *cli);
 
 /* Rebuilds a node without asking, and prints each line of progress behind `indent`. Returns the exit
  * code. */

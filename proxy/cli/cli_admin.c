@@ -142,17 +142,34 @@ static int report_roll(const struct cli *cli, struct outcome *o)
     return CLI_OK;
 }
 
+/* Prints the command's dry run and asks. Returns true if it is to run; else *rc is the exit code. */
+static bool plan_confirmed(const struct cli *cli, const char *sql, int *rc)
+{
+    char dry_run[CLI_SQL_MAX + 16];
+    snprintf(dry_run, sizeof dry_run, "%s DRY RUN", sql);
+    *rc = change(cli, dry_run);
+    if (*rc != CLI_OK || cli->dry_run)
+        return false;
+    (void)fflush(stdout);
+    *rc = CLI_REFUSED;
+    return confirmed(cli, sql);
+}
+
 int cli_roll(const struct cli *cli)
 {
     enum { DAY_S = 86400 };
-    char sql[CLI_SQL_MAX], dry_run[CLI_SQL_MAX + 16];
+    char sql[CLI_SQL_MAX];
+    int rc;
     cluster_command(cli, "ROLL", NULL, sql);
-    snprintf(dry_run, sizeof dry_run, "%s DRY RUN", sql);
-    const int rc = change(cli, dry_run);
-    if (rc != CLI_OK || cli->dry_run)
-        return rc;
-    (void)fflush(stdout);
-    return confirmed(cli, sql) ? change_waiting(cli, sql, DAY_S, report_roll) : CLI_REFUSED;
+    return plan_confirmed(cli, sql, &rc) ? change_waiting(cli, sql, DAY_S, report_roll) : rc;
+}
+
+int cli_site_takeover(const struct cli *cli)
+{
+    char sql[CLI_SQL_MAX];
+    int rc;
+    cluster_command(cli, "SITE TAKEOVER", cli->args[0], sql);
+    return plan_confirmed(cli, sql, &rc) ? change(cli, sql) : rc;
 }
 
 int cli_cancel(const struct cli *cli)

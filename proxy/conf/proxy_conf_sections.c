@@ -34,8 +34,8 @@ static void config_routing_add(struct conf_section *routing, const struct conf_s
 static void config_sections_build(void)
 {
     static const char *const order[] = {
-        "tanist",  "listen", "cluster",  "node",         "database", "pool",  "user", "server_tls",
-        "routing", "rule",   "failover", "coordination", "auth",     "admin", "http"};
+        "tanist",  "listen", "cluster",  "node",         "database", "pool", "user",  "server_tls",
+        "routing", "rule",   "failover", "coordination", "site",     "auth", "admin", "http"};
     for (size_t i = 0; i < ARRAY_LEN(order); i++) {
         const struct conf_section *own =
             conf_find_section(proxy_conf_sections, proxy_conf_n_sections, order[i]);

@@ -19,6 +19,7 @@ static const struct {
     [WAL_STREAM_NO_POSITIONS] =
         {.name = "no-positions",
          .text = "the servers report no WAL positions, so all reads use the primary"},
+    [WAL_STREAM_REMOTE] = {.name = "remote", .text = "the primary is at another site"},
     [WAL_STREAM_STARTING] = {.name = "starting", .text = "the stream is starting"},
     [WAL_STREAM_STREAMING] = {"streaming", NULL, 50 * USEC_PER_MS, 5 * USEC_PER_SEC},
     [WAL_STREAM_UNSUPPORTED] = {.name = "unsupported",

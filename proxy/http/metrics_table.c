@@ -165,6 +165,8 @@ const struct metric metrics[] = {
           .help = "1 if the primary is at another site."),
     GAUGE("tanist_site_streaming", SITES, "cluster,site", .column = "relay", .is = "",
           .help = "1 if a node of this standby site streams from the primary."),
+    GAUGE("tanist_site_etcd_down", SITES, "cluster,site", .column = "etcd", .is = "down",
+          .help = "1 if the etcd of this site does not answer, so that it could not take over."),
     GAUGE("tanist_site_loss_seconds", SITES, "cluster,site", .column = "loss_ms", .scale = MS,
           .help = "How much of the latest commits a standby site may lack."),
     GAUGE("tanist_site_loss_bytes", SITES, "cluster,site", .column = "loss_bytes",

@@ -5,6 +5,7 @@
 #include "replication/base/bug.h"
 #include "replication/base/fnv.h"
 #include "replication/base/log.h"
+#include "replication/conf/repl_conf_sites.h"
 #include "replication/core/wal/wal_reader.h"
 #include "replication/publish/publish.h"
 #include "metadata.h"
@@ -96,6 +97,14 @@ static void stop_unwanted_receiver(const struct proxy *p, int cluster)
 
 /* ---- the snapshot ---- */
 
+/* Only one replica of a site streams across the link. */
+static bool is_remote(const struct repl_conf *conf, const struct topology *t)
+{
+    return t && t->writer >= 0 &&
+           repl_conf_site(&conf->failover, t->nodes[t->writer].zone) !=
+               repl_conf_site(&conf->failover, conf->coordination.zone);
+}
+
 static enum wal_stream_state need_of(const struct proxy *p, int cluster)
 {
     if (cluster >= p->conf->repl.n_clusters)
@@ -105,6 +114,8 @@ static enum wal_stream_state need_of(const struct proxy *p, int cluster)
         return WAL_STREAM_NO_POSITIONS;
     if (!p->conf->routing.wal_stream)
         return WAL_STREAM_OFF;
+    if (is_remote(&p->conf->repl, t))
+        return WAL_STREAM_REMOTE;
     return p->conf->routing.read_write_split ? wal_stream_need(t) : WAL_STREAM_UNUSED;
 }
 

@@ -24,10 +24,12 @@
 #include "cluster_rebuild.h"
 #include "cluster_roll.h"
 #include "cluster_slots.h"
+#include "cluster_takeover.h"
 #include "cluster_upkeep.h"
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
+#include "replication/core/decide/site_takeover.h"
 
 static const usec_t IN_DOUBT_MAX = 10 * USEC_PER_SEC;
 
@@ -60,7 +62,8 @@ static bool too_soon(const struct cluster *c)
 {
     static const usec_t AFTER_VETO = 5 * USEC_PER_SEC;
     const bool hooks = c->policy.failover.has_veto || c->policy.failover.has_fence;
-    const usec_t pause = c->past.promoted ? c->failover_conf.min_interval : hooks ? AFTER_VETO : 0;
+    const bool flaps = c->past.promoted && !site_takeover_is_pending(&c->memory);
+    const usec_t pause = flaps ? c->failover_conf.min_interval : hooks ? AFTER_VETO : 0;
     return c->past.ended_at && clock_now(c->clock) - c->past.ended_at < pause;
 }
 
@@ -204,6 +207,7 @@ static void cluster_decide(struct cluster *c)
     }
     cluster_prepare_tick(c);
     cluster_roll_tick(c);
+    cluster_takeover_tick(c);
     set_beats(c);
     (void)cluster_readiness(c, false);
     cluster_rebuild_answer(c, NULL);
@@ -304,7 +308,7 @@ struct cluster *cluster_new(const struct cluster_env *env, const struct repl_con
     c->publish = env->publish;
     c->actions = env->actions;
     c->sample_requests = env->wishes;
-    c->etcd = env->store;
+    c->etcds = env->etcds;
     c->conf = conf->clusters[index];
     str_copy(c->journal.dir, sizeof(c->journal.dir), conf->state_dir);
     cluster_set_policies(c, conf);
@@ -375,6 +379,7 @@ static void close_all(struct cluster *c)
     cluster_prepare_end(c, e.text);
     cluster_forwarded_commands_end(c, &e);
     cluster_forget_end(c, &e);
+    cluster_takeover_end(c, &e);
     if (c->command.active) {
         c->command.active = false;
         c->command.done(c->command.arg, &e, "");
@@ -403,6 +408,7 @@ void cluster_free(struct cluster *c)
         return;
     BUG_ON(c->close.pending != -1);
     free(c->coord);
+    free(c->location);
     free(c->forwarded_commands);
     memset(c->conf.monitor, 0, sizeof(c->conf.monitor)); /* may hold a password */
     free(c);

@@ -14,7 +14,7 @@ struct cluster_env {
     struct publish *publish;
     struct actions *actions;
     struct sample_requests *wishes; /* of all clusters */
-    struct etcd *store;             /* NULL: alone */
+    const struct etcd_set *etcds;
 };
 
 /* Reads the journal. Returns owned, or NULL with e set. */

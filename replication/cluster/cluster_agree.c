@@ -60,13 +60,16 @@ static void add_failover(struct strbuf *b, const struct failover_conf *f)
 }
 
 /* The zone is shortened so that 64 nodes fit COORD_SETTINGS_MAX. */
-static void add_node(struct strbuf *b, const struct node_conf *n, const struct failover_conf *f)
+static void add_node(struct strbuf *b, const struct node_conf *n, const struct repl_conf *conf)
 {
+    const struct failover_conf *f = &conf->failover;
     char values[128], address[TOPO_HOST_MAX + 24];
     const bool standby = repl_conf_site(f, n->zone) != 0;
     const bool zoned =
         standby || (f->synchronous == REPL_QUORUM && f->quorum_zone == REPL_ZONE_OTHER);
-    const char *label = standby ? " site=" : " zone=";
+    const char *label = repl_conf_site_section(conf, n->zone) ? " etcd="
+                        : standby                             ? " site="
+                                                              : " zone=";
     snprintf(values, sizeof(values), "promotable=%s priority=%lld%s%.48s",
              n->promotable ? "on" : "off", (long long)n->priority, zoned ? label : "",
              zoned ? n->zone : "");
@@ -89,7 +92,7 @@ char *cluster_shared_settings(const struct repl_conf *conf, const char *cluster)
     add_failover(&b, &conf->failover);
     for (int i = 0; i < conf->n_nodes; i++)
         if (strcmp(conf->nodes[i].cluster, cluster) == 0)
-            add_node(&b, &conf->nodes[i], &conf->failover);
+            add_node(&b, &conf->nodes[i], conf);
     BUG_ON(b.truncated);
     return text;
 }

@@ -12,6 +12,7 @@
 #include "cluster_rebuild.h"
 #include "cluster_roll.h"
 #include "cluster_slots.h"
+#include "cluster_takeover.h"
 #include "cluster_warnings.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
@@ -71,6 +72,8 @@ static void command_run(struct cluster *c, const struct manager_cmd *cmd, int na
     struct cluster_dry_run dry_run = candidates_text(c, &r, &b);
     if (c->policy.decide.mode == FAILOVER_FOLLOW) {
         err_set(&e, ERR_REFUSED, "failover.mode is follow: another manager changes this cluster");
+    } else if (cluster_check_site(c, named, &e) != 0) {
+        strbuf_reset(&b);
     } else if (cmd->dry_run) {
         if (cluster_run_check(c, &r, &e) == 0) {
             dry_run.text = text;
@@ -291,12 +294,18 @@ bool cluster_resume_left(struct cluster *c)
     return true;
 }
 
+/* These commands name no node, and are needed when there is no leader. */
+static bool is_for_any_member(const struct manager_cmd *cmd)
+{
+    return cmd->kind == MANAGER_FORGET || cmd->kind == MANAGER_TAKEOVER;
+}
+
 static bool needs_leader(const struct manager_cmd *cmd)
 {
     /* Only the leader knows whether it could promote. Other plans follow from what all members see. */
-    if (cmd->dry_run)
-        return cmd->kind != MANAGER_ROLL && cmd->kind != MANAGER_ADOPT;
-    return cmd->kind != MANAGER_FORGET;
+    if (cmd->dry_run && (cmd->kind == MANAGER_ROLL || cmd->kind == MANAGER_ADOPT))
+        return false;
+    return !is_for_any_member(cmd);
 }
 
 static void set_maintenance(struct cluster *c, bool on)
@@ -313,7 +322,7 @@ void cluster_command(struct cluster *c, const struct manager_cmd *cmd, manager_d
 {
     struct err e = {0};
     const int node = cmd->node[0] ? view_find(&c->view, cmd->node) : -1;
-    if (cmd->node[0] && node < 0 && cmd->kind != MANAGER_FORGET) {
+    if (cmd->node[0] && node < 0 && !is_for_any_member(cmd)) {
         err_set(&e, ERR_NOTFOUND, "cluster %s has no node %s", c->conf.name, cmd->node);
         done(arg, &e, "");
         return;
@@ -327,14 +336,14 @@ void cluster_command(struct cluster *c, const struct manager_cmd *cmd, manager_d
         cancel(c, done, arg);
         return;
     case MANAGER_SWITCHOVER:
-        if (cmd->delay > 0 && !cmd->dry_run) {
-            plan(c, cmd, node, done, arg);
-            return;
-        }
-        command_run(c, cmd, node, done, arg);
-        return;
     case MANAGER_FAILOVER:
-        command_run(c, cmd, node, done, arg);
+        if (cmd->kind == MANAGER_SWITCHOVER && cmd->delay > 0 && !cmd->dry_run)
+            plan(c, cmd, node, done, arg);
+        else
+            command_run(c, cmd, node, done, arg);
+        return;
+    case MANAGER_TAKEOVER:
+        cluster_takeover(c, cmd, done, arg);
         return;
     case MANAGER_ROLL:
         cluster_roll_start(c, cmd->dry_run, done, arg);

@@ -11,6 +11,7 @@
 #include "cluster_failsafe.h"
 #include "cluster_forget.h"
 #include "cluster_history.h"
+#include "cluster_location.h"
 #include "cluster_observe.h"
 #include "cluster_node_repair.h"
 #include "cluster_publish.h"
@@ -20,7 +21,7 @@
 #include "replication/base/str.h"
 #include "replication/core/coordination/assigned.h"
 #include "replication/core/coordination/member_status.h"
-#include "replication/etcd/etcd.h"
+#include "replication/etcd/etcd_set.h"
 
 static const usec_t PART_MAX = USEC_PER_SEC;
 
@@ -192,6 +193,7 @@ static void on_answer(void *arg, const struct kv_answer *a)
     struct coord *k = c->coord;
     if (c->close.pending)
         return;
+    a = cluster_location_screen(c, a);
     coord_learn(k, a, clock_now(c->clock));
     if (c->member_status.parting) {
         cluster_parted(c);
@@ -202,7 +204,7 @@ static void on_answer(void *arg, const struct kv_answer *a)
     if (k->etcd_id)
         watch_quota(c);
     check_leader_lease(c);
-    if (!k->trouble && k->etcd_id)
+    if (!k->trouble && k->etcd_id && !k->relocating)
         take_state(c);
     cluster_run_recorded(c);
     cluster_forwarded_commands_see(c, a);
@@ -286,7 +288,7 @@ static bool leaves_lead(struct cluster *c)
 static usec_t write_lease(struct cluster *c)
 {
     const struct coord *k = c->coord;
-    const usec_t until = coord_write_lease(k);
+    const usec_t until = cluster_suspects_takeover(c) ? 0 : coord_write_lease(k);
     if (until != USEC_NEVER)
         return until;
     const struct quorum_lease_facts f = {
@@ -328,6 +330,7 @@ void cluster_coord_tick(struct cluster *c)
     publish_write_lease(c->publish, c->index, write_lease(c));
     cluster_failsafe_tick(c);
     cluster_forget_tick(c);
+    cluster_location_tick(c, !is_working(c));
     cluster_etcd_send(c);
 }
 
@@ -359,7 +362,7 @@ static void set_policy(struct cluster *c, const struct repl_conf *conf)
 
 void cluster_coord_configure(struct cluster *c, const struct repl_conf *conf)
 {
-    if (!c->etcd)
+    if (!c->etcds->at[0].client)
         return;
     if (!c->coord) {
         struct coord_self self = {0};
@@ -372,8 +375,8 @@ void cluster_coord_configure(struct cluster *c, const struct repl_conf *conf)
         cluster_failsafe_load(c);
         c->member_status.on_answer = on_answer;
         c->forwarded_commands = cluster_forwarded_commands_new();
-        etcd_watch(c->etcd, c->conf.name, on_watch, c);
     }
+    cluster_location_configure(c, on_watch);
     set_policy(c, conf);
     cluster_agree_configure(c, conf);
 }

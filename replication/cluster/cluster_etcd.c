@@ -7,22 +7,35 @@
 #include "replication/base/str.h"
 #include "replication/etcd/etcd.h"
 
+static void send_txn(struct cluster *c, const struct kv_txn *t, etcd_answer_cb done)
+{
+    c->location->sent_to = locator_active(&c->location->core);
+    c->location->sent_at = clock_now(c->clock);
+    etcd_txn(c->etcd, c->conf.name, t, done, c);
+}
+
+/* A member that starts must first learn whether another site has taken over. */
+static bool knows_location(const struct locator *l)
+{
+    return locator_active(l) >= 0 && locator_all_tried(l) && !l->proposing;
+}
+
 static void send_forwarded_command(struct cluster *c)
 {
     struct kv_txn t;
     if (forwarded_commands_next(&c->forwarded_commands->core, c->coord, clock_now(c->clock), &t))
-        etcd_txn(c->etcd, c->conf.name, &t, c->forwarded_commands->on_answer, c);
+        send_txn(c, &t, c->forwarded_commands->on_answer);
 }
 
 void cluster_etcd_send(struct cluster *c)
 {
     struct kv_txn t;
     BUG_ON(!c->coord);
-    if (c->forwarded_commands->core.under_way)
+    if (c->forwarded_commands->core.under_way || !knows_location(&c->location->core))
         return;
     const usec_t now = clock_now(c->clock), read_at = coord_read_at(c->coord);
     if (coord_next(c->coord, now, cluster_random(), &t)) {
-        etcd_txn(c->etcd, c->conf.name, &t, c->member_status.on_answer, c);
+        send_txn(c, &t, c->member_status.on_answer);
     } else if (!c->member_status.parting) {
         /* The watch may have reported a step of a failover, which must not wait for the next tick. */
         if (read_at != USEC_NEVER && read_at > now)

@@ -13,6 +13,7 @@
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
+#include "replication/core/decide/site_takeover.h"
 
 static const usec_t SETTLE = 5 * USEC_PER_SEC;
 static const usec_t DEMOTE_TIMEOUT = 600 * USEC_PER_SEC;
@@ -572,7 +573,10 @@ int cluster_run_check(struct cluster *c, const struct failover_request *r, struc
 void cluster_failover_start(struct cluster *c)
 {
     struct err e = {0};
-    const struct failover_request r = {.kind = FAILOVER_UNPLANNED, .named = -1};
+    const bool takeover = site_takeover_is_pending(&c->memory);
+    const struct failover_request r = {.kind = FAILOVER_UNPLANNED,
+                                       .named = takeover ? c->decision.candidates.order[0] : -1,
+                                       .accept_loss = takeover};
     if (run_start(c, &r, &e) == 0)
         return;
     log_event(LOG_WARNING, "failover.refused", LOG_KV(RUN_KV(c)), 1, "%s", e.text);

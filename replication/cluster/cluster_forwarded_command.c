@@ -7,6 +7,7 @@
 #include "cluster.h"
 #include "cluster_command.h"
 #include "cluster_coord.h"
+#include "cluster_location.h"
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
@@ -163,6 +164,7 @@ static void on_forwarded_command_answer(void *arg, const struct kv_answer *a)
     struct cluster *c = arg;
     if (c->close.pending)
         return;
+    a = cluster_location_screen(c, a);
     forwarded_commands_learn(&c->forwarded_commands->core, c->coord, a, clock_now(c->clock));
     if (c->member_status.parting) {
         cluster_parted(c);

@@ -153,6 +153,7 @@ static void log_mark(const struct cluster *c, int i)
             "is on a timeline that was begun outside of tanist and is not accepted",
         [HISTORY_DIVERGED] = "lacks WAL that it had, or has WAL that the primary has given up",
         [HISTORY_UNVERIFIED] = "may have commits that the primary lacks, so it is not rewound",
+        [HISTORY_ABANDONED] = "is at a site that was given up, and may have commits of its own",
     };
     const struct view_node *n = &c->view.nodes[i];
     log_event(

@@ -68,9 +68,8 @@ int cluster_node_command(struct cluster *c, const struct cluster_node_request *r
 {
     BUG_ON(!r->done || r->primary >= c->view.n_nodes || r->primary == r->node);
     const struct cluster_node_run *other = run_on(c, r->node);
-    const int rc = cluster_node_command_allowed(c, e);
-    if (rc != 0)
-        return rc;
+    if (cluster_node_command_allowed(c, e) != 0 || cluster_check_site(c, r->node, e) != 0)
+        return e->code;
     if (other)
         return err_set(e, ERR_AGAIN, "node_command is running \"%s\" on %s: try again later",
                        node_report_action_name(other->action), other->node);

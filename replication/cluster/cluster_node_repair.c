@@ -23,6 +23,7 @@ static enum node_repair_run run_of(const struct cluster *c)
 
 struct node_repair_facts cluster_node_repair_facts(const struct cluster *c)
 {
+    const uint64_t left_alone = c->repairs.busy | cluster_unconfirmed(c);
     struct node_repair_facts f = {
         .view = &c->view,
         .memory = &c->memory,
@@ -33,8 +34,8 @@ struct node_repair_facts cluster_node_repair_facts(const struct cluster *c)
         .automatic_rebuild = c->failover_conf.rebuild == REPL_REBUILD_AUTOMATIC,
         .has_node_command = c->failover_conf.node_command[0] != '\0',
         .has_rejoin_command = c->failover_conf.rejoin_command[0] != '\0',
-        .busy = c->repairs.busy,
-        .fixing = c->repairs.busy,
+        .busy = left_alone,
+        .fixing = left_alone,
         .now = clock_now(c->clock),
     };
     for (int i = 0; i < c->n_nodes; i++)
@@ -132,7 +133,8 @@ static void repair_node(struct cluster *c, const struct node_repair_facts *f, in
         log_event(LOG_NOTICE, "repair.done",
                   LOG_KV({"cluster", c->conf.name}, {"node", cluster_node_name(c, i)}), 2,
                   "%s is back as %s", cluster_node_name(c, i),
-                  i == cluster_last_primary(c) ? "the primary" : "a streaming replica");
+                  c->view.nodes[i].obs.role == ROLE_PRIMARY ? "the primary"
+                                                            : "a streaming replica");
     if (step.gives_up)
         log_needs_rebuild(c, i, node_report_action_name(NODE_ACTION_REWIND), r->error);
     if (step.cancel)
@@ -150,9 +152,21 @@ static void give_up(struct cluster *c, int i)
         *r = (struct node_repair){0};
 }
 
+/* A command that waits for a cut link must not begin its work after a takeover. */
+static void cancel_unconfirmed(struct cluster *c)
+{
+    const uint64_t nodes = cluster_unconfirmed(c);
+    for (int i = 0; nodes && i < c->n_nodes; i++) {
+        const struct node_report *report = cluster_node_command_report(c, i);
+        if ((nodes & BIT(i)) && report && !report->step[0])
+            cluster_node_command_cancel(c, i, "the etcd of its site does not answer");
+    }
+}
+
 void cluster_node_repair_tick(struct cluster *c)
 {
     cluster_node_command_cancel_removed(c);
+    cancel_unconfirmed(c);
     if (!is_active(c)) {
         for (int i = 0; i < c->n_nodes; i++)
             give_up(c, i);
@@ -169,8 +183,10 @@ int cluster_node_repair_may_run(const struct cluster *c, enum failover_kind kind
         const struct node_repair *r = &c->nodes[i]->repair;
         const struct node_report *report = cluster_node_command_report(c, i);
         /* A pg_rewind that loses its source leaves data that only a new copy can replace. */
-        const bool copies = node_repair_rebuilding(r) ||
-                            (r->state == NODE_REPAIR_REWINDING && report && report->step[0]);
+        const bool rewinds = r->state == NODE_REPAIR_REWINDING && report && report->step[0];
+        /* A copy across a slow link may take days, and the old data stays if it fails. */
+        const bool remote = view_is_remote(&c->view, c->topo.writer, i) && !r->in_place;
+        const bool copies = rewinds || (node_repair_rebuilding(r) && !remote);
         if (kind == FAILOVER_SWITCHOVER ? copies
                                         : node_repair_starts_primary(r, clock_now(c->clock)))
             return err_set(e, ERR_REFUSED, "%s %s: try again when that has ended",

@@ -41,6 +41,7 @@ static int journal_locally(struct cluster *c, const struct decide_memory *m, str
         return err_set(e, ERR_NOMEM, "out of memory");
     cluster_fill_record(c, m, r);
     add_position(c, &r->memory);
+    r->location = c->member_status.location;
     if (c->coord)
         r->mark = c->member_status.journaled = c->coord->newest;
     c->journal.followers = view_on_timeline(&c->view, m->timeline);
@@ -95,6 +96,7 @@ void cluster_take_record(struct cluster *c, const struct journal_record *r)
     char epoch[24];
     c->memory = r->memory;
     c->member_status.journaled = r->mark;
+    c->member_status.location = r->location;
     c->journal.version_reserved = r->version_reserved;
     c->maintenance = r->maintenance;
     planned_recall(&c->planned, (enum planned_state)r->planned, clock_now(c->clock));

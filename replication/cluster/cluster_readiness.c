@@ -169,6 +169,7 @@ static bool is_cut_off(struct cluster *c, const struct readiness_facts *f, usec_
                                         .memory = &c->memory,
                                         .lacks_etcd = f->etcd == ETCD_LOST,
                                         .has_write_lease = f->has_write_lease,
+                                        .suspects_takeover = cluster_suspects_takeover(c),
                                         .now = now};
     const bool was = c->readiness.cut_off.is_cut_off;
     const bool is = cut_off_watch(&c->readiness.cut_off, &facts);

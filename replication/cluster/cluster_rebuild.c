@@ -15,7 +15,7 @@ static void begin(struct cluster *c, int node, bool in_place, manager_done_cb do
     char text[3 * TOPO_NAME_MAX + 64] = "";
     const struct node_repair_facts f = cluster_node_repair_facts(c);
     struct node_repair *r = &c->nodes[node]->repair;
-    if (cluster_node_command_allowed(c, &e) == 0 &&
+    if (cluster_node_command_allowed(c, &e) == 0 && cluster_check_site(c, node, &e) == 0 &&
         (in_place ? node_repair_rebuild_in_place : node_repair_rebuild)(r, &f, node, &e) == 0) {
         snprintf(text, sizeof(text), "%s gets a new copy of %s; its old data %s\n",
                  cluster_node_name(c, node), c->memory.writer,

@@ -7,6 +7,7 @@
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
 #include "replication/core/decide/roll.h"
+#include "replication/core/decide/sites.h"
 
 /* ---- nodes ---- */
 
@@ -47,7 +48,9 @@ struct action *cluster_new_action(const struct cluster *c, enum failover_effect_
 int cluster_start_action(struct cluster *c, struct action *a, action_done_cb done, void *arg,
                          struct err *e)
 {
-    const int rc = c->actions->start(c->actions, a, done, arg, e);
+    int rc = cluster_check_site(c, view_find(&c->view, a->node.name), e);
+    if (rc == 0)
+        rc = c->actions->start(c->actions, a, done, arg, e);
     /* The connection string may hold a password. */
     explicit_bzero(a, sizeof(*a));
     free(a);
@@ -122,6 +125,56 @@ usec_t cluster_answered_at(const struct cluster *c)
 usec_t cluster_silent_until(const struct cluster *c)
 {
     return c->coord && !coord_counted(c->coord) ? coord_silent_until(c->coord) : 0;
+}
+
+/* ---- sites ---- */
+
+int cluster_etcd_of(const struct cluster *c, int node)
+{
+    BUG_ON(!c->location || node < 0);
+    const struct view_node *n = &c->view.nodes[node];
+    const int own = n->site ? locator_find(&c->location->core, n->zone) : -1;
+    return own < 0 ? 0 : own;
+}
+
+uint64_t cluster_unconfirmed(const struct cluster *c)
+{
+    if (!c->location)
+        return 0;
+    const struct locator *l = &c->location->core;
+    const int active = locator_active(l);
+    uint64_t nodes = 0;
+    for (int i = 0; i < c->view.n_nodes; i++) {
+        const int etcd = cluster_etcd_of(c, i);
+        if (etcd != active && c->view.nodes[i].history != HISTORY_ABANDONED &&
+            !locator_answers(l, etcd, clock_now(c->clock)))
+            nodes |= BIT(i);
+    }
+    return nodes;
+}
+
+int cluster_check_site(const struct cluster *c, int node, struct err *e)
+{
+    if (node < 0 || !(cluster_unconfirmed(c) & BIT(node)))
+        return 0;
+    return err_set(e, ERR_REFUSED,
+                   "%s is not changed while the etcd of site %s does not answer: repair that, or "
+                   "the link",
+                   cluster_node_name(c, node), sites_name(&c->view, node));
+}
+
+bool cluster_suspects_takeover(const struct cluster *c)
+{
+    const uint64_t nodes = cluster_unconfirmed(c);
+    for (int i = 0; nodes && i < c->view.n_nodes; i++) {
+        const struct view_node *n = &c->view.nodes[i];
+        if ((nodes & BIT(i)) && view_is_remote(&c->view, cluster_last_primary(c), i) &&
+            view_of_cluster(n, c->memory.system_identifier) && n->health.verdict == HEALTH_OK &&
+            n->obs.role == ROLE_PRIMARY && !n->obs.read_only && n->timeline >= c->memory.timeline &&
+            strcmp(n->name, c->memory.target) != 0)
+            return true;
+    }
+    return false;
 }
 
 /* ---- decisions ---- */

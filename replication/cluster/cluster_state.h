@@ -130,6 +130,29 @@ struct cluster_node_run;
 struct name_watch;
 struct strbuf;
 struct etcd;
+struct etcd_set;
+
+/* The etcds of all sites (cluster_location.c). */
+struct cluster_location {
+    struct locator core;
+    struct cluster_location_client {
+        struct cluster *c;
+        uint64_t serial; /* as in struct etcd_set */
+    } clients[KV_ETCDS_MAX];
+    /* The last request of cluster_etcd_send(). */
+    int sent_to;
+    usec_t sent_at;
+};
+
+/* SITE TAKEOVER (cluster_takeover.c). */
+struct cluster_takeover {
+    manager_done_cb done; /* NULL: none */
+    void *arg;
+    char site[TOPO_NAME_MAX];
+    /* As in struct location: that of this takeover, and that of the one before it. */
+    uint64_t id, former_id;
+    usec_t began;
+};
 
 /* This daemon's place among several (cluster_coord.c). */
 struct cluster_member_status {
@@ -149,6 +172,7 @@ struct cluster_member_status {
     bool parting;                /* no decisions any more */
     usec_t part_until;
     struct coord_mark journaled;
+    struct location location; /* of the state that was taken last */
     struct cluster_agree agree;
     struct cluster_failsafe failsafe;
     struct cluster_forget forget;
@@ -293,7 +317,7 @@ struct cluster {
     struct publish *publish;
     struct actions *actions;
     struct sample_requests *sample_requests;
-    struct etcd *etcd; /* NULL: this daemon is alone */
+    const struct etcd_set *etcds;
 
     /* What is configured. Found nodes follow the configured ones; `names` have discover = on. */
     struct cluster_conf conf;
@@ -315,6 +339,8 @@ struct cluster {
     usec_t leader_certain_at; /* when the primary's Patroni last said that it leads; 0: never */
 
     /* Coordination by etcd; the pointers are NULL without it. */
+    struct etcd *etcd; /* the active one */
+    struct cluster_location *location;
     struct coord *coord;
     struct cluster_member_status member_status;
     struct cluster_forwarded_commands *forwarded_commands;
@@ -328,6 +354,7 @@ struct cluster {
     struct cluster_command command;
     struct cluster_preparing preparing;
     struct cluster_scheduled scheduled;
+    struct cluster_takeover takeover;
     struct cluster_roll *roll; /* owned; NULL: none (cluster_roll.c) */
     struct cluster_wait waits[CLUSTER_WAITS_MAX];
     struct cluster_rebuild_wait rebuild_waits[CLUSTER_WAITS_MAX];
@@ -377,6 +404,15 @@ bool cluster_others_drained(const struct cluster *c);
 usec_t cluster_answered_at(const struct cluster *c);
 /* Asynchronous mode: returns until when silent members may have acknowledged commits, or 0. */
 usec_t cluster_silent_until(const struct cluster *c);
+
+/* Returns the index of the etcd that the site of a node uses. The cluster must have a coordination. */
+int cluster_etcd_of(const struct cluster *c, int node);
+/* Returns the nodes that must not be changed: their site may have taken over, as its etcd is silent. */
+uint64_t cluster_unconfirmed(const struct cluster *c);
+/* Returns ERR_REFUSED and why, if `node` is one of them; else 0. It may be -1. */
+int cluster_check_site(const struct cluster *c, int node, struct err *e);
+/* Returns true if one of them looks like the primary of such a takeover. */
+bool cluster_suspects_takeover(const struct cluster *c);
 
 /* Returns a random number other than 0. */
 uint64_t cluster_random(void);

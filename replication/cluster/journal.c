@@ -59,14 +59,18 @@ int journal_encode(const struct journal_record *r, char *out, size_t cap, struct
     strbuf_addf(&b, "writer_start %llu\n", (unsigned long long)m->writer_start);
     encode_record(&b, "quorum", &m->quorum);
     encode_record(&b, "plan", &m->plan);
-    for (int i = 0; i < m->n_marks; i++)
+    for (int i = 0; i < m->n_marks; i++) {
+        if (m->marks[i].timeline)
+            strbuf_addf(&b, "marked_timeline %u\n", m->marks[i].timeline);
         strbuf_addf(&b, "marked_lsn %llu\nmarked_as %s\nmarked %s\n",
                     (unsigned long long)m->marks[i].lsn, history_name(m->marks[i].history),
                     m->marks[i].node);
+    }
     strbuf_addf(&b, "maintenance %d\n", r->maintenance ? 1 : 0);
     if (r->mark.generation)
         strbuf_addf(&b, "reign %llu\nrevision %llu\n", (unsigned long long)r->mark.generation,
                     (unsigned long long)r->mark.revision);
+    location_write(&r->location, &b);
     if (r->planned)
         strbuf_addf(&b, "planned %d\n", r->planned);
     if (r->switchover_at)
@@ -106,6 +110,8 @@ static bool set_number(struct journal_record *r, struct slice key, uint64_t n)
         r->followers[r->n_followers].lsn = n;
     else if (slice_eq(key, "marked_lsn") && m->n_marks < TOPO_NODES_MAX)
         m->marks[m->n_marks].lsn = n;
+    else if (slice_eq(key, "marked_timeline") && m->n_marks < TOPO_NODES_MAX)
+        m->marks[m->n_marks].timeline = (uint32_t)n;
     else if (slice_eq(key, "switchover_at"))
         r->switchover_at = (int64_t)n;
     else if (slice_eq(key, "planned") && n < PLANNED_NR)
@@ -224,7 +230,7 @@ int journal_decode(const char *text, size_t n, struct journal_record *out, struc
                 return err_set(e, ERR_PROTO, "the journal's checksum does not match");
             return 0;
         }
-        if (!set_field(out, slice_of(l.key), l.value))
+        if (!set_field(out, slice_of(l.key), l.value) && !location_read_line(&l, &out->location))
             return err_set(e, ERR_PROTO, "the journal has a line that is not understood: %.100s",
                            l.key);
     }

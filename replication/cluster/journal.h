@@ -10,7 +10,7 @@
 #include <stdint.h>
 
 #include "replication/base/err.h"
-#include "replication/core/coordination/coord.h"
+#include "replication/core/coordination/location.h"
 #include "replication/core/decide/decide.h"
 
 enum { JOURNAL_TEXT_MAX = 32768 };
@@ -20,6 +20,7 @@ struct journal_record {
     struct decide_memory memory;
     uint64_t version_reserved; /* versions below this may have been published */
     struct coord_mark mark;    /* with [coordination] only: of the state that memory is from */
+    struct location location;  /* of that state */
     bool maintenance;
     /* A planned switchover: when, in microseconds since 1970 (0: none), and to whom (empty: choose then). */
     int64_t switchover_at;

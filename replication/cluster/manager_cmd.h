@@ -27,6 +27,7 @@ struct manager_cmd {
         MANAGER_REBUILD,      /* node gets a new copy; the command ends at once */
         MANAGER_REBUILD_WAIT, /* ends when that has advanced */
         MANAGER_FORGET,       /* node is the name of a member */
+        MANAGER_TAKEOVER,     /* node is the name of a site */
     } kind;
     int cluster;
     char node[TOPO_NAME_MAX]; /* target; empty: choose */

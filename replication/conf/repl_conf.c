@@ -397,6 +397,14 @@ const struct conf_section repl_conf_sections[] = {
      .n_settings = COORDINATION_ROWS,
      .doc = "Several tanists in front of one cluster, which agree by etcd.",
      .offset = offsetof(struct repl_conf, coordination)},
+    {.kind = "site",
+     .named = true,
+     .settings = repl_conf_site_rows,
+     .n_settings = (int)ARRAY_LEN(repl_conf_site_rows),
+     .doc = "A zone of standby_zones that has an etcd of its own.",
+     .example_name = "west",
+     .get = repl_conf_site_get,
+     .at = repl_conf_site_at},
 };
 const int repl_conf_n_sections = (int)ARRAY_LEN(repl_conf_sections);
 

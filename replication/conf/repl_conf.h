@@ -8,6 +8,7 @@
 
 #include "replication/base/clock.h"
 #include "replication/base/conf.h"
+#include "replication/core/coordination/kv.h"
 #include "replication/core/decide/decide.h" /* enum failover_mode */
 #include "replication/core/topology.h"
 
@@ -120,13 +121,20 @@ struct coordination_conf {
         patience; /* default 5 s: how long clients go on to write while the store is away (asynchronous mode) */
 };
 
+/* A standby zone with an etcd of its own. */
+struct site_conf {
+    char name[TOPO_NAME_MAX];
+    char etcd[1024];
+};
+
 struct repl_conf {
-    int n_clusters, n_nodes;
+    int n_clusters, n_nodes, n_sites;
     struct cluster_conf clusters[REPL_CLUSTERS_MAX];
     struct node_conf nodes[TOPO_NODES_MAX]; /* of all clusters */
     struct failover_conf failover;
     struct lag_conf lag; /* rows of section [routing] */
     struct coordination_conf coordination;
+    struct site_conf sites[KV_ETCDS_MAX - 1];
     char version[24]; /* of this program, for people; copied by the caller */
     char state_dir
         [512]; /* copied from [tanist] by the caller; journal and events; empty: nothing is kept */

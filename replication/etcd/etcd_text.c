@@ -72,6 +72,13 @@ static json_t *comparison(const char *prefix, const char *cluster, const struct 
 static json_t *change(const char *prefix, const char *cluster, const struct kv_change *c)
 {
     json_t *key = register_key(prefix, cluster, c->key);
+    const int n = (int)strlen(c->key);
+    if (!c->value && n > 0 && c->key[n - 1] == '/') {
+        char end[KV_KEY_MAX];
+        snprintf(end, sizeof(end), "%.*s0", n - 1, c->key);
+        return json_pack("{s:{s:o, s:o}}", "request_delete_range", "key", key, "range_end",
+                         register_key(prefix, cluster, end));
+    }
     if (!c->value)
         return json_pack("{s:{s:o}}", "request_delete_range", "key", key);
     return json_pack("{s:{s:o, s:o}}", "request_put", "key", key, "value",

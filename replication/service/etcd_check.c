@@ -6,6 +6,7 @@
 #include "replication/base/bug.h"
 #include "replication/cluster/cluster_agree.h"
 #include "replication/conf/repl_conf_coordination.h"
+#include "replication/conf/repl_conf_sites.h"
 #include "replication/core/coordination/member_status.h"
 #include "replication/etcd/etcd.h"
 
@@ -14,6 +15,8 @@ enum { RETRY_MS = 100 };
 /* What one transaction brought. */
 struct check_result {
     bool answered, failed;
+    /* The keys are a copy from the active etcd, and may be old (location.h). */
+    bool is_copy;
     char why[KV_WHY_MAX];
     /* The identity of the etcd cluster. */
     uint64_t cluster_id;
@@ -29,6 +32,9 @@ struct check {
     struct check_result result;
     /* The identity of the first endpoint that answered; 0: none has. */
     uint64_t first_cluster_id;
+    /* Those of the lists of URLs that were checked before. */
+    int n_ids;
+    uint64_t ids[KV_ETCDS_MAX];
 };
 
 static void on_check_answer(void *arg, const struct kv_answer *a)
@@ -42,6 +48,8 @@ static void on_check_answer(void *arg, const struct kv_answer *a)
     for (int i = 0; i < a->n_rows; i++)
         if (strcmp(a->rows[i].key, "settings") == 0)
             (void)str_copy(r->settings, sizeof(r->settings), a->rows[i].value);
+    const struct kv_row *location = kv_find(a, "location"), *leader = kv_find(a, "decider");
+    r->is_copy = location && leader && location->revision == leader->revision;
     (void)coord_settings_cut_guard(r->settings);
 }
 
@@ -101,7 +109,7 @@ static bool ask_endpoint(struct check *k, struct etcd *s, const char *url)
     try_write(k, s, ".system/0", deadline_ns);
     for (int i = 0; i < k->conf->n_clusters && !k->result.failed; i++) {
         try_write(k, s, k->conf->clusters[i].name, deadline_ns);
-        if (!k->first_cluster_id)
+        if (!k->first_cluster_id && !k->result.is_copy)
             warn_of_difference(k, k->conf->clusters[i].name);
     }
     if (k->result.failed) {
@@ -140,22 +148,41 @@ static bool check_endpoint(struct check *k, const char *url)
     return good;
 }
 
-int etcd_check(const struct repl_conf *conf, int timeout_s, FILE *out)
+/* Returns the number of errors. `site` is the name of a section [site], or empty. */
+static int check_endpoints(struct check *k, const char *site)
 {
     char urls[COORDINATION_URLS_MAX][COORDINATION_URL_MAX];
     struct err e = {0};
-    const int n = coordination_urls(&conf->coordination, urls, &e);
-    BUG_ON(n < 0 || timeout_s < 0);
-    if (n == 0)
+    const struct coordination_conf conf = repl_conf_site_etcd(k->conf, site);
+    const int n = coordination_urls(&conf, urls, &e);
+    int errors = 0;
+    BUG_ON(n < 0);
+    k->first_cluster_id = 0;
+    for (int i = 0; i < n; i++)
+        errors += !check_endpoint(k, urls[i]);
+    for (int i = 0; i < k->n_ids; i++)
+        if (k->ids[i] && k->ids[i] == k->first_cluster_id) {
+            fprintf(k->out,
+                    "error: site %s has the etcd cluster of another site: give it its own\n", site);
+            errors++;
+        }
+    k->ids[k->n_ids++] = k->first_cluster_id;
+    return errors;
+}
+
+int etcd_check(const struct repl_conf *conf, int timeout_s, FILE *out)
+{
+    BUG_ON(timeout_s < 0);
+    if (!conf->coordination.etcd[0])
         return 0;
     struct check *k = calloc(1, sizeof(*k));
     BUG_ON(!k || uv_loop_init(&k->loop) != 0);
     k->conf = conf;
     k->out = out;
     k->timeout_s = timeout_s;
-    int errors = 0;
-    for (int i = 0; i < n; i++)
-        errors += !check_endpoint(k, urls[i]);
+    int errors = check_endpoints(k, "");
+    for (int i = 0; i < conf->n_sites; i++)
+        errors += check_endpoints(k, conf->sites[i].name);
     BUG_ON(uv_loop_close(&k->loop) != 0);
     free(k);
     return errors;

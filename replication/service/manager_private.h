@@ -7,6 +7,7 @@
 #include "channels_private.h"
 #include "replication/base/list.h"
 #include "replication/cluster/cluster_state.h"
+#include "replication/etcd/etcd_set.h"
 #include "events.h"
 #include "query_private.h"
 
@@ -23,7 +24,7 @@ struct manager {
     const struct clock *clock;
     struct publish *publish;
     struct actions *actions;
-    struct etcd *store; /* NULL: this daemon is alone */
+    struct etcd_set etcds;
     struct events *events;
     struct query_service *query;
     struct channels *channels;

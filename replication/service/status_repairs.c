@@ -1,7 +1,11 @@
 #include "status.h"
 
+#include <stdio.h>
+
 #include "replication/base/attrs.h"
 #include "replication/cluster/cluster_node_repair.h"
+#include "replication/core/decide/history.h"
+#include "replication/core/decide/sites.h"
 #include "manager_private.h"
 
 /* Only the leader knows what node_command does. */
@@ -14,12 +18,29 @@ static bool is_for_leader(const struct cluster *c, int i)
            (n->health.verdict == HEALTH_DOWN || (n->health.verdict == HEALTH_OK && !serves));
 }
 
+/* Every member reports this, because the marks are shared. */
+static void abandoned_cell(struct table *t, const struct cluster *c, int i)
+{
+    const struct view_node *n = &c->view.nodes[i];
+    const struct history_mark *mark = history_mark_of(&c->memory, n->name);
+    char from[24], to[24], end[80] = "";
+    if (n->health.verdict == HEALTH_OK)
+        (void)snprintf(end, sizeof(end), ", up to %s of timeline %u",
+                       lsn_text(view_position(&c->view, i), to), n->timeline);
+    table_cellf(t,
+                "may have commits that the primary lacks, after %s%s: to discard them, run tanist "
+                "site rejoin %s",
+                lsn_text(mark ? mark->lsn : 0, from), end, sites_name(&c->view, i));
+}
+
 static void repair_row(struct table *t, const struct cluster *c, int i)
 {
     const struct node_repair *r = &c->nodes[i]->repair;
-    const enum node_repair_state state = node_repair_shown(r);
+    const bool abandoned = c->view.nodes[i].history == HISTORY_ABANDONED &&
+                           !node_repair_rebuilding(r) && !(r->copies && r->copied);
+    const enum node_repair_state state = abandoned ? NODE_REPAIR_PROTECTED : node_repair_shown(r);
     const int percent = cluster_node_repair_percent(c, i);
-    const bool elsewhere = is_for_leader(c, i);
+    const bool elsewhere = !abandoned && is_for_leader(c, i);
     table_cell(t, c->conf.name);
     table_cell(t, cluster_node_name(c, i));
     table_cell(t, elsewhere ? "leader" : node_repair_name(state));
@@ -27,7 +48,9 @@ static void repair_row(struct table *t, const struct cluster *c, int i)
         table_cell_i64(t, percent);
     else
         table_cell(t, NULL);
-    if (elsewhere && !c->coord->leader[0])
+    if (abandoned)
+        abandoned_cell(t, c, i);
+    else if (elsewhere && !c->coord->leader[0])
         table_cell(t, "waits for a leader, which repairs nodes: see tanist status");
     else if (elsewhere)
         table_cellf(

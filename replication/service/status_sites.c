@@ -3,15 +3,15 @@
 #include "manager_private.h"
 #include "status.h"
 
-static void nodes_cell(struct table *t, const struct view *v, int first)
+static void nodes_cell(struct table *t, const struct view *v, uint64_t nodes)
 {
     char text[TABLE_CELL_MAX];
     struct strbuf b;
     strbuf_init(&b, text, sizeof(text));
-    for (int i = first; i < v->n_nodes; i++)
-        if (!view_is_remote(v, first, i))
+    for (int i = 0; i < v->n_nodes; i++)
+        if (nodes & BIT(i))
             strbuf_addf(&b, "%s%s", b.n ? ", " : "", v->nodes[i].name);
-    table_cell(t, text);
+    table_cell(t, b.n ? text : NULL);
 }
 
 static void known_cell(struct table *t, int64_t value, int64_t unit)
@@ -22,7 +22,28 @@ static void known_cell(struct table *t, int64_t value, int64_t unit)
         table_cell_i64(t, value / unit);
 }
 
-/* A site has the name of the zone of its first node. */
+static const char *etcd_state(const struct cluster *c, int node)
+{
+    if (!c->location)
+        return NULL;
+    const struct locator *l = &c->location->core;
+    const int etcd = cluster_etcd_of(c, node);
+    if (etcd == 0 && c->view.nodes[node].site != 0)
+        return "none";
+    if (!locator_is_current(l, etcd, clock_now(c->clock)))
+        return "down";
+    return etcd == locator_active(l) ? "active" : "ready";
+}
+
+static uint64_t protected_nodes(const struct view *v)
+{
+    uint64_t nodes = 0;
+    for (int i = 0; i < v->n_nodes; i++)
+        if (view_is_protected(&v->nodes[i]) && v->nodes[i].history != HISTORY_UNCOMPARED)
+            nodes |= BIT(i);
+    return nodes;
+}
+
 static void site_row(struct table *t, const struct cluster *c, int first)
 {
     const struct view *v = &c->view;
@@ -32,13 +53,15 @@ static void site_row(struct table *t, const struct cluster *c, int first)
     const struct sites_loss loss = standby ? sites_loss(v, primary, first, clock_now(c->clock))
                                            : (struct sites_loss){-1, -1, -1};
     table_cell(t, c->conf.name);
-    table_cell(t, v->nodes[first].zone[0] ? v->nodes[first].zone : "(no zone)");
+    table_cell(t, sites_name(v, first));
     table_cell(t, standby ? "standby" : primary >= 0 ? "active" : NULL);
-    nodes_cell(t, v, first);
+    nodes_cell(t, v, ~view_remote(v, first));
     table_cell(t, relay >= 0 ? v->nodes[relay].name : NULL);
     table_cell(t, loss.node >= 0 ? v->nodes[loss.node].name : NULL);
     known_cell(t, loss.time, USEC_PER_MS);
     known_cell(t, loss.bytes, 1);
+    table_cell(t, etcd_state(c, first));
+    nodes_cell(t, v, protected_nodes(v) & ~view_remote(v, first));
 }
 
 static void site_rows(struct table *t, const struct cluster *c)
@@ -54,7 +77,8 @@ static void site_rows(struct table *t, const struct cluster *c)
 struct table *status_sites(struct manager *m)
 {
     static const char *const columns[] = {"cluster", "site",      "role",    "nodes",
-                                          "relay",   "candidate", "loss_ms", "loss_bytes"};
+                                          "relay",   "candidate", "loss_ms", "loss_bytes",
+                                          "etcd",    "protected"};
     struct table *t = table_new(columns, (int)ARRAY_LEN(columns));
     for (int i = 0; t && i < m->n_clusters; i++)
         site_rows(t, m->clusters[i]);

@@ -78,8 +78,8 @@ void manager_check_writes(struct manager *m)
 {
     loop_assert_owner(m->loop);
     const uint64_t hints = atomic_exchange_explicit(&m->disk_hints, 0, memory_order_relaxed);
-    if (m->store && !m->closing)
-        etcd_check_members(m->store);
+    if (!m->closing)
+        etcd_set_check_members(&m->etcds);
     for (int i = 0; i < m->n_clusters && !m->closing; i++) {
         struct cluster *c = m->clusters[i];
         login_check_tick(m, c);

@@ -102,12 +102,14 @@ void sim_daemon_start(struct sim *s, struct sim_daemon *d)
         (void)publish_add_worker(publish, &p->worker_loops[w]);
     publish_on_ack(publish, on_ack, d);
     /* The product only passes the etcd pointer back to the functions of etcd.c. */
+    if (s->store.on)
+        p->etcds.at[0] = (struct etcd_set_entry){.client = (struct etcd *)(void *)d, .serial = 1};
     const struct cluster_env env = {.loop = &p->loop,
                                     .clock = &p->clock,
                                     .publish = publish,
                                     .actions = &p->actions,
                                     .wishes = &p->sample_requests,
-                                    .store = s->store.on ? (struct etcd *)(void *)d : NULL};
+                                    .etcds = &p->etcds};
     d->cluster = cluster_new(&env, sim_settings_of(s, d), 0, &e);
     if (!d->cluster)
         BUG(e.text);

@@ -8,6 +8,7 @@
 
 #include "event.h"
 #include "replication/cluster/cluster.h"
+#include "replication/etcd/etcd_set.h"
 #include "replication/core/decide/roll.h"
 #include "tests/fuzz/wrap.h"
 
@@ -86,6 +87,7 @@ struct sim_process {
     struct loop loop, worker_loops[SIM_WORKERS];
     struct clock clock;
     struct actions actions;
+    struct etcd_set etcds;
     struct sample_requests sample_requests;
     /* The workers' message to the manager, or NULL. */
     struct loop_msg *posted;

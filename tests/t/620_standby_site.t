@@ -15,7 +15,7 @@ plan skip_all => EtcdCluster::missing() if EtcdCluster::missing();
 
 my %nodes = (east => [qw(pg1 pg2 pg3)], west => [qw(pg4 pg5)]);
 my %zone  = ((map { $_ => 'east' } @{ $nodes{east} }), map { $_ => 'west' } @{ $nodes{west} });
-my $etcd  = EtcdCluster->new(members => 1);
+my %etcd  = map { $_ => EtcdCluster->new(members => 1) } qw(east west);
 my $c     = TanistCluster->new(replicas => 4, conf => "max_replication_slots = 20\nwal_keep_size = 256MB");
 my $r     = NodeRepair->new($c);
 Load->prepare($c);
@@ -24,7 +24,8 @@ sub member
 {
     my ($zone) = @_;
     return Tanist->new(cluster => $c, name => $zone, settings => {
-        coordination => { etcd => $etcd->urls, name => $zone, zone => $zone },
+        coordination => { etcd => $etcd{east}->urls, name => $zone, zone => $zone },
+        'site west'  => { etcd => $etcd{west}->urls },
         routing      => { zones => $zone },
         # The test would otherwise write 2 GB for a slow link.
         failover     => { synchronous => 'quorum', standby_zones => 'west', node_command => $r->command, slot_keep_size => '16MB' },
@@ -57,6 +58,8 @@ sub lacks
         my $source = join ' ', source($name);
         return "$name streams from $source" if $source ne ($name eq $relay ? $primary : $relay) . " tanist_$name";
     }
+    return 'etcd has not moved' if site($active)->{etcd} ne 'active' || site($standby)->{etcd} ne 'ready';
+    return 'the remote member reads WAL' if ($member{$standby}->console('SHOW CLUSTERS'))[0]{wal_stream} ne 'remote';
     my $row = ($member{$active}->console('SHOW CLUSTERS'))[0];
     return "the quorum is $row->{quorum}" if $row->{quorum} ne 'any 1 of ' . join(', ', grep { $_ ne $primary } @{ $nodes{$active} });
     return 'a failover is not safe' if $row->{failover_safe} ne 't';
@@ -96,9 +99,10 @@ subtest 'planned steps' => sub {
     settles('east', 'stays in the east, whatever the priorities');
     for my $to (qw(west east)) {
         my ($follower) = grep { $_ ne site($to)->{relay} } @{ $nodes{$to} };
+        my @move = $to eq 'west' ? qw(site move west) : ('switchover', '--to', $follower);
         works();
-        like(my $plan = run($west, 'switchover', '--to', $follower, '--dry-run'), qr/site of $follower would become the active one/, 'the plan names the move');
-        like(my $said = run($west, 'switchover', '--to', $follower, '--yes'), qr/^0 /, "a move to the $to");
+        like(my $plan = run($west, @move, '--dry-run'), qr/site of pg\d would become the active one/, 'the plan names the move');
+        like(my $said = run($west, @move, '--yes'), qr/^0 /, "a move to the $to");
         note($plan, $said);
         settles($to, 'the sites have exchanged their roles');
     }
@@ -132,12 +136,16 @@ subtest 'a slow link' => sub {
 };
 
 subtest 'the link is cut' => sub {
+    $etcd{west}->freeze('m1');
+    eventually_ok(sub { site('west')->{etcd} eq 'down' }, 'status tells that the west lacks its etcd');
+    like(run($east, qw(site move west --yes)), qr/^[1-9].*etcd of site west does not answer/s, 'no move goes there');
     $c->freeze($_) for @{ $nodes{west} };
     poll_until(sub { !site('west')->{relay} });
     like(run($east, qw(roll --dry-run)), qr/^0 .*pg4 is left out: it is at a standby site/s, 'a roll would go on without the west');
     like(run($east, qw(switchover --yes)), qr/^0 /, 'a switchover works');
     is($writer->query(q(INSERT INTO load.rows VALUES ('cut', 1)))->{error}, undef, 'and so do commits');
     $c->thaw($_) for @{ $nodes{west} };
+    $etcd{west}->thaw('m1');
     settles('east', 'the west follows the new primary afterwards');
 };
 

@@ -7,6 +7,7 @@
  *        settings       What must be equal in all members' files (coord_settings.h). The leader writes it. So does a member
  *                       that takes the leader lease with new values, if coord_dissenter() finds no member against them.
  *        failsafe       The members that confirm each other's write leases without etcd (coord_failsafe.h). The leader writes it.
+ *        location       Which etcd is the active one, if sites have their own (location.h).
  *
  * Both leases follow one rule. The owner counts from the moment before it sent the write, and the others from the moment when
  * they saw the key change, each by its own clock. Only a successful write proves anything; a read, a watch or silence never does.
@@ -125,6 +126,7 @@ enum coord_trouble {
     COORD_BEHIND,     /* its state is older than one that we have seen */
     COORD_UNREADABLE, /* a key of another version */
     COORD_CROWDED,    /* more than COORD_MEMBERS_MAX */
+    COORD_UNKNOWN_SITE, /* the configuration lacks the active etcd */
     COORD_TROUBLE_NR
 };
 
@@ -215,6 +217,8 @@ struct coord {
     /* The member that an operator has told us to forget; empty: none. */
     char forgetting[TOPO_NAME_MAX];
     bool watch_fired, leaving, left;
+    /* Another etcd has become the active one, and has not answered as such yet. */
+    bool relocating;
     bool has_pending; /* `pending` waits to be recorded */
     struct coord_state pending;
     uint64_t pending_base;      /* the generation that `pending` was based on */
@@ -290,5 +294,13 @@ void coord_leave(struct coord *c);
 
 /* Sets the secret that our key has from its next write on. */
 void coord_set_secret(struct coord *c, const char *secret);
+
+/* Gives up the etcd in use, and with it the leader lease. From now on only reads are sent, and every
+ * answer must be passed as KV_UNKNOWN until coord_enter_etcd(). */
+void coord_leave_etcd(struct coord *c);
+/* Also gives up the primary and the write lease, because a site has taken over. */
+void coord_forget_state(struct coord *c);
+/* Prepares for `a`, the first answer of the new etcd to a read. Call coord_learn() next. */
+void coord_enter_etcd(struct coord *c, const struct kv_answer *a, usec_t now);
 
 #endif

@@ -19,29 +19,13 @@ static void own_key(const struct coord *c, char key[KV_KEY_MAX])
     snprintf(key, KV_KEY_MAX, "member/%s.%llx", c->self.name, (unsigned long long)c->self.boot);
 }
 
-static void compare(struct kv_txn *t, const char *key, int64_t revision)
-{
-    BUG_ON(t->n_compares == KV_OPS_MAX);
-    struct kv_compare *r = &t->compares[t->n_compares++];
-    (void)str_copy(r->key, sizeof(r->key), key);
-    r->revision = revision;
-}
-
-static void change(struct kv_txn *t, const char *key, const char *value)
-{
-    BUG_ON(t->n_changes == KV_OPS_MAX);
-    struct kv_change *r = &t->changes[t->n_changes++];
-    (void)str_copy(r->key, sizeof(r->key), key);
-    r->value = value;
-}
-
 static void put_leader_lease(struct coord *c, struct kv_txn *t, const struct coord_leader_lease *o)
 {
     struct strbuf b;
     strbuf_init(&b, c->text[0], sizeof(c->text[0]));
     coord_write_leader_lease(o, &b);
-    compare(t, "decider", c->leader_revision);
-    change(t, "decider", c->text[0]);
+    kv_compare(t, "decider", c->leader_revision);
+    kv_change(t, "decider", c->text[0]);
 }
 
 static struct coord_leader_lease our_leader_lease(const struct coord *c, uint64_t term, usec_t now)
@@ -90,16 +74,16 @@ static void put_member(struct coord *c, struct kv_txn *t, usec_t now)
     own_key(c, key);
     strbuf_init(&b, c->text[1], sizeof(c->text[1]));
     coord_write_member(&m, now, &b);
-    compare(t, key, c->member_revision);
-    change(t, key, c->text[1]);
+    kv_compare(t, key, c->member_revision);
+    kv_change(t, key, c->text[1]);
 }
 
 static void delete_member(struct kv_txn *t, const struct coord_member *m)
 {
     char key[KV_KEY_MAX];
     snprintf(key, sizeof(key), "member/%s.%llx", m->name, (unsigned long long)m->boot);
-    compare(t, key, m->revision);
-    change(t, key, NULL);
+    kv_compare(t, key, m->revision);
+    kv_change(t, key, NULL);
 }
 
 /* A key that has not been written for long belongs to a process that crashed. The key of one that left cleanly is kept
@@ -140,8 +124,8 @@ static bool put_settings(struct coord *c, struct kv_txn *t)
     strbuf_init(&b, c->text[2], sizeof(c->text[2]));
     strbuf_addf(&b, "%s%s", a->own, needs_guard(c) ? COORD_SETTINGS_GUARD : "");
     BUG_ON(b.truncated);
-    compare(t, "settings", a->revision);
-    change(t, "settings", c->text[2]);
+    kv_compare(t, "settings", a->revision);
+    kv_change(t, "settings", c->text[2]);
     return true;
 }
 
@@ -156,8 +140,8 @@ static bool put_roster(struct coord *c, struct kv_txn *t, usec_t now, uint64_t r
     strbuf_init(&b, c->text[2], sizeof(c->text[2]));
     coord_write_roster(&r, &b);
     BUG_ON(b.truncated);
-    compare(t, "failsafe", c->failsafe.revision);
-    change(t, "failsafe", c->text[2]);
+    kv_compare(t, "failsafe", c->failsafe.revision);
+    kv_change(t, "failsafe", c->text[2]);
     return true;
 }
 
@@ -182,7 +166,7 @@ static bool gives_up_leader_lease(const struct coord *c, usec_t now)
 static void fill_renew(struct coord *c, struct kv_txn *t, usec_t now, uint64_t random)
 {
     if (!c->leaving)
-        compare(t, "state", c->followed);
+        kv_compare(t, "state", c->followed);
     put_member(c, t, now);
     if (!is_leader(c, now))
         return;
@@ -213,8 +197,8 @@ static void fill_record(struct coord *c, struct kv_txn *t, usec_t now, uint64_t 
     BUG_ON(b.truncated);
     const struct coord_leader_lease o = our_leader_lease(c, c->term, now);
     put_leader_lease(c, t, &o);
-    compare(t, "state", c->state_revision);
-    change(t, "state", c->text[2]);
+    kv_compare(t, "state", c->state_revision);
+    kv_change(t, "state", c->text[2]);
 }
 
 /* Is the leader lease free for us? Whoever held it last counted its time from an earlier moment than we do. */
@@ -256,7 +240,7 @@ static enum coord_ask choose(const struct coord *c, usec_t now)
 {
     if (c->left || now < c->retry_at)
         return COORD_NOTHING;
-    if (!c->etcd_id)
+    if (!c->etcd_id || c->relocating)
         return COORD_READ;
     if (c->trouble)
         return now >= c->renew_at ? COORD_READ : COORD_NOTHING;
@@ -303,7 +287,7 @@ bool coord_next(struct coord *c, usec_t now, uint64_t random, struct kv_txn *t)
         const struct coord_leader_lease o = our_leader_lease(c, last + 1, now);
         put_leader_lease(c, t, &o);
         if (!put_settings(c, t))
-            compare(t, "settings", c->agreement.revision);
+            kv_compare(t, "settings", c->agreement.revision);
         break;
     }
     case COORD_EXTEND: {

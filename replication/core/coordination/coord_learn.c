@@ -130,14 +130,6 @@ static void drop_expired(struct coord *c, usec_t now)
     c->n_members = n;
 }
 
-static const struct kv_row *find_row(const struct kv_answer *a, const char *key)
-{
-    for (int i = 0; i < a->n_rows; i++)
-        if (strcmp(a->rows[i].key, key) == 0)
-            return &a->rows[i];
-    return NULL;
-}
-
 static enum coord_trouble learn_roster(struct coord *c, const struct kv_row *row, usec_t now)
 {
     struct roster r;
@@ -160,8 +152,8 @@ static enum coord_trouble learn_rows(struct coord *c, const struct kv_answer *a,
 {
     /* Nobody of us deletes these two. */
     if ((c->etcd_id && a->etcd_id != c->etcd_id) || a->revision < c->revision ||
-        (c->state_revision && !find_row(a, "state")) ||
-        (c->leader_revision && !find_row(a, "decider")))
+        (c->state_revision && !kv_find(a, "state")) ||
+        (c->leader_revision && !kv_find(a, "decider")))
         return COORD_OTHER_ETCD;
     if (!c->etcd_id)
         forget_recalled(c);
@@ -175,7 +167,7 @@ static enum coord_trouble learn_rows(struct coord *c, const struct kv_answer *a,
         c->members[i].vanished = true;
     }
     const int64_t state_was = c->state_revision, settings_was = c->agreement.revision;
-    if (!find_row(a, "settings")) {
+    if (!kv_find(a, "settings")) {
         c->agreement.revision = 0;
         c->agreement.guarded = false;
     }
@@ -186,7 +178,7 @@ static enum coord_trouble learn_rows(struct coord *c, const struct kv_answer *a,
         coord_compare(c);
     note_vanished(c, before, n, now);
     drop_expired(c, now);
-    return trouble ? trouble : learn_roster(c, find_row(a, "failsafe"), now);
+    return trouble ? trouble : learn_roster(c, kv_find(a, "failsafe"), now);
 }
 
 /* Returns how many of etcd's revisions after `since` have left no key in the answer. */
@@ -275,4 +267,41 @@ void coord_learn(struct coord *c, const struct kv_answer *a, usec_t now)
     /* A second write announces the withdrawal. A member that stops during an outage makes none, and so can start again. */
     if (asked == COORD_LEAVE && written && !withdraws)
         c->left = true;
+}
+
+/* ---- another etcd (location.h) ---- */
+
+void coord_leave_etcd(struct coord *c)
+{
+    c->relocating = true;
+    c->leader_until = 0;
+    c->has_pending = false;
+}
+
+void coord_forget_state(struct coord *c)
+{
+    BUG_ON(!c->relocating);
+    forget_recalled(c);
+    c->newest = (struct coord_mark){0};
+    c->drained = 0;
+    c->write_lease_until = c->failsafe.confirmed_at = 0;
+    c->position = c->position_said = c->failsafe.position = (struct coord_position){0};
+    c->failsafe.record.generation = 0;
+    c->failsafe.unsaved = c->failsafe.record.id != 0;
+}
+
+/* The keys of the members are not copied, so their leases are awaited as if the keys were deleted. */
+void coord_enter_etcd(struct coord *c, const struct kv_answer *a, usec_t now)
+{
+    BUG_ON(!c->relocating || c->asked != COORD_READ);
+    c->relocating = false;
+    c->trouble = COORD_FINE;
+    c->etcd_id = c->etcd_id ? a->etcd_id : 0;
+    c->revision = c->state_revision = c->leader_revision = c->newest.revision = 0;
+    c->agreement.revision = 0;
+    c->agreement.said = 0;
+    c->followed = c->failsafe.revision = -1;
+    c->blind_until = now;
+    for (int i = 0; i < c->n_members; i++)
+        c->members[i].revision = 0;
 }

@@ -52,5 +52,6 @@ bool cut_off_watch(struct cut_off *w, const struct cut_off_facts *f)
     /* An etcd that is not trusted has answered, so the network is not at fault. */
     w->is_cut_off = f->lacks_etcd && !f->coord->trouble && !writes && coord_has_others(f->coord) &&
                     w->apart_since && f->now - w->apart_since >= APART_MIN;
+    w->is_cut_off |= f->suspects_takeover;
     return w->is_cut_off;
 }

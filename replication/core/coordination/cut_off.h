@@ -17,6 +17,8 @@ struct cut_off_facts {
     /* etcd has not answered for `patience`. */
     bool lacks_etcd;
     bool has_write_lease;
+    /* Another site has a primary, and its etcd does not tell whether it has taken over. */
+    bool suspects_takeover;
     usec_t now;
 };
 

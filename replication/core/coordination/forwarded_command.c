@@ -18,6 +18,24 @@ void forwarded_commands_init(struct forwarded_commands *e)
         e->slots[i].now.state = FORWARDED_COMMAND_FREE;
 }
 
+bool forwarded_commands_idle(const struct forwarded_commands *e)
+{
+    for (int i = 0; i < FORWARDED_COMMAND_SLOTS; i++)
+        if (e->slots[i].now.state != FORWARDED_COMMAND_FREE)
+            return false;
+    return !e->under_way;
+}
+
+void forwarded_commands_leave_etcd(struct forwarded_commands *e)
+{
+    e->revision = 0;
+    for (int i = 0; i < FORWARDED_COMMAND_SLOTS; i++)
+        e->slots[i] = (struct forwarded_command_slot){.now.state = FORWARDED_COMMAND_FREE};
+    for (int i = 0; i < FORWARDED_COMMAND_ASKS_MAX; i++)
+        if (e->asks[i].slot >= 0)
+            e->asks[i].placed = e->asks[i].left_behind = true;
+}
+
 static void key_of(int slot, char key[KV_KEY_MAX])
 {
     snprintf(key, KV_KEY_MAX, "command/%d", slot);
@@ -150,7 +168,7 @@ static bool want(struct forwarded_commands *e, const struct coord *c, int slot, 
 bool forwarded_commands_next(struct forwarded_commands *e, const struct coord *c, usec_t now,
                              struct kv_txn *t)
 {
-    if (e->under_way || c->asked || !c->etcd_id || c->trouble || now < e->retry_at)
+    if (e->under_way || c->asked || !c->etcd_id || c->relocating || c->trouble || now < e->retry_at)
         return false;
     for (int i = 0; i < FORWARDED_COMMAND_SLOTS; i++) {
         struct strbuf b;
@@ -199,6 +217,10 @@ static bool ended(const struct forwarded_commands *e, const struct coord *c,
     const usec_t contact_at = e->seen_at > a->asked_at ? e->seen_at : a->asked_at;
     if (shown && there->state == FORWARDED_COMMAND_ANSWERED)
         *out = *there;
+    else if (a->left_behind)
+        fail_ask(out, ERR_STATE,
+                 "the cluster has moved to another etcd: check with tanist status whether the "
+                 "command was run");
     else if (there && !shown)
         fail_ask(out, ERR_REFUSED, "there is no leader now: nothing was done");
     else if (now - contact_at >= SILENT || (!there && now - a->asked_at >= SILENT))

@@ -51,6 +51,7 @@ struct forwarded_command_ask {
     int slot;     /* -1: none yet. It is kept until the key changes, since a write may be late. */
     int64_t over; /* the revision that it shall replace */
     bool placed;  /* etcd has shown it there */
+    bool left_behind; /* it was sent to an etcd that is no longer the active one */
     usec_t asked_at;
     char what[FORWARDED_COMMAND_WHAT_MAX];
 };
@@ -67,6 +68,10 @@ struct forwarded_commands {
 };
 
 void forwarded_commands_init(struct forwarded_commands *e);
+/* Returns true if etcd is known to hold no command of any member. */
+bool forwarded_commands_idle(const struct forwarded_commands *e);
+/* Starts anew for another etcd (location.h). The commands that were sent fail. */
+void forwarded_commands_leave_etcd(struct forwarded_commands *e);
 
 /* Takes every answer that the coordination gets from etcd. */
 void forwarded_commands_see(struct forwarded_commands *e, const struct coord *c,

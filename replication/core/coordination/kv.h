@@ -8,7 +8,8 @@
 enum {
     KV_KEY_MAX = 96,
     KV_VALUE_MAX = 20000,
-    KV_OPS_MAX = 4,
+    KV_OPS_MAX = 7,
+    KV_ETCDS_MAX = 9, /* that of [coordination], and those of the sites */
     KV_WHY_MAX = 400,
     KV_ROWS_MAX = 80 /* more keys than a cluster has (COORD_MEMBERS_MAX) */
 };
@@ -20,7 +21,8 @@ struct kv_compare {
 
 struct kv_change {
     char key[KV_KEY_MAX];
-    const char *value; /* borrowed until the answer; NULL: delete */
+    /* Borrowed until it is sent. NULL deletes the key, or all keys below one that ends with a slash. */
+    const char *value;
 };
 
 /* A transaction makes all its changes at once if all comparisons hold, and otherwise none. Either way the answer shows all keys of
@@ -50,5 +52,11 @@ struct kv_answer {
     struct kv_row rows[KV_ROWS_MAX];
     char why[KV_WHY_MAX]; /* with KV_UNKNOWN: the error message */
 };
+
+/* Add a comparison or a change to t, which must have room. */
+void kv_compare(struct kv_txn *t, const char *key, int64_t revision);
+void kv_change(struct kv_txn *t, const char *key, const char *value);
+/* Returns the row of that key (borrowed), or NULL. */
+const struct kv_row *kv_find(const struct kv_answer *a, const char *key);
 
 #endif

@@ -25,6 +25,8 @@ const char *coord_trouble_text(enum coord_trouble t)
                          "a restore of etcd\"",
         [COORD_UNREADABLE] = "another version of tanist has written what this one cannot read",
         [COORD_CROWDED] = "there are more members than a cluster may have",
+        [COORD_UNKNOWN_SITE] = "the members use the etcd of a section [site] that this "
+                               "configuration lacks: copy it from another member",
     };
     return t > 0 && t < COORD_TROUBLE_NR ? texts[t] : "";
 }

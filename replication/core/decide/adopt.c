@@ -55,8 +55,8 @@ static void mark_those_ahead(struct decide_memory *next, const struct view *v,
             continue;
         const lsn_t at = set_back ? view_position(v, i) : view_position_against(v, i, node);
         const lsn_t has = n->seen ? at : m->writer_lsn;
-        if (old && old->history == HISTORY_DIVERGED)
-            history_set_mark(next, n->name, HISTORY_DIVERGED, old->lsn);
+        if (old && (old->history == HISTORY_DIVERGED || old->history == HISTORY_ABANDONED))
+            history_set_mark(next, n->name, old->history, old->lsn);
         else if (has > kept && (set_back || (n->timeline == w->timeline &&
                                              n->obs.role == ROLE_REPLICA && !n->obs.streaming)))
             history_set_mark(next, n->name, HISTORY_DIVERGED, has);

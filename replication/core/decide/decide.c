@@ -6,6 +6,7 @@
 #include "alias.h"
 #include "decide_private.h"
 #include "history.h"
+#include "site_takeover.h"
 
 void decide_policy_default(struct decide_policy *p)
 {
@@ -250,6 +251,37 @@ static void announced_refused(const struct scene *s, const struct decide_policy 
         answer(d, DECIDE_CONFLICT, TOPO_NO_WRITER, true);
 }
 
+/* A takeover has told the operator how much WAL it keeps. A node with less is promoted only if no
+ * other one is missing. */
+static bool keeps_promise(const struct scene *s, int candidate)
+{
+    for (int i = 0; i < s->v->n_nodes; i++)
+        if (!view_is_refused(&s->v->nodes[i]) && s->v->nodes[i].health.verdict != HEALTH_OK)
+            return view_position(s->v, candidate) >= history_mark_of(s->m, s->m->writer)->lsn;
+    return true;
+}
+
+/* Another site takes over by command, so neither the mode nor the state of the old one counts. */
+static void announced_abandoned(const struct scene *s, struct decision *d)
+{
+    const int target = view_find(s->v, s->m->target);
+    const struct candidate_rules rules = {.system_identifier = s->system_identifier,
+                                          .timeline = s->m->timeline,
+                                          .writer = s->announced,
+                                          .named = -1,
+                                          .remote = UINT64_MAX,
+                                          .accept_loss = true};
+    d->fenced = s->claims;
+    if (target >= 0 && (s->claims & BIT(target))) {
+        d->fenced &= ~BIT(target);
+        answer(d, DECIDE_SUCCEEDED, target, false);
+        return;
+    }
+    const int best = candidate_rank(s->v, &rules, &d->candidates);
+    d->start = best >= 0 && keeps_promise(s, best);
+    answer(d, d->start ? DECIDE_FAILOVER : DECIDE_DOWN_NO_CANDIDATE, TOPO_NO_WRITER, true);
+}
+
 /* The old writer's leases must be gone before another one is published: first a snapshot without a writer, then, when
  * all workers have drained it, the successor. */
 static void barrier(const struct view *v, const struct topology *prev, int published,
@@ -326,6 +358,8 @@ void decide(const struct view *v, const struct decide_memory *m, const struct de
     const int renamed = alias_successor(v, s.claims, s.announced, m->writer_start, m->timeline);
     if (target_not_asked(&s))
         answer(out, DECIDE_NONE, TOPO_NO_WRITER, true);
+    else if (site_takeover_is_pending(m) && p->mode != FAILOVER_FOLLOW)
+        announced_abandoned(&s, out);
     else if (w->found && p->mode != FAILOVER_FOLLOW)
         answer(out, DECIDE_FENCED, TOPO_NO_WRITER, false);
     else if (renamed >= 0)

@@ -27,6 +27,8 @@ int decide_newest_claim(const struct scene *s, uint64_t claims, uint32_t above)
 /* Quorum mode: only a node that tanist has promoted is known to have every acknowledged commit. */
 static bool titled(const struct scene *s, const struct decide_policy *p, int i)
 {
+    if (s->v->nodes[i].history == HISTORY_ABANDONED)
+        return false;
     /* tanist sets up no quorum where it has found another manager. */
     if (p->mode == FAILOVER_FOLLOW && !s->m->quorum.n)
         return true;

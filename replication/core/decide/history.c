@@ -303,12 +303,25 @@ static bool is_verified(const struct trial *t, int i)
            is_expendable(t->v, i, t->announced, t->p->failover_max_lag);
 }
 
+/* Node i has replayed WAL from the primary, or from a replica of it. A timeline number alone proves
+ * nothing, because a lost site may have used the same one. */
+static bool has_rejoined(const struct trial *t, int i)
+{
+    const struct view_node *n = &t->v->nodes[i];
+    const int source = view_upstream(t->v, i);
+    const bool extended = n->extended_after >= n->upstream_since;
+    return t->rightful && source >= 0 && !history_mark_of(t->m, t->v->nodes[source].name) &&
+           replays_from(t->v, i, t->announced, extended ? 0 : UINT64_MAX);
+}
+
 static bool has_ended(const struct trial *t, const struct history_mark *mark)
 {
     const int i = view_find(t->v, mark->node);
     if (i < 0)
         return !t->v->looking && t->m->n_marks > TOPO_NODES_MAX - t->v->n_nodes;
     const struct view_node *n = &t->v->nodes[i];
+    if (mark->history == HISTORY_ABANDONED)
+        return has_rejoined(t, i);
     if (i == t->announced)
         return mark->history != HISTORY_DIVERGED && answers_as_primary(n, t->m) &&
                n->timeline == t->m->timeline;

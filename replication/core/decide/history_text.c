@@ -10,7 +10,7 @@
 static const char *const names[HISTORY_NR] = {
     [HISTORY_SHARED] = "shared",         [HISTORY_PROMOTED] = "promoted",
     [HISTORY_DIVERGED] = "diverged",     [HISTORY_UNVERIFIED] = "unverified",
-    [HISTORY_UNCOMPARED] = "uncompared",
+    [HISTORY_UNCOMPARED] = "uncompared", [HISTORY_ABANDONED] = "abandoned",
 };
 
 const char *history_name(enum node_history h)
@@ -37,7 +37,8 @@ int history_rival(const struct view *v, const struct decide_memory *m, const str
         const bool refused =
             view_is_refused(n) ||
             (d->verdict == DECIDE_CONFLICT && (d->fenced & BIT(i)) && view_find(v, m->writer) < 0);
-        const bool claims = refused && decide_answers(n) && n->obs.role == ROLE_PRIMARY;
+        const bool claims = refused && n->history != HISTORY_ABANDONED && decide_answers(n) &&
+                            n->obs.role == ROLE_PRIMARY;
         if (claims && (announced || (rival < 0 && n->timeline > m->timeline)))
             rival = i;
     }

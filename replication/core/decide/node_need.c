@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "rejoin.h"
+#include "history.h"
 #include "replication/base/bug.h"
 #include "sites.h"
 #include "slots.h"
@@ -138,7 +139,8 @@ static bool lacks_fence(const struct node_need_scene *s)
     const uint32_t timeline = s->f->memory->timeline;
     return has_bit(s->f->decision->fenced, s) && s->n->obs.role == ROLE_PRIMARY &&
            !s->n->obs.read_only &&
-           (s->n->timeline < timeline || (s->n->timeline == timeline && s->f->has_node_command));
+           (s->n->timeline < timeline || s->n->history == HISTORY_ABANDONED ||
+            (s->n->timeline == timeline && s->f->has_node_command));
 }
 
 /* A stopped node is for rejoin_command if that has failed on it, or takes the place of node_command.
@@ -217,6 +219,15 @@ int node_need_upstream(const struct node_repair *r, const struct node_repair_fac
     return sites_upstream(f->view, f->decision->kept, node, overdue);
 }
 
+/* The primary would send the replica other WAL of its own timeline, which overwrites what it has. */
+static bool must_not_stream(const struct node_need_scene *s)
+{
+    const struct history_mark *mark = history_mark_of(s->f->memory, s->n->name);
+    return s->n->obs.role == ROLE_REPLICA &&
+           (s->n->history == HISTORY_DIVERGED ||
+            (mark && mark->history == HISTORY_ABANDONED && s->n->timeline > mark->timeline));
+}
+
 enum node_fix node_need_fix(struct node_repair *r, const struct node_repair_facts *f, int node)
 {
     BUG_ON(!f->detached_host);
@@ -228,7 +239,7 @@ enum node_fix node_need_fix(struct node_repair *r, const struct node_repair_fact
         s.n->health.verdict == HEALTH_OK && !has_bit(f->fixing, &s) && f->now >= r->sql_not_before;
     if (node == s.kept)
         return takes_sql && is_left_fenced(&s) ? begin_sql(r, &s, NODE_FIX_UNFENCE) : NODE_FIX_NONE;
-    if (s.n->found || (s.n->history == HISTORY_DIVERGED && s.n->obs.role == ROLE_REPLICA))
+    if (s.n->found || must_not_stream(&s))
         return NODE_FIX_NONE;
     if (takes_sql && lacks_fence(&s))
         return begin_sql(r, &s, NODE_FIX_FENCE);
@@ -384,7 +395,7 @@ static enum node_need need_of_unverified(const struct node_repair *r,
                                          const struct node_need_scene *s)
 {
     const bool stopped =
-        s->n->history == HISTORY_UNCOMPARED && s->n->obs.role == ROLE_REPLICA && is_down(s);
+        s->n->history != HISTORY_UNVERIFIED && s->n->obs.role == ROLE_REPLICA && is_down(s);
     return (!s->n->seen || stopped) && start_may_help(r, s) ? NODE_NEED_START_REPLICA
                                                             : NODE_NEED_OPERATOR;
 }
@@ -399,6 +410,8 @@ enum node_need node_need_of(const struct node_repair *r, const struct node_need_
     const bool protected = view_is_protected(s->n) && !(r->copies && r->copied);
     if (protected && s->n->history == HISTORY_DIVERGED)
         return NODE_NEED_COPY;
+    if (protected && s->n->history == HISTORY_ABANDONED)
+        return s->primary < 0 ? NODE_NEED_TIME : need_of_unverified(r, s);
     const enum node_need need = streams ? NODE_NEED_NOTHING : need_of_other(r, s);
     return need == NODE_NEED_REWIND && protected ? need_of_unverified(r, s) : need;
 }

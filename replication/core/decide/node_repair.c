@@ -205,6 +205,7 @@ static struct node_repair_step meet(struct node_repair *r, const struct node_nee
         /* Either side of a snapshot may have the last copy of acknowledged commits. Data on which no server starts has none. */
         const bool starts = r->action != NODE_ACTION_START_REPLICA;
         const bool protected = s->n->history == HISTORY_DIVERGED ||
+                               s->n->history == HISTORY_ABANDONED ||
                                (s->n->history == HISTORY_UNVERIFIED && s->n->seen) ||
                                (s->n->history == HISTORY_UNCOMPARED && starts);
         if (s->f->automatic_rebuild && !hands_off && !protected && s->primary >= 0 &&

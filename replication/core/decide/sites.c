@@ -1,7 +1,42 @@
 #include "sites.h"
 
+#include <string.h>
+
 #include "rejoin.h"
 #include "replication/base/bug.h"
+#include "replication/base/str.h"
+
+const char *sites_name(const struct view *v, int node)
+{
+    BUG_ON(node < 0);
+    const char *zone = v->nodes[__builtin_ctzll(~view_remote(v, node))].zone;
+    return zone[0] ? zone : "main";
+}
+
+int sites_find(const struct view *v, const char *name, struct err *e)
+{
+    char names[ERR_TEXT_MAX];
+    struct strbuf b;
+    strbuf_init(&b, names, sizeof(names));
+    for (int i = 0; i < v->n_nodes; i++) {
+        if (strcmp(sites_name(v, i), name) == 0)
+            return i;
+        if (i == __builtin_ctzll(~view_remote(v, i)))
+            strbuf_addf(&b, "%s%s", b.n ? ", " : "", sites_name(v, i));
+    }
+    err_set(e, ERR_NOTFOUND, "there is no site %s: the sites are %s", name, names);
+    return -1;
+}
+
+int sites_check_quorum(const struct view *v, const struct quorum_policy *p, int node, struct err *e)
+{
+    if (__builtin_popcountll(quorum_allowed(v, p, node)) >= p->k)
+        return 0;
+    return err_set(e, ERR_REFUSED,
+                   "the site of %s has too few nodes to confirm its commits: add a node there, "
+                   "lower quorum, or set synchronous = off",
+                   v->nodes[node].name);
+}
 
 static bool is_replica_of(const struct view *v, int primary, int i)
 {

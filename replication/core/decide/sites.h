@@ -8,7 +8,19 @@
 #ifndef TANIST_CORE_SITES_H
 #define TANIST_CORE_SITES_H
 
+#include "quorum.h"
+#include "replication/base/err.h"
 #include "replication/core/observe/view.h"
+
+/* Returns the name of the site of `node` (borrowed): the zone of its first node, or "main". */
+const char *sites_name(const struct view *v, int node);
+
+/* Returns the first node of the site with that name. Returns -1 and sets e if there is none. */
+int sites_find(const struct view *v, const char *name, struct err *e);
+
+/* Returns 0 if the site of `node` could confirm that node's commits, else ERR_REFUSED. */
+int sites_check_quorum(const struct view *v, const struct quorum_policy *p, int node,
+                       struct err *e);
 
 /* Returns the relay of the site of `node`, which is remote from `primary`, or -1 if it has none. */
 int sites_relay(const struct view *v, int primary, int node);

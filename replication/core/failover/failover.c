@@ -4,6 +4,7 @@
 
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
+#include "replication/core/decide/sites.h"
 #include "failover_run.h"
 
 const struct sm_state failover_states[FAILOVER_STATE_NR] = {
@@ -261,19 +262,6 @@ static int refuse_quorum(const struct failover *f, const struct failover_request
                    "changed: acknowledged writes could be lost");
 }
 
-static int refuse_site(const struct failover_request *r, const struct failover_input *in,
-                       int writer, struct err *e)
-{
-    const struct quorum_policy *p = &in->policy->quorum;
-    if (r->named < 0 || !view_is_remote(in->view, writer, r->named) ||
-        __builtin_popcountll(quorum_allowed(in->view, p, r->named)) >= p->k)
-        return 0;
-    return err_set(e, ERR_REFUSED,
-                   "the site of %s has too few nodes to confirm its commits: add a node there, "
-                   "lower quorum, or set synchronous = off",
-                   in->view->nodes[r->named].name);
-}
-
 /* A remote node takes part if the primary moves to its site, or if it may have commits that no other
  * replica has: as a member of an earlier quorum, or as the candidate of an interrupted switchover. */
 static uint64_t nodes_left_out(const struct failover *f, const struct view *v)
@@ -317,7 +305,8 @@ int failover_start(struct failover *f, const struct failover_request *r,
     BUG_ON(r->named >= in->view->n_nodes);
     struct failover next = *f;
     begin(&next, r, in, writer);
-    rc = refuse_site(r, in, writer, e);
+    if (r->named >= 0 && view_is_remote(in->view, writer, r->named))
+        rc = sites_check_quorum(in->view, &in->policy->quorum, r->named, e);
     if (rc == 0)
         rc = refuse_quorum(&next, r, in, e);
     if (rc == 0)

@@ -331,7 +331,9 @@ static bool step_revoking(const struct failover_ctx *c)
         if (f->kind == FAILOVER_UNPLANNED)
             failover_run_stop(c, -1);
         detach_relays(c);
-        if (c->in->policy->has_fence && f->kind == FAILOVER_UNPLANNED && f->old_writer >= 0) {
+        /* The operator has fenced a lost site, which no command could reach. */
+        if (c->in->policy->has_fence && f->kind == FAILOVER_UNPLANNED && f->old_writer >= 0 &&
+            failover_run_node(c, f->old_writer)->history != HISTORY_ABANDONED) {
             failover_run_hook(c, FX_FENCE_HOOK, f->old_writer);
             /* Asynchronous mode has no other fence that holds; quorum mode does not depend on it. */
             if (!failover_run_strict(c))

@@ -237,7 +237,10 @@ static bool take_probe(struct view *v, int i, const struct health_policy *p,
     if (o->outcome != OBSERVE_OK)
         return changed;
     uint32_t timeline = timeline_of(n, o);
-    changed = changed || !n->seen || timeline != n->timeline || differs(&n->obs, o);
+    if (!n->seen || timeline != n->timeline || differs(&n->obs, o)) {
+        n->upstream_since = o->sent_at;
+        changed = true;
+    }
     if (n->seen && n->obs.postmaster_start != o->postmaster_start && o->role == ROLE_PRIMARY)
         n->restarts++;
     if (n->obs.postmaster_start != o->postmaster_start) {

@@ -30,6 +30,8 @@ enum node_history {
     HISTORY_UNVERIFIED,
     /* The primary has restarted, perhaps from a snapshot, and the replica may have WAL that the primary lost by that. */
     HISTORY_UNCOMPARED,
+    /* Another site has taken over (site_takeover.h). The node may have gone on with any history. */
+    HISTORY_ABANDONED,
     HISTORY_NR
 };
 
@@ -97,6 +99,8 @@ struct view_node {
     /* A replica had WAL up to `wal_end` at `wal_end_at`. It has replayed WAL that it still lacked at `extended_after`. 0: not known. */
     lsn_t wal_end;
     usec_t wal_end_at, extended_after;
+    /* When the first probe was sent that found its present role, timeline and upstream. */
+    usec_t upstream_since;
     uint32_t restarts; /* how often it was seen to have started again as a primary */
 };
 
@@ -127,7 +131,8 @@ struct view {
 /* Returns true if the node's WAL is known not to be the cluster's, so that the node may serve nothing. */
 static inline bool view_is_refused(const struct view_node *n)
 {
-    return n->history == HISTORY_PROMOTED || n->history == HISTORY_DIVERGED;
+    return n->history == HISTORY_PROMOTED || n->history == HISTORY_DIVERGED ||
+           n->history == HISTORY_ABANDONED;
 }
 
 /* Returns true if the node may have the last copy of a commit, so that only an operator may discard its WAL. */

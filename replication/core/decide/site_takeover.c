@@ -1,0 +1,152 @@
+#include "site_takeover.h"
+
+#include <string.h>
+
+#include "history.h"
+#include "replication/base/bug.h"
+#include "replication/base/str.h"
+#include "sites.h"
+
+bool site_takeover_is_pending(const struct decide_memory *m)
+{
+    const struct history_mark *mark = history_mark_of(m, m->writer);
+    return mark && mark->history == HISTORY_ABANDONED;
+}
+
+/* Returns a node of the active site, or of the one that is taking over. */
+static int active_node(const struct view *v, const struct decide_memory *m)
+{
+    for (int i = 0; i < v->n_nodes && site_takeover_is_pending(m); i++)
+        if (!view_is_refused(&v->nodes[i]) && !v->nodes[i].found)
+            return i;
+    return view_find(v, m->writer);
+}
+
+/* A replica of the active site counts only if a leader could promote it. */
+static bool is_working(const struct site_takeover *t, const struct view *v, int active, int i)
+{
+    const struct view_node *n = &v->nodes[i];
+    if (n->found || view_is_refused(n))
+        return false;
+    if (n->health.verdict == HEALTH_DOWN)
+        return false;
+    if (view_is_remote(v, active, i))
+        return n->obs.role == ROLE_PRIMARY && !n->obs.read_only;
+    return n->obs.role != ROLE_REPLICA || t->can_decide;
+}
+
+/* Returns true if replica i has just received a message from the site of `active`. */
+static bool receives_from(const struct site_takeover *t, const struct view *v, int active, int i)
+{
+    const struct observation *o = &v->nodes[i].obs;
+    const int from = view_upstream(v, i);
+    return from >= 0 && !view_is_remote(v, active, from) && o->message_age_known &&
+           v->nodes[from].health.verdict == HEALTH_DOWN &&
+           t->now - (o->received_at - o->message_age) <= t->policy->veto_fresh;
+}
+
+static int refuse_beside(const struct site_takeover *t, const struct view *v,
+                         const struct decide_memory *m, struct err *e)
+{
+    const int active = active_node(v, m);
+    if (active < 0)
+        return err_set(e, ERR_REFUSED, "this tanist has never known a primary: use another member");
+    const bool is_own = !view_is_remote(v, active, t->node);
+    bool works = is_own && t->can_decide;
+    int node = -1;
+    for (int i = 0; i < v->n_nodes; i++)
+        if (view_is_remote(v, t->node, i) && is_working(t, v, active, i) &&
+            (node < 0 || v->nodes[i].obs.role == ROLE_PRIMARY))
+            node = i;
+        else if (!is_own && receives_from(t, v, active, i) && node < 0)
+            node = view_upstream(v, i);
+    if ((works || node >= 0) && site_takeover_is_pending(m))
+        return err_set(e, ERR_REFUSED, "site %s is taking over already: see tanist status",
+                       sites_name(v, active));
+    if (works)
+        return err_set(e, ERR_REFUSED, "site %s is the active one already", sites_name(v, active));
+    if (node < 0)
+        return 0;
+    return err_set(e, ERR_REFUSED,
+                   "site %s is not lost: %s is not down. Use tanist site move, or stop the servers "
+                   "of that site first",
+                   sites_name(v, node), v->nodes[node].name);
+}
+
+/* The site may lack the newest timeline, or have a primary from a move that was not recorded. */
+static int choose(const struct site_takeover *t, const struct view *v,
+                  const struct decide_memory *m, struct err *e)
+{
+    struct candidate_list list;
+    char text[ERR_TEXT_MAX];
+    struct strbuf why;
+    const struct candidate_rules rules = {
+        .system_identifier = m->system_identifier, .writer = -1, .named = -1, .accept_loss = true};
+    const int best = candidate_rank(v, &rules, &list);
+    strbuf_init(&why, text, sizeof(text));
+    for (int i = 0; i < v->n_nodes; i++) {
+        const struct view_node *n = &v->nodes[i];
+        if (view_is_remote(v, t->node, i))
+            continue;
+        if (strcmp(n->name, m->writer) == 0 ||
+            (list.reason[i] == CANDIDATE_NOT_REPLICA && !view_is_refused(n) &&
+             view_of_cluster(n, m->system_identifier) && n->timeline > m->timeline))
+            return i;
+        strbuf_addf(&why, "; %s %s", n->name, candidate_reason_text(list.reason[i]));
+    }
+    if (best < 0)
+        err_set(e, ERR_REFUSED, "site %s has no node to promote%s", sites_name(v, t->node), text);
+    return best;
+}
+
+/* A takeover that has not finished has given this site nothing to follow, so its marks are void. */
+static void abandon_others(const struct site_takeover *t, struct view *v, struct decide_memory *m)
+{
+    const bool pending = site_takeover_is_pending(m);
+    for (int i = 0; i < v->n_nodes; i++) {
+        const struct view_node *n = &v->nodes[i];
+        const bool remote = view_is_remote(v, t->node, i);
+        if (remote && !n->found && (n->history != HISTORY_DIVERGED || !strcmp(n->name, m->writer)))
+            history_set_mark(m, n->name, HISTORY_ABANDONED, 0);
+        else if (!remote && pending && n->history == HISTORY_ABANDONED)
+            history_set_mark(m, n->name, HISTORY_SHARED, 0);
+    }
+    history_mark_nodes(v, m);
+}
+
+static void record_choice(const struct view *v, int best, struct decide_memory *m)
+{
+    const struct view_node *n = &v->nodes[best];
+    const bool promoted = n->obs.role == ROLE_PRIMARY;
+    if (view_is_remote(v, view_find(v, m->target), best))
+        m->target[0] = '\0';
+    if (site_takeover_is_pending(m) && promoted && strcmp(m->target, n->name) != 0) {
+        (void)str_copy(m->target, sizeof(m->target), n->name);
+        m->plan.n = 0;
+    } else if (site_takeover_is_pending(m) && !promoted && n->timeline != m->timeline) {
+        m->timeline = n->timeline;
+        m->writer_lsn = view_position(v, best);
+    }
+    for (struct history_mark *mark = m->marks; mark < m->marks + m->n_marks; mark++) {
+        if (mark->history != HISTORY_ABANDONED)
+            continue;
+        mark->timeline = m->timeline;
+        mark->lsn = view_position_within(v, best, m->timeline);
+    }
+}
+
+int site_takeover_plan(const struct site_takeover *t, struct view *v, struct decide_memory *m,
+                       struct err *e)
+{
+    BUG_ON(t->node < 0 || t->node >= v->n_nodes);
+    history_mark_nodes(v, m);
+    if (refuse_beside(t, v, m, e) != 0)
+        return -1;
+    m->writer_lsn = history_acknowledged(v, m);
+    abandon_others(t, v, m);
+    const int best = choose(t, v, m, e);
+    if (best < 0 || sites_check_quorum(v, &t->policy->quorum, best, e) != 0)
+        return -1;
+    record_choice(v, best, m);
+    return best;
+}
