@@ -61,7 +61,7 @@ static int find_site(const struct cli *cli, const struct table *t, struct site *
     else if (found == 0)
         cli_text_printf(stderr, "tanist: there is no site %s: %s\n", cli->args[0],
                         b.n ? names : "set standby_zones of [failover]");
-    return found == 1 ? CLI_OK : CLI_REFUSED;
+    return found == 1 ? CLI_OK : CLI_USAGE;
 }
 
 static int read_site(const struct cli *cli, struct site *out)

@@ -24,6 +24,9 @@
 #include "replication/etcd/etcd_set.h"
 
 static const usec_t PART_MAX = USEC_PER_SEC;
+/* A leader ends its term, by a handover or a move to another etcd, only when all probes have seen the
+ * result of its work. A remote one leaves the move to its successor, if that comes in time. */
+enum { SETTLE_ROUNDS = 2, HANDOVER_ROUNDS = 6 };
 
 /* ---- what etcd shows ---- */
 
@@ -271,17 +274,20 @@ static bool is_working(const struct cluster *c)
            cluster_node_repair_may_retire(c, NULL) != 0;
 }
 
-/* A leader hands over when its work is done, and the probes of the others have seen the result. */
-static bool leaves_lead(struct cluster *c)
+/* Returns for how many rounds of probes this member has had no work as the leader. */
+static int64_t idle_rounds(struct cluster *c)
 {
-    const int primary = cluster_last_primary(c);
     const usec_t now = clock_now(c->clock);
-    if (primary < 0 || c->view.nodes[primary].site == c->member_status.site)
-        return false;
     if (cluster_authority(c) == AUTHORITY_HELD && is_working(c))
         c->member_status.worked_at = now;
-    return now - c->member_status.worked_at >
-           2 * (c->policy.health.check_interval + c->policy.health.check_timeout);
+    return (now - c->member_status.worked_at) /
+           (c->policy.health.check_interval + c->policy.health.check_timeout);
+}
+
+static bool is_remote(const struct cluster *c)
+{
+    const int primary = cluster_last_primary(c);
+    return primary >= 0 && c->view.nodes[primary].site != c->member_status.site;
 }
 
 /* Workers get a new primary only after they have left the old one (assigned.h). */
@@ -309,7 +315,8 @@ void cluster_coord_tick(struct cluster *c)
     if (!k)
         return;
     k->policy.decides = may_decide(c);
-    k->policy.remote = leaves_lead(c);
+    const int64_t idle = idle_rounds(c);
+    k->policy.remote = is_remote(c) && idle >= SETTLE_ROUNDS;
     cluster_agree_tick(c);
     check_leader_lease(c);
     check_primary(c);
@@ -330,7 +337,7 @@ void cluster_coord_tick(struct cluster *c)
     publish_write_lease(c->publish, c->index, write_lease(c));
     cluster_failsafe_tick(c);
     cluster_forget_tick(c);
-    cluster_location_tick(c, !is_working(c));
+    cluster_location_tick(c, idle >= (is_remote(c) ? HANDOVER_ROUNDS : SETTLE_ROUNDS));
     cluster_etcd_send(c);
 }
 

@@ -160,7 +160,7 @@ struct cluster_member_status {
     uint64_t generation; /* of it, */
     uint64_t epoch;      /* and the epoch of its first snapshot */
     int site;            /* of this member (core/decide/sites.h) */
-    usec_t worked_at;    /* as a leader at a standby site */
+    usec_t worked_at;    /* as the leader */
     bool may_decide;     /* by the configuration, and no stop has begun */
     uint64_t term;       /* our leader term at the last check; 0: we did not lead */
     enum coord_trouble trouble;

@@ -40,7 +40,7 @@ $main->wait_ready;
 $main->safe_psql('app', 'INSERT INTO t VALUES (1)');
 poll_until(sub { $main->decides && site($west[0], 'west')->{etcd} eq 'ready' && rows('pg3') && rows('pg4') });
 
-like(run($west[0], 'site', $_, qw(wset --yes)), qr/^4 .*there is no site wset: the sites are main, west/, "site $_ refuses a wrong name")
+like(run($west[0], 'site', $_, qw(wset --yes)), qr/^1 .*there is no site wset: the sites are main, west/, "site $_ refuses a wrong name")
     for qw(move takeover rejoin);
 like(run($west[0], qw(site takeover west --yes)), qr/^4 .*site main is not lost: pg1 is not down/, 'no site takes over from a living one');
 like(run($west[0], qw(site takeover main --yes)), qr/^4 .*site main is the active one already/, 'nor from itself');
@@ -60,7 +60,7 @@ $r->add($_, '/nonexistent') for qw(pg1 pg2);
 $c->freeze($_) for qw(pg1 pg2);
 
 $c->start($_) for qw(pg3 pg4);
-$_->start for @west;
+$_->start(topology => 0) for @west;
 eventually_ok(sub { run($west[0], qw(site takeover west --dry-run)) =~ /^4 .*etcd of site west does not answer/ }, 'a takeover needs the etcd of its site');
 $etcd{west}->start('m1');
 for my $t (@west) {
