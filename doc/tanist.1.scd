@@ -130,6 +130,15 @@ from the servers, and failover is manual. A file (see *tanist.conf*(5)) says eve
 	Copies pg_hba.conf, pg_ident.conf and the files that they name from the primary to the other nodes, and reloads
 	all. Rules that would lock out a tanist or a replica are refused.
 
+*site move* _site_
+	Makes a standby site the active one, by a switchover.
+
+*site takeover* _site_
+	Promotes a standby site, because the active one is lost. It says what may be lost, and needs no leader.
+
+*site rejoin* _site_ [*--in-place*]
+	Makes a site that was lost a standby site. Its nodes with commits of their own get new copies.
+
 *adopt* _node_
 	Accepts a cluster that pg_upgrade or initdb re-created, and that has another system identifier. _node_ is its
 	primary. Also accepts a primary that was refused because it lacks commits; *--dry-run* names them.

@@ -129,6 +129,15 @@ groups:
           action: Run `tanist status`, and check the link between the sites.
           runbook: /usr/share/doc/tanist/doc/runbook.md#tanistsitebehind
 
+      - alert: TanistSiteEtcdDown
+        expr: tanist_site_etcd_down == 1 and tanist_site_standby == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The standby site {{ $labels.site }} of cluster {{ $labels.cluster }} could not take over, because its etcd does not answer
+          action: Run `tanist check --live`, and start etcd at that site.
+          runbook: /usr/share/doc/tanist/doc/runbook.md#tanistsiteetcddown
+
       - alert: TanistReplicaGetsNoReads
         expr: tanist_node_readable == 0 and tanist_node_up == 1 and tanist_node_primary == 0 and on (instance, job, cluster, node) tanist_node_drained == 0
         for: 10m

@@ -126,6 +126,8 @@ tests:
       - {series: 'tanist_site_streaming{job="tanist", instance="a", cluster="prod", site="north"}', values: '1x40'}
       - {series: 'tanist_site_loss_seconds{job="tanist", instance="a", cluster="prod", site="west"}', values: '0+15x40'}
       - {series: 'tanist_site_loss_seconds{job="tanist", instance="a", cluster="prod", site="north"}', values: '1x40'}
+      - {series: 'tanist_site_etcd_down{job="tanist", instance="a", cluster="prod", site="west"}', values: '0x40'}
+      - {series: 'tanist_site_etcd_down{job="tanist", instance="a", cluster="prod", site="north"}', values: '1x40'}
     alert_rule_test:
       - {alertname: TanistSiteBehind, eval_time: 5m}
       - alertname: TanistSiteBehind
@@ -136,6 +138,14 @@ tests:
               summary: The standby site west of cluster prod gets no WAL, or is over a minute behind
               action: Run `tanist status`, and check the link between the sites.
               runbook: /usr/share/doc/tanist/doc/runbook.md#tanistsitebehind
+      - alertname: TanistSiteEtcdDown
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: tanist, instance: a, cluster: prod, site: north}
+            exp_annotations:
+              summary: The standby site north of cluster prod could not take over, because its etcd does not answer
+              action: Run `tanist check --live`, and start etcd at that site.
+              runbook: /usr/share/doc/tanist/doc/runbook.md#tanistsiteetcddown
   # The archive of prod is away. That of busy keeps up, a few seconds behind.
   - interval: 15s
     input_series:
