@@ -22,7 +22,8 @@ $c->wait_catchup;
 # Follow mode leaves the replica pointed at the link.
 my %common = (failover => { mode => 'follow', standby_zones => 'west' }, 'node pg2' => { zone => 'west' });
 my $east   = Tanist->new(cluster => $c, settings => \%common);
-my $west   = Tanist->new(cluster => $c, settings => { %common, 'node pg1' => { port => $link->port }, routing => { zones => 'west' } });
+my $west   = Tanist->new(cluster => $c, settings => { %common, 'node pg1' => { port => $link->port },
+    coordination => { zone => 'west' }, routing => { zones => 'west' } });
 $_->start for $east, $west;
 $west->wait_current;
 

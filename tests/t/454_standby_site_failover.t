@@ -66,13 +66,24 @@ $c->start($_) for qw(pg1 pg2);
 eventually_ok(sub { 2 == grep { $_->{state} ne 'down' && ($_->{repair} // '') eq 'protected' && $_->{readable} eq 'f' } $t->console('SHOW NODES') },
     'the nodes with a commit of their own are protected, and serve nothing');
 is(rows('pg1') . ', ' . rows('pg2'), '2 9, 2 9', 'they keep that commit');
-is(($t->cli('rebuild', $_, '--yes'))[0], 0, "a command rebuilds $_") for qw(pg1 pg2);
+is(($t->cli(qw(site rejoin main --yes)))[0], 0, 'a command rebuilds them');
 eventually_ok(sub { rows('pg1') eq '2 3' && rows('pg2') eq '2 3' && streams($named) == 2 }, 'the old site is a standby site');
 
 $t->wait_candidates($other);
 $mark = $t->log_offset;
 $r->lose($named);
 is($t->wait_for_event('failover.announced', $mark)->{node}, $other, 'the west fails over by itself');
+
+# ---- A takeover without etcd ----
+$t->safe_psql('app', 'INSERT INTO t VALUES (4)');
+poll_until(sub { rows('pg1') eq '2 3 4' && rows('pg2') eq '2 3 4' });
+$r->lose($other);
+poll_until(sub { ($t->cli(qw(site takeover main --dry-run)))[0] == 0 });
+is(($t->cli(qw(site takeover main --yes)))[0], 0, 'a single tanist lets a site take over');
+$t->safe_psql('app', 'INSERT INTO t VALUES (5)');
+$t->stop;
+$t->start(topology => 0);
+eventually_ok(sub { (west()->{protected} // '') eq 'pg3, pg4' && rows('pg1') . rows('pg2') eq '2 3 4 5' x 2 }, 'its journal protects the lost site');
 $r->find_servers;
 
 done_testing();
