@@ -370,7 +370,7 @@ Where statements go, and which replicas may serve reads\.
 	Has no effect\. A read of a READ ONLY transaction waits for freshness\_wait, like any other\.
 
 *catch_up_wait* (duration, at most 1min, or off; default 500ms)
-	Without the WAL stream, a session that has read on the primary needs a replica that is as far\. While others write and replicas lag by more than freshness\_wait, a busy session finds none\. When it has only read there for five times this long, one read waits up to this long, which takes the session back to the replicas\. off: the session stays on the primary\.
+	A session that has read on the primary needs a replica that has all it has seen\. While others write and replicas lag by more than freshness\_wait, a busy session may find none, above all without the WAL stream\. When it has only read there for five times this long, one read waits up to this long, which takes the session back to the replicas\. off: the session stays on the primary\.
 
 *monotonic_wait* (duration, at most 1min, or off; default 5s)
 	A replica shows a commit that the primary does not show yet, for example while it waits for a synchronous standby\. A statement that runs on the primary after its session has read on a replica waits at most this long until the primary shows as much; then it goes back in time (reason back-in-time in SHOW ROUTES)\. Usually this takes no time or some milliseconds\. off: nothing waits\.
@@ -570,13 +570,13 @@ What happens when the primary is down\.
 	When a node that cannot catch up gets a new copy by node\_command\. manual: on \`tanist rebuild\`\. automatic: at once\.
 
 *rejoin_command* (text)
-	Shell command that makes a returned old primary a replica of the new one\. It finds TANIST\_REWIND=yes when the node has WAL that the new primary does not have, no when it only needs standby\.signal, unknown when that could not be found out\. contrib/hooks/rejoin is ready to use\. Empty: the node stays fenced\.
+	Shell command that makes a returned old primary a replica of the new one\. It finds TANIST\_REWIND=yes when the node has WAL that the new primary does not have, no when it only needs standby\.signal, unknown when that could not be found out\. contrib/hooks/rejoin is ready to use\. Empty: node\_command brings the node back\. Without either, it stays fenced\.
 
 *demote* (off \| sql; default off)
-	How a switchover demotes the old primary\. off: it is fenced, and demote\_command or an operator makes it a replica\. sql: before the new one is promoted it is stopped cleanly and started again as a replica, without a rewind, by pg\_ctl, which it runs itself (COPY TO PROGRAM)\. That needs a superuser, and a server that no supervisor (systemd, a container) owns\.
+	How a switchover demotes the old primary\. off: node\_command stops it and starts it as a replica\. With demote\_command or without node\_command it is fenced, and a hook or an operator makes it a replica\. sql: before the new one is promoted it is stopped cleanly and started again as a replica, without a rewind, by pg\_ctl, which it runs itself (COPY TO PROGRAM)\. That needs a superuser, and a server that no supervisor (systemd, a container) owns\.
 
 *demote_command* (text)
-	Shell command that is run after a switchover, to make the old primary a replica: stop it, run pg\_rewind against the new primary, start it with standby\.signal\. It finds TANIST\_CLUSTER, TANIST\_NODE, TANIST\_HOST, TANIST\_PORT, TANIST\_NEW\_NODE, TANIST\_NEW\_HOST and TANIST\_NEW\_PORT in its environment\. Empty: the old primary is fenced, and the operator rebuilds it\.
+	Shell command that is run after a switchover, to make the old primary a replica: stop it, run pg\_rewind against the new primary, start it with standby\.signal\. It finds TANIST\_CLUSTER, TANIST\_NODE, TANIST\_HOST, TANIST\_PORT, TANIST\_NEW\_NODE, TANIST\_NEW\_HOST and TANIST\_NEW\_PORT in its environment\. Empty: node\_command, rejoin\_command or demote = sql makes it a replica\. Without any of them it stays fenced\.
 
 ## [coordination]
 
@@ -620,6 +620,13 @@ Several tanists in front of one cluster, which agree by etcd\.
 
 *failsafe* (on or off; default on; change needs a restart)
 	Whether writes go on without etcd while all tanists confirm the primary to each other\. It takes effect if it is on in all of them, and not in follow mode\.
+
+## [site NAME]
+
+A zone of standby\_zones that has an etcd of its own\.
+
+*etcd* (text)
+	URLs of an etcd cluster at this site, separated by commas\. The members use it while the primary is at this site, so that the site can work without the others\. It has the user and the certificates of \[coordination\]\.
 
 ## [auth]
 

@@ -403,9 +403,9 @@ static const struct conf_setting routing_rows[] = {
     {ROW(struct routing_conf, catch_up_wait), .type = CONF_DURATION, .def = "500ms", .unit = "ms",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 60 * USEC_PER_SEC,
      .doc =
-         "Without the WAL stream, a session that has read on the primary needs a replica that "
-         "is as far. While others "
-         "write and replicas lag by more than freshness_wait, a busy session finds none. When it "
+         "A session that has read on the primary needs a replica that has all it has seen. While "
+         "others write and replicas lag by more than freshness_wait, a busy session may find "
+         "none, above all without the WAL stream. When it "
          "has only read there for five times this long, one read waits up to this long, which "
          "takes the session back to the replicas. off: the session stays on the primary."},
     {ROW(struct routing_conf, monotonic_wait), .type = CONF_DURATION, .def = "5s", .unit = "ms",

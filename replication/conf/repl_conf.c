@@ -241,22 +241,25 @@ static const struct conf_setting failover_rows[] = {
          "Shell command that makes a returned old primary a replica of the new one. It finds "
          "TANIST_REWIND=yes when the node has WAL that the new primary does not have, no when it "
          "only needs standby.signal, unknown when that could not be found out. "
-         "contrib/hooks/rejoin is ready to use. Empty: the node stays fenced."},
+         "contrib/hooks/rejoin is ready to use. Empty: node_command brings the node back. "
+         "Without either, it stays fenced."},
     {ROW(struct failover_conf, demote), .type = CONF_ENUM, .def = "off", .values = demote_values,
      .flags = CONF_RELOAD,
-     .doc = "How a switchover demotes the old primary. off: it is fenced, and demote_command or an "
-            "operator makes it a replica. sql: before the new one is promoted it is stopped "
-            "cleanly and started again as a replica, without a rewind, by pg_ctl, which it runs "
-            "itself (COPY TO PROGRAM). That needs a superuser, and a server that no supervisor "
-            "(systemd, a container) owns."},
+     .doc =
+         "How a switchover demotes the old primary. off: node_command stops it and starts "
+         "it as a replica. With demote_command or without node_command it is fenced, and a hook or "
+         "an operator makes it a replica. sql: before the new one is promoted it is stopped "
+         "cleanly and started again as a replica, without a rewind, by pg_ctl, which it runs "
+         "itself (COPY TO PROGRAM). That needs a superuser, and a server that no supervisor "
+         "(systemd, a container) owns."},
     {ROW(struct failover_conf, demote_command), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc =
          "Shell command that is run after a switchover, to make the old primary a replica: stop "
          "it, "
          "run pg_rewind against the new primary, start it with standby.signal. It finds "
          "TANIST_CLUSTER, TANIST_NODE, TANIST_HOST, TANIST_PORT, TANIST_NEW_NODE, TANIST_NEW_HOST "
-         "and TANIST_NEW_PORT in its environment. Empty: the old primary is fenced, and the "
-         "operator rebuilds it."},
+         "and TANIST_NEW_PORT in its environment. Empty: node_command, rejoin_command or "
+         "demote = sql makes it a replica. Without any of them it stays fenced."},
 };
 
 static const struct conf_setting lag_rows[] = {
