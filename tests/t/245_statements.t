@@ -65,4 +65,16 @@ $mark = $t->log_offset;
 $w->extended('SELECT pg_sleep($1::float), $2::text, $3::text', 0.35, "it's", undef);
 is($t->wait_for_event('statement.slow', $mark)->{msg}, q{SELECT pg_sleep($1::float), $2::text, $3::text -- $1 = '0.35', $2 = 'it''s', $3 = NULL}, 'and parameters');
 
+# ---- The wait for a connection ----
+
+$mark = $t->log_offset;
+$t->console('PAUSE app');
+$w->send_message('Q', Wire::cstr('SELECT max(a) FROM t'));
+eventually_ok(sub { grep { $_->{maxwait} > 0 } $t->console('SHOW POOLS') }, 'a statement has waited for a second');
+$t->console('RESUME app');
+$w->result;
+$r = row('SELECT max(a) FROM t');
+ok($r->{wait_us} >= 1e6 && $r->{time_us} >= $r->{wait_us}, 'that is a part of its time') or diag(explain($r));
+cmp_ok($t->wait_for_event('statement.slow', $mark)->{wait_ms}, '>=', 1000, 'and makes it a slow one');
+
 done_testing();

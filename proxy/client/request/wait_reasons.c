@@ -365,8 +365,6 @@ static void count_wait(struct client *c, const struct wait *w)
     if (!wait_is_unlinked(w))
         return;
     time_count(&c->w->stats.waits, waited);
-    if (c->batch->started)
-        c->batch->waited += waited;
     /* A request that was held for a primary waits again for its connection there. */
     if (c->group)
         publish_waited(c->w->proxy->publish, c->w->id, c->group->cluster,

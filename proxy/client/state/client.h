@@ -176,7 +176,9 @@ static inline struct slice client_next(const struct client *c)
 static inline void client_batch_starts(struct client *c, usec_t now, bool new_request)
 {
     session_batch_begins(&c->session);
+    const usec_t since = wait_request_since(&c->session.lease.wait);
     c->batch->started = now;
+    c->batch->waited = since && since < now ? now - since : 0;
     if (new_request && !c->session.parked)
         c->activity.request_at = now;
 }

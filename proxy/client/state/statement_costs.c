@@ -198,7 +198,7 @@ void cost_count_reads(struct client *c, usec_t now)
 void cost_end(struct client *c, usec_t now)
 {
     const struct batch *b = c->batch;
-    const usec_t took = now - b->started, most = c->group->conf.log_slower_than;
+    const usec_t took = now - b->started + b->waited, most = c->group->conf.log_slower_than;
     const struct primary_call why = c->on_replica ? (struct primary_call){0} : call_of(c);
     cost_count_reads(c, now);
     statements_count(&c->w->costs, b->cost,

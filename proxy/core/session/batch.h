@@ -141,7 +141,7 @@ struct batch {
     /* This many statements have ended with the tag SELECT. */
     uint32_t selects;
     uint64_t rows;
-    usec_t waited;
+    usec_t waited; /* before `started` */
     char *values; /* its text as it came, with parameters; owned; NULL: nobody wants to know */
 
     /* Last, and not cleared for the next batch: held_n says how many count. */
