@@ -158,6 +158,9 @@ static void refused(struct lease *l, const struct err *e)
 static int suits(const struct lease *l, const struct server *s)
 {
     const struct client *c = client_of(l);
+    /* A login that is offered another session's dedicated backend runs nothing there. */
+    if (UNLIKELY(l->homing == HOMING) && s->home_of)
+        return LEASE_BEST;
     if (session_would_notice(&c->session, s) ||
         (UNLIKELY(c->session.setup_failures == SETUP_ATTEMPTS_MAX - 1) && s->links > 0))
         return LEASE_UNFIT;

@@ -63,6 +63,21 @@ static bool returns(const struct server *s)
     return s && (s->state == SERVER_CLEANING || s->state == SERVER_CANCELING);
 }
 
+/* Returns another session's home. One that does not suit would be closed, so it comes last. */
+static struct server *choose_borrowed(const struct pool *p, const struct lease *l)
+{
+    struct server *unfit = NULL;
+    LIST_FOR_EACH (n, &p->idle) {
+        struct server *s = LIST_ENTRY(n, struct server, node);
+        if (!server_usable(s))
+            continue;
+        if (l->ops->suits(l, s) != LEASE_UNFIT)
+            return s;
+        unfit = s;
+    }
+    return unfit;
+}
+
 struct server *home_choose(struct pool *p, const struct lease *l)
 {
     if (l->home && l->home->pool == p && l->home->state == SERVER_IDLE)
@@ -72,12 +87,7 @@ struct server *home_choose(struct pool *p, const struct lease *l)
     struct server *s = nobodys(p);
     if (s || l->homing == HOMING || has_room(p))
         return s;
-    LIST_FOR_EACH (n, &p->idle) { /* borrowed */
-        s = LIST_ENTRY(n, struct server, node);
-        if (server_usable(s))
-            return s;
-    }
-    return NULL;
+    return choose_borrowed(p, l);
 }
 
 struct server *home_spare(const struct pool *p, bool for_home)
@@ -109,7 +119,11 @@ struct lease *home_first_waiter(const struct pool *p, const struct server *s)
         return s->home_of;
     if (UNLIKELY(s->home_of && !server_usable(s)))
         return NULL;
-    return lease_at(list_first(&p->waiters));
+    struct lease *first = lease_at(list_first(&p->waiters));
+    /* A home is not closed for sessions that are about to get their own. */
+    if (UNLIKELY(s->home_of) && first->ops->suits(first, s) == LEASE_UNFIT && home_wanted_only(p))
+        return NULL;
+    return first;
 }
 
 bool home_keeps(const struct server *s)

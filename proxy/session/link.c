@@ -24,6 +24,8 @@ bool session_may_change_backend(const struct session *ss)
     const struct pool_group *g = ss->group;
     const struct batch *b = ss->batch;
     BUG_ON(!g || !b);
+    if (ss->lease.homing == HOMING)
+        return true;
     if (ss->loan)
         return false;
     return ss->touches || ss->tx != TX_IDLE || session_begins_block(ss) ||

@@ -122,14 +122,6 @@ static bool runs_setting_code(const struct classification *k)
     return (k->touches & TOUCH_ANY) == TOUCH_ANY && k->bits != CLASS_SESSION;
 }
 
-/* These are the traces of EFFECT_RESETS and EFFECT_ASKS. They matter only on a connection that
- * lacks the session's login settings. */
-static bool runs_resetting_code(const struct classification *k)
-{
-    return UNLIKELY(k->facts & FACT_RESETS_ROLE) && (k->touches & TOUCH_CUSTOM) &&
-           k->n_statements == 1 && runs_setting_code(k);
-}
-
 void named_settings_settle(struct session *ss)
 {
     const struct batch *b = ss->batch;
@@ -219,8 +211,7 @@ void named_settings_note(struct session *ss, const struct classification *k, str
         values.n > 0 && decode_bind_rest((const uint8_t *)values.p, values.n, &rest) == 0;
     const struct setting_search search = {.backslash = params_backslash(ss->reported),
                                           .values = bound ? &rest : NULL,
-                                          .runs_code =
-                                              runs_setting_code(k) && !runs_resetting_code(k),
+                                          .runs_code = runs_setting_code(k),
                                           .found = on_setting,
                                           .stepped = on_step,
                                           .arg = ss};
@@ -254,10 +245,6 @@ void named_settings_note_code(struct session *ss, const struct classification *k
         (may_set && ss->group->custom.full && (k->touches & TOUCH_ANY) == TOUCH_ANY) ||
         (may_set && ss->defined_unnamed && runs_own_new_code(ss, k)))
         ss->touches |= LOOK_SETTING;
-    if (runs_resetting_code(k))
-        on_step(ss, &(struct setting_step){.action = SETTING_RESETS});
-    if (UNLIKELY(k->facts & FACT_RESETS) && slice_ieq(k->token, "do"))
-        ss->group->resets_in_do = true;
 }
 
 void named_settings_note_unseen(struct session *ss)

@@ -173,7 +173,7 @@ enum session_sent { SESSION_SENT = 1, SESSION_WAIT, SESSION_FAILED };
 enum session_sent session_send(struct session *ss, struct slice next) MUST_CHECK;
 
 /* Returns true if the inspected batch may change the state of its backend, or keep the connection
- * for statements that are not known yet. */
+ * for statements that are not known yet. So may a login that seeks a dedicated backend. */
 bool session_may_change_backend(const struct session *ss);
 
 #endif

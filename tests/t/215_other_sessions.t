@@ -11,16 +11,18 @@ use PostgreSQL::Test::Utils qw(slurp_file);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 1);
-my @databases = qw(bound computed constant dedicated flushed numbers first_simple first_bound first_block first_nextval unasked cached_simple cached_extended cached_failed cached_function cached_dynamic cached_stale);
+my @databases = qw(bound computed constant dedicated flushed late_reset numbers first_simple first_bound first_block first_nextval unasked cached_simple cached_extended cached_failed cached_function cached_dynamic cached_stale);
 $c->sql('pg1', "CREATE DATABASE $_") for @databases;
 $c->sql('pg1', 'CREATE SEQUENCE q CACHE ' . (/cached/ ? 100 : 1) . '; CREATE TABLE t (a int); GRANT ALL ON q, t TO app', $_) for @databases;
 $c->sql('pg1', <<'SQL', $_) for qw(cached_function cached_dynamic);
 CREATE FUNCTION last_id() RETURNS bigint STABLE LANGUAGE sql AS 'SELECT lastval()';
 CREATE FUNCTION composed(OUT n bigint) LANGUAGE plpgsql AS $$ BEGIN EXECUTE 'SELECT last' || 'val()' INTO n; END $$;
 SQL
+$c->sql('pg1', q(ALTER DATABASE late_reset SET default_transaction_isolation = 'read committed'));
 $c->sql('pg1', <<'SQL', 'dedicated');
 ALTER DATABASE dedicated SET default_transaction_isolation = 'read committed';
 CREATE FUNCTION logs_out() RETURNS void LANGUAGE plpgsql AS $$ BEGIN SET my.plain = ''; RESET ROLE; END $$;
+CREATE FUNCTION empties() RETURNS void LANGUAGE plpgsql AS $$ BEGIN RESET ALL; SET my.plain = ''; SET ROLE NONE; END $$;
 CREATE FUNCTION resets() RETURNS void LANGUAGE plpgsql AS 'BEGIN RESET ALL; END';
 SQL
 $c->sql('pg1', <<'SQL', 'app');
@@ -43,7 +45,7 @@ SQL
 $c->wait_catchup;
 
 # With one worker, sessions that take turns get the same server connection.
-my $t = Tanist->new(cluster => $c, settings => { tanist => { workers => 1 }, 'pool dedicated.*' => { backend_pid => 'server' } });
+my $t = Tanist->new(cluster => $c, settings => { tanist => { workers => 1 }, 'pool dedicated.*' => { backend_pid => 'server', pool_size => 2 } });
 $t->start;
 my %startup;
 my $cmp = Compare->new(port => sub { $t->wire('app', parameters => \%startup) },
@@ -302,13 +304,31 @@ subtest 'start-up parameters and code that resets' => sub {
     is(scalar(() = $t->events('server.login.failed')), 0, 'a role that is refused does not stop the logins of the pool');
 };
 
-subtest 'code that resets on a dedicated backend, which logs in without the parameters' => sub {
+subtest 'the first code that resets comes amid a transaction' => sub {
+    my $tenant = 0;
+    for my $begin ('BEGIN', 'BEGIN READ ONLY') {
+        my $w = $t->wire('late_reset', parameters => { options => '-c my.plain=' . ++$tenant });
+        $t->wait_current('late_reset');
+        $w->value($_) for $begin, 'SELECT count(*) FROM t', q(SET my.plain = ''), q(DO $$ BEGIN EXECUTE 'RE' || 'SET ALL'; END $$);
+        is($w->value('SHOW my.plain'), $tenant, $begin);
+        $w->value('COMMIT');
+        is($w->value('SHOW my.plain'), $tenant, 'it outlasts the transaction');
+    }
+};
+
+subtest 'code that resets on a dedicated backend' => sub {
     $t->wait_current('dedicated');
     my $w = $t->wire('dedicated', parameters => { options => '-c my.plain=mine -c role=clerk' });
     my %leaves = ('SELECT resets()' => 'mine', 'SELECT logs_out()' => '', 'DO $$ BEGIN RESET ALL; END $$' => 'mine',
         q(DO $$ BEGIN RESET ALL; SET my.plain = ''; END $$) => '');
     is(send_all($w, Q('SET my.plain = 2'), Q($_), Q(q(SELECT current_user || ' ' || current_setting('my.plain')))), "clerk $leaves{$_}", $_)
         for reverse sort keys %leaves;
+    is(send_all($w, Q(q(SET my.plain = '')), Q('SELECT resets()'), Q('SHOW my.plain')), 'mine', 'a reset of an empty setting');
+    is(send_all($w, Q('SELECT empties()'), Q(q(SELECT current_user || ' ' || current_setting('my.plain')))), 'app ', 'what code empties stays empty');
+    is($w->value('SELECT pg_backend_pid() FROM resets()'), $w->{backend_pid}, 'the session still has its backend');
+
+    my @crowd = map { $t->wire('dedicated', parameters => { options => "-c my.plain=$_" }) } qw(a b c);
+    is(join(' ', map { $_->value(q(SELECT current_setting('my.plain') FROM resets())) } @crowd, $w), 'a b c mine', 'more sessions than backends');
 };
 
 subtest 'statements and names of tanist' => sub {

@@ -3,6 +3,7 @@
 #include "proxy/pool/home.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
+#include "proxy/session/login_settings.h"
 #include "proxy/context/worker.h"
 #include "proxy/core/cancel_key.h"
 #include "proxy/client/state/client.h"
@@ -17,7 +18,7 @@ bool dedicated_seek(struct client *c)
     c->session.lease.homing = HOMING_DONE;
     const bool may = t && t->writer >= 0 && !(c->group->forbidden >> t->writer & 1);
     struct pool *p = may ? pool_of(c->group, t->writer) : NULL;
-    if (!p || home_all_taken(p) || worker_now() < p->retry_at)
+    if (!p || home_all_taken(p) || worker_now() < p->retry_at || !login_settings_init(&c->session))
         return true;
     c->session.lease.homing = HOMING;
     if (!pool_checkout(p, &c->session.lease))

@@ -86,13 +86,8 @@ static unsigned setting_command(const struct code *c, const struct mention *m, e
     ahead.p = m->token.text.p + m->token.text.n;
     set_parse_command(&ahead, verb, &command);
     const enum setting_use use = command.local ? SETTING_SET_LOCAL : SETTING_SET;
-    const bool custom =
-        command.form == SET_FORM_ALL || !command.name[0] || strchr(command.name, '.');
-    const unsigned resets = command.resets ? EFFECT_RESETS | (custom ? EFFECT_ASKS : 0U) : 0U;
-    if (verb == SET_VERB_RESET)
-        return code_command(m->name) | resets;
     return code_setting(command.borrowed, verb == SET_VERB_SHOW ? SETTING_ASKED : use, c->sink) |
-           resets;
+           (command.resets ? EFFECT_RESETS : 0U);
 }
 
 static unsigned definition_command(struct code *c, const struct mention *m)
@@ -167,8 +162,6 @@ static unsigned command_effects(struct code *c, const struct mention *m)
     const bool string_follows = lex_is_string(&m->next);
     if (slice_eq(m->name, "set"))
         return setting_command(c, m, SET_VERB_SET);
-    if (slice_eq(m->name, "reset"))
-        return setting_command(c, m, SET_VERB_RESET);
     if (slice_eq(m->name, "show"))
         return setting_command(c, m, SET_VERB_SHOW);
     if (slice_eq(m->name, "load") && string_follows)

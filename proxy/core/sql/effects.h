@@ -27,7 +27,7 @@ enum effect {
     EFFECT_SEQUENCE = 1 << 9,
     /* It sets synchronous_commit. */
     EFFECT_SYNC_COMMIT = 1 << 10,
-    /* It has a RESET. Only together with EFFECT_ASKS may that be of a custom setting. */
+    /* It has a RESET. */
     EFFECT_RESETS = 1 << 11,
     /* It sets a custom setting for the session, and the catalog lacks the name. */
     EFFECT_UNNAMED_SETTING = 1 << 12,
