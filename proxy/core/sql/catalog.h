@@ -31,8 +31,6 @@ enum { CATALOG_OPERATORS_BYTES = 256, CATALOG_SETTINGS_BYTES = 3000 };
 enum catalog_fact {
     /* A write to some table, or an event trigger, may change the session: see CATALOG_WRITTEN. */
     CATALOG_FACT_TRIGGERS = 1,
-    /* Some code has EFFECT_RESETS. */
-    CATALOG_FACT_RESETS = 2,
     CATALOG_FACT_UNSAFE = 8, /* nothing is a read: what no text shows is volatile */
     CATALOG_FACT_ISOLATION =
         32,                  /* transactions may begin with another isolation than READ COMMITTED */
