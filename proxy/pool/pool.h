@@ -153,8 +153,6 @@ struct pool_group {
     /* These belong to session/named_settings.h. They are the moments of the group's last commit of
      * code that sets a custom setting, and of the last one until then whose names it lacks. */
     usec_t own_setter_at, unknown_setter_at;
-    /* A session has sent a SET of temp_buffers. */
-    bool sets_temp_buffers;
     /* These belong to session/placeholders.h. */
     struct look_names placeholders;
     usec_t placeholders_until;

@@ -337,7 +337,8 @@ static struct server *best_idle(const struct pool *p, const struct lease *l)
     for (struct list_node *n = list_first(&p->idle); n && left-- > 0; n = list_next(&p->idle, n)) {
         struct server *s = LIST_ENTRY(n, struct server, node);
         const int now = rank(l, s);
-        if (now > score) {
+        /* An unfit one is closed, so rather take one whose session has gone. */
+        if (now > score || (now == LEASE_UNFIT && score == now && !s->last_of)) {
             best = s;
             score = now;
         }
@@ -392,7 +393,7 @@ static struct server *choose(struct pool *p, const struct lease *l)
     return p->n_homes ? home_choose(p, l) : best_idle(p, l);
 }
 
-/* A connection with other login settings stays for its own sessions, while the pool can grow. */
+/* A connection with other login settings or temporary buffers stays for its own sessions, while the pool can grow. */
 static bool keeps_for_others(const struct server *s, const struct lease *l)
 {
     const struct pool *p = s->pool;
@@ -401,8 +402,8 @@ static bool keeps_for_others(const struct server *s, const struct lease *l)
         if (limit_max(shared) > 0 && limit_servers(shared) >= limit_max(shared))
             return false;
     }
-    return s->login_settings != login_settings_for(l) && p->last_error.code == 0 &&
-           limit_servers(p->limit) < p->group->conf.pool_size;
+    return (s->login_settings != login_settings_for(l) || (s->temp_buffers != 0 && s->last_of)) &&
+           p->last_error.code == 0 && limit_servers(p->limit) < p->group->conf.pool_size;
 }
 
 bool pool_checkout(struct pool *p, struct lease *l)

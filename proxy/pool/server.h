@@ -126,7 +126,7 @@ struct server {
     uint64_t plans_catalog;
     /* Each value of standard_conforming_strings that its queries have had is a bit. */
     uint8_t string_syntaxes;
-    /* A hash of the temp_buffers with which it may have used temporary tables, 0, or CACHE_SEVERAL. */
+    /* 0 if it takes any temp_buffers, else the key of those whom it suits: session/temp_buffers.h. */
     uint64_t temp_buffers;
     struct sstmt_set prepared;
     struct sqlname_set sqlnames;
@@ -237,6 +237,9 @@ const char *server_state_name(enum server_state st);
 void server_clean(struct server *s, const struct server_left *left);
 /* ReadyForQuery came, or a cancel request ended. */
 void server_clean_step(struct server *s);
+/* Sends a Query that clears s->temp_buffers if the backend has had no temporary object. s must be
+ * outside of a transaction. Returns false if the pipeline cannot grow. */
+bool server_test_temp_buffers(struct server *s) MUST_CHECK;
 /* server_check.c: before a server is free, in tests: is its session what it is thought to be? True: it is asked, and
  * server_clean_step goes on. server_check_end does not return if it is not so. */
 bool server_check_begin(struct server *s);

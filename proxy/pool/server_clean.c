@@ -22,6 +22,32 @@ static void ask(struct server *s, const char *sql)
         server_close(s, "no memory");
 }
 
+static void on_temp_buffers_free(struct server *s, const uint8_t *body, size_t n)
+{
+    (void)body;
+    (void)n;
+    s->temp_buffers = 0;
+}
+
+/* A refusal is an answer, and must not count against the Query that follows. */
+static void on_temp_buffers_tested(struct server *s, const struct pl_entry *e)
+{
+    if (e->fate != PL_SKIPPED)
+        err_clear(&s->refused);
+}
+
+bool server_test_temp_buffers(struct server *s)
+{
+    static const struct internal test = {
+        .at_once = true, .answer = {.row = on_temp_buffers_free, .ended = on_temp_buffers_tested}};
+    BUG_ON(s->tx != 'I');
+    /* A rollback can take the temporary schema away and leave the buffers. Then this fails. */
+    return internal_send(s, &test,
+                         "SELECT pg_catalog.set_config('temp_buffers','100',true),"
+                         "pg_catalog.set_config('temp_buffers','101',true) "
+                         "WHERE pg_catalog.pg_my_temp_schema() OPERATOR(pg_catalog.=) '0'");
+}
+
 /* Everything of the session is undone by the server itself; then it is as if it had just logged in. */
 static void discard(struct server *s)
 {
@@ -35,6 +61,10 @@ static void discard(struct server *s)
     s->unsure = false;
     s->numbers = (struct cached_numbers){0};
     s->plans = (struct cached_plans){0};
+    if (s->temp_buffers != 0 && !server_test_temp_buffers(s)) {
+        server_close(s, "no memory");
+        return;
+    }
     /* An extension that has taken over the role (set_user) refuses this, but does not notice DISCARD ALL. */
     ask(s, "RESET role");
     if (s->state == SERVER_CLEANING)

@@ -26,6 +26,7 @@
 #include "proxy/context/worker.h"
 #include "login_settings.h"
 #include "session.h"
+#include "temp_buffers.h"
 
 static const uint64_t SEVERAL = UINT64_MAX; /* used_by: others than one session */
 
@@ -215,5 +216,6 @@ static NOINLINE bool knows_other_names(const struct session *ss, const struct se
 bool session_would_notice(const struct session *ss, const struct server *s)
 {
     return (UNLIKELY(ss->asks & TOUCH_CUSTOM) && knows_other_names(ss, s)) ||
+           (UNLIKELY(s->temp_buffers != 0) && !temp_buffers_suit(ss, s)) ||
            discards_cannot_help(ss, s) || !login_settings_suit(ss, s);
 }

@@ -265,45 +265,8 @@ bool discards_allow_sharing(const struct session *ss, const struct server *s)
            s->plans.key == plan_key(ss);
 }
 
-static const char *temp_buffers_of(const struct session *ss)
-{
-    return params_get(params_said(ss->params), "temp_buffers");
-}
-
-/* Assuming this of every pool would cost a login for each table with ON COMMIT DROP. */
-static bool expects_temp_buffers(const struct pool_group *g)
-{
-    return g->sets_temp_buffers || g->conf.pool_mode == POOL_SESSION;
-}
-
-/* Where sessions change the value, no two of them have the same key. */
-static uint64_t temp_buffers_key(const struct session *ss)
-{
-    const char *value = temp_buffers_of(ss);
-    const uint64_t owner = expects_temp_buffers(ss->group) ? ss->serial : 0;
-    return (slice_hash(slice_of(value ? value : "")) + 2 * owner) | 1;
-}
-
-void discards_add_temp(const struct session *ss, struct server *s)
-{
-    BUG_ON(!s);
-    if (!((ss->touches | ss->pinned) & TOUCH_TEMP))
-        return;
-    s->temp_buffers = cache_add_user(
-        s->temp_buffers, ss->facts & FACT_RESETS ? CACHE_SEVERAL : temp_buffers_key(ss));
-}
-
-/* A backend that has used a temporary table takes no other value: check_temp_buffers(). */
-static bool refuses_temp_buffers(const struct session *ss, const struct server *s)
-{
-    const bool may_set = expects_temp_buffers(ss->group) && session_may_change_backend(ss);
-    return (may_set || temp_buffers_of(ss)) && temp_buffers_key(ss) != s->temp_buffers;
-}
-
 bool discards_cannot_help(const struct session *ss, const struct server *s)
 {
-    if (UNLIKELY(s->temp_buffers != 0) && refuses_temp_buffers(ss, s))
-        return true;
     return ss->discards.uses && (s->string_syntaxes & ~string_syntax(ss)) &&
            s->last_of != &ss->lease;
 }

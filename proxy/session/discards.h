@@ -32,10 +32,7 @@ bool discards_before_bind(struct session *ss, const struct classification *k) MU
 void discards_add_plans(struct session *ss);
 /* Returns true if the inspected batch may run on s between the reads of other sessions. */
 bool discards_allow_sharing(const struct session *ss, const struct server *s);
-/* Records that s has fixed its temp_buffers, if the session may have used a temporary table there. */
-void discards_add_temp(const struct session *ss, struct server *s);
-/* Returns true if s may have compiled function bodies as the session would not, or would refuse its
- * temp_buffers. No DISCARD helps. */
+/* Returns true if s may have compiled function bodies as the session would not. No DISCARD helps. */
 bool discards_cannot_help(const struct session *ss, const struct server *s);
 
 #endif

@@ -7,6 +7,7 @@
 #include "proxy/pool/pool.h"
 #include "proxy/context/worker.h"
 #include "session_private.h"
+#include "temp_buffers.h"
 
 void session_link(struct session *ss, struct server *s)
 {
@@ -51,8 +52,8 @@ static void give_back(struct session *ss, struct server *s, struct server_left l
     /* A rollback does not undo nextval(). */
     if (left.dirty && (ss->tx_wrote || (ss->batch->bits & (CLASS_WRITE | CLASS_UNKNOWN))))
         s->numbers.mixed = true;
-    if (UNLIKELY(ss->touches | ss->pinned))
-        discards_add_temp(ss, s);
+    if (UNLIKELY(ss->touches | ss->pinned) || UNLIKELY(ss->temp_buffers.marked))
+        temp_buffers_leave(ss, s);
     if (left.discard)
         session_leaves_all(s, ss);
     /* Answers to the reads of other sessions may be owed. */

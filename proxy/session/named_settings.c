@@ -61,7 +61,6 @@ static void on_setting(void *arg, struct slice name, enum setting_scope scope)
         return;
     }
     ss->discards.unsettled |= name.n == 0 || params_shapes_plans(name);
-    ss->group->sets_temp_buffers |= slice_ieq(name, "temp_buffers");
     if (name.n > 0 && (!memchr(name.p, '.', name.n) || settings_has_prefix(name)))
         return;
     /* A local setting leaves only an empty value, which is not worth a pin. */

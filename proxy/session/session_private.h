@@ -28,5 +28,8 @@ bool session_spells_anew(const struct session *ss);
 void session_wrote(struct session *ss);
 /* Must start-up parameters that a RESET took away be set again now, rather than after the session-state query at the transaction's end? */
 bool session_refills(const struct session *ss, uint8_t status);
+/* Ends a batch whose changes have been read. A session that listens first receives what it has
+ * sent, and what others had sent before. */
+void session_finish(struct session *ss);
 
 #endif

@@ -16,6 +16,7 @@
 #include "placeholders.h"
 #include "session_private.h"
 #include "proxy/session/prepared/sql_names.h"
+#include "temp_buffers.h"
 
 enum { CHANNELS_ROOM = 4096 }; /* bytes for new ones */
 enum { CANCELLED_MAX = 3 };    /* then the session keeps its server */
@@ -95,8 +96,7 @@ static bool restore(struct session *ss)
     return true;
 }
 
-/* The batch is over: a session that listens first receives what it sent, and what others had sent before. */
-static void finish(struct session *ss)
+void session_finish(struct session *ss)
 {
     if (listen_any(ss) && listen_sync(ss))
         ss->synced = on_synced;
@@ -160,7 +160,6 @@ static void query_state(struct session *ss)
         ask.objects &= ~(unsigned)TOUCH_LISTEN; /* A dedicated backend keeps its channels. */
         sticky |= TOUCH_LISTEN;
     }
-    discards_add_temp(ss, s);
     if (!discarded_all(ss))
         sticky |= (ss->pinned | ss->touches) & LOOK_SETTING;
     if (UNLIKELY((ss->facts & FACT_ALL_SETTINGS) || (ss->touches & LOOK_SETTING)))
@@ -174,7 +173,7 @@ static void query_state(struct session *ss)
         return;
     }
     if (!session_unread_changes(ss)) {
-        finish(ss);
+        session_finish(ss);
         return;
     }
     if ((ss->pinned & TOUCH_SEQUENCE) && !(ss->releases & TOUCH_SEQUENCE))
@@ -182,6 +181,7 @@ static void query_state(struct session *ss)
     strbuf_init(&b, sql, sizeof(sql));
     BUG_ON(s->look != NULL);
     ss->reads_state = true;
+    temp_buffers_note(ss);
     const size_t room = CHANNELS_ROOM + ss->subs.count * (NAMED_LEN_MAX + 1);
     const bool isolated = batch_sets_anywhere(ss->batch) || begins_on_replica(s);
     s->look = add_state_sql(ss, &ask, isolated, &b) ? malloc(sizeof(*s->look) + room) : NULL;
@@ -380,7 +380,8 @@ static void on_state_read(struct server *s, const struct err *refused)
     free(seen);
     session_set_pins(ss, found);
     session_noticed_nothing(ss);
-    finish(ss);
+    if (!temp_buffers_query_size(ss))
+        session_finish(ss);
 }
 
 static void on_restored(struct server *s, const struct err *refused)

@@ -155,9 +155,9 @@ R("resets.name", "my.var"),
 R("resets.name", "my.list"),
 R("resets.show", "SELECT @scene.node@ current_user, current_setting('my.var')"),
 
-/* -- As "buffers", but the transaction already has its backend. The pool must have seen such a SET before (README). -- */
+/* -- As "buffers", but the transaction already has its backend. -- */
 R("late_buffers.setup", ITEMS),
-R("late_buffers", "a!login\na @buffers.set@\na RESET temp_buffers\n@buffers.spoil@"
+R("late_buffers", "a!login\n@buffers.spoil@"
                   "a BEGIN\na @late_buffers.first@\na @late_buffers.set@\na @buffers.show@\n"
                   "a @scene.end@\na @buffers.show@\n"),
 R("late_buffers.first", "@item.read@"),

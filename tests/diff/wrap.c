@@ -147,6 +147,14 @@ static void add_plpgsql(struct maker *m, const struct filling *f, struct buf *ou
     buf_adds(out, rows ? " LOOP o := concat(o, r::text); END LOOP;" : ";");
 }
 
+/* A body in SQL is analysed as a whole, so it cannot call the temporary function that it creates.
+ * The code of that error depends on the backend's history (README), so the call is left out. */
+static void add_sql_body(const char *sql, struct buf *out)
+{
+    const char *call = begins_with(sql, " CREATE ") ? strstr(sql, "; SELECT pg_temp.") : NULL;
+    buf_add(out, sql, call ? (size_t)(call - sql) : strlen(sql));
+}
+
 static void fill(struct maker *m, const struct filling *f, const char *text, struct buf *out)
 {
     for (const char *p = text; *p; p++) {
@@ -160,7 +168,7 @@ static void fill(struct maker *m, const struct filling *f, const char *text, str
             buf_adds(out, f->relation.qualified + (*p == 'r' ? f->relation.called_from : 0));
             break;
         case 'S':
-            buf_adds(out, f->statement);
+            add_sql_body(f->statement, out);
             break;
         case 'B':
             add_plpgsql(m, f, out);

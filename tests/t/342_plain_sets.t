@@ -151,6 +151,31 @@ subtest 'a setting of a module that was named, but not set' => sub {
     }
 };
 
+subtest 'the first SET of temp_buffers in a pool' => sub {
+    my $table = 'CREATE TEMP TABLE scratch ON COMMIT DROP AS SELECT 1';
+    my $pid   = 'UPDATE t SET id = 1 RETURNING pg_backend_pid()';
+    my $set   = q(SELECT set_config('temp_' || 'buffers', '19MB', true));    # The pool learns nothing from this.
+    for my $use ($table, "BEGIN; $table; ROLLBACK", "DO 'BEGIN $table; END'",
+        "DO 'BEGIN $table; PERFORM 1 / 0; EXCEPTION WHEN division_by_zero THEN NULL; END'")
+    {
+        my ($w, $other) = ($t->wire, $t->wire);
+        $w->value('CREATE TEMP TABLE unused () ON COMMIT DROP') if $use eq $table;
+        $other->value($use);
+        is($other->value('SHOW tanist.pin'), '', "no pin by $use");
+        $w->value($_) for 'BEGIN', $pid;
+        is($w->query($set)->{error}{C}, undef, 'a transaction of another session sets it');
+        $w->value('ROLLBACK');
+    }
+    for my $use ("DO 'BEGIN END'", $table) {
+        my @w = map { $t->wire } 1 .. 3;
+        $_->value($use) for @w;
+        my %pids = map { $_->value($use); $_->value($pid) => 1 } @w, @w;
+        is(scalar keys %pids, 1, "sessions share a backend if all run $use");
+    }
+    my @w = map { $t->wire } 1, 2;
+    is($w[$_]->query("BEGIN; SET LOCAL temp_buffers = 200$_; $table; COMMIT")->{error}{C}, undef, 'each keeps its own size') for 0, 1, 0, 1;
+};
+
 subtest 'temp_buffers after the temporary table of another session' => sub {
     my ($w, $other) = ($t->wire, $t->wire);
     my $table = 'CREATE TEMP TABLE scratch ON COMMIT DROP AS SELECT 1';

@@ -103,6 +103,13 @@ struct discards {
     uint64_t key, key_of;
 };
 
+struct temp_buffers {
+    /* A hash of the size with which the session has used temporary buffers, or 0. */
+    uint64_t size;
+    /* The session has marked its present connection, and has not yet asked for the size there. */
+    bool marked, size_due;
+};
+
 struct session {
     /* The owner lends these. */
     const struct session_ops *ops;
@@ -154,6 +161,7 @@ struct session {
     /* This is NULL unless the batch has such SETs. */
     struct batch_sets *sets;
     struct discards discards;
+    struct temp_buffers temp_buffers;
     /* See login_settings.h. NULL if it has none. */
     struct params_ref *login_settings;
     /* The session has defined code that sets a custom setting whose name was not kept. */
