@@ -47,6 +47,8 @@ my $write = 'UPDATE t SET a = a + 1';
 measure('read', $_, 'TABLE t') for qw(acknowledged global bounded session);
 measure('write', 'acknowledged', $write);
 measure('read after a write', $_, 'TABLE t', $write) for qw(acknowledged session);
+$west->set(routing => freshness_wait => '100ms')->reload;
+measure('read after a write with freshness_wait = 100ms', $_, 'TABLE t', $write) for qw(acknowledged session);
 $west->set(routing => consistency_scope => 'local')->reload;
 measure('read with consistency_scope = local', 'acknowledged', 'TABLE t');
 
