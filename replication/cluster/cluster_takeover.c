@@ -45,7 +45,7 @@ static int check_etcd(const struct cluster *c, int node, struct err *e)
 /* After a restart, this member's journal may be newer than every copy in reach. */
 static void take_newest_record(const struct cluster *c, struct journal_record *r)
 {
-    if (c->coord && !coord_mark_before(c->location->core.newest.mark, c->coord->newest) &&
+    if (c->location && !coord_mark_before(c->location->core.newest.mark, c->coord->newest) &&
         cluster_location_record(c, r))
         return;
     memset(r, 0, sizeof(*r));
@@ -55,7 +55,7 @@ static void take_newest_record(const struct cluster *c, struct journal_record *r
 static int make_plan(const struct cluster *c, const char *site, struct plan *p, struct err *e)
 {
     const usec_t now = clock_now(c->clock);
-    const struct locator *l = c->coord ? &c->location->core : NULL;
+    const struct locator *l = c->location ? &c->location->core : NULL;
     const struct site_takeover t = {.node = sites_find(&c->view, site, e),
                                     .can_decide = !l || locator_answers(l, locator_active(l), now),
                                     .policy = &c->policy.decide,
@@ -116,7 +116,7 @@ static void propose(struct cluster *c, struct plan *p)
 
 static int record(struct cluster *c, struct plan *p, struct err *e)
 {
-    if (c->coord) {
+    if (c->location) {
         propose(c, p);
     } else if (cluster_journal(c, &p->record.memory, e) == 0) {
         c->memory = p->record.memory;
