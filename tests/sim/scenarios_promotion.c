@@ -222,6 +222,29 @@ static bool node_3_is_refused(struct sim *s)
            !failover_running(&first_leader(s)->cluster->failover);
 }
 
+/* ---- Node 2 is promoted by hand during a failover, at the very position where node 1 is. ---- */
+
+static bool promote_node_2_beside_node_1(struct sim *s)
+{
+    if (!s->nodes[1].promoting)
+        return false;
+    set_cut(s, first_leader(s), 1, true);
+    s->by_hand = BIT(2);
+    return sim_pg_act(s, &(struct failover_effect){.kind = FX_PROMOTE, .node = 2, .to = -1});
+}
+
+static bool show_node_1_after_node_2(struct sim *s)
+{
+    const bool seen = seen_by(first_leader(s), 2)->obs.role == ROLE_PRIMARY;
+    set_cut(s, first_leader(s), 1, !seen);
+    return seen;
+}
+
+static bool node_2_is_refused(struct sim *s)
+{
+    return primary_is_announced(s, 1) && view_is_refused(seen_by(first_leader(s), 2));
+}
+
 const struct sim_scenario sim_promotion_scenarios[] = {
     {.name = "two-timelines-of-one-number",
      .nodes = 3,
@@ -270,5 +293,10 @@ const struct sim_scenario sim_promotion_scenarios[] = {
      .steps = {let_hidden_node_3_follow, promote_node_1_by_hand,
                lose_primary_when_the_copy_is_refused, show_node_3_during_the_promotion,
                node_3_is_refused}},
+    {.name = "twin-with-the-same-fork",
+     .nodes = 3,
+     .daemons = 1,
+     .steps = {lose_primary, promote_node_2_beside_node_1, show_node_1_after_node_2,
+               node_2_is_refused}},
     {0},
 };

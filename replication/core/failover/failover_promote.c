@@ -4,6 +4,7 @@
 
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
+#include "replication/core/decide/alias.h"
 #include "replication/core/decide/history.h"
 
 enum {
@@ -422,8 +423,17 @@ static bool follows_twin(const struct failover_ctx *c, int i)
            v->nodes[source].timeline == v->nodes[i].timeline && !v->nodes[i].found;
 }
 
-/* An earlier target may have been promoted unseen, to a timeline of the same number. Once it runs as a replica, nothing but this mark
- * tells it from a replica of the candidate. The same holds for a replica of such a node. */
+/* Node i was promoted to the candidate's new timeline number, perhaps even at the same position. */
+static bool is_twin(const struct failover_ctx *c, int i)
+{
+    const struct view *v = c->in->view;
+    return failover_run_ours(c, i) && v->nodes[i].obs.role == ROLE_PRIMARY && !v->nodes[i].found &&
+           v->nodes[i].timeline == v->nodes[c->f->candidate].timeline &&
+           !alias_of(v, i, c->f->candidate);
+}
+
+/* An earlier target may have become such a twin unseen. Once a twin runs as a replica, nothing but this mark tells it from a replica
+ * of the candidate. The same holds for a replica of a twin. */
 static void mark_superseded(const struct failover_ctx *c)
 {
     struct failover *f = c->f;
@@ -433,7 +443,7 @@ static void mark_superseded(const struct failover_ctx *c)
             continue;
         if (follows_twin(c, i))
             history_set_mark(&f->memory, name, HISTORY_DIVERGED, view_position(c->in->view, i));
-        else if ((f->superseded & BIT(i)) && !failover_run_ready(c, i))
+        else if (is_twin(c, i) || ((f->superseded & BIT(i)) && !failover_run_ready(c, i)))
             history_set_mark(&f->memory, name, HISTORY_PROMOTED, 0);
     }
 }
