@@ -202,6 +202,10 @@ unsigned sim_bug_needs(enum sim_bug b)
         [SIM_BUG_MAJORITY_CONFIRMS] = LEASES,
         [SIM_BUG_OWN_LEASE] = LEASES,
         [SIM_BUG_TRUSTS_BACKUP] = NEEDS_MEMBERS,
+        [SIM_BUG_MOVE_UNANNOUNCED] = NEEDS_SITES | NEEDS_MEMBERS,
+        [SIM_BUG_TAKEOVER_KEEPS_LESS] = NEEDS_SITES,
+        [SIM_BUG_IGNORE_SILENT_SITE] = NEEDS_SITES | NEEDS_MEMBERS,
+        [SIM_BUG_REWINDS_LOST_SITE] = NEEDS_SITES,
     };
     return needs[b];
 }
@@ -276,6 +280,10 @@ const char *sim_bug_name(enum sim_bug b)
         [SIM_BUG_UNEQUAL_LEADER] = "unequal-leader",
         [SIM_BUG_OWN_LEASE] = "own-lease",
         [SIM_BUG_TRUSTS_BACKUP] = "trusts-backup",
+        [SIM_BUG_MOVE_UNANNOUNCED] = "move-unannounced",
+        [SIM_BUG_TAKEOVER_KEEPS_LESS] = "takeover-keeps-less",
+        [SIM_BUG_IGNORE_SILENT_SITE] = "ignore-silent-site",
+        [SIM_BUG_REWINDS_LOST_SITE] = "rewinds-lost-site",
     };
     return (unsigned)b < SIM_BUG_NR ? names[b] : "invalid";
 }

@@ -83,7 +83,7 @@ void sim_check_promoted(struct sim *s, int node)
 
 void sim_check_served(struct sim *s, int node, uint32_t branch, lsn_t lsn)
 {
-    if (!s->quorum.k || branch >= SIM_BRANCHES_MAX)
+    if (!s->quorum.k || branch >= SIM_BRANCHES_MAX || (s->sites.abandoned & BIT(node)))
         return;
     const struct decide_memory *m = sim_record(s);
     has_all(s, node, "a server that acknowledges has all that was acknowledged before");
@@ -104,6 +104,7 @@ void sim_check_announced(struct sim *s, struct sim_daemon *d, int writer, uint64
 {
     struct sim_check *c = &s->check;
     const struct sim_node *n = &s->nodes[writer];
+    sim_sites_check_announced(s, writer);
     if (writer != c->newest_writer && c->acked_lsn && !s->history.obscured &&
         !sim_pg_has(n, c->acked_branch, c->acked_lsn)) {
         c->lost_writes++;
@@ -161,7 +162,8 @@ void sim_check_publish(struct sim *s, struct sim_daemon *d, const struct topolog
     for (int i = 0; i < t->n_nodes; i++)
         if (i != t->writer && t->nodes[i].role == ROLE_PRIMARY && t->nodes[i].unreadable == READ_OK)
             sim_check_fail(s, "never two primaries that serve", "node %d beside %d", i, t->writer);
-    if (t->writer < 0)
+    sim_sites_check_publish(s, d, t);
+    if (t->writer < 0 || sim_sites_is_outdated(s, d))
         return;
     if (!s->store.on)
         sim_check_announced(s, d, t->writer, t->epoch);
@@ -216,7 +218,7 @@ static void check_promote(struct sim *s, struct sim_daemon *d, int node)
                        m->step, m->target);
     sim_check_others(s, d);
     sim_stop_check_promote(s, d, node);
-    if (s->quorum.k) {
+    if (s->quorum.k && !s->sites.pending) {
         check_revoked(s, d);
         has_all(s, node, "I3: who is promoted has every acknowledged write");
     }
@@ -235,7 +237,7 @@ void sim_check_effect(struct sim *s, struct sim_daemon *d, const struct failover
     if (d->cluster->view.tilt)
         sim_check_fail(s, "no effect in TILT", "%s", failover_effect_name(fx->kind));
     /* Paused with its clock it does not know that another one decides; the store and the nodes refuse it. */
-    if (s->clock_stood && sim_leader(s) != d)
+    if ((s->clock_stood && sim_leader(s) != d) || sim_sites_is_outdated(s, d))
         return;
     sim_check_step(s, fx);
     if (fx->kind == FX_PROMOTE)
@@ -267,6 +269,8 @@ static void check_standstill(struct sim *s, int writer)
 void sim_check_start(struct sim *s, struct sim_daemon *d, enum failover_kind kind)
 {
     int writer = s->check.newest_writer;
+    if (s->sites.pending || sim_sites_is_outdated(s, d))
+        return;
     /* A primary that lacks acknowledged WAL is replaced although it is alive. */
     if (writer >= 0 && s->history.tampered && view_is_refused(&d->cluster->view.nodes[writer]))
         return;
@@ -297,6 +301,9 @@ void sim_check_ack(struct sim *s, struct sim_daemon *d, const struct sim_ack *a)
                            (unsigned long long)a->epoch, *acks - 1, a->node);
         *acks = a->node + 1;
     }
+    sim_history_acknowledged(s, a->branch, a->lsn);
+    if (sim_sites_is_outdated(s, d) || (s->sites.abandoned & BIT(a->node)))
+        return;
     const bool late =
         c->newest_writer != a->node && c->newest_writer_at > (s->store.on ? a->reign : a->epoch);
     /* Among several in quorum mode somebody may hear late of what the successor has. */
@@ -312,7 +319,6 @@ void sim_check_ack(struct sim *s, struct sim_daemon *d, const struct sim_ack *a)
     }
     c->acked_at = d->seen.acked_at = s->now;
     c->acks++;
-    sim_history_acknowledged(s, a->branch, a->lsn);
 }
 
 void sim_check_always(struct sim *s, struct sim_daemon *d)
@@ -387,7 +393,7 @@ bool sim_check_calm(struct sim *s)
     for (int i = 0; i < s->n_nodes; i++)
         if (strays(s, i, w) || sim_slots_unsettled(s, i, w) || s->nodes[i].starting)
             return false;
-    return sim_node_repair_missing(s) < 0;
+    return sim_node_repair_missing(s) < 0 && !sim_sites_unsettled(s, w);
 }
 
 void sim_check_end(struct sim *s)
@@ -414,6 +420,8 @@ void sim_check_end(struct sim *s)
         sim_check_fail(s, "in the end writes succeed", "last one %lld ms ago",
                        (long long)((s->now - s->check.acked_at) / SIM_MS));
     sim_check_coord_end(s, w);
+    if (sim_sites_unsettled(s, w))
+        sim_check_fail(s, "in the end the sites have settled", "%s", sim_sites_unsettled(s, w));
     sim_layout_check_end(s, followers_of(s, w));
     for (int i = 0; i < s->n_nodes; i++)
         if (strays(s, i, w))

@@ -8,6 +8,8 @@
 #define SERVE_WITHIN      (15 * SIM_SEC)
 /* A member that has seen the primary go back takes so long to obey a leader that keeps it. */
 #define OVERRULED_AFTER (30 * SIM_SEC)
+/* The lead goes to another site, or to another etcd, within this time. */
+#define HANDOVER (2 * SIM_SEC)
 
 /* The recorded steps within a generation do not change the primary. */
 void sim_check_state(struct sim *s)
@@ -51,7 +53,7 @@ void sim_check_others(struct sim *s, struct sim_daemon *d)
         sim_check_fail(s, "I5: no step without its record", "the state has term %llu writer %s",
                        (unsigned long long)now->term, now->primary);
     for (int i = 0; !s->quorum.k && i < s->n_daemons; i++)
-        if (may_write(s, &s->daemons[i]))
+        if (may_write(s, &s->daemons[i]) && !sim_sites_is_outdated(s, &s->daemons[i]))
             sim_check_fail(
                 s, "I2: nobody may write when a node is promoted",
                 "t%d has a write lease for %lld ms", i,
@@ -88,6 +90,8 @@ void sim_check_order(struct sim *s, struct sim_daemon *d, const struct action *w
         sim_check_fail(s, "I1: only the decider changes nodes", "t%d: %s of node %d", d->index,
                        failover_effect_name(fx->kind), fx->node);
     sim_found_check_order(s, fx);
+    if (!only_advances(what))
+        sim_sites_check_order(s, d, fx);
 }
 
 static void check_run_ends(struct sim *s, struct sim_daemon *d)
@@ -109,7 +113,7 @@ void sim_check_leaders(struct sim *s)
     }
     for (int i = 0; i < s->n_daemons; i++)
         held += s->daemons[i].alive && !s->daemons[i].stopped && !s->clock_stood &&
-                sim_daemon_leads(&s->daemons[i]);
+                sim_daemon_leads(&s->daemons[i]) && !sim_sites_is_outdated(s, &s->daemons[i]);
     if (s->store.on && held > 1)
         sim_check_fail(s, "I1: one daemon decides", "%d do", held);
 }
@@ -157,7 +161,7 @@ void sim_check_coord_end(struct sim *s, int primary)
 {
     if (!s->store.on)
         return;
-    if (!sim_daemon_leads(sim_leader(s)))
+    if (!sim_daemon_leads(sim_leader(s)) && s->now - s->sites.led_at > HANDOVER)
         sim_check_fail(s, "I7: in the end somebody decides", "t%d did last", s->decider);
     for (int i = 0; i < s->n_daemons; i++)
         if (!serves(s, &s->daemons[i], primary))

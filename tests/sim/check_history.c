@@ -22,13 +22,26 @@ static bool has_commit(const struct sim_node *n, const struct acknowledged_commi
     return c->lsn <= n->flush && sim_pg_has(n, c->branch, c->lsn);
 }
 
+/* A report covers only its own side of a takeover, so the takeover's own gives up nothing. */
+static bool is_on_side_of(const struct sim *s, const struct sim_node *primary,
+                          const struct acknowledged_commit *c)
+{
+    const uint64_t abandoned = s->sites.abandoned;
+    const uint64_t side = abandoned & BIT(primary - s->nodes) ? abandoned : ~abandoned;
+    for (int i = 0; i < s->n_nodes && abandoned; i++)
+        if ((side & BIT(i)) && has_commit(&s->nodes[i], c))
+            return true;
+    return !abandoned;
+}
+
 static void give_up_after(struct sim *s, const struct sim_node *primary, lsn_t from)
 {
     struct sim_history *h = &s->history;
     h->taken_reported |=
         from <= h->taken_after && !sim_pg_has(primary, h->taken_branch, h->taken_after + 1);
     for (int k = 0; k < h->n_acks; k++)
-        if (acks[k].lsn > from && !has_commit(primary, &acks[k]))
+        if (acks[k].lsn > from && !has_commit(primary, &acks[k]) &&
+            is_on_side_of(s, primary, &acks[k]))
             acks[k].given_up = true;
 }
 
@@ -151,7 +164,8 @@ void __wrap_acknowledged_watch(struct acknowledged *a, const struct view *v, int
 {
     if (sim_world->bug != SIM_BUG_TRUSTS_SNAPSHOT)
         __real_acknowledged_watch(a, v, primary, reported, now);
-    if (a->state == ACKNOWLEDGED_SET_BACK && !sim_world->history.tampered && !sim_world->by_hand)
+    if (a->state == ACKNOWLEDGED_SET_BACK && !sim_world->history.tampered && !sim_world->by_hand &&
+        !sim_sites_is_outdated(sim_world, sim_current()))
         sim_check_fail(sim_world, "a primary that has all its WAL is not taken for a snapshot",
                        "node %d is at %llu, and was known at %llu or %llu", primary,
                        (unsigned long long)a->kept, (unsigned long long)a->lsn,

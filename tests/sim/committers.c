@@ -214,7 +214,8 @@ static void told_committed(struct sim *s, const struct sim_committer *k)
         if (sim_history_was_taken(s, commits[i].branch, commits[i].lsn))
             return;
         if (sim_pg_has(&s->nodes[node], commits[i].branch, commits[i].lsn)) {
-            if (s->quorum.k && commits[i].branch < SIM_BRANCHES_MAX &&
+            if (s->quorum.k && !(s->sites.abandoned & BIT(node)) &&
+                commits[i].branch < SIM_BRANCHES_MAX &&
                 s->check.served[commits[i].branch] < commits[i].lsn)
                 s->check.served[commits[i].branch] = commits[i].lsn;
             sim_history_acknowledged(s, commits[i].branch, commits[i].lsn);
@@ -259,7 +260,7 @@ static void tell(struct sim *s, struct sim_committer *k, enum doubt_verdict v)
     s->check.told_unknown += v == DOUBT_IS_UNKNOWN;
     if (v == DOUBT_IS_COMMITTED)
         told_committed(s, k);
-    else if (v == DOUBT_IS_LOST)
+    else if (v == DOUBT_IS_LOST && !sim_sites_is_outdated(s, sim_current()))
         told_lost(s, k);
 }
 

@@ -43,7 +43,8 @@ void sim_daemon_check(struct sim *s, struct sim_daemon *d)
         return;
     d->process.notes.term = term;
     /* The answer that made it the leader may have been late. */
-    if (term >= sim_leader(s)->cluster->coord->term && term)
+    if (term && !sim_sites_is_outdated(s, d) &&
+        (term >= sim_leader(s)->cluster->coord->term || sim_sites_is_outdated(s, sim_leader(s))))
         s->decider = d->index;
 }
 
@@ -101,9 +102,8 @@ void sim_daemon_start(struct sim *s, struct sim_daemon *d)
     for (int w = 0; w < SIM_WORKERS; w++)
         (void)publish_add_worker(publish, &p->worker_loops[w]);
     publish_on_ack(publish, on_ack, d);
-    /* The product only passes the etcd pointer back to the functions of etcd.c. */
     if (s->store.on)
-        p->etcds.at[0] = (struct etcd_set_entry){.client = (struct etcd *)(void *)d, .serial = 1};
+        sim_etcd_connect(s, d);
     const struct cluster_env env = {.loop = &p->loop,
                                     .clock = &p->clock,
                                     .publish = publish,

@@ -18,6 +18,7 @@ struct sim_action;
 
 enum {
     SIM_NODES_MAX = 7,
+    SIM_SITES_MAX = 3,
     SIM_WORKERS = 2,
     SIM_BRANCHES_MAX = 512,
     /* A node has its probe and a second opinion. */
@@ -44,6 +45,11 @@ struct pgconn {
     bool connected;
     int node;
     struct pgconn_peer peer;
+};
+
+/* The client for the etcd of a site, likewise. */
+struct etcd {
+    int daemon, site;
 };
 
 struct sim_probe {
@@ -88,6 +94,7 @@ struct sim_process {
     struct clock clock;
     struct actions actions;
     struct etcd_set etcds;
+    struct etcd clients[SIM_SITES_MAX];
     struct sample_requests sample_requests;
     /* The workers' message to the manager, or NULL. */
     struct loop_msg *posted;

@@ -6,6 +6,7 @@
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
 #include "replication/core/coordination/coord_text.h"
+#include "replication/core/coordination/lines.h"
 #include "replication/cluster/journal.h"
 #include "sim.h"
 
@@ -30,11 +31,30 @@ static uint32_t keep(const char *value)
 void sim_etcd_init(struct sim *s)
 {
     text_used = 1; /* 0 is no text */
-    s->store.now.id = sim_id(s);
-    s->store.now.revision = 1;
-    s->store.then = s->store.system = s->store.now;
+    for (int site = 0; site < SIM_SITES_MAX; site++) {
+        if (!sim_sites_etcd_name(s, site))
+            continue;
+        /* The revisions of two etcds have nothing to do with each other. */
+        s->store.now[site] =
+            (struct sim_picture){.id = sim_id(s), .revision = 1 + site * (int64_t)(s->seed % 200)};
+        s->store.then[site] = s->store.system[site] = s->store.now[site];
+    }
     sim_files_init(s);
     sim_failsafe_init(s);
+}
+
+void sim_etcd_connect(const struct sim *s, struct sim_daemon *d)
+{
+    struct sim_process *p = &d->process;
+    for (int site = 0; site < SIM_SITES_MAX; site++) {
+        const char *name = sim_sites_etcd_name(s, site);
+        if (!name)
+            continue;
+        p->clients[site] = (struct etcd){.daemon = d->index, .site = site};
+        p->etcds.at[site] =
+            (struct etcd_set_entry){.client = &p->clients[site], .serial = ++p->etcds.last_serial};
+        (void)str_copy(p->etcds.at[site].name, TOPO_NAME_MAX, name);
+    }
 }
 
 /* ---- the keys ---- */
@@ -63,6 +83,9 @@ static void put(struct sim_picture *p, const char *key, uint32_t value)
     if (!value) {
         if (r)
             *r = p->rows[--p->n];
+        for (int i = p->n - 1; i >= 0 && key[strlen(key) - 1] == '/'; i--)
+            if (slice_starts(slice_of(text + p->rows[i].key), key))
+                p->rows[i] = p->rows[--p->n];
         return;
     }
     if (!r) {
@@ -74,12 +97,33 @@ static void put(struct sim_picture *p, const char *key, uint32_t value)
     r->revision = p->revision;
 }
 
+static struct location location_in(struct sim_picture *p)
+{
+    const struct sim_etcd_key *r = find(p, "location");
+    struct slice rest = slice_of(r ? text + r->value : "");
+    struct location location = {0};
+    struct line line;
+    while (line_next(&rest, &line))
+        (void)location_read_line(&line, &location);
+    return location;
+}
+
+static int active_site(const struct sim *s)
+{
+    for (int site = 1; site < SIM_SITES_MAX; site++) {
+        const char *name = sim_sites_etcd_name(s, site);
+        if (name && strcmp(name, s->store.location.etcd) == 0)
+            return site;
+    }
+    return 0;
+}
+
 /* What the record says now, for the checks. */
-static void read_state(struct sim *s)
+static void read_state(struct sim *s, struct sim_picture *p)
 {
     static struct journal_record record;
     struct err e = {0};
-    const struct sim_etcd_key *r = find(&s->store.now, "state");
+    const struct sim_etcd_key *r = find(p, "state");
     BUG_ON(!r || !coord_read_state(text + r->value, &s->store.state));
     s->store.mark = (struct coord_mark){s->store.state.generation, r->revision};
     const char *of = s->store.state.record;
@@ -87,48 +131,83 @@ static void read_state(struct sim *s)
     s->store.record = record.memory;
 }
 
-static void fire_watches(struct sim *s, bool of_state)
+static void fire_watches(struct sim *s, int site, bool of_state)
 {
     usec_t delay;
     for (int i = 0; !s->store.silent && i < s->n_daemons; i++)
-        if (sim_send(s, SIM_STORE_END, sim_manager_end(i), &delay))
+        if (sim_send(s, SIM_STORE_END + site, sim_manager_end(i), &delay))
             sim_push(s, delay,
                      (struct sim_event){.kind = SIM_EV_ETCD_WATCH, .daemon = i, .c = of_state});
 }
 
+/* Returns the value that r writes into that key, or NULL. */
+static const char *written(const struct sim_request *r, const char *key)
+{
+    for (int i = 0; i < r->txn.n_changes; i++)
+        if (r->values[i] && strcmp(r->txn.changes[i].key, key) == 0)
+            return text + r->values[i];
+    return NULL;
+}
+
+/* Returns true if r has changed the keys that count, and not a copy or those of a lost site. */
+static bool follow_location(struct sim *s, const struct sim_request *r)
+{
+    const struct location is = location_in(&s->store.now[r->site]), was = s->store.location;
+    const int order = location_compare(&is, &was);
+    if (order > 0) {
+        sim_trace(s, "etcd %d names the etcd '%s'", r->site, is.etcd);
+        s->store.location = is;
+        if (is.takeover_id != was.takeover_id)
+            sim_sites_recorded(s, is.takeover_id);
+        else
+            s->sites.etcd_moves++;
+        return true;
+    }
+    if (order == 0 && r->site == active_site(s))
+        return true;
+    const bool renews =
+        written(r, "decider") || slice_starts(slice_of(r->txn.changes[0].key), "member/");
+    if (is.takeover_id == was.takeover_id && renews && !written(r, "location"))
+        sim_check_fail(s, "no lease is renewed in an etcd that has been left", "etcd %d", r->site);
+    return false;
+}
+
+static void change_keys(struct sim *s, const struct sim_request *r)
+{
+    struct sim_picture *p = &s->store.now[r->site];
+    const struct kv_txn *t = &r->txn;
+    /* A member that has not noticed the restore may still forward a command, which nobody runs. */
+    if (s->store.restore == RESTORE_DONE && !slice_starts(slice_of(t->changes[0].key), "command/"))
+        sim_check_fail(s, "I4: a restored store gives no write lease and no leader lease",
+                       "%s is written", t->changes[0].key);
+    p->revision++;
+    for (int i = 0; i < t->n_changes; i++)
+        put(p, t->changes[i].key, r->values[i]);
+    const bool counts = follow_location(s, r);
+    const char *settings = written(r, "settings"), *state = written(r, "state");
+    if (counts && settings)
+        sim_files_check_recorded(s, settings);
+    if (counts && state) {
+        read_state(s, p);
+        sim_check_state(s);
+    }
+    fire_watches(s, r->site, state != NULL);
+}
+
 static void carry_out(struct sim *s, struct sim_request *r)
 {
-    struct sim_picture *p = &s->store.now;
     const struct kv_txn *t = &r->txn;
-    r->outcome = holds(p, t) ? KV_DONE : KV_REFUSED;
-    if (r->outcome == KV_DONE && t->n_changes) {
-        /* A member that has not noticed the restore may still forward a command, which nobody runs. */
-        if (s->store.restore == RESTORE_DONE &&
-            !slice_starts(slice_of(t->changes[0].key), "command/"))
-            sim_check_fail(s, "I4: a restored store gives no write lease and no leader lease",
-                           "%s is written", t->changes[0].key);
-        p->revision++;
-        bool state = false;
-        for (int i = 0; i < t->n_changes; i++) {
-            put(p, t->changes[i].key, r->values[i]);
-            if (strcmp(t->changes[i].key, "settings") == 0)
-                sim_files_check_recorded(s, text + r->values[i]);
-            state = state || strcmp(t->changes[i].key, "state") == 0;
-        }
-        if (state) {
-            read_state(s);
-            sim_check_state(s);
-        }
-        fire_watches(s, state);
-    }
-    r->shown = *p;
+    r->outcome = holds(&s->store.now[r->site], t) ? KV_DONE : KV_REFUSED;
+    if (r->outcome == KV_DONE && t->n_changes)
+        change_keys(s, r);
+    r->shown = s->store.now[r->site];
     if (!t->n_compares && !t->n_changes && s->store.behind && sim_chance(s, 50))
-        r->shown = s->store.then;
+        r->shown = s->store.then[r->site];
 }
 
 static void claim_identifier(struct sim *s, struct sim_request *r)
 {
-    struct sim_picture *p = &s->store.system;
+    struct sim_picture *p = &s->store.system[r->site];
     r->outcome = holds(p, &r->txn) ? KV_DONE : KV_REFUSED;
     if (r->outcome == KV_DONE)
         put(p, r->txn.changes[0].key, r->values[0]);
@@ -142,7 +221,7 @@ void __wrap_etcd_txn(struct etcd *etcd, const char *cluster, const struct kv_txn
                      etcd_answer_cb done, void *arg)
 {
     struct sim *s = sim_world;
-    const struct sim_daemon *d = (const void *)etcd;
+    const struct sim_daemon *d = &s->daemons[etcd->daemon];
     usec_t delay;
     int i = 0;
     while (i < SIM_REQUESTS_MAX && s->store.requests[i].id)
@@ -151,6 +230,7 @@ void __wrap_etcd_txn(struct etcd *etcd, const char *cluster, const struct kv_txn
     struct sim_request *r = &s->store.requests[i];
     r->id = sim_id(s);
     r->of_system = cluster[0] == '.';
+    r->site = etcd->site;
     r->boot = d->boot;
     r->done = done;
     r->arg = arg;
@@ -163,7 +243,7 @@ void __wrap_etcd_txn(struct etcd *etcd, const char *cluster, const struct kv_txn
     late.kind = SIM_EV_ETCD_LATE;
     at.kind = SIM_EV_ETCD_AT;
     sim_push(s, TIMEOUT + s->store.slow[d->index], late);
-    r->coming = sim_send(s, sim_manager_end(d->index), SIM_STORE_END, &delay);
+    r->coming = sim_send(s, sim_manager_end(d->index), SIM_STORE_END + r->site, &delay);
     if (r->coming)
         sim_push(s, delay, at);
 }
@@ -172,7 +252,7 @@ WRAP(etcd_watch);
 void __wrap_etcd_watch(struct etcd *etcd, const char *cluster, void (*on_watch)(void *arg),
                        void *arg)
 {
-    struct sim_daemon *d = (void *)etcd;
+    struct sim_daemon *d = &sim_world->daemons[etcd->daemon];
     (void)cluster;
     d->process.on_watch = on_watch;
     d->process.watch_arg = arg;
@@ -228,7 +308,7 @@ static void arrived(struct sim *s, const struct sim_event *ev)
     back.kind = SIM_EV_ETCD_BACK;
     const bool answers = !s->store.lost && !sim_chance(s, (uint32_t)s->store.forgetful_percent);
     const usec_t slow = s->store.slow[ev->daemon];
-    if (answers && sim_send(s, SIM_STORE_END, sim_manager_end(ev->daemon), &delay))
+    if (answers && sim_send(s, SIM_STORE_END + r->site, sim_manager_end(ev->daemon), &delay))
         sim_push(s, delay + (slow ? (usec_t)sim_below(s, (uint32_t)slow) : 0), back);
     release(r);
 }
@@ -251,8 +331,12 @@ static void answered(struct sim *s, const struct sim_event *ev, bool late)
     }
     r->awaited = false;
     release(r);
-    if (d->boot == r->boot)
-        r->done(r->arg, &a);
+    if (d->boot != r->boot)
+        return;
+    if (!late && s->sites.takeovers &&
+        location_in(&r->shown).takeover_id == s->store.location.takeover_id)
+        s->sites.informed |= BIT(d->index);
+    r->done(r->arg, &a);
 }
 
 void sim_etcd_event(struct sim *s, const struct sim_event *ev)
@@ -284,7 +368,7 @@ void sim_etcd_event(struct sim *s, const struct sim_event *ev)
 void sim_etcd_lag(struct sim *s, bool on)
 {
     s->store.behind = on;
-    s->store.then = s->store.now;
+    memcpy(s->store.then, s->store.now, sizeof(s->store.then));
 }
 
 static int find_member(const struct sim_picture *p, int daemon)
@@ -300,13 +384,13 @@ static int find_member(const struct sim_picture *p, int daemon)
  * is always right, stays while another file is wrong. */
 void sim_etcd_delete(struct sim *s, int daemon)
 {
-    struct sim_picture *p = &s->store.now;
+    struct sim_picture *p = &s->store.now[active_site(s)];
     const int i = find_member(p, daemon);
     if (i < 0 || (daemon == 0 && sim_files_mistaken(s)))
         return;
     p->revision++;
     p->rows[i] = p->rows[--p->n];
-    fire_watches(s, false);
+    fire_watches(s, active_site(s), false);
 }
 
 /* As another cluster or the same, with the revision of then or a higher one. The checks go on with the last true record. */
@@ -316,15 +400,15 @@ void sim_etcd_restore(struct sim *s)
     if (sim_chance(s, 30))
         b->id = sim_id(s);
     if (sim_chance(s, 50))
-        b->revision = s->store.now.revision + 1000;
-    s->store.then = s->store.now = *b;
+        b->revision = s->store.now[0].revision + 1000;
+    s->store.then[0] = s->store.now[0] = *b;
 }
 
 void sim_etcd_clear(struct sim *s)
 {
-    s->store.now.n = 0;
-    s->store.now.revision++;
-    s->store.then = s->store.now;
+    s->store.now[0].n = 0;
+    s->store.now[0].revision++;
+    s->store.then[0] = s->store.now[0];
     s->store.state.generation = 0;
     for (int i = 0; i < s->n_daemons; i++)
         sim_disk_remove(&s->daemons[i], ".failsafe");

@@ -26,6 +26,7 @@ struct sim_request {
     bool awaited;
     /* It is about the key of the system identifier, which has a place of its own. */
     bool of_system;
+    int site;
     /* Who waits for the answer. */
     uint64_t boot;
     etcd_answer_cb done;
@@ -112,7 +113,10 @@ struct sim_etcd {
         [SIM_DAEMONS_MAX]; /* answers to a daemon may take so much longer: the member that it asks is slow */
     int forgetful_percent; /* answers that are lost though the change was made */
     usec_t lost_at;
-    struct sim_picture now, then, backup, system;
+    /* By site. Only the etcd of [coordination] is restored from a backup. */
+    struct sim_picture now[SIM_SITES_MAX], then[SIM_SITES_MAX], system[SIM_SITES_MAX], backup;
+    /* The newest location that any of them has. */
+    struct location location;
     struct sim_files files;
     struct sim_failsafe failsafe[SIM_DAEMONS_MAX];
     enum sim_outage outage;
@@ -131,12 +135,14 @@ struct sim_etcd {
     int founder;          /* the daemon that starts first after it */
     struct coord_mark mark, backup_mark;
     struct sim_request requests[SIM_REQUESTS_MAX];
-    /* What `state` says, and the record in it. */
+    /* What `state` says there, and the record in it. */
     struct coord_state state;
     struct decide_memory record;
 };
 
 void sim_etcd_init(struct sim *s);
+/* Gives a new process its clients. */
+void sim_etcd_connect(const struct sim *s, struct sim_daemon *d);
 
 void sim_etcd_event(struct sim *s, const struct sim_event *ev);
 void sim_etcd_lag(struct sim *s, bool on);

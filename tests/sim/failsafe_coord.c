@@ -39,6 +39,7 @@ void sim_failsafe_replace(struct sim *s, struct sim_daemon *d)
     sim_faults_crash(s, d);
     memset(&d->disk, 0, sizeof(d->disk));
     memset(&d->seen, 0, sizeof(d->seen));
+    s->sites.informed &= ~BIT(d->index);
 }
 
 /* The operator deletes the roster only if there is no primary on which a new daemon could revoke it. */

@@ -61,7 +61,8 @@ void sim_faults_init(struct sim *s)
             s->fault_kinds |= 1u << f;
     if (faults_of_bug[s->bug])
         s->fault_kinds = faults_of_bug[s->bug];
-    if (s->quorum.k) /* whoever promotes by hand takes the promise into his own hands */
+    /* A promotion by hand voids the promise of the quorum, and that of a takeover. */
+    if (s->quorum.k || s->sites.takes_over)
         s->fault_kinds &= ~(1u << FAULT_HAND_PROMOTE);
     if (s->roll_limit) /* the roll changes the limits */
         s->fault_kinds &= ~(1u << FAULT_LIMIT);
@@ -317,8 +318,10 @@ static void rebuild(struct sim *s, int node)
 {
     const struct decide_memory *m = sim_record(s);
     const int writer = view_find(&s->names, m->writer);
-    if (writer < 0 || node == writer || failover_running(&sim_leader(s)->cluster->failover) ||
-        !s->nodes[writer].up || s->nodes[writer].frozen || s->nodes[writer].recovery ||
+    const bool still_serves = (s->sites.abandoned & BIT(node)) && !s->nodes[node].recovery;
+    if (writer < 0 || node == writer || s->sites.pending || still_serves ||
+        failover_running(&sim_leader(s)->cluster->failover) || !s->nodes[writer].up ||
+        s->nodes[writer].frozen || s->nodes[writer].recovery ||
         !strcmp(m->target, s->names.nodes[node].name) ||
         sim_pg_has(&s->nodes[writer], s->nodes[node].branch, s->nodes[node].flush))
         return;

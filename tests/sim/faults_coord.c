@@ -81,8 +81,10 @@ static void apply(struct sim *s, int trouble, int daemon, int how, bool on)
         stand_still(s, &s->daemons[daemon], on, trouble == TROUBLE_PAUSE);
         break;
     case TROUBLE_CUT:
-        s->cut[end][SIM_STORE_END] += how & 1 ? by : 0;
-        s->cut[SIM_STORE_END][end] += how & 2 ? by : 0;
+        for (int etcd = SIM_STORE_END; etcd < SIM_ENDS; etcd++) {
+            s->cut[end][etcd] += how & 1 ? by : 0;
+            s->cut[etcd][end] += how & 2 ? by : 0;
+        }
         break;
     case TROUBLE_LOST:
         s->store.lost = on;

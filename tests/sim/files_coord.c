@@ -16,6 +16,9 @@ void sim_files_init(struct sim *s)
     if (s->n_daemons == 1 || prng_below(&prng, 100) >= 45)
         return;
     f->edit = (enum sim_file)(FILE_OTHER_MODE + prng_below(&prng, 3));
+    /* The daemon with the mistake may be the only one that is left after a takeover. */
+    if (s->sites.takes_over)
+        f->edit = FILE_CHANGED;
     const int mistaken = 1 + (int)prng_below(&prng, (uint32_t)s->n_daemons - 1);
     for (int i = 0; i < s->n_daemons; i++)
         if (f->edit == FILE_CHANGED || i == mistaken)
@@ -91,7 +94,8 @@ void sim_files_check_recorded(struct sim *s, const char *text)
 void sim_files_check_leader(struct sim *s, const struct sim_daemon *d)
 {
     const struct sim_files *f = &s->store.files;
-    if (!f->edit || !d->alive || d->stopped || s->clock_stood || !sim_daemon_leads(d))
+    if (!f->edit || !d->alive || d->stopped || s->clock_stood || !sim_daemon_leads(d) ||
+        sim_sites_is_outdated(s, d))
         return;
     if (!f->recorded || strcmp(d->cluster->coord->agreement.own, f->recorded) != 0)
         sim_check_fail(s, "I8: only a daemon with the recorded settings decides", "t%d has file %d",

@@ -35,7 +35,7 @@ void sim_history_init(struct sim *s)
     prng_init(&h->prng, s->seed ^ UINT64_C(0x686973746f7279));
     const bool wanted = s->bug ? (sim_bug_needs(s->bug) & NEEDS_HISTORY) != 0 : chance(s, 40);
     h->on = wanted && s->n_nodes > 1 && s->mode != FAILOVER_FOLLOW && !s->layout.zones_only &&
-            !s->roll_limit && s->found < 0;
+            !s->roll_limit && s->found < 0 && !s->sites.takes_over;
     h->only = h->on && chance(s, 40);
     h->step_at = some_ms(s, 4000, 10000);
 }

@@ -134,7 +134,7 @@ static void print_broken(const struct sim *s, const char *prefix)
     printf("%sseed %llu at %.3f s: %s: %s\n", prefix, (unsigned long long)s->seed,
            (double)s->now / 1e6, s->check.broken, s->check.detail);
     printf("%sreplay: sim --seed %llu --trace", prefix, (unsigned long long)s->seed);
-    if (s->sites.n)
+    if (s->sites.n && !s->script.scenario)
         printf(" --sites");
     if (s->bug)
         printf(" --bug %s", sim_bug_name(s->bug));
@@ -146,7 +146,7 @@ static void print_broken(const struct sim *s, const char *prefix)
 struct sums {
     long runs, acks, failovers, switchovers, promotions, kept, gave_up, lost, restores;
     long doubts, committed, not_committed, unknown, wrong;
-    long zones_lost, yields, fetches, moves;
+    long zones_lost, yields, fetches, moves, etcd_moves, takeovers;
     long history_faults[HISTORY_FAULT_NR], removals, choices, snapshots_served, needless;
 };
 
@@ -188,6 +188,8 @@ static bool run_seeds(const struct options *o, struct sums *t)
         t->yields += sim.layout.yields;
         t->fetches += sim.layout.fetches;
         t->moves += sim.sites.moves;
+        t->etcd_moves += sim.sites.etcd_moves;
+        t->takeovers += sim.sites.takeovers;
         for (int f = 0; f < HISTORY_FAULT_NR; f++)
             t->history_faults[f] += sim.history.faults[f];
         t->removals += sim.history.removals;
@@ -213,9 +215,10 @@ static void print_sums(const struct sums *t, const char *prefix)
     printf("%s%ld commits in doubt: %ld told as committed, %ld as lost, %ld as not known; "
            "%ld as committed that were not, by a life that nobody saw\n",
            prefix, t->doubts, t->committed, t->not_committed, t->unknown, t->wrong);
-    printf("%s%ld zones lost, %ld quorums yielded, %ld candidates fetched WAL, %ld moves between "
-           "sites\n",
-           prefix, t->zones_lost, t->yields, t->fetches, t->moves);
+    printf("%s%ld zones lost, %ld quorums yielded, %ld candidates fetched WAL\n", prefix,
+           t->zones_lost, t->yields, t->fetches);
+    printf("%s%ld moves between sites, %ld moves of etcd, %ld takeovers\n", prefix, t->moves,
+           t->etcd_moves, t->takeovers);
     printf("%s%ld snapshots, %ld promotions by hand, %ld restores, %ld restarts of everything\n",
            prefix, t->history_faults[HISTORY_FAULT_SNAPSHOT],
            t->history_faults[HISTORY_FAULT_PROMOTION], t->history_faults[HISTORY_FAULT_RESTORE],
@@ -257,7 +260,7 @@ static bool sites_hold(void)
     const bool good = run_seeds(&o, &t);
     if (!good)
         print_broken(&sim, "# ");
-    return good && t.moves > 0;
+    return good && t.moves > 0 && t.etcd_moves > 0 && t.takeovers > 0;
 }
 
 static int tap(const struct options *o)

@@ -48,7 +48,8 @@ static bool works(const struct sim_node *n)
 static bool is_current(const struct sim *s, const struct sim_daemon *d,
                        const struct node_command *j)
 {
-    return d->boot == j->boot && !d->stopped && !s->clock_stood && sim_daemon_leads(d);
+    return d->boot == j->boot && !d->stopped && !s->clock_stood && sim_daemon_leads(d) &&
+           !sim_sites_is_outdated(s, d);
 }
 
 static void make_standby(struct sim *s, int i)
@@ -100,7 +101,7 @@ static void check_replaceable(struct sim *s, int i)
     const bool unrecorded = !s->store.on && d->alive && d->cluster->journal.broken;
     const bool is_primary = unrecorded ? s->check.newest_writer == i
                                        : strcmp(sim_record(s)->writer, s->names.nodes[i].name) == 0;
-    if (!s->nodes[i].recovery && is_primary)
+    if (!s->nodes[i].recovery && is_primary && !(s->sites.abandoned & BIT(i)))
         sim_check_fail(s, "the primary is never rewound or copied over", "node %d", i);
 }
 
@@ -242,6 +243,7 @@ struct node_command *__wrap_node_command_start(uv_loop_t *loop,
     sim_trace(s, "node_command %s%s on %d", node_report_action_name(j->action),
               j->action == NODE_ACTION_START_PRIMARY ? " primary" : "", i);
     sim_found_check_order(s, &(struct failover_effect){.node = i, .to = j->primary});
+    sim_sites_check_order(s, d, &(struct failover_effect){.node = i, .to = j->primary});
     if (j->action == NODE_ACTION_RESTART)
         sim_roll_check_restart(s, d, i);
     return j;

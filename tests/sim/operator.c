@@ -60,6 +60,21 @@ static void copy_diverged_by_hand(struct sim *s, const struct cluster *c, int i)
     }
 }
 
+/* tanist site rejoin, or the same by hand. */
+static void rejoin_abandoned(struct sim *s, struct sim_daemon *leader, int i)
+{
+    const struct cluster *c = leader->cluster;
+    const int primary = c->decision.kept;
+    if (c->view.nodes[i].history != HISTORY_ABANDONED || primary < 0)
+        return;
+    sim_history_allow_time(s);
+    /* node_command leaves the data of a later timeline to the operator. */
+    if (s->repair.on && s->nodes[i].timeline <= s->nodes[primary].timeline)
+        sim_operator_rebuild(s, leader, i);
+    else
+        sim_pg_rebuild(s, i, primary);
+}
+
 /* Status advises that for a node which tanist protects from automatic repairs. */
 static void rebuild_protected(struct sim *s, struct sim_daemon *leader)
 {
@@ -68,6 +83,8 @@ static void rebuild_protected(struct sim *s, struct sim_daemon *leader)
         return;
     for (int i = 0; i < c->n_nodes; i++) {
         const enum node_repair_state state = c->nodes[i]->repair.state;
+        if (s->now % (10 * SIM_SEC) == 0)
+            rejoin_abandoned(s, leader, i);
         if (!s->repair.on)
             copy_diverged_by_hand(s, c, i);
         if (c->view.nodes[i].history == HISTORY_SHARED ||
@@ -98,6 +115,21 @@ static void restart_demoted_primary(struct sim *s, const struct cluster *c)
     sim_history_allow_time(s);
 }
 
+/* A move is interrupted after the demotion or during the promotion, and the old site has no node to promote. */
+static void finish_move(struct sim *s, struct sim_daemon *leader)
+{
+    const struct cluster *c = leader->cluster;
+    const int demoted = view_find(&s->names, c->memory.demoted);
+    const bool interrupted = (demoted >= 0 && s->nodes[demoted].recovery) || c->memory.target[0];
+    if (!s->healed || s->now % SIM_SEC != 0 || !interrupted ||
+        c->decision.verdict != DECIDE_DOWN_NO_CANDIDATE)
+        return;
+    for (int i = 0; i < s->n_nodes && !failover_running(&c->failover); i++)
+        if (c->decision.candidates.reason[i] == CANDIDATE_REMOTE &&
+            s->now >= SIM_FAULTS_END + 10 * SIM_SEC)
+            sim_operator_command(s, leader, MANAGER_FAILOVER, i);
+}
+
 void sim_operator_tick(struct sim *s)
 {
     struct sim_daemon *d = sim_operator_leader(s);
@@ -117,5 +149,6 @@ void sim_operator_tick(struct sim *s)
         ask_for_switchover(s, d);
     rebuild_protected(s, d);
     restart_demoted_primary(s, d->cluster);
+    finish_move(s, d);
     sim_roll_tick(s, d);
 }

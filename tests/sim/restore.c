@@ -14,7 +14,7 @@ static void go_on(struct sim *s, enum sim_restore phase, usec_t after)
 
 void sim_restore_init(struct sim *s)
 {
-    if (!s->store_only && sim_chance(s, 30))
+    if (!s->store_only && !s->sites.etcds && !s->sites.takes_over && sim_chance(s, 30))
         go_on(s, RESTORE_NOT, SIM_SEC + (usec_t)sim_below(s, 8000) * SIM_MS);
 }
 
@@ -68,7 +68,7 @@ void sim_restore_event(struct sim *s)
 {
     switch (s->store.restore) {
     case RESTORE_NOT:
-        s->store.backup = s->store.now;
+        s->store.backup = s->store.now[0];
         s->store.backup_mark = s->store.mark;
         go_on(s, RESTORE_SAVED, 15 * SIM_SEC);
         break;

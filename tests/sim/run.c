@@ -252,7 +252,7 @@ bool sim_run(struct sim *s, const struct sim_options *o)
     prng_init(&s->prng, s->seed);
     configure_daemons(s, o->daemons);
     configure(s);
-    if (o->sites)
+    if (o->sites || (sim_bug_needs(s->bug) & NEEDS_SITES))
         sim_sites_configure(s);
     s->script.scenario = o->scenario;
     if (o->scenario)

@@ -48,10 +48,10 @@ enum {
     SIM_WAITERS_MAX = 256,
     SIM_CHECKPOINT_BYTES = 30,
 
-    /* End points of the network: nodes, then the manager and the workers of each daemon. */
+    /* End points of the network: nodes, then the manager and the workers of each daemon, then the etcds. */
     SIM_DAEMON_ENDS = 1 + SIM_WORKERS,
     SIM_STORE_END = SIM_NODES_MAX + SIM_DAEMONS_MAX * SIM_DAEMON_ENDS,
-    SIM_ENDS,
+    SIM_ENDS = SIM_STORE_END + SIM_SITES_MAX,
     SIM_SYSID = 77,
 };
 
@@ -190,6 +190,12 @@ enum sim_bug {
     SIM_BUG_UNEQUAL_LEADER,     /* a daemon whose file differs decides all the same */
     SIM_BUG_OWN_LEASE,     /* its write lease follows its own file, not the recorded settings */
     SIM_BUG_TRUSTS_BACKUP, /* a daemon that starts believes whatever the store shows */
+
+    /* of sites */
+    SIM_BUG_MOVE_UNANNOUNCED,    /* a move is not written into the etcd that is left */
+    SIM_BUG_TAKEOVER_KEEPS_LESS, /* a takeover does not wait for the node of its plan */
+    SIM_BUG_IGNORE_SILENT_SITE,  /* a leader changes nodes of a site whose etcd is silent */
+    SIM_BUG_REWINDS_LOST_SITE,   /* the nodes that were given up are repaired like any others */
     SIM_BUG_NR
 };
 
@@ -669,6 +675,7 @@ enum sim_need {
     NEEDS_NO_STOP = 32,
     /* The faults of history.c, which no other bug gets. */
     NEEDS_HISTORY = 64,
+    NEEDS_SITES = 128,
 };
 /* Returns a set of these. */
 unsigned sim_bug_needs(enum sim_bug b);

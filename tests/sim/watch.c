@@ -107,7 +107,8 @@ int __wrap_failover_start(struct failover *f, const struct failover_request *r,
         return rc;
     sim_daemon_check(s, d);
     sim_faults_run(s);
-    s->check.pure_switchover = planned;
+    if (!sim_sites_is_outdated(s, d))
+        s->check.pure_switchover = planned;
     s->check.switchovers += planned;
     s->check.failovers += !planned;
     check_effects(s, d, fx);

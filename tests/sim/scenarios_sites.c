@@ -1,0 +1,69 @@
+/* Scenarios with a standby site. Nodes 0 and 1 and daemon 0 are in the east, and the next ones in the west. */
+#include "scenario_steps.h"
+
+enum { EAST, WEST, NORTH };
+
+static void make_two_sites(struct sim *s)
+{
+    s->sites.n = 2;
+    s->sites.etcds = s->store.on ? BIT(WEST) : 0;
+    s->sites.first_daemon = s->store.on ? EAST : WEST;
+    sim_sites_place(s);
+}
+
+static struct sim_daemon *west_member(struct sim *s)
+{
+    return &s->daemons[s->store.on ? WEST : 0];
+}
+
+static bool cut_link(struct sim *s)
+{
+    sim_sites_split(s, EAST, SPLIT_LINK);
+    return true;
+}
+
+static bool mend_link(struct sim *s)
+{
+    sim_sites_split(s, EAST, SPLIT_NONE);
+    return true;
+}
+
+static bool west_takes_over(struct sim *s)
+{
+    return s->now % (100 * SIM_MS) == 0 && sim_sites_take_over(s, west_member(s), WEST);
+}
+
+static bool node_2_is_announced(struct sim *s)
+{
+    return primary_is_announced(s, 2);
+}
+
+/* ---- Both sites begin a timeline 2, and the west then fails over and repairs without the east. ---- */
+
+static bool crash_node_2_when_followed(struct sim *s)
+{
+    if (!has_waited(s, 3 * SIM_SEC) || !is_primary(s, 1))
+        return false;
+    sim_pg_crash(s, 2);
+    return true;
+}
+
+static bool node_2_follows_node_3(struct sim *s)
+{
+    return primary_is_announced(s, 3) && s->nodes[2].streaming;
+}
+
+static bool east_serves_node_3(struct sim *s)
+{
+    return s->daemons[EAST].cluster->topo.writer == 3 && s->nodes[1].read_only;
+}
+
+const struct sim_scenario sim_site_scenarios[] = {
+    {.name = "takeover-behind-a-cut-link",
+     .nodes = 4,
+     .daemons = 2,
+     .configure = make_two_sites,
+     .steps = {cut_link, lose_primary, west_takes_over, node_2_is_announced,
+               crash_node_2_when_followed, node_2_follows_node_3, mend_link, east_serves_node_3}},
+    {0},
+};
