@@ -58,6 +58,18 @@ static bool east_serves_node_3(struct sim *s)
     return s->daemons[EAST].cluster->topo.writer == 3 && s->nodes[1].read_only;
 }
 
+/* ---- The clock jumps while the lost primary is still published. ---- */
+
+static bool cut_link_and_jump(struct sim *s)
+{
+    const bool down = seen_by(west_member(s), 0)->health.verdict == HEALTH_DOWN;
+    if (!s->sites.split)
+        (void)cut_link(s);
+    if (s->now % (500 * SIM_MS) == 0)
+        west_member(s)->clock_offset += 3 * SIM_SEC;
+    return down;
+}
+
 const struct sim_scenario sim_site_scenarios[] = {
     {.name = "takeover-behind-a-cut-link",
      .nodes = 4,
@@ -65,5 +77,10 @@ const struct sim_scenario sim_site_scenarios[] = {
      .configure = make_two_sites,
      .steps = {cut_link, lose_primary, west_takes_over, node_2_is_announced,
                crash_node_2_when_followed, node_2_follows_node_3, mend_link, east_serves_node_3}},
+    {.name = "takeover-after-a-clock-jump",
+     .nodes = 4,
+     .daemons = 1,
+     .configure = make_two_sites,
+     .steps = {cut_link_and_jump, west_takes_over, node_2_is_announced}},
     {0},
 };

@@ -345,8 +345,9 @@ void decide(const struct view *v, const struct decide_memory *m, const struct de
     /* A zeroed snapshot is the one before the first: nothing was published. */
     int published = prev->version ? prev->writer : TOPO_NO_WRITER;
     if (v->tilt || a != AUTHORITY_HELD) {
-        answer(out, v->tilt ? DECIDE_TILT : DECIDE_NO_AUTHORITY, published,
-               prev->version ? prev->holding : true);
+        const bool holds = !prev->version || site_takeover_is_pending(m);
+        answer(out, v->tilt ? DECIDE_TILT : DECIDE_NO_AUTHORITY, holds ? TOPO_NO_WRITER : published,
+               holds || prev->holding);
         return;
     }
     if (s.announced < 0) {
