@@ -70,6 +70,20 @@ static bool cut_link_and_jump(struct sim *s)
     return down;
 }
 
+/* ---- The nodes of the west stop during its takeover, and the old primary answers again. ---- */
+
+static bool crash_west_nodes(struct sim *s)
+{
+    sim_pg_crash(s, 2);
+    sim_pg_crash(s, 3);
+    return true;
+}
+
+static bool takeover_has_ended(struct sim *s)
+{
+    return s->sites.takeovers && !s->sites.pending;
+}
+
 const struct sim_scenario sim_site_scenarios[] = {
     {.name = "takeover-behind-a-cut-link",
      .nodes = 4,
@@ -82,5 +96,10 @@ const struct sim_scenario sim_site_scenarios[] = {
      .daemons = 1,
      .configure = make_two_sites,
      .steps = {cut_link_and_jump, west_takes_over, node_2_is_announced}},
+    {.name = "old-primary-returns-during-a-takeover",
+     .nodes = 4,
+     .daemons = 2,
+     .configure = make_two_sites,
+     .steps = {cut_link, west_takes_over, crash_west_nodes, mend_link, takeover_has_ended}},
     {0},
 };

@@ -337,7 +337,8 @@ static enum node_need need_without_primary(const struct node_repair *r,
                                            const struct node_need_scene *s)
 {
     const struct view_node *a = &s->f->view->nodes[s->announced];
-    if (a->health.verdict != HEALTH_DOWN && a->obs.role != ROLE_REPLICA)
+    if (a->health.verdict != HEALTH_DOWN && a->obs.role != ROLE_REPLICA &&
+        a->history != HISTORY_ABANDONED)
         return NODE_NEED_TIME;
     const bool refused = r->result == NODE_RESULT_REFUSED;
     const bool promoted = r->action == NODE_ACTION_START_REPLICA   ? refused
