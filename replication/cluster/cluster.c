@@ -114,6 +114,19 @@ static bool is_unrecorded(const struct cluster *c, const struct decision *d)
            strcmp(n->name, c->coord->state.primary) == 0;
 }
 
+/* A takeover may have promoted that node. Its adoption would give it a second leader, whose repairs
+ * remove the commits that the takeover protects. */
+static void refuse_unconfirmed(const struct cluster *c, struct decision *d)
+{
+    if (d->verdict != DECIDE_SUCCEEDED || d->writer < 0 ||
+        !(cluster_unconfirmed(c) & BIT(d->writer)) ||
+        strcmp(cluster_node_name(c, d->writer), c->memory.target) == 0)
+        return;
+    d->verdict = DECIDE_FENCED;
+    d->writer = d->kept = TOPO_NO_WRITER;
+    d->holding = true;
+}
+
 static void decide_steady(struct cluster *c)
 {
     struct decision *d = &c->decision;
@@ -129,6 +142,7 @@ static void decide_steady(struct cluster *c)
         publish_all_drained(c->publish, c->index, c->topo.epoch) && cluster_others_drained(c);
     c->view.heard_at = cluster_answered_at(c);
     decide(&c->view, &c->memory, &policy, cluster_authority(c), &c->topo, clock_now(c->clock), d);
+    refuse_unconfirmed(c, d);
     if (d->start && too_soon(c)) {
         d->start = false;
         d->verdict = DECIDE_DOWN_TOO_SOON;

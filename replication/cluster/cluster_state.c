@@ -49,6 +49,9 @@ int cluster_start_action(struct cluster *c, struct action *a, action_done_cb don
                          struct err *e)
 {
     int rc = cluster_check_site(c, view_find(&c->view, a->node.name), e);
+    /* A slot is made on the node's upstream. */
+    if (rc == 0 && a->kind == FX_CREATE_SLOT)
+        rc = cluster_check_site(c, view_find(&c->view, a->to.name), e);
     if (rc == 0)
         rc = c->actions->start(c->actions, a, done, arg, e);
     /* The connection string may hold a password. */

@@ -84,6 +84,27 @@ static bool takeover_has_ended(struct sim *s)
     return s->sites.takeovers && !s->sites.pending;
 }
 
+/* ---- The east has lost its nodes, and sees the new primary but not the etcd of the west. ---- */
+
+static bool lose_east_nodes(struct sim *s)
+{
+    power_off(s, 1);
+    return lose_primary(s);
+}
+
+static bool mend_link_for_servers(struct sim *s)
+{
+    sim_sites_split(s, EAST, SPLIT_ETCD);
+    return true;
+}
+
+static bool east_accepts_no_primary(struct sim *s)
+{
+    if (s->daemons[EAST].cluster->topo.writer == 2)
+        sim_check_fail(s, "an old leader does not adopt the primary of a takeover", "node 2");
+    return has_waited(s, 10 * SIM_SEC);
+}
+
 const struct sim_scenario sim_site_scenarios[] = {
     {.name = "takeover-behind-a-cut-link",
      .nodes = 4,
@@ -101,5 +122,11 @@ const struct sim_scenario sim_site_scenarios[] = {
      .daemons = 2,
      .configure = make_two_sites,
      .steps = {cut_link, west_takes_over, crash_west_nodes, mend_link, takeover_has_ended}},
+    {.name = "old-leader-sees-only-the-servers",
+     .nodes = 4,
+     .daemons = 2,
+     .configure = make_two_sites,
+     .steps = {cut_link, lose_east_nodes, west_takes_over, node_2_is_announced,
+               mend_link_for_servers, east_accepts_no_primary}},
     {0},
 };
