@@ -41,7 +41,9 @@ static void forget_old_history(struct cluster *c)
     c->topo.n_terms = 0;
     c->fork = (struct term_fork){0};
     c->member_status.generation = 0;
+    c->member_status.location = c->location->core.newest.location;
     cluster_publish(c, TOPO_NO_WRITER, true, 0);
+    cluster_journal_now(c);
 }
 
 static void use_active_etcd(struct cluster *c)

@@ -105,6 +105,23 @@ static bool east_accepts_no_primary(struct sim *s)
     return has_waited(s, 10 * SIM_SEC);
 }
 
+/* ---- The member in the east reads the takeover, and restarts when the link is cut again. ---- */
+
+static bool restart_east_when_informed(struct sim *s)
+{
+    if (!(s->sites.informed & BIT(EAST)))
+        return false;
+    sim_faults_crash(s, &s->daemons[EAST]);
+    set_cut(s, &s->daemons[EAST], SIM_STORE_END + WEST, true);
+    return true;
+}
+
+static bool show_west_etcd_to_east(struct sim *s)
+{
+    set_cut(s, &s->daemons[EAST], SIM_STORE_END + WEST, false);
+    return true;
+}
+
 const struct sim_scenario sim_site_scenarios[] = {
     {.name = "takeover-behind-a-cut-link",
      .nodes = 4,
@@ -128,5 +145,11 @@ const struct sim_scenario sim_site_scenarios[] = {
      .configure = make_two_sites,
      .steps = {cut_link, lose_east_nodes, west_takes_over, node_2_is_announced,
                mend_link_for_servers, east_accepts_no_primary}},
+    {.name = "restart-after-reading-a-takeover",
+     .nodes = 4,
+     .daemons = 2,
+     .configure = make_two_sites,
+     .steps = {cut_link, west_takes_over, node_2_is_announced, show_west_etcd_to_east,
+               restart_east_when_informed}},
     {0},
 };
