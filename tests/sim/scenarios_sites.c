@@ -122,6 +122,21 @@ static bool show_west_etcd_to_east(struct sim *s)
     return true;
 }
 
+/* ---- One of two members in the west has a mistake in its file, and the other one stands still for a moment. ---- */
+
+static bool make_mistake_in_file_1(struct sim *s)
+{
+    s->store.files.edit = FILE_OTHER_TTL;
+    s->store.files.edit_at[1] = s->now;
+    return true;
+}
+
+static bool stop_daemon_3_for_the_election(struct sim *s)
+{
+    s->daemons[3].stopped = has_waited(s, 2 * SIM_SEC) && !has_waited(s, 4 * SIM_SEC);
+    return has_waited(s, 4 * SIM_SEC);
+}
+
 const struct sim_scenario sim_site_scenarios[] = {
     {.name = "takeover-behind-a-cut-link",
      .nodes = 4,
@@ -151,5 +166,11 @@ const struct sim_scenario sim_site_scenarios[] = {
      .configure = make_two_sites,
      .steps = {cut_link, west_takes_over, node_2_is_announced, show_west_etcd_to_east,
                restart_east_when_informed}},
+    {.name = "takeover-with-a-mistake-in-one-file",
+     .nodes = 4,
+     .daemons = 4,
+     .configure = make_two_sites,
+     .steps = {make_mistake_in_file_1, cut_link, west_takes_over, stop_daemon_3_for_the_election,
+               node_2_is_announced}},
     {0},
 };

@@ -257,6 +257,7 @@ void locator_take_over(struct locator *l, int to, uint64_t id, struct coord_stat
     p->location.takeover_id = id;
     (void)str_copy(p->location.etcd, TOPO_NAME_MAX, l->etcds[to].name);
     p->mark.generation = s->generation;
+    (void)str_copy(p->values[LOCATION_SETTINGS], KV_VALUE_MAX, l->newest.values[LOCATION_SETTINGS]);
     strbuf_init(&b, p->values[LOCATION_STATE], KV_VALUE_MAX);
     coord_write_state(s, &b);
     /* No member holds this lease, so all wait for its end. locator_answers() relies on that. */
