@@ -137,6 +137,19 @@ static bool stop_daemon_3_for_the_election(struct sim *s)
     return has_waited(s, 4 * SIM_SEC);
 }
 
+/* ---- The primary has served again since a switchover that had told it to stop. ---- */
+
+static bool note_a_demotion(struct sim *s)
+{
+    struct decide_memory *m = &west_member(s)->cluster->memory;
+    return str_copy(m->demoted, sizeof(m->demoted), m->writer);
+}
+
+static bool failover_leaves_west_out(struct sim *s)
+{
+    return west_member(s)->cluster->failover.remote == (BIT(2) | BIT(3));
+}
+
 const struct sim_scenario sim_site_scenarios[] = {
     {.name = "takeover-behind-a-cut-link",
      .nodes = 4,
@@ -172,5 +185,10 @@ const struct sim_scenario sim_site_scenarios[] = {
      .configure = make_two_sites,
      .steps = {make_mistake_in_file_1, cut_link, west_takes_over, stop_daemon_3_for_the_election,
                node_2_is_announced}},
+    {.name = "failover-after-an-aborted-switchover",
+     .nodes = 4,
+     .daemons = 1,
+     .configure = make_two_sites,
+     .steps = {note_a_demotion, lose_primary, failover_leaves_west_out, node_1_is_announced}},
     {0},
 };

@@ -269,7 +269,10 @@ static uint64_t nodes_left_out(const struct failover *f, const struct view *v)
     uint64_t nodes = failover_run_outsiders(f, v, f->old_writer) & ~f->superseded;
     if (f->named >= 0)
         nodes &= view_remote(v, f->named);
-    return strcmp(f->memory.demoted, f->memory.writer) == 0 ? 0 : nodes;
+    /* The demotion stays recorded if the primary serves again, but its fence does not. */
+    const bool interrupted = strcmp(f->memory.demoted, f->memory.writer) == 0 &&
+                             strcmp(f->memory.fenced, f->memory.writer) == 0;
+    return interrupted ? 0 : nodes;
 }
 
 static void begin(struct failover *f, const struct failover_request *r,
