@@ -150,6 +150,30 @@ static bool failover_leaves_west_out(struct sim *s)
     return west_member(s)->cluster->failover.remote == (BIT(2) | BIT(3));
 }
 
+/* ---- Node 3 is away during the takeover, and then follows the timeline 2 of the east. ---- */
+
+static bool lose_node_3_behind_node_1(struct sim *s)
+{
+    power_off(s, 3);
+    s->nodes[3].upstream = 1;
+    s->nodes[3].use_slot = false;
+    return true;
+}
+
+static bool start_node_3(struct sim *s)
+{
+    sim_pg_start(s, 3);
+    return true;
+}
+
+static bool node_3_is_given_up(struct sim *s)
+{
+    const struct view_node *n = seen_by(west_member(s), 3);
+    if (n->timeline == 2 && n->history != HISTORY_ABANDONED)
+        sim_check_fail(s, "a replica of a lost site's node is given up with it", "node 3");
+    return n->timeline == 2;
+}
+
 const struct sim_scenario sim_site_scenarios[] = {
     {.name = "takeover-behind-a-cut-link",
      .nodes = 4,
@@ -190,5 +214,11 @@ const struct sim_scenario sim_site_scenarios[] = {
      .daemons = 1,
      .configure = make_two_sites,
      .steps = {note_a_demotion, lose_primary, failover_leaves_west_out, node_1_is_announced}},
+    {.name = "replica-misses-a-takeover",
+     .nodes = 4,
+     .daemons = 2,
+     .configure = make_two_sites,
+     .steps = {lose_node_3_behind_node_1, cut_link, lose_primary, west_takes_over,
+               node_2_is_announced, mend_link, start_node_3, node_3_is_given_up}},
     {0},
 };

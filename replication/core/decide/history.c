@@ -130,11 +130,32 @@ void history_refuse_newer(struct decide_memory *m, const struct view *v, int pri
     }
 }
 
+/* A replica that has missed a takeover may still ask the lost site for WAL, which can have the new
+ * timeline's number. Returns the mark of its source then, else NULL. */
+static const struct history_mark *abandoned_source(const struct view *v,
+                                                   const struct decide_memory *m, int i)
+{
+    if (m->n_marks == 0 || is_judged(m, v->nodes[i].name) || is_judged(m, m->writer))
+        return NULL;
+    for (int hops = 0; hops < v->n_nodes && i >= 0 && v->nodes[i].obs.role == ROLE_REPLICA &&
+                       strcmp(v->nodes[i].name, m->writer) != 0;
+         hops++) {
+        const struct observation *o = &v->nodes[i].obs;
+        i = view_at(v, o->primary_conninfo_host, o->primary_conninfo_port, i);
+        const struct history_mark *mark = i < 0 ? NULL : history_mark_of(m, v->nodes[i].name);
+        if (mark && mark->history == HISTORY_ABANDONED)
+            return mark;
+    }
+    return NULL;
+}
+
 void history_mark_nodes(struct view *v, const struct decide_memory *m)
 {
     for (int i = 0; i < v->n_nodes; i++) {
         const struct history_mark *mark = history_mark_of(m, v->nodes[i].name);
         v->nodes[i].history = mark ? mark->history : HISTORY_SHARED;
+        if (abandoned_source(v, m, i))
+            v->nodes[i].history = HISTORY_ABANDONED;
     }
 }
 
@@ -448,6 +469,17 @@ static bool is_ahead(const struct trial *t, int i)
            n->obs.position_at == n->obs.sent_at && a->obs.position_at > n->obs.received_at;
 }
 
+static bool judge_source(const struct trial *t, int i)
+{
+    const struct history_mark *of = abandoned_source(t->v, t->m, i);
+    if (!of)
+        return false;
+    const uint32_t timeline = of->timeline;
+    history_set_mark(t->m, t->v->nodes[i].name, HISTORY_ABANDONED, of->lsn);
+    t->m->marks[t->m->n_marks - 1].timeline = timeline;
+    return true;
+}
+
 static bool judge_other(const struct trial *t, int i)
 {
     const struct view_node *n = &t->v->nodes[i];
@@ -537,8 +569,8 @@ enum history_finding history_judge(struct decide_memory *m, const struct view *v
         }
     }
     for (int i = 0; i < v->n_nodes; i++)
-        changed |= i != s.announced &&
-                   (judge_other(&t, i) || learn_from_replica(&t, i) || judge_replica(&t, i));
+        changed |= i != s.announced && (judge_source(&t, i) || judge_other(&t, i) ||
+                                        learn_from_replica(&t, i) || judge_replica(&t, i));
     changed |= judge_restart(&t);
     return changed ? HISTORY_MARKED : HISTORY_UNCHANGED;
 }

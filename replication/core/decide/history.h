@@ -33,7 +33,7 @@ enum history_finding {
  * it returns HISTORY_UNCHANGED, m has changed: journal it, and call history_mark_nodes(). */
 enum history_finding history_judge(struct decide_memory *m, const struct view *v,
                                    const struct decide_policy *p);
-/* Copies the marks of m into the view's nodes. */
+/* Copies the marks of m into the view's nodes. A replica of an abandoned node gets that mark at once. */
 void history_mark_nodes(struct view *v, const struct decide_memory *m);
 /* Returns the mark of a node (borrowed), or NULL. */
 const struct history_mark *history_mark_of(const struct decide_memory *m, const char *node);
