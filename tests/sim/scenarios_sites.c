@@ -174,6 +174,25 @@ static bool node_3_is_given_up(struct sim *s)
     return n->timeline == 2;
 }
 
+/* ---- The east reads of a takeover, and reaches the replicas of the west but not its etcd. ---- */
+
+static bool hide_west_etcd_when_informed(struct sim *s)
+{
+    if (!(s->sites.informed & BIT(EAST)))
+        return false;
+    sim_sites_split(s, WEST, SPLIT_ETCD | SPLIT_INSIDE);
+    return true;
+}
+
+static bool east_cannot_take_over(struct sim *s)
+{
+    if (!has_waited(s, 4 * SIM_SEC))
+        return false;
+    if (sim_sites_take_over(s, &s->daemons[EAST], EAST))
+        sim_check_fail(s, "the second takeover is refused", "by the east");
+    return true;
+}
+
 const struct sim_scenario sim_site_scenarios[] = {
     {.name = "takeover-behind-a-cut-link",
      .nodes = 4,
@@ -220,5 +239,11 @@ const struct sim_scenario sim_site_scenarios[] = {
      .configure = make_two_sites,
      .steps = {lose_node_3_behind_node_1, cut_link, lose_primary, west_takes_over,
                node_2_is_announced, mend_link, start_node_3, node_3_is_given_up}},
+    {.name = "takeover-beside-an-unfinished-one",
+     .nodes = 4,
+     .daemons = 2,
+     .configure = make_two_sites,
+     .steps = {cut_link, west_takes_over, mend_link, hide_west_etcd_when_informed,
+               east_cannot_take_over}},
     {0},
 };

@@ -22,8 +22,8 @@ static int active_node(const struct view *v, const struct decide_memory *m)
     return view_find(v, m->writer);
 }
 
-/* A replica of the active site counts only if a leader could promote it. */
-static bool is_working(const struct site_takeover *t, const struct view *v, int active, int i)
+/* A replica of the active site counts only if a leader may promote it. */
+static bool is_working(const struct view *v, int active, int i, bool may_promote)
 {
     const struct view_node *n = &v->nodes[i];
     if (n->found || view_is_refused(n))
@@ -32,7 +32,7 @@ static bool is_working(const struct site_takeover *t, const struct view *v, int 
         return false;
     if (view_is_remote(v, active, i))
         return n->obs.role == ROLE_PRIMARY && !n->obs.read_only;
-    return n->obs.role != ROLE_REPLICA || t->can_decide;
+    return n->obs.role != ROLE_REPLICA || may_promote;
 }
 
 /* Returns true if replica i has just received a message from the site of `active`. */
@@ -53,9 +53,10 @@ static int refuse_beside(const struct site_takeover *t, const struct view *v,
         return err_set(e, ERR_REFUSED, "this tanist has never known a primary: use another member");
     const bool is_own = !view_is_remote(v, active, t->node);
     bool works = is_own && t->can_decide;
+    const bool may_promote = t->can_decide || site_takeover_is_pending(m);
     int node = -1;
     for (int i = 0; i < v->n_nodes; i++)
-        if (view_is_remote(v, t->node, i) && is_working(t, v, active, i) &&
+        if (view_is_remote(v, t->node, i) && is_working(v, active, i, may_promote) &&
             (node < 0 || v->nodes[i].obs.role == ROLE_PRIMARY))
             node = i;
         else if (!is_own && receives_from(t, v, active, i) && node < 0)
