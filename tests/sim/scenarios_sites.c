@@ -193,6 +193,15 @@ static bool east_cannot_take_over(struct sim *s)
     return true;
 }
 
+/* ---- Both sites lose their nodes during a takeover. ---- */
+
+static bool lose_all_nodes(struct sim *s)
+{
+    for (int i = 0; i < s->n_nodes; i++)
+        power_off(s, i);
+    return true;
+}
+
 const struct sim_scenario sim_site_scenarios[] = {
     {.name = "takeover-behind-a-cut-link",
      .nodes = 4,
@@ -245,5 +254,10 @@ const struct sim_scenario sim_site_scenarios[] = {
      .configure = make_two_sites,
      .steps = {cut_link, west_takes_over, mend_link, hide_west_etcd_when_informed,
                east_cannot_take_over}},
+    {.name = "takeover-by-a-site-without-nodes",
+     .nodes = 4,
+     .daemons = 2,
+     .configure = make_two_sites,
+     .steps = {cut_link, west_takes_over, lose_all_nodes, mend_link, east_cannot_take_over}},
     {0},
 };

@@ -81,15 +81,18 @@ static int choose(const struct site_takeover *t, const struct view *v,
     struct candidate_list list;
     char text[ERR_TEXT_MAX];
     struct strbuf why;
-    const struct candidate_rules rules = {
-        .system_identifier = m->system_identifier, .writer = -1, .named = -1, .accept_loss = true};
+    const int announced = site_takeover_is_pending(m) ? -1 : view_find(v, m->writer);
+    const struct candidate_rules rules = {.system_identifier = m->system_identifier,
+                                          .writer = announced,
+                                          .named = -1,
+                                          .accept_loss = true};
     const int best = candidate_rank(v, &rules, &list);
     strbuf_init(&why, text, sizeof(text));
     for (int i = 0; i < v->n_nodes; i++) {
         const struct view_node *n = &v->nodes[i];
         if (view_is_remote(v, t->node, i))
             continue;
-        if (strcmp(n->name, m->writer) == 0 ||
+        if ((i == announced && n->health.verdict == HEALTH_OK && n->obs.role == ROLE_PRIMARY) ||
             (list.reason[i] == CANDIDATE_NOT_REPLICA && !view_is_refused(n) &&
              view_of_cluster(n, m->system_identifier) && n->timeline > m->timeline))
             return i;
