@@ -122,7 +122,7 @@ void cluster_location_tick(struct cluster *c, bool may_move)
     if (c->close.pending || c->member_status.parting)
         return;
     if (leads && may_move && c->topo.writer >= 0 && !c->coord->asked && !c->coord->has_pending &&
-        forwarded_commands_idle(&c->forwarded_commands->core))
+        forwarded_commands_idle(&c->forwarded_commands->core, now))
         locator_move(l, cluster_etcd_of(c, c->topo.writer), now);
     for (int i = 0; i < KV_ETCDS_MAX; i++)
         if (c->etcds->at[i].client && locator_next(l, i, leads, now, &t))

@@ -202,6 +202,28 @@ static bool lose_all_nodes(struct sim *s)
     return true;
 }
 
+/* ---- Nobody fetches the answer to a forwarded move. ---- */
+
+static bool move_by_west_member(struct sim *s)
+{
+    if (!sim_daemon_leads(&s->daemons[EAST]))
+        return false;
+    sim_operator_command(s, west_member(s), MANAGER_SWITCHOVER, 2);
+    return true;
+}
+
+static bool crash_west_member_in_promotion(struct sim *s)
+{
+    if (s->nodes[2].promoting)
+        sim_faults_crash(s, west_member(s));
+    return s->nodes[2].promoting;
+}
+
+static bool etcd_has_moved(struct sim *s)
+{
+    return s->sites.etcd_moves == 1;
+}
+
 const struct sim_scenario sim_site_scenarios[] = {
     {.name = "takeover-behind-a-cut-link",
      .nodes = 4,
@@ -259,5 +281,11 @@ const struct sim_scenario sim_site_scenarios[] = {
      .daemons = 2,
      .configure = make_two_sites,
      .steps = {cut_link, west_takes_over, lose_all_nodes, mend_link, east_cannot_take_over}},
+    {.name = "move-by-a-member-that-crashes",
+     .nodes = 4,
+     .daemons = 2,
+     .configure = make_two_sites,
+     .steps = {move_by_west_member, crash_west_member_in_promotion, node_2_is_announced,
+               etcd_has_moved}},
     {0},
 };

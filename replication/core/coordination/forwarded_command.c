@@ -9,6 +9,7 @@
 static const usec_t UNTAKEN = 10 * USEC_PER_SEC; /* then there is no leader */
 static const usec_t SILENT = 15 * USEC_PER_SEC;  /* of etcd */
 static const usec_t KEPT = 60 * USEC_PER_SEC;    /* an answer that nobody fetches */
+static const usec_t FETCHED = 5 * USEC_PER_SEC;  /* by a member that runs */
 static const usec_t RETRY = 50 * USEC_PER_MS;
 
 void forwarded_commands_init(struct forwarded_commands *e)
@@ -18,11 +19,15 @@ void forwarded_commands_init(struct forwarded_commands *e)
         e->slots[i].now.state = FORWARDED_COMMAND_FREE;
 }
 
-bool forwarded_commands_idle(const struct forwarded_commands *e)
+bool forwarded_commands_idle(const struct forwarded_commands *e, usec_t now)
 {
-    for (int i = 0; i < FORWARDED_COMMAND_SLOTS; i++)
-        if (e->slots[i].now.state != FORWARDED_COMMAND_FREE)
+    for (int i = 0; i < FORWARDED_COMMAND_SLOTS; i++) {
+        const struct forwarded_command_slot *s = &e->slots[i];
+        const bool orphaned =
+            s->now.state == FORWARDED_COMMAND_ANSWERED && now - s->changed_at >= FETCHED;
+        if (s->now.state != FORWARDED_COMMAND_FREE && !orphaned)
             return false;
+    }
     return !e->under_way;
 }
 

@@ -68,8 +68,8 @@ struct forwarded_commands {
 };
 
 void forwarded_commands_init(struct forwarded_commands *e);
-/* Returns true if etcd is known to hold no command of any member. */
-bool forwarded_commands_idle(const struct forwarded_commands *e);
+/* Returns true if etcd is known to hold no command that a member still waits for. */
+bool forwarded_commands_idle(const struct forwarded_commands *e, usec_t now);
 /* Starts anew for another etcd (location.h). The commands that were sent fail. */
 void forwarded_commands_leave_etcd(struct forwarded_commands *e);
 
