@@ -122,6 +122,11 @@ static void terms_without_a_writer(void **state)
     c.nodes[0].incarnation = 101;
     term_follow(&b, &k, &c);
     assert_int_equal(c.n_terms, 2);
+
+    /* Its successor is recorded already, so nobody would notice that it is a snapshot. */
+    v->acknowledged.timeline = 2;
+    term_follow(&a, &k, &b);
+    assert_int_equal(topology_term_of(&b, 50, 1500), TOPO_TERM_UNKNOWN);
     free(v);
 }
 

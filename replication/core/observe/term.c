@@ -69,7 +69,9 @@ static void begin(const struct topology *prev, const struct term_known *k, struc
         /* The earlier life answered a question that was sent then; this one began later. */
         if (was >= 0 && prev->nodes[was].incarnation == last->incarnation)
             t->after = prev->nodes[was].replay_at;
-        t->frontier = k->view->nodes[node].obs.start_xid;
+        /* A primary that has been replaced is not compared with its past, and may be a snapshot. */
+        if (k->view->acknowledged.timeline <= n->timeline)
+            t->frontier = k->view->nodes[node].obs.start_xid;
         t->exact = true;
     } else if (began_by_promotion(k->fork, last, n->name)) {
         t->after = k->fork->at;
