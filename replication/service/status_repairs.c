@@ -36,7 +36,8 @@ static void abandoned_cell(struct table *t, const struct cluster *c, int i)
 static void repair_row(struct table *t, const struct cluster *c, int i)
 {
     const struct node_repair *r = &c->nodes[i]->repair;
-    const bool abandoned = c->view.nodes[i].history == HISTORY_ABANDONED &&
+    const bool active = c->topo.writer >= 0 && !view_is_remote(&c->view, c->topo.writer, i);
+    const bool abandoned = c->view.nodes[i].history == HISTORY_ABANDONED && !active &&
                            !node_repair_rebuilding(r) && !(r->copies && r->copied);
     const enum node_repair_state state = abandoned ? NODE_REPAIR_PROTECTED : node_repair_shown(r);
     const int percent = cluster_node_repair_percent(c, i);
