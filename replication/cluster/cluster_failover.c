@@ -269,7 +269,10 @@ static void do_journal(struct cluster *c)
     /* A full disk was logged. It stops a run only where nothing else records a quorum, or that a switchover demotes the primary. The
      * next process would take that demotion for the operator's, and promote no node. */
     const bool demotes = failover_state_of(&c->failover) == FAILOVER_CATCHUP;
-    const bool needed = !c->coord && (c->policy.quorum.k || demotes);
+    /* Nor would that process know the node that a takeover has promoted. */
+    const bool takes_over = failover_state_of(&c->failover) == FAILOVER_PROMOTING &&
+                            site_takeover_is_pending(&c->memory);
+    const bool needed = !c->coord && (c->policy.quorum.k || demotes || takes_over);
     if (!later && cluster_journal(c, &c->memory, &e) != 0 && !needed)
         err_clear(&e);
     c->member_status.record_awaited = !cluster_recorded(c, &c->memory);

@@ -224,6 +224,31 @@ static bool etcd_has_moved(struct sim *s)
     return s->sites.etcd_moves == 1;
 }
 
+/* ---- Node 3 lacks WAL, and the promotion of node 2 is not journaled, or node 2 is drained. ---- */
+
+static bool leave_node_3_behind(struct sim *s)
+{
+    s->nodes[3].wal_rate = 0;
+    return has_waited(s, SIM_SEC);
+}
+
+static bool crash_with_a_full_disk(struct sim *s)
+{
+    const bool due = is_primary(s, 2) || has_waited(s, SIM_SEC);
+    s->journal_fail_percent = due ? 0 : 100;
+    if (due)
+        sim_faults_crash(s, west_member(s));
+    return due;
+}
+
+static bool drain_node_2_for_a_while(struct sim *s)
+{
+    if (!s->operator.drained)
+        sim_operator_command(s, west_member(s), MANAGER_DRAIN, 2);
+    s->operator.drained = has_waited(s, 2 * SIM_SEC) ? 0 : BIT(2);
+    return !s->operator.drained;
+}
+
 const struct sim_scenario sim_site_scenarios[] = {
     {.name = "takeover-behind-a-cut-link",
      .nodes = 4,
@@ -287,5 +312,17 @@ const struct sim_scenario sim_site_scenarios[] = {
      .configure = make_two_sites,
      .steps = {move_by_west_member, crash_west_member_in_promotion, node_2_is_announced,
                etcd_has_moved}},
+    {.name = "takeover-with-a-full-disk",
+     .nodes = 4,
+     .daemons = 1,
+     .configure = make_two_sites,
+     .steps = {leave_node_3_behind, cut_link, west_takes_over, crash_with_a_full_disk,
+               node_2_is_announced}},
+    {.name = "takeover-by-a-drained-node",
+     .nodes = 4,
+     .daemons = 1,
+     .configure = make_two_sites,
+     .steps = {leave_node_3_behind, cut_link, west_takes_over, drain_node_2_for_a_while,
+               node_2_is_announced}},
     {0},
 };

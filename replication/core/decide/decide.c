@@ -252,12 +252,16 @@ static void announced_refused(const struct scene *s, const struct decide_policy 
 }
 
 /* A takeover has told the operator how much WAL it keeps. A node with less is promoted only if no
- * other one is missing. */
+ * other one may have that much. */
 static bool keeps_promise(const struct scene *s, int candidate)
 {
-    for (int i = 0; i < s->v->n_nodes; i++)
-        if (!view_is_refused(&s->v->nodes[i]) && s->v->nodes[i].health.verdict != HEALTH_OK)
-            return view_position(s->v, candidate) >= history_mark_of(s->m, s->m->writer)->lsn;
+    const lsn_t promised = history_mark_of(s->m, s->m->writer)->lsn;
+    for (int i = 0; i < s->v->n_nodes; i++) {
+        const struct view_node *n = &s->v->nodes[i];
+        if (!view_is_refused(n) && (n->health.verdict != HEALTH_OK || n->obs.unread_wal ||
+                                    view_position(s->v, i) >= promised))
+            return view_position(s->v, candidate) >= promised;
+    }
     return true;
 }
 
