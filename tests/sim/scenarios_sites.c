@@ -249,6 +249,15 @@ static bool drain_node_2_for_a_while(struct sim *s)
     return !s->operator.drained;
 }
 
+/* ---- A replica of the active site follows a far one, as a copy by hand does after a move. ---- */
+
+static bool point_node_1_at_the_west(struct sim *s)
+{
+    s->nodes[1].upstream = 3;
+    s->nodes[1].use_slot = false;
+    return true;
+}
+
 const struct sim_scenario sim_site_scenarios[] = {
     {.name = "takeover-behind-a-cut-link",
      .nodes = 4,
@@ -324,5 +333,10 @@ const struct sim_scenario sim_site_scenarios[] = {
      .configure = make_two_sites,
      .steps = {leave_node_3_behind, cut_link, west_takes_over, drain_node_2_for_a_while,
                node_2_is_announced}},
+    {.name = "cascade-across-the-link",
+     .nodes = 4,
+     .daemons = 1,
+     .configure = make_two_sites,
+     .steps = {point_node_1_at_the_west}},
     {0},
 };
