@@ -258,6 +258,25 @@ static bool point_node_1_at_the_west(struct sim *s)
     return true;
 }
 
+/* ---- A move has promoted node 2 unrecorded, and that node is lost during the takeover. ---- */
+
+static bool restart_when_node_2_is_promoted(struct sim *s)
+{
+    s->by_hand = BIT(2);
+    if (s->nodes[2].recovery && !s->nodes[2].promoting)
+        (void)sim_pg_act(s, &(struct failover_effect){.kind = FX_PROMOTE, .node = 2, .to = -1});
+    s->nodes[3].upstream = -1;
+    if (is_primary(s, 2))
+        sim_faults_crash(s, west_member(s));
+    return is_primary(s, 2);
+}
+
+static bool lose_node_2(struct sim *s)
+{
+    power_off(s, 2);
+    return true;
+}
+
 const struct sim_scenario sim_site_scenarios[] = {
     {.name = "takeover-behind-a-cut-link",
      .nodes = 4,
@@ -338,5 +357,11 @@ const struct sim_scenario sim_site_scenarios[] = {
      .daemons = 1,
      .configure = make_two_sites,
      .steps = {point_node_1_at_the_west}},
+    {.name = "takeover-after-an-interrupted-move",
+     .nodes = 4,
+     .daemons = 2,
+     .configure = make_two_sites,
+     .steps = {leave_node_3_behind, cut_link, restart_when_node_2_is_promoted, west_takes_over,
+               lose_node_2}},
     {0},
 };

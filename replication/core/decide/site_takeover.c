@@ -135,7 +135,8 @@ static void record_choice(const struct view *v, int best, struct decide_memory *
         if (mark->history != HISTORY_ABANDONED)
             continue;
         mark->timeline = m->timeline;
-        mark->lsn = view_position_within(v, best, m->timeline);
+        mark->lsn = promoted ? history_shared(v, best, m->timeline)
+                             : view_position_within(v, best, m->timeline);
     }
 }
 
