@@ -277,6 +277,33 @@ static bool lose_node_2(struct sim *s)
     return true;
 }
 
+/* ---- The east fails over behind the cut, and takes the cluster back from a west without nodes. ---- */
+
+static bool lose_west_nodes(struct sim *s)
+{
+    power_off(s, 3);
+    return lose_node_2(s);
+}
+
+static bool start_node_0_after_node_1(struct sim *s)
+{
+    if (s->daemons[EAST].cluster->topo.writer == 1)
+        sim_pg_start(s, 0);
+    return is_primary(s, 0) && s->nodes[0].read_only;
+}
+
+static bool east_takes_over(struct sim *s)
+{
+    return has_waited(s, 2 * SIM_SEC) && sim_sites_take_over(s, &s->daemons[EAST], EAST);
+}
+
+static void make_sites_without_node_command(struct sim *s)
+{
+    make_two_sites(s);
+    s->step_down = STEP_DOWN_OFF;
+    s->repair.on = s->history.on = false;
+}
+
 const struct sim_scenario sim_site_scenarios[] = {
     {.name = "takeover-behind-a-cut-link",
      .nodes = 4,
@@ -363,5 +390,11 @@ const struct sim_scenario sim_site_scenarios[] = {
      .configure = make_two_sites,
      .steps = {leave_node_3_behind, cut_link, restart_when_node_2_is_promoted, west_takes_over,
                lose_node_2}},
+    {.name = "takeover-back-after-a-failover",
+     .nodes = 4,
+     .daemons = 2,
+     .configure = make_sites_without_node_command,
+     .steps = {cut_link, lose_primary, west_takes_over, lose_west_nodes, start_node_0_after_node_1,
+               mend_link, east_takes_over, node_1_is_announced}},
     {0},
 };

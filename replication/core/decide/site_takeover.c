@@ -103,6 +103,17 @@ static int choose(const struct site_takeover *t, const struct view *v,
     return best;
 }
 
+/* Returns true if node i is the announced primary, and its site has failed over since. */
+static bool is_replaced(const struct view *v, const struct decide_memory *m, int i)
+{
+    for (int k = 0; k < v->n_nodes && strcmp(v->nodes[i].name, m->writer) == 0; k++)
+        if (k != i && !view_is_remote(v, i, k) &&
+            view_of_cluster(&v->nodes[k], m->system_identifier) &&
+            v->nodes[k].timeline > v->nodes[i].timeline && v->nodes[k].timeline > m->timeline)
+            return true;
+    return false;
+}
+
 /* A takeover that has not finished has given this site nothing to follow, so its marks are void. */
 static void abandon_others(const struct site_takeover *t, struct view *v, struct decide_memory *m)
 {
@@ -112,7 +123,7 @@ static void abandon_others(const struct site_takeover *t, struct view *v, struct
         const bool remote = view_is_remote(v, t->node, i);
         if (remote && !n->found && (n->history != HISTORY_DIVERGED || !strcmp(n->name, m->writer)))
             history_set_mark(m, n->name, HISTORY_ABANDONED, 0);
-        else if (!remote && pending && n->history == HISTORY_ABANDONED)
+        else if (!remote && pending && n->history == HISTORY_ABANDONED && !is_replaced(v, m, i))
             history_set_mark(m, n->name, HISTORY_SHARED, 0);
     }
     history_mark_nodes(v, m);
