@@ -142,7 +142,7 @@ struct batch {
     uint32_t selects;
     uint64_t rows;
     usec_t waited; /* before `started` */
-    char *values; /* its text as it came, with parameters; owned; NULL: nobody wants to know */
+    char *values;  /* its text as it came, with parameters; owned; NULL: nobody wants to know */
 
     /* Last, and not cleared for the next batch: held_n says how many count. */
     uint8_t held[BATCH_HELD_MAX]; /* a CommandComplete that waits for its commit */
