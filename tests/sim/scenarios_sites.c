@@ -297,6 +297,22 @@ static bool east_takes_over(struct sim *s)
     return has_waited(s, 2 * SIM_SEC) && sim_sites_take_over(s, &s->daemons[EAST], EAST);
 }
 
+/* ---- The west follows the east onto timeline 2 during its takeover, and its target crashes. ---- */
+
+static bool follow_node_1(struct sim *s)
+{
+    if (!is_primary(s, 1))
+        return false;
+    s->nodes[2].upstream = 1;
+    s->nodes[2].use_slot = false;
+    return mend_link(s);
+}
+
+static bool crash_node_2_when_promoted(struct sim *s)
+{
+    return is_primary(s, 2) && crash_west_nodes(s);
+}
+
 static void make_sites_without_node_command(struct sim *s)
 {
     make_two_sites(s);
@@ -396,5 +412,11 @@ const struct sim_scenario sim_site_scenarios[] = {
      .configure = make_sites_without_node_command,
      .steps = {cut_link, lose_primary, west_takes_over, lose_west_nodes, start_node_0_after_node_1,
                mend_link, east_takes_over, node_1_is_announced}},
+    {.name = "takeover-that-gains-a-timeline",
+     .nodes = 4,
+     .daemons = 2,
+     .configure = make_two_sites,
+     .steps = {cut_link, lose_primary, node_1_is_announced, west_takes_over, follow_node_1,
+               crash_node_2_when_promoted, takeover_has_ended}},
     {0},
 };

@@ -320,6 +320,11 @@ static void set_target(const struct failover_ctx *c)
     if (earlier >= 0)
         f->superseded |= BIT(earlier);
     (void)str_copy(f->memory.target, sizeof(f->memory.target), n->name);
+    /* A site that takes over may have followed the old one to a later timeline meanwhile. node_command
+     * starts no node beyond the recorded one, except a target on the next. */
+    if (failover_run_node(c, f->old_writer)->history == HISTORY_ABANDONED &&
+        n->obs.role == ROLE_REPLICA && n->timeline > f->memory.timeline)
+        f->memory.timeline = n->timeline;
     /* The primary has restarted, and the candidate does not replay what it has received. So that primary may be a snapshot, and
      * nothing tells where the two histories part. The promotion passes this mark on to the other nodes. */
     if (mark && mark->history == HISTORY_UNCOMPARED && n->obs.replay_lsn < n->obs.receive_lsn)
