@@ -10,6 +10,8 @@ tanist - replication middleware for PostgreSQL: one port in front of a primary a
 
 *tanist* *host* *add* [*--witness*] _host_|*replace* _old_ [_new_]|*remove* _host_... [*--dry-run*] [*--yes*] [*-c* _file_]
 
+*tanist* *host* *add*|*replace* *--site* _zone_ _host_... [*--witness* _host_] [*--dry-run*] [*--yes*] [*-c* _file_]
+
 *tanist* *undo*|*config push* [*--dry-run*] [*--yes*] [*-c* _file_]
 
 *tanist* *forget* _member_ [*-c* _file_]
@@ -70,6 +72,7 @@ from the servers, and failover is manual. A file (see *tanist.conf*(5)) says eve
 
 *host replace* _old_ [_new_]
 	Puts an empty host in the place of a dead one. Without _new_, the empty host has the old address.
+	With *--site*, name all hosts that a lost site has from now on. They get a new etcd.
 
 *host remove* _host_...
 	Takes living or dead hosts out of the cluster, after a switchover if one has the primary. Their data stays.
@@ -205,6 +208,10 @@ missing. The exit code is 4 if it refuses, 1 if a step fails, and 3 if you must 
 
 *--witness* _host_
 	Implies *--members*, and adds a host that has only a tanist and an etcd member.
+
+*--site* _zone_
+	Adds the hosts to that site of a cluster that exists, as *host add* does. Name only the new hosts. A new name adds a
+	standby site, which gets an etcd of its own in a cluster of members.
 
 *--cluster* _name_
 	Names the new cluster. The default is main.

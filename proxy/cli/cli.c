@@ -43,6 +43,7 @@ enum option_id {
     OPT_CLIENTS = 1 << 25,
     OPT_MEMBERS = 1 << 26,
     OPT_WITNESS = 1 << 27,
+    OPT_SITE = 1 << 28,
     OPT_PLAN = OPT_CONFIG | OPT_DRY_RUN | OPT_YES,
     OPT_DAEMON = OPT_CONFIG | OPT_SET | OPT_TIMEOUT, /* of every command that talks to the daemon */
     OPT_LOOK = OPT_DAEMON | OPT_FORMAT | OPT_WIDE | OPT_WATCH,
@@ -97,6 +98,8 @@ static const struct option options[] = {
     {"members", 0, NULL, OPT_MEMBERS, AT(members), "run a tanist and an etcd member on each host"},
     {"witness", 0, "HOST", OPT_WITNESS, AT(witness),
      "a host with tanist and etcd, but no PostgreSQL; implies --members"},
+    {"site", 0, "ZONE", OPT_SITE, AT(site),
+     "the site of the new hosts; a new name adds a standby site"},
     {"yes", 'y', NULL, OPT_YES, AT(yes), "do not ask"},
     {"takeover", 0, NULL, OPT_TAKEOVER, AT(takeover),
      "take over from the daemon that runs, without a pause"},
@@ -119,17 +122,20 @@ static int cli_version(const struct cli *cli);
 
 static const struct command commands[] = {
     {"init", "HOST...", 1, CLI_ARGS_MAX,
-     OPT_PLAN | OPT_CLUSTER | OPT_CLIENTS | OPT_MEMBERS | OPT_WITNESS, cli_init,
+     OPT_PLAN | OPT_CLUSTER | OPT_CLIENTS | OPT_MEMBERS | OPT_WITNESS | OPT_SITE, cli_init,
      "set up a cluster from a running primary. It prints a plan and asks; --yes also allows a "
      "restart of the primary.\n"
      "A HOST may be HOST:PORT. The first is the primary, and the others are replicas or empty. "
      "init logs in to them by ssh.\n"
      "For a managed service, name the primary by its administrator's connection string: init then "
-     "uses only SQL"},
-    {"host add", "[HOST]...", 0, CLI_ARGS_MAX, OPT_PLAN | OPT_WITNESS, cli_host_add,
+     "uses only SQL.\n"
+     "With --site, name only the new hosts, as for host add"},
+    {"host add", "[HOST]...", 0, CLI_ARGS_MAX, OPT_PLAN | OPT_WITNESS | OPT_SITE, cli_host_add,
      "make a replica of an empty host. In a cluster of members it also gets a tanist and etcd"},
-    {"host replace", "OLD [NEW]", 1, 2, OPT_PLAN, cli_host_replace,
-     "put an empty host in the place of a dead one. Without NEW, it has the same address"},
+    {"host replace", "OLD [NEW]", 1, CLI_ARGS_MAX, OPT_PLAN | OPT_WITNESS | OPT_SITE,
+     cli_host_replace,
+     "put an empty host in the place of a dead one. Without NEW, it has the same address.\n"
+     "With --site, name all hosts that a lost site has from now on. They get a new etcd"},
     {"host remove", "HOST...", 1, CLI_ARGS_MAX, OPT_PLAN, cli_host_remove,
      "take a living or dead host out of the cluster. Its data stays"},
     {"undo", "", 0, 0, OPT_PLAN, cli_undo,

@@ -36,6 +36,7 @@ struct cli {
     const char *user;     /* --user NAME */
     const char *clients;  /* --clients NETWORK */
     const char *witness;  /* --witness HOST */
+    const char *site;     /* --site ZONE */
     const char *application, *address, *listener;
     bool tls, replication;
     int timeout_s; /* --timeout SECONDS; 0: the command's own */

@@ -21,7 +21,7 @@ enum { LISTEN_PORT = 6432, CLUSTER_NAME_MAX = 40, REPORT_MAX = 1024 * 1024 };
 
 /* ---- Arguments ---- */
 
-static bool is_cluster_name(const char *name)
+static bool is_name(const char *name)
 {
     size_t n = 0;
     while (str_is_alnum(name[n]) || name[n] == '_' || name[n] == '-')
@@ -43,13 +43,22 @@ static bool take_arguments(const struct cli *cli, struct init_facts *f)
             return cli_init_fail("host number %d is not HOST or HOST:PORT. Only the primary may be "
                                  "a connection string",
                                  i + 1);
-    if (!is_cluster_name(cluster) || !str_copy(f->cluster, sizeof f->cluster, cluster))
+    if (!is_name(cluster) || !str_copy(f->cluster, sizeof f->cluster, cluster))
         return cli_init_fail("--cluster takes up to %d letters, digits, _ and -", CLUSTER_NAME_MAX);
     if (cli->clients && (strpbrk(cli->clients, ", \t\r\n") ||
                          !networks_contain(cli->clients, slice_of(cli->clients)) ||
                          !str_copy(f->clients, sizeof f->clients, cli->clients)))
         return cli_init_fail("--clients takes one network, such as 10.0.0.0/24");
     return true;
+}
+
+static bool take_site(const struct cli *cli, struct init_facts *f)
+{
+    if (!is_name(cli->site) || !str_copy(f->site, sizeof f->site, cli->site))
+        return cli_init_fail("--site takes up to %d letters, digits, _ and -", CLUSTER_NAME_MAX);
+    return !cli->clients ||
+           cli_init_fail(
+               "--site adds hosts to a cluster, and they get its rules. Leave out --clients");
 }
 
 /* libpq would prefer PGPASSWORD to the password file of the role tanist. */
@@ -143,6 +152,8 @@ static int run_command(const struct cli *cli, enum init_command command)
     in.facts.members = cli->members || cli->witness;
     if (command == INIT_SET_UP && !take_arguments(cli, &in.facts))
         return CLI_USAGE;
+    if (cli->site && !take_site(cli, &in.facts))
+        return CLI_USAGE;
     core_dumps_allow(false);
     take_admin_password(&in);
     /* Progress must also show through a pipe, in order with the errors. */
@@ -164,7 +175,7 @@ static int run_command(const struct cli *cli, enum init_command command)
 int cli_init(const struct cli *cli)
 {
     BUG_ON(cli->n_args < 1);
-    return run_command(cli, INIT_SET_UP);
+    return run_command(cli, cli->site ? INIT_ADD : INIT_SET_UP);
 }
 
 int cli_host_add(const struct cli *cli)
@@ -177,7 +188,10 @@ int cli_host_add(const struct cli *cli)
 
 int cli_host_replace(const struct cli *cli)
 {
-    return run_command(cli, INIT_REPLACE);
+    if (cli->site || (cli->n_args <= 2 && !cli->witness))
+        return run_command(cli, INIT_REPLACE);
+    cli_init_fail("host replace takes OLD [NEW], or --site with all hosts of that site");
+    return CLI_USAGE;
 }
 
 int cli_host_remove(const struct cli *cli)

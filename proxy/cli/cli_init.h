@@ -45,6 +45,9 @@ bool cli_init_fail(const char *fmt, ...) PRINTF_LIKE(1, 2);
 /* Runs an action of hooks/setup with TANIST_TEXT, and stores the facts that it reports in h. */
 bool cli_init_action(struct cli_init *in, struct init_host *h, const char *action, const char *text)
     MUST_CHECK;
+/* Runs an action without a text on n hosts, `most` at a time. It must change nothing here. */
+bool cli_init_action_at_once(struct cli_init *in, struct init_host *const *hosts, int n,
+                             const char *action, int most) MUST_CHECK;
 /* Runs the action look. A failure is not printed, but stored in h. */
 void cli_init_look_at(struct cli_init *in, struct init_host *h);
 /* Appends to one of the host's texts. */
@@ -76,7 +79,7 @@ bool cli_init_add_coordination(struct cli_init *in) MUST_CHECK;
 
 /* Returns how much of the configuration the daemon has taken up. Prints nothing. */
 enum init_daemon cli_init_daemon_state(const struct cli_init *in);
-/* Adds the hosts of the members that the daemon lists, and notes which hosts answer. */
+/* Adds the hosts of the members that the daemon lists, and notes what it knows of hosts and sites. */
 bool cli_init_daemon_hosts(struct cli_init *in) MUST_CHECK;
 /* Sends a command, which ends with the name of a node unless that is NULL. */
 bool cli_init_daemon_command(const struct cli_init *in, const char *command, const char *node)
@@ -94,8 +97,11 @@ bool cli_init_daemon_await_ready(const struct cli_init *in) MUST_CHECK;
 
 /* ---- cli_init_etcd.c: the members of init's etcd ---- */
 
-/* Adds the hosts that tanist.conf or etcd itself names, and notes their entries in etcd. */
+/* Adds the hosts whose etcd tanist.conf names. */
 bool cli_init_etcd_hosts(struct cli_init *in) MUST_CHECK;
+/* Adds the hosts that each etcd itself names, and notes their entries. An etcd whose hosts all leave
+ * is not asked. */
+bool cli_init_etcd_members(struct cli_init *in) MUST_CHECK;
 /* Makes h a learner, starts its etcd, and lets it vote when it has caught up. */
 bool cli_init_etcd_add(struct cli_init *in, struct init_host *h) MUST_CHECK;
 bool cli_init_etcd_remove(const struct cli_init *in, const struct init_host *h) MUST_CHECK;

@@ -11,6 +11,7 @@
 #include "replication/service/etcd_check.h"
 #include "proxy/conf/proxy_conf.h"
 #include "proxy/core/init/init_roster.h"
+#include "proxy/core/init/init_sites.h"
 #include "cli_ask.h"
 #include "cli_conn.h"
 #include "cli_find.h"
@@ -22,7 +23,7 @@ enum { POLL_MS = 100, COPY_POLL_MS = 500, ETCD_TIMEOUT_S = 30 };
 struct daemon_view {
     const struct init_facts *facts;
     struct config *conf;
-    struct table *clusters, *nodes, *members;
+    struct table *clusters, *nodes, *members, *sites;
 };
 
 /* Returns the configuration (owned). Its errors are left to the final check. */
@@ -52,6 +53,7 @@ static struct daemon_view view_daemon(const struct cli_init *in)
         v.clusters = show_table(conn, "SHOW CLUSTERS");
         v.nodes = show_table(conn, "SHOW NODES");
         v.members = show_table(conn, "SHOW MEMBERS");
+        v.sites = init_sites_exist(v.facts) ? show_table(conn, "SHOW SITES") : NULL;
     }
     cli_conn_close(conn);
     return v;
@@ -62,6 +64,7 @@ static void release_view(struct daemon_view *v)
     table_free(v->clusters);
     table_free(v->nodes);
     table_free(v->members);
+    table_free(v->sites);
     config_unref(v->conf);
 }
 
@@ -134,6 +137,14 @@ static bool take_member(struct cli_init *in, const struct table *members, int ro
     return true;
 }
 
+static void take_site_row(struct init_facts *f, const struct table *sites, int row)
+{
+    if (strcmp(cell_text(sites, row, "etcd"), "active") == 0)
+        (void)str_copy(f->active_etcd, sizeof f->active_etcd, cell_text(sites, row, "site"));
+    for (struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++)
+        h->protected |= init_facts_lists(cell_text(sites, row, "protected"), h->node);
+}
+
 bool cli_init_daemon_hosts(struct cli_init *in)
 {
     struct daemon_view v = view_daemon(in);
@@ -144,6 +155,8 @@ bool cli_init_daemon_hosts(struct cli_init *in)
             h->answers =
                 !init_facts_lists("unknown suspect down", cell_text(v.nodes, row, "state"));
     }
+    for (int row = 0; v.sites && row < table_n_rows(v.sites); row++)
+        take_site_row(&in->facts, v.sites, row);
     for (int row = 0; taken && v.members && row < table_n_rows(v.members); row++)
         taken = take_member(in, v.members, row);
     release_view(&v);
@@ -169,6 +182,8 @@ static const char *lacks_agreement(const struct daemon_view *v)
 {
     if (count_rows(v->members, "state", "differs"))
         return "the members have different settings";
+    if (init_facts_grows(v->facts) && count_rows(v->sites, "etcd", "down"))
+        return "the etcd of a site does not answer";
     return v->members && table_n_rows(v->members) > 0 ? lacks_leader(v) : lacks_primary(v);
 }
 
@@ -183,6 +198,7 @@ static const char *lacks_safety(const struct daemon_view *v)
     for (const struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++) {
         members += h->runs_tanist && h->fate != INIT_FATE_LEAVES;
         if (h->port && h->fate == INIT_FATE_JOINS && !init_facts_in_cluster(f, h) && !h->listed &&
+            init_sites_is_active(f, h) &&
             !init_facts_lists(cell_text(v->clusters, 0, "quorum"), h->node))
             return "a new replica has not joined the quorum";
     }

@@ -63,14 +63,17 @@ static void export_number(const char *name, uint64_t value)
     export_text(name, value ? text : "");
 }
 
-/* Exports one text of each host that stays; `member` is its offset in struct init_host. */
-static void export_list(const struct init_facts *f, const char *name, size_t member)
+/* Exports one text of each host that stays; `member` is its offset in struct init_host. The list for a
+ * host leaves out the hosts of another etcd. */
+static void export_list(const struct init_facts *f, const struct init_host *to, const char *name,
+                        size_t member)
 {
     char text[INIT_HOSTS_MAX * INIT_VALUE_MAX];
     struct strbuf b;
     strbuf_init(&b, text, sizeof text);
     for (const struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++)
-        if (!init_facts_departs(f, h))
+        if (!init_facts_departs(f, h) &&
+            (to == &f->local || strcmp(to->etcd_site, h->etcd_site) == 0))
             strbuf_addf(&b, "%s%s", b.n ? " " : "", (const char *)h + member);
     export_text(name, text);
 }
@@ -89,8 +92,8 @@ static void export_facts(const struct cli_init *in, const struct init_host *h)
     export_text("TANIST_PROGRAM", in->program);
     export_text("TANIST_STATE_DIR", in->conf ? in->conf->tanist.state_dir : "");
     export_text("TANIST_NAME", f->cluster);
-    export_list(f, "TANIST_HOSTS", offsetof(struct init_host, name));
-    export_list(f, "TANIST_ADDRESSES", offsetof(struct init_host, address));
+    export_list(f, h, "TANIST_HOSTS", offsetof(struct init_host, name));
+    export_list(f, h, "TANIST_ADDRESSES", offsetof(struct init_host, address));
     export_number("TANIST_MAJOR", f->hosts[0].server.major);
     export_text("TANIST_CLUSTER", f->hosts[0].machine.cluster);
 }
@@ -153,19 +156,25 @@ static void read_report(struct cli_init *in, FILE *output, struct init_host *h, 
     BUG_ON(fclose(answer) != 0);
 }
 
+struct action_run {
+    const char *action;
+    pid_t pid;
+    /* NULL: the action has not started, and `error` has errno. */
+    FILE *output;
+    int error;
+};
+
 /* Unlike the daemon's hooks, the program stays in our process group, so that ssh can ask at the
  * terminal and Ctrl-C ends both. It writes to a file, because a server that it starts could keep a
  * pipe open. */
-static bool run_action(struct cli_init *in, struct init_host *h, const char *action,
-                       const char *text, struct strbuf *why)
+static struct action_run start_action(const struct cli_init *in, const struct init_host *h,
+                                      const char *action, const char *text)
 {
-    char program[INIT_PATH_MAX + 8], error[LINE_BYTES] = "";
+    char program[INIT_PATH_MAX + 8];
     const int fd = memfd_create("setup", MFD_CLOEXEC);
     FILE *output = fd < 0 ? NULL : fdopen(fd, "a+");
-    if (!output) {
-        strbuf_addf(why, "cannot make a temporary file: %s", strerror(errno));
-        return false;
-    }
+    if (!output)
+        return (struct action_run){.action = action, .error = errno};
     (void)snprintf(program, sizeof program, "%s/setup", in->facts.hooks);
     const pid_t pid = fork();
     if (pid == 0) {
@@ -177,13 +186,25 @@ static bool run_action(struct cli_init *in, struct init_host *h, const char *act
             execl(program, program, (char *)NULL);
         exit_unstarted(program);
     }
-    const bool done = child_succeeds(pid);
-    read_report(in, output, h, !done, error);
-    (void)fclose(output);
+    return (struct action_run){.action = action, .pid = pid, .output = output};
+}
+
+static bool finish_action(struct cli_init *in, struct init_host *h, struct action_run run,
+                          struct strbuf *why)
+{
+    char error[LINE_BYTES] = "";
+    if (!run.output) {
+        strbuf_addf(why, "cannot make a temporary file: %s", strerror(run.error));
+        return false;
+    }
+    const bool done = child_succeeds(run.pid);
+    read_report(in, run.output, h, !done, error);
+    (void)fclose(run.output);
     if (done)
         return true;
     if (!*error)
-        (void)snprintf(error, sizeof error, "the action %s of %s failed", action, program);
+        (void)snprintf(error, sizeof error, "the action %s of %s/setup failed", run.action,
+                       in->facts.hooks);
     if (!strstr(error, h->name))
         strbuf_addf(why, "%s: ", h->name);
     strbuf_adds(why, error);
@@ -195,14 +216,32 @@ bool cli_init_action(struct cli_init *in, struct init_host *h, const char *actio
     char why[LINE_BYTES];
     struct strbuf b;
     strbuf_init(&b, why, sizeof why);
-    return run_action(in, h, action, text, &b) || cli_init_fail("%s", why);
+    return finish_action(in, h, start_action(in, h, action, text), &b) || cli_init_fail("%s", why);
+}
+
+bool cli_init_action_at_once(struct cli_init *in, struct init_host *const *hosts, int n,
+                             const char *action, int most)
+{
+    struct action_run runs[INIT_HOSTS_MAX];
+    bool done = true;
+    BUG_ON(n > INIT_HOSTS_MAX || most < 1);
+    for (int i = 0, started = 0; i < n; i++) {
+        char why[LINE_BYTES];
+        struct strbuf b;
+        for (; started < n && started < i + most; started++)
+            runs[started] = start_action(in, hosts[started], action, "");
+        strbuf_init(&b, why, sizeof why);
+        if (!finish_action(in, hosts[i], runs[i], &b))
+            done = cli_init_fail("%s", why);
+    }
+    return done;
 }
 
 void cli_init_look_at(struct cli_init *in, struct init_host *h)
 {
     struct strbuf b;
     strbuf_init(&b, h->failure, sizeof h->failure);
-    if (run_action(in, h, "look", "", &b))
+    if (finish_action(in, h, start_action(in, h, "look", ""), &b))
         cli_init_append(h, INIT_TEXT_CONF, in->answer);
 }
 

@@ -14,6 +14,7 @@
 #include "proxy/core/init/init_hba.h"
 #include "proxy/core/init/init_needs.h"
 #include "proxy/core/init/init_roster.h"
+#include "proxy/core/init/init_sites.h"
 #include "proxy/wire/scram.h"
 #include "cli_conn.h"
 
@@ -262,8 +263,9 @@ static void add_ports(const struct init_facts *f, const struct init_host *h, str
         if (to->port)
             strbuf_addf(b, "port %s %u\n", to->address, to->port);
         if (to->runs_etcd && h->runs_etcd)
-            strbuf_addf(b, "port %s %d\nport %s %d\n", to->address, INIT_ETCD_CLIENT_PORT,
-                        to->address, INIT_ETCD_PEER_PORT);
+            strbuf_addf(b, "port %s %d\n", to->address, INIT_ETCD_CLIENT_PORT);
+        if (to->runs_etcd && init_sites_in_etcd(h, to->etcd_site))
+            strbuf_addf(b, "port %s %d\n", to->address, INIT_ETCD_PEER_PORT);
     }
 }
 

@@ -6,10 +6,12 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "replication/conf/repl_conf_sites.h"
 #include "replication/pg/resolver.h"
 #include "proxy/conf/proxy_conf.h"
 #include "proxy/core/init/init_files.h"
 #include "proxy/core/init/init_roster.h"
+#include "proxy/core/init/init_sites.h"
 
 /* ---- Addresses ---- */
 
@@ -128,6 +130,9 @@ static bool take_node(struct cli_init *in, const struct node_conf *n)
     h->machine.loopback = node.machine.loopback;
     (void)str_copy(h->node, sizeof h->node, n->name);
     (void)str_copy(h->host, sizeof h->host, node.host);
+    (void)str_copy(h->zone, sizeof h->zone, n->zone);
+    if (repl_conf_site(&in->conf->repl.failover, n->zone))
+        (void)str_copy(h->site, sizeof h->site, n->zone);
     return true;
 }
 
@@ -161,6 +166,8 @@ static bool take_own_conf(struct cli_init *in)
         (in->cli.cluster && strcmp(in->cli.cluster, repl->clusters[0].name) != 0))
         return cli_init_fail("%s has another cluster. Name a new file with -c", f->path);
     (void)str_copy(f->cluster, sizeof f->cluster, repl->clusters[0].name);
+    (void)str_copy(f->standby_zones, sizeof f->standby_zones, repl->failover.standby_zones);
+    f->quorum = repl->failover.synchronous == REPL_QUORUM ? (int)repl->failover.quorum : 0;
     for (int i = 0; i < repl->n_nodes; i++)
         if (!take_node(in, &repl->nodes[i]))
             return false;
@@ -228,6 +235,15 @@ static struct init_host *take_new_host(struct cli_init *in, const char *text, bo
     return h;
 }
 
+static void inherit_place(struct init_host *h, const struct init_host *old)
+{
+    (void)str_copy(h->zone, sizeof h->zone, old->zone);
+    (void)str_copy(h->site, sizeof h->site, old->site);
+    if (!h->runs_etcd)
+        (void)str_copy(h->etcd_site, sizeof h->etcd_site, old->etcd_site);
+    h->runs_etcd |= old->runs_etcd;
+}
+
 static bool take_replacement(struct cli_init *in)
 {
     const struct cli *cli = &in->cli;
@@ -236,19 +252,43 @@ static bool take_replacement(struct cli_init *in)
         old->fate = cli->n_args == 1 ? INIT_FATE_JOINS : INIT_FATE_LEAVES;
     if (cli->n_args == 1)
         return old || refuse_unknown(cli->args[0]);
-    const struct init_host *h = take_new_host(in, cli->args[1], old && !old->port);
+    struct init_host *h = take_new_host(in, cli->args[1], old && !old->port);
     if (h && old && h != old && h->listed)
         return cli_init_fail("%s belongs to the cluster already. Run tanist host remove %s",
                              h->name, cli->args[0]);
+    if (h && old && h != old)
+        inherit_place(h, old);
     return h && (old || h->listed || refuse_unknown(cli->args[0]));
+}
+
+/* This comes before etcd is asked for its members, because that of a lost site would not answer. */
+static bool mark_leaving_hosts(struct cli_init *in)
+{
+    struct init_facts *f = &in->facts;
+    bool found = f->command != INIT_REPLACE || !*f->site;
+    for (int i = 0; i < in->cli.n_args && f->command == INIT_REMOVE; i++) {
+        struct init_host *h = find_old_host(in, in->cli.args[i]);
+        if (h)
+            h->fate = INIT_FATE_LEAVES;
+    }
+    for (struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++) {
+        /* The site of a host with only a tanist is not known. */
+        if (init_sites_is_replaced(f, h->site) && (h->port || h->runs_etcd || !h->answers)) {
+            h->fate = INIT_FATE_LEAVES;
+            found = true;
+        }
+    }
+    return found ||
+           cli_init_fail("there is no site %s. Name one that tanist status shows", f->site);
 }
 
 static bool take_named_hosts(struct cli_init *in)
 {
     const struct cli *cli = &in->cli;
-    if (in->facts.command == INIT_REPLACE)
+    const bool adds = in->facts.command == INIT_ADD || cli->site;
+    if (in->facts.command == INIT_REPLACE && !adds)
         return take_replacement(in);
-    for (int i = 0; i < cli->n_args && in->facts.command == INIT_ADD; i++) {
+    for (int i = 0; i < cli->n_args && adds; i++) {
         const struct init_host *h = take_new_host(in, cli->args[i], false);
         if (!h || !h->port)
             return h && cli_init_fail("%s is a member without a server. To give it one, remove it "
@@ -270,7 +310,8 @@ bool cli_init_list_hosts(struct cli_init *in)
     bool resolved = true;
     for (int i = 0; i < f->n_hosts; i++)
         resolved &= resolve_host(in, &f->hosts[i]);
-    if (!resolved || !take_cluster(in) || !take_named_hosts(in))
+    if (!resolved || !take_cluster(in) || !mark_leaving_hosts(in) || !cli_init_etcd_members(in) ||
+        !take_named_hosts(in))
         return false;
     init_roster_finish(f);
     return true;

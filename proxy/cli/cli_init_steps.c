@@ -10,6 +10,7 @@
 #include "proxy/core/init/init_hba.h"
 #include "proxy/core/init/init_rule.h"
 #include "proxy/core/init/init_settings.h"
+#include "proxy/core/init/init_sites.h"
 #include "proxy/wire/scram.h"
 #include "cli_ask.h"
 #include "cli_conn.h"
@@ -82,8 +83,10 @@ static bool switch_over(const struct cli_init *in)
     int leaving = 0;
     for (int i = f->n_servers; i < f->n_hosts; i++)
         leaving += f->hosts[i].server.running;
-    return leaving > 1 ? cli_init_daemon_command(in, "SWITCHOVER TO", f->hosts[0].node)
-                       : cli_init_daemon_command(in, "SWITCHOVER", NULL);
+    for (const struct init_host *h = f->hosts; leaving > 1 && h < f->hosts + f->n_servers; h++)
+        if (h->server.running && init_facts_in_cluster(f, h) && init_sites_is_active(f, h))
+            return cli_init_daemon_command(in, "SWITCHOVER TO", h->node);
+    return cli_init_daemon_command(in, "SWITCHOVER", NULL);
 }
 
 static bool forget_member(struct cli_init *in, const struct init_host *gone)
@@ -132,6 +135,8 @@ static bool apply_at(struct cli_init *in, enum init_step_kind kind, struct init_
         return cli_init_etcd_remove(in, h);
     case INIT_STEP_ETCD_ADD:
         return cli_init_etcd_add(in, h);
+    case INIT_STEP_SITE_ETCD:
+        return cli_init_action(in, h, init_plan_action(INIT_STEP_ETCD), "");
     case INIT_STEP_FORGET:
         return forget_member(in, h);
     case INIT_STEP_HBA_REMOVE:
@@ -210,6 +215,27 @@ static bool verify_rules(const struct init_facts *f, const struct init_host *h)
     return true;
 }
 
+/* Each check logs in from every node to every other one, which is slow between sites. It needs a WAL
+ * sender of the primary, and each host at a standby site leaves up to two of those unused. sshd begins
+ * to refuse at ten logins at once. */
+static bool verify_members(struct cli_init *in)
+{
+    enum { AT_ONCE_MAX = 5 };
+    struct init_facts *f = &in->facts;
+    struct init_host *members[INIT_HOSTS_MAX];
+    int n = 0, at_once = 1;
+    for (struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++)
+        if (h->runs_tanist && !h->machine.here && h->fate != INIT_FATE_LEAVES)
+            members[n++] = h;
+    for (int i = 0; i < f->n_servers && at_once < AT_ONCE_MAX; i++)
+        at_once += init_sites_is_active(f, &f->hosts[i]) ? 0 : 2;
+    if (n > 0 && !cli_init_action_at_once(in, members, n, "verify", at_once))
+        return false;
+    for (int i = 0; i < n; i++)
+        cli_text_printf(stdout, "tanist check --live passes on %s\n", members[i]->node);
+    return true;
+}
+
 static bool verify_logins(struct cli_init *in)
 {
     struct init_facts *f = &in->facts;
@@ -219,14 +245,7 @@ static bool verify_logins(struct cli_init *in)
         if (!verify_rules(f, &f->hosts[i]))
             return false;
     puts("the rules of pg_hba.conf have their effect on all servers");
-    for (struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++) {
-        if (!h->runs_tanist || h->machine.here || h->fate == INIT_FATE_LEAVES)
-            continue;
-        if (!cli_init_action(in, h, "verify", ""))
-            return false;
-        cli_text_printf(stdout, "tanist check --live passes on %s\n", h->node);
-    }
-    return true;
+    return verify_members(in);
 }
 
 bool cli_init_verify(struct cli_init *in, const struct init_plan *p)

@@ -105,12 +105,12 @@ static void look_ahead(void)
 static const char *plan(void)
 {
     static const char *const names[INIT_STEP_NR] = {
-        "password",     "role",       "hba",    "settings", "restart", "RESTART", "roll",
-        "certificate",  "borrow",     "key",    "vacate",   "access",  "trust",   "found",
-        "authority",    "switchover", "drain",  "purge",    "stop",    "reset",   "drop",
-        "halt",         "slots",      "unlist", "erase",    "revoke",  "unhba",   "list",
-        "forget",       "push",       "conf",   "start",    "reload",  "copy",    "etcd",
-        "coordination", "join",       "member", "PURGE"};
+        "password",    "role",         "hba",    "settings", "restart", "RESTART", "roll",
+        "certificate", "borrow",       "key",    "vacate",   "access",  "trust",   "found",
+        "authority",   "switchover",   "drain",  "purge",    "stop",    "reset",   "drop",
+        "halt",        "slots",        "unlist", "erase",    "revoke",  "unhba",   "list",
+        "site",        "forget",       "push",   "conf",     "start",   "reload",  "copy",
+        "etcd",        "coordination", "join",   "member",   "PURGE"};
     look_ahead();
     struct strbuf *b = empty_text();
     if (init_refusal(&f, b))
@@ -213,7 +213,7 @@ static void members(enum init_command command, int n, int all)
     for (struct init_host *h = f.hosts; h < f.hosts + n; h++) {
         report(h, "conf=member done=member streams_as_tanist=yes");
         h->fate = INIT_FATE_STAYS;
-        h->runs_tanist = h->runs_etcd = h->answers = true;
+        h->runs_tanist = h->runs_etcd = h->etcd_listed = h->answers = true;
     }
 }
 
@@ -287,6 +287,159 @@ static void test_undo(void **state)
     assert_has(printed(), "Erase 10.0.0.4");
     report(&f.hosts[2], "in_recovery=false");
     assert_has(plan(), "pg1 and pg3 both run as a primary");
+}
+
+#define WEST_ETCD "[site west]\netcd = https://10.0.0.4:2379,https://10.0.0.5:2379"
+
+static struct init_host *host(int number)
+{
+    char address[INIT_NAME_MAX];
+    snprintf(address, sizeof address, "10.0.0.%d", number);
+    return init_roster_find(&f, address, 0);
+}
+
+/* The hosts 1 to 3 have the primary, 4 to 6 are the site west, and the others are new. */
+static void two_sites(enum init_command command, int all, const char *site)
+{
+    struct strbuf b;
+    members(command, 6, all);
+    strbuf_init(&b, conf, sizeof conf);
+    for (int i = 0; i < 6; i++) {
+        struct init_host *h = &f.hosts[i];
+        report(h, "wal_senders=30 slots=30");
+        str_copy(h->zone, sizeof h->zone, i < 3 ? "main" : "west");
+        str_copy(h->site, sizeof h->site, i < 3 ? "" : "west");
+        str_copy(h->etcd_site, sizeof h->etcd_site, h->site);
+        init_files_node(&f, h, &b);
+    }
+    strbuf_adds(&b, "[failover]\nstandby_zones = west\n[coordination]\n");
+    init_files_etcd(&f, "", &b);
+    init_files_site(&f, "west", &b);
+    str_copy(f.standby_zones, sizeof f.standby_zones, "west");
+    str_copy(f.active_etcd, sizeof f.active_etcd, "main");
+    str_copy(f.site, sizeof f.site, site);
+}
+
+/* The etcd of a site that leaves is not asked for its members. */
+static void lose_site(int first)
+{
+    for (int i = first; i < first + 3; i++) {
+        cut_power(host(i));
+        host(i)->fate = INIT_FATE_LEAVES;
+        host(i)->etcd_id = 0;
+    }
+}
+
+static void test_new_site(void **state)
+{
+    (void)state;
+    members(INIT_ADD, 3, 5);
+    str_copy(f.site, sizeof f.site, "west");
+    f.quorum = 2;
+    assert_has(plan(), "trust23 site45 push23 conf reload copy45 member45");
+    assert_has(new_conf, "host = 10.0.0.1\nzone = main\n");
+    assert_has(new_conf, "host = 10.0.0.5\nzone = west\n\n" WEST_ETCD
+                         "\n\n[failover]\nstandby_zones = west\n\n[routing]\nzones = main\n");
+    assert_has(printed(), "site west needs 3 nodes");
+    assert_has(text, "the etcd of site west survives the loss of no host");
+    init_conf_share(&f, host(4), "[routing]\nzones = main\n", empty_text());
+    assert_has(text, "[routing]\nzones = west\n");
+    assert_has(text, "[coordination]\nzone = west\n");
+    init_conf_share(&f, host(2), "[http]\n[coordination]\nzone = west\n", empty_text());
+    assert_string_equal(text, "[http]\n");
+
+    /* An interrupted run has started one etcd, or has changed another member's file. */
+    report(host(4), "etcd=ours etcd_data=yes done=etcd");
+    assert_has(plan(), "erase4 site45");
+    host(2)->texts[INIT_TEXT_CONF] = new_conf;
+    init_conf_edit(&f, host(2), empty_text());
+    assert_string_equal(text, new_conf);
+
+    two_sites(INIT_ADD, 7, "north");
+    assert_has(plan(), "site7");
+    assert_has(new_conf, "standby_zones = west,north\n");
+    host(7)->port = 0;
+    assert_has(plan(), "site north would have a witness, but no node");
+}
+
+static void test_site_before_members(void **state)
+{
+    (void)state;
+    debian(5);
+    finish(3);
+    for (int i = 1; i <= 3; i++)
+        host(i)->fate = INIT_FATE_STAYS;
+    f.command = INIT_ADD;
+    str_copy(f.site, sizeof f.site, "west");
+    assert_has(printed(), "site west gets no tanist");
+    f.members = true;
+    assert_has(plan(), "copy45 etcd12345 coordination");
+    assert_null(strstr(new_conf, "[site"));
+    init_files_coordination(&f, empty_text());
+    assert_has(text, "10.0.0.3:2379\n");
+    assert_has(text, WEST_ETCD "\n");
+}
+
+static void test_hosts_of_a_site(void **state)
+{
+    (void)state;
+    two_sites(INIT_ADD, 7, "");
+    assert_has(plan(), "Name that of 10.0.0.7 with tanist host add --site");
+    two_sites(INIT_ADD, 7, "main");
+    assert_has(plan(), " list7 push");
+    assert_has(new_conf, "10.0.0.3:2379,https://10.0.0.7:2379\n");
+    two_sites(INIT_ADD, 7, "west");
+    assert_has(plan(), " list7 push");
+    assert_has(new_conf, "10.0.0.3:2379\n\n" WEST_ETCD ",https://10.0.0.6:2379,https://10.0.0.7");
+    host(2)->fate = INIT_FATE_JOINS;
+    assert_has(plan(), "10.0.0.2 belongs to site main");
+    host(1)->protected = true;
+    report(host(4), "in_recovery=false");
+    assert_has(plan(), "pg1 may have commits that the primary lacks");
+
+    two_sites(INIT_REMOVE, 6, "");
+    host(6)->fate = INIT_FATE_LEAVES;
+    assert_has(plan(), "unlist6 erase6");
+    assert_has(new_conf, WEST_ETCD "\n");
+    cut_power(host(5));
+    cut_power(host(6));
+    assert_has(plan(), "only 1 of etcd's 3 members run at site west");
+    two_sites(INIT_REMOVE, 6, "");
+    host(2)->fate = host(3)->fate = INIT_FATE_LEAVES;
+    assert_has(plan(), "no replica would be left at the primary's site");
+    host(1)->fate = INIT_FATE_LEAVES;
+    assert_string_equal(plan(), "site main has the primary. Run tanist site move first\n");
+}
+
+static void test_lost_site(void **state)
+{
+    (void)state;
+    two_sites(INIT_REMOVE, 6, "");
+    lose_site(4);
+    assert_string_equal(plan(), "drain456 forget456 push23 conf reload");
+    assert_null(strstr(new_conf, "west"));
+
+    two_sites(INIT_REMOVE, 6, "");
+    lose_site(1);
+    report(host(4), "in_recovery=false here=yes");
+    assert_has(plan(), "tanist host replace --site main");
+    two_sites(INIT_REPLACE, 8, "main");
+    lose_site(1);
+    report(host(4), "in_recovery=false here=yes");
+    assert_has(plan(), "the members may still use the etcd of site main");
+    str_copy(f.active_etcd, sizeof f.active_etcd, "west");
+    assert_has(plan(), "drain123 site78 forget123 push56 conf reload copy78 member78");
+    assert_has(new_conf, "[coordination]\netcd = https://10.0.0.7:2379,https://10.0.0.8:2379\n");
+
+    /* The command is repeated. Then a host comes back empty at its address. */
+    two_sites(INIT_REPLACE, 6, "west");
+    for (int i = 4; i <= 6; i++) {
+        host(i)->fate = INIT_FATE_JOINS;
+        host(i)->etcd_id = 0;
+    }
+    assert_string_equal(plan(), "");
+    report(host(6), "etcd=unused etcd_data=no");
+    assert_string_equal(plan(), "erase45 site456");
 }
 
 static void test_edited_files(void **state)
@@ -451,6 +604,10 @@ int main(void)
         cmocka_unit_test(test_replace),
         cmocka_unit_test(test_remove),
         cmocka_unit_test(test_undo),
+        cmocka_unit_test(test_new_site),
+        cmocka_unit_test(test_site_before_members),
+        cmocka_unit_test(test_hosts_of_a_site),
+        cmocka_unit_test(test_lost_site),
         cmocka_unit_test(test_edited_files),
         cmocka_unit_test(test_existing_replicas),
         cmocka_unit_test(test_copies_listen_without_a_restart),

@@ -4,6 +4,7 @@
 
 #include "replication/base/bug.h"
 #include "init_files.h"
+#include "init_sites.h"
 
 /* ---- Reading ---- */
 
@@ -93,20 +94,82 @@ static const struct init_host *node_of(const struct init_facts *f, const struct 
     return NULL;
 }
 
-static bool is_outdated_etcd(const struct init_facts *f, const struct conf_line *l)
+/* Returns the site whose etcd the line's section names, or NULL. */
+static const char *site_of(const struct init_facts *f, const struct conf_line *l)
+{
+    for (const struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++)
+        if (slice_ieq(l->kind, "site") && slice_eq(l->name, h->site))
+            return h->site;
+    return slice_ieq(l->kind, "coordination") ? "" : NULL;
+}
+
+static bool loses_section(const struct init_facts *f, const char *site)
+{
+    return *site &&
+           (f->foreign_etcd ? init_sites_nodes(f, site) : init_sites_etcd_members(f, site)) == 0;
+}
+
+static bool is_outdated_etcd(const struct init_facts *f, const char *site,
+                             const struct conf_line *l)
 {
     char url[INIT_VALUE_MAX];
     struct strbuf b;
-    if (!sets(l, "coordination", "etcd"))
+    if (!slice_ieq(l->key, "etcd"))
         return false;
     for (const struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++) {
         strbuf_init(&b, url, sizeof url);
         init_files_etcd_url(h, INIT_ETCD_CLIENT_PORT, &b);
         const char *found = strstr(l->text.p, url);
-        if (h->runs_etcd && (found && found < l->rest) == (h->fate == INIT_FATE_LEAVES))
+        if (init_sites_in_etcd(h, site) &&
+            (found && found < l->rest) == (h->fate == INIT_FATE_LEAVES))
             return true;
     }
     return false;
+}
+
+static bool lacks_main_zone(const char *text, const struct init_host *node)
+{
+    for (struct conf_line l = {.rest = text}; next_line(&l);)
+        if (sets(&l, "node", "zone") && slice_eq(l.name, node->node))
+            return false;
+    return strcmp(node->zone, INIT_SITES_MAIN) == 0;
+}
+
+/* Writes the line of standby_zones after the command. It is empty if there is no such line: the
+ * cluster then has no sites, or an included file names them. */
+static void add_standby_zones(const struct init_facts *f, struct strbuf *b)
+{
+    char text[INIT_PATH_MAX];
+    struct strbuf zones;
+    const struct slice own =
+        find_setting(init_host_text(&f->local, INIT_TEXT_CONF), "failover", "standby_zones");
+    strbuf_init(&zones, text, sizeof text);
+    const bool changes = init_sites_standby_zones(f, &zones);
+    if (changes && zones.n)
+        strbuf_addf(b, "standby_zones = %s\n", text);
+    else if (!changes && own.n)
+        add_line(b, own);
+}
+
+static void add_new_sites(const struct init_facts *f, const struct init_host *member,
+                          struct strbuf *b)
+{
+    const char *own = init_host_text(&f->local, INIT_TEXT_CONF);
+    const char *text = init_host_text(member, INIT_TEXT_CONF);
+    char line[2 * INIT_PATH_MAX];
+    struct strbuf zones;
+    for (const struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++)
+        if (f->file == INIT_FILE_MEMBER && *h->etcd_site && init_sites_is_first_in_etcd(f, h) &&
+            (!h->etcd_listed || has_section(own, "site", h->etcd_site)) &&
+            !has_section(text, "site", h->etcd_site))
+            init_files_site(f, h->etcd_site, b);
+    strbuf_init(&zones, line, sizeof line);
+    add_standby_zones(f, &zones);
+    if (!zones.n || find_setting(text, "failover", "standby_zones").n)
+        return;
+    strbuf_addf(b, "\n[failover]\n%s", line);
+    if (!find_setting(text, "routing", "zones").n)
+        init_files_routing(f, member == &f->local ? init_facts_here(f) : member, b);
 }
 
 static void add_new_sections(const struct init_facts *f, const char *text, struct strbuf *b)
@@ -131,22 +194,30 @@ void init_conf_edit(const struct init_facts *f, const struct init_host *h, struc
     BUG_ON(f->file == INIT_FILE_NONE);
     for (struct conf_line l = {.rest = text}; next_line(&l);) {
         const struct init_host *node = node_of(f, &l);
+        const char *site = site_of(f, &l);
+        const bool leaves = node ? node->fate == INIT_FATE_LEAVES : site && loses_section(f, site);
         /* A comment at the end of a section is about the next one. */
         const bool outlives_section =
             slice_starts(slice_trim(l.text), "#") || slice_starts(l.key, "include");
-        if (node && node->fate == INIT_FATE_LEAVES && l.is_header)
+        if (node && leaves && l.is_header)
             strbuf_addf(b, INIT_FILES_REMOVED "%s\n", node->node);
-        if (node && node->fate == INIT_FATE_LEAVES && !outlives_section)
+        if (leaves && !outlives_section)
             continue;
         if (node && node->machine.loopback && init_facts_grows(f) && sets(&l, "node", "host") &&
             !slice_eq(l.word, node->host))
             strbuf_addf(b, "host = %s\n", node->host);
-        else if (is_outdated_etcd(f, &l))
-            init_files_etcd(f, b);
+        else if (site && is_outdated_etcd(f, site, &l))
+            init_files_etcd(f, site, b);
+        else if (sets(&l, "failover", "standby_zones") && init_sites_exist(f))
+            add_standby_zones(f, b);
         else
             add_line(b, l.text);
+        if (node && sets(&l, "node", "host") && lacks_main_zone(text, node))
+            strbuf_adds(b, "zone = " INIT_SITES_MAIN "\n");
     }
     add_new_sections(f, text, b);
+    if (init_facts_grows(f) && init_sites_exist(f))
+        add_new_sites(f, h, b);
 }
 
 /* ---- One file for all members ---- */
@@ -167,14 +238,25 @@ static const struct member_setting *member_setting_of(const struct conf_line *l)
     return NULL;
 }
 
+/* Returns true if the line begins a section with only one setting, which the other member lacks. Such
+ * sections would pile up, empty, as the file passes between the sites. */
+static bool begins_foreign_section(struct conf_line l, const char *theirs)
+{
+    const struct member_setting *s = l.is_header && next_line(&l) ? member_setting_of(&l) : NULL;
+    const char next = l.rest[strspn(l.rest, "\n")];
+    return s && !find_setting(theirs, s->kind, s->key).n && (!next || next == '[');
+}
+
 void init_conf_share(const struct init_facts *f, const struct init_host *h, const char *own,
                      struct strbuf *b)
 {
-    char identity[INIT_PATH_MAX];
+    char identity[INIT_FILES_TEXT_MAX];
     struct strbuf fresh;
     BUG_ON(h->machine.here);
     strbuf_init(&fresh, identity, sizeof identity);
     init_files_identity(f, h, &fresh);
+    if (init_sites_exist(f))
+        init_files_routing(f, h, &fresh);
     const char *theirs =
         init_facts_is_other_member(h) ? init_host_text(h, INIT_TEXT_CONF) : identity;
     for (struct conf_line l = {.rest = own}; next_line(&l);) {
@@ -183,7 +265,7 @@ void init_conf_share(const struct init_facts *f, const struct init_host *h, cons
         if ((sets(&l, "listen", "address") || sets(&l, "http", "address")) &&
             slice_eq(l.word, h->source))
             strbuf_addf(b, "address = %s\n", h->address);
-        else if (!s || line.n)
+        else if (s ? line.n > 0 : !begins_foreign_section(l, theirs))
             add_line(b, line);
     }
     for (struct conf_line l = {.rest = theirs}; next_line(&l);) {

@@ -5,12 +5,12 @@
 
 #include "init_facts.h"
 
-/* Writes the file of h, which may be f->local, with the nodes and the members of etcd that the
+/* Writes the file of h, which may be f->local, with the nodes, sites and members of etcd that the
  * command leaves. */
 void init_conf_edit(const struct init_facts *f, const struct init_host *h, struct strbuf *b);
 
 /* Writes `own`, the file of this machine, for the member on h. The settings that belong to one member
- * keep their values there. A new member gets its name and address. */
+ * keep their values there. A new member gets its name, address and zones. */
 void init_conf_share(const struct init_facts *f, const struct init_host *h, const char *own,
                      struct strbuf *b);
 

@@ -23,18 +23,18 @@ bool init_facts_departs_here(const struct init_facts *f)
     return f->command == INIT_UNDO;
 }
 
+const struct init_host *init_facts_here(const struct init_facts *f)
+{
+    for (int i = f->n_hosts - 1; i >= 0; i--)
+        if (f->hosts[i].machine.here)
+            return &f->hosts[i];
+    return NULL;
+}
+
 bool init_facts_is_other_member(const struct init_host *h)
 {
     return h->listed && h->runs_tanist && !h->machine.here &&
            strcmp(h->machine.conf, "member") == 0;
-}
-
-int init_facts_etcd_members(const struct init_facts *f)
-{
-    int n = 0;
-    for (const struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++)
-        n += h->runs_etcd && h->fate != INIT_FATE_LEAVES;
-    return n;
 }
 
 bool init_facts_lists(const char *list, const char *word)
@@ -62,7 +62,8 @@ bool init_facts_in_cluster(const struct init_facts *f, const struct init_host *h
 const struct init_host *init_facts_primary(const struct init_facts *f)
 {
     for (const struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++)
-        if (init_facts_in_cluster(f, h) && h->server.running && !h->server.in_recovery)
+        if (init_facts_in_cluster(f, h) && h->server.running && !h->server.in_recovery &&
+            !h->protected)
             return h;
     return NULL;
 }

@@ -34,15 +34,20 @@ struct init_facts {
     /* The primary was named by a connection string, so init logs in to no machine. */
     bool sql_only;
     char sslmode[INIT_NAME_MAX], sslrootcert[INIT_PATH_MAX];
-    /* The options --members, --clients and --cluster. */
+    /* The options --members, --clients, --cluster and --site. */
     bool members;
-    char clients[INIT_NAME_MAX], cluster[INIT_NAME_MAX];
+    char clients[INIT_NAME_MAX], cluster[INIT_NAME_MAX], site[INIT_NAME_MAX];
     /* The absolute paths of tanist.conf, of its folder and of the hooks. */
     char path[INIT_PATH_MAX], folder[INIT_PATH_MAX], hooks[INIT_PATH_MAX];
     enum init_file file;
     /* [coordination] names an etcd that init has not set up. */
     bool foreign_etcd;
     unsigned listen_port;
+    /* These two settings of [failover]. The quorum is 0 if commits wait for no replica. */
+    char standby_zones[INIT_VALUE_MAX];
+    int quorum;
+    /* The daemon's name of the site whose etcd the members use; empty: it is not known. */
+    char active_etcd[INIT_NAME_MAX];
     enum init_password password;
     enum init_daemon daemon;
     /* This machine as the daemon's host. Only its `machine` and `texts` are set. */
@@ -62,11 +67,11 @@ bool init_facts_departs(const struct init_facts *f, const struct init_host *h);
 /* Returns true if the command ends the tanist of this machine. */
 bool init_facts_departs_here(const struct init_facts *f);
 
+/* Returns the host that is this machine, or NULL. */
+const struct init_host *init_facts_here(const struct init_facts *f);
+
 /* Returns true if another machine has the configuration of a member of this cluster. */
 bool init_facts_is_other_member(const struct init_host *h);
-
-/* Returns how many members init's etcd has after the command. */
-int init_facts_etcd_members(const struct init_facts *f);
 
 /* Returns true if the word is in a list that spaces or commas separate. */
 bool init_facts_lists(const char *list, const char *word);
@@ -77,7 +82,7 @@ bool init_facts_is_loopback(const char *address);
 /* Returns true if the host has data of the first host's cluster. */
 bool init_facts_in_cluster(const struct init_facts *f, const struct init_host *h);
 
-/* Returns the cluster's first server that is not in recovery, or NULL. */
+/* Returns the cluster's first server that is neither in recovery nor protected, or NULL. */
 const struct init_host *init_facts_primary(const struct init_facts *f);
 
 /* Returns who does the failovers in place of tanist, or NULL. */

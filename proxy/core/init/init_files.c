@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "replication/base/bug.h"
+#include "init_sites.h"
 
 enum { VALUE_BYTES = 4096 };
 
@@ -138,6 +139,8 @@ void init_files_node(const struct init_facts *f, const struct init_host *h, stru
     strbuf_addf(b, "\n[node %s]\nhost = %s\n", h->node, h->host);
     if (h->port != 5432)
         strbuf_addf(b, "port = %u\n", h->port);
+    if (*h->zone)
+        add_setting(b, "zone", h->zone);
     if (manager && strcmp(manager, "Patroni") == 0) {
         strbuf_adds(b, "#patroni = http://");
         add_endpoint(b, h->host, 8008);
@@ -192,6 +195,21 @@ void init_files_identity(const struct init_facts *f, const struct init_host *h, 
     strbuf_adds(b, "address = ");
     add_endpoint(b, h ? h->address : f->hosts[0].source, f->listen_port);
     strbuf_addc(b, '\n');
+    if (h && *h->site)
+        add_setting(b, "zone", h->site);
+}
+
+void init_files_routing(const struct init_facts *f, const struct init_host *h, struct strbuf *b)
+{
+    char text[VALUE_BYTES];
+    struct strbuf zones;
+    strbuf_init(&zones, text, sizeof text);
+    strbuf_adds(&zones, h ? h->zone : "");
+    for (const struct init_host *node = f->hosts; node < f->hosts + f->n_servers; node++)
+        if (strcmp(node->site, h ? h->site : "") == 0 && str_list_index(text, node->zone) < 0)
+            strbuf_addf(&zones, "%s%s", zones.n ? "," : "", node->zone);
+    strbuf_adds(b, "\n[routing]\n");
+    add_setting(b, "zones", text);
 }
 
 void init_files_etcd_url(const struct init_host *h, enum init_etcd_port port, struct strbuf *b)
@@ -200,11 +218,11 @@ void init_files_etcd_url(const struct init_host *h, enum init_etcd_port port, st
     add_endpoint(b, h->address, port);
 }
 
-void init_files_etcd(const struct init_facts *f, struct strbuf *b)
+void init_files_etcd(const struct init_facts *f, const char *site, struct strbuf *b)
 {
     const char *before = "etcd = ";
     for (const struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++) {
-        if (!h->runs_etcd || h->fate == INIT_FATE_LEAVES)
+        if (!init_sites_in_etcd(h, site) || h->fate == INIT_FATE_LEAVES)
             continue;
         strbuf_adds(b, before);
         init_files_etcd_url(h, INIT_ETCD_CLIENT_PORT, b);
@@ -213,20 +231,26 @@ void init_files_etcd(const struct init_facts *f, struct strbuf *b)
     strbuf_addc(b, '\n');
 }
 
+void init_files_site(const struct init_facts *f, const char *site, struct strbuf *b)
+{
+    BUG_ON(!*site);
+    strbuf_addf(b, "\n[site %s]\n", site);
+    init_files_etcd(f, site, b);
+}
+
 void init_files_coordination(const struct init_facts *f, struct strbuf *b)
 {
-    const struct init_host *here = NULL;
     BUG_ON(!f->members);
-    for (int i = 0; i < f->n_hosts; i++)
-        if (f->hosts[i].machine.here)
-            here = &f->hosts[i];
     strbuf_adds(
         b, "\n# The tanists elect a leader in etcd. Only name and address differ between them.\n");
-    init_files_identity(f, here, b);
-    init_files_etcd(f, b);
+    init_files_identity(f, init_facts_here(f), b);
+    init_files_etcd(f, "", b);
     add_file_setting(f, b, "ca_file", "etcd-ca.crt");
     add_file_setting(f, b, "cert_file", "etcd-client.crt");
     add_file_setting(f, b, "key_file", "etcd-client.key");
+    for (const struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++)
+        if (*h->etcd_site && init_sites_is_first_in_etcd(f, h))
+            init_files_site(f, h->etcd_site, b);
 }
 
 /* ---- The password file ---- */

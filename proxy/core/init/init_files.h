@@ -18,17 +18,22 @@ enum init_etcd_port { INIT_ETCD_CLIENT_PORT = 2379, INIT_ETCD_PEER_PORT = 2380 }
 /* Writes a new tanist.conf, without [coordination]. */
 void init_files_conf(const struct init_facts *f, struct strbuf *b);
 
-/* Each of these writes one section. That of [coordination] is for this machine. */
+/* Each of these writes one section. That of [coordination] is for this machine, and those of the
+ * sites follow it. */
 void init_files_node(const struct init_facts *f, const struct init_host *h, struct strbuf *b);
 void init_files_failover(const struct init_facts *f, struct strbuf *b);
+void init_files_site(const struct init_facts *f, const char *site, struct strbuf *b);
 void init_files_coordination(const struct init_facts *f, struct strbuf *b);
 
-/* Writes [coordination] with only the name and the address of a member. h is NULL for this machine,
+/* Writes [coordination] with only the name, address and zone of a member. h is NULL for this machine,
  * if that is none of the hosts. */
 void init_files_identity(const struct init_facts *f, const struct init_host *h, struct strbuf *b);
 
-/* Writes the line with the members of etcd that stay. */
-void init_files_etcd(const struct init_facts *f, struct strbuf *b);
+/* Writes [routing], by which the tanist of h prefers the replicas of its site. h may be NULL, as above. */
+void init_files_routing(const struct init_facts *f, const struct init_host *h, struct strbuf *b);
+
+/* Writes the line with the members of the site's etcd that stay. */
+void init_files_etcd(const struct init_facts *f, const char *site, struct strbuf *b);
 
 /* Writes a URL of the host's etcd. */
 void init_files_etcd_url(const struct init_host *h, enum init_etcd_port port, struct strbuf *b);

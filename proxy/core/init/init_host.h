@@ -113,15 +113,17 @@ struct init_host {
     unsigned port;
     /* Its numeric address, and the one from which this machine reaches it. */
     char address[INIT_NAME_MAX], source[INIT_NAME_MAX];
+    /* The zone of its node, its site (init_sites.h), and the site of the etcd that it belongs to. */
+    char zone[INIT_NAME_MAX], site[INIT_NAME_MAX], etcd_site[INIT_NAME_MAX];
     enum init_fate fate;
-    /* tanist.conf or the daemon of this machine knows it. */
-    bool listed;
+    /* tanist.conf or the daemon of this machine knows it; that file has the URL of its etcd. */
+    bool listed, etcd_listed;
     /* It has or gets a tanist that is a member, and a member of init's etcd. */
     bool runs_tanist, runs_etcd;
     /* The name of its tanist, if the daemon lists that. */
     char member[INIT_NAME_MAX];
-    /* The daemon sees its server or its tanist at work. */
-    bool answers;
+    /* The daemon sees its server or its tanist at work; its node has commits that the primary lacks. */
+    bool answers, protected;
     /* Its entry in etcd's list of members; 0: none. */
     uint64_t etcd_id;
     bool etcd_learner;

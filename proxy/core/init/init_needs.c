@@ -4,6 +4,7 @@
 
 #include "init_conf.h"
 #include "init_settings.h"
+#include "init_sites.h"
 
 /* ---- The servers ---- */
 
@@ -150,11 +151,17 @@ bool init_needs_etcd(const struct init_facts *f, const struct init_host *h)
     return f->members && f->file != INIT_FILE_MEMBER;
 }
 
+bool init_needs_site_etcd(const struct init_facts *f, const struct init_host *h)
+{
+    return h->runs_etcd && h->fate == INIT_FATE_JOINS && init_sites_gets_etcd(f, h->etcd_site);
+}
+
 /* A member that has lost its data must not come back under its old id. Nor is a learner of an
  * interrupted run trusted to have its data. */
 bool init_needs_etcd_added(const struct init_facts *f, const struct init_host *h)
 {
     return f->file == INIT_FILE_MEMBER && h->runs_etcd && h->fate == INIT_FATE_JOINS &&
+           !init_needs_site_etcd(f, h) && !init_sites_is_replaced(f, h->etcd_site) &&
            (!h->etcd_id || h->etcd_learner || !h->machine.etcd_data);
 }
 
@@ -163,10 +170,15 @@ bool init_needs_etcd_removed(const struct init_facts *f, const struct init_host 
     return h->etcd_id && (h->fate == INIT_FATE_LEAVES || init_needs_etcd_added(f, h));
 }
 
+static bool gets_etcd_keys(const struct init_facts *f, const struct init_host *h)
+{
+    return init_needs_etcd_added(f, h) || init_needs_site_etcd(f, h);
+}
+
 bool init_needs_new_authority(const struct init_facts *f, const struct init_host *h)
 {
     for (h = f->hosts; h < f->hosts + f->n_hosts; h++)
-        if (init_needs_etcd_added(f, h))
+        if (gets_etcd_keys(f, h))
             return !f->local.machine.authority_key;
     return false;
 }
@@ -174,13 +186,15 @@ bool init_needs_new_authority(const struct init_facts *f, const struct init_host
 bool init_needs_authority(const struct init_facts *f, const struct init_host *h)
 {
     return f->file == INIT_FILE_MEMBER && !f->foreign_etcd && h->fate != INIT_FATE_LEAVES &&
-           (h->runs_etcd ? !init_needs_etcd_added(f, h) : is_staying_member(h)) &&
+           (h->runs_etcd ? !gets_etcd_keys(f, h) : is_staying_member(h)) &&
            (!h->machine.knows_authority || init_needs_new_authority(f, h));
 }
 
+/* All members of a new etcd begin empty, also after an interruption. It had only a copy of the keys. */
 bool init_needs_etcd_erased(const struct init_facts *f, const struct init_host *h)
 {
-    return init_facts_departs(f, h) && h->runs_etcd && strcmp(h->machine.etcd, "ours") == 0;
+    return (init_facts_departs(f, h) || init_needs_site_etcd(f, h)) && h->runs_etcd &&
+           strcmp(h->machine.etcd, "ours") == 0;
 }
 
 /* ---- Hosts that leave ---- */

@@ -33,6 +33,7 @@ bool init_needs_member(const struct init_facts *f, const struct init_host *h);
 /* ---- etcd ---- */
 
 bool init_needs_etcd(const struct init_facts *f, const struct init_host *h);
+bool init_needs_site_etcd(const struct init_facts *f, const struct init_host *h);
 bool init_needs_etcd_added(const struct init_facts *f, const struct init_host *h);
 bool init_needs_etcd_removed(const struct init_facts *f, const struct init_host *h);
 bool init_needs_new_authority(const struct init_facts *f, const struct init_host *h);

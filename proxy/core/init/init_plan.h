@@ -42,6 +42,8 @@ enum init_step_kind {
     INIT_STEP_REVOKE,
     INIT_STEP_HBA_REMOVE,
     INIT_STEP_ETCD_ADD,
+    /* The leader makes no copy at a site whose etcd does not answer. */
+    INIT_STEP_SITE_ETCD,
     /* A member that is remembered would delay the new list of nodes. */
     INIT_STEP_FORGET,
     /* This machine's file is the last to lose a host, because a second run reads it. */

@@ -5,6 +5,7 @@
 
 #include "replication/base/bug.h"
 #include "init_needs.h"
+#include "init_sites.h"
 
 enum { MAJOR_MIN = 13, MEMBERS_MIN = 3, MEMBERS_MAX = 9 };
 
@@ -53,9 +54,15 @@ static void check_own_files(const struct init_facts *f, struct strbuf *why)
 static void check_options(const struct init_facts *f, struct strbuf *why)
 {
     const char *manager = init_facts_manager(f);
+    int most = 0;
+    for (const struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++)
+        if (init_sites_etcd_members(f, h->etcd_site) > most)
+            most = init_sites_etcd_members(f, h->etcd_site);
     if (*f->clients && !f->hosts[0].server.superuser)
         strbuf_adds(why, "--clients needs pg_hba.conf, which only a superuser may read. Leave it "
                          "out, and limit the clients by a firewall");
+    else if (*f->site && manager)
+        strbuf_addf(why, "the servers belong to %s. Leave out --site", manager);
     else if (f->members && manager)
         strbuf_addf(why,
                     "tanists that follow %s need no etcd. Leave out --members, and copy %s to the "
@@ -64,8 +71,8 @@ static void check_options(const struct init_facts *f, struct strbuf *why)
     else if (f->members && f->sql_only)
         strbuf_adds(why, "--members must log in to the machines. Name the primary by its host, not "
                          "by a connection string");
-    else if (init_facts_etcd_members(f) > MEMBERS_MAX ||
-             (init_needs_etcd(f, &f->local) && init_facts_etcd_members(f) < MEMBERS_MIN))
+    else if (most > MEMBERS_MAX ||
+             (init_needs_etcd(f, &f->local) && init_sites_etcd_members(f, "") < MEMBERS_MIN))
         strbuf_addf(why,
                     "--members needs %d to %d hosts, so that etcd survives the loss of one. A "
                     "--witness counts too",
@@ -82,6 +89,15 @@ static void check_place(const struct init_facts *f, const struct init_host *h, s
                                         : strcmp(other->address, h->address)) == 0;
     if (twice)
         strbuf_addf(why, "%s is named twice", h->host);
+    else if (h->fate != INIT_FATE_JOINS)
+        return;
+    else if (*f->site && strcmp(h->site, init_sites_named(f)) != 0)
+        strbuf_addf(why, "%s belongs to site %s. Leave it out, or remove it first", h->host,
+                    init_sites_name(f, h->site));
+    else if (!*f->site && init_sites_exist(f) && !h->listed && f->command != INIT_REPLACE)
+        strbuf_addf(why,
+                    "the cluster has several sites. Name that of %s with tanist host add --site",
+                    h->host);
 }
 
 static void check_major(const struct init_facts *f, const struct init_host *h, struct strbuf *why)
@@ -104,7 +120,12 @@ static void check_replica(const struct init_facts *f, const struct init_host *h,
 {
     if (!init_facts_in_cluster(f, h) || h == init_facts_primary(f))
         return;
-    if (!h->server.running)
+    if (h->protected && !h->server.in_recovery)
+        strbuf_addf(why,
+                    "%s may have commits that the primary lacks. See tanist status, and run "
+                    "tanist site rejoin or tanist rebuild first",
+                    h->node);
+    else if (!h->server.running)
         strbuf_addf(why,
                     "%s has data of this cluster, but its server does not run. Start it as a "
                     "replica, or move %s away",
@@ -184,7 +205,7 @@ static void check_etcd(const struct init_facts *f, const struct init_host *h, st
     const struct init_machine *m = &h->machine;
     if (!h->runs_etcd || h->fate == INIT_FATE_LEAVES)
         return;
-    if (!init_needs_etcd(f, h) && !init_needs_etcd_added(f, h)) {
+    if (!init_needs_etcd(f, h) && !init_needs_etcd_added(f, h) && !init_needs_site_etcd(f, h)) {
         if (!init_facts_lists(m->done, "etcd"))
             strbuf_addf(why,
                         "etcd does not run on %s. Start it there, or run tanist host replace %s",
@@ -237,32 +258,93 @@ static void check_leaving(const struct init_facts *f, const struct init_host *h,
 static void check_remainder(const struct init_facts *f, struct strbuf *why)
 {
     const char *manager = init_facts_manager(f);
+    const char *site = init_facts_primary(f)->site;
+    const int nodes = init_sites_nodes(f, site);
     int running = 0;
-    bool stops_server = false;
+    bool stops_server = false, shrinks = false;
     for (const struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++) {
+        if (!init_sites_is_active(f, h))
+            continue;
         running += h->fate != INIT_FATE_LEAVES && h->server.running && init_facts_in_cluster(f, h);
+        shrinks |= h->fate == INIT_FATE_LEAVES;
         stops_server |= h->fate == INIT_FATE_LEAVES && h->server.running;
     }
     if (manager && f->command != INIT_SET_UP && f->command != INIT_ADD)
         strbuf_addf(why, "the servers belong to %s. Change them there, and then edit %s", manager,
                     f->path);
-    else if (f->command == INIT_REMOVE && (f->n_servers < 2 || (stops_server && running < 2)))
-        strbuf_adds(why, "no replica would be left. Add or start one first, or run tanist undo");
+    else if (init_sites_is_replaced(f, site) || (init_sites_exist(f) && nodes == 0))
+        strbuf_addf(why, "site %s has the primary. Run tanist site move first",
+                    init_sites_name(f, site));
+    else if (f->command == INIT_REMOVE && shrinks && (nodes < 2 || (stops_server && running < 2)))
+        strbuf_addf(why, "no replica would be left%s. Add or start one first, or run tanist undo",
+                    init_sites_exist(f) ? " at the primary's site" : "");
     else if (f->command == INIT_REMOVE && f->daemon == INIT_DAEMON_NONE &&
              !init_facts_departs_here(f))
         strbuf_adds(why, "tanist does not run on this machine. Start it, or use another member");
 }
 
-static void check_majority(const struct init_facts *f, struct strbuf *why)
+static bool loses_etcd(const struct init_facts *f, const char *site)
+{
+    for (const struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++)
+        if (init_sites_in_etcd(h, site) && h->etcd_listed)
+            return init_sites_etcd_members(f, site) == 0 || init_sites_gets_etcd(f, site);
+    return false;
+}
+
+static bool may_have_active_etcd(const struct init_facts *f, const char *site)
+{
+    const char *active = init_facts_lists(f->standby_zones, f->active_etcd) ? f->active_etcd : "";
+    return !*f->active_etcd || strcmp(active, site) == 0;
+}
+
+/* A node that was given its zone by hand may belong to the etcd of another site. */
+static bool shares_etcd(const struct init_facts *f, const char *site)
+{
+    for (const struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++)
+        if (h->runs_etcd && init_sites_in_etcd(h, site) != (strcmp(h->site, site) == 0))
+            return true;
+    return false;
+}
+
+static void check_site(const struct init_facts *f, const char *site, struct strbuf *why)
+{
+    const char *name = init_sites_name(f, site);
+    const int nodes = init_sites_nodes(f, site), members = init_sites_etcd_members(f, site);
+    if (!*site && (nodes == 0 || (members == 0 && loses_etcd(f, site))))
+        strbuf_addf(why,
+                    "site %s is in no standby zone, so the cluster cannot do without it. If it "
+                    "is lost, name new hosts behind tanist host replace --site %s",
+                    name, name);
+    else if (init_sites_is_replaced(f, site) && shares_etcd(f, site))
+        strbuf_addf(why, "site %s shares an etcd with another site. Replace its hosts one by one",
+                    name);
+    else if (nodes == 0 && members > 0)
+        strbuf_addf(why, "site %s would have a witness, but no node. Name its other hosts too",
+                    name);
+    else if (loses_etcd(f, site) && may_have_active_etcd(f, site))
+        strbuf_addf(why,
+                    "the members may still use the etcd of site %s. Use a member whose "
+                    "tanist status shows that of another site as active",
+                    name);
+}
+
+static void check_majority(const struct init_facts *f, const char *site, struct strbuf *why)
 {
     int voters = 0, running = 0;
     for (const struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++) {
-        const bool votes = h->etcd_id && !h->etcd_learner;
+        const bool votes = init_sites_in_etcd(h, site) && h->etcd_id && !h->etcd_learner;
         voters += votes;
         running +=
             votes && (init_facts_lists(h->machine.done, "etcd") || (*h->failure && h->answers));
     }
-    if (voters && 2 * running <= voters)
+    if (!voters || 2 * running > voters)
+        return;
+    if (!may_have_active_etcd(f, site))
+        strbuf_addf(why,
+                    "only %d of etcd's %d members run at site %s, which is no majority. Start "
+                    "another one, or run tanist host replace --site",
+                    running, voters, init_sites_name(f, site));
+    else
         strbuf_addf(why,
                     "only %d of etcd's %d members run, which is no majority. Start another one, or "
                     "run tanist undo and then tanist init",
@@ -302,6 +384,20 @@ static void check_host(const struct init_facts *f, const struct init_host *h, st
     strbuf_adds(why, init_host_text(h, INIT_TEXT_PROBLEMS));
 }
 
+/* The advice of check_site() would mislead beside a reason that concerns the whole cluster. */
+static void check_sites(const struct init_facts *f, struct strbuf *why)
+{
+    const bool judged = !why->n && init_sites_exist(f) && f->command != INIT_UNDO;
+    for (const struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++) {
+        if (judged && init_sites_is_first(f, h))
+            check_site(f, h->site, why);
+        end_reason(why);
+        if (init_sites_is_first_in_etcd(f, h))
+            check_majority(f, h->etcd_site, why);
+        end_reason(why);
+    }
+}
+
 bool init_refusal(const struct init_facts *f, struct strbuf *why)
 {
     const bool needs_primary = f->command != INIT_PUSH;
@@ -315,7 +411,10 @@ bool init_refusal(const struct init_facts *f, struct strbuf *why)
     }
     if (can_judge && needs_primary)
         check_cluster(f, check_remainder, why);
-    check_cluster(f, check_majority, why);
+    check_sites(f, why);
+    /* Without that site, each member would refuse its new file too. */
+    if (why->n && init_sites_exist(f) && init_sites_nodes(f, "") == 0)
+        return true;
     strbuf_adds(why, init_host_text(&f->local, INIT_TEXT_PROBLEMS));
     for (const struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++) {
         check_reached(f, h, why);

@@ -10,6 +10,7 @@
 #include "init_needs.h"
 #include "init_rule.h"
 #include "init_settings.h"
+#include "init_sites.h"
 
 #define INDENT "      "
 
@@ -130,6 +131,8 @@ static void add_hosts(const struct init_facts *f, struct strbuf *b)
                     h->host);
         if (h->port)
             strbuf_addf(b, " port %u", h->port);
+        if (init_sites_exist(f))
+            strbuf_addf(b, ", site %s", init_sites_name(f, h->site));
         strbuf_addf(b, ": %s%s\n", role_of(f, h), h->machine.here ? " (here)" : "");
     }
 }
@@ -174,6 +177,30 @@ static void add_logins(const struct init_facts *f, struct strbuf *b)
     }
 }
 
+static void add_site_warnings(const struct init_facts *f, const char *site, struct strbuf *b)
+{
+    enum { ETCD_SAFE = 3 };
+    const char *name = init_sites_name(f, site);
+    const int nodes = init_sites_nodes(f, site), members = init_sites_etcd_members(f, site);
+    if (nodes == 0)
+        return;
+    if (nodes <= f->quorum)
+        strbuf_addf(b,
+                    "Warning: site %s needs %d nodes for its quorum. With %d, a move or takeover "
+                    "is refused.\n",
+                    name, f->quorum + 1, nodes);
+    if (members > 0 && members < ETCD_SAFE)
+        strbuf_addf(
+            b,
+            "Warning: the etcd of site %s survives the loss of no host. Give the site %d hosts;\n"
+            "a --witness counts too.\n",
+            name, ETCD_SAFE);
+    else if (members == 0 && *site && strcmp(site, f->site) == 0)
+        strbuf_addf(b, "Warning: site %s gets no %s (doc/sites.md).\n", name,
+                    f->foreign_etcd ? "etcd. A takeover needs one, in a section [site]"
+                                    : "tanist. A takeover needs one outside of the lost site");
+}
+
 void init_report_plan(const struct init_facts *f, const struct init_plan *p, struct strbuf *b)
 {
     add_hosts(f, b);
@@ -186,6 +213,9 @@ void init_report_plan(const struct init_facts *f, const struct init_plan *p, str
     }
     if (p->n && init_facts_grows(f) && f->hosts[0].server.superuser)
         add_logins(f, b);
+    for (const struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++)
+        if (f->command != INIT_UNDO && init_sites_exist(f) && init_sites_is_first(f, h))
+            add_site_warnings(f, h->site, b);
     for (int i = 0; i < f->n_servers && f->command == INIT_UNDO; i++)
         if (*f->hosts[i].failure)
             strbuf_addf(b,
@@ -261,7 +291,7 @@ static void add_host_tasks(const struct init_facts *f, const struct init_host *h
 
 static void add_cluster_tasks(const struct init_facts *f, struct strbuf *b)
 {
-    if (f->command == INIT_REMOVE && init_facts_etcd_members(f) == 2)
+    if (f->command == INIT_REMOVE && !init_sites_exist(f) && init_sites_etcd_members(f, "") == 2)
         strbuf_adds(b, "  * Add a host or a witness. With two members of etcd, there is no "
                        "failover after the loss of one.\n");
     if (f->command == INIT_UNDO && f->n_servers > 1)

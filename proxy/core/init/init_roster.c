@@ -5,6 +5,7 @@
 
 #include "replication/base/bug.h"
 #include "init_files.h"
+#include "init_sites.h"
 
 struct init_host *init_roster_find(struct init_facts *f, const char *address, unsigned port)
 {
@@ -79,11 +80,15 @@ static void move_forward(struct init_facts *f, int from, int to)
 void init_roster_finish(struct init_facts *f)
 {
     name_hosts(f);
+    init_sites_place(f);
     f->n_servers = 0;
     for (int i = 0; i < f->n_hosts; i++) {
         struct init_host *h = &f->hosts[i];
         h->runs_tanist |= becomes_member(f, h);
-        h->runs_etcd |= becomes_member(f, h) && !f->foreign_etcd;
+        if (becomes_member(f, h) && !f->foreign_etcd && !h->runs_etcd) {
+            h->runs_etcd = true;
+            (void)str_copy(h->etcd_site, sizeof h->etcd_site, h->site);
+        }
         if (h->port && h->fate != INIT_FATE_LEAVES)
             move_forward(f, i, f->n_servers++);
     }

@@ -14,8 +14,8 @@ struct init_host *init_roster_find_name(struct init_facts *f, const char *name);
 /* Appends a copy of h, and returns it (borrowed). Returns NULL if the list is full. */
 struct init_host *init_roster_append(struct init_facts *f, const struct init_host *h);
 
-/* Names the new hosts, decides which get a tanist and etcd, and brings all into the order of
- * init_facts.h. */
+/* Names and places the new hosts, decides which get a tanist and etcd, and brings all into the
+ * order of init_facts.h. */
 void init_roster_finish(struct init_facts *f);
 
 /* Makes the first host one whose server runs and has data, if such a host stays. */
