@@ -18,8 +18,8 @@ use JSON::PP qw(decode_json);
 use Test::More ();
 use Time::HiRes qw(sleep);
 
-our @EXPORT_OK = qw(@hosts address as_root commands could_switch interrupt machine make_primary network plan_in power read_file sql status succeeds
-    type wait_until wait_well append_to_file);
+our @EXPORT_OK = qw(@hosts address as_root commands could_switch interrupt machine machines make_primary network plan_in power read_file sql status
+    succeeds type wait_until wait_well append_to_file);
 # The hosts with a server of the cluster. A test that adds or removes one changes this list.
 our @hosts = qw(pg1 pg2 pg3);
 
@@ -91,6 +91,16 @@ sub machine
     my (@words) = @_;
     record(gmtime() . " machine @words\n");
     system('machine', @words) == 0 or die "# died: machine @words has failed\n";
+    return;
+}
+
+# Does the same for several hosts at once. A boot ends only when the host's etcd has a majority.
+sub machines
+{
+    my ($verb, @names) = @_;
+    record(gmtime() . " machine $verb @names\n");
+    my @runs = map { IPC::Run::start([ 'machine', $verb, $_ ]) } @names;
+    $_->finish or die "# died: machine $verb has failed for one of @names\n" for @runs;
     return;
 }
 
