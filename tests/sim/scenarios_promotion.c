@@ -245,6 +245,25 @@ static bool node_2_is_refused(struct sim *s)
     return primary_is_announced(s, 1) && view_is_refused(seen_by(first_leader(s), 2));
 }
 
+/* ---- The same twin is first seen after the failover. ---- */
+
+static bool promote_hidden_node_2_beside_node_1(struct sim *s)
+{
+    if (!s->nodes[1].promoting)
+        return false;
+    set_cut(s, first_leader(s), 2, true);
+    s->by_hand = BIT(2);
+    return sim_pg_act(s, &(struct failover_effect){.kind = FX_PROMOTE, .node = 2, .to = -1});
+}
+
+static bool show_node_2_after_the_failover(struct sim *s)
+{
+    if (!primary_is_announced(s, 1) || failover_running(&first_leader(s)->cluster->failover))
+        return false;
+    set_cut(s, first_leader(s), 2, false);
+    return true;
+}
+
 const struct sim_scenario sim_promotion_scenarios[] = {
     {.name = "two-timelines-of-one-number",
      .nodes = 3,
@@ -297,6 +316,11 @@ const struct sim_scenario sim_promotion_scenarios[] = {
      .nodes = 3,
      .daemons = 1,
      .steps = {lose_primary, promote_node_2_beside_node_1, show_node_1_after_node_2,
+               node_2_is_refused}},
+    {.name = "twin-with-the-same-fork-is-seen-late",
+     .nodes = 3,
+     .daemons = 1,
+     .steps = {lose_primary, promote_hidden_node_2_beside_node_1, show_node_2_after_the_failover,
                node_2_is_refused}},
     {0},
 };

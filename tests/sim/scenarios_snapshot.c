@@ -479,6 +479,41 @@ static bool call_off_the_restore(struct sim *s)
     return true;
 }
 
+/* ---- A replica is marked before it has replayed its own WAL, and does so while it streams from the snapshot. ---- */
+
+static bool snapshot_primary_and_write_much(struct sim *s)
+{
+    snapshot_primary_unwatched(s);
+    s->nodes[0].flush += 500000;
+    return true;
+}
+
+static bool start_node_1_without_replay(struct sim *s)
+{
+    if (!s->history.snapshot_served)
+        return false;
+    s->nodes[1].replay = s->nodes[1].flush - 500;
+    s->nodes[1].replay_rate = 0;
+    sim_pg_start(s, 1);
+    return true;
+}
+
+static bool overtake_node_1_when_refused(struct sim *s)
+{
+    if (!view_is_refused(seen_by(first_leader(s), 1)))
+        return false;
+    s->nodes[0].flush += 500000;
+    s->nodes[1].replay_rate = 1 << 20;
+    return true;
+}
+
+static bool node_1_keeps_its_mark(struct sim *s)
+{
+    if (!view_is_protected(seen_by(first_leader(s), 1)))
+        sim_check_fail(s, "the replay of its own WAL ends no mark of a node", "node 1");
+    return has_waited(s, 5 * SIM_SEC);
+}
+
 const struct sim_scenario sim_snapshot_scenarios[] = {
     {.name = "snapshot-without-a-leader",
      .nodes = 2,
@@ -580,5 +615,10 @@ const struct sim_scenario sim_snapshot_scenarios[] = {
      .quorum = 1,
      .steps = {snapshot_primary, set_back_both_without_maintenance, begin_restore_when_refused,
                call_off_the_restore, end_maintenance_and_await_commits}},
+    {.name = "marked-replica-replays-its-own-wal",
+     .nodes = 2,
+     .daemons = 1,
+     .steps = {snapshot_primary_and_write_much, start_only_the_snapshot,
+               start_node_1_without_replay, overtake_node_1_when_refused, node_1_keeps_its_mark}},
     {0},
 };

@@ -211,6 +211,9 @@ static void mark_ends_with_replay(void **state)
     assert_int_equal(v.nodes[2].history, HISTORY_DIVERGED);
     coreview_replica(&v, 2, 0, 12 * MB, 11 * MB + 1);
     (void)round_of_probes();
+    assert_int_equal(v.nodes[2].history, HISTORY_DIVERGED);
+    coreview_replica(&v, 2, 0, 12 * MB, 12 * MB);
+    (void)round_of_probes();
     assert_int_equal(m.n_marks, 0);
 }
 

@@ -324,14 +324,14 @@ static bool is_verified(const struct trial *t, int i)
            is_expendable(t->v, i, t->announced, t->p->failover_max_lag);
 }
 
-/* Node i has replayed WAL from the primary, or from a replica of it. A timeline number alone proves
- * nothing, because a lost site may have used the same one. */
+/* Node i has replayed WAL from the primary, or from a replica of it. A timeline number proves nothing, because another history may
+ * have the same one. Neither does a replay position that grows, because the WAL may come from the node's own disk. */
 static bool has_rejoined(const struct trial *t, int i)
 {
     const struct view_node *n = &t->v->nodes[i];
     const int source = view_upstream(t->v, i);
-    const bool extended = n->extended_after >= n->upstream_since;
-    return t->rightful && source >= 0 && !history_mark_of(t->m, t->v->nodes[source].name) &&
+    const bool extended = n->extended_after && n->extended_after >= n->upstream_since;
+    return t->rightful && (source < 0 || !is_judged(t->m, t->v->nodes[source].name)) &&
            replays_from(t->v, i, t->announced, extended ? 0 : UINT64_MAX);
 }
 
@@ -342,24 +342,17 @@ static bool has_ended(const struct trial *t, const struct history_mark *mark)
         return !t->v->looking && t->m->n_marks > TOPO_NODES_MAX - t->v->n_nodes;
     const struct view_node *n = &t->v->nodes[i];
     if (mark->history == HISTORY_ABANDONED)
-        return has_rejoined(t, i);
+        return view_upstream(t->v, i) >= 0 && has_rejoined(t, i);
     if (i == t->announced)
         return mark->history != HISTORY_DIVERGED && answers_as_primary(n, t->m) &&
                n->timeline == t->m->timeline;
     if (mark->history == HISTORY_UNCOMPARED)
         return is_compared(t, i, mark->lsn);
-    if (!t->rightful)
-        return false;
     if (mark->history == HISTORY_UNVERIFIED)
-        return is_verified(t, i);
-    /* A refused primary may have a timeline of the same number. */
-    const int source = view_upstream(t->v, i);
-    if (source >= 0 && source != t->announced && view_is_refused(&t->v->nodes[source]))
-        return false;
+        return t->rightful && is_verified(t, i);
     /* A snapshot that was admitted may lack the recorded position, and cannot get there while its quorum waits for this node. */
-    return replays_from(t->v, i, t->announced, mark->lsn) &&
-           (n->obs.replay_lsn >= t->m->writer_lsn ||
-            replays_from(t->v, i, t->announced, UINT64_MAX));
+    return has_rejoined(t, i) && (n->obs.replay_lsn >= t->m->writer_lsn ||
+                                  replays_from(t->v, i, t->announced, UINT64_MAX));
 }
 
 /* Patroni compares the nodes itself, and holds a lease for the one that it has chosen. */
@@ -382,14 +375,19 @@ static bool is_copy(const struct trial *t, int i)
            (t->all_asked && !t->p->deliberate && !history_suffices(t->v, t->m, t->p, i));
 }
 
-/* Node i is a primary whose timeline has the number of the announced one's, and another beginning. Once it runs as a replica, nothing
- * shows that any more. */
+/* Node i is a primary whose timeline has the number of the announced one's, and other WAL: the timelines begin differently, or both
+ * servers have run at once. When the node runs as a replica, nothing shows that any more. */
 static bool is_twin(const struct trial *t, int i)
 {
-    const struct timeline_history *own = &t->v->nodes[i].obs.lineage;
-    const struct timeline_history *announced = &t->v->nodes[t->announced].obs.lineage;
-    return t->rightful && t->p->mode != FAILOVER_FOLLOW && own->timeline == t->m->timeline &&
-           announced->timeline == t->m->timeline && !begins_like(own, announced);
+    const struct view_node *n = &t->v->nodes[i], *a = &t->v->nodes[t->announced];
+    if (!t->rightful || t->p->mode == FAILOVER_FOLLOW || n->timeline != t->m->timeline)
+        return false;
+    if (n->obs.lineage.timeline == n->timeline && a->obs.lineage.timeline == a->timeline &&
+        !begins_like(&n->obs.lineage, &a->obs.lineage))
+        return true;
+    return n->obs.postmaster_start != t->m->writer_start &&
+           a->obs.postmaster_start == t->m->writer_start && a->obs.sent_at > n->incarnation_since &&
+           n->obs.sent_at > a->incarnation_since;
 }
 
 /* The node has left the announced timeline at `fork` (0: not known). If it was to be compared with a restarted primary, and may have
