@@ -136,6 +136,14 @@ bool slots_marked(const struct observe_slots *list, uint32_t mark)
     return false;
 }
 
+static bool has_marker(const struct observe_slots *list)
+{
+    for (int i = 0; i < list->n; i++)
+        if (has_prefix(list->slots[i].name, SLOTS_MARKER_PREFIX))
+            return true;
+    return false;
+}
+
 static struct slots_use use_of_ours(const struct slots_look *l, int on, const char *name)
 {
     for (int i = 0; i < l->view->n_nodes; i++)
@@ -156,8 +164,9 @@ struct slots_use slots_use(const struct slots_look *l, int on, const struct obse
     const int user = named_by(l->view, s->name, on);
     if (!replica && user >= 0)
         return (struct slots_use){SLOTS_OPERATOR, user};
+    const bool has_marks = has_marker(list);
     /* A slot that is active on the primary, and that no replica names, has got another client. */
-    for (int i = 0; (replica || !s->active) && i < l->view->n_nodes; i++)
+    for (int i = 0; has_marks && (replica || !s->active) && i < l->view->n_nodes; i++)
         if (slots_marked(list, slots_mark(l, s->name, i)))
             return (struct slots_use){SLOTS_REPLACED, i};
     /* A copy that a client has used on this replica is that client's. The next plan removes its mark. */
