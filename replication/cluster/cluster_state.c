@@ -7,6 +7,7 @@
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
 #include "replication/core/decide/roll.h"
+#include "replication/core/decide/history.h"
 #include "replication/core/decide/sites.h"
 
 /* ---- nodes ---- */
@@ -166,6 +167,14 @@ int cluster_check_site(const struct cluster *c, int node, struct err *e)
                    cluster_node_name(c, node), sites_name(&c->view, node));
 }
 
+/* A failover to another site marks the primary that it leaves behind, whose replicas may still follow it. */
+static bool is_former_primary(const struct cluster *c, int i)
+{
+    const struct view_node *n = &c->view.nodes[i];
+    return (n->history == HISTORY_UNVERIFIED && n->timeline < c->memory.timeline) ||
+           history_may_precede(&c->view, &c->memory, i);
+}
+
 bool cluster_suspects_takeover(const struct cluster *c)
 {
     const uint64_t nodes = cluster_unconfirmed(c);
@@ -173,8 +182,8 @@ bool cluster_suspects_takeover(const struct cluster *c)
         const struct view_node *n = &c->view.nodes[i];
         if ((nodes & BIT(i)) && view_is_remote(&c->view, cluster_last_primary(c), i) &&
             view_of_cluster(n, c->memory.system_identifier) && n->health.verdict == HEALTH_OK &&
-            n->obs.role == ROLE_PRIMARY && !n->obs.read_only && n->timeline >= c->memory.timeline &&
-            strcmp(n->name, c->memory.target) != 0)
+            n->obs.role == ROLE_PRIMARY && !n->obs.read_only &&
+            strcmp(n->name, c->memory.target) != 0 && !is_former_primary(c, i))
             return true;
     }
     return false;

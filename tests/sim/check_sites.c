@@ -60,6 +60,18 @@ void sim_sites_check_plan(struct sim *s, const struct sim_daemon *d, int site)
         sim_check_fail(s, "no site takes over beside a primary that answers", "node %d", primary);
 }
 
+/* A failover of the lost site has given up that WAL, and the primary has followed its new timeline. */
+static bool was_given_up_before(const struct sim *s, int primary, uint32_t branch)
+{
+    const struct sim_node *n = &s->nodes[primary];
+    for (int k = 0; k + 1 < n->n_forks; k++)
+        for (int i = 0; i < s->n_nodes && n->forks[k].branch == branch; i++)
+            if ((s->sites.abandoned & BIT(i)) &&
+                sim_pg_has(&s->nodes[i], n->forks[k + 1].branch, 0))
+                return true;
+    return false;
+}
+
 void sim_sites_check_announced(struct sim *s, int primary)
 {
     const struct sim_takeover *t = s->sites.pending;
@@ -67,7 +79,8 @@ void sim_sites_check_announced(struct sim *s, int primary)
         sim_check_fail(s, "a node that was given up is not announced", "node %d", primary);
     /* A site that keeps its own primary replaces it, if need be, by an ordinary failover. */
     if (t && view_is_remote(&s->names, s->check.newest_writer, primary) &&
-        !sim_pg_has(&s->nodes[primary], t->branch, t->kept))
+        !sim_pg_has(&s->nodes[primary], t->branch, t->kept) &&
+        !was_given_up_before(s, primary, t->branch))
         sim_check_fail(s, "a takeover keeps what its plan said", "node %d lacks branch %u lsn %llu",
                        primary, t->branch, (unsigned long long)t->kept);
     s->sites.pending = NULL;

@@ -237,6 +237,7 @@ static void promoted(struct sim *s, struct sim_node *n)
     fork_branch(s, n);
     n->replay = n->flush;
     n->timeline++;
+    n->limit_in_wal = 0;
     n->start_checkpoint = 0;
     n->misled = false;
     n->flush += 50;

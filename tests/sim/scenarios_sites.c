@@ -313,6 +313,54 @@ static bool crash_node_2_when_promoted(struct sim *s)
     return is_primary(s, 2) && crash_west_nodes(s);
 }
 
+/* ---- The new primary is lost, and the next leader has last seen its replica before the takeover. ---- */
+
+static bool hide_west_nodes_from_daemon_3(struct sim *s)
+{
+    s->daemons[3].stopped = true;
+    set_cut(s, &s->daemons[3], 2, true);
+    set_cut(s, &s->daemons[3], 3, true);
+    return true;
+}
+
+static bool point_node_3_at_the_primary(struct sim *s)
+{
+    s->nodes[3].upstream = 0;
+    s->nodes[3].use_slot = false;
+    return seen_by(&s->daemons[3], 3)->obs.primary_conninfo_port == SIM_PORT;
+}
+
+static bool replace_leader_and_lose_nodes(struct sim *s)
+{
+    if (!has_waited(s, 2 * SIM_SEC))
+        return false;
+    west_member(s)->stopped = true;
+    s->daemons[3].stopped = false;
+    set_cut(s, &s->daemons[3], 3, false);
+    sim_pg_crash(s, 3);
+    return lose_node_2(s);
+}
+
+static bool node_3_is_announced(struct sim *s)
+{
+    return primary_is_announced(s, 3);
+}
+
+/* ---- The east has got to timeline 3, and sees the primary of the west but not its etcd. ---- */
+
+static bool switch_over_twice_in_the_east(struct sim *s)
+{
+    const struct cluster *c = s->daemons[EAST].cluster;
+    if (c->memory.timeline < 3 && s->now % SIM_SEC == 0 && !failover_running(&c->failover))
+        sim_operator_command(s, &s->daemons[EAST], MANAGER_SWITCHOVER, -1);
+    return c->memory.timeline == 3 && s->nodes[1].timeline == 3;
+}
+
+static bool east_suspects_takeover(struct sim *s)
+{
+    return cluster_suspects_takeover(s->daemons[EAST].cluster);
+}
+
 static void make_sites_without_node_command(struct sim *s)
 {
     make_two_sites(s);
@@ -418,5 +466,18 @@ const struct sim_scenario sim_site_scenarios[] = {
      .configure = make_two_sites,
      .steps = {cut_link, lose_primary, node_1_is_announced, west_takes_over, follow_node_1,
                crash_node_2_when_promoted, takeover_has_ended}},
+    {.name = "leader-with-probes-from-before-a-takeover",
+     .nodes = 4,
+     .daemons = 4,
+     .configure = make_two_sites,
+     .steps = {point_node_3_at_the_primary, hide_west_nodes_from_daemon_3, cut_link,
+               west_takes_over, node_2_is_announced, replace_leader_and_lose_nodes,
+               node_3_is_announced}},
+    {.name = "lost-site-on-a-later-timeline",
+     .nodes = 4,
+     .daemons = 2,
+     .configure = make_two_sites,
+     .steps = {cut_link, switch_over_twice_in_the_east, west_takes_over, node_2_is_announced,
+               mend_link_for_servers, east_suspects_takeover}},
     {0},
 };

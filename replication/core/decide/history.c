@@ -68,6 +68,18 @@ lsn_t history_shared(const struct view *v, int i, uint32_t timeline)
     return timeline_fork_point(&o->lineage, timeline, &end) ? end : 0;
 }
 
+bool history_may_precede(const struct view *v, const struct decide_memory *m, int i)
+{
+    BUG_ON(i < 0 || i >= v->n_nodes);
+    const struct view_node *n = &v->nodes[i];
+    if (n->timeline >= m->timeline || view_followers(v, i) > 0)
+        return false;
+    if (v->lineage.timeline != m->timeline || n->obs.lineage.timeline != n->timeline)
+        return true;
+    return timeline_is_ancestor(&v->lineage, n->timeline) &&
+           begins_like(&v->lineage, &n->obs.lineage);
+}
+
 static bool is_within(lsn_t has, lsn_t of, uint64_t allowed)
 {
     return has >= of || of - has <= allowed;
@@ -467,10 +479,12 @@ static bool is_ahead(const struct trial *t, int i)
            n->obs.position_at == n->obs.sent_at && a->obs.position_at > n->obs.received_at;
 }
 
+/* A new leader may have last seen the node before the takeover. Only the primary's WAL ends a recorded mark, so none is recorded while
+ * the primary is down and may need a successor. */
 static bool judge_source(const struct trial *t, int i)
 {
     const struct history_mark *of = abandoned_source(t->v, t->m, i);
-    if (!of)
+    if (!of || !t->rightful || t->v->nodes[t->announced].health.verdict != HEALTH_OK)
         return false;
     const uint32_t timeline = of->timeline;
     history_set_mark(t->m, t->v->nodes[i].name, HISTORY_ABANDONED, of->lsn);

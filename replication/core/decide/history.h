@@ -17,6 +17,9 @@ bool history_is_known(const struct view *v, int i, uint32_t timeline);
 /* Returns the position up to which node i, a primary, is proven to have the WAL of `timeline`. That is 0 if it descends from another
  * one, or if its history is not known. */
 lsn_t history_shared(const struct view *v, int i, uint32_t timeline);
+/* Returns true if node i, a primary, may be one that the announced primary has replaced: no replica follows it, and its timeline is not
+ * known to lie outside of the announced one's past. */
+bool history_may_precede(const struct view *v, const struct decide_memory *m, int i);
 /* The rule. Returns true if the history of node i, a primary, contains enough of what was acknowledged. */
 bool history_suffices(const struct view *v, const struct decide_memory *m,
                       const struct decide_policy *p, int i);

@@ -412,8 +412,12 @@ enum node_need node_need_of(const struct node_repair *r, const struct node_need_
     const bool protected = view_is_protected(s->n) && !(r->copies && r->copied);
     if (protected && s->n->history == HISTORY_DIVERGED)
         return NODE_NEED_COPY;
-    if (protected && s->n->history == HISTORY_ABANDONED)
-        return s->primary < 0 ? NODE_NEED_TIME : need_of_unverified(r, s);
+    if (protected && s->n->history == HISTORY_ABANDONED && s->primary >= 0)
+        return need_of_unverified(r, s);
+    /* A mark that is not recorded comes from the last probe, and a start may disprove it. */
+    if (protected && s->n->history == HISTORY_ABANDONED &&
+        history_mark_of(s->f->memory, s->n->name))
+        return NODE_NEED_TIME;
     const enum node_need need = streams ? NODE_NEED_NOTHING : need_of_other(r, s);
     return need == NODE_NEED_REWIND && protected ? need_of_unverified(r, s) : need;
 }
