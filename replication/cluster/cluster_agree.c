@@ -136,10 +136,8 @@ static uint64_t system_identifier(const struct cluster *c)
 /* The value ends at the first control character: it goes into a line of the member key. */
 static void read_owner(const struct kv_answer *answer, char owner[TOPO_NAME_MAX])
 {
-    owner[0] = '\0';
-    for (int i = 0; i < answer->n_rows; i++)
-        if (strcmp(answer->rows[i].key, "cluster") == 0)
-            (void)str_copy(owner, TOPO_NAME_MAX, answer->rows[i].value);
+    const struct kv_row *row = kv_find(answer, "cluster");
+    (void)str_copy(owner, TOPO_NAME_MAX, row ? row->value : "");
     for (char *p = owner; *p; p++)
         if ((unsigned char)*p < ' ')
             *p = '\0';

@@ -43,11 +43,9 @@ static void on_check_answer(void *arg, const struct kv_answer *a)
     r->answered = true;
     r->failed = a->outcome == KV_UNKNOWN;
     r->cluster_id = a->etcd_id;
-    r->settings[0] = '\0';
     (void)str_copy(r->why, sizeof(r->why), r->failed ? a->why : "");
-    for (int i = 0; i < a->n_rows; i++)
-        if (strcmp(a->rows[i].key, "settings") == 0)
-            (void)str_copy(r->settings, sizeof(r->settings), a->rows[i].value);
+    const struct kv_row *settings = kv_find(a, "settings");
+    (void)str_copy(r->settings, sizeof(r->settings), settings ? settings->value : "");
     const struct kv_row *location = kv_find(a, "location"), *leader = kv_find(a, "decider");
     r->is_copy = location && leader && location->revision == leader->revision;
     (void)coord_settings_cut_guard(r->settings);

@@ -84,9 +84,9 @@ void forwarded_commands_see(struct forwarded_commands *e, const struct coord *c,
     e->seen_at = now;
     for (int i = 0; i < FORWARDED_COMMAND_SLOTS; i++) {
         key_of(i, key);
-        for (int row = 0; row < a->n_rows; row++)
-            if (strcmp(a->rows[row].key, key) == 0)
-                see_slot(&e->slots[i], &a->rows[row], now);
+        const struct kv_row *row = kv_find(a, key);
+        if (row)
+            see_slot(&e->slots[i], row, now);
         struct forwarded_command_ask *ask = ask_of(e, c, &e->slots[i].now);
         if (ask) {
             ask->slot = i;
