@@ -8,7 +8,8 @@
 #include "replication/base/table.h"
 #include "replication/conf/repl_conf_discover.h"
 
-static const usec_t TIMEOUT = 30 * USEC_PER_SEC;
+/* The node logs in to each other one, perhaps across a slow link. */
+static const usec_t TIMEOUT = 30 * USEC_PER_SEC, TIMEOUT_PER_NODE = 5 * USEC_PER_SEC;
 
 struct check {
     const char *node;
@@ -89,7 +90,7 @@ static bool check_one(uv_loop_t *loop, const struct repl_conf *conf, const struc
                                      .cluster = n->cluster,
                                      .node = place_of(n),
                                      .sources = sources,
-                                     .timeout = TIMEOUT};
+                                     .timeout = TIMEOUT + conf->n_nodes * TIMEOUT_PER_NODE};
     for (int i = 0; i < conf->n_clusters; i++) {
         if (strcmp(conf->clusters[i].name, n->cluster) != 0)
             continue;
