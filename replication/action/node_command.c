@@ -63,6 +63,8 @@ static void set_all(struct environment *env, const struct node_command_spec *s)
              s->copy == NODE_COPY_BESIDE     ? "beside"
              : s->copy == NODE_COPY_IN_PLACE ? "in-place"
                                              : NULL);
+    if (s->abandoned)
+        set_text(env, "ABANDONED", "yes");
     set_text(env, "CLUSTER", s->cluster);
     set_number(env, "EPOCH", s->epoch);
     set_text(env, "NODE", s->node.name);

@@ -24,6 +24,8 @@ struct node_command_spec {
     const char *command;
     enum node_action action;
     enum node_copy copy;
+    /* The copy replaces data that a takeover has given up, which may be of any timeline. */
+    bool abandoned;
     const char *cluster;
     struct node_command_place node, primary;
     uint64_t epoch, system_identifier;

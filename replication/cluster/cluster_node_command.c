@@ -86,6 +86,7 @@ int cluster_node_command(struct cluster *c, const struct cluster_node_request *r
         .command = c->failover_conf.node_command,
         .action = r->action,
         .copy = r->copy,
+        .abandoned = r->copy && c->view.nodes[r->node].history == HISTORY_ABANDONED,
         .cluster = c->conf.name,
         .node = place_of(c, r->node),
         .primary = place_of(c, r->primary),

@@ -184,9 +184,9 @@ int cluster_node_repair_may_run(const struct cluster *c, enum failover_kind kind
         const struct node_report *report = cluster_node_command_report(c, i);
         /* A pg_rewind that loses its source leaves data that only a new copy can replace. */
         const bool rewinds = r->state == NODE_REPAIR_REWINDING && report && report->step[0];
-        /* A copy across a slow link may take days, and the old data stays if it fails. */
-        const bool remote = view_is_remote(&c->view, c->topo.writer, i) && !r->in_place;
-        const bool copies = rewinds || (node_repair_rebuilding(r) && !remote);
+        /* The active site waits for no work across a link, which may take days. */
+        const bool copies =
+            (rewinds || node_repair_rebuilding(r)) && !view_is_remote(&c->view, c->topo.writer, i);
         if (kind == FAILOVER_SWITCHOVER ? copies
                                         : node_repair_starts_primary(r, clock_now(c->clock)))
             return err_set(e, ERR_REFUSED, "%s %s: try again when that has ended",

@@ -97,15 +97,15 @@ static void describe_plan(const struct cluster *c, const struct plan *p, struct 
 
 /* ---- the command ---- */
 
-static void propose(struct cluster *c, struct plan *p)
+static void propose(struct cluster *c, struct plan *p, struct err *e)
 {
-    struct err e = {0};
     struct locator *l = &c->location->core;
     struct journal_record *r = &p->record;
     const uint64_t own = c->coord->newest.generation, copied = l->newest.mark.generation;
     r->memory.epoch = r->version_reserved = 0;
     r->switchover_at = r->n_followers = 0;
-    BUG_ON(journal_encode(r, p->state.record, sizeof(p->state.record), &e) < 0);
+    if (journal_encode(r, p->state.record, sizeof(p->state.record), e) < 0)
+        return;
     p->state.holding = true;
     p->state.generation = own > copied ? own : copied;
     p->state.mark = c->takeover.id = cluster_random();
@@ -117,7 +117,7 @@ static void propose(struct cluster *c, struct plan *p)
 static int record(struct cluster *c, struct plan *p, struct err *e)
 {
     if (c->location) {
-        propose(c, p);
+        propose(c, p, e);
     } else if (cluster_journal(c, &p->record.memory, e) == 0) {
         c->memory = p->record.memory;
         history_mark_nodes(&c->view, &c->memory);

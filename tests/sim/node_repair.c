@@ -176,7 +176,8 @@ static enum node_result act(struct sim *s, struct sim_daemon *d, int i)
         return NODE_RESULT_AGAIN;
     if (j->action == NODE_ACTION_STATUS)
         return NODE_RESULT_DONE;
-    if (n->timeline > j->timeline)
+    const bool any_timeline = j->abandoned && (!n->up || n->recovery || n->read_only);
+    if (n->timeline > j->timeline && !any_timeline)
         return NODE_RESULT_REFUSED;
     if (j->of_run)
         return act_in_switchover(s, d, i);
@@ -194,7 +195,7 @@ static enum node_result act(struct sim *s, struct sim_daemon *d, int i)
     const struct sim_node *p = &s->nodes[primary];
     if (!works(p) || p->recovery || p->read_only || s->cut[i][primary] || s->cut[primary][i])
         return NODE_RESULT_AGAIN;
-    if (n->timeline > p->timeline)
+    if (n->timeline > p->timeline && !any_timeline)
         return NODE_RESULT_REFUSED;
     if (j->action == NODE_ACTION_DISCARD)
         return n->streaming ? NODE_RESULT_DONE : NODE_RESULT_AGAIN;
@@ -227,6 +228,7 @@ struct node_command *__wrap_node_command_start(uv_loop_t *loop,
         .action = spec->action,
         .primary = spec->primary.name ? (int)spec->primary.port - SIM_PORT : -1,
         .timeline = spec->timeline,
+        .abandoned = spec->abandoned,
         .of_run = c->failover.stop != STOP_NONE && c->failover.old_writer == i &&
                   !node_repair_running(&c->nodes[i]->repair) &&
                   spec->action != NODE_ACTION_STATUS && spec->action != NODE_ACTION_RESTART,

@@ -68,8 +68,7 @@ static void rejoin_abandoned(struct sim *s, struct sim_daemon *leader, int i)
     if (c->view.nodes[i].history != HISTORY_ABANDONED || primary < 0)
         return;
     sim_history_allow_time(s);
-    /* node_command leaves the data of a later timeline to the operator. */
-    if (s->repair.on && s->nodes[i].timeline <= s->nodes[primary].timeline)
+    if (s->repair.on)
         sim_operator_rebuild(s, leader, i);
     else
         sim_pg_rebuild(s, i, primary);

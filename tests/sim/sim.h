@@ -333,6 +333,8 @@ struct node_command {
     uint32_t timeline;
     /* It is a step of a switchover. */
     bool of_run;
+    /* As in struct node_command_spec. */
+    bool abandoned;
     /* Its daemon has crashed. */
     bool orphaned;
     uint64_t boot;

@@ -224,4 +224,16 @@ $c->poll_sql('pg2', 'SELECT count(*) = 0 FROM pg_replication_slots WHERE active'
 $c->sql('pg2', $_) for 'SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots',
     ("INSERT INTO t VALUES ('more')", 'SELECT pg_switch_wal()') x 2, 'CHECKPOINT';
 $program->ends(65, 'a replica whose WAL the primary has removed needs a new copy', 'rewind', 'pg1', from => 'pg2');
+
+# ---- A node of a lost site is on a later timeline than the primary ----
+
+$program->ends(0, 'start', 'start', 'pg1', ROLE => 'replica');
+adopt();
+$c->promote('pg1');
+my @rejoin = ('pg1', from => 'pg2', COPY => 'beside', SLOT => 'tanist_pg1', TIMELINE => $program->run('status', 'pg2')->{timeline});
+$program->ends(77, "$_ refuses a primary that was given up and has no fence", $_, @rejoin, ABANDONED => 'yes') for qw(stop clone);
+$c->sql('pg1', 'ALTER SYSTEM SET default_transaction_read_only = on');
+$program->ends(77, 'the fence alone is not enough', 'stop', @rejoin);
+$program->ends(0, "with both, $_ works", $_, @rejoin, ABANDONED => 'yes') for qw(stop clone);
+streams('pg1', 'pg2');
 done_testing();

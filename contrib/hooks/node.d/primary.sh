@@ -106,6 +106,8 @@ redirect() {
 expect_cluster() {
     [[ ${1:-${control[Database system identifier]}} == "${control[Database system identifier]}" ]] ||
         fail "$REFUSED" "$data belongs to another cluster. Check the node's address. Stop that server, and move its data away unless it was never used"
+    # The failovers of a lost site count no more, once its primary is stopped or fenced.
+    if [[ ${given[ABANDONED]} ]] && { ! runs_as_primary || is_fenced; }; then return 0; fi
     ((timeline <= ${2:-$timeline})) ||
         fail "$REFUSED" "the node is on timeline $timeline, later than the primary's $2. If its data is not needed, stop it and move $data away"
 }
