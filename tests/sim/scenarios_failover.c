@@ -316,6 +316,28 @@ static bool drain_twice_after_the_standstill(struct sim *s)
     return over;
 }
 
+/* ---- The clock jumps again and again while the primary stands still. ---- */
+
+static bool freeze_primary_after_a_heartbeat(struct sim *s)
+{
+    struct cluster *c = first_leader(s)->cluster;
+    const struct stall *stall = &c->view.nodes[0].stall;
+    c->failover_conf.heartbeat = true;
+    if (!stall->seen_at || s->nodes[1].flush > stall->flushed)
+        return false;
+    s->nodes[1].flush = s->nodes[1].replay = s->nodes[1].receive = stall->flushed;
+    sim_pg_freeze(s, 0, true);
+    return true;
+}
+
+static bool jump_while_frozen(struct sim *s)
+{
+    if (s->now % (1900 * SIM_MS) == 0)
+        first_leader(s)->clock_offset += 3 * SIM_SEC;
+    sim_pg_freeze(s, 0, !has_waited(s, 30 * SIM_SEC));
+    return !s->nodes[0].frozen;
+}
+
 const struct sim_scenario sim_failover_scenarios[] = {
     {.name = "sample-of-a-new-timeline",
      .nodes = 3,
@@ -391,5 +413,9 @@ const struct sim_scenario sim_failover_scenarios[] = {
      .nodes = 3,
      .daemons = 2,
      .steps = {freeze_leader_at_the_hold, drain_twice_after_the_standstill}},
+    {.name = "clock-jumps-beside-a-frozen-primary",
+     .nodes = 2,
+     .daemons = 1,
+     .steps = {freeze_primary_after_a_heartbeat, jump_while_frozen}},
     {0},
 };

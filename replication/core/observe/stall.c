@@ -52,7 +52,9 @@ bool stall_judge(struct view *v, int i, const struct observation *probe, usec_t 
     if (!s->seen_at && answered && o->flush_due)
         *s = (struct stall){.flushed = o->flush_lsn, .seen_at = o->received_at};
     if (s->seen_at && e.at > s->seen_at) {
-        s->length += e.at - s->seen_at < GAP_MAX ? e.at - s->seen_at : GAP_MAX;
+        /* After a jump of this machine's clock, the same message of a replica looks newer. */
+        if (answered || !v->tilt)
+            s->length += e.at - s->seen_at < GAP_MAX ? e.at - s->seen_at : GAP_MAX;
         s->seen_at = e.at;
     }
     /* The WAL writer flushes a heartbeat within three of its rounds. */
