@@ -36,9 +36,12 @@ void sim_sites_recorded(struct sim *s, uint64_t id)
 void sim_sites_watch(struct sim *s)
 {
     struct sim_sites *y = &s->sites;
-    const int primary = s->check.newest_writer;
+    int primary = s->check.newest_writer;
     if (y->n && sim_daemon_leads(sim_leader(s)))
         y->led_at = s->now;
+    /* A primary that has restarted is recorded, but not announced before its quorum streams. */
+    if (primary >= 0 && (y->abandoned & BIT(primary)))
+        primary = view_find(&s->names, sim_record(s)->writer);
     if (!y->abandoned || primary < 0 || (y->abandoned & BIT(primary)))
         return;
     for (int i = 0; i < s->n_nodes; i++) {
