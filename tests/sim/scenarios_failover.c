@@ -131,6 +131,27 @@ static bool return_zone_when_due(struct sim *s)
     return true;
 }
 
+/* ---- Only node 1 could form a quorum without the primary's zone, and the last WAL reaches only the others. ---- */
+
+static void give_node_1_its_own_zone(struct sim *s)
+{
+    for (int i = 0; i < s->n_nodes; i++) {
+        s->names.nodes[i].zone[0] = (char)(i < 2 ? 'a' + i : 'c');
+        s->names.nodes[i].priority = 0;
+    }
+    s->quorum.other_zone = s->layout.zones_only = true;
+}
+
+static bool lose_zone_while_node_1_is_preferred(struct sim *s)
+{
+    if (!has_waited(s, 2 * SIM_SEC) ||
+        first_leader(s)->cluster->readiness.candidates.preferred != 1)
+        return false;
+    s->nodes[2].flush = s->nodes[2].receive = ++s->nodes[0].flush;
+    sim_layout_lose_zone(s, "a");
+    return true;
+}
+
 /* ---- A found node is promoted before any primary is recorded. ---- */
 
 static bool promote_found_node_unwatched(struct sim *s)
@@ -366,6 +387,12 @@ const struct sim_scenario sim_failover_scenarios[] = {
      .quorum = 1,
      .configure = give_found_node_its_own_zone,
      .steps = {lose_zone_of_found_node, return_zone_when_due}},
+    {.name = "successor-without-a-quorum",
+     .nodes = 4,
+     .daemons = 1,
+     .quorum = 2,
+     .configure = give_node_1_its_own_zone,
+     .steps = {lose_zone_while_node_1_is_preferred, return_zone_when_due}},
     {.name = "found-node-is-promoted-first",
      .nodes = 3,
      .daemons = 2,

@@ -130,8 +130,7 @@ static bool replays_late(const struct view_node *n)
     return n->lag.known && n->lag.time > USEC_PER_SEC && n->obs.replay_lsn < n->obs.receive_lsn;
 }
 
-/* What speaks for a node apart from its WAL: negative when x is better. */
-static int compare_merit(const struct view_node *x, const struct view_node *y)
+int candidate_compare_merit(const struct view_node *x, const struct view_node *y)
 {
     if (x->slots_lacking != y->slots_lacking)
         return x->slots_lacking < y->slots_lacking ? -1 : 1;
@@ -147,7 +146,7 @@ int candidate_compare(const struct view *v, int a, int b)
     if (!c)
         c = replays_late(x) - replays_late(y);
     if (!c)
-        c = compare_merit(x, y);
+        c = candidate_compare_merit(x, y);
     if (!c)
         c = by_key(x->weight, y->weight);
     if (!c)
@@ -191,7 +190,7 @@ static int preferred_of(const struct view *v, const struct candidate_rules *r,
     for (int i = 0; best >= 0 && i < v->n_nodes; i++) {
         if (!can_draw_level(v, r, list, i))
             continue;
-        const int merit = compare_merit(&v->nodes[i], &v->nodes[best]);
+        const int merit = candidate_compare_merit(&v->nodes[i], &v->nodes[best]);
         if (merit < 0 || (merit == 0 && candidate_compare(v, i, best) < 0))
             best = i;
     }

@@ -74,6 +74,8 @@ int candidate_rank(const struct view *v, const struct candidate_rules *r,
                    struct candidate_list *out);
 /* Takes these nodes out of a ranking. A failover finds that out by trying, so only status needs it. */
 void candidate_bar(struct candidate_list *list, uint64_t nodes);
+/* Compares what speaks for two nodes apart from their WAL: negative when x is better. */
+int candidate_compare_merit(const struct view_node *x, const struct view_node *y);
 /* < 0 when a is better than b; never 0 for a != b. Both eligible. */
 int candidate_compare(const struct view *v, int a, int b);
 

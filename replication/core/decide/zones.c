@@ -39,7 +39,7 @@ static uint64_t streaming_nodes(const struct view *v)
     return bits;
 }
 
-bool zones_commits_wait(const struct zones_facts *f, int primary, uint64_t lost)
+static bool lacks_quorum(const struct zones_facts *f, int primary, uint64_t lost)
 {
     const struct view *v = f->view;
     const uint64_t left = view_ready(v, primary) & streaming_nodes(v) & ~lost;
@@ -49,6 +49,18 @@ bool zones_commits_wait(const struct zones_facts *f, int primary, uint64_t lost)
         return false;
     quorum_after(v, f->policy, primary, left, &next);
     return __builtin_popcountll(quorum_members(quorum_newest(&next), v) & left) < f->policy->k;
+}
+
+bool zones_commits_wait(const struct zones_facts *f, int primary, uint64_t lost)
+{
+    const struct view_node *nodes = f->view->nodes;
+    bool waits = lacks_quorum(f, primary, lost);
+    for (int k = 0; primary != f->primary && k < f->candidates->n && !waits; k++) {
+        const int i = f->candidates->order[k];
+        waits = !(lost & BIT(i)) && candidate_compare_merit(&nodes[i], &nodes[primary]) <= 0 &&
+                lacks_quorum(f, i, lost);
+    }
+    return waits;
 }
 
 struct zones_loss zones_judge(const struct zones_facts *f)

@@ -30,7 +30,8 @@ struct zones_loss {
 /* Returns the primary after the loss of these nodes, by a failover if need be, or -1. f->safe is not
  * looked at. f->primary must be a node. */
 int zones_primary_without(const struct zones_facts *f, uint64_t lost);
-/* Returns true if the commits of `primary` would then wait for the quorum, which would not yield. */
+/* Returns true if the commits of `primary` would then wait for the quorum, which would not yield. A successor stands for all
+ * candidates of its merit, because the last WAL that they receive decides between them. */
 bool zones_commits_wait(const struct zones_facts *f, int primary, uint64_t lost);
 /* Judges the loss of each zone by itself, from the cluster as it is now. */
 struct zones_loss zones_judge(const struct zones_facts *f);
