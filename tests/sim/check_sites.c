@@ -25,7 +25,10 @@ void sim_sites_recorded(struct sim *s, uint64_t id)
     sim_trace(s, "the takeover for node %d is recorded", y->plans[k].node);
     y->pending = &y->plans[k];
     y->node = y->pending->node;
-    y->abandoned = view_remote(&s->names, y->node);
+    /* A node that has rejoined takes over without those of its site that have not. */
+    if (y->abandoned & BIT(y->node))
+        y->abandoned = 0;
+    y->abandoned |= view_remote(&s->names, y->node);
     y->informed = s->store.on ? 0 : BIT(0);
     y->takeovers++;
     memset(s->check.served, 0, sizeof(s->check.served));
