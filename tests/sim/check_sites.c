@@ -30,6 +30,7 @@ void sim_sites_recorded(struct sim *s, uint64_t id)
         y->abandoned = 0;
     y->abandoned |= view_remote(&s->names, y->node);
     y->informed = s->store.on ? 0 : BIT(0);
+    y->reclaimed = 0;
     y->takeovers++;
     memset(s->check.served, 0, sizeof(s->check.served));
     s->check.acked_lsn = s->check.reign.reign = s->check.reign.term = 0;
@@ -96,7 +97,9 @@ void sim_sites_check_publish(struct sim *s, const struct sim_daemon *d, const st
 {
     sim_sites_watch(s);
     for (int i = 0; i < t->n_nodes && (s->sites.informed & BIT(d->index)); i++)
-        if ((s->sites.abandoned & BIT(i)) && (i == t->writer || t->nodes[i].unreadable == READ_OK))
+        if ((s->sites.abandoned & BIT(i)) &&
+            (i == t->writer ||
+             (t->nodes[i].unreadable == READ_OK && !(s->sites.reclaimed & BIT(i)))))
             sim_check_fail(s, "a member that has read a takeover serves nothing of the old history",
                            "t%d uses node %d", d->index, i);
 }
@@ -107,8 +110,11 @@ void sim_sites_check_order(struct sim *s, const struct sim_daemon *d,
     const int i = fx->kind == FX_CREATE_SLOT ? fx->to : fx->node;
     const struct sim_node *n = &s->nodes[i];
     const bool abandoned = (s->sites.abandoned & BIT(i)) != 0;
-    if (fx->kind == FX_PROMOTE && sim_sites_is_outdated(s, d))
-        s->sites.abandoned |= ~view_remote(&s->names, i) & view_remote(&s->names, s->sites.node);
+    if (fx->kind == FX_PROMOTE && sim_sites_is_outdated(s, d)) {
+        const uint64_t site = ~view_remote(&s->names, i) & view_remote(&s->names, s->sites.node);
+        s->sites.reclaimed |= site & ~s->sites.abandoned;
+        s->sites.abandoned |= site;
+    }
     /* A leader fences and starts the nodes that its own takeover has given up, also without their etcd. */
     if (d->cluster->view.nodes[i].history != HISTORY_ABANDONED && sim_sites_is_outdated(s, d) &&
         !sim_sites_is_outdated(s, sim_leader(s)) && sim_daemon_leads(sim_leader(s)) &&

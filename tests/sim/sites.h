@@ -55,6 +55,8 @@ struct sim_sites {
     int node;
     /* The nodes that it has given up, and that have not followed its primary since. */
     uint64_t abandoned;
+    /* Those of them that had rejoined when an old leader began a promotion at their site. */
+    uint64_t reclaimed;
     /* The daemons that have read it in an etcd. */
     uint64_t informed;
     /* When there was last a leader. */
