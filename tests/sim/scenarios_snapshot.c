@@ -514,6 +514,37 @@ static bool node_1_keeps_its_mark(struct sim *s)
     return has_waited(s, 5 * SIM_SEC);
 }
 
+/* ---- A replica follows the refused snapshot, and is first seen with more WAL than the last probe of that has shown. ---- */
+
+static bool lose_node_1_and_snapshot_primary(struct sim *s)
+{
+    if (cluster_quorum_safe(first_leader(s)->cluster) != QUORUM_OK)
+        return false;
+    set_cut(s, first_leader(s), 1, true);
+    power_off(s, 1);
+    sim_history_take_snapshot(s, 0);
+    return true;
+}
+
+static bool set_back_and_start_node_1(struct sim *s)
+{
+    if (!has_waited(s, SIM_SEC))
+        return false;
+    sim_history_set_back(s, 0);
+    sim_pg_start(s, 1);
+    return true;
+}
+
+static bool show_node_1_ahead_of_the_snapshot(struct sim *s)
+{
+    if (!s->nodes[1].streaming || !s->nodes[2].detached)
+        return false;
+    s->nodes[0].flush = s->nodes[1].flush = s->nodes[1].receive = s->nodes[1].replay =
+        s->nodes[0].flush + 5000;
+    set_cut(s, first_leader(s), 1, false);
+    return seen_by(first_leader(s), 1)->health.verdict == HEALTH_OK;
+}
+
 const struct sim_scenario sim_snapshot_scenarios[] = {
     {.name = "snapshot-without-a-leader",
      .nodes = 2,
@@ -620,5 +651,11 @@ const struct sim_scenario sim_snapshot_scenarios[] = {
      .daemons = 1,
      .steps = {snapshot_primary_and_write_much, start_only_the_snapshot,
                start_node_1_without_replay, overtake_node_1_when_refused, node_1_keeps_its_mark}},
+    {.name = "replica-of-a-snapshot-is-asked-later",
+     .nodes = 3,
+     .daemons = 1,
+     .quorum = 1,
+     .steps = {lose_node_1_and_snapshot_primary, set_back_and_start_node_1,
+               show_node_1_ahead_of_the_snapshot}},
     {0},
 };

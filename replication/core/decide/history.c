@@ -442,6 +442,11 @@ static bool learn_from_replica(const struct trial *t, int i)
         return false;
     if (n->extended_after >= a->incarnation_since && n->extended_after)
         return false;
+    /* A replica that streams from the primary may be ahead of it only because it was asked later. */
+    const bool sender_has_less = n->obs.latest_end_lsn && n->obs.latest_end_lsn < n->obs.replay_lsn;
+    if (view_upstream(t->v, i) == t->announced && a->obs.position_at < n->obs.received_at &&
+        !sender_has_less)
+        return false;
     if (n->obs.replay_lsn <= later(a->obs.flush_lsn, t->m->writer_lsn) ||
         view_position(t->v, i) > history_acknowledged(t->v, t->m))
         return false;
