@@ -361,6 +361,27 @@ static bool east_suspects_takeover(struct sim *s)
     return cluster_suspects_takeover(s->daemons[EAST].cluster);
 }
 
+/* ---- The daemon restarts during the promotion, which ends only when the next run has begun. ---- */
+
+static bool crash_and_put_off_the_promotion(struct sim *s)
+{
+    if (!s->nodes[2].promoting)
+        return false;
+    s->nodes[2].promoting = false;
+    sim_faults_crash(s, west_member(s));
+    return true;
+}
+
+static bool end_promotion_in_the_next_run(struct sim *s)
+{
+    if (!west_member(s)->alive || !failover_running(&west_member(s)->cluster->failover))
+        return false;
+    s->nodes[2].promoting = true;
+    sim_pg_event(
+        s, &(struct sim_event){.kind = SIM_EV_PROMOTED, .a = 2, .id = s->nodes[2].incarnation});
+    return true;
+}
+
 static void make_sites_without_node_command(struct sim *s)
 {
     make_two_sites(s);
@@ -479,5 +500,11 @@ const struct sim_scenario sim_site_scenarios[] = {
      .configure = make_two_sites,
      .steps = {cut_link, switch_over_twice_in_the_east, west_takes_over, node_2_is_announced,
                mend_link_for_servers, east_suspects_takeover}},
+    {.name = "promotion-that-outlasts-its-takeover",
+     .nodes = 3,
+     .daemons = 1,
+     .configure = make_two_sites,
+     .steps = {cut_link, west_takes_over, crash_and_put_off_the_promotion,
+               end_promotion_in_the_next_run, node_2_is_announced}},
     {0},
 };

@@ -4,6 +4,7 @@
 
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
+#include "replication/core/decide/site_takeover.h"
 #include "replication/core/decide/sites.h"
 #include "failover_run.h"
 
@@ -290,7 +291,9 @@ static void begin(struct failover *f, const struct failover_request *r,
     f->old_lsn = m.writer_lsn;
     const int earlier = view_find(in->view, m.target);
     f->superseded = earlier < 0 ? 0 : BIT(earlier);
-    f->memory.target[0] = '\0';
+    /* A takeover accepts no other primary than its target, whose promotion may still succeed. */
+    if (!site_takeover_is_pending(&m))
+        f->memory.target[0] = '\0';
     f->remote = nodes_left_out(f, in->view);
 }
 
