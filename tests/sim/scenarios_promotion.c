@@ -264,6 +264,45 @@ static bool show_node_2_after_the_failover(struct sim *s)
     return true;
 }
 
+/* ---- Node 1 is promoted unseen, and the daemon crashes while it promotes node 2 in its place. ---- */
+
+static bool crash_daemon_when_node_2_promotes(struct sim *s)
+{
+    if (!s->nodes[2].promoting)
+        return false;
+    sim_faults_crash(s, first_leader(s));
+    return true;
+}
+
+static bool node_1_is_refused(struct sim *s)
+{
+    return primary_is_announced(s, 2) && view_is_refused(seen_by(first_leader(s), 1));
+}
+
+/* ---- Both targets are lost before their promotion, and only the first one returns. ---- */
+
+static bool lose_when_it_promotes(struct sim *s, int node)
+{
+    if (!s->nodes[node].promoting)
+        return false;
+    power_off(s, node);
+    return true;
+}
+
+static bool lose_node_1_before_its_promotion(struct sim *s)
+{
+    return lose_when_it_promotes(s, 1);
+}
+
+static bool lose_node_2_and_start_node_1(struct sim *s)
+{
+    if (!lose_when_it_promotes(s, 2))
+        return false;
+    sim_faults_crash(s, first_leader(s));
+    sim_pg_start(s, 1);
+    return true;
+}
+
 const struct sim_scenario sim_promotion_scenarios[] = {
     {.name = "two-timelines-of-one-number",
      .nodes = 3,
@@ -322,5 +361,17 @@ const struct sim_scenario sim_promotion_scenarios[] = {
      .daemons = 1,
      .steps = {lose_primary, promote_hidden_node_2_beside_node_1, show_node_2_after_the_failover,
                node_2_is_refused}},
+    {.name = "first-target-outlasts-a-crash",
+     .nodes = 3,
+     .daemons = 1,
+     .configure = do_without_node_command,
+     .steps = {lose_primary, lose_node_1_when_promoted, crash_daemon_when_node_2_promotes,
+               node_1_is_refused}},
+    {.name = "first-target-returns-as-a-replica",
+     .nodes = 3,
+     .daemons = 1,
+     .configure = do_without_node_command,
+     .steps = {lose_primary, lose_node_1_before_its_promotion, lose_node_2_and_start_node_1,
+               node_1_is_announced}},
     {0},
 };

@@ -117,6 +117,14 @@ void history_set_mark(struct decide_memory *m, const char *node, enum node_histo
         m->marks[m->n_marks++] = mark;
 }
 
+void history_mark_lost_target(struct decide_memory *m, const char *node)
+{
+    history_set_mark(m, node, HISTORY_PROMOTED, 0);
+    const struct history_mark *mark = history_mark_of(m, node);
+    if (mark)
+        m->marks[mark - m->marks].timeline = m->timeline;
+}
+
 /* HISTORY_UNCOMPARED says only that a comparison is due, so any finding replaces it. */
 static bool is_judged(const struct decide_memory *m, const char *node)
 {
@@ -362,6 +370,10 @@ static bool has_ended(const struct trial *t, const struct history_mark *mark)
         return is_compared(t, i, mark->lsn);
     if (mark->history == HISTORY_UNVERIFIED)
         return t->rightful && is_verified(t, i);
+    /* Neither a lost target nor its substitute was promoted, so the node is a candidate again. */
+    if (mark->timeline && mark->timeline == t->m->timeline && n->timeline == mark->timeline &&
+        n->health.verdict == HEALTH_OK && n->obs.role == ROLE_REPLICA)
+        return true;
     /* A snapshot that was admitted may lack the recorded position, and cannot get there while its quorum waits for this node. */
     return has_rejoined(t, i) && (n->obs.replay_lsn >= t->m->writer_lsn ||
                                   replays_from(t->v, i, t->announced, UINT64_MAX));

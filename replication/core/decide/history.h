@@ -40,6 +40,9 @@ enum history_finding history_judge(struct decide_memory *m, const struct view *v
 void history_mark_nodes(struct view *v, const struct decide_memory *m);
 /* Returns the mark of a node (borrowed), or NULL. */
 const struct history_mark *history_mark_of(const struct decide_memory *m, const char *node);
+/* Marks a node that was told to promote and has not been seen since, as HISTORY_PROMOTED. The mark also ends if the node answers as a
+ * replica of m->timeline before a new primary is announced. */
+void history_mark_lost_target(struct decide_memory *m, const char *node);
 /* Sets the mark of a node. HISTORY_SHARED removes it. */
 void history_set_mark(struct decide_memory *m, const char *node, enum node_history history,
                       lsn_t lsn);

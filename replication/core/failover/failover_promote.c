@@ -311,6 +311,19 @@ static void protect_old_site(const struct failover_ctx *c)
             history_set_mark(&f->memory, v->nodes[i].name, HISTORY_UNVERIFIED, 0);
 }
 
+/* An earlier target may have been promoted unseen, to the timeline number that the candidate gets. Once it runs as a replica,
+ * nothing but this mark tells it from a replica of the candidate. */
+static void mark_lost_targets(const struct failover_ctx *c)
+{
+    struct failover *f = c->f;
+    for (int i = 0; i < c->in->view->n_nodes; i++) {
+        const char *name = failover_run_node(c, i)->name;
+        if ((f->superseded & BIT(i)) && i != f->candidate && !failover_run_ready(c, i) &&
+            !history_mark_of(&f->memory, name))
+            history_mark_lost_target(&f->memory, name);
+    }
+}
+
 static void set_target(const struct failover_ctx *c)
 {
     struct failover *f = c->f;
@@ -319,6 +332,8 @@ static void set_target(const struct failover_ctx *c)
     const int earlier = view_find(c->in->view, f->memory.target);
     if (earlier >= 0)
         f->superseded |= BIT(earlier);
+    /* The journal has only one target, so a later run would not know the earlier one. */
+    mark_lost_targets(c);
     (void)str_copy(f->memory.target, sizeof(f->memory.target), n->name);
     /* A site that takes over may have followed the old one to a later timeline meanwhile. node_command
      * starts no node beyond the recorded one, except a target on the next. */
@@ -437,18 +452,21 @@ static bool is_twin(const struct failover_ctx *c, int i)
            !alias_of(v, i, c->f->candidate);
 }
 
-/* An earlier target may have become such a twin unseen. Once a twin runs as a replica, nothing but this mark tells it from a replica
- * of the candidate. The same holds for a replica of a twin. */
-static void mark_superseded(const struct failover_ctx *c)
+/* Once a twin runs as a replica, nothing but a mark tells it from a replica of the candidate. Its own replicas need one too. */
+static void mark_twins(const struct failover_ctx *c)
 {
     struct failover *f = c->f;
     for (int i = 0; i < c->in->view->n_nodes; i++) {
         const char *name = failover_run_node(c, i)->name;
-        if (i == f->candidate || history_mark_of(&f->memory, name))
+        const struct history_mark *mark = history_mark_of(&f->memory, name);
+        /* The promotion of an earlier target has been seen after all. */
+        if (i == f->candidate && mark && mark->history == HISTORY_PROMOTED)
+            history_set_mark(&f->memory, name, HISTORY_SHARED, 0);
+        if (i == f->candidate || mark)
             continue;
         if (follows_twin(c, i))
             history_set_mark(&f->memory, name, HISTORY_DIVERGED, view_position(c->in->view, i));
-        else if (is_twin(c, i) || ((f->superseded & BIT(i)) && !failover_run_ready(c, i)))
+        else if (is_twin(c, i))
             history_set_mark(&f->memory, name, HISTORY_PROMOTED, 0);
     }
 }
@@ -460,7 +478,8 @@ bool failover_promote_announcing(const struct failover_ctx *c)
     /* The loss is reported first, because this leader may not live to announce the node. */
     if (f->phase == 0) {
         report_loss(c);
-        mark_superseded(c);
+        mark_twins(c);
+        mark_lost_targets(c);
     }
     /* There is no way back behind a promotion: the journal is tried until it can be written. */
     if (f->phase == 0 ||
