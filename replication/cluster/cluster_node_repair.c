@@ -172,6 +172,9 @@ void cluster_node_repair_tick(struct cluster *c)
             give_up(c, i);
         return;
     }
+    /* Until an empty etcd has a state, only this member's journal says who the primary is. */
+    if (c->coord && !c->coord->state.generation && c->decision.kept >= 0)
+        return;
     const struct node_repair_facts f = cluster_node_repair_facts(c);
     for (int i = 0; i < c->n_nodes; i++)
         repair_node(c, &f, i);

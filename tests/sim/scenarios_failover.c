@@ -359,6 +359,40 @@ static bool jump_while_frozen(struct sim *s)
     return !s->nodes[0].frozen;
 }
 
+/* ---- etcd is emptied, and the newest journal names a primary that etcd has never recorded. ---- */
+
+static bool lose_etcd_when_node_1_promotes(struct sim *s)
+{
+    return s->nodes[1].promoting && lose_etcd(s);
+}
+
+static bool empty_etcd_and_start_node_0(struct sim *s)
+{
+    if (!has_waited(s, 5 * SIM_SEC))
+        return false;
+    sim_pg_start(s, 0);
+    s->store.founder = s->script.leader;
+    s->store.restore = RESTORE_DONE;
+    sim_restore_event(s);
+    return true;
+}
+
+static bool find_etcd_when_node_0_is_seen(struct sim *s)
+{
+    const struct sim_daemon *d = first_leader(s);
+    if (!d->alive || seen_by(d, 0)->health.verdict != HEALTH_OK || !has_waited(s, 6 * SIM_SEC))
+        return false;
+    for (int i = 0; i < s->n_daemons; i++)
+        set_cut(s, &s->daemons[i], SIM_STORE_END, false);
+    return true;
+}
+
+/* The request with the first state is lost. */
+static bool lose_etcd_with_the_election(struct sim *s)
+{
+    return sim_daemon_leads(first_leader(s)) && lose_etcd(s);
+}
+
 const struct sim_scenario sim_failover_scenarios[] = {
     {.name = "sample-of-a-new-timeline",
      .nodes = 3,
@@ -444,5 +478,10 @@ const struct sim_scenario sim_failover_scenarios[] = {
      .nodes = 2,
      .daemons = 1,
      .steps = {freeze_primary_after_a_heartbeat, jump_while_frozen}},
+    {.name = "first-state-after-a-restore-is-late",
+     .nodes = 3,
+     .daemons = 2,
+     .steps = {lose_primary, lose_etcd_when_node_1_promotes, empty_etcd_and_start_node_0,
+               find_etcd_when_node_0_is_seen, lose_etcd_with_the_election}},
     {0},
 };
