@@ -303,6 +303,27 @@ static bool lose_node_2_and_start_node_1(struct sim *s)
     return true;
 }
 
+/* ---- Node 1 is promoted unseen, and the daemon crashes again in the run that would replace it. ---- */
+
+static bool crash_daemon_and_hide_node_1(struct sim *s)
+{
+    if (!s->nodes[1].promoting)
+        return false;
+    set_cut(s, first_leader(s), 1, true);
+    sim_faults_crash(s, first_leader(s));
+    return true;
+}
+
+static bool crash_daemon_in_the_next_run(struct sim *s)
+{
+    struct sim_daemon *d = first_leader(s);
+    if (!d->alive || failover_state_of(&d->cluster->failover) != FAILOVER_REVOKING)
+        return false;
+    sim_faults_crash(s, d);
+    set_cut(s, d, 1, false);
+    return true;
+}
+
 const struct sim_scenario sim_promotion_scenarios[] = {
     {.name = "two-timelines-of-one-number",
      .nodes = 3,
@@ -372,6 +393,12 @@ const struct sim_scenario sim_promotion_scenarios[] = {
      .daemons = 1,
      .configure = do_without_node_command,
      .steps = {lose_primary, lose_node_1_before_its_promotion, lose_node_2_and_start_node_1,
+               node_1_is_announced}},
+    {.name = "target-outlasts-an-interrupted-run",
+     .nodes = 4,
+     .daemons = 1,
+     .quorum = 2,
+     .steps = {lose_primary, crash_daemon_and_hide_node_1, crash_daemon_in_the_next_run,
                node_1_is_announced}},
     {0},
 };

@@ -192,7 +192,7 @@ static void announced_gone(const struct scene *s, const struct decide_policy *p,
     }
     /* A replica that has not answered yet may have more than the successor. */
     if (w >= 0 && !s->all_asked && p->mode != FAILOVER_FOLLOW &&
-        strcmp(s->m->target, s->v->nodes[w].name) != 0) {
+        !decide_is_target(s->m, &s->v->nodes[w])) {
         answer(d, DECIDE_NONE, TOPO_NO_WRITER, true);
         return;
     }
@@ -310,8 +310,7 @@ static void respect_patroni(const struct view *v, int published, struct decision
 /* An interrupted run told a node to promote, and it has not been asked since. */
 static bool target_not_asked(const struct scene *s)
 {
-    int i =
-        s->m->step >= FAILOVER_PROMOTING && s->m->target[0] ? view_find(s->v, s->m->target) : -1;
+    int i = s->m->target[0] ? view_find(s->v, s->m->target) : -1;
     return i >= 0 && s->v->nodes[i].health.verdict == HEALTH_UNKNOWN;
 }
 

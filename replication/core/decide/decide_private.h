@@ -25,7 +25,7 @@ static inline bool decide_answers(const struct view_node *n)
 /* Returns true if the node was sent a promotion whose result is unknown. */
 static inline bool decide_is_target(const struct decide_memory *m, const struct view_node *n)
 {
-    return m->step >= FAILOVER_PROMOTING && strcmp(m->target, n->name) == 0;
+    return strcmp(m->target, n->name) == 0;
 }
 
 /* Returns the scene, which borrows v and m. */

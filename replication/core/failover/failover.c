@@ -4,7 +4,6 @@
 
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
-#include "replication/core/decide/site_takeover.h"
 #include "replication/core/decide/sites.h"
 #include "failover_run.h"
 
@@ -289,11 +288,9 @@ static void begin(struct failover *f, const struct failover_request *r,
     f->accept_loss = r->accept_loss;
     f->old_timeline = m.timeline;
     f->old_lsn = m.writer_lsn;
+    /* The target of an earlier run stays recorded until it is replaced, because its promotion may still succeed. */
     const int earlier = view_find(in->view, m.target);
     f->superseded = earlier < 0 ? 0 : BIT(earlier);
-    /* A takeover accepts no other primary than its target, whose promotion may still succeed. */
-    if (!site_takeover_is_pending(&m))
-        f->memory.target[0] = '\0';
     f->remote = nodes_left_out(f, in->view);
 }
 
