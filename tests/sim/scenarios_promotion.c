@@ -324,6 +324,41 @@ static bool crash_daemon_in_the_next_run(struct sim *s)
     return true;
 }
 
+/* ---- A member last saw the primary two switchovers ago, and becomes the leader while that starts. ---- */
+
+static bool hide_node_0_from_member(struct sim *s)
+{
+    set_cut(s, member(s), 0, true);
+    return true;
+}
+
+static bool switch_back_to_0(struct sim *s)
+{
+    s->operator.switchover = s->nodes[0].recovery && has_waited(s, 5 * SIM_SEC);
+    return first_leader(s)->cluster->memory.timeline == 3 && primary_is_announced(s, 0);
+}
+
+static bool stop_leader_while_node_0_starts(struct sim *s)
+{
+    if (!has_waited(s, SIM_SEC))
+        return false;
+    first_leader(s)->stopped = true;
+    sim_pg_crash(s, 0);
+    s->nodes[0].up = s->nodes[0].starting = true;
+    set_cut(s, member(s), 0, false);
+    return true;
+}
+
+static bool member_does_not_refuse_node_0(struct sim *s)
+{
+    if (view_is_refused(seen_by(member(s), 0)))
+        sim_check_fail(s, "a probe from before its promotion counts against no primary", "node 0");
+    if (!has_waited(s, 5 * SIM_SEC))
+        return false;
+    sim_push(s, 0, (struct sim_event){.kind = SIM_EV_UP, .a = 0, .id = s->nodes[0].incarnation});
+    return true;
+}
+
 const struct sim_scenario sim_promotion_scenarios[] = {
     {.name = "two-timelines-of-one-number",
      .nodes = 3,
@@ -400,5 +435,10 @@ const struct sim_scenario sim_promotion_scenarios[] = {
      .quorum = 2,
      .steps = {lose_primary, crash_daemon_and_hide_node_1, crash_daemon_in_the_next_run,
                node_1_is_announced}},
+    {.name = "leader-with-a-probe-of-an-older-timeline",
+     .nodes = 2,
+     .daemons = 2,
+     .steps = {hide_node_0_from_member, switch_over_to_1, switch_back_to_0,
+               stop_leader_while_node_0_starts, member_does_not_refuse_node_0}},
     {0},
 };

@@ -541,7 +541,9 @@ static bool judge_announced(const struct trial *t)
     const lsn_t acknowledged = history_acknowledged(t->v, t->m);
     if (set_back)
         history_set_mark(t->m, a->name, HISTORY_DIVERGED, known->kept);
-    else if (a->timeline < t->m->timeline && t->p->mode != FAILOVER_FOLLOW)
+    /* While the node starts, its last answer may be from before its promotion. */
+    else if (a->timeline < t->m->timeline && t->p->mode != FAILOVER_FOLLOW &&
+             a->health.verdict == HEALTH_OK)
         history_set_mark(t->m, a->name, HISTORY_DIVERGED, a->obs.flush_lsn);
     else if (a->timeline > t->m->timeline && !t->p->deliberate &&
              !history_suffices(t->v, t->m, t->p, t->announced))
