@@ -382,6 +382,34 @@ static bool end_promotion_in_the_next_run(struct sim *s)
     return true;
 }
 
+/* ---- The west, which lacks the newest timeline, takes over in vain. The east then keeps its primary. ---- */
+
+static bool leave_node_1_behind(struct sim *s)
+{
+    if (!sim_daemon_leads(&s->daemons[EAST]) || !has_waited(s, 3 * SIM_SEC))
+        return false;
+    s->nodes[1].wal_rate = 0;
+    return s->nodes[2].flush > s->nodes[1].flush && s->nodes[3].flush > s->nodes[1].flush;
+}
+
+static bool lose_primary_and_cut_servers(struct sim *s)
+{
+    if (!has_waited(s, SIM_SEC))
+        return false;
+    sim_sites_split(s, EAST, SPLIT_SERVERS);
+    return lose_primary(s);
+}
+
+static bool west_knows_node_1(struct sim *s)
+{
+    return west_member(s)->cluster->memory.timeline == 2 && has_waited(s, 3 * SIM_SEC);
+}
+
+static bool second_takeover_has_ended(struct sim *s)
+{
+    return s->sites.takeovers == 2 && !s->sites.pending;
+}
+
 static void make_sites_without_node_command(struct sim *s)
 {
     make_two_sites(s);
@@ -506,5 +534,13 @@ const struct sim_scenario sim_site_scenarios[] = {
      .configure = make_two_sites,
      .steps = {cut_link, west_takes_over, crash_and_put_off_the_promotion,
                end_promotion_in_the_next_run, node_2_is_announced}},
+    {.name = "takeover-back-from-an-older-timeline",
+     .nodes = 4,
+     .daemons = 2,
+     .quorum = 1,
+     .configure = make_two_sites,
+     .steps = {leave_node_1_behind, lose_primary_and_cut_servers, west_knows_node_1, cut_link,
+               west_takes_over, lose_west_nodes, mend_link, east_takes_over,
+               second_takeover_has_ended}},
     {0},
 };

@@ -138,7 +138,9 @@ static void record_choice(const struct view *v, int best, struct decide_memory *
     if (site_takeover_is_pending(m) && promoted && strcmp(m->target, n->name) != 0) {
         (void)str_copy(m->target, sizeof(m->target), n->name);
         m->plan.n = 0;
-    } else if (site_takeover_is_pending(m) && !promoted && n->timeline != m->timeline) {
+    } else if (n->timeline != m->timeline &&
+               (promoted ? strcmp(n->name, m->writer) == 0 : site_takeover_is_pending(m))) {
+        /* An unfinished takeover may have replaced the timeline of a site that keeps its primary. */
         m->timeline = n->timeline;
         m->writer_lsn = view_position(v, best);
     }
