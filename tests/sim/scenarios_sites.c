@@ -410,6 +410,14 @@ static bool second_takeover_has_ended(struct sim *s)
     return s->sites.takeovers == 2 && !s->sites.pending;
 }
 
+/* ---- A member with a mistake in its file is the only one that arrives in the next etcd. ---- */
+
+static bool stop_east_member_when_etcd_moves(struct sim *s)
+{
+    s->daemons[EAST].stopped = etcd_has_moved(s);
+    return etcd_has_moved(s);
+}
+
 static void make_sites_without_node_command(struct sim *s)
 {
     make_two_sites(s);
@@ -542,5 +550,10 @@ const struct sim_scenario sim_site_scenarios[] = {
      .steps = {leave_node_1_behind, lose_primary_and_cut_servers, west_knows_node_1, cut_link,
                west_takes_over, lose_west_nodes, mend_link, east_takes_over,
                second_takeover_has_ended}},
+    {.name = "move-with-a-mistake-in-one-file",
+     .nodes = 4,
+     .daemons = 2,
+     .configure = make_two_sites,
+     .steps = {make_mistake_in_file_1, move_by_west_member, stop_east_member_when_etcd_moves}},
     {0},
 };

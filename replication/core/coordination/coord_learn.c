@@ -117,14 +117,16 @@ static void note_vanished(struct coord *c, const bool *before, int n, usec_t now
     }
 }
 
-/* A member whose key is gone may still have a write lease for a while. */
+/* A member whose key is gone may still have a write lease for a while. One that has not arrived from the last etcd counts for as
+ * long as its key would have, or a member with a mistake in its file would find no other that disagrees. */
 static void drop_expired(struct coord *c, usec_t now)
 {
     int n = 0;
     for (int i = 0; i < c->n_members; i++) {
         const struct coord_member *m = &c->members[i];
-        if (!m->vanished ||
-            (m->drained != COORD_GONE && now - m->changed_at < c->policy.lease_ttl + MARGIN))
+        const usec_t kept_for =
+            m->revision ? c->policy.lease_ttl + MARGIN : FORGET_AFTER * c->policy.lease_ttl;
+        if (!m->vanished || (m->drained != COORD_GONE && now - m->changed_at < kept_for))
             c->members[n++] = *m;
     }
     c->n_members = n;
