@@ -190,23 +190,6 @@ static void take_sample(struct cluster *c, int i, const struct probe_sample *s)
     }
 }
 
-/* Somebody waits for replicas that are behind: those that can tell when they are not any more need not be asked in vain. */
-static void await_replicas(struct cluster *c)
-{
-    const lsn_t lsn = c->topo.writer >= 0 ? c->view.nodes[c->topo.writer].obs.flush_lsn : 0;
-    for (int i = 0; i < c->n_nodes; i++) {
-        const struct observation *o = &c->view.nodes[i].obs;
-        if (c->view.nodes[i].seen && o->role == ROLE_REPLICA && o->replay_lsn < lsn &&
-            o->server_version_num >= AWAIT_VERSION_MIN)
-            node_await(c->nodes[i], lsn);
-    }
-}
-
-static void on_reached(void *arg, struct node *node)
-{
-    (void)sample(arg, node->index, false);
-}
-
 /* Does node i lack anything of what the writer has flushed, as far as is known? */
 static bool is_behind(const struct cluster *c, int i)
 {
@@ -242,9 +225,7 @@ static void on_sample(void *arg, struct node *node, const struct probe_sample *s
         take_sample(c, node->index, s);
     else if (s)
         node_probe(node, c->policy.health.check_timeout); /* promoted or demoted meanwhile */
-    if (awaited)
-        await_replicas(c);
-    else if (s && node->index == c->topo.writer)
+    if (!awaited && s && node->index == c->topo.writer)
         sample_behind(c);
     /* Every snapshot wakes all workers: one for a whole round, if nobody waits for its parts. If a node does not answer, the
      * answers of the others go out with the next tick. */
@@ -343,7 +324,6 @@ struct node_sink cluster_sink(struct cluster *c)
 {
     return (struct node_sink){.on_result = on_result,
                               .on_sample = on_sample,
-                              .on_reached = on_reached,
                               .on_addr = on_addr,
                               .on_patroni = on_patroni,
                               .arg = c};

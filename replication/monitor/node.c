@@ -35,7 +35,6 @@ void node_tick(struct node *n, usec_t timeout, bool follows)
 {
     BUG_ON(n->on_closed);
     const struct pgconn_target to = node_target(n);
-    pgcontrol_check(&n->await.control, &to);
     pgcontrol_check(&n->fencing_lock.control, &to);
     node_address_tick(&n->address, timeout, follows);
 }
@@ -288,19 +287,6 @@ bool node_sample(struct node *n, usec_t timeout, const struct probe_ask *ask)
     return !n->on_closed && probe_sample(&n->probe, timeout, ask);
 }
 
-static void on_reached(void *arg)
-{
-    struct node *n = arg;
-    n->sink.on_reached(n->sink.arg, n);
-}
-
-void node_await(struct node *n, lsn_t lsn)
-{
-    const struct pgconn_target to = node_target(n);
-    if (!n->on_closed)
-        await_lsn(&n->await, &to, lsn);
-}
-
 void node_claim(struct node *n, uint32_t term)
 {
     /* No action is ever sent to a found node. */
@@ -340,7 +326,6 @@ struct node *node_new(uv_loop_t *loop, const struct clock *clock, const struct n
     probe_init(&n->probe, loop, clock, &n->target, &events);
     probe_init(&n->second, loop, clock, &n->target, &second);
     n->second.config_at = USEC_NEVER;
-    await_init(&n->await, loop, clock, on_reached, n);
     fencing_lock_init(&n->fencing_lock, loop, clock, &n->address.observed, n->conf.name);
     patroni_api_init(&n->patroni, loop, clock, &n->conf, on_patroni, n);
     return n;
@@ -378,7 +363,6 @@ void node_close(struct node *n, void (*on_closed)(void *arg), void *arg)
     n->closing = 2;
     patroni_api_close(&n->patroni);
     node_address_close(&n->address);
-    pgcontrol_close(&n->await.control);
     fencing_lock_claim(&n->fencing_lock, 0);
     uv_close((uv_handle_t *)&n->timer, on_timer_closed);
     probe_close(&n->probe);

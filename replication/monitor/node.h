@@ -7,7 +7,6 @@
 #include <stdbool.h>
 #include <uv.h>
 
-#include "await.h"
 #include "replication/base/clock.h"
 #include "replication/base/err.h"
 #include "replication/core/decide/last_primary.h"
@@ -28,7 +27,6 @@ struct node;
 struct node_sink {
     void (*on_result)(void *arg, struct node *n, const struct probe_result *r);
     void (*on_sample)(void *arg, struct node *n, const struct probe_sample *s);
-    void (*on_reached)(void *arg, struct node *n); /* what node_await asked for */
     void (*on_addr)(void *arg, struct node *n);    /* node_addr or node_server changed */
     void (*on_patroni)(void *arg);                 /* patroni.known changed */
     void *arg;
@@ -79,7 +77,6 @@ struct node {
     /* A second opinion: when the established connection has been silent for half of its time, a new connection is asked
      * as well, so that two witnesses are heard within one check_timeout. */
     struct probe second;
-    struct await await;
     struct fencing_lock fencing_lock;
     struct patroni_api patroni;
     struct observation
@@ -129,8 +126,6 @@ void node_probe(struct node *n, usec_t timeout);
 void node_beat(struct node *n, bool on);
 /* False when no sample can be taken now. */
 bool node_sample(struct node *n, usec_t timeout, const struct probe_ask *ask);
-/* on_reached follows when this replica has replayed lsn; or never. Of servers from AWAIT_VERSION_MIN on. */
-void node_await(struct node *n, lsn_t lsn);
 /* This tanist decides, in this term: the node shall know, for as long as it does. 0: it does not any more. */
 void node_claim(struct node *n, uint32_t term);
 /* The address in use; empty for sockets and while unresolved. */

@@ -1,5 +1,5 @@
 /* What monitor/node.c and name_watch.c stand on: probes and samples on their way to the nodes and
- * back, addresses, and the fencing lock. No node has Patroni or WAIT FOR LSN. */
+ * back, addresses, and the fencing lock. No node has Patroni. */
 #include <string.h>
 
 #include "replication/base/bug.h"
