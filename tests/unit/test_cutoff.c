@@ -5,7 +5,7 @@
 #include <setjmp.h>
 #include <cmocka.h>
 
-#include "proxy/core/route/eligible.h"
+#include "route_steps.h"
 
 /* The primary was asked at the moments 10 and 20. It has not flushed the WAL from 200 to 250. */
 static const struct positions asked = {.n = 2, .all = {{10, 100, 100}, {20, 200, 250}}};
@@ -112,17 +112,19 @@ static void test_decisions(void **state)
         const struct replay_delay delays[2] = {[1].expected = rows[i].delay_ms * USEC_PER_MS};
         const uint32_t in_flight[2] = {rows[i].on_primary, rows[i].on_replica};
         const usec_t latency[2] = {0, 10 * USEC_PER_MS};
+        const struct replica_wait_facts facts = {.delays = delays,
+                                                 .in_flight = in_flight,
+                                                 .latency = latency,
+                                                 .primary_is_busy = rows[i].busy,
+                                                 .between_writes = rows[i].between_writes};
         struct eligible_in in = {.topo = &t,
                                  .time = {.for_replica = true,
                                           .wait = 20 * USEC_PER_MS,
-                                          .primary_is_busy = rows[i].busy,
                                           .for_position = true,
                                           .for_confirmation = !rows[i].asks_first},
                                  .wal = {&asked, {.seen = 200, .last = rows[i].last}, 30},
-                                 .between_writes = rows[i].between_writes,
-                                 .delays = delays,
-                                 .in_flight = in_flight,
-                                 .latency = latency,
+                                 .judge_wait = route_judge_wait,
+                                 .arg = &facts,
                                  .now = 30};
         const struct eligible e = eligible_nodes(&d, &in);
         in.time.for_confirmation = false;

@@ -5,7 +5,7 @@
 #include <setjmp.h>
 #include <cmocka.h>
 
-#include "proxy/core/route/eligible.h"
+#include "route_steps.h"
 
 enum { PRIMARY = 1, AHEAD = 2, BEHIND = 4, REPLICAS = AHEAD | BEHIND };
 
@@ -49,6 +49,7 @@ static void test_nodes(void **state)
         struct freshness session = {.lsn = rows[i].lsn};
         struct demand d = rows[i].demand;
         struct eligible_in in = rows[i].in;
+        in.judge_wait = route_judge_wait;
         d.session = &session;
         d.follows_session = true;
         in.topo = &cluster;
@@ -83,7 +84,7 @@ static void test_fit(void **state)
                                  .asks_for_primary = rows[i].forced,
                                  .follows_session = true,
                                  .session = &session};
-        const struct eligible_in in = {.topo = &cluster, .scope.only = rows[i].only};
+        const struct eligible_in in = {.topo = &cluster, .scope.only = rows[i].only, .judge_wait = route_judge_wait};
         assert_int_equal(eligible_fit(&d, &in, rows[i].node), rows[i].fit);
     }
 }

@@ -90,7 +90,6 @@ static struct route_time time_left(const struct client *c, usec_t now)
     return (struct route_time){
         .for_replica = may_wait && (!until || now < replica_by),
         .wait = c->reads.wait,
-        .primary_is_busy = c->reads.primary_is_busy,
         .for_position = may_wait && confirms_in_time,
         .for_confirmation = !until && confirms_in_time,
         .monotonic = monotonic_wait > 0,

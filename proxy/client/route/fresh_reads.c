@@ -6,6 +6,7 @@
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/manager.h"
+#include "proxy/core/route/replica_wait.h"
 #include "proxy/metadata/catalog_ref.h"
 #include "proxy/metadata/last_commits.h"
 #include "proxy/metadata/peers.h"
@@ -115,6 +116,19 @@ static bool is_between_writes(const struct client *c)
            c->group->rules.freshness_wait <= ROUTE_WAIT_DEFAULT && cost_short_calls(c);
 }
 
+static enum replica_wait judge_wait(const struct demand *d, const struct eligible_in *in, int node,
+                                    const struct cutoff_result *lacks)
+{
+    const struct client *c = in->arg;
+    const int cluster = c->group->cluster;
+    const struct replica_wait_facts facts = {.delays = c->w->routing.fresh[cluster].delays,
+                                             .in_flight = c->w->pools.in_flight[cluster],
+                                             .latency = c->w->spread[cluster].latency,
+                                             .primary_is_busy = c->reads.primary_is_busy,
+                                             .between_writes = is_between_writes(c)};
+    return replica_wait_judge(&facts, d, in, node, lacks);
+}
+
 static bool is_out_of_reach(enum route_reason obstacle)
 {
     return obstacle == RR_NO_WRITER || obstacle == RR_NO_WRITE_LEASE;
@@ -125,12 +139,11 @@ void fresh_reads_facts(struct client *c, struct eligible_in *in, bool is_read)
     BUG_ON(!in->topo);
     const int cluster = c->group->cluster;
     struct freshness *f = &c->session.floor;
+    in->judge_wait = judge_wait;
+    in->arg = c;
     if (!is_read && freshness_shown(f))
         return;
     in->known = position_query_known(c->w, cluster);
-    in->delays = c->w->routing.fresh[cluster].delays;
-    in->in_flight = c->w->pools.in_flight[cluster];
-    in->latency = c->w->spread[cluster].latency;
     in->wal.now = in->now;
     /* Without the write lease, another node may have been promoted before the position was read. */
     if (!is_out_of_reach(eligible_primary_obstacle(in)))
@@ -138,7 +151,6 @@ void fresh_reads_facts(struct client *c, struct eligible_in *in, bool is_read)
     if (f->dirty && in->wal.primary)
         freshness_bound(f, in->topo, in->wal.primary);
     in->commits_to_seen = commits_to_seen;
-    in->arg = c;
     if (!is_read)
         return;
     in->wal.commits = track_writes_commits(c, &c->reads.tables);
@@ -147,7 +159,6 @@ void fresh_reads_facts(struct client *c, struct eligible_in *in, bool is_read)
     if (f->dirty && !in->wal.commits.seen && client_route_level(c) == CONSISTENCY_SESSION)
         in->time.for_confirmation = false;
     in->harmless = is_harmless(c);
-    in->between_writes = is_between_writes(c);
 }
 
 struct read_cutoffs fresh_reads_cutoffs(const struct client *c, const struct eligible_in *in)

@@ -2,9 +2,6 @@
 
 #include "replication/base/bug.h"
 
-/* PostgreSQL's default wal_writer_delay: WAL that no commit waits for is flushed about this late. */
-static const usec_t FLUSH_DELAY = 200 * USEC_PER_MS;
-
 struct replicas {
     /* The replicas that are healthy and in scope, and those of them that meet the demand. */
     uint64_t readable, fresh;
@@ -26,57 +23,6 @@ struct shortfall eligible_shortfall(const struct demand *d, const struct eligibl
     return demand_of_replica(d, in->topo, node, &at, &in->wal);
 }
 
-static bool is_near(const struct eligible_in *in, const struct topo_node *n)
-{
-    return in->time.for_replica && (!n->lag_known || n->lag <= in->time.wait);
-}
-
-/* Returns true if the read would queue on the replica after its wait, and less so on the primary.
- * That ends when the primary has as much in flight, so it never takes the whole load. */
-static bool is_busier_than_primary(const struct eligible_in *in, int node)
-{
-    const int primary = in->topo->writer;
-    return in->in_flight && in->latency && in->in_flight[node] > in->in_flight[primary] + 1 &&
-           in->latency[node] - in->latency[primary] > in->time.wait / 4;
-}
-
-/* A read between two writes sends the primary two queries in order to wait for a replica: one for
- * the position of the first write, and one for what the second will see. A short read costs less
- * than these. An idle primary has time for them. */
-static bool is_cheaper_on_primary(const struct demand *d, const struct eligible_in *in)
-{
-    const int primary = in->topo->writer;
-    if (!in->between_writes || d->replica_only || in->scope.n_groups || in->scope.only ||
-        eligible_primary_obstacle(in) != RR_NONE)
-        return false;
-    return in->in_flight && in->in_flight[primary] > 0 &&
-           !((in->full | in->avoid) & route_bit(primary));
-}
-
-/* Returns true if the replica is likely to get what it lacks in time, and the wait is worth it. */
-static bool wait_pays(const struct demand *d, const struct eligible_in *in, int node,
-                      const struct cutoff_result *lacks)
-{
-    const struct topo_node *n = &in->topo->nodes[node];
-    const usec_t wait = in->time.wait, delay = in->delays ? in->delays[node].expected : 0;
-    if (cutoff_is_pending(lacks->state))
-        return in->time.for_position;
-    if (d->replica_only || eligible_primary_obstacle(in) != RR_NONE || !lacks->node_at)
-        return is_near(in, n);
-    if (lacks->state == CUTOFF_UNFLUSHED)
-        return is_near(in, n) && FLUSH_DELAY + delay <= wait;
-    /* Without a stream, one read on the primary may keep the session there. */
-    if (in->wal.commits.seen && !in->scope.n_groups && !in->scope.only &&
-        is_busier_than_primary(in, node))
-        return false;
-    if (!in->time.primary_is_busy)
-        return is_near(in, n) && delay <= (in->wal.commits.seen ? wait / 2 : wait);
-    /* To relieve the primary, a read also waits for a slow replica if the commit is old enough. */
-    const usec_t age = in->now - cutoff_flushed_by(&in->wal, lacks->node_at);
-    const usec_t takes = n->lag_known && n->lag > delay ? n->lag : delay;
-    return in->time.for_replica && takes - age <= wait - wait / 4 && takes <= delay + wait;
-}
-
 /* The replica of the session's open read tells better than the others why the read cannot stay. */
 static bool is_less(const struct shortfall *a, const struct shortfall *b)
 {
@@ -96,14 +42,15 @@ static void add_replica(struct replicas *r, const struct demand *d, const struct
         r->unconfirmed |= state == CUTOFF_LIKELY ? bit : 0;
         return;
     }
-    const bool is_wanted = state == CUTOFF_LIKELY || !is_cheaper_on_primary(d, in);
-    const bool pays = is_wanted && !(in->avoid & bit) && wait_pays(d, in, node, &s.commits);
+    BUG_ON(!in->judge_wait);
+    const enum replica_wait wait = in->judge_wait(d, in, node, &s.commits);
+    const bool pays = wait == REPLICA_AWAITED && !(in->avoid & bit);
     const bool needs_sample = r->least.needs_sample || (s.needs_sample && !s.commits.node_at);
     if (!r->least.reason || (pays == (r->awaited != 0) ? is_less(&s, &r->least) : pays))
         r->least = s;
     r->least.needs_sample = needs_sample;
     r->awaited |= pays ? bit : 0;
-    r->behind |= is_wanted && state == CUTOFF_BEHIND && s.commits.node_at ? bit : 0;
+    r->behind |= wait != REPLICA_UNWANTED && state == CUTOFF_BEHIND && s.commits.node_at ? bit : 0;
 }
 
 static struct replicas survey_among(const struct demand *d, const struct eligible_in *in,
@@ -119,7 +66,7 @@ static struct replicas survey_among(const struct demand *d, const struct eligibl
         if (!(nodes & route_bit(i)) || !in_scope(&in->scope, i))
             continue;
         r.readable |= route_bit(i);
-        r.near |= is_near(in, n);
+        r.near |= eligible_is_near(in, n);
         weighted |= n->weight > 0 ? route_bit(i) : 0;
         add_replica(&r, d, in, i);
     }

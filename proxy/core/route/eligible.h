@@ -1,5 +1,5 @@
 /* The second step of routing: which nodes may serve this demand? If none may, this step also says
- * whether the batch waits or is refused. Load decides only whether a wait pays.
+ * whether the batch waits or is refused. It reads no load: the caller judges whether a wait pays.
  *
  * Pure. The functions bring the session's freshness and scope.lag up to date with the snapshot, and
  * change nothing else. So they may be called any number of times for one batch. */
@@ -7,7 +7,6 @@
 #define TANIST_CORE_ELIGIBLE_H
 
 #include "demand.h"
-#include "replay_delay.h"
 #include "rules.h"
 
 /* The nodes that settings, rule and hint allow. */
@@ -33,14 +32,21 @@ struct route_time {
     /* The batch may wait for a replica that lags by no more than `wait`. */
     bool for_replica;
     usec_t wait;
-    /* Reads queued on the primary when the batch arrived (route_primary_delay). */
-    bool primary_is_busy;
     /* It may wait for the primary's position and the stream before it is sent, and after that. */
     bool for_position, for_confirmation;
     /* monotonic_wait is on, and the batch may wait until the primary shows what it must see. */
     bool monotonic, for_primary;
     /* Another session has waited in vain for the primary to show what replicas showed then. */
     usec_t given_up;
+};
+
+/* What a read does about a replica that lacks a commit (replica_wait.h). */
+enum replica_wait {
+    REPLICA_AWAITED = 1,
+    /* The read does not wait, but the replica's position is still of interest. */
+    REPLICA_TOO_LATE,
+    /* The primary would serve the read for less, so the replica is not even asked. */
+    REPLICA_UNWANTED
 };
 
 struct eligible_in {
@@ -54,19 +60,18 @@ struct eligible_in {
     bool barred;
     /* The batch may run twice on the primary, because it certainly has no effect. */
     bool harmless;
-    /* The batch is one short read, and its session writes at least as often as it reads. */
-    bool between_writes;
     /* The facts about the batch's tables. */
     struct wal_facts wal;
     /* Returns the commits to the tables that the session has read on replicas. Only a batch for the
      * primary needs them, so they are not looked up in advance. It may be NULL. */
     struct table_commits (*commits_to_seen)(const void *arg);
+    /* Is called for each replica that lacks something. It must be set if the batch may read. */
+    enum replica_wait (*judge_wait)(const struct demand *d, const struct eligible_in *in, int node,
+                                    const struct cutoff_result *lacks);
+    /* The argument of both functions. */
     const void *arg;
-    /* These arrays are indexed by node. Each may be NULL. */
+    /* The positions of each node, or NULL. */
     const struct positions *known;
-    const struct replay_delay *delays;
-    const uint32_t *in_flight;
-    const usec_t *latency;
 };
 
 enum eligible_basis {
@@ -95,6 +100,12 @@ struct eligible {
     /* What the nearest replica lacks, if none is eligible, and what the primary does. */
     struct shortfall replica_lacks, primary_lacks;
 };
+
+/* Returns true if replica n lags so little that the batch has the time to wait for it. */
+static inline bool eligible_is_near(const struct eligible_in *in, const struct topo_node *n)
+{
+    return in->time.for_replica && (!n->lag_known || n->lag <= in->time.wait);
+}
 
 /* Returns the reason why nothing may be sent to the primary, or RR_NONE. */
 enum route_reason eligible_primary_obstacle(const struct eligible_in *in);

@@ -1,0 +1,66 @@
+#include "replica_wait.h"
+
+#include "replication/base/bug.h"
+
+/* PostgreSQL's default wal_writer_delay: WAL that no commit waits for is flushed about this late. */
+static const usec_t FLUSH_DELAY = 200 * USEC_PER_MS;
+
+/* Returns true if the read would queue on the replica after its wait, and less so on the primary.
+ * That ends when the primary has as much in flight, so it never takes the whole load.
+ * Benchmark row: pages on nodes of equal CPU. */
+static bool is_busier_than_primary(const struct replica_wait_facts *f, const struct eligible_in *in,
+                                   int node)
+{
+    const int primary = in->topo->writer;
+    return f->in_flight && f->latency && f->in_flight[node] > f->in_flight[primary] + 1 &&
+           f->latency[node] - f->latency[primary] > in->time.wait / 4;
+}
+
+/* A read between two writes sends the primary two queries in order to wait for a replica: one for
+ * the position of the first write, and one for what the second will see. A short read costs less
+ * than these. An idle primary has time for them. Benchmark row: write-read. */
+static bool is_cheaper_on_primary(const struct replica_wait_facts *f, const struct demand *d,
+                                  const struct eligible_in *in)
+{
+    const int primary = in->topo->writer;
+    if (!f->between_writes || d->replica_only || in->scope.n_groups || in->scope.only ||
+        eligible_primary_obstacle(in) != RR_NONE)
+        return false;
+    return f->in_flight && f->in_flight[primary] > 0 &&
+           !((in->full | in->avoid) & route_bit(primary));
+}
+
+/* Returns true if the replica is likely to get what it lacks in time, and the wait is worth it. */
+static bool wait_pays(const struct replica_wait_facts *f, const struct demand *d,
+                      const struct eligible_in *in, int node, const struct cutoff_result *lacks)
+{
+    const struct topo_node *n = &in->topo->nodes[node];
+    const usec_t wait = in->time.wait, delay = f->delays ? f->delays[node].expected : 0;
+    if (cutoff_is_pending(lacks->state))
+        return in->time.for_position;
+    if (d->replica_only || eligible_primary_obstacle(in) != RR_NONE || !lacks->node_at)
+        return eligible_is_near(in, n);
+    if (lacks->state == CUTOFF_UNFLUSHED)
+        return eligible_is_near(in, n) && FLUSH_DELAY + delay <= wait;
+    /* Without a stream, one read on the primary may keep the session there. */
+    if (in->wal.commits.seen && !in->scope.n_groups && !in->scope.only &&
+        is_busier_than_primary(f, in, node))
+        return false;
+    if (!f->primary_is_busy)
+        return eligible_is_near(in, n) && delay <= (in->wal.commits.seen ? wait / 2 : wait);
+    /* To relieve the primary, a read also waits for a slow replica if the commit is old enough. */
+    const usec_t age = in->now - cutoff_flushed_by(&in->wal, lacks->node_at);
+    const usec_t takes = n->lag_known && n->lag > delay ? n->lag : delay;
+    return in->time.for_replica && takes - age <= wait - wait / 4 && takes <= delay + wait;
+}
+
+enum replica_wait replica_wait_judge(const struct replica_wait_facts *f, const struct demand *d,
+                                     const struct eligible_in *in, int node,
+                                     const struct cutoff_result *lacks)
+{
+    BUG_ON(node < 0 || node >= in->topo->n_nodes);
+    BUG_ON(lacks->state == CUTOFF_MET);
+    if (lacks->state != CUTOFF_LIKELY && is_cheaper_on_primary(f, d, in))
+        return REPLICA_UNWANTED;
+    return wait_pays(f, d, in, node, lacks) ? REPLICA_AWAITED : REPLICA_TOO_LATE;
+}
