@@ -52,6 +52,7 @@ struct worker {
     int weak; /* client_weak_policy */
     struct tls_ctx *server_tls;
     struct topo_snapshot *topo[REPL_CLUSTERS_MAX]; /* NULL until the first one came */
+    int n_topos;                                   /* the entries from this index on are NULL */
     const struct pool_watch *watch;
     struct worker_life life;
     _Atomic int64_t n_clients; /* relaxed; read by the listener to choose the least loaded */

@@ -6,6 +6,7 @@
 #define TANIST_CORE_SLOTSET_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 enum {
@@ -43,16 +44,20 @@ static inline bool slotset_has(const struct slotset *s, unsigned slot)
 /* Adds `more` to s. Returns whether s has grown. */
 static inline bool slotset_merge(struct slotset *s, const struct slotset *more)
 {
+    /* The copy cannot alias s, so the compiler may use vector instructions. */
+    const struct slotset copy = *more;
     uint64_t added = 0;
+#pragma GCC unroll 8
     for (int i = 0; i < SLOTSET_WORDS; i++) {
-        added |= more->words[i] & ~s->words[i];
-        s->words[i] |= more->words[i];
+        added |= copy.words[i] & ~s->words[i];
+        s->words[i] |= copy.words[i];
     }
     return added != 0;
 }
 
 static inline struct slotset slotset_without(struct slotset s, const struct slotset *less)
 {
+#pragma GCC unroll 8
     for (int i = 0; i < SLOTSET_WORDS; i++)
         s.words[i] &= ~less->words[i];
     return s;
@@ -61,17 +66,25 @@ static inline struct slotset slotset_without(struct slotset s, const struct slot
 /* Returns the lowest slot of s that is `from` or higher, or SLOTS_NR. */
 static inline unsigned slotset_next(const struct slotset *s, unsigned from)
 {
-    for (unsigned i = from / 64; i < SLOTSET_WORDS; i++) {
-        const uint64_t word = s->words[i] & (i == from / 64 ? UINT64_MAX << from % 64 : UINT64_MAX);
-        if (word)
-            return i * 64 + (unsigned)__builtin_ctzll(word);
+    if (from >= SLOTS_NR)
+        return SLOTS_NR;
+    size_t i = from / 64;
+    uint64_t word = s->words[i] & UINT64_MAX << from % 64;
+    while (word == 0) {
+        if (++i == SLOTSET_WORDS)
+            return SLOTS_NR;
+        word = s->words[i];
     }
-    return SLOTS_NR;
+    return (unsigned)i * 64 + (unsigned)__builtin_ctzll(word);
 }
 
 static inline bool slotset_empty(const struct slotset *s)
 {
-    return slotset_next(s, 0) == SLOTS_NR;
+    uint64_t any = 0;
+#pragma GCC unroll 8
+    for (int i = 0; i < SLOTSET_WORDS; i++)
+        any |= s->words[i];
+    return any == 0;
 }
 
 #define SLOTSET_FOR_EACH(slot, s)                               \

@@ -182,6 +182,8 @@ void drain_adopt(struct worker *w, int cluster, struct topo_snapshot *s)
         changes[old->topo.writer] |= TOPO_CHANGED_ROLE;
     const bool writer_came = s->topo.writer >= 0 && (!old || old->topo.writer != s->topo.writer);
     w->topo[cluster] = s;
+    if (cluster >= w->n_topos)
+        w->n_topos = cluster + 1;
     position_query_adopt(w, cluster, old ? &old->topo : NULL);
     const bool moved = old && !same_places(&old->topo, &s->topo);
     if (changed > 0 || writer_moved || moved)

@@ -118,7 +118,7 @@ static void on_mail(struct loop *l, int slot, void *item)
 static bool awaits_snapshot(const struct loop *l)
 {
     const struct worker *w = l->data;
-    for (int i = 0; i < REPL_CLUSTERS_MAX; i++) {
+    for (int i = 0; i < w->n_topos; i++) {
         if (!w->topo[i])
             continue;
         if (w->requests.unflushed[i].at)

@@ -4,7 +4,9 @@
 
 static bool ends_turn(uint8_t kind)
 {
-    return kind == PL_QUERY || kind == PL_HIDDEN_QUERY || kind == PL_SYNC || kind == PL_SYNC_HIDDEN;
+    const unsigned kinds =
+        1U << PL_QUERY | 1U << PL_HIDDEN_QUERY | 1U << PL_SYNC | 1U << PL_SYNC_HIDDEN;
+    return kinds >> kind & 1;
 }
 
 void pipeline_init(struct pipeline *p, struct pl_entry *ring, uint32_t cap)
