@@ -18,6 +18,13 @@ enum {
     SLOW = 50 * USEC_PER_MS
 };
 
+/* This many queries may be under way to a node, so that a read waits for one round trip and not for
+ * two. Benchmark row: the time of a page over a network, with two tanists. */
+enum { DEPTH = 4 };
+
+/* A replica that lacks a commit is asked again after this time, plus a part of its usual delay. */
+enum { POLL_PAUSE = USEC_PER_MS, POLLS_PER_DELAY = 16 };
+
 /* Every role may call these functions. Neither query gives a row on a node with the other role. */
 static const char SQL_PRIMARY[] =
     "SELECT pg_catalog.pg_current_wal_flush_lsn(), pg_catalog.pg_current_wal_insert_lsn()";
@@ -31,8 +38,9 @@ struct node_query {
     /* The connection counts against this limit. It is NULL unless there is one, or room is being made for one. */
     struct limit *limit;
     usec_t connected_at;
-    /* It counts only while there is a connection. */
-    struct query_pace pace;
+    /* The moments of the connection's unanswered queries, oldest first. */
+    usec_t asked_at[DEPTH];
+    int n_asked;
     /* A read has last needed the connection at this time. */
     usec_t used_at;
     /* The next query is to be sent at this time, or USEC_NEVER. */
@@ -103,7 +111,7 @@ static void on_connected(void *arg)
 {
     struct node_query *q = arg;
     q->connected_at = worker_now();
-    q->pace = (struct query_pace){0};
+    q->n_asked = 0;
     want_sample(q);
 }
 
@@ -184,7 +192,9 @@ static void on_answer(void *arg, const struct pgresult *r, const struct err *e,
 {
     struct node_query *q = arg;
     struct position_queries *all = q->of;
-    struct position p = {.asked_at = query_pace_answered(&q->pace, worker_now())};
+    BUG_ON(q->n_asked <= 0);
+    struct position p = {.asked_at = q->asked_at[0]};
+    memmove(q->asked_at, q->asked_at + 1, (size_t)--q->n_asked * sizeof(q->asked_at[0]));
     (void)fail;
     if (!read_position(r, &p)) {
         pgcontrol_fail(&q->control);
@@ -196,6 +206,14 @@ static void on_answer(void *arg, const struct pgresult *r, const struct err *e,
     if (q->due_at != USEC_NEVER)
         loop_schedule(&all->w->loop, &all->send);
     position_query_wake(all->w, all->cluster);
+}
+
+/* `now` must not lie after the moment at which the query leaves. */
+static void record_sent(struct node_query *q, usec_t now)
+{
+    BUG_ON(q->n_asked >= DEPTH);
+    q->asked_at[q->n_asked++] = now;
+    q->of->w->stats.position_queries++;
 }
 
 static void send_query(struct node_query *q, usec_t now)
@@ -213,24 +231,21 @@ static void send_query(struct node_query *q, usec_t now)
                                        .timeout = TIMEOUT,
                                        .repeated = true,
                                        .pipelined = true};
-    query_pace_sent(&q->pace, worker_now());
-    q->of->w->stats.position_queries++;
+    record_sent(q, worker_now());
     pgcontrol_query(&q->control, &query, on_answer);
 }
 
 /* A query that is not sent here stays due until the next request or answer. */
 static void send_behind(struct node_query *q, usec_t now)
 {
-    BUG_ON(q->pace.n != q->control.unanswered);
+    BUG_ON(q->n_asked != q->control.unanswered);
     const struct pgconn_target to = target_of(q);
-    if (query_pace_overlaps(&q->pace, now) && counts(q, now) &&
-        pgcontrol_repeat(&q->control, &to)) {
+    if (now - q->asked_at[0] > SLOW) {
+        want_sample(q);
+    } else if (q->n_asked < DEPTH && counts(q, now) && pgcontrol_repeat(&q->control, &to)) {
         q->due_at = USEC_NEVER;
         q->used_at = now;
-        query_pace_sent(&q->pace, now);
-        q->of->w->stats.position_queries++;
-    } else if (now - q->pace.asked_at[0] > SLOW) {
-        want_sample(q);
+        record_sent(q, now);
     }
 }
 
@@ -266,7 +281,7 @@ static usec_t last_asked(const struct node_query *q)
 {
     const struct position *newest = positions_newest(&q->of->known[q->node]);
     const usec_t known = newest ? newest->asked_at : 0;
-    const usec_t sent = q->control.state == PGCONTROL_BUSY ? q->pace.asked_at[q->pace.n - 1] : 0;
+    const usec_t sent = q->control.state == PGCONTROL_BUSY ? q->asked_at[q->n_asked - 1] : 0;
     return sent > known ? sent : known;
 }
 
@@ -286,13 +301,14 @@ void position_query_after(struct worker *w, int cluster, int node, usec_t moment
         request_at(&all->nodes[node], 0);
 }
 
-void position_query_poll(struct worker *w, int cluster, int node, struct replay_forecast forecast)
+void position_query_poll(struct worker *w, int cluster, int node, usec_t delay)
 {
     struct position_queries *all = queries_of(w, cluster);
     BUG_ON(node < 0 || node >= all->n_nodes);
+    BUG_ON(delay < 0);
     struct node_query *q = &all->nodes[node];
     if (q->control.state != PGCONTROL_BUSY)
-        request_at(q, query_pace_next_poll(forecast, last_asked(q)));
+        request_at(q, last_asked(q) + POLL_PAUSE + delay / POLLS_PER_DELAY);
 }
 
 const struct positions *position_query_known(const struct worker *w, int cluster)
@@ -377,7 +393,7 @@ static void tick_node(struct node_query *q, usec_t now)
     if (!q->limit)
         return;
     const bool full = limit_wants_controls(q->limit, connections_max(q, q->limit));
-    if (busy && (full || now - q->pace.asked_at[0] > SLOW))
+    if (busy && (full || now - q->asked_at[0] > SLOW))
         want_sample(q);
     if (full) {
         pgcontrol_fail(&q->control);

@@ -1,5 +1,5 @@
 /* The position query asks a node for its WAL position, on the worker's own loop. It serves all reads
- * that arrived before it was sent. A few may be under way to a node (core/route/query_pace.h).
+ * that arrived before it was sent. A few may be under way to a node.
  *
  * The control connection is opened on demand and closed when idle. While there is none, the
  * manager's samples take the query's place. Worker's thread. */
@@ -7,7 +7,6 @@
 #define TANIST_POOL_POSITION_QUERY_H
 
 #include "proxy/core/route/positions.h"
-#include "proxy/core/route/query_pace.h"
 
 struct worker;
 
@@ -19,8 +18,9 @@ const struct positions *position_query_known(const struct worker *w, int cluster
  * way. The answer has the waits for positions checked. The moment must not lie in the future. */
 void position_query_after(struct worker *w, int cluster, int node, usec_t moment);
 
-/* Requests one more position of a replica that lacks a commit, at the time of query_pace_next_poll. */
-void position_query_poll(struct worker *w, int cluster, int node, struct replay_forecast forecast);
+/* Requests one more position of a replica that lacks a commit, after a pause. `delay` is how long
+ * that replica usually takes for a commit. */
+void position_query_poll(struct worker *w, int cluster, int node, usec_t delay);
 
 /* Has all waits for positions of the cluster checked, when the present event is over. */
 void position_query_wake(struct worker *w, int cluster);

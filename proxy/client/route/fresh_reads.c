@@ -207,17 +207,13 @@ void fresh_reads_request(struct client *c, const struct shortfall *s)
         position_query_wake(c->w, cluster);
 }
 
-/* A commit that is overdue counts as expected at the read's arrival, so the read asks at once. */
-static void poll_replicas(struct client *c, const struct eligible_in *in, const struct eligible *e)
+static void poll_replicas(struct client *c, uint64_t nodes)
 {
     const int cluster = c->group->cluster;
-    const usec_t known_by = cutoff_flushed_by(&in->wal, e->replica_lacks.commits.node_at);
-    const usec_t flushed_by = known_by < c->reads.began ? known_by : c->reads.began;
-    for (int i = 0; i < in->topo->n_nodes; i++) {
-        const usec_t delay = c->w->routing.fresh[cluster].delays[i].expected;
-        const usec_t at = flushed_by + delay > c->reads.began ? flushed_by + delay : c->reads.began;
-        if (e->behind & route_bit(i))
-            position_query_poll(c->w, cluster, i, (struct replay_forecast){at, delay});
+    const struct replay_delay *delays = c->w->routing.fresh[cluster].delays;
+    for (; nodes; nodes &= nodes - 1) {
+        const int i = __builtin_ctzll(nodes);
+        position_query_poll(c->w, cluster, i, delays[i].expected);
     }
 }
 
@@ -235,7 +231,7 @@ void fresh_reads_await(struct client *c, const struct eligible_in *in, const str
         request_sample(c, SAMPLE_AWAITED);
     } else {
         fresh_reads_request(c, s);
-        poll_replicas(c, in, e);
+        poll_replicas(c, e->behind);
     }
 }
 
@@ -248,16 +244,12 @@ static void time_replicas(struct client *c, const struct eligible_in *in, const 
     const struct position *newest = positions_newest(in->wal.primary);
     if (lacks->node_at > in->wal.commits.seen && (!newest || lacks->node_at > newest->lsn))
         return;
-    for (int i = 0; i < in->topo->n_nodes; i++) {
-        struct replay_delay *d = &c->w->routing.fresh[c->group->cluster].delays[i];
-        if (!(e->behind & route_bit(i)))
-            continue;
-        replay_delay_miss(d, &in->known[i], lacks->node_at,
-                          cutoff_flushed_by(&in->wal, lacks->node_at));
-        if (in->wal.commits.seen)
-            position_query_poll(c->w, c->group->cluster, i,
-                                (struct replay_forecast){d->since + d->expected, d->expected});
-    }
+    for (int i = 0; i < in->topo->n_nodes; i++)
+        if (e->behind & route_bit(i))
+            replay_delay_miss(&c->w->routing.fresh[c->group->cluster].delays[i], &in->known[i],
+                              lacks->node_at, cutoff_flushed_by(&in->wal, lacks->node_at));
+    if (in->wal.commits.seen)
+        poll_replicas(c, e->behind);
 }
 
 /* Returns the slot whose commit keeps the read off the replicas, or SLOTS_NR if none is known. */

@@ -2,7 +2,8 @@
  *
  * The lag does not tell that: just after a commit, a replica that needs a second for it lags as
  * little as one that needs a millisecond. So one missing position at a time is timed until the
- * replica has it, whether the read that missed it waits or not. */
+ * replica has it, whether the read that missed it waits or not.
+ * Benchmark row: the time of a page over a network, with replicas that are behind. */
 #ifndef TANIST_CORE_REPLAY_DELAY_H
 #define TANIST_CORE_REPLAY_DELAY_H
 

@@ -125,7 +125,7 @@ static inline void route_note_transaction(uint8_t *recent_writes, bool wrote)
 {
     *recent_writes = (uint8_t)(*recent_writes << 1 | wrote);
 }
-/* Returns true if at least half of those transactions wrote. */
+/* Returns true if at least half of those transactions wrote. Benchmark row: write-read. */
 bool route_writes_often(uint8_t recent_writes);
 
 /* The default of freshness_wait. */
@@ -139,7 +139,8 @@ usec_t route_primary_delay(const struct topology *t, const uint32_t *in_flight,
 bool route_wait_is_strict(usec_t usual);
 /* Returns how long a read may wait for the primary's position and the WAL stream. */
 usec_t route_wait_for_position(usec_t usual);
-/* Returns how long a read may wait for a replica while the primary has that delay. */
+/* Returns how long a read may wait for a replica while the primary has that delay.
+ * Benchmark row: pages on nodes of equal CPU, with replicas that are behind. */
 usec_t route_wait_beside(usec_t usual, usec_t primary_delay);
 
 #endif
