@@ -286,9 +286,9 @@ bench-applications: all ## wrong answers and reads on replicas of real programs 
 	BENCH_ONLY='$(ONLY)' BENCH_TANISTS=$(TANISTS) BENCH_LEVEL=$(LEVEL) BENCH_LAGS='$(LAGS)' BENCH_COUNT=$(COUNT) BENCH_ROUNDS=$(ROUNDS) BENCH_SECONDS=$(SECONDS) \
 	  TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/bench/applications.pl
 
-bench-pages: all $(B)/bench_network ## web pages through one and two tanists beside pgbouncer, and the WAL stream's cost (ONLY="network|selects|stream|nodes|transactions" ROUNDS=3 SECONDS=3)
+bench-pages: all $(B)/bench_network ## web pages through one and two tanists beside pgbouncer, and the WAL stream's cost (ONLY="network|selects|stream|nodes|transactions" ROUNDS=3 SECONDS=3 OLD=binary)
 	BENCH_ONLY='$(ONLY)' BENCH_ROUNDS=$(ROUNDS) BENCH_SECONDS=$(SECONDS) BENCH_MEGABYTES=$(MEGABYTES) BENCH_PGBOUNCER='$(PGBOUNCER)' \
-	  TANIST_TEST_MAX=7200 tests/bench/with-cpu-groups prove -I tests/lib --timer -v tests/bench/pages.pl
+	  BENCH_OLD='$(abspath $(OLD))' TANIST_TEST_MAX=7200 tests/bench/with-cpu-groups prove -I tests/lib --timer -v tests/bench/pages.pl
 
 bench-cpu: ONLY = ^select, 16|extended|prepared|TPC-B
 bench-cpu: TARGETS = defaults

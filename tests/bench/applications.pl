@@ -22,7 +22,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use TestEnv qw($build $top poll_until);
-use Bench qw(pgbench script);
+use Bench qw(mean_interval pgbench script);
 use Routes qw(wait_catalog);
 use IPC::Run ();
 use List::Util qw(max sum0);
@@ -252,16 +252,6 @@ sub while_writing
     return;
 }
 
-# The geometric mean with its 95 % interval; the factor approximates Student's t.
-sub mean_ratio
-{
-    my @ratios = @_;
-    my @logs = map { log } @ratios;
-    my ($mean, $df) = (sum0(@logs) / @logs, @logs - 1);
-    my $error = (1.96 + 2.4 / $df + 3 / $df**2 + 5.3 / $df**4) * sqrt(sum0(map { ($_ - $mean)**2 } @logs) / $df / @logs);
-    return sprintf '%.2f x (%.2f to %.2f)', map { exp } $mean, $mean - $error, $mean + $error;
-}
-
 # One daemon serves both levels, because a second one would be its peer.
 sub measure_pgbench
 {
@@ -282,7 +272,7 @@ sub measure_pgbench
             my %got = map { $_ => $tps->($_, int(($seconds + 1) / 2)) } $round % 2 ? qw(default session) : qw(session default);
             push @ratios, $got{default} / $got{session};
         }
-        add_cell("$name beside level session", '>= 0.95 x', mean_ratio(@ratios));
+        add_cell("$name beside level session", '>= 0.95 x', sprintf '%.2f x (%.2f to %.2f)', mean_interval(@ratios));
         report_server_time("$name, default");
     }
     $t->set(routing => consistency => $level)->reload;

@@ -1,7 +1,7 @@
 #!/usr/bin/perl
 # The pages of a shop through one and two tanists, beside pgbouncer on the primary, as Markdown tables.
 #
-#   make bench-pages ONLY='network|selects|stream|nodes|transactions' ROUNDS=3 SECONDS=3 MEGABYTES=1024 PGBOUNCER=command
+#   make bench-pages ONLY='network|selects|stream|nodes|transactions' ROUNDS=3 SECONDS=3 MEGABYTES=1024 PGBOUNCER=command OLD=path
 #
 # network   The time of a page at 200 pages a second, with a round trip of 0.5 ms between proxy and nodes.
 # selects   Single selects of 64 clients, as a ratio to one tanist at its defaults.
@@ -11,7 +11,8 @@
 #           The same with each page in a transaction, and the p99 of a page's time. ONLY may also name single rows, such as
 #           ONLY=^pages-read-only. A list is a point read and a join with a small answer; a tenant's page begins with a local setting.
 #
-# A page has six reads of five tables, and every tenth also writes three of them. A ratio compares runs of one round; cells are medians.
+# A page has six reads of five tables, and every tenth also writes three of them. A ratio compares runs of one round; a cell is their
+# geometric mean with its 95 % interval. With OLD, one and two tanists are each compared with that older binary, and nothing else runs.
 # Each target runs alone, because a tanist works differently when it sees another.
 use strict;
 use warnings;
@@ -19,7 +20,7 @@ use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
-use Bench qw(cpu median script server_pids start_pgbouncer);
+use Bench qw(cpu median ratio_text script server_pids start_pgbouncer);
 use Routes qw(wait_catalog);
 use TestEnv qw($build poll_until);
 use IPC::Run ();
@@ -116,15 +117,16 @@ my @pages = nine_in_ten('page', $page, $page . ordinary($review, $visit));
 # ---- Targets ----
 
 my %direct = map { $_ => $c->node($_)->port } $c->names;
-my @targets = ('pgbouncer', 'one tanist', 'two tanists', 'global', 'eventual');
+my @all     = ('pgbouncer', 'one tanist', 'two tanists', 'global', 'eventual');
+my @targets = $ENV{BENCH_OLD} ? map { ("$_, old", $_) } @all[ 1, 2 ] : @all;
 
 sub start_tanists
 {
-    my ($count, $ports, %routing) = @_;
+    my ($count, $ports, $program, %routing) = @_;
     my %settings = (
         tanist => { workers => undef, log_level => 'info' }, failover => { mode => 'manual' }, routing => \%routing,
         map { ("node $_" => { port => $ports->{$_} }) } $c->names);
-    my @tanists = map { Tanist->new(cluster => $c, settings => \%settings) } 1 .. $count;
+    my @tanists = map { Tanist->new(cluster => $c, settings => \%settings, program => $program) } 1 .. $count;
     $_->start for @tanists;
     wait_catalog($_, 'app') for @tanists;
     poll_until(sub { $tanists[0]->find_event($count == 1 ? 'peers.alone' : 'peers.found', 0) }) unless $routing{consistency};
@@ -148,7 +150,8 @@ sub with_target
         $code->($pgbouncer);
         return $run->kill_kill;
     }
-    my @tanists = start_tanists($target eq 'two tanists' ? 2 : 1, $ports, $target =~ /tanist/ ? () : (consistency => $target));
+    my @tanists = start_tanists($target =~ /two/ ? 2 : 1, $ports, $target =~ /old/ ? $ENV{BENCH_OLD} : undef,
+        $target =~ /tanist/ ? () : (consistency => $target));
     $code->(@tanists);
     stop_tanist($_) for @tanists;
     return;
@@ -192,10 +195,10 @@ sub table_row { my (@cells) = @_; return '| ' . join(' | ', @cells) . ' |' }
 sub cell
 {
     my ($part, $runs, $target) = @_;
-    my ($own, $base) = @$runs{ $target, $part->{targets}[0] };
+    my ($own, $base) = @$runs{ $target, $ENV{BENCH_OLD} ? $target =~ s/(, old)?$/, old/r : $part->{targets}[0] };
     return '' unless $own;
     return sprintf $part->{rate} ? '%.1f ms' : '%.0f', median(map { $_->{value} } @$own) if $own == $base;
-    return sprintf '%.2f (%.0f %%)', median(map { $own->[$_]{value} / $base->[$_]{value} } 0 .. $#$own), median(map { $_->{share} } @$own);
+    return sprintf '%s, %.0f %%', ratio_text($own, $base, sub { my ($run) = @_; $run->{value} }), median(map { $_->{share} } @$own);
 }
 
 sub p99_cell { my ($runs) = @_; return $runs ? sprintf '%.0f ms', median(map { $_->{p99} } @$runs) : '' }
@@ -205,6 +208,7 @@ sub compare
 {
     my (%part) = @_;
     my (%runs, @rows);
+    $part{targets} = \@targets if $ENV{BENCH_OLD};
     for my $round (1 .. $rounds) {
         for my $target ($round % 2 ? @{ $part{targets} } : reverse @{ $part{targets} }) {
             $c->wait_catchup;
@@ -238,7 +242,7 @@ sub measure_network
     for my $port (values %ports) {
         poll_until(sub { ($pgbouncer->psql('app', 'SELECT 1', port => $port))[0] == 0 });
     }
-    my @rows = compare(name => 'time of a page over a network', goal => '<= 1.3', targets => [ @targets[ 0 .. 3 ] ], lags => [ 0, 50 ],
+    my @rows = compare(name => 'time of a page over a network', goal => '<= 1.3', targets => [ @all[ 0 .. 3 ] ], lags => [ 0, 50 ],
         scripts => \@pages, clients => 32, rate => 200, ports => \%ports);
     $_->kill_kill for @relays;
     return @rows;
@@ -246,7 +250,7 @@ sub measure_network
 
 sub measure_selects
 {
-    return compare(name => 'selects a second, 64 clients', goal => '>= 0.9', targets => [ @targets[ 1 .. 3 ] ], lags => [0], scripts => \@selects, clients => 64);
+    return compare(name => 'selects a second, 64 clients', goal => '>= 0.9', targets => [ @all[ 1 .. 3 ] ], lags => [0], scripts => \@selects, clients => 64);
 }
 
 # The nodes keep their limits, so the parts that use this come last.
@@ -264,7 +268,7 @@ sub compare_on_limited_nodes
 
 sub measure_nodes
 {
-    return compare_on_limited_nodes(name => 'pages a second, three nodes of equal CPU', goal => '>= 2.5', targets => [ @targets[ 0, 1, 2, 4 ] ],
+    return compare_on_limited_nodes(name => 'pages a second, three nodes of equal CPU', goal => '>= 2.5', targets => [ @all[ 0, 1, 2, 4 ] ],
         lags => [ 0, 50 ], scripts => \@pages);
 }
 
@@ -272,14 +276,14 @@ sub measure_transactions
 {
     my ($name, $goal, @scripts) = @_;
     return compare_on_limited_nodes(name => $name, goal => $goal, p99 => 1, p99_goal => $name =~ /read-only/ ? q(<= pgbouncer's) : undef,
-        targets => [ @targets[ 0 .. 2 ] ], lags => [0], scripts => [ nine_in_ten($name, @scripts) ]);
+        targets => [ @all[ 0 .. 2 ] ], lags => [0], scripts => [ nine_in_ten($name, @scripts) ]);
 }
 
 # Each row is a WAL record of about 256 bytes. COPY would give the parser fewer records.
 sub measure_stream
 {
     my ($setting) = @_;
-    my ($t) = start_tanists(1, \%direct, wal_stream => $setting);
+    my ($t) = start_tanists(1, \%direct, undef, wal_stream => $setting);
     my $stream = q(FROM pg_stat_replication WHERE application_name ~ '^tanist-wal');
     my @senders = $setting eq 'on' ? poll_until(sub { $c->sql('pg1', "SELECT pid $stream") }) : ();
     my $lsn = sub { $c->sql('pg1', q(SELECT pg_current_wal_flush_lsn() - '0/0')) };
@@ -311,7 +315,7 @@ push @ratios, measure_selects() if 'selects' =~ /$only/;
 @loads = map { measure_stream($_) } qw(off on) if 'stream' =~ /$only/;
 unshift @ratios, measure_nodes() if 'nodes' =~ /$only/;
 push @ratios, map { measure_transactions(@$_) } grep { 'transactions' =~ /$only/ || $_->[0] =~ /$only/ } @transactions;
-print_table([ 'ratio (reads on replicas)', @targets, 'to reach' ], @ratios);
+print_table([ 'ratio, reads on replicas', @targets, 'to reach' ], @ratios);
 print_table([ 'wal_stream', 'WAL', 'time of the load', 'CPU of tanist', 'CPU of its WAL sender', 'memory before', 'peak' ], @loads);
 ok(@ratios + @loads, 'measured');
 done_testing;

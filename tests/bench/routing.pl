@@ -12,7 +12,7 @@ use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
-use Bench qw(pgbench cpu server_pids script);
+use Bench qw(pgbench cpu mean_interval server_pids script);
 use List::Util qw(sum0);
 use Test::More;
 use Time::HiRes qw(time);
@@ -45,10 +45,8 @@ sub round
 
 sub interval
 {
-    my @x = map { log $_ } @_;
-    my $mean = sum0(@x) / @x;
-    my $error = 2.1 * sqrt(sum0(map { ($_ - $mean)**2 } @x) / (@x - 1) / @x);
-    return sprintf '%+.1f %% (%+.1f to %+.1f)', map { 100 * (exp($_) - 1) } $mean, $mean - $error, $mean + $error;
+    my @ratios = @_;
+    return sprintf '%+.1f %% (%+.1f to %+.1f)', map { 100 * ($_ - 1) } mean_interval(@ratios);
 }
 
 if ('writes' =~ /$only/) {

@@ -4,16 +4,18 @@
 #   make bench ROUNDS=5 SECONDS=3 SCALE=20 ONLY=regexp TARGETS=direct,unshared,defaults PGBOUNCER=command OLD=path WITH='routing.wal_stream=off ...'
 #
 # A round runs the targets back to back, and the next round begins with another one. A ratio compares two runs of one round, so a machine
-# that gets slower meets both. pgbouncer always runs, because every ratio is to it. Without TARGETS, a row leaves out the targets that
-# say little about it, and the whole table takes about twenty minutes. The target `unshared` has share_reads = off. In its place, OLD runs an older
-# binary, and WITH other settings, of which each is in another section.
+# that gets slower meets both. Each cell is the geometric mean of the rounds with its 95 % interval, which many short rounds narrow best.
+#
+# Without TARGETS, a row leaves out the targets that say little about it, and the whole table takes about twenty minutes. The target
+# `unshared` has share_reads = off. Ratios are to pgbouncer. With OLD or WITH, only the defaults run, and ratios are to that older binary
+# or to those settings, of which each is in another section.
 use strict;
 use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
-use Bench qw(pgbench cpu server_pids script median pgbouncer_command start_pgbouncer);
+use Bench qw(pgbench cpu server_pids script median ratio_text pgbouncer_command start_pgbouncer);
 use Routes qw(wait_catalog);
 use TestEnv qw($build poll_until);
 use Digest::SHA qw(hmac_sha256 sha256);
@@ -31,10 +33,13 @@ my $scale   = $ENV{BENCH_SCALE}   || 20;
 my $only    = $ENV{BENCH_ONLY}    || '.';
 my @chosen  = split /[, ]+/, $ENV{BENCH_TARGETS} // '';
 
-my @compared = qw(direct unshared defaults);
+my $base     = $ENV{BENCH_OLD} ? 'old' : $ENV{BENCH_WITH} ? 'other' : 'pgbouncer';
+my @compared = $base eq 'pgbouncer' ? qw(direct unshared defaults) : qw(defaults);
 for my $name (@chosen) {
-    any { $_ eq $name } 'pgbouncer', @compared or die "TARGETS: $name is none of pgbouncer @compared\n";
+    any { $_ eq $name } $base, @compared or die "TARGETS: $name is none of $base @compared\n";
 }
+
+my @proxies = grep { $_ ne 'direct' } $base, @compared;
 
 # ---- Workloads ----
 
@@ -165,11 +170,11 @@ CONF
 
 sub section_of { my ($setting) = @_; return $setting =~ /^(\w+)\.(\w+=.*)/ ? "[$1]\n$2\n" : die "WITH: $setting is not SECTION.SETTING=VALUE\n" }
 
-my ($second, @unshared) =
-      $ENV{BENCH_OLD}  ? ('old', '', program => $ENV{BENCH_OLD})
-    : $ENV{BENCH_WITH} ? ('other settings', join '', map { section_of($_) } split ' ', $ENV{BENCH_WITH})
-    :                    ('sharing off', "[pool *]\nshare_reads = off\n");
-my %variant = (defaults => [''], unshared => \@unshared);
+my %variant = (
+    defaults => [''],
+    unshared => ["[pool *]\nshare_reads = off\n"],
+    old      => [ '', program => $ENV{BENCH_OLD} ],
+    other    => [ join '', map { section_of($_) } split ' ', $ENV{BENCH_WITH} // '' ]);
 
 my @pgbouncer = pgbouncer_command();
 my $pgbouncer_run;
@@ -276,10 +281,8 @@ sub median_of { my ($runs, $key) = @_; return median(map { $_->{$key} } @$runs) 
 
 sub ratio_cell
 {
-    my ($runs, $pgbouncer_runs, $key) = @_;
-    return '' unless $runs;
-    my @ratios = map { $runs->[$_]{$key} / $pgbouncer_runs->[$_]{$key} } 0 .. $#$runs;
-    return sprintf '%.2f (%.2f-%.2f)', median(@ratios), min(@ratios), max(@ratios);
+    my ($runs, $base_runs, @keys) = @_;
+    return $runs ? ratio_text($runs, $base_runs, sub { my ($run) = @_; sum0(@$run{@keys}) }) : '';
 }
 
 sub cpu_cell
@@ -303,7 +306,7 @@ sub run_alone
 {
     my ($w, $name) = @_;
     start_proxy($name);
-    run_pgbench($w, $name, 2) if $pid{$name};
+    run_pgbench($w, $name, min(2, $seconds)) if $pid{$name};
     my $run = run_pgbench($w, $name, $seconds);
     stop_proxy($name);
     return $run;
@@ -328,27 +331,27 @@ sub measure_workload
         push @names, shift @names;
     }
     $_->kill_kill for @relays;
-    my $base = $runs{pgbouncer};
-    print_row($w->{name}, whole_number(median_of($base, 'rate')) . '/s',
-        (map { ratio_cell($runs{$_}, $base, 'rate') } @compared), map { cpu_cell($runs{$_}) } qw(pgbouncer unshared defaults));
-    print_row('p99 of the other selects (less is better)', sprintf('%.1f ms', median_of($base, 'p99')),
-        (map { ratio_cell($runs{$_}, $base, 'p99') } @compared), ('') x 3) if $w->{p99};
+    print_row($w->{name}, whole_number(median_of($runs{$base}, 'rate')) . '/s', (map { ratio_cell($runs{$_}, $runs{$base}, 'rate') } @compared),
+        (map { cpu_cell($runs{$_}) } @proxies), ratio_cell($runs{defaults}, $runs{$base}, qw(proxy servers)));
+    print_row('p99 of the other selects (less is better)', sprintf('%.1f ms', median_of($runs{$base}, 'p99')),
+        (map { ratio_cell($runs{$_}, $runs{$base}, 'p99') } @compared), ('') x (@proxies + 1)) if $w->{p99};
     return;
 }
 
 my @wanted = @chosen ? grep { my $name = $_; any { $_ eq $name } @chosen } @compared : @compared;
-my %is_proxy = map { $_ => $_ ne 'direct' } 'pgbouncer', @wanted;
+my %is_proxy = map { $_ => $_ ne 'direct' } $base, @wanted;
 
 my ($version) = (PostgreSQL::Test::Utils::run_command([ @pgbouncer, '--version' ]))[0] =~ /^(.*)/;
 print_line("$version, PostgreSQL " . $c->node('pg1')->pg_version . ", scale $scale, $rounds rounds of $seconds s.\n");
-print_row('workload', 'pgbouncer', 'direct', $second, 'defaults', 'CPU, pgbouncer', "CPU, $second", 'CPU, defaults');
-print_line('|---' x 8 . '|');
+my @heads = ('workload', $base, @compared, (map { "CPU, $_" } @proxies), "CPU, defaults to $base");
+print_row(@heads);
+print_line('|---' x @heads . '|');
 for my $w (grep { $_->{name} =~ /$only/ } @workloads) {
-    my @names = @chosen ? @wanted : @{ $w->{targets} // \@compared };
-    measure_workload($w, 'pgbouncer', grep { $_ ne 'direct' || $w->{clients} <= $direct_clients_max } @names);
+    my @names = @chosen || $base ne 'pgbouncer' ? @wanted : @{ $w->{targets} // \@compared };
+    measure_workload($w, $base, grep { $_ ne 'direct' || $w->{clients} <= $direct_clients_max } @names);
 }
 my $idle = 'memory of an idle client';
-print_row($idle, (map { $is_proxy{$_} ? sprintf('%.1f KiB', idle_kib($_)) : '' } 'pgbouncer', @compared), ('') x 3) if $idle =~ /$only/;
+print_row($idle, (map { $is_proxy{$_} ? sprintf('%.1f KiB', idle_kib($_)) : '' } $base, @compared), ('') x (@proxies + 1)) if $idle =~ /$only/;
 print_line('');
 
 pass('measured');

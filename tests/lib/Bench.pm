@@ -8,7 +8,7 @@ use List::Util qw(sum0);
 use TestEnv qw($top poll_until);
 use PostgreSQL::Test::Utils;
 
-our @EXPORT_OK = qw(pgbench cpu server_pids script median pgbouncer_command start_pgbouncer);
+our @EXPORT_OK = qw(pgbench cpu server_pids script median mean_interval ratio_text pgbouncer_command start_pgbouncer);
 
 # Its output.
 sub pgbench
@@ -43,6 +43,24 @@ sub script
     PostgreSQL::Test::Utils::append_to_file($file, $sql);
     chmod 0644, $file;
     return ('-f', $file);
+}
+
+# Returns the geometric mean of two or more ratios, and the bounds of its 95 % interval. The factor approximates Student's t.
+sub mean_interval
+{
+    my @ratios = @_;
+    my @logs = map { log } @ratios;
+    my ($mean, $df) = (sum0(@logs) / @logs, @logs - 1);
+    my $error = (1.96 + 2.4 / $df + 3 / $df**2 + 5.3 / $df**4) * sqrt(sum0(map { ($_ - $mean)**2 } @logs) / $df / @logs);
+    return map { exp } $mean, $mean - $error, $mean + $error;
+}
+
+# Compares two lists of runs, round by round. The code returns the figure of a run.
+sub ratio_text
+{
+    my ($runs, $base, $figure) = @_;
+    my @ratios = map { $figure->($runs->[$_]) / $figure->($base->[$_]) } 0 .. $#$runs;
+    return @ratios > 1 ? sprintf('%.2f (%.2f-%.2f)', mean_interval(@ratios)) : sprintf '%.2f', @ratios;
 }
 
 sub _find_pgbouncer
