@@ -27,6 +27,8 @@ struct pending {
     usec_t started_at;
     uint64_t run; /* the run's no-writer epoch: an answer to an older run's question is no answer */
     bool repair;  /* not part of a run */
+    /* The node was seen on this timeline when the action was ordered. */
+    uint32_t timeline;
 };
 
 static void log_action(const struct cluster *c, const struct pending *p, const struct err *e)
@@ -163,6 +165,7 @@ int cluster_action(struct cluster *c, enum failover_effect_kind kind, int node, 
                           .kind = kind,
                           .started_at = clock_now(c->clock),
                           .run = c->failover.hold_epoch,
+                          .timeline = node < 0 ? 0 : c->view.nodes[node].timeline,
                           .repair = repair};
     str_copy(p->node, sizeof(p->node), cluster_node_name(c, node));
     str_copy(p->to, sizeof(p->to), cluster_node_name(c, to));
@@ -196,7 +199,9 @@ static void repair_next(struct cluster *c, const struct pending *p, const struct
         cluster_quorum_confirmed(c, e, p->started_at);
     if (p->kind == FX_SET_SYNC && !e->code && c->quorum.clearing)
         cluster_quorum_cleared(c);
+    /* A node that has got to another timeline meanwhile may have WAL that a repointing would overwrite. */
     const bool on = p->kind == FX_CREATE_SLOT && !e->code && to >= 0 &&
+                    c->view.nodes[node].timeline == p->timeline &&
                     (to == c->decision.kept || view_is_remote(&c->view, c->decision.kept, to)) &&
                     cluster_authority(c) == AUTHORITY_HELD;
     if (on && !failover_running(&c->failover) &&

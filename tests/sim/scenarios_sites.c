@@ -418,6 +418,33 @@ static bool stop_east_member_when_etcd_moves(struct sim *s)
     return etcd_has_moved(s);
 }
 
+/* ---- Node 1 gets to a timeline 2 of the east while the west creates its slot. ---- */
+
+static bool cut_link_with_node_1_behind(struct sim *s)
+{
+    s->nodes[1].wal_rate = 0;
+    return has_waited(s, SIM_SEC) && cut_link(s);
+}
+
+static bool promote_node_1_before_its_slot_is_made(struct sim *s)
+{
+    if (!(west_member(s)->cluster->repairs.busy & BIT(1)))
+        return false;
+    sim_pg_freeze(s, 2, true);
+    (void)promote_node_1_by_hand(s);
+    sim_pg_event(
+        s, &(struct sim_event){.kind = SIM_EV_PROMOTED, .a = 1, .id = s->nodes[1].incarnation});
+    s->nodes[1].recovery = true;
+    return true;
+}
+
+static bool make_slot_when_node_1_is_seen(struct sim *s)
+{
+    const bool seen = seen_by(west_member(s), 1)->timeline == 2;
+    sim_pg_freeze(s, 2, !seen);
+    return seen;
+}
+
 static void make_sites_without_node_command(struct sim *s)
 {
     make_two_sites(s);
@@ -555,5 +582,11 @@ const struct sim_scenario sim_site_scenarios[] = {
      .daemons = 2,
      .configure = make_two_sites,
      .steps = {make_mistake_in_file_1, move_by_west_member, stop_east_member_when_etcd_moves}},
+    {.name = "twin-timeline-during-a-repointing",
+     .nodes = 4,
+     .daemons = 1,
+     .configure = make_two_sites,
+     .steps = {cut_link_with_node_1_behind, west_takes_over, node_2_is_announced, mend_link,
+               promote_node_1_before_its_slot_is_made, make_slot_when_node_1_is_seen}},
     {0},
 };
