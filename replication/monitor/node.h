@@ -27,8 +27,8 @@ struct node;
 struct node_sink {
     void (*on_result)(void *arg, struct node *n, const struct probe_result *r);
     void (*on_sample)(void *arg, struct node *n, const struct probe_sample *s);
-    void (*on_addr)(void *arg, struct node *n);    /* node_addr or node_server changed */
-    void (*on_patroni)(void *arg);                 /* patroni.known changed */
+    void (*on_addr)(void *arg, struct node *n); /* node_addr or node_server changed */
+    void (*on_patroni)(void *arg);              /* patroni.known changed */
     void *arg;
 };
 

@@ -292,6 +292,9 @@ static void successors(void **state)
     memcpy(m.target, "pg2", 4);
     m.step = FAILOVER_PROMOTING;
     expect(DECIDE_SUCCEEDED, 1, false);
+    m.step = FAILOVER_HOLDING; /* also if a later run was interrupted before it had a candidate */
+    expect(DECIDE_SUCCEEDED, 1, false);
+    m.target[0] = '\0';
     m.step = 0;
     /* A clean demotion by another tool, between its two halves. */
     coreview_make(&v, 3, 10 * SEC);
@@ -304,7 +307,9 @@ static void successors(void **state)
     coreview_primary(&v, 1, 2, 1100); /* two at once */
     expect(DECIDE_MANY, TOPO_NO_WRITER, false);
     m.step = FAILOVER_PROMOTING; /* and one of them was us */
+    memcpy(m.target, "pg2", 4);
     expect(DECIDE_SUCCEEDED, 1, false);
+    m.target[0] = '\0';
     m.step = 0;
     /* Somebody promoted two nodes, we took one for the writer, and he made it a copy of the other one. */
     coreview_make(&v, 3, 10 * SEC);

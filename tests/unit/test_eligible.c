@@ -84,7 +84,8 @@ static void test_fit(void **state)
                                  .asks_for_primary = rows[i].forced,
                                  .follows_session = true,
                                  .session = &session};
-        const struct eligible_in in = {.topo = &cluster, .scope.only = rows[i].only, .judge_wait = route_judge_wait};
+        const struct eligible_in in = {
+            .topo = &cluster, .scope.only = rows[i].only, .judge_wait = route_judge_wait};
         assert_int_equal(eligible_fit(&d, &in, rows[i].node), rows[i].fit);
     }
 }
