@@ -44,20 +44,16 @@ static inline bool slotset_has(const struct slotset *s, unsigned slot)
 /* Adds `more` to s. Returns whether s has grown. */
 static inline bool slotset_merge(struct slotset *s, const struct slotset *more)
 {
-    /* The copy cannot alias s, so the compiler may use vector instructions. */
-    const struct slotset copy = *more;
     uint64_t added = 0;
-#pragma GCC unroll 8
     for (int i = 0; i < SLOTSET_WORDS; i++) {
-        added |= copy.words[i] & ~s->words[i];
-        s->words[i] |= copy.words[i];
+        added |= more->words[i] & ~s->words[i];
+        s->words[i] |= more->words[i];
     }
     return added != 0;
 }
 
 static inline struct slotset slotset_without(struct slotset s, const struct slotset *less)
 {
-#pragma GCC unroll 8
     for (int i = 0; i < SLOTSET_WORDS; i++)
         s.words[i] &= ~less->words[i];
     return s;
@@ -81,7 +77,6 @@ static inline unsigned slotset_next(const struct slotset *s, unsigned from)
 static inline bool slotset_empty(const struct slotset *s)
 {
     uint64_t any = 0;
-#pragma GCC unroll 8
     for (int i = 0; i < SLOTSET_WORDS; i++)
         any |= s->words[i];
     return any == 0;
