@@ -266,9 +266,11 @@ static void do_journal(struct cluster *c)
     /* These two are followed by a snapshot, which is journaled; until then a coordination has them in its store. */
     const bool later =
         c->coord && (c->memory.step == FAILOVER_HOLDING || c->memory.step == FAILOVER_ANNOUNCING);
-    /* A full disk was logged. It stops a run only where nothing else records a quorum, or that a switchover demotes the primary. The
-     * next process would take that demotion for the operator's, and promote no node. */
-    const bool demotes = failover_state_of(&c->failover) == FAILOVER_CATCHUP;
+    /* A full disk was logged. It stops a run only where nothing else records a quorum, or that a switchover fences or demotes the
+     * primary. The next process would take either for the operator's work, and leave the cluster without writes. */
+    const bool demotes = failover_state_of(&c->failover) == FAILOVER_CATCHUP ||
+                         (failover_state_of(&c->failover) == FAILOVER_HOLDING &&
+                          c->failover.kind == FAILOVER_SWITCHOVER);
     /* Nor would that process know the node that a takeover has promoted. */
     const bool takes_over = failover_state_of(&c->failover) == FAILOVER_PROMOTING &&
                             site_takeover_is_pending(&c->memory);

@@ -184,6 +184,15 @@ static bool crash_leader_if_primary_is_demoted(struct sim *s)
     return true;
 }
 
+static bool crash_leader_if_primary_is_fenced(struct sim *s)
+{
+    if (!s->nodes[0].read_only)
+        return has_waited(s, 5 * SIM_SEC);
+    sim_faults_crash(s, first_leader(s));
+    s->operator.switchover = false;
+    return true;
+}
+
 /* ---- The daemon crashes after a promotion, and the next one cannot write the journal. ---- */
 
 static bool lose_primary_with_a_quorum(struct sim *s)
@@ -483,5 +492,9 @@ const struct sim_scenario sim_failover_scenarios[] = {
      .daemons = 2,
      .steps = {lose_primary, lose_etcd_when_node_1_promotes, empty_etcd_and_start_node_0,
                find_etcd_when_node_0_is_seen, lose_etcd_with_the_election}},
+    {.name = "fence-with-a-full-disk",
+     .nodes = 2,
+     .daemons = 1,
+     .steps = {switch_over_with_full_disk, crash_leader_if_primary_is_fenced}},
     {0},
 };
