@@ -193,7 +193,10 @@ static struct sim_slot *find(struct sim *s, int i, const char *name)
 
 static void check_advance(struct sim *s, int i, const char *name, lsn_t lsn)
 {
-    if (strcmp(name, BACKUP) == 0 && lsn > s->slot_model.client_max)
+    /* The client goes on from its slot on a new primary, which run_client may not have seen yet. */
+    const struct sim_slot *used =
+        s->check.newest_writer < 0 ? NULL : named(s, s->check.newest_writer, BACKUP);
+    if (strcmp(name, BACKUP) == 0 && lsn > s->slot_model.client_max && (!used || lsn > used->lsn))
         sim_check_fail(s, "a copy of a slot keeps what its client still needs", "node %d", i);
     if (node_of_slot(s, name) >= 0 && lsn > s->slot_model.checkpoint_max)
         sim_check_fail(s, "our slots keep the WAL since the last checkpoint, for a rewind",
