@@ -257,6 +257,8 @@ void cluster_history_announce(struct cluster *c, const struct decide_policy *pol
             m->kind != FAILOVER_SWITCHOVER)
             cluster_loss_record(c, from, to);
         history_refuse_newer(m, &c->view, primary);
+    } else if (m->writer[0] && policy->mode != FAILOVER_FOLLOW) {
+        history_refuse_twins(m, &c->view, primary);
     }
     /* The members of a restored primary's quorum have another history. */
     if (strcmp(n->name, m->writer) == 0 && !history_suffices(&c->view, m, policy, primary))

@@ -359,6 +359,35 @@ static bool member_does_not_refuse_node_0(struct sim *s)
     return true;
 }
 
+/* ---- The new primary comes back as a replica of node 0, which is then promoted by hand to the same timeline number. ---- */
+
+static bool snapshot_node_1_and_lose_primary(struct sim *s)
+{
+    sim_history_take_snapshot(s, 1);
+    return lose_primary(s);
+}
+
+static bool set_back_node_1_behind_a_cascade(struct sim *s)
+{
+    if (!primary_is_announced(s, 1) || !has_waited(s, 6 * SIM_SEC))
+        return false;
+    s->nodes[3].upstream = 2;
+    s->nodes[3].use_slot = false;
+    sim_history_set_back(s, 1);
+    s->nodes[0].recovery = true;
+    s->nodes[0].replay = s->nodes[0].flush;
+    sim_pg_start(s, 0);
+    return true;
+}
+
+static bool promote_node_0_by_hand(struct sim *s)
+{
+    if (!has_waited(s, 5 * SIM_SEC))
+        return false;
+    s->by_hand = BIT(0);
+    return sim_pg_act(s, &(struct failover_effect){.kind = FX_PROMOTE, .node = 0, .to = -1});
+}
+
 const struct sim_scenario sim_promotion_scenarios[] = {
     {.name = "two-timelines-of-one-number",
      .nodes = 3,
@@ -440,5 +469,10 @@ const struct sim_scenario sim_promotion_scenarios[] = {
      .daemons = 2,
      .steps = {hide_node_0_from_member, switch_over_to_1, switch_back_to_0,
                stop_leader_while_node_0_starts, member_does_not_refuse_node_0}},
+    {.name = "twin-is-accepted-beside-a-cascade",
+     .nodes = 4,
+     .daemons = 1,
+     .steps = {snapshot_node_1_and_lose_primary, set_back_node_1_behind_a_cascade,
+               promote_node_0_by_hand}},
     {0},
 };

@@ -1,4 +1,5 @@
 /* Scenarios with a standby site. Nodes 0 and 1 and daemon 0 are in the east, and the next ones in the west. */
+#include "replication/core/decide/history.h"
 #include "scenario_steps.h"
 
 enum { EAST, WEST, NORTH };
@@ -30,7 +31,8 @@ static bool mend_link(struct sim *s)
 
 static bool west_takes_over(struct sim *s)
 {
-    return s->now % (100 * SIM_MS) == 0 && sim_sites_take_over(s, west_member(s), WEST);
+    return s->now % (100 * SIM_MS) == 0 && west_member(s)->alive &&
+           sim_sites_take_over(s, west_member(s), WEST);
 }
 
 static bool node_2_is_announced(struct sim *s)
@@ -445,6 +447,65 @@ static bool make_slot_when_node_1_is_seen(struct sim *s)
     return seen;
 }
 
+/* ---- Node 3 is away with the timeline 2 of the east, and node 2 takes over from timeline 1. ---- */
+
+static bool lose_node_3_on_timeline_2(struct sim *s)
+{
+    if (s->nodes[3].timeline != 2 || !has_waited(s, SIM_SEC))
+        return false;
+    power_off(s, 3);
+    s->nodes[3].upstream = 2;
+    s->nodes[3].use_slot = false;
+    sim_pg_start(s, 2);
+    sim_faults_crash(s, west_member(s));
+    return lose_east_nodes(s) && cut_link(s);
+}
+
+static bool switch_over_in_the_east(struct sim *s)
+{
+    if (s->now % SIM_SEC == 0 && s->nodes[1].recovery && s->nodes[3].streaming)
+        sim_operator_command(s, sim_leader(s), MANAGER_SWITCHOVER, 1);
+    return primary_is_announced(s, 1);
+}
+
+/* ---- The east keeps its primary by a takeover, while the west has a timeline of the same number. ---- */
+
+static bool promote_node_2_with_node_3(struct sim *s)
+{
+    s->by_hand = BIT(2);
+    s->nodes[3].upstream = 2;
+    s->nodes[3].use_slot = false;
+    (void)sim_pg_act(s, &(struct failover_effect){.kind = FX_PROMOTE, .node = 2, .to = -1});
+    s->history.tampered = true;
+    set_cut(s, west_member(s), 2, true);
+    set_cut(s, west_member(s), 3, true);
+    return true;
+}
+
+static bool give_up_the_west(struct sim *s)
+{
+    struct decide_memory *m = &west_member(s)->cluster->memory;
+    if (!has_waited(s, 2 * SIM_SEC))
+        return false;
+    for (int i = 2; i < s->n_nodes; i++) {
+        history_set_mark(m, s->names.nodes[i].name, HISTORY_ABANDONED, 0);
+        m->marks[m->n_marks - 1].timeline = m->timeline;
+        s->sites.abandoned |= BIT(i);
+        set_cut(s, west_member(s), i, false);
+    }
+    return true;
+}
+
+/* ---- Node 3 is marked as promoted when it misses a takeover. ---- */
+
+static bool mark_node_3_as_promoted(struct sim *s)
+{
+    for (int i = 0; i < s->n_daemons; i++)
+        history_set_mark(&s->daemons[i].cluster->memory, s->names.nodes[3].name, HISTORY_PROMOTED,
+                         0);
+    return has_waited(s, 4 * SIM_SEC);
+}
+
 static void make_sites_without_node_command(struct sim *s)
 {
     make_two_sites(s);
@@ -588,5 +649,23 @@ const struct sim_scenario sim_site_scenarios[] = {
      .configure = make_two_sites,
      .steps = {cut_link_with_node_1_behind, west_takes_over, node_2_is_announced, mend_link,
                promote_node_1_before_its_slot_is_made, make_slot_when_node_1_is_seen}},
+    {.name = "takeover-from-an-older-timeline",
+     .nodes = 4,
+     .daemons = 1,
+     .configure = make_two_sites,
+     .steps = {lose_node_2, switch_over_in_the_east, lose_node_3_on_timeline_2, west_takes_over,
+               node_2_is_announced, start_node_3, node_3_is_given_up}},
+    {.name = "takeover-beside-a-twin-site",
+     .nodes = 4,
+     .daemons = 1,
+     .configure = make_two_sites,
+     .steps = {promote_node_2_with_node_3, switch_over_to_1, node_1_is_announced,
+               give_up_the_west}},
+    {.name = "marked-replica-misses-a-takeover",
+     .nodes = 4,
+     .daemons = 2,
+     .configure = make_two_sites,
+     .steps = {lose_node_3_behind_node_1, mark_node_3_as_promoted, cut_link, lose_primary,
+               west_takes_over, node_2_is_announced, mend_link, start_node_3, node_3_is_given_up}},
     {0},
 };

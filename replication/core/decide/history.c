@@ -155,7 +155,11 @@ void history_refuse_newer(struct decide_memory *m, const struct view *v, int pri
 static const struct history_mark *abandoned_source(const struct view *v,
                                                    const struct decide_memory *m, int i)
 {
-    if (m->n_marks == 0 || is_judged(m, v->nodes[i].name) || is_judged(m, m->writer))
+    if (m->n_marks == 0 || is_judged(m, m->writer))
+        return NULL;
+    /* HISTORY_PROMOTED would not protect the commits that the replica gets there. */
+    const struct history_mark *own = history_mark_of(m, v->nodes[i].name);
+    if (own && own->history != HISTORY_UNCOMPARED && own->history != HISTORY_PROMOTED)
         return NULL;
     for (int hops = 0; hops < v->n_nodes && i >= 0 && v->nodes[i].obs.role == ROLE_REPLICA &&
                        strcmp(v->nodes[i].name, m->writer) != 0;
@@ -206,6 +210,28 @@ static bool is_expendable(const struct view *v, int i, int primary, uint64_t all
         return n->timeline == w->timeline && n->obs.role == ROLE_REPLICA &&
                (n->obs.streaming || is_within(w->obs.flush_lsn, view_position(v, i), allowed));
     return is_within(history_shared(v, primary, n->timeline), view_position(v, i), allowed);
+}
+
+/* Replica i has replayed more than the primary has under the same timeline number, and gets no WAL from it. */
+static bool is_past_twin(const struct view *v, int i, int primary)
+{
+    const struct view_node *n = &v->nodes[i], *w = &v->nodes[primary];
+    int source = i;
+    for (int hops = 0; hops < v->n_nodes && source >= 0 && source != primary; hops++)
+        source = view_upstream(v, source);
+    return source != primary && view_of_cluster(n, w->obs.system_identifier) &&
+           n->obs.role == ROLE_REPLICA && n->timeline == w->timeline &&
+           n->obs.replay_lsn > w->obs.flush_lsn;
+}
+
+void history_refuse_twins(struct decide_memory *m, const struct view *v, int primary)
+{
+    BUG_ON(primary < 0 || primary >= v->n_nodes);
+    for (int i = 0; i < v->n_nodes; i++) {
+        const struct view_node *n = &v->nodes[i];
+        if (!n->found && !view_is_refused(n) && is_past_twin(v, i, primary))
+            history_set_mark(m, n->name, HISTORY_DIVERGED, n->obs.replay_lsn);
+    }
 }
 
 void history_protect(struct decide_memory *m, const struct view *v, const struct decide_policy *p,

@@ -53,6 +53,9 @@ void history_admit(struct decide_memory *m, const char *node);
 /* Node `primary` is about to be announced. If its timeline is older than the announced one, marks the nodes of the timelines that
  * are given up, which a failover would prefer. A node that was not seen is taken to be on the announced timeline. */
 void history_refuse_newer(struct decide_memory *m, const struct view *v, int primary);
+/* Call this when another node becomes the primary under the announced timeline's number. It marks the replicas that are known to have
+ * other WAL of that number. */
+void history_refuse_twins(struct decide_memory *m, const struct view *v, int primary);
 
 /* The second guard. Node `primary` is about to be announced without a failover or a command, so nothing records what the other nodes
  * may lose. Marks those that may have more than the allowed loss as HISTORY_UNVERIFIED. */

@@ -220,13 +220,15 @@ int node_need_upstream(const struct node_repair *r, const struct node_repair_fac
     return sites_upstream(f->view, f->decision->kept, node, overdue);
 }
 
-/* The primary would send the replica other WAL of its own timeline, which overwrites what it has. */
+/* The primary would send the replica other WAL of its own timeline, which overwrites what it has.
+ * A site that was given up may have used the number of any timeline that the primary went on with. */
 static bool must_not_stream(const struct node_need_scene *s)
 {
     const struct history_mark *mark = history_mark_of(s->f->memory, s->n->name);
     return s->n->obs.role == ROLE_REPLICA &&
            (s->n->history == HISTORY_DIVERGED ||
-            (mark && mark->history == HISTORY_ABANDONED && s->n->timeline > mark->timeline));
+            (mark && mark->history == HISTORY_ABANDONED &&
+             (s->n->timeline > mark->timeline || s->n->timeline >= s->f->memory->timeline)));
 }
 
 enum node_fix node_need_fix(struct node_repair *r, const struct node_repair_facts *f, int node)

@@ -129,6 +129,18 @@ static void abandon_others(const struct site_takeover *t, struct view *v, struct
     history_mark_nodes(v, m);
 }
 
+/* The promotion of `best` will reuse the number of a timeline that its site may have received. */
+static void abandon_newer(const struct view *v, int best, struct decide_memory *m)
+{
+    const uint32_t kept = v->nodes[best].timeline;
+    for (int i = 0; i < v->n_nodes && kept < m->timeline; i++) {
+        const struct view_node *n = &v->nodes[i];
+        if (!n->found && n->history != HISTORY_DIVERGED &&
+            (n->health.verdict != HEALTH_OK || n->timeline > kept))
+            history_set_mark(m, n->name, HISTORY_ABANDONED, 0);
+    }
+}
+
 static void record_choice(const struct view *v, int best, struct decide_memory *m)
 {
     const struct view_node *n = &v->nodes[best];
@@ -165,6 +177,7 @@ int site_takeover_plan(const struct site_takeover *t, struct view *v, struct dec
     const int best = choose(t, v, m, e);
     if (best < 0 || sites_check_quorum(v, &t->policy->quorum, best, e) != 0)
         return -1;
+    abandon_newer(v, best, m);
     record_choice(v, best, m);
     return best;
 }
