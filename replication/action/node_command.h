@@ -24,7 +24,7 @@ struct node_command_spec {
     const char *command;
     enum node_action action;
     enum node_copy copy;
-    /* The copy replaces data that a takeover has given up, which may be of any timeline. */
+    /* The data may be of any timeline of a site that a takeover has given up. */
     bool abandoned;
     const char *cluster;
     struct node_command_place node, primary;

@@ -4,6 +4,7 @@
 
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
+#include "replication/core/decide/site_takeover.h"
 
 /* An action under way. It has the node's name, because a reload may move the nodes. */
 struct cluster_node_run {
@@ -64,6 +65,17 @@ int cluster_node_command_allowed(const struct cluster *c, struct err *e)
     return 0;
 }
 
+/* Returns true if the node may be on any timeline of a lost site. A replica of the site that takes over may have followed one unseen.
+ * The target is left out, because a later timeline shows that it was promoted. */
+static bool may_have_lost_timeline(const struct cluster *c, const struct cluster_node_request *r)
+{
+    const struct view_node *n = &c->view.nodes[r->node];
+    if (r->copy)
+        return n->history == HISTORY_ABANDONED;
+    return r->action == NODE_ACTION_START_REPLICA && site_takeover_is_pending(&c->memory) &&
+           !view_is_refused(n) && strcmp(n->name, c->memory.target) != 0;
+}
+
 int cluster_node_command(struct cluster *c, const struct cluster_node_request *r, struct err *e)
 {
     BUG_ON(!r->done || r->primary >= c->view.n_nodes || r->primary == r->node);
@@ -86,7 +98,7 @@ int cluster_node_command(struct cluster *c, const struct cluster_node_request *r
         .command = c->failover_conf.node_command,
         .action = r->action,
         .copy = r->copy,
-        .abandoned = r->copy && c->view.nodes[r->node].history == HISTORY_ABANDONED,
+        .abandoned = may_have_lost_timeline(c, r),
         .cluster = c->conf.name,
         .node = place_of(c, r->node),
         .primary = place_of(c, r->primary),

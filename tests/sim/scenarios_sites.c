@@ -506,6 +506,25 @@ static bool mark_node_3_as_promoted(struct sim *s)
     return has_waited(s, 4 * SIM_SEC);
 }
 
+/* ---- The only node of the west follows the east onto timeline 2 unseen, and crashes. ---- */
+
+static bool hide_node_2_and_follow_node_1(struct sim *s)
+{
+    set_cut(s, west_member(s), 2, true);
+    set_cut(s, &s->daemons[EAST], 2, true);
+    s->cut[1][2] = s->cut[2][1] = 0;
+    s->nodes[2].upstream = 1;
+    s->nodes[2].use_slot = false;
+    return s->nodes[2].timeline == 2;
+}
+
+static bool crash_node_2_and_show_it(struct sim *s)
+{
+    sim_pg_crash(s, 2);
+    set_cut(s, west_member(s), 2, false);
+    return true;
+}
+
 static void make_sites_without_node_command(struct sim *s)
 {
     make_two_sites(s);
@@ -667,5 +686,11 @@ const struct sim_scenario sim_site_scenarios[] = {
      .configure = make_two_sites,
      .steps = {lose_node_3_behind_node_1, mark_node_3_as_promoted, cut_link, lose_primary,
                west_takes_over, node_2_is_announced, mend_link, start_node_3, node_3_is_given_up}},
+    {.name = "takeover-by-a-node-that-gains-a-timeline-unseen",
+     .nodes = 3,
+     .daemons = 2,
+     .configure = make_two_sites,
+     .steps = {cut_link, lose_primary, node_1_is_announced, west_takes_over,
+               hide_node_2_and_follow_node_1, crash_node_2_and_show_it, node_2_is_announced}},
     {0},
 };
