@@ -525,6 +525,30 @@ static bool crash_node_2_and_show_it(struct sim *s)
     return true;
 }
 
+/* ---- A far node is promoted, as the leader of a lost site may do after that node has rejoined. ---- */
+
+static bool promote_far_node_2(struct sim *s)
+{
+    s->by_hand = BIT(2);
+    return sim_pg_act(s, &(struct failover_effect){.kind = FX_PROMOTE, .node = 2, .to = -1});
+}
+
+static bool promote_far_node_2_during_the_failover(struct sim *s)
+{
+    if (!s->nodes[1].promoting)
+        return false;
+    set_cut(s, west_member(s), 1, true);
+    return promote_far_node_2(s);
+}
+
+static bool far_node_2_is_protected(struct sim *s)
+{
+    const struct view_node *n = seen_by(west_member(s), 2);
+    if (n->obs.role == ROLE_PRIMARY)
+        set_cut(s, west_member(s), 1, false);
+    return view_is_refused(n) && view_is_protected(n);
+}
+
 static void make_sites_without_node_command(struct sim *s)
 {
     make_two_sites(s);
@@ -692,5 +716,15 @@ const struct sim_scenario sim_site_scenarios[] = {
      .configure = make_two_sites,
      .steps = {cut_link, lose_primary, node_1_is_announced, west_takes_over,
                hide_node_2_and_follow_node_1, crash_node_2_and_show_it, node_2_is_announced}},
+    {.name = "far-node-is-promoted",
+     .nodes = 3,
+     .daemons = 1,
+     .configure = make_two_sites,
+     .steps = {promote_far_node_2, far_node_2_is_protected}},
+    {.name = "far-node-is-promoted-during-a-failover",
+     .nodes = 3,
+     .daemons = 1,
+     .configure = make_two_sites,
+     .steps = {lose_primary, promote_far_node_2_during_the_failover, far_node_2_is_protected}},
     {0},
 };

@@ -441,12 +441,13 @@ static bool is_twin(const struct trial *t, int i)
 }
 
 /* The node has left the announced timeline at `fork` (0: not known). If it was to be compared with a restarted primary, and may have
- * WAL from after that start, it stays protected. */
+ * WAL from after that start, it stays protected. So does a far node, whose site may have a leader of its own. */
 static void mark_promoted(const struct trial *t, int i, lsn_t fork)
 {
     const char *name = t->v->nodes[i].name;
     const struct history_mark *due = history_mark_of(t->m, name);
-    const bool has_more = due && (!fork || fork > due->lsn);
+    const bool has_more =
+        (due && (!fork || fork > due->lsn)) || view_is_remote(t->v, t->announced, i);
     history_set_mark(t->m, name, has_more ? HISTORY_DIVERGED : HISTORY_PROMOTED, fork);
 }
 

@@ -464,7 +464,8 @@ static void mark_twins(const struct failover_ctx *c)
             history_set_mark(&f->memory, name, HISTORY_SHARED, 0);
         if (i == f->candidate || mark)
             continue;
-        if (follows_twin(c, i))
+        /* A far twin may have commits of its own, if its site has a leader too. */
+        if (follows_twin(c, i) || (is_twin(c, i) && view_is_remote(c->in->view, f->candidate, i)))
             history_set_mark(&f->memory, name, HISTORY_DIVERGED, view_position(c->in->view, i));
         else if (is_twin(c, i))
             history_set_mark(&f->memory, name, HISTORY_PROMOTED, 0);
