@@ -65,15 +65,14 @@ int cluster_node_command_allowed(const struct cluster *c, struct err *e)
     return 0;
 }
 
-/* Returns true if the node may be on any timeline of a lost site. A replica of the site that takes over may have followed one unseen.
- * The target is left out, because a later timeline shows that it was promoted. */
+/* Returns true if the node may be on any timeline of a lost site. A replica of the site that takes over may have followed one unseen. */
 static bool may_have_lost_timeline(const struct cluster *c, const struct cluster_node_request *r)
 {
     const struct view_node *n = &c->view.nodes[r->node];
     if (r->copy)
         return n->history == HISTORY_ABANDONED;
     return r->action == NODE_ACTION_START_REPLICA && site_takeover_is_pending(&c->memory) &&
-           !view_is_refused(n) && strcmp(n->name, c->memory.target) != 0;
+           !view_is_refused(n);
 }
 
 int cluster_node_command(struct cluster *c, const struct cluster_node_request *r, struct err *e)

@@ -176,7 +176,9 @@ static enum node_result act(struct sim *s, struct sim_daemon *d, int i)
         return NODE_RESULT_AGAIN;
     if (j->action == NODE_ACTION_STATUS)
         return NODE_RESULT_DONE;
-    const bool any_timeline = j->abandoned && (!n->up || n->recovery || n->read_only);
+    const bool is_copy = j->action != NODE_ACTION_START_REPLICA;
+    const bool any_timeline =
+        j->abandoned && (n->recovery || (is_copy && (!n->up || n->read_only)));
     if (n->timeline > j->timeline && !any_timeline)
         return NODE_RESULT_REFUSED;
     if (j->of_run)

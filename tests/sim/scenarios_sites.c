@@ -549,6 +549,27 @@ static bool far_node_2_is_protected(struct sim *s)
     return view_is_refused(n) && view_is_protected(n);
 }
 
+/* ---- A start that was ordered during the takeover reaches node 2 after its promotion. ---- */
+
+static bool hold_start_of_node_2(struct sim *s)
+{
+    struct node_command *j = &s->repair.jobs[west_member(s)->index][2];
+    if (j->action != NODE_ACTION_START_REPLICA)
+        return false;
+    j->at = s->now + 10 * SIM_SEC;
+    sim_pg_start(s, 2);
+    return true;
+}
+
+static bool crash_node_2_and_let_the_start_run(struct sim *s)
+{
+    if (!primary_is_announced(s, 2))
+        return false;
+    sim_pg_crash(s, 2);
+    s->repair.jobs[west_member(s)->index][2].at = s->now;
+    return true;
+}
+
 static void make_sites_without_node_command(struct sim *s)
 {
     make_two_sites(s);
@@ -726,5 +747,11 @@ const struct sim_scenario sim_site_scenarios[] = {
      .daemons = 1,
      .configure = make_two_sites,
      .steps = {lose_primary, promote_far_node_2_during_the_failover, far_node_2_is_protected}},
+    {.name = "start-that-outlasts-its-takeover",
+     .nodes = 3,
+     .daemons = 1,
+     .configure = make_two_sites,
+     .steps = {cut_link, west_takes_over, crash_node_2_and_show_it, hold_start_of_node_2,
+               crash_node_2_and_let_the_start_run}},
     {0},
 };

@@ -236,4 +236,14 @@ $c->sql('pg1', 'ALTER SYSTEM SET default_transaction_read_only = on');
 $program->ends(77, 'the fence alone is not enough', 'stop', @rejoin);
 $program->ends(0, "with both, $_ works", $_, @rejoin, ABANDONED => 'yes') for qw(stop clone);
 streams('pg1', 'pg2');
+
+# ---- A start during a takeover accepts a later timeline, but only of a standby ----
+
+my %earlier = (ROLE => 'replica', TIMELINE => $program->run('status', 'pg2')->{timeline} - 1);
+adopt();
+$c->node($_)->stop for qw(pg1 pg2);
+$program->ends(77, 'start refuses a standby on a later timeline', 'start', 'pg1', %earlier);
+$program->ends(0, 'but not during a takeover', 'start', 'pg1', %earlier, ABANDONED => 'yes');
+$program->ends(77, 'a node that was promoted meanwhile stays refused', 'start', 'pg2', %earlier, ABANDONED => 'yes');
+adopt();
 done_testing();

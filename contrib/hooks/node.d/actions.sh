@@ -117,6 +117,8 @@ prepare_start() {
     expect_whole
     read_control
     ! is_unused "${given[SYSTEM_ID]}" || fail "$NEEDS_COPY" "$data has only what initdb made. Make a copy with tanist rebuild"
+    # A start may arrive after the node's promotion. Only the timeline then keeps it from making a replica of the new primary.
+    if starts_as_primary; then given[ABANDONED]=''; fi
     expect_cluster "${given[SYSTEM_ID]}" "${given[TIMELINE]}"
     runs || expect_silence
 }
