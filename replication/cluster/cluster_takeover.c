@@ -3,12 +3,12 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "cluster_history.h"
 #include "cluster_location.h"
 #include "cluster_publish.h"
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
-#include "replication/core/decide/history.h"
 #include "replication/core/decide/site_takeover.h"
 #include "replication/core/decide/sites.h"
 
@@ -120,7 +120,8 @@ static int record(struct cluster *c, struct plan *p, struct err *e)
         propose(c, p, e);
     } else if (cluster_journal(c, &p->record.memory, e) == 0) {
         c->memory = p->record.memory;
-        history_mark_nodes(&c->view, &c->memory);
+        /* This site may have commits that a failover of the lost one has given up. */
+        cluster_history_forget(c);
         log_event(LOG_WARNING, "site.takeover",
                   LOG_KV({"cluster", c->conf.name}, {"site", sites_name(&c->view, p->primary)}), 2,
                   "a site has taken over, and the others are given up");

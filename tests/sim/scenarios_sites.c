@@ -570,6 +570,23 @@ static bool crash_node_2_and_let_the_start_run(struct sim *s)
     return true;
 }
 
+/* ---- A single daemon takes over after a switchover. The west may have commits that the switchover's primary lacked. ---- */
+
+static bool node_2_knows_no_earlier_generation(struct sim *s)
+{
+    if (!primary_is_announced(s, 2))
+        return false;
+    if (west_member(s)->cluster->topo.n_terms > 1)
+        sim_check_fail(s, "no commit is judged by the lost site's primaries", "%d generations",
+                       (int)west_member(s)->cluster->topo.n_terms);
+    return true;
+}
+
+static bool cut_link_when_followed(struct sim *s)
+{
+    return has_waited(s, 3 * SIM_SEC) && cut_link(s);
+}
+
 static void make_sites_without_node_command(struct sim *s)
 {
     make_two_sites(s);
@@ -753,5 +770,11 @@ const struct sim_scenario sim_site_scenarios[] = {
      .configure = make_two_sites,
      .steps = {cut_link, west_takes_over, crash_node_2_and_show_it, hold_start_of_node_2,
                crash_node_2_and_let_the_start_run}},
+    {.name = "takeover-by-a-single-daemon-forgets-generations",
+     .nodes = 3,
+     .daemons = 1,
+     .configure = make_two_sites,
+     .steps = {switch_over_to_1, cut_link_when_followed, west_takes_over,
+               node_2_knows_no_earlier_generation}},
     {0},
 };
