@@ -376,6 +376,27 @@ static void a_rewind_that_keeps_failing_gives_way_to_a_copy(void **state)
     }
 }
 
+static void a_mark_may_outlast_the_new_copy(void **state)
+{
+    (void)state;
+    v.nodes[NODE].history = HISTORY_DIVERGED;
+    serve(NODE, ROLE_REPLICA, 2, 1500);
+    r.state = NODE_REPAIR_REBUILD_DUE;
+    ASKS(NODE, 1, STOP);
+    ENDS(DONE);
+    stop(NODE, HEALTH_REFUSED);
+    ASKS(NODE, 1, CLONE);
+    ENDS(DONE);
+    serve(NODE, ROLE_REPLICA, 2, 2000);
+    v.nodes[NODE].history = HISTORY_DIVERGED;
+    ASKS(NODE, 5, NONE);
+    v.nodes[NODE].history = HISTORY_SHARED;
+    ASKS(NODE, 1, DISCARD);
+    ENDS(DONE);
+    ASKS(NODE, 5, NONE);
+    assert_int_equal(r.state, NODE_REPAIR_NONE);
+}
+
 static void a_protected_node_is_not_copied_after_failed_rewinds(void **state)
 {
     (void)state;
@@ -553,6 +574,7 @@ int main(void)
         TEST(only_replicas_that_confirm_commits_can_stand_in),
         TEST(a_new_leader_discards_what_the_last_one_may_have_left),
         TEST(a_rewind_that_keeps_failing_gives_way_to_a_copy),
+        TEST(a_mark_may_outlast_the_new_copy),
         TEST(a_protected_node_is_not_copied_after_failed_rewinds),
         TEST(only_a_fence_of_tanist_is_removed),
         TEST(stray_replicas_are_repointed),

@@ -410,8 +410,11 @@ enum node_need node_need_of(const struct node_repair *r, const struct node_need_
     BUG_ON(s->announced < 0);
     if (s->node == s->announced)
         return need_of_announced(s);
-    /* A mark outlasts a new copy until that is seen to replay. */
-    const bool protected = view_is_protected(s->n) && !(r->copies && r->copied);
+    /* A mark outlasts a new copy until that is seen to replay. Only then has the node returned. */
+    const bool is_new_copy = r->copies && r->copied;
+    if (is_new_copy && streams && view_is_refused(s->n))
+        return NODE_NEED_TIME;
+    const bool protected = view_is_protected(s->n) && !is_new_copy;
     if (protected && s->n->history == HISTORY_DIVERGED)
         return NODE_NEED_COPY;
     if (protected && s->n->history == HISTORY_ABANDONED && s->primary >= 0)
