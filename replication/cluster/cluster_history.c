@@ -227,9 +227,10 @@ void cluster_history_announce(struct cluster *c, const struct decide_policy *pol
     const struct view_node *n = &c->view.nodes[primary];
     if (strcmp(n->name, m->writer) == 0 && n->timeline == m->timeline) {
         /* The journal pairs the position with this incarnation (add_position in cluster_publish.c).
-         * A new leader may have published the incarnation before the shared record had it. */
+         * A new leader may have published the incarnation before the shared record had it.
+         * After a clock jump it stays unrecorded until history_judge() has seen the restart. */
         if (c->view.acknowledged.state == ACKNOWLEDGED_CONFIRMED && primary == c->topo.writer &&
-            m->writer_start != n->obs.postmaster_start) {
+            !c->view.tilt && m->writer_start != n->obs.postmaster_start) {
             m->writer_start = n->obs.postmaster_start;
             m->writer_lsn = c->view.acknowledged.lsn;
         }

@@ -545,6 +545,28 @@ static bool show_node_1_ahead_of_the_snapshot(struct sim *s)
     return seen_by(first_leader(s), 1)->health.verdict == HEALTH_OK;
 }
 
+/* ---- The primary restarts while the clock jumps and node 1 is away. ---- */
+
+static bool lose_node_1_and_restart_primary(struct sim *s)
+{
+    power_off(s, 1);
+    sim_pg_crash(s, 0);
+    sim_pg_start(s, 0);
+    return true;
+}
+
+static bool jump_until_the_primary_was_seen(struct sim *s)
+{
+    if (s->now % (500 * SIM_MS) == 0)
+        first_leader(s)->clock_offset += 3 * SIM_SEC;
+    return has_waited(s, 6 * SIM_SEC);
+}
+
+static bool node_1_awaits_its_comparison(struct sim *s)
+{
+    return seen_by(first_leader(s), 1)->history == HISTORY_UNCOMPARED;
+}
+
 const struct sim_scenario sim_snapshot_scenarios[] = {
     {.name = "snapshot-without-a-leader",
      .nodes = 2,
@@ -657,5 +679,10 @@ const struct sim_scenario sim_snapshot_scenarios[] = {
      .quorum = 1,
      .steps = {lose_node_1_and_snapshot_primary, set_back_and_start_node_1,
                show_node_1_ahead_of_the_snapshot}},
+    {.name = "restart-during-a-clock-jump",
+     .nodes = 2,
+     .daemons = 1,
+     .steps = {lose_node_1_and_restart_primary, jump_until_the_primary_was_seen,
+               node_1_awaits_its_comparison}},
     {0},
 };
