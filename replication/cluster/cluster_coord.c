@@ -21,6 +21,7 @@
 #include "replication/base/str.h"
 #include "replication/core/coordination/assigned.h"
 #include "replication/core/coordination/member_status.h"
+#include "replication/core/decide/history.h"
 #include "replication/etcd/etcd_set.h"
 
 static const usec_t PART_MAX = USEC_PER_SEC;
@@ -50,6 +51,7 @@ static void take_record(struct cluster *c, enum record_from whom)
         const uint64_t epoch = c->memory.epoch;
         c->memory = r->memory;
         c->memory.epoch = epoch;
+        history_mark_nodes(&c->view, &c->memory);
     }
     if (!e.code && whom != FROM_US) {
         c->maintenance = r->maintenance;
