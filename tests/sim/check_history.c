@@ -164,8 +164,11 @@ void __wrap_acknowledged_watch(struct acknowledged *a, const struct view *v, int
 {
     if (sim_world->bug != SIM_BUG_TRUSTS_SNAPSHOT)
         __real_acknowledged_watch(a, v, primary, reported, now);
+    /* A leader that was paused with its clock judges its own target, which the next leader has replaced. */
+    const bool replaced = sim_world->clock_stood &&
+                          strcmp(v->nodes[primary].name, sim_record(sim_world)->writer) != 0;
     if (a->state == ACKNOWLEDGED_SET_BACK && !sim_world->history.tampered && !sim_world->by_hand &&
-        !sim_sites_is_outdated(sim_world, sim_current()))
+        !replaced && !sim_sites_is_outdated(sim_world, sim_current()))
         sim_check_fail(sim_world, "a primary that has all its WAL is not taken for a snapshot",
                        "node %d is at %llu, and was known at %llu or %llu", primary,
                        (unsigned long long)a->kept, (unsigned long long)a->lsn,
