@@ -240,13 +240,13 @@ static void send_behind(struct node_query *q, usec_t now)
 {
     BUG_ON(q->n_asked != q->control.unanswered);
     const struct pgconn_target to = target_of(q);
-    if (now - q->asked_at[0] > SLOW) {
-        want_sample(q);
-    } else if (q->n_asked < DEPTH && counts(q, now) && pgcontrol_repeat(&q->control, &to)) {
+    if (q->n_asked < DEPTH && counts(q, now) && pgcontrol_repeat(&q->control, &to)) {
         q->due_at = USEC_NEVER;
         q->used_at = now;
         record_sent(q, now);
     }
+    if (now - q->asked_at[0] > SLOW)
+        want_sample(q);
 }
 
 static void on_timer(uv_timer_t *timer)
