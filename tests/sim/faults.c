@@ -332,7 +332,7 @@ static bool all_well(struct sim *s)
 {
     const struct cluster *c = sim_leader(s)->cluster;
     for (int i = 0; i < s->n_nodes; i++)
-        if (c->view.nodes[i].health.verdict != HEALTH_OK || !s->nodes[i].up)
+        if (c->view.nodes[i].health.verdict != HEALTH_OK || !s->nodes[i].up || s->nodes[i].frozen)
             return false;
     return sim_leader(s)->alive && !failover_running(&c->failover);
 }
