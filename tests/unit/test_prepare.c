@@ -54,6 +54,13 @@ static void rounds(void **state)
     assert_int_equal(step(&p, 2001, 3000, 1000, 3000), PREPARE_READY);
     assert_int_equal(p.level, 4);
 
+    /* After a restart of the primary, a position that meets the goal may be that of another history. */
+    prepare_start(&p, START, 10 * USEC_PER_SEC);
+    view.nodes[1].history = view.nodes[2].history = HISTORY_UNCOMPARED;
+    assert_int_equal(step(&p, 1, 2000, 2000, 2000), PREPARE_WAIT);
+    view.nodes[1].history = view.nodes[2].history = HISTORY_SHARED;
+    assert_int_equal(step(&p, 20, 2000, 2000, 2000), PREPARE_READY);
+
     /* Replicas that reach each goal too late never become level. */
     prepare_start(&p, START, 5 * USEC_PER_SEC);
     assert_int_equal(step(&p, 1, 2000, 1000, 1000), PREPARE_WAIT);
