@@ -1,7 +1,8 @@
 /* Whether a read waits for a replica that lacks a commit, or runs on the primary at once. These are
  * guesses from load and timing. A wrong one costs time, but cannot make a read stale. Pure.
  *
- * Each rule names the benchmark row that loses at least 5 % without it (doc/figures.md). */
+ * A rule that names a benchmark row was measured to gain 5 % there (doc/figures.md has the rows).
+ * The rules for unflushed WAL and for the age of a commit were not measured by themselves. */
 #ifndef TANIST_CORE_REPLICA_WAIT_H
 #define TANIST_CORE_REPLICA_WAIT_H
 
