@@ -50,6 +50,9 @@ sub at { my ($w) = @_; return $w->value('SELECT here(), count(*) FROM t') }
 sub sqlstate { my ($result) = @_; return $result->{error} ? $result->{error}{C} : 'none' }
 sub sleeps { return poll_until(sub { $c->sql('pg2', q(SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep')) }) }
 
+# The query of TANIST_CHECK_LABELS runs on a released connection after the client has its answer, so a test must wait for this.
+sub replica_is_idle { return !$c->sql('pg2', q(SELECT count(*) FROM pg_stat_activity WHERE usename = 'app' AND state <> 'idle')) }
+
 # Begins a transaction that has read on the replica.
 sub begin
 {
@@ -74,7 +77,7 @@ subtest 'now() is the time of BEGIN' => sub {
     my ($port, $read_at) = @{ batch($w, unnamed('BEGIN READ ONLY'), unnamed('SELECT here(), statement_timestamp()'))->{rows}[0] };
     is($port, $replica, 'a read in one batch with the BEGIN is lent');
     is($w->value("SELECT now() <= '$read_at'"), 't', 'after the BEGIN');
-    is($c->sql('pg2', q(SELECT count(*) FROM pg_stat_activity WHERE usename = 'app' AND state <> 'idle')), 0, 'the replica holds nothing');
+    eventually_ok(\&replica_is_idle, 'the replica holds nothing');
     $w->terminate;
 };
 
@@ -204,7 +207,7 @@ subtest 'another role has another default isolation' => sub {
     my $before = $lasting->value($COUNT);
     run($writer, 'INSERT INTO t VALUES (1)');
     is_deeply($w->query('SELECT here(), count(*) FROM t')->{rows}, [ [ $replica, $before + 1 ] ], 'each read is fresh all the same');
-    is($c->sql('pg2', q(SELECT count(*) FROM pg_stat_activity WHERE usename = 'app' AND state <> 'idle')), 0, 'and is lent');
+    eventually_ok(\&replica_is_idle, 'and is lent');
     is($lasting->value($COUNT), $before, 'that role keeps its snapshot');
     $_->terminate for $w, $lasting;
     $c->sql('pg1', 'ALTER ROLE u0 RESET ALL');
