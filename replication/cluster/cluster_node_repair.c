@@ -1,5 +1,7 @@
 #include "cluster_node_repair.h"
 
+#include <string.h>
+
 #include "cluster_node_command.h"
 #include "replication/base/log.h"
 
@@ -94,8 +96,14 @@ static void end_action(struct cluster *c, int i, enum node_result result, const 
 static void on_ended(struct cluster *c, int node, const struct node_report *report,
                      const struct err *e)
 {
-    if (node >= 0 && node_repair_running(&c->nodes[node]->repair))
-        end_action(c, node, report->result, e->text);
+    if (node < 0 || !node_repair_running(&c->nodes[node]->repair))
+        return;
+    const struct node_repair *r = &c->nodes[node]->repair;
+    const bool is_primary = r->action == NODE_ACTION_STATUS && report->result == NODE_RESULT_DONE &&
+                            strcmp(report->role, "primary") == 0;
+    c->view.nodes[node].disk_timeline = is_primary ? report->timeline : 0;
+    c->view.nodes[node].disk_read_at = r->began_at;
+    end_action(c, node, report->result, e->text);
 }
 
 /* The stop is told of the copy too, so that it can refuse one that cannot work. */
@@ -109,8 +117,8 @@ static enum node_copy copy_of(const struct node_repair *r)
 static void start_action(struct cluster *c, int i, const struct node_repair_step *step)
 {
     struct err e = {0};
-    const bool is_short =
-        step->action == NODE_ACTION_START_REPLICA || step->action == NODE_ACTION_STOP;
+    const bool is_short = step->action == NODE_ACTION_START_REPLICA ||
+                          step->action == NODE_ACTION_STOP || step->action == NODE_ACTION_STATUS;
     const struct cluster_node_request request = {.action = step->action,
                                                  .node = i,
                                                  .primary = step->primary,

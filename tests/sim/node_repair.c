@@ -268,6 +268,7 @@ static void report_result(const struct node_command *j, const struct sim_node *n
     struct err e = {0};
     report.result = j->result;
     report.checkpoint = j->checkpoint;
+    report.timeline = n->timeline;
     (void)str_copy(report.state, sizeof(report.state), n->up ? "running" : "stopped");
     (void)str_copy(report.role, sizeof(report.role), n->recovery ? "replica" : "primary");
     if (j->result != NODE_RESULT_DONE)

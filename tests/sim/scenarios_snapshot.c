@@ -567,6 +567,48 @@ static bool node_1_awaits_its_comparison(struct sim *s)
     return seen_by(first_leader(s), 1)->history == HISTORY_UNCOMPARED;
 }
 
+/* ---- The old primary is rewound and follows its successor unseen, which then comes back from a snapshot. ---- */
+
+static bool rewind_node_0_unseen(struct sim *s)
+{
+    s->nodes[0].dead_host = !primary_is_announced(s, 1);
+    set_cut(s, first_leader(s), 0, s->nodes[0].recovery);
+    if (!s->nodes[0].streaming)
+        return false;
+    set_cut(s, first_leader(s), 1, true);
+    return snapshot_node_1(s);
+}
+
+static bool set_back_successor_alone(struct sim *s)
+{
+    if (!has_waited(s, 200 * SIM_MS))
+        return false;
+    power_off(s, 0);
+    sim_history_set_back(s, 1);
+    for (int i = 0; i < s->n_nodes; i++)
+        set_cut(s, first_leader(s), i, false);
+    return true;
+}
+
+static bool crash_leader(struct sim *s)
+{
+    sim_faults_crash(s, first_leader(s));
+    return true;
+}
+
+static bool boot_host_of_node_0(struct sim *s)
+{
+    s->nodes[0].dead_host = !has_waited(s, 8 * SIM_SEC);
+    return s->nodes[0].up;
+}
+
+/* ---- The old primary has never followed, but has more WAL than its successor has at a restart. ---- */
+
+static bool lose_primary_with_much_wal(struct sim *s)
+{
+    return write_much_before_the_set_back(s) && lose_primary(s);
+}
+
 const struct sim_scenario sim_snapshot_scenarios[] = {
     {.name = "snapshot-without-a-leader",
      .nodes = 2,
@@ -684,5 +726,19 @@ const struct sim_scenario sim_snapshot_scenarios[] = {
      .daemons = 1,
      .steps = {lose_node_1_and_restart_primary, jump_until_the_primary_was_seen,
                node_1_awaits_its_comparison}},
+    {.name = "rewound-node-is-not-seen-again",
+     .nodes = 2,
+     .daemons = 1,
+     .steps = {lose_primary, rewind_node_0_unseen, set_back_successor_alone, boot_host_of_node_0}},
+    {.name = "rewound-node-is-not-in-the-journal",
+     .nodes = 2,
+     .daemons = 1,
+     .steps = {lose_primary, rewind_node_0_unseen, set_back_successor_alone, crash_leader,
+               boot_host_of_node_0}},
+    {.name = "stopped-old-primary-has-not-followed",
+     .nodes = 3,
+     .daemons = 2,
+     .steps = {lose_primary_with_much_wal, restart_successor_unwatched, boot_host_of_node_0,
+               start_old_primary_and_await_rewind}},
     {0},
 };

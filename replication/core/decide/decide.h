@@ -53,7 +53,9 @@ struct history_mark {
     /* HISTORY_DIVERGED: where the WAL that it had then ends. HISTORY_PROMOTED: where it has left the primary's timeline, or 0. */
     lsn_t lsn;
     /* HISTORY_ABANDONED: the site that took over had this timeline up to `lsn`.
-     * HISTORY_PROMOTED: a lost target was told to leave this timeline. It is 0 for any other node. */
+     * HISTORY_PROMOTED: a lost target was told to leave this timeline.
+     * HISTORY_UNCOMPARED: the node was last known before this timeline, on which the primary has restarted.
+     * It is 0 for any other node. */
     uint32_t timeline;
 };
 

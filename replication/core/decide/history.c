@@ -102,10 +102,8 @@ const struct history_mark *history_mark_of(const struct decide_memory *m, const 
     return NULL;
 }
 
-void history_set_mark(struct decide_memory *m, const char *node, enum node_history history,
-                      lsn_t lsn)
+static void put_mark(struct decide_memory *m, const char *node, struct history_mark mark)
 {
-    struct history_mark mark = {.history = history, .lsn = lsn};
     (void)str_copy(mark.node, sizeof(mark.node), node);
     const struct history_mark *old = history_mark_of(m, mark.node);
     if (old) {
@@ -113,16 +111,19 @@ void history_set_mark(struct decide_memory *m, const char *node, enum node_histo
         m->marks[--m->n_marks] = (struct history_mark){0};
     }
     /* The marks of nodes that have left the view are removed first, so there is room. */
-    if (history != HISTORY_SHARED && m->n_marks < TOPO_NODES_MAX)
+    if (mark.history != HISTORY_SHARED && m->n_marks < TOPO_NODES_MAX)
         m->marks[m->n_marks++] = mark;
+}
+
+void history_set_mark(struct decide_memory *m, const char *node, enum node_history history,
+                      lsn_t lsn)
+{
+    put_mark(m, node, (struct history_mark){.history = history, .lsn = lsn});
 }
 
 void history_mark_lost_target(struct decide_memory *m, const char *node)
 {
-    history_set_mark(m, node, HISTORY_PROMOTED, 0);
-    const struct history_mark *mark = history_mark_of(m, node);
-    if (mark)
-        m->marks[mark - m->marks].timeline = m->timeline;
+    put_mark(m, node, (struct history_mark){.history = HISTORY_PROMOTED, .timeline = m->timeline});
 }
 
 /* HISTORY_UNCOMPARED says only that a comparison is due, so any finding replaces it. */
@@ -278,22 +279,33 @@ struct trial {
     bool all_asked;
 };
 
-/* Returns true if node i is known to have none of the WAL that a primary lost when it started again at `start`. */
-static bool is_compared(const struct trial *t, int i, lsn_t start)
+/* Returns true if a primary of `timeline` was replaced before the restart for which `due` is the mark. */
+static bool was_replaced_before(const struct trial *t, uint32_t timeline,
+                                const struct history_mark *due)
+{
+    const struct view_node *a = &t->v->nodes[t->announced];
+    lsn_t fork = 0;
+    return timeline < due->timeline ||
+           (t->rightful && timeline < a->timeline &&
+            timeline_fork_point(&a->obs.lineage, timeline, &fork) && fork < due->lsn);
+}
+
+/* Returns true if node i is known to have none of the WAL that a primary lost when it started again at due->lsn. */
+static bool is_compared(const struct trial *t, int i, const struct history_mark *due)
 {
     const struct view_node *n = &t->v->nodes[i], *a = &t->v->nodes[t->announced];
     if (!n->seen || n->obs.sent_at < a->incarnation_since)
-        return false;
-    if (n->obs.system_identifier != t->m->system_identifier || alias_of(t->v, i, t->announced))
+        return n->disk_timeline && n->disk_read_at >= a->incarnation_since &&
+               was_replaced_before(t, n->disk_timeline, due);
+    if (n->obs.system_identifier != t->m->system_identifier || alias_of(t->v, i, t->announced) ||
+        n->timeline < due->timeline)
         return true;
-    /* A primary that was replaced before that start has never been on the timeline. */
-    lsn_t fork = 0;
-    if (n->obs.role == ROLE_PRIMARY && t->rightful && n->timeline < a->timeline)
-        return timeline_fork_point(&a->obs.lineage, n->timeline, &fork) && fork < start;
+    if (n->obs.role == ROLE_PRIMARY)
+        return was_replaced_before(t, n->timeline, due);
     if (n->obs.role != ROLE_REPLICA || n->obs.unread_wal)
         return false;
     /* WAL that it has received and does not replay may be that of an earlier snapshot. */
-    if (n->obs.replay_lsn <= start && n->obs.receive_lsn <= n->obs.replay_lsn)
+    if (n->obs.replay_lsn <= due->lsn && n->obs.receive_lsn <= n->obs.replay_lsn)
         return true;
     const int source = view_upstream(t->v, i);
     if (!t->rightful || (source >= 0 && history_mark_of(t->m, t->v->nodes[source].name)))
@@ -303,7 +315,8 @@ static bool is_compared(const struct trial *t, int i, lsn_t start)
            (extended || replays_from(t->v, i, t->announced, UINT64_MAX));
 }
 
-/* Marks each node of `timeline` that may have other WAL after `start` than the announced primary has. */
+/* Marks each node that may have other WAL of `timeline` after `start` than the announced primary has. A node that was last seen on an
+ * earlier timeline may have been rewound or repointed since. */
 static bool mark_uncompared(const struct trial *t, uint32_t timeline, lsn_t start)
 {
     bool marked = false;
@@ -313,12 +326,13 @@ static bool mark_uncompared(const struct trial *t, uint32_t timeline, lsn_t star
         if (i == t->announced || n->found)
             continue;
         /* etcd does not record which nodes have followed the primary, and a new member has no journal that does. */
-        const bool may_have_followed =
-            n->timeline >= timeline || (!n->timeline && t->p->coordinated);
+        const bool was_behind = n->timeline < timeline && (n->timeline || !t->p->coordinated);
+        const struct history_mark due = {
+            .history = HISTORY_UNCOMPARED, .lsn = start, .timeline = was_behind ? timeline : 0};
         if (old && old->history == HISTORY_PROMOTED && old->lsn > start)
             history_set_mark(t->m, n->name, HISTORY_DIVERGED, old->lsn);
-        else if (!old && may_have_followed && !is_compared(t, i, start))
-            history_set_mark(t->m, n->name, HISTORY_UNCOMPARED, start);
+        else if (!old && !is_compared(t, i, &due))
+            put_mark(t->m, n->name, due);
         else
             continue;
         marked = true;
@@ -393,7 +407,7 @@ static bool has_ended(const struct trial *t, const struct history_mark *mark)
         return mark->history != HISTORY_DIVERGED && answers_as_primary(n, t->m) &&
                n->timeline == t->m->timeline;
     if (mark->history == HISTORY_UNCOMPARED)
-        return is_compared(t, i, mark->lsn);
+        return is_compared(t, i, mark);
     if (mark->history == HISTORY_UNVERIFIED)
         return t->rightful && is_verified(t, i);
     /* Neither a lost target nor its substitute was promoted, so the node is a candidate again. */
@@ -530,9 +544,7 @@ static bool judge_source(const struct trial *t, int i)
     const struct history_mark *of = abandoned_source(t->v, t->m, i);
     if (!of || !t->rightful || t->v->nodes[t->announced].health.verdict != HEALTH_OK)
         return false;
-    const uint32_t timeline = of->timeline;
-    history_set_mark(t->m, t->v->nodes[i].name, HISTORY_ABANDONED, of->lsn);
-    t->m->marks[t->m->n_marks - 1].timeline = timeline;
+    put_mark(t->m, t->v->nodes[i].name, *of);
     return true;
 }
 

@@ -394,12 +394,19 @@ static enum node_need need_of_other(const struct node_repair *r, const struct no
                                                                          : NODE_NEED_REWIND;
 }
 
-/* A stopped replica is started, because only then can its WAL be compared. */
+/* A stopped replica is started, because only then can its WAL be compared. A former primary is known by its disk, until it is started
+ * as a replica. */
 static enum node_need need_of_unverified(const struct node_repair *r,
                                          const struct node_need_scene *s)
 {
-    const bool stopped =
-        s->n->history != HISTORY_UNVERIFIED && s->n->obs.role == ROLE_REPLICA && is_down(s);
+    const bool uncompared = s->n->history == HISTORY_UNCOMPARED && is_down(s);
+    const bool disk_is_read =
+        r->result != NODE_RESULT_AGAIN &&
+        (r->action == NODE_ACTION_STATUS || r->action == NODE_ACTION_START_REPLICA);
+    if (uncompared && !disk_is_read)
+        return NODE_NEED_STATUS;
+    const bool stopped = uncompared || (s->n->history != HISTORY_UNVERIFIED &&
+                                        s->n->obs.role == ROLE_REPLICA && is_down(s));
     return (!s->n->seen || stopped) && start_may_help(r, s) ? NODE_NEED_START_REPLICA
                                                             : NODE_NEED_OPERATOR;
 }

@@ -33,6 +33,7 @@ enum node_need {
     NODE_NEED_NOTHING = 1,
     NODE_NEED_TIME, /* it is not clear yet, or it is not for node_command */
     NODE_NEED_PRIMARY,
+    NODE_NEED_STATUS, /* its disk may show that it has never followed the primary */
     NODE_NEED_START_REPLICA,
     NODE_NEED_START_PRIMARY,
     NODE_NEED_REWIND,

@@ -45,6 +45,7 @@ static const struct {
 };
 
 static const enum node_repair_state state_during[NODE_ACTION_NR] = {
+    [NODE_ACTION_STATUS] = NODE_REPAIR_STARTING,
     [NODE_ACTION_START_REPLICA] = NODE_REPAIR_STARTING,
     [NODE_ACTION_START_PRIMARY] = NODE_REPAIR_STARTING,
     [NODE_ACTION_STOP] = NODE_REPAIR_STOPPING,
@@ -54,6 +55,7 @@ static const enum node_repair_state state_during[NODE_ACTION_NR] = {
 };
 
 static const enum node_repair_state state_after[NODE_ACTION_NR] = {
+    [NODE_ACTION_STATUS] = NODE_REPAIR_STARTING,
     [NODE_ACTION_START_REPLICA] = NODE_REPAIR_CATCHING_UP,
     [NODE_ACTION_START_PRIMARY] = NODE_REPAIR_STARTING,
     [NODE_ACTION_STOP] = NODE_REPAIR_REBUILD_DUE,
@@ -79,7 +81,7 @@ static void count(int *n)
 static struct node_repair_step begin(struct node_repair *r, const struct node_need_scene *s,
                                      enum node_action action)
 {
-    const bool starts = action == NODE_ACTION_START_REPLICA || action == NODE_ACTION_START_PRIMARY;
+    const bool starts = state_during[action] == NODE_REPAIR_STARTING;
     const bool successor = action == NODE_ACTION_START_PRIMARY && s->node != s->announced;
     BUG_ON(s->node == s->announced && action != NODE_ACTION_START_PRIMARY);
     BUG_ON(!starts && s->primary < 0);
@@ -201,7 +203,7 @@ static struct node_repair_step meet(struct node_repair *r, const struct node_nee
                                     enum node_need need)
 {
     const bool hands_off = s->f->hands_off || s->n->drained;
-    if (r->state == NODE_REPAIR_NEEDS_REBUILD) {
+    if (r->state == NODE_REPAIR_NEEDS_REBUILD && need != NODE_NEED_STATUS) {
         /* Either side of a snapshot may have the last copy of acknowledged commits. Data on which no server starts has none. */
         const bool starts = r->action != NODE_ACTION_START_REPLICA;
         const bool protected = s->n->history == HISTORY_DIVERGED ||
@@ -228,8 +230,10 @@ static struct node_repair_step meet(struct node_repair *r, const struct node_nee
         r->state = NODE_REPAIR_WAITING;
     } else if (need == NODE_NEED_REWIND && is_for_hook(s)) {
         r->state = NODE_REPAIR_HOOK;
+    } else if (need == NODE_NEED_STATUS) {
+        return begin(r, s, NODE_ACTION_STATUS);
     } else {
-        if (r->tries && r->result == NODE_RESULT_DONE)
+        if (r->tries && r->result == NODE_RESULT_DONE && r->action != NODE_ACTION_STATUS)
             fail(r, r->state, NO_EFFECT);
         if (need == NODE_NEED_REWIND)
             return rewind_or_give_up(r, s);
@@ -311,6 +315,8 @@ void node_repair_ended(struct node_repair *r, enum node_result result, const cha
         return;
     }
     r->state = state_after[action];
+    if (action == NODE_ACTION_STATUS)
+        r->not_before = now;
     if (action == NODE_ACTION_REWIND)
         count(&r->rewinds);
     if (strcmp(r->error, NO_EFFECT) != 0)

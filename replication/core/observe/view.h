@@ -101,6 +101,9 @@ struct view_node {
     usec_t wal_end_at, extended_after;
     /* When the first probe was sent that found its present role, timeline and upstream. */
     usec_t upstream_since;
+    /* node_command has found a primary of this timeline on its disk, by a call that began at `disk_read_at`. 0: it has not. */
+    uint32_t disk_timeline;
+    usec_t disk_read_at;
     uint32_t restarts; /* how often it was seen to have started again as a primary */
 };
 
