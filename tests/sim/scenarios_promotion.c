@@ -388,6 +388,17 @@ static bool promote_node_0_by_hand(struct sim *s)
     return sim_pg_act(s, &(struct failover_effect){.kind = FX_PROMOTE, .node = 0, .to = -1});
 }
 
+/* ---- The replica of a twin returns only after the failover, and the twin is down by then. ---- */
+
+static bool lose_twin_and_show_node_3(struct sim *s)
+{
+    if (!primary_is_announced(s, 2) || failover_running(&first_leader(s)->cluster->failover))
+        return false;
+    power_off(s, 1);
+    set_cut(s, first_leader(s), 3, s->nodes[3].streaming);
+    return !s->nodes[3].streaming;
+}
+
 const struct sim_scenario sim_promotion_scenarios[] = {
     {.name = "two-timelines-of-one-number",
      .nodes = 3,
@@ -474,5 +485,12 @@ const struct sim_scenario sim_promotion_scenarios[] = {
      .daemons = 1,
      .steps = {snapshot_node_1_and_lose_primary, set_back_node_1_behind_a_cascade,
                promote_node_0_by_hand}},
+    {.name = "replica-of-a-stopped-twin",
+     .nodes = 4,
+     .daemons = 1,
+     .configure = do_without_node_command,
+     .steps = {let_hidden_node_3_follow, promote_node_1_by_hand,
+               lose_primary_when_the_copy_is_refused, lose_twin_and_show_node_3,
+               node_3_is_refused}},
     {0},
 };

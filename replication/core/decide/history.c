@@ -165,8 +165,7 @@ static const struct history_mark *abandoned_source(const struct view *v,
     for (int hops = 0; hops < v->n_nodes && i >= 0 && v->nodes[i].obs.role == ROLE_REPLICA &&
                        strcmp(v->nodes[i].name, m->writer) != 0;
          hops++) {
-        const struct observation *o = &v->nodes[i].obs;
-        i = view_at(v, o->primary_conninfo_host, o->primary_conninfo_port, i);
+        i = view_pointed_at(v, i);
         const struct history_mark *mark = i < 0 ? NULL : history_mark_of(m, v->nodes[i].name);
         if (mark && mark->history == HISTORY_ABANDONED)
             return mark;
@@ -225,6 +224,22 @@ static bool is_past_twin(const struct view *v, int i, int primary)
            n->obs.replay_lsn > w->obs.flush_lsn;
 }
 
+int history_twin_behind(const struct view *v, int i, int primary)
+{
+    BUG_ON(i < 0 || i >= v->n_nodes || primary < 0 || primary >= v->n_nodes);
+    const uint32_t timeline = v->nodes[primary].timeline;
+    if (v->nodes[i].found || v->nodes[i].timeline != timeline)
+        return -1;
+    for (int hops = 0; hops < v->n_nodes && v->nodes[i].obs.role == ROLE_REPLICA; hops++) {
+        i = view_source(v, i);
+        if (i < 0 || i == primary)
+            return -1;
+        if (v->nodes[i].obs.role == ROLE_PRIMARY && v->nodes[i].timeline == timeline)
+            return i;
+    }
+    return -1;
+}
+
 void history_refuse_twins(struct decide_memory *m, const struct view *v, int primary)
 {
     BUG_ON(primary < 0 || primary >= v->n_nodes);
@@ -259,8 +274,7 @@ uint64_t history_endangered(const struct view *v, const struct decide_memory *m)
         const struct observation *o = &v->nodes[i].obs;
         const bool has_more = view_position(v, i) > own->lsn && o->replay_lsn <= m->writer_lsn &&
                               !replays_from(v, i, primary, UINT64_MAX);
-        if (has_more &&
-            view_at(v, o->primary_conninfo_host, o->primary_conninfo_port, i) == primary)
+        if (has_more && view_pointed_at(v, i) == primary)
             replicas |= BIT(i);
     }
     return replicas & view_ready(v, primary);
@@ -548,10 +562,16 @@ static bool judge_source(const struct trial *t, int i)
     return true;
 }
 
+static bool follows_refused_twin(const struct trial *t, int i)
+{
+    const int twin = t->rightful && t->m->n_marks ? history_twin_behind(t->v, i, t->announced) : -1;
+    return twin >= 0 && is_judged(t->m, t->v->nodes[twin].name);
+}
+
 static bool judge_other(const struct trial *t, int i)
 {
     const struct view_node *n = &t->v->nodes[i];
-    if (is_ahead(t, i) && !is_judged(t->m, n->name)) {
+    if ((is_ahead(t, i) || follows_refused_twin(t, i)) && !is_judged(t->m, n->name)) {
         history_set_mark(t->m, n->name, HISTORY_DIVERGED, n->obs.replay_lsn);
         return true;
     }

@@ -53,6 +53,9 @@ void history_admit(struct decide_memory *m, const char *node);
 /* Node `primary` is about to be announced. If its timeline is older than the announced one, marks the nodes of the timelines that
  * are given up, which a failover would prefer. A node that was not seen is taken to be on the announced timeline. */
 void history_refuse_newer(struct decide_memory *m, const struct view *v, int primary);
+/* A twin is another primary whose timeline has the same number as that of `primary`. Returns the twin from which replica i has that
+ * timeline, also by way of other replicas, or -1. */
+int history_twin_behind(const struct view *v, int i, int primary);
 /* Call this when another node becomes the primary under the announced timeline's number. It marks the replicas that are known to have
  * other WAL of that number. */
 void history_refuse_twins(struct decide_memory *m, const struct view *v, int primary);

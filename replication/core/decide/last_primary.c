@@ -49,7 +49,7 @@ static int root_of(const struct view *v, int i)
         const struct observation *o = &v->nodes[i].obs;
         if (!is_replica(&v->nodes[i]) || !o->has_primary_conninfo)
             return i;
-        i = view_at(v, o->primary_conninfo_host, o->primary_conninfo_port, i);
+        i = view_pointed_at(v, i);
     }
     return -1;
 }

@@ -193,7 +193,7 @@ static bool is_stray(const struct node_need_scene *s, int upstream)
                (v->nodes[from].obs.role == ROLE_PRIMARY || uses_own_slot(s->n) || is_remote(s) ||
                 view_is_remote(v, s->node, from));
     }
-    const int to = view_at(v, o->primary_conninfo_host, o->primary_conninfo_port, s->node);
+    const int to = view_pointed_at(v, s->node);
     return !o->has_primary_conninfo || (to >= 0 && to != upstream);
 }
 

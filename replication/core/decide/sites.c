@@ -81,8 +81,7 @@ int sites_relay(const struct view *v, int primary, int node)
 /* A node that is connecting to the primary comes first, and then the top of the cascade. */
 static int claim_to_relay(const struct view *v, int primary, int i)
 {
-    const struct observation *o = &v->nodes[i].obs;
-    const int to = view_at(v, o->primary_conninfo_host, o->primary_conninfo_port, i);
+    const int to = view_pointed_at(v, i);
     if (to == primary)
         return 2;
     return to < 0 || view_is_remote(v, i, to) ? 1 : 0;

@@ -143,8 +143,7 @@ static bool is_awaited(const struct planning *p, const struct observe_slot *s)
     for (int i = 0; i < v->n_nodes; i++) {
         const struct observation *o = &v->nodes[i].obs;
         if (v->nodes[i].health.verdict == HEALTH_OK && o->role == ROLE_REPLICA &&
-            strcmp(o->primary_slot, s->name) == 0 &&
-            view_at(v, o->primary_conninfo_host, o->primary_conninfo_port, i) == p->node)
+            strcmp(o->primary_slot, s->name) == 0 && view_pointed_at(v, i) == p->node)
             return true;
     }
     return false;

@@ -433,16 +433,6 @@ static void report_loss(const struct failover_ctx *c)
     e->lost_bytes = e->lsn_to - e->lsn_from;
 }
 
-/* Node i has the candidate's new timeline number from another primary. No history is judged during a run. */
-static bool follows_twin(const struct failover_ctx *c, int i)
-{
-    const struct view *v = c->in->view;
-    const int source = view_upstream(v, i);
-    return source >= 0 && source != c->f->candidate && v->nodes[source].obs.role == ROLE_PRIMARY &&
-           v->nodes[i].timeline == v->nodes[c->f->candidate].timeline &&
-           v->nodes[source].timeline == v->nodes[i].timeline && !v->nodes[i].found;
-}
-
 /* Node i was promoted to the candidate's new timeline number, perhaps even at the same position. */
 static bool is_twin(const struct failover_ctx *c, int i)
 {
@@ -465,7 +455,8 @@ static void mark_twins(const struct failover_ctx *c)
         if (i == f->candidate || mark)
             continue;
         /* A far twin may have commits of its own, if its site has a leader too. */
-        if (follows_twin(c, i) || (is_twin(c, i) && view_is_remote(c->in->view, f->candidate, i)))
+        if (history_twin_behind(c->in->view, i, f->candidate) >= 0 ||
+            (is_twin(c, i) && view_is_remote(c->in->view, f->candidate, i)))
             history_set_mark(&f->memory, name, HISTORY_DIVERGED, view_position(c->in->view, i));
         else if (is_twin(c, i))
             history_set_mark(&f->memory, name, HISTORY_PROMOTED, 0);

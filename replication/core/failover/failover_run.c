@@ -132,12 +132,10 @@ uint64_t failover_run_relays(const struct failover_ctx *c)
     const struct view *v = c->in->view;
     const uint64_t nodes = c->f->remote & ~c->f->revoked & view_ready(v, c->f->old_writer);
     uint64_t relays = 0;
-    for (int i = 0; i < v->n_nodes; i++) {
-        const struct observation *o = &v->nodes[i].obs;
+    for (int i = 0; i < v->n_nodes; i++)
         if ((nodes & BIT(i)) && failover_run_ours(c, i) &&
-            view_at(v, o->primary_conninfo_host, o->primary_conninfo_port, i) == c->f->old_writer)
+            view_pointed_at(v, i) == c->f->old_writer)
             relays |= BIT(i);
-    }
     return relays;
 }
 

@@ -18,10 +18,7 @@ void acknowledged_reset(struct acknowledged *a, uint64_t system_identifier, uint
 /* A replica without a receiver may name an older timeline than it is on, and two promotions may have chosen the same number. */
 static bool follows_another(const struct view *v, int i, int primary)
 {
-    const struct observation *o = &v->nodes[i].obs;
-    const int source = o->streaming
-                           ? view_upstream(v, i)
-                           : view_at(v, o->primary_conninfo_host, o->primary_conninfo_port, i);
+    const int source = view_source(v, i);
     return source >= 0 && source != primary && v->nodes[source].obs.role == ROLE_PRIMARY &&
            v->nodes[source].timeline >= v->nodes[i].timeline;
 }

@@ -378,6 +378,19 @@ int view_upstream(const struct view *v, int i)
     return foreign ? -1 : up;
 }
 
+int view_pointed_at(const struct view *v, int i)
+{
+    BUG_ON(i < 0 || i >= v->n_nodes);
+    const struct observation *o = &v->nodes[i].obs;
+    return view_at(v, o->primary_conninfo_host, o->primary_conninfo_port, i);
+}
+
+int view_source(const struct view *v, int i)
+{
+    BUG_ON(i < 0 || i >= v->n_nodes);
+    return v->nodes[i].obs.streaming ? view_upstream(v, i) : view_pointed_at(v, i);
+}
+
 int view_followers(const struct view *v, int i)
 {
     int n = 0;

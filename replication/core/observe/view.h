@@ -172,6 +172,10 @@ void view_refresh(struct view *v, int writer, const struct lag_policy *p, usec_t
 
 /* Node that i's wal receiver streams from, matched by host or address and port; -1 unknown or none. */
 int view_upstream(const struct view *v, int i);
+/* Returns the node that the primary_conninfo of node i names, or -1. */
+int view_pointed_at(const struct view *v, int i);
+/* Returns the node from which replica i streams or, without a WAL receiver, would stream. That is -1 if it is unknown. */
+int view_source(const struct view *v, int i);
 /* Node at this address (host or numeric address, and port), other than `but`; -1 none. Found nodes count only in follow mode. */
 int view_at(const struct view *v, const char *host, uint16_t port, int but);
 /* i's last position in the WAL: primary flush, replica max(receive, replay). */
