@@ -114,6 +114,19 @@ static void restart_demoted_primary(struct sim *s, const struct cluster *c)
     sim_history_allow_time(s);
 }
 
+/* The operator has copied over a node that was promoted by hand, just as tanist accepted it. Only a command returns to an older timeline. */
+static void adopt_source_of_copy(struct sim *s, struct sim_daemon *leader)
+{
+    const struct cluster *c = leader->cluster;
+    const int i = view_find(&s->names, c->memory.writer);
+    if (!s->healed || s->now % (5 * SIM_SEC) != 0 || c->decision.verdict != DECIDE_DEMOTED ||
+        i < 0 || !(s->by_hand & BIT(i)) || s->history.tampered || !s->nodes[i].streaming ||
+        s->nodes[i].timeline >= c->memory.timeline)
+        return;
+    sim_history_allow_time(s);
+    sim_operator_command(s, leader, MANAGER_ADOPT, s->nodes[i].upstream);
+}
+
 /* A move is interrupted after the demotion or during the promotion, and the old site has no node to promote. */
 static void finish_move(struct sim *s, struct sim_daemon *leader)
 {
@@ -148,6 +161,7 @@ void sim_operator_tick(struct sim *s)
         ask_for_switchover(s, d);
     rebuild_protected(s, d);
     restart_demoted_primary(s, d->cluster);
+    adopt_source_of_copy(s, d);
     finish_move(s, d);
     sim_roll_tick(s, d);
 }

@@ -399,6 +399,23 @@ static bool lose_twin_and_show_node_3(struct sim *s)
     return !s->nodes[3].streaming;
 }
 
+/* ---- The operator promotes node 1, and copies the old primary over it while etcd records it as the successor. ---- */
+
+static bool freeze_node_0_and_promote_node_1(struct sim *s)
+{
+    sim_pg_freeze(s, 0, true);
+    return promote_node_1_by_hand(s);
+}
+
+static bool copy_over_node_1_when_proposed(struct sim *s)
+{
+    if (first_leader(s)->cluster->decision.writer != 1)
+        return false;
+    sim_pg_freeze(s, 0, false);
+    sim_pg_rebuild(s, 1, 0);
+    return true;
+}
+
 const struct sim_scenario sim_promotion_scenarios[] = {
     {.name = "two-timelines-of-one-number",
      .nodes = 3,
@@ -492,5 +509,11 @@ const struct sim_scenario sim_promotion_scenarios[] = {
      .steps = {let_hidden_node_3_follow, promote_node_1_by_hand,
                lose_primary_when_the_copy_is_refused, lose_twin_and_show_node_3,
                node_3_is_refused}},
+    {.name = "successor-is-overwritten",
+     .nodes = 2,
+     .daemons = 2,
+     .configure = do_without_node_command,
+     .steps = {freeze_node_0_and_promote_node_1, copy_over_node_1_when_proposed,
+               node_1_is_announced}},
     {0},
 };
