@@ -44,6 +44,8 @@ static const struct {
 
     {"READ ONLY lends each read", {TXN_PARKED, READ_ONLY, READ}, TXNODE_LEND},
     {"now() is the primary's", {TXN_PARKED, READ_ONLY, QUERIED, NOW}, TXNODE_PRIMARY},
+    {"the primary is away", {TXN_PARKED, READ_ONLY, READ, .parked_unusable = true}, TXNODE_RESTART},
+    {"now() waits for it", {TXN_PARKED, READ_ONLY, NOW, .parked_unusable = true}, TXNODE_PRIMARY},
     {"a read with a hint",
      {TXN_PARKED, READ_ONLY, ONE(CLASS_UNKNOWN), .lendable = true},
      TXNODE_LEND},
@@ -80,7 +82,16 @@ static const struct {
     {"route = replica", {TXN_DEFERRED, .confined = true, ONE(CLASS_WRITE)}, TXNODE_REPLICA},
 
     {"a snapshot begins", {TXN_DEFERRED, SNAPSHOT, READ}, TXNODE_REPLICA},
-    {"it may strand", {TXN_DEFERRED, SNAPSHOT, READ, .avoids_replica = true}, TXNODE_PRIMARY},
+    {"it avoids replicas", {TXN_DEFERRED, SNAPSHOT, READ, .avoids_replica = true}, TXNODE_PRIMARY},
+    {"it may need the primary",
+     {TXN_DEFERRED, SNAPSHOT, READ, .may_need_primary = true},
+     TXNODE_PRIMARY},
+    {"the same after its BEGIN",
+     {TXN_REPLICA, SNAPSHOT, READ, .may_need_primary = true, .takes_snapshot = true},
+     TXNODE_RESTART},
+    {"the same too late",
+     {TXN_REPLICA, SNAPSHOT, QUERIED, READ, .may_need_primary = true, .takes_snapshot = true},
+     TXNODE_REPLICA},
     {"it goes on", {TXN_REPLICA, SNAPSHOT, QUERIED, NOW}, TXNODE_REPLICA},
     {"a savepoint in it",
      {TXN_REPLICA, SNAPSHOT, QUERIED, PRIMARY_UP, ONE(CLASS_TX_SAVEPOINT)},
@@ -146,9 +157,10 @@ static unsigned some_of(struct prng *r, unsigned mask)
 static struct txnode_in random_input(struct prng *r)
 {
     struct txnode_in in = {0};
-    bool *const flags[] = {&in.read_only, &in.failed,   &in.lasting,     &in.repeatable,
-                           &in.confined,  &in.local,    &in.has_primary, &in.avoids_replica,
-                           &in.sets,      &in.lendable, &in.expensive};
+    bool *const flags[] = {&in.read_only,     &in.failed,   &in.lasting,     &in.repeatable,
+                           &in.confined,      &in.local,    &in.has_primary, &in.avoids_replica,
+                           &in.sets,          &in.lendable, &in.expensive,   &in.may_need_primary,
+                           &in.takes_snapshot};
     for (size_t i = 0; i < ARRAY_LEN(flags); i++)
         *flags[i] = prng_below(r, 2);
     in.place = (enum txn_place)(TXN_OPENING + prng_below(r, TXN_PLACE_NR - TXN_OPENING));
@@ -211,6 +223,10 @@ static void test_properties(void **state)
         const struct txnode_in in = random_input(&r);
         const enum txnode verdict = txnode_decide(&in);
         counts[verdict]++;
+        struct txnode_in fresh = in;
+        fresh.fit = FIT_SERVES;
+        if (in.takes_snapshot && !txnode_needs_fit(&in))
+            assert_int_equal(txnode_decide(&fresh), verdict);
         if (verdict == TXNODE_LEND || verdict == TXNODE_GATE)
             check_loan(&in, verdict);
         else if (in.place == TXN_REPLICA)

@@ -250,19 +250,19 @@ static struct step step_linked(struct client *c, const struct frame *f)
     if (UNLIKELY(verdict == TXNODE_REFUSE))
         return step_stops(STEP_RESTART);
     if (UNLIKELY(verdict == TXNODE_WAIT))
-        return send_inspected(c, f, STEP_AWAITS_WRITE_LEASE);
+        return send_inspected(c, f, STEP_AWAITS_REPLICA);
     if (UNLIKELY(verdict == TXNODE_PRIMARY)) {
         /* The message is inspected again on the primary, if it is not skipped. */
         session_unnote(&c->session, touched);
         return leave(c, before);
     }
     if (UNLIKELY(c->batch->ruled) && !client_rules_admit_message(c))
-        return send_inspected(c, f, STEP_AWAITS_WRITE_LEASE);
+        return send_inspected(c, f, STEP_AWAITS_RULE);
     if (UNLIKELY(c->tx.lock_request != NULL) && !replica_locks_admit(c)) {
         /* A message stops the backend's idle_in_transaction_session_timeout. */
         if (c->session.tx != TX_IDLE)
             forward_flush(c);
-        return send_inspected(c, f, STEP_AWAITS_WRITE_LEASE);
+        return send_inspected(c, f, STEP_AWAITS_READER_LOCKS);
     }
     stop = signal_calls_hold(c, f);
     if (stop)

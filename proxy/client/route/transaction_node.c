@@ -51,6 +51,17 @@ static const struct errresp replica_behind = {
                "time what it must see",
     .hint = "Run the transaction again. Check SHOW LAG on the console."};
 
+/* A snapshot that lasts cannot be taken to another node, so its first one must be able to serve whatever comes. A transaction that reads
+ * the system catalogs first will read all of the database, and lock it: pg_dump. */
+static bool may_need_primary(const struct client *c)
+{
+    const struct catalog_ref *cat = c->group->catalog;
+    return worker_now() < c->group->snapshots_leave_until || !cat ||
+           atomic_load_explicit(&cat->outdated, memory_order_relaxed) ||
+           (cat->cat.facts & CATALOG_FACT_PARTLY) ||
+           (c->batch->footprint.facts & FOOTPRINT_CATALOGS);
+}
+
 /* before: what the part of the batch that was sent did. */
 static struct txnode_in input(const struct client *c, unsigned before)
 {
@@ -71,6 +82,7 @@ static struct txnode_in input(const struct client *c, unsigned before)
     in.local |= in.sets;
     in.repeatable &= !(before & BEGIN_BEFORE_PORTALS) && !(b->facts & BATCH_TIES);
     in.has_primary = (in.read_only || in.lending == LENDS_FRESH) && txn_has_primary(c);
+    in.may_need_primary = in.lasting && may_need_primary(c);
     if ((before & QUERIES) && in.progress < TXN_QUERIED)
         in.progress = TXN_QUERIED;
     return in;
@@ -94,7 +106,7 @@ static usec_t replica_wait_since(const struct client *c)
     return w->reason == WAIT_OWN_REPLICA ? w->since : 0;
 }
 
-static enum txnode_wait replica_wait_judge(const struct client *c, usec_t now)
+static enum txnode_wait own_replica_wait(const struct client *c, usec_t now)
 {
     const usec_t since = replica_wait_since(c), waited = since ? now - since : 0;
     const usec_t idle = session_timeouts_of(c).idle;
@@ -104,6 +116,17 @@ static enum txnode_wait replica_wait_judge(const struct client *c, usec_t now)
     if (idle && since && 2 * waited >= c->activity.ready_at + idle - since)
         return TXNODE_WAITED;
     return waited < c->w->conf->repl.failover.client_hold ? TXNODE_MAY_WAIT : TXNODE_WAITED;
+}
+
+/* Decides where the inspected batch runs. A replica's freshness is found out only if it matters, because that may request positions. */
+static enum txnode decide_batch(struct client *c, struct txnode_in *in)
+{
+    if (txnode_needs_fit(in)) {
+        const usec_t now = worker_now(), since = replica_wait_since(c);
+        in->fit = client_route_fit(c, since ? since : now);
+        in->wait = in->fit == FIT_SERVES ? TXNODE_MAY_WAIT : own_replica_wait(c, now);
+    }
+    return txnode_decide(in);
 }
 
 /* -- refusals ---------------------------------------------------------------------------------- */
@@ -155,24 +178,13 @@ static enum step_stop fail_cancelled(struct client *c)
 
 /* -- without a linked connection --------------------------------------------------------------- */
 
-/* A snapshot that lasts cannot be taken to another node, so its first one must be able to serve whatever comes. A transaction that reads
- * the system catalogs first will read all of the database, and lock it: pg_dump. */
-static bool may_strand(const struct client *c)
-{
-    const struct catalog_ref *cat = c->group->catalog;
-    return worker_now() < c->group->snapshots_leave_until || !cat ||
-           atomic_load_explicit(&cat->outdated, memory_order_relaxed) ||
-           (cat->cat.facts & CATALOG_FACT_PARTLY) ||
-           (c->batch->footprint.facts & FOOTPRINT_CATALOGS);
-}
-
 static struct txnode_in unlinked_input(const struct client *c, bool needs_primary)
 {
     const bool opens = !c->session.deferred;
     struct txnode_in in = input(c, opens ? CLASS_TX_BEGIN : 0U);
     in.avoids_replica = needs_primary || txn_serializable(&c->txn) ||
-                        (in.has_primary && c->txn.request != REQUEST_NEW) ||
-                        (in.read_only && in.lasting && may_strand(c));
+                        (in.has_primary && c->txn.request != REQUEST_NEW);
+    in.parked_unusable = c->session.parked && !in.has_primary;
     if (!opens && !needs_primary)
         add_loan(c, &in, 0);
     return in;
@@ -189,24 +201,22 @@ enum txnode txn_place_batch(struct client *c, bool needs_primary)
         return TXNODE_LEND;
     }
     struct txnode_in in = unlinked_input(c, needs_primary);
-    /* Only now() is worth a backend that takes no statements, or is about to be closed. */
-    if (UNLIKELY(!in.has_primary) && c->session.parked && txnode_can_restart(&in) &&
-        !(in.facts & FACT_TELLS_TIME)) {
+    enum txnode verdict = decide_batch(c, &in);
+    if (UNLIKELY(verdict == TXNODE_RESTART)) {
         txn_begin_again(c);
         in = unlinked_input(c, needs_primary);
+        verdict = decide_batch(c, &in);
     }
-    enum txnode verdict = txnode_decide(&in);
     if (verdict == TXNODE_LEND && !lent_reads_begin(c))
         verdict = TXNODE_PRIMARY;
     if (verdict == TXNODE_REFUSE)
         (void)refuse_batch(c, &in);
     else
-        b->read = verdict == TXNODE_LEND || (verdict == TXNODE_REPLICA &&
-                                             (!in.confined || !(in.each & ~(unsigned)CLASS_READ)));
+        b->read = txnode_routes_as_read(&in, verdict);
     return verdict;
 }
 
-bool txn_lends_behind(const struct client *c, size_t n)
+bool txn_lends_behind(struct client *c, size_t n)
 {
     struct lendable l;
     BUG_ON(!txn_is_at(&c->txn, TXN_OPENING));
@@ -214,7 +224,7 @@ bool txn_lends_behind(const struct client *c, size_t n)
         return lendable_read(c->input.view + n, c->input.view_n - n, &l);
     struct txnode_in in = input(c, CLASS_TX_BEGIN);
     add_loan(c, &in, n);
-    const enum txnode verdict = txnode_decide(&in);
+    const enum txnode verdict = decide_batch(c, &in);
     return verdict == TXNODE_LEND || verdict == TXNODE_GATE;
 }
 
@@ -226,7 +236,7 @@ void txn_plan_gate(struct client *c)
         return;
     struct txnode_in in = input(c, 0);
     add_loan(c, &in, 0);
-    c->batch->gates = txnode_decide(&in) == TXNODE_GATE;
+    c->batch->gates = decide_batch(c, &in) == TXNODE_GATE;
 }
 
 /* -- on the linked connection ------------------------------------------------------------------ */
@@ -241,7 +251,7 @@ static bool is_on_replica(const struct client *c)
 }
 
 /* Returns true if the batch takes a new snapshot. FETCH uses that of its cursor. */
-static bool needs_fresh(const struct client *c, const struct txnode_in *in)
+static bool takes_snapshot(const struct client *c, const struct txnode_in *in)
 {
     const struct batch *b = c->batch;
     if (!txn_knows_modes(&c->txn) || (in->failed && !(b->first & CLASS_TX_EXIT)))
@@ -267,28 +277,16 @@ static void close_portal(struct client *c)
     forward_flush(c);
 }
 
-/* Decides whether the inspected batch stays on the linked connection, without a look at its node. */
-static enum txnode decide_by_kind(const struct client *c, struct txnode_in *in)
-{
-    in->place = is_on_replica(c) ? TXN_REPLICA : TXN_PRIMARY;
-    const enum txnode verdict = txnode_decide(in);
-    return in->place == TXN_PRIMARY && verdict != TXNODE_REFUSE ? TXNODE_REPLICA : verdict;
-}
-
-/* Does so in full, and begins or ends the batch's wait. Completes *in. */
+/* Returns TXNODE_REPLICA if the inspected batch stays on the linked connection, wherever that is. Begins or ends the batch's wait, and
+ * completes *in. */
 static enum txnode decide_linked(struct client *c, struct txnode_in *in)
 {
-    const usec_t now = worker_now(), since = replica_wait_since(c);
-    enum txnode verdict = decide_by_kind(c, in);
-    if (verdict == TXNODE_REPLICA && in->place == TXN_REPLICA && needs_fresh(c, in)) {
-        in->fit = client_route_fit(c, since ? since : now);
-        if (in->fit == FIT_SERVES && in->lasting && may_strand(c))
-            in->fit = FIT_UNWANTED;
-        if (in->fit != FIT_SERVES) {
-            in->wait = replica_wait_judge(c, now);
-            verdict = txnode_decide(in);
-        }
-    }
+    const usec_t since = replica_wait_since(c);
+    in->place = is_on_replica(c) ? TXN_REPLICA : TXN_PRIMARY;
+    in->takes_snapshot = takes_snapshot(c, in);
+    enum txnode verdict = decide_batch(c, in);
+    if (in->place == TXN_PRIMARY && verdict != TXNODE_REFUSE)
+        verdict = TXNODE_REPLICA;
     if (verdict == TXNODE_WAIT && !since)
         close_portal(c);
     if (verdict == TXNODE_WAIT)
@@ -344,7 +342,7 @@ static enum step_stop check_replica(struct client *c)
         return STEP_RESTART;
     }
     session_unnote(&c->session, touches);
-    return verdict == TXNODE_WAIT ? STEP_AWAITS_WRITE_LEASE : refuse_batch(c, &in);
+    return verdict == TXNODE_WAIT ? STEP_AWAITS_REPLICA : refuse_batch(c, &in);
 }
 
 static enum step_stop park(struct client *c)
@@ -418,9 +416,10 @@ enum txnode txn_check_amid(struct client *c, unsigned before)
     if (c->session.tx == TX_IDLE && !(before & CLASS_TX_BEGIN))
         return TXNODE_REPLICA;
     struct txnode_in in = input(c, before);
+    in.place = TXN_REPLICA;
     if (!follows_flush(c) || (c->batch->each & ENDS))
-        return may_leave(c) && decide_by_kind(c, &in) == TXNODE_PRIMARY ? TXNODE_PRIMARY
-                                                                        : TXNODE_REPLICA;
+        return may_leave(c) && decide_batch(c, &in) == TXNODE_PRIMARY ? TXNODE_PRIMARY
+                                                                      : TXNODE_REPLICA;
     const bool cancelled = replica_wait_since(c) && c->batch->cancel_sent;
     const enum txnode verdict = cancelled ? TXNODE_REFUSE : decide_linked(c, &in);
     if (verdict == TXNODE_REFUSE && txn_knows_modes(&c->txn) &&

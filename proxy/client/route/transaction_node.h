@@ -21,12 +21,12 @@ struct errresp;
  * needs_primary: no replica can serve the session. */
 enum txnode txn_place_batch(struct client *c, bool needs_primary) MUST_CHECK;
 /* Returns true if that batch, which begins with a BEGIN of n bytes, might be lent without it. */
-bool txn_lends_behind(const struct client *c, size_t n);
+bool txn_lends_behind(struct client *c, size_t n);
 /* Sets batch.gates if the inspected batch, whose connection to the primary is linked, gets a gate. */
 void txn_plan_gate(struct client *c);
 
 /* Looks at a further batch of a transaction on its linked connection. Returns STEP_GOES_ON if it is
- * for that one, STEP_AWAITS_WRITE_LEASE while it waits for its replica, and STEP_RESTART if the
+ * for that one, STEP_AWAITS_REPLICA while it waits for its replica, and STEP_RESTART if the
  * connection was parked or given back. Else as client_scan. */
 enum step_stop txn_check_linked(struct client *c);
 /* The same for a message in the middle of a batch, whose sent part did `before` (enum class_bits,

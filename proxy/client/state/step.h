@@ -23,8 +23,14 @@ enum step_stop {
     STEP_AWAITS_SERVER,
     /* The client must read the answers that are buffered for it. */
     STEP_AWAITS_CLIENT,
-    /* It keeps its server connection and waits for a write lease, a rule's cap or stand-in locks. */
-    STEP_AWAITS_WRITE_LEASE
+    /* The client keeps its server connection in the following waits. This member has no write lease. */
+    STEP_AWAITS_WRITE_LEASE,
+    /* The transaction's replica lacks a commit that the batch must see. */
+    STEP_AWAITS_REPLICA,
+    /* A rule's cap on running statements is reached. */
+    STEP_AWAITS_RULE,
+    /* DDL waits until the primary has the locks of the readers on replicas. */
+    STEP_AWAITS_READER_LOCKS
 };
 
 struct step {

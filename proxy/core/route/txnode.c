@@ -110,6 +110,9 @@ static enum txnode decide_gate(const struct txnode_in *in)
 
 static enum txnode decide_on_primary(const struct txnode_in *in)
 {
+    /* Only now() is worth a backend that cannot be used. */
+    if (in->parked_unusable && txnode_can_restart(in) && !(in->facts & FACT_TELLS_TIME))
+        return TXNODE_RESTART;
     if (may_lend_fresh(in) && !in->failed && !in->sets && !(in->facts & BATCH_PREFERS_PRIMARY))
         return TXNODE_LEND;
     return decide_gate(in);
@@ -119,16 +122,18 @@ static enum txnode decide_without_backend(const struct txnode_in *in)
 {
     if (in->confined)
         return TXNODE_REPLICA;
+    const bool avoids_replica =
+        in->avoids_replica || (in->read_only && in->lasting && in->may_need_primary);
     if (in->lending != LENDS_FRESH) {
         const bool is_snapshot = in->read_only && in->lasting && in->repeatable;
-        return is_snapshot && !in->avoids_replica && only_reads(in, 0) ? TXNODE_REPLICA
-                                                                       : decide_gate(in);
+        return is_snapshot && !avoids_replica && only_reads(in, 0) ? TXNODE_REPLICA
+                                                                   : decide_gate(in);
     }
     /* A backend that begins after a query has the wrong now(), so it does not begin needlessly. */
     const bool may_begin = in->has_primary && in->progress < TXN_QUERIED;
     if (may_lend_fresh(in) && !(may_begin && (in->facts & BATCH_PREFERS_PRIMARY)))
         return TXNODE_LEND;
-    if (in->avoids_replica)
+    if (avoids_replica)
         return TXNODE_PRIMARY;
     if (in->each && !(in->each & ~ENDS) && !(in->facts & BATCH_CHAINS))
         return TXNODE_REPLICA;
@@ -138,7 +143,7 @@ static enum txnode decide_without_backend(const struct txnode_in *in)
 
 static enum txnode decide_by_fit(const struct txnode_in *in)
 {
-    if (in->fit == FIT_SERVES)
+    if (in->fit == FIT_SERVES && !(in->takes_snapshot && in->lasting && in->may_need_primary))
         return TXNODE_REPLICA;
     if (in->fit != FIT_PENDING && !in->confined && txnode_can_restart(in))
         return TXNODE_RESTART;
@@ -156,13 +161,14 @@ static enum txnode decide_on_replica(const struct txnode_in *in)
     /* An abort may have forgotten READ ONLY, which a chain would pass on. */
     const bool plain = only_reads(in, ENDS) && !(in->failed && (in->facts & BATCH_CHAINS));
     if (plain || in->confined)
-        return decide_by_fit(in);
+        return TXNODE_REPLICA;
     if (txnode_can_restart(in) && (in->has_primary || !is_alike(in)))
         return TXNODE_PRIMARY;
-    return is_alike(in) ? decide_by_fit(in) : TXNODE_REFUSE;
+    return is_alike(in) ? TXNODE_REPLICA : TXNODE_REFUSE;
 }
 
-enum txnode txnode_decide(const struct txnode_in *in)
+/* Decides as if the transaction's replica were fresh. */
+static enum txnode decide_by_kind(const struct txnode_in *in)
 {
     BUG_ON(in->place >= TXN_PLACE_NR);
     if (in->progress == TXN_TIME_LOST && needs_old_time(in) && !fails_anyway(in))
@@ -170,4 +176,22 @@ enum txnode txnode_decide(const struct txnode_in *in)
     if (in->place == TXN_REPLICA)
         return decide_on_replica(in);
     return is_on_primary(in) ? decide_on_primary(in) : decide_without_backend(in);
+}
+
+bool txnode_needs_fit(const struct txnode_in *in)
+{
+    return in->takes_snapshot && in->place == TXN_REPLICA && decide_by_kind(in) == TXNODE_REPLICA;
+}
+
+enum txnode txnode_decide(const struct txnode_in *in)
+{
+    const enum txnode verdict = decide_by_kind(in);
+    const bool stays = in->place == TXN_REPLICA && verdict == TXNODE_REPLICA;
+    return stays && !fails_anyway(in) ? decide_by_fit(in) : verdict;
+}
+
+bool txnode_routes_as_read(const struct txnode_in *in, enum txnode verdict)
+{
+    return verdict == TXNODE_LEND ||
+           (verdict == TXNODE_REPLICA && (!in->confined || !(in->each & ~(unsigned)CLASS_READ)));
 }

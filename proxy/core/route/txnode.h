@@ -75,6 +75,10 @@ struct txnode_in {
     bool has_primary;
     /* A transaction that has no backend yet should not get one on a replica. */
     bool avoids_replica;
+    /* A later statement may need the primary, where a lasting snapshot cannot follow. */
+    bool may_need_primary;
+    /* The parked connection takes no statements, or is about to be closed. */
+    bool parked_unusable;
 
     /* The batch: enum class_bits of its first statement, and of each that is not a local one. */
     unsigned first, each;
@@ -89,7 +93,9 @@ struct txnode_in {
     bool lendable;
     /* The batch is a read that is worth a gate. */
     bool expensive;
-    /* How the replica of TXN_REPLICA suits the batch, and whether the batch may wait for it. */
+    /* The batch takes a new snapshot on the replica of TXN_REPLICA. */
+    bool takes_snapshot;
+    /* How that replica suits the batch, and whether the batch may wait for it: see txnode_needs_fit. */
     enum route_fit fit;
     enum txnode_wait { TXNODE_MAY_WAIT = 0, TXNODE_BLOCKS_REPLAY, TXNODE_WAITED } wait;
 };
@@ -104,13 +110,17 @@ enum txnode {
     TXNODE_REPLICA,
     /* The batch waits until that replica is fresh enough. */
     TXNODE_WAIT,
-    /* The transaction gives up that backend, and the batch is decided anew. */
+    /* The transaction gives up that backend or its parked one, and the batch is decided anew. */
     TXNODE_RESTART,
     TXNODE_REFUSE
 };
 
+/* Returns true if the decision depends on in->fit and in->wait, which the caller must then fill. */
+bool txnode_needs_fit(const struct txnode_in *in);
 /* Decides where a batch of an open transaction runs. */
 enum txnode txnode_decide(const struct txnode_in *in);
+/* Returns true if a batch without a linked connection is routed as a read after that verdict. */
+bool txnode_routes_as_read(const struct txnode_in *in, enum txnode verdict);
 
 /* Returns true if the transaction could give up its backend ahead of the batch, and begin again. */
 bool txnode_can_restart(const struct txnode_in *in);
