@@ -7,11 +7,13 @@
 #include "replication/base/str.h"
 #include "replication/base/table.h"
 #include "replication/manager.h"
+#include "replication/publish/publish.h"
+#include "replication/service/query.h"
 #include "control.h"
 #include "explain.h"
 #include "proxy/context/proxy.h"
+#include "proxy/pool/limits.h"
 #include "console_call.h"
-#include "known.h"
 
 /* Reports are for people: one row for each line, so that psql and the command line show them as they are. */
 static struct table *commands_report(const char *text)
@@ -245,10 +247,12 @@ static enum control_op commands_op(enum console_id id)
     }
 }
 
-static bool commands_refuse_absent(struct console_call *call, bool absent)
+/* `found` is the answer to find_database. Without one the database is taken to exist, because PAUSE must work in an outage. */
+static bool commands_refuse_absent(struct console_call *call, const struct query_result *found,
+                                   const struct err *e)
 {
     char message[CONF_NAME_MAX + 64];
-    if (!absent)
+    if (!found || e->code || query_n_rows(found) > 0)
         return false;
     snprintf(message, sizeof message, "there is no database \"%s\"", call->parsed.database);
     console_answer_error(call, ERRRESP_INVALID_PARAMETER_VALUE, message,
@@ -256,10 +260,10 @@ static bool commands_refuse_absent(struct console_call *call, bool absent)
     return true;
 }
 
-static void commands_run_control(void *arg, bool absent)
+static void commands_run_control(void *arg, const struct query_result *found, const struct err *e)
 {
     struct console_call *call = arg;
-    if (commands_refuse_absent(call, absent))
+    if (commands_refuse_absent(call, found, e))
         return;
     struct control_req req = {.op = commands_op(call->parsed.id),
                               .client = call->parsed.client,
@@ -268,14 +272,39 @@ static void commands_run_control(void *arg, bool absent)
     control_run(call->proxy->control, &req, commands_on_result, call);
 }
 
+static bool has_primary(const struct proxy *p, int cluster)
+{
+    const struct topology *t = publish_current(p->publish, cluster);
+    return t && t->writer >= 0 && t->nodes[t->writer].unreadable != READ_DOWN;
+}
+
+/* [database *] takes every name, so the primary is asked whether the database exists. Returns true if `done` will get the answer. */
+static bool find_database(struct console_call *call, query_cb done)
+{
+    struct proxy *p = call->proxy;
+    const char *database = call->parsed.database;
+    const struct database_conf *d = config_database(p->conf, database);
+    struct err e = {0};
+    /* The command itself refuses what is not configured. A server connection proves its database. */
+    if (!*database || !d || strcmp(database, "tanist") == 0 || strcmp(database, "pgbouncer") == 0 ||
+        limits_servers(p->limits, database) > 0)
+        return false;
+    const struct query_spec spec = {
+        .cluster = config_database_cluster(p->conf, d),
+        .sql = "SELECT FROM pg_catalog.pg_database WHERE datname = $1",
+        .params = {d->dbname[0] ? d->dbname : database},
+        .n_params = 1,
+        .timeout = 2 * USEC_PER_SEC,
+    };
+    return has_primary(p, spec.cluster) && manager_query(p->manager, &spec, done, call, &e) == 0;
+}
+
 /* What undoes an order is known by the order. */
 void commands_control(struct console_call *call)
 {
     const enum console_id id = call->parsed.id;
-    if (*call->parsed.database && id != CONSOLE_RESUME && id != CONSOLE_ENABLE)
-        known_database(call->proxy, call->parsed.database, commands_run_control, call);
-    else
-        commands_run_control(call, false);
+    if (id == CONSOLE_RESUME || id == CONSOLE_ENABLE || !find_database(call, commands_run_control))
+        commands_run_control(call, NULL, NULL);
 }
 
 /* ---- The daemon --------------------------------------------------------------------------------------------------- */
@@ -303,10 +332,10 @@ void commands_takeover(struct console_call *call)
 
 /* ---- EXPLAIN ROUTE ------------------------------------------------------------------------------------------------ */
 
-static void commands_run_explain(void *arg, bool absent)
+static void commands_run_explain(void *arg, const struct query_result *found, const struct err *e)
 {
     struct console_call *call = arg;
-    if (commands_refuse_absent(call, absent))
+    if (commands_refuse_absent(call, found, e))
         return;
     static const char *const columns[] = {"item", "value", "explanation"};
     struct table *t = table_new(columns, (int)ARRAY_LEN(columns));
@@ -326,8 +355,6 @@ static void commands_run_explain(void *arg, bool absent)
 
 void commands_explain(struct console_call *call)
 {
-    if (*call->parsed.database)
-        known_database(call->proxy, call->parsed.database, commands_run_explain, call);
-    else
-        commands_run_explain(call, false);
+    if (!find_database(call, commands_run_explain))
+        commands_run_explain(call, NULL, NULL);
 }

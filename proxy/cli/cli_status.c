@@ -3,12 +3,13 @@
 #include <string.h>
 
 #include "replication/base/attrs.h"
+#include "replication/base/bug.h"
 #include "replication/base/str.h"
 #include "replication/base/table.h"
-#include "cli_reads.h"
 #include "cli_slots.h"
 #include "cli_text.h"
 #include "cli.h"
+#include "cli_print.h"
 
 static bool is(const struct table *t, int row, const char *column, const char *value)
 {
@@ -179,6 +180,74 @@ static void print_certificates(const struct table *t, FILE *out)
                             table_value(t, row, "warning"));
 }
 
+enum { REASONS_SHOWN = 3 };
+
+static int64_t recent_reads(const struct table *t, int row)
+{
+    return table_number(t, row, table_find(t, "recent_reads"));
+}
+
+static void print_reason(const struct table *reasons, int row, int64_t all, FILE *out)
+{
+    const char *database = table_value(reasons, row, "database");
+    const char *object = table_value(reasons, row, "object");
+    /* The two tables are not of the same moment. */
+    const int64_t n = recent_reads(reasons, row) < all ? recent_reads(reasons, row) : all;
+    char text[TABLE_CELL_MAX];
+    struct strbuf b;
+    strbuf_init(&b, text, sizeof(text));
+    strbuf_addf(&b, "%.1f %% on the primary: %s", 100.0 * (double)n / (double)all,
+                table_value(reasons, row, "reason"));
+    if (object)
+        strbuf_addf(&b, " (%s)", object);
+    if (database)
+        strbuf_addf(&b, " in %s", database);
+    strbuf_addf(&b, ". %s", table_value(reasons, row, "advice"));
+    /* A name must not begin a line of its own. */
+    for (char *at = strchr(text, '\n'); at; at = strchr(at, '\n'))
+        *at = ' ';
+    cli_print_note(text, out);
+}
+
+static void print_reasons(const struct table *reasons, const char *cluster, int64_t all, FILE *out)
+{
+    int shown = 0;
+    for (int row = 0; row < table_n_rows(reasons) && recent_reads(reasons, row) > 0; row++) {
+        if (strcmp(table_value(reasons, row, "cluster"), cluster) != 0)
+            continue;
+        if (shown++ == REASONS_SHOWN) {
+            cli_print_note("SHOW PRIMARY_READS on the console lists the other reasons.", out);
+            return;
+        }
+        print_reason(reasons, row, all, out);
+    }
+}
+
+/* Prints the replicas' share for each cluster that has had reads, and the main reasons for the rest.
+ * The tables are those of SHOW READS and SHOW PRIMARY_READS. */
+static void print_reads(const struct table *shares, const struct table *reasons, FILE *out)
+{
+    BUG_ON(!shares || !reasons);
+    for (int row = 0; row < table_n_rows(shares); row++) {
+        const char *cluster = table_value(shares, row, "cluster");
+        const char *total = table_value(shares, row, "total_replica_percent");
+        if (!total)
+            continue;
+        fputc('\n', out);
+        if (table_n_rows(shares) > 1)
+            cli_text_printf(out, "cluster %s:\n", cluster);
+        if (recent_reads(shares, row) == 0) {
+            cli_text_printf(
+                out, "reads on replicas: %s %% since the start, no read in the last minute\n",
+                total);
+            continue;
+        }
+        cli_text_printf(out, "reads on replicas: %s %% in the last minute, %s %% since the start\n",
+                        table_value(shares, row, "recent_replica_percent"), total);
+        print_reasons(reasons, cluster, recent_reads(shares, row), out);
+    }
+}
+
 void cli_status_print(const struct cli_status *s, const struct cli_style *style, FILE *out)
 {
     if (s->pauses)
@@ -197,7 +266,7 @@ void cli_status_print(const struct cli_status *s, const struct cli_style *style,
     if (s->slots)
         cli_slots_print(s->slots, style, out);
     if (s->reads && s->primary_reads)
-        cli_reads_print(s->reads, s->primary_reads, out);
+        print_reads(s->reads, s->primary_reads, out);
     if (s->failed_checks)
         print_failed_checks(s->failed_checks, out);
     if (s->certificates)

@@ -8,6 +8,7 @@
 
 #include "replication/base/bug.h"
 #include "proxy/core/cancel_key.h"
+#include "proxy/core/poolpolicy.h"
 #include "proxy/core/session/setup_retry.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
@@ -18,10 +19,13 @@
 #include "proxy/client/recovery/await_setup.h"
 #include "proxy/client/response/batch_end.h"
 #include "proxy/client/state/client.h"
+#include "proxy/client/transaction/machine.h"
 #include "proxy/client/transaction/replica_locks.h"
 #include "proxy/client/recovery/commit_in_doubt.h"
+#include "proxy/client/recovery/retry.h"
 #include "proxy/client/own/hangup.h"
 #include "proxy/client/state/kept_request.h"
+#include "proxy/client/state/route_options.h"
 #include "proxy/client/login/login.h"
 #include "proxy/client/own/notifications.h"
 #include "proxy/client/own/own_answers.h"
@@ -32,7 +36,6 @@
 #include "proxy/client/recovery/server_lost.h"
 #include "proxy/client/own/setting_values.h"
 #include "proxy/client/state/shared_queue.h"
-#include "proxy/client/recovery/stalls.h"
 #include "proxy/client/recovery/termination.h"
 #include "proxy/client/transaction/transaction_replay.h"
 #include "proxy/client/route/rule_limits.h"
@@ -233,6 +236,50 @@ static void matched(struct session *ss, const struct err *refusal)
         phase_resume(c, PHASE_LINKED);
 }
 
+/* Returns what the client does with its linked server connection. */
+static struct poolpolicy_use use_of(const struct lease *l)
+{
+    const struct client *c = client_of(l);
+    BUG_ON(!c->session.server);
+    if (c->state != CLIENT_READY)
+        return (struct poolpolicy_use){0};
+    /* No query can confirm these pins, and a guess must not starve the other sessions. */
+    if (c->session.pinned & (LOOK_SETTING | TOUCH_SEED | TOUCH_LOAD | TOUCH_FUNCTION))
+        return (struct poolpolicy_use){.kind = USE_IDLE};
+    if (txn_is_at(&c->txn, TXN_STARTING))
+        return (struct poolpolicy_use){.kind = USE_LENDING};
+    if (c->session.lease.wait.reason == WAIT_OWN_REPLICA)
+        return (struct poolpolicy_use){.kind = USE_RUNNING, .since = c->session.lease.wait.since};
+    if (c->batch->started)
+        return (struct poolpolicy_use){.kind = USE_RUNNING, .since = c->batch->started};
+    if (c->phase != PHASE_IDLE)
+        return (struct poolpolicy_use){0};
+    if (txn_lending(c) == LENDS_FRESH)
+        return (struct poolpolicy_use){.kind = USE_LENDING};
+    return (struct poolpolicy_use){.kind = c->tx.has_written ? USE_IDLE_WRITER : USE_IDLE,
+                                   .since = c->activity.ready_at};
+}
+
+/* Takes in that the client's running request waits for a lock, or for a replay that its own
+ * transaction blocks. It may release the connection. A lock on a replica is released only by replay, which may stand
+ * still for long, so a read that waits for one runs again on the primary. */
+static void on_blocked(struct lease *l)
+{
+    struct client *c = client_of(l);
+    const struct batch *b = c->batch;
+    BUG_ON(!c->session.server);
+    if (c->session.lease.wait.reason == WAIT_OWN_REPLICA) {
+        txn_set_request(c, REQUEST_BLOCKS_REPLAY);
+        client_wake(c);
+        return;
+    }
+    if (!c->on_replica || client_route_mode(c) == ROUTE_REPLICA || c->phase != PHASE_SENT)
+        return;
+    if (b->read && !b->retry && b->sent == BATCH_WHOLE && b->error == BATCH_FINE && !b->delivered &&
+        !b->cancel_sent && client_request(c)->retained.n > 0)
+        client_retry(c);
+}
+
 static const struct lease_ops lease_ops = {.suits = suits,
                                            .login_settings = login_settings_of,
                                            .linked = reply_on_linked,
@@ -244,8 +291,8 @@ static const struct lease_ops lease_ops = {.suits = suits,
                                            .lost = lost,
                                            .spares = spares,
                                            .give_back = client_lend,
-                                           .use = stalls_use,
-                                           .blocked = stalls_on_blocked,
+                                           .use = use_of,
+                                           .blocked = on_blocked,
                                            .standins_part = replica_locks_part,
                                            .dedicated_ended = termination_of_backend,
                                            .ended = ended};

@@ -25,7 +25,6 @@
 #include "write_lease.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/position_query.h"
-#include "proxy/pool/pool_rest.h"
 #include "proxy/pool/server.h"
 #include "proxy/pool/password_queue.h"
 #include "proxy/pool/rule_state.h"
@@ -151,7 +150,7 @@ static void on_janitor(uv_timer_t *t)
     if (now - w->life.last_budgets > USEC_PER_SEC) {
         w->life.last_budgets = now;
         pool_set_budgets(w);
-        pool_groups_rest(w, now);
+        pool_groups_expire(w, now);
     }
 }
 

@@ -3,7 +3,7 @@
  * while there are no more sessions than pool_size, pids mean what they mean without tanist: in pg_locks,
  * pg_blocking_pids(), pg_terminate_backend() and notifications. A home is a preference, not a pin: it is lent to others
  * rather than let anybody wait, and a server that is closed or moves to another worker is nobody's home. A session that
- * found none keeps a number that no process has (home_server.h). Worker's thread. */
+ * found none keeps a number that no process has. Worker's thread. */
 #ifndef TANIST_POOL_HOME_H
 #define TANIST_POOL_HOME_H
 

@@ -172,7 +172,7 @@ struct pool_group {
     uint64_t avoid;      /* bit i: logins to node i have failed; ask pool_avoid */
     uint32_t n_clients;
     struct group_stats stats;
-    usec_t used_at; /* it had clients then: pool_rest.h */
+    usec_t used_at; /* it had clients then */
     uint64_t logins_seen;
 };
 
@@ -256,6 +256,8 @@ void pool_set_budgets(struct worker *w);
 
 /* Servers past their time are closed, clients that wait are helped, pools are kept warm. From the janitor. */
 void pool_groups_tick(struct worker *w, usec_t now);
+/* Groups without clients give up their catalog, and are forgotten in the end. Call it every second. */
+void pool_groups_expire(struct worker *w, usec_t now);
 
 /* The console's orders were changed for it (control.h): waiters go on, or idle servers are closed. */
 void pool_group_gate(struct pool_group *g);

@@ -12,7 +12,9 @@
 #include "proxy/pool/pool.h"
 #include "proxy/pool/reports.h"
 #include "proxy/pool/group_role.h"
+#include "proxy/pool/home.h"
 #include "proxy/pool/server.h"
+#include "proxy/session/login_settings.h"
 #include "proxy/session/setup.h"
 #include "proxy/wire/decode.h"
 #include "proxy/wire/encode.h"
@@ -23,7 +25,6 @@
 #include "proxy/client/own/admit.h"
 #include "proxy/client/state/async_commits.h"
 #include "proxy/client/state/client.h"
-#include "home_server.h"
 #include "lookups.h"
 #include "proxy/client/own/notifications.h"
 #include "proxy/client/own/own_answers.h"
@@ -32,6 +33,7 @@
 #include "proxy/client/state/route_options.h"
 #include "proxy/client/state/server_lease.h"
 #include "proxy/client/own/setting_values.h"
+#include "proxy/core/cancel_key.h"
 
 enum { OUT_MAX = 12 * 1024, NAME_MAX_PLAIN = 63 };
 
@@ -274,6 +276,40 @@ static void go_on_arrived(struct client *c)
     if (listen_any(&c->session)) /* what came in between is lost */
         client_on_missed(&c->session, 0);
     client_wake(c);
+}
+
+/* Dedicates the linked connection to the client, unless another session has it, and returns it to its pool. */
+static void dedicated_found(struct client *c)
+{
+    struct server *s = c->session.server;
+    /* Numbers from KEY_PID_VIRTUAL on are those of sessions. */
+    if (!s->home_of && s->pid > 0 && s->pid < KEY_PID_VIRTUAL) {
+        home_make(s, &c->session.lease);
+        c->id.dedicated_limit = limit_ref(s->limit);
+        atomic_fetch_add_explicit(&s->limit->homes, 1, memory_order_relaxed);
+        c->id.key_pid = s->pid;
+    }
+    client_let_go(c);
+    c->session.lease.homing = HOMING_DONE;
+}
+
+/* Returns true if the login may go on, with or without a dedicated backend (pool/home.h). Otherwise the client is woken when a connection is open. */
+static bool dedicated_seek(struct client *c)
+{
+    const struct topology *t = worker_topo(c->w, c->group->cluster);
+    if (LIKELY(c->group->conf.backend_pid != PID_SERVER) ||
+        c->session.lease.homing != HOMING_NOT_YET)
+        return true;
+    c->session.lease.homing = HOMING_DONE;
+    const bool may = t && t->writer >= 0 && !(c->group->forbidden >> t->writer & 1);
+    struct pool *p = may ? pool_of(c->group, t->writer) : NULL;
+    if (!p || home_all_taken(p) || worker_now() < p->retry_at || !login_settings_init(&c->session))
+        return true;
+    c->session.lease.homing = HOMING;
+    if (!pool_checkout(p, &c->session.lease))
+        return false;
+    dedicated_found(c);
+    return true;
 }
 
 void client_login_welcome(struct client *c)
