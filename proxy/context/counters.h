@@ -72,6 +72,6 @@ struct worker_stats {
 };
 
 /* The counters of a user that is forgotten go to another one of the database. */
-void counters_inherit(struct group_stats *heir, const struct group_stats *from);
+void counters_inherit(struct group_stats *to, const struct group_stats *from);
 
 #endif

@@ -29,7 +29,7 @@ struct node_claim node_share_claim(const struct node_share *s, struct node_use u
                                .wanted = least(use.wanted, NODE_SHARE_COUNT_MAX)};
 }
 
-int node_share_capacity(const struct node_census *c, int unpooled)
+int node_share_capacity(const struct node_claims *c, int unpooled)
 {
     const int left_to_others = most(c->headroom, unpooled + least(c->headroom, NODE_SHARE_SPARE));
     return most(c->connections_max - left_to_others, 0);
@@ -58,7 +58,7 @@ static int raise_parts(int *parts, const int *wishes, int n, int left)
     return left;
 }
 
-void node_share_divide(const struct node_census *c, int capacity, int parts[NODE_SHARE_MEMBERS_MAX])
+void node_share_divide(const struct node_claims *c, int capacity, int parts[NODE_SHARE_MEMBERS_MAX])
 {
     const int n = c->n_claims;
     int wishes[NODE_SHARE_MEMBERS_MAX];
@@ -78,7 +78,7 @@ void node_share_divide(const struct node_census *c, int capacity, int parts[NODE
         parts[i] += left / (n + 1);
 }
 
-static void record_unpooled(struct node_share *s, const struct node_census *c)
+static void record_unpooled(struct node_share *s, const struct node_claims *c)
 {
     int unpooled = c->backends;
     for (int i = 0; i < c->n_claims; i++)
@@ -89,14 +89,14 @@ static void record_unpooled(struct node_share *s, const struct node_census *c)
     s->unpooled[0] = unpooled;
 }
 
-static int own_part(const struct node_census *c, int capacity)
+static int own_part(const struct node_claims *c, int capacity)
 {
     int parts[NODE_SHARE_MEMBERS_MAX];
     node_share_divide(c, capacity, parts);
     return most(parts[c->own], 1);
 }
 
-void node_share_decide(struct node_share *s, const struct node_census *c)
+void node_share_decide(struct node_share *s, const struct node_claims *c)
 {
     BUG_ON(c->own < 0 || c->own >= c->n_claims);
     record_unpooled(s, c);

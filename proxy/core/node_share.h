@@ -35,7 +35,7 @@ struct node_use {
 };
 
 /* What a node shows after this process has announced its claim there. */
-struct node_census {
+struct node_claims {
     /* max_connections without the reserved ones, and the setting node_headroom. */
     int connections_max, headroom;
     /* All client backends of the node. */
@@ -53,7 +53,7 @@ struct node_share {
     int next;
     /* The limit that it is due once the others have given way. */
     int target;
-    /* An equal part of the node, for times without a census. 0: there was no census yet. */
+    /* An equal part of the node, for times without a claim query. 0: there was no claim query yet. */
     int equal;
     /* The last counts of backends that belong to no pool. Each may be off by what a pool has
      * opened or closed since its claim, so a limit falls by the lowest, and rises by the second
@@ -65,16 +65,16 @@ struct node_share {
 struct node_share node_share_begin(int open);
 /* Returns the claim to announce. */
 struct node_claim node_share_claim(const struct node_share *s, struct node_use use);
-/* Updates the state from a census, which must hold the claim that was announced last. */
-void node_share_decide(struct node_share *s, const struct node_census *c);
+/* Updates the state from a claim query, which must hold the claim that was announced last. */
+void node_share_decide(struct node_share *s, const struct node_claims *c);
 /* Returns whether the claim `now` should replace `announced` before the regular interval ends. */
 bool node_share_is_urgent(const struct node_share *s, const struct node_claim *announced,
                           const struct node_claim *now);
 
 /* Returns what all pools together may have of a node with `unpooled` other client backends. */
-int node_share_capacity(const struct node_census *c, int unpooled);
+int node_share_capacity(const struct node_claims *c, int unpooled);
 /* Divides `capacity` among the claims of c; the parts add up to no more than it. */
-void node_share_divide(const struct node_census *c, int capacity,
+void node_share_divide(const struct node_claims *c, int capacity,
                        int parts[NODE_SHARE_MEMBERS_MAX]);
 
 #endif

@@ -5,11 +5,11 @@
 enum {
     /* The clocks of two hosts may differ by 2 % in their rates. */
     JOIN_WAIT = PEER_LEASE + PEER_LEASE / 50,
-    /* The time that is left for a login and a census when commits do not wait for them. */
+    /* The time that is left for a login and a query when commits do not wait for them. */
     RETURN_TIME = USEC_PER_SEC,
     INTERVAL_WAITING = 20 * USEC_PER_MS
 };
-_Static_assert(PEER_INTERVAL + PEER_TIMEOUT < PEER_LEASE, "a lease outlasts one lost census");
+_Static_assert(PEER_INTERVAL + PEER_TIMEOUT < PEER_LEASE, "a lease outlasts one lost query");
 
 static void restart_grace(struct peer_lease *l)
 {
@@ -81,7 +81,7 @@ static void saw_nobody(struct peer_lease *l, usec_t now)
     }
 }
 
-void peer_lease_answer(struct peer_lease *l, struct peer_census c, usec_t now)
+void peer_lease_answer(struct peer_lease *l, struct peer_answer c, usec_t now)
 {
     BUG_ON(now < l->sent_at);
     l->known_until = l->sent_at + PEER_GRACE;

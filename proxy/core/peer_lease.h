@@ -1,23 +1,23 @@
 /* How a tanist process knows that it is alone, so that its reads need not ask for the commits of
  * other processes, the peers. Pure.
  *
- * Each process keeps a session on the primary. A census is a query there that first announces the
+ * Each process keeps a session on the primary. A peer query runs there, and first announces the
  * process, with or without a claim to be alone, and then reads the announcements of all others.
  *
- * 1. A census that claims and sees nobody gives a lease until PEER_LEASE after it was sent.
- * 2. A census that sees a peer ends the lease, and the following ones do not claim. They claim again
+ * 1. A query that claims and sees nobody gives a lease until PEER_LEASE after it was sent.
+ * 2. A query that sees a peer ends the lease, and the following ones do not claim. They claim again
  *    when one session has seen nobody for PEER_GRACE.
  * 3. A process joins each new primary, and acknowledges no commit meanwhile. It has joined when a
- *    census sees no claim, or when more than PEER_LEASE has passed since its first answer.
+ *    query sees no claim, or when more than PEER_LEASE has passed since its first answer.
  *
- * Proof that B acknowledges no commit while A has a lease. The census that gave the lease missed B,
+ * Proof that B acknowledges no commit while A has a lease. The query that gave the lease missed B,
  * so it was sent, and its claim was visible, before B was announced. That claim stays until A has
  * ended the lease. So either B saw it go, or B has waited for longer than the lease lasts. A frozen
  * process keeps its announcement, and its lease runs out. Only the rates of the clocks must agree.
  *
  * The proof needs both sessions. If B loses its session, rule 2 keeps every process that has seen B
  * from a lease for PEER_GRACE, in which B connects again. A short change of the primary is such
- * a loss, so B then waits only if it sees a claim. After a long one it waits for one census, since
+ * a loss, so B then waits only if it sees a claim. After a long one it waits for one query, since
  * processes that know of each other do not claim.
  *
  * Exception: a process without a session goes on writing, and keeps its lease. So does one whose
@@ -41,7 +41,7 @@ enum {
 enum peer_join {
     PEER_JOIN_OVER = 0,
     PEER_JOIN_RETURNING,  /* As the next, but the peers still count on this process. */
-    PEER_JOIN_ANNOUNCING, /* No census has been answered yet. */
+    PEER_JOIN_ANNOUNCING, /* No query has been answered yet. */
     PEER_JOIN_WAITING     /* A peer may have a lease. */
 };
 
@@ -51,8 +51,8 @@ enum peer_presence {
     PEERS_MISSING /* This session has seen nobody since missing_since. */
 };
 
-/* The answer to a census: how many peers there are, and whether one of them claims to be alone. */
-struct peer_census {
+/* The answer to a query: how many peers there are, and whether one of them claims to be alone. */
+struct peer_answer {
     int peers;
     bool claimed;
 };
@@ -65,7 +65,7 @@ struct peer_lease {
     usec_t known_until;
     enum peer_presence presence;
     usec_t missing_since;
-    /* When the last census was sent, and whether it claimed. */
+    /* When the last query was sent, and whether it claimed. */
     usec_t sent_at;
     bool claims;
     /* No peer acknowledges a commit between these moments. Reads must still see the earlier ones. */
@@ -80,11 +80,11 @@ bool peer_lease_holds(const struct peer_lease *l);
 void peer_lease_tick(struct peer_lease *l, usec_t now);
 /* Records that a session has ended, or could not be opened or used. */
 void peer_lease_lost(struct peer_lease *l);
-/* Returns true if an idle session should send the next census. */
+/* Returns true if an idle session should send the next query. */
 bool peer_lease_is_due(const struct peer_lease *l, usec_t now);
-/* Records that a census is about to be sent, and returns whether it claims. */
+/* Records that a query is about to be sent, and returns whether it claims. */
 bool peer_lease_send(struct peer_lease *l, usec_t now);
-/* Takes the answer to the last census. Readers must get the new lease before the next is sent. */
-void peer_lease_answer(struct peer_lease *l, struct peer_census c, usec_t now);
+/* Takes the answer to the last query. Readers must get the new lease before the next is sent. */
+void peer_lease_answer(struct peer_lease *l, struct peer_answer c, usec_t now);
 
 #endif

@@ -79,7 +79,7 @@ static void advance(struct proxy *p, usec_t now)
 static bool has_clients(const struct proxy *p)
 {
     return limits_clients(p->limits) > 0 ||
-           (takeover_elder(p->takeover) && !takeover_waits(p->takeover));
+           (takeover_has_old_process(p->takeover) && !takeover_waits(p->takeover));
 }
 
 static void on_step(uv_timer_t *t)

@@ -40,7 +40,7 @@ enum successor_state {
     SUCCESSOR_MET,     /* it has our sockets */
     SUCCESSOR_ASKS,    /* to decide, but something is under way on a node */
     SUCCESSOR_DECIDES, /* and we do not */
-    SUCCESSOR_FAILED, /* before it served anybody: we decide again as soon as it lets go of our files */
+    SUCCESSOR_FAILED, /* before it served anybody: we decide again as soon as it releases our files */
     SUCCESSOR_SERVES /* and we end when our clients have */
 };
 
@@ -181,7 +181,7 @@ static void fail(struct successor *s, const char *why)
 }
 
 /* This process has no listening socket any more. For each cancel request that it cannot match, the new one sends one end of a
- * socket pair (members_set_elder), which is treated like an accepted connection. */
+ * socket pair (members_set_old_process), which is treated like an accepted connection. */
 static void on_cancel(uv_poll_t *h, int status, int events)
 {
     const struct successor *s = h->data;
@@ -361,11 +361,11 @@ static int check(const struct successor *s, struct err *e)
                        "another container");
     if (s->state != SUCCESSOR_NONE)
         return err_set(e, ERR_STATE, "another process is taking over already");
-    if (takeover_elder(p->takeover))
+    if (takeover_has_old_process(p->takeover))
         return err_set(e, ERR_STATE,
                        "the process before this one still serves clients: take over when their "
                        "transactions have ended, or end it at once with kill -INT %d",
-                       takeover_elder_pid(p->takeover));
+                       takeover_old_pid(p->takeover));
     if (control_any(p->control))
         return err_set(e, ERR_STATE,
                        "a database is paused or disabled, of which a new process would not know: "

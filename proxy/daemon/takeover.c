@@ -118,7 +118,7 @@ static void part(struct takeover *t)
     t->fd = -1;
     publish_elder(t->proxy->publish, NULL, NULL);
     shares_set_restarting(t->proxy->shares, false);
-    members_set_elder(t->proxy->members, -1);
+    members_set_old_process(t->proxy->members, -1);
 }
 
 static void say(struct takeover *t, const char *word, uint32_t number)
@@ -130,7 +130,7 @@ static void say(struct takeover *t, const char *word, uint32_t number)
     part(t);
 }
 
-static void end_elder(void *arg)
+static void end_old_process(void *arg)
 {
     say(arg, "end", TAKEOVER_VERSION);
 }
@@ -185,7 +185,7 @@ static int receive_message(struct takeover *t, struct err *e)
         return 0;
     }
     if (strcmp(m.word, "cancels") == 0 && m.n_fds == 1) {
-        members_set_elder(t->proxy->members, m.fds[0]);
+        members_set_old_process(t->proxy->members, m.fds[0]);
         return 0;
     }
     for (int i = 0; i < m.n_fds; i++) {
@@ -196,7 +196,7 @@ static int receive_message(struct takeover *t, struct err *e)
     return 0;
 }
 
-static void on_elder(uv_poll_t *h, int status, int events)
+static void on_old_process(uv_poll_t *h, int status, int events)
 {
     struct takeover *t = h->data;
     struct err e = {0};
@@ -241,13 +241,13 @@ static void on_ready_check(uv_timer_t *h)
     struct proxy *p = t->proxy;
     const usec_t waited = clock_now(clock_real()) - t->started_at;
     bool lasting = false;
-    const char *no_rules = takeover_elder(t) ? server_hba_missing(p, &lasting) : NULL;
-    const bool ready = has_primaries(p) || !takeover_elder(t);
+    const char *no_rules = takeover_has_old_process(t) ? server_hba_missing(p, &lasting) : NULL;
+    const bool ready = has_primaries(p) || !takeover_has_old_process(t);
     const bool without_etcd = !ready && members_unheard(p->members);
     const usec_t wait = without_etcd ? FAILSAFE_WAIT : PRIMARY_WAIT;
     if ((!ready && waited < wait) || (no_rules && !lasting && waited < RULES_WAIT))
         return;
-    if (takeover_elder(t) && is_joining(p))
+    if (takeover_has_old_process(t) && is_joining(p))
         return;
     uv_timer_stop(h);
     if (without_etcd) { /* only the other one knows a primary */
@@ -273,10 +273,10 @@ void takeover_start(struct takeover *t, struct proxy *p)
     t->proxy = p;
     t->started_at = clock_now(clock_real());
     t->poll.data = t->ready_check.data = t;
-    publish_elder(p->publish, end_elder, t);
+    publish_elder(p->publish, end_old_process, t);
     shares_set_restarting(p->shares, true);
     BUG_ON(uv_poll_init(&p->loop.uv, &t->poll, t->fd) != 0);
-    uv_poll_start(&t->poll, UV_READABLE, on_elder);
+    uv_poll_start(&t->poll, UV_READABLE, on_old_process);
     uv_timer_init(&p->loop.uv, &t->ready_check);
     uv_timer_start(&t->ready_check, on_ready_check, 0, CHECK_MS);
 }
@@ -286,14 +286,14 @@ bool takeover_waits(const struct takeover *t)
     return t && !t->serves;
 }
 
-bool takeover_elder(const struct takeover *t)
+bool takeover_has_old_process(const struct takeover *t)
 {
     return t && t->fd >= 0;
 }
 
-int takeover_elder_pid(const struct takeover *t)
+int takeover_old_pid(const struct takeover *t)
 {
-    BUG_ON(!takeover_elder(t));
+    BUG_ON(!takeover_has_old_process(t));
     return fdpass_pid(t->fd);
 }
 
@@ -302,7 +302,7 @@ void takeover_close(struct takeover *t)
     if (!t || !t->proxy)
         return;
     if (t->serves)
-        end_elder(t);
+        end_old_process(t);
     part(t);
     uv_close((uv_handle_t *)&t->ready_check, NULL);
 }

@@ -4,7 +4,7 @@
  *     we                                the one that runs
  *     listen in state_dir, TAKEOVER --> connects
  *                       <-- "sockets"   those that it listens on
- *     "decide"          -->             stops deciding, lets go of the files in state_dir
+ *     "decide"          -->             stops deciding, releases the files in state_dir
  *                       <-- "yours"
  *                       <-- "cancels"   where we pass on cancel requests for its clients (successor.c)
  *     "serves"          -->             closes its sockets: we accept now. Its clients stay with it until they end
@@ -45,9 +45,9 @@ void takeover_start(struct takeover *t, struct proxy *p);
 /* We do not serve yet, and the other process serves all. False for NULL. */
 bool takeover_waits(const struct takeover *t);
 /* Does the other process still serve clients? */
-bool takeover_elder(const struct takeover *t);
-/* Returns its process id. takeover_elder() must be true. */
-int takeover_elder_pid(const struct takeover *t);
+bool takeover_has_old_process(const struct takeover *t);
+/* Returns its process id. takeover_has_old_process() must be true. */
+int takeover_old_pid(const struct takeover *t);
 void takeover_close(struct takeover *t); /* its handles, while the loop runs; NULL is fine */
 void takeover_free(struct takeover *t);  /* NULL is fine */
 

@@ -6,7 +6,7 @@
 #include "proxy/core/hba/hba.h"
 #include "last_commits.h"
 #include "lookup_sources.h"
-#include "peer_census.h"
+#include "peer_query.h"
 #include "read_functions.h"
 
 struct metadata *metadata_new(struct proxy *p, const struct metadata_ops *ops)
@@ -23,7 +23,7 @@ struct metadata *metadata_new(struct proxy *p, const struct metadata_ops *ops)
         return NULL;
     }
     m->ops = ops;
-    m->peer_sessions = peer_census_new(p);
+    m->peer_sessions = peer_query_new(p);
     BUG_ON(!m->peer_sessions);
     for (int i = 0; i < WATCH_NR; i++)
         watch_set_start(&m->watches[i], p, &watch_table[i]);
@@ -44,7 +44,7 @@ void metadata_close(struct proxy *p)
     BUG_ON(!p->stopping);
     for (int i = 0; i < WATCH_NR; i++)
         watch_set_close(&p->metadata->watches[i]);
-    peer_census_close(p->metadata->peer_sessions);
+    peer_query_close(p->metadata->peer_sessions);
     wal_streams_close(p);
     login_cache_close(&p->metadata->logins);
     host_threads_abandon(p->metadata->host_threads);

@@ -1,5 +1,5 @@
 /* Whether other tanist processes, the peers, serve a cluster. The manager's thread finds that out
- * (peer_census.h), and core/peer_lease.h has the rules. Any thread may ask, without a lock. */
+ * (peer_query.h), and core/peer_lease.h has the rules. Any thread may ask, without a lock. */
 #ifndef TANIST_METADATA_PEERS_H
 #define TANIST_METADATA_PEERS_H
 
@@ -11,7 +11,7 @@
 struct proxy;
 struct topology;
 
-/* What the census has found for one cluster. All accesses are sequentially consistent. */
+/* What the query has found for one cluster. All accesses are sequentially consistent. */
 struct peers {
     /* alone_since is stored before alone_until, and loaded after it. */
     _Atomic usec_t alone_since, alone_until;

@@ -22,7 +22,7 @@ struct server;
 struct table;
 struct worker;
 
-/* Can the group log in to the nodes? Unless it surely can, there is no welcome: the next client brings the proof. */
+/* Can the group log in to the nodes? Unless it surely can, no startup response is cached: the next client brings the proof. */
 enum role_key {
     ROLE_KEY_GOOD = 0,
     ROLE_KEY_DOUBTED, /* something that decides logins has changed since the last one */
@@ -50,7 +50,7 @@ struct group_role {
     /* `since` and `altered_at` when the key was last proven. Sessions may have begun with those
      * defaults, so an older connection is not even kept for want of a key. */
     usec_t proven_since, proven_altered_at;
-    usec_t prove_after; /* only a younger one can tell the welcome; 0: any */
+    usec_t prove_after; /* only a younger one can give the startup response; 0: any */
     usec_t proven;      /* when the connection that reported it was opened */
     /* A replica has refused its default isolation, SERIALIZABLE: reads use the primary until then. */
     usec_t serializable_until;
@@ -68,7 +68,7 @@ void roles_adopt(struct worker *w, const struct role_update *update);
 void roles_list_pools(struct worker *w, struct table *t);
 
 /* Worker's thread, like all that follows. May the group's clients log in, as it is known who they are? Else the manager is
- * asked, and those that wait for the welcome go on when it has answered. */
+ * asked, and those that wait for the startup response go on when it has answered. */
 bool roles_known(struct pool_group *g);
 /* Takes the OID that a client has read for the group's user, or 0 for no role. If the group knows
  * otherwise, roles_known() is false until the manager has asked again. */
@@ -92,7 +92,7 @@ bool role_key_is_wiped(const struct pool_group *g);
 void role_key_rest(struct pool_group *g);
 /* The settings may have a password for the group's user; then clients' keys are not used. */
 void role_key_configure(struct pool_group *g, const struct config *c);
-/* A server has logged in: does that tell the welcome? Or it could not (e: why; another error if it was about an older key). */
+/* A server has logged in: does that give the startup response? Or it could not (e: why; another error if it was about an older key). */
 bool role_key_worked(const struct server *s);
 void role_key_failed(const struct server *s, struct err *e);
 /* Ends the pause after failed logins, whose key or role has been replaced. */

@@ -22,7 +22,7 @@ static const usec_t INTERVAL_URGENT = 100 * USEC_PER_MS;
 /* The time for a login or an answer, and that for which a limit outlasts failures. */
 enum { TIMEOUT = 3 * USEC_PER_SEC };
 
-EMBED_SQL(shares_sql_census, SQL_FILE("census"));
+EMBED_SQL(shares_sql_claims, SQL_FILE("claims"));
 enum { COL_OWN = 0, COL_RESERVED, COL_OPEN, COL_WANTED, COL_BACKENDS };
 
 struct shared_node {
@@ -34,11 +34,11 @@ struct shared_node {
     struct pgcontrol control;
     struct node_share share;
     struct node_claim announced;
-    /* When the last regular census began. */
+    /* When the last regular claim query began. */
     usec_t asked_at;
-    /* When the first of the present failures happened; 0: the last census succeeded. */
+    /* When the first of the present failures happened; 0: the last claim query succeeded. */
     usec_t failing_since;
-    /* The census under way follows a regular one, to confirm a higher limit. */
+    /* The claim query under way follows a regular one, to confirm a higher limit. */
     bool confirms;
     bool warned;
 };
@@ -57,9 +57,9 @@ static const struct topo_node *topo_node_of(const struct shared_node *n)
     return i >= 0 ? &t->nodes[i] : NULL;
 }
 
-/* Without a census the process takes an equal part, or the whole node if it never had one. The
+/* Without a claim query the process takes an equal part, or the whole node if it never had one. The
  * others then count its connections like those of direct clients, and make room. */
-static void census_failed(void *arg, const struct err *e, enum pgconn_fail fail)
+static void claim_query_failed(void *arg, const struct err *e, enum pgconn_fail fail)
 {
     struct shared_node *n = arg;
     const usec_t now = clock_now(clock_real());
@@ -94,7 +94,7 @@ static bool read_count(const struct pgresult *r, int row, int col, int *out)
 }
 
 /* Returns false if the result lacks this process's claim. */
-static bool read_census(const struct pgresult *r, struct node_census *c)
+static bool read_claims(const struct pgresult *r, struct node_claims *c)
 {
     c->own = -1;
     for (int row = 0; row < pgresult_rows(r) && c->n_claims < NODE_SHARE_MEMBERS_MAX; row++) {
@@ -123,20 +123,20 @@ static struct node_claim present_claim(const struct shared_node *n)
 
 static void announce(struct shared_node *n, bool confirms);
 
-static void on_census(void *arg, const struct pgresult *r, const struct err *e,
+static void on_claims(void *arg, const struct pgresult *r, const struct err *e,
                       enum pgconn_fail fail)
 {
     struct shared_node *n = arg;
     const struct topo_node *node = topo_node_of(n);
-    struct node_census c = {.headroom = (int)n->of->proxy->conf->tanist.node_headroom};
+    struct node_claims c = {.headroom = (int)n->of->proxy->conf->tanist.node_headroom};
     struct err why = *e;
     if (!node || node->connections_max == 0)
         return;
-    if (!r || !read_census(r, &c)) {
+    if (!r || !read_claims(r, &c)) {
         if (r)
             err_set(&why, ERR_STATE,
                     "pg_stat_activity shows no queries: set track_activities = on");
-        census_failed(n, &why, fail);
+        claim_query_failed(n, &why, fail);
         return;
     }
     c.connections_max = (int)node->connections_max;
@@ -157,9 +157,9 @@ static void announce(struct shared_node *n, bool confirms)
     n->announced = present_claim(n);
     const int length =
         snprintf(sql, sizeof(sql), "/* tanist share %d %d %d */ %s", n->announced.reserved,
-                 n->announced.open, n->announced.wanted, shares_sql_census);
+                 n->announced.open, n->announced.wanted, shares_sql_claims);
     BUG_ON(length >= SQL_MAX);
-    pgcontrol_query(&n->control, &(struct pgconn_query){.sql = sql, .timeout = TIMEOUT}, on_census);
+    pgcontrol_query(&n->control, &(struct pgconn_query){.sql = sql, .timeout = TIMEOUT}, on_claims);
 }
 
 /* A claim ends with its session, so a new session announces it at once. */
@@ -168,11 +168,11 @@ static void on_connected(void *arg)
     announce(arg, false);
 }
 
-static const struct pgcontrol_kind census_kind = {.connect_timeout = TIMEOUT,
-                                                  .pause_min = 500 * USEC_PER_MS,
-                                                  .pause_max = 500 * USEC_PER_MS,
-                                                  .on_connected = on_connected,
-                                                  .on_failed = census_failed};
+static const struct pgcontrol_kind claim_query_kind = {.connect_timeout = TIMEOUT,
+                                                       .pause_min = 500 * USEC_PER_MS,
+                                                       .pause_max = 500 * USEC_PER_MS,
+                                                       .on_connected = on_connected,
+                                                       .on_failed = claim_query_failed};
 
 static void step_node(struct shared_node *n, const struct topo_node *node, usec_t now)
 {
@@ -212,7 +212,7 @@ static void add_node(struct shares *s, int cluster, const char *name)
                               .limit = limit,
                               .share = node_share_begin(limit_servers(limit))};
     n->control = (struct pgcontrol){
-        .kind = &census_kind, .loop = &s->proxy->loop.uv, .clock = clock_real(), .arg = n};
+        .kind = &claim_query_kind, .loop = &s->proxy->loop.uv, .clock = clock_real(), .arg = n};
     (void)str_copy(n->name, sizeof(n->name), name);
     limit_set_share(limit, n->share.limit);
     list_push_back(&s->nodes, &n->link);

@@ -200,7 +200,7 @@ bool cluster_describe_difference(const struct cluster *c, struct strbuf *b)
     if (!k || !coord_difference(k))
         return false;
     strbuf_addf(b, "the configuration differs, so this tanist cannot be the leader%s: %s. ",
-                coord_writes_barred(k) ? " and takes no writes" : "", coord_difference(k));
+                coord_writes_refused(k) ? " and takes no writes" : "", coord_difference(k));
     const usec_t now = clock_now(c->clock);
     const char *dissenter = coord_dissenter(k, now);
     if (k->agreement.claim == COORD_CLAIM_OTHER)
@@ -214,7 +214,7 @@ bool cluster_describe_difference(const struct cluster *c, struct strbuf *b)
                     dissenter);
     else
         strbuf_adds(b, "Correct the file, or make the same change on every member");
-    if (dissenter && !coord_writes_barred(k) &&
+    if (dissenter && !coord_writes_refused(k) &&
         coord_forget_verdict(k, dissenter, now) == COORD_FORGET_DUE)
         strbuf_addf(b, ". If %s is gone for good, run FORGET MEMBER %s on the console", dissenter,
                     dissenter);

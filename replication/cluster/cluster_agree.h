@@ -33,7 +33,7 @@ void cluster_agree_configure(struct cluster *c, const struct repl_conf *conf);
 void cluster_agree_tick(struct cluster *c);
 
 /* If this member's configuration differs from the cluster's, appends how, and what to do, and returns true. Such a member does not
- * decide; coord_writes_barred() says whether its clients can write. False without [coordination]. */
+ * decide; coord_writes_refused() says whether its clients can write. False without [coordination]. */
 bool cluster_describe_difference(const struct cluster *c, struct strbuf *b);
 /* Returns why the first lookup of the system identifier has failed so far (borrowed), or NULL. */
 const char *cluster_claim_trouble(const struct cluster *c);

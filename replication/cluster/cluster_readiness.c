@@ -40,7 +40,7 @@ static enum readiness_etcd etcd_state(const struct cluster *c, usec_t now)
     if (!k->etcd_id || (!k->state.generation && k->trouble))
         return young ? ETCD_CONNECTING : ETCD_NEVER_REACHED;
     /* The first write lease is on its way. */
-    if (young && !coord_write_lease(k) && !coord_writes_barred(k))
+    if (young && !coord_write_lease(k) && !coord_writes_refused(k))
         return ETCD_CONNECTING;
     /* A member renews no write lease while it drains, but still sees the leader renew its lease. */
     const bool answers =
@@ -142,7 +142,7 @@ static struct readiness_facts gather_facts(struct cluster *c, usec_t now)
         .has_short_lease = c->coord && coord_counted(c->coord),
         .others_reach_primary = others_reach_primary(c, primary, now),
         .differs = c->coord && coord_difference(c->coord),
-        .writes_barred = c->coord && coord_writes_barred(c->coord),
+        .writes_refused = c->coord && coord_writes_refused(c->coord),
         .primary = primary_state(c, primary),
         .published = c->topo.writer >= 0,
         .disk_full = cluster_check_confirmed(c, WRITE_CHECK_DISK),

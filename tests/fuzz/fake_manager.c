@@ -9,7 +9,7 @@
 #include "proxy/pool/limits.h"
 #include "replication/manager.h"
 #include "proxy/metadata/metadata.h"
-#include "proxy/metadata/peer_census.h"
+#include "proxy/metadata/peer_query.h"
 #include "replication/service/channels.h"
 #include "replication/service/member_secrets.h"
 #include "replication/service/login_check.h"
@@ -211,15 +211,15 @@ int __wrap_manager_new(struct loop *loop, struct publish *publish, const struct 
 }
 
 /* The daemon is alone, and has joined the primary of the snapshots above. */
-WRAP(peer_census_new);
-struct peer_sessions *__wrap_peer_census_new(struct proxy *p)
+WRAP(peer_query_new);
+struct peer_sessions *__wrap_peer_query_new(struct proxy *p)
 {
     manager.proxy = p;
     return malloc(1);
 }
 
-WRAP(peer_census_close);
-void __wrap_peer_census_close(struct peer_sessions *all)
+WRAP(peer_query_close);
+void __wrap_peer_query_close(struct peer_sessions *all)
 {
 }
 

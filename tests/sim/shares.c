@@ -5,7 +5,7 @@
 
 #define INTERVAL        (500 * SIM_MS)
 #define INTERVAL_URGENT (100 * SIM_MS)
-/* A daemon without a census for so long takes an equal part; a little later its claim ends. */
+/* A daemon without a claim query for so long takes an equal part; a little later its claim ends. */
 #define TIMEOUT   (3 * SIM_SEC)
 #define CLAIM_TTL (5 * SIM_SEC)
 /* The time in which the daemons must agree. */
@@ -35,10 +35,10 @@ static void change_clients(struct sim *s)
                                                            : prng_below(&m->prng, 600) * SIM_MS);
 }
 
-static struct node_census census_of(const struct sim *s, const struct sim_sharer *own)
+static struct node_claims claims_of(const struct sim *s, const struct sim_sharer *own)
 {
     const struct sim_shares *m = &s->shares;
-    struct node_census c = {
+    struct node_claims c = {
         .connections_max = m->connections_max, .headroom = HEADROOM, .backends = m->direct};
     for (const struct sim_sharer *k = m->of; k < m->of + s->n_daemons; k++) {
         c.backends += k->open;
@@ -56,7 +56,7 @@ static struct node_claim present_claim(const struct sim *s, const struct sim_sha
     return node_share_claim(&k->share, (struct node_use){.open = k->open, .wanted = wanted});
 }
 
-/* Other daemons act between a claim and the census that follows it. */
+/* Other daemons act between a claim and the claim query that follows it. */
 static void exchange(struct sim *s, struct sim_sharer *k)
 {
     if (k->phase == SHARER_WAITS) {
@@ -67,7 +67,7 @@ static void exchange(struct sim *s, struct sim_sharer *k)
         k->asked_at = s->now;
         k->phase = SHARER_READS;
     } else {
-        const struct node_census c = census_of(s, k);
+        const struct node_claims c = claims_of(s, k);
         node_share_decide(&k->share, &c);
         if (s->bug == SIM_BUG_SHARE_UNANNOUNCED)
             k->share.limit = k->share.next;
@@ -135,7 +135,7 @@ static void check_sum(struct sim *s)
 static void check_settled(struct sim *s)
 {
     const struct sim_shares *m = &s->shares;
-    const struct node_census c = census_of(s, NULL);
+    const struct node_claims c = claims_of(s, NULL);
     const int capacity = node_share_capacity(&c, m->direct);
     int sum = 0;
     bool lacking = false;
@@ -149,7 +149,7 @@ static void check_settled(struct sim *s)
             sim_check_fail(s, "a daemon gets what it wants, or an equal part", "t%d has %d of %d",
                            i, k->open, capacity);
         if (node_share_is_urgent(&k->share, &k->claim, &claim))
-            sim_check_fail(s, "settled shares need no urgent census", "t%d", i);
+            sim_check_fail(s, "settled shares need no urgent claim query", "t%d", i);
         sum += k->share.limit;
         lacking |= k->open < k->wanted;
     }

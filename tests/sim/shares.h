@@ -9,11 +9,11 @@
 struct sim_sharer {
     /* Of the process; 0: there is none. */
     uint64_t boot;
-    /* CONFIRMS is the census that follows a regular one at once, for a higher limit. */
+    /* CONFIRMS is the claim query that follows a regular one at once, for a higher limit. */
     enum { SHARER_WAITS = 0, SHARER_READS, SHARER_CONFIRMS } phase;
     struct node_share share;
     struct node_claim claim;
-    /* When the last regular census began, and when the node got the claim (0: it has none). */
+    /* When the last regular claim query began, and when the node got the claim (0: it has none). */
     usec_t asked_at, claimed_at;
     int open, wanted;
 };

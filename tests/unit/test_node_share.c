@@ -20,7 +20,7 @@ static void test_capacity(void **state)
         {97, 50, 30, 47}, {97, 50, 60, 32}, {47, 5, 47, 0},
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        const struct node_census c = {.connections_max = rows[i].connections_max,
+        const struct node_claims c = {.connections_max = rows[i].connections_max,
                                       .headroom = rows[i].headroom};
         assert_int_equal(node_share_capacity(&c, rows[i].unpooled), rows[i].capacity);
     }
@@ -45,7 +45,7 @@ static void test_divide(void **state)
         {2, {5, 5, 5}, {1, 1, 1}, {1, 1, 0}},
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        struct node_census c = {.n_claims = 3};
+        struct node_claims c = {.n_claims = 3};
         int parts[NODE_SHARE_MEMBERS_MAX];
         for (int k = 0; k < 3; k++)
             c.claims[k] = (struct node_claim){.open = rows[i].open[k], .wanted = rows[i].wanted[k]};
@@ -55,12 +55,12 @@ static void test_divide(void **state)
     }
 }
 
-/* A member opens 20 connections between its claim and our census. */
+/* A member opens 20 connections between its claim and our claim query. */
 static void test_one_wrong_count_changes_nothing(void **state)
 {
     (void)state;
     struct node_share s = node_share_begin(40);
-    struct node_census c = {.connections_max = 97, .headroom = 5, .backends = 66, .n_claims = 2};
+    struct node_claims c = {.connections_max = 97, .headroom = 5, .backends = 66, .n_claims = 2};
     c.claims[0] = (struct node_claim){.reserved = 43, .open = 40, .wanted = 90};
     c.claims[1] = (struct node_claim){.reserved = 43, .open = 20, .wanted = 90};
     node_share_decide(&s, &c);
@@ -78,7 +78,7 @@ static void test_slow_logins_hide_no_backends(void **state)
 {
     (void)state;
     struct node_share s = node_share_begin(0);
-    struct node_census c = {.connections_max = 47, .headroom = 5, .backends = 12, .n_claims = 1};
+    struct node_claims c = {.connections_max = 47, .headroom = 5, .backends = 12, .n_claims = 1};
     for (int i = 0; i < SETTLE_ROUNDS; i++) {
         c.claims[0] = node_share_claim(
             &s, (struct node_use){.open = s.limit, .logins = s.limit, .wanted = 90});
@@ -99,9 +99,9 @@ struct model {
     struct member members[MEMBERS];
 };
 
-static struct node_census census_of(const struct model *m, const struct member *own)
+static struct node_claims claims_of(const struct model *m, const struct member *own)
 {
-    struct node_census c = {
+    struct node_claims c = {
         .connections_max = m->connections_max, .headroom = m->headroom, .backends = m->unpooled};
     for (const struct member *k = m->members; k < m->members + MEMBERS; k++) {
         if (k->phase == ABSENT)
@@ -114,11 +114,11 @@ static struct node_census census_of(const struct model *m, const struct member *
     return c;
 }
 
-/* Other members may act between a claim and the census that follows it. */
+/* Other members may act between a claim and the claim query that follows it. */
 static void exchange(const struct model *m, struct member *k)
 {
     if (k->phase == READS) {
-        const struct node_census c = census_of(m, k);
+        const struct node_claims c = claims_of(m, k);
         node_share_decide(&k->share, &c);
         assert_in_range(k->share.limit, 1, k->claim.reserved);
         k->phase = ANNOUNCES;

@@ -10,9 +10,9 @@
 
 enum { PROCESSES = 4, SEEDS = 300, STEPS = 20000, STEP = 20 * USEC_PER_MS, START = USEC_PER_SEC };
 
-static const struct peer_census NOBODY = {0}, CLAIMANT = {.peers = 1, .claimed = true};
+static const struct peer_answer NOBODY = {0}, CLAIMANT = {.peers = 1, .claimed = true};
 
-static void census(struct peer_lease *l, struct peer_census c, usec_t at)
+static void census(struct peer_lease *l, struct peer_answer c, usec_t at)
 {
     (void)peer_lease_send(l, at);
     peer_lease_answer(l, c, at + 1);
@@ -71,7 +71,7 @@ struct process {
     struct peer_lease lease;
     enum phase phase;
     enum shown shown;
-    struct peer_census answer;
+    struct peer_answer answer;
     /* The rate of its clock, in thousandths. */
     int rate;
     usec_t next_at, frozen_until;
@@ -101,9 +101,9 @@ static usec_t within(struct model *m, uint32_t ms)
     return m->now + prng_below(&m->random, ms) * USEC_PER_MS;
 }
 
-static struct peer_census others(const struct model *m, const struct process *p)
+static struct peer_answer others(const struct model *m, const struct process *p)
 {
-    struct peer_census c = {0};
+    struct peer_answer c = {0};
     for (const struct process *o = m->all; o < m->all + PROCESSES; o++) {
         c.peers += o != p && o->shown != SHOWN_NOTHING;
         c.claimed |= o != p && o->shown == SHOWN_CLAIM;

@@ -91,7 +91,7 @@ static const struct {
     {"a member has other node names", {FOLLOWER, .primary = PRIMARY_NOT_CONFIGURED, .published = false}, "unknown-primary", "no-primary", ""},
     {"a member has other settings", {FOLLOWER, .differs = true}, "ok", "ok", "write ready logins"},
     {"only such members are left", {FOLLOWER, .differs = true, .has_leader = false}, "ok", "differs", "write ready logins"},
-    {"a member has another cluster name", {FOLLOWER, .differs = true, .writes_barred = true, .has_leader = false, .has_write_lease = false, .published = false}, "differs", "differs", ""},
+    {"a member has another cluster name", {FOLLOWER, .differs = true, .writes_refused = true, .has_leader = false, .has_write_lease = false, .published = false}, "differs", "differs", ""},
     {"no member leads", {FOLLOWER, .has_leader = false}, "ok", "no-leader", "write ready logins"},
     {"etcd is away in quorum mode", {ETCD_AWAY}, "ok", "no-etcd", "write ready logins"},
     {"etcd is away and the write lease ran out", {ETCD_AWAY, .has_write_lease = false}, "no-permit", "no-etcd", ""},

@@ -1,4 +1,4 @@
-/* The last part of a login: the console, or the pool of database and user, whose server tells the welcome. */
+/* The last part of a login: the console, or the pool of database and user, whose server gives the startup response. */
 #include "login.h"
 
 #include <stdio.h>
@@ -289,7 +289,7 @@ static void dedicated_found(struct client *c)
         atomic_fetch_add_explicit(&s->limit->homes, 1, memory_order_relaxed);
         c->id.key_pid = s->pid;
     }
-    client_let_go(c);
+    client_release_server(c);
     c->session.lease.homing = HOMING_DONE;
 }
 
@@ -374,7 +374,7 @@ void client_login_refused(struct client *c, const struct err *e)
 {
     BUG_ON(c->state >= CLIENT_READY);
     if (c->session.lease.homing == HOMING)
-        client_wake(c); /* it can do without a home */
+        client_wake(c); /* The session can do without a dedicated backend. */
     else if (e && c->state == CLIENT_ARRIVING)
         go_on_arrived(c); /* its first statement gets the error, if that still holds */
     else if (!e && c->id.replication)
@@ -404,14 +404,14 @@ static void on_verified(struct server *s, const struct err *e)
     if (!e) {
         session_verified(&c->session);
         client_move(c, CLIENT_WELCOME);
-        client_let_go(c);
+        client_release_server(c);
         client_login_welcome(c);
         return;
     }
     s->close_after = true;
     if (setup_may_retry(&c->session, slice_of(e->sqlstate), false)) {
         setup_count_failure(&c->session);
-        client_let_go(c);
+        client_release_server(c);
         client_move(c, CLIENT_WELCOME);
         client_login_welcome(c);
         return;

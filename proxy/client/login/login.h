@@ -1,4 +1,4 @@
-/* A login under way: from the start-up packet to the welcome. Worker's thread. */
+/* A login under way: from the start-up packet to the startup response. Worker's thread. */
 #ifndef TANIST_CLIENT_LOGIN_H
 #define TANIST_CLIENT_LOGIN_H
 

@@ -58,7 +58,7 @@ void client_close(struct client *c, const char *why)
     if (c->state == CLIENT_CONSOLE)
         w->proxy->console_ops->close(c);
     if (c->session.server)
-        client_let_go(c);
+        client_release_server(c);
     if (c->shared)
         shared_abandon(c);
     BUG_ON(c->session.server != NULL);

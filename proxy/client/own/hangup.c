@@ -38,7 +38,7 @@ static struct unsent find_unsent(const struct client *c)
     return u;
 }
 
-/* For a client that is gone. A request that a server has is left to client_let_go, which gives a write time to finish. */
+/* For a client that is gone. A request that a server has is left to client_release_server, which gives a write time to finish. */
 static bool has_effects_to_send(const struct client *c)
 {
     const struct unsent u = find_unsent(c);

@@ -219,7 +219,7 @@ void client_refuse(struct client *c, int code, const char *message, const char *
     }
     if (c->session.server) {
         session_forget(&c->session);
-        client_let_go(c);
+        client_release_server(c);
         if (in_tx)
             client_lose_transaction(c, TX_LOST_REPORTED);
     }

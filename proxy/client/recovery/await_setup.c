@@ -110,7 +110,7 @@ static void end_failed_request(struct client *c)
     struct server *s = ss->server;
     if (client_replay_runs(c)) {
         s->close_after = true;
-        client_let_go(c);
+        client_release_server(c);
         client_replay_fail(c);
         return;
     }
@@ -262,7 +262,7 @@ bool await_setup_on_settings(struct client *c, const struct err *refused)
     const struct errresp error = refused ? request_error(c, refused) : cancel_error(c);
     /* Settings may take two queries, and an interruption leaves it unknown which of them counts. */
     c->session.server->close_after |= refused && setup_interrupted(slice_of(refused->sqlstate));
-    client_let_go(c);
+    client_release_server(c);
     fail_request(c, &error);
     return false;
 }

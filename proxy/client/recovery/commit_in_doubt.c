@@ -261,7 +261,7 @@ void client_doubt_on_server(struct client *c)
 {
     if (!send_question(c)) {
         c->session.server->close_after = true;
-        client_let_go(c);
+        client_release_server(c);
         end(c, DOUBT_IS_UNKNOWN);
     }
 }
@@ -309,7 +309,7 @@ static void on_answered(struct server *s, const struct err *refused)
             end(c, DOUBT_IS_UNKNOWN);
         return;
     }
-    client_let_go(c);
+    client_release_server(c);
     if (c->state == CLIENT_CLOSED)
         return;
     if (again)
@@ -365,7 +365,7 @@ void client_doubt_expire(struct client *c, int error)
         return;
     }
     if (s)
-        client_let_go(c);
+        client_release_server(c);
     if (c->state != CLIENT_CLOSED)
         end(c, DOUBT_IS_UNKNOWN);
 }

@@ -34,7 +34,7 @@ void client_retry(struct client *c)
     BUG_ON(!c->session.server);
     c->batch->sent = BATCH_UNSENT; /* nothing of it is left on the server */
     txn_on_server_gone(c);
-    client_let_go(c);
+    client_release_server(c);
     log_debug("client.retried", "a statement of %s runs again", c->id.peer);
     if (c->state != CLIENT_CLOSED)
         client_run_again(c, true);

@@ -113,7 +113,7 @@ usec_t unconfirmed_deadline(const struct client *c)
 /* The pool cancels what still runs, and discards the answers. Returns false if the client is closed. */
 static bool leave_server(struct client *c)
 {
-    client_let_go(c);
+    client_release_server(c);
     session_forget(&c->session);
     return c->state != CLIENT_CLOSED;
 }

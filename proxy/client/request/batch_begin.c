@@ -74,7 +74,7 @@ static bool reopen_pipeline(struct client *c)
 static enum step_stop give_up(struct client *c, const char *why)
 {
     c->session.server->close_after = true;
-    client_let_go(c);
+    client_release_server(c);
     client_fatal(c, ERRRESP_PROTOCOL_VIOLATION, why, NULL);
     return STEP_CLOSED;
 }
@@ -91,14 +91,14 @@ static enum step_stop link_ready(struct client *c, struct scanned scanned)
         return stop;
     /* The write lease may have run out while the client waited for the connection. */
     if (UNLIKELY(!c->on_replica && worker_bars(c->w, c->group->cluster, now))) {
-        client_let_go_unused(c);
+        client_release_unused(c);
         return STEP_RESTART;
     }
     /* A batch that has waited for the connection was classified again, perhaps by another catalog. */
     const bool unconfirmed = c->reads.proof == PROOF_DEFERRED;
     if (unconfirmed && !unconfirmed_allows(c, scanned)) {
         client_route_refuted(c);
-        client_let_go_unused(c);
+        client_release_unused(c);
         return STEP_RESTART;
     }
     const bool gated = c->session.loan == LOAN_GATED;

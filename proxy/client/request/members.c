@@ -25,7 +25,7 @@ struct members {
     struct table *(*rows)(void *arg);
     void *arg;
     struct list senders;
-    int elder;
+    int old_process;
     /* These hexadecimal digits never change. */
     char secret[CRYPTO_KEY + 1];
     /* Set by members_close. */
@@ -62,7 +62,7 @@ struct members *members_new(struct loop *l, struct table *(*rows)(void *arg), vo
     struct members *m = crypto_random(&random, sizeof(random)) < 0 ? NULL : calloc(1, sizeof(*m));
     if (!m)
         return NULL;
-    *m = (struct members){.loop = l, .rows = rows, .arg = arg, .elder = -1};
+    *m = (struct members){.loop = l, .rows = rows, .arg = arg, .old_process = -1};
     list_init(&m->senders);
     for (int i = 0; i < CRYPTO_KEY; i++)
         m->secret[i] = "0123456789abcdef"[random.b[i] % 16];
@@ -131,13 +131,13 @@ static bool start_to_member(struct member *k)
            oneshot_start_by_name(&k->oneshot, k->m->loop, host, port, &e) == 0;
 }
 
-static bool start_to_elder(struct member *k)
+static bool start_to_old_process(struct member *k)
 {
     struct err e;
     int fds[2];
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, fds) < 0)
         return false;
-    const int rc = fdpass_send(k->m->elder, "cancel", 0, &fds[1], 1, &e);
+    const int rc = fdpass_send(k->m->old_process, "cancel", 0, &fds[1], 1, &e);
     close(fds[1]);
     if (rc == 0)
         return oneshot_start_on(&k->oneshot, k->m->loop, fds[0], &e) == 0;
@@ -236,8 +236,8 @@ void members_cancel(struct members *m, const struct members_cancel *k, void (*do
     struct request *r = request_new(m, k, done, arg);
     if (!r)
         return;
-    if (m->elder >= 0)
-        send_to(m, "the old process", r, start_to_elder);
+    if (m->old_process >= 0)
+        send_to(m, "the old process", r, start_to_old_process);
     struct table *t = k->passed_on ? NULL : m->rows(m->arg);
     for (int i = 0; t && i < table_n_rows(t); i++) {
         const char *address = table_value(t, i, "address");
@@ -297,11 +297,11 @@ bool members_verify(const struct members *m, const struct members_cancel *k,
     return sign_request(m->secret, k, right) && crypto_equal(right, signature, sizeof(right));
 }
 
-void members_set_elder(struct members *m, int fd)
+void members_set_old_process(struct members *m, int fd)
 {
-    if (m->elder >= 0)
-        close(m->elder);
-    m->elder = fd;
+    if (m->old_process >= 0)
+        close(m->old_process);
+    m->old_process = fd;
 }
 
 void members_free(struct members *m)

@@ -32,7 +32,7 @@ bool members_have_other(struct members *m);
 
 /* Takes fd, the socket to the old process of a restart (daemon/successor.c), which gets every
  * cancel request from now on. -1: that process has ended. */
-void members_set_elder(struct members *m, int fd);
+void members_set_old_process(struct members *m, int fd);
 
 /* How many members have answered a request with a number, and the last such number. */
 struct members_answers {

@@ -93,7 +93,7 @@ static void on_left(struct server *s, const struct err *refused)
     txn_settle_part(c);
     client_batch_reset(c, false);
     if (c->session.tx != TX_FAILED)
-        client_let_go(c);
+        client_release_server(c);
     if (c->state == CLIENT_CLOSED)
         return;
     if (errored)

@@ -239,7 +239,7 @@ void shared_reads_pass_on(struct client *head, usec_t now)
     struct client *next = complete ? shared_first_follower(q) : NULL;
     if (!next || next->in.n != next->batch->used || s->close_after || s->tx != TX_IDLE ||
         !pipeline_empty(&s->pl)) {
-        client_let_go_at(head, now);
+        client_release_server_at(head, now);
         return;
     }
     shared_queue_advance(head, next, now);

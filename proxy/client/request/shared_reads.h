@@ -27,7 +27,7 @@ bool shared_reads_join(struct client *c, struct pool *p, size_t end) MUST_CHECK;
  * behind one that is about to be sent. */
 void shared_reads_send(struct client *head);
 
-/* Call it for a client with client.shared at the end of its batch, in place of client_let_go. Links the connection to the next
+/* Call it for a client with client.shared at the end of its batch, in place of client_release_server. Links the connection to the next
  * follower, or gives it back. */
 void shared_reads_pass_on(struct client *head, usec_t now);
 

@@ -148,7 +148,7 @@ void client_on_ready(struct client *c, uint8_t status)
         shared_reads_pass_on(c, c->activity.ready_at);
     else if (c->session.loan ||
              (status == TX_IDLE && c->session.pin == PIN_NONE && !keeps && pipeline_empty(&s->pl)))
-        client_let_go_at(c, c->activity.ready_at);
+        client_release_server_at(c, c->activity.ready_at);
     else if (UNLIKELY(c->session.pin == PIN_SEQUENCE) && pool_wants_back(s) &&
              client_lends(c, c->activity.ready_at))
         client_lend(&c->session.lease);

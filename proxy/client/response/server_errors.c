@@ -243,8 +243,8 @@ void reply_error_on(struct chunk *k, const struct frame *f, const uint8_t *msg, 
     else if ((k->c->batch->canceled_at || k->c->batch->timed_out) && is_cancel)
         pass_own(k, &(struct errresp){.code = ERRRESP_QUERY_CANCELED,
                                       .message = batch_cancel_text(k->c->batch)});
-    else if ((meaning & MEANS_RECOVERY) && client_begin_strands(k->c))
-        pass_own(k, &client_begin_stranded);
+    else if ((meaning & MEANS_RECOVERY) && txn_must_run_again(k->c))
+        pass_own(k, &txn_cannot_move);
     else if (UNLIKELY(refusal.n > 0))
         pass_copy(k, refusal);
     else

@@ -296,7 +296,7 @@ bool client_route_waits(struct client *c, usec_t now)
     return loads.rebalance == REBALANCE_WAITING && choice_rebalances(&demand, &eligible, &loads);
 }
 
-/* Records a read that a replica serves. Returns true if the replica has the session's whole floor. */
+/* Records a read that a replica serves. Returns true if the replica has the session's minimum LSN. */
 static bool record_replica(struct client *c, const struct demand *d, const struct topology *t,
                            int node)
 {
@@ -433,7 +433,7 @@ enum step_stop client_route_linked(struct client *c)
     const usec_t wait =
         client_route_mode(c) == ROUTE_REPLICA ? SAMPLE_WAIT : c->group->rules.freshness_wait;
     manager_want_sample(c->w->proxy->manager, c->group->cluster, SAMPLE_AWAITED);
-    client_let_go_unused(c);
+    client_release_unused(c);
     if (c->state == CLIENT_CLOSED)
         return STEP_CLOSED;
     if (wait > 0) {

@@ -182,7 +182,7 @@ bool client_rules_admit_linked(struct client *c)
 {
     if (take_slot(c))
         return true;
-    client_let_go_unused(c);
+    client_release_unused(c);
     return false;
 }
 

@@ -34,7 +34,7 @@ enum {
 /* A transaction that is idle for this long gives way, and one of a worker in this time. */
 static const usec_t YIELD_AFTER = 50 * USEC_PER_MS;
 
-const struct errresp client_begin_stranded = {
+const struct errresp txn_cannot_move = {
     .code = ERRRESP_SERIALIZATION_FAILURE,
     .severity = ERRRESP_SEV_ERROR,
     .message = "this statement needs the primary, and the transaction's snapshot is a replica's",
@@ -132,7 +132,7 @@ static enum txnode decide_batch(struct client *c, struct txnode_in *in)
 /* -- refusals ---------------------------------------------------------------------------------- */
 
 /* For a while such transactions begin on the primary. */
-static void note_stranded(struct client *c)
+static void note_cannot_move(struct client *c)
 {
     if (txn_lasts(&c->txn))
         c->group->snapshots_leave_until = worker_now() + WORKER_LEARNED_FOR;
@@ -157,9 +157,9 @@ static enum step_stop refuse_batch(struct client *c, const struct txnode_in *in)
 {
     if (in->fit == FIT_BEHIND)
         return fail_batch(c, &replica_behind);
-    note_stranded(c);
+    note_cannot_move(c);
     return fail_batch(c, !in->lasting && (in->facts & FACT_TELLS_TIME) ? &time_lost
-                                                                       : &client_begin_stranded);
+                                                                       : &txn_cannot_move);
 }
 
 bool txn_cancel_wait(struct client *c)
@@ -304,7 +304,7 @@ static void release_server(struct client *c, unsigned touches)
     const unsigned now = c->session.touches;
     txn_begin_again(c);
     session_unnote(&c->session, touches);
-    client_let_go(c);
+    client_release_server(c);
     session_note_touches(&c->session, now);
 }
 
@@ -438,11 +438,11 @@ enum txnode txn_check_amid(struct client *c, unsigned before)
     return verdict == TXNODE_RESTART ? TXNODE_PRIMARY : verdict;
 }
 
-bool client_begin_strands(struct client *c)
+bool txn_must_run_again(struct client *c)
 {
     if (c->session.tx != TX_OPEN || !may_leave(c) || c->batch->error == BATCH_MOVES)
         return false;
-    note_stranded(c);
+    note_cannot_move(c);
     return true;
 }
 

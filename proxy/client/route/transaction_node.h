@@ -37,9 +37,9 @@ enum txnode txn_check_amid(struct client *c, unsigned before);
 /* Takes a cancel request for a batch in WAIT_OWN_REPLICA, and returns true. */
 bool txn_cancel_wait(struct client *c);
 /* A replica has refused what the primary would have done. True: the transaction must run again. */
-bool client_begin_strands(struct client *c);
+bool txn_must_run_again(struct client *c);
 /* The primary would have done it; the transaction's snapshot is a replica's. */
-extern const struct errresp client_begin_stranded;
+extern const struct errresp txn_cannot_move;
 
 /* Gives a connection to the primary that the transaction can do without to a client that waits at a
  * shared limit. Called by the janitor. */

@@ -35,7 +35,7 @@ bool client_request_take(struct client *c)
 }
 
 /* Of all that it refers to. */
-static ALWAYS_INLINE void let_go(struct client *c)
+static ALWAYS_INLINE void release_batch(struct client *c)
 {
     const struct batch *b = c->batch;
     pstmt_unref(b->stmt);
@@ -50,7 +50,7 @@ void client_request_end(struct client *c)
 {
     if (!has_own(c))
         return;
-    let_go(c);
+    release_batch(c);
     slab_put(&c->w->requests.slab, client_request(c));
     client_request_init(c);
 }
@@ -72,7 +72,7 @@ void client_batch_reset(struct client *c, bool retry)
     phase_rewind(c);
     if (!has_own(c))
         return;
-    let_go(c);
+    release_batch(c);
     memcpy(b, &empty.batch, offsetof(struct batch, held));
     b->retry = retry;
 }

@@ -16,7 +16,7 @@ void client_lend(struct lease *l)
 {
     struct client *c = client_of(l);
     session_set_pins(&c->session, 0);
-    client_let_go(c);
+    client_release_server(c);
 }
 
 /* -- giving it back --------------------------------------------------------------------------------------------------- */
@@ -31,7 +31,7 @@ static bool leaves_state(const struct client *c)
                                 (b->bits & (CLASS_SESSION | CLASS_UNKNOWN))));
 }
 
-void client_let_go_at(struct client *c, usec_t now)
+void client_release_server_at(struct client *c, usec_t now)
 {
     struct server *s = c->session.server;
     const struct batch *b = c->batch;
@@ -60,7 +60,7 @@ void client_let_go_at(struct client *c, usec_t now)
     session_give_back(&c->session, left, now);
 }
 
-void client_let_go_unused(struct client *c)
+void client_release_unused(struct client *c)
 {
     struct server *s = c->session.server;
     BUG_ON(!s || batch_opened(c->batch));
@@ -68,14 +68,14 @@ void client_let_go_unused(struct client *c)
     if (s->used_by == 0 && s->links == 1)
         server_uncount_link(s);
     if (s->used_by != 0 || c->shared) {
-        client_let_go(c);
+        client_release_server(c);
         return;
     }
     phase_rewind(c);
     session_give_back(&c->session, (struct server_left){0}, worker_now());
 }
 
-void client_let_go(struct client *c)
+void client_release_server(struct client *c)
 {
-    client_let_go_at(c, worker_now());
+    client_release_server_at(c, worker_now());
 }

@@ -12,11 +12,11 @@ bool client_lends(const struct client *c, usec_t now);
 void client_lend(struct lease *l);
 
 /* The client is done with its server. The second for who knows the time. */
-void client_let_go(struct client *c);
-void client_let_go_at(struct client *c, usec_t now);
+void client_release_server(struct client *c);
+void client_release_server_at(struct client *c, usec_t now);
 /* Does so before anything of the batch or its transaction was sent there. A new connection stays
  * free of the session's settings, so that the session can take it again. */
-void client_let_go_unused(struct client *c);
+void client_release_unused(struct client *c);
 
 /* Is what a replication client has got so far whole messages? Only then may something else follow. */
 static inline bool relay_between_messages(const struct server *s)

@@ -191,7 +191,7 @@ bool client_replay_on_ready(struct client *c, uint8_t status)
     if (!r->spoilt && status == TX_OPEN && r->again.batches < r->told.batches)
         return true;
     if (r->spoilt || status != TX_OPEN || r->left > 0 || !txsum_equal(&r->again, &r->told)) {
-        client_let_go(c);
+        client_release_server(c);
         if (c->state != CLIENT_CLOSED)
             client_replay_fail(c);
         return false;

@@ -115,7 +115,7 @@ static void need_past(struct check *k, const struct freshness *f, int node, usec
 }
 
 /* An open read keeps the session on its replica until that replica's position is known. A position
- * of the primary would bound the read too, but as a floor it could exclude every replica. */
+ * of the primary would bound the read too, but as a minimum LSN it could exclude every replica. */
 static void need_session(struct check *k, const struct demand *d, int node)
 {
     const struct freshness *f = d->session;

@@ -43,7 +43,7 @@ uint64_t coord_term_held(const struct coord *c, usec_t now)
 
 usec_t coord_write_lease(const struct coord *c)
 {
-    if (coord_writes_barred(c))
+    if (coord_writes_refused(c))
         return 0;
     if (coord_counted(c))
         return USEC_NEVER;

@@ -80,9 +80,9 @@ struct coord_member {
     bool vanished;      /* its key is gone, but its last write lease may still be valid */
     /* Digest of its settings; 0: its version announces none. */
     uint64_t settings;
-    /* Its coord_difference(), or empty, and its coord_writes_barred(). */
+    /* Its coord_difference(), or empty, and its coord_writes_refused(). */
     char difference[COORD_DIFFERENCE_MAX];
-    bool writes_barred;
+    bool writes_refused;
     /* Its id, 0 without failsafe mode; the mark of a roster that it has withdrawn from; another process has the id now. */
     uint64_t id, withdrawn_from;
     bool retired;
@@ -151,7 +151,7 @@ struct coord_agreement {
     char claimed_by[TOPO_NAME_MAX];
 
     /* Derived from the above and the state by coord_compare(). */
-    bool differs, writes_barred;
+    bool differs, writes_refused;
     char why[COORD_DIFFERENCE_MAX];
     struct coord_lease_rules lease;
     struct coord_change change;
@@ -235,7 +235,7 @@ void coord_set_claim(struct coord *c, enum coord_claim claim, const char *owner)
  * differ from the recorded ones has no authority. */
 const char *coord_difference(const struct coord *c);
 /* Returns true if the difference leaves this member without a trustworthy primary. It then has no write lease in any mode. */
-bool coord_writes_barred(const struct coord *c);
+bool coord_writes_refused(const struct coord *c);
 /* Returns the name of a member that has not announced the same new settings as this one, or NULL; one that runs comes first.
  * Stopped and silent members count for as long as their keys exist: a planned stop must not change a setting. Only a change that
  * adds or removes a node goes on without them, because hosts leave together with their members. */

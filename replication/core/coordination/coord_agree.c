@@ -12,7 +12,7 @@ static void compare_with_record(struct coord *c, struct strbuf *why)
     const bool lacks_primary =
         a->own[0] && c->state.primary[0] && !coord_settings_has_node(a->own, c->state.primary);
     a->differs = d != COORD_EQUAL;
-    a->writes_barred = d == COORD_SWAPPED || lacks_primary;
+    a->writes_refused = d == COORD_SWAPPED || lacks_primary;
     a->change = a->differs ? coord_settings_change(texts) : (struct coord_change){0};
     const uint64_t recorded = a->revision ? coord_settings_digest(a->recorded) : 0;
     a->agreed = !a->differs || a->agreed == recorded ? recorded : 0;
@@ -32,7 +32,7 @@ void coord_compare(struct coord *c)
         compare_with_record(c, &why);
         return;
     }
-    a->differs = a->writes_barred = true;
+    a->differs = a->writes_refused = true;
     strbuf_addf(&why, "the name of [cluster]: these servers are cluster %s in etcd", a->claimed_by);
 }
 
@@ -58,9 +58,9 @@ const char *coord_difference(const struct coord *c)
     return c->agreement.why[0] ? c->agreement.why : NULL;
 }
 
-bool coord_writes_barred(const struct coord *c)
+bool coord_writes_refused(const struct coord *c)
 {
-    return c->agreement.writes_barred;
+    return c->agreement.writes_refused;
 }
 
 bool coord_counted(const struct coord *c)
@@ -130,7 +130,7 @@ static usec_t wait_for_absent(const struct coord *c)
 {
     const struct coord_agreement *a = &c->agreement;
     const usec_t until_forgotten = FORGET_AFTER * coord_recorded_ttl(c);
-    if (!a->change.nodes || a->writes_barred)
+    if (!a->change.nodes || a->writes_refused)
         return USEC_NEVER;
     if (majority_wants_same(c))
         return a->change.values ? until_forgotten : 0;

@@ -60,7 +60,7 @@ static void put_member(struct coord *c, struct kv_txn *t, usec_t now)
                              .roster = c->failsafe.record.roster.mark,
                              .retired = c->failsafe.retired,
                              .settings = c->agreement.digest,
-                             .writes_barred = coord_writes_barred(c)};
+                             .writes_refused = coord_writes_refused(c)};
     (void)str_copy(m.difference, sizeof(m.difference), c->agreement.why);
     c->agreement.sent = coord_announcement(c);
     (void)str_copy(m.name, sizeof(m.name), c->self.name);

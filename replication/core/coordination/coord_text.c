@@ -116,7 +116,7 @@ void coord_write_member(const struct coord_member *m, usec_t now, struct strbuf 
     if (m->retired)
         strbuf_adds(b, "note.retired 1\n");
     if (m->difference[0])
-        strbuf_addf(b, "note.differs %s\nnote.barred %d\n", m->difference, m->writes_barred);
+        strbuf_addf(b, "note.differs %s\nnote.barred %d\n", m->difference, m->writes_refused);
     if (m->answered_at && m->answered_at <= now)
         strbuf_addf(b, "heard %lld\n", (long long)(now - m->answered_at));
 }
@@ -132,7 +132,7 @@ static bool read_member_note(const struct line *l, struct coord_member *out)
            line_text(l, "note.secret", out->secret, sizeof(out->secret)) ||
            flag(l, "note.retired", &out->retired) || flag(l, "note.remote", &out->remote) ||
            line_text(l, "note.differs", out->difference, sizeof(out->difference)) ||
-           flag(l, "note.barred", &out->writes_barred) || line_is_note(l);
+           flag(l, "note.barred", &out->writes_refused) || line_is_note(l);
 }
 
 bool coord_read_member(const char *text, usec_t now, struct coord_member *out)

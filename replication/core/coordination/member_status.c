@@ -101,7 +101,7 @@ static struct member_status own_member_status(const struct coord *c, usec_t now)
     if (s.failsafe)
         s.write_lease_age = now - c->failsafe.confirmed_at;
     s.difference = coord_difference(c);
-    s.writes_barred = coord_writes_barred(c);
+    s.writes_refused = coord_writes_refused(c);
     s.state = judge_member_status(c, !has_write_lease, c->followed == c->state_revision,
                                   c->leaving ? COORD_GONE : c->drained);
     return s;
@@ -128,10 +128,10 @@ static struct member_status other_member_status(const struct coord *c, const str
     s.decides = m->boot == c->leader_boot && strcmp(m->name, c->leader) == 0 &&
                 now - c->leader_changed_at < c->policy.vacancy;
     s.difference = m->difference[0] ? m->difference : NULL;
-    s.writes_barred = m->writes_barred;
+    s.writes_refused = m->writes_refused;
     s.failsafe = confirms(c, m, now);
-    s.may_write = !m->writes_barred && (coord_counted(c) || s.failsafe ||
-                                        (m->revision && s.write_lease_age < coord_lease_ttl(c)));
+    s.may_write = !m->writes_refused && (coord_counted(c) || s.failsafe ||
+                                         (m->revision && s.write_lease_age < coord_lease_ttl(c)));
     /* A member writes its key only while it follows the current state. */
     s.state = judge_member_status(c, m->vanished || s.write_lease_age >= c->policy.lease_ttl,
                                   m->revision > c->state_revision, m->drained);
@@ -145,7 +145,7 @@ static struct member_status member_status_of(const struct coord *c, const struct
 {
     struct member_status s = m ? other_member_status(c, m, now) : own_member_status(c, now);
     const bool serves = s.state == MEMBER_FOLLOWING || s.state == MEMBER_DRAINING || s.failsafe;
-    s.primary = serves && !s.writes_barred && c->state.primary[0] ? c->state.primary : NULL;
+    s.primary = serves && !s.writes_refused && c->state.primary[0] ? c->state.primary : NULL;
     if (s.difference && s.state != MEMBER_SILENT && s.state != MEMBER_LEFT)
         s.state = MEMBER_DIFFERS;
     s.decides_since = s.decides ? now - c->leader_since : -1;
@@ -173,7 +173,7 @@ void member_status_if_lost(const struct coord *c, int i, usec_t now, char *out, 
     const struct member_status lost = member_status_of(c, gone, now);
     const struct coord_policy *p = &c->policy;
     struct strbuf b;
-    int others = 0, heirs = 0;
+    int others = 0, successors = 0;
     strbuf_init(&b, out, cap);
     if (lost.failsafe && !p->counted) {
         strbuf_addf(&b, "all writes stop within %lld s, until it or etcd is back",
@@ -187,13 +187,13 @@ void member_status_if_lost(const struct coord *c, int i, usec_t now, char *out, 
         const struct member_status s = member_status_of(c, m, now);
         if (m == gone || !lives(&s)) /* who was replaced has left */
             continue;
-        others += !s.writes_barred;
+        others += !s.writes_refused;
         if (lost.decides && s.may_decide && !s.difference)
-            strbuf_addf(&b, "%s%s", heirs++ ? " or " : "", s.name);
+            strbuf_addf(&b, "%s%s", successors++ ? " or " : "", s.name);
     }
     if (!others)
         strbuf_adds(&b, "clients have no other tanist to connect to");
-    else if (heirs)
+    else if (successors)
         strbuf_addf(&b, " becomes the leader within %lld s", seconds(p->vacancy + TAKING));
     else if (lost.decides)
         strbuf_adds(&b, "no failover can start: no other tanist may become the leader");

@@ -30,7 +30,7 @@ struct member_status {
     enum member_state state;
     /* How its configuration differs from the cluster's; NULL: it does not. */
     const char *difference;
-    bool writes_barred;
+    bool writes_refused;
     /* The members renew its write lease without etcd. */
     bool failsafe;
     const char *primary;    /* gets the writes of its clients; NULL: none, or not known */

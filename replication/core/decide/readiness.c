@@ -160,7 +160,7 @@ static enum write_reason why_write(const struct readiness_facts *f)
         return WRITE_STOPPING;
     if (f->cut_off)
         return WRITE_CUT_OFF;
-    if (f->writes_barred)
+    if (f->writes_refused)
         return f->primary == PRIMARY_NOT_CONFIGURED ? WRITE_UNKNOWN_PRIMARY : WRITE_DIFFERS;
     if (f->etcd == ETCD_CONNECTING)
         return WRITE_STARTING;

@@ -71,7 +71,7 @@ struct readiness_facts {
     /* Another member has reached the primary since this one lost it. */
     bool others_reach_primary;
     /* This member's configuration is not the cluster's, so it does not lead; it may not even write. */
-    bool differs, writes_barred;
+    bool differs, writes_refused;
 
     enum readiness_primary primary;
     /* Workers send writes to it. */

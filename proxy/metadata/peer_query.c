@@ -1,4 +1,4 @@
-#include "peer_census.h"
+#include "peer_query.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,7 +14,7 @@
 
 enum { TICK_MS = 100, ID_MAX = 24 };
 
-EMBED_SQL(peer_census_sql, SQL_FILE("peers"));
+EMBED_SQL(peer_query_sql, SQL_FILE("peers"));
 enum { COL_PEERS = 0, COL_CLAIMS };
 
 enum logged { LOGGED_NOTHING = 0, LOGGED_ALONE, LOGGED_FOUND, LOGGED_FAILED };
@@ -29,7 +29,7 @@ struct peer_session {
     struct peer_lease lease;
     /* The incarnation that was joined last, or is being joined; 0: the next primary must be joined. */
     int64_t primary;
-    /* When the first of the present failures happened; 0: the last census succeeded. */
+    /* When the first of the present failures happened; 0: the last query succeeded. */
     usec_t failing_since;
     enum logged logged;
 };
@@ -133,10 +133,10 @@ static int count_of(const struct pgresult *r, int col)
     return text && str_to_u64(text, &n) && n <= INT32_MAX ? (int)n : 1;
 }
 
-static void send_census(void *arg);
+static void send_peer_query(void *arg);
 
-static void on_census(void *arg, const struct pgresult *r, const struct err *e,
-                      enum pgconn_fail fail)
+static void on_peer_answer(void *arg, const struct pgresult *r, const struct err *e,
+                           enum pgconn_fail fail)
 {
     struct peer_session *s = arg;
     if (!r) {
@@ -145,7 +145,7 @@ static void on_census(void *arg, const struct pgresult *r, const struct err *e,
         on_failed(s, e, fail);
         return;
     }
-    const struct peer_census c = {.peers = count_of(r, COL_PEERS),
+    const struct peer_answer c = {.peers = count_of(r, COL_PEERS),
                                   .claimed = count_of(r, COL_CLAIMS) > 0};
     const usec_t now = worker_now();
     s->failing_since = 0;
@@ -155,20 +155,20 @@ static void on_census(void *arg, const struct pgresult *r, const struct err *e,
     publish_lease(s);
     log_presence(s);
     if (peer_lease_is_due(&s->lease, now))
-        send_census(s);
+        send_peer_query(s);
 }
 
-static void send_census(void *arg)
+static void send_peer_query(void *arg)
 {
     struct peer_session *s = arg;
     s->params[0] = s->id;
     s->params[1] = peer_lease_send(&s->lease, worker_now()) ? "alone" : "shared";
-    const struct pgconn_query q = {.sql = peer_census_sql,
+    const struct pgconn_query q = {.sql = peer_query_sql,
                                    .params = s->params,
                                    .n_params = (int)ARRAY_LEN(s->params),
                                    .timeout = PEER_TIMEOUT,
                                    .repeated = true};
-    pgcontrol_query(&s->control, &q, on_census);
+    pgcontrol_query(&s->control, &q, on_peer_answer);
 }
 
 static void follow_primary(struct peer_session *s, const struct topology *t, usec_t now)
@@ -202,7 +202,7 @@ static void step_session(struct peer_session *s)
     publish_lease(s);
     sample_after_lease(s);
     if (s->control.state == PGCONTROL_IDLE && peer_lease_is_due(&s->lease, now))
-        send_census(s);
+        send_peer_query(s);
 }
 
 static void on_tick(uv_timer_t *timer)
@@ -223,12 +223,12 @@ static void on_before_poll(uv_prepare_t *handle)
     }
 }
 
-struct peer_sessions *peer_census_new(struct proxy *p)
+struct peer_sessions *peer_query_new(struct proxy *p)
 {
     static const struct pgcontrol_kind kind = {.connect_timeout = PEER_TIMEOUT,
                                                .pause_min = TICK_MS * USEC_PER_MS,
                                                .pause_max = USEC_PER_SEC,
-                                               .on_connected = send_census,
+                                               .on_connected = send_peer_query,
                                                .on_failed = on_failed,
                                                .on_lost = on_lost};
     uint64_t ids[REPL_CLUSTERS_MAX];
@@ -254,7 +254,7 @@ struct peer_sessions *peer_census_new(struct proxy *p)
     return all;
 }
 
-void peer_census_close(struct peer_sessions *all)
+void peer_query_close(struct peer_sessions *all)
 {
     for (int i = 0; i < REPL_CLUSTERS_MAX; i++)
         pgcontrol_close(&all->of[i].control);

@@ -3,8 +3,8 @@
  *
  * It has a control connection of its own. An announcement ends with its session, and a lease must
  * neither queue behind other queries nor depend on check_interval. */
-#ifndef TANIST_METADATA_PEER_CENSUS_H
-#define TANIST_METADATA_PEER_CENSUS_H
+#ifndef TANIST_METADATA_PEER_QUERY_H
+#define TANIST_METADATA_PEER_QUERY_H
 
 #include "replication/base/attrs.h"
 
@@ -12,8 +12,8 @@ struct peer_sessions;
 struct proxy;
 
 /* Returns the owned service, or NULL without memory. It begins when p->loop runs. */
-struct peer_sessions *peer_census_new(struct proxy *p) MUST_CHECK;
+struct peer_sessions *peer_query_new(struct proxy *p) MUST_CHECK;
 /* Ends the sessions. The owner calls free() when the loop has ended. */
-void peer_census_close(struct peer_sessions *all);
+void peer_query_close(struct peer_sessions *all);
 
 #endif
