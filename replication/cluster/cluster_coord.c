@@ -273,7 +273,7 @@ static bool is_working(const struct cluster *c)
 {
     return c->decision.verdict != DECIDE_STEADY || failover_running(&c->failover) ||
            c->preparing.command.active || c->roll || c->repairs.busy ||
-           cluster_node_repair_may_retire(c, NULL) != 0;
+           cluster_node_repair_progresses(c);
 }
 
 /* Returns for how many rounds of probes this member has had no work as the leader. */

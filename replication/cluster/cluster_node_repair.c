@@ -9,6 +9,9 @@
 static const usec_t TIMEOUT = 3600 * USEC_PER_SEC;
 static const usec_t TIMEOUT_SHORT = 300 * USEC_PER_SEC;
 
+/* A node that is not back after so many tries has a lasting trouble. */
+enum { FIRST_TRIES = 3 };
+
 static bool is_active(const struct cluster *c)
 {
     return c->failover_conf.node_command[0] && c->policy.decide.mode != FAILOVER_FOLLOW &&
@@ -50,7 +53,7 @@ struct node_repair_facts cluster_node_repair_facts(const struct cluster *c)
  * and then one in ten. */
 static bool is_logged(const struct node_repair *r)
 {
-    return r->tries < 3 || r->tries % 10 == 0 || r->action == NODE_ACTION_STOP ||
+    return r->tries < FIRST_TRIES || r->tries % 10 == 0 || r->action == NODE_ACTION_STOP ||
            r->action == NODE_ACTION_CLONE;
 }
 
@@ -188,16 +191,22 @@ void cluster_node_repair_tick(struct cluster *c)
         repair_node(c, &f, i);
 }
 
+/* A pg_rewind that is interrupted leaves data that only a new copy can replace. */
+static bool replaces_data(const struct cluster *c, int i)
+{
+    const struct node_report *report = cluster_node_command_report(c, i);
+    const enum node_repair_state state = c->nodes[i]->repair.state;
+    return (state == NODE_REPAIR_REWINDING || state == NODE_REPAIR_CLONING) && report &&
+           report->step[0];
+}
+
 int cluster_node_repair_may_run(const struct cluster *c, enum failover_kind kind, struct err *e)
 {
     for (int i = 0; i < c->n_nodes; i++) {
         const struct node_repair *r = &c->nodes[i]->repair;
-        const struct node_report *report = cluster_node_command_report(c, i);
-        /* A pg_rewind that loses its source leaves data that only a new copy can replace. */
-        const bool rewinds = r->state == NODE_REPAIR_REWINDING && report && report->step[0];
         /* The active site waits for no work across a link, which may take days. */
-        const bool copies =
-            (rewinds || node_repair_rebuilding(r)) && !view_is_remote(&c->view, c->topo.writer, i);
+        const bool copies = (replaces_data(c, i) || node_repair_rebuilding(r)) &&
+                            !view_is_remote(&c->view, c->topo.writer, i);
         if (kind == FAILOVER_SWITCHOVER ? copies
                                         : node_repair_starts_primary(r, clock_now(c->clock)))
             return err_set(e, ERR_REFUSED, "%s %s: try again when that has ended",
@@ -215,6 +224,24 @@ int cluster_node_repair_percent(const struct cluster *c, int node)
     return report->total_kb ? node_report_percent(report) : 0;
 }
 
+/* Tries on several dead hosts may overlap for ever, and a successor repeats them. */
+static bool command_works(const struct cluster *c, int i)
+{
+    const struct node_report *report = cluster_node_command_report(c, i);
+    return report && (report->step[0] || c->view.nodes[i].health.reason != HEALTH_SILENT);
+}
+
+bool cluster_node_repair_progresses(const struct cluster *c)
+{
+    for (int i = 0; i < c->n_nodes; i++) {
+        const struct node_repair *r = &c->nodes[i]->repair;
+        if (r->tries < FIRST_TRIES ? node_repair_rebuilding(r) || command_works(c, i)
+                                   : replaces_data(c, i))
+            return true;
+    }
+    return false;
+}
+
 int cluster_node_repair_may_retire(const struct cluster *c, struct err *e)
 {
     for (int i = 0; i < c->n_nodes; i++)
@@ -222,11 +249,8 @@ int cluster_node_repair_may_retire(const struct cluster *c, struct err *e)
             return err_set(e, ERR_STATE,
                            "%s is getting a new copy: wait for its end, or run tanist cancel",
                            cluster_node_name(c, i));
-    for (int i = 0; i < c->n_nodes; i++) {
-        const struct node_report *report = cluster_node_command_report(c, i);
-        /* Tries on several dead hosts may overlap for ever, and the next process repeats them. */
-        if (report && (report->step[0] || c->view.nodes[i].health.reason != HEALTH_SILENT))
+    for (int i = 0; i < c->n_nodes; i++)
+        if (command_works(c, i))
             return err_set(e, ERR_AGAIN, "node_command works on %s", cluster_node_name(c, i));
-    }
     return 0;
 }

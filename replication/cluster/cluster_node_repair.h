@@ -14,6 +14,9 @@ int cluster_node_repair_may_run(const struct cluster *c, enum failover_kind kind
     MUST_CHECK;
 /* Returns the progress of the node's copy from 0 to 100, or -1 if none is being made. */
 int cluster_node_repair_percent(const struct cluster *c, int node);
+/* Returns true if node_command has work for which the leader should keep its term. Tries that keep failing do not count, unless one is
+ * replacing data. */
+bool cluster_node_repair_progresses(const struct cluster *c);
 /* Returns 0 if another process may take over. ERR_AGAIN: a short action runs; ERR_STATE: a copy. */
 int cluster_node_repair_may_retire(const struct cluster *c, struct err *e) MUST_CHECK;
 

@@ -594,6 +594,26 @@ static void make_sites_without_node_command(struct sim *s)
     s->repair.on = s->history.on = false;
 }
 
+/* ---- After a move, every try to start a node of the old site fails. ---- */
+
+static bool move_west_without_node_1(struct sim *s)
+{
+    sim_pg_crash(s, 1);
+    s->nodes[1].timeline = 9;
+    sim_operator_command(s, sim_leader(s), MANAGER_SWITCHOVER, 2);
+    return true;
+}
+
+static bool etcd_follows_beside_failing_repairs(struct sim *s)
+{
+    if (s->now % (2 * SIM_SEC) == 0 && sim_operator_leader(s))
+        sim_operator_rebuild(s, sim_leader(s), 1);
+    if (!s->sites.etcd_moves)
+        return false;
+    s->nodes[1].timeline = 1;
+    return true;
+}
+
 const struct sim_scenario sim_site_scenarios[] = {
     {.name = "takeover-behind-a-cut-link",
      .nodes = 4,
@@ -776,5 +796,10 @@ const struct sim_scenario sim_site_scenarios[] = {
      .configure = make_two_sites,
      .steps = {switch_over_to_1, cut_link_when_followed, west_takes_over,
                node_2_knows_no_earlier_generation}},
+    {.name = "move-beside-a-failing-repair",
+     .nodes = 4,
+     .daemons = 2,
+     .configure = make_two_sites,
+     .steps = {move_west_without_node_1, node_2_is_announced, etcd_follows_beside_failing_repairs}},
     {0},
 };
