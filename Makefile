@@ -55,9 +55,9 @@ HARDEN :=
 endif
 
 # The way of a request leads through many small functions in many files, so the daemon is optimised as a whole (LTO= does without).
-# Objects also have plain code, from which the tests are linked quickly.
+# At its default limit on growth, gcc leaves many of them as calls. Objects also have plain code, from which the tests are linked quickly.
 ifeq ($(SAN),)
-LTO ?= $(call cc-option,-flto=auto -ffat-lto-objects -finline-limit=160 -fno-plt)
+LTO ?= $(call cc-option,-flto=auto -ffat-lto-objects -finline-limit=160 --param=inline-unit-growth=200 -fno-plt)
 LTO := $(LTO)
 endif
 

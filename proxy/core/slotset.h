@@ -41,6 +41,14 @@ static inline bool slotset_has(const struct slotset *s, unsigned slot)
     return s->words[slot / 64] >> slot % 64 & 1;
 }
 
+/* Adds `more`, which must be another set, to s. */
+static inline void slotset_add_all(struct slotset *restrict s, const struct slotset *restrict more)
+{
+#pragma GCC unroll 4
+    for (int i = 0; i < SLOTSET_WORDS; i++)
+        s->words[i] |= more->words[i];
+}
+
 /* Adds `more` to s. Returns whether s has grown. */
 static inline bool slotset_merge(struct slotset *s, const struct slotset *more)
 {

@@ -68,7 +68,8 @@ static void find_other(struct session *ss, struct target *t)
         t->facts.held = HELD_STATEMENT;
 }
 
-static struct target find_target(struct session *ss, enum name_request request, struct slice name)
+static ALWAYS_INLINE struct target find_target(struct session *ss, enum name_request request,
+                                               struct slice name)
 {
     struct target t = {.name = name, .facts = {.request = request, .meaning = NAME_UNNAMED}};
     if (name.n == 0)

@@ -22,7 +22,7 @@ bool client_server_skips(const struct client *c, uint8_t type)
 }
 
 /* Query or FunctionCall. */
-static struct step send_simple(struct client *c, const struct frame *f)
+static NOINLINE struct step send_simple(struct client *c, const struct frame *f)
 {
     c->batch->sent = BATCH_WHOLE;
     c->batch->form = BATCH_SIMPLE;
@@ -133,7 +133,7 @@ struct step client_send_message(struct client *c, const struct frame *f)
         return copy_in_send(c, f);
     if (client_server_skips(c, f->type))
         return forward_message(c, f);
-    if (!lent_portals_precede(c, f))
+    if (UNLIKELY(c->txn.kept != NULL) && !lent_portals_precede(c, f))
         return forward_no_room(c);
     switch (f->type) {
     case MSG_F_QUERY:

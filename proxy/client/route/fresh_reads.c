@@ -395,8 +395,8 @@ void fresh_reads_saw(struct client *c)
         c->session.floor.unfinished.lsn = 0;
     if (!c->session.floor.seen_at)
         *seen = (struct table_reads){.map_id = c->reads.tables.map_id};
-    slotset_merge(&seen->slots, &c->reads.tables.slots);
-    slotset_merge(&seen->slots, &b->footprint.reads);
+    slotset_add_all(&seen->slots, &c->reads.tables.slots);
+    slotset_add_all(&seen->slots, &b->footprint.reads);
     seen->incomplete |= c->reads.tables.incomplete;
     if (seen->map_id != c->reads.tables.map_id || (b->each & ~(unsigned)(CLASS_READ | CLASS_TX)))
         slotset_add(&seen->slots, SLOT_ANY_WRITE);

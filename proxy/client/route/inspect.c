@@ -321,13 +321,6 @@ void client_classify(const struct client *c, struct pstmt *p)
     }
 }
 
-static void remember(struct pstmt **at, struct pstmt *p)
-{
-    struct pstmt *old = *at;
-    *at = pstmt_ref(p);
-    pstmt_unref(old);
-}
-
 /* By the protocol, a name that PREPARE made. */
 static bool is_made(const struct client *c, struct slice name)
 {
@@ -386,7 +379,7 @@ static int inspect_parse(struct client *c, const struct frame *f, const uint8_t 
         note_made(c);
     if (p.name.n > 0)
         session_parsed(&c->session, &st->cls);
-    remember(&c->batch->parsed, st);
+    pstmt_assign(&c->batch->parsed, st);
     /* Too many statements to tell apart count as if all were executed. */
     if (!session_foresee(&c->session, p.name, st)) {
         batch_add(c, &st->cls);
@@ -433,7 +426,7 @@ static int inspect_bind(struct client *c, const struct frame *f, const uint8_t *
         cost_begin(c, k, (struct slice){st->sql, st->sql_len});
         if (UNLIKELY(c->batch->values != NULL) && have == f->body_len)
             cost_parameters(c, body + b.rest_off, b.rest_len);
-        remember(&c->batch->stmt, st);
+        pstmt_assign(&c->batch->stmt, st);
     } else if (is_made(c, b.statement)) {
         note_made(c);
     } else if (!c->batch->parsed) {

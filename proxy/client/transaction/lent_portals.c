@@ -110,10 +110,11 @@ static bool make_again(struct client *c, const struct lent_portal *p, bool descr
            answer_expect(ss->server, PL_BIND_HIDDEN, NULL, NULL);
 }
 
-bool lent_portals_precede(struct client *c, const struct frame *f)
+NOINLINE bool lent_portals_precede(struct client *c, const struct frame *f)
 {
     struct txn_kept *k = c->txn.kept;
-    if (LIKELY(!k || !k->portals) || c->session.loan)
+    BUG_ON(!k);
+    if (LIKELY(!k->portals) || c->session.loan)
         return true;
     const size_t have = (f->total < c->input.view_n ? f->total : c->input.view_n) - FRAME_HEADER;
     struct reader r = reader_of(c->input.view + FRAME_HEADER, have);

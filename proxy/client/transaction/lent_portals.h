@@ -17,7 +17,7 @@ bool lent_portals_allow(const struct client *c, struct slice name);
 void lent_portals_add(struct client *c);
 /* Closes a portal for a client without a linked connection, also on a parked one. */
 void lent_portals_close(struct client *c, struct slice name);
-/* Collects what the linked backend needs ahead of f, the head of the view. False: no room. */
+/* Collects what the linked backend needs ahead of f, the head of the view. The transaction must have txn.kept. False: no room. */
 bool lent_portals_precede(struct client *c, const struct frame *f) MUST_CHECK;
 /* Drops all records. */
 void lent_portals_forget(struct client *c);

@@ -36,7 +36,7 @@ void pipeline_push(struct pipeline *p, enum pl_kind kind, void *ref, const struc
         p->turns++;
 }
 
-static inline void pop(struct pipeline *p, struct pl_entry *out)
+static ALWAYS_INLINE void pop(struct pipeline *p, struct pl_entry *out)
 {
     BUG_ON(p->n == 0);
     *out = *pipeline_at(p, 0);

@@ -186,8 +186,8 @@ void footprint_of(struct slice sql, const struct table_map *m, bool backslash,
         return;
     }
     out->facts |= slotset_empty(&m->hidden_reads) ? 0U : FOOTPRINT_BY_CODE;
-    slotset_merge(&out->reads, &m->hidden_reads);
-    slotset_merge(&out->writes, &m->hidden_writes);
+    slotset_add_all(&out->reads, &m->hidden_reads);
+    slotset_add_all(&out->writes, &m->hidden_writes);
 }
 
 void footprint_merge_reads(struct footprint *f, const struct footprint *more)
@@ -196,7 +196,7 @@ void footprint_merge_reads(struct footprint *f, const struct footprint *more)
         f->map_id = more->map_id;
     else if (more->map_id != 0 && more->map_id != f->map_id)
         slotset_add(&f->reads, SLOT_ANY_WRITE);
-    slotset_merge(&f->reads, &more->reads);
+    slotset_add_all(&f->reads, &more->reads);
 }
 
 void footprint_merge(struct footprint *f, const struct footprint *more)
@@ -204,6 +204,6 @@ void footprint_merge(struct footprint *f, const struct footprint *more)
     if (!(more->facts & FOOTPRINT_KNOWN))
         footprint_add_all(f);
     footprint_merge_reads(f, more);
-    slotset_merge(&f->writes, &more->writes);
+    slotset_add_all(&f->writes, &more->writes);
     f->facts |= more->facts;
 }
