@@ -307,6 +307,15 @@ static bool crash_leader_when_it_has_drained(struct sim *s)
     return true;
 }
 
+/* ---- The same, but the leader could use failsafe mode without that member. ---- */
+
+static bool allow_failsafe_for_leader(struct sim *s)
+{
+    s->store.failsafe[s->script.leader].on = true;
+    sim_daemon_reload(s, first_leader(s));
+    return true;
+}
+
 /* ---- The stop of an aborted switchover arrives when the quorum has yielded, and the node then boots as a replica. ---- */
 
 static void let_quorum_yield(struct sim *s)
@@ -473,6 +482,11 @@ const struct sim_scenario sim_failover_scenarios[] = {
      .nodes = 3,
      .daemons = 2,
      .steps = {delete_key_of_member, crash_leader_when_it_has_drained, node_1_is_announced}},
+    {.name = "deleted-key-of-a-member-without-failsafe",
+     .nodes = 3,
+     .daemons = 2,
+     .steps = {allow_failsafe_for_leader, delete_key_of_member, crash_leader_when_it_has_drained,
+               node_1_is_announced}},
     {.name = "late-stop-after-a-yield",
      .nodes = 2,
      .daemons = 1,

@@ -152,10 +152,11 @@ void roster_learn(struct coord *c, const struct roster *r, int64_t revision, use
 
 /* ---- changes ---- */
 
+/* A member whose key is gone counts while it may have a write lease, because a leader that starts takes a roster to be complete. */
 bool roster_wanted(const struct coord *c)
 {
     for (int i = 0; i < c->n_members; i++)
-        if (coord_member_present(&c->members[i]) && !c->members[i].id)
+        if (c->members[i].drained != COORD_GONE && !c->members[i].id)
             return false;
     return c->policy.failsafe && c->failsafe.id;
 }
