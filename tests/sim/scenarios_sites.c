@@ -614,6 +614,25 @@ static bool etcd_follows_beside_failing_repairs(struct sim *s)
     return true;
 }
 
+/* ---- The order of an interrupted move promotes the takeover's node, and the other one has less WAL. ---- */
+
+static bool cut_link_when_node_3_lags(struct sim *s)
+{
+    s->nodes[3].wal_rate = 0;
+    s->nodes[2].upstream = 0;
+    if (!s->sites.split && s->nodes[2].flush > s->nodes[3].flush + 1000)
+        (void)cut_link(s);
+    return has_waited(s, 4 * SIM_SEC);
+}
+
+static bool promote_node_2_by_a_late_order(struct sim *s)
+{
+    s->nodes[3].upstream = -1;
+    s->nodes[3].streaming = false;
+    s->nodes[3].wal_rate = s->nodes[2].wal_rate;
+    return sim_pg_act(s, &(struct failover_effect){.kind = FX_PROMOTE, .node = 2, .to = -1});
+}
+
 const struct sim_scenario sim_site_scenarios[] = {
     {.name = "takeover-behind-a-cut-link",
      .nodes = 4,
@@ -801,5 +820,11 @@ const struct sim_scenario sim_site_scenarios[] = {
      .daemons = 2,
      .configure = make_two_sites,
      .steps = {move_west_without_node_1, node_2_is_announced, etcd_follows_beside_failing_repairs}},
+    {.name = "takeover-meets-a-late-promotion",
+     .nodes = 4,
+     .daemons = 2,
+     .configure = make_two_sites,
+     .steps = {cut_link_when_node_3_lags, west_takes_over, promote_node_2_by_a_late_order,
+               node_2_is_announced}},
     {0},
 };

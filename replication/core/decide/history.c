@@ -562,6 +562,21 @@ static bool judge_source(const struct trial *t, int i)
     return true;
 }
 
+/* A takeover may be planned before the record of an interrupted move arrives, whose order then promotes a node of the new site. That
+ * node becomes the takeover's target if it has the WAL that the plan has promised. */
+static bool find_late_target(const struct trial *t, int i)
+{
+    const struct view_node *n = &t->v->nodes[i];
+    const struct history_mark *lost = history_mark_of(t->m, t->m->writer);
+    if (!lost || lost->history != HISTORY_ABANDONED || t->m->target[0] || n->found || n->drained ||
+        !answers_as_primary(n, t->m) || view_is_refused(n) || n->timeline <= t->m->timeline ||
+        history_shared(t->v, i, lost->timeline) < lost->lsn)
+        return false;
+    (void)str_copy(t->m->target, sizeof(t->m->target), n->name);
+    t->m->plan.n = 0;
+    return true;
+}
+
 static bool follows_refused_twin(const struct trial *t, int i)
 {
     const int twin = t->rightful && t->m->n_marks ? history_twin_behind(t->v, i, t->announced) : -1;
@@ -659,8 +674,9 @@ enum history_finding history_judge(struct decide_memory *m, const struct view *v
         }
     }
     for (int i = 0; i < v->n_nodes; i++)
-        changed |= i != s.announced && (judge_source(&t, i) || judge_other(&t, i) ||
-                                        learn_from_replica(&t, i) || judge_replica(&t, i));
+        changed |= i != s.announced &&
+                   (find_late_target(&t, i) || judge_source(&t, i) || judge_other(&t, i) ||
+                    learn_from_replica(&t, i) || judge_replica(&t, i));
     changed |= judge_restart(&t);
     return changed ? HISTORY_MARKED : HISTORY_UNCHANGED;
 }
