@@ -117,7 +117,7 @@ my @pages = nine_in_ten('page', $page, $page . ordinary($review, $visit));
 # ---- Targets ----
 
 my %direct = map { $_ => $c->node($_)->port } $c->names;
-my @all     = ('pgbouncer', 'one tanist', 'two tanists', 'global', 'eventual');
+my @all     = ('pgbouncer', 'one tanist', 'two tanists', 'global', 'eventual', 'no WAL stream');
 my @targets = $ENV{BENCH_OLD} ? map { ("$_, old", $_) } @all[ 1, 2 ] : @all;
 
 sub start_tanists
@@ -151,7 +151,7 @@ sub with_target
         return $run->kill_kill;
     }
     my @tanists = start_tanists($target =~ /two/ ? 2 : 1, $ports, $target =~ /old/ ? $ENV{BENCH_OLD} : undef,
-        $target =~ /tanist/ ? () : (consistency => $target));
+        $target =~ /tanist/ ? () : $target =~ /stream/ ? (wal_stream => 'off') : (consistency => $target));
     $code->(@tanists);
     stop_tanist($_) for @tanists;
     return;
@@ -268,7 +268,7 @@ sub compare_on_limited_nodes
 
 sub measure_nodes
 {
-    return compare_on_limited_nodes(name => 'pages a second, three nodes of equal CPU', goal => '>= 2.5', targets => [ @all[ 0, 1, 2, 4 ] ],
+    return compare_on_limited_nodes(name => 'pages a second, three nodes of equal CPU', goal => '>= 2.5', targets => [ @all[ 0, 1, 2, 4, 5 ] ],
         lags => [ 0, 50 ], scripts => \@pages);
 }
 

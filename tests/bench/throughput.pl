@@ -78,6 +78,7 @@ my @workloads = (
         targets => [qw(unshared defaults)],
     },
     { name => 'logins with one select, 8 clients', clients => 8, options => [qw(-C -S)], user => 'other', targets => ['defaults'] },
+    { name => 'logins beside auth_query, 8 clients', clients => 8, options => [qw(-C -S)], user => 'other', targets => ['defaults'], auth_query => 1 },
     {   name    => 'large results of 10 MB, 1 client',
         clients => 1,
         scripts => [ [ "SELECT n, repeat('-', 80) FROM generate_series(1, 100000) n;\n", 1 ] ],
@@ -184,10 +185,10 @@ my %pid;
 
 sub start_proxy
 {
-    my ($name) = @_;
+    my ($name, %options) = @_;
     return if $name eq 'direct';
     if ($name eq 'pgbouncer') {
-        $pgbouncer_run = start_pgbouncer($c, $target{$name}, $node_port{pg1});
+        $pgbouncer_run = start_pgbouncer($c, $target{$name}, $node_port{pg1}, %options);
         $pid{$name} = 0 + slurp_file("$dir/pid");
         return;
     }
@@ -305,7 +306,7 @@ sub start_relay
 sub run_alone
 {
     my ($w, $name) = @_;
-    start_proxy($name);
+    start_proxy($name, auth_query => $w->{auth_query});
     run_pgbench($w, $name, min(2, $seconds)) if $pid{$name};
     my $run = run_pgbench($w, $name, $seconds);
     stop_proxy($name);

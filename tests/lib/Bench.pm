@@ -73,14 +73,16 @@ sub _find_pgbouncer
 sub pgbouncer_command { return split ' ', $ENV{BENCH_PGBOUNCER} ||= _find_pgbouncer() }
 
 # Starts pgbouncer in front of a port of the primary, and returns its harness. $t, a Tanist that does not run, lends its address and
-# its folder, where the file `pid` appears.
+# its folder, where the file `pid` appears. With auth_query, pgbouncer reads the role `other` at each login, as tanist does.
 sub start_pgbouncer
 {
-    my ($c, $t, $server_port) = @_;
+    my ($c, $t, $server_port, %o) = @_;
     my $dir = $t->dir;
     unlink map { "$dir/$_" } qw(pid users ini);
     # With a plain password here, pgbouncer would derive the SCRAM keys at every login.
-    append_to_file("$dir/users", sprintf qq{"%s" "%s"\n}, $_, $c->sql('pg1', "SELECT rolpassword FROM pg_authid WHERE rolname = '$_'")) for qw(app other);
+    append_to_file("$dir/users", sprintf qq{"%s" "%s"\n}, $_, $c->sql('pg1', "SELECT rolpassword FROM pg_authid WHERE rolname = '$_'"))
+        for 'app', $o{auth_query} ? () : 'other';
+    append_to_file("$dir/users", qq{"tanist" "tanist-secret"\n});
     append_to_file("$dir/ini", sprintf <<"INI", $server_port, $t->port);
 [databases]
 * = host=127.0.0.1 port=%d
@@ -99,6 +101,7 @@ log_connections = 0
 log_disconnections = 0
 log_stats = 0
 INI
+    append_to_file("$dir/ini", "auth_user = tanist\n") if $o{auth_query};
     my $run = IPC::Run::start([ qw(setpriv --pdeathsig KILL), pgbouncer_command(), "$dir/ini" ], '<', \undef, '>&', $t->log_file);
     poll_until(sub { ($t->psql('app', 'SELECT 1'))[0] == 0 });
     return $run;
