@@ -5,7 +5,7 @@
  * measures the best hold time by a short probe with a small window; only if that shortens the holds, so that requests queue inside
  * the node, does the window keep clients from idle connections. Otherwise it only paces logins.
  *
- * Benchmark rows: selects of 64 and 256 clients, in short runs. Pools that have run for long showed no gain.
+ * Benchmark rows, in the first second of a pool: set-read for the pace of logins, and selects of 256 clients for the probe.
  *
  * Pure. One window belongs to each pool of a worker. */
 #ifndef TANIST_CORE_POOL_WINDOW_H
