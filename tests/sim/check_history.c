@@ -79,6 +79,10 @@ void sim_history_logged(struct sim *s, const char *event, const struct log_kv *k
     const int primary = view_find(&s->names, value_of(kv, n, "node"));
     BUG_ON(primary < 0 || !lsn_parse(value_of(kv, n, "lsn_from"), &from));
     give_up_after(s, &s->nodes[primary], from);
+    /* The next switchover does not lose what a snapshot has taken before it. */
+    if (!s->quorum.k && primary == s->check.newest_writer && s->check.acked_lsn > from &&
+        sim_history_was_taken(s, s->check.acked_branch, s->check.acked_lsn))
+        s->check.acked_lsn = 0;
     /* By maintenance the operator accepts the primary's own snapshot, also in quorum mode. */
     if (s->history.maintained && primary == s->check.newest_writer)
         sim_check_give_up(s, primary);

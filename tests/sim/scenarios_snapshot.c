@@ -609,6 +609,30 @@ static bool lose_primary_with_much_wal(struct sim *s)
     return write_much_before_the_set_back(s) && lose_primary(s);
 }
 
+/* ---- A small loss by a snapshot is reported, and a switchover comes before the next commit. ---- */
+
+static bool cut_stream_and_snapshot_primary(struct sim *s)
+{
+    s->cut[0][1] = 1;
+    return snapshot_primary(s);
+}
+
+static bool set_back_and_stop_clients(struct sim *s)
+{
+    if (!has_waited(s, SIM_SEC))
+        return false;
+    for (int w = 0; w < SIM_WORKERS; w++)
+        s->cut[sim_worker_end(0, w)][0] = 1;
+    sim_history_set_back(s, 0);
+    return true;
+}
+
+static bool stream_again_after_the_report(struct sim *s)
+{
+    s->cut[0][1] = !s->history.taken_reported;
+    return s->history.taken_reported;
+}
+
 const struct sim_scenario sim_snapshot_scenarios[] = {
     {.name = "snapshot-without-a-leader",
      .nodes = 2,
@@ -740,5 +764,10 @@ const struct sim_scenario sim_snapshot_scenarios[] = {
      .daemons = 2,
      .steps = {lose_primary_with_much_wal, restart_successor_unwatched, boot_host_of_node_0,
                start_old_primary_and_await_rewind}},
+    {.name = "switchover-after-a-reported-loss",
+     .nodes = 2,
+     .daemons = 1,
+     .steps = {cut_stream_and_snapshot_primary, set_back_and_stop_clients,
+               stream_again_after_the_report, switch_over_to_1}},
     {0},
 };
