@@ -411,6 +411,28 @@ static bool lose_etcd_with_the_election(struct sim *s)
     return sim_daemon_leads(first_leader(s)) && lose_etcd(s);
 }
 
+/* ---- The first target is seen late, when the record has the quorum of the second one. That node is then lost. ---- */
+
+static bool hide_node_1_in_its_promotion(struct sim *s)
+{
+    set_cut(s, first_leader(s), 1, s->nodes[1].promoting);
+    return s->nodes[1].promoting;
+}
+
+static bool lose_second_target_and_show_node_1(struct sim *s)
+{
+    if (!s->nodes[2].promoting)
+        return false;
+    power_off(s, 2);
+    set_cut(s, first_leader(s), 1, false);
+    return true;
+}
+
+static bool quorum_of_node_1_yields(struct sim *s)
+{
+    return primary_is_announced(s, 1) && quorum_yielded(&sim_record(s)->quorum);
+}
+
 const struct sim_scenario sim_failover_scenarios[] = {
     {.name = "sample-of-a-new-timeline",
      .nodes = 3,
@@ -510,5 +532,12 @@ const struct sim_scenario sim_failover_scenarios[] = {
      .nodes = 2,
      .daemons = 1,
      .steps = {switch_over_with_full_disk, crash_leader_if_primary_is_fenced}},
+    {.name = "yield-of-an-earlier-target",
+     .nodes = 3,
+     .daemons = 1,
+     .quorum = 2,
+     .configure = let_quorum_yield,
+     .steps = {lose_primary, hide_node_1_in_its_promotion, lose_second_target_and_show_node_1,
+               quorum_of_node_1_yields}},
     {0},
 };

@@ -238,7 +238,10 @@ static void desire(const struct quorum_record *r, struct quorum_watch *w,
             members |= BIT(i);
     }
     members = fill_members(members, k, old & allowed);
-    if (old & ~allowed)
+    /* Commits wait for names of tanist's that the record lacks, and only a recorded quorum can yield. */
+    const bool unrecorded = !c->n && l->policy->yield_after &&
+                            quorum_text_is_ours(v->nodes[l->writer].obs.synchronous_standby_names);
+    if ((old & ~allowed) || unrecorded)
         members = fill_members(fill_members(members, k, good), k, allowed);
     *out = (struct quorum_config){.k = k};
     add_members(out, v, members);
