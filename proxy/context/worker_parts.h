@@ -15,7 +15,7 @@
 #include "proxy/core/route/rebalance.h"
 #include "proxy/core/route/balance.h"
 #include "proxy/core/route/freshness.h"
-#include "proxy/core/route/replay_delay.h"
+#include "proxy/core/route/replica_wait.h"
 #include "proxy/core/route/txkinds.h"
 #include "proxy/core/sql/classify_memo.h"
 #include "proxy/net/inbuf.h"

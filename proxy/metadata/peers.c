@@ -2,7 +2,9 @@
 
 #include "metadata.h"
 
-bool peers_alone(const struct proxy *p, int cluster, usec_t now)
+/* Returns true if no peer can acknowledge a commit at `now`. A process that was alone stays so while
+ * it has no primary to ask. */
+static bool peers_alone(const struct proxy *p, int cluster, usec_t now)
 {
     return now < atomic_load(&p->metadata->peers[cluster].alone_until);
 }

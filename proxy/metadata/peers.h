@@ -20,9 +20,6 @@ struct peers {
     _Atomic int count;
 };
 
-/* Returns true if no peer can acknowledge a commit at `now`. A process that was alone stays so while
- * it has no primary to ask. */
-bool peers_alone(const struct proxy *p, int cluster, usec_t now);
 /* Returns a moment by which the peers had made every commit that they acknowledged before
  * `arrived`. It is `arrived` unless this process is alone, which only a primary can have shown. */
 usec_t peers_committed_by(const struct proxy *p, int cluster, usec_t arrived);

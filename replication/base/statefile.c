@@ -20,7 +20,9 @@ static const char *user_name(uid_t uid, char out[USER_SIZE])
     return out;
 }
 
-int statefile_create(const char *dir, const char *path, struct err *e)
+/* A new, empty file for writing, which belongs to whom the folder belongs to: a start as root must not lock out the service's user.
+ * Returns the descriptor, or ERR_IO. */
+static int statefile_create(const char *dir, const char *path, struct err *e)
 {
     struct stat folder;
     const int fd = open(path, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);

@@ -5,10 +5,6 @@
 #include "err.h"
 #include "str.h"
 
-/* A new, empty file for writing, which belongs to whom the folder belongs to: a start as root must not lock out the service's user.
- * Returns the descriptor, or ERR_IO. */
-int statefile_create(const char *dir, const char *path, struct err *e) MUST_CHECK;
-
 /* Replaces the file `path` in `dir` durably and at once: by a temporary file, fsync, rename, and fsync of the directory. */
 int statefile_replace(const char *dir, const char *path, struct slice text, struct err *e)
     MUST_CHECK;

@@ -86,12 +86,6 @@ struct zones_facts cluster_quorum_facts(const struct cluster *c)
                                 .barred = cluster_warnings_barred(c)};
 }
 
-struct zones_loss cluster_quorum_zones(const struct cluster *c)
-{
-    const struct zones_facts facts = cluster_quorum_facts(c);
-    return zones_judge(&facts);
-}
-
 static void log_record(const struct cluster *c, enum quorum_reason why)
 {
     char text[TOPO_NODES_MAX * 8];

@@ -6,9 +6,7 @@
 #include "cluster_state.h"
 #include "replication/core/decide/zones.h"
 
-/* Returns the zones that may be lost now. The candidates are those of the last cluster_readiness(). */
-struct zones_loss cluster_quorum_zones(const struct cluster *c);
-/* Returns the facts behind that. They point into c. */
+/* Returns the facts that say which zones may be lost now. They point into c, and have the candidates of the last cluster_readiness(). */
 struct zones_facts cluster_quorum_facts(const struct cluster *c);
 /* Takes the next steps that are due. Not during a failover. */
 void cluster_quorum(struct cluster *c);

@@ -128,7 +128,6 @@ struct cluster_history {
 
 struct cluster_node_run;
 struct name_watch;
-struct strbuf;
 struct etcd;
 struct etcd_set;
 

@@ -9,8 +9,7 @@
 #include "replication/core/decide/history.h"
 #include "replication/cluster/cluster_readiness.h"
 #include "manager_private.h"
-#include "status_promises.h"
-#include "status_warnings.h"
+#include "status_clusters.h"
 
 static void cell_ms(struct table *t, usec_t v)
 {

@@ -52,7 +52,7 @@ bool status_maintenance(const struct manager *m, int cluster);
 
 /* cluster, epoch, version, timeline, writer, mode, authority, failover_possible, because, system_identifier, nodes, quorum,
  * failover_safe, safe_because, weak_commits, verdict, advice, can_write, write_reason, write_because, failover_reason,
- * ready, accepts_logins, healthy, quorum_yielded, losable_zones, blocking_zones, and those of status_warnings.h.
+ * ready, accepts_logins, healthy, quorum_yielded, losable_zones, blocking_zones, and those of status_clusters.h.
  * stopping: the daemon has begun a planned stop. */
 struct table *status_clusters(struct manager *m, bool stopping);
 /* survives_host_loss, host_loss_reason, host_loss_because: one row for each cluster, in the same order. */

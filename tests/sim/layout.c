@@ -60,7 +60,8 @@ static struct zones_loss judge_zones(struct sim *s)
     const struct sim_daemon *d = sim_leader(s);
     if (!d->alive || d->cluster->topo.writer < 0 || failover_running(&d->cluster->failover))
         return (struct zones_loss){0};
-    return cluster_quorum_zones(d->cluster);
+    const struct zones_facts facts = cluster_quorum_facts(d->cluster);
+    return zones_judge(&facts);
 }
 
 /* An old primary that stays out answers, but confirms nothing. */

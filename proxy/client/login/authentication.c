@@ -31,7 +31,8 @@ static const char *mismatch_reason(const struct login *l)
     return l->mock ? without_verifier[l->standing] : "wrong password";
 }
 
-void client_auth_refuse_password(struct client *c, const char *reason)
+/* Refuses the login in PostgreSQL's words for a wrong password. */
+static void client_auth_refuse_password(struct client *c, const char *reason)
 {
     char text[160];
     snprintf(text, sizeof(text), "password authentication failed for user \"%s\"", c->id.user);

@@ -84,9 +84,6 @@ void client_sasl_on_response(struct client *c, const uint8_t *body, size_t n);
 /* refusal.c: ends a failed authentication. The client gets the SQLSTATE and text; reason, which may be NULL, is only logged. */
 void client_auth_refuse(struct client *c, int code, const char *text, const char *reason);
 
-/* authentication.c: the same in PostgreSQL's words for a wrong password. */
-void client_auth_refuse_password(struct client *c, const char *reason);
-
 /* authentication.c: the same for an answer that does not fit the verifier. */
 void client_auth_on_mismatch(struct client *c);
 

@@ -5,7 +5,6 @@
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "proxy/core/route/route.h"
-#include "proxy/pool/cancel.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/reports.h"
 #include "proxy/pool/server.h"

@@ -1,7 +1,6 @@
 #include "forward.h"
 
 #include "proxy/wire/msgtype.h"
-#include "proxy/wire/encode.h"
 #include "proxy/client/state/client.h"
 #include "own_answers.h"
 #include "proxy/client/transaction/transaction_replay.h"

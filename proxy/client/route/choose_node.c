@@ -12,7 +12,6 @@
 #include "proxy/client/state/client.h"
 #include "proxy/client/transaction/replica_locks.h"
 #include "proxy/client/transaction/machine.h"
-#include "proxy/client/own/own_answers.h"
 #include "proxy/client/state/route_options.h"
 #include "proxy/client/state/rules.h"
 #include "proxy/client/state/server_lease.h"

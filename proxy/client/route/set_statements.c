@@ -1,7 +1,6 @@
 #include "set_statements.h"
 
 #include "replication/base/bug.h"
-#include "proxy/client/own/own_answers.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/state/kept_request.h"
 #include "proxy/client/state/route_options.h"

@@ -74,13 +74,15 @@ usec_t coord_lease_ttl(const struct coord *c)
     return recorded < c->policy.lease_ttl ? recorded : c->policy.lease_ttl;
 }
 
-usec_t coord_recorded_ttl(const struct coord *c)
+/* Returns the lease TTL in etcd's settings, which no member's write lease exceeds, or our own if there is none. */
+static usec_t coord_recorded_ttl(const struct coord *c)
 {
     const usec_t recorded = c->agreement.lease.lease_ttl;
     return recorded == USEC_NEVER ? c->policy.lease_ttl : recorded;
 }
 
-usec_t coord_member_silence(const struct coord *c, const struct coord_member *m)
+/* Returns for how long etcd has shown the member's key unchanged. No member can renew during an outage, so the time starts anew. */
+static usec_t coord_member_silence(const struct coord *c, const struct coord_member *m)
 {
     const usec_t since = m->changed_at > c->learning_since ? m->changed_at : c->learning_since;
     return c->learned_at > since ? c->learned_at - since : 0;

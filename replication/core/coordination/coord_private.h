@@ -41,10 +41,6 @@ bool coord_sees_later_timeline(const struct view *v, const struct decide_memory 
 /* Returns true if more than half of the roster, with this member, send messages on the primary. */
 bool failsafe_hears_most(const struct coord *c, usec_t now);
 
-/* Returns the lease TTL in etcd's settings, which no member's write lease exceeds, or our own if there is none. */
-usec_t coord_recorded_ttl(const struct coord *c);
-/* Returns for how long etcd has shown the member's key unchanged. No member can renew during an outage, so the time starts anew. */
-usec_t coord_member_silence(const struct coord *c, const struct coord_member *m);
 /* Returns true if the member has left, or its write lease from etcd has expired. */
 bool coord_member_absent(const struct coord *c, const struct coord_member *m);
 /* Returns a process of the member of coord_forget() whose key may be deleted now (borrowed), or NULL. */
