@@ -633,6 +633,34 @@ static bool stream_again_after_the_report(struct sim *s)
     return s->history.taken_reported;
 }
 
+/* ---- A member misses a failover, and learns of the new primary when that runs from a snapshot. ---- */
+
+static bool lose_primary_and_cut_member_from_etcd(struct sim *s)
+{
+    set_cut(s, member(s), SIM_STORE_END, true);
+    return lose_primary(s);
+}
+
+static bool set_back_node_1_and_stop_leader(struct sim *s)
+{
+    if (!has_waited(s, 2 * SIM_SEC))
+        return false;
+    first_leader(s)->stopped = true;
+    sim_history_set_back(s, 1);
+    sim_daemon_crash(s, member(s));
+    sim_daemon_start(s, member(s));
+    return true;
+}
+
+static bool member_never_publishes_node_1(struct sim *s)
+{
+    if (seen_by(member(s), 1)->obs.postmaster_start == (int64_t)s->nodes[1].incarnation)
+        set_cut(s, member(s), SIM_STORE_END, false);
+    if (member(s)->cluster->topo.writer == 1)
+        sim_check_fail(s, "a member compares a restarted primary before it serves it", "node 1");
+    return primary_is_announced(s, 2);
+}
+
 const struct sim_scenario sim_snapshot_scenarios[] = {
     {.name = "snapshot-without-a-leader",
      .nodes = 2,
@@ -769,5 +797,10 @@ const struct sim_scenario sim_snapshot_scenarios[] = {
      .daemons = 1,
      .steps = {cut_stream_and_snapshot_primary, set_back_and_stop_clients,
                stream_again_after_the_report, switch_over_to_1}},
+    {.name = "member-learns-of-a-snapshot-late",
+     .nodes = 3,
+     .daemons = 2,
+     .steps = {lose_primary_and_cut_member_from_etcd, node_1_is_announced, snapshot_node_1,
+               set_back_node_1_and_stop_leader, member_never_publishes_node_1}},
     {0},
 };

@@ -26,8 +26,10 @@ static bool is_in_doubt(const struct assigned *a, int primary, int published, in
     if (view_is_refused(n) ||
         (a->memory->timeline && n->timeline != a->memory->timeline && decided != primary))
         return true;
+    /* The state has only just arrived, so nothing is compared yet. Its leader has checked one incarnation. */
     if (known->timeline != n->timeline)
-        return false;
+        return a->memory->timeline && decided != primary && published != primary &&
+               n->obs.postmaster_start != a->memory->writer_start;
     const bool unchecked =
         known->state == ACKNOWLEDGED_CHECKING || known->incarnation != n->obs.postmaster_start;
     return known->state == ACKNOWLEDGED_SET_BACK ||
