@@ -661,6 +661,29 @@ static bool member_never_publishes_node_1(struct sim *s)
     return primary_is_announced(s, 2);
 }
 
+/* ---- A new copy follows the primary unseen, which then comes back from a snapshot. ---- */
+
+static bool order_copy_of_node_0(struct sim *s)
+{
+    if (!has_waited(s, 6 * SIM_SEC))
+        return false;
+    sim_operator_rebuild(s, first_leader(s), 0);
+    return true;
+}
+
+static bool copy_of_node_0_is_made(struct sim *s)
+{
+    return first_leader(s)->cluster->nodes[0]->repair.copied;
+}
+
+static bool node_0_cannot_stream_and_is_protected(struct sim *s)
+{
+    s->cut[1][0] = 1;
+    if (s->history.snapshot_served && has_waited(s, 4 * SIM_SEC))
+        sim_pg_start(s, 0);
+    return first_leader(s)->cluster->nodes[0]->repair.state == NODE_REPAIR_PROTECTED;
+}
+
 const struct sim_scenario sim_snapshot_scenarios[] = {
     {.name = "snapshot-without-a-leader",
      .nodes = 2,
@@ -802,5 +825,10 @@ const struct sim_scenario sim_snapshot_scenarios[] = {
      .daemons = 2,
      .steps = {lose_primary_and_cut_member_from_etcd, node_1_is_announced, snapshot_node_1,
                set_back_node_1_and_stop_leader, member_never_publishes_node_1}},
+    {.name = "new-copy-is-not-seen-again",
+     .nodes = 2,
+     .daemons = 1,
+     .steps = {switch_over_to_1, order_copy_of_node_0, copy_of_node_0_is_made, rewind_node_0_unseen,
+               set_back_successor_alone, node_0_cannot_stream_and_is_protected}},
     {0},
 };

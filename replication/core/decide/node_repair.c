@@ -257,6 +257,9 @@ struct node_repair_step node_repair_next(struct node_repair *r, const struct nod
     if (r->timeline != f->memory->timeline && !due)
         start_over(r);
     r->timeline = f->memory->timeline;
+    /* A copy from before the primary's restart may have WAL that the primary has lost, so it is no longer new. */
+    if (f->view->nodes[s.announced].incarnation_since > r->began_at)
+        r->copies = 0;
     const bool streams = node_need_watch(r, &s);
     if ((f->busy >> node) & 1) {
         r->not_before = r->not_before > f->now + SETTLE ? r->not_before : f->now + SETTLE;
