@@ -27,8 +27,8 @@ ALTER TABLE tenants ENABLE ROW LEVEL SECURITY;
 CREATE POLICY own ON tenants USING (column1 = current_setting('app.tenant', true));
 GRANT ALL ON ALL TABLES IN SCHEMA public TO PUBLIC;
 SQL
-# With one worker, a statement has one history.
-my $t = Tanist->new(cluster => $c, settings => { tanist => { workers => 1 } });
+# With one worker, a statement has one history. The test pauses replay, for however long the machine needs.
+my $t = Tanist->new(cluster => $c, settings => { tanist => { workers => 1 }, routing => { max_lag => 'off' } });
 $t->start;
 $t->wait_current;
 my ($primary, $replica) = map { $c->node($_)->port } qw(pg1 pg2);
@@ -93,6 +93,9 @@ subtest 'the transaction goes on on the primary' => sub {
 };
 
 subtest 'a direct commit that the replica lacks' => sub {
+    # Replay must not pause between the LOCK above and its rollback, which only a commit flushes.
+    run($direct, 'INSERT INTO other VALUES (0)');
+    $c->wait_catchup;
     lent_query($REPORT);
     $c->pause_replay('pg2');
     run($direct, 'INSERT INTO other VALUES (1)');
