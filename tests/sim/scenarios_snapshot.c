@@ -684,6 +684,16 @@ static bool node_0_cannot_stream_and_is_protected(struct sim *s)
     return first_leader(s)->cluster->nodes[0]->repair.state == NODE_REPAIR_PROTECTED;
 }
 
+/* ---- The snapshot is from a time without a quorum, and the members start before one of them leads. ---- */
+
+static bool start_snapshot_without_its_quorum(struct sim *s)
+{
+    if (!start_only_the_snapshot(s))
+        return false;
+    sim_pg_set_sync(s, 0, "");
+    return true;
+}
+
 const struct sim_scenario sim_snapshot_scenarios[] = {
     {.name = "snapshot-without-a-leader",
      .nodes = 2,
@@ -830,5 +840,10 @@ const struct sim_scenario sim_snapshot_scenarios[] = {
      .daemons = 1,
      .steps = {switch_over_to_1, order_copy_of_node_0, copy_of_node_0_is_made, rewind_node_0_unseen,
                set_back_successor_alone, node_0_cannot_stream_and_is_protected}},
+    {.name = "snapshot-without-a-quorum",
+     .nodes = 2,
+     .daemons = 3,
+     .quorum = 1,
+     .steps = {snapshot_primary_in_quorum, start_snapshot_without_its_quorum}},
     {0},
 };

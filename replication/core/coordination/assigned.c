@@ -26,10 +26,15 @@ static bool is_in_doubt(const struct assigned *a, int primary, int published, in
     if (view_is_refused(n) ||
         (a->memory->timeline && n->timeline != a->memory->timeline && decided != primary))
         return true;
-    /* The state has only just arrived, so nothing is compared yet. Its leader has checked one incarnation. */
+    const bool unadmitted = decided != primary && published != primary &&
+                            n->obs.postmaster_start != a->memory->writer_start;
+    /* A snapshot brings its old settings, and only a leader can put the quorum in force again. */
+    const struct quorum_record *q = &a->memory->quorum;
+    if (unadmitted && q->n && q->c[0].k && !n->obs.synchronous_standby_names[0])
+        return true;
+    /* The state has only just arrived, so nothing is compared yet. */
     if (known->timeline != n->timeline)
-        return a->memory->timeline && decided != primary && published != primary &&
-               n->obs.postmaster_start != a->memory->writer_start;
+        return a->memory->timeline && unadmitted;
     const bool unchecked =
         known->state == ACKNOWLEDGED_CHECKING || known->incarnation != n->obs.postmaster_start;
     return known->state == ACKNOWLEDGED_SET_BACK ||
