@@ -44,11 +44,10 @@ void cluster_etcd_send(struct cluster *c)
     }
 }
 
-/* Members of a version before 0.3 could not read a record with marks. Each leader then finds them by itself. */
-static bool all_read_marks(const struct coord *k)
+static bool all_are_at_least(const struct coord *k, const char *version)
 {
     for (int i = 0; i < k->n_members; i++)
-        if (!k->members[i].vanished && strverscmp(k->members[i].version, "0.3") < 0)
+        if (!k->members[i].vanished && strverscmp(k->members[i].version, version) < 0)
             return false;
     return true;
 }
@@ -64,7 +63,11 @@ static void record_text(const struct cluster *c, const struct decide_memory *m, 
     r->memory.epoch = 0;
     r->version_reserved = 0;
     r->n_followers = 0;
-    if (!all_read_marks(c->coord) || journal_encode(r, out, cap, &e) < 0) {
+    /* An older member refuses a record with unknown keys: marks came with 0.3, and their timelines with 0.4. */
+    for (int i = 0; i < m->n_marks && !all_are_at_least(c->coord, "0.4"); i++)
+        if (m->marks[i].history != HISTORY_ABANDONED)
+            r->memory.marks[i].timeline = 0;
+    if (!all_are_at_least(c->coord, "0.3") || journal_encode(r, out, cap, &e) < 0) {
         r->memory.n_marks = 0;
         BUG_ON(journal_encode(r, out, cap, &e) < 0); /* names are bounded, so the rest fits */
     }
