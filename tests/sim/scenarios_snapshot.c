@@ -1,4 +1,6 @@
 /* Scenarios in which a node comes back from a snapshot or a backup. */
+#include <string.h>
+
 #include "replication/cluster/cluster_quorum.h"
 #include "scenario_steps.h"
 
@@ -383,13 +385,18 @@ static bool boot_host_of_node_1(struct sim *s)
 
 /* ---- They find the successor restarted, and have never seen the old primary, which needs only its rewind. ---- */
 
-static bool restart_successor_unwatched(struct sim *s)
+static bool restart_successor(struct sim *s)
 {
     if (!primary_is_announced(s, 1) || !has_waited(s, 5 * SIM_SEC))
         return false;
     sim_pg_crash(s, 1);
     sim_pg_start(s, 1);
-    return replace_members(s);
+    return true;
+}
+
+static bool restart_successor_unwatched(struct sim *s)
+{
+    return restart_successor(s) && replace_members(s);
 }
 
 static bool start_old_primary_and_await_rewind(struct sim *s)
@@ -694,6 +701,39 @@ static bool start_snapshot_without_its_quorum(struct sim *s)
     return true;
 }
 
+static bool begin_maintenance_in_quorum(struct sim *s)
+{
+    s->operator.maintenance = cluster_quorum_safe(first_leader(s)->cluster) == QUORUM_OK;
+    return s->operator.maintenance;
+}
+
+static bool restore_all_wal_beside_stopped_replica(struct sim *s)
+{
+    if (!has_waited(s, 2 * SIM_SEC))
+        return false;
+    sim_pg_crash(s, 1);
+    sim_history_take_snapshot(s, 0);
+    sim_history_restore(s, 0);
+    return true;
+}
+
+static bool end_maintenance_and_await_node_1(struct sim *s)
+{
+    s->operator.maintenance = !has_waited(s, 5 * SIM_SEC);
+    return !s->operator.maintenance && s->nodes[1].streaming;
+}
+
+static void report_version_0_3(struct sim *s)
+{
+    s->daemons[0].version = s->daemons[1].version = "0.3.0";
+}
+
+static bool record_has_a_mark_without_timeline(struct sim *s)
+{
+    const char *record = member(s)->cluster->coord->state.record;
+    return strstr(record, "marked_as") && !strstr(record, "marked_timeline");
+}
+
 const struct sim_scenario sim_snapshot_scenarios[] = {
     {.name = "snapshot-without-a-leader",
      .nodes = 2,
@@ -845,5 +885,16 @@ const struct sim_scenario sim_snapshot_scenarios[] = {
      .daemons = 3,
      .quorum = 1,
      .steps = {snapshot_primary_in_quorum, start_snapshot_without_its_quorum}},
+    {.name = "restored-primary-needs-its-replica",
+     .nodes = 2,
+     .daemons = 1,
+     .quorum = 1,
+     .steps = {begin_maintenance_in_quorum, restore_all_wal_beside_stopped_replica,
+               end_maintenance_and_await_node_1}},
+    {.name = "marks-for-an-older-member",
+     .nodes = 3,
+     .daemons = 2,
+     .configure = report_version_0_3,
+     .steps = {lose_primary, restart_successor, record_has_a_mark_without_timeline}},
     {0},
 };

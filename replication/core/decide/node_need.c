@@ -341,7 +341,7 @@ static enum node_need need_without_primary(const struct node_repair *r,
 {
     const struct view_node *a = &s->f->view->nodes[s->announced];
     if (a->health.verdict != HEALTH_DOWN && a->obs.role != ROLE_REPLICA &&
-        a->history != HISTORY_ABANDONED)
+        a->history != HISTORY_ABANDONED && s->f->decision->verdict != DECIDE_REFILLING)
         return NODE_NEED_TIME;
     const bool refused = r->result == NODE_RESULT_REFUSED;
     const bool promoted = r->action == NODE_ACTION_START_REPLICA   ? refused
