@@ -52,10 +52,9 @@ void cluster_history_save(struct cluster *c)
     cluster_journal_now(c);
 }
 
-/* The operator may end the maintenance before a probe has shown the restored primary. */
-static void watch_work(struct cluster *c, usec_t now)
+/* The operator may end the maintenance before a probe has shown the restored primary, w. */
+static void watch_work(struct cluster *c, int w, usec_t now)
 {
-    const int w = c->topo.writer;
     if (c->maintenance || c->planned.state == PLANNED_PAUSED || c->planned.state == PLANNED_LEFT)
         c->history.work_at = now;
     else if (w >= 0 && c->view.nodes[w].obs.sent_at > c->history.work_at &&
@@ -93,7 +92,7 @@ void cluster_history_watch(struct cluster *c)
     if (a->lsn >= c->history.saved_lsn + SAVE_BYTES && now - c->history.saved_at >= SAVE_INTERVAL &&
         !failover_running(&c->failover))
         cluster_history_save(c);
-    watch_work(c, now);
+    watch_work(c, primary, now);
 }
 
 void cluster_history_forget(struct cluster *c)

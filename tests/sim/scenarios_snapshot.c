@@ -723,6 +723,40 @@ static bool end_maintenance_and_await_node_1(struct sim *s)
     return !s->operator.maintenance && s->nodes[1].streaming;
 }
 
+/* The restarted primary is not published, because its quorum is away. */
+static bool restart_primary_without_replica(struct sim *s)
+{
+    if (!has_waited(s, SIM_SEC))
+        return false;
+    power_off(s, 1);
+    sim_pg_crash(s, 0);
+    sim_pg_start(s, 0);
+    return true;
+}
+
+static bool end_maintenance_when_primary_runs(struct sim *s)
+{
+    s->operator.maintenance = !has_waited(s, 4 * SIM_SEC);
+    if (s->operator.maintenance)
+        return false;
+    sim_history_take_snapshot(s, 0);
+    s->nodes[0].flush += 10000;
+    return true;
+}
+
+static bool set_back_after_the_maintenance(struct sim *s)
+{
+    if (!has_waited(s, 5 * SIM_SEC))
+        return false;
+    sim_history_set_back(s, 0);
+    return true;
+}
+
+static bool node_0_is_refused(struct sim *s)
+{
+    return has_waited(s, 5 * SIM_SEC) && view_is_refused(seen_by(first_leader(s), 0));
+}
+
 static void report_version_0_3(struct sim *s)
 {
     s->daemons[0].version = s->daemons[1].version = "0.3.0";
@@ -891,6 +925,13 @@ const struct sim_scenario sim_snapshot_scenarios[] = {
      .quorum = 1,
      .steps = {begin_maintenance_in_quorum, restore_all_wal_beside_stopped_replica,
                end_maintenance_and_await_node_1}},
+    {.name = "snapshot-after-the-maintenance",
+     .nodes = 2,
+     .daemons = 1,
+     .quorum = 1,
+     .steps = {begin_maintenance_in_quorum, restart_primary_without_replica,
+               end_maintenance_when_primary_runs, set_back_after_the_maintenance,
+               node_0_is_refused}},
     {.name = "marks-for-an-older-member",
      .nodes = 3,
      .daemons = 2,
