@@ -416,6 +416,27 @@ static bool copy_over_node_1_when_proposed(struct sim *s)
     return true;
 }
 
+static bool drain_candidate_during_the_stop(struct sim *s)
+{
+    s->operator.switchover = first_leader(s)->cluster->failover.stop != STOP_SENT;
+    if (s->operator.switchover)
+        return false;
+    s->operator.drained = BIT(1);
+    s->cut[0][1] = 1;
+    set_cut(s, first_leader(s), 0, true);
+    return true;
+}
+
+static bool stop_late_and_promote_node_1(struct sim *s)
+{
+    if (failover_running(&first_leader(s)->cluster->failover))
+        return false;
+    (void)sim_stop_primary(s, 0);
+    sim_pg_start(s, 0);
+    set_cut(s, first_leader(s), 0, false);
+    return promote_node_1_by_hand(s);
+}
+
 const struct sim_scenario sim_promotion_scenarios[] = {
     {.name = "two-timelines-of-one-number",
      .nodes = 3,
@@ -515,5 +536,9 @@ const struct sim_scenario sim_promotion_scenarios[] = {
      .configure = do_without_node_command,
      .steps = {freeze_node_0_and_promote_node_1, copy_over_node_1_when_proposed,
                node_1_is_announced}},
+    {.name = "stopped-primary-is-the-only-replica",
+     .nodes = 2,
+     .daemons = 1,
+     .steps = {drain_candidate_during_the_stop, stop_late_and_promote_node_1}},
     {0},
 };

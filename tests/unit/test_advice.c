@@ -273,6 +273,13 @@ static void demoted(void)
     coreview_replica(&v, 0, -1, 1000, 1000);
 }
 
+static void stepped_down_alone(void)
+{
+    dead_alone();
+    demoted();
+    memcpy(m.demoted, m.writer, sizeof(m.demoted));
+}
+
 static void refilling(void)
 {
     dead_quorum();
@@ -351,6 +358,7 @@ static const struct row {
     {upgraded, "down-planned", "anew", "tanist adopt pg1"},
     {all_upgraded, "down-no-candidate", "anew", "tanist adopt pg1"},
     {demoted, "demoted", "demoted", "pg1"},
+    {stepped_down_alone, "down-no-candidate", "demoted", "is a replica now"},
     {not_leader, "not-leader", "not-leader", "patronictl"},
     {refilling, "refilling", "refilling", "pg1"},
     {stalled_manual, "down-manual", "stalled", "pg1 runs but cannot commit"},

@@ -160,7 +160,10 @@ static struct advice down(const struct advice_facts *f, int w)
     if (verdict == DECIDE_DOWN_QUORUM)
         return about(quorum_yielded(&f->memory->quorum) ? ADVICE_UNPROTECTED : ADVICE_QUORUM, w,
                      -1);
-    return about(f->decision->candidates.n ? ADVICE_COMMAND : ADVICE_NO_CANDIDATE, w, -1);
+    if (f->decision->candidates.n)
+        return about(ADVICE_COMMAND, w, -1);
+    const bool demoted = n->health.verdict == HEALTH_OK && n->obs.role == ROLE_REPLICA;
+    return about(demoted ? ADVICE_DEMOTED : ADVICE_NO_CANDIDATE, w, -1);
 }
 
 /* A silent node needs no operator, because tanist probes it again. */
