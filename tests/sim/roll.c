@@ -53,8 +53,10 @@ void sim_roll_check_restart(struct sim *s, const struct sim_daemon *d, int i)
     const struct roll *roll = d->process.notes.roll;
     const struct sim_node *n = &s->nodes[i], *primary = &s->nodes[roll->primary];
     const struct quorum_config *c = quorum_newest(&sim_record(s)->quorum);
+    const bool promoted_unseen =
+        (s->by_hand & BIT(i)) && !n->recovery && d->cluster->view.nodes[i].obs.role == ROLE_REPLICA;
     if (!n->up || n->frozen || s->cut[sim_manager_end(d->index)][i] || s->healed ||
-        sim_sites_is_outdated(s, d))
+        promoted_unseen || sim_sites_is_outdated(s, d))
         return;
     if (n->recovery && n->streaming && !primary->recovery && s->roll_limit < primary->limit)
         sim_check_fail(s, "a roll restarts no replica with a lower limit than the primary's",
