@@ -138,9 +138,12 @@ static void apply(struct cluster *c, bool clear)
 static void confirm(struct cluster *c)
 {
     static const usec_t CONFIRM_TIMEOUT = 600 * USEC_PER_SEC;
-    if (!c->quorum.confirming)
-        c->quorum.confirming =
-            cluster_action(c, FX_CHECKPOINT, c->decision.kept, -1, CONFIRM_TIMEOUT, true) == 0;
+    const usec_t now = clock_now(c->clock);
+    if (c->quorum.confirming || now < c->quorum.confirm_at)
+        return;
+    c->quorum.confirm_at = now + APPLY_PAUSE;
+    c->quorum.confirming =
+        cluster_action(c, FX_CHECKPOINT, c->decision.kept, -1, CONFIRM_TIMEOUT, true) == 0;
 }
 
 /* Positions are compared with what the writer had after it. */
@@ -149,6 +152,7 @@ void cluster_quorum_confirmed(struct cluster *c, const struct err *e, usec_t sta
     c->quorum.confirming = false;
     if (e->code || !c->quorum.watch.in_force_since || started_at < c->quorum.watch.in_force_since)
         return;
+    c->quorum.confirm_at = 0; /* only a try that was in vain delays the next one */
     c->quorum.watch.sure = true;
     c->quorum.watch.in_force_since = clock_now(c->clock);
 }

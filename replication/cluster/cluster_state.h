@@ -289,7 +289,7 @@ struct cluster_quorum {
     enum quorum_reason logged;
     bool clearing, confirming;
     uint64_t weak_covered; /* the number of commits below `on` that the quorum has */
-    usec_t apply_at;
+    usec_t apply_at, confirm_at;
 };
 
 /* Rounds of position samples (cluster_observe.c). */

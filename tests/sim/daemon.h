@@ -76,6 +76,11 @@ struct sim_notes {
     const struct roll *roll;
     uint32_t limit_seen[SIM_NODES_MAX];
     struct sim_stall stalls[SIM_NODES_MAX];
+    /* The actions for each node in the second that began at `since`. */
+    struct sim_burst {
+        usec_t since;
+        int n;
+    } bursts[SIM_NODES_MAX];
     /* The quorum's record has got a step that was not checked yet. */
     bool quorum_stepped;
     /* The leader term at the last check; 0: it did not lead. */

@@ -71,6 +71,18 @@ static void call_off_older(struct sim *s, struct sim_daemon *d, int node)
     }
 }
 
+/* An action that fails at once and is repeated at once would keep the daemon and the node busy. */
+static void check_pace(struct sim *s, struct sim_daemon *d, const struct failover_effect *fx)
+{
+    enum { ACTIONS_A_SECOND = 100 };
+    struct sim_burst *b = &d->process.notes.bursts[fx->node];
+    if (s->now - b->since >= SIM_SEC)
+        *b = (struct sim_burst){.since = s->now};
+    if (++b->n > ACTIONS_A_SECOND)
+        sim_check_fail(s, "no action is repeated without a pause", "%s on node %d",
+                       failover_effect_name(fx->kind), fx->node);
+}
+
 static int start_action(struct actions *port, const struct action *what, action_done_cb done,
                         void *arg, struct err *e)
 {
@@ -87,6 +99,7 @@ static int start_action(struct actions *port, const struct action *what, action_
                                        .node = what->node.port - SIM_PORT,
                                        .to = what->to.port ? what->to.port - SIM_PORT : -1};
     sim_check_order(s, d, what, &fx);
+    check_pace(s, d, &fx);
     if (fx.kind == FX_STOP_RECEIVER)
         call_off_older(s, d, fx.node);
     struct sim_action *a = malloc(sizeof(*a));
@@ -174,6 +187,8 @@ static bool run_sql(struct sim *s, struct sim_action *a)
 {
     struct sim_node *n = &s->nodes[a->target];
     if (!n->up || n->starting || !is_same_server(s, a) || !is_entitled(s, a))
+        return false;
+    if (a->fx.kind == FX_CHECKPOINT && n->refuses_checkpoint)
         return false;
     if (a->fx.kind == FX_PROMOTE)
         return promote(s, a);

@@ -433,6 +433,45 @@ static bool quorum_of_node_1_yields(struct sim *s)
     return primary_is_announced(s, 1) && quorum_yielded(&sim_record(s)->quorum);
 }
 
+static bool refuse_checkpoints(struct sim *s)
+{
+    s->nodes[0].refuses_checkpoint = true;
+    return first_leader(s)->cluster->quorum.confirming;
+}
+
+static bool allow_checkpoints_later(struct sim *s)
+{
+    s->nodes[0].refuses_checkpoint = !has_waited(s, 2 * SIM_SEC);
+    return !s->nodes[0].refuses_checkpoint;
+}
+
+static bool quorum_is_confirmed(struct sim *s)
+{
+    return first_leader(s)->cluster->quorum.watch.sure;
+}
+
+static bool start_roll_that_raises_a_limit(struct sim *s)
+{
+    s->roll_at = s->now;
+    s->roll_limit = 6;
+    for (int i = 0; i < s->n_nodes; i++)
+        s->nodes[i].limit = 5;
+    return true;
+}
+
+/* The roll has not seen the promotion when it restarts the node. */
+static bool promote_node_1_just_before_its_restart(struct sim *s)
+{
+    const struct roll *roll = first_leader(s)->process.notes.roll;
+    if (!roll || roll->state != ROLL_QUIETING || roll_node(roll) != 1)
+        return false;
+    s->by_hand = BIT(1);
+    s->nodes[1].promoting = true;
+    sim_pg_event(
+        s, &(struct sim_event){.kind = SIM_EV_PROMOTED, .a = 1, .id = s->nodes[1].incarnation});
+    return true;
+}
+
 const struct sim_scenario sim_failover_scenarios[] = {
     {.name = "sample-of-a-new-timeline",
      .nodes = 3,
@@ -539,5 +578,15 @@ const struct sim_scenario sim_failover_scenarios[] = {
      .configure = let_quorum_yield,
      .steps = {lose_primary, hide_node_1_in_its_promotion, lose_second_target_and_show_node_1,
                quorum_of_node_1_yields}},
+    {.name = "checkpoint-that-is-refused",
+     .nodes = 3,
+     .daemons = 1,
+     .quorum = 1,
+     .from_start = true,
+     .steps = {refuse_checkpoints, allow_checkpoints_later, quorum_is_confirmed}},
+    {.name = "promotion-by-hand-during-a-roll",
+     .nodes = 3,
+     .daemons = 1,
+     .steps = {start_roll_that_raises_a_limit, promote_node_1_just_before_its_restart}},
     {0},
 };

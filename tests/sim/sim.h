@@ -118,6 +118,7 @@ struct sim_node {
     /* Now, and when that began last; 0: never in this run. */
     bool disk_hangs;
     usec_t disk_hung;
+    bool refuses_checkpoint;
 };
 
 enum sim_bug {
