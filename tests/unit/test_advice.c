@@ -277,6 +277,7 @@ static void stepped_down_alone(void)
 {
     dead_alone();
     demoted();
+    coreview_ok(&v, 0, 10 * SEC);
     memcpy(m.demoted, m.writer, sizeof(m.demoted));
 }
 
