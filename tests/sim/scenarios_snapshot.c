@@ -768,6 +768,80 @@ static bool record_has_a_mark_without_timeline(struct sim *s)
     return strstr(record, "marked_as") && !strstr(record, "marked_timeline");
 }
 
+/* ---- While nobody leads, node 1 follows a snapshot past node 2, which has the commits that the snapshot lacks. ---- */
+
+static bool stop_node_1_and_snapshot_primary(struct sim *s)
+{
+    power_off(s, 1);
+    return snapshot_primary(s);
+}
+
+static bool lose_etcd_a_second_later(struct sim *s)
+{
+    return has_waited(s, SIM_SEC) && lose_etcd(s);
+}
+
+static bool set_back_without_a_leader(struct sim *s)
+{
+    if (sim_daemon_leads(first_leader(s)))
+        return false;
+    sim_history_set_back(s, 0);
+    sim_pg_start(s, 1);
+    return true;
+}
+
+static bool let_node_1_pass_node_2(struct sim *s)
+{
+    for (int i = 0; i < s->n_daemons; i++)
+        if (s->daemons[i].cluster->view.acknowledged.state != ACKNOWLEDGED_SET_BACK)
+            return false;
+    if (!has_waited(s, 5 * SIM_SEC))
+        return false;
+    s->nodes[0].flush = s->nodes[2].flush + 2000;
+    return true;
+}
+
+static bool find_etcd_two_seconds_later(struct sim *s)
+{
+    for (int i = 0; i < s->n_daemons; i++)
+        set_cut(s, &s->daemons[i], SIM_STORE_END, !has_waited(s, 2 * SIM_SEC));
+    return has_waited(s, 2 * SIM_SEC);
+}
+
+static bool hide_node_1(struct sim *s)
+{
+    for (int i = 0; i < s->n_daemons; i++)
+        set_cut(s, &s->daemons[i], 1, true);
+    return true;
+}
+
+/* Node 1 restarts, so that no daemon sees where its WAL has come from. */
+static bool lose_primary_and_show_node_1(struct sim *s)
+{
+    if (!has_waited(s, 2 * SIM_SEC))
+        return false;
+    sim_pg_crash(s, 1);
+    sim_pg_start(s, 1);
+    for (int i = 0; i < s->n_daemons; i++)
+        set_cut(s, &s->daemons[i], 1, false);
+    return lose_primary(s);
+}
+
+static bool find_etcd_when_node_1_answers(struct sim *s)
+{
+    return !s->nodes[1].starting && has_waited(s, 3 * SIM_SEC) && find_etcd_two_seconds_later(s);
+}
+
+static bool node_2_is_announced(struct sim *s)
+{
+    return primary_is_announced(s, 2);
+}
+
+static bool node_2_is_protected(struct sim *s)
+{
+    return sim_leader(s)->cluster->nodes[2]->repair.state == NODE_REPAIR_PROTECTED;
+}
+
 const struct sim_scenario sim_snapshot_scenarios[] = {
     {.name = "snapshot-without-a-leader",
      .nodes = 2,
@@ -937,5 +1011,17 @@ const struct sim_scenario sim_snapshot_scenarios[] = {
      .daemons = 2,
      .configure = report_version_0_3,
      .steps = {lose_primary, restart_successor, record_has_a_mark_without_timeline}},
+    {.name = "replica-follows-a-snapshot-without-a-leader",
+     .nodes = 3,
+     .daemons = 2,
+     .steps = {stop_node_1_and_snapshot_primary, lose_etcd_a_second_later,
+               set_back_without_a_leader, let_node_1_pass_node_2, find_etcd_two_seconds_later,
+               node_2_is_announced}},
+    {.name = "replica-of-a-lost-snapshot-is-promoted",
+     .nodes = 3,
+     .daemons = 2,
+     .steps = {stop_node_1_and_snapshot_primary, hide_node_1, lose_etcd_a_second_later,
+               set_back_without_a_leader, let_node_1_pass_node_2, lose_primary_and_show_node_1,
+               find_etcd_when_node_1_answers, node_2_is_protected}},
     {0},
 };

@@ -270,7 +270,7 @@ static void replicas_answer_after_the_snapshot(void **state)
         coreview_replica(&v, 1, 0, 11 * MB, 11 * MB);
         v.nodes[1].extended_after = advanced ? now : 0;
         assert_int_equal(round_of_probes(), DECIDE_FAILOVER);
-        assert_int_equal(v.nodes[1].history, advanced ? HISTORY_DIVERGED : HISTORY_SHARED);
+        assert_int_equal(v.nodes[1].history, advanced ? HISTORY_DIVERGED : HISTORY_UNCOMPARED);
         assert_int_equal(m.writer_lsn, advanced ? 10 * MB : 11 * MB);
     }
 }

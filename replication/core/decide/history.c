@@ -198,6 +198,12 @@ static bool replays_from(const struct view *v, int i, int primary, lsn_t end)
            (n->obs.replay_lsn > end || n->obs.replay_lsn == w->obs.flush_lsn);
 }
 
+/* The replica has replayed WAL that it did not have at `time`. */
+static bool has_extended_since(const struct view_node *n, usec_t time)
+{
+    return n->extended_after && n->extended_after >= time;
+}
+
 /* Returns true if node i is known to have no more than `allowed` bytes of WAL that the primary lacks. */
 static bool is_expendable(const struct view *v, int i, int primary, uint64_t allowed)
 {
@@ -324,9 +330,8 @@ static bool is_compared(const struct trial *t, int i, const struct history_mark 
     const int source = view_upstream(t->v, i);
     if (!t->rightful || (source >= 0 && history_mark_of(t->m, t->v->nodes[source].name)))
         return false;
-    const bool extended = n->extended_after && n->extended_after >= a->incarnation_since;
-    return n->timeline == a->timeline &&
-           (extended || replays_from(t->v, i, t->announced, UINT64_MAX));
+    return n->timeline == a->timeline && (has_extended_since(n, a->incarnation_since) ||
+                                          replays_from(t->v, i, t->announced, UINT64_MAX));
 }
 
 /* Marks each node that may have other WAL of `timeline` after `start` than the announced primary has. A node that was last seen on an
@@ -404,7 +409,7 @@ static bool has_rejoined(const struct trial *t, int i)
 {
     const struct view_node *n = &t->v->nodes[i];
     const int source = view_upstream(t->v, i);
-    const bool extended = n->extended_after && n->extended_after >= n->upstream_since;
+    const bool extended = has_extended_since(n, n->upstream_since);
     return t->rightful && (source < 0 || !is_judged(t->m, t->v->nodes[source].name)) &&
            replays_from(t->v, i, t->announced, extended ? 0 : UINT64_MAX);
 }
@@ -507,7 +512,7 @@ static bool learn_from_replica(const struct trial *t, int i)
     if (a->history != HISTORY_DIVERGED || !view_of_cluster(n, t->m->system_identifier) ||
         n->obs.role != ROLE_REPLICA || n->timeline != t->m->timeline || is_judged(t->m, n->name))
         return false;
-    if (n->extended_after >= a->incarnation_since && n->extended_after)
+    if (has_extended_since(n, a->incarnation_since))
         return false;
     /* A replica that streams from the primary may be ahead of it only because it was asked later. */
     const bool sender_has_less = n->obs.latest_end_lsn && n->obs.latest_end_lsn < n->obs.replay_lsn;
@@ -521,10 +526,25 @@ static bool learn_from_replica(const struct trial *t, int i)
     return true;
 }
 
+/* Replica i was seen to replay WAL that the announced primary wrote after it came back from a snapshot. */
+static bool has_followed_snapshot(const struct trial *t, int i)
+{
+    const struct view_node *n = &t->v->nodes[i], *a = &t->v->nodes[t->announced];
+    const struct history_mark *of = history_mark_of(t->m, a->name);
+    return of && of->history == HISTORY_DIVERGED && a->obs.role == ROLE_PRIMARY &&
+           n->obs.role == ROLE_REPLICA && n->timeline == a->timeline &&
+           n->obs.replay_lsn > of->lsn && has_extended_since(n, a->incarnation_since) &&
+           view_source(t->v, i) == t->announced;
+}
+
 /* A replica that has replayed WAL of a refused primary has that primary's history. */
 static bool judge_replica(const struct trial *t, int i)
 {
     const struct view_node *n = &t->v->nodes[i];
+    if (!is_judged(t->m, n->name) && has_followed_snapshot(t, i)) {
+        history_set_mark(t->m, n->name, HISTORY_DIVERGED, n->obs.replay_lsn);
+        return true;
+    }
     const int source = view_upstream(t->v, i);
     const struct history_mark *of =
         source < 0 ? NULL : history_mark_of(t->m, t->v->nodes[source].name);
@@ -624,6 +644,9 @@ static bool judge_announced(const struct trial *t)
         history_set_mark(t->m, a->name, HISTORY_PROMOTED, 0);
     else
         return false;
+    /* A replica may have followed the snapshot unseen, and win the failover against one that has the lost commits. */
+    if (set_back)
+        (void)mark_uncompared(t, t->m->timeline, known->kept);
     /* A failover measures its candidates against this. */
     t->m->writer_lsn = acknowledged;
     return true;
