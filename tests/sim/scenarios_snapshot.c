@@ -842,6 +842,38 @@ static bool node_2_is_protected(struct sim *s)
     return sim_leader(s)->cluster->nodes[2]->repair.state == NODE_REPAIR_PROTECTED;
 }
 
+/* ---- The primary is restored while the journal cannot be written, and the next process finds the maintenance over. ---- */
+
+static bool restore_primary_with_full_disk(struct sim *s)
+{
+    if (!has_waited(s, 5 * SIM_SEC))
+        return false;
+    sim_history_restore(s, 0);
+    s->history.restored = 0; /* only a restore without other faults has to last */
+    s->journal_fail_percent = 100;
+    return true;
+}
+
+static bool crash_leader_and_hide_primary(struct sim *s)
+{
+    if (s->nodes[0].starting || !has_waited(s, 5 * SIM_SEC))
+        return false;
+    sim_faults_crash(s, first_leader(s));
+    set_cut(s, first_leader(s), 0, true);
+    s->journal_fail_percent = 0;
+    s->operator.maintenance = false;
+    return true;
+}
+
+static bool show_primary_to_the_next_process(struct sim *s)
+{
+    if (!first_leader(s)->alive || first_leader(s)->cluster->maintenance)
+        return false;
+    sim_faults_crash(s, first_leader(s));
+    set_cut(s, first_leader(s), 0, false);
+    return true;
+}
+
 const struct sim_scenario sim_snapshot_scenarios[] = {
     {.name = "snapshot-without-a-leader",
      .nodes = 2,
@@ -1023,5 +1055,10 @@ const struct sim_scenario sim_snapshot_scenarios[] = {
      .steps = {stop_node_1_and_snapshot_primary, hide_node_1, lose_etcd_a_second_later,
                set_back_without_a_leader, let_node_1_pass_node_2, lose_primary_and_show_node_1,
                find_etcd_when_node_1_answers, node_2_is_protected}},
+    {.name = "restore-with-a-full-disk",
+     .nodes = 2,
+     .daemons = 1,
+     .steps = {snapshot_primary_under_maintenance, restore_primary_with_full_disk,
+               crash_leader_and_hide_primary, show_primary_to_the_next_process}},
     {0},
 };
