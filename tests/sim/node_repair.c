@@ -85,10 +85,13 @@ static enum node_result start_primary(struct sim *s, struct sim_daemon *d, int i
     return NODE_RESULT_DONE;
 }
 
-static enum node_result start_replica(struct sim *s, int i)
+static enum node_result start_replica(struct sim *s, int i, const struct node_command *j)
 {
-    if (s->nodes[i].up)
-        return s->nodes[i].recovery ? NODE_RESULT_DONE : NODE_RESULT_REFUSED;
+    const struct sim_node *n = &s->nodes[i];
+    if (!n->recovery && (n->up || n->timeline == j->timeline))
+        return NODE_RESULT_REFUSED;
+    if (n->up)
+        return NODE_RESULT_DONE;
     make_standby(s, i);
     sim_pg_start(s, i);
     return NODE_RESULT_DONE;
@@ -188,7 +191,7 @@ static enum node_result act(struct sim *s, struct sim_daemon *d, int i)
     if (j->action == NODE_ACTION_START_PRIMARY)
         return start_primary(s, d, i);
     if (j->action == NODE_ACTION_START_REPLICA)
-        return start_replica(s, i);
+        return start_replica(s, i, j);
     if (j->action == NODE_ACTION_STOP) {
         if (s->bug != SIM_BUG_CLONE_RUNNING)
             make_standby(s, i);

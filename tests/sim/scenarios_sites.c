@@ -587,6 +587,22 @@ static bool cut_link_when_followed(struct sim *s)
     return has_waited(s, 3 * SIM_SEC) && cut_link(s);
 }
 
+static bool stop_node_2(struct sim *s)
+{
+    power_off(s, 2);
+    return true;
+}
+
+static bool node_1_is_down(struct sim *s)
+{
+    return seen_by(west_member(s), 1)->health.verdict == HEALTH_DOWN;
+}
+
+static bool node_2_is_primary_again(struct sim *s)
+{
+    return has_waited(s, SIM_SEC) && is_primary(s, 2);
+}
+
 static void make_sites_without_node_command(struct sim *s)
 {
     make_two_sites(s);
@@ -809,6 +825,13 @@ const struct sim_scenario sim_site_scenarios[] = {
      .configure = make_two_sites,
      .steps = {cut_link, west_takes_over, crash_node_2_and_show_it, hold_start_of_node_2,
                crash_node_2_and_let_the_start_run}},
+    {.name = "start-with-the-number-of-the-lost-timeline",
+     .nodes = 3,
+     .daemons = 1,
+     .configure = make_two_sites,
+     .steps = {stop_node_2, switch_over_to_1, node_1_is_announced, cut_link, node_1_is_down,
+               hold_start_of_node_2, west_takes_over, crash_node_2_and_let_the_start_run,
+               node_2_is_primary_again}},
     {.name = "takeover-by-a-single-daemon-forgets-generations",
      .nodes = 3,
      .daemons = 1,

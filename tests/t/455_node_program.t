@@ -245,5 +245,6 @@ $c->node($_)->stop for qw(pg1 pg2);
 $program->ends(77, 'start refuses a standby on a later timeline', 'start', 'pg1', %earlier);
 $program->ends(0, 'but not during a takeover', 'start', 'pg1', %earlier, ABANDONED => 'yes');
 $program->ends(77, 'a node that was promoted meanwhile stays refused', 'start', 'pg2', %earlier, ABANDONED => 'yes');
+$program->ends(77, 'also if the lost site had a timeline of its number', 'start', 'pg2', %earlier, TIMELINE => $earlier{TIMELINE} + 1);
 adopt();
 done_testing();

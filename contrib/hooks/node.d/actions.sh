@@ -134,6 +134,10 @@ action_start() {
     elif runs; then
         ! runs_as_primary || fail "$REFUSED" "the node runs as a primary. Stop or rewind it"
     else
+        # After a takeover, the new primary's timeline may have the number of the lost one's.
+        if starts_as_primary && was_primary && ((timeline == ${given[TIMELINE]:-0})); then
+            fail "$REFUSED" "the node was a primary on the cluster's timeline $timeline. Start it as the primary, or run tanist rebuild"
+        fi
         signal_standby
         if [[ ${given[NEW_HOST]} ]]; then
             choose_streaming || echo "no login for streaming works yet: $refusal" >&2
