@@ -842,6 +842,35 @@ static bool node_2_is_protected(struct sim *s)
     return sim_leader(s)->cluster->nodes[2]->repair.state == NODE_REPAIR_PROTECTED;
 }
 
+/* ---- Node 1 passes node 2 with the WAL of a snapshot just as the failover begins. ---- */
+
+static bool set_back_a_second_later(struct sim *s)
+{
+    if (!has_waited(s, SIM_SEC))
+        return false;
+    s->cut[0][1] = s->cut[1][0] = true;
+    sim_history_set_back(s, 0);
+    return true;
+}
+
+static bool start_node_1_when_primary_is_refused(struct sim *s)
+{
+    if (!view_is_refused(seen_by(first_leader(s), 0)))
+        return false;
+    sim_pg_start(s, 1);
+    return true;
+}
+
+static bool pass_node_2_when_the_failover_begins(struct sim *s)
+{
+    if (!failover_running(&first_leader(s)->cluster->failover))
+        return false;
+    s->nodes[0].flush = s->nodes[2].flush + 2000;
+    s->nodes[1].flush = s->nodes[1].receive = s->nodes[1].replay = s->nodes[0].flush;
+    s->nodes[1].branch = s->nodes[0].branch;
+    return true;
+}
+
 /* ---- The primary is restored while the journal cannot be written, and the next process finds the maintenance over. ---- */
 
 static bool restore_primary_with_full_disk(struct sim *s)
@@ -1055,6 +1084,12 @@ const struct sim_scenario sim_snapshot_scenarios[] = {
      .steps = {stop_node_1_and_snapshot_primary, hide_node_1, lose_etcd_a_second_later,
                set_back_without_a_leader, let_node_1_pass_node_2, lose_primary_and_show_node_1,
                find_etcd_when_node_1_answers, node_2_is_protected}},
+    {.name = "replica-follows-a-snapshot-into-the-failover",
+     .nodes = 3,
+     .daemons = 1,
+     .quorum = 1,
+     .steps = {stop_node_1_and_snapshot_primary, set_back_a_second_later,
+               start_node_1_when_primary_is_refused, pass_node_2_when_the_failover_begins}},
     {.name = "restore-with-a-full-disk",
      .nodes = 2,
      .daemons = 1,

@@ -173,6 +173,28 @@ static const struct history_mark *abandoned_source(const struct view *v,
     return NULL;
 }
 
+/* The replica has replayed WAL that it did not have at `time`. */
+static bool has_extended_since(const struct view_node *n, usec_t time)
+{
+    return n->extended_after && n->extended_after >= time;
+}
+
+/* Replica i was seen to replay WAL that the announced primary wrote after it came back from a snapshot. A failover may be the first to
+ * see that, when it has detached the replica. */
+static bool has_followed_snapshot(const struct view *v, const struct decide_memory *m, int i)
+{
+    const struct history_mark *of = history_mark_of(m, m->writer);
+    const int primary = of && of->history == HISTORY_DIVERGED ? view_find(v, m->writer) : -1;
+    if (primary < 0)
+        return false;
+    const struct view_node *n = &v->nodes[i], *a = &v->nodes[primary];
+    const int source = view_source(v, i);
+    return a->obs.role == ROLE_PRIMARY && n->obs.role == ROLE_REPLICA &&
+           n->timeline == a->timeline && n->obs.replay_lsn > of->lsn &&
+           has_extended_since(n, a->incarnation_since) &&
+           (source < 0 ? n->followed_primary : source == primary);
+}
+
 void history_mark_nodes(struct view *v, const struct decide_memory *m)
 {
     for (int i = 0; i < v->n_nodes; i++) {
@@ -180,6 +202,8 @@ void history_mark_nodes(struct view *v, const struct decide_memory *m)
         v->nodes[i].history = mark ? mark->history : HISTORY_SHARED;
         if (abandoned_source(v, m, i))
             v->nodes[i].history = HISTORY_ABANDONED;
+        else if (has_followed_snapshot(v, m, i) && !is_judged(m, v->nodes[i].name))
+            v->nodes[i].history = HISTORY_DIVERGED;
     }
 }
 
@@ -196,12 +220,6 @@ static bool replays_from(const struct view *v, int i, int primary, lsn_t end)
     return n->health.verdict == HEALTH_OK && n->obs.role == ROLE_REPLICA && n->obs.streaming &&
            n->obs.system_identifier == w->obs.system_identifier && n->timeline == w->timeline &&
            (n->obs.replay_lsn > end || n->obs.replay_lsn == w->obs.flush_lsn);
-}
-
-/* The replica has replayed WAL that it did not have at `time`. */
-static bool has_extended_since(const struct view_node *n, usec_t time)
-{
-    return n->extended_after && n->extended_after >= time;
 }
 
 /* Returns true if node i is known to have no more than `allowed` bytes of WAL that the primary lacks. */
@@ -526,22 +544,11 @@ static bool learn_from_replica(const struct trial *t, int i)
     return true;
 }
 
-/* Replica i was seen to replay WAL that the announced primary wrote after it came back from a snapshot. */
-static bool has_followed_snapshot(const struct trial *t, int i)
-{
-    const struct view_node *n = &t->v->nodes[i], *a = &t->v->nodes[t->announced];
-    const struct history_mark *of = history_mark_of(t->m, a->name);
-    return of && of->history == HISTORY_DIVERGED && a->obs.role == ROLE_PRIMARY &&
-           n->obs.role == ROLE_REPLICA && n->timeline == a->timeline &&
-           n->obs.replay_lsn > of->lsn && has_extended_since(n, a->incarnation_since) &&
-           view_source(t->v, i) == t->announced;
-}
-
 /* A replica that has replayed WAL of a refused primary has that primary's history. */
 static bool judge_replica(const struct trial *t, int i)
 {
     const struct view_node *n = &t->v->nodes[i];
-    if (!is_judged(t->m, n->name) && has_followed_snapshot(t, i)) {
+    if (!is_judged(t->m, n->name) && has_followed_snapshot(t->v, t->m, i)) {
         history_set_mark(t->m, n->name, HISTORY_DIVERGED, n->obs.replay_lsn);
         return true;
     }

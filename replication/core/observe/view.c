@@ -263,6 +263,9 @@ static bool take_probe(struct view *v, int i, const struct health_policy *p,
     n->seen = true;
     n->timeline = timeline;
     n->probed_lsn = position(o);
+    const int source = o->role == ROLE_REPLICA ? view_source(v, i) : -1;
+    if (source >= 0 || o->streaming || o->role != ROLE_REPLICA)
+        n->followed_primary = source >= 0 && v->nodes[source].obs.role == ROLE_PRIMARY;
     return changed;
 }
 

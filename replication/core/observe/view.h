@@ -99,6 +99,8 @@ struct view_node {
     /* A replica had WAL up to `wal_end` at `wal_end_at`. It has replayed WAL that it still lacked at `extended_after`. 0: not known. */
     lsn_t wal_end;
     usec_t wal_end_at, extended_after;
+    /* The replica's last source was a primary. This outlasts its detachment. */
+    bool followed_primary;
     /* When the first probe was sent that found its present role, timeline and upstream. */
     usec_t upstream_since;
     /* node_command has found a primary of this timeline on its disk, by a call that began at `disk_read_at`. 0: it has not. */
