@@ -115,23 +115,20 @@ static bool is_unrecorded(const struct cluster *c, const struct decision *d)
            strcmp(n->name, c->coord->state.primary) == 0;
 }
 
-/* Maintenance admits a primary that lacks acknowledged commits. Unless the journal has that, the next process would refuse the node, and
- * its repairs would remove what clients have committed there. Returns false if the journal cannot be written. */
-static bool journal_restore(struct cluster *c, const struct decide_policy *p, int primary)
+/* Maintenance and a takeover admit a primary that lacks acknowledged commits. Unless the journal has that, the next process would
+ * replace the node without regard to what clients have committed there. Returns false if the journal cannot be written. */
+static bool journal_admission(struct cluster *c, const struct decide_policy *p, int primary)
 {
-    if (c->coord || primary < 0 || !p->deliberate || p->mode == FAILOVER_FOLLOW ||
-        !c->memory.writer[0])
+    if (c->coord || primary < 0 || p->mode == FAILOVER_FOLLOW || !c->memory.writer[0])
         return true;
     const struct view_node *n = &c->view.nodes[primary];
-    if (n->timeline == c->memory.timeline || history_suffices(&c->view, &c->memory, p, primary))
+    const bool restored = p->deliberate && n->timeline != c->memory.timeline &&
+                          !history_suffices(&c->view, &c->memory, p, primary);
+    if (!restored && !site_takeover_is_pending(&c->memory))
         return true;
     struct err e = {0};
     struct decide_memory m = c->memory;
-    if (strcmp(m.writer, n->name) != 0)
-        m.quorum.n = 0;
-    (void)str_copy(m.writer, sizeof(m.writer), n->name);
-    m.timeline = n->timeline;
-    m.writer_lsn = n->obs.flush_lsn;
+    decide_remember_primary(&m, n->name, n->timeline, n->obs.flush_lsn);
     m.writer_start = n->obs.postmaster_start;
     return cluster_journal(c, &m, &e) == 0;
 }
@@ -189,7 +186,7 @@ static void decide_steady(struct cluster *c)
         return;
     cluster_history_announce(c, &policy, d->writer);
     const bool wait = is_left_fenced(c, d) || cluster_roll_holds(c) || is_unrecorded(c, d) ||
-                      !journal_restore(c, &policy, d->writer);
+                      !journal_admission(c, &policy, d->writer);
     cluster_assign(c, wait ? TOPO_NO_WRITER : d->writer, wait || d->holding, 0);
     if (!cluster_recorded(c, &c->memory))
         return;

@@ -603,6 +603,27 @@ static bool node_2_is_primary_again(struct sim *s)
     return has_waited(s, SIM_SEC) && is_primary(s, 2);
 }
 
+/* ---- The next process finds the takeover's node promoted, and cannot write its journal. ---- */
+
+static bool crash_daemon_and_fill_its_disk(struct sim *s)
+{
+    if (!s->nodes[2].promoting)
+        return false;
+    sim_faults_crash(s, west_member(s));
+    s->journal_fail_percent = 100;
+    return true;
+}
+
+static bool lose_node_2_and_crash_daemon(struct sim *s)
+{
+    if (!has_waited(s, 6 * SIM_SEC))
+        return false;
+    sim_faults_crash(s, west_member(s));
+    s->journal_fail_percent = 0;
+    power_off(s, 2);
+    return true;
+}
+
 static void make_sites_without_node_command(struct sim *s)
 {
     make_two_sites(s);
@@ -832,6 +853,13 @@ const struct sim_scenario sim_site_scenarios[] = {
      .steps = {stop_node_2, switch_over_to_1, node_1_is_announced, cut_link, node_1_is_down,
                hold_start_of_node_2, west_takes_over, crash_node_2_and_let_the_start_run,
                node_2_is_primary_again}},
+    {.name = "takeover-ends-with-a-full-disk",
+     .nodes = 4,
+     .daemons = 1,
+     .quorum = 1,
+     .configure = make_two_sites,
+     .steps = {cut_link, west_takes_over, crash_daemon_and_fill_its_disk,
+               lose_node_2_and_crash_daemon}},
     {.name = "takeover-by-a-single-daemon-forgets-generations",
      .nodes = 3,
      .daemons = 1,

@@ -154,6 +154,9 @@ int decide_superseder(const struct view *v, int writer);
 
 /* Memory after `t` (with its epoch) is to be published: journal this first. */
 void decide_remember(struct decide_memory *m, const struct topology *t);
+/* Makes `node` the primary of m, at this position, and ends the run that m records. */
+void decide_remember_primary(struct decide_memory *m, const char *node, uint32_t timeline,
+                             lsn_t lsn);
 
 const char *decide_verdict_name(enum decide_verdict v);
 const char *decide_verdict_text(enum decide_verdict v);

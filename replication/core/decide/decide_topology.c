@@ -246,9 +246,16 @@ void decide_remember(struct decide_memory *m, const struct topology *t)
     if (t->writer < 0)
         return;
     const struct topo_node *w = &t->nodes[t->writer];
-    if (strcmp(m->writer, w->name) != 0) {
+    m->system_identifier = t->system_identifier;
+    decide_remember_primary(m, w->name, t->timeline, w->replay_lsn);
+}
+
+void decide_remember_primary(struct decide_memory *m, const char *node, uint32_t timeline,
+                             lsn_t lsn)
+{
+    if (strcmp(m->writer, node) != 0) {
         /* Promoted by us: its names are in force. By somebody else: nothing is known of its commits. */
-        if (!strcmp(m->target, w->name))
+        if (!strcmp(m->target, node))
             m->quorum = m->plan;
         else
             m->quorum.n = 0;
@@ -256,10 +263,9 @@ void decide_remember(struct decide_memory *m, const struct topology *t)
         m->writer_start = 0;
         m->demoted[0] = '\0';
     }
-    (void)str_copy(m->writer, sizeof(m->writer), w->name);
-    m->system_identifier = t->system_identifier;
-    m->timeline = t->timeline;
-    m->writer_lsn = w->replay_lsn;
+    (void)str_copy(m->writer, sizeof(m->writer), node);
+    m->timeline = timeline;
+    m->writer_lsn = lsn;
     m->target[0] = '\0';
     m->step = 0;
     m->kind = 0;
