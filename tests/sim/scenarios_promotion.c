@@ -437,7 +437,53 @@ static bool stop_late_and_promote_node_1(struct sim *s)
     return promote_node_1_by_hand(s);
 }
 
+/* ---- Node 1 is promoted by hand while node_command starts the primary. ---- */
+
+static void leave_failovers_to_the_operator(struct sim *s)
+{
+    s->mode = FAILOVER_MANUAL;
+}
+
+static bool crash_primary(struct sim *s)
+{
+    sim_pg_crash(s, 0);
+    return true;
+}
+
+static bool promote_node_1_during_the_start(struct sim *s)
+{
+    struct node_command *j = &s->repair.jobs[s->script.leader][0];
+    if (j->action != NODE_ACTION_START_PRIMARY)
+        return false;
+    j->at = s->now + 2 * SIM_SEC;
+    return promote_node_1_by_hand(s);
+}
+
+/* The leader's record reaches etcd, but no answer comes back. */
+static bool lose_answers_when_node_1_is_chosen(struct sim *s)
+{
+    if (first_leader(s)->cluster->decision.writer != 1)
+        return false;
+    s->cut[SIM_STORE_END][sim_manager_end(s->script.leader)] = true;
+    return true;
+}
+
+static bool run_start_when_node_1_is_recorded(struct sim *s)
+{
+    struct node_command *j = &s->repair.jobs[s->script.leader][0];
+    if (view_find(&s->names, sim_record(s)->writer) != 1)
+        return false;
+    j->at = s->now;
+    return true;
+}
+
 const struct sim_scenario sim_promotion_scenarios[] = {
+    {.name = "promotion-while-the-primary-is-started",
+     .nodes = 2,
+     .daemons = 2,
+     .configure = leave_failovers_to_the_operator,
+     .steps = {crash_primary, promote_node_1_during_the_start, lose_answers_when_node_1_is_chosen,
+               run_start_when_node_1_is_recorded}},
     {.name = "two-timelines-of-one-number",
      .nodes = 3,
      .daemons = 2,

@@ -114,7 +114,10 @@ static const char *why_cancel(const struct node_repair *r, const struct node_nee
     if (r->state == NODE_REPAIR_REBUILD_DUE)
         return "a rebuild was asked for";
     const bool entitled = s->node == s->announced || strcmp(s->f->memory->target, s->n->name) == 0;
-    if (r->action == NODE_ACTION_START_PRIMARY && !entitled)
+    /* With etcd, the memory names a successor only some time after the decision for it. */
+    const struct decision *d = s->f->decision;
+    const bool replaced = d->verdict == DECIDE_SUCCEEDED && d->writer >= 0 && d->writer != s->node;
+    if (r->action == NODE_ACTION_START_PRIMARY && (!entitled || replaced))
         return "another node is the primary";
     if (r->action == NODE_ACTION_START_PRIMARY)
         return s->f->run != NODE_REPAIR_NO_RUN ? "a failover has begun" : NULL;
