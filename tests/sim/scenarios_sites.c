@@ -549,6 +549,16 @@ static bool far_node_2_is_protected(struct sim *s)
     return view_is_refused(n) && view_is_protected(n);
 }
 
+static bool promote_far_node_2_when_it_relays(struct sim *s)
+{
+    return s->nodes[3].streaming && s->nodes[3].upstream == 2 && promote_far_node_2(s);
+}
+
+static bool far_node_3_is_refused(struct sim *s)
+{
+    return view_is_refused(seen_by(west_member(s), 3));
+}
+
 /* ---- A start that was ordered during the takeover reaches node 2 after its promotion. ---- */
 
 static bool hold_start_of_node_2(struct sim *s)
@@ -840,6 +850,11 @@ const struct sim_scenario sim_site_scenarios[] = {
      .daemons = 1,
      .configure = make_two_sites,
      .steps = {lose_primary, promote_far_node_2_during_the_failover, far_node_2_is_protected}},
+    {.name = "replica-of-a-promoted-far-node",
+     .nodes = 4,
+     .daemons = 1,
+     .configure = make_two_sites,
+     .steps = {promote_far_node_2_when_it_relays, far_node_3_is_refused}},
     {.name = "start-that-outlasts-its-takeover",
      .nodes = 3,
      .daemons = 1,

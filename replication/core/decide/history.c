@@ -559,9 +559,10 @@ static bool judge_replica(const struct trial *t, int i)
         return false;
     if (of->history == HISTORY_PROMOTED && n->timeline > t->m->timeline)
         history_set_mark(t->m, n->name, HISTORY_PROMOTED, 0);
-    else if (of->history == HISTORY_DIVERGED && source == t->announced &&
-             n->obs.replay_lsn != t->m->writer_lsn &&
-             replays_from(t->v, i, source, t->m->writer_lsn))
+    else if (of->history == HISTORY_DIVERGED &&
+             (n->timeline > t->m->timeline ||
+              (source == t->announced && n->obs.replay_lsn != t->m->writer_lsn &&
+               replays_from(t->v, i, source, t->m->writer_lsn))))
         history_set_mark(t->m, n->name, HISTORY_DIVERGED, n->obs.replay_lsn);
     return is_judged(t->m, n->name);
 }
