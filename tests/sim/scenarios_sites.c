@@ -299,6 +299,17 @@ static bool east_takes_over(struct sim *s)
     return has_waited(s, 2 * SIM_SEC) && sim_sites_take_over(s, &s->daemons[EAST], EAST);
 }
 
+/* A switchover of which the west knows nothing leaves node 0 so. */
+static bool restart_node_0_as_a_replica(struct sim *s)
+{
+    struct sim_node *n = &s->nodes[0];
+    sim_pg_crash(s, 0);
+    n->recovery = true;
+    n->replay = n->flush;
+    sim_pg_start(s, 0);
+    return true;
+}
+
 /* ---- The west follows the east onto timeline 2 during its takeover, and its target crashes. ---- */
 
 static bool follow_node_1(struct sim *s)
@@ -772,6 +783,12 @@ const struct sim_scenario sim_site_scenarios[] = {
      .configure = make_sites_without_node_command,
      .steps = {cut_link, lose_primary, west_takes_over, lose_west_nodes, start_node_0_after_node_1,
                mend_link, east_takes_over, node_1_is_announced}},
+    {.name = "takeover-back-beside-a-demoted-primary",
+     .nodes = 4,
+     .daemons = 2,
+     .configure = make_sites_without_node_command,
+     .steps = {cut_link, west_takes_over, lose_west_nodes, restart_node_0_as_a_replica, mend_link,
+               east_takes_over, node_1_is_announced}},
     {.name = "takeover-that-gains-a-timeline",
      .nodes = 4,
      .daemons = 2,

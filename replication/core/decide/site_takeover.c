@@ -147,6 +147,9 @@ static void record_choice(const struct view *v, int best, struct decide_memory *
     const bool promoted = n->obs.role == ROLE_PRIMARY;
     if (view_is_remote(v, view_find(v, m->target), best))
         m->target[0] = '\0';
+    /* No failover would replace the site's own last primary if that runs as a replica. */
+    if (!promoted && !site_takeover_is_pending(m))
+        (void)str_copy(m->demoted, sizeof(m->demoted), m->writer);
     if (site_takeover_is_pending(m) && promoted && strcmp(m->target, n->name) != 0) {
         (void)str_copy(m->target, sizeof(m->target), n->name);
         m->plan.n = 0;
