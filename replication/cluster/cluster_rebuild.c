@@ -38,8 +38,9 @@ static bool has_ended(const struct cluster *c, int node, struct err *e)
     const char *name = cluster_node_name(c, node);
     if (node_repair_rebuilding(r))
         return false;
-    if (r->error[0] || r->rebuild_error[0])
-        err_set(e, ERR_REFUSED, "%s: %s", name, r->error[0] ? r->error : r->rebuild_error);
+    const char *error = node_repair_rebuild_error(r);
+    if (error)
+        err_set(e, ERR_REFUSED, "%s: %s", name, error);
     else if (!r->copied)
         err_set(e, ERR_REFUSED, "no rebuild of %s is under way: see tanist events", name);
     return e->code || (r->old_data == OLD_DATA_NONE && r->state == NODE_REPAIR_NONE);

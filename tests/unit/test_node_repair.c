@@ -189,7 +189,14 @@ static void only_automatic_copies_a_replica_whose_wal_is_gone(void **state)
     serve(NODE, ROLE_REPLICA, 2, 2000);
     ASKS(NODE, 1, DISCARD);
     ENDS(AGAIN);
+    assert_null(node_repair_rebuild_error(&r));
     ASKS(NODE, 2, DISCARD);
+    assert_null(node_repair_rebuild_error(&r));
+    ENDS(AGAIN);
+    ASKS(NODE, 3, DISCARD);
+    ENDS(AGAIN);
+    assert_non_null(node_repair_rebuild_error(&r));
+    ASKS(NODE, 5, DISCARD);
     ENDS(DONE);
     ASKS(NODE, 100, NONE);
 }

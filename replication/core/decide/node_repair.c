@@ -386,6 +386,16 @@ bool node_repair_rebuilding(const struct node_repair *r)
            r->state == NODE_REPAIR_CLONING;
 }
 
+const char *node_repair_rebuild_error(const struct node_repair *r)
+{
+    /* A repointing restarts the WAL receiver of a new copy, so the discard may find it not streaming. */
+    const bool is_repeated = r->action == NODE_ACTION_DISCARD && r->tries < FUTILE_MAX &&
+                             (r->result == NODE_RESULT_AGAIN || node_repair_running(r));
+    if (r->error[0] && !is_repeated)
+        return r->error;
+    return r->rebuild_error[0] ? r->rebuild_error : NULL;
+}
+
 enum node_repair_state node_repair_shown(const struct node_repair *r)
 {
     return r->state == NODE_REPAIR_DISCARDING && !r->copied ? NODE_REPAIR_NONE : r->state;

@@ -119,6 +119,8 @@ int node_repair_rebuild_in_place(struct node_repair *r, const struct node_repair
                                  struct err *e) MUST_CHECK;
 /* Returns true from then until the copy is made or has failed. */
 bool node_repair_rebuilding(const struct node_repair *r);
+/* Returns why the last rebuild has failed (borrowed), or NULL. The first refusals to discard the old data yet are no failure. */
+const char *node_repair_rebuild_error(const struct node_repair *r);
 
 /* Returns the state for status and the log. A discard after another leader's copy is not shown,
  * because mostly there was no copy. */
