@@ -105,6 +105,8 @@ struct node {
     bool varies;
     /* The node is a table with TRAIT_PACKAGED, or its name. Any write may have changed it. */
     bool written_unseen;
+    /* The node is the name of a table with a file. */
+    bool names_table;
     char letter;
     /* The id is an OID, or the hash of the name. */
     uint64_t id;
@@ -151,6 +153,8 @@ struct graph {
     struct graph_entry *entries;
     size_t n_entries, entry_bytes;
     struct table_map *map;
+    /* See file_map.ambiguous. */
+    struct slotset ambiguous;
 };
 
 /* graph_nodes.c. The first two return NULL without memory, and the graph remembers that. */

@@ -29,6 +29,8 @@ CREATE TABLE "odd$$'" (a int, b int);
 CREATE SCHEMA one CREATE TABLE same (a int, b int);
 CREATE SCHEMA two CREATE TABLE same (a int, b int);
 CREATE FUNCTION counted() RETURNS bigint LANGUAGE plpgsql STABLE AS 'BEGIN RETURN (SELECT count(*) FROM other); END';
+CREATE FUNCTION counted_in_one() RETURNS bigint LANGUAGE plpgsql STABLE AS 'BEGIN RETURN (SELECT count(*) FROM one.same); END';
+CREATE VIEW one.other AS TABLE public.other;
 RESET ROLE;
 CREATE TABLE partly (a int, secret int);
 GRANT SELECT (a) ON partly TO app;
@@ -233,6 +235,16 @@ subtest 'a reader with a backend' => sub {
     lock_is_awaited('locks the table of a function while its next read runs on the replica');
     $reader->close;
     is(sqlstate($changer->result), 'none', 'and the change follows its end');
+};
+
+subtest 'a function reads a table whose name is in two schemas' => sub {
+    $t->wait_current;
+    my $reader = reader_of('kept', 'SET TRANSACTION READ ONLY');
+    $reader->value('SELECT counted_in_one()');
+    $changer->value('BEGIN');
+    is(sqlstate($changer->query('LOCK two.same NOWAIT')), 'none',  'the table of the other schema is not locked');
+    is(sqlstate($changer->query('LOCK one.same NOWAIT')), '55P03', 'the table that was read is');
+    $_->query('ROLLBACK') for $changer, $reader;
 };
 
 subtest 'the BEGIN of an idle reader waits for a connection' => sub {

@@ -67,13 +67,26 @@ bool table_locks_wanted(const struct client *c)
            read_locks_wanted(&c->w->proxy->read_locks, t->database, worker_now());
 }
 
+/* The catalog does not tell which schema's table a function reads. Locks on all tables of that name
+ * would block the DDL of other tenants, and could overflow the list. */
+static bool reads_ambiguous_name(const struct client *c)
+{
+    const struct file_map *map = c->group->catalog ? c->group->catalog->files : NULL;
+    SLOTSET_FOR_EACH (slot, &c->batch->footprint.reads)
+        if (map && slotset_has(&map->ambiguous, slot))
+            return true;
+    return false;
+}
+
 bool table_locks_take(struct client *c)
 {
     struct txn_tables *t = &c->txn.kept->tables;
     const struct footprint *f = &c->batch->footprint;
     const bool by_code = (f->facts & FOOTPRINT_BY_CODE) && c->w->conf->routing.table_lock_wait > 0;
-    if (t->names.overflowed || (t->names.len == t->locked && !by_code))
-        return !t->names.overflowed;
+    if (t->names.overflowed || (by_code && reads_ambiguous_name(c)))
+        return false;
+    if (t->names.len == t->locked && !by_code)
+        return true;
     count(c, t);
     if (UNLIKELY(table_locks_wanted(c))) {
         uncount_if_locked(c, t);
