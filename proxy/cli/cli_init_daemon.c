@@ -68,17 +68,11 @@ static void release_view(struct daemon_view *v)
     config_unref(v->conf);
 }
 
-static const char *cell_text(const struct table *t, int row, const char *column)
-{
-    const char *text = t && row < table_n_rows(t) ? table_value(t, row, column) : NULL;
-    return text ? text : "";
-}
-
 static int count_rows(const struct table *t, const char *column, const char *value)
 {
     int n = 0;
     for (int row = 0; t && row < table_n_rows(t); row++)
-        n += strcmp(cell_text(t, row, column), value) == 0;
+        n += strcmp(table_text(t, row, column), value) == 0;
     return n;
 }
 
@@ -89,8 +83,8 @@ static int count_known_servers(const struct daemon_view *v)
     for (const struct init_host *h = v->facts->hosts; h < v->facts->hosts + v->facts->n_servers;
          h++)
         for (int row = 0; t && row < table_n_rows(t); row++)
-            n += strcmp(cell_text(t, row, "node"), h->node) == 0 &&
-                 (h->machine.loopback || strcmp(cell_text(t, row, "host"), h->host) == 0) &&
+            n += strcmp(table_text(t, row, "node"), h->node) == 0 &&
+                 (h->machine.loopback || strcmp(table_text(t, row, "host"), h->host) == 0) &&
                  table_number(t, row, table_find(t, "port")) == h->port;
     return n;
 }
@@ -120,29 +114,29 @@ enum init_daemon cli_init_daemon_state(const struct cli_init *in)
 
 static bool take_member(struct cli_init *in, const struct table *members, int row)
 {
-    struct init_host *h = cli_init_host_at(in, cell_text(members, row, "address"));
+    struct init_host *h = cli_init_host_at(in, table_text(members, row, "address"));
     if (!h)
         return false;
     if (in->facts.command != INIT_SET_UP && *h->member &&
-        strcmp(h->member, cell_text(members, row, "member")) != 0)
+        strcmp(h->member, table_text(members, row, "member")) != 0)
         return cli_init_fail("the members %s and %s are both on %s. Forget the one that is gone, "
                              "or make the change by hand",
-                             h->member, cell_text(members, row, "member"), h->host);
+                             h->member, table_text(members, row, "member"), h->host);
     h->runs_tanist = true;
     h->listed |= !h->port;
-    h->answers |= !init_facts_lists("silent left", cell_text(members, row, "state"));
-    h->machine.outdated = slice_eq(slice_of(cell_text(members, row, "state")), "following") &&
-                          strverscmp(cell_text(members, row, "version"), "0.4") < 0;
-    (void)str_copy(h->member, sizeof h->member, cell_text(members, row, "member"));
+    h->answers |= !init_facts_lists("silent left", table_text(members, row, "state"));
+    h->machine.outdated = slice_eq(slice_of(table_text(members, row, "state")), "following") &&
+                          strverscmp(table_text(members, row, "version"), "0.4") < 0;
+    (void)str_copy(h->member, sizeof h->member, table_text(members, row, "member"));
     return true;
 }
 
 static void take_site_row(struct init_facts *f, const struct table *sites, int row)
 {
-    if (strcmp(cell_text(sites, row, "etcd"), "active") == 0)
-        (void)str_copy(f->active_etcd, sizeof f->active_etcd, cell_text(sites, row, "site"));
+    if (strcmp(table_text(sites, row, "etcd"), "active") == 0)
+        (void)str_copy(f->active_etcd, sizeof f->active_etcd, table_text(sites, row, "site"));
     for (struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++)
-        h->protected |= init_facts_lists(cell_text(sites, row, "protected"), h->node);
+        h->protected |= init_facts_lists(table_text(sites, row, "protected"), h->node);
 }
 
 bool cli_init_daemon_hosts(struct cli_init *in)
@@ -150,10 +144,10 @@ bool cli_init_daemon_hosts(struct cli_init *in)
     struct daemon_view v = view_daemon(in);
     bool taken = true;
     for (int row = 0; v.nodes && row < table_n_rows(v.nodes); row++) {
-        struct init_host *h = init_roster_find_name(&in->facts, cell_text(v.nodes, row, "node"));
+        struct init_host *h = init_roster_find_name(&in->facts, table_text(v.nodes, row, "node"));
         if (h)
             h->answers =
-                !init_facts_lists("unknown suspect down", cell_text(v.nodes, row, "state"));
+                !init_facts_lists("unknown suspect down", table_text(v.nodes, row, "state"));
     }
     for (int row = 0; v.sites && row < table_n_rows(v.sites); row++)
         take_site_row(&in->facts, v.sites, row);
@@ -170,7 +164,7 @@ static const char *lacks_primary(const struct daemon_view *v)
     if (count_known_servers(v) < v->facts->n_servers)
         return "no daemon runs with these nodes";
     return count_rows(v->clusters, "can_write", "t") ? NULL
-                                                     : cell_text(v->clusters, 0, "write_because");
+                                                     : table_text(v->clusters, 0, "write_because");
 }
 
 static const char *lacks_leader(const struct daemon_view *v)
@@ -199,14 +193,14 @@ static const char *lacks_safety(const struct daemon_view *v)
         members += h->runs_tanist && h->fate != INIT_FATE_LEAVES;
         if (h->port && h->fate == INIT_FATE_JOINS && !init_facts_in_cluster(f, h) && !h->listed &&
             init_sites_is_active(f, h) &&
-            !init_facts_lists(cell_text(v->clusters, 0, "quorum"), h->node))
+            !init_facts_lists(table_text(v->clusters, 0, "quorum"), h->node))
             return "a new replica has not joined the quorum";
     }
     if (count_rows(v->members, "state", "following") < members)
         return "not all tanists have joined";
     return count_rows(v->clusters, "failover_safe", "t")
                ? NULL
-               : cell_text(v->clusters, 0, "safe_because");
+               : table_text(v->clusters, 0, "safe_because");
 }
 
 static bool await_daemon(const struct cli_init *in,
@@ -243,9 +237,9 @@ static bool describe_copy(const struct cli_init *in, char text[INIT_VALUE_MAX])
     const struct table *t = v.nodes;
     text[0] = '\0';
     for (int row = 0; t && row < table_n_rows(t) && !*text; row++)
-        if (init_facts_lists("rebuild-due stopping cloning", cell_text(t, row, "repair")))
+        if (init_facts_lists("rebuild-due stopping cloning", table_text(t, row, "repair")))
             (void)snprintf(text, INIT_VALUE_MAX, "%s is still getting its copy: %d %%",
-                           cell_text(t, row, "node"),
+                           table_text(t, row, "node"),
                            (int)table_number(t, row, table_find(t, "repair_percent")));
     release_view(&v);
     return *text;
@@ -280,7 +274,7 @@ bool cli_init_daemon_command(const struct cli_init *in, const char *command, con
     const bool done = cli_ask_connect(&in->cli, &conn) == CLI_OK &&
                       cli_ask(&in->cli, conn, sql, CLI_CHANGE_TIMEOUT_S, &t) == CLI_OK;
     if (t && reloads)
-        fprintf(stderr, "warning: this machine: %s\n", cell_text(t, 0, "report"));
+        fprintf(stderr, "warning: this machine: %s\n", table_text(t, 0, "report"));
     table_free(t);
     cli_conn_close(conn);
     return done;
@@ -295,8 +289,8 @@ static int64_t print_node_warnings(const struct cli_init *in, int64_t after)
     int64_t id = 0;
     for (int row = 0; t && row < table_n_rows(t); row++) {
         id = table_number(t, row, table_find(t, "id"));
-        if (id > after && strcmp(cell_text(t, row, "event"), "node.warning") == 0)
-            fprintf(stderr, "warning: %s\n", cell_text(t, row, "message"));
+        if (id > after && strcmp(table_text(t, row, "event"), "node.warning") == 0)
+            fprintf(stderr, "warning: %s\n", table_text(t, row, "message"));
     }
     table_free(t);
     cli_conn_close(conn);

@@ -31,12 +31,6 @@ static int show(const struct cli *cli, const char *sql, struct table **out)
     return rc;
 }
 
-static const char *cell(const struct table *t, int row, const char *column)
-{
-    const char *text = table_value(t, row, column);
-    return text ? text : "";
-}
-
 static int find_site(const struct cli *cli, const struct table *t, struct site *out)
 {
     char names[TABLE_CELL_MAX];
@@ -44,17 +38,17 @@ static int find_site(const struct cli *cli, const struct table *t, struct site *
     int found = 0;
     strbuf_init(&b, names, sizeof names);
     for (int row = 0; t && row < table_n_rows(t); row++) {
-        if (cli->cluster && strcmp(cell(t, row, "cluster"), cli->cluster) != 0)
+        if (cli->cluster && strcmp(table_text(t, row, "cluster"), cli->cluster) != 0)
             continue;
-        strbuf_addf(&b, "%s%s", b.n ? ", " : "the sites are ", cell(t, row, "site"));
-        if (strcmp(cell(t, row, "site"), cli->args[0]) != 0)
+        strbuf_addf(&b, "%s%s", b.n ? ", " : "the sites are ", table_text(t, row, "site"));
+        if (strcmp(table_text(t, row, "site"), cli->args[0]) != 0)
             continue;
         found++;
-        (void)str_copy(out->role, sizeof out->role, cell(t, row, "role"));
-        (void)str_copy(out->relay, sizeof out->relay, cell(t, row, "relay"));
-        (void)str_copy(out->candidate, sizeof out->candidate, cell(t, row, "candidate"));
-        (void)str_copy(out->etcd, sizeof out->etcd, cell(t, row, "etcd"));
-        (void)str_copy(out->protected, sizeof out->protected, cell(t, row, "protected"));
+        (void)str_copy(out->role, sizeof out->role, table_text(t, row, "role"));
+        (void)str_copy(out->relay, sizeof out->relay, table_text(t, row, "relay"));
+        (void)str_copy(out->candidate, sizeof out->candidate, table_text(t, row, "candidate"));
+        (void)str_copy(out->etcd, sizeof out->etcd, table_text(t, row, "etcd"));
+        (void)str_copy(out->protected, sizeof out->protected, table_text(t, row, "protected"));
     }
     if (found > 1)
         fputs("tanist: several clusters have this site: name one with --cluster\n", stderr);
@@ -141,9 +135,9 @@ static bool is_protected(const struct site *s, const char *node)
 static bool print_rebuilds(const struct site *s, const struct table *nodes)
 {
     for (int row = 0; row < table_n_rows(nodes); row++)
-        if (is_protected(s, cell(nodes, row, "node")))
-            cli_text_printf(stdout, "%s %s\n", cell(nodes, row, "node"),
-                            cell(nodes, row, "repair_note"));
+        if (is_protected(s, table_text(nodes, row, "node")))
+            cli_text_printf(stdout, "%s %s\n", table_text(nodes, row, "node"),
+                            table_text(nodes, row, "repair_note"));
     if (*s->protected)
         cli_text_printf(stdout, "Plan: replace the data of %s by new copies of the primary.\n",
                         s->protected);
@@ -156,7 +150,7 @@ static int rebuild_nodes(const struct cli *cli, const struct site *planned,
 {
     int worst = CLI_OK;
     for (int row = 0; row < table_n_rows(nodes); row++) {
-        const char *node = cell(nodes, row, "node");
+        const char *node = table_text(nodes, row, "node");
         struct site s;
         if (!is_protected(planned, node))
             continue;

@@ -17,20 +17,15 @@ static bool is(const struct table *t, int row, const char *column, const char *v
     return text && strcmp(text, value) == 0;
 }
 
-static bool has(const struct table *t, int row, const char *column)
-{
-    const char *text = table_value(t, row, column);
-    return text && *text;
-}
-
 /* can_write decides. A daemon that is older than this program lacks that column: then the writer
  * and the write lease do. A pause of a single database counts as well, and so do a single
  * database that the primary cannot open, and a second node that takes writes. */
 int cli_status_exit(const struct cli_status *s)
 {
     for (int row = 0; row < table_n_rows(s->clusters); row++) {
-        if (is(s->clusters, row, "can_write", "f") || !has(s->clusters, row, "writer") ||
-            has(s->clusters, row, "refused_sessions") || has(s->clusters, row, "two_primaries"))
+        if (is(s->clusters, row, "can_write", "f") || !*table_text(s->clusters, row, "writer") ||
+            *table_text(s->clusters, row, "refused_sessions") ||
+            *table_text(s->clusters, row, "two_primaries"))
             return CLI_WAITING;
     }
     for (int row = 0; s->members && row < table_n_rows(s->members); row++)
@@ -175,7 +170,7 @@ static void print_failed_checks(const struct table *t, FILE *out)
 static void print_certificates(const struct table *t, FILE *out)
 {
     for (int row = 0, n = 0; row < table_n_rows(t); row++)
-        if (has(t, row, "warning"))
+        if (*table_text(t, row, "warning"))
             cli_text_printf(out, "%swarning: %s\n", n++ ? "" : "\n",
                             table_value(t, row, "warning"));
 }

@@ -1,11 +1,8 @@
 #include "admission.h"
 
-#include "replication/base/bug.h"
+#include <sys/param.h>
 
-static int64_t lesser(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
+#include "replication/base/bug.h"
 
 /* Sessions and logins may each use half of the memory above the reserve. */
 static int64_t fitting_memory(const struct admission *a, int64_t bytes_each)
@@ -27,15 +24,14 @@ int64_t admission_reserve_waived(int64_t cgroup_bytes)
 {
     enum { LIMIT_PER_RESERVE = 8 };
     BUG_ON(cgroup_bytes <= 0);
-    return ADMISSION_RESERVE_BYTES -
-           lesser(ADMISSION_RESERVE_BYTES, cgroup_bytes / LIMIT_PER_RESERVE);
+    return ADMISSION_RESERVE_BYTES - MIN(ADMISSION_RESERVE_BYTES, cgroup_bytes / LIMIT_PER_RESERVE);
 }
 
 int admission_open_workers(int workers, int64_t clients)
 {
     BUG_ON(workers < 1);
     const int64_t filled = clients / ADMISSION_CLIENTS_PER_WORKER;
-    return (int)lesser(workers, filled > ADMISSION_WORKERS_MIN ? filled : ADMISSION_WORKERS_MIN);
+    return (int)MIN(workers, filled > ADMISSION_WORKERS_MIN ? filled : ADMISSION_WORKERS_MIN);
 }
 
 bool admission_drops_login(const struct admission *a, int64_t own_logins)
@@ -45,7 +41,7 @@ bool admission_drops_login(const struct admission *a, int64_t own_logins)
     /* The other half is for server connections and the manager. */
     const int64_t by_descriptors = (a->descriptors - a->sessions) / 2;
     const int64_t room =
-        lesser(lesser(by_setting, by_descriptors), fitting_memory(a, ADMISSION_LOGIN_BYTES));
+        MIN(MIN(by_setting, by_descriptors), fitting_memory(a, ADMISSION_LOGIN_BYTES));
     /* A worker below its share keeps its logins: they are newer than those of the workers above it. */
     return a->logins > room && own_logins > room / a->workers && own_logins > ADMISSION_LOGINS_MIN;
 }

@@ -33,11 +33,9 @@ static bool site_is_address(struct slice name)
 static bool site_is_listed(struct slice name, const char *names)
 {
     while (*names) {
-        const size_t n = strcspn(names, ",");
-        const struct slice item = slice_trim((struct slice){names, n});
+        const struct slice item = str_list_next(&names);
         if (item.n && item.n == name.n && strncasecmp(item.p, name.p, name.n) == 0)
             return true;
-        names += n + (names[n] == ',');
     }
     return false;
 }

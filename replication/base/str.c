@@ -21,6 +21,11 @@ struct slice slice_trim(struct slice s)
     return s;
 }
 
+bool slice_same(struct slice a, struct slice b)
+{
+    return a.n == b.n && (a.n == 0 || memcmp(a.p, b.p, a.n) == 0);
+}
+
 bool slice_eq(struct slice s, const char *cstr)
 {
     return strlen(cstr) == s.n && (s.n == 0 || memcmp(s.p, cstr, s.n) == 0);

@@ -43,6 +43,7 @@ struct slice {
 
 struct slice slice_of(const char *cstr); /* NULL gives an empty slice */
 struct slice slice_trim(struct slice s); /* ASCII white space off both ends */
+bool slice_same(struct slice a, struct slice b);
 bool slice_eq(struct slice s, const char *cstr);
 bool slice_ieq(struct slice s, const char *cstr); /* ASCII case-insensitive */
 bool slice_starts(struct slice s, const char *cstr);

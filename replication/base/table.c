@@ -238,6 +238,12 @@ const char *table_value(const struct table *t, int row, const char *column)
     return col < 0 ? NULL : table_get(t, row, col);
 }
 
+const char *table_text(const struct table *t, int row, const char *column)
+{
+    const char *text = t && row < table_n_rows(t) ? table_value(t, row, column) : NULL;
+    return text ? text : "";
+}
+
 int64_t table_number(const struct table *t, int row, int col)
 {
     int64_t v = 0;

@@ -48,6 +48,8 @@ enum table_kind table_kind(const struct table *t, int row, int col);
 int table_find(const struct table *t, const char *column); /* its index; -1: there is none */
 /* The same by the column's name; NULL also if there is no such column. */
 const char *table_value(const struct table *t, int row, const char *column);
+/* Returns a cell by the name of its column, or "" if it is NULL, or t or the row is missing. */
+const char *table_text(const struct table *t, int row, const char *column);
 /* 0 for what is no whole number, and for column -1. */
 int64_t table_number(const struct table *t, int row, int col);
 /* Returns the sum of table_number() over a column. t may be NULL. */

@@ -171,8 +171,7 @@ static void send_to(struct members *m, const char *address, struct request *r,
 
 static bool is_here(const struct table *t, int row)
 {
-    const char *here = table_value(t, row, "here");
-    return here && strcmp(here, "t") == 0;
+    return strcmp(table_text(t, row, "here"), "t") == 0;
 }
 
 int members_own(struct members *m)

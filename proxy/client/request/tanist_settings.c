@@ -147,11 +147,6 @@ struct request {
     struct slice portal;
 };
 
-static bool same_name(struct slice a, struct slice b)
-{
-    return a.n == b.n && (a.n == 0 || memcmp(a.p, b.p, a.n) == 0);
-}
-
 /* Returns true if a message other than Parse is about the request's statement or its portal. */
 static bool belongs_to(struct request *r, const struct frame *f, const uint8_t *body)
 {
@@ -164,19 +159,19 @@ static bool belongs_to(struct request *r, const struct frame *f, const uint8_t *
             return false;
         r->bound = true;
         r->portal = bind.portal;
-        return same_name(bind.statement, r->name);
+        return slice_same(bind.statement, r->name);
     case MSG_F_EXECUTE:
         if (!r->bound || decode_execute(body, f->body_len, &execute) < 0)
             return false;
         r->bound = false;
-        return same_name(execute.portal, r->portal);
+        return slice_same(execute.portal, r->portal);
     case MSG_F_DESCRIBE:
     case MSG_F_CLOSE:
         if (decode_target(body, f->body_len, &target) < 0)
             return false;
         if (body[0] == 'P')
-            return r->portal.p && same_name(target.name, r->portal);
-        return same_name(target.name, r->name) && (f->type == MSG_F_DESCRIBE || r->name.n == 0);
+            return r->portal.p && slice_same(target.name, r->portal);
+        return slice_same(target.name, r->name) && (f->type == MSG_F_DESCRIBE || r->name.n == 0);
     default:
         return false;
     }

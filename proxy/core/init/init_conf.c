@@ -50,11 +50,6 @@ static bool next_line(struct conf_line *l)
     return true;
 }
 
-static bool same_bytes(struct slice a, struct slice b)
-{
-    return a.n == b.n && (a.n == 0 || memcmp(a.p, b.p, a.n) == 0);
-}
-
 static bool sets(const struct conf_line *l, const char *kind, const char *key)
 {
     return slice_ieq(l->kind, kind) && slice_ieq(l->key, key);
@@ -282,15 +277,15 @@ void init_conf_share(const struct init_facts *f, const struct init_host *h, cons
 bool init_conf_changes(const struct init_host *h)
 {
     return h->texts[INIT_TEXT_NEW_CONF] &&
-           !same_bytes(slice_trim(slice_of(h->texts[INIT_TEXT_CONF])),
+           !slice_same(slice_trim(slice_of(h->texts[INIT_TEXT_CONF])),
                        slice_trim(slice_of(h->texts[INIT_TEXT_NEW_CONF])));
 }
 
 static bool has_line(const char *text, const struct conf_line *wanted)
 {
     for (struct conf_line l = {.rest = text}; next_line(&l);)
-        if (same_bytes(slice_trim(l.text), slice_trim(wanted->text)) &&
-            same_bytes(l.kind, wanted->kind) && same_bytes(l.name, wanted->name))
+        if (slice_same(slice_trim(l.text), slice_trim(wanted->text)) &&
+            slice_same(l.kind, wanted->kind) && slice_same(l.name, wanted->name))
             return true;
     return false;
 }

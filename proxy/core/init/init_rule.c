@@ -98,7 +98,7 @@ static bool has_name(struct slice list, struct slice wanted)
 {
     while (list.n) {
         const struct slice name = take_name(&list);
-        if (name.n == wanted.n && memcmp(name.p, wanted.p, name.n) == 0)
+        if (slice_same(name, wanted))
             return true;
         if (slice_eq(name, "all") && !slice_eq(wanted, "replication"))
             return true;

@@ -1,6 +1,7 @@
 #include "setting_change.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
@@ -158,11 +159,6 @@ static int check_word(const char *name, const struct setting_change_facts *f, st
     return 0;
 }
 
-static int64_t higher_of(int64_t a, int64_t b)
-{
-    return a > b ? a : b;
-}
-
 static int check_lower_number(const char *name, int64_t next, const struct setting_change_facts *f,
                               struct err *e)
 {
@@ -171,9 +167,9 @@ static int check_lower_number(const char *name, int64_t next, const struct setti
         int64_t least;
         const char *purpose;
     } rows[] = {
-        {"max_wal_senders", higher_of(f->senders, f->nodes - 1 + f->members) + SENDERS_OF_REBUILD,
+        {"max_wal_senders", MAX(f->senders, f->nodes - 1 + f->members) + SENDERS_OF_REBUILD,
          "the replicas, the tanists and a rebuild"},
-        {"max_replication_slots", higher_of(f->slots, f->nodes), "the slots of the cluster"},
+        {"max_replication_slots", MAX(f->slots, f->nodes), "the slots of the cluster"},
         {"max_prepared_transactions", f->prepared, "the transactions that are prepared now"},
         {"max_connections", (f->members + 1) * CONNECTIONS_OF_MEMBER,
          "tanist's own sessions and some clients"},

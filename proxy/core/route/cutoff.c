@@ -1,14 +1,11 @@
 #include "cutoff.h"
 
+#include <sys/param.h>
+
 #include "replication/base/bug.h"
 
 /* No read waits for a stream that lacks what the primary had flushed this long ago. */
 static const usec_t STREAM_LATE = 100 * USEC_PER_MS;
-
-static lsn_t higher(lsn_t a, lsn_t b)
-{
-    return a > b ? a : b;
-}
 
 static bool stream_keeps_up(const struct wal_facts *wal)
 {
@@ -23,7 +20,7 @@ static bool stream_keeps_up(const struct wal_facts *wal)
 static bool is_unflushed(lsn_t p, const struct wal_facts *wal)
 {
     const struct position *newest = wal->primary ? positions_newest(wal->primary) : NULL;
-    return newest && p > higher(newest->lsn, wal->commits.seen) && p <= newest->inserted;
+    return newest && p > MAX(newest->lsn, wal->commits.seen) && p <= newest->inserted;
 }
 
 static struct cutoff_result check_position(lsn_t p, lsn_t reached, const struct wal_facts *wal)
@@ -47,7 +44,7 @@ static struct cutoff_result predict(struct cutoff c, lsn_t reached, const struct
     if (!newest)
         return r;
     const struct cutoff_result so_far =
-        check_position(higher(newest->lsn, wal->commits.seen), reached, wal);
+        check_position(MAX(newest->lsn, wal->commits.seen), reached, wal);
     if (so_far.state == CUTOFF_BEHIND)
         r.node_at = so_far.node_at;
     else
@@ -83,6 +80,6 @@ void cutoff_merge(struct cutoff_result *all, const struct cutoff_result *more)
         all->state = more->state;
     if (all->position_after < more->position_after)
         all->position_after = more->position_after;
-    all->stream_at = higher(all->stream_at, more->stream_at);
-    all->node_at = higher(all->node_at, more->node_at);
+    all->stream_at = MAX(all->stream_at, more->stream_at);
+    all->node_at = MAX(all->node_at, more->node_at);
 }

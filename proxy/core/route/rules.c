@@ -10,9 +10,7 @@ enum { ID_DIGITS = 16 };
 bool rules_next_item(const char **list, struct slice *item)
 {
     while (**list) {
-        const size_t n = strcspn(*list, ",");
-        *item = slice_trim((struct slice){*list, n});
-        *list += n + ((*list)[n] == ',');
+        *item = str_list_next(list);
         if (item->n > 0)
             return true;
     }

@@ -7,11 +7,6 @@
 #include "proxy/wire/frame.h"
 #include "proxy/wire/msgtype.h"
 
-static bool is_portal(const struct lendable *l, struct slice name)
-{
-    return name.n == l->portal.n && memcmp(name.p, l->portal.p, name.n) == 0;
-}
-
 static bool take_bind(struct lendable *l, const uint8_t *body, size_t n)
 {
     struct msg_bind m;
@@ -41,13 +36,13 @@ static bool take_message(struct lendable *l, const struct frame *f, const uint8_
         return !was_bound && take_bind(l, body, f->body_len);
     case MSG_F_DESCRIBE:
         return decode_target(body, f->body_len, &target) == 0 &&
-               (target.kind == 'S' || (was_bound && is_portal(l, target.name)));
+               (target.kind == 'S' || (was_bound && slice_same(l->portal, target.name)));
     case MSG_F_EXECUTE:
         *bound = false;
         if (!was_bound || decode_execute(body, f->body_len, &execute) < 0)
             return false;
         l->limits_rows = execute.max_rows > 0;
-        return is_portal(l, execute.portal);
+        return slice_same(l->portal, execute.portal);
     case MSG_F_CLOSE:
         if (decode_target(body, f->body_len, &target) < 0)
             return false;

@@ -15,8 +15,7 @@ static struct slice host_of_url(const char *url)
 
 static bool share_host(const struct etcd_member *a, const struct etcd_member *b)
 {
-    const struct slice x = host_of_url(a->url), y = host_of_url(b->url);
-    return x.n == y.n && memcmp(x.p, y.p, x.n) == 0;
+    return slice_same(host_of_url(a->url), host_of_url(b->url));
 }
 
 /* Bit i: URL i is the first among `urls` that leads to its member, and that member votes. */

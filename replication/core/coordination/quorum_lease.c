@@ -1,19 +1,16 @@
 #include "quorum_lease.h"
 
+#include <sys/param.h>
+
 #include "replication/base/bug.h"
 #include "coord_private.h"
-
-static usec_t later(usec_t a, usec_t b)
-{
-    return a > b ? a : b;
-}
 
 /* A shorter lease would end between two requests to etcd. */
 static usec_t lease_length(const struct quorum_lease_facts *f)
 {
     const struct health_policy *p = f->health;
     const usec_t detection = p->check_timeout + (p->misses - 1) * (p->check_timeout / 2);
-    return later(detection, f->coord->policy.renew + f->coord->policy.renew / 2);
+    return MAX(detection, f->coord->policy.renew + f->coord->policy.renew / 2);
 }
 
 /* Returns the replicas whose last probe was sent at `since` or later, and found them streaming from the primary. */
@@ -43,7 +40,7 @@ static usec_t until_by_replicas(const struct quorum_lease_facts *f)
     for (int i = 0; i < f->view->n_nodes; i++) {
         const usec_t asked = f->view->nodes[i].clock_asked;
         if (!quorum_revoked(record, f->view, ~followers_since(f, asked)))
-            until = later(until, asked + lease_length(f));
+            until = MAX(until, asked + lease_length(f));
     }
     return until;
 }
@@ -54,9 +51,9 @@ usec_t quorum_lease_renew(struct quorum_lease *l, const struct quorum_lease_fact
     BUG_ON(!coord_counted(c));
     if (f->follows_state)
         l->named_at = c->learned_at;
-    const usec_t confirmed = later(l->named_at, c->failsafe.confirmed_at);
-    const usec_t until = later(confirmed ? confirmed + lease_length(f) : 0, until_by_replicas(f));
+    const usec_t confirmed = MAX(l->named_at, c->failsafe.confirmed_at);
+    const usec_t until = MAX(confirmed ? confirmed + lease_length(f) : 0, until_by_replicas(f));
     const usec_t ended = l->until < f->now ? l->until : f->now;
-    l->until = coord_has_others(c) ? later(until, ended) : USEC_NEVER;
+    l->until = coord_has_others(c) ? MAX(until, ended) : USEC_NEVER;
     return l->until;
 }

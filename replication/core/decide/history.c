@@ -1,6 +1,7 @@
 #include "history.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 #include "alias.h"
 #include "decide_private.h"
@@ -18,18 +19,13 @@ static uint64_t loss_allowed(const struct decide_policy *p)
     return p->quorum.k ? 0 : p->failover_max_lag;
 }
 
-static lsn_t later(lsn_t a, lsn_t b)
-{
-    return a > b ? a : b;
-}
-
 lsn_t history_acknowledged(const struct view *v, const struct decide_memory *m)
 {
     const struct acknowledged *a = &v->acknowledged;
     const bool same = a->system_identifier == m->system_identifier && a->timeline == m->timeline;
     const lsn_t replicas =
         acknowledged_on_replicas(v, view_find(v, m->writer), m->system_identifier, m->timeline);
-    return later(later(m->writer_lsn, replicas), same ? a->lsn : 0);
+    return MAX(MAX(m->writer_lsn, replicas), same ? a->lsn : 0);
 }
 
 /* Two promotions may choose the same number. Their timelines are told apart by where they began. A descendant that was restored to
@@ -537,7 +533,7 @@ static bool learn_from_replica(const struct trial *t, int i)
     if (view_upstream(t->v, i) == t->announced && a->obs.position_at < n->obs.received_at &&
         !sender_has_less)
         return false;
-    if (n->obs.replay_lsn <= later(a->obs.flush_lsn, t->m->writer_lsn) ||
+    if (n->obs.replay_lsn <= MAX(a->obs.flush_lsn, t->m->writer_lsn) ||
         view_position(t->v, i) > history_acknowledged(t->v, t->m))
         return false;
     t->m->writer_lsn = view_position(t->v, i);

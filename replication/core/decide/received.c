@@ -19,11 +19,6 @@ struct bound {
     lsn_t lsn;
 };
 
-static uint64_t node_bit(int i)
-{
-    return UINT64_C(1) << i;
-}
-
 static bool is_of_cluster(const struct view_node *n, const struct topology *t)
 {
     return view_of_cluster(n, t->system_identifier) && !view_is_refused(n);
@@ -55,7 +50,7 @@ static uint64_t find_witnesses(const struct look *l)
         if (is_of_cluster(n, l->t) && n->timeline == l->timeline && !n->obs.unread_wal &&
             n->health.verdict != HEALTH_DOWN &&
             (n->obs.role == ROLE_REPLICA || n->health.verdict == HEALTH_OK))
-            witnesses |= node_bit(i);
+            witnesses |= BIT(i);
     }
     return witnesses;
 }
@@ -71,7 +66,7 @@ static struct bound bound_of(const struct view *v, uint64_t nodes)
 {
     struct bound b = {0};
     for (int i = 0; i < v->n_nodes; i++) {
-        if (!(nodes & node_bit(i)))
+        if (!(nodes & BIT(i)))
             continue;
         if (!b.at || v->nodes[i].obs.position_at < b.at)
             b.at = v->nodes[i].obs.position_at;
@@ -90,7 +85,7 @@ static struct bound bound_of_quorum(const struct look *l, const struct quorum_re
         uint64_t nodes = 0;
         for (int i = 0; i < v->n_nodes; i++)
             if (i != l->primary && v->nodes[i].obs.position_at >= v->nodes[first].obs.position_at)
-                nodes |= l->witnesses & node_bit(i);
+                nodes |= l->witnesses & BIT(i);
         const struct bound b = bound_of(v, nodes);
         if (b.at > best.at && quorum_revoked(record, v, nodes))
             best = b;
@@ -120,10 +115,10 @@ static struct bound newest_bound(const struct look *l, const struct quorum_recor
     if (quorum_revoked(record, l->v, UINT64_MAX))
         return bound_of_quorum(l, record);
     /* After a yield the primary alone is known to have commits, and no failover gives them up. */
-    if (quorum_yielded(record) && (l->primary < 0 || !(l->witnesses & node_bit(l->primary))))
+    if (quorum_yielded(record) && (l->primary < 0 || !(l->witnesses & BIT(l->primary))))
         return (struct bound){0};
     for (int i = 0; i < l->v->n_nodes; i++)
-        if (!(l->witnesses & node_bit(i)) && !adds_nothing(l, i))
+        if (!(l->witnesses & BIT(i)) && !adds_nothing(l, i))
             return (struct bound){0};
     return bound_of(l->v, l->witnesses);
 }

@@ -1,6 +1,7 @@
 #include "slots_plan.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
@@ -26,11 +27,6 @@ struct planning {
     struct slots_plan *out;
 };
 
-static lsn_t lower(lsn_t a, lsn_t b)
-{
-    return a < b ? a : b;
-}
-
 /* ---- positions ---- */
 
 lsn_t slots_rewind_lsn(const struct slots_look *l)
@@ -46,7 +42,7 @@ lsn_t slots_rewind_lsn(const struct slots_look *l)
         if (!slots_may_succeed(l, l->primary, i) || !slots_follows(l, i) ||
             l->view->nodes[i].obs.replay_lsn > primary->checkpoint_lsn)
             continue;
-        lsn = lower(lsn, slots_known(l, i) ? l->of[i]->server.redo_lsn : KEEP_ALL);
+        lsn = MIN(lsn, slots_known(l, i) ? l->of[i]->server.redo_lsn : KEEP_ALL);
     }
     return lsn;
 }
@@ -57,7 +53,7 @@ static lsn_t limit_lsn(const struct slots_look *l)
     const lsn_t end = view_position(l->view, l->primary);
     if (!l->policy.keep_bytes || end <= l->policy.keep_bytes)
         return KEEP_ALL;
-    return lower(end - l->policy.keep_bytes, l->of[l->primary]->server.redo_lsn);
+    return MIN(end - l->policy.keep_bytes, l->of[l->primary]->server.redo_lsn);
 }
 
 static lsn_t own_slot_lsn(const struct planning *p)
@@ -73,7 +69,7 @@ static lsn_t own_slot_lsn(const struct planning *p)
     for (int i = 0; i < p->list->n; i++) {
         const struct observe_slot *s = &p->list->slots[i];
         if (s->physical && s->has_xmin && s->restart_lsn)
-            lsn = lower(lsn, s->restart_lsn);
+            lsn = MIN(lsn, s->restart_lsn);
     }
     return lsn;
 }
@@ -87,10 +83,10 @@ static lsn_t needed_lsn(const struct planning *p, int node)
     if (node == l->primary)
         return p->rewind_lsn;
     if (slots_follows(l, node))
-        return lower(p->rewind_lsn, view_position(l->view, node));
+        return MIN(p->rewind_lsn, view_position(l->view, node));
     const struct observe_slot *s =
         observe_slots_find(p->primary_list, slots_choose(l, node, l->primary));
-    return s && s->restart_lsn ? lower(p->rewind_lsn, s->restart_lsn) : KEEP_ALL;
+    return s && s->restart_lsn ? MIN(p->rewind_lsn, s->restart_lsn) : KEEP_ALL;
 }
 
 static lsn_t node_slot_lsn(const struct planning *p, int node)
@@ -246,7 +242,7 @@ static void move_slots(const struct planning *p, enum slots_action action)
         if (s->active || !target_of(p, s, &target))
             continue;
         const bool behind =
-            s->restart_lsn && slots_before(p->list, s->restart_lsn, lower(target, end));
+            s->restart_lsn && slots_before(p->list, s->restart_lsn, MIN(target, end));
         if (action == SLOTS_RENEW ? shall_renew(p, s, target) : behind)
             add_step(p, action, s->name, target);
     }
