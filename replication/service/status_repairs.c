@@ -23,14 +23,16 @@ static void abandoned_cell(struct table *t, const struct cluster *c, int i)
 {
     const struct view_node *n = &c->view.nodes[i];
     const struct history_mark *mark = history_mark_of(&c->memory, n->name);
+    const bool is_near = c->topo.writer >= 0 && !view_is_remote(&c->view, c->topo.writer, i);
     char from[24], to[24], end[80] = "";
     if (n->health.verdict == HEALTH_OK)
         (void)snprintf(end, sizeof(end), ", up to %s of timeline %u",
                        lsn_text(view_position(&c->view, i), to), n->timeline);
     table_cellf(t,
                 "may have commits that the primary lacks, after %s%s: to discard them, run tanist "
-                "site rejoin %s",
-                lsn_text(mark ? mark->lsn : 0, from), end, sites_name(&c->view, i));
+                "%s %s",
+                lsn_text(mark ? mark->lsn : 0, from), end, is_near ? "rebuild" : "site rejoin",
+                is_near ? n->name : sites_name(&c->view, i));
 }
 
 static void repair_row(struct table *t, const struct cluster *c, int i)

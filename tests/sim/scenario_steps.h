@@ -65,6 +65,11 @@ static inline bool node_1_is_announced(struct sim *s)
     return primary_is_announced(s, 1);
 }
 
+static inline bool node_2_is_announced(struct sim *s)
+{
+    return primary_is_announced(s, 2);
+}
+
 static inline bool lose_etcd(struct sim *s)
 {
     for (int i = 0; i < s->n_daemons; i++)

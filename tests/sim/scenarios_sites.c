@@ -35,11 +35,6 @@ static bool west_takes_over(struct sim *s)
            sim_sites_take_over(s, west_member(s), WEST);
 }
 
-static bool node_2_is_announced(struct sim *s)
-{
-    return primary_is_announced(s, 2);
-}
-
 /* ---- Both sites begin a timeline 2, and the west then fails over and repairs without the east. ---- */
 
 static bool crash_node_2_when_followed(struct sim *s)
@@ -691,6 +686,32 @@ static bool promote_node_2_by_a_late_order(struct sim *s)
     return sim_pg_act(s, &(struct failover_effect){.kind = FX_PROMOTE, .node = 2, .to = -1});
 }
 
+/* ---- The west has the primary but not yet the keys, and takes over with a record from before its failover. ---- */
+
+static bool crash_node_2_after_the_move(struct sim *s)
+{
+    if (west_member(s)->cluster->topo.writer != 2 || s->nodes[3].timeline != 2 ||
+        failover_running(&s->daemons[EAST].cluster->failover))
+        return false;
+    sim_pg_crash(s, 2);
+    return true;
+}
+
+static bool cut_etcd_in_the_failover(struct sim *s)
+{
+    if (!failover_running(&s->daemons[EAST].cluster->failover))
+        return false;
+    sim_sites_split(s, EAST, SPLIT_ETCD);
+    return true;
+}
+
+static bool start_node_2_later(struct sim *s)
+{
+    if (has_waited(s, 2 * SIM_SEC))
+        sim_pg_start(s, 2);
+    return has_waited(s, 2 * SIM_SEC);
+}
+
 const struct sim_scenario sim_site_scenarios[] = {
     {.name = "takeover-behind-a-cut-link",
      .nodes = 4,
@@ -909,5 +930,12 @@ const struct sim_scenario sim_site_scenarios[] = {
      .configure = make_two_sites,
      .steps = {cut_link_when_node_3_lags, west_takes_over, promote_node_2_by_a_late_order,
                node_2_is_announced}},
+    {.name = "takeover-by-the-active-site-after-its-failover",
+     .nodes = 4,
+     .daemons = 2,
+     .configure = make_sites_without_node_command,
+     .steps = {move_by_west_member, crash_node_2_after_the_move, cut_etcd_in_the_failover,
+               node_3_is_announced, cut_link, start_node_2_later, west_takes_over,
+               takeover_has_ended, node_3_is_announced}},
     {0},
 };

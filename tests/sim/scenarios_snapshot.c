@@ -832,11 +832,6 @@ static bool find_etcd_when_node_1_answers(struct sim *s)
     return !s->nodes[1].starting && has_waited(s, 3 * SIM_SEC) && find_etcd_two_seconds_later(s);
 }
 
-static bool node_2_is_announced(struct sim *s)
-{
-    return primary_is_announced(s, 2);
-}
-
 static bool node_2_is_protected(struct sim *s)
 {
     return sim_leader(s)->cluster->nodes[2]->repair.state == NODE_REPAIR_PROTECTED;

@@ -108,22 +108,24 @@ static bool is_replaced(const struct view *v, const struct decide_memory *m, int
 {
     for (int k = 0; k < v->n_nodes && strcmp(v->nodes[i].name, m->writer) == 0; k++)
         if (k != i && !view_is_remote(v, i, k) &&
+            (!view_is_refused(&v->nodes[k]) || v->nodes[i].history == HISTORY_ABANDONED) &&
             view_of_cluster(&v->nodes[k], m->system_identifier) &&
             v->nodes[k].timeline > v->nodes[i].timeline && v->nodes[k].timeline > m->timeline)
             return true;
     return false;
 }
 
-/* A takeover that has not finished has given this site nothing to follow, so its marks are void. */
+/* A takeover that has not finished has given this site nothing to follow, so its marks are void.
+ * The record may be older than a failover at this site, and its primary must not serve again. */
 static void abandon_others(const struct site_takeover *t, struct view *v, struct decide_memory *m)
 {
     const bool pending = site_takeover_is_pending(m);
     for (int i = 0; i < v->n_nodes; i++) {
         const struct view_node *n = &v->nodes[i];
-        const bool remote = view_is_remote(v, t->node, i);
-        if (remote && !n->found && (n->history != HISTORY_DIVERGED || !strcmp(n->name, m->writer)))
+        const bool lost = view_is_remote(v, t->node, i) || is_replaced(v, m, i);
+        if (lost && !n->found && (n->history != HISTORY_DIVERGED || !strcmp(n->name, m->writer)))
             history_set_mark(m, n->name, HISTORY_ABANDONED, 0);
-        else if (!remote && pending && n->history == HISTORY_ABANDONED && !is_replaced(v, m, i))
+        else if (!lost && pending && n->history == HISTORY_ABANDONED)
             history_set_mark(m, n->name, HISTORY_SHARED, 0);
     }
     history_mark_nodes(v, m);
