@@ -242,8 +242,11 @@ sub measure_network
     for my $port (values %ports) {
         poll_until(sub { ($pgbouncer->psql('app', 'SELECT 1', port => $port))[0] == 0 });
     }
-    my @rows = compare(name => 'time of a page over a network', goal => '<= 1.3', targets => [ @all[ 0 .. 3 ] ], lags => [ 0, 50 ],
-        scripts => \@pages, clients => 32, rate => 200, ports => \%ports);
+    my %load = (goal => '<= 1.3', scripts => \@pages, clients => 32, rate => 200, ports => \%ports);
+    my @rows = compare(%load, name => 'time of a page over a network', targets => [ @all[ 0 .. 3 ] ], lags => [ 0, 50 ]);
+    $c->sql('pg1', 'ALTER DATABASE app SET synchronous_commit = off');
+    push @rows, compare(%load, name => 'time of a page over a network, asynchronous commits', targets => [ @all[ 0, 1 ] ], lags => [0]);
+    $c->sql('pg1', 'ALTER DATABASE app RESET synchronous_commit');
     $_->kill_kill for @relays;
     return @rows;
 }

@@ -87,7 +87,7 @@ static void test_decisions(void **state)
         {WAITS, RR_RECENT, FIT_BEHIND, .cutoffs.peers_at = 15, .last = 60},
         {REPLICA, RR_READ, FIT_SERVES, .cutoffs.streamed = 50, .last = 60},
         {WAITS, RR_RECENT, FIT_UNWANTED, .cutoffs.streamed = 60, .last = 60, .delay_ms = 1},
-        {PRIMARY, RR_RECENT, FIT_UNWANTED, .cutoffs.streamed = 60, .last = 60, .on_replica = 5},
+        {WAITS, RR_RECENT, FIT_UNWANTED, .cutoffs.streamed = 60, .last = 60, .on_replica = 5},
         {PRIMARY, RR_RECENT, FIT_UNWANTED, .cutoffs.streamed = 60, .last = 60, .delay_ms = 15},
         {WAITS, RR_RECENT, FIT_UNWANTED, .cutoffs.streamed = 60, .last = 60, .delay_ms = 15,
          .busy = true},
@@ -111,10 +111,8 @@ static void test_decisions(void **state)
             .follows_session = true, .session = &session, .cutoffs = rows[i].cutoffs};
         const struct replay_delay delays[2] = {[1].expected = rows[i].delay_ms * USEC_PER_MS};
         const uint32_t in_flight[2] = {rows[i].on_primary, rows[i].on_replica};
-        const usec_t latency[2] = {0, 10 * USEC_PER_MS};
         const struct replica_wait_facts facts = {.delays = delays,
                                                  .in_flight = in_flight,
-                                                 .latency = latency,
                                                  .primary_is_busy = rows[i].busy,
                                                  .between_writes = rows[i].between_writes};
         struct eligible_in in = {.topo = &t,

@@ -123,7 +123,6 @@ static enum replica_wait judge_wait(const struct demand *d, const struct eligibl
     const int cluster = c->group->cluster;
     const struct replica_wait_facts facts = {.delays = c->w->routing.fresh[cluster].delays,
                                              .in_flight = c->w->pools.in_flight[cluster],
-                                             .latency = c->w->spread[cluster].latency,
                                              .primary_is_busy = c->reads.primary_is_busy,
                                              .between_writes = is_between_writes(c)};
     return replica_wait_judge(&facts, d, in, node, lacks);

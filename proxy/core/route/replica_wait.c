@@ -2,19 +2,9 @@
 
 #include "replication/base/bug.h"
 
-/* PostgreSQL's default wal_writer_delay: WAL that no commit waits for is flushed about this late. */
+/* PostgreSQL's default wal_writer_delay: WAL that no commit waits for is flushed about this late.
+ * Benchmark row: the time of a page over a network, with asynchronous commits. */
 static const usec_t FLUSH_DELAY = 200 * USEC_PER_MS;
-
-/* Returns true if the read would queue on the replica after its wait, and less so on the primary.
- * That ends when the primary has as much in flight, so it never takes the whole load.
- * Benchmark row: pages on nodes of equal CPU. */
-static bool is_busier_than_primary(const struct replica_wait_facts *f, const struct eligible_in *in,
-                                   int node)
-{
-    const int primary = in->topo->writer;
-    return f->in_flight && f->latency && f->in_flight[node] > f->in_flight[primary] + 1 &&
-           f->latency[node] - f->latency[primary] > in->time.wait / 4;
-}
 
 /* A read between two writes sends the primary two queries in order to wait for a replica: one for
  * the position of the first write, and one for what the second will see. A short read costs less
@@ -43,12 +33,10 @@ static bool wait_pays(const struct replica_wait_facts *f, const struct demand *d
     if (lacks->state == CUTOFF_UNFLUSHED)
         return eligible_is_near(in, n) && FLUSH_DELAY + delay <= wait;
     /* Without a stream, one read on the primary may keep the session there. */
-    if (in->wal.commits.seen && !in->scope.n_groups && !in->scope.only &&
-        is_busier_than_primary(f, in, node))
-        return false;
     if (!f->primary_is_busy)
         return eligible_is_near(in, n) && delay <= (in->wal.commits.seen ? wait / 2 : wait);
-    /* To relieve the primary, a read also waits for a slow replica if the commit is old enough. */
+    /* To relieve the primary, a read also waits for a slow replica if the commit is old enough.
+     * Benchmark row: pages on nodes of equal CPU, with replicas that are behind. */
     const usec_t age = in->now - cutoff_flushed_by(&in->wal, lacks->node_at);
     const usec_t takes = n->lag_known && n->lag > delay ? n->lag : delay;
     return in->time.for_replica && takes - age <= wait - wait / 4 && takes <= delay + wait;

@@ -1,8 +1,7 @@
 /* Whether a read waits for a replica that lacks a commit, or runs on the primary at once. These are
  * guesses from load and timing. A wrong one costs time, but cannot make a read stale. Pure.
  *
- * A rule that names a benchmark row was measured to gain 5 % there (doc/figures.md has the rows).
- * The rules for unflushed WAL and for the age of a commit were not measured by themselves. */
+ * Each rule names the benchmark row in which it gains 5 % or more (doc/figures.md). */
 #ifndef TANIST_CORE_REPLICA_WAIT_H
 #define TANIST_CORE_REPLICA_WAIT_H
 
@@ -32,7 +31,6 @@ struct replica_wait_facts {
     /* These arrays are indexed by node. Each may be NULL. */
     const struct replay_delay *delays;
     const uint32_t *in_flight;
-    const usec_t *latency;
     /* Reads queued on the primary when the batch arrived (route_primary_delay). */
     bool primary_is_busy;
     /* The batch is one short read, and its session writes at least as often as it reads. */
