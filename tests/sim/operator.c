@@ -98,7 +98,7 @@ static void rebuild_protected(struct sim *s, struct sim_daemon *leader)
     }
 }
 
-/* No failover starts while the quorum has yielded, or if all other nodes were promoted by hand. So the operator removes the standby.signal that a late stop has left. */
+/* No failover starts while the quorum has yielded, or if all other nodes run as primaries or were promoted by hand. So the operator removes the standby.signal that a late stop has left. */
 static void restart_demoted_primary(struct sim *s, const struct cluster *c)
 {
     const bool yielded =
@@ -107,7 +107,10 @@ static void restart_demoted_primary(struct sim *s, const struct cluster *c)
         return;
     const int i = view_find(&s->names, c->memory.demoted);
     for (int k = 0; k < s->n_nodes && !yielded; k++)
-        if (k != i && !((s->by_hand & BIT(k)) && view_is_refused(&c->view.nodes[k])))
+        if (k != i &&
+            !(s->nodes[k].up && !s->nodes[k].recovery &&
+              k != view_find(&s->names, c->memory.target)) &&
+            !((s->by_hand & BIT(k)) && view_is_refused(&c->view.nodes[k])))
             return;
     if (i < 0 || !s->nodes[i].up || !s->nodes[i].recovery || s->history.tampered)
         return;
