@@ -16,7 +16,6 @@
 #include "proxy/session/prepared/prepare.h"
 #include "session.h"
 #include "proxy/session/prepared/sql_names.h"
-#include "proxy/session/prepared/unnamed.h"
 
 /* The statement that a message is about. */
 struct target {
@@ -73,7 +72,7 @@ static ALWAYS_INLINE struct target find_target(struct session *ss, enum name_req
 {
     struct target t = {.name = name, .facts = {.request = request, .meaning = NAME_UNNAMED}};
     if (name.n == 0)
-        t.facts.held = unnamed_is_on_server(ss) ? HELD_STATEMENT : HELD_NOTHING;
+        t.facts.held = session_unnamed_is_on_server(ss) ? HELD_STATEMENT : HELD_NOTHING;
     else if ((t.named = named_find(&ss->named, name)) != NULL)
         find_parsed(ss, &t);
     else
@@ -153,7 +152,7 @@ static bool expect_as_given(struct session *ss, enum pl_kind kind, struct slice 
 
 static enum rewrite set_unnamed(struct session *ss, enum pl_kind kind, struct pstmt *p)
 {
-    unnamed_sent(ss, p);
+    session_unnamed_sent(ss, p);
     return unless_full(session_expect_unnamed(ss, kind, p, &expect_unnamed), REWRITE_AS_IS);
 }
 
@@ -251,7 +250,7 @@ static struct pstmt *text_of(const struct session *ss, const struct target *t)
 /* If the session has no unnamed statement, the server's is closed, so that the server reports the error. */
 static bool restore_unnamed(struct session *ss, struct pstmt *p)
 {
-    unnamed_sent(ss, p);
+    session_unnamed_sent(ss, p);
     if (p)
         return session_expect_unnamed(ss, PL_PARSE_HIDDEN, p, &expect_unnamed_ours) &&
                session_prepare_send(ss, p, "");

@@ -31,7 +31,7 @@ static NOINLINE struct step send_simple(struct client *c, const struct frame *f)
     /* A FunctionCall leaves the unnamed statement alone. */
     if (f->type == MSG_F_FUNCTION_CALL && !refused)
         return forward_expecting(c, f, PL_QUERY);
-    session_query_sent(&c->session);
+    session_unnamed_sent(&c->session, NULL);
     if (refused)
         return client_rules_fail_instead(c, f);
     if (UNLIKELY(f->total > CLIENT_INSPECT_MAX)) {

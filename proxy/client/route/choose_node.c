@@ -1,5 +1,7 @@
 #include "choose_node.h"
 
+#include <string.h>
+
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/manager.h"
@@ -271,10 +273,12 @@ static void begin_routing(struct client *c, usec_t now)
     c->reads.primary_is_busy = c->reads.wait > usual;
     if (c->reads.proof != PROOF_FAILED)
         c->reads.confirm_by = now + route_wait_for_position(usual);
-    if (c->batch->read)
+    if (c->batch->read) {
         fresh_reads_begin(c, arrival_of(c));
-    else
-        fresh_reads_clear(c);
+    } else {
+        c->reads.tables = (struct table_reads){0};
+        c->reads.cutoffs = (struct read_cutoffs){0};
+    }
 }
 
 bool client_route_waits(struct client *c, usec_t now)
@@ -334,16 +338,6 @@ enum route_fit client_route_fit(struct client *c, usec_t asked_at)
         manager_want_sample(c->w->proxy->manager, c->group->cluster, SAMPLE_AWAITED);
     }
     return fit;
-}
-
-enum confirmation client_route_confirm(struct client *c, usec_t now)
-{
-    if (c->reads.proof == PROOF_NOT_NEEDED)
-        return CONFIRM_YES;
-    const enum cutoff_state state = fresh_reads_confirm(c, now);
-    if (state == CUTOFF_MET)
-        return CONFIRM_YES;
-    return cutoff_is_pending(state) ? CONFIRM_PENDING : CONFIRM_NO;
 }
 
 void client_route_refuted(struct client *c)
@@ -513,5 +507,5 @@ void client_route_settle(struct client *c, const struct server *s, usec_t now)
 void client_route_new_epoch(struct worker *w, int cluster)
 {
     w->routing.balance[cluster] = (struct balance_state){0};
-    fresh_reads_new_epoch(w, cluster);
+    memset(w->routing.fresh[cluster].delays, 0, sizeof(w->routing.fresh[cluster].delays));
 }

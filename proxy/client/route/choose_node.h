@@ -17,10 +17,7 @@ struct worker;
  * ROUTE_HOLD the client waits. With asks_first, the result is never an unconfirmed read. */
 struct route_out client_route(struct client *c, bool asks_first);
 
-enum confirmation { CONFIRM_PENDING = 0, CONFIRM_YES, CONFIRM_NO };
-/* Judges a read that was routed as unconfirmed. With CONFIRM_PENDING it requests what is missing. */
-enum confirmation client_route_confirm(struct client *c, usec_t now);
-/* Records that such a read is about to be routed again. */
+/* Records that an unconfirmed read is about to be routed again. */
 void client_route_refuted(struct client *c);
 
 /* Takes the place of client_route for a client that has kept its server connection. */
@@ -46,7 +43,7 @@ void client_route_settle(struct client *c, const struct server *s, usec_t now);
 /* Records a batch that the linked connection s has answered. It precedes client_route_settle. */
 void client_route_answered(struct client *c, const struct server *s);
 
-/* Forgets how the worker's reads were balanced in the cluster's last epoch. */
+/* Forgets how the worker's reads were balanced in the cluster's last epoch, and the replicas' delays. */
 void client_route_new_epoch(struct worker *w, int cluster);
 
 #endif

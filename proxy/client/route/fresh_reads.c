@@ -1,7 +1,6 @@
 #include "fresh_reads.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
@@ -81,12 +80,6 @@ void fresh_reads_begin(struct client *c, usec_t arrived)
     if (UNLIKELY(freshness_has_inferred_part(f)))
         r->cutoffs.seen_write_at =
             last_writes_need(writes, &r->tables.slots, f->dirty_since).flushed_at;
-}
-
-void fresh_reads_clear(struct client *c)
-{
-    c->reads.tables = (struct table_reads){0};
-    c->reads.cutoffs = (struct read_cutoffs){0};
 }
 
 bool fresh_reads_cover_batch(const struct client *c)
@@ -287,14 +280,16 @@ void fresh_reads_routed(struct client *c, const struct eligible_in *in, const st
         fresh_reads_await(c, in, e);
 }
 
-enum cutoff_state fresh_reads_confirm(struct client *c, usec_t now)
+enum confirmation fresh_reads_confirm(struct client *c, usec_t now)
 {
     struct reads *r = &c->reads;
+    if (r->proof == PROOF_NOT_NEEDED)
+        return CONFIRM_YES;
     BUG_ON(r->proof != PROOF_DEFERRED);
     const struct topology *t = worker_topo(c->w, c->group->cluster);
     BUG_ON(!t);
     if (t->epoch != r->epoch)
-        return CUTOFF_BEHIND;
+        return CONFIRM_NO;
     struct eligible_in in = {
         .topo = t, .now = now, .barred = worker_bars(c->w, c->group->cluster, now)};
     r->cutoffs.streamed = 0;
@@ -304,14 +299,16 @@ enum cutoff_state fresh_reads_confirm(struct client *c, usec_t now)
     const struct shortfall lacks = r->node == t->writer
                                        ? eligible_primary_shortfall(&d, &in, r->progress.lsn)
                                        : demand_of_replica(&d, t, r->node, &r->progress, &in.wal);
-    if (cutoff_is_pending(lacks.commits.state))
+    if (cutoff_is_pending(lacks.commits.state)) {
         fresh_reads_request(c, &lacks);
+        return CONFIRM_PENDING;
+    }
     if (lacks.commits.state != CUTOFF_MET)
-        return lacks.commits.state;
+        return CONFIRM_NO;
     r->proof = PROOF_NOT_NEEDED;
     if (r->node == t->writer)
         c->session.floor.seen_at = 0;
-    return CUTOFF_MET;
+    return CONFIRM_YES;
 }
 
 /* -- records --------------------------------------------------------------------------------- */
@@ -399,12 +396,4 @@ void fresh_reads_saw(struct client *c)
     seen->incomplete |= c->reads.tables.incomplete;
     if (seen->map_id != c->reads.tables.map_id || (b->each & ~(unsigned)(CLASS_READ | CLASS_TX)))
         slotset_add(&seen->slots, SLOT_ANY_WRITE);
-}
-
-void fresh_reads_new_epoch(struct worker *w, int cluster)
-{
-    const struct topology *t = worker_topo(w, cluster);
-    struct worker_fresh *s = &w->routing.fresh[cluster];
-    BUG_ON(!t);
-    memset(s->delays, 0, (size_t)t->n_nodes * sizeof(s->delays[0]));
 }

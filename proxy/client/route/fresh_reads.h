@@ -6,12 +6,9 @@
 #include "proxy/core/route/eligible.h"
 
 struct client;
-struct worker;
 
 /* Fixes in c->reads the tables and cutoffs of the inspected read, which had arrived by `arrived`. */
 void fresh_reads_begin(struct client *c, usec_t arrived);
-/* Takes the place of fresh_reads_begin for a batch that is not a read. */
-void fresh_reads_clear(struct client *c);
 /* Returns true if the cutoffs were fixed for all tables of the read. A batch is inspected again
  * after a wait, when a new catalog or a reload may have changed its class. */
 bool fresh_reads_cover_batch(const struct client *c);
@@ -29,9 +26,10 @@ void fresh_reads_await(struct client *c, const struct eligible_in *in, const str
 /* Records a decision in c->reads, and requests what its wait needs. c->route_reason must be set. */
 void fresh_reads_routed(struct client *c, const struct eligible_in *in, const struct eligible *e,
                         const struct route_out *out);
+enum confirmation { CONFIRM_PENDING = 0, CONFIRM_YES, CONFIRM_NO };
 /* Checks an unconfirmed read again, by how far its node was at its routing, and requests what is
- * pending. After CUTOFF_MET the read is no longer unconfirmed. */
-enum cutoff_state fresh_reads_confirm(struct client *c, usec_t now);
+ * pending. CONFIRM_YES is final. */
+enum confirmation fresh_reads_confirm(struct client *c, usec_t now);
 
 /* Warns the client if routing has found a part of its past lost. If the batch goes to the primary,
  * this also ends the duty to wait until that shows what the session has read on replicas. */
@@ -41,7 +39,5 @@ void fresh_reads_record_past(struct client *c, const struct eligible_in *in,
 void fresh_reads_fall_back(struct client *c);
 /* Records the tables that the answered batch has read on a replica. It precedes freshness_replica. */
 void fresh_reads_saw(struct client *c);
-/* Follows a snapshot that begins a new epoch. */
-void fresh_reads_new_epoch(struct worker *w, int cluster);
 
 #endif

@@ -148,6 +148,23 @@ static void on_described(struct server *s, const struct pl_entry *e)
     named_unref(e->ref);
 }
 
+static void on_unnamed(struct server *s, const struct pl_entry *e)
+{
+    struct pstmt *p = e->ref;
+    struct session *ss = session_at(s);
+    if (e->fate != PL_SKIPPED) {
+        /* A Parse that failed has dropped the earlier statement all the same. */
+        struct pstmt *now = e->fate == PL_DONE ? p : NULL;
+        s->unnamed_done = now ? now->id : 0;
+        if (ss && e->ops != &expect_unnamed_ours)
+            pstmt_assign(&ss->unnamed_done, now);
+    }
+    pstmt_unref(p);
+}
+
+const struct answer_ops expect_unnamed = {.ended = on_unnamed};
+const struct answer_ops expect_unnamed_ours = {.ended = on_unnamed};
+const struct answer_ops expect_converted = {.ended = on_unnamed, .passes_notices = true};
 const struct answer_ops expect_evicted = {.ended = on_evicted};
 const struct answer_ops expect_parsed = {
     .ended = on_parsed, .names_statement = true, .passes_notices = true};

@@ -16,6 +16,31 @@ struct pstmt *session_statement(const struct session *ss, struct slice name)
     return n ? n->stmt : NULL;
 }
 
+bool session_unnamed_is_on_server(const struct session *ss)
+{
+    return ss->unnamed && ss->server->unnamed == ss->unnamed->id;
+}
+
+void session_unnamed_sent(struct session *ss, struct pstmt *p)
+{
+    pstmt_assign(&ss->unnamed, p);
+    ss->server->unnamed = p ? p->id : 0;
+}
+
+void session_set_unnamed(struct session *ss, struct pstmt *p)
+{
+    pstmt_assign(&ss->unnamed, p);
+    pstmt_assign(&ss->unnamed_done, p);
+}
+
+void session_settle_unnamed(struct session *ss)
+{
+    ss->awaiting = false;
+    pstmt_assign(&ss->unnamed, ss->unnamed_done);
+    if (ss->server)
+        ss->server->unnamed = ss->server->unnamed_done;
+}
+
 /* -- a batch ---------------------------------------------------------------------------------------------------------- */
 
 bool session_foresee(struct session *ss, struct slice name, struct pstmt *p)

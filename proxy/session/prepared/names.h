@@ -87,10 +87,15 @@ struct slice session_why_refused(const struct session *ss, struct slice message)
 
 /* -- the unnamed statement --------------------------------------------------------------------------------------------- */
 
+/* The session keeps this statement, because other sessions overwrite that of a server connection. Session and connection each have two
+ * versions: the one after all that was sent, and the one that answers have confirmed. */
+
 /* Makes p the unnamed statement, or none for NULL, by a request that no server sees. Takes references of its own. */
 void session_set_unnamed(struct session *ss, struct pstmt *p);
-/* Drops the unnamed statement, as does the Query that is being sent to the linked connection with expect_unnamed. */
-void session_query_sent(struct session *ss);
+/* Records a request to the linked connection that makes p the unnamed statement, or drops it (NULL) as a Query does. */
+void session_unnamed_sent(struct session *ss, struct pstmt *p);
+/* Returns true if the session has an unnamed statement, and the linked connection will have the same at the next message. */
+bool session_unnamed_is_on_server(const struct session *ss);
 /* Forgets what unanswered requests would have done to it: all were answered, skipped or given up. */
 void session_settle_unnamed(struct session *ss);
 
