@@ -472,6 +472,27 @@ static bool promote_node_1_just_before_its_restart(struct sim *s)
     return true;
 }
 
+/* ---- Node 1 has the fence of an earlier switchover, and restarts before its promotion has lifted that. Its quorum needs a rewind. ---- */
+
+static bool leave_a_fence_on_node_1(struct sim *s)
+{
+    s->nodes[1].read_only = true;
+    return true;
+}
+
+static bool restart_both_nodes(struct sim *s)
+{
+    sim_pg_crash(s, 1);
+    sim_pg_start(s, 0);
+    sim_pg_start(s, 1);
+    return true;
+}
+
+static bool node_0_streams_again(struct sim *s)
+{
+    return s->nodes[0].recovery && s->nodes[0].streaming;
+}
+
 const struct sim_scenario sim_failover_scenarios[] = {
     {.name = "sample-of-a-new-timeline",
      .nodes = 3,
@@ -588,5 +609,11 @@ const struct sim_scenario sim_failover_scenarios[] = {
      .nodes = 3,
      .daemons = 1,
      .steps = {start_roll_that_raises_a_limit, promote_node_1_just_before_its_restart}},
+    {.name = "fenced-successor-restarts",
+     .nodes = 2,
+     .daemons = 1,
+     .quorum = 1,
+     .steps = {leave_a_fence_on_node_1, lose_primary, node_1_is_announced, restart_both_nodes,
+               node_0_streams_again}},
     {0},
 };

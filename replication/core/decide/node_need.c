@@ -126,10 +126,11 @@ static bool has_diverged(const struct node_repair *r, const struct node_need_sce
 
 /* ---- fixes ---- */
 
+/* A restarted primary waits for its quorum, which may need a rewind, and a fence prevents that. */
 static bool is_left_fenced(const struct node_need_scene *s)
 {
-    const bool recorded =
-        s->f->published == s->node && strcmp(s->n->name, s->f->memory->fenced) == 0;
+    const bool stays = s->f->published == s->node || s->f->decision->verdict == DECIDE_REFILLING;
+    const bool recorded = stays && strcmp(s->n->name, s->f->memory->fenced) == 0;
     return s->n->obs.read_only && (recorded || s->f->interrupted);
 }
 
@@ -354,7 +355,7 @@ static enum node_need need_without_primary(const struct node_repair *r,
 }
 
 /* A start keeps the replica's place in a cascade and its slot, so it is tried first. It also works
- * while the primary is fenced, and the quorum may need the replica before that fence can go. */
+ * while the primary is fenced. */
 static bool start_may_help(const struct node_repair *r, const struct node_need_scene *s)
 {
     if (r->result == NODE_RESULT_AGAIN)
