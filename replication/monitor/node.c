@@ -227,7 +227,7 @@ static void on_sample(void *arg, const struct probe_sample *s, bool timed_out)
     o.received_at = clock_now(n->clock);
     str_copy(o.detail, sizeof(o.detail), "no answer within the deadline");
     keep_miss(n, &o);
-    node_probe(n, o.received_at - o.sent_at);
+    node_probe(n, n->sample_timeout);
 }
 
 static void on_lost(void *arg, const struct err *e)
@@ -284,6 +284,7 @@ void node_beat(struct node *n, bool on)
 
 bool node_sample(struct node *n, usec_t timeout, const struct probe_ask *ask)
 {
+    n->sample_timeout = timeout;
     return !n->on_closed && probe_sample(&n->probe, timeout, ask);
 }
 

@@ -101,6 +101,7 @@ struct node {
     int64_t published_server;
     bool probe_when_resolved;
     usec_t timeout; /* of the next probe */
+    usec_t sample_timeout;
 
     /* Counters for SHOW NODES. */
     uint64_t probes, failures;

@@ -493,6 +493,29 @@ static bool node_0_streams_again(struct sim *s)
     return s->nodes[0].recovery && s->nodes[0].streaming;
 }
 
+/* ---- The daemon stands still while it waits for a sample of a node that is lost. ---- */
+
+static bool lose_node_1_during_a_sample(struct sim *s)
+{
+    if (first_leader(s)->cluster->nodes[1]->probe.state != PROBE_SAMPLING)
+        return false;
+    power_off(s, 1);
+    return true;
+}
+
+static bool stand_still_for_long(struct sim *s)
+{
+    first_leader(s)->stopped = !has_waited(s, 12 * SIM_SEC);
+    return !first_leader(s)->stopped;
+}
+
+static bool node_1_is_soon_down(struct sim *s)
+{
+    if (has_waited(s, 5 * SIM_SEC))
+        sim_check_fail(s, "a standstill does not prolong the next probe", "node 1");
+    return seen_by(first_leader(s), 1)->health.verdict == HEALTH_DOWN;
+}
+
 const struct sim_scenario sim_failover_scenarios[] = {
     {.name = "sample-of-a-new-timeline",
      .nodes = 3,
@@ -615,5 +638,9 @@ const struct sim_scenario sim_failover_scenarios[] = {
      .quorum = 1,
      .steps = {leave_a_fence_on_node_1, lose_primary, node_1_is_announced, restart_both_nodes,
                node_0_streams_again}},
+    {.name = "standstill-during-a-sample",
+     .nodes = 3,
+     .daemons = 1,
+     .steps = {lose_node_1_during_a_sample, stand_still_for_long, node_1_is_soon_down}},
     {0},
 };
