@@ -167,8 +167,10 @@ void sim_check_publish(struct sim *s, struct sim_daemon *d, const struct topolog
         return;
     if (!s->store.on)
         sim_check_announced(s, d, t->writer, t->epoch);
-    /* The writer's disk may have been replaced a moment ago, by a new copy or a snapshot. */
-    if ((s->nodes[t->writer].recovery || s->history.tampered) && !seen_as_is(s, d, t->writer))
+    /* The writer's disk may have been replaced unseen, by a new copy or a snapshot. That copy may be a primary again. */
+    const struct sim_node *w = &s->nodes[t->writer];
+    if ((w->recovery || w->timeline > t->timeline || s->history.tampered) &&
+        !seen_as_is(s, d, t->writer))
         return;
     if (s->history.obscured)
         return;
