@@ -104,6 +104,10 @@ static void propose(struct cluster *c, struct plan *p, struct err *e)
     const uint64_t own = c->coord->newest.generation, copied = l->newest.mark.generation;
     r->memory.epoch = r->version_reserved = 0;
     r->switchover_at = r->n_followers = 0;
+    /* The record may be older than a switchover that has fenced the primary. The next leader lifts
+     * the fence of a run that was interrupted. */
+    if (!r->memory.kind && p->view.nodes[p->primary].obs.role == ROLE_PRIMARY)
+        r->memory.kind = FAILOVER_UNPLANNED;
     if (journal_encode(r, p->state.record, sizeof(p->state.record), e) < 0)
         return;
     p->state.holding = true;

@@ -712,6 +712,19 @@ static bool start_node_2_later(struct sim *s)
     return has_waited(s, 2 * SIM_SEC);
 }
 
+/* ---- The west takes over with a record from before a switchover that has fenced its primary. ---- */
+
+static bool fence_node_2_after_the_move(struct sim *s)
+{
+    s->nodes[2].read_only = west_member(s)->cluster->topo.writer == 2 && has_waited(s, 2 * SIM_SEC);
+    return s->nodes[2].read_only;
+}
+
+static bool node_2_is_unfenced(struct sim *s)
+{
+    return !s->nodes[2].read_only;
+}
+
 const struct sim_scenario sim_site_scenarios[] = {
     {.name = "takeover-behind-a-cut-link",
      .nodes = 4,
@@ -937,5 +950,11 @@ const struct sim_scenario sim_site_scenarios[] = {
      .steps = {move_by_west_member, crash_node_2_after_the_move, cut_etcd_in_the_failover,
                node_3_is_announced, cut_link, start_node_2_later, west_takes_over,
                takeover_has_ended, node_3_is_announced}},
+    {.name = "takeover-by-the-active-site-with-a-fence",
+     .nodes = 4,
+     .daemons = 2,
+     .configure = make_two_sites,
+     .steps = {move_by_west_member, fence_node_2_after_the_move, cut_link, west_takes_over,
+               takeover_has_ended, node_2_is_unfenced}},
     {0},
 };
