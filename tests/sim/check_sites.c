@@ -25,9 +25,10 @@ void sim_sites_recorded(struct sim *s, uint64_t id)
     sim_trace(s, "the takeover for node %d is recorded", y->plans[k].node);
     y->pending = &y->plans[k];
     y->node = y->pending->node;
-    /* A node that has rejoined takes over without those of its site that have not. */
-    if (y->abandoned & BIT(y->node))
+    /* A node that has rejoined takes over without those of its site that have not, unless its member has missed the last takeover. */
+    if ((y->abandoned & BIT(y->node)) || y->pending->former_id != y->recorded_id)
         y->abandoned = 0;
+    y->recorded_id = id;
     y->abandoned |= view_remote(&s->names, y->node);
     y->informed = s->store.on ? 0 : BIT(0);
     y->reclaimed = 0;
@@ -44,7 +45,7 @@ void sim_sites_watch(struct sim *s)
     if (y->n && sim_daemon_leads(sim_leader(s)))
         y->led_at = s->now;
     /* A primary that has restarted is recorded, but not announced before its quorum streams. */
-    if (primary >= 0 && (y->abandoned & BIT(primary)))
+    if (primary >= 0 && (y->pending || (y->abandoned & BIT(primary))))
         primary = view_find(&s->names, sim_record(s)->writer);
     if (!y->abandoned || primary < 0 || (y->abandoned & BIT(primary)))
         return;

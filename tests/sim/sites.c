@@ -190,6 +190,7 @@ bool sim_sites_take_over(struct sim *s, struct sim_daemon *d, int site)
         return false;
     BUG_ON(y->n_plans == SIM_TAKEOVERS_MAX);
     t.id = d->cluster->takeover.id;
+    t.former_id = d->cluster->takeover.former_id;
     y->plans[y->n_plans++] = t;
     if (!s->store.on)
         sim_sites_recorded(s, t.id);

@@ -24,7 +24,8 @@ enum { SIM_TAKEOVERS_MAX = 128 };
 
 /* What the plan of a takeover has said. */
 struct sim_takeover {
-    uint64_t id;
+    /* former_id is that of the last takeover which the member had read. */
+    uint64_t id, former_id;
     int node;
     uint32_t branch;
     lsn_t kept;
@@ -34,6 +35,7 @@ struct sim_sites {
     /* The number of sites; 0 in other runs. */
     int n;
     struct prng prng;
+    uint64_t recorded_id;
     /* The standby sites with an etcd of their own. That of [coordination] is at site 0, or at none. */
     uint64_t etcds;
     bool etcd_apart;
