@@ -725,6 +725,23 @@ static bool node_2_is_unfenced(struct sim *s)
     return !s->nodes[2].read_only;
 }
 
+/* ---- The east takes the cluster back while the primary of its own failover is away, and no member knows of that one. ---- */
+
+static bool lose_node_1_and_restart_east(struct sim *s)
+{
+    power_off(s, 1);
+    sim_faults_crash(s, &s->daemons[EAST]);
+    return true;
+}
+
+static bool node_1_returns_protected(struct sim *s)
+{
+    const struct view_node *n = seen_by(&s->daemons[EAST], 1);
+    if (!s->nodes[1].up)
+        sim_pg_start(s, 1);
+    return n->timeline == 2 && view_is_refused(n) && view_is_protected(n);
+}
+
 const struct sim_scenario sim_site_scenarios[] = {
     {.name = "takeover-behind-a-cut-link",
      .nodes = 4,
@@ -956,5 +973,12 @@ const struct sim_scenario sim_site_scenarios[] = {
      .configure = make_two_sites,
      .steps = {move_by_west_member, fence_node_2_after_the_move, cut_link, west_takes_over,
                takeover_has_ended, node_2_is_unfenced}},
+    {.name = "takeover-back-without-the-newer-primary",
+     .nodes = 4,
+     .daemons = 2,
+     .configure = make_sites_without_node_command,
+     .steps = {cut_link, lose_primary, west_takes_over, lose_west_nodes, start_node_0_after_node_1,
+               lose_node_1_and_restart_east, mend_link, east_takes_over, second_takeover_has_ended,
+               node_1_returns_protected}},
     {0},
 };

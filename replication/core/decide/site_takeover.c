@@ -131,15 +131,19 @@ static void abandon_others(const struct site_takeover *t, struct view *v, struct
     history_mark_nodes(v, m);
 }
 
-/* The promotion of `best` will reuse the number of a timeline that its site may have received. */
+/* The promotion of `best` will reuse the number of a timeline that its site may have received.
+ * If the site keeps its primary, a node that is away may have succeeded that since the record. */
 static void abandon_newer(const struct view *v, int best, struct decide_memory *m)
 {
     const uint32_t kept = v->nodes[best].timeline;
-    for (int i = 0; i < v->n_nodes && kept < m->timeline; i++) {
+    for (int i = 0; i < v->n_nodes; i++) {
         const struct view_node *n = &v->nodes[i];
-        if (!n->found && n->history != HISTORY_DIVERGED &&
-            (n->health.verdict != HEALTH_OK || n->timeline > kept))
+        if (n->found || (n->health.verdict == HEALTH_OK && n->timeline <= kept))
+            continue;
+        if (kept < m->timeline && n->history != HISTORY_DIVERGED)
             history_set_mark(m, n->name, HISTORY_ABANDONED, 0);
+        else if (n->history == HISTORY_SHARED && strcmp(v->nodes[best].name, m->writer) == 0)
+            history_set_mark(m, n->name, HISTORY_UNCOMPARED, 0);
     }
 }
 
