@@ -180,13 +180,13 @@ static bool keeps_too_long(const struct server *s, usec_t now)
            s->lease->ops->spares(s->lease, now) >= 0;
 }
 
-/* From sessions that keep one for their currval() only. */
+/* From sessions that keep one for their currval() only. A client that a running login will serve costs no session its number. */
 static void take_back(struct pool *p, usec_t now)
 {
     struct server *s;
     while ((s = pool_find(&p->busy, keeps_too_long, now)) != NULL)
         s->lease->ops->give_back(s->lease);
-    for (size_t left = pool_wanted(p); left > 0; left--)
+    for (size_t left = pool_wanted(p); left > p->login.count; left--)
         if (!pool_take_back(p))
             break;
 }
