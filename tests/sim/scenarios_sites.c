@@ -560,6 +560,12 @@ static bool promote_far_node_2_when_it_relays(struct sim *s)
     return s->nodes[3].streaming && s->nodes[3].upstream == 2 && promote_far_node_2(s);
 }
 
+static bool repoint_node_3_on_the_new_timeline(struct sim *s)
+{
+    return s->nodes[3].branch == s->nodes[2].branch && is_primary(s, 2) &&
+           sim_pg_act(s, &(struct failover_effect){.kind = FX_REPOINT, .node = 3, .to = 0});
+}
+
 static bool far_node_3_is_refused(struct sim *s)
 {
     return view_is_refused(seen_by(west_member(s), 3));
@@ -923,6 +929,12 @@ const struct sim_scenario sim_site_scenarios[] = {
      .daemons = 1,
      .configure = make_two_sites,
      .steps = {promote_far_node_2_when_it_relays, far_node_3_is_refused}},
+    {.name = "former-replica-of-a-promoted-far-node",
+     .nodes = 4,
+     .daemons = 1,
+     .configure = make_two_sites,
+     .steps = {promote_far_node_2_when_it_relays, repoint_node_3_on_the_new_timeline,
+               far_node_3_is_refused}},
     {.name = "start-that-outlasts-its-takeover",
      .nodes = 3,
      .daemons = 1,

@@ -540,6 +540,19 @@ static bool learn_from_replica(const struct trial *t, int i)
     return true;
 }
 
+/* Returns the node whose WAL replica i has replayed, or -1. A replica on a newer timeline may have been repointed since. */
+static int origin_of(const struct trial *t, int i)
+{
+    const struct view_node *n = &t->v->nodes[i];
+    const bool has_left = t->rightful && !t->m->target[0] && !n->found && !n->obs.streaming &&
+                          view_of_cluster(n, t->m->system_identifier) &&
+                          n->obs.role == ROLE_REPLICA && n->timeline > t->m->timeline;
+    for (int k = 0; has_left && k < t->v->n_nodes; k++)
+        if (t->v->nodes[k].obs.role == ROLE_PRIMARY && t->v->nodes[k].timeline == n->timeline)
+            return k;
+    return view_upstream(t->v, i);
+}
+
 /* A replica that has replayed WAL of a refused primary has that primary's history. */
 static bool judge_replica(const struct trial *t, int i)
 {
@@ -548,7 +561,7 @@ static bool judge_replica(const struct trial *t, int i)
         history_set_mark(t->m, n->name, HISTORY_DIVERGED, n->obs.replay_lsn);
         return true;
     }
-    const int source = view_upstream(t->v, i);
+    const int source = origin_of(t, i);
     const struct history_mark *of =
         source < 0 ? NULL : history_mark_of(t->m, t->v->nodes[source].name);
     if (!of || t->v->nodes[source].obs.role != ROLE_PRIMARY || is_judged(t->m, n->name))
