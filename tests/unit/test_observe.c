@@ -205,16 +205,15 @@ static void peers(void **state)
 {
     (void)state;
     struct observe_peers p = {0};
-    const char *const row[] = {"pg2", "10.0.0.12", "streaming", "0/30", "0/20", "0/10", "1500"};
-    const char *const bare[] = {"pg3", NULL, "catchup", NULL, NULL, NULL, NULL};
+    const char *const row[] = {"pg2", "10.0.0.12", "streaming", "0/20", "0/10"};
+    const char *const bare[] = {"pg3", NULL, "catchup", NULL, NULL};
     assert_int_equal(observe_peers_add(&p, row, OBSERVE_PEERS_COLUMNS, NULL), 0);
     assert_int_equal(observe_peers_add(&p, bare, OBSERVE_PEERS_COLUMNS, NULL), 0);
     assert_int_equal(p.n, 2);
     assert_int_equal(p.peers[0].state, PEER_STREAMING);
-    assert_true(p.peers[0].replay_lag_known && p.peers[0].replay_lag == 1500);
-    assert_true(p.peers[0].sent_lsn == 0x30 && p.peers[0].replay_lsn == 0x10);
+    assert_true(p.peers[0].flush_lsn == 0x20 && p.peers[0].replay_lsn == 0x10);
     assert_int_equal(p.peers[1].state, PEER_CATCHUP);
-    assert_false(p.peers[1].replay_lag_known);
+    assert_int_equal(p.peers[1].flush_lsn, 0);
     while (p.n < TOPO_NODES_MAX)
         assert_int_equal(observe_peers_add(&p, row, OBSERVE_PEERS_COLUMNS, NULL), 0);
     assert_false(p.more);

@@ -38,8 +38,7 @@ const char OBSERVE_BEAT_UNDECODED_SQL[] =
     "pg_catalog.txid_current() END; BEGIN; ROLLBACK";
 
 const char OBSERVE_PEERS_SQL[] =
-    "SELECT application_name, host(client_addr), state, sent_lsn, flush_lsn, replay_lsn,"
-    " (extract(epoch FROM replay_lag) * 1000000)::bigint"
+    "SELECT application_name, host(client_addr), state, flush_lsn, replay_lsn"
     " FROM pg_catalog.pg_stat_replication r WHERE " WAL_SENDER_IS_OTHER
     " ORDER BY application_name, pid";
 
@@ -361,11 +360,8 @@ int observe_peers_add(struct observe_peers *p, const char *const *fields, int n,
     struct observe_peer w = {.state = peer_state(fields[2])};
     row_text(&r, 0, w.application_name, sizeof(w.application_name));
     row_text(&r, 1, w.client_addr, sizeof(w.client_addr));
-    w.sent_lsn = row_lsn(&r, 3);
-    w.flush_lsn = row_lsn(&r, 4);
-    w.replay_lsn = row_lsn(&r, 5);
-    w.replay_lag_known = fields[6] != NULL;
-    w.replay_lag = row_i64(&r, 6);
+    w.flush_lsn = row_lsn(&r, 3);
+    w.replay_lsn = row_lsn(&r, 4);
     if (r.rc)
         return r.rc;
     p->peers[p->n++] = w;

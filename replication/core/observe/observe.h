@@ -155,9 +155,7 @@ struct observe_peer {
     char application_name[TOPO_NAME_MAX];
     char client_addr[64]; /* empty for a Unix socket */
     enum observe_peer_state state;
-    lsn_t sent_lsn, flush_lsn, replay_lsn;
-    bool replay_lag_known;
-    usec_t replay_lag;
+    lsn_t flush_lsn, replay_lsn;
 };
 
 struct observe_peers {
@@ -167,7 +165,7 @@ struct observe_peers {
 };
 
 extern const char OBSERVE_PEERS_SQL[];
-enum { OBSERVE_PEERS_COLUMNS = 7 };
+enum { OBSERVE_PEERS_COLUMNS = 5 };
 /* Appends one row. */
 int observe_peers_add(struct observe_peers *p, const char *const *fields, int n, struct err *e)
     MUST_CHECK;
