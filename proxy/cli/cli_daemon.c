@@ -25,7 +25,7 @@
 #include "cli_text.h"
 #include "cli_user.h"
 #include "proxy/conf/system_paths.h"
-#include "proxy/daemon/core_dumps.h"
+#include "proxy/daemon/resources.h"
 #include "proxy/daemon/proxy.h"
 #include "proxy/daemon/service.h"
 #include "proxy/daemon/successor.h"
@@ -151,11 +151,11 @@ int cli_serve(const struct cli *cli)
 {
     const char *conninfo = cli->n_args ? cli->args[0] : NULL;
     /* The configuration already holds secrets. */
-    core_dumps_allow(false);
+    resources_allow_core_dumps(false);
     struct config *c = load_config(cli, conninfo, true);
     if (!c)
         return CLI_USAGE;
-    core_dumps_allow(c->tanist.core_dumps);
+    resources_allow_core_dumps(c->tanist.core_dumps);
     struct err e = {0};
     if (make_dir(c->tanist.state_dir, &e) != 0) {
         fprintf(stderr, "tanist: %s (setting tanist.state_dir)\n", e.text);

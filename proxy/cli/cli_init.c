@@ -9,7 +9,7 @@
 #include "proxy/conf/proxy_conf.h"
 #include "proxy/core/init/init_refusal.h"
 #include "proxy/core/init/init_report.h"
-#include "proxy/daemon/core_dumps.h"
+#include "proxy/daemon/resources.h"
 #include "proxy/wire/crypto.h"
 #include "cli_ask.h"
 #include "cli_conn.h"
@@ -154,7 +154,7 @@ static int run_command(const struct cli *cli, enum init_command command)
         return CLI_USAGE;
     if (cli->site && !take_site(cli, &in.facts))
         return CLI_USAGE;
-    core_dumps_allow(false);
+    resources_allow_core_dumps(false);
     take_admin_password(&in);
     /* Progress must also show through a pipe, in order with the errors. */
     (void)setvbuf(stdout, NULL, _IOLBF, 0);

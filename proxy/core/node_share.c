@@ -106,7 +106,8 @@ void node_share_decide(struct node_share *s, const struct node_claims *c)
     s->target = own_part(c, capacity);
     s->equal = MAX(capacity / c->n_claims, 1);
     /* A larger capacity can mean a smaller part, because idle processes keep more of it. */
-    const int kept = MIN(s->limit, MAX(s->target, own_part(c, node_share_capacity(c, lowest))));
+    const int part_of_lowest = own_part(c, node_share_capacity(c, lowest));
+    const int kept = MIN(s->limit, MAX(s->target, part_of_lowest));
     s->next = MAX(kept, MIN(s->target, room));
     s->limit = MAX(kept, MIN(s->next, c->claims[c->own].reserved));
 }

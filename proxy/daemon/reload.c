@@ -11,7 +11,7 @@
 #include "proxy/admin/control.h"
 #include "proxy/metadata/metadata.h"
 #include "proxy/http/http.h"
-#include "core_dumps.h"
+#include "resources.h"
 #include "listener.h"
 #include "proxy/context/proxy.h"
 #include "service.h"
@@ -156,7 +156,7 @@ static int apply(struct proxy *p, struct config *c, struct err *e)
     p->server_tls = server_tls;
     control_reloaded(p->control);
     metadata_configure(p);
-    core_dumps_allow(c->tanist.core_dumps);
+    resources_allow_core_dumps(c->tanist.core_dumps);
     log_set_level((enum log_level)c->tanist.log_level);
     log_set_format((enum log_format)c->tanist.log_format);
     for (int i = 0; i < p->n_workers; i++)

@@ -1,8 +1,9 @@
-/* Measures what the limits of the process leave for clients (RLIMIT_NOFILE, RLIMIT_AS, RLIMIT_DATA, cgroups), and publishes it in
+/* The limits of the process. What they leave for clients (RLIMIT_NOFILE, RLIMIT_AS, RLIMIT_DATA, cgroups) is published in
  * proxy.room. Manager's thread. */
 #ifndef TANIST_DAEMON_RESOURCES_H
 #define TANIST_DAEMON_RESOURCES_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct proxy;
@@ -15,5 +16,8 @@ void resources_init(struct proxy *p);
 
 /* Measures again. It is called before the first client comes, and once a second. */
 void resources_measure(struct proxy *p);
+
+/* Sets the soft RLIMIT_CORE, which child processes inherit. A dump holds passwords and keys; if allowed, it may reach the hard limit. */
+void resources_allow_core_dumps(bool allowed);
 
 #endif

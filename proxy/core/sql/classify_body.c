@@ -27,7 +27,7 @@ static void on_setting(void *arg, struct slice name, enum setting_use use)
 {
     struct scan *sc = arg;
     for (unsigned i = 0; i < sc->v.n_settings; i++)
-        if (sc->v.settings[i].n == name.n && memcmp(sc->v.settings[i].p, name.p, name.n) == 0)
+        if (slice_same(sc->v.settings[i], name))
             return;
     if (sc->v.n_settings < CLASSIFY_SETTINGS_MAX)
         scan_setting(sc, name);
