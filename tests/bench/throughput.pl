@@ -6,6 +6,9 @@
 # A round runs the targets back to back, and the next round begins with another one. A ratio compares two runs of one round, so a machine
 # that gets slower meets both. Each cell is the geometric mean of the rounds with its 95 % interval, which many short rounds narrow best.
 #
+# A shared machine also changes its speed within a round. The last column therefore gives the CPU time of proxy and servers in units of
+# pgbench's own, which does the same work in the same moment. Use it to compare two builds. It does not show time that is spent waiting.
+#
 # Without TARGETS, a row leaves out the targets that say little about it, and the whole table takes about twenty minutes. The target
 # `unshared` has share_reads = off. Ratios are to pgbouncer. With OLD or WITH, only the defaults run, and ratios are to that older binary
 # or to those settings, of which each is in another section.
@@ -25,7 +28,7 @@ use MIME::Base64 qw(encode_base64);
 use POSIX ();
 use PostgreSQL::Test::Utils qw(append_to_file slurp_file);
 use Test::More;
-use Time::HiRes qw(sleep time);
+use Time::HiRes qw(clock_gettime sleep time);
 
 my $rounds  = $ENV{BENCH_ROUNDS}  || 5;
 my $seconds = $ENV{BENCH_SECONDS} || 3;
@@ -222,7 +225,14 @@ sub server_cpu
     return $ticks / POSIX::sysconf(POSIX::_SC_CLK_TCK()) + sum0(map { eval { cpu($_) } // 0 } server_pids($c->nodes));
 }
 
-sub sample_cpu { my ($name) = @_; return { at => time, proxy => cpu($pid{$name} // ()), servers => server_cpu() } }
+# Seconds of CPU of a child, also of its threads that have ended. The number is what clock_getcpuclockid() returns on Linux.
+sub child_cpu { my ($run) = @_; return clock_gettime(-8 * $run->{KIDS}[0]{PID} - 6) }
+
+sub sample_cpu
+{
+    my ($name, $pgbench) = @_;
+    return { at => time, client => child_cpu($pgbench), proxy => cpu($pid{$name} // ()), servers => server_cpu() };
+}
 
 # Milliseconds within which 99 % of the runs of the first script ended. It removes pgbench's logs.
 sub p99_of_logs
@@ -245,11 +255,12 @@ sub run_pgbench
         '<', \undef, '>&', \$out, IPC::Run::timeout($duration + $TestEnv::timeout));
 
     # CPU is sampled in the middle of the run, which leaves out the logins.
-    my ($from, $to) = map { sleep max(0, $began + $_ * $duration - time); sample_cpu($name) } 0.35, 0.95;
+    my ($from, $to) = map { sleep max(0, $began + $_ * $duration - time); sample_cpu($name, $run) } 0.35, 0.95;
     $run->finish or die "$w->{name}, $name: $out\n";
     my ($rate) = $out =~ /^tps = ([\d.]+)/m or die "$w->{name}, $name: no transaction ended in $duration s: $out\n";
     my $transactions = $rate * ($to->{at} - $from->{at});
-    return { rate => $rate, p99 => $w->{p99} && p99_of_logs(), map { $_ => 1e6 * ($to->{$_} - $from->{$_}) / $transactions } qw(proxy servers) };
+    my %cpu = map { $_ => 1e6 * ($to->{$_} - $from->{$_}) / $transactions } qw(client proxy servers);
+    return { %cpu, rate => $rate, p99 => $w->{p99} && p99_of_logs(), relative_cpu => ($cpu{proxy} + $cpu{servers}) / $cpu{client} };
 }
 
 # KiB of resident memory for a client that has run one statement. The first clients pay for what all of them share.
@@ -333,9 +344,9 @@ sub measure_workload
     }
     $_->kill_kill for @relays;
     print_row($w->{name}, whole_number(median_of($runs{$base}, 'rate')) . '/s', (map { ratio_cell($runs{$_}, $runs{$base}, 'rate') } @compared),
-        (map { cpu_cell($runs{$_}) } @proxies), ratio_cell($runs{defaults}, $runs{$base}, qw(proxy servers)));
+        (map { cpu_cell($runs{$_}) } @proxies), (map { ratio_cell($runs{defaults}, $runs{$base}, @$_) } [qw(proxy servers)], ['relative_cpu']));
     print_row('p99 of the other selects (less is better)', sprintf('%.1f ms', median_of($runs{$base}, 'p99')),
-        (map { ratio_cell($runs{$_}, $runs{$base}, 'p99') } @compared), ('') x (@proxies + 1)) if $w->{p99};
+        (map { ratio_cell($runs{$_}, $runs{$base}, 'p99') } @compared), ('') x (@proxies + 2)) if $w->{p99};
     return;
 }
 
@@ -344,7 +355,7 @@ my %is_proxy = map { $_ => $_ ne 'direct' } $base, @wanted;
 
 my ($version) = (PostgreSQL::Test::Utils::run_command([ @pgbouncer, '--version' ]))[0] =~ /^(.*)/;
 print_line("$version, PostgreSQL " . $c->node('pg1')->pg_version . ", scale $scale, $rounds rounds of $seconds s.\n");
-my @heads = ('workload', $base, @compared, (map { "CPU, $_" } @proxies), "CPU, defaults to $base");
+my @heads = ('workload', $base, @compared, (map { "CPU, $_" } @proxies), "CPU, defaults to $base", "the same in units of pgbench's CPU");
 print_row(@heads);
 print_line('|---' x @heads . '|');
 for my $w (grep { $_->{name} =~ /$only/ } @workloads) {
@@ -352,7 +363,7 @@ for my $w (grep { $_->{name} =~ /$only/ } @workloads) {
     measure_workload($w, $base, grep { $_ ne 'direct' || $w->{clients} <= $direct_clients_max } @names);
 }
 my $idle = 'memory of an idle client';
-print_row($idle, (map { $is_proxy{$_} ? sprintf('%.1f KiB', idle_kib($_)) : '' } $base, @compared), ('') x (@proxies + 1)) if $idle =~ /$only/;
+print_row($idle, (map { $is_proxy{$_} ? sprintf('%.1f KiB', idle_kib($_)) : '' } $base, @compared), ('') x (@proxies + 2)) if $idle =~ /$only/;
 print_line('');
 
 pass('measured');
