@@ -9,7 +9,6 @@ enum { EXCUSED_MAX = 3 };
 
 static const usec_t SAMPLE_GAP = 2 * USEC_PER_MS;
 static const usec_t SAMPLE_GAP_CALM = 50 * USEC_PER_MS;
-static const usec_t HINT_GAP = 20 * USEC_PER_MS;
 
 /* ---- observe ---- */
 
@@ -259,8 +258,9 @@ void cluster_hint(struct cluster *c, uint64_t nodes)
             continue;
         outlier_failed(&n->outlier, now);
         node_suspect(c->nodes[i]);
-        const bool fresh = n->health.verdict == HEALTH_OK && now - n->health.last_ok < HINT_GAP;
-        health_hint(&n->health, fresh ? n->health.last_ok + HINT_GAP : now);
+        const bool fresh =
+            n->health.verdict == HEALTH_OK && now - n->health.last_ok < CLUSTER_HINT_GAP;
+        health_hint(&n->health, fresh ? n->health.last_ok + CLUSTER_HINT_GAP : now);
         if (fresh)
             node_schedule(c->nodes[i], &n->health, &c->policy.health);
         else

@@ -5,6 +5,9 @@
 
 #include "cluster_state.h"
 
+/* A doubt about a node that has just answered starts no probe sooner than this. */
+static const usec_t CLUSTER_HINT_GAP = 20 * USEC_PER_MS;
+
 /* Returns the callbacks by which a node reports to c. */
 struct node_sink cluster_sink(struct cluster *c);
 /* Clients have met errors on these nodes (bit i: node i): probes them now, or very soon. */

@@ -516,6 +516,20 @@ static bool node_1_is_soon_down(struct sim *s)
     return seen_by(first_leader(s), 1)->health.verdict == HEALTH_DOWN;
 }
 
+static bool member_doubts_primary(struct sim *s)
+{
+    set_cut(s, member(s), 0, true);
+    return coord_others_doubt(first_leader(s)->cluster->coord, sim_daemon_now(s, first_leader(s)));
+}
+
+/* The step is never taken if each answer starts the next probe for as long as the doubt lasts. */
+static bool leader_pauses_between_probes(struct sim *s)
+{
+    const usec_t now = sim_daemon_now(s, first_leader(s));
+    return member_doubts_primary(s) && has_waited(s, 200 * SIM_MS) && !has_waited(s, SIM_SEC) &&
+           now - seen_by(first_leader(s), 0)->obs.received_at >= 15 * SIM_MS;
+}
+
 const struct sim_scenario sim_failover_scenarios[] = {
     {.name = "sample-of-a-new-timeline",
      .nodes = 3,
@@ -642,5 +656,9 @@ const struct sim_scenario sim_failover_scenarios[] = {
      .nodes = 3,
      .daemons = 1,
      .steps = {lose_node_1_during_a_sample, stand_still_for_long, node_1_is_soon_down}},
+    {.name = "member-that-doubts-a-healthy-primary",
+     .nodes = 3,
+     .daemons = 2,
+     .steps = {member_doubts_primary, leader_pauses_between_probes}},
     {0},
 };
