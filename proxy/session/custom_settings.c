@@ -16,7 +16,6 @@
 
 #include "replication/base/bug.h"
 #include "proxy/core/session/batch.h"
-#include "proxy/core/session/settings.h"
 #include "proxy/core/sql/catalog_watch.h"
 #include "proxy/core/sql/set_parse.h"
 #include "proxy/pool/group_catalog.h"
@@ -129,15 +128,9 @@ void session_shares(struct server *s)
     s->plans.made_by = CACHE_SEVERAL;
 }
 
-/* No program tells '' from NULL in tanist.*, so these names are no reason to replace a connection. */
-static bool is_noticeable(const char *name)
-{
-    return strchr(name, '.') && !settings_has_prefix(slice_of(name));
-}
-
 static void stray(struct server *s, const char *name)
 {
-    if (!is_noticeable(name))
+    if (!setting_is_custom(name))
         return;
     if (!s->strays)
         s->strays = calloc(1, sizeof(*s->strays));
@@ -208,7 +201,7 @@ static NOINLINE bool knows_other_names(const struct session *ss, const struct se
         if (!has_name(ss, n))
             return true;
     while (params_next(params_said(s->params), &kv, &n, &v))
-        if (is_noticeable(n) && !has_name(ss, n))
+        if (setting_is_custom(n) && !has_name(ss, n))
             return true;
     return false;
 }

@@ -2,7 +2,9 @@
 #ifndef TANIST_SESSION_CUSTOM_SETTINGS_H
 #define TANIST_SESSION_CUSTOM_SETTINGS_H
 
-#include <stdbool.h>
+#include <string.h>
+
+#include "proxy/core/session/settings.h"
 
 struct server;
 struct session;
@@ -21,5 +23,11 @@ bool session_can_share(const struct session *ss, const struct server *s);
 
 /* Records that several sessions have used the server. */
 void session_shares(struct server *s);
+
+/* Returns true for the name of a custom setting, except for tanist.*, in which no program tells '' from NULL. */
+static inline bool setting_is_custom(const char *name)
+{
+    return strchr(name, '.') && !settings_has_prefix(slice_of(name));
+}
 
 #endif

@@ -4,11 +4,11 @@
 
 #include "replication/base/bug.h"
 #include "proxy/core/session/batch.h"
-#include "proxy/core/session/settings.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/reports.h"
 #include "proxy/session/prepared/prepare.h"
 #include "proxy/wire/encode.h"
+#include "custom_settings.h"
 #include "session.h"
 #include "setup.h"
 
@@ -25,11 +25,6 @@ static const char EMPTY_SQL[] =
     "SELECT pg_catalog.set_config($1,CASE WHEN 'NO_SHOW_ALL' OPERATOR(pg_catalog.=) "
     "ANY(pg_catalog.pg_settings_get_flags($1)) THEN $2::pg_catalog.text END,false)";
 
-static bool is_overwritten(const char *name)
-{
-    return strchr(name, '.') && !settings_has_prefix(slice_of(name));
-}
-
 bool overwrite_suffices(const struct session *ss)
 {
     BUG_ON(!ss->server);
@@ -41,10 +36,10 @@ bool overwrite_suffices(const struct session *ss)
     for (uint32_t at = 0, old = 0; params_next(want, &at, &name, &value);) {
         if (!params_next(have, &old, &old_name, &old_value) || strcmp(name, old_name) != 0)
             return false;
-        if (is_overwritten(name) ? !*value && !reports_has_setting_flags(ss->server)
-                                 : strcmp(value, old_value) != 0)
+        if (setting_is_custom(name) ? !*value && !reports_has_setting_flags(ss->server)
+                                    : strcmp(value, old_value) != 0)
             return false;
-        n += is_overwritten(name);
+        n += setting_is_custom(name);
     }
     return n > 0 && n <= OVERWRITTEN_MAX && params_plain_ascii(want) && !params_fragile(want);
 }
@@ -88,7 +83,7 @@ static bool overwrites_by_itself(const struct session *ss)
     const struct batch *b = ss->batch;
     const char *name, *value;
     for (uint32_t at = 0; params_next(&ss->params->p, &at, &name, &value);)
-        if (is_overwritten(name) && *value)
+        if (setting_is_custom(name) && *value)
             return false;
     return ss->server->params == ss->params && b->n_custom_sets > 0 &&
            b->n_custom_sets == b->n_statements;
@@ -106,7 +101,7 @@ bool overwrite_send(struct session *ss)
     add_parse(ss, &w, SID_BEGIN, "BEGIN", statement);
     add_run(&w, statement, NULL, 0);
     for (uint32_t at = 0; params_next(&ss->params->p, &at, &name, &value);) {
-        if (!is_overwritten(name))
+        if (!setting_is_custom(name))
             continue;
         const struct slice values[] = {slice_of(name), slice_of(value)};
         add_parse(ss, &w, *value ? SID_SET : SID_EMPTY, *value ? SET_SQL : EMPTY_SQL, statement);
