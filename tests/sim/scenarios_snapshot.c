@@ -898,6 +898,30 @@ static bool show_primary_to_the_next_process(struct sim *s)
     return true;
 }
 
+/* ---- The primary comes back from a snapshot while an aborted switchover lifts its fence. ---- */
+
+static bool lose_candidate_of_a_switchover(struct sim *s)
+{
+    s->operator.switchover = has_waited(s, SIM_SEC) && !s->nodes[0].read_only;
+    if (s->nodes[0].read_only)
+        power_off(s, 1);
+    return s->nodes[0].read_only;
+}
+
+static bool set_back_during_the_abort(struct sim *s)
+{
+    if (failover_state_of(&first_leader(s)->cluster->failover) != FAILOVER_ABORTING)
+        return false;
+    sim_history_set_back(s, 0);
+    return true;
+}
+
+static bool abort_gives_up(struct sim *s)
+{
+    const struct cluster *c = first_leader(s)->cluster;
+    return !failover_running(&c->failover) && c->failover.result == FAILOVER_GAVE_UP;
+}
+
 const struct sim_scenario sim_snapshot_scenarios[] = {
     {.name = "snapshot-without-a-leader",
      .nodes = 2,
@@ -1090,5 +1114,10 @@ const struct sim_scenario sim_snapshot_scenarios[] = {
      .daemons = 1,
      .steps = {snapshot_primary_under_maintenance, restore_primary_with_full_disk,
                crash_leader_and_hide_primary, show_primary_to_the_next_process}},
+    {.name = "snapshot-during-an-abort",
+     .nodes = 2,
+     .daemons = 1,
+     .steps = {snapshot_primary, lose_candidate_of_a_switchover, set_back_during_the_abort,
+               abort_gives_up}},
     {0},
 };

@@ -176,13 +176,15 @@ bool failover_end_aborting(const struct failover_ctx *c)
                                                   : 0);
         f->phase = keep ? 1 : 4;
     }
+    if (f->phase == 1 && f->journaling && !failover_run_late(c))
+        return false;
+    /* The old writer may come back from a snapshot at any time before its announcement. */
+    const bool set_back = f->phase < 3 && c->in->view->acknowledged.state == ACKNOWLEDGED_SET_BACK;
+    if (set_back || (f->phase == 1 && (f->journaling || f->journal_failed))) {
+        f->result = FAILOVER_GAVE_UP;
+        return finish(c);
+    }
     if (f->phase == 1) {
-        if (f->journaling && !failover_run_late(c))
-            return false;
-        if (f->journaling || f->journal_failed) {
-            f->result = FAILOVER_GAVE_UP;
-            return finish(c);
-        }
         if (f->fenced)
             unfence(c);
         f->phase = 2;
