@@ -86,6 +86,12 @@ static void terms_of_one_writer(void **state)
     assert_int_equal(topology_term_of(&b, 49, 1500), TOPO_TERM_UNKNOWN);
     v->nodes[0].restarts = 1;
 
+    /* The probe that shows the restart was under way for long. */
+    k.now = 4000 + VIEW_GAP + 1;
+    term_follow(&a, &k, &b);
+    assert_int_equal(topology_term_of(&b, 49, 1500), TOPO_TERM_UNKNOWN);
+    k.now = 3000;
+
     /* Nobody looked for a while: another life may have come between. */
     v->nodes[0].watched_from = 1600;
     term_follow(&a, &k, &b);
@@ -164,10 +170,11 @@ static void terms_of_a_failover(void **state)
         assert_int_equal(topology_term_of(&t, 700, 4500), TOPO_TERM_SAME);
     }
     struct topology t = b;
-    f.at = 4000 + VIEW_GAP + 1; /* the old one was not heard of for long before the promotion */
+    /* The promotion came at any time after f.at, and the old primary was not heard of since. */
+    k.now = 4000 + VIEW_GAP + 1;
     term_follow(&a, &k, &t);
     assert_int_equal(topology_term_of(&t, 699, 3000), TOPO_TERM_UNKNOWN);
-    f.at = 4000;
+    k.now = 4500;
     v->nodes[0].restarts = 1; /* it had one more life, which no term tells of */
     term_follow(&a, &k, &t);
     assert_int_equal(topology_term_of(&t, 699, 3000), TOPO_TERM_UNKNOWN);

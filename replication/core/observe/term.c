@@ -31,11 +31,12 @@ static bool skips(const struct topology *t, const struct topo_term *last, uint32
     return timeline != last->timeline + 1;
 }
 
-/* Since when the node of the last term was watched; up to the question, if another one is the next. */
+/* Returns since when the node of the last term has been watched, or 0. The watch must last until now, because the new term may have
+ * begun at any time before. */
 static usec_t watched(const struct term_known *k, const struct topo_term *last, bool again)
 {
     const int i = view_find(k->view, last->node);
-    if (i < 0 || (!again && k->fork->at - k->view->nodes[i].watched_to > VIEW_GAP))
+    if (i < 0 || k->now - k->view->nodes[i].watched_to > VIEW_GAP)
         return 0;
     /* A life that began and ended between two snapshots was seen, but has no term. */
     if (k->view->nodes[i].restarts - last->restarts > (again ? 1U : 0U))

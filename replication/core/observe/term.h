@@ -20,7 +20,7 @@ struct term_fork {
     char node[TOPO_NAME_MAX]; /* empty: nothing is known */
     uint64_t frontier;        /* its pg_snapshot_xmax, asked together with the promotion */
     lsn_t replayed;           /* what it had replayed for certain before that */
-    usec_t at;                /* the question was sent */
+    usec_t at;                /* the promotion came after this, perhaps much later */
 };
 
 struct term_known {
