@@ -587,6 +587,36 @@ static void writer_dies_in_switchover(void **state)
     assert_true(last[FX_REPORT_LOSS].lost_bytes == 4000);
 }
 
+/* The old primary restarts while an abort lifts its fence, and may have come from a snapshot. */
+static void abort_waits_for_the_comparison(void **state)
+{
+    (void)state;
+    static const struct {
+        enum acknowledged_state then;
+        bool down, kept;
+    } rows[] = {{ACKNOWLEDGED_CONFIRMED, false, true},
+                {ACKNOWLEDGED_CONFIRMED, true, false},
+                {ACKNOWLEDGED_SET_BACK, false, false},
+                {ACKNOWLEDGED_CHECKING, false, false}};
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        setup_world(3);
+        fails = BIT(FX_FENCE);
+        assert_int_equal(start(FAILOVER_SWITCHOVER, 1, false), 0);
+        while (!count[FX_UNFENCE])
+            assert_true(answer_one());
+        v.acknowledged.state = ACKNOWLEDGED_CHECKING;
+        assert_true(answer_one());
+        assert_int_equal(count[FX_ANNOUNCE], 0);
+
+        v.acknowledged.state = rows[i].then;
+        if (rows[i].down)
+            coreview_down(&v, 0, now);
+        run();
+        assert_int_equal(f.result, rows[i].kept ? FAILOVER_KEPT : FAILOVER_GAVE_UP);
+        assert_int_equal(count[FX_ANNOUNCE], rows[i].kept);
+    }
+}
+
 static void false_alarm(void **state)
 {
     (void)state;
@@ -973,6 +1003,7 @@ int main(void)
         cmocka_unit_test(abort_starts_the_old_primary),
         cmocka_unit_test(failed_start_is_followed_by_a_failover),
         cmocka_unit_test(writer_dies_in_switchover),
+        cmocka_unit_test(abort_waits_for_the_comparison),
         cmocka_unit_test(false_alarm),
         cmocka_unit_test(worker_does_not_drain),
         cmocka_unit_test(waits_for_a_candidate),

@@ -155,41 +155,59 @@ static void unfence(const struct failover_ctx *c)
     c->f->asked_at = c->in->now;
 }
 
+enum abort_phase {
+    ABORT_DECIDING = 0,
+    ABORT_JOURNALING,
+    ABORT_UNFENCING,
+    ABORT_REPOINTING,
+    ABORT_ENDING
+};
+
+static void begin_abort(const struct failover_ctx *c)
+{
+    struct failover *f = c->f;
+    const bool keep = failover_run_old_fits(c) && failover_run_promoted(c) < 0;
+    f->result = keep ? FAILOVER_KEPT : FAILOVER_GAVE_UP;
+    if (keep) {
+        f->announce_epoch = failover_run_next_epoch(c);
+        f->memory.epoch = f->announce_epoch;
+        f->memory.target[0] = '\0';
+    }
+    failover_run_journal(c, keep              ? FAILOVER_ABORTING
+                            : f->attempted    ? FAILOVER_PROMOTING
+                            : f->stepped_down ? FAILOVER_CATCHUP
+                                              : 0);
+    f->phase = keep ? ABORT_JOURNALING : ABORT_ENDING;
+}
+
 /* Back to the old writer if it is there; else the run ends without a writer and decide() goes on from the view. A node
  * that was told to promote and may still do so stays in memory as the target. */
 bool failover_end_aborting(const struct failover_ctx *c)
 {
     struct failover *f = c->f;
-    if (f->phase == 0 && !failover_stop_undo(c))
-        return false;
-    if (f->phase == 0) {
-        bool keep = failover_run_old_fits(c) && failover_run_promoted(c) < 0;
-        f->result = keep ? FAILOVER_KEPT : FAILOVER_GAVE_UP;
-        if (keep) {
-            f->announce_epoch = failover_run_next_epoch(c);
-            f->memory.epoch = f->announce_epoch;
-            f->memory.target[0] = '\0';
+    if (f->phase == ABORT_DECIDING) {
+        if (!failover_stop_undo(c))
+            return false;
+        begin_abort(c);
+    }
+    /* The old writer may fail, or come back from a snapshot, at any time before its announcement. */
+    if (f->phase < ABORT_REPOINTING) {
+        const bool fits = failover_run_old_fits(c);
+        const bool waits =
+            f->journaling || (fits && c->in->view->acknowledged.state == ACKNOWLEDGED_CHECKING);
+        if (waits && !failover_run_late(c))
+            return false;
+        if (waits || !fits || f->journal_failed) {
+            f->result = FAILOVER_GAVE_UP;
+            return finish(c);
         }
-        failover_run_journal(c, keep              ? FAILOVER_ABORTING
-                                : f->attempted    ? FAILOVER_PROMOTING
-                                : f->stepped_down ? FAILOVER_CATCHUP
-                                                  : 0);
-        f->phase = keep ? 1 : 4;
     }
-    if (f->phase == 1 && f->journaling && !failover_run_late(c))
-        return false;
-    /* The old writer may come back from a snapshot at any time before its announcement. */
-    const bool set_back = f->phase < 3 && c->in->view->acknowledged.state == ACKNOWLEDGED_SET_BACK;
-    if (set_back || (f->phase == 1 && (f->journaling || f->journal_failed))) {
-        f->result = FAILOVER_GAVE_UP;
-        return finish(c);
-    }
-    if (f->phase == 1) {
+    if (f->phase == ABORT_JOURNALING) {
         if (f->fenced)
             unfence(c);
-        f->phase = 2;
+        f->phase = ABORT_UNFENCING;
     }
-    if (f->phase == 2) {
+    if (f->phase == ABORT_UNFENCING) {
         if (f->fence_failed && !failover_run_late(c) &&
             c->in->now - f->asked_at >= FAILOVER_RUN_ASK_WAITING)
             unfence(c);
@@ -200,14 +218,14 @@ bool failover_end_aborting(const struct failover_ctx *c)
         failover_promote_announce(c, f->old_writer);
         failover_end_point(c, f->stopped, f->old_writer);
         f->deadline = c->in->now + c->in->policy->repoint_timeout;
-        f->phase = 3;
+        f->phase = ABORT_REPOINTING;
     }
-    if (f->phase == 3) {
+    if (f->phase == ABORT_REPOINTING) {
         if (!failover_end_pointed(c, f->old_writer))
             return false;
         failover_run_journal(c, 0);
         f->deadline = c->in->now + c->in->policy->hold_timeout;
-        f->phase = 4;
+        f->phase = ABORT_ENDING;
     }
     if (f->journaling && !failover_run_late(c))
         return false;
