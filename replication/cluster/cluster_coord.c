@@ -230,11 +230,10 @@ static void check_primary(struct cluster *c)
 {
     const int w = c->topo.writer;
     const bool well = w < 0 || c->view.nodes[w].health.verdict == HEALTH_OK;
-    const usec_t now = clock_now(c->clock);
     coord_doubts(c->coord, !well);
-    if (w >= 0 && well && c->member_status.term && coord_others_doubt(c->coord, now) &&
-        now - c->view.nodes[w].health.last_ok >= CLUSTER_HINT_GAP)
-        node_probe(c->nodes[w], health_probe_timeout(&c->view.nodes[w].health, &c->policy.health));
+    if (w >= 0 && well && c->member_status.term &&
+        coord_others_doubt(c->coord, clock_now(c->clock)))
+        cluster_probe_soon(c, w);
 }
 
 /* Keeps what a failover loses within failover_max_lag, also if this member and the primary are cut off from the rest. */

@@ -2,6 +2,7 @@
 
 #include "cluster_follow.h"
 #include "cluster_slots.h"
+#include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
 
@@ -9,6 +10,7 @@ enum { EXCUSED_MAX = 3 };
 
 static const usec_t SAMPLE_GAP = 2 * USEC_PER_MS;
 static const usec_t SAMPLE_GAP_CALM = 50 * USEC_PER_MS;
+static const usec_t HINT_GAP = 20 * USEC_PER_MS;
 
 /* ---- observe ---- */
 
@@ -248,23 +250,27 @@ static void on_patroni(void *arg)
 
 /* ---- hints and samples ---- */
 
-/* Many clients may meet the same error: a node that has answered this very moment is asked again a little later. */
+void cluster_probe_soon(struct cluster *c, int node)
+{
+    BUG_ON(node < 0 || node >= c->n_nodes);
+    struct health *h = &c->view.nodes[node].health;
+    const usec_t now = clock_now(c->clock);
+    const bool fresh = h->verdict == HEALTH_OK && now - h->last_ok < HINT_GAP;
+    health_hint(h, fresh ? h->last_ok + HINT_GAP : now);
+    if (fresh)
+        node_schedule(c->nodes[node], h, &c->policy.health);
+    else
+        node_probe(c->nodes[node], health_probe_timeout(h, &c->policy.health));
+}
+
 void cluster_hint(struct cluster *c, uint64_t nodes)
 {
-    const usec_t now = clock_now(c->clock);
     for (int i = 0; i < c->n_nodes; i++) {
-        struct view_node *n = &c->view.nodes[i];
         if (!(nodes & BIT(i)))
             continue;
-        outlier_failed(&n->outlier, now);
+        outlier_failed(&c->view.nodes[i].outlier, clock_now(c->clock));
         node_suspect(c->nodes[i]);
-        const bool fresh =
-            n->health.verdict == HEALTH_OK && now - n->health.last_ok < CLUSTER_HINT_GAP;
-        health_hint(&n->health, fresh ? n->health.last_ok + CLUSTER_HINT_GAP : now);
-        if (fresh)
-            node_schedule(c->nodes[i], &n->health, &c->policy.health);
-        else
-            node_probe(c->nodes[i], health_probe_timeout(&n->health, &c->policy.health));
+        cluster_probe_soon(c, i);
     }
 }
 

@@ -5,11 +5,10 @@
 
 #include "cluster_state.h"
 
-/* A doubt about a node that has just answered starts no probe sooner than this. */
-static const usec_t CLUSTER_HINT_GAP = 20 * USEC_PER_MS;
-
 /* Returns the callbacks by which a node reports to c. */
 struct node_sink cluster_sink(struct cluster *c);
+/* Probes the node now, or a little later if it has just answered: many clients or members may have the same doubt. */
+void cluster_probe_soon(struct cluster *c, int node);
 /* Clients have met errors on these nodes (bit i: node i): probes them now, or very soon. */
 void cluster_hint(struct cluster *c, uint64_t nodes);
 /* A control connection to this node has failed. If it reached another server, the node's address
