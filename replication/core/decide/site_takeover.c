@@ -103,20 +103,23 @@ static int choose(const struct site_takeover *t, const struct view *v,
     return best;
 }
 
-/* Returns true if node i is the announced primary, and its site has failed over since. */
+/* Returns true if node i is the announced primary or a later one, and its site has failed over since. */
 static bool is_replaced(const struct view *v, const struct decide_memory *m, int i)
 {
-    for (int k = 0; k < v->n_nodes && strcmp(v->nodes[i].name, m->writer) == 0; k++)
+    const struct view_node *n = &v->nodes[i];
+    const bool served = strcmp(n->name, m->writer) == 0 ||
+                        (n->obs.role == ROLE_PRIMARY && n->timeline > m->timeline);
+    for (int k = 0; k < v->n_nodes && served; k++)
         if (k != i && !view_is_remote(v, i, k) &&
-            (!view_is_refused(&v->nodes[k]) || v->nodes[i].history == HISTORY_ABANDONED) &&
+            (!view_is_refused(&v->nodes[k]) || n->history == HISTORY_ABANDONED) &&
             view_of_cluster(&v->nodes[k], m->system_identifier) &&
-            v->nodes[k].timeline > v->nodes[i].timeline && v->nodes[k].timeline > m->timeline)
+            v->nodes[k].timeline > n->timeline && v->nodes[k].timeline > m->timeline)
             return true;
     return false;
 }
 
 /* A takeover that has not finished has given this site nothing to follow, so its marks are void.
- * The record may be older than a failover at this site, and its primary must not serve again. */
+ * The record may be older than failovers at this site, whose old primaries must not serve again. */
 static void abandon_others(const struct site_takeover *t, struct view *v, struct decide_memory *m)
 {
     const bool pending = site_takeover_is_pending(m);
@@ -151,16 +154,16 @@ static void record_choice(const struct view *v, int best, struct decide_memory *
 {
     const struct view_node *n = &v->nodes[best];
     const bool promoted = n->obs.role == ROLE_PRIMARY;
+    const bool announced = strcmp(n->name, m->writer) == 0;
     if (view_is_remote(v, view_find(v, m->target), best))
         m->target[0] = '\0';
     /* No failover would replace the site's own last primary if that runs as a replica. */
     if (!promoted && !site_takeover_is_pending(m))
         (void)str_copy(m->demoted, sizeof(m->demoted), m->writer);
-    if (site_takeover_is_pending(m) && promoted && strcmp(m->target, n->name) != 0) {
+    if (promoted && !announced && strcmp(m->target, n->name) != 0) {
         (void)str_copy(m->target, sizeof(m->target), n->name);
         m->plan.n = 0;
-    } else if (n->timeline != m->timeline &&
-               (promoted ? strcmp(n->name, m->writer) == 0 : site_takeover_is_pending(m))) {
+    } else if (n->timeline != m->timeline && (promoted ? announced : site_takeover_is_pending(m))) {
         /* An unfinished takeover may have replaced the timeline of a site that keeps its primary. */
         m->timeline = n->timeline;
         m->writer_lsn = view_position(v, best);
