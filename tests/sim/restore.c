@@ -61,6 +61,8 @@ static void begin_anew(struct sim *s)
     s->decider = s->store.founder;
     sim_files_correct(s);
     sim_etcd_clear(s);
+    /* The founder's journal is the record now. It may have a decision whose write to etcd was lost. */
+    s->store.record = s->daemons[s->store.founder].disk.durable;
     s->store.restore = RESTORE_CLEARED;
 }
 
