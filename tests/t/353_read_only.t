@@ -200,8 +200,15 @@ subtest 'advice' => sub {
 };
 
 subtest 'another role has another default isolation' => sub {
-    run($writer, 'CREATE VIEW v AS TABLE t');
     $c->sql('pg1', q(ALTER ROLE u0 SET default_transaction_isolation = 'repeatable read'));
+    my $early = run($t->wire('app', user => 'u0'), 'BEGIN READ ONLY');
+    my $seen  = $early->value($COUNT);
+    run($writer, 'INSERT INTO t VALUES (1)');
+    is($early->value($COUNT), $seen, 'its login shows that before the catalog does');
+    $early->terminate;
+
+    # DDL makes tanist load the catalog.
+    run($writer, 'CREATE VIEW v AS TABLE t');
     $t->wait_current;
     my ($w, $lasting) = (begin($t->wire), run($t->wire('app', user => 'u0'), 'BEGIN READ ONLY'));
     my $before = $lasting->value($COUNT);

@@ -65,10 +65,17 @@ void txn_set_request(struct client *c, enum txn_request request)
 
 /* -- predicates -------------------------------------------------------------------------------- */
 
+/* Returns false if the catalog says that the default isolation of every role is READ COMMITTED. */
+static bool defaults_may_differ(const struct pool_group *g)
+{
+    return !g->catalog || (g->catalog->cat.facts & CATALOG_FACT_ISOLATION);
+}
+
 bool txn_surely_lasts(const struct client *c)
 {
-    return txn_lasts(&c->txn) && (c->txn.asked != ISOLATION_UNSPECIFIED ||
-                                  c->session.params->repeatable || c->group->repeatable);
+    const bool by_role = c->group->repeatable && defaults_may_differ(c->group);
+    return txn_lasts(&c->txn) &&
+           (c->txn.asked != ISOLATION_UNSPECIFIED || c->session.params->repeatable || by_role);
 }
 
 static bool session_may_lend(const struct client *c)
@@ -161,8 +168,8 @@ void txn_adopt_modes(struct client *c, const struct classify_tx *tx)
 static struct txn by_default(const struct client *c)
 {
     const struct params_ref *p = c->session.params;
-    const struct catalog_ref *cat = c->group->catalog;
-    const bool unsure = !p->committed && (!cat || (cat->cat.facts & CATALOG_FACT_ISOLATION));
+    /* Either of the last login and the catalog may be the newer one. */
+    const bool unsure = !p->committed && (c->group->repeatable || defaults_may_differ(c->group));
     return (struct txn){.read_only = p->read_only,
                         .isolation = p->serializable           ? ISOLATION_SERIALIZABLE
                                      : p->repeatable || unsure ? ISOLATION_REPEATABLE_READ
