@@ -342,6 +342,12 @@ sub kill9
     my $maps = join '', map { eval { slurp_file("/proc/$_/maps") } // '' } @{ $n->{orphans} };
     push @{ $left_segments{$$} }, $maps =~ m{ (\d+) +/SYSV}g;
     push @{ $left_files{$$} }, $maps =~ m{ (/dev/shm/PostgreSQL\.\d+)$}mg;
+    # The postmaster may have forked more backends meanwhile. It is stopped first, so that their list is final.
+    if (my $pid = $n->{_pid}) {
+        kill 'STOP', $pid;
+        poll_until(sub { (eval { slurp_file("/proc/$pid/status") } // '') !~ /^State:\s+[RSD]/m });
+        push @{ $n->{orphans} }, split ' ', eval { slurp_file("/proc/$pid/task/$pid/children") } // '';
+    }
     my $at = Time::HiRes::time();
     $n->kill9;
     return $at;
