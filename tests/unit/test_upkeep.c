@@ -120,6 +120,22 @@ static bool runs(struct password_copy *p, int seconds, uint64_t stamp, enum node
     return true;
 }
 
+static void retries_of_a_refused_replica_renew_nothing(void **state)
+{
+    (void)state;
+    struct password_copy p = {0};
+    int count = 0;
+    make();
+    v.nodes[1].history = HISTORY_ABANDONED;
+    for (int second = 0; second < 60; second++) {
+        v.nodes[1].obs.streaming = second % 5 == 0;
+        count += runs(&p, 1, 1, NODE_RESULT_DONE);
+    }
+    /* The action runs at first, and when the replica counts as cut off. */
+    assert_int_equal(count, 2);
+    assert_true(runs(&p, 1, 2, NODE_RESULT_DONE));
+}
+
 static void when_a_copy_is_renewed(void **state)
 {
     (void)state;
@@ -176,6 +192,7 @@ int main(void)
         cmocka_unit_test(which_targets_are_cleared),
         cmocka_unit_test(a_replica_is_restarted_for_a_new_timeline),
         cmocka_unit_test(which_nodes_have_a_copy),
+        cmocka_unit_test(retries_of_a_refused_replica_renew_nothing),
         cmocka_unit_test(when_a_copy_is_renewed),
         cmocka_unit_test(a_restartpoint_follows_a_diverged_primary),
     };

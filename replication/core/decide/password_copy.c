@@ -23,7 +23,8 @@ bool password_copy_next(struct password_copy *p, const struct slots_look *l, int
                         uint64_t login_stamp)
 {
     const struct view_node *n = &l->view->nodes[node];
-    if (n->obs.streaming && n->health.reason != HEALTH_AUTH)
+    /* A replica with another history streams for a moment at each of its retries. */
+    if (n->obs.streaming && n->health.reason != HEALTH_AUTH && !view_is_refused(n))
         p->silent_since = 0;
     else if (!p->silent_since)
         p->silent_since = l->now;
