@@ -47,17 +47,16 @@ enum trait {
     TRAIT_VIEW = 1 << 16,
     TRAIT_WRITES = 1 << 17,
     /* The database has these: see enum catalog_fact. */
-    TRAIT_ISOLATION = 1 << 18,
-    TRAIT_RULES = 1 << 19,
-    TRAIT_CACHED = 1 << 20,
+    TRAIT_RULES = 1 << 18,
+    TRAIT_CACHED = 1 << 19,
     /* No transaction with an id was running on the primary. */
-    TRAIT_IDLE = 1 << 21,
+    TRAIT_IDLE = 1 << 20,
     /* The table has another access method than heap, so the WAL does not show its changes. */
-    TRAIT_NOT_HEAP = 1 << 22,
+    TRAIT_NOT_HEAP = 1 << 21,
     /* See CATALOG_FACT_NO_GATE. */
-    TRAIT_NO_GATE = 1 << 23,
+    TRAIT_NO_GATE = 1 << 22,
     /* See table_map.unconverted. */
-    TRAIT_UNCONVERTED = 1 << 24,
+    TRAIT_UNCONVERTED = 1 << 23,
 };
 
 /* The letters of the nodes that stand for all objects of one name. A body refers to these. */

@@ -10,7 +10,6 @@
 #include <uv.h>
 
 #include "replication/base/list.h"
-#include "proxy/core/session/txlimits.h"
 #include "proxy/core/session/look.h"
 #include "proxy/core/creds.h"
 #include "proxy/core/pool_window.h"
@@ -20,6 +19,7 @@
 #include "limits.h"
 #include "proxy/conf/proxy_conf.h"
 #include "group_role.h"
+#include "role_defaults.h"
 #include "reservation.h"
 #include "proxy/context/counters.h"
 #include "proxy/wire/md5auth.h"
@@ -141,6 +141,7 @@ struct pool_group {
     bool forced;    /* user is that of [database NAME], whoever the clients are */
     bool key_given; /* creds come from the settings, not from clients */
     struct group_role role;
+    struct role_defaults defaults;
     struct catalog_ref *catalog; /* NULL until loaded */
     struct last_writes *last_writes;
     usec_t made_at;
@@ -164,8 +165,6 @@ struct pool_group {
     /* How often the statements of each slot were not followed by such a call. */
     uint8_t unasked[RESERVATION_SLOTS];
     usec_t snapshots_leave_until; /* REPEATABLE READ transactions begin on the primary until then */
-    struct txlimits txlimits;     /* the defaults, as the primary last told them at a login */
-    bool repeatable;              /* the same: default_transaction_isolation is REPEATABLE READ */
     bool paused, disabled;        /* by the console */
     bool moved; /* a reload made another database of it, or none: its clients are to leave */
     usec_t reconnect_at; /* servers that connected before are closed when they are released */

@@ -29,6 +29,7 @@ struct offer {
     bool for_home;              /* only one that is nobody's home (home.h) */
     struct params_ref *welcome; /* of its group; with an answer, too, that brings no server */
     usec_t proven;              /* of that welcome: struct group_role */
+    struct role_defaults defaults;
 };
 
 static struct pool_group *find_group(struct worker *w, const char *key)
@@ -82,6 +83,7 @@ static void on_answer(struct loop_msg *m, struct loop *on)
     }
     if (o->answer_due)
         p->asked--;
+    role_defaults_adopt(p->group, &o->defaults);
     if (o->server)
         on_server(o, p);
     else if (!o->answer_due)
@@ -96,6 +98,7 @@ static void take_welcome(struct offer *o, const struct pool_group *g)
 {
     o->welcome = params_take(g->welcome);
     o->proven = g->role.proven;
+    o->defaults = g->defaults;
 }
 
 static void give(struct offer *o, struct pool *p, struct server *s)

@@ -72,17 +72,11 @@ static void take_role(struct server *s, struct reader *values)
 
 static void take_default(struct server *s, struct reader row)
 {
-    struct pool_group *g = s->pool->group;
-    const struct topology *t = worker_topo(s->w, g->cluster);
     struct reader again = row;
     struct slice name, value;
     reports_add_default(s, &again);
-    if ((g->welcome && !(t && t->writer == s->pool->node)) || !decode_value_next(&row, &name) ||
-        !decode_value_next(&row, &value))
-        return;
-    txlimits_take(&g->txlimits, name, value);
-    if (slice_eq(name, "default_transaction_isolation"))
-        g->repeatable = slice_eq(value, "repeatable read");
+    if (decode_value_next(&row, &name) && decode_value_next(&row, &value))
+        role_defaults_take(s, name, value);
 }
 
 void server_identity_row(struct server *s, const uint8_t *body, size_t n)

@@ -80,7 +80,6 @@ static void add_catalog(struct table *t)
         {"operator", "o20011", "==>", [GRAPH_USES] = "f20003"},
         {"edges", "t23", [GRAPH_USES] = "f20002"},
         {"operator", "o20012", "~~", [GRAPH_USES] = "f20002"},
-        {"database", [GRAPH_TRAITS] = "isolation"},
         {"database", [GRAPH_TRAITS] = "rules"},
         {"database", [GRAPH_TRAITS] = "unlogged sequence"}};
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)

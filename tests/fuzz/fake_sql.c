@@ -5,8 +5,10 @@
 
 #include "replication/base/attrs.h"
 #include "proxy/core/session/look.h"
+#include "proxy/core/session/txlimits.h"
 #include "proxy/wire/decode.h"
 #include "proxy/wire/encode.h"
+#include "fake_answers.h"
 
 enum { OUT_MAX = 512, STATEMENTS_MAX = 32, LARGE_ROWS = 8, LARGE_ROW = 80 * 1024 };
 
@@ -150,6 +152,7 @@ static void say_state(struct fake_backend *b, struct slice sql)
 
 static void say_rows(struct fake_backend *b, struct slice sql)
 {
+    static const char *const levels[] = {"read committed", "repeatable read", "serializable"};
     static uint8_t large[LARGE_ROW] = {0, 1};
     put_be32(large + 2, LARGE_ROW - 6);
     if (strikes(FAULT_LARGE, sql))
@@ -157,6 +160,9 @@ static void say_rows(struct fake_backend *b, struct slice sql)
             say(b, 'D', (const char *)large, sizeof(large));
     else if (contains(sql, "pg_postmaster_start_time"))
         say_row(b, FAKE_SERVER, NULL);
+    else if (contains(sql, TXLIMITS_SQL))
+        say_row(b, "default_transaction_isolation",
+                levels[fake_answers.role_version % ARRAY_LEN(levels)]);
     else if (contains(sql, "IDENTIFY_SYSTEM"))
         say_row(b, FAKE_SYSTEM, "1");
     else if (contains(sql, "pg_logical_emit_message"))

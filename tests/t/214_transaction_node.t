@@ -328,7 +328,7 @@ same('transaction_reads: a write behind a chain and a Flush', @open, [ x('COMMIT
 same('transaction_reads: the session is READ ONLY', 'SET default_transaction_read_only = on', @open, 'INSERT INTO t VALUES (1)', 'ROLLBACK', 'RESET default_transaction_read_only');
 is($w->value('SELECT count(*) FROM t'), 10, 'nothing was written by the way');
 
-# A role whose default is another isolation: nobody knows what BEGIN begins.
+# A role whose default is another isolation.
 $w->query(q(ALTER ROLE app SET default_transaction_isolation = 'repeatable read'));
 eventually_ok(sub { my $n = $t->wire; $n->query('BEGIN'); my $at = at($n); $n->query('COMMIT'); $n->terminate; $at eq 'primary' }, 'a default of the role is noticed');
 $w->query('ALTER ROLE app RESET default_transaction_isolation');

@@ -201,15 +201,6 @@ subtest 'advice' => sub {
 
 subtest 'another role has another default isolation' => sub {
     $c->sql('pg1', q(ALTER ROLE u0 SET default_transaction_isolation = 'repeatable read'));
-    my $early = run($t->wire('app', user => 'u0'), 'BEGIN READ ONLY');
-    my $seen  = $early->value($COUNT);
-    run($writer, 'INSERT INTO t VALUES (1)');
-    is($early->value($COUNT), $seen, 'its login shows that before the catalog does');
-    $early->terminate;
-
-    # DDL makes tanist load the catalog.
-    run($writer, 'CREATE VIEW v AS TABLE t');
-    $t->wait_current;
     my ($w, $lasting) = (begin($t->wire), run($t->wire('app', user => 'u0'), 'BEGIN READ ONLY'));
     my $before = $lasting->value($COUNT);
     run($writer, 'INSERT INTO t VALUES (1)');
@@ -218,8 +209,6 @@ subtest 'another role has another default isolation' => sub {
     is($lasting->value($COUNT), $before, 'that role keeps its snapshot');
     $_->terminate for $w, $lasting;
     $c->sql('pg1', 'ALTER ROLE u0 RESET ALL');
-    run($writer, 'DROP VIEW v');
-    $t->wait_current;
 };
 
 sub ending { my ($w) = @_; my $m = $w->read_message; return $m && $m->[1] =~ /\0C(\w+)/ ? $1 : 'none' }

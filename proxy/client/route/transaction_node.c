@@ -183,6 +183,7 @@ static struct txnode_in unlinked_input(const struct client *c, bool needs_primar
     const bool opens = !c->session.deferred;
     struct txnode_in in = input(c, opens ? CLASS_TX_BEGIN : 0U);
     in.avoids_replica = needs_primary || txn_serializable(&c->txn) ||
+                        (opens && txn_lasts_by_role(c)) ||
                         (in.has_primary && c->txn.request != REQUEST_NEW);
     in.parked_unusable = c->session.parked && !in.has_primary;
     if (!opens && !needs_primary)
@@ -220,7 +221,7 @@ bool txn_lends_behind(struct client *c, size_t n)
 {
     struct lendable l;
     BUG_ON(!txn_is_at(&c->txn, TXN_OPENING));
-    if (txn_starts_at_once(c))
+    if (txn_starts_at_once(c) || (c->txn.read_only && txn_lasts_by_role(c)))
         return lendable_read(c->input.view + n, c->input.view_n - n, &l);
     struct txnode_in in = input(c, CLASS_TX_BEGIN);
     add_loan(c, &in, n);

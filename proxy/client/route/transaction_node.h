@@ -20,7 +20,8 @@ struct errresp;
  * batch.read and session.loan. Returns TXNODE_REFUSE when it has answered with an error.
  * needs_primary: no replica can serve the session. */
 enum txnode txn_place_batch(struct client *c, bool needs_primary) MUST_CHECK;
-/* Returns true if that batch, which begins with a BEGIN of n bytes, might be lent without it. */
+/* Returns true if that batch, which begins with a BEGIN of n bytes, might use a replica only
+ * without it. */
 bool txn_lends_behind(struct client *c, size_t n);
 /* Sets batch.gates if the inspected batch, whose connection to the primary is linked, gets a gate. */
 void txn_plan_gate(struct client *c);

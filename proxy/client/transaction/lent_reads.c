@@ -52,7 +52,8 @@ static bool needs_block(const struct client *c)
 {
     const struct pool_group *g = c->group;
     if (c->batch->n_local > 0 || c->session.tx == TX_FAILED || c->session.params->repeatable ||
-        g->repeatable || (g->role.serializable_until && worker_now() < g->role.serializable_until))
+        role_defaults_isolation(g) != ISOLATION_READ_COMMITTED ||
+        (g->role.serializable_until && worker_now() < g->role.serializable_until))
         return true;
     return local_any(c) && (c->input.view[0] == MSG_F_QUERY || local_needs_block(c));
 }

@@ -65,17 +65,27 @@ void txn_set_request(struct client *c, enum txn_request request)
 
 /* -- predicates -------------------------------------------------------------------------------- */
 
-/* Returns false if the catalog says that the default isolation of every role is READ COMMITTED. */
-static bool defaults_may_differ(const struct pool_group *g)
+/* Returns ISOLATION_UNSPECIFIED if only a backend can tell. */
+static enum classify_isolation default_isolation(const struct client *c)
 {
-    return !g->catalog || (g->catalog->cat.facts & CATALOG_FACT_ISOLATION);
+    const struct params_ref *p = c->session.params;
+    if (p->serializable)
+        return ISOLATION_SERIALIZABLE;
+    if (p->repeatable)
+        return ISOLATION_REPEATABLE_READ;
+    return p->committed ? ISOLATION_READ_COMMITTED : role_defaults_isolation(c->group);
 }
 
 bool txn_surely_lasts(const struct client *c)
 {
-    const bool by_role = c->group->repeatable && defaults_may_differ(c->group);
-    return txn_lasts(&c->txn) &&
-           (c->txn.asked != ISOLATION_UNSPECIFIED || c->session.params->repeatable || by_role);
+    return txn_lasts(&c->txn) && (c->txn.asked != ISOLATION_UNSPECIFIED ||
+                                  default_isolation(c) >= ISOLATION_REPEATABLE_READ);
+}
+
+bool txn_lasts_by_role(const struct client *c)
+{
+    return txn_surely_lasts(c) && !txn_serializable(&c->txn) &&
+           c->txn.asked == ISOLATION_UNSPECIFIED && !c->session.params->repeatable;
 }
 
 static bool session_may_lend(const struct client *c)
@@ -167,13 +177,10 @@ void txn_adopt_modes(struct client *c, const struct classify_tx *tx)
 /* What the session has as default counts where the BEGIN says nothing. */
 static struct txn by_default(const struct client *c)
 {
-    const struct params_ref *p = c->session.params;
-    /* Either of the last login and the catalog may be the newer one. */
-    const bool unsure = !p->committed && (c->group->repeatable || defaults_may_differ(c->group));
-    return (struct txn){.read_only = p->read_only,
-                        .isolation = p->serializable           ? ISOLATION_SERIALIZABLE
-                                     : p->repeatable || unsure ? ISOLATION_REPEATABLE_READ
-                                                               : ISOLATION_READ_COMMITTED};
+    const enum classify_isolation level = default_isolation(c);
+    return (struct txn){
+        .read_only = c->session.params->read_only,
+        .isolation = (uint8_t)(level == ISOLATION_UNSPECIFIED ? ISOLATION_REPEATABLE_READ : level)};
 }
 
 /* The line's end closes a comment. */
@@ -271,11 +278,12 @@ static bool send_own_begin(struct client *c)
     };
     const struct txn *t = &c->txn;
     const bool lent = c->session.loan != LOAN_NONE;
+    const bool names_default = lent || txn_lasts_by_role(c);
     struct strbuf s;
     char sql[BEGIN_TEXT_MAX + 128];
     strbuf_init(&s, sql, sizeof(sql));
     if (lent || c->on_replica)
-        strbuf_addf(&s, "BEGIN READ ONLY%s", isolations[lent ? t->isolation : t->asked]);
+        strbuf_addf(&s, "BEGIN READ ONLY%s", isolations[names_default ? t->isolation : t->asked]);
     else
         strbuf_adds(&s, t->kept->sql);
     if (t->progress >= TXN_SNAPSHOT && !lent)

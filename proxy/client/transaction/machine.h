@@ -11,8 +11,11 @@ struct client;
 
 /* -- what other folders may ask ---------------------------------------------------------------- */
 
-/* As txn_lasts, but the default that a login has shown counts where the catalog leaves it open. */
+/* As txn_lasts, but false while the default isolation is not known. */
 bool txn_surely_lasts(const struct client *c);
+/* Returns true if only the role's default makes the transaction REPEATABLE READ. A replica that
+ * lags may have another default, so the BEGIN that it gets must name the level. */
+bool txn_lasts_by_role(const struct client *c);
 /* Returns which reads the transaction can lend now. */
 enum txn_lending txn_lending(const struct client *c);
 /* Returns true if the transaction is on a replica, may begin on one, or lends all its reads. */

@@ -8,7 +8,7 @@
 struct txlimits session_timeouts_of(const struct client *c)
 {
     BUG_ON(!c->group || !c->session.params);
-    struct txlimits limits = c->group->txlimits;
+    struct txlimits limits = c->group->defaults.limits;
     const char *name, *value;
     for (uint32_t at = 0; params_next(&c->session.params->p, &at, &name, &value);)
         txlimits_take(&limits, slice_of(name), slice_of(value));

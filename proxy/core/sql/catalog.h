@@ -32,8 +32,6 @@ enum catalog_fact {
     /* A write to some table, or an event trigger, may change the session: see CATALOG_WRITTEN. */
     CATALOG_FACT_TRIGGERS = 1,
     CATALOG_FACT_UNSAFE = 8, /* nothing is a read: what no text shows is volatile */
-    CATALOG_FACT_ISOLATION =
-        32,                  /* transactions may begin with another isolation than READ COMMITTED */
     CATALOG_FACT_RULES = 64, /* a rule may return rows, or a deferred trigger ask for the query */
     CATALOG_FACT_LIKE = 16,  /* LIKE, ILIKE or SIMILAR TO may be a volatile operator */
     CATALOG_FACT_PARTLY =

@@ -98,13 +98,6 @@ SELECT 'database', pg_catalog.concat('D', (SELECT oid FROM here)), NULL,
             THEN 'idle' END,
         CASE WHEN pg_catalog.pg_client_encoding() <> 'UTF8' AND pg_catalog.getdatabaseencoding() <> 'SQL_ASCII'
             THEN 'unconverted' END,
-        -- A setting of this session's own role hides the server's value.
-        CASE WHEN (SELECT reset_val <> 'read committed' FROM pg_catalog.pg_settings
-                   WHERE name = 'default_transaction_isolation')
-            OR EXISTS (SELECT FROM pg_catalog.pg_db_role_setting, pg_catalog.unnest(setconfig) v
-                       WHERE v LIKE 'default_transaction_isolation=%'
-                         AND (v <> 'default_transaction_isolation=read committed'
-                              OR setrole = pg_catalog.quote_ident(session_user)::pg_catalog.regrole)) THEN 'isolation' END,
         CASE WHEN EXISTS (SELECT FROM pg_catalog.pg_rewrite WHERE ev_type <> '1' AND ev_class >= 16384
                           AND ev_action::text LIKE '%:commandType 1 %') THEN 'rules'
              -- A deferred trigger may reach code that asks for the query. 817 is current_query().

@@ -7,7 +7,15 @@ SELECT fingerprint, p.d, p.u, coalesce(r.oid, 0),
         NOT r.rolsuper AND (r.rolconnlimit = 0 OR b.datconnlimit = 0), b.datallowconn,
         pg_conf_load_time()), 0),
     hashtextextended(concat_ws(' ', b.oid, s1.setconfig, '/', s2.setconfig, '/', s3.setconfig, '/',
-        s4.setconfig), 0),
+        s4.setconfig, '/',
+        -- The server's isolation level. If this session's role or database hides it, any reload
+        -- may have changed it.
+        (SELECT CASE WHEN EXISTS (SELECT FROM pg_db_role_setting, unnest(setconfig) v
+                WHERE starts_with(v, name || '=')
+                    AND setrole IN (0, quote_ident(session_user)::regrole::oid)
+                    AND setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = current_database())))
+            THEN pg_conf_load_time()::text ELSE reset_val END
+        FROM pg_settings WHERE name = 'default_transaction_isolation')), 0),
     CASE WHEN r.rolsuper THEN -1 ELSE coalesce(r.rolconnlimit, -1) END,
     CASE WHEN r.rolsuper THEN -1 ELSE coalesce(b.datconnlimit, -1) END
 FROM seen LEFT JOIN (unnest($1::text[], $2::text[]) AS p(d, u)
