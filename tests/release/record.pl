@@ -43,6 +43,14 @@ sub after_switchover
     return $t;
 }
 
+sub write_keys
+{
+    my ($etcd, $file) = @_;
+    my $range = $etcd->ask('m1', '/v3/kv/range', { key => encode_base64('/tanist/', ''), range_end => encode_base64('/tanist0', '') });
+    my %keys = map { decode_base64($_->{key}) => decode_base64($_->{value}) } @{ $range->{kvs} };
+    return append_to_file("$out/$file", JSON::PP->new->canonical->pretty->encode(\%keys));
+}
+
 my %record = (
     surface => sub { append_to_file("$out/surface.txt", join '', map { "$_\n" } Surface::observe()) },
     steady  => sub {
@@ -99,10 +107,34 @@ my %record = (
         my $etcd = EtcdCluster->new(members => 1);
         my $t = after_switchover(coordination => { etcd => $etcd->urls, name => 'old', address => '127.0.0.1:1' });
         poll_until(sub { $etcd->get('/tanist/prod/state') =~ /^maintenance 1$/m });
-        my $range = $etcd->ask('m1', '/v3/kv/range', { key => encode_base64('/tanist/', ''), range_end => encode_base64('/tanist0', '') });
-        my %keys = map { decode_base64($_->{key}) => decode_base64($_->{value}) } @{ $range->{kvs} };
-        append_to_file("$out/etcd.json", JSON::PP->new->canonical->pretty->encode(\%keys));
+        write_keys($etcd, 'etcd.json');
         $t->stop;
+    },
+
+    # The site west, with pg2 and pg3, has taken over from the main site. The etcd of that site has not seen it.
+    sites => sub {
+        my %etcd = map { $_ => EtcdCluster->new(members => 1) } qw(main west);
+        my $c    = TanistCluster->new(replicas => 2, name => 'sites');
+        my ($main, $west) = map {
+            Tanist->new(cluster => $c, settings => {
+                coordination => { etcd => $etcd{main}->urls, name => "old_$_", address => '127.0.0.1:1', $_ eq 'west' ? (zone => $_) : () },
+                'site west'  => { etcd => $etcd{west}->urls },
+                failover     => { standby_zones => 'west' },
+                map { ("node $_" => { zone => 'west' }) } qw(pg2 pg3) })
+        } qw(main west);
+        $_->start for $main, $west;
+        poll_until(sub { $main->decides && grep { $_->{etcd} eq 'ready' && $_->{relay} } $west->console('SHOW SITES') });
+        write_keys($etcd{main}, 'sites-main.json');
+        $etcd{main}->stop('m1');
+        $_->stop(signal => 'INT') for $main, $west;
+        $c->stop('pg1', 'immediate');
+        $west->start(topology => 0);
+        poll_until(sub { ($west->cli(qw(site takeover west --dry-run)))[0] == 0 });
+        run($west, qw(site takeover west --yes));
+        poll_until(sub { $etcd{west}->get('/tanist/prod/state') =~ /^step 0$/m });
+        write_keys($etcd{west}, 'sites-west.json');
+        append_to_file("$out/sites-west-$_", slurp_file($west->dir . "/prod.$_")) for qw(journal failsafe);
+        $west->stop;
     },
 );
 for my $part (@parts ? @parts : sort keys %record) {

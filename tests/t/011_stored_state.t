@@ -18,14 +18,14 @@ my %nodes = map { ("node $_" => { host => '127.0.0.1', port => PostgreSQL::Test:
 sub daemon
 {
     my (%settings) = @_;
-    my $t = Tanist->new(settings => { %nodes, %settings, 'cluster prod' => { monitor => 'dbname=postgres' }, failover => { synchronous => 'quorum' } });
+    my $t = Tanist->new(settings => { %nodes, 'cluster prod' => { monitor => 'dbname=postgres' }, failover => { synchronous => 'quorum' }, %settings });
     return $t->set('tanist', state_dir => $t->dir, workers => 1)->set('listen main', port => $t->port);
 }
 
 sub status { my ($t) = @_; return JSON::PP::decode_json(($t->cli('status', '--format', 'json'))[1]) }
 
-# The lines of a journal that must outlast a restart. The epoch and the version only have to grow.
-sub facts { my ($text) = @_; return grep { !/^(?:epoch|version|end|tanist-journal) / } split /\n/, $text }
+# The lines of a journal that must outlast a restart. Its counters only have to grow.
+sub facts { my ($text) = @_; return grep { !/^(?:epoch|version|reign|revision|end|tanist-journal) / } split /\n/, $text }
 
 sub keeps
 {
@@ -68,22 +68,63 @@ for my $file (@losses) {
     };
 }
 
+# Returns a new etcd with the keys of the file, and those keys.
+sub etcd_with
+{
+    my ($file) = @_;
+    plan skip_all => EtcdCluster::missing() if EtcdCluster::missing();
+    my $keys = JSON::PP::decode_json(slurp_file($file));
+    my $etcd = EtcdCluster->new(members => 1);
+    $etcd->put($_, $keys->{$_}) for sort keys %$keys;
+    return ($etcd, $keys);
+}
+
+sub etcd_keeps
+{
+    my ($t, $etcd, $keys) = @_;
+    is(($t->cli('drain', 'pg1'))[0], 0, 'a command changes the state');
+    my $new = poll_until(sub { my $state = $etcd->get('/tanist/prod/state'); $state =~ /^drained pg1$/m && $state });
+    return keeps(map { s/\A.*?^(?=tanist-journal )//msr } $keys->{'/tanist/prod/state'}, $new);
+}
+
 my @dumps = glob "$data/*/etcd.json";
 cmp_ok(scalar @dumps, '>=', 1, 'there are etcd keys of a release');
 for my $file (@dumps) {
     subtest substr($file, length "$data/") => sub {
-        plan skip_all => EtcdCluster::missing() if EtcdCluster::missing();
-        my $keys = JSON::PP::decode_json(slurp_file($file));
-        my $etcd = EtcdCluster->new(members => 1);
-        $etcd->put($_, $keys->{$_}) for sort keys %$keys;
+        my ($etcd, $keys) = etcd_with($file);
         my $t = daemon(coordination => { etcd => $etcd->urls, name => 'new' });
         $t->start;
         ok($t->wait_for_event('office.taken', 0, term => 2), 'the new member succeeds the old leader, in the next term');
         is(join(' ', sort map { $_->{member} } @{ status($t)->{members} }), 'new old', 'it knows the old member');
-        is(($t->cli('drain', 'pg1'))[0], 0, 'a command changes the state');
-        my $new = poll_until(sub { my $state = $etcd->get('/tanist/prod/state'); $state =~ /^drained pg1$/m && $state });
-        keeps(map { s/\A.*?^(?=tanist-journal )//msr } $keys->{'/tanist/prod/state'}, $new);
+        etcd_keeps($t, $etcd, $keys);
         $t->stop;
+    };
+}
+
+my @takeovers = map { s/-main\.json$//r } glob "$data/*/sites-main.json";
+cmp_ok(scalar @takeovers, '>=', 1, 'there is a takeover of a site');
+for my $stem (@takeovers) {
+    subtest substr($stem, length "$data/") => sub {
+        my ($main) = etcd_with("$stem-main.json");
+        my ($west, $keys) = etcd_with("$stem-west.json");
+        my $t = daemon(
+            coordination => { etcd => $main->urls, name => 'old_west', zone => 'west' },
+            'site west'  => { etcd => $west->urls },
+            failover     => { standby_zones => 'west' },
+            map { ($_ => { %{ $nodes{$_} }, zone => 'west' }) } 'node pg2', 'node pg3');
+        my $journal = slurp_file("$stem-west-journal");
+        append_to_file($t->dir . "/prod.$_", slurp_file("$stem-west-$_")) for qw(journal failsafe);
+        # An etcd with a lower revision than the journal's would count as restored from a backup.
+        $west->put('/tanist/prod/state', $keys->{'/tanist/prod/state'}) for 1 .. ($journal =~ /^revision (\d+)$/m)[0];
+        $t->start;
+        ok($t->find_event('journal.read', 0, writer => $journal =~ /^writer (.*)$/m), 'the journal names the primary of the takeover');
+        ok($t->wait_for_event('office.taken', 0), 'the member leads again');
+        etcd_keeps($t, $west, $keys);
+        keeps($keys->{'/tanist/prod/location'}, poll_until(sub { $main->get('/tanist/prod/location') }));
+        $t->stop;
+        my $new = slurp_file($t->dir . '/prod.journal');
+        keeps($journal, $new);
+        cmp_ok(($new =~ /^reign (\d+)$/m)[0], '>=', ($journal =~ /^reign (\d+)$/m)[0], 'the generation does not go back');
     };
 }
 done_testing();
