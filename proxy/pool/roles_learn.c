@@ -19,8 +19,10 @@ static bool learn(struct pool_group *g, const struct identity *is, usec_t moved_
     const unsigned change = first ? 0 : identity_compare(&g->role.now, is);
     g->role.now = *is;
     g->role.known = true;
-    if (first) /* another worker, which has not heard of the last change yet, may hand over older ones */
-        g->role.since = moved_at;
+    /* The last change of any role may have been one of this role. Another worker may hand over
+     * older connections, and a replica may not have replayed the change yet. */
+    if (first)
+        g->role.since = g->role.altered_at = moved_at;
     if (change == 0)
         return first;
     if (change & (IDENTITY_ROLE | IDENTITY_DEFAULTS)) {

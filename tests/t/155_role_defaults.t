@@ -18,6 +18,11 @@ GRANT ALL ON t TO PUBLIC;
 CREATE FUNCTION here() RETURNS int LANGUAGE sql STABLE AS 'SELECT inet_server_port()';
 CREATE ROLE strict LOGIN PASSWORD 'strict-secret';
 CREATE ROLE report LOGIN PASSWORD 'report-secret';
+CREATE ROLE shop LOGIN PASSWORD 'shop-secret';
+CREATE SCHEMA own AUTHORIZATION shop;
+CREATE TABLE own.items AS SELECT 'own' AS name;
+CREATE TABLE public.items AS SELECT 'public' AS name;
+GRANT SELECT ON own.items, public.items TO shop;
 CREATE ROLE hasty LOGIN PASSWORD 'hasty-secret';
 ALTER ROLE hasty SET idle_in_transaction_session_timeout = '1s';
 SQL
@@ -118,6 +123,19 @@ subtest 'a default that the replica has not replayed' => sub {
         is_deeply($w->query($read)->{rows}, $before, 'and keeps its snapshot');
         $w->value('COMMIT');
     }
+};
+
+subtest 'a new pool logs in to the replica before that has replayed a default' => sub {
+    $c->pause_replay('pg2');
+    $c->sql('pg1', 'ALTER ROLE shop SET search_path = own, public');
+    my $w = $t->wire('app', user => 'shop');
+    $w->value("SET tanist.$_") for 'consistency = eventual', 'route = replica';
+    is($w->value('SELECT here()'), $c->node('pg2')->port, 'the pool has its connection to the replica');
+    $c->resume_replay('pg2');
+    $t->wait_current;
+    my $expected = $c->node('pg2')->port . ' own';
+    eventually_ok(sub { $t->wire('app', user => 'shop')->value(q(SELECT here() || ' ' || name FROM items)) eq $expected },
+        'after the replay, new sessions read the new schema there', 20);
 };
 
 subtest 'the time limit of a role' => sub {
