@@ -4,6 +4,7 @@
 SHELL := /bin/bash
 .DEFAULT_GOAL := all
 .DELETE_ON_ERROR:
+MAKEFLAGS += --no-builtin-rules
 
 VERSION := $(or $(shell sed -n 's/^\#define TANIST_VERSION "\(.*\)"/\1/p' proxy/core/version.h 2>/dev/null),0)
 
@@ -80,9 +81,13 @@ obj = $(patsubst %.c,$(B)/%.o,$(1))
 
 all: $(B)/tanist ## build the binary (build/tanist)
 
-$(B)/tanist: $(call obj,$(SHELL_SRC) $(PURE_SRC))
+# The list of the product's objects. A program that is older than this file lacks an edit.
+$(B)/objects: $(call obj,$(SHELL_SRC) $(PURE_SRC))
+	$(Q)printf '%s\n' $^ >$@
+
+$(B)/tanist: $(B)/objects
 	$(call say,LINK,$@)
-	$(Q)$(CC) $(filter-out -fno-lto,$(ALL_LDFLAGS)) $(LTO) -o $@ $^ $(PKG_LIBS)
+	$(Q)$(CC) $(filter-out -fno-lto,$(ALL_LDFLAGS)) $(LTO) -o $@ @$< $(PKG_LIBS)
 
 $(call obj,$(filter replication/base/% replication/publish/publish.c replication/core/topology.c proxy/daemon/worker.c \
 	$(foreach d,client conf context core metadata net pool session wire,proxy/$(d)/%),$(PURE_SRC) $(SHELL_SRC))): ALL_CFLAGS += $(LTO)

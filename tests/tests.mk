@@ -24,14 +24,27 @@ T ?= 20
 # The whole product but main(). A test program gets the objects that it needs; a function that it defines itself replaces the product's,
 # as long as it needs nothing else of that file.
 LIB := $(B)/libtanist.a
-$(LIB): $(call obj,$(PURE_SRC) $(filter-out proxy/main.c,$(SHELL_SRC)))
-	$(Q)rm -f $@ && ar rcsT $@ $^
+$(LIB): $(B)/objects
+	$(Q)rm -f $@ && ar rcsT $@ $$(grep -v '/proxy/main\.o$$' $<)
+
+# An edit of the product links two hundred small programs again. gold does that faster than ld, lld and mold.
+TEST_LINKER := $(if $(SAN),,$(shell $(CC) -fuse-ld=gold -Wl,--version >/dev/null 2>&1 && echo -fuse-ld=gold))
+
+# The targets that follow an edit use all cores, unless make was given -j.
+ifeq ($(MAKELEVEL)$(filter-out build-tests unit sim e2e lint,$(or $(MAKECMDGOALS),all)),0)
+MAKEFLAGS += $(JOBS)
+endif
 
 define link-test
 @mkdir -p $(@D)
 $(call say,LINK,$@)
-$(Q)$(CC) $(ALL_LDFLAGS) -o $@ $(filter %.o,$^) $(LIB) $(TEST_LIBS) $(PKG_LIBS)
+$(Q)$(CC) $(TEST_LINKER) $(ALL_LDFLAGS) -o $@ $(filter %.o,$^) $(LIB) $(TEST_LIBS) $(PKG_LIBS)
 endef
+
+# The daemon from the same objects, but without the slow link of LTO. Tests run it while $(B)/tanist is outdated (tests/lib/TestEnv.pm).
+QUICK := $(B)/quick/tanist
+$(QUICK): $(call obj,proxy/main.c) $(LIB)
+	$(link-test)
 
 $(B)/unit/%.t: $(B)/tests/unit/%.o $(call obj,$(UNIT_HELP_SRC)) $(LIB)
 	$(link-test)
@@ -52,7 +65,7 @@ $(PROGRAM_BIN) $(B)/classify_oracle: $(LIB)
 $(B)/tanist-test: private TEST_LIBS += -Wl,--wrap=graph_add_row,--wrap=last_writes_announce,--wrap=last_writes_finish
 $(B)/tanist-test: private TEST_LIBS += -Wl,--wrap=positions_after,--wrap=cutoff_check,--wrap=commit_effect_local,--wrap=gate_judge
 $(B)/tanist-test: private TEST_LIBS += $(call wraps,tests/switches/routing_switches.c tests/switches/test_switches.c)
-$(B)/tanist-test: $(call obj,proxy/main.c $(wildcard tests/switches/*.c)) $(LIB) $(B)/tanist
+$(B)/tanist-test: $(call obj,proxy/main.c $(wildcard tests/switches/*.c)) $(LIB)
 	$(link-test)
 
 # The linker replaces each function that WRAP() names in the files $(1).
@@ -120,7 +133,7 @@ check-release: deps deps-page deps-drivers ## package, browser, real pgbouncer a
 	@$(MAKE) --no-print-directory $(JOBS) all build-tests $(B)/classify_oracle
 	@tests/release/check-release
 
-build-tests: $(B)/tanist-test $(UNIT_BIN) $(PROGRAM_BIN)
+build-tests: $(QUICK) $(B)/tanist-test $(UNIT_BIN) $(PROGRAM_BIN) ## build all that tests run, without LTO
 
 unit: $(UNIT_BIN) ## build and run the unit tests
 	@$(PROVE_SKIPS) -j$$(nproc) --exec tests/tools/run-unit $(UNIT_BIN)
@@ -132,7 +145,9 @@ sim: $(B)/sim ## run the failover simulator over SEEDS
 sim-fresh: $(B)/sim ## the same for a long run, whose first seed is drawn anew (RUNS=20000)
 	$(B)/sim --go-on --fresh $(or $(RUNS),20000)
 
-e2e: all $(B)/tanist-test $(filter-out $(B)/sim,$(PROGRAM_BIN)) ## end-to-end tests on real servers (TESTS=... for some)
+# The files of the group release install the released binary.
+e2e: $(QUICK) $(B)/tanist-test $(filter-out $(B)/sim,$(PROGRAM_BIN)) ## end-to-end tests on real servers (TESTS=... for some)
+	@! $(RUN_E2E) --list $(TESTS) | grep -qFf <($(RUN_E2E) --list release) || $(MAKE) --no-print-directory all
 	@$(RUN_E2E) $(TESTS)
 
 schedule: TESTS = untimed
@@ -147,20 +162,20 @@ check-version: ## the end-to-end tests on another PostgreSQL (PG=18; TESTS=versi
 	@config=$$(tests/tools/server-version $(PG) $(SERVER_CACHE)) && \
 	$(MAKE) --no-print-directory e2e TESTS="pg$(PG): PG_CONFIG=$$config $(TESTS)"
 
-diff: all $(B)/tanist-test $(B)/diff ## the differential tester (DIFF_STATEMENTS=10000 DIFF_LAGGING=2500 DIFF_SEED=1 DIFF_OPTIONS='...' DIFF_SECONDS=n)
+diff: $(QUICK) $(B)/tanist-test $(B)/diff ## the differential tester (DIFF_STATEMENTS=10000 DIFF_LAGGING=2500 DIFF_SEED=1 DIFF_OPTIONS='...' DIFF_SECONDS=n)
 	TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/t/240_differential.t
 
-diff-wrapped: all $(B)/tanist-test $(B)/diff ## the same with statements inside of functions, triggers and views (DIFF_STATEMENTS=50000, and as many with lag)
+diff-wrapped: $(QUICK) $(B)/tanist-test $(B)/diff ## the same with statements inside of functions, triggers and views (DIFF_STATEMENTS=50000, and as many with lag)
 	DIFF_STATEMENTS=$(or $(DIFF_STATEMENTS),50000) TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/t/240_differential_wrapped.t
 
-diff-shared: all $(B)/tanist-test $(B)/diff ## the same for many sessions at once, whose reads share connections (DIFF_SHARED=300000 DIFF_SEED=1)
+diff-shared: $(QUICK) $(B)/tanist-test $(B)/diff ## the same for many sessions at once, whose reads share connections (DIFF_SHARED=300000 DIFF_SEED=1)
 	DIFF_SHARED=$(or $(DIFF_SHARED),300000) TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/t/243_differential_shared.t
 
-diff-neighbours: all ## transactions of real drivers beside writers, vacuum, migrations and lag (TRANSACTIONS=100000 SEED=1; DIRECT=1: without tanist)
+diff-neighbours: $(QUICK) ## transactions of real drivers beside writers, vacuum, migrations and lag (TRANSACTIONS=100000 SEED=1; DIRECT=1: without tanist)
 	NEIGHBOURS_TRANSACTIONS=$(or $(TRANSACTIONS),100000) NEIGHBOURS_SEED=$(SEED) NEIGHBOURS_DIRECT=$(DIRECT) TANIST_TEST_MAX=14400 \
 	  prove -I tests/lib --timer -v tests/t/244_differential_neighbours.t
 
-check-consistency: all $(B)/tanist-test $(B)/consistency ## the consistency checker with a million reads through two tanists, and for each level (READS=... ONLY=332)
+check-consistency: $(QUICK) $(B)/tanist-test $(B)/consistency ## the consistency checker with a million reads through two tanists, and for each level (READS=... ONLY=332)
 	TANIST_CONSISTENCY_READS=$(or $(READS),1000000) TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v \
 	  $(filter tests/t/$(ONLY)%,$(wildcard tests/t/332_history_*.t) tests/t/330_consistency.t tests/t/331_acknowledged_history.t)
 
@@ -341,11 +356,11 @@ lint-size: ## limits of files and functions
 lint-format: ## clang-format 14
 	@tests/tools/lint-format $(C_FILES)
 
-lint-new: ## clang-tidy, shellcheck and perlcritic for new files
+lint-new: ## clang-tidy, shellcheck and perlcritic for new files (ANALYZER=no: without clang's slow analyzer)
 	@tests/tools/lint-new -std=c11 -D_GNU_SOURCE -iquote . $(PKG_CFLAGS)
 
-lint-conf: $(if $(SHELL_SRC),$(B)/tanist) ## the committed sample file is the generated one
-	@tests/tools/lint-conf $(B)/tanist
+lint-conf: $(if $(SHELL_SRC),$(QUICK)) ## the committed sample file is the generated one
+	@tests/tools/lint-conf $(QUICK)
 
 lint-tokens: ## every log event token is documented once
 	@tests/tools/lint-tokens

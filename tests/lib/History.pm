@@ -11,7 +11,7 @@ package History;
 use strict;
 use warnings;
 use Tanist;
-use TestEnv qw($binary $build poll_until);
+use TestEnv qw($build poll_until);
 use WalStream qw(streams);
 use IPC::Run ();
 use List::Util qw(sum0);
@@ -40,7 +40,7 @@ SQL
 sub new_tanist
 {
     my ($c, %settings) = @_;
-    my $t = Tanist->new(cluster => $c, program => "$binary-test", settings => \%settings);
+    my $t = Tanist->new(cluster => $c, program => "$build/tanist-test", settings => \%settings);
     return $t->set(tanist => log_level => 'info')->set(routing => max_lag => 0, max_lag_bytes => 0);
 }
 

@@ -15,7 +15,7 @@ package Tanist;
 
 use strict;
 use warnings;
-use TestEnv qw($binary sanitizer_reports true_within);
+use TestEnv qw($binary $build sanitizer_reports true_within);
 use Carp ();
 use Current ();
 use File::Temp ();
@@ -139,8 +139,8 @@ sub _command
     # Only tanist-test obeys the switches of tests/switches.
     my %env = (%ENV, %{ $self->{env} // {} });
     my $switches = grep { $env{"TANIST_$_"} } qw(CHECK_LABELS CURRENT_CATALOG NO_WRITE_LEASE SHARE_AT_ONCE STRETCH);
-    my $program = $self->{program} // ($switches ? "$binary-test" : $binary);
-    die "$program is missing or stale: run 'make build-tests'\n" if $program eq "$binary-test" && (!-e $program || -M $program > -M $binary);
+    my $program = $self->{program} // ($switches ? "$build/tanist-test" : $binary);
+    die "$program is missing or stale: run 'make build-tests'\n" if $program =~ m{^\Q$build\E/} && !TestEnv::is_current($program);
     # The daemon must not outlive a test that was killed.
     return ('setpriv', '--pdeathsig', 'KILL', @{ $self->{run} }, @wrapper, $program, 'serve', @{ $self->{args} // [] }, @conf);
 }

@@ -37,6 +37,13 @@ our $senders = q((SELECT * FROM pg_stat_replication WHERE application_name NOT L
 # Several long tests are called `run`. They take the name of their folder, or each would remove the logs of the last.
 sub test_name { return basename($0) eq 'run' ? basename(dirname(abs_path($0))) : basename($0, '.t') }
 
+# Returns whether the program exists, and was linked after the last change of the product's objects.
+sub is_current
+{
+    my ($linked, $compiled) = map { scalar((Time::HiRes::stat($_))[9]) } $_[0], "$build/objects";
+    return $linked && $linked >= ($compiled // 0);
+}
+
 sub reachable
 {
     my ($user, @paths) = @_;
@@ -54,9 +61,9 @@ sub stage
     system('cp', '-a', (grep { -e } map { "$top/$_" } qw(tests conf doc contrib README.md)), $dir) == 0 or die "cp: $?\n";
     # 249_waits.t reads the list of reasons there.
     system('install', '-D', "$top/$_", "$dir/$_") == 0 or die "install: $?\n" for grep { -e "$top/$_" } 'proxy/context/wait.h';
-    if (-e "$build/tanist") {
+    if (-e $binary) {
         mkdir "$dir/build" or die "$dir/build: $!\n";
-        system('cp', '-a', (grep { -e } map { "$build/$_" } qw(tanist tanist-test consistency soak chaos store terms wal drivers diff classify_oracle bench_network page)), "$dir/build/") == 0 or die "cp: $?\n";
+        system('cp', '-a', (grep { -e } map { "$build/$_" } qw(objects quick tanist tanist-test consistency soak chaos store terms wal drivers diff classify_oracle bench_network page)), "$dir/build/") == 0 or die "cp: $?\n";
     }
     system('chown', '-R', "$uid:$gid", $dir) == 0 or die "chown: $?\n";
     return $dir;
@@ -71,7 +78,7 @@ sub run_as_other
     $ENV{TESTDIR} //= "$top/tmp_check/" . test_name();
 
     my $staged;
-    if (!reachable(\@user, $script, "$top/tests/lib/TestEnv.pm", "$build/tanist")) {
+    if (!reachable(\@user, $script, "$top/tests/lib/TestEnv.pm", $binary)) {
         $staged = stage($uid, $gid);
         $ENV{TANIST_BUILD} = "$staged/build";
         $ENV{TESTDIR} = "$staged/tmp_check/" . test_name();
@@ -140,8 +147,9 @@ BEGIN {
     $| = 1;
     $top    = abs_path(dirname(__FILE__) . '/../..');
     $build  = $ENV{TANIST_BUILD} // "$top/build";
+    # A target that builds the released binary tests it. After an edit, `make e2e` links only the quick one.
+    $binary = (grep { is_current($_) } "$build/tanist", "$build/quick/tanist")[0] // "$build/tanist";
     run_as_other() if $> == 0;
-    $binary = "$build/tanist";
 
     $ENV{TESTDIR} //= "$top/tmp_check/" . test_name();
     system('rm', '-rf', "$ENV{TESTDIR}/tmp_check") == 0 or die "rm\n";

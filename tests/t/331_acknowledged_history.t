@@ -8,7 +8,7 @@ use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
-use TestEnv qw($binary $build eventually_ok poll_until);
+use TestEnv qw($build eventually_ok poll_until);
 use IPC::Run ();
 use List::Util qw(sum0);
 use PostgreSQL::Test::Utils;
@@ -88,7 +88,7 @@ my %settings = (tanist => { log_level => 'info', workers => 3 }, routing => { ma
 
 set_delay('30ms', qw(pg2 pg3 pg4));
 for my $fault (qw(cascade late)) {
-    $t = Tanist->new(cluster => $c, settings => \%settings, program => "$binary-test", env => { TANIST_FAULT => $fault });
+    $t = Tanist->new(cluster => $c, settings => \%settings, program => "$build/tanist-test", env => { TANIST_FAULT => $fault });
     # These faults are in the inferred writes, and the WAL stream would mostly make up for them.
     $t->set(routing => wal_stream => 'off')->start;
     my $r = result(start_checker([ map { [ 50, @$_[ 1, 2 ] ] } @registers[ 0, 9 ] ], '--reads', 2000));

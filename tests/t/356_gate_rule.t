@@ -7,7 +7,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Wire;
-use TestEnv qw($binary poll_until);
+use TestEnv qw($build poll_until);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 2);
@@ -32,7 +32,7 @@ sub start
 {
     my ($fault) = @_;
     # With one worker, the read has one history.
-    $t = Tanist->new(cluster => $c, program => "$binary-test", env => { TANIST_FAULT => $fault },
+    $t = Tanist->new(cluster => $c, program => "$build/tanist-test", env => { TANIST_FAULT => $fault },
         settings => { tanist => { workers => 1 }, failover => { mode => 'follow' } });
     $t->start;
     $t->wait_current;

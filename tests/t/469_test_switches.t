@@ -5,11 +5,11 @@ use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
-use TestEnv qw($binary);
+use TestEnv qw($binary $build);
 use PostgreSQL::Test::Utils qw(slurp_file);
 use Test::More;
 
-my ($product, $variant) = map { slurp_file($_) } $binary, "$binary-test";
+my ($product, $variant) = map { slurp_file($_) } $binary, "$build/tanist-test";
 ok(index($product, $_) < 0,  "tanist does not contain $_") for qw(TANIST_CRASH_AT TANIST_NO_WRITE_LEASE TANIST_CHECK_LABELS TANIST_SHARE_AT_ONCE);
 ok(index($variant, $_) >= 0, "tanist-test contains $_")    for qw(TANIST_NO_WRITE_LEASE TANIST_CHECK_LABELS TANIST_SHARE_AT_ONCE);
 
