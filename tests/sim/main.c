@@ -7,7 +7,8 @@
  *   sim --seeds A..B --sites                 ... with standby sites
  *   sim --fresh COUNT                        in place of --seeds: draws the first seed, and prints it
  *   sim --scenario NAME [--seed N]           one of scenarios_*.c
- *   sim --tap [--seeds A..B]                 for prove: the seeds, the scenarios, equal hashes, and that each planted bug is found */
+ *   sim --tap [--seeds A..B]                 for prove: the seeds, the scenarios, equal hashes, and that each planted bug is found
+ *   sim --tap --no-bugs                      ... without the planted bugs, which take longest */
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -20,7 +21,7 @@ static struct sim sim;
 
 struct options {
     uint64_t from, to;
-    bool tap, go_on;
+    bool tap, go_on, no_bugs;
     struct sim_options run;
 };
 
@@ -35,7 +36,8 @@ static int usage(void)
 {
     fprintf(stderr,
             "usage: sim [--seed N | --seeds A..B | --fresh COUNT] [--trace] [--tap] [--go-on]\n"
-            "           [--history] [--sites] [--daemons N] [--bug NAME | --scenario NAME]\nbugs:");
+            "           [--history] [--sites] [--daemons N] [--bug NAME | --scenario NAME]\n"
+            "           [--no-bugs]\nbugs:");
     for (int b = 1; b < SIM_BUG_NR; b++)
         fprintf(stderr, " %s", sim_bug_name((enum sim_bug)b));
     fprintf(stderr, "\nscenarios:");
@@ -106,6 +108,8 @@ static bool parse(int argc, char **argv, struct options *o)
             o->run.sites = true;
         else if (!strcmp(argv[i], "--tap"))
             o->tap = true;
+        else if (!strcmp(argv[i], "--no-bugs"))
+            o->no_bugs = true;
         else if ((!strcmp(argv[i], "--seed") || !strcmp(argv[i], "--seeds")) && more) {
             if (!parse_range(argv[++i], o))
                 return false;
@@ -290,7 +294,7 @@ static int tap(const struct options *o)
     (void)run_one(&(struct options){0}, 2);
     printf("%sok %d - another seed, another run\n", sim.hash != hash ? "" : "not ", ++n);
     good = good && same && sim.hash != hash;
-    for (int b = 1; b < SIM_BUG_NR; b++) {
+    for (int b = 1; b < SIM_BUG_NR && !o->no_bugs; b++) {
         bool found = bug_is_found((enum sim_bug)b);
         printf("%sok %d - planted bug %s is found\n", found ? "" : "not ", ++n,
                sim_bug_name((enum sim_bug)b));
