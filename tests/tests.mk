@@ -105,22 +105,52 @@ export ASAN_OPTIONS ?= detect_leaks=1:abort_on_error=0:exitcode=99:detect_stack_
 export UBSAN_OPTIONS ?= print_stacktrace=1:exitcode=99
 export TSAN_OPTIONS ?= exitcode=99:halt_on_error=0:second_deadlock_stack=1
 
-check: deps-check ## build, unit tests, simulator, and end-to-end tests of the main job (five minutes)
+check: deps-check ## build, unit tests, simulator, and end-to-end tests of the main job
 	@$(MAKE) --no-print-directory $(JOBS) all build-tests
-	@$(MAKE) --no-print-directory $(JOBS) -O lint-calls lint-includes lint-owners lint-size lint-tokens lint-runbook lint-schedule lint-conf unit sim SIM_SEEDS=$(or $(SIM_SEEDS),200)
+	@$(MAKE) --no-print-directory $(JOBS) -O sim unit lint-quick SIM_SEEDS=$(or $(SIM_SEEDS),200)
 	@$(MAKE) --no-print-directory e2e TESTS=check
 
-check-all: deps ## every end-to-end test but those of check-release, in parallel
+check-all: deps ## every end-to-end test but those of check-hosts, in parallel
 	@$(MAKE) --no-print-directory $(JOBS) all build-tests
 	@$(MAKE) --no-print-directory e2e TESTS=all
 
-# For CI, after `make check`: all other end-to-end runs in one queue, so that no core idles while a part ends. The files of check-release
-# run if their paths differ from the commit CI_BASE, or if there is none. The group versions runs only on lived-in servers of PostgreSQL 18, if that can be had.
-e2e-ci: all build-tests
-	@failed=0; [ -z "$$($(RUN_E2E) --list release-changed)" ] || $(MAKE) --no-print-directory deps-page || failed=1; \
-	newest=$$(tests/tools/server-version 18 $(SERVER_CACHE)) || failed=1; \
-	$(RUN_E2E) release-changed $(E2E_ASAN) $(E2E_TSAN) $${newest:+pg18: PG_CONFIG=$$newest LIVED_IN=1 versions} \
-	  rest: all ^check $${newest:+^versions} && exit $$failed
+check-slow: ## the long end-to-end tests, and the simulator with its planted bugs (20 minutes)
+check-hosts: ## hosts in containers, the package, the browser, real pgbouncer and Patroni (20 minutes)
+check-tools: ## clang and its analyzer, the sanitizers, the fuzzers' inputs (20 minutes)
+check-slow check-hosts check-tools: deps
+	@tests/tools/slow-target $@
+
+which-checks: ## name the slow targets that the changes since a commit call for (SINCE=the upstream branch)
+	@$(QUEUES) tests/tools/which-checks '$(or $(SINCE),$(shell git merge-base '@{upstream}' HEAD))'
+
+# The end-to-end runs of CI and of the slow targets, in the words of tests/tools/run-e2e. A queue has several parts, so that no core idles
+# while one of them ends. lint-schedule proves that the four leave out nothing of QUEUE_ALL.
+FIND_PG18 = newest=$$(tests/tools/server-version 18 $(SERVER_CACHE))
+ON_PG18 = pg18: PG_CONFIG=$$newest LIVED_IN=1
+QUEUE_QUICK = $(ON_PG18) versions ^slow rest: quick ^check ^versions
+QUEUE_ASAN_QUICK = $(ON_ASAN) $(TESTS_ASAN_QUICK)
+QUEUE_CI = check $(QUEUE_QUICK) $(QUEUE_ASAN_QUICK)
+QUEUE_SLOW = $(ON_PG18) versions ^quick rest: slow ^versions
+QUEUE_HOSTS = release
+QUEUE_TOOLS = $(E2E_ASAN) $(addprefix ^,$(TESTS_ASAN_QUICK)) $(E2E_TSAN)
+QUEUE_ALL = release $(E2E_ASAN) $(E2E_TSAN) $(ON_PG18) versions rest: all ^check ^versions
+QUEUES = $(foreach q,CI SLOW HOSTS TOOLS ALL,QUEUE_$(q)='$(QUEUE_$(q))')
+
+e2e-quick: all build-tests
+	@$(FIND_PG18) && $(RUN_E2E) $(QUEUE_QUICK)
+
+e2e-slow: all build-tests
+	@$(FIND_PG18) && $(RUN_E2E) $(QUEUE_SLOW)
+
+e2e-hosts: all build-tests deps-page
+	@$(RUN_E2E) $(QUEUE_HOSTS)
+
+e2e-tools: asan-build tsan-build
+	@$(RUN_E2E) $(QUEUE_TOOLS)
+
+# For a CI with an hour to spare: all runs that `make check` leaves, in one queue.
+e2e-ci: all build-tests deps-page asan-build tsan-build
+	@$(FIND_PG18) && $(RUN_E2E) $(QUEUE_ALL)
 
 check-upgrade: all ## the last release, built from git, is taken over by this one
 	tests/release/check-upgrade
@@ -139,8 +169,8 @@ unit: $(UNIT_BIN) ## build and run the unit tests
 	@$(PROVE_SKIPS) -j$$(nproc) --exec tests/tools/run-unit $(UNIT_BIN)
 
 # Sanitizers learn nothing from planted bugs, and these take longest.
-sim: $(B)/sim ## run the failover simulator over SEEDS
-	$(B)/sim $(if $(SAN),,--tap) --seeds $(SEEDS)
+sim: $(B)/sim ## run the failover simulator over SEEDS (SIM_OPTIONS=--no-bugs: without the planted bugs)
+	$(B)/sim $(if $(SAN),,--tap) --seeds $(SEEDS) $(SIM_OPTIONS)
 
 sim-fresh: $(B)/sim ## the same for a long run, whose first seed is drawn anew (RUNS=20000)
 	$(B)/sim --go-on --fresh $(or $(RUNS),20000)
@@ -197,7 +227,8 @@ check-drivers: deps deps-drivers all ## programs of many drivers and ORMs, direc
 THREADED_UNITS := $(basename $(notdir $(shell grep -l 'pthread_create\|uv_thread_create\|loop_start' $(UNIT_SRC))))
 WITH_ASAN := SAN=address B=$(B)-address CFLAGS='-Og -g1'
 WITH_TSAN := SAN=thread B=$(B)-thread CFLAGS='-Og -g1' UNIT_BIN='$(THREADED_UNITS:%=$(B)-thread/unit/%.t)'
-E2E_ASAN = asan: TANIST_BUILD=$(TANIST_BUILD)-address $(SAN_DIFF) $(TESTS_SAN) $(TESTS_ASAN)
+ON_ASAN = asan: TANIST_BUILD=$(TANIST_BUILD)-address $(SAN_DIFF)
+E2E_ASAN = $(ON_ASAN) $(TESTS_SAN) $(TESTS_ASAN)
 E2E_TSAN = tsan: TANIST_BUILD=$(TANIST_BUILD)-thread $(SAN_DIFF) $(TESTS_SAN) $(TESTS_TSAN)
 
 asan-build:
@@ -208,6 +239,11 @@ asan-unit: asan-build
 
 asan: asan-unit ## unit tests and some end-to-end tests under address and undefined sanitizers
 	@$(RUN_E2E) $(E2E_ASAN)
+
+# CI's share of that.
+asan-quick: asan-build
+	$(MAKE) $(WITH_ASAN) unit
+	@$(RUN_E2E) $(QUEUE_ASAN_QUICK)
 
 tsan-build:
 	$(MAKE) $(JOBS) $(WITH_TSAN) PROGRAMS='$(filter-out sim,$(PROGRAMS))' all build-tests
@@ -225,16 +261,17 @@ memcheck: all ## the short end-to-end run under valgrind
 # The short end-to-end test of the sanitizer runs: start-up, sessions, load, a switchover, a failover, malformed input.
 TESTS_SAN ?= $(wildcard tests/t/000_build.t tests/t/002_smoke.t tests/t/100_wire.t)
 # And what keeps most for a session: its settings, names, transactions that move between nodes, commits in doubt, random statements. Shared
-# out, so that CI stays short. Logins are there because they cross threads and outlive their clients.
+# out, so that the runs stay short. Logins are there because they cross threads and outlive their clients.
 TESTS_ASAN ?= $(patsubst %,tests/t/%.t,102_fake_node 115_server_password 118_cert_peer 212_session 153_last_requests 214_transaction_node 240_differential 291_failed_copy 338_acknowledged 340_session_settings 342_plain_sets 347_unconfirmed_reads 470_commit_resolution)
 TESTS_TSAN ?= $(patsubst %,tests/t/%.t,115_server_password 117_server_hba 122_tls_renewal 123_guessing 212_session 214_names 240_differential 348_streamed_tables 361_rule_limits 470_commit_resolution)
+TESTS_ASAN_QUICK = $(TESTS_SAN) tests/t/240_differential.t
 SAN_DIFF := DIFF_STATEMENTS=$(or $(DIFF_STATEMENTS),750) DIFF_LAGGING=$(or $(DIFF_LAGGING),250)
 
 fuzz: ## run each fuzz target for T seconds from its corpus (FUZZ="session etcd" for some)
 	$(MAKE) $(JOBS) SAN=fuzz fuzz-build
 	$(MAKE) SAN=fuzz fuzz-run
 
-# With the daemon, so that CI has clang compile and link every file without a build of its own.
+# With the daemon, so that check-tools has clang compile and link every file without a build of its own.
 fuzz-build: all $(FUZZ_BIN)
 
 # The entropic schedule of libFuzzer 14 would take two thirds of the time of a target as large as the daemon.
@@ -245,7 +282,7 @@ fuzz-run: $(FUZZ_BIN)
 	  >$(B)/fuzz-$$n.log 2>&1 || { tail -40 $(B)/fuzz-$$n.log; exit 1; }; \
 	  grep -E 'number_of_executed_units' $(B)/fuzz-$$n.log; done
 
-# Regression of the seed corpora only, without new input: fast enough for CI.
+# Regression of the seed corpora only, without new input.
 WITH_SEEDS := SAN=fuzz B=$(B)-seeds CFLAGS='-O0 -g1'
 
 fuzz-seeds-build:
@@ -336,9 +373,13 @@ bench-classify: ## nanoseconds per statement of the classifier
 
 # ---- Lints -----------------------------------------------------------------------------------------------------
 
-lint: lint-calls lint-includes lint-owners lint-headers lint-size lint-format lint-conf lint-tokens lint-runbook lint-schedule lint-page lint-new ## all lints
+lint: lint-quick lint-source ## all lints
 
-lint-calls: $(B)/tanist ## calls go down the folders of tests/folders, and circles are small
+# `make check` has the first. The others need further programs, but no build.
+lint-quick: lint-calls lint-includes lint-owners lint-size lint-tokens lint-runbook lint-schedule lint-conf
+lint-source: lint-headers lint-format lint-page lint-new
+
+lint-calls: $(B)/objects ## calls go down the folders of tests/folders, and circles are small
 	@tests/tools/lint-calls $(B)
 
 lint-includes: ## pure folders, adapters of libraries, spelling and direction of includes
@@ -368,8 +409,8 @@ lint-tokens: ## every log event token is documented once
 lint-runbook: ## the runbook has each alert and all that `tanist status` advises
 	@tests/tools/lint-runbook
 
-lint-schedule: ## every end-to-end test has its times in tests/schedule
-	@tests/tools/lint-schedule
+lint-schedule: ## every end-to-end test runs in CI or a slow target, and CI's are within its budget
+	@$(QUEUES) tests/tools/lint-schedule
 
 lint-page: ## types, size and vendored files of the page in the browser (typescript from npm)
 	@if tests/page/install $(B)/page-lint typescript@7.1.2 prettier@3.10.3 uplot@1.6.32; then tests/page/lint $(B)/page-lint; \
@@ -384,6 +425,7 @@ check-install: all ## what 'make' and 'make install' do on a machine of one's ow
 compdb: ## write compile_commands.json
 	@$(MAKE) -Bn V=1 CC=$(CC) all $(UNIT_BIN) | tests/tools/compdb >compile_commands.json
 
+.PHONY: check-slow check-hosts check-tools which-checks e2e-quick e2e-slow e2e-hosts e2e-tools asan-quick lint-quick lint-source
 .PHONY: check-upgrade check-musl check-all check-release e2e-ci asan-build asan-unit tsan-build tsan-unit fuzz-seeds-build
 .PHONY: check build-tests unit sim sim-fresh e2e schedule check-version diff diff-wrapped diff-shared diff-neighbours check-consistency soak chaos chaos-members check-drivers asan tsan \
 	memcheck fuzz fuzz-build fuzz-run fuzz-seeds fuzz-seeds-run cov check-regress check-classify bench bench-failover bench-site bench-steady \

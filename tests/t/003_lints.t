@@ -129,6 +129,9 @@ is(lint('owners'), "1 proxy/client/state/client.h: client.stray has no owner\n",
 
 # ---- lint-schedule ----
 
+# 009_targets.t tests its rules for queues and subjects.
+local @ENV{ map { "QUEUE_$_" } qw(CI SLOW HOSTS TOOLS ALL) } = ('all release') x 5;
+put('tests/subjects', " none *\n");
 put("tests/t/$_.t", '') for qw(timed packaged);
 my $rows = "timed 3/1.5 check\npackaged 300 release\n";
 put('tests/schedule', $rows);

@@ -23,7 +23,7 @@ my $tree = "$ENV{TESTDATADIR}/tree";
 make_path("$tree/tests/t", "$tree/tmp_check");
 chdir $tree or die "$tree: $!\n";
 append_to_file('tests/skips', '');
-append_to_file('tests/schedule', "# Head\n\ncrashes 7 check ./path\n");
+append_to_file('tests/schedule', "# Head\n\ncrashes 7 check versions\n");
 append_to_file('tests/t/crashes.t', '$| = 1; print "1..1\nok\n"; kill "KILL", $$');
 append_to_file('tests/t/obeys.t', 'print "1..1\n", $ENV{PLANTED} ? "not ok\n" : "ok\n"');
 append_to_file('tests/t/detaches.t', <<'END');
@@ -39,7 +39,7 @@ is_deeply([ $out =~ m{^FAILED: .* in tmp_check/(\S+)/tmp_check/log$}mg ], [qw(cr
     'a signal counts as a failure, and variables reach only their part') or diag($out);
 system_or_bail("$top/tests/tools/run-e2e", '--record');
 my $schedule = slurp_file('tests/schedule');
-like($schedule, qr{\A# Head\n\ncrashes +7 +check \./path\n}, 'comments, groups and the time of a failed file stay');
+like($schedule, qr{\A# Head\n\ncrashes +7 +check versions\n}, 'comments, groups and the time of a failed file stay');
 cmp_ok(($schedule =~ m{^detaches +\d+/(\S+)$}m)[0], '>=', 0.5, 'the CPU time includes detached processes');
 ok(IPC::Run::run([ "$top/tests/tools/run-e2e", qw(--list all) ], '>&', \$out), 'the new schedule can be read');
 
