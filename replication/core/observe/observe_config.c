@@ -8,8 +8,9 @@
 #include "replication/core/setting_owner.h"
 
 #define VALUE(name) "current_setting('" name "', true)"
-/* A control session has its own value of such a setting. */
-#define DEFAULT(name)   "(SELECT reset_val FROM s WHERE name = '" name "')"
+/* A control session has its own value of such a setting. A reset for this statement returns the
+ * server's, and costs less than a search of pg_settings. */
+#define DEFAULT(name)   "set_config('" name "', NULL, true)"
 #define ON_OR_OFF(name) "replace(" VALUE(name) ", 'always', 'on')"
 /* Such a value may hold a password, or the node's own name. */
 #define IS_SET(name) "CASE WHEN " VALUE(name) " NOT IN ('', '(disabled)') THEN 'set' END"
@@ -51,10 +52,8 @@ enum {
     COL_DATABASES
 };
 
-EMBED_SQL(
-    OBSERVE_CONFIG_SQL,
-    SQL_TEXT("WITH s AS (SELECT name, reset_val FROM pg_catalog.pg_settings) SELECT " SETTINGS(
-        COLUMN) "* FROM (") SQL_FILE("config") SQL_TEXT(") c"));
+EMBED_SQL(OBSERVE_CONFIG_SQL,
+          SQL_TEXT("SELECT " SETTINGS(COLUMN) "* FROM (") SQL_FILE("config") SQL_TEXT(") c"));
 _Static_assert(OBSERVE_CONFIG_DATABASES == 8, "the LIMIT of OBSERVE_CONFIG_SQL");
 EMBED_SQL(OBSERVE_HBA_SQL, SQL_FILE("hba_hash"));
 EMBED_SQL(OBSERVE_FILE_SETTINGS_SQL, SQL_FILE("file_settings"));
