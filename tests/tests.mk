@@ -241,8 +241,12 @@ asan: asan-unit ## unit tests and some end-to-end tests under address and undefi
 	@$(RUN_E2E) $(E2E_ASAN)
 
 # CI's share of that.
-asan-quick: asan-build
+asan-quick: asan-quick-unit asan-quick-e2e
+
+asan-quick-unit: asan-build
 	$(MAKE) $(WITH_ASAN) unit
+
+asan-quick-e2e: asan-build
 	@$(RUN_E2E) $(QUEUE_ASAN_QUICK)
 
 tsan-build:
@@ -373,11 +377,11 @@ bench-classify: ## nanoseconds per statement of the classifier
 
 # ---- Lints -----------------------------------------------------------------------------------------------------
 
-lint: lint-quick lint-source ## all lints
+lint: lint-new lint-quick lint-source ## all lints
 
-# `make check` has the first. The others need further programs, but no build.
+# `make check` has lint-quick. The other lints need further programs, but no build.
 lint-quick: lint-calls lint-includes lint-owners lint-size lint-tokens lint-runbook lint-schedule lint-conf
-lint-source: lint-headers lint-format lint-page lint-new
+lint-source: lint-headers lint-format lint-page
 
 lint-calls: $(B)/objects ## calls go down the folders of tests/folders, and circles are small
 	@tests/tools/lint-calls $(B)
@@ -425,7 +429,8 @@ check-install: all ## what 'make' and 'make install' do on a machine of one's ow
 compdb: ## write compile_commands.json
 	@$(MAKE) -Bn V=1 CC=$(CC) all $(UNIT_BIN) | tests/tools/compdb >compile_commands.json
 
-.PHONY: check-slow check-hosts check-tools which-checks e2e-quick e2e-slow e2e-hosts e2e-tools asan-quick lint-quick lint-source
+.PHONY: check-slow check-hosts check-tools which-checks e2e-quick e2e-slow e2e-hosts e2e-tools asan-quick asan-quick-unit asan-quick-e2e
+.PHONY: lint-quick lint-source
 .PHONY: check-upgrade check-musl check-all check-release e2e-ci asan-build asan-unit tsan-build tsan-unit fuzz-seeds-build
 .PHONY: check build-tests unit sim sim-fresh e2e schedule check-version diff diff-wrapped diff-shared diff-neighbours check-consistency soak chaos chaos-members check-drivers asan tsan \
 	memcheck fuzz fuzz-build fuzz-run fuzz-seeds fuzz-seeds-run cov check-regress check-classify bench bench-failover bench-site bench-steady \
