@@ -21,6 +21,13 @@ sub dry_run { my ($command) = @_; return join '', ($t->cli($command, '--dry-run'
 sub hba { my ($name, $text) = @_; return append_to_file($c->node($name)->data_dir . '/pg_hba.conf', $text) }
 sub switch_wal { return $c->sql('pg1', 'SELECT txid_current(); SELECT pg_switch_wal()') }
 
+subtest 'a setting of which the probe has its own value' => sub {
+    my $level = 'default_transaction_isolation';
+    $c->sql('pg2', "ALTER SYSTEM SET $level = 'repeatable read'; SELECT pg_reload_conf()");
+    eventually_ok(sub { differs() eq "pg2: $level (repeatable read, primary: read committed)" }, "the server's values are compared") or diag(differs());
+    $c->sql('pg2', "ALTER SYSTEM RESET $level; SELECT pg_reload_conf()");
+};
+
 subtest 'pg_hba.conf and settings' => sub {
     # Neither comments nor the addresses of other nodes are a difference.
     hba('pg3', "# a comment\nhost replication all 127.0.0.9/32 scram-sha-256\n");
