@@ -121,7 +121,7 @@ check-slow check-hosts check-tools: deps
 	@tests/tools/slow-target $@
 
 which-checks: ## name the slow targets that the changes since a commit call for (SINCE=the upstream branch)
-	@$(QUEUES) tests/tools/which-checks '$(or $(SINCE),$(shell git merge-base '@{upstream}' HEAD))'
+	@$(QUEUES) tests/tools/which-checks '$(or $(SINCE),$(shell git merge-base '@{upstream}' HEAD 2>/dev/null))'
 
 # The end-to-end runs of CI and of the slow targets, in the words of tests/tools/run-e2e. A queue has several parts, so that no core idles
 # while one of them ends. lint-schedule proves that the four leave out nothing of QUEUE_ALL.
