@@ -66,6 +66,8 @@ subtest 'the lint' => sub {
         local $ENV{ $_->[0] } = 'check';
         like(lint(), qr{^failed tests/t/\Q$_->[1]\E: neither CI nor a slow target runs it}, "$_->[1] is missed");
     }
+    local $ENV{QUEUE_SLOW} = 'asan: TANIST_BUILD=build-address slow';
+    like(lint(), qr{^failed tests/t/long\.t: neither CI}, 'a run under a sanitizer does not replace the plain one');
 };
 
 subtest 'what a change needs' => sub {
