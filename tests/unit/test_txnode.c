@@ -79,6 +79,10 @@ static const struct {
     {"the same after an error",
      {TXN_PRIMARY, TXN_TIME_LOST, READ_ONLY, NOW, .failed = true},
      TXNODE_PRIMARY},
+    {"a linked read", {TXN_PRIMARY, READ_ONLY, READ, .linked = true}, TXNODE_STAY},
+    {"a linked lost now()",
+     {TXN_PRIMARY, TXN_TIME_LOST, READ_ONLY, NOW, .linked = true},
+     TXNODE_REFUSE},
     {"route = replica", {TXN_DEFERRED, .confined = true, ONE(CLASS_WRITE)}, TXNODE_REPLICA},
 
     {"a snapshot begins", {TXN_DEFERRED, SNAPSHOT, READ}, TXNODE_REPLICA},
@@ -91,11 +95,11 @@ static const struct {
      TXNODE_RESTART},
     {"the same too late",
      {TXN_REPLICA, SNAPSHOT, QUERIED, READ, .may_need_primary = true, .takes_snapshot = true},
-     TXNODE_REPLICA},
-    {"it goes on", {TXN_REPLICA, SNAPSHOT, QUERIED, NOW}, TXNODE_REPLICA},
+     TXNODE_STAY},
+    {"it goes on", {TXN_REPLICA, SNAPSHOT, QUERIED, NOW}, TXNODE_STAY},
     {"a savepoint in it",
      {TXN_REPLICA, SNAPSHOT, QUERIED, PRIMARY_UP, ONE(CLASS_TX_SAVEPOINT)},
-     TXNODE_REPLICA},
+     TXNODE_STAY},
     {"LISTEN before it",
      {TXN_REPLICA, SNAPSHOT, ONE(CLASS_SESSION), .touches = TOUCH_LISTEN},
      TXNODE_PRIMARY},
@@ -104,7 +108,7 @@ static const struct {
      TXNODE_REFUSE},
     {"LISTEN after an error",
      {TXN_REPLICA, SNAPSHOT, QUERIED, ONE(CLASS_SESSION), .touches = TOUCH_LISTEN, .failed = true},
-     TXNODE_REPLICA},
+     TXNODE_STAY},
     {"COMMIT; INSERT",
      {TXN_REPLICA, SNAPSHOT, QUERIED, .first = CLASS_TX_COMMIT,
       .each = CLASS_TX_COMMIT | CLASS_WRITE},
@@ -128,12 +132,12 @@ static void test_fits(void **state)
     (void)state;
     /* The verdicts for a transaction that cannot leave its replica, by enum txnode_wait. */
     static const enum txnode verdicts[][3] = {
-        [FIT_SERVES] = {TXNODE_REPLICA, TXNODE_REPLICA, TXNODE_REPLICA},
-        [FIT_BEHIND] = {TXNODE_WAIT, TXNODE_REPLICA, TXNODE_REFUSE},
-        [FIT_LAGS] = {TXNODE_REPLICA, TXNODE_REPLICA, TXNODE_REPLICA},
-        [FIT_UNWANTED] = {TXNODE_REPLICA, TXNODE_REPLICA, TXNODE_REPLICA},
+        [FIT_SERVES] = {TXNODE_STAY, TXNODE_STAY, TXNODE_STAY},
+        [FIT_BEHIND] = {TXNODE_WAIT, TXNODE_STAY, TXNODE_REFUSE},
+        [FIT_LAGS] = {TXNODE_STAY, TXNODE_STAY, TXNODE_STAY},
+        [FIT_UNWANTED] = {TXNODE_STAY, TXNODE_STAY, TXNODE_STAY},
         [FIT_NOT_PRIMARY] = {TXNODE_REFUSE, TXNODE_REFUSE, TXNODE_REFUSE},
-        [FIT_PENDING] = {TXNODE_WAIT, TXNODE_REPLICA, TXNODE_REFUSE}};
+        [FIT_PENDING] = {TXNODE_WAIT, TXNODE_STAY, TXNODE_REFUSE}};
     struct txnode_in in = {TXN_REPLICA, QUERIED, READ, .read_only = true};
     for (in.fit = FIT_SERVES; in.fit <= FIT_PENDING; in.fit++) {
         for (in.wait = TXNODE_MAY_WAIT; in.wait <= TXNODE_WAITED; in.wait++) {

@@ -68,14 +68,14 @@ static bool must_leave(struct client *c, uint8_t type, unsigned before)
 }
 
 /* Returns where the message that was just inspected goes, as txn_check_amid does. */
-static enum txnode check_amid(struct client *c, uint8_t type, unsigned before)
+static enum txn_amid check_amid(struct client *c, uint8_t type, unsigned before)
 {
     if (LIKELY(!c->on_replica && !txn_lost_time(&c->txn)) || !batch_opened(c->batch) ||
         c->session.loan)
-        return TXNODE_REPLICA;
+        return AMID_STAYS;
     if (c->session.tx != TX_IDLE || (before & CLASS_TX))
         return txn_check_amid(c, before);
-    return must_leave(c, type, before) ? TXNODE_PRIMARY : TXNODE_REPLICA;
+    return must_leave(c, type, before) ? AMID_LEAVES : AMID_STAYS;
 }
 
 /* The replica has answered the Sync of `leave`. */
@@ -246,12 +246,12 @@ static struct step step_linked(struct client *c, const struct frame *f)
 
     if (UNLIKELY(c->w->weak) && client_weak_refuses(c))
         return step_stops(STEP_RESTART);
-    const enum txnode verdict = check_amid(c, f->type, before);
-    if (UNLIKELY(verdict == TXNODE_REFUSE))
+    const enum txn_amid verdict = check_amid(c, f->type, before);
+    if (UNLIKELY(verdict == AMID_REFUSED))
         return step_stops(STEP_RESTART);
-    if (UNLIKELY(verdict == TXNODE_WAIT))
+    if (UNLIKELY(verdict == AMID_WAITS))
         return send_inspected(c, f, STEP_AWAITS_REPLICA);
-    if (UNLIKELY(verdict == TXNODE_PRIMARY)) {
+    if (UNLIKELY(verdict == AMID_LEAVES)) {
         /* The message is inspected again on the primary, if it is not skipped. */
         session_unnote(&c->session, touched);
         return leave(c, before);

@@ -191,6 +191,21 @@ static struct txnode_in unlinked_input(const struct client *c, bool needs_primar
     return in;
 }
 
+/* Returns false if the transaction has changed instead, so that the batch must be decided anew. Each
+ * change excludes the verdict that has caused it. */
+static bool prepare_for(struct client *c, enum txnode verdict)
+{
+    if (verdict == TXNODE_RESTART) {
+        txn_begin_again(c);
+        return false;
+    }
+    if (verdict == TXNODE_LEND && !lent_reads_begin(c)) {
+        txn_set_request(c, REQUEST_TRIED);
+        return false;
+    }
+    return true;
+}
+
 enum txnode txn_place_batch(struct client *c, bool needs_primary)
 {
     struct batch *b = c->batch;
@@ -203,13 +218,10 @@ enum txnode txn_place_batch(struct client *c, bool needs_primary)
     }
     struct txnode_in in = unlinked_input(c, needs_primary);
     enum txnode verdict = decide_batch(c, &in);
-    if (UNLIKELY(verdict == TXNODE_RESTART)) {
-        txn_begin_again(c);
+    while (UNLIKELY(!prepare_for(c, verdict))) {
         in = unlinked_input(c, needs_primary);
         verdict = decide_batch(c, &in);
     }
-    if (verdict == TXNODE_LEND && !lent_reads_begin(c))
-        verdict = TXNODE_PRIMARY;
     if (verdict == TXNODE_REFUSE)
         (void)refuse_batch(c, &in);
     else
@@ -278,23 +290,28 @@ static void close_portal(struct client *c)
     forward_flush(c);
 }
 
-/* Returns TXNODE_REPLICA if the inspected batch stays on the linked connection, wherever that is. Begins or ends the batch's wait, and
- * completes *in. */
+/* The stored place is that of the last answered batch, so the connection tells the present one. */
+static struct txnode_in linked_input(const struct client *c, unsigned before)
+{
+    struct txnode_in in = input(c, before);
+    in.place = is_on_replica(c) ? TXN_REPLICA : TXN_PRIMARY;
+    in.linked = true;
+    return in;
+}
+
+/* Decides with regard to freshness, and completes *in. Begins or ends the batch's wait. */
 static enum txnode decide_linked(struct client *c, struct txnode_in *in)
 {
     const usec_t since = replica_wait_since(c);
-    in->place = is_on_replica(c) ? TXN_REPLICA : TXN_PRIMARY;
     in->takes_snapshot = takes_snapshot(c, in);
-    enum txnode verdict = decide_batch(c, in);
-    if (in->place == TXN_PRIMARY && verdict != TXNODE_REFUSE)
-        verdict = TXNODE_REPLICA;
+    const enum txnode verdict = decide_batch(c, in);
     if (verdict == TXNODE_WAIT && !since)
         close_portal(c);
     if (verdict == TXNODE_WAIT)
         client_wait(c, WAIT_OWN_REPLICA, QUEUE_OWN_REPLICA);
     else if (verdict != TXNODE_REFUSE)
         wait_end_if(&c->session.lease.wait, WAIT_OWN_REPLICA);
-    if (verdict == TXNODE_REPLICA && (in->each & ~(unsigned)(CLASS_READ | ENDS)))
+    if (verdict == TXNODE_STAY && (in->each & ~(unsigned)(CLASS_READ | ENDS)))
         c->batch->facts |= BATCH_TIES;
     return verdict;
 }
@@ -332,9 +349,9 @@ static enum step_stop check_replica(struct client *c)
     c->batch->timed_out = timed_out;
     if (stop || cancelled)
         return stop ? stop : fail_cancelled(c);
-    struct txnode_in in = input(c, 0);
+    struct txnode_in in = linked_input(c, 0);
     const enum txnode verdict = decide_linked(c, &in);
-    if (verdict == TXNODE_REPLICA) {
+    if (verdict == TXNODE_STAY) {
         stay(c, &in, scanned.end);
         return STEP_GOES_ON;
     }
@@ -405,38 +422,41 @@ static bool leaves_behind_end(const struct client *c)
     return other || follows_flush(c);
 }
 
-enum txnode txn_check_amid(struct client *c, unsigned before)
+/* The error must follow the answers to the messages before it. in is NULL after a cancel request. */
+static enum txn_amid refuse_amid(struct client *c, const struct txnode_in *in)
 {
-    BUG_ON(!c->session.server || !batch_opened(c->batch));
-    if (c->session.server->pl.skipping || (c->session.tx == TX_IDLE && !(before & CLASS_TX))) {
-        wait_end_if(&c->session.lease.wait, WAIT_OWN_REPLICA);
-        return TXNODE_REPLICA;
-    }
-    if (before & ENDS)
-        return may_leave(c) && leaves_behind_end(c) ? TXNODE_PRIMARY : TXNODE_REPLICA;
-    if (c->session.tx == TX_IDLE && !(before & CLASS_TX_BEGIN))
-        return TXNODE_REPLICA;
-    struct txnode_in in = input(c, before);
-    in.place = TXN_REPLICA;
-    if (!follows_flush(c) || (c->batch->each & ENDS))
-        return may_leave(c) && decide_batch(c, &in) == TXNODE_PRIMARY ? TXNODE_PRIMARY
-                                                                      : TXNODE_REPLICA;
-    const bool cancelled = replica_wait_since(c) && c->batch->cancel_sent;
-    const enum txnode verdict = cancelled ? TXNODE_REFUSE : decide_linked(c, &in);
-    if (verdict == TXNODE_REFUSE && txn_knows_modes(&c->txn) &&
-        !pipeline_empty(&c->session.server->pl)) {
-        /* The error must follow the answers to the messages before it. */
+    if (txn_knows_modes(&c->txn) && !pipeline_empty(&c->session.server->pl)) {
         client_aim(c);
         forward_flush(c);
         manager_want_sample(c->w->proxy->manager, c->group->cluster, SAMPLE_AWAITED);
         client_wait(c, WAIT_OWN_REPLICA, QUEUE_OWN_REPLICA);
-        return TXNODE_WAIT;
+        return AMID_WAITS;
     }
-    if (verdict == TXNODE_REFUSE) {
-        txn_set_status(c, TX_OPEN, c->batch->started);
-        (void)(cancelled ? fail_cancelled(c) : refuse_batch(c, &in));
+    txn_set_status(c, TX_OPEN, c->batch->started);
+    (void)(in ? refuse_batch(c, in) : fail_cancelled(c));
+    return AMID_REFUSED;
+}
+
+enum txn_amid txn_check_amid(struct client *c, unsigned before)
+{
+    BUG_ON(!c->session.server || !batch_opened(c->batch));
+    if (c->session.server->pl.skipping || (c->session.tx == TX_IDLE && !(before & CLASS_TX))) {
+        wait_end_if(&c->session.lease.wait, WAIT_OWN_REPLICA);
+        return AMID_STAYS;
     }
-    return verdict == TXNODE_RESTART ? TXNODE_PRIMARY : verdict;
+    if (before & ENDS)
+        return may_leave(c) && leaves_behind_end(c) ? AMID_LEAVES : AMID_STAYS;
+    if (c->session.tx == TX_IDLE && !(before & CLASS_TX_BEGIN))
+        return AMID_STAYS;
+    struct txnode_in in = linked_input(c, before);
+    if (!follows_flush(c) || (c->batch->each & ENDS))
+        return decide_batch(c, &in) == TXNODE_PRIMARY ? AMID_LEAVES : AMID_STAYS;
+    if (replica_wait_since(c) && c->batch->cancel_sent)
+        return refuse_amid(c, NULL);
+    const enum txnode verdict = decide_linked(c, &in);
+    if (verdict == TXNODE_REFUSE)
+        return refuse_amid(c, &in);
+    return verdict == TXNODE_STAY ? AMID_STAYS : verdict == TXNODE_WAIT ? AMID_WAITS : AMID_LEAVES;
 }
 
 bool txn_must_run_again(struct client *c)

@@ -31,10 +31,10 @@ void txn_plan_gate(struct client *c);
  * connection was parked or given back. Else as client_scan. */
 enum step_stop txn_check_linked(struct client *c);
 /* The same for a message in the middle of a batch, whose sent part did `before` (enum class_bits,
- * and perhaps opened portals). Returns TXNODE_REPLICA if it stays where it is, TXNODE_WAIT,
- * TXNODE_PRIMARY if it must leave, or TXNODE_REFUSE when it has answered with an error. */
+ * and perhaps opened portals). With AMID_REFUSED it has answered with an error. */
 enum { BEGIN_BEFORE_PORTALS = 1 << 30 };
-enum txnode txn_check_amid(struct client *c, unsigned before);
+enum txn_amid { AMID_STAYS = 1, AMID_WAITS, AMID_LEAVES, AMID_REFUSED };
+enum txn_amid txn_check_amid(struct client *c, unsigned before);
 /* Takes a cancel request for a batch in WAIT_OWN_REPLICA, and returns true. */
 bool txn_cancel_wait(struct client *c);
 /* A replica has refused what the primary would have done. True: the transaction must run again. */

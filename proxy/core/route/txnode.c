@@ -144,27 +144,27 @@ static enum txnode decide_without_backend(const struct txnode_in *in)
 static enum txnode decide_by_fit(const struct txnode_in *in)
 {
     if (in->fit == FIT_SERVES && !(in->takes_snapshot && in->lasting && in->may_need_primary))
-        return TXNODE_REPLICA;
+        return TXNODE_STAY;
     if (in->fit != FIT_PENDING && !in->confined && txnode_can_restart(in))
         return TXNODE_RESTART;
     if (in->fit == FIT_NOT_PRIMARY)
         return TXNODE_REFUSE;
     if ((in->fit != FIT_PENDING && in->fit != FIT_BEHIND) || in->wait == TXNODE_BLOCKS_REPLAY)
-        return TXNODE_REPLICA;
+        return TXNODE_STAY;
     return in->wait == TXNODE_WAITED ? TXNODE_REFUSE : TXNODE_WAIT;
 }
 
 static enum txnode decide_on_replica(const struct txnode_in *in)
 {
     if (fails_anyway(in))
-        return TXNODE_REPLICA;
+        return TXNODE_STAY;
     /* An abort may have forgotten READ ONLY, which a chain would pass on. */
     const bool plain = only_reads(in, ENDS) && !(in->failed && (in->facts & BATCH_CHAINS));
     if (plain || in->confined)
-        return TXNODE_REPLICA;
+        return TXNODE_STAY;
     if (txnode_can_restart(in) && (in->has_primary || !is_alike(in)))
         return TXNODE_PRIMARY;
-    return is_alike(in) ? TXNODE_REPLICA : TXNODE_REFUSE;
+    return is_alike(in) ? TXNODE_STAY : TXNODE_REFUSE;
 }
 
 /* Decides as if the transaction's replica were fresh. */
@@ -175,18 +175,20 @@ static enum txnode decide_by_kind(const struct txnode_in *in)
         return TXNODE_REFUSE;
     if (in->place == TXN_REPLICA)
         return decide_on_replica(in);
+    if (in->linked)
+        return TXNODE_STAY;
     return is_on_primary(in) ? decide_on_primary(in) : decide_without_backend(in);
 }
 
 bool txnode_needs_fit(const struct txnode_in *in)
 {
-    return in->takes_snapshot && in->place == TXN_REPLICA && decide_by_kind(in) == TXNODE_REPLICA;
+    return in->takes_snapshot && in->place == TXN_REPLICA && decide_by_kind(in) == TXNODE_STAY;
 }
 
 enum txnode txnode_decide(const struct txnode_in *in)
 {
     const enum txnode verdict = decide_by_kind(in);
-    const bool stays = in->place == TXN_REPLICA && verdict == TXNODE_REPLICA;
+    const bool stays = in->place == TXN_REPLICA && verdict == TXNODE_STAY;
     return stays && !fails_anyway(in) ? decide_by_fit(in) : verdict;
 }
 

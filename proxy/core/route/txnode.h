@@ -79,6 +79,8 @@ struct txnode_in {
     bool may_need_primary;
     /* The parked connection takes no statements, or is about to be closed. */
     bool parked_unusable;
+    /* The backend's connection is linked, and the batch is past the point where it could be lent. */
+    bool linked;
 
     /* The batch: enum class_bits of its first statement, and of each that is not a local one. */
     unsigned first, each;
@@ -106,9 +108,11 @@ enum txnode {
     TXNODE_PRIMARY = 1,
     TXNODE_LEND,
     TXNODE_GATE,
-    /* The batch runs on the transaction's backend on a replica, which begins now if need be. */
+    /* The transaction gets a backend on a replica, and the batch runs there. */
     TXNODE_REPLICA,
-    /* The batch waits until that replica is fresh enough. */
+    /* The batch runs on the linked connection, wherever that is. */
+    TXNODE_STAY,
+    /* The batch waits until the transaction's replica is fresh enough. */
     TXNODE_WAIT,
     /* The transaction gives up that backend or its parked one, and the batch is decided anew. */
     TXNODE_RESTART,
