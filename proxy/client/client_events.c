@@ -39,6 +39,7 @@
 #include "proxy/client/recovery/termination.h"
 #include "proxy/client/transaction/transaction_replay.h"
 #include "proxy/client/route/rule_limits.h"
+#include "proxy/client/route/transaction_node.h"
 
 enum { SLOTS_MIN = 4096 };
 
@@ -236,26 +237,31 @@ static void matched(struct session *ss, const struct err *refusal)
         phase_resume(c, PHASE_LINKED);
 }
 
-/* Returns what the client does with its linked server connection. */
-static struct poolpolicy_use use_of(const struct lease *l)
+/* Returns what the client does with its linked or parked server connection. */
+static struct poolpolicy_use use_of(const struct lease *l, const struct server *s)
 {
     const struct client *c = client_of(l);
-    BUG_ON(!c->session.server);
+    const struct poolpolicy_use lending = {.kind = USE_LENDING, .since = c->tx.since};
+    if (s->parked && txn_read_only(&c->txn))
+        return lending;
+    /* A transaction that may write gets no more than the reserve. */
+    if (s->parked)
+        return (struct poolpolicy_use){.kind = USE_IDLE, .since = c->tx.since};
     if (c->state != CLIENT_READY)
         return (struct poolpolicy_use){0};
     /* No query can confirm these pins, and a guess must not starve the other sessions. */
     if (c->session.pinned & (LOOK_SETTING | TOUCH_SEED | TOUCH_LOAD | TOUCH_FUNCTION))
         return (struct poolpolicy_use){.kind = USE_IDLE};
     if (txn_is_at(&c->txn, TXN_STARTING))
-        return (struct poolpolicy_use){.kind = USE_LENDING};
+        return l->needs_no_place ? lending : (struct poolpolicy_use){0};
     if (c->session.lease.wait.reason == WAIT_OWN_REPLICA)
         return (struct poolpolicy_use){.kind = USE_RUNNING, .since = c->session.lease.wait.since};
     if (c->batch->started)
         return (struct poolpolicy_use){.kind = USE_RUNNING, .since = c->batch->started};
     if (c->phase != PHASE_IDLE)
         return (struct poolpolicy_use){0};
-    if (txn_lending(c) == LENDS_FRESH)
-        return (struct poolpolicy_use){.kind = USE_LENDING};
+    if (txn_read_only(&c->txn) && txn_lending(c) == LENDS_FRESH)
+        return lending;
     return (struct poolpolicy_use){.kind = c->tx.has_written ? USE_IDLE_WRITER : USE_IDLE,
                                    .since = c->activity.ready_at};
 }
@@ -293,6 +299,8 @@ static const struct lease_ops lease_ops = {.suits = suits,
                                            .give_back = client_lend,
                                            .use = use_of,
                                            .blocked = on_blocked,
+                                           .reads_since = txn_reads_since,
+                                           .yield = txn_yield_primary,
                                            .standins_part = replica_locks_part,
                                            .dedicated_ended = termination_of_backend,
                                            .ended = ended};

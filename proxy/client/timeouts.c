@@ -20,7 +20,7 @@
 #include "proxy/client/route/rule_limits.h"
 #include "proxy/client/state/rules.h"
 #include "proxy/client/recovery/termination.h"
-#include "proxy/client/route/transaction_node.h"
+#include "proxy/client/transaction/lent_reads.h"
 
 enum { SWEEP_MAX = 4096, CANCEL_GRACE_S = 5 };
 
@@ -128,10 +128,10 @@ static void enforce_limits(struct client *c, usec_t now)
         if (c->session
                 .server) /* a commit that takes long: its transaction id is there, and may be needed */
             stream_expect_any(&c->session.server->st);
-        txn_yield_primary(c, now);
-        client_batch_tick(c);
+
+        client_batch_tick(c, now);
         if (UNLIKELY(txn_is_at(&c->txn, TXN_STARTING)))
-            primary_begin_tick(c);
+            primary_begin_tick(c, now);
         else
             send_unfinished(c);
         return;

@@ -104,8 +104,6 @@ struct worker_transactions {
     struct txkinds kinds;
     /* These transactions count in read_locks.holders. */
     struct list holders;
-    /* A transaction last gave its connection to a waiting client then. */
-    usec_t yielded_at;
     struct worker_gates {
         /* The best recent time of any batch on the primary. */
         usec_t round_trip;

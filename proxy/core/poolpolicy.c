@@ -22,7 +22,7 @@ enum poolpolicy_stuck poolpolicy_stuck(struct poolpolicy_use use,
                                        const struct poolpolicy_lock_wait *w, usec_t now)
 {
     if (use.kind == USE_LENDING)
-        return STUCK_LENDING;
+        return now - use.since < IDLE_STUCK_AFTER ? STUCK_NOT : STUCK_LENDING;
     if (use.kind == USE_RUNNING) {
         const bool waits =
             w->blockers && w->first_seen >= use.since && now - w->last_seen < BLOCKERS_VALID_FOR;
@@ -39,6 +39,13 @@ enum poolpolicy_stuck poolpolicy_stuck(struct poolpolicy_use use,
 bool poolpolicy_stands_still(struct poolpolicy_queue q, usec_t now)
 {
     return q.timeout > 0 && now - q.waits_since >= q.timeout && now - q.released_at >= q.timeout;
+}
+
+bool poolpolicy_stalls(struct poolpolicy_queue q, usec_t now)
+{
+    enum { WITHOUT_TIMEOUT = 5 * USEC_PER_SEC, RESERVE_OPENS_IN = 500 * USEC_PER_MS };
+    q.timeout = q.timeout > 0 ? q.timeout + RESERVE_OPENS_IN : WITHOUT_TIMEOUT;
+    return poolpolicy_stands_still(q, now);
 }
 
 int poolpolicy_need(struct poolpolicy_members m)
@@ -68,7 +75,8 @@ int poolpolicy_most(const struct poolpolicy_size *s)
     return size + s->reserve;
 }
 
-bool poolpolicy_crowded(const struct poolpolicy_size *s)
+/* Returns true if less than a tenth of the node's connections is left. */
+static bool is_crowded(const struct poolpolicy_size *s)
 {
     return s->node_max > 0 && s->node_servers >= s->node_max - s->node_max / 10;
 }
@@ -80,13 +88,21 @@ int poolpolicy_capacity(const struct poolpolicy_size *s, usec_t waited)
         waited >= s->reserve_timeout)
         return most;
     /* The queue of a lock can be of any length. It leaves a tenth of the node to other pools. */
-    const bool crowded = poolpolicy_crowded(s);
+    const bool crowded = is_crowded(s);
     const int locks = crowded && stuck_by_locks(s) > s->size ? s->size : stuck_by_locks(s);
     const int base = s->size + s->stuck[STUCK_LENDING] + locks;
     int capacity = base + s->stuck[STUCK_IDLE];
     if (s->ceiling > 0 && capacity > s->ceiling)
         capacity = base > s->ceiling ? base : s->ceiling;
     return capacity < most ? capacity : most;
+}
+
+/* A reserve that is open serves everybody. Connections that readers have left are no such reserve. */
+int poolpolicy_places(const struct poolpolicy_size *s, usec_t waited)
+{
+    struct poolpolicy_size others = *s;
+    others.stuck[STUCK_LENDING] = 0;
+    return s->stuck[STUCK_LENDING] > 0 ? poolpolicy_capacity(&others, waited) : poolpolicy_most(s);
 }
 
 int poolpolicy_warm(const struct poolpolicy_size *s)

@@ -18,7 +18,7 @@ struct poolpolicy_use {
         USE_IDLE,
         /* It is idle in a transaction that has written. */
         USE_IDLE_WRITER,
-        /* Its transaction has its reads run on replicas. */
+        /* Its READ ONLY transaction, which began at `since`, runs nothing there now. */
         USE_LENDING
     } kind;
     usec_t since;
@@ -44,7 +44,8 @@ enum poolpolicy_stuck {
     /* It waits for a lock whose queue does not move. More connections would lengthen a queue that
      * moves, such as that of a hot row. */
     STUCK_WAITER,
-    /* It has USE_LENDING, or is wanted for such a transaction. It never counts against the size. */
+    /* It has USE_LENDING, in a transaction that is no longer a short one. Unlike the others it needs
+     * no reserve. */
     STUCK_LENDING,
     STUCK_NR
 };
@@ -80,6 +81,9 @@ struct poolpolicy_queue {
 /* Returns true if a client has waited for the timeout, and nobody has released a connection in that time. */
 bool poolpolicy_stands_still(struct poolpolicy_queue q, usec_t now);
 
+/* Returns true if it has stood still for so long that the reserve will not help either. */
+bool poolpolicy_stalls(struct poolpolicy_queue q, usec_t now);
+
 struct poolpolicy_members {
     int size, clients, servers;
 };
@@ -90,8 +94,8 @@ int poolpolicy_spare(int size, int node_max);
 
 /* How many servers a pool may have while its longest waiting client has waited for so long. */
 int poolpolicy_capacity(const struct poolpolicy_size *s, usec_t waited);
-/* Returns true if less than a tenth of the node's connections is left. */
-bool poolpolicy_crowded(const struct poolpolicy_size *s);
+/* Returns how many of them may be in use then, apart from those with STUCK_LENDING. */
+int poolpolicy_places(const struct poolpolicy_size *s, usec_t waited);
 /* How many it may keep. */
 int poolpolicy_most(const struct poolpolicy_size *s);
 /* How many are kept open for clients that ask for nothing. */

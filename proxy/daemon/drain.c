@@ -23,10 +23,12 @@ static bool is_old(const struct server *s, usec_t now)
 }
 
 /* Nothing of its session is under way there, nor was a moment ago: it is not just between two statements. A READ ONLY
- * transaction goes on without the primary. */
+ * transaction goes on without the primary, but a switchover lets a short one end. */
 static bool rests(const struct server *s, usec_t now)
 {
     const struct client *c = client_of(s->lease);
+    if (c->session.tx != TX_IDLE && txn_in_switchover(c) && !long_readers_include(c->tx.since, now))
+        return false;
     if (s->parked)
         return txn_can_restart(c);
     const bool is_free = c->session.tx == 'I' || (!c->on_replica && txn_can_restart(c));

@@ -49,8 +49,12 @@ struct lease_ops {
     usec_t (*spares)(const struct lease *l, usec_t now);
     void (*give_back)(struct lease *l);
     /* What it does with its connection; and its request waits for a lock. Both may be NULL. */
-    struct poolpolicy_use (*use)(const struct lease *l);
+    struct poolpolicy_use (*use)(const struct lease *l, const struct server *s);
     void (*blocked)(struct lease *l);
+    /* Returns when its transaction began, if that could go on without s, or else USEC_NEVER; and
+     * makes it do so (long_readers.h). Both may be NULL. */
+    usec_t (*reads_since)(const struct lease *l, const struct server *s);
+    void (*yield)(struct lease *l);
     /* May be NULL. */
     struct standins_part (*standins_part)(const struct lease *l);
     /* An administrator has ended its dedicated backend (home.h). */
@@ -72,8 +76,8 @@ struct lease {
     struct server *last; /* that it had, and nobody since; NULL: none */
     struct reservation reservation;
     enum lease_homing homing;
-    /* It waits for a connection that will have USE_LENDING. */
-    bool lends;
+    /* DDL, which may have the last place (places.h), waits until this lease has a connection. */
+    bool needs_no_place;
 };
 
 /* Returns the lease of a node in a queue of waits. */

@@ -303,6 +303,21 @@ void limit_give(struct limit *l)
     limit_unref(l);
 }
 
+bool limit_note_refusal(struct limit *l, usec_t until)
+{
+    const int servers = limit_servers(l);
+    atomic_store_explicit(&l->refused_until, until, memory_order_relaxed);
+    atomic_store_explicit(&l->refused_above, servers, memory_order_relaxed);
+    return servers > 0;
+}
+
+void limit_expire_refusal(struct limit *l, usec_t now)
+{
+    if (atomic_load_explicit(&l->refused_above, memory_order_relaxed) > 0 &&
+        now >= atomic_load_explicit(&l->refused_until, memory_order_relaxed))
+        atomic_store_explicit(&l->refused_above, 0, memory_order_relaxed);
+}
+
 static int recorded_need(const struct limit *l)
 {
     return atomic_load_explicit(&l->need, memory_order_relaxed);

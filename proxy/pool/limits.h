@@ -35,7 +35,7 @@ struct limit {
      * memory order of this and of `wanted`. */
     _Atomic uint64_t idle;
     _Atomic bool sequences; /* relaxed; of a pool: somebody has asked for currval() or lastval() */
-    _Atomic int stuck[STUCK_NR];   /* relaxed; of a pool: stuck.h */
+    _Atomic int stuck[STUCK_NR];   /* relaxed; of a pool, and their sums of a node: stuck.h */
     _Atomic int in_flight, places; /* relaxed; of a node with max_in_flight (spread.h) */
     /* Relaxed; of a pool. The last tick before which a client had released a connection. */
     _Atomic usec_t released_at;
@@ -44,6 +44,10 @@ struct limit {
     _Atomic int clients, need;
     /* Relaxed; of a node. What other processes leave to this one (shares.h); 0: all. */
     _Atomic int share;
+    /* Relaxed; of a shared one. The primary has refused more connections than this, which holds
+     * until that time; 0: it has not. */
+    _Atomic int refused_above;
+    _Atomic usec_t refused_until;
     /* Relaxed; of a node. Server connections in use, and clients that wait for this limit. */
     _Atomic int demand;
     /* Relaxed; of a node. This many of `servers` are control connections of workers. */
@@ -59,6 +63,9 @@ struct limit {
     struct list claims;                    /* of a shared one; under the mutex */
     /* Relaxed; of a pool. Since when the first client of each worker in `wanted` has waited. */
     _Atomic usec_t wanted_since[LIMIT_WORKERS_MAX];
+    /* Relaxed; of a pool. The places that are taken (places.h). Every request writes this, so it
+     * lies apart from what every request reads. */
+    _Atomic int in_use;
 };
 
 /* That a pool of a worker waits for a token of a shared limit. The pool embeds it; of its own thread except where noted. */
@@ -110,8 +117,15 @@ static inline int limit_within_share(const struct limit *l, int max)
 }
 static inline int limit_max(const struct limit *l)
 {
-    return limit_within_share(l, atomic_load_explicit(&l->max, memory_order_relaxed));
+    const int max = limit_within_share(l, atomic_load_explicit(&l->max, memory_order_relaxed));
+    const int refused = atomic_load_explicit(&l->refused_above, memory_order_relaxed);
+    return refused > 0 && (max == 0 || refused < max) ? refused : max;
 }
+
+/* Makes a shared limit count as full with the connections that it has, until limit_expire_refusal is
+ * called after `until`. Returns false, and does not, if it has none. */
+bool limit_note_refusal(struct limit *l, usec_t until);
+void limit_expire_refusal(struct limit *l, usec_t now);
 
 /* A token for a pool that may have `capacity` servers and whose first client has waited since then. NULL: taken; else the
  * limit that stands in the way (l itself: the pool's own). */

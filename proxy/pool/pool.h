@@ -24,6 +24,7 @@
 #include "proxy/context/counters.h"
 #include "proxy/wire/md5auth.h"
 #include "proxy/wire/scram.h"
+#include "long_readers.h"
 
 struct catalog_ref;
 struct last_writes;
@@ -107,6 +108,11 @@ struct pool {
     struct key_test key_test;
     /* A client has released a connection since the last tick. */
     bool released;
+    /* A client last got a connection, and the queue was last seen to stall, at these times. */
+    usec_t linked_at, stalled_at;
+    struct shortage shortage;
+    /* The index of the shared limit that the node's last 53300 was about. */
+    int refused_limit;
     /* Its part of the clients in its limit. */
     int clients;
     /* Its part of the demand in the limit of its node. */
@@ -211,16 +217,14 @@ struct pool *pool_of_any(struct pool_group *g) MUST_CHECK;
 
 /* Links a server of the node now (true), or queues the lease, which hears then whether it is granted or refused. */
 bool pool_checkout(struct pool *p, struct lease *l);
-/* Returns true if any pool waits at a limit that this one shares. */
-bool pool_is_claimed(const struct pool *p);
-/* Returns true if the pool has an idle connection, or can open one that others will not miss. */
-bool pool_can_spare(const struct pool *p);
 /* Only queues it. */
 void pool_wait(struct pool *p, struct lease *l);
 /* A server came free (at last_used), clean and idle: to the first waiter, to another worker that starves, or to the idle list. */
 void pool_release(struct pool *p, struct server *s);
 /* Should a session that keeps the server for its currval() only (session_lends) give it back? */
 bool pool_wants_back(const struct server *s);
+/* Returns true if the node has refused the pool's last login for lack of a free connection. */
+bool pool_node_is_full(const struct pool *p);
 /* No login to its node for a while. */
 void pool_back_off(struct pool *p);
 /* A login failed with e, or a server was closed: look whether waiters can be helped. */

@@ -331,7 +331,7 @@ bool pool_offer_away(struct pool *p, struct server *s)
 
 /* -- other pools below a shared limit ------------------------------------------------------------------------------- */
 
-static bool shares(const struct pool *p, const struct limit *at)
+bool pool_shares(const struct pool *p, const struct limit *at)
 {
     for (int i = 0; i < LIMIT_SHARED_NR; i++)
         if (p->limit->shared[i] == at)
@@ -346,7 +346,7 @@ static bool evict_here(struct worker *w, const struct limit *at, const struct li
     struct server *best = NULL;
     LIST_FOR_EACH (n, &w->pools.all) {
         const struct pool *p = LIST_ENTRY(n, struct pool, all);
-        if (p->limit == of || pool_demand(p) > 0 || !shares(p, at))
+        if (p->limit == of || pool_demand(p) > 0 || !pool_shares(p, at))
             continue;
         struct list_node *last = list_last(&p->idle);
         struct server *s = last ? LIST_ENTRY(last, struct server, node) : NULL;

@@ -227,6 +227,8 @@ void pool_groups_tick(struct worker *w, usec_t now)
     }
     LIST_FOR_EACH (n, &w->pools.all) {
         struct pool *p = LIST_ENTRY(n, struct pool, all);
+        for (int i = 0; i < LIMIT_SHARED_NR; i++)
+            limit_expire_refusal(p->limit->shared[i], now);
         expire_servers(p, now);
         tend_key(p, now);
         stuck_tick(p, now);

@@ -47,6 +47,8 @@ void pool_queue_advanced(struct pool *p);
 void pool_announce(struct pool *p);
 /* Another worker starves for this pool: it gets the server, unless our own clients wait and it is not its turn. */
 bool pool_offer_away(struct pool *p, struct server *s);
+/* Returns true if `at` is one of the shared limits above the pool. */
+bool pool_shares(const struct pool *p, const struct limit *at);
 /* A shared limit is full: an idle server of another pool below it is closed, here or on another worker. */
 void pool_make_room(struct pool *p);
 /* A token came free: those that have waited longest for it are told. */

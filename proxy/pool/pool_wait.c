@@ -8,6 +8,7 @@
 #include "pool_private.h"
 #include "server.h"
 #include "proxy/context/worker.h"
+#include "places.h"
 
 enum { BEST_OF = 64 };
 
@@ -80,6 +81,8 @@ const char *pool_waits_for(const struct pool *p)
         return "paused";
     if (p->full == p->limit)
         return "pool_size";
+    if (p->full && atomic_load_explicit(&p->full->refused_above, memory_order_relaxed) > 0)
+        return "server_login_retry";
     if (p->full && p->full == p->limit->shared[LIMIT_USER])
         return "max_user_connections";
     if (p->full && p->full == p->limit->shared[LIMIT_DB])
@@ -240,6 +243,12 @@ static struct params_ref *next_login_settings(const struct pool *p)
     return NULL;
 }
 
+/* Returns how many waiters have a place, but no connection that is under way. */
+static int count_unserved(const struct pool *p)
+{
+    return places_for_waiters(p) + wants_welcome(p) - (int)(p->login.count + p->idle.count);
+}
+
 void pool_grow(struct pool *p)
 {
     const usec_t now = worker_now();
@@ -248,6 +257,10 @@ void pool_grow(struct pool *p)
     bool opened = false;
     while (wants(p, now)) {
         struct err e;
+        if (!wants_welcome(p) && places_for_waiters(p) == 0) {
+            full = p->limit;
+            break;
+        }
         /* A pool that is at a limit goes on asking for its share. */
         if ((!p->full || p->withheld == WITHHELD_IDLE || opened) && !window_allows_login(p))
             break;
@@ -275,6 +288,8 @@ void pool_grow(struct pool *p)
         limit_claim(&p->claim, full, since);
         if (fresh)
             pool_make_room(p);
+        if (long_readers_ask(p, count_unserved(p), now))
+            withhold(p, WITHHELD_LOGIN);
     }
     if ((full || (must_share(p) && !list_empty(&p->waiters))) && list_empty(&p->login) &&
         !(full == p->limit && make_way(p)))
@@ -428,6 +443,10 @@ bool pool_checkout(struct pool *p, struct lease *l)
                     server_close(s, "holds custom settings that the next session must not see");
                 break;
             }
+            if (UNLIKELY(!places_take(s, l))) {
+                withhold(p, WITHHELD_IDLE);
+                break;
+            }
             server_link(s, l);
             pool_announce(p);
             return true;
@@ -438,30 +457,6 @@ bool pool_checkout(struct pool *p, struct lease *l)
         withhold(p, WITHHELD_RESERVED);
     pool_wait(p, l);
     return false;
-}
-
-static void ignore_claim(const struct limit_claim *c, void *arg)
-{
-    (void)c;
-    (void)arg;
-}
-
-bool pool_is_claimed(const struct pool *p)
-{
-    for (int i = 0; UNLIKELY(limits_claimed(p->limit)) && i < LIMIT_SHARED_NR; i++)
-        if (limit_oldest(p->limit->shared[i], NULL, ignore_claim, NULL))
-            return true;
-    return false;
-}
-
-bool pool_can_spare(const struct pool *p)
-{
-    if (pool_is_claimed(p) || p->group->paused)
-        return false;
-    if (!list_empty(&p->idle))
-        return true;
-    const struct poolpolicy_size size = pool_sizes(p);
-    return !poolpolicy_crowded(&size) && worker_now() >= p->retry_at && !must_share(p);
 }
 
 void pool_wait(struct pool *p, struct lease *l)
@@ -491,7 +486,7 @@ bool pool_too_many(const struct pool *p)
 void pool_release(struct pool *p, struct server *s)
 {
     BUG_ON(s->state != SERVER_CANCELING || s->lease);
-    p->released |= s->links > 0;
+
     if (!pool_keeps(s, s->last_used) || UNLIKELY(pool_too_many(p) && !role_spares(s))) {
         server_close(s, "it is not to be used again");
         return;
@@ -532,6 +527,10 @@ void pool_release(struct pool *p, struct server *s)
     }
     if (!l)
         return;
+    if (UNLIKELY(!places_take(s, l))) {
+        withhold(p, WITHHELD_IDLE);
+        return;
+    }
     wait_end(&l->wait);
     server_link(s, l);
     pool_queue_advanced(p);
@@ -588,13 +587,18 @@ static void welcome_crowded(struct pool_group *g, const struct err *e)
         pool_refuse_all(&g->welcome_waiters, e);
 }
 
+bool pool_node_is_full(const struct pool *p)
+{
+    return strcmp(p->last_error.sqlstate, "53300") == 0;
+}
+
 void pool_login_failed(struct pool *p, const struct err *e)
 {
     const bool full = strcmp(e->sqlstate, "53300") == 0, final = pool_error_is_final(e);
     const struct identity *who = &p->group->role.now;
     const bool none = p->group->role.known && (who->role_limit == 0 || who->database_limit == 0);
     /* Once may mean that a server we closed has not ended yet. */
-    const bool still_full = full && strcmp(p->last_error.sqlstate, "53300") == 0;
+    const bool still_full = full && pool_node_is_full(p);
     p->last_error = *e;
     pool_back_off(p);
     p->full = NULL;
@@ -603,6 +607,10 @@ void pool_login_failed(struct pool *p, const struct err *e)
         learn_budget(p);
     const struct topology *t = worker_topo(p->group->w, p->group->cluster);
     const bool writer = t && t->writer == p->node;
+    /* Pools then take turns as at a limit of tanist's, which also keeps them from trying too often. */
+    if (full && writer && limit_note_refusal(p->limit->shared[p->refused_limit], p->retry_at) &&
+        !list_empty(&p->waiters))
+        p->retry_at = 0;
     const bool told = !p->group->welcome && (writer || p->group->welcome_at == p);
     if (told && (final || (full && none)))
         pool_refuse_all(&p->group->welcome_waiters, e);

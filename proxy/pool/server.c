@@ -28,6 +28,7 @@
 #include "proxy/context/worker.h"
 #include "proxy/metadata/peers.h"
 #include "spread.h"
+#include "places.h"
 
 static const char *const state_names[SERVER_NR] = {
     "none",           "new",   "new", "new", "login", "idle", "active", "tested", "active",
@@ -292,6 +293,8 @@ static void forget_link(struct server *s)
     BUG_ON(*n == 0 || s->parked);
     (*n)--;
     spread_unlink(s);
+    places_set(s, false);
+    s->pool->released = true;
     holds_end(s);
     s->lease = NULL;
 }
@@ -415,6 +418,7 @@ void server_link(struct server *s, struct lease *l)
     BUG_ON(s->state != SERVER_IDLE && s->state != SERVER_LOGIN);
     to_list(s, SERVER_LINKED, &s->pool->busy);
     holds_begin(s, HOLD_ALONE);
+    s->pool->linked_at = s->linked_at;
     assign(s, l);
     spread_link(s, l);
     s->tx = 'I';

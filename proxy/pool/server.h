@@ -78,6 +78,8 @@ struct server {
     bool close_after; /* not to be used again */
     /* It is linked, but its lease uses another connection now. It does not count as in flight. */
     bool parked;
+    /* See places.h. */
+    bool has_place;
     bool
         other_way; /* its login is tried again with TLS instead of without, or the other way round */
     /* It has offered a client's password, so a refusal is not tried the other way. */

@@ -213,6 +213,14 @@ static void on_auth(struct server *s, const uint8_t *body, size_t n)
         server_login_fail(s, &e);
 }
 
+/* The message is translated, the routine is not. Source: miscinit.c and postinit.c. */
+static int limit_behind(const struct msg_error *m)
+{
+    if (slice_eq(m->routine, "InitializeSessionUserId"))
+        return LIMIT_USER;
+    return slice_eq(m->routine, "CheckMyDatabase") ? LIMIT_DB : LIMIT_NODE;
+}
+
 static void on_error_response(struct server *s, const uint8_t *body, size_t n)
 {
     struct msg_error m;
@@ -224,6 +232,7 @@ static void on_error_response(struct server *s, const uint8_t *body, size_t n)
     decode_error_to(&m, &e);
     if (server_identity_denied(s, &e))
         return;
+    s->pool->refused_limit = limit_behind(&m);
     if (strncmp(e.sqlstate, "57P", 3) == 0)
         manager_hint(s->w->proxy->manager, s->pool->group->cluster, s->pool->node);
     if (login_refusal_classify(e.sqlstate, m.message) >= LOGIN_FAULT ||

@@ -9,6 +9,7 @@
 #include "server.h"
 #include "proxy/context/test_switches.h"
 #include "proxy/context/worker.h"
+#include "places.h"
 
 static const usec_t SLOW_AFTER = 100 * USEC_PER_MS;
 
@@ -16,10 +17,8 @@ static const usec_t PEAK_PERIOD = 5 * USEC_PER_SEC;
 
 static struct poolpolicy_use use_of(const struct server *s)
 {
-    if (s->parked)
-        return (struct poolpolicy_use){.kind = USE_LENDING};
     const bool known = s->state == SERVER_LINKED && s->lease->ops->use;
-    return known ? s->lease->ops->use(s->lease) : (struct poolpolicy_use){0};
+    return known ? s->lease->ops->use(s->lease, s) : (struct poolpolicy_use){0};
 }
 
 /* -- asking the node --------------------------------------------------------------------------- */
@@ -95,8 +94,10 @@ static bool set_count(struct pool *p, enum poolpolicy_stuck kind, int count)
 {
     const int change = count - p->stuck[kind];
     p->stuck[kind] = count;
-    return change != 0 &&
-           atomic_fetch_add_explicit(&p->limit->stuck[kind], change, memory_order_relaxed) == 0;
+    if (change == 0)
+        return false;
+    atomic_fetch_add_explicit(&p->limit->node->stuck[kind], change, memory_order_relaxed);
+    return atomic_fetch_add_explicit(&p->limit->stuck[kind], change, memory_order_relaxed) == 0;
 }
 
 /* The number changes with every transaction, and a login costs far more than an idle connection. */
@@ -115,13 +116,26 @@ static void set_clients(struct pool *p, int clients)
     p->clients = clients;
 }
 
-static bool queue_stands_still(const struct pool *p, usec_t now)
+static struct poolpolicy_queue queue_of(const struct pool *p, usec_t waits_since)
 {
-    const struct poolpolicy_queue q = {
-        .waits_since = pool_waits_since(p, now),
+    return (struct poolpolicy_queue){
+        .waits_since = waits_since,
         .released_at = atomic_load_explicit(&p->limit->released_at, memory_order_relaxed),
         .timeout = p->group->conf.reserve_pool_timeout};
-    return poolpolicy_stands_still(q, now);
+}
+
+/* A stall lasts until the queue moves, although the clients that have seen it leave the queue. */
+bool stuck_queue_stalls(struct pool *p, usec_t now)
+{
+    struct poolpolicy_queue q = queue_of(p, pool_demand_since(p, now));
+    if (q.released_at < p->linked_at)
+        q.released_at = p->linked_at;
+    if (p->group->paused)
+        return false;
+    if (!poolpolicy_stalls(q, now))
+        return p->stalled_at > q.released_at && list_empty(&p->login);
+    p->stalled_at = now;
+    return true;
 }
 
 void stuck_tick(struct pool *p, usec_t now)
@@ -131,21 +145,23 @@ void stuck_tick(struct pool *p, usec_t now)
     if (p->released)
         atomic_store_explicit(&p->limit->released_at, now, memory_order_relaxed);
     p->released = false;
-    const bool stands_still = queue_stands_still(p, now);
+    const bool stands_still = poolpolicy_stands_still(queue_of(p, pool_waits_since(p, now)), now);
     LIST_FOR_EACH (n, &p->busy) {
         struct server *s = LIST_ENTRY(n, struct server, node);
         struct poolpolicy_use use = use_of(s);
         /* pool_take_back gets this connection without a login. */
-        if (use.kind == USE_IDLE && s->lease->ops->spares(s->lease, now) >= 0)
+        if (use.kind == USE_IDLE && !s->parked && s->lease->ops->spares(s->lease, now) >= 0)
             continue;
         if (stands_still)
             s->held_up_link = s->links;
         use.held_up_queue = s->links > 0 && s->held_up_link == s->links;
-        counts[poolpolicy_stuck(use, &s->lock_wait, now)]++;
+        const enum poolpolicy_stuck kind = poolpolicy_stuck(use, &s->lock_wait, now);
+        places_set(s, s->state == SERVER_LINKED && kind != STUCK_LENDING);
+        counts[kind]++;
         slow += is_slow(use, now);
     }
     LIST_FOR_EACH (n, &p->waiters)
-        counts[STUCK_LENDING] += lease_at(n)->lends;
+        counts[STUCK_LENDING] += lease_at(n)->needs_no_place;
     (void)set_count(p, STUCK_LENDING, recent_peak(&p->lending, counts[STUCK_LENDING], now));
     (void)set_count(p, STUCK_IDLE, counts[STUCK_IDLE]);
     (void)set_count(p, STUCK_WRITER, counts[STUCK_WRITER]);

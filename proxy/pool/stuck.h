@@ -7,6 +7,8 @@
 #ifndef TANIST_POOL_STUCK_H
 #define TANIST_POOL_STUCK_H
 
+#include <stdbool.h>
+
 #include "replication/base/clock.h"
 
 struct pool;
@@ -14,6 +16,9 @@ struct pool;
 /* Counts the pool's stuck connections and its clients into its limit, and asks its node if that is due. */
 void stuck_tick(struct pool *p, usec_t now);
 
+/* Returns true if the pool's queue has stood still for so long that a client which can do without a
+ * connection should leave it. */
+bool stuck_queue_stalls(struct pool *p, usec_t now);
 /* Takes the counts of a pool that ends out of its limit. */
 void stuck_forget(struct pool *p);
 

@@ -147,7 +147,8 @@ static bool same_numbers(const struct topology *a, const struct topology *b)
     if (s->sent_at != t->sent_at || s->flush_lsn != t->flush_lsn ||
         s->insert_lsn != t->insert_lsn || s->visible_at != t->visible_at ||
         s->visible_lsn != t->visible_lsn || s->flush_covers != t->flush_covers ||
-        a->lineage_known != b->lineage_known || a->commit_hash != b->commit_hash)
+        a->lineage_known != b->lineage_known || a->commit_hash != b->commit_hash ||
+        a->switchover_since != b->switchover_since)
         return false;
     for (int i = 0; i < a->n_nodes; i++) {
         const struct topo_node *x = &a->nodes[i], *y = &b->nodes[i];
@@ -208,6 +209,15 @@ static void hold_if_moved(struct cluster *c, struct decide_publish *what)
     }
 }
 
+/* A member may go on holding for a moment after the leader's run has ended. */
+static usec_t switchover_since(const struct cluster *c, const struct topology *t, usec_t now)
+{
+    if (!t->holding || c->memory.kind == FAILOVER_UNPLANNED)
+        return 0;
+    const usec_t before = c->topo.switchover_since;
+    return !before && c->memory.kind == FAILOVER_SWITCHOVER ? now : before;
+}
+
 void cluster_publish(struct cluster *c, int writer, bool holding, uint64_t epoch_min)
 {
     struct err e = {0};
@@ -222,6 +232,7 @@ void cluster_publish(struct cluster *c, int writer, bool holding, uint64_t epoch
     const bool moved = decide_topology(&c->view, &c->memory, &c->topo, &what, t);
     const struct term_known known = {.fork = &c->fork, .view = &c->view, .now = what.now};
     term_follow(&c->topo, &known, t);
+    t->switchover_since = switchover_since(c, t, what.now);
     received_follow(&c->publishing.received, &c->view, &c->memory, t);
     if (!moved && same_numbers(t, &c->topo))
         return;

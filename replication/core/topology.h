@@ -137,6 +137,8 @@ struct topology {
     uint32_t timeline; /* of the writer; the newest known when there is none */
     int16_t writer;    /* index into nodes, or TOPO_NO_WRITER: clients that need it are held */
     bool holding; /* a failover or switchover is under way: hold writers instead of failing them */
+    /* The hold is that of a planned switchover, and began then; else 0. */
+    usec_t switchover_since;
     /* A node refuses the WAL functions, so no replica can be shown to have a commit. */
     bool no_positions;
     uint16_t n_nodes;

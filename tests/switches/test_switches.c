@@ -4,7 +4,7 @@
  *     TANIST_SHARE_AT_ONCE     reads share a connection without a history of short calls
  *     TANIST_STRETCH=N         makes these times N times as long: a login's wait for the first
  *                              catalog, the time until a statement is checked for lock waits, and
- *                              the time until an idle transaction counts as stuck
+ *                              the time until an idle transaction counts as stuck, or a reader as long
  *     TANIST_NO_WRITE_LEASE=FILE    the first cluster has no write lease while the file exists */
 #include "proxy/context/test_switches.h"
 

@@ -178,7 +178,7 @@ subtest 'connections' => sub {
     configure('pool *', pool_size => 1, reserve_pool_size => 0);
     $t->console('RECONNECT');
     my @open = map { begin($t->wire) } 1 .. 5;
-    is(sqlstate($writer->query('INSERT INTO t VALUES (1)')), 'none', 'open transactions take no place in pool_size');
+    is(sqlstate($writer->query('INSERT INTO t VALUES (1)')), 'none', 'long transactions take no place in pool_size');
     is(sqlstate($_->query('SELECT now()')), 'none', 'and each has its now()') for @open;
     $_->terminate for @open;
 

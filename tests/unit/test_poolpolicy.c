@@ -26,6 +26,9 @@ static void test_stuck(void **state)
     assert_int_equal(poolpolicy_stuck(idle, &w, 2 * SEC), STUCK_WRITER);
     assert_int_equal(
         poolpolicy_stuck((struct poolpolicy_use){.kind = USE_LENDING, .since = SEC}, &w, SEC),
+        STUCK_NOT);
+    assert_int_equal(
+        poolpolicy_stuck((struct poolpolicy_use){.kind = USE_LENDING, .since = SEC / 2}, &w, SEC),
         STUCK_LENDING);
     assert_int_equal(poolpolicy_stuck(first, &w, 2 * SEC), STUCK_NOT);
 
@@ -99,17 +102,6 @@ static void test_capacity(void **state)
         assert_int_equal(poolpolicy_warm(&rows[i].s), rows[i].warm);
         assert_true(poolpolicy_most(&rows[i].s) >= rows[i].capacity);
     }
-}
-
-static void test_crowded(void **state)
-{
-    (void)state;
-    assert_false(poolpolicy_crowded(&(struct poolpolicy_size){.node_servers = 1000}));
-    assert_false(
-        poolpolicy_crowded(&(struct poolpolicy_size){.node_servers = 89, .node_max = 100}));
-    assert_true(poolpolicy_crowded(&(struct poolpolicy_size){.node_servers = 90, .node_max = 100}));
-    assert_false(poolpolicy_crowded(&(struct poolpolicy_size){.node_servers = 4, .node_max = 5}));
-    assert_true(poolpolicy_crowded(&(struct poolpolicy_size){.node_servers = 5, .node_max = 5}));
 }
 
 static void test_node_budget(void **state)
@@ -394,16 +386,42 @@ static void test_hands_over(void **state)
     assert_true(hands_over_ms(9000, 10000));
 }
 
+static void test_places(void **state)
+{
+    (void)state;
+    struct poolpolicy_size s = {.size = 20, .reserve = 5, .reserve_timeout = SEC};
+    assert_int_equal(poolpolicy_places(&s, 0), 25);
+    s.stuck[STUCK_LENDING] = 30;
+    assert_int_equal(poolpolicy_places(&s, 0), 20);
+    assert_int_equal(poolpolicy_places(&s, SEC), 25);
+    s.stuck[STUCK_IDLE] = 2;
+    assert_int_equal(poolpolicy_places(&s, 0), 22);
+    s.reserve = 0;
+    assert_int_equal(poolpolicy_places(&s, SEC), 20);
+}
+
+static void test_stalls(void **state)
+{
+    (void)state;
+    assert_false(poolpolicy_stalls((struct poolpolicy_queue){.timeout = SEC}, SEC));
+    assert_true(poolpolicy_stalls((struct poolpolicy_queue){.timeout = SEC}, 2 * SEC));
+    assert_false(
+        poolpolicy_stalls((struct poolpolicy_queue){.released_at = SEC, .timeout = SEC}, 2 * SEC));
+    assert_false(poolpolicy_stalls((struct poolpolicy_queue){0}, 4 * SEC));
+    assert_true(poolpolicy_stalls((struct poolpolicy_queue){0}, 5 * SEC));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_places),    cmocka_unit_test(test_stalls),
         cmocka_unit_test(test_stuck),     cmocka_unit_test(test_standstill),
         cmocka_unit_test(test_capacity),  cmocka_unit_test(test_node_budget),
         cmocka_unit_test(test_lifetime),  cmocka_unit_test(test_server),
         cmocka_unit_test(test_yields),    cmocka_unit_test(test_yields_settle),
         cmocka_unit_test(test_wait_over), cmocka_unit_test(test_client_over),
         cmocka_unit_test(test_clean),     cmocka_unit_test(test_hands_over),
-        cmocka_unit_test(test_crowded),
+
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

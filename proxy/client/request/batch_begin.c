@@ -166,13 +166,24 @@ static enum step_stop link_parked(struct client *c, struct scanned scanned)
     return client_batch_goes_on(c);
 }
 
+/* A switchover waits for the transactions on the old primary, so they cannot wait for the new one.
+ * No sample tells any more what the old one shows, and a pause takes its place. */
+static bool must_end_on_backend(const struct client *c, usec_t now)
+{
+    enum { SHOWN_AFTER = 100 * USEC_PER_MS };
+    const struct freshness *f = &c->session.floor;
+    return c->session.parked && txn_in_switchover(c) &&
+           (freshness_shown(f) || now - f->read_at >= SHOWN_AFTER);
+}
+
 /* Routing makes a batch wait until the primary shows what its session has seen on replicas. */
 static bool skips_routing(const struct client *c)
 {
     const struct batch *b = c->batch;
     const bool sees_nothing =
         b->n_statements > 0 && !(b->others & ~(unsigned)CLASS_TX) && !(b->facts & BATCH_FLUSH);
-    return sees_nothing || freshness_shown(&c->session.floor) || !txn_has_primary(c);
+    return sees_nothing || freshness_shown(&c->session.floor) || !txn_has_primary(c) ||
+           must_end_on_backend(c, worker_now());
 }
 
 static enum step_stop decline_loan(struct client *c)
@@ -191,9 +202,11 @@ static bool may_queue(const struct client *c)
            (c->session.loan != LOAN_GATED && (!p || !p->full || p->full == p->limit));
 }
 
-void client_batch_tick(struct client *c)
+void client_batch_tick(struct client *c, usec_t now)
 {
-    if (LIKELY(!lease_pool(&c->session.lease)) || may_queue(c))
+    if (LIKELY(!c->session.parked) || c->phase != PHASE_QUEUED)
+        return;
+    if (!must_end_on_backend(c, now) && (!lease_pool(&c->session.lease) || may_queue(c)))
         return;
     if (c->shared)
         shared_abandon(c);

@@ -6,6 +6,7 @@
 
 #include "replication/base/attrs.h"
 #include "proxy/client/route/inspect.h"
+#include "replication/base/clock.h"
 
 struct client;
 
@@ -22,8 +23,8 @@ enum step_stop client_batch_resume(struct client *c) MUST_CHECK;
 /* Begins a batch on the connection that the client has kept, unless it must wait for the write lease. */
 enum step_stop client_batch_goes_on(struct client *c) MUST_CHECK;
 
-/* Takes a lent read that should no longer wait for a connection to the primary. Called by the janitor. */
-void client_batch_tick(struct client *c);
+/* Takes a batch that should no longer wait to its transaction's backend. Called by the janitor. */
+void client_batch_tick(struct client *c, usec_t now);
 
 /* Returns true if a replica may answer what has been seen of a batch outside of a transaction. */
 bool client_batch_reads(const struct client *c);

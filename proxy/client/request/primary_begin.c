@@ -14,27 +14,42 @@
 #include "proxy/client/transaction/table_locks.h"
 #include "proxy/client/transaction/transaction.h"
 #include "batch_begin.h"
+#include "proxy/pool/stuck.h"
+#include "proxy/client/route/choose_node.h"
 
 /* Returns the primary's pool, or NULL if the start is to be given up. One for DDL waits in any queue,
  * but must not hold up its client, whose COMMIT needs no connection. */
 static struct pool *pool_for(struct client *c)
 {
     const struct topology *t = worker_topo(c->w, c->group->cluster);
-    if (!t || !txn_has_primary(c) || c->batch->retry || c->group->role.leaves)
+    if (!t || !txn_may_queue_for_primary(c) || c->batch->retry || c->group->role.leaves)
         return NULL;
     struct pool *p = pool_of(c->group, t->writer);
     if (txn_owes_answer(&c->txn))
-        return p && pool_can_spare(p) ? p : NULL;
+        return p;
     const bool is_silent = c->in.n == 0 && c->input.view_n == 0 && !stream_has_unread(&c->st);
     return is_silent && table_locks_wanted(c) && p && worker_now() >= p->retry_at ? p : NULL;
 }
 
-void primary_begin_tick(struct client *c)
+static bool awaits_switchover(const struct client *c)
+{
+    return txn_owes_answer(&c->txn) && txn_in_switchover(c);
+}
+
+static bool stays_queued(struct client *c, usec_t now)
+{
+    struct pool *p = lease_pool(&c->session.lease);
+    return pool_for(c) && !(p && stuck_queue_stalls(p, now));
+}
+
+void primary_begin_tick(struct client *c, usec_t now)
 {
     BUG_ON(!txn_is_at(&c->txn, TXN_STARTING));
+    if (awaits_switchover(c))
+        return;
     if (c->session.server && !txn_has_primary(c))
         session_give_up(&c->session, "the primary is gone");
-    else if (c->phase != PHASE_QUEUED || pool_for(c))
+    else if (c->phase != PHASE_QUEUED || stays_queued(c, now))
         return;
     txn_give_up_start(c);
 }
@@ -70,6 +85,10 @@ enum step_stop primary_begin_step(struct client *c)
     }
     if (c->session.server)
         return send_setup(c);
+    if (UNLIKELY(awaits_switchover(c))) {
+        client_route_hold(c, RR_NO_WRITER);
+        return STEP_QUEUED;
+    }
     struct pool *p = pool_for(c);
     if (!p) {
         txn_give_up_start(c);
@@ -77,8 +96,7 @@ enum step_stop primary_begin_step(struct client *c)
     }
     if (pool_checkout(p, l))
         return send_setup(c);
-    /* The pool grows for it, and the connection that it gets is none of pool_size. */
-    if (lease_pool(l))
+    if (l->needs_no_place && lease_pool(l))
         wait_go_first(&l->wait);
     return STEP_QUEUED;
 }

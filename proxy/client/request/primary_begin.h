@@ -1,10 +1,12 @@
 /* TXN_STARTING: a transaction begins on the primary without a request of its client. That happens at
- * the BEGIN of one that lends all reads, and when DDL needs its locks (table_locks.h). If the primary
- * has no connection for it, the transaction goes on without. Worker's thread. */
+ * the BEGIN of one that lends all reads, and when DDL needs its locks (table_locks.h). A BEGIN queues
+ * like any request, also through a switchover. The transaction goes on without a backend only if the
+ * primary cannot be used, or its queue stalls. Worker's thread. */
 #ifndef TANIST_CLIENT_PRIMARY_BEGIN_H
 #define TANIST_CLIENT_PRIMARY_BEGIN_H
 
 #include "proxy/client/state/step.h"
+#include "replication/base/clock.h"
 
 struct client;
 
@@ -12,6 +14,6 @@ struct client;
 enum step_stop primary_begin_step(struct client *c);
 
 /* Gives up a start that has lost its chance or its purpose. Called by the janitor. */
-void primary_begin_tick(struct client *c);
+void primary_begin_tick(struct client *c, usec_t now);
 
 #endif

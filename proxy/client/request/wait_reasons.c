@@ -160,7 +160,8 @@ static void fail_connection(struct client *c, int error)
         resume(c);
         return;
     }
-    const bool refused = !p->full && p->last_error.code;
+    const bool refused =
+        p->full ? p->full != p->limit && pool_node_is_full(p) : p->last_error.code != 0;
     if (p->group->paused)
         snprintf(text, sizeof(text), "database \"%s\" is paused (query_wait_timeout)",
                  c->id.database);

@@ -227,6 +227,13 @@ static void hold(struct client *c)
                 QUEUE_HELD);
 }
 
+void client_route_hold(struct client *c, enum route_reason reason)
+{
+    BUG_ON(c->session.server != NULL);
+    c->route_reason = (uint8_t)reason;
+    hold(c);
+}
+
 /* Begins the wait that a decision asks for, if any, and returns the decision. */
 static struct route_out conclude(struct client *c, struct route_out out, bool pending)
 {

@@ -45,5 +45,7 @@ void client_route_answered(struct client *c, const struct server *s);
 
 /* Forgets how the worker's reads were balanced in the cluster's last epoch, and the replicas' delays. */
 void client_route_new_epoch(struct worker *w, int cluster);
+/* Holds a client without a connection until the next snapshot, as routing does for this reason. */
+void client_route_hold(struct client *c, enum route_reason reason);
 
 #endif

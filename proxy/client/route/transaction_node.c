@@ -31,9 +31,6 @@ enum {
     QUERIES = CLASS_READ | CLASS_WRITE | CLASS_UNKNOWN
 };
 
-/* A transaction that is idle for this long gives way, and one of a worker in this time. */
-static const usec_t YIELD_AFTER = 50 * USEC_PER_MS;
-
 const struct errresp txn_cannot_move = {
     .code = ERRRESP_SERIALIZATION_FAILURE,
     .severity = ERRRESP_SEV_ERROR,
@@ -185,8 +182,10 @@ static struct txnode_in unlinked_input(const struct client *c, bool needs_primar
     in.avoids_replica = needs_primary || txn_serializable(&c->txn) ||
                         (opens && txn_lasts_by_role(c)) ||
                         (in.has_primary && c->txn.request != REQUEST_NEW);
-    in.parked_unusable = c->session.parked && !in.has_primary;
-    if (!opens && !needs_primary)
+    in.parked_unusable =
+        c->session.parked && (!in.has_primary || (txn_in_switchover(c) &&
+                                                  long_readers_include(c->tx.since, worker_now())));
+    if (!opens && !needs_primary && !(c->session.parked && txn_in_switchover(c)))
         add_loan(c, &in, 0);
     return in;
 }
@@ -467,13 +466,22 @@ bool txn_must_run_again(struct client *c)
     return true;
 }
 
-void txn_yield_primary(struct client *c, usec_t now)
+usec_t txn_reads_since(const struct lease *l, const struct server *s)
 {
-    if (LIKELY(!txn_read_only(&c->txn)) || !txn_is_at(&c->txn, TXN_PRIMARY) || !c->session.server ||
-        c->phase != PHASE_IDLE || now - c->activity.ready_at < YIELD_AFTER || !txn_can_restart(c) ||
-        !pool_is_claimed(c->session.server->pool) || !txn_may_yield(c, now, YIELD_AFTER))
-        return;
-    txn_park(c);
+    const struct client *c = client_of(l);
+    const bool is_unused = s->parked ? c->session.loan != LOAN_NONE
+                                     : txn_is_at(&c->txn, TXN_PRIMARY) && c->phase == PHASE_IDLE;
+    return is_unused && !client_woken(c) && txn_can_restart(c) ? c->tx.since : USEC_NEVER;
+}
+
+void txn_yield_primary(struct lease *l)
+{
+    struct client *c = client_of(l);
+    const bool is_idle = !c->session.parked;
+    BUG_ON(!txn_can_restart(c));
+    if (is_idle)
+        txn_park(c);
     txn_begin_again(c);
-    client_request_rest(c);
+    if (is_idle)
+        client_request_rest(c);
 }

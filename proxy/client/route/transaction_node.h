@@ -15,6 +15,8 @@
 
 struct client;
 struct errresp;
+struct lease;
+struct server;
 
 /* Decides about the inspected batch of a transaction that has no linked connection, and sets
  * batch.read and session.loan. Returns TXNODE_REFUSE when it has answered with an error.
@@ -42,8 +44,8 @@ bool txn_must_run_again(struct client *c);
 /* The primary would have done it; the transaction's snapshot is a replica's. */
 extern const struct errresp txn_cannot_move;
 
-/* Gives a connection to the primary that the transaction can do without to a client that waits at a
- * shared limit. Called by the janitor. */
-void txn_yield_primary(struct client *c, usec_t now);
+/* These are `reads_since` and `yield` of struct lease_ops. */
+usec_t txn_reads_since(const struct lease *l, const struct server *s);
+void txn_yield_primary(struct lease *l);
 
 #endif

@@ -20,6 +20,7 @@
 #include "local_statements.h"
 #include "machine_private.h"
 #include "table_locks.h"
+#include "proxy/metadata/roles.h"
 
 static_assert(BEGIN_TEXT_MAX <= UINT8_MAX, "txn.len holds it");
 
@@ -123,15 +124,30 @@ bool txn_may_write(const struct client *c)
            client_route_mode(c) != ROUTE_REPLICA;
 }
 
+bool txn_in_switchover(const struct client *c)
+{
+    const struct topology *t = worker_topo(c->w, c->group->cluster);
+    return t && t->switchover_since &&
+           worker_now() - t->switchover_since < c->w->conf->repl.failover.client_hold;
+}
+
+bool txn_may_queue_for_primary(const struct client *c)
+{
+    struct pool_group *g = c->group;
+    const struct topology *t = worker_topo(c->w, g->cluster);
+    if (!roles_primary_is_up(t) || (g->forbidden & route_bit(t->writer)))
+        return false;
+    return (!(pool_avoid(g) & route_bit(t->writer)) || pool_node_is_full(g->pools[t->writer])) &&
+           worker_has_write_lease(c->w, g->cluster, worker_now());
+}
+
 bool txn_has_primary(const struct client *c)
 {
     const struct server *s = c->session.parked;
     if (s)
-        return server_current(s) && server_has_write_lease(s);
+        return (server_current(s) || txn_in_switchover(c)) && server_has_write_lease(s);
     const struct topology *t = worker_topo(c->w, c->group->cluster);
-    return t && t->writer != TOPO_NO_WRITER && t->nodes[t->writer].unreadable != READ_DOWN &&
-           !((c->group->forbidden | pool_avoid(c->group)) & route_bit(t->writer)) &&
-           worker_has_write_lease(c->w, c->group->cluster, worker_now());
+    return t && txn_may_queue_for_primary(c) && !(pool_avoid(c->group) & route_bit(t->writer));
 }
 
 bool txn_starts_at_once(const struct client *c)
@@ -337,7 +353,7 @@ void txn_start(struct client *c, struct slice answer)
     BUG_ON(c->session.server || !k || answer.n > sizeof(k->answer));
     memcpy(k->answer, answer.p, answer.n);
     k->answer_n = (uint8_t)answer.n;
-    c->session.lease.lends = true;
+    c->session.lease.needs_no_place = answer.n == 0;
     txn_move_to(c, TXN_STARTING);
 }
 
@@ -345,10 +361,11 @@ void txn_end_start(struct client *c)
 {
     struct txn_kept *k = c->txn.kept;
     BUG_ON(c->txn.place != TXN_STARTING);
-    c->session.lease.lends = false;
+    c->session.lease.needs_no_place = false;
     txn_move_to(c, c->session.server ? TXN_PRIMARY : TXN_DEFERRED);
     if (k->answer_n > 0) {
         client_ready_since(c, worker_now());
+        c->tx.since = c->activity.ready_at;
         stream_send(&c->st, k->answer, k->answer_n);
     }
     k->answer_n = 0;

@@ -24,6 +24,11 @@ bool txn_may_use_replica(const struct client *c);
 bool txn_may_write(const struct client *c);
 /* Returns true if the transaction's backend on the primary, or else a new one, takes statements. */
 bool txn_has_primary(const struct client *c);
+/* Returns true if a new backend there would take them, or lacks only a free connection. */
+bool txn_may_queue_for_primary(const struct client *c);
+/* Returns true while there is no primary because of a planned switchover, for at most client_hold.
+ * Transactions then end on the old primary, or wait for the new one. */
+bool txn_in_switchover(const struct client *c);
 /* Returns true if the transaction should begin on the primary before its first statement. */
 bool txn_starts_at_once(const struct client *c);
 /* Returns true if the transaction could give up its backend now, and go on. */

@@ -101,14 +101,6 @@ void txn_give_up_start(struct client *c)
     client_wake(c);
 }
 
-bool txn_may_yield(struct client *c, usec_t now, usec_t gap)
-{
-    if (now - c->w->transactions.yielded_at < gap)
-        return false;
-    c->w->transactions.yielded_at = now;
-    return true;
-}
-
 /* The kind of a transaction from which nothing is to be learned. */
 static const uint32_t NO_KIND = UINT32_MAX;
 

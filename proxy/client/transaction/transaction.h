@@ -34,9 +34,6 @@ void txn_end_lost(struct client *c);
 /* Gives up TXN_STARTING, which has no server connection, and wakes the client. */
 void txn_give_up_start(struct client *c);
 
-/* Returns true at most once in `gap` for a worker, whose transactions take turns in giving way. */
-bool txn_may_yield(struct client *c, usec_t now, usec_t gap) MUST_CHECK;
-
 /* Returns true if the transaction, with the batch, is of a kind that always writes. */
 bool txn_will_write(const struct client *c);
 

@@ -1,0 +1,43 @@
+#include "places.h"
+
+#include "replication/base/bug.h"
+#include "proxy/context/worker.h"
+#include "lease.h"
+#include "pool_private.h"
+#include "server.h"
+
+static int count_places(const struct pool *p)
+{
+    const struct poolpolicy_size size = pool_sizes(p);
+    const usec_t now = worker_now();
+    return poolpolicy_places(&size, now - pool_demand_since(p, now));
+}
+
+int places_for_waiters(const struct pool *p)
+{
+    struct list_node *first = list_first(&p->waiters);
+    const int vacant =
+        count_places(p) - atomic_load_explicit(&p->limit->in_use, memory_order_relaxed);
+    if (vacant <= 0)
+        return first && lease_at(first)->needs_no_place;
+    return (size_t)vacant < p->waiters.count ? vacant : (int)p->waiters.count;
+}
+
+bool places_take(struct server *s, const struct lease *l)
+{
+    BUG_ON(s->state != SERVER_IDLE || s->has_place);
+    if (UNLIKELY(l->needs_no_place))
+        return true;
+    const int taken = atomic_fetch_add_explicit(&s->limit->in_use, 1, memory_order_relaxed);
+    s->has_place = true;
+    if (UNLIKELY(taken >= s->pool->group->conf.pool_size) && taken >= count_places(s->pool))
+        places_set(s, false);
+    return s->has_place;
+}
+
+void places_set(struct server *s, bool has_place)
+{
+    if (s->has_place != has_place)
+        atomic_fetch_add_explicit(&s->limit->in_use, has_place ? 1 : -1, memory_order_relaxed);
+    s->has_place = has_place;
+}

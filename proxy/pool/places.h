@@ -1,0 +1,22 @@
+/* pool_size bounds the server connections that are in use, however many are open. Each linked one
+ * has a *place*, apart from the backends of long readers (STUCK_LENDING). Only a client without a
+ * connection waits for a place. Worker's thread. */
+#ifndef TANIST_POOL_PLACES_H
+#define TANIST_POOL_PLACES_H
+
+#include <stdbool.h>
+
+#include "replication/base/attrs.h"
+
+struct lease;
+struct pool;
+struct server;
+
+/* Returns how many of the pool's waiters could have a place now. */
+int places_for_waiters(const struct pool *p);
+/* Takes a place for an idle connection that is about to be linked to l. Returns false if there is none. */
+bool places_take(struct server *s, const struct lease *l) MUST_CHECK;
+/* Gives the connection a place even if none is free, or takes its place away. Idempotent. */
+void places_set(struct server *s, bool has_place);
+
+#endif

@@ -1,0 +1,24 @@
+# A crowd of clients waits for its turn at one tanist, also through a switchover. 622_crowd_members.t has the long form.
+use strict;
+use warnings;
+use FindBin;
+use lib "$FindBin::RealBin/../lib";
+use Crowd;
+use Tanist;
+use Test::More;
+
+my $c = Crowd::cluster();
+
+my $t = Tanist->new(cluster => $c, settings => { tanist => { workers => 3 }, 'pool *' => { reserve_pool_size => 0 } });
+$t->start;
+my $crowd = Crowd->new(cluster => $c, tanists => [$t]);
+$crowd->long_readers('reserve_pool_size = 0');
+$crowd->finish;
+
+# Only with one worker does SHOW SERVERS show a single moment.
+$t = Tanist->new(cluster => $c, env => { TANIST_STRETCH => 20 }, settings => { tanist => { workers => 1 } });
+$t->start;
+$crowd = Crowd->new(cluster => $c, tanists => [$t]);
+$crowd->all_kinds(rounds => 2);
+$crowd->finish;
+done_testing;
