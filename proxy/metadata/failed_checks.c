@@ -11,12 +11,6 @@
 
 /* Checks run only while clients need them. One that has not run for longer than its longest pause is no longer failing. */
 static const usec_t FORGOTTEN_AFTER = 15 * 60 * USEC_PER_SEC;
-static const usec_t REPORT_HOLDS = 3 * USEC_PER_SEC;
-
-static const struct check_kind server_login = {
-    .name = "server_login",
-    .effect = "sessions share these connections, which stay open until a client logs in with a "
-              "valid password"};
 
 static const char *effect_of(const struct failed_check *f)
 {
@@ -28,7 +22,7 @@ static const char *effect_of(const struct failed_check *f)
 static bool is_current(const struct failed_check *f, usec_t now)
 {
     return f->kind &&
-           now - f->last_at < (f->kind == &server_login ? REPORT_HOLDS : FORGOTTEN_AFTER);
+           now - f->last_at < (f->kind->report_holds ? f->kind->report_holds : FORGOTTEN_AFTER);
 }
 
 static const char *cluster_name(const struct proxy *p, int cluster)
@@ -108,7 +102,7 @@ enum check_verdict failed_checks_record(struct proxy *p, struct background_check
     return f->verdict;
 }
 
-void failed_checks_on_refused_key(void *owner, const void *copy)
+void failed_checks_on_report(void *owner, const void *copy)
 {
     const struct proxy *p = owner;
     const struct failed_check *report = copy;
@@ -116,17 +110,16 @@ void failed_checks_on_refused_key(void *owner, const void *copy)
     struct failed_check *f = NULL;
     for (int i = 0; i < FAILED_CHECKS_MAX; i++) {
         struct failed_check *at = &p->metadata->failed_checks.entries[i];
-        if (is_current(at, now) && at->kind == &server_login && at->pool == report->pool)
+        if (is_current(at, now) && at->kind == report->kind && at->subject == report->subject)
             f = at;
     }
     const usec_t since = f ? f->since : now;
     if (!f)
         f = add_entry(&p->metadata->failed_checks, (struct background_check){.database = ""}, now);
     *f = *report;
-    f->kind = &server_login;
     f->since = since;
     f->last_at = now;
-    /* One user's password does not make the cluster unhealthy, as CHECK_BROKEN would. */
+    /* Such a fault does not make the cluster unhealthy, as CHECK_BROKEN would. */
     f->verdict = CHECK_UNREACHABLE;
     f->no_result = true;
 }

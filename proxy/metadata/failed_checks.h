@@ -18,6 +18,8 @@ struct check_kind {
     const char *effect;
     /* No result stays in use, so every failure has the effect. */
     bool result_expires;
+    /* Workers report this kind, and each report is shown for this time. It is 0 for a query. */
+    usec_t report_holds;
 };
 
 struct background_check {
@@ -34,8 +36,8 @@ struct failed_check {
     const struct check_kind *kind;
     int cluster;
     char database[RAW_NAME_MAX + 1];
-    /* A refused key has the id of its group. */
-    uint64_t pool;
+    /* The pool or node that a worker's report is about. */
+    uint64_t subject;
     enum check_verdict verdict;
     bool no_result;
     usec_t since, last_at;
@@ -55,10 +57,8 @@ struct failed_checks {
 enum check_verdict failed_checks_record(struct proxy *p, struct background_check check,
                                         const struct err *e);
 
-/* A note with a struct failed_check shows for a few seconds that the primary refuses the key of a
- * pool. Workers repeat the note while that lasts. */
-note_fn failed_checks_on_refused_key;
-
+/* A note with a struct failed_check is a worker's report, which it repeats while the fault lasts. */
+note_fn failed_checks_on_report;
 /* The rows of SHOW FAILED_CHECKS. Returns owned, or NULL without memory. */
 struct table *failed_checks_table(const struct proxy *p) MUST_CHECK;
 

@@ -33,6 +33,7 @@ static void learn_settings(struct pool_group *g)
     const struct catalog *cat = &g->catalog->cat;
     for (const char *p = cat->settings; p < cat->settings + cat->settings_n; p += strlen(p) + 1)
         look_name_add(&g->custom, slice_of(p));
+    g->custom_key = server_defaults_names_key(g);
     doubt_servers(g);
 }
 

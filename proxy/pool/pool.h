@@ -25,6 +25,7 @@
 #include "proxy/wire/md5auth.h"
 #include "proxy/wire/scram.h"
 #include "long_readers.h"
+#include "equal_defaults.h"
 
 struct catalog_ref;
 struct last_writes;
@@ -106,6 +107,9 @@ struct pool {
     /* Logins before this time do not prefer channel binding, because the node has refused it. */
     usec_t unbound_until;
     struct key_test key_test;
+    struct other_defaults other_defaults;
+    /* See replica_faults.h. */
+    usec_t fault_reported_at;
     /* A client has released a connection since the last tick. */
     bool released;
     /* A client last got a connection, and the queue was last seen to stall, at these times. */
@@ -148,6 +152,11 @@ struct pool_group {
     bool key_given; /* creds come from the settings, not from clients */
     struct group_role role;
     struct role_defaults defaults;
+    /* These belong to equal_defaults.h. The key is that of server_defaults_names_key, and the time is
+     * the latest other_defaults.until of its pools, or 0. */
+    struct primary_defaults on_primary;
+    uint64_t custom_key;
+    usec_t differs_until;
     struct catalog_ref *catalog; /* NULL until loaded */
     struct last_writes *last_writes;
     usec_t made_at;

@@ -73,6 +73,7 @@ static void pool_discard(struct pool *p, const char *why)
     limit_unclaim(&p->claim);
     pool_set_demand(p, 0);
     stuck_forget(p);
+    params_become(&p->other_defaults.values, NULL);
     if (p->group->welcome_at == p)
         p->group->welcome_at = NULL;
     list_remove(&p->group->w->pools.all, &p->all);
@@ -98,6 +99,7 @@ static void group_free(struct pool_group *g, const char *why)
         params_unref(r);
     }
     params_unref(g->welcome);
+    equal_defaults_forget(&g->on_primary);
     catalog_unref(g->catalog);
     last_writes_put(g->last_writes);
     creds_clear(&g->creds);

@@ -30,6 +30,7 @@ struct offer {
     struct params_ref *welcome; /* of its group; with an answer, too, that brings no server */
     usec_t proven;              /* of that welcome: struct group_role */
     struct role_defaults defaults;
+    struct primary_defaults on_primary;
 };
 
 static struct pool_group *find_group(struct worker *w, const char *key)
@@ -78,12 +79,14 @@ static void on_answer(struct loop_msg *m, struct loop *on)
         if (o->server)
             server_destroy(o->server);
         params_unref(o->welcome);
+        equal_defaults_forget(&o->on_primary);
         free(o);
         return;
     }
     if (o->answer_due)
         p->asked--;
     role_defaults_adopt(p->group, &o->defaults);
+    equal_defaults_adopt(&p->group->on_primary, &o->on_primary);
     if (o->server)
         on_server(o, p);
     else if (!o->answer_due)
@@ -91,6 +94,7 @@ static void on_answer(struct loop_msg *m, struct loop *on)
     else if (o->welcome)
         pool_welcome_offered(p->group, o->welcome, o->proven);
     params_unref(o->welcome);
+    equal_defaults_forget(&o->on_primary);
     free(o);
 }
 
@@ -99,6 +103,7 @@ static void take_welcome(struct offer *o, const struct pool_group *g)
     o->welcome = params_take(g->welcome);
     o->proven = g->role.proven;
     o->defaults = g->defaults;
+    equal_defaults_adopt(&o->on_primary, &g->on_primary);
 }
 
 static void give(struct offer *o, struct pool *p, struct server *s)

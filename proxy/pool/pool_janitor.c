@@ -125,6 +125,18 @@ static void tend_key(struct pool *p, usec_t now)
     role_servers_tick(p, now);
 }
 
+/* All connections to the primary may be in long transactions, where they cannot be asked. */
+static void log_in_for_defaults(struct pool_group *g, usec_t now)
+{
+    const struct topology *t = worker_topo(g->w, g->cluster);
+    struct pool *p = g->on_primary.wanted && t && t->writer >= 0 ? g->pools[t->writer] : NULL;
+    g->on_primary.wanted = false;
+    if (!p || !list_empty(&p->idle))
+        return;
+    const struct poolpolicy_size size = pool_sizes(p);
+    (void)open_up_to(p, poolpolicy_capacity(&size, 0) + 1, now);
+}
+
 /* Nodes that clients of the group may use: the writer; replicas too if reads go there. */
 static void keep_group_warm(struct pool_group *g, usec_t now)
 {
@@ -224,6 +236,8 @@ void pool_groups_tick(struct worker *w, usec_t now)
     GROUPS_FOR_EACH (g, w) {
         pool_want_welcome(g);
         keep_group_warm(g, now);
+        log_in_for_defaults(g, now);
+        equal_defaults_tick(g);
     }
     LIST_FOR_EACH (n, &w->pools.all) {
         struct pool *p = LIST_ENTRY(n, struct pool, all);

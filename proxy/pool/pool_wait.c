@@ -145,7 +145,8 @@ static void withhold(struct pool *p, enum pool_withheld what)
         p->withheld = what;
 }
 
-/* Returns how many connections only await the COMMIT of a transaction that has lent its reads. */
+/* Returns how many connections only await the COMMIT of a transaction that has lent its reads, or
+ * their defaults. */
 static size_t count_ending(const struct pool *p)
 {
     const usec_t since = worker_now() - ENDING_MAX;
@@ -153,7 +154,8 @@ static size_t count_ending(const struct pool *p)
     LIST_FOR_EACH (n, &p->busy) {
         const struct server *s = LIST_ENTRY(n, struct server, node);
         count += s->state == SERVER_CLEANING && s->clean == CLEAN_ENDS && s->pl.n == 1 &&
-                 s->tx == 'T' && !s->discard && s->last_used > since;
+                 (s->own_defaults.incoming ? s->own_defaults.asked_at > since
+                                           : s->tx == 'T' && !s->discard && s->last_used > since);
     }
     return count;
 }
@@ -486,7 +488,8 @@ bool pool_too_many(const struct pool *p)
 void pool_release(struct pool *p, struct server *s)
 {
     BUG_ON(s->state != SERVER_CANCELING || s->lease);
-
+    if (UNLIKELY(equal_defaults_on_release(s)))
+        return;
     if (!pool_keeps(s, s->last_used) || UNLIKELY(pool_too_many(p) && !role_spares(s))) {
         server_close(s, "it is not to be used again");
         return;

@@ -90,12 +90,17 @@ int role_servers_wanted(struct pool *p, usec_t now)
 static void report_refusal(const struct pool *p)
 {
     const struct pool_group *g = p->group;
-    struct failed_check check = {.cluster = g->cluster, .pool = g->id};
+    static const struct check_kind kind = {
+        .name = "server_login",
+        .effect = "sessions share these connections, which stay open until a client logs in with a "
+                  "valid password",
+        .report_holds = 3 * USEC_PER_SEC};
+    struct failed_check check = {.kind = &kind, .cluster = g->cluster, .subject = g->id};
     str_copy(check.database, sizeof(check.database), g->database);
     err_set(&check.error, ERR_AUTH,
             "user \"%s\" has %d server connections to %s, and can open no more: %s", g->user,
             limit_servers(p->limit), p->name, p->last_error.text);
-    note_send(&g->w->proxy->loop, failed_checks_on_refused_key, &check, sizeof(check));
+    note_send(&g->w->proxy->loop, failed_checks_on_report, &check, sizeof(check));
 }
 
 /* The client connects again then, which brings the pool a new key. */

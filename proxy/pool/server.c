@@ -320,6 +320,7 @@ static void release_all(struct server *s)
     params_unref(s->params);
     params_unref(s->reports);
     params_become(&s->login_settings, NULL);
+    server_defaults_free(s);
     s->params = s->reports = NULL;
     free(s->news);
     s->news = NULL;

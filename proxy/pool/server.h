@@ -17,6 +17,7 @@
 #include "server_identity.h"
 #include "proxy/net/stream.h"
 #include "proxy/wire/startup.h"
+#include "server_defaults.h"
 
 struct lease;
 struct limit;
@@ -113,6 +114,7 @@ struct server {
         *strays; /* custom settings that it has heard of, beyond params; may be NULL */
     /* Its start-up packet had these, so RESET leads to them (session/login_settings.h). May be NULL. */
     struct params_ref *login_settings;
+    struct server_defaults own_defaults;
     /* custom_settings.c */
     uint64_t
         used_by; /* serial of the only client since all its settings were known; 0: none; UINT64_MAX: several */

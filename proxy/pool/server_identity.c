@@ -21,10 +21,9 @@
     "SELECT pg_catalog.to_regrole(pg_catalog.quote_ident(session_user))::pg_catalog.oid, 0, 0"
 
 /* The role's default isolation level may be one that a replica refuses. The defaults of tanist.* are read in the same round trip;
- * the last statement is the one that may be denied without harm. */
-static const char IDENTITY_SQL[] =
-    "SET TRANSACTION ISOLATION LEVEL READ COMMITTED;" TXLIMITS_SQL ";" SETTINGS_SQL ";" ROLE_SQL
-    "; SELECT " TOPO_SERVER_SQL ";" SETTINGS_DEFAULTS_SQL;
+ * the statements behind these may be denied without harm. */
+#define ISOLATION_SQL "SET TRANSACTION ISOLATION LEVEL READ COMMITTED;"
+#define IDENTITY_SQL  TXLIMITS_SQL ";" SETTINGS_SQL ";" ROLE_SQL "; SELECT " TOPO_SERVER_SQL ";"
 
 /* A physical replication connection runs no SQL. */
 static bool is_physical(const struct server *s)
@@ -34,11 +33,17 @@ static bool is_physical(const struct server *s)
 
 void server_identity_ask(struct server *s)
 {
-    uint8_t out[sizeof(IDENTITY_SQL) + 16];
+    char text[SERVER_DEFAULTS_SQL_MAX];
+    struct strbuf sql;
+    uint8_t out[sizeof(text) + 16];
     struct writer w = writer_of(out, sizeof(out));
     BUG_ON(s->state != SERVER_LOGIN || s->identity != IDENTITY_NOT_ASKED);
-    encode_query(&w, is_physical(s) ? "IDENTIFY_SYSTEM" : IDENTITY_SQL);
-    BUG_ON(w.bad);
+    strbuf_init(&sql, text, sizeof(text));
+    strbuf_addf(&sql, ISOLATION_SQL "%s;" IDENTITY_SQL, server_defaults_sql);
+    server_defaults_begin(s, equal_defaults_version(s->pool), &sql);
+    strbuf_adds(&sql, SETTINGS_DEFAULTS_SQL);
+    encode_query(&w, is_physical(s) ? "IDENTIFY_SYSTEM" : text);
+    BUG_ON(w.bad || sql.truncated);
     s->identity = IDENTITY_UNCONFIRMED;
     stream_send(&s->st, out, w.n);
 }
@@ -89,6 +94,8 @@ void server_identity_row(struct server *s, const uint8_t *body, size_t n)
         take_default(s, row.values);
     else if (!is_physical(s) && row.n_columns == 3)
         take_role(s, &row.values);
+    else if (!is_physical(s) && row.n_columns == SERVER_DEFAULTS_COLUMNS)
+        server_defaults_row(s, row.values);
     else if (is_physical(s) ? is_same_history(s, &row.values)
                             : next_value_is(&row.values, (uint64_t)s->server))
         s->identity = IDENTITY_CONFIRMED;

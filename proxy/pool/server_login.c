@@ -259,6 +259,7 @@ static void on_login_done(struct server *s)
     const bool tells = role_key_worked(s) && !s->login_settings;
     role_servers_tested(p, s->ready_at);
     reports_settle(s);
+    server_defaults_end(s);
     struct params_ref *welcome = params_take(s->reports);
     const usec_t connected_at = s->connected_at;
     if (l) {

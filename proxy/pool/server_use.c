@@ -30,7 +30,8 @@ bool server_has_write_lease(const struct server *s)
     return server_current(s) && node != t->writer && t->nodes[node].role == ROLE_REPLICA;
 }
 
-/* A login to a replica gets the defaults that were replayed by then. It is repeated when that would give newer ones. */
+/* A login to a replica gets the defaults that were replayed by then. It is repeated when that would give newer ones.
+ * No answer depends on this (equal_defaults.h), but settings for speed and sessions with route = replica do. */
 static bool has_old_defaults(const struct server *s)
 {
     const struct pool_group *g = s->pool->group;

@@ -156,7 +156,8 @@ static bool same_numbers(const struct topology *a, const struct topology *b)
             x->replay_lsn != y->replay_lsn || x->replay_at != y->replay_at ||
             x->incarnation != y->incarnation || x->timeline != y->timeline ||
             x->unreadable != y->unreadable || x->connections_max != y->connections_max ||
-            x->well != y->well || x->covers_at != y->covers_at)
+            x->well != y->well || x->covers_at != y->covers_at ||
+            x->settings_version != y->settings_version)
             return false;
     }
     return true;

@@ -93,6 +93,8 @@ struct topo_node {
     usec_t covers_at;
     int64_t incarnation; /* another one after each restart of the server; 0: not known */
     uint32_t timeline;
+    /* This changes at each reload of its configuration. */
+    uint64_t settings_version;
     uint32_t connections_max; /* that ordinary roles may have there; 0: not known */
 };
 

@@ -107,22 +107,27 @@ subtest 'a default that the replica has not replayed' => sub {
     $w->value('SET tanist.consistency = eventual');
     my ($begin, $read) = ('BEGIN READ ONLY', 'SELECT here(), count(*) FROM t');
 
-    # The one connection to the replica keeps the defaults of its login.
     my @cases = (
-        [ 'BEGIN alone',                    'pg2', execution('',  $begin) ],
-        [ 'BEGIN with a read',              'pg2', execution('',  $begin) . execution('', $read) ],
-        [ 'a new named BEGIN, with a read', 'pg1', execution('b', $begin) . execution('', $read) ]);
+        [ 'BEGIN alone',                    execution('',  $begin) ],
+        [ 'BEGIN with a read',              execution('',  $begin) . execution('', $read) ],
+        [ 'a new named BEGIN, with a read', execution('b', $begin) . execution('', $read) ]);
+    my $confined = $t->wire('app', user => 'report');
+    $confined->value($_) for 'SET tanist.consistency = eventual', 'SET tanist.route = replica', $begin;
+    is($confined->value('SHOW transaction_isolation'), 'repeatable read', 'a session with route = replica gets the level there');
+    $confined->value('COMMIT');
+    is($w->value($read), $c->node('pg1')->port, 'others read on the primary');
     for my $case (@cases) {
-        my ($name, $node, $messages) = @$case;
+        my ($name, $messages) = @$case;
         $w->send_raw($messages . Wire::sync());
         1 while $w->read_message->[0] ne 'Z';
         my $before = $w->query($read)->{rows};
-        is($before->[0][0], $c->node($node)->port, "$name: runs on $node");
         $c->resume_replay('pg2');
         insert_row();
-        is_deeply($w->query($read)->{rows}, $before, 'and keeps its snapshot');
+        is_deeply($w->query($read)->{rows}, $before, "$name keeps its snapshot");
         $w->value('COMMIT');
     }
+    eventually_ok(sub { $w->value($_) for 'ROLLBACK', $begin; $w->value($read) == $c->node('pg2')->port }, 'after the replay they use the replica');
+    $w->terminate;
 };
 
 subtest 'a new pool logs in to the replica before that has replayed a default' => sub {

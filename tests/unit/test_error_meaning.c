@@ -18,7 +18,11 @@ static void test_errors(void **state)
     } rows[] = {
         {"1/0", "ERROR", "22012", "int4div", 0},
         {"a cancel", "ERROR", "57014", "ProcessInterrupts", 0},
-        {"a missing file", "ERROR", "58P01", "read_binary_file", 0},
+        {"a missing library", "ERROR", "58P01", "internal_load_library",
+         TRY | MEANS_RECOVERY | MEANS_HOST},
+        {"a missing dictionary", "ERROR", "F0000", "readstoplist",
+         TRY | MEANS_RECOVERY | MEANS_HOST},
+        {"the same by RAISE", "ERROR", "F0000", "exec_stmt_raise", 0},
         {"a new table", "ERROR", "42P01", "parserOpenTable", TRY},
         {"a new column", "ERROR", "0A000", "RevalidateCachedQuery", TRY},
         {"nextval()", "ERROR", "25006", "PreventCommandIfReadOnly", WRITE},

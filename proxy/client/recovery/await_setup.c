@@ -16,6 +16,7 @@
 #include "proxy/client/transaction/gated_reads.h"
 #include "proxy/client/transaction/machine.h"
 #include "proxy/client/transaction/transaction_replay.h"
+#include "proxy/client/state/route_options.h"
 
 static void on_answered(struct server *s, const struct err *refused);
 
@@ -257,6 +258,15 @@ bool await_setup_on_settings(struct client *c, const struct err *refused)
     if (refused && !c->batch->cancel_sent &&
         setup_may_retry(&c->session, slice_of(refused->sqlstate), false)) {
         retry_request(c, refused);
+        return false;
+    }
+    /* The replica's host may lack a locale or a library that the settings name. */
+    if (refused && !c->batch->cancel_sent && !setup_interrupted(slice_of(refused->sqlstate)) &&
+        c->on_replica && client_route_mode(c) == ROUTE_AUTO && !c->batch->retry) {
+        setup_give_up(&c->session);
+        client_release_server(c);
+        client_batch_reset(c, true);
+        client_wake(c);
         return false;
     }
     const struct errresp error = refused ? request_error(c, refused) : cancel_error(c);

@@ -21,6 +21,7 @@
 #include "proxy/client/recovery/termination.h"
 #include "proxy/client/route/transaction_node.h"
 #include "proxy/client/transaction/transaction_replay.h"
+#include "proxy/pool/replica_faults.h"
 
 /* After this time a replica is tried again, as the default may have changed. */
 static const usec_t SERIALIZABLE_FOR = 60 * USEC_PER_SEC;
@@ -178,6 +179,19 @@ static bool on_setup_error(struct chunk *k, const struct msg_error *m)
     return k->dead;
 }
 
+/* Records what an error says about its node, even if the client will not get the error. */
+static void learn_of_node(const struct chunk *k, const struct msg_error *m)
+{
+    struct pool *p = k->s->pool;
+    const unsigned meaning = error_meaning_of(m);
+    if (slice_eq(m->sqlstate, "53100"))
+        manager_hint_disk_full(k->s->w->proxy->manager, p->group->cluster);
+    if (meaning & MEANS_SERIALIZABLE)
+        p->group->role.serializable_until = worker_now() + SERIALIZABLE_FOR;
+    if ((meaning & MEANS_HOST) && k->c->on_replica)
+        replica_faults_file(p, m->message);
+}
+
 /* `have` bytes of it are there; all, unless it is very long. */
 void reply_error_on(struct chunk *k, const struct frame *f, const uint8_t *msg, size_t have)
 {
@@ -189,14 +203,11 @@ void reply_error_on(struct chunk *k, const struct frame *f, const uint8_t *msg, 
         reply_out_of_step(k, 'E');
         return;
     }
-    if (slice_eq(m.sqlstate, "53100"))
-        manager_hint_disk_full(s->w->proxy->manager, s->pool->group->cluster);
+    learn_of_node(k, &m);
     if (slice_eq(m.severity, "FATAL") || slice_eq(m.severity, "PANIC")) {
         on_fatal(k, &m, msg, have);
         return;
     }
-    if (error_meaning_of(&m) & MEANS_SERIALIZABLE)
-        s->pool->group->role.serializable_until = worker_now() + SERIALIZABLE_FOR;
     reply_synthesize(k); /* of what came before the request that failed */
     if (UNLIKELY(pipeline_hidden(&s->pl)) && on_setup_error(k, &m))
         return;

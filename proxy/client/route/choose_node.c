@@ -98,6 +98,24 @@ static struct route_time time_left(const struct client *c, usec_t now)
         .given_up = atomic_load_explicit(&c->w->proxy->given_up[cluster], memory_order_relaxed)};
 }
 
+/* A transaction block may go on to reset what its session has set. */
+static struct defaults_user defaults_user_of(const struct client *c)
+{
+    const struct session *ss = &c->session;
+    return (struct defaults_user){
+        .request = {.own = params_said(client_in_block(c) ? ss->login_settings : ss->params),
+                    .lent = ss->loan != LOAN_NONE},
+        .backend = ss->parked ? ss->parked : ss->lease.home};
+}
+
+static uint64_t differing_replicas(const struct client *c, const struct topology *t)
+{
+    if (t->n_nodes < 2 || c->session.server || client_route_mode(c) != ROUTE_AUTO)
+        return 0;
+    const struct defaults_user user = defaults_user_of(c);
+    return equal_defaults_unfit_nodes(c->group, &user);
+}
+
 static struct eligible_in eligible_input(struct client *c, usec_t now, bool is_read)
 {
     struct worker *w = c->w;
@@ -117,6 +135,8 @@ static struct eligible_in eligible_input(struct client *c, usec_t now, bool is_r
     }
     if (in.topo)
         fresh_reads_facts(c, &in, is_read);
+    if (in.topo && is_read)
+        in.differing = differing_replicas(c, in.topo);
     return in;
 }
 
@@ -408,7 +428,7 @@ void client_route_note(const struct client *c, const struct route_out *r)
 
 /* -- on the server connection ---------------------------------------------------------------- */
 
-bool client_route_enter(struct client *c, const struct server *s)
+static bool enter_node(struct client *c, const struct server *s)
 {
     const struct topology *t = worker_topo(c->w, c->group->cluster);
     const int node = s->pool->node;
@@ -423,12 +443,34 @@ bool client_route_enter(struct client *c, const struct server *s)
                                            freshness_settled(&c->session.floor));
 }
 
+static enum defaults_verdict judge_defaults(const struct client *c, const struct server *s)
+{
+    if (!c->on_replica || client_route_mode(c) != ROUTE_AUTO)
+        return DEFAULTS_EQUAL;
+    const struct defaults_user user = defaults_user_of(c);
+    return equal_defaults_judge(s, &user);
+}
+
+bool client_route_enter(struct client *c, const struct server *s)
+{
+    return enter_node(c, s) && judge_defaults(c, s) == DEFAULTS_EQUAL;
+}
+
 enum step_stop client_route_linked(struct client *c)
 {
     BUG_ON(!c->session.server);
     if (client_route_enter(c, c->session.server))
         return STEP_GOES_ON;
-    /* The first sample is part of connecting. After this time the read is routed anew, so it waits
+    const enum defaults_verdict defaults = judge_defaults(c, c->session.server);
+    const struct defaults_user user = defaults_user_of(c);
+    if (defaults != DEFAULTS_EQUAL)
+        equal_defaults_refuse(c->session.server, &user);
+    if (defaults == DEFAULTS_DIFFER) {
+        client_release_unused(c);
+        return c->state == CLIENT_CLOSED ? STEP_CLOSED : STEP_RESTART;
+    }
+    /* The first sample is part of connecting, and so is a query for defaults.
+     * After this time the read is routed anew, so it waits
      * for as long as the replica stays eligible, as it does for the login. */
     const usec_t wait =
         client_route_mode(c) == ROUTE_REPLICA ? SAMPLE_WAIT : c->group->rules.freshness_wait;

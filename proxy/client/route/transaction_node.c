@@ -180,7 +180,6 @@ static struct txnode_in unlinked_input(const struct client *c, bool needs_primar
     const bool opens = !c->session.deferred;
     struct txnode_in in = input(c, opens ? CLASS_TX_BEGIN : 0U);
     in.avoids_replica = needs_primary || txn_serializable(&c->txn) ||
-                        (opens && txn_lasts_by_role(c)) ||
                         (in.has_primary && c->txn.request != REQUEST_NEW);
     in.parked_unusable =
         c->session.parked && (!in.has_primary || (txn_in_switchover(c) &&

@@ -20,7 +20,8 @@ enum { ANSWER_MAX = WORKER_BUF * 3 / 4 };
 
 /* The first row is missing if the transaction has written, or turns out to be SERIALIZABLE. */
 static const char GATE_SQL[] =
-    "SELECT pg_catalog.pg_current_snapshot(),pg_catalog.pg_current_wal_insert_lsn()"
+    "SELECT "
+    "pg_catalog.pg_current_snapshot(),pg_catalog.pg_current_wal_insert_lsn()," SERVER_LOAD_TIME_SQL
     " WHERE pg_catalog.pg_current_xact_id_if_assigned() IS NULL AND"
     " pg_catalog.current_setting('transaction_isolation') OPERATOR(pg_catalog.<>) 'serializable'";
 
@@ -29,8 +30,9 @@ static const char GATE_SQL[] =
 static const char BEGIN_SQL[] =
     "BEGIN READ ONLY, ISOLATION LEVEL REPEATABLE READ;SELECT pg_catalog.pg_last_wal_replay_lsn();"
     "COMMIT AND CHAIN;"
-    "SELECT greatest(pg_catalog.pg_last_wal_replay_lsn(),pg_catalog.pg_last_wal_receive_lsn())"
-    " FROM pg_catalog.pg_stat_get_wal_receiver() WHERE pid IS NOT NULL";
+    "SELECT "
+    "greatest(pg_catalog.pg_last_wal_replay_lsn(),pg_catalog.pg_last_wal_receive_lsn())"
+    "," SERVER_LOAD_TIME_SQL " FROM pg_catalog.pg_stat_get_wal_receiver() WHERE pid IS NOT NULL";
 
 struct gated_read {
     struct gate_facts facts;
@@ -128,14 +130,22 @@ static lsn_t next_lsn(struct reader *row)
     return valid ? lsn : 0;
 }
 
+/* Returns 0 if the backend has reloaded its configuration, which no probe may have shown yet. */
+static lsn_t next_lsn_unless_reloaded(struct server *s, struct reader *row)
+{
+    const lsn_t lsn = next_lsn(row);
+    struct slice load_time;
+    return decode_value_next(row, &load_time) && server_defaults_confirm(s, load_time) ? lsn : 0;
+}
+
 static void on_gate_row(struct server *s, const uint8_t *body, size_t n)
 {
     struct gated_read *g = client_of(s->lease)->txn.kept->gated;
     struct reader row = reader_of(body, n);
     struct slice snapshot;
-    if (read_u16(&row) == 2 && decode_value_next(&row, &snapshot) &&
+    if (read_u16(&row) == 3 && decode_value_next(&row, &snapshot) &&
         gate_snapshot_parse(snapshot, &g->snapshot))
-        g->facts.inserted = next_lsn(&row);
+        g->facts.inserted = next_lsn_unless_reloaded(s, &row);
 }
 
 /* Parse, and Describe of a prepared statement, take the locks that the read would take. */
@@ -211,7 +221,10 @@ static void on_position(struct server *s, const uint8_t *body, size_t n)
 {
     struct gate_facts *f = &client_of(s->lease)->txn.kept->gated->facts;
     struct reader row = reader_of(body, n);
-    *(f->before ? &f->after : &f->before) = read_u16(&row) == 1 ? next_lsn(&row) : 0;
+    if (read_u16(&row) == 1)
+        f->before = next_lsn(&row);
+    else
+        f->after = next_lsn_unless_reloaded(s, &row);
 }
 
 static void on_begun(struct server *s, const struct pl_entry *e)

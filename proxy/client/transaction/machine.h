@@ -13,8 +13,8 @@ struct client;
 
 /* As txn_lasts, but false while the default isolation is not known. */
 bool txn_surely_lasts(const struct client *c);
-/* Returns true if only the role's default makes the transaction REPEATABLE READ. A replica that
- * lags may have another default, so the BEGIN that it gets must name the level. */
+/* Returns true if only the role's default makes the transaction REPEATABLE READ. A session with
+ * route = replica may meet another default there, so its BEGIN must name the level. */
 bool txn_lasts_by_role(const struct client *c);
 /* Returns which reads the transaction can lend now. */
 enum txn_lending txn_lending(const struct client *c);

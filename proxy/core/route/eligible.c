@@ -7,6 +7,8 @@ struct replicas {
     uint64_t readable, fresh;
     /* A readable replica lags so little that the read has the time to wait for it. */
     bool near;
+    /* Only its settings keep a further replica from being readable. */
+    bool differs;
     /* The replicas that are worth a wait, and two sets as in struct eligible. */
     uint64_t awaited, unconfirmed, behind;
     struct shortfall least;
@@ -65,6 +67,10 @@ static struct replicas survey_among(const struct demand *d, const struct eligibl
             continue;
         if (!(nodes & route_bit(i)) || !in_scope(&in->scope, i))
             continue;
+        if (UNLIKELY(in->differing & route_bit(i))) {
+            r.differs = true;
+            continue;
+        }
         r.readable |= route_bit(i);
         r.near |= eligible_is_near(in, n);
         weighted |= n->weight > 0 ? route_bit(i) : 0;
@@ -193,14 +199,16 @@ static uint64_t candidates(const struct demand *d, const struct eligible_in *in,
     return has_fallback || (r->readable & ~in->avoid) ? 0 : r->fresh;
 }
 
-/* when_no_replica applies if there is no replica at all, not if the replicas are only behind. */
+/* when_no_replica applies if there is no replica at all, not if the replicas are only behind
+ * or differ. */
 static void fall_back(struct eligible *e, const struct demand *d, const struct eligible_in *in,
                       const struct replicas *r)
 {
     const bool behind = (r->readable & ~in->avoid) != 0;
-    const enum no_replica policy = behind ? NO_REPLICA_PRIMARY : in->scope.when_no_replica;
+    const enum no_replica policy =
+        behind || r->differs ? NO_REPLICA_PRIMARY : in->scope.when_no_replica;
     e->basis = ELIGIBLE_FALLBACK;
-    e->reason = behind ? r->least.reason : RR_NO_REPLICA;
+    e->reason = behind ? r->least.reason : r->differs ? RR_SETTINGS : RR_NO_REPLICA;
     e->replica_lacks = r->least;
     e->behind = r->behind;
     e->want_sample = behind;

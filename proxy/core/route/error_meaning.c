@@ -7,7 +7,8 @@
 enum {
     SQLSTATE_LEN = 5,
     WRITES = MEANS_TRY_PRIMARY | MEANS_NO_READ,
-    IN_RECOVERY = WRITES | MEANS_RECOVERY
+    IN_RECOVERY = WRITES | MEANS_RECOVERY,
+    OF_HOST = MEANS_TRY_PRIMARY | MEANS_RECOVERY | MEANS_HOST
 };
 
 /* The first row that fits counts. */
@@ -40,6 +41,18 @@ static const struct {
     {"57P0", NULL, MEANS_SERVER_GOES},
     {"08P01", NULL, 0}, /* the client broke the protocol */
     {"08", NULL, MEANS_SERVER_GOES},
+    /* Code may raise any SQLSTATE. */
+    {"", "exec_stmt_raise", 0},
+    /* A library, dictionary or locale is missing or unfit, or a file is damaged. */
+    {"58", NULL, OF_HOST},
+    {"F0", NULL, OF_HOST},
+    {"XX001", NULL, OF_HOST},
+    {"XX002", NULL, OF_HOST},
+    {"", "internal_load_library", OF_HOST},
+    {"", "incompatible_module_error", OF_HOST},
+    {"", "report_newlocale_failure", OF_HOST},
+    /* Extensions report their missing files that way, but also wrong arguments. */
+    {"XX000", NULL, MEANS_TRY_PRIMARY},
 };
 
 unsigned error_meaning_of(const struct msg_error *m)

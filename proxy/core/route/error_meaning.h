@@ -7,7 +7,8 @@ enum error_meaning {
     MEANS_NO_READ = 1 << 1,     /* no replica ever will */
     MEANS_RECOVERY = 1 << 2,    /* the primary would have done it even in a READ ONLY transaction */
     MEANS_SERVER_GOES = 1 << 3, /* as FATAL: not the session's fault, so it may go on elsewhere */
-    MEANS_SERIALIZABLE = 1 << 4 /* of a replica: the session's default isolation allows no query */
+    MEANS_SERIALIZABLE = 1 << 4, /* of a replica: the session's default isolation allows no query */
+    MEANS_HOST = 1 << 5          /* the fault is in the files of that machine */
 };
 
 struct msg_error;

@@ -107,6 +107,7 @@ static const char *const by_route[RR_NR] = {
         "Check the replicas' logs. hot_standby_feedback = on prevents most recovery conflicts.",
     [RR_LOCKED] = "Keep transactions with DDL short, and set lock_timeout in them.",
     [RR_RECENT] = REDUCE_LAG,
+    [RR_SETTINGS] = "Give all nodes the same value of the setting that SHOW FAILED_CHECKS names.",
     [RR_POSITION] = "Check the primary's load, the network to it, and wal_stream in SHOW CLUSTERS.",
 };
 

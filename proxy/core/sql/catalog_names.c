@@ -70,6 +70,7 @@ static const struct {
     {"pg_notify", QUIET},
     {"pg_numa_available", QUIET},
     {"pg_postmaster_start_time", QUIET},
+    {"pg_reload_conf", EFFECT_DEFINES_DEFAULTS},
     {"pg_replication_origin_session_reset", LOUD},
     {"pg_replication_origin_session_setup", LOUD | EFFECT_PINS},
     {"pg_safe_snapshot_blocking_pids", QUIET},

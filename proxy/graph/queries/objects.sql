@@ -113,7 +113,7 @@ SELECT 'database', pg_catalog.concat('D', (SELECT oid FROM here)), NULL,
         CASE WHEN EXISTS (SELECT FROM pg_catalog.pg_sequence WHERE seqcache > 1) THEN 'cached' END,
         CASE WHEN EXISTS (SELECT FROM pg_catalog.pg_proc WHERE proacl IS NOT NULL AND proname IN (
             'pg_current_snapshot', 'pg_current_wal_insert_lsn', 'pg_current_xact_id_if_assigned',
-            'current_setting', 'texteq'))
+            'current_setting', 'texteq', 'pg_conf_load_time', 'timestamptz_send', 'encode'))
              OR EXISTS (SELECT FROM pg_catalog.pg_depend WHERE refclassid = 'pg_catalog.pg_class'::regclass
                         AND refobjid >= 16384 AND refobjsubid BETWEEN -5 AND -3) THEN 'no_gate' END),
     pg_catalog.current_setting('server_version_num'), NULL,

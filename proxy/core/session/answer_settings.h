@@ -1,0 +1,27 @@
+/* The settings that can change the answer to a read although the rows are equal. Pure.
+ *
+ * A connection's *defaults* are the values that these have on it before a session sets any: those of
+ * the node's files, of its database and role, and of its start-up packet. They are a struct params of
+ * hashes, without the empty values. Settings for speed are not among them. */
+#ifndef TANIST_CORE_SESSION_ANSWER_SETTINGS_H
+#define TANIST_CORE_SESSION_ANSWER_SETTINGS_H
+
+#include <stdbool.h>
+
+#include "params.h"
+
+/* What a request brings along. */
+struct answer_request {
+    /* The settings whose defaults it cannot see. */
+    const struct params *own;
+    /* The request is a lent read. Only such a one needs the primary's statement_timeout: a replica
+     * may have its own for reports. */
+    bool lent;
+};
+
+/* Returns the name of a default that the request could tell apart on two connections, borrowed from
+ * one of them, or NULL. */
+const char *answer_settings_difference(const struct params *a, const struct params *b,
+                                       struct answer_request request);
+
+#endif

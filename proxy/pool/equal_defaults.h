@@ -1,0 +1,70 @@
+/* The rule for settings. Worker's thread.
+ *
+ *   A replica's connection serves a request only if the request cannot tell its defaults
+ *   (server_defaults.h) from those that its session has on the primary.
+ *
+ * Those are the defaults of a new connection to the primary, and also of the session's own backend
+ * there if it has one. While the primary cannot be asked, its last answer counts. */
+#ifndef TANIST_POOL_EQUAL_DEFAULTS_H
+#define TANIST_POOL_EQUAL_DEFAULTS_H
+
+#include "replication/base/clock.h"
+#include "proxy/core/session/answer_settings.h"
+
+struct params_ref;
+struct pool;
+struct pool_group;
+struct server;
+
+/* The part of a group: the last answer of a connection to the primary. */
+struct primary_defaults {
+    /* Both are NULL until then. The connection's start-up packet had login_settings. */
+    struct params_ref *values, *login_settings;
+    uint64_t version;
+    /* The connection was opened, and was asked, at these times. */
+    usec_t connected_at, asked_at;
+    /* The primary has had these values since this time at the latest. */
+    usec_t since;
+    /* A newer answer was needed since the last tick. */
+    bool wanted;
+};
+
+/* The part of a replica's pool: defaults that have not suited a request. Until that time, routing
+ * takes all of the pool's connections to have them. */
+struct other_defaults {
+    struct params_ref *values;
+    usec_t until;
+};
+
+struct defaults_user {
+    struct answer_request request;
+    /* The parked or dedicated backend of its session, or NULL. */
+    const struct server *backend;
+};
+
+enum defaults_verdict {
+    DEFAULTS_EQUAL = 0,
+    /* The connection or the primary must be asked again first. */
+    DEFAULTS_OUTDATED,
+    DEFAULTS_DIFFER
+};
+
+/* Returns a number, never 0, that changes when the pool's connections must be asked again. */
+uint64_t equal_defaults_version(const struct pool *p);
+/* Applies the rule to a connection to a replica. */
+enum defaults_verdict equal_defaults_judge(const struct server *s,
+                                           const struct defaults_user *user);
+/* Takes in that the linked connection has failed the rule, and is about to be given back. */
+void equal_defaults_refuse(struct server *s, const struct defaults_user *user);
+/* Returns the replicas that would fail it, as bits. May ask idle connections to the primary. */
+uint64_t equal_defaults_unfit_nodes(struct pool_group *g, const struct defaults_user *user);
+/* Takes in a connection that is being released. Returns true if it is asked first. */
+bool equal_defaults_on_release(struct server *s);
+/* Renews an outdated answer while the primary is still there, or drops that of an unused group. */
+void equal_defaults_tick(struct pool_group *g);
+/* Makes *to a copy of *from, unless it is newer. */
+void equal_defaults_adopt(struct primary_defaults *to, const struct primary_defaults *from);
+/* Ends the references of d, and zeroes it. */
+void equal_defaults_forget(struct primary_defaults *d);
+
+#endif

@@ -1,0 +1,10 @@
+-- Returns the name and a hash of each built-in setting that can change an answer, unless it is empty.
+SELECT n, pg_catalog.hashtextextended(v, 0), 0, 0
+FROM pg_catalog.unnest('{array_nulls, backslash_quote, bytea_output, client_encoding, datestyle,
+    default_text_search_config, default_transaction_isolation, extra_float_digits,
+    gin_fuzzy_search_limit, intervalstyle, lc_monetary, lc_numeric, lc_time, lo_compat_privileges,
+    quote_all_identifiers, restrict_nonsystem_relation_kind, role, row_security, search_path,
+    standard_conforming_strings, statement_timeout, timezone, timezone_abbreviations,
+    transform_null_equals, xmlbinary, xmloption}'::pg_catalog.text[]) n,
+    pg_catalog.current_setting(n, true) v
+WHERE v OPERATOR(pg_catalog.<>) ''

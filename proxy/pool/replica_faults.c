@@ -1,0 +1,43 @@
+#include "replica_faults.h"
+
+#include "proxy/context/worker.h"
+#include "proxy/metadata/failed_checks.h"
+#include "pool.h"
+
+static const usec_t REPORT_PAUSE = 200 * USEC_PER_MS;
+
+static const struct check_kind settings = {
+    .name = "replica_settings",
+    .effect = "reads avoid that node: give it the primary's value, or let it replay the change",
+    .report_holds = 60 * USEC_PER_SEC};
+static const struct check_kind files = {
+    .name = "replica_files",
+    .effect = "such reads run again on the primary: install or repair the file on that node's host",
+    .report_holds = 600 * USEC_PER_SEC};
+
+static void send_report(struct pool *p, struct failed_check *check)
+{
+    const struct pool_group *g = p->group;
+    if (worker_now() - p->fault_reported_at < REPORT_PAUSE)
+        return;
+    p->fault_reported_at = worker_now();
+    check->cluster = g->cluster;
+    check->subject = slice_hash(slice_of(p->name));
+    str_copy(check->database, sizeof(check->database), g->database);
+    note_send(&g->w->proxy->loop, failed_checks_on_report, check, sizeof(*check));
+}
+
+void replica_faults_setting(struct pool *p, const char *name)
+{
+    struct failed_check check = {.kind = &settings};
+    err_set(&check.error, ERR_STATE, "node %s gives user \"%s\" another %s than the primary",
+            p->name, p->group->user, name);
+    send_report(p, &check);
+}
+
+void replica_faults_file(struct pool *p, struct slice message)
+{
+    struct failed_check check = {.kind = &files};
+    err_set(&check.error, ERR_SERVER, "node %s: %.*s", p->name, (int)message.n, message.p);
+    send_report(p, &check);
+}

@@ -1,0 +1,15 @@
+/* Reports to SHOW FAILED_CHECKS why a replica has not served a read that the primary serves.
+ * Worker's thread. */
+#ifndef TANIST_POOL_REPLICA_FAULTS_H
+#define TANIST_POOL_REPLICA_FAULTS_H
+
+#include "replication/base/str.h"
+
+struct pool;
+
+/* The pool's connections have another default of this setting than the primary's. */
+void replica_faults_setting(struct pool *p, const char *name);
+/* The pool's node has given this error, which is about its own files. */
+void replica_faults_file(struct pool *p, struct slice message);
+
+#endif

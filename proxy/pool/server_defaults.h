@@ -1,0 +1,58 @@
+/* A server connection is asked for its defaults (core/session/answer_settings.h) at its login, and
+ * again between two uses after its node has reloaded its configuration. Worker's thread. */
+#ifndef TANIST_POOL_SERVER_DEFAULTS_H
+#define TANIST_POOL_SERVER_DEFAULTS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "replication/base/clock.h"
+#include "replication/base/str.h"
+
+struct params;
+struct params_ref;
+struct pool;
+struct pool_group;
+struct reader;
+struct server;
+
+/* This value changes when a backend reloads the configuration, and depends on no setting. */
+#define SERVER_LOAD_TIME_SQL \
+    "pg_catalog.encode(pg_catalog.timestamptz_send(pg_catalog.pg_conf_load_time()),'hex')"
+
+/* The rows have this many columns, which tells them from the others of a login. */
+enum { SERVER_DEFAULTS_COLUMNS = 4, SERVER_DEFAULTS_SQL_MAX = 8192 };
+
+struct server_defaults {
+    /* The values are valid while `version` is the pool's. 0 is no version. */
+    struct params_ref *values;
+    uint64_t version;
+    /* A hash of SERVER_LOAD_TIME_SQL. */
+    uint64_t load_time;
+    /* The rows so far, while a query is under way; else NULL. */
+    struct params *incoming;
+    /* The time, the pool's version and server.links when the last query was sent. */
+    usec_t asked_at;
+    uint64_t asked_version, asked_link;
+};
+
+/* This statement needs no privilege, and must come before those of server_defaults_begin. */
+extern const char server_defaults_sql[];
+
+/* Returns a hash of the custom settings that the group's reads can ask for on a replica. */
+uint64_t server_defaults_names_key(const struct pool_group *g);
+/* Adds the remaining statements, which may be denied, and prepares for the rows. */
+void server_defaults_begin(struct server *s, uint64_t version, struct strbuf *sql);
+/* Take a row, and the end of the answer. */
+void server_defaults_row(struct server *s, struct reader values);
+void server_defaults_end(struct server *s);
+/* Sends the whole query on an unlinked connection in the pool's busy list. The connection is released
+ * to its pool afterwards, or closed. */
+void server_defaults_ask(struct server *s, uint64_t version);
+/* Takes the value of SERVER_LOAD_TIME_SQL from another query. Returns false, and outdates the
+ * defaults, if the backend has reloaded since it gave them. */
+bool server_defaults_confirm(struct server *s, struct slice load_time);
+/* Frees what a connection has of them. */
+void server_defaults_free(struct server *s);
+
+#endif
