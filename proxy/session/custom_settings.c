@@ -208,6 +208,9 @@ static NOINLINE bool knows_other_names(const struct session *ss, const struct se
 
 bool session_would_notice(const struct session *ss, const struct server *s)
 {
+    /* No other connection has the number. */
+    if (UNLIKELY(ss->asks & TOUCH_SEQUENCE) && !ss->touches && session_owns(ss, s))
+        return (ss->asks & TOUCH_CUSTOM && knows_other_names(ss, s)) || discards_cannot_help(ss, s);
     return (UNLIKELY(ss->asks & TOUCH_CUSTOM) && knows_other_names(ss, s)) ||
            (UNLIKELY(s->temp_buffers != 0) && !temp_buffers_suit(ss, s)) ||
            discards_cannot_help(ss, s) || !login_settings_suit(ss, s);

@@ -20,18 +20,30 @@ void session_link(struct session *ss, struct server *s)
         server_forget_unnamed(s);
 }
 
+bool session_request_is_known(const struct session *ss)
+{
+    const struct batch *b = ss->batch;
+    BUG_ON(!ss->group || !b);
+    return ss->lease.homing != HOMING && ss->tx == TX_IDLE && !session_begins_block(ss) &&
+           !(b->facts & BATCH_FLUSH) && !(ss->asks & ASKS_UNSEEN) &&
+           ss->group->conf.pool_mode != POOL_SESSION;
+}
+
 bool session_may_change_backend(const struct session *ss)
 {
-    const struct pool_group *g = ss->group;
     const struct batch *b = ss->batch;
-    BUG_ON(!g || !b);
-    if (ss->lease.homing == HOMING)
-        return true;
     if (ss->loan)
         return false;
-    return ss->touches || ss->tx != TX_IDLE || session_begins_block(ss) ||
-           (b->facts & BATCH_FLUSH) || (ss->asks & ASKS_UNSEEN) ||
-           g->conf.pool_mode == POOL_SESSION || (b->bits & ~(unsigned)CLASS_READ);
+    if (!session_request_is_known(ss))
+        return true;
+    if (batch_only_sets(b) && session_only_sets(ss))
+        return look_names_have(&ss->sets->names, "temp_buffers");
+    if (!(b->bits & ~(unsigned)CLASS_READ))
+        return ss->touches != 0;
+    /* A writer of such a pool keeps its connection for currval(). */
+    return ss->touches || ss->releases || ss->defines || ss->group->uses_sequences ||
+           (b->facts & (FACT_RESETS | BATCH_PARTIAL)) ||
+           (b->footprint.facts & FOOTPRINT_OPAQUE_CODE);
 }
 
 static struct server *unlink_server(struct session *ss)

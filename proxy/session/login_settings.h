@@ -1,10 +1,10 @@
 /* Server connections that log in with a session's start-up parameters. Worker's thread.
  *
  * PostgreSQL shows no source of a custom setting or of the role, so nothing tells whether code has
- * reset one or set it, and any transaction can go on to run such code. All but plain reads therefore
- * get a connection whose own start-up packet had these parameters, and PostgreSQL does the reset.
- * That connection serves only sessions with the same ones. If no such login is possible,
- * core/session/resets.h decides. */
+ * reset one or set it, and any transaction can go on to run such code. A request that may reach a
+ * RESET (session_may_change_backend) therefore gets a connection whose own start-up packet had these
+ * parameters, and PostgreSQL does the reset. That connection serves only sessions with the same ones.
+ * If no such login is possible, core/session/resets.h decides. */
 #ifndef TANIST_SESSION_LOGIN_SETTINGS_H
 #define TANIST_SESSION_LOGIN_SETTINGS_H
 

@@ -1,9 +1,12 @@
 /* A backend that has used a temporary table takes no other temp_buffers (check_temp_buffers() in
  * PostgreSQL), and no DISCARD helps. Worker's thread.
  *
- * Any transaction can go on to set it. So beyond plain reads, such a backend serves only sessions
- * that one server would refuse too: those that have used temporary buffers of the same size. A
- * program that uses temporary tables all the time thus costs one login for each session.
+ * Any transaction can go on to set it. So a request that may do so (session_may_change_backend) gets
+ * such a backend only if one server would refuse it too: its session has used temporary buffers of
+ * the same size.
+ *
+ * A lone CREATE TEMP TABLE pins its session, and would cost each short session a login. It also gets a
+ * backend on which earlier sessions have begun with the same statement, and have not set temp_buffers.
  *
  * A connection is first marked for the one session that may have used a table there. The server's
  * answers then lift the mark, or widen it to a size. */

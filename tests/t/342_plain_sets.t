@@ -201,6 +201,24 @@ subtest 'temp_buffers after the temporary table of another session' => sub {
     }
 };
 
+subtest 'requests that need no login of their own' => sub {
+    my $pid = 'UPDATE t SET id = 1 RETURNING pg_backend_pid()';
+    $t->wait_current;
+    my @tenants = map { $t->wire('app', parameters => { options => "-c app.tenant=$_" }) } 1 .. 3;
+    my %pids = map { $_->value($pid) => 1 } @tenants, @tenants;
+    is(scalar keys %pids, 1, 'plain writes of several tenants');
+    is($tenants[1]->value(q(SET app.tenant = 0; DO 'BEGIN RESET app.tenant; END'; SHOW app.tenant)), 2, 'a RESET still leads to the tenant');
+
+    my $session = sub { my $w = $t->wire; my @values = map { $w->query($_) } @_; $w->terminate; return $values[-1] };
+    $t->wait_current;
+    %pids = map { $session->('CREATE TEMP TABLE cart (a int)', 'INSERT INTO cart VALUES (1)', $pid)->{rows}[0][0] => 1 } 1 .. 3;
+    is(scalar keys %pids, 1, 'short sessions with the same temporary table');
+    for my $size (30, 31) {
+        my $r = $session->('CREATE TEMP TABLE bulk (a int)', "SET temp_buffers = '${size}MB'", q(INSERT INTO bulk VALUES (1) RETURNING current_setting('temp_buffers')));
+        is($r->{rows}[0][0], "${size}MB", 'another program may set temp_buffers before it uses its table');
+    }
+};
+
 subtest 'a role whose default isolation a replica refuses' => sub {
     my $w = Wire->connect(port => $t->port, user => 'strict', database => 'app', password => 'strict-secret');
     $w->query($_) for q(SET work_mem = 'much'), 'SET work_mem = 2048', 'SET jit = off';
