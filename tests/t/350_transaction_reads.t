@@ -210,9 +210,9 @@ subtest 'local settings' => sub {
 
     run($w, 'BEGIN', q(SELECT set_config('app.tenant', (SELECT count(*) FROM t)::text, true)));
     is(at($w), 'primary', 'a value that is not constant is computed once, on the primary');
-    run($w, 'COMMIT', 'BEGIN', map { "SET LOCAL app.tenant = '$_" . 'x' x 1000 . q(') } 1 .. 20);
+    run($w, 'COMMIT', 'BEGIN', map { "SAVEPOINT s; SET LOCAL app.tenant = '$_" . 'x' x 1000 . q(') } 1 .. 30);
     my $r = $w->query($read);
-    is_deeply([ node_of($r), $r->{rows}[0][2] ], [ 'primary', '20' . 'x' x 1000 ], 'more than can be kept moves it there');
+    is_deeply([ node_of($r), $r->{rows}[0][2] ], [ 'primary', '30' . 'x' x 1000 ], 'more than can be kept moves it there');
     run($w, 'COMMIT');
 };
 

@@ -30,7 +30,8 @@ static bool is_lone_read(const struct client *c)
     const struct batch *b = c->batch;
     return b->read && b->bits == CLASS_READ && b->n_statements == 1 && b->calls == 1 &&
            !(b->facts & (BATCH_FLUSH | BATCH_FETCHES)) &&
-           (c->session.tx == TX_IDLE || (c->session.loan == LOAN_BARE && !local_any(c)));
+           (c->session.tx == TX_IDLE ||
+            (c->session.loan == LOAN_BARE && local_setup_of_read(c) == LOCAL_SETUP_NONE));
 }
 
 void shared_reads_note(struct client *c, usec_t now)

@@ -55,7 +55,9 @@ static bool needs_block(const struct client *c)
         role_defaults_isolation(g) != ISOLATION_READ_COMMITTED ||
         (g->role.serializable_until && worker_now() < g->role.serializable_until))
         return true;
-    return local_any(c) && (c->input.view[0] == MSG_F_QUERY || local_needs_block(c));
+    const enum local_setup setup = local_setup_of_read(c);
+    return setup == LOCAL_SETUP_BLOCK ||
+           (setup == LOCAL_SETUP_CALLS && c->input.view[0] == MSG_F_QUERY);
 }
 
 bool lent_reads_begin(struct client *c)

@@ -1,6 +1,5 @@
 #include "local_statements.h"
 
-#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -16,35 +15,27 @@
 #include "proxy/context/worker.h"
 #include "proxy/client/state/client.h"
 #include "machine.h"
+#include "proxy/core/session/local_log.h"
 
 enum {
     /* Of a transaction. PostgREST passes the request's headers and the claims of its token. */
-    LOCAL_BYTES_MAX = 16 * 1024,
+    LOCAL_BYTES_MAX = 24 * 1024,
     /* Statements of one batch. */
     LOCAL_NOTED_MAX = 16,
     /* Bytes of Parse, Bind and Execute besides the text, the types and the parameters. */
     FRAMING_MAX = 48,
 };
-static_assert((int)LOCAL_BYTES_MAX <= (int)GATHER_SCRATCH, "local_send copies them at once");
 
 struct local_statements {
-    /* Parse, Bind and Execute of each. The first `kept` bytes are complete, the rest belongs to the batch. */
-    struct inbuf messages;
+    /* The first `kept` bytes are a local_log. The entries behind them belong to the batch. */
+    struct inbuf entries;
     size_t kept;
-    /* Each holds for the kept statements, or is that of the noted ones up to and including its own. */
-    struct local_effects {
-        /* One is a SET or a savepoint command, which an implicit transaction does not take. */
-        bool needs_block;
-        /* One has set statement_timeout. An unknown value counts as 0. */
-        bool sets_timeout;
-        usec_t timeout;
-    } effects;
+    bool has_completed;
     /* As many as batch.n_local. index: the statement's position among those that the batch executes. */
     struct {
-        uint32_t end, index;
+        uint32_t from, end, index;
         /* A row limit may end it before it has set everything. */
         bool may_stop;
-        struct local_effects effects;
     } noted[LOCAL_NOTED_MAX];
 };
 
@@ -60,51 +51,54 @@ struct statement_text {
     const struct msg_bind_rest *values;
 };
 
-static struct local_effects add_effects(struct local_effects e, const struct statement_text *t)
+static struct local_entry entry_of(const struct statement_text *t)
 {
     struct txlimits limits = {0};
     struct slice value = {0};
-    const bool rolls_back =
-        t->kind == TXLOCAL_SAVEPOINT && (t->sql.p[0] | ' ') == 'r' && (t->sql.p[1] | ' ') == 'o';
-    e.needs_block |= t->kind < TXLOCAL_SELECT;
-    if (!(rolls_back && e.sets_timeout) &&
-        !txlocal_sets_timeout(t->sql, t->backslash, t->values, &value))
-        return e;
+    const bool sets_timeout = t->kind != TXLOCAL_SAVEPOINT &&
+                              txlocal_sets_timeout(t->sql, t->backslash, t->values, &value);
     if (value.n > 0)
         txlimits_take(&limits, slice_of("statement_timeout"), value);
-    return (struct local_effects){e.needs_block, true, limits.statement};
+    return (struct local_entry){.step = local_step_of(t->kind, t->sql, t->backslash, t->values),
+                                .timeout = sets_timeout ? limits.statement : -1};
 }
 
-/* Returns false if there is no room. */
+static void write_messages(struct writer *w, struct slice sql, const struct pstmt *st,
+                           struct slice rest)
+{
+    const uint16_t n_types = st ? st->n_types : 0;
+    encode_parse(w, "", sql, n_types ? pstmt_types(st) : NULL, n_types);
+    encode_bind_head(w, "", "", (uint32_t)rest.n);
+    write_bytes(w, rest.p, rest.n);
+    encode_execute(w, "", 0);
+}
+
+/* Returns false if there is no room, or the name of a savepoint cannot be compared. */
 static bool note(struct client *c, const struct statement_text *t, uint32_t index)
 {
-    const struct pstmt *st = t->st;
-    const struct slice sql = t->sql, rest = t->rest;
     struct batch *b = c->batch;
+    struct local_entry entry = entry_of(t);
     if (!c->txn.local)
         c->txn.local = calloc(1, sizeof(*c->txn.local));
     struct local_statements *l = c->txn.local;
-    if (!l || b->n_local == LOCAL_NOTED_MAX)
+    if (!l || b->n_local == LOCAL_NOTED_MAX || (entry.step.verb != LOCAL_SETS && !entry.step.names))
         return false;
-
     /* A batch is inspected anew after each wait, so this drops what an earlier pass has noted. */
-    l->messages.n = b->n_local ? l->noted[b->n_local - 1].end : l->kept;
-    const uint16_t n_types = st ? st->n_types : 0;
-    const size_t need = sql.n + sizeof(uint32_t) * n_types + rest.n + FRAMING_MAX;
-    uint8_t *at = l->messages.n + need <= LOCAL_BYTES_MAX ? inbuf_room(&l->messages, need) : NULL;
+    const size_t from = l->entries.n = b->n_local ? l->noted[b->n_local - 1].end : l->kept;
+    const size_t need = sizeof(entry) + t->sql.n +
+                        sizeof(uint32_t) * (t->st ? t->st->n_types : 0U) + t->rest.n + FRAMING_MAX;
+    uint8_t *at = from + need <= LOCAL_BYTES_MAX ? inbuf_room(&l->entries, need) : NULL;
     if (!at)
         return false;
-    struct writer w = writer_of(at, need);
-    encode_parse(&w, "", sql, n_types ? pstmt_types(st) : NULL, n_types);
-    encode_bind_head(&w, "", "", (uint32_t)rest.n);
-    write_bytes(&w, rest.p, rest.n);
-    encode_execute(&w, "", 0);
+    struct writer w = writer_of(at + sizeof(entry), need - sizeof(entry));
+    write_messages(&w, t->sql, t->st, t->rest);
     BUG_ON(w.bad);
-    l->messages.n += w.n;
-    l->noted[b->n_local].effects =
-        add_effects(b->n_local ? l->noted[b->n_local - 1].effects : l->effects, t);
+    entry.size = (uint32_t)w.n;
+    memcpy(at, &entry, sizeof(entry));
+    inbuf_wrote(&l->entries, sizeof(entry) + w.n);
     l->noted[b->n_local].may_stop = t->limits_rows && t->kind == TXLOCAL_COMPUTED;
-    l->noted[b->n_local].end = (uint32_t)l->messages.n;
+    l->noted[b->n_local].from = (uint32_t)from;
+    l->noted[b->n_local].end = (uint32_t)l->entries.n;
     l->noted[b->n_local++].index = index;
     return true;
 }
@@ -209,6 +203,12 @@ const struct classification *local_note_bind(struct client *c, const struct pstm
     return for_routing(c, k, t.kind >= TXLOCAL_SELECT, copy);
 }
 
+static struct local_log log_of(const struct client *c)
+{
+    const struct local_statements *l = c->txn.local;
+    return l ? (struct local_log){l->entries.p, l->kept} : (struct local_log){0};
+}
+
 /* A statement that has reached its row limit does not count as completed. */
 bool local_settle(struct client *c)
 {
@@ -220,35 +220,78 @@ bool local_settle(struct client *c)
             return false;
         if (!ran_all && l->noted[i].index >= b->completed)
             return !(b->facts & BATCH_FETCHES);
-        l->kept = l->noted[i].end;
-        l->effects = l->noted[i].effects;
+        struct local_log log = log_of(c);
+        if (!local_log_apply(&log, l->noted[i].from))
+            return false;
+        l->kept = log.n;
+        l->has_completed = true;
     }
     return true;
 }
 
-bool local_needs_block(const struct client *c)
+enum local_setup local_setup_of_read(const struct client *c)
 {
-    return local_any(c) && c->txn.local->effects.needs_block;
+    const struct local_log log = log_of(c);
+    enum local_setup setup = LOCAL_SETUP_NONE;
+    struct local_entry e;
+    struct slice messages;
+    for (size_t at = 0; local_log_next(&log, &at, &e, &messages);) {
+        if (!local_entry_matters(&e))
+            continue;
+        if (e.fate == LOCAL_UNDONE || (e.step.traits & LOCAL_NEEDS_BLOCK))
+            return LOCAL_SETUP_BLOCK;
+        setup = LOCAL_SETUP_CALLS;
+    }
+    return setup;
 }
 
 usec_t local_timeout(const struct client *c, usec_t otherwise)
 {
-    const struct local_statements *l = c->txn.local;
-    return l && l->effects.sets_timeout ? l->effects.timeout : otherwise;
+    const struct local_log log = log_of(c);
+    struct local_entry e;
+    struct slice messages;
+    usec_t timeout = otherwise;
+    for (size_t at = 0; local_log_next(&log, &at, &e, &messages);)
+        timeout = e.fate == LOCAL_IN_FORCE && e.timeout >= 0 ? e.timeout : timeout;
+    return timeout;
 }
 
 bool local_any(const struct client *c)
 {
-    return c->txn.local && c->txn.local->kept > 0;
+    return c->txn.local && c->txn.local->has_completed;
+}
+
+static void write_undone(struct writer *w, struct slice messages)
+{
+    write_messages(w, slice_of("SAVEPOINT u"), NULL, no_parameters);
+    write_bytes(w, messages.p, messages.n);
+    write_messages(w, slice_of("ROLLBACK TO u"), NULL, no_parameters);
+    write_messages(w, slice_of("RELEASE u"), NULL, no_parameters);
+}
+
+static NOINLINE bool send_log(struct client *c)
+{
+    /* The three statements around an entry are less than twice as long as the shortest one. */
+    uint8_t out[3 * LOCAL_BYTES_MAX];
+    struct writer w = writer_of(out, sizeof(out));
+    const struct local_log log = log_of(c);
+    const bool is_read = c->session.loan && c->batch->n_local == 0;
+    struct local_entry e;
+    struct slice messages;
+    for (size_t at = 0; local_log_next(&log, &at, &e, &messages);) {
+        if (e.fate == LOCAL_UNDONE)
+            write_undone(&w, messages);
+        else if (!is_read || local_entry_matters(&e))
+            write_bytes(&w, messages.p, messages.n);
+    }
+    BUG_ON(w.bad);
+    return w.n == 0 || internal_send_with(c->session.server, &setup_messages,
+                                          (struct slice){(const char *)out, w.n}, NULL);
 }
 
 bool local_send(struct client *c)
 {
-    if (LIKELY(!local_any(c)))
-        return true;
-    const struct local_statements *l = c->txn.local;
-    return internal_send_with(c->session.server, &setup_messages,
-                              (struct slice){(const char *)l->messages.p, l->kept}, NULL);
+    return LIKELY(!local_any(c)) || send_log(c);
 }
 
 void local_forget(struct client *c)
@@ -257,6 +300,6 @@ void local_forget(struct client *c)
     if (LIKELY(!l))
         return;
     c->txn.local = NULL;
-    inbuf_free(&l->messages);
+    inbuf_free(&l->entries);
     free(l);
 }

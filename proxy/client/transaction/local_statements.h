@@ -1,5 +1,6 @@
-/* The local statements (core/sql/txlocal.h) of a transaction. They are kept as messages, and sent
- * again ahead of each lent read and behind a new BEGIN. Worker's thread.
+/* The local statements (core/sql/txlocal.h) of a transaction. They are kept as messages
+ * (core/session/local_log.h). A lent read gets the settings, and a new backend the savepoints too.
+ * Worker's thread.
  *
  * A statement is noted when its batch is inspected, and is kept once a server has completed it. Where
  * a replica may run it, it counts as a statement that reads no table. What does not fit is not
@@ -29,10 +30,11 @@ const struct classification *local_note_bind(struct client *c, const struct pstm
 /* Keeps the noted statements that the server has completed. Returns false if that is not known. */
 bool local_settle(struct client *c) MUST_CHECK;
 
-/* True if the transaction has kept any. */
+/* True if the transaction has completed any. */
 bool local_any(const struct client *c);
-/* Returns true if they work only behind a BEGIN. */
-bool local_needs_block(const struct client *c);
+/* Returns what a lent read needs ahead of it: nothing, calls of set_config(), or also a BEGIN. */
+enum local_setup { LOCAL_SETUP_NONE = 0, LOCAL_SETUP_CALLS, LOCAL_SETUP_BLOCK };
+enum local_setup local_setup_of_read(const struct client *c);
 /* Returns the statement_timeout that they set, or `otherwise`. An unknown value counts as 0. */
 usec_t local_timeout(const struct client *c, usec_t otherwise);
 
