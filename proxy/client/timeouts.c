@@ -128,7 +128,7 @@ static void enforce_limits(struct client *c, usec_t now)
         if (c->session
                 .server) /* a commit that takes long: its transaction id is there, and may be needed */
             stream_expect_any(&c->session.server->st);
-
+        lent_reads_show_activity(c, now);
         client_batch_tick(c, now);
         if (UNLIKELY(txn_is_at(&c->txn, TXN_STARTING)))
             primary_begin_tick(c, now);

@@ -403,15 +403,22 @@ sub lose_connections
     my ($self, $condition) = @_;
     my $lost = 0;
     for my $name ($self->names) {
-        my $relay = $self->{relays}{$name} // die "lose_connections needs the settings of relayed()\n";
-        my %port_of = split /[|\n]/, $self->sql($name, "SELECT pid, client_port FROM pg_stat_activity WHERE client_port > 0 AND ($condition)");
-        next unless %port_of;
-        $relay->set(cut => join ',', values %port_of);
-        $self->sql($name, 'SELECT pg_terminate_backend(p) FROM unnest(ARRAY[' . join(',', keys %port_of) . ']) p');
-        $self->poll_sql($name, 'SELECT count(*) = 0 FROM pg_stat_activity WHERE pid IN (' . join(',', keys %port_of) . ')');
-        $lost += keys %port_of;
+        my @pids = $self->cut_connections($name, $condition) or next;
+        $self->sql($name, 'SELECT pg_terminate_backend(p) FROM unnest(ARRAY[' . join(',', @pids) . ']) p');
+        $self->poll_sql($name, 'SELECT count(*) = 0 FROM pg_stat_activity WHERE pid IN (' . join(',', @pids) . ')');
+        $lost += @pids;
     }
     return $lost;
+}
+
+# Only resets those of one node. Returns the process ids of their backends.
+sub cut_connections
+{
+    my ($self, $name, $condition) = @_;
+    my $relay = $self->{relays}{$name} // die "cut_connections needs the settings of relayed()\n";
+    my %port_of = split /[|\n]/, $self->sql($name, "SELECT pid, client_port FROM pg_stat_activity WHERE client_port > 0 AND ($condition)");
+    $relay->set(cut => join ',', values %port_of) if %port_of;
+    return keys %port_of;
 }
 
 # Stops every process of the node where it is (SIGSTOP): its sockets stay open and nobody answers.

@@ -41,6 +41,20 @@ for my $n (1 .. 4) {
 $w->send_raw(Wire::bind('', 's1') . Wire::execute('') . Wire::sync());
 is($w->result->{types}, '2DCZ', 'a name that it has prepared is there');
 
+for my $local ('SET LOCAL app.tenant = 1', q(SELECT set_config('role', 'app', true))) {
+    my $reader = $t->wire('app', parameters => { application_name => 'reader' });
+    $reader->value($_) for 'BEGIN', $local, 'SELECT count(*) FROM t';
+    my $pid = $c->sql('pg1', q(SELECT pid FROM pg_stat_activity WHERE application_name = 'reader' AND state ~ 'transaction'));
+    kill 'STOP', $pid;
+    $reader->send_message('Q', Wire::cstr('COMMIT'));
+    poll_until(sub { grep { $_->{application_name} eq 'reader' && $_->{phase} eq 'sent' } $t->console('SHOW CLIENTS') });
+    $c->cut_connections('pg1', "pid = $pid");
+    kill 'CONT', $pid;
+    is($reader->result->{types}, 'CZ', "a lost COMMIT after $local and a read is not in doubt");
+    $c->poll_sql('pg1', "SELECT count(*) = 0 FROM pg_stat_activity WHERE pid = $pid");
+    $reader->terminate;
+}
+
 $c->pause_replay('pg2');
 my $unsure = $t->wire;
 $unsure->send_message('Q', Wire::cstr('INSERT INTO t VALUES (1); COMMIT; SELECT pg_sleep(600)'));

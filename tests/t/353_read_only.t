@@ -147,6 +147,30 @@ subtest 'local settings go along' => sub {
     }
 };
 
+subtest 'a read gets the present settings, not their history' => sub {
+    my $w = begin($t->wire);
+    my $read = q(SELECT here(), current_setting('app.tenant', true));
+    run($w, "SAVEPOINT a; SET LOCAL app.tenant = $_; RELEASE a") for 1 .. 500;
+    is_deeply($w->query($read)->{rows}, [ [ $replica, 500 ] ], 'after many savepoints');
+    $w->terminate;
+    $w = run(begin($t->wire), 'SAVEPOINT a', 'SET LOCAL app.tenant = 1', 'ROLLBACK TO a');
+    is_deeply($w->query($read)->{rows}, [ [ $replica, '' ] ], 'a rollback leaves the name of a custom setting');
+    $w->terminate;
+};
+
+subtest 'a busy transaction does not look idle' => sub {
+    my $w = begin(run($t->wire, 'SET application_name = busy'));
+    my $renewed = q(SELECT least(state_change, query_start) > xact_start + '0.9 s' FROM pg_stat_activity WHERE application_name = 'busy' AND state ~ 'transaction');
+    eventually_ok(sub { at($w) == $replica && $c->sql('pg1', $renewed) eq 't' }, 'the times in pg_stat_activity advance');
+    $w->terminate;
+};
+
+subtest 'statement_timeout counts both runs of a read' => sub {
+    my $w = run(begin($t->wire), 'SET LOCAL statement_timeout = 600');
+    is(sqlstate($w->query("SELECT /* tanist: replica */ 1 / (here() - $replica) FROM pg_sleep(0.4)")), '57014', 'although each is shorter');
+    $w->terminate;
+};
+
 sub answers { my ($w, @batches) = @_; return [ map { @{ batch($w, $_) }{qw(types rows names tags status)} } @batches ] }
 
 subtest 'a row limit' => sub {

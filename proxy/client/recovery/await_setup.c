@@ -17,6 +17,7 @@
 #include "proxy/client/transaction/machine.h"
 #include "proxy/client/transaction/transaction_replay.h"
 #include "proxy/client/state/route_options.h"
+#include "proxy/client/transaction/session_timeouts.h"
 
 static void on_answered(struct server *s, const struct err *refused);
 
@@ -139,6 +140,7 @@ static bool passes_gate(struct client *c)
     b->gates = false;
     session_settle_unnamed(&c->session);
     txn_on_gate(c);
+    session_timeouts_go_on(c);
     if (b->error != BATCH_FINE)
         b->setup = BATCH_SETUP_FAILED;
     if (b->setup == BATCH_SETUP_FAILED || b->cancel_sent || !gated_reads_open(c))

@@ -10,6 +10,7 @@
 #include "proxy/client/own/own_answers.h"
 #include "proxy/client/state/server_lease.h"
 #include "proxy/client/transaction/machine.h"
+#include "proxy/client/transaction/session_timeouts.h"
 
 void client_run_again(struct client *c, bool on_primary)
 {
@@ -17,6 +18,8 @@ void client_run_again(struct client *c, bool on_primary)
     const size_t n = c->batch->used < kept->n ? c->batch->used : kept->n;
     const bool ok = inbuf_prepend(&c->in, kept->p, n);
     session_undo_batch(&c->session);
+    if (c->on_replica)
+        session_timeouts_go_on(c);
     const bool refuted = c->batch->confirmation == BATCH_REFUTED;
     client_batch_reset(c, on_primary && !refuted);
     if (refuted)

@@ -23,6 +23,20 @@
 #include "proxy/client/transaction/transaction_replay.h"
 #include "proxy/client/transaction/machine.h"
 
+/* Returns true for the end of a transaction that has run only reads and local statements. */
+static bool ends_without_effect(const struct client *c)
+{
+    const struct batch *b = c->batch;
+    return txn_is_repeatable(&c->txn) && b->n_statements == 1 && b->bits == CLASS_TX_COMMIT &&
+           !c->on_replica;
+}
+
+/* Local settings leave only their names behind. */
+static unsigned lost_changes(const struct client *c)
+{
+    return ends_without_effect(c) ? 0 : session_unread_changes(&c->session);
+}
+
 static enum loss_verdict judge(const struct client *c, bool aborted)
 {
     return loss_judge(&(struct loss){.batch = c->batch,
@@ -33,7 +47,7 @@ static enum loss_verdict judge(const struct client *c, bool aborted)
                                      .on_replica = c->on_replica ||
                                                    (c->session.deferred && txn_read_only(&c->txn)),
                                      .answered = c->session.reads_state || c->session.sync_in,
-                                     .changes = session_unread_changes(&c->session),
+                                     .changes = lost_changes(c),
                                      .prepared = c->session.ran_prepare,
                                      .aborted = aborted});
 }
@@ -163,7 +177,8 @@ void client_on_server_lost(struct client *c, bool aborted, const char *why)
     /* A channel that the shared connection lacks was only on the server. */
     const bool pinned = a == LOSS_SESSION || session_is_bound(&c->session) ||
                         !listen_ready(&c->session) || c->group->conf.pool_mode == POOL_SESSION;
-    const bool wrote = c->session.tx_wrote, plain = session_unread_changes(&c->session) == 0;
+    const bool wrote = c->session.tx_wrote && !ends_without_effect(c);
+    const bool plain = lost_changes(c) == 0;
     const bool answered_read = a == LOSS_ABORTED && is_answered_read(c);
     const bool disconnects =
         (a == LOSS_TRANSACTION || a == LOSS_ABORTED) && txn_loss_disconnects(c);

@@ -59,7 +59,7 @@ enum {
 struct client_activity {
     /* The last request began, and the client was last ready for a query, at these times. */
     usec_t request_at, ready_at;
-    /* The request first waited for a replica then, or 0. statement_timeout counts from there. */
+    /* The request first waited for a replica or ran on one then, or 0. statement_timeout counts from there. */
     usec_t waits_since;
     /* The request has lost this many server connections in a row. */
     uint8_t lost_runs;

@@ -77,6 +77,8 @@ struct txn_kept {
     /* Both are owned, and may be NULL (gated_reads.h, lent_portals.h). */
     struct gated_read *gated;
     struct lent_portal *portals;
+    /* The backend on the primary last got a request then, or 0 before the first. */
+    usec_t backend_used_at;
     /* The client gets this answer when the primary has the BEGIN. */
     uint8_t answer_n, answer[BEGIN_ANSWER_MAX];
     /* The BEGIN, and the statements behind it that have changed the modes. */

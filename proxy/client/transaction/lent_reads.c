@@ -123,6 +123,25 @@ void lent_reads_stop_timer(struct client *c)
     stream_send(&c->session.parked->st, flush, sizeof(flush));
 }
 
+/* An empty Query renews query_start and state_change, and leaves the portals alone. */
+void lent_reads_show_activity(struct client *c, usec_t now)
+{
+    enum { IDLE_MAX = 500 * USEC_PER_MS };
+    struct txn_kept *k = c->txn.kept;
+    struct server *s = c->session.parked;
+    if (!s && txn_is_at(&c->txn, TXN_PRIMARY) && txn_has(&c->txn, TXN_LENT_LAST) &&
+        c->phase == PHASE_IDLE && c->activity.ready_at > k->backend_used_at)
+        s = c->session.server;
+    if (LIKELY(!s) || now - c->tx.since < IDLE_MAX || now - k->backend_used_at < IDLE_MAX ||
+        !pipeline_empty(&s->pl) || s->cancels > 0 ||
+        !internal_send(s, &internal_query, "-- tanist: the transaction reads on a replica"))
+        return;
+    k->backend_used_at = now;
+    c->txn.facts &= (uint8_t)~TXN_TIMER_STOPPED;
+    if (c->session.parked)
+        lent_reads_stop_timer(c);
+}
+
 void lent_reads_fail_parked(struct client *c)
 {
     BUG_ON(!c->session.parked);

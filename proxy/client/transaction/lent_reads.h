@@ -7,6 +7,7 @@
 #include <stdint.h>
 
 #include "replication/base/attrs.h"
+#include "replication/base/clock.h"
 
 struct client;
 struct lendable;
@@ -29,6 +30,10 @@ bool lent_reads_follow(struct client *c) MUST_CHECK;
 uint8_t lent_reads_status(const struct client *c, uint8_t status);
 /* Takes in the end of the batch. Its connection is still linked. */
 void lent_reads_settle(struct client *c, uint8_t status);
+
+/* Keeps the backend on the primary from looking idle for long while its transaction lends reads, so
+ * that jobs which end idle transactions spare it. Called by the janitor. */
+void lent_reads_show_activity(struct client *c, usec_t now);
 
 /* The following functions need a parked connection. */
 

@@ -120,8 +120,7 @@ static bool may_note(const struct client *c, const struct classification *k)
 {
     const unsigned ends = CLASS_TX_COMMIT | CLASS_TX_ROLLBACK;
     return !(k->each & (CLASS_TX_BEGIN | ends)) && !(c->batch->each & ends) &&
-           txn_is_repeatable(&c->txn) && c->session.subs.count == 0 &&
-           (txn_lending(c) != LENDS_NOTHING || txn_may_use_replica(c));
+           txn_is_repeatable(&c->txn) && c->session.subs.count == 0;
 }
 
 /* The arguments of a computed one must come out the same on every node, and at any time. */

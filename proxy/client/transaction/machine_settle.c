@@ -127,6 +127,8 @@ void txn_settle(struct client *c, uint8_t status)
         settle_loan(c, status);
         return;
     }
+    if (t->kept)
+        t->kept->backend_used_at = c->activity.ready_at;
     wait_end_if(&c->session.lease.wait, WAIT_OWN_REPLICA);
     const bool renewed =
         (b->each & ENDS) && (status == TX_OPEN || ((b->first & ENDS) && b->completed > 0));

@@ -22,6 +22,14 @@ usec_t session_timeouts_statement(const struct client *c)
     return local_timeout(c, session_timeouts_of(c).statement);
 }
 
+void session_timeouts_go_on(struct client *c)
+{
+    if (c->activity.waits_since || c->batch->n_statements != 1 || !session_timeouts_statement(c))
+        return;
+    client_waits_since(c, c->batch->started);
+    wait_check_soon(&c->session.lease.wait);
+}
+
 /* A statement that may change a limit is no local statement (core/sql/txlocal.h), so it ends the
  * lending. The transaction's backend alone applies the limits then. */
 static bool limits_are_known(const struct client *c)
