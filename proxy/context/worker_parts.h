@@ -126,6 +126,8 @@ struct worker_routing {
         struct replay_delay delays[TOPO_NODES_MAX];
         /* No read without the primary is reported before this moment. */
         usec_t reports_at;
+        /* Until then no read waits for the flush of its session's past. */
+        usec_t flushes_late_until;
     } fresh[REPL_CLUSTERS_MAX];
 };
 

@@ -26,8 +26,8 @@ enum { DEPTH = 4 };
 enum { POLL_PAUSE = USEC_PER_MS, POLLS_PER_DELAY = 16 };
 
 /* Every role may call these functions. Neither query gives a row on a node with the other role. */
-static const char SQL_PRIMARY[] =
-    "SELECT pg_catalog.pg_current_wal_flush_lsn(), pg_catalog.pg_current_wal_insert_lsn()";
+static const char SQL_PRIMARY[] = "SELECT pg_catalog.pg_current_wal_flush_lsn(), "
+                                  "pg_catalog.pg_current_wal_insert_lsn(), " SHOWN_SQL;
 static const char SQL_REPLICA[] =
     "SELECT pg_catalog.pg_last_wal_replay_lsn() WHERE pg_catalog.pg_is_in_recovery()";
 
@@ -174,7 +174,7 @@ static bool read_lsn(const struct pgresult *r, int column, lsn_t *out)
     return text && lsn_parse(text, out);
 }
 
-static bool read_position(const struct pgresult *r, struct position *p)
+static bool read_position(const struct pgresult *r, const struct position *last, struct position *p)
 {
     if (!r || pgresult_rows(r) != 1 || !read_lsn(r, 0, &p->lsn))
         return false;
@@ -184,6 +184,8 @@ static bool read_position(const struct pgresult *r, struct position *p)
     if (!read_lsn(r, 1, &p->inserted))
         return false;
     p->inserted = lsn_of_insert(p->inserted);
+    p->shown = shown_next(last ? last->shown : (struct shown){0},
+                          shown_parse(pgresult_text(r, 0, 2)), p->inserted);
     return true;
 }
 
@@ -196,7 +198,7 @@ static void on_answer(void *arg, const struct pgresult *r, const struct err *e,
     struct position p = {.asked_at = q->asked_at[0]};
     memmove(q->asked_at, q->asked_at + 1, (size_t)--q->n_asked * sizeof(q->asked_at[0]));
     (void)fail;
-    if (!read_position(r, &p)) {
+    if (!read_position(r, positions_newest(&all->known[q->node]), &p)) {
         pgcontrol_fail(&q->control);
         on_lost(q, r ? &(struct err){.text = "the node has changed its role"} : e);
         want_sample(q);
@@ -362,8 +364,8 @@ static struct position sample_of(const struct topology *t, int node)
     const struct topo_node *n = &t->nodes[node];
     if (node == t->writer)
         return (struct position){t->sample.sent_at, t->sample.flush_lsn,
-                                 lsn_of_insert(t->sample.insert_lsn)};
-    return (struct position){n->replay_at, n->replay_lsn, n->replay_lsn};
+                                 lsn_of_insert(t->sample.insert_lsn), t->sample.shown};
+    return (struct position){n->replay_at, n->replay_lsn, n->replay_lsn, {0}};
 }
 
 void position_query_adopt(struct worker *w, int cluster, const struct topology *old)

@@ -53,7 +53,8 @@ static void carry_min_lsn(const struct session *ss, struct carried *c)
 {
     const struct topology *t = worker_topo(ss->w, ss->group->cluster);
     c->floor = ss->floor;
-    c->floor.dirty_async |= ss->floor.notified || ss->floor.async_of_others;
+    c->floor.dirty_async |=
+        ss->floor.notified || ss->floor.saw_unflushed || ss->floor.async_of_others;
     if (ss->floor.open && t && ss->floor.node < t->n_nodes)
         c->min_lsn_node = slice_of(t->nodes[ss->floor.node].name);
 }

@@ -171,6 +171,7 @@ static void take_sample(struct cluster *c, int i, const struct probe_sample *s)
         o->position_at = s->sent_at;
         o->flush_lsn = s->flush_or_replay;
         o->insert_lsn = s->insert_or_receive;
+        o->shown = s->shown;
         if (i == c->view.history_of && i == c->topo.writer)
             visible_take(&c->view.visible, &s->visible);
     } else {

@@ -10,6 +10,7 @@
 
 #include "replication/base/clock.h"
 #include "replication/base/err.h"
+#include "shown.h"
 
 enum {
     TOPO_NODES_MAX = 64,
@@ -103,6 +104,7 @@ struct topo_node {
 struct topo_sample {
     usec_t sent_at; /* monotonic moment just before the question was sent; 0: none yet */
     lsn_t flush_lsn, insert_lsn;
+    struct shown shown;
     lsn_t visible_lsn; /* the writer shows every commit up to here (visible.h), */
     usec_t visible_at; /* and all that was flushed before; 0: not known */
     /* Quorum mode: commits are acknowledged only when the quorum has them, which it had up to confirmed_lsn at the last probe. */

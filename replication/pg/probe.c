@@ -9,17 +9,17 @@
 #include "replication/core/observe/login_refusal.h"
 
 /* clang-format off */
-EMBED_SQL(probe_sql_details, SQL_FILE("sample"));
+#define SHOWN_OF_SAMPLE SQL_TEXT("CASE WHEN NOT r THEN " SHOWN_SQL " END FROM (") SQL_FILE("sample") SQL_TEXT(") s")
+EMBED_SQL(probe_sql_details, SQL_TEXT("SELECT s.*, ") SHOWN_OF_SAMPLE);
 EMBED_SQL(probe_sql_plain,
-          SQL_TEXT("SELECT r, a, b, age, pg_catalog.txid_snapshot_xmin(snapshot) FROM (")
-          SQL_FILE("sample") SQL_TEXT(") s"));
+          SQL_TEXT("SELECT r, a, b, age, pg_catalog.txid_snapshot_xmin(snapshot), ") SHOWN_OF_SAMPLE);
 EMBED_SQL(probe_sql_ended,
           SQL_TEXT("SELECT s.*, CASE WHEN r THEN (") SQL_FILE("first_ended")
           SQL_TEXT(") END FROM (") SQL_FILE("sample") SQL_TEXT(") s"));
 /* clang-format on */
 /* This sample still shows that the server runs, and in which role. */
 static const char SQL_NO_POSITIONS[] =
-    "SELECT pg_catalog.pg_is_in_recovery(), '0/0', NULL, NULL, NULL";
+    "SELECT pg_catalog.pg_is_in_recovery(), '0/0', NULL, NULL, NULL, NULL";
 enum { XIDS_TEXT_MAX = 4096 };
 
 /* The slots of a replica change seldom, and a failover probes it many times a second. */
@@ -473,6 +473,7 @@ static bool take_row(struct probe_sample *s, const struct pgresult *r, bool aske
         s->said.given = asked;
         return !ended || str_to_u64(ended, &s->said.ended);
     }
+    s->shown = shown_parse(pgresult_text(r, 0, 5));
     s->visible.sent_at = s->sent_at;
     s->visible.flush_lsn = s->flush_or_replay;
     return !s->flush_or_replay || (snapshot && age && visible_parse(snapshot, age, &s->visible));
@@ -486,8 +487,7 @@ static void on_sampled(void *arg, const struct pgresult *r, const struct err *e,
     (void)e;
     p->state = PROBE_IDLE;
     s->received_at = clock_now(p->clock);
-    const bool ok = r && pgresult_rows(r) == 1 && pgresult_cols(r) == (p->asked ? 6 : 5) &&
-                    take_row(s, r, p->asked);
+    const bool ok = r && pgresult_rows(r) == 1 && pgresult_cols(r) == 6 && take_row(s, r, p->asked);
     p->events.on_sample(p->events.arg, ok ? s : NULL, fail == PGCONN_TIMEOUT);
     if (p->closed || p->state != PROBE_IDLE || !p->again)
         return;

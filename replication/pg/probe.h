@@ -43,6 +43,7 @@ struct probe_sample {
     usec_t sent_at, received_at;
     enum topo_role role;
     lsn_t flush_or_replay, insert_or_receive;
+    struct shown shown;
     struct visible_sample visible; /* a primary; next 0: not known */
     struct visible_said said;      /* a replica */
 };

@@ -161,14 +161,9 @@ sub _check_read
         return $self->fault(rows => $summary, $session);
     }
     ($job->{from}{$book}, $job->{to}{$book}) = @fitting[ 0, -1 ] if $repeats;
-    my $flushed = $fitting[0];
-    $flushed-- while $self->{unflushed}{$book}{$flushed};
-    $session->{seen}{$book} = max($flushed, $session->{seen}{$book} // 0);
+    $session->{seen}{$book} = max($fitting[0], $session->{seen}{$book} // 0);
     return;
 }
-
-# A direct commit with synchronous_commit = off can be seen on the primary, and then missed by a read without a gate (doc/guarantees.md).
-sub commit_unflushed { my ($self, $book, $n) = @_; $self->{unflushed}{$book}{$n} = 1; return }
 
 # Returns the oldest commit of each book that the step may see.
 sub _floors

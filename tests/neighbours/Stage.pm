@@ -110,7 +110,6 @@ sub _write_job
         push @steps, _sql("WITH debit AS ($updates[0]) $updates[1]", %commit);
     } else {
         my $is_unflushed = $is_direct && chance(10);
-        $judge->commit_unflushed($book, $n) if $is_unflushed && !$aborts;
         push @steps, _sql('BEGIN'), $is_unflushed ? _sql('SET LOCAL synchronous_commit = off') : (), (map { _sql($_) } @updates),
             { pause => rand 0.005 }, $aborts ? _sql('ROLLBACK') : _sql('COMMIT', %commit);
     }

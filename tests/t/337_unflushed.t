@@ -51,6 +51,13 @@ $w->query('VACUUM t');
 is($w->value(q(SELECT reltuples FROM pg_class WHERE relname = 't')), 10, 'it sees what its VACUUM has counted');
 flush_all();
 
+reads_on_replica($w, 'it returns to the replica');
+stop_flushing();
+$c->sql('pg1', 'SET synchronous_commit = off; INSERT INTO t VALUES (0)', 'app');
+is($w->value('SELECT /* tanist: primary */ min(a) FROM t'), 0, 'on the primary it sees a direct commit that is not flushed');
+is($w->value('SELECT min(a) FROM t'), 0, 'and does not go back behind it');
+flush_all();
+
 $w->query(q(SET tanist.consistency = 'global'));
 reads_on_replica($w, 'so it does at level global');
 stop_flushing();

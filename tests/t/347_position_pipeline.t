@@ -26,7 +26,7 @@ my $t = Tanist->new(
 $t->start;
 $t->wait_current;
 
-my $QUERY  = 'AS SELECT pg_catalog.pg_current_wal_flush_lsn(), pg_catalog.pg_current_wal_insert_lsn();';
+my $QUERY  = 'AS SELECT pg_catalog.pg_current_wal_flush_lsn(), pg_catalog.pg_current_wal_insert_lsn(),';
 my $relay  = $c->{relays}{pg1};
 my $log    = $c->node('pg1')->logfile;
 my $writer = $c->node('pg1')->background_psql('app');

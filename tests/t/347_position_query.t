@@ -21,7 +21,7 @@ SQL
 $c->sql('pg1', 'GRANT SELECT ON pg_authid, pg_shadow TO watcher');
 $c->wait_catchup;
 
-my $QUERY    = 'AS SELECT pg_catalog.pg_current_wal_flush_lsn(), pg_catalog.pg_current_wal_insert_lsn();';
+my $QUERY    = 'AS SELECT pg_catalog.pg_current_wal_flush_lsn(), pg_catalog.pg_current_wal_insert_lsn(),';
 my $SESSIONS = "FROM pg_stat_activity WHERE usename = 'watcher' AND strpos(query, '$QUERY') > 0";
 my $value    = 0;
 

@@ -37,7 +37,8 @@ static void test_rule(void **state)
         {{.moment = 20, .unflushed = true}, 50, 200, 50, {CUTOFF_UNKNOWN, .position_after = 20}},
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        const struct wal_facts wal = {&asked, {.seen = rows[i].seen, .last = rows[i].last}, 30};
+        const struct wal_facts wal = {
+            &asked, {.seen = rows[i].seen, .last = rows[i].last}, 30, false};
         const struct cutoff_result *want = &rows[i].want;
         const struct cutoff_result r =
             cutoff_check(rows[i].cutoff, &(struct progress){.lsn = rows[i].reached}, &wal);
@@ -50,7 +51,7 @@ static void test_rule(void **state)
 static void test_late_stream_is_not_awaited(void **state)
 {
     (void)state;
-    const struct wal_facts wal = {&asked, {.seen = 150, .last = 50}, USEC_PER_SEC};
+    const struct wal_facts wal = {&asked, {.seen = 150, .last = 50}, USEC_PER_SEC, false};
     const struct progress at = {.lsn = 50};
     assert_int_equal(cutoff_check((struct cutoff){.moment = 20}, &at, &wal).state, CUTOFF_BEHIND);
     assert_int_equal(cutoff_check((struct cutoff){.lsn = 150}, &at, &wal).state, CUTOFF_MET);

@@ -67,7 +67,7 @@ static void ask(struct model *m, int node, bool as_sample)
 {
     const lsn_t lsn = end_of(node ? replayed(m, node) : m->flushed);
     const lsn_t inserted = node ? lsn : end_of(m->inserted);
-    positions_add(&m->known[node], (struct position){m->now, lsn, inserted});
+    positions_add(&m->known[node], (struct position){m->now, lsn, inserted, {0}});
     if (as_sample && node) {
         m->topo.nodes[node].replay_lsn = lsn;
         m->topo.nodes[node].replay_at = m->now;
@@ -93,8 +93,8 @@ static struct wal_facts facts_of(struct model *m, unsigned tables)
 {
     const struct table_commits k = {.seen = end_of(m->streamed),
                                     .last = end_of(last_to(m, tables, m->streamed))};
-    return (struct wal_facts){&m->known[0],
-                              prng_below(&m->prng, 10) ? k : (struct table_commits){0}, m->now};
+    return (struct wal_facts){
+        &m->known[0], prng_below(&m->prng, 10) ? k : (struct table_commits){0}, m->now, false};
 }
 
 static bool read_on_primary(struct model *m, const struct demand *d)

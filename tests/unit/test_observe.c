@@ -11,7 +11,7 @@
 #include "replication/core/observe/observe.h"
 
 static const struct observe_parts all = {.wal = true, .settings = true};
-enum { BASE_END = 9, WAL_END = 26 };
+enum { BASE_END = 9, WAL_END = 27 };
 
 /* Rows as PostgreSQL 15 gave them. */
 static const char *const primary_row[OBSERVE_COLUMNS] = {
@@ -19,7 +19,7 @@ static const char *const primary_row[OBSERVE_COLUMNS] = {
     "f", "1795222503540976", "1795222504000000", NULL, NULL, NULL, NULL, NULL, NULL,
     /* observe_wal.sql */
     "1", "f", "0/3040590", "0/3040600", NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL,
-    "1:726", NULL, NULL, NULL,
+    "1:726", NULL, NULL, NULL, "7:9:7 committed",
     /* observe_settings.sql */
     "7710421939135605028", "150020", "t", "off", "100", "", NULL, NULL, "f", "25510", "60000000",
     NULL, "\t\ton\nw\\374\\\\101\t\toff\n", "f", "f", "f"};
@@ -28,7 +28,7 @@ static const char *const replica_row[OBSERVE_COLUMNS] = {
     "t", "1795222503946935", NULL, NULL, NULL, NULL, NULL, NULL, NULL,
     /* observe_wal.sql */
     "2", "t", NULL, NULL, "0/3040590", "0/3040580", "f", "streaming", "127.0.0.1", "25510", "s1",
-    "0/3040590", "348458", NULL, NULL, NULL, NULL,
+    "0/3040590", "348458", NULL, NULL, NULL, NULL, NULL,
     /* observe_settings.sql */
     "7710421939135605028", "150020", "f", "on", "100", "ANY 1 (*)", "127.0.0.1", NULL, "t", "25511",
     "2000000", "Patroni", "\t\ton\n", "t", "f", "t"};
@@ -54,6 +54,7 @@ static void primary(void **state)
     assert_false(o.read_only);
     assert_int_equal(o.server_version_num, 150020);
     assert_int_equal(o.max_connections, 100);
+    assert_true(o.shown.xmax == 9 && o.shown.n_running == 1);
     assert_true(o.postmaster_start == INT64_C(1795222503540976));
     assert_true(o.clock == INT64_C(1795222504000000));
     assert_true(o.sent_at == 5 && o.received_at == 6); /* the shell's */
@@ -132,7 +133,7 @@ static void malformed(void **state)
 {
     (void)state;
     /* Each typed column in turn gets text that is not of its type: an error, and the old content stays. */
-    static const int typed[] = {0, 26, 9, 10, 13, 14, 15, 18, 20, 21, 1, 27, 28, 29, 30, 33, 34};
+    static const int typed[] = {0, 27, 9, 10, 13, 14, 15, 18, 20, 21, 1, 28, 29, 30, 31, 34, 35};
     for (size_t i = 0; i < ARRAY_LEN(typed); i++) {
         const char *row[OBSERVE_COLUMNS];
         memcpy(row, replica_row, sizeof(row));
@@ -144,7 +145,7 @@ static void malformed(void **state)
         assert_int_equal(o.timeline, 77);
         assert_int_equal(o.outcome, OBSERVE_NONE);
     }
-    static const int required[] = {0, 26, 9, 14};
+    static const int required[] = {0, 27, 9, 14};
     for (size_t i = 0; i < ARRAY_LEN(required); i++) {
         const char *row[OBSERVE_COLUMNS];
         memcpy(row, replica_row, sizeof(row));
@@ -170,7 +171,7 @@ static void long_text_is_cut(void **state)
     big[sizeof(big) - 1] = '\0';
     const char *row[OBSERVE_COLUMNS];
     memcpy(row, replica_row, sizeof(row));
-    row[17] = row[19] = row[31] = row[32] = row[35] = big;
+    row[17] = row[19] = row[32] = row[33] = row[36] = big;
     struct observation o = {0};
     assert_int_equal(observe_parse(row, OBSERVE_COLUMNS, all, &o, NULL), 0);
     assert_int_equal(strlen(o.sender_host), TOPO_HOST_MAX - 1);
@@ -242,13 +243,43 @@ static void outcomes(void **state)
     assert_string_equal(observe_outcome_name(OBSERVE_TOO_MANY), "too-many");
 }
 
+static void shown_bounds(void **state)
+{
+    static const struct {
+        const char *before, *now;
+        bool keeps_bound;
+    } rows[] = {
+        {"9:9: committed", "9:9: committed", true},
+        {"5:9:5,7 aborted", "5:9:5,7 aborted", true},
+        {"9:9: committed", "10:10: aborted", true},
+        {"9:9: committed", "9:11:9 aborted", true},
+        {"9:9: committed", "10:10: committed", false},
+        {"9:9: committed", "11:11: aborted", false},
+        {"5:9:5,7 aborted", "5:9:5 aborted", false},
+        {"5:9:5 aborted", "10:10: aborted", false},
+        {NULL, NULL, false},
+        {"9:9:", "9:9:", false},
+    };
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        const struct shown before = shown_next((struct shown){0}, shown_parse(rows[i].before), 100);
+        assert_int_equal(shown_next(before, shown_parse(rows[i].now), 200).upto,
+                         rows[i].keeps_bound ? 100 : 200);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(primary),        cmocka_unit_test(lineage),
-        cmocka_unit_test(replica),        cmocka_unit_test(replica_without_receiver),
-        cmocka_unit_test(malformed),      cmocka_unit_test(long_text_is_cut),
-        cmocka_unit_test(parts_left_out), cmocka_unit_test(peers),
+        cmocka_unit_test(shown_bounds),
+        cmocka_unit_test(primary),
+        cmocka_unit_test(lineage),
+        cmocka_unit_test(replica),
+        cmocka_unit_test(replica_without_receiver),
+        cmocka_unit_test(malformed),
+        cmocka_unit_test(long_text_is_cut),
+        cmocka_unit_test(parts_left_out),
+        cmocka_unit_test(peers),
         cmocka_unit_test(outcomes),
     };
     return cmocka_run_group_tests_name("observe", tests, NULL, NULL);

@@ -9,7 +9,7 @@
 
 static void add(struct positions *h, usec_t asked_at, lsn_t lsn)
 {
-    positions_add(h, (struct position){asked_at, lsn, lsn});
+    positions_add(h, (struct position){asked_at, lsn, lsn, {0}});
 }
 
 static lsn_t bound(const struct positions *h, usec_t moment)
@@ -54,7 +54,7 @@ static void test_a_position_that_is_no_higher_replaces(void **state)
     add(&h, 30, 100);
     assert_int_equal(h.n, 1);
     assert_int_equal(bound(&h, 29), 100);
-    positions_add(&h, (struct position){40, 100, 150});
+    positions_add(&h, (struct position){40, 100, 150, {0}});
     assert_int_equal(h.n, 2);
 }
 

@@ -525,6 +525,15 @@ void client_route_answered(struct client *c, const struct server *s)
                          (c->batch->footprint.facts & FOOTPRINT_SEES_DATA);
 }
 
+/* Returns true if the batch has committed a write, whose flush covers all that came before. */
+static bool has_committed_write(const struct client *c, const struct server *s)
+{
+    const struct batch *b = c->batch;
+    const bool changed_rows =
+        b->reason == REASON_DML && b->n_statements == 1 && b->rows > 0 && b->selects == 0;
+    return s->tx == TX_IDLE && b->error == BATCH_FINE && (b->xid || changed_rows);
+}
+
 void client_route_settle(struct client *c, const struct server *s, usec_t now)
 {
     const struct topology *t = worker_topo(c->w, c->group->cluster);
@@ -543,6 +552,8 @@ void client_route_settle(struct client *c, const struct server *s, usec_t now)
         freshness_replica(&c->session.floor, node, c->reads.incarnation, now);
     } else if (c->reads.saw_data) {
         freshness_primary(&c->session.floor, client_async_anywhere(c), now);
+        if (!has_committed_write(c, s))
+            freshness_only_saw(&c->session.floor);
     }
     if (c->reads.saw_data)
         route_note_transaction(&c->reads.recent_writes, !c->on_replica && !c->batch->read);

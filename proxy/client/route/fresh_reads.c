@@ -63,7 +63,8 @@ void fresh_reads_begin(struct client *c, usec_t arrived)
     struct freshness *f = &c->session.floor;
     struct reads *r = &c->reads;
     r->tables = track_writes_tables(c);
-    r->cutoffs = (struct read_cutoffs){0};
+    r->cutoffs = (struct read_cutoffs){
+        .awaits_flush = arrived >= c->w->routing.fresh[c->group->cluster].flushes_late_until};
     if (level == CONSISTENCY_ACKNOWLEDGED) {
         r->cutoffs.tables = last_writes_need(writes, &r->tables.slots, arrived);
         /* pin_streamed lowers this before it is used. */
@@ -77,7 +78,9 @@ void fresh_reads_begin(struct client *c, usec_t arrived)
         pin_streamed(&r->cutoffs, track_writes_commits(c, &r->tables));
         slotset_add(&r->tables.slots, SLOT_ANY_WRITE);
     }
-    if (UNLIKELY(freshness_has_inferred_part(f)))
+    /* The statements of other tanists' sessions are not known here. */
+    if (UNLIKELY(freshness_has_inferred_part(f)) &&
+        peers_committed_by(c->w->proxy, c->group->cluster, arrived) < arrived)
         r->cutoffs.seen_write_at =
             last_writes_need(writes, &r->tables.slots, f->dirty_since).flushed_at;
 }
@@ -126,6 +129,24 @@ static bool is_out_of_reach(enum route_reason obstacle)
     return obstacle == RR_NO_WRITER || obstacle == RR_NO_WRITE_LEASE;
 }
 
+/* Under steady commits the session's past is flushed at once. Otherwise that takes wal_writer_delay,
+ * and one read that finds out spares the others their wait. */
+static void limit_wait_for_flush(struct client *c, const struct wal_facts *wal)
+{
+    enum { FLUSH_AWAITED = ROUTE_WAIT_DEFAULT, LATE_FOR = 250 * USEC_PER_MS };
+    const struct freshness *f = &c->session.floor;
+    if (!c->reads.cutoffs.awaits_flush || !f->flush_expected || !cutoff_is_unflushed(f->lsn, wal))
+        return;
+    const usec_t deadline = c->reads.began + FLUSH_AWAITED;
+    if (wal->now < deadline) {
+        wait_check_at(&c->session.lease.wait, deadline);
+        return;
+    }
+    c->reads.cutoffs.awaits_flush = false;
+    if (wal->now < deadline + FLUSH_AWAITED)
+        c->w->routing.fresh[c->group->cluster].flushes_late_until = wal->now + LATE_FOR;
+}
+
 void fresh_reads_facts(struct client *c, struct eligible_in *in, bool is_read)
 {
     BUG_ON(!in->topo);
@@ -147,6 +168,7 @@ void fresh_reads_facts(struct client *c, struct eligible_in *in, bool is_read)
         return;
     in->wal.commits = track_writes_commits(c, &c->reads.tables);
     pin_streamed(&c->reads.cutoffs, in->wal.commits);
+    limit_wait_for_flush(c, &in->wal);
     /* Without a stream, the session's own writes would mostly refute an unconfirmed read. */
     if (f->dirty && !in->wal.commits.seen && client_route_level(c) == CONSISTENCY_SESSION)
         in->time.for_confirmation = false;

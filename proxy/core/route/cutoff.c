@@ -17,7 +17,7 @@ static bool stream_keeps_up(const struct wal_facts *wal)
     return n_older == 0 || h->all[n_older - 1].lsn <= wal->commits.seen;
 }
 
-static bool is_unflushed(lsn_t p, const struct wal_facts *wal)
+bool cutoff_is_unflushed(lsn_t p, const struct wal_facts *wal)
 {
     const struct position *newest = wal->primary ? positions_newest(wal->primary) : NULL;
     return newest && p > MAX(newest->lsn, wal->commits.seen) && p <= newest->inserted;
@@ -29,7 +29,7 @@ static struct cutoff_result check_position(lsn_t p, lsn_t reached, const struct 
     const lsn_t needed = position_covers(seen, p) && last < p ? last : p;
     if (reached >= needed)
         return (struct cutoff_result){.state = CUTOFF_MET};
-    if (is_unflushed(p, wal))
+    if (!wal->flushes_soon && cutoff_is_unflushed(p, wal))
         return (struct cutoff_result){.state = CUTOFF_UNFLUSHED, .node_at = p};
     if (seen < p && reached >= last && stream_keeps_up(wal))
         return (struct cutoff_result){.state = CUTOFF_LIKELY, .stream_at = p};
@@ -58,11 +58,13 @@ struct cutoff_result cutoff_check(struct cutoff c, const struct progress *node,
     BUG_ON(c.lsn && c.moment);
     if (!c.moment)
         return check_position(c.lsn, node->lsn, wal);
-    if ((c.unflushed ? node->inserted_at : node->flushed_at) > c.moment)
+    if ((c.unflushed || c.shown ? node->inserted_at : node->flushed_at) > c.moment)
         return (struct cutoff_result){.state = CUTOFF_MET};
     const struct position *p = wal->primary ? positions_after(wal->primary, c.moment) : NULL;
-    return p ? check_position(c.unflushed ? p->inserted : p->lsn, node->lsn, wal)
-             : predict(c, node->lsn, wal);
+    if (!p)
+        return predict(c, node->lsn, wal);
+    const lsn_t flushed = c.shown ? MAX(p->lsn, p->shown.upto) : p->lsn;
+    return check_position(c.unflushed ? p->inserted : flushed, node->lsn, wal);
 }
 
 usec_t cutoff_flushed_by(const struct wal_facts *wal, lsn_t lsn)

@@ -21,6 +21,8 @@ struct cutoff {
     usec_t moment;
     /* The commits before the moment may not have waited for their flush. */
     bool unflushed;
+    /* Nothing says that, but they include all that the primary has shown. */
+    bool shown;
 };
 
 /* How far a node was before the read was sent. */
@@ -37,6 +39,8 @@ struct wal_facts {
     const struct positions *primary;
     struct table_commits commits;
     usec_t now;
+    /* Commits are expected to flush the WAL in a moment. */
+    bool flushes_soon;
 };
 
 /* Each state is further from serving the read than those before it. */
@@ -63,6 +67,8 @@ struct cutoff_result {
 /* Applies the rule. Only CUTOFF_MET is a promise; the other states are estimates. */
 struct cutoff_result cutoff_check(struct cutoff c, const struct progress *node,
                                   const struct wal_facts *wal);
+/* Returns true if the primary has inserted p, and is not known to have flushed it. */
+bool cutoff_is_unflushed(lsn_t p, const struct wal_facts *wal);
 /* Makes *all the result for its own cutoffs and that of `more` together. */
 void cutoff_merge(struct cutoff_result *all, const struct cutoff_result *more);
 

@@ -96,13 +96,26 @@ static void need_peers(struct check *k, const struct read_cutoffs *c, int node)
         need_sample(&k->lacks, RR_POSITION);
 }
 
-static void need_past(struct check *k, const struct freshness *f, int node, usec_t seen_write_at)
+static void need_past(struct check *k, const struct freshness *f, int node,
+                      const struct read_cutoffs *cutoffs)
 {
+    const usec_t seen_write_at = cutoffs->seen_write_at;
     const usec_t used_primary_at = f->dirty ? f->dirty_since : 0;
     const bool unflushed = f->dirty_async || f->notified;
     struct check inferred = *k;
     need_moment(k, used_primary_at, unflushed || f->async_of_others, RR_DIRTY);
-    need_position(k, freshness_needed(f, k->topo, node, f->lsn), RR_FLOOR);
+    struct wal_facts wal = *k->wal;
+    wal.flushes_soon = cutoffs->awaits_flush;
+    if (f->saw_unflushed)
+        add_result(
+            &k->lacks,
+            cutoff_check((struct cutoff){.moment = used_primary_at, .shown = true}, k->at, &wal),
+            RR_DIRTY);
+    wal.flushes_soon &= f->flush_expected;
+    add_result(&k->lacks,
+               cutoff_check((struct cutoff){.lsn = freshness_needed(f, k->topo, node, f->lsn)},
+                            k->at, &wal),
+               RR_FLOOR);
     if (!seen_write_at || !k->wal->commits.seen)
         return;
     /* The flushed part of the past and the inferred writes together are as good as all of it. */
@@ -121,7 +134,7 @@ static void need_session(struct check *k, const struct demand *d, int node)
     const struct freshness *f = d->session;
     const bool is_comparable = !f->lsn || f->timeline == k->topo->timeline;
     if (is_comparable && (f->dirty || f->lsn > k->at->lsn))
-        need_past(k, f, node, d->cutoffs.seen_write_at);
+        need_past(k, f, node, &d->cutoffs);
     if (!freshness_allows(f, k->topo, node))
         need_sample(&k->lacks, RR_OPEN);
     if (!is_comparable && !freshness_has(f, k->topo, node))

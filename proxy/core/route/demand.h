@@ -26,6 +26,8 @@ struct read_cutoffs {
     enum peers_proof peers_proof;
     /* The last commit to its tables that the stream had brought. This one is not promised. */
     lsn_t streamed;
+    /* The read may wait for the flush of WAL that is not known to have a commit. */
+    bool awaits_flush;
 };
 
 struct demand_in {

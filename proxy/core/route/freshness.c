@@ -37,6 +37,12 @@ void freshness_primary(struct freshness *f, bool async, usec_t now)
     f->open = false; /* the primary has all that replicas have */
 }
 
+void freshness_only_saw(struct freshness *f)
+{
+    BUG_ON(!f->dirty);
+    f->saw_unflushed = true;
+}
+
 void freshness_notified(struct freshness *f, usec_t now)
 {
     freshness_primary(f, false, now);
@@ -145,11 +151,14 @@ static void close_dirty(struct freshness *f, const struct topology *t, const str
         raise_to_flushed(f, t, s);
     else
         raise_to(f, t, freshness_position(s, true));
+    if (flushed && f->saw_unflushed)
+        add_margin(f, s->shown.upto);
+    f->flush_expected = flushed && !f->notified && (f->flush_expected || before <= s->flush_lsn);
     if (f->notified)
         add_margin(f, freshness_position(s, true));
     else if (f->async_of_others && !f->dirty_async && s->flush_covers && f->lsn > certain)
         f->others_bytes = f->lsn - certain;
-    f->dirty = f->dirty_async = f->async_of_others = f->notified = false;
+    f->dirty = f->dirty_async = f->async_of_others = f->notified = f->saw_unflushed = false;
 }
 
 void freshness_bound(struct freshness *f, const struct topology *t, const struct positions *primary)
@@ -162,6 +171,7 @@ void freshness_bound(struct freshness *f, const struct topology *t, const struct
     struct topo_sample s = t->sample;
     s.flush_lsn = p->lsn;
     s.insert_lsn = p->inserted;
+    s.shown = p->shown;
     f->system_identifier = t->system_identifier;
     close_dirty(f, t, &s);
 }

@@ -56,6 +56,10 @@ struct freshness {
     bool notified;
     /* dirty: other sessions of this process may have committed without a flush. */
     bool async_of_others;
+    /* dirty: no commit of its own has flushed what it saw, which any program may have left unflushed. */
+    bool saw_unflushed;
+    /* Only that has raised lsn beyond the flush position, so the next commit will probably flush it. */
+    bool flush_expected;
     /* seen_at stands for several replicas, and the last of them may be behind the others. */
     bool seen_on_several;
     bool open;
@@ -90,6 +94,8 @@ struct freshness {
 /* The session was on the primary, or nobody knows where: the answer came now. async: somebody may commit there without
  * waiting for the flush, so that what was seen may be above the flush position. */
 void freshness_primary(struct freshness *f, bool async, usec_t now);
+/* The same answer was not that of a commit which has waited for its flush. */
+void freshness_only_saw(struct freshness *f);
 /* The same answer told that a transaction of the session had committed. */
 void freshness_wrote(struct freshness *f, const struct topology *t, uint64_t xid, usec_t learned);
 /* The session receives a notification now, and so knows of the commit that sent it. */

@@ -20,6 +20,8 @@ struct position {
     lsn_t lsn;
     /* The last record that the primary had inserted ends here. On a replica it equals lsn. */
     lsn_t inserted;
+    /* This is zeroed for a replica. */
+    struct shown shown;
 };
 
 /* A zeroed history is empty. */

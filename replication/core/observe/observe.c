@@ -73,6 +73,7 @@ enum wal_column {
     COL_START_CHECKPOINT,
     COL_RECOVERED,
     COL_UNREAD_WAL,
+    COL_SHOWN,
     WAL_COLUMNS
 };
 enum settings_column {
@@ -254,6 +255,7 @@ static void parse_wal(struct row *r, struct observation *o)
     o->recovered_lsn = row_lsn(r, COL_RECOVERED);
     o->promoted_lsn = o->role == ROLE_PRIMARY && received ? o->recovered_lsn : 0;
     o->unread_wal = row_bool(r, COL_UNREAD_WAL);
+    o->shown = shown_parse(r->f[COL_SHOWN]);
     parse_receiver(r, o);
     /* The first timeline has no ancestors; those of others stand in a file. */
     o->lineage.timeline = o->role == ROLE_PRIMARY && o->timeline == 1 ? 1 : 0;

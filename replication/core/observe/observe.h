@@ -10,6 +10,7 @@
 
 #include "timeline.h"
 #include "replication/core/topology.h"
+#include "replication/core/shown.h"
 
 enum observe_outcome {
     OBSERVE_NONE = 0, /* never asked */
@@ -52,6 +53,8 @@ struct observation {
     bool timeline_received;        /* replica: from the live wal receiver */
     lsn_t flush_lsn, insert_lsn;   /* primary */
     lsn_t receive_lsn, replay_lsn; /* replica; receive is 0 if it never streamed since its start */
+    /* Primary: its snapshot before those positions. */
+    struct shown shown;
     /* Replica: it still replays the WAL that it found at its start, so it may have more than these positions. */
     bool unread_wal;
     /* Replica: its received WAL ended here within a record, and it had replayed all before that record. Otherwise 0. */
@@ -118,7 +121,7 @@ struct observation {
 struct observe_parts {
     bool wal, settings;
 };
-enum { OBSERVE_COLUMNS = 51 };
+enum { OBSERVE_COLUMNS = 52 };
 
 /* Returns the constant query for a row with these parts. Every member of pg_monitor may run it. A role that may not call one of
  * its functions gets no row, even where a CASE skips the call. */

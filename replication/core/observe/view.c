@@ -309,6 +309,7 @@ static void take_sample(struct view *v, int writer)
         /* The node has moved to a promoted server, whose WAL may end before the old one's. */
         lag_history_reset(&v->history);
         lag_history_reset(&v->inserted);
+        v->sample.shown = (struct shown){0};
         visible_reset(&v->visible, w->timeline);
     }
     if (w->obs.lineage.timeline != 0)
@@ -324,6 +325,7 @@ static void take_sample(struct view *v, int writer)
         .sent_at = w->obs.position_at,
         .flush_lsn = w->obs.flush_lsn,
         .insert_lsn = w->obs.insert_lsn,
+        .shown = shown_next(v->sample.shown, w->obs.shown, lsn_of_insert(w->obs.insert_lsn)),
         .visible_lsn = v->visible.lsn,
         .visible_at = v->visible.at,
         .flush_covers = w->obs.commit_flushes,

@@ -23,7 +23,10 @@ SELECT
     CASE WHEN NOT s.rec AND c.checkpoint_lsn = c.redo_lsn THEN c.checkpoint_lsn END,
     CASE WHEN NOT s.rec THEN y.lsn END,
     -- A replica asks for a stream, or sleeps, only when it has replayed the WAL on its own disk.
-    s.rec AND y.unasked AND s.idle IS NOT TRUE
+    s.rec AND y.unasked AND s.idle IS NOT TRUE,
+    -- This is SHOWN_SQL of shown.h.
+    CASE WHEN NOT s.rec THEN concat(txid_current_snapshot(), ' ',
+        txid_status(txid_snapshot_xmax(txid_current_snapshot()) - 1)) END
 -- The replay position is read before the received one, which is then never less.
 FROM (SELECT pg_last_wal_receive_lsn() IS NULL AS unasked, pg_last_wal_replay_lsn() AS lsn OFFSET 0) y
 CROSS JOIN pg_control_checkpoint() c
