@@ -10,12 +10,16 @@ use warnings;
 use TestEnv qw($build);
 use TanistCluster;
 use Tanist;
+use Unequal;
+use Time::HiRes qw(sleep);
 use IPC::Run ();
 use List::Util qw(sum0);
 use Test::More;
 
 # A lock that is waited for makes an error soon, and the same one on both sides: no vacuum may hold one.
 my $conf = "autovacuum = off\nmax_prepared_transactions = 20\nlock_timeout = 250ms\nmax_standby_streaming_delay = -1\nlog_min_messages = fatal\n";
+
+my @UNPINNED = ('--without', 'ddl,temp,long,code,call,seq,seed,advisory,hold,sqlprep');
 
 # The option `encoding` is that of the database.
 sub new
@@ -46,7 +50,7 @@ sub new
     push @options, '--only', $ENV{DIFF_FEATURES} if $ENV{DIFF_FEATURES};
     # 13 takes any name for a custom setting, and tanist tracks only those that later versions take.
     push @options, '--without', 'custom' if $c->version < 14;
-    return bless { tanist => $t, options => \@options }, $class;
+    return bless { cluster => $c, tanist => $t, options => \@options }, $class;
 }
 
 sub tanist { my ($self) = @_; return $self->{tanist} }
@@ -68,7 +72,13 @@ sub _compare
     my $out = '';
     my $show = sub { $out .= $_[0]; (my $text = $_[0]) =~ s/^(?!#)/# /mg; print STDERR $text };
     my @command = ("$build/diff", @{ $self->{options} }, '--statements', $statements, @options, split ' ', $ENV{DIFF_OPTIONS} // '');
-    ok(IPC::Run::run(\@command, '<', '/dev/null', '>', $show, '2>', $show, IPC::Run::timeout($seconds)), $what) or diag($out);
+    my $tester = IPC::Run::start(\@command, '<', '/dev/null', '>', $show, '2>', $show, IPC::Run::timeout($seconds));
+    while ($self->{meanwhile} && $tester->pumpable) {
+        $self->{meanwhile}->();
+        sleep 0.3;
+        $tester->pump_nb;
+    }
+    ok($tester->finish, $what) or diag($out);
     note($1) if $out =~ /(\d+ statements in .*)/;
     return;
 }
@@ -81,9 +91,21 @@ sub run
     my $before = $self->_replica_reads;
     my $unpinned = grep({ $_ eq '--wrap' } @options) ? 0 : int($statements / 2);
     $self->_compare($what, $statements - $unpinned, @options);
-    $self->_compare("$what, without DDL and pins", $unpinned, @options, '--without', 'ddl,temp,long,code,call,seq,seed,advisory,hold,sqlprep') if $unpinned;
+    $self->_compare("$what, without DDL and pins", $unpinned, @options, @UNPINNED) if $unpinned;
     my $reads = $self->_replica_reads - $before;
     return cmp_ok($reads, '>', 0, "$what: replicas took part, with $reads reads");
+}
+
+# The same beside a replica that has other settings, while the defaults of a role change.
+sub run_unequal
+{
+    my ($self, $statements, $seed) = @_;
+    my $before  = $self->_replica_reads;
+    my $unequal = Unequal->new(cluster => $self->{cluster}, tanists => [ $self->tanist ], seed => $seed);
+    local $self->{meanwhile} = sub { $unequal->alter_role('app') };
+    $self->_compare("$unequal->{node} has another $unequal->{name}, seed $seed", $statements, '--seed', $seed, '--lag', 'pause', @UNPINNED);
+    $unequal->finish;
+    return cmp_ok($self->_replica_reads, '>', $before, 'replicas took part');
 }
 
 # Asserts that no answer differs in so many scenes of a kind.

@@ -14,6 +14,7 @@ use IPC::Open2 qw(open2);
 use List::Util qw(all max min sum0);
 use PostgreSQL::Test::Utils ();
 use Time::HiRes qw(time);
+use Unequal;
 use Wire;
 
 our @DRIVERS = qw(jdbc py-psycopg3 py-asyncpg);
@@ -147,6 +148,12 @@ sub _lag_job
     return { steps => [ { pause => rand 0.4, before => sub { $self->{cluster}->delay_replay($milliseconds, $replica) } } ] };
 }
 
+sub _defaults_job
+{
+    my ($self) = @_;
+    return { steps => [ { pause => rand 1, before => sub { $self->{unequal}->alter_role($self->{stage}{user}) } } ] };
+}
+
 # ---- The loop ----
 
 # The seed, the stage, the actor and a count decide each job. How the jobs interleave is up to the machine.
@@ -245,6 +252,7 @@ sub _cast
         $assign->($named->{'direct-writer'}, \&_write_job,  $self->{primary_port}),
         $assign->($named->{vacuum},          \&_vacuum_job, $self->{primary_port}),
         $stage->{migrations} ? $assign->($named->{migration}, \&_migration_job) : (),
+        $stage->{unequal}    ? $assign->({ name => 'roles' }, \&_defaults_job)  : (),
         $stage->{lag}        ? $assign->({ name => 'lag' },   \&_lag_job)       : ());
 }
 
@@ -252,7 +260,7 @@ sub _cast
 #
 # Options: transactions; tanists (without any, everybody connects to the primary); user; migrations and lag (true adds these); unusual and
 # short (see Transactions.pm); replica_reads (the user has transaction_reads = replica); enough (a function that ends the stage early by
-# returning true).
+# returning true); unequal (a replica has another time zone, and the defaults of the user change).
 sub run
 {
     my ($self, %stage) = @_;
@@ -269,6 +277,7 @@ sub run
     };
     $through->('CREATE UNLOGGED TABLE cache AS SELECT 7 AS v; GRANT SELECT ON cache TO other') if $stage{unusual};
 
+    $self->{unequal} = $stage{unequal} && Unequal->new(cluster => $c, tanists => $stage{tanists}, seed => $self->{seed} + int($self->{stages} / 3), names => ['TimeZone']);
     my @actors = (@{ $self->{sessions} }, $self->_cast);
     my ($is_ending, $transactions);
     while (1) {
@@ -281,6 +290,7 @@ sub run
     }
 
     $through->('DROP TABLE cache')    if $stage{unusual};
+    $self->{unequal}->finish         if $stage{unequal};
     $c->delay_replay(0, qw(pg2 pg3)) if $stage{lag};
     $c->wait_catchup;
     return $transactions;

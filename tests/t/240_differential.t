@@ -19,6 +19,7 @@ my $t = $d->tanist;
 for my $first (map { $seed + 2 * $_ } 0 .. $runs - 1) {
     $d->run("random sessions, seed $first", $statements, '--seed', $first);
     $d->run("the same with seed @{[$first + 1]}, replicas lag", $lagging, '--seed', $first + 1, '--lag', 'pause');
+    $d->run_unequal(int($lagging / 2), $first + 4);
 }
 $d->run("sessions with tenants, seed $seed", $lagging, '--seed', $seed, '--only', 'tenant,set,tx,savepoint,discard,login');
 

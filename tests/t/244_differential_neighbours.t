@@ -32,6 +32,7 @@ my @stages = (
     { name => 'writers and vacuum',               user => 'plain' },
     { name => 'lag',                              user => 'lagging',   lag           => 1 },
     { name => 'migrations and lag',               user => 'migrating', migrations    => 1, lag => 1 },
+    { name => 'nodes that differ, and lag',       user => 'altered',   unequal       => 1, lag => 1 },
     { name => 'short readers',                    user => 'short',     short         => 1 },
     { name => 'short readers and migrations',     user => 'overtaken', short         => 1, migrations => 1 },
     { name => 'statements that need the primary', user => 'unusual',   unusual       => 1 },
