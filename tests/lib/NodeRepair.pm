@@ -23,6 +23,7 @@ sub new
     append_to_file("$self->{dir}/node.conf", "SSH=\nBINDIR='$TestEnv::server_bindir'\n");
     append_to_file("$self->{dir}/command", "dir='$self->{dir}' program='$top/contrib/hooks/node'\n" . <<'END');
 echo "$TANIST_ACTION $TANIST_NODE" >>"$dir/calls"
+[ ! -e "$dir/off-$TANIST_NODE" ] || exit 75
 wait_while() { while [ -e "$dir/hold-$1" ]; do sleep 0.02; done; }
 act() { "$program" "$dir/node.conf"; }
 block() { : >"$dir/hold-block"; wait_while block; }
@@ -76,6 +77,18 @@ sub lose
     kill 'QUIT', _pid($data);
     return poll_until(sub { !_pid($data) });
 }
+
+# Ends a node's server as a crash does. Its host is out of reach until power_on, which starts no server.
+sub power_off
+{
+    my ($self, $name) = @_;
+    append_to_file("$self->{dir}/off-$name", '');
+    kill 'QUIT', _pid($self->{data}{$name});
+    poll_until(sub { !_pid($self->{data}{$name}) });
+    return $self->find_servers;
+}
+
+sub power_on { my ($self, $name) = @_; return unlink "$self->{dir}/off-$name" }
 
 # One assertion: every node serves, and none is being repaired.
 sub whole
