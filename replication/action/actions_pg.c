@@ -3,7 +3,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "action_order.h"
 #include "actions_pg_private.h"
+#include "advisory_lock.h"
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
 #include "replication/core/control_session.h"
@@ -196,6 +198,22 @@ static enum actions_verdict take_leader_lease(struct actions_run *r, const struc
     return v == FENCING_LOCK_LOST ? STEP_FAIL : v == FENCING_LOCK_WAIT ? STEP_WAIT : STEP_DONE;
 }
 
+/* Returns STEP_DONE when the lock of action_order.h is held. The first statement ends no session, because it may itself arrive late. */
+static enum actions_verdict take_order_lock(struct actions_run *r, const struct pgresult *prev)
+{
+    const int64_t key = action_order_key(&r->what);
+    if (r->order_lock == ORDER_LOCK_NONE) {
+        r->order_lock = ORDER_LOCK_TRIED;
+        advisory_lock_try_sql(key, r->sql, sizeof(r->sql));
+    } else if (r->order_lock == ORDER_LOCK_TRIED && pgresult_rows(prev) == 0) {
+        r->order_lock = ORDER_LOCK_AWAITED;
+        advisory_lock_seize_sql(key, r->sql, sizeof(r->sql));
+    } else {
+        r->order_lock = ORDER_LOCK_HELD;
+    }
+    return r->order_lock == ORDER_LOCK_HELD ? STEP_DONE : STEP_SQL;
+}
+
 static enum actions_verdict next_step(struct actions_run *r, const struct pgresult *prev)
 {
     if (r->what.term && r->leader_lease_at < FENCING_LOCK_HELD) {
@@ -204,6 +222,9 @@ static enum actions_verdict next_step(struct actions_run *r, const struct pgresu
             return v;
         prev = NULL;
     }
+    if (r->order_lock != ORDER_LOCK_HELD && action_order_key(&r->what) &&
+        take_order_lock(r, prev) != STEP_DONE)
+        return STEP_SQL;
     return r->step(r, prev);
 }
 
@@ -334,18 +355,14 @@ static void on_start(uv_timer_t *t)
     }
 }
 
-/* A node whose receiver is to stop shall not be told to follow by an order from before: not sent yet, or waiting in a server
- * that stood still. What that has read already, the lock that every action takes puts before the stop. */
-static void call_off_older(struct actions_pg *a, const struct action *what)
+static void cancel_earlier(struct actions_pg *a, const struct action *what)
 {
     LIST_FOR_EACH (n, &a->runs) {
         struct actions_run *r = LIST_ENTRY(n, struct actions_run, link);
-        if (r->stage >= RUN_LINGERING ||
-            (r->what.kind != FX_REPOINT && r->what.kind != FX_CREATE_SLOT) ||
-            strcmp(r->what.cluster, what->cluster) != 0 ||
-            strcmp(r->what.node.name, what->node.name) != 0)
+        if (r->stage >= RUN_LINGERING || !action_order_cancels(what, &r->what))
             continue;
-        err_set(&r->err, ERR_CANCELED, "its receiver is to be stopped");
+        err_set(&r->err, ERR_CANCELED, "replaced by the action %s",
+                failover_effect_name(what->kind));
         run_end(r);
     }
 }
@@ -360,8 +377,7 @@ static int actions_pg_start(struct actions *port, const struct action *what, act
     struct actions_run *r = calloc(1, sizeof(*r));
     if (!r)
         return err_set(e, ERR_NOMEM, "out of memory");
-    if (what->kind == FX_STOP_RECEIVER)
-        call_off_older(a, what);
+    cancel_earlier(a, what);
     r->owner = a;
     r->control = r->before =
         (struct pgcontrol){.kind = &action_kind, .loop = a->loop, .clock = a->clock, .arg = r};

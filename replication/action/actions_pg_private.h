@@ -64,6 +64,7 @@ struct actions_run {
     /* Of actions_clear_target(): how often it has asked, and what is left to do. */
     int target_queries;
     char target_plan[ACTIONS_TARGET_PLAN_MAX];
+    enum { ORDER_LOCK_NONE = 0, ORDER_LOCK_TRIED, ORDER_LOCK_AWAITED, ORDER_LOCK_HELD } order_lock;
     enum actions_stage stage;
     int closing;
 };

@@ -2,7 +2,6 @@
 
 #include <stdio.h>
 
-#include "advisory_lock.h"
 #include "replication/base/bug.h"
 #include "replication/base/embed_sql.h"
 #include "replication/base/str.h"
@@ -141,15 +140,6 @@ static enum actions_verdict alter_conninfo(struct actions_run *r, const struct p
     return b.truncated ? STEP_FAIL : STEP_SQL;
 }
 
-/* What changes where a replica streams from happens one at a time on a node. A statement of an action that was given up
- * (its node stood still) may still wait there: its session holds the lock until it is over, so that it can never undo
- * what a later action was told is done. */
-static enum actions_verdict take_lock(struct actions_run *r)
-{
-    advisory_lock_sql(INT64_C(7308604759847526), r->sql, sizeof(r->sql));
-    return STEP_SQL;
-}
-
 /* A statement with a password in it shall not enter the server's log or its statistics, not even when it fails. Each setting is
  * changed if the server has it and the role may set it. */
 enum actions_verdict actions_step_quiet(struct actions_run *r)
@@ -171,25 +161,23 @@ static enum actions_verdict step_repoint(struct actions_run *r, const struct pgr
                                       .dbname = r->what.dbname};
     switch (r->at++) {
     case 0:
-        return take_lock(r);
-    case 1:
         return actions_step_quiet(r);
-    case 2:
+    case 1:
         sql(r, LEFT_RESTORE);
         return STEP_OPTIONAL;
-    case 3:
+    case 2:
         sql(r, is_true(prev) ? "ALTER SYSTEM RESET restore_command" : "SELECT 1");
         return STEP_OPTIONAL;
-    case 4:
+    case 3:
         return sql(r, ACTIONS_READ_CONNINFO);
-    case 5:
+    case 4:
         return alter_conninfo(r, prev, &to);
-    case 6:
+    case 5:
         strbuf_init(&b, r->sql, sizeof(r->sql));
         strbuf_adds(&b, "ALTER SYSTEM SET primary_slot_name = ");
         strbuf_add_sql_literal(&b, r->what.slot);
         return STEP_SQL;
-    case 7:
+    case 6:
         return sql(r, "SELECT pg_catalog.pg_reload_conf()");
     default:
         return STEP_DONE;
@@ -210,28 +198,26 @@ static enum actions_verdict step_stop_receiver(struct actions_run *r, const stru
     const struct conninfo_place nowhere = {.host = ACTIONS_NOWHERE, .port = 1};
     switch (r->at++) {
     case 0:
-        return take_lock(r);
-    case 1:
         return actions_step_quiet(r);
-    case 2:
+    case 1:
         sql(r, r->what.archive ? HAS_RESTORE : "SELECT false");
         return STEP_OPTIONAL;
-    case 3:
+    case 2:
         sql(r, is_true(prev) ? "ALTER SYSTEM SET restore_command = ''" : "SELECT 1");
         return STEP_OPTIONAL;
-    case 4:
+    case 3:
         return sql(r, ACTIONS_READ_CONNINFO);
-    case 5:
+    case 4:
         return alter_conninfo(r, prev, &nowhere);
-    case 6:
+    case 5:
         return sql(r, "SELECT pg_catalog.pg_reload_conf()");
-    case 7:
-    case 9:
+    case 6:
+    case 8:
         return sql(r, NO_RECEIVER);
     default:
-        if (is_true(prev) && r->at > 9)
+        if (is_true(prev) && r->at > 8)
             return STEP_DONE;
-        r->at = is_true(prev) ? 9 : 7;
+        r->at = is_true(prev) ? 8 : 6;
         return STEP_WAIT;
     }
 }
@@ -243,21 +229,19 @@ static enum actions_verdict step_set_sync(struct actions_run *r, const struct pg
     strbuf_init(&b, r->sql, sizeof(r->sql));
     switch (r->at++) {
     case 0:
-        return take_lock(r);
-    case 1:
         strbuf_adds(&b, "ALTER SYSTEM SET synchronous_standby_names = ");
         strbuf_add_sql_literal(&b, r->what.names);
         return b.truncated ? STEP_FAIL : STEP_SQL;
-    case 2:
+    case 1:
         return sql(r, "SELECT pg_catalog.pg_reload_conf()");
-    case 3:
+    case 2:
         strbuf_adds(&b, "SELECT pg_catalog.current_setting('synchronous_standby_names') = ");
         strbuf_add_sql_literal(&b, r->what.names);
         return STEP_SQL;
     default:
         if (is_true(prev))
             return STEP_DONE;
-        r->at = 3;
+        r->at = 2;
         return STEP_WAIT;
     }
 }

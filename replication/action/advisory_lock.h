@@ -12,6 +12,12 @@
 /* Writes SQL that waits for the exclusive session lock with one bigint key. The text must fit. */
 void advisory_lock_sql(int64_t key, char *out, size_t cap);
 
+/* The same, but sessions of tanist that hold the lock are ended too. */
+void advisory_lock_seize_sql(int64_t key, char *out, size_t cap);
+
+/* Writes SQL that takes that lock if it is free, and gives a row only then. The text must fit. */
+void advisory_lock_try_sql(int64_t key, char *out, size_t cap);
+
 /* Writes SQL that waits for the shared session lock with two integer keys. The text must fit. */
 void advisory_lock_shared_sql(uint32_t first, uint32_t second, char *out, size_t cap);
 

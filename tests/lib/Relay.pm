@@ -9,6 +9,7 @@
 #   $r->set(mode => 'pass', way => 's2c');   # one direction only: c2s, s2c or both (default)
 #   $r->set(to => "$a,$b");       # new connections go to these ports, in turn
 #   $r->set(cut => "$a,$b");      # reset the connections that the target sees coming from these ports
+#   $r->hold('COMMIT');           # the next packet with this text, and all behind it, waits for $r->release
 #   $r->stop;
 #
 # With record => $file, new adds a line to that file before it passes bytes on: the connection's number, c2s or s2c, and the bytes in hex.
@@ -58,6 +59,8 @@ sub set
     return $ack =~ /^(\d+)/ ? $1 : 0;    # connections open now
 }
 
+sub hold { my ($self, $text) = @_; return $self->set(hold => unpack 'H*', $text) }
+sub release { my ($self) = @_; return $self->set(release => 1) }
 sub connections { return $_[0]->set }
 
 sub stop
@@ -96,6 +99,7 @@ sub _run
 {
     my ($listener, $control, $host, $port, $record) = @_;
     my $accepted = 0;
+    my $hold;
     my %rule = map { $_ => { mode => 'pass', delay => 0 } } qw(c2s s2c);
     my @own = ($listener->sockhost, $listener->sockport);
     my @ports = ($port);
@@ -124,7 +128,7 @@ sub _run
         my $wait = 1;
         for my $p (values %pipes) {
             $rs->add($p->{from}) unless $p->{eof} || $rule{ $p->{way} }{mode} eq 'stall' || $p->{queued} > 262144;
-            if (@{ $p->{queue} }) {
+            if (@{ $p->{queue} } && !$p->{held}) {
                 my $left = $p->{queue}[0][0] - $now;
                 if ($left <= 0) { $ws->add($p->{to}) } elsif ($left < $wait) { $wait = $left }
             }
@@ -136,6 +140,8 @@ sub _run
                 sysread $control, my $line, 4096 or return;
                 my %o = $line =~ /(\w+)=(\S+)/g;
                 @ports = split /,/, delete $o{to} if $o{to};
+                $hold = pack 'H*', delete $o{hold} if $o{hold};
+                if (delete $o{release}) { $_->{held} = 0 for values %pipes }
                 my %cut = map { $_ => 1 } split /,/, delete $o{cut} // '';
                 $drop->($_, 1) for grep { $_->{way} eq 'c2s' && $cut{ $_->{to}->sockport } } values %pipes;
                 my $way = delete $o{way} // 'both';
@@ -185,6 +191,7 @@ sub _run
                 } elsif ($rule{ $p->{way} }{mode} ne 'drop') {
                     push @{ $p->{queue} }, [ time + $rule{ $p->{way} }{delay}, $bytes ];
                     $p->{queued} += $n;
+                    ($p->{held}, $hold) = (1, undef) if defined $hold && index($bytes, $hold) >= 0;
                     _record($record, $p, $bytes);
                 }
             }

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "replication/action/action_order.h"
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
 #include "replication/core/decide/roll_plan.h"
@@ -59,14 +60,14 @@ void sim_actions_end(struct sim_daemon *d)
 /* ---- the start ---- */
 
 /* As actions_pg.c does it. */
-static void call_off_older(struct sim *s, struct sim_daemon *d, int node)
+static void cancel_earlier(struct sim *s, struct sim_daemon *d, const struct action *what)
 {
     for (int i = 0; i < ACTIONS_MAX; i++) {
         struct sim_action *a = d->process.running[i];
-        if (!a || a->fx.node != node || (a->fx.kind != FX_REPOINT && a->fx.kind != FX_CREATE_SLOT))
+        if (!a || !action_order_cancels(what, &a->what))
             continue;
         a->id = sim_id(s);
-        err_set(&a->err, ERR_CANCELED, "its receiver is to be stopped");
+        err_set(&a->err, ERR_CANCELED, "replaced by a later action");
         push_action(s, d, a, SIM_EV_ACTION_BACK, 0);
     }
 }
@@ -100,8 +101,7 @@ static int start_action(struct actions *port, const struct action *what, action_
                                        .to = what->to.port ? what->to.port - SIM_PORT : -1};
     sim_check_order(s, d, what, &fx);
     check_pace(s, d, &fx);
-    if (fx.kind == FX_STOP_RECEIVER)
-        call_off_older(s, d, fx.node);
+    cancel_earlier(s, d, what);
     struct sim_action *a = malloc(sizeof(*a));
     BUG_ON(!a);
     *a = (struct sim_action){.id = sim_id(s),
