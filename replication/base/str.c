@@ -314,6 +314,18 @@ bool str_to_u64(const char *s, uint64_t *out)
     return slice_to_u64(slice_of(s), out);
 }
 
+bool str_to_u64s(const char *text, uint64_t *out, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        char word[24];
+        const size_t n = strcspn(text, " \n");
+        if (!slice_copy(word, sizeof(word), (struct slice){text, n}) || !str_to_u64(word, &out[i]))
+            return false;
+        text += n + (text[n] != '\0');
+    }
+    return true;
+}
+
 bool str_to_i64(const char *s, int64_t *out)
 {
     const bool negative = *s == '-';

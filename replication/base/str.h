@@ -101,6 +101,8 @@ bool slice_copy(char *dst, size_t cap, struct slice s) MUST_CHECK;
 bool slice_to_u64(struct slice s, uint64_t *out);
 bool str_to_u64(const char *s, uint64_t *out);
 bool str_to_i64(const char *s, int64_t *out);
+/* Reads the first `count` words of a text as numbers. One blank or newline separates two words. */
+bool str_to_u64s(const char *text, uint64_t *out, size_t count) MUST_CHECK;
 
 /* Returns the value of a hexadecimal digit of either case, or -1. */
 int str_hex_digit(char c);

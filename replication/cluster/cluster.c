@@ -357,6 +357,7 @@ struct cluster *cluster_new(const struct cluster_env *env, const struct repl_con
     if (r->cluster[0]) {
         cluster_take_record(c, r);
         cluster_plan_take(c, r);
+        cluster_history_load(c);
     }
     free(r);
     c->topo.epoch = c->memory.epoch;

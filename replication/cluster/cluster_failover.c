@@ -115,8 +115,9 @@ static void do_report_loss(struct cluster *c, const struct failover_effect *fx)
     snprintf(bytes, sizeof(bytes), "%llu", (unsigned long long)fx->lost_bytes);
     /* Without a proof by the quorum: the old primary may have gone on after its last known position. */
     const bool unplanned = c->failover.kind == FAILOVER_UNPLANNED;
-    const bool proven = unplanned && c->policy.quorum.k && !c->failover.accept_loss;
-    const bool unknown = unplanned && !proven && (c->run.lost_unseen || !fx->lost_bytes);
+    const bool counted = unplanned && c->policy.quorum.k && !c->failover.accept_loss;
+    const bool proven = counted && c->failover.has_every_commit;
+    const bool unknown = unplanned && !proven && (counted || c->run.lost_unseen || !fx->lost_bytes);
     const struct log_kv kv[] = {
         RUN_KV(c),
         {"node", cluster_node_name(c, fx->node)},
@@ -130,6 +131,11 @@ static void do_report_loss(struct cluster *c, const struct failover_effect *fx)
                   "%s has every commit that the quorum has acknowledged%s",
                   cluster_node_name(c, fx->node),
                   fx->lost_bytes ? "; later WAL of the old primary is discarded" : "");
+    else if (counted)
+        log_event(LOG_WARNING, "failover.loss", kv, n,
+                  "%s has all WAL that is on the quorum now. A replica was not seen to catch up "
+                  "since its start: if that was from a disk snapshot, commits after %s may be lost",
+                  cluster_node_name(c, fx->node), from);
     else if (unknown && c->run.lost_unseen)
         log_event(LOG_WARNING, "failover.loss", kv, n,
                   "at least %s bytes of WAL are lost: a member that does not answer may have "

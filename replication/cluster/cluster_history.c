@@ -2,16 +2,20 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "cluster_action.h"
 #include "cluster_publish.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
 #include "replication/core/decide/history.h"
+#include "replication/core/decide/minimum_lsn.h"
 
 /* The journal's position of the primary is at most so old, unless less than SAVE_BYTES were written. */
 static const usec_t SAVE_INTERVAL = 5 * USEC_PER_SEC;
 enum { SAVE_BYTES = 64 * 1024 };
+/* The same for the minimum LSN. Heartbeats alone take most of a minute for that. */
+enum { SAVE_MINIMUM_BYTES = 8 * 1024 };
 static const usec_t DETACH_TIMEOUT = 5 * USEC_PER_SEC;
 /* A finding is given up when the leader, or Patroni, has kept the primary for so long. */
 static const usec_t OVERRULED_AFTER = 30 * USEC_PER_SEC;
@@ -43,13 +47,52 @@ static bool is_overruled(const struct cluster *c, int primary, usec_t now)
     return a->state == ACKNOWLEDGED_SET_BACK && kept && now - a->set_back_at > OVERRULED_AFTER;
 }
 
-void cluster_history_save(struct cluster *c)
+static void save_position(struct cluster *c)
 {
     if (c->view.acknowledged.lsn <= c->history.saved_lsn)
         return;
     c->history.saved_lsn = c->view.acknowledged.lsn;
     c->history.saved_at = clock_now(c->clock);
     cluster_journal_now(c);
+}
+
+static void save_minimum(struct cluster *c)
+{
+    char text[MINIMUM_LSN_TEXT_MAX];
+    const struct minimum_lsn *known = &c->view.minimum, *saved = &c->history.saved_minimum;
+    if (known->lsn == saved->lsn && known->incarnation == saved->incarnation)
+        return;
+    c->history.saved_minimum = *known;
+    c->history.minimum_saved_at = clock_now(c->clock);
+    minimum_lsn_encode(known, text);
+    cluster_write_note(c, "minimum", slice_of(text));
+}
+
+void cluster_history_load(struct cluster *c)
+{
+    char text[MINIMUM_LSN_TEXT_MAX];
+    cluster_read_note(c, "minimum", text, sizeof(text));
+    c->view.minimum = c->history.saved_minimum = minimum_lsn_decode(text);
+}
+
+void cluster_history_save(struct cluster *c)
+{
+    save_position(c);
+    save_minimum(c);
+}
+
+static void watch_minimum(struct cluster *c, usec_t now)
+{
+    const struct minimum_lsn *known = &c->view.minimum, *saved = &c->history.saved_minimum;
+    minimum_lsn_update(&c->view, &c->memory, c->coord ? &c->coord->minimum : NULL);
+    if (c->coord && minimum_lsn_of(known, &c->memory))
+        c->coord->minimum = *known;
+    /* The last position before an outage is the one that counts. No failover waits for its fsync. */
+    const bool is_last = c->topo.writer < 0 && now - c->publishing.no_primary_since >= USEC_PER_SEC;
+    const bool due = now - c->history.minimum_saved_at >= SAVE_INTERVAL &&
+                     (is_last || known->lsn >= saved->lsn + SAVE_MINIMUM_BYTES);
+    if ((due || known->incarnation != saved->incarnation) && !failover_running(&c->failover))
+        save_minimum(c);
 }
 
 /* The operator may end the maintenance before a probe has shown the restored primary, w. */
@@ -81,17 +124,19 @@ void cluster_history_watch(struct cluster *c)
         start_anew(c, journaled_incarnation(c));
     if (primary >= 0 && is_overruled(c, primary, now))
         cluster_history_forget(c);
+    watch_minimum(c, now);
+    const lsn_t reported = c->coord ? coord_reported_lsn(c->coord, m) : 0;
+    const lsn_t minimum = minimum_lsn_of(&c->view.minimum, m);
     /* The mark of a refused primary carries the finding. */
     if (primary >= 0 && view_is_refused(&c->view.nodes[primary]))
         *a = (struct acknowledged){0};
     else if (primary >= 0)
-        acknowledged_watch(a, &c->view, primary, c->coord ? coord_reported_lsn(c->coord, m) : 0,
-                           now);
+        acknowledged_watch(a, &c->view, primary, MAX(reported, minimum), now);
     if (a->state == ACKNOWLEDGED_CHECKING && a->compared_at == now)
         node_probe(c->nodes[primary], c->policy.health.check_timeout);
     if (a->lsn >= c->history.saved_lsn + SAVE_BYTES && now - c->history.saved_at >= SAVE_INTERVAL &&
         !failover_running(&c->failover))
-        cluster_history_save(c);
+        save_position(c);
     watch_work(c, primary, now);
 }
 
@@ -103,6 +148,9 @@ void cluster_history_forget(struct cluster *c)
     c->view.history_of = -1;
     memset(&c->view.lineage, 0, sizeof(c->view.lineage));
     c->repairs.slotless = 0;
+    c->view.minimum = (struct minimum_lsn){0};
+    if (c->coord)
+        c->coord->minimum = c->view.minimum;
     start_anew(c, primary < 0 ? 0 : c->view.nodes[primary].obs.postmaster_start);
     /* The leader's position may be newer than this member's last probe. */
     c->view.acknowledged.lsn = 0;

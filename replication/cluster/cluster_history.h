@@ -21,5 +21,7 @@ bool cluster_history_deliberate(const struct cluster *c);
 void cluster_history_forget(struct cluster *c);
 /* Journals the primary's position if it has advanced. Call it before the daemon stops. */
 void cluster_history_save(struct cluster *c);
+/* Reads the minimum LSN of an earlier process into the view. */
+void cluster_history_load(struct cluster *c);
 
 #endif

@@ -1,41 +1,20 @@
 #include "cluster_loss.h"
 
-#include <stdio.h>
-
 #include "cluster_state.h"
 #include "replication/base/bug.h"
-#include "replication/base/statefile.h"
-
-enum { LOSS_PATH_MAX = 1024 };
-
-static void loss_path(const struct cluster *c, char out[LOSS_PATH_MAX])
-{
-    snprintf(out, LOSS_PATH_MAX, "%s/%s.loss", c->journal.dir, c->conf.name);
-}
 
 static struct lost_commits load_loss(const struct cluster *c)
 {
-    char path[LOSS_PATH_MAX], text[LOST_COMMITS_TEXT_MAX];
-    loss_path(c, path);
-    FILE *f = c->journal.dir[0] ? fopen(path, "re") : NULL;
-    if (!f)
-        return (struct lost_commits){0};
-    text[fread(text, 1, sizeof(text) - 1, f)] = '\0';
-    fclose(f);
+    char text[LOST_COMMITS_TEXT_MAX];
+    cluster_read_note(c, "loss", text, sizeof(text));
     return lost_commits_decode(text);
 }
 
-/* The journal, which is written in the same directory, reports a disk that fails. */
 static void store_loss(const struct cluster *c, const struct lost_commits *loss)
 {
-    char path[LOSS_PATH_MAX], text[LOST_COMMITS_TEXT_MAX];
-    struct err ignored = {0};
-    if (!c->journal.dir[0] || c->retired)
-        return;
-    loss_path(c, path);
+    char text[LOST_COMMITS_TEXT_MAX];
     lost_commits_encode(loss, text);
-    if (statefile_replace(c->journal.dir, path, slice_of(text), &ignored) != 0)
-        err_clear(&ignored);
+    cluster_write_note(c, "loss", slice_of(text));
 }
 
 /* What a quorum has not confirmed was never acknowledged, and a switchover loses no commit. */

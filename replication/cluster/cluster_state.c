@@ -1,13 +1,16 @@
 #include "cluster_state.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
 
 #include "replication/base/bug.h"
+#include "replication/base/statefile.h"
 #include "replication/base/str.h"
 #include "replication/core/decide/roll.h"
 #include "replication/core/decide/history.h"
+#include "replication/core/decide/minimum_lsn.h"
 #include "replication/core/decide/sites.h"
 
 /* ---- nodes ---- */
@@ -65,6 +68,8 @@ int cluster_rank(const struct cluster *c, const struct failover_request *r,
                  struct candidate_list *list)
 {
     const int primary = cluster_last_primary(c);
+    /* The primary may report a position of a replica before that replica is probed. */
+    const bool serves = c->topo.writer >= 0;
     const struct candidate_rules rules = {
         .system_identifier = c->memory.system_identifier,
         .timeline = c->memory.timeline,
@@ -75,6 +80,7 @@ int cluster_rank(const struct cluster *c, const struct failover_request *r,
         .named = r->named,
         /* The quorum proves what the candidate has, as in the failover itself. */
         .max_lag = c->policy.quorum.k ? UINT64_MAX : c->policy.failover.failover_max_lag,
+        .minimum_lsn = c->policy.quorum.k && !serves ? minimum_lsn_unmet(&c->view, &c->memory) : 0,
         .accept_loss = r->accept_loss,
         .will_catch_up = r->kind == FAILOVER_SWITCHOVER,
     };
@@ -187,6 +193,36 @@ bool cluster_suspects_takeover(const struct cluster *c)
             return true;
     }
     return false;
+}
+
+/* ---- notes ---- */
+
+enum { NOTE_PATH_MAX = 1024 };
+
+static void note_path(const struct cluster *c, const char *suffix, char out[NOTE_PATH_MAX])
+{
+    snprintf(out, NOTE_PATH_MAX, "%s/%s.%s", c->journal.dir, c->conf.name, suffix);
+}
+
+void cluster_read_note(const struct cluster *c, const char *suffix, char *out, size_t cap)
+{
+    char path[NOTE_PATH_MAX];
+    BUG_ON(cap == 0);
+    note_path(c, suffix, path);
+    FILE *f = c->journal.dir[0] ? fopen(path, "re") : NULL;
+    out[f ? fread(out, 1, cap - 1, f) : 0] = '\0';
+    if (f)
+        fclose(f);
+}
+
+void cluster_write_note(const struct cluster *c, const char *suffix, struct slice text)
+{
+    char path[NOTE_PATH_MAX];
+    struct err ignored = {0};
+    note_path(c, suffix, path);
+    if (c->journal.dir[0] && !c->retired &&
+        statefile_replace(c->journal.dir, path, text, &ignored) != 0)
+        err_clear(&ignored);
 }
 
 /* ---- decisions ---- */

@@ -117,6 +117,9 @@ struct cluster_history {
     /* The primary's position that was journaled last, and when. */
     lsn_t saved_lsn;
     usec_t saved_at;
+    /* The same for the minimum LSN. */
+    struct minimum_lsn saved_minimum;
+    usec_t minimum_saved_at;
     /* When the operator was last known to work on the nodes; 0: the primary has been judged since. */
     usec_t work_at;
     /* The server that was last announced without a failover. */
@@ -412,6 +415,11 @@ uint64_t cluster_unconfirmed(const struct cluster *c);
 int cluster_check_site(const struct cluster *c, int node, struct err *e);
 /* Returns true if one of them looks like the primary of such a takeover. */
 bool cluster_suspects_takeover(const struct cluster *c);
+
+/* A note is a file beside the journal, for a fact that older releases would refuse in it. Reads one; a missing note is empty. */
+void cluster_read_note(const struct cluster *c, const char *suffix, char *out, size_t cap);
+/* Replaces a note. A disk that fails is reported by the journal. */
+void cluster_write_note(const struct cluster *c, const char *suffix, struct slice text);
 
 /* Returns a random number other than 0. */
 uint64_t cluster_random(void);

@@ -1,6 +1,7 @@
 /* PostgreSQL as seen from outside: role, branch of history, WAL positions, streaming, promotion, crash, freeze. */
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
@@ -479,7 +480,9 @@ void sim_pg_peers(const struct sim *s, int i, struct observe_peers *out)
             (r->branch != s->nodes[i].branch && !r->misled))
             continue;
         struct observe_peer *p = &out->peers[out->n++];
-        *p = (struct observe_peer){.state = PEER_STREAMING, .flush_lsn = r->confirmed};
+        *p = (struct observe_peer){.state = PEER_STREAMING,
+                                   .flush_lsn = r->confirmed,
+                                   .replay_lsn = MIN(r->replay, r->confirmed)};
         const char *name = s->names.nodes[j].name;
         if (r->app)
             quorum_name(r->app, name, p->application_name);

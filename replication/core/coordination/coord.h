@@ -178,8 +178,9 @@ struct coord {
     usec_t generation_seen_at;
     char leader[TOPO_NAME_MAX]; /* empty: the leader lease is free */
     uint64_t leader_boot, term;
-    enum quorum_reason safe;  /* what the leader says of a failover; set by its shell */
-    struct lost_commits lost; /* the last loss that it knows of; likewise */
+    enum quorum_reason safe;    /* what the leader says of a failover; set by its shell */
+    struct lost_commits lost;   /* the last loss that it knows of; likewise */
+    struct minimum_lsn minimum; /* likewise */
     usec_t leader_changed_at, leader_since;
     int n_members; /* without ourselves */
     struct coord_member members[COORD_MEMBERS_MAX];

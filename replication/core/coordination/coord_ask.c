@@ -30,8 +30,11 @@ static void put_leader_lease(struct coord *c, struct kv_txn *t, const struct coo
 
 static struct coord_leader_lease our_leader_lease(const struct coord *c, uint64_t term, usec_t now)
 {
-    struct coord_leader_lease o = {
-        .boot = c->self.boot, .term = term, .safe = c->safe, .lost = c->lost};
+    struct coord_leader_lease o = {.boot = c->self.boot,
+                                   .term = term,
+                                   .safe = c->safe,
+                                   .lost = c->lost,
+                                   .minimum = c->minimum};
     if (term == c->term)
         o.held = now - c->leader_since;
     (void)str_copy(o.name, sizeof(o.name), c->self.name);

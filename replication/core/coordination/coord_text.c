@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "lines.h"
+#include "replication/core/decide/minimum_lsn.h"
 
 static bool flag(const struct line *l, const char *key, bool *out)
 {
@@ -67,6 +68,11 @@ void coord_write_leader_lease(const struct coord_leader_lease *o, struct strbuf 
         lost_commits_encode(&o->lost, text);
         strbuf_addf(b, "note.lost %s\n", text);
     }
+    if (o->minimum.lsn) {
+        char text[MINIMUM_LSN_TEXT_MAX];
+        minimum_lsn_encode(&o->minimum, text);
+        strbuf_addf(b, "note.minimum %s\n", text);
+    }
 }
 
 bool coord_read_leader_lease(const char *text, struct coord_leader_lease *out)
@@ -80,6 +86,8 @@ bool coord_read_leader_lease(const char *text, struct coord_leader_lease *out)
             out->safe = quorum_reason_of(l.value);
         else if (strcmp(l.key, "note.lost") == 0)
             out->lost = lost_commits_decode(l.value);
+        else if (strcmp(l.key, "note.minimum") == 0)
+            out->minimum = minimum_lsn_decode(l.value);
         else if (!line_text(&l, "decider", out->name, sizeof(out->name)) &&
                  !line_u64(&l, "boot", &out->boot) && !line_u64(&l, "term", &out->term) &&
                  !time_of(&l, "note.held", &out->held) && !line_is_note(&l))

@@ -12,6 +12,7 @@ struct coord_leader_lease {
     usec_t held;             /* for so long */
     enum quorum_reason safe; /* would a failover lose nothing? */
     struct lost_commits lost;
+    struct minimum_lsn minimum;
 };
 
 void coord_write_state(const struct coord_state *s, struct strbuf *b);

@@ -107,6 +107,8 @@ static enum candidate_reason judge(const struct view *v, const struct candidate_
         return unable;
     if (r->only && !(r->only & (UINT64_C(1) << i)))
         return CANDIDATE_NOT_REVOKED;
+    if (!r->will_catch_up && !r->accept_loss && view_position(v, i) < r->minimum_lsn)
+        return CANDIDATE_BELOW_MINIMUM;
     if (!r->will_catch_up && !r->accept_loss && missing_bytes(v, i, r->writer_lsn) > r->max_lag)
         return CANDIDATE_LAG;
     if (r->named >= 0 && r->named != i)
@@ -278,6 +280,7 @@ static const char *const reasons[CANDIDATE_NR] = {
     [CANDIDATE_NOT_STREAMING] = "receives no WAL from the primary: see its log",
     [CANDIDATE_BEHIND] = "is behind in replay",
     [CANDIDATE_REMOTE] = "is at a standby site: only a command that names it promotes it",
+    [CANDIDATE_BELOW_MINIMUM] = "lacks commits that the quorum had replayed",
     [CANDIDATE_BARRED] = "refuses what a failover needs",
     [CANDIDATE_FORKED] = "has followed another promoted node, and may lack commits of the primary",
 };

@@ -34,6 +34,7 @@ enum candidate_reason {
     CANDIDATE_BARRED,        /* tanist cannot log in anew, or lacks rights (candidate_bar) */
     CANDIDATE_FORKED,        /* on a later timeline, and may lack too much of the primary's */
     CANDIDATE_REMOTE,        /* at a standby site, and not named */
+    CANDIDATE_BELOW_MINIMUM, /* lacks WAL that the quorum had replayed */
     CANDIDATE_NR
 };
 
@@ -58,6 +59,8 @@ struct candidate_rules {
     uint64_t remote;
     /* A node that would have to fetch WAL from another one is not preferred. */
     bool no_fetch;
+    /* The result of minimum_lsn_unmet(). It applies where max_lag does. */
+    lsn_t minimum_lsn;
 };
 
 struct candidate_list {

@@ -6,6 +6,7 @@
 #include "alias.h"
 #include "decide_private.h"
 #include "history.h"
+#include "minimum_lsn.h"
 #include "site_takeover.h"
 
 void decide_policy_default(struct decide_policy *p)
@@ -167,8 +168,9 @@ static void rank_for_failover(const struct scene *s, const struct decide_policy 
         .writer_lsn = s->m->writer_lsn,
         .writer = s->announced,
         .named = -1,
-        /* The quorum proves what the candidate has: no bound is needed. */
+        /* WAL that the quorum has not confirmed was never acknowledged. */
         .max_lag = p->quorum.k ? UINT64_MAX : p->failover_max_lag,
+        .minimum_lsn = p->quorum.k ? minimum_lsn_unmet(s->v, s->m) : 0,
     };
     lsn_t seen = view_position(s->v, s->announced);
     if (view_of_cluster(&s->v->nodes[s->announced], s->system_identifier) &&

@@ -1,7 +1,6 @@
 #include "lost_commits.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #include "replication/base/attrs.h"
 
@@ -38,17 +37,8 @@ void lost_commits_encode(const struct lost_commits *l, char out[LOST_COMMITS_TEX
 struct lost_commits lost_commits_decode(const char *text)
 {
     uint64_t numbers[3];
-    for (size_t i = 0; i < ARRAY_LEN(numbers); i++) {
-        char word[24];
-        struct strbuf b;
-        const size_t n = strcspn(text, " \n");
-        strbuf_init(&b, word, sizeof(word));
-        strbuf_add(&b, text, n);
-        if (!str_to_u64(word, &numbers[i]))
-            return (struct lost_commits){0};
-        text += n + (text[n] != '\0');
-    }
-    if (numbers[0] > INT64_MAX || numbers[1] >= numbers[2])
+    if (!str_to_u64s(text, numbers, ARRAY_LEN(numbers)) || numbers[0] > INT64_MAX ||
+        numbers[1] >= numbers[2])
         return (struct lost_commits){0};
     return (struct lost_commits){.at = (usec_t)numbers[0], .from = numbers[1], .to = numbers[2]};
 }

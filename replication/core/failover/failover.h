@@ -177,6 +177,8 @@ struct failover {
     lsn_t goal_lsn;              /* CATCHUP: candidate's replay must reach it; 0 not known yet */
     lsn_t candidate_lsn;         /* what the candidate had when it was promoted */
     lsn_t shared_lsn;            /* the part of that which is known to be the old primary's WAL */
+    /* The quorum of the promotion needed no replica that may have come back from a snapshot. */
+    bool has_every_commit;
     uint32_t old_timeline;
     uint64_t hold_epoch;     /* no-writer epoch of this run */
     uint64_t announce_epoch; /* epoch of the new (or kept) writer */

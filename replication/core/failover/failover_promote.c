@@ -268,6 +268,17 @@ bool failover_promote_catchup(const struct failover_ctx *c)
     return false;
 }
 
+/* Returns the nodes that were seen to catch up with the old primary since their start. They have all that they ever confirmed. */
+static uint64_t caught_up_since_start(const struct failover_ctx *c)
+{
+    const struct view *v = c->in->view;
+    uint64_t nodes = 0;
+    for (int i = 0; i < v->n_nodes && v->history_of == c->f->old_writer; i++)
+        if (lag_fresh_at(&v->history, view_position(v, i)) >= v->nodes[i].incarnation_since)
+            nodes |= BIT(i);
+    return nodes;
+}
+
 static void send_promote(const struct failover_ctx *c)
 {
     struct failover *f = c->f;
@@ -279,6 +290,9 @@ static void send_promote(const struct failover_ctx *c)
     f->candidate_lsn = view_position(c->in->view, f->candidate);
     f->shared_lsn = view_position_within(c->in->view, f->candidate,
                                          f->old_timeline ? f->old_timeline : UINT32_MAX);
+    f->has_every_commit =
+        failover_run_strict(c) &&
+        quorum_revoked(&f->memory.quorum, c->in->view, f->revoked & caught_up_since_start(c));
     f->attempted |= BIT(f->candidate);
     failover_run_emit(c, FX_PROMOTE, f->candidate);
 }

@@ -41,6 +41,13 @@ struct view_replayed {
     lsn_t lsn;
 };
 
+/* See core/decide/minimum_lsn.h. Zeroed: none is known. */
+struct minimum_lsn {
+    uint32_t timeline;
+    int64_t incarnation;
+    lsn_t lsn;
+};
+
 struct view_node {
     /* Configured; set by the manager at start and reload. */
     char name[TOPO_NAME_MAX];
@@ -130,6 +137,7 @@ struct view {
     struct acknowledged acknowledged; /* of the announced writer; kept by the manager */
     int peers_of;                     /* node that peers belong to; -1 none */
     struct observe_peers peers;
+    struct minimum_lsn minimum;
     struct view_node nodes[TOPO_NODES_MAX];
 };
 

@@ -1,0 +1,28 @@
+/* The minimum LSN: the newest position that the quorum was seen to replay. Pure.
+ *
+ * A quorum proves what a candidate has only if no replica has lost WAL, and one that comes back from a disk snapshot has. No crash
+ * takes replayed WAL away, so a successor without this position lacks commits. Received WAL would not do: it can end within a record.
+ *
+ * The position belongs to one admitted incarnation of the primary, and is void under a record that names another one. So a promotion,
+ * tanist adopt and an accepted restore all end it. */
+#ifndef TANIST_CORE_MINIMUM_LSN_H
+#define TANIST_CORE_MINIMUM_LSN_H
+
+#include "decide.h"
+
+enum { MINIMUM_LSN_TEXT_MAX = 64 };
+
+/* Returns the position of `known` if it belongs to the primary that m records in quorum mode, else 0. */
+lsn_t minimum_lsn_of(const struct minimum_lsn *known, const struct decide_memory *m);
+/* Raises v->minimum by the last probe of the primary of m, and by `reported`, which is another member's and may be NULL. */
+void minimum_lsn_update(struct view *v, const struct decide_memory *m,
+                        const struct minimum_lsn *reported);
+/* Returns the minimum LSN if no replica that takes part in a failover has it, else 0. A candidate can fetch it from such a replica. */
+lsn_t minimum_lsn_unmet(const struct view *v, const struct decide_memory *m);
+
+/* Writes the form for a file and for etcd: one line without its end. */
+void minimum_lsn_encode(const struct minimum_lsn *known, char out[MINIMUM_LSN_TEXT_MAX]);
+/* Returns what that form says; zeroed if it is malformed. */
+struct minimum_lsn minimum_lsn_decode(const char *text);
+
+#endif

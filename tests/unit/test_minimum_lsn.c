@@ -1,0 +1,103 @@
+/* The minimum LSN: where it comes from, when it is void, and which failovers it stops. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "coreview.h"
+#include "replication/base/str.h"
+#include "replication/core/decide/minimum_lsn.h"
+
+static struct view v;
+static struct decide_memory m;
+
+/* Both replicas have received 1000, and have replayed 900 and 800. */
+static void start(const char *names)
+{
+    coreview_make(&v, 3, USEC_PER_SEC);
+    m = coreview_memory();
+    m.quorum = (struct quorum_record){.n = 1, .c = {{.k = 1, .n = 2, .members = {"pg2", "pg3"}}}};
+    struct observation *o = &v.nodes[0].obs;
+    m.writer_start = o->postmaster_start = 7;
+    str_copy(o->synchronous_standby_names, sizeof(o->synchronous_standby_names), names);
+    v.peers_of = 0;
+    v.peers = (struct observe_peers){
+        .n = 2,
+        .peers = {{"a", "", PEER_STREAMING, 1000, 900}, {"b", "", PEER_STREAMING, 1000, 800}}};
+    minimum_lsn_update(&v, &m, NULL);
+}
+
+static lsn_t updated(const struct minimum_lsn *reported)
+{
+    minimum_lsn_update(&v, &m, reported);
+    return minimum_lsn_of(&v.minimum, &m);
+}
+
+static void is_what_the_quorum_has_replayed(void **state)
+{
+    (void)state;
+    start("");
+    assert_int_equal(updated(NULL), 0);
+    start("ANY 2 (a, b)");
+    assert_int_equal(updated(NULL), 800);
+    start("ANY 1 (a, b)");
+    v.peers.n = 0;
+    assert_int_equal(updated(&(struct minimum_lsn){1, 7, 850}), 900);
+    assert_int_equal(updated(&(struct minimum_lsn){1, 6, 950}), 900);
+    assert_int_equal(updated(&(struct minimum_lsn){2, 7, 950}), 900);
+    assert_int_equal(updated(&(struct minimum_lsn){1, 7, 950}), 950);
+}
+
+static void outlasts_a_restart_but_no_accepted_snapshot(void **state)
+{
+    (void)state;
+    for (lsn_t recovered = 899; recovered <= 900; recovered++) {
+        start("ANY 1 (a, b)");
+        v.peers.n = 0;
+        v.nodes[0].obs.postmaster_start = 8;
+        v.nodes[0].obs.recovered_lsn = recovered;
+        assert_int_equal(updated(NULL), 900);
+        m.writer_start = 8;
+        assert_int_equal(updated(NULL), recovered == 900 ? 900 : 0);
+    }
+}
+
+static void one_replica_must_have_it(void **state)
+{
+    (void)state;
+    start("ANY 1 (a, b)");
+    coreview_replica(&v, 1, 0, 899, 899);
+    v.nodes[2].drained = true;
+    assert_int_equal(minimum_lsn_unmet(&v, &m), 0);
+    coreview_down(&v, 2, USEC_PER_SEC);
+    assert_int_equal(minimum_lsn_unmet(&v, &m), 900);
+    coreview_replica(&v, 1, 0, 900, 100);
+    assert_int_equal(minimum_lsn_unmet(&v, &m), 0);
+}
+
+static void has_a_stored_form(void **state)
+{
+    (void)state;
+    char text[MINIMUM_LSN_TEXT_MAX];
+    const char *const longest = "4294967295 9223372036854775807 18446744073709551615";
+    const struct minimum_lsn read = minimum_lsn_decode(longest);
+    minimum_lsn_encode(&read, text);
+    assert_string_equal(text, longest);
+    assert_int_equal(minimum_lsn_decode("1 2 3 later").lsn, 3);
+    assert_int_equal(minimum_lsn_decode("1 2").lsn, 0);
+    assert_int_equal(minimum_lsn_decode("4294967296 2 3").lsn, 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(is_what_the_quorum_has_replayed),
+        cmocka_unit_test(outlasts_a_restart_but_no_accepted_snapshot),
+        cmocka_unit_test(one_replica_must_have_it),
+        cmocka_unit_test(has_a_stored_form),
+    };
+    cmocka_set_message_output(CM_OUTPUT_TAP);
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
