@@ -107,61 +107,21 @@ static bool is_left_fenced(const struct cluster *c, const struct decision *d)
            c->view.nodes[d->writer].obs.read_only;
 }
 
-/* The shared state changes its timeline only together with its writer, so a restored primary comes by way of none. */
-static bool is_unrecorded(const struct cluster *c, const struct decision *d)
-{
-    const struct view_node *n = d->writer >= 0 ? &c->view.nodes[d->writer] : NULL;
-    return c->coord && n && !c->view.follows && n->timeline != c->memory.timeline &&
-           strcmp(n->name, c->coord->state.primary) == 0;
-}
-
-/* Maintenance and a takeover admit a primary that lacks acknowledged commits. Unless the journal has that, the next process would
- * replace the node without regard to what clients have committed there. Returns false if the journal cannot be written. */
-static bool journal_admission(struct cluster *c, const struct decide_policy *p, int primary)
-{
-    if (c->coord || primary < 0 || p->mode == FAILOVER_FOLLOW || !c->memory.writer[0])
-        return true;
-    const struct view_node *n = &c->view.nodes[primary];
-    const bool restored = p->deliberate && n->timeline != c->memory.timeline &&
-                          !history_suffices(&c->view, &c->memory, p, primary);
-    if (!restored && !site_takeover_is_pending(&c->memory))
-        return true;
-    struct err e = {0};
-    struct decide_memory m = c->memory;
-    decide_remember_primary(&m, n->name, n->timeline, n->obs.flush_lsn);
-    m.writer_start = n->obs.postmaster_start;
-    return cluster_journal(c, &m, &e) == 0;
-}
-
-/* A takeover may have promoted that node. Its adoption would give it a second leader, whose repairs
- * remove the commits that the takeover protects. */
-static void refuse_unconfirmed(const struct cluster *c, struct decision *d)
-{
-    if (d->verdict != DECIDE_SUCCEEDED || d->writer < 0 ||
-        !(cluster_unconfirmed(c) & BIT(d->writer)) ||
-        strcmp(cluster_node_name(c, d->writer), c->memory.target) == 0)
-        return;
-    d->verdict = DECIDE_FENCED;
-    d->writer = d->kept = TOPO_NO_WRITER;
-    d->holding = true;
-}
-
-static void decide_steady(struct cluster *c)
+/* Returns false if repairs must wait, because the decision to keep a primary is not recorded yet. */
+static bool decide_steady(struct cluster *c)
 {
     struct decision *d = &c->decision;
-    struct decide_policy policy = c->policy.decide;
+    struct decide_policy policy = cluster_policy(c);
     look_at_work(c);
     policy.planned = c->planned.state != PLANNED_NONE || cluster_roll_restarts_primary(c);
     if (c->maintenance && policy.mode == FAILOVER_AUTOMATIC)
         policy.mode = FAILOVER_MANUAL;
-    policy.deliberate = cluster_history_deliberate(c);
-    policy.coordinated = c->coord != NULL;
+    policy.unconfirmed = cluster_unconfirmed(c);
     cluster_history_judge(c, &policy);
     c->view.drained =
         publish_all_drained(c->publish, c->index, c->topo.epoch) && cluster_others_drained(c);
     c->view.heard_at = cluster_answered_at(c);
     decide(&c->view, &c->memory, &policy, cluster_authority(c), &c->topo, clock_now(c->clock), d);
-    refuse_unconfirmed(c, d);
     if (d->start && too_soon(c)) {
         d->start = false;
         d->verdict = DECIDE_DOWN_TOO_SOON;
@@ -173,29 +133,29 @@ static void decide_steady(struct cluster *c)
     log_verdict(c, d);
     if (d->start) {
         cluster_failover_start(c);
-        return;
+        return true;
     }
     /* What others decide, and what is not known yet, is published as it is. */
     if (d->verdict == DECIDE_NO_AUTHORITY || (c->coord && d->verdict == DECIDE_NONE)) {
         cluster_publish(c, d->writer, d->holding, 0);
         if (d->verdict == DECIDE_NO_AUTHORITY)
             cluster_slots_keep(c);
-        return;
+        return true;
     }
     if (!abandon(c, d))
-        return;
+        return false;
     cluster_history_announce(c, &policy, d->writer);
-    const bool wait = is_left_fenced(c, d) || cluster_roll_holds(c) || is_unrecorded(c, d) ||
-                      !journal_admission(c, &policy, d->writer);
+    const bool wait = is_left_fenced(c, d) || cluster_roll_holds(c);
     cluster_assign(c, wait ? TOPO_NO_WRITER : d->writer, wait || d->holding, 0);
     if (!cluster_recorded(c, &c->memory))
-        return;
+        return d->kept < 0;
     cluster_history_detach(c);
     cluster_quorum(c);
     if (!c->maintenance)
         cluster_repair(c);
     cluster_slots_keep(c);
     cluster_upkeep(c);
+    return true;
 }
 
 static void set_beats(struct cluster *c)
@@ -231,13 +191,14 @@ static void cluster_decide(struct cluster *c)
     cluster_history_watch(c);
     view_refresh(&c->view, c->topo.writer, &c->policy.lag, clock_now(c->clock));
     if (failover_running(&c->failover)) {
-        cluster_node_repair_tick(c);
+        cluster_node_repair_tick(c, true);
         cluster_failover_tick(c);
         if (failover_running(&c->failover))
             cluster_publish(c, c->topo.writer, c->topo.holding, 0);
     } else {
-        decide_steady(c);
-        cluster_node_repair_tick(c);
+        cluster_journal_retry(c);
+        const bool recorded = decide_steady(c);
+        cluster_node_repair_tick(c, recorded);
     }
     cluster_prepare_tick(c);
     cluster_roll_tick(c);

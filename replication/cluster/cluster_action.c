@@ -143,10 +143,36 @@ static void add_command(const struct cluster *c, struct action *a, int node)
         str_copy(a->result, sizeof(a->result), rejoin_name(rejoin_need(&c->view, node)));
 }
 
+static int check_proof(const struct cluster *c, enum failover_effect_kind kind, int node, int to,
+                       struct err *e)
+{
+    /* A replica that is pointed at its source already begins to stream when it has its slot. */
+    static const enum proof_verb verbs[FX_NR] = {
+        [FX_CREATE_SLOT] = PROOF_FOLLOW, [FX_REPOINT] = PROOF_FOLLOW,
+        [FX_STEP_DOWN] = PROOF_FOLLOW,   [FX_PROMOTE] = PROOF_PROMOTE,
+        [FX_DEMOTE] = PROOF_OVERWRITE,   [FX_REJOIN] = PROOF_OVERWRITE,
+    };
+    const struct failover *f = &c->failover;
+    const struct proof_request r = {.verb = verbs[kind],
+                                    .node = node,
+                                    .source = to,
+                                    .old_lsn =
+                                        f->kind == FAILOVER_SWITCHOVER ? f->goal_lsn : f->old_lsn,
+                                    .accept_loss = f->accept_loss};
+    return r.verb ? cluster_check_proof(c, &r, e) : 0;
+}
+
 int cluster_action(struct cluster *c, enum failover_effect_kind kind, int node, int to,
                    usec_t timeout, bool repair)
 {
     struct err e = {0};
+    if (check_proof(c, kind, node, to, &e) != 0) {
+        log_event(LOG_WARNING, "history.refused",
+                  LOG_KV({"cluster", c->conf.name}, {"node", cluster_node_name(c, node)},
+                         {"action", failover_effect_name(kind)}),
+                  3, "%s", e.text);
+        return e.code;
+    }
     struct action *a = cluster_new_action(c, kind, node, timeout);
     struct pending *p = calloc(1, sizeof(*p));
     BUG_ON(!p);

@@ -5,7 +5,7 @@
 #include "cluster_state.h"
 
 /* Starts an action on `node`; `to` is the node that it refers to, or -1. Returns 0 if it is under
- * way. Its result goes to the failover machine, unless it is a `repair`. */
+ * way. Its result goes to the failover machine, unless it is a `repair`. proof.h may refuse it. */
 int cluster_action(struct cluster *c, enum failover_effect_kind kind, int node, int to,
                    usec_t timeout, bool repair);
 /* Starts the fixes that core/decide/node_need.h asks for. Call it after a decision, and not during

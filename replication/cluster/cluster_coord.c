@@ -32,6 +32,8 @@ enum { SETTLE_ROUNDS = 2, HANDOVER_ROUNDS = 6 };
 /* ---- what etcd shows ---- */
 
 enum record_from {
+    /* The record is our own, and our memory is newer. */
+    FROM_OUR_PAST,
     /* The record is our own. Our memory is newer, except for the proposed primary, which counts only from now on. */
     FROM_US,
     FROM_LEADER,      /* whom we follow */
@@ -48,12 +50,15 @@ static void take_record(struct cluster *c, enum record_from whom)
         log_event(LOG_ERROR, "council.record", LOG_KV({"cluster", c->conf.name}), 1,
                   "the leader's record cannot be read: %s", e.text);
     } else {
+        c->stored = r->memory;
+    }
+    if (!e.code && whom != FROM_OUR_PAST) {
         const uint64_t epoch = c->memory.epoch;
         c->memory = r->memory;
         c->memory.epoch = epoch;
         history_mark_nodes(&c->view, &c->memory);
     }
-    if (!e.code && whom != FROM_US) {
+    if (!e.code && (whom == FROM_LEADER || whom == FROM_PREDECESSOR)) {
         c->maintenance = r->maintenance;
         c->interrupted = whom == FROM_PREDECESSOR && r->memory.kind != 0;
         cluster_take_drained(c, r);
@@ -87,8 +92,9 @@ static void take_state(struct cluster *c)
     c->member_status.revision = k->state_revision;
     if (anew && decides && assigned_overtakes(&k->state, &c->failover.memory))
         cluster_run_drop(c);
-    if (k->state.generation && (!decides || (anew && k->state.primary[0])))
-        take_record(c, decides ? FROM_US : FROM_LEADER);
+    const enum record_from own = anew && k->state.primary[0] ? FROM_US : FROM_OUR_PAST;
+    if (k->state.generation)
+        take_record(c, decides ? own : FROM_LEADER);
     if (anew && k->state.primary[0] && !decides)
         take_fork(c);
     /* A member that has only just learned who the primary is must check it before it sends writes there. */

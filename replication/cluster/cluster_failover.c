@@ -13,6 +13,7 @@
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
+#include "replication/core/decide/history.h"
 #include "replication/core/decide/site_takeover.h"
 
 static const usec_t SETTLE = 5 * USEC_PER_SEC;
@@ -260,6 +261,7 @@ static void take_step(struct cluster *c)
     c->memory = c->failover.memory;
     if (c->memory.epoch < epoch)
         c->memory.epoch = epoch;
+    history_mark_nodes(&c->view, &c->memory);
 }
 
 static const struct failover_effect JOURNALED = {.kind = FX_JOURNAL, .node = -1, .to = -1};
@@ -272,15 +274,8 @@ static void do_journal(struct cluster *c)
     /* These two are followed by a snapshot, which is journaled; until then a coordination has them in its store. */
     const bool later =
         c->coord && (c->memory.step == FAILOVER_HOLDING || c->memory.step == FAILOVER_ANNOUNCING);
-    /* A full disk was logged. It stops a run only where nothing else records a quorum, or that a switchover fences or demotes the
-     * primary. The next process would take either for the operator's work, and leave the cluster without writes. */
-    const bool demotes = failover_state_of(&c->failover) == FAILOVER_CATCHUP ||
-                         (failover_state_of(&c->failover) == FAILOVER_HOLDING &&
-                          c->failover.kind == FAILOVER_SWITCHOVER);
-    /* Nor would that process know the node that a takeover has promoted. */
-    const bool takes_over = failover_state_of(&c->failover) == FAILOVER_PROMOTING &&
-                            site_takeover_is_pending(&c->memory);
-    const bool needed = !c->coord && (c->policy.quorum.k || demotes || takes_over);
+    /* A full disk was logged. With etcd, the journal is not the record. */
+    const bool needed = !c->coord && proof_needs_record(&c->memory, &c->policy.decide);
     if (!later && cluster_journal(c, &c->memory, &e) != 0 && !needed)
         err_clear(&e);
     c->member_status.record_awaited = !cluster_recorded(c, &c->memory);

@@ -107,11 +107,6 @@ static void watch_work(struct cluster *c, int w, usec_t now)
         c->history.work_at = 0;
 }
 
-bool cluster_history_deliberate(const struct cluster *c)
-{
-    return c->history.work_at != 0;
-}
-
 void cluster_history_watch(struct cluster *c)
 {
     struct acknowledged *a = &c->view.acknowledged;
@@ -283,12 +278,14 @@ void cluster_history_announce(struct cluster *c, const struct decide_policy *pol
         }
         return;
     }
-    /* With etcd the same announcement is repeated until it is recorded. A new leadership takes the old record again, and then no
-     * snapshot changes that would bring the timeline into it. */
+    /* The same announcement is repeated until it is recorded. */
     if (c->history.announced_start == n->obs.postmaster_start &&
         c->history.announced_timeline == n->timeline) {
+        /* A new leadership takes the old record again, and then no snapshot changes that would bring the timeline into it. */
         if (primary == c->topo.writer && strcmp(n->name, m->writer) == 0)
             decide_remember(m, &c->topo);
+        history_admit(m, n->name);
+        show_marks(c);
         return;
     }
     c->history.announced_start = n->obs.postmaster_start;

@@ -15,8 +15,6 @@ void cluster_history_announce(struct cluster *c, const struct decide_policy *pol
  * also done during maintenance. */
 void cluster_history_detach(struct cluster *c);
 
-/* Returns true while the operator works on the nodes, and until the primary has been judged once afterwards. */
-bool cluster_history_deliberate(const struct cluster *c);
 /* Forgets the positions and transaction ids of a history that the primary does not have any more. */
 void cluster_history_forget(struct cluster *c);
 /* Journals the primary's position if it has advanced. Call it before the daemon stops. */

@@ -2,11 +2,11 @@
 
 #include <stdlib.h>
 
+#include "cluster_history.h"
 #include "cluster_publish.h"
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/core/coordination/coord_text.h"
-#include "replication/core/decide/history.h"
 #include "replication/etcd/etcd_set.h"
 
 /* ---- a new location ---- */
@@ -30,16 +30,13 @@ static void forget_old_history(struct cluster *c)
     BUG_ON(!r);
     if (cluster_location_record(c, r)) {
         r->memory.epoch = c->memory.epoch;
-        c->memory = r->memory;
+        c->memory = c->stored = r->memory;
     }
     free(r);
     coord_forget_state(c->coord);
-    history_mark_nodes(&c->view, &c->memory);
+    cluster_history_forget(c);
+    /* No postmaster counts as compared. */
     c->view.acknowledged = (struct acknowledged){0};
-    c->view.lineage = (struct timeline_history){0};
-    c->view.history_of = -1;
-    c->topo.n_terms = 0;
-    c->fork = (struct term_fork){0};
     c->member_status.generation = 0;
     c->member_status.location = c->location->core.newest.location;
     cluster_publish(c, TOPO_NO_WRITER, true, 0);

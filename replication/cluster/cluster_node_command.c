@@ -75,11 +75,24 @@ static bool may_have_lost_timeline(const struct cluster *c, const struct cluster
            !view_is_refused(n);
 }
 
+static int check_proof(const struct cluster *c, const struct cluster_node_request *r, struct err *e)
+{
+    const bool overwrites = r->action == NODE_ACTION_REWIND || r->action == NODE_ACTION_CLONE;
+    const bool follows = r->action == NODE_ACTION_START_REPLICA && r->primary >= 0;
+    const struct proof_request request = {.verb = overwrites ? PROOF_OVERWRITE : PROOF_FOLLOW,
+                                          .node = r->node,
+                                          .source = r->primary,
+                                          .data = r->data};
+    BUG_ON(overwrites && r->primary < 0);
+    return overwrites || follows ? cluster_check_proof(c, &request, e) : 0;
+}
+
 int cluster_node_command(struct cluster *c, const struct cluster_node_request *r, struct err *e)
 {
     BUG_ON(!r->done || r->primary >= c->view.n_nodes || r->primary == r->node);
     const struct cluster_node_run *other = run_on(c, r->node);
-    if (cluster_node_command_allowed(c, e) != 0 || cluster_check_site(c, r->node, e) != 0)
+    if (cluster_node_command_allowed(c, e) != 0 || cluster_check_site(c, r->node, e) != 0 ||
+        check_proof(c, r, e) != 0)
         return e->code;
     if (other)
         return err_set(e, ERR_AGAIN, "node_command is running \"%s\" on %s: try again later",

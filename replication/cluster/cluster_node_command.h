@@ -17,12 +17,13 @@ struct cluster_node_request {
     uint32_t timeline; /* the newest one that the node may be on; 0: the primary's */
     usec_t timeout;    /* of a rewind and a clone: since their last line of output */
     enum node_copy copy;
+    enum proof_data data;
     cluster_node_cb done;
 };
 
 /* Starts the action and returns 0. `done` then comes once, never from within this call, and not at
- * all if the cluster closes. ERR_AGAIN: another action runs on the node. ERR_REFUSED: node_command
- * is not set, the mode is follow, or another member leads. */
+ * all if the cluster closes. ERR_AGAIN: another action runs on the node, or proof.h refuses.
+ * ERR_REFUSED: node_command is not set, the mode is follow, or another member leads. */
 int cluster_node_command(struct cluster *c, const struct cluster_node_request *r, struct err *e)
     MUST_CHECK;
 /* Returns 0, or that ERR_REFUSED. */

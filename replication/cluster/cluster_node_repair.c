@@ -127,11 +127,12 @@ static void start_action(struct cluster *c, int i, const struct node_repair_step
                                                  .primary = step->primary,
                                                  .timeline = step->timeline,
                                                  .copy = copy_of(&c->nodes[i]->repair),
+                                                 .data = c->nodes[i]->repair.data,
                                                  .timeout = is_short ? TIMEOUT_SHORT : TIMEOUT,
                                                  .done = on_ended};
     log_start(c, i);
     if (cluster_node_command(c, &request, &e) != 0)
-        end_action(c, i, NODE_RESULT_FAILED, e.text);
+        end_action(c, i, e.code == ERR_AGAIN ? NODE_RESULT_AGAIN : NODE_RESULT_FAILED, e.text);
 }
 
 static void repair_node(struct cluster *c, const struct node_repair_facts *f, int i)
@@ -174,7 +175,7 @@ static void cancel_unconfirmed(struct cluster *c)
     }
 }
 
-void cluster_node_repair_tick(struct cluster *c)
+void cluster_node_repair_tick(struct cluster *c, bool recorded)
 {
     cluster_node_command_cancel_removed(c);
     cancel_unconfirmed(c);
@@ -183,12 +184,10 @@ void cluster_node_repair_tick(struct cluster *c)
             give_up(c, i);
         return;
     }
-    /* Until an empty etcd has a state, only this member's journal says who the primary is. */
-    if (c->coord && !c->coord->state.generation && c->decision.kept >= 0)
-        return;
     const struct node_repair_facts f = cluster_node_repair_facts(c);
     for (int i = 0; i < c->n_nodes; i++)
-        repair_node(c, &f, i);
+        if (recorded || node_repair_running(&c->nodes[i]->repair))
+            repair_node(c, &f, i);
 }
 
 /* A pg_rewind that is interrupted leaves data that only a new copy can replace. */

@@ -4,8 +4,9 @@
 
 #include "cluster_state.h"
 
-/* Decides about every node. Outside of a run, c->decision must be of this moment. */
-void cluster_node_repair_tick(struct cluster *c);
+/* Decides about every node. Outside of a run, c->decision must be of this moment.
+ * No action begins unless the last decision is `recorded`. */
+void cluster_node_repair_tick(struct cluster *c, bool recorded);
 /* Returns the facts for the decision. They point into c. */
 struct node_repair_facts cluster_node_repair_facts(const struct cluster *c);
 /* Returns 0, or ERR_REFUSED if such a run must not begin: a failover while the primary is being

@@ -32,7 +32,7 @@ static void add_position(const struct cluster *c, struct decide_memory *m)
         m->writer_lsn = a->lsn;
 }
 
-static int journal_locally(struct cluster *c, const struct decide_memory *m, struct err *e)
+static int write_journal(struct cluster *c, const struct decide_memory *m, struct err *e)
 {
     if (!c->journal.dir[0] || c->retired)
         return 0;
@@ -56,6 +56,15 @@ static int journal_locally(struct cluster *c, const struct decide_memory *m, str
         log_event(LOG_NOTICE, "journal.works", LOG_KV({"cluster", c->conf.name}), 1,
                   "the journal is written again");
     c->journal.broken = rc != 0;
+    c->journal.tried_at = clock_now(c->clock);
+    return rc;
+}
+
+static int journal_locally(struct cluster *c, const struct decide_memory *m, struct err *e)
+{
+    const int rc = write_journal(c, m, e);
+    if (rc == 0 && !c->coord)
+        c->stored = *m;
     return rc;
 }
 
@@ -71,6 +80,12 @@ void cluster_journal_now(struct cluster *c)
 {
     struct err e = {0};
     (void)journal_locally(c, &c->memory, &e);
+}
+
+void cluster_journal_retry(struct cluster *c)
+{
+    if (c->journal.broken && clock_now(c->clock) - c->journal.tried_at >= USEC_PER_SEC)
+        cluster_journal_now(c);
 }
 
 void cluster_take_drained(struct cluster *c, const struct journal_record *r)
@@ -94,7 +109,7 @@ void cluster_take_drained(struct cluster *c, const struct journal_record *r)
 void cluster_take_record(struct cluster *c, const struct journal_record *r)
 {
     char epoch[24];
-    c->memory = r->memory;
+    c->memory = c->stored = r->memory;
     c->member_status.journaled = r->mark;
     c->member_status.location = r->location;
     c->journal.version_reserved = r->version_reserved;
@@ -219,6 +234,23 @@ static usec_t switchover_since(const struct cluster *c, const struct topology *t
     return !before && c->memory.kind == FAILOVER_SWITCHOVER ? now : before;
 }
 
+/* etcd and the journal name a node, not its data. `decided` is the caller's own choice. */
+static void hold_if_unproven(const struct cluster *c, int decided, struct decide_publish *what)
+{
+    if (what->writer < 0)
+        return;
+    const int was = topology_find(&c->topo, cluster_node_name(c, what->writer));
+    const struct proof_request r = {.verb = PROOF_SERVE,
+                                    .node = what->writer,
+                                    .published = was >= 0 && was == c->topo.writer,
+                                    .decided = what->writer == decided,
+                                    .by_failover = what->epoch_min != 0};
+    if (cluster_proof(c, &r) != PROOF_OK) {
+        what->writer = TOPO_NO_WRITER;
+        what->holding = true;
+    }
+}
+
 void cluster_publish(struct cluster *c, int writer, bool holding, uint64_t epoch_min)
 {
     struct err e = {0};
@@ -229,6 +261,7 @@ void cluster_publish(struct cluster *c, int writer, bool holding, uint64_t epoch
                                   .now = clock_now(c->clock),
                                   .began = c->ticks.began};
     follow_shared_state(c, &what);
+    hold_if_unproven(c, writer, &what);
     hold_if_moved(c, &what);
     const bool moved = decide_topology(&c->view, &c->memory, &c->topo, &what, t);
     const struct term_known known = {.fork = &c->fork, .view = &c->view, .now = what.now};
@@ -268,9 +301,27 @@ void cluster_publish(struct cluster *c, int writer, bool holding, uint64_t epoch
         cluster_mark_dirty(c); /* lags are measured against the new writer */
 }
 
+static void journal_primary(struct cluster *c, const struct view_node *n)
+{
+    struct err e = {0};
+    struct decide_memory m = c->memory;
+    decide_remember_primary(&m, n->name, n->timeline, n->obs.flush_lsn);
+    m.writer_start = n->obs.postmaster_start;
+    (void)journal_locally(c, &m, &e);
+}
+
 void cluster_assign(struct cluster *c, int writer, bool holding, uint64_t epoch_min)
 {
     struct coord *k = c->coord;
+    const struct proof_request r = {.verb = PROOF_SERVE, .node = writer, .decided = true};
+    const bool unrecorded = writer >= 0 && cluster_proof(c, &r) == PROOF_UNRECORDED;
+    if (unrecorded && !k)
+        journal_primary(c, &c->view.nodes[writer]);
+    /* The shared state changes its timeline only together with its primary, so a restored one comes by way of none. */
+    if (unrecorded && k && strcmp(cluster_node_name(c, writer), k->state.primary) == 0) {
+        writer = TOPO_NO_WRITER;
+        holding = true;
+    }
     const struct view_node *w = writer < 0 ? NULL : &c->view.nodes[writer];
     const char *name = w ? w->name : "";
     /* Whoever chose it looked some moments ago: only a primary is announced. */

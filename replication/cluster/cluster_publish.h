@@ -16,8 +16,10 @@ void cluster_take_drained(struct cluster *c, const struct journal_record *r);
 int cluster_journal(struct cluster *c, const struct decide_memory *m, struct err *e);
 /* Writes the present memory to the journal, but not to etcd. A failure is logged. */
 void cluster_journal_now(struct cluster *c);
+/* Does so once a second after a failure, because rewinds wait for the record. */
+void cluster_journal_retry(struct cluster *c);
 /* Publishes a snapshot if anything differs from the last one. A new epoch is journaled first. With
- * etcd, the shared state overrides the arguments. */
+ * etcd, the shared state overrides the arguments. Clients wait for a primary that proof.h refuses. */
 void cluster_publish(struct cluster *c, int primary, bool holding, uint64_t epoch_min);
 /* Chooses the primary (-1: none). It is published as soon as all members can know it. */
 void cluster_assign(struct cluster *c, int primary, bool holding, uint64_t epoch_min);

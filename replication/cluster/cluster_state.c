@@ -227,6 +227,34 @@ void cluster_write_note(const struct cluster *c, const char *suffix, struct slic
 
 /* ---- decisions ---- */
 
+struct decide_policy cluster_policy(const struct cluster *c)
+{
+    struct decide_policy p = c->policy.decide;
+    p.deliberate = c->history.work_at != 0;
+    p.coordinated = c->coord != NULL;
+    return p;
+}
+
+enum proof_reason cluster_proof(const struct cluster *c, const struct proof_request *r)
+{
+    const struct decide_policy policy = cluster_policy(c);
+    /* A journal that has never named a primary misleads no later process. */
+    const bool has_record = c->coord || c->stored.writer[0];
+    const struct proof_facts f = {.view = &c->view,
+                                  .memory = &c->memory,
+                                  .stored = has_record ? &c->stored : &c->memory,
+                                  .policy = &policy};
+    return proof_check(&f, r);
+}
+
+int cluster_check_proof(const struct cluster *c, const struct proof_request *r, struct err *e)
+{
+    const enum proof_reason reason = cluster_proof(c, r);
+    if (reason == PROOF_OK)
+        return 0;
+    return err_set(e, ERR_AGAIN, "%s %s", cluster_node_name(c, r->node), proof_reason_text(reason));
+}
+
 uint64_t cluster_random(void)
 {
     uint64_t x = 0;

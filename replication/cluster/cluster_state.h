@@ -21,6 +21,7 @@
 #include "replication/core/failover/failover.h"
 #include "replication/core/decide/planned.h"
 #include "replication/core/decide/prepare.h"
+#include "replication/core/decide/proof.h"
 #include "replication/core/decide/received.h"
 #include "replication/core/decide/rejoin.h"
 #include "replication/core/observe/term.h"
@@ -236,6 +237,7 @@ struct cluster_journal {
     int lock;      /* keeps other processes from our files there; -1: none */
     bool broken;   /* the last write has failed */
     uint64_t version_reserved;
+    usec_t tried_at;
     uint64_t followers; /* bit i: node i is there as a replica on the primary's timeline */
 };
 
@@ -332,6 +334,7 @@ struct cluster {
     /* What is observed, remembered, decided and published. */
     struct view view;
     struct decide_memory memory;
+    struct decide_memory stored; /* what etcd has of it, or else the journal */
     struct decision decision;
     struct topology topo;
     struct planned planned;
@@ -421,6 +424,13 @@ void cluster_read_note(const struct cluster *c, const char *suffix, char *out, s
 /* Replaces a note. A disk that fails is reported by the journal. */
 void cluster_write_note(const struct cluster *c, const char *suffix, struct slice text);
 
+/* Returns the configured policy, with `deliberate` and `coordinated` as they are now. */
+struct decide_policy cluster_policy(const struct cluster *c);
+/* Asks core/decide/proof.h, with the stored record. */
+enum proof_reason cluster_proof(const struct cluster *c, const struct proof_request *r);
+/* The same for an order to a node. Returns 0, or ERR_AGAIN and the reason. */
+int cluster_check_proof(const struct cluster *c, const struct proof_request *r, struct err *e)
+    MUST_CHECK;
 /* Returns a random number other than 0. */
 uint64_t cluster_random(void);
 /* Returns the input for one step of the failover machine. It points into c. */

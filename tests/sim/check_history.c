@@ -168,6 +168,9 @@ void __wrap_acknowledged_watch(struct acknowledged *a, const struct view *v, int
 {
     if (sim_world->bug != SIM_BUG_TRUSTS_SNAPSHOT)
         __real_acknowledged_watch(a, v, primary, reported, now);
+    else
+        *a = (struct acknowledged){.timeline = v->nodes[primary].timeline,
+                                   .incarnation = v->nodes[primary].obs.postmaster_start};
     /* A leader that was paused with its clock judges its own target, which the next leader has replaced. */
     const bool replaced = sim_world->clock_stood &&
                           strcmp(v->nodes[primary].name, sim_record(sim_world)->writer) != 0;

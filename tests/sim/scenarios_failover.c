@@ -210,9 +210,11 @@ static bool crash_leader_after_the_promotion(struct sim *s)
     return true;
 }
 
-static bool free_disk_after_the_rewind(struct sim *s)
+static bool free_disk_before_the_rewind(struct sim *s)
 {
-    if (s->nodes[0].timeline < 2)
+    if (s->nodes[0].timeline > 1)
+        sim_check_fail(s, "no node is rewound before its successor is recorded", "node 0");
+    if (!has_waited(s, 15 * SIM_SEC))
         return false;
     s->journal_fail_percent = 0;
     return true;
@@ -580,7 +582,7 @@ const struct sim_scenario sim_failover_scenarios[] = {
      .daemons = 1,
      .quorum = 1,
      .steps = {lose_primary_with_a_quorum, crash_leader_after_the_promotion,
-               free_disk_after_the_rewind}},
+               free_disk_before_the_rewind}},
     {.name = "slow-shutdown-checkpoint",
      .nodes = 3,
      .daemons = 1,

@@ -309,6 +309,16 @@ static void respect_patroni(const struct view *v, int published, struct decision
         answer(d, DECIDE_NOT_LEADER, TOPO_NO_WRITER, true);
 }
 
+/* A takeover may have promoted the successor. Its adoption would give it a second leader, whose repairs remove the commits that the
+ * takeover protects. */
+static void respect_takeover(const struct scene *s, const struct decide_policy *p,
+                             struct decision *d)
+{
+    if (d->verdict == DECIDE_SUCCEEDED && d->writer >= 0 && (p->unconfirmed & BIT(d->writer)) &&
+        !decide_is_target(s->m, &s->v->nodes[d->writer]))
+        answer(d, DECIDE_FENCED, TOPO_NO_WRITER, true);
+}
+
 /* An interrupted run told a node to promote, and it has not been asked since. */
 static bool target_not_asked(const struct scene *s)
 {
@@ -392,5 +402,6 @@ void decide(const struct view *v, const struct decide_memory *m, const struct de
         respect_promotion(&s, published, out);
     barrier(v, prev, published, out);
     respect_patroni(v, published, out);
+    respect_takeover(&s, p, out);
     out->kept = out->verdict == DECIDE_REFILLING ? s.announced : out->writer;
 }

@@ -31,6 +31,13 @@ enum failover_state {
     FAILOVER_STATE_NR
 };
 
+enum failover_kind {
+    FAILOVER_KIND_NONE = 0,
+    FAILOVER_UNPLANNED,
+    FAILOVER_SWITCHOVER,
+    FAILOVER_KIND_NR
+};
+
 struct decide_policy {
     enum failover_mode mode;
     uint64_t failover_max_lag; /* bytes */
@@ -39,6 +46,8 @@ struct decide_policy {
     bool deliberate; /* the operator works on the nodes, and may restore the writer (history.h) */
     /* There are members, which may serve the primary while none of them leads. */
     bool coordinated;
+    /* The nodes whose site may have taken over, because its etcd is silent. */
+    uint64_t unconfirmed;
     /* A replica vetoes when its last message of the writer is at most this old, clients when its last answer is. More
      * than the pause between two messages that the replicas ask for themselves (half of wal_receiver_timeout). */
     usec_t veto_fresh;

@@ -1,5 +1,5 @@
-/* The rule for who may be the primary: a node whose history contains what is known to have been acknowledged, less the loss that the
- * mode allows. Pure.
+/* The evidence for proof.h: which nodes have left the cluster's history. A primary must contain what is known to have been
+ * acknowledged, less the loss that the mode allows. Pure.
  *
  * Fork points are compared, not present positions, because a copy writes WAL of its own. What the rule has found is kept in
  * memory.marks, and so in the journal and in etcd: the evidence may be gone after a restart. A mark ends when its node replays the

@@ -1,4 +1,4 @@
-/* What history_judge.c uses of history.c. Pure. */
+/* What history_judge.c and proof.c use of history.c. Pure. */
 #ifndef TANIST_CORE_HISTORY_PRIVATE_H
 #define TANIST_CORE_HISTORY_PRIVATE_H
 

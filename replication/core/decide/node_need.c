@@ -38,6 +38,20 @@ struct node_need_scene node_need_gather(const struct node_repair_facts *f, int n
     return s;
 }
 
+bool node_need_may(const struct node_need_scene *s, enum proof_verb verb, enum proof_data data)
+{
+    BUG_ON(verb != PROOF_FOLLOW && verb != PROOF_OVERWRITE);
+    const struct proof_facts f = {
+        .view = s->f->view, .memory = s->f->memory, .stored = s->f->memory};
+    const struct proof_request r = {.verb = verb, .node = s->node, .source = -1, .data = data};
+    return proof_check(&f, &r) == PROOF_OK;
+}
+
+enum proof_data node_need_data(const struct node_repair *r)
+{
+    return r->copies && r->copied ? PROOF_DATA_NEW_COPY : PROOF_DATA_ANY;
+}
+
 static bool has_bit(uint64_t nodes, const struct node_need_scene *s)
 {
     return (nodes >> s->node) & 1;
@@ -158,9 +172,9 @@ static bool must_rejoin(const struct node_repair *r, const struct node_need_scen
 static bool rejoin_is_due(struct node_repair *r, const struct node_need_scene *s)
 {
     const struct node_repair_facts *f = s->f;
-    if (view_is_protected(s->n) || (f->has_node_command && !f->has_rejoin_command) ||
-        has_bit(f->fixing, s) || node_repair_running(r) || node_repair_rebuilding(r) ||
-        f->now < r->rejoin_not_before)
+    if (!node_need_may(s, PROOF_OVERWRITE, PROOF_DATA_ANY) ||
+        (f->has_node_command && !f->has_rejoin_command) || has_bit(f->fixing, s) ||
+        node_repair_running(r) || node_repair_rebuilding(r) || f->now < r->rejoin_not_before)
         return false;
     const bool waits = f->view->lineage.timeline != f->memory->timeline && !r->rejoin_not_before;
     r->rejoin_not_before = f->now + (waits ? HISTORY_WAIT : LONG_PAUSE);
@@ -221,17 +235,6 @@ int node_need_upstream(const struct node_repair *r, const struct node_repair_fac
     return sites_upstream(f->view, f->decision->kept, node, overdue);
 }
 
-/* The primary would send the replica other WAL of its own timeline, which overwrites what it has.
- * A site that was given up may have used the number of any timeline that the primary went on with. */
-static bool must_not_stream(const struct node_need_scene *s)
-{
-    const struct history_mark *mark = history_mark_of(s->f->memory, s->n->name);
-    return s->n->obs.role == ROLE_REPLICA &&
-           (s->n->history == HISTORY_DIVERGED ||
-            (mark && mark->history == HISTORY_ABANDONED &&
-             (s->n->timeline > mark->timeline || s->n->timeline >= s->f->memory->timeline)));
-}
-
 enum node_fix node_need_fix(struct node_repair *r, const struct node_repair_facts *f, int node)
 {
     BUG_ON(!f->detached_host);
@@ -243,7 +246,7 @@ enum node_fix node_need_fix(struct node_repair *r, const struct node_repair_fact
         s.n->health.verdict == HEALTH_OK && !has_bit(f->fixing, &s) && f->now >= r->sql_not_before;
     if (node == s.kept)
         return takes_sql && is_left_fenced(&s) ? begin_sql(r, &s, NODE_FIX_UNFENCE) : NODE_FIX_NONE;
-    if (s.n->found || must_not_stream(&s))
+    if (s.n->found || !node_need_may(&s, PROOF_FOLLOW, PROOF_DATA_ANY))
         return NODE_FIX_NONE;
     if (takes_sql && lacks_fence(&s))
         return begin_sql(r, &s, NODE_FIX_FENCE);
@@ -419,10 +422,9 @@ enum node_need node_need_of(const struct node_repair *r, const struct node_need_
     if (s->node == s->announced)
         return need_of_announced(s);
     /* A mark outlasts a new copy until that is seen to replay. Only then has the node returned. */
-    const bool is_new_copy = r->copies && r->copied;
-    if (is_new_copy && streams && view_is_refused(s->n))
+    if (node_need_data(r) == PROOF_DATA_NEW_COPY && streams && view_is_refused(s->n))
         return NODE_NEED_TIME;
-    const bool protected = view_is_protected(s->n) && !is_new_copy;
+    const bool protected = !node_need_may(s, PROOF_OVERWRITE, node_need_data(r));
     if (protected && s->n->history == HISTORY_DIVERGED)
         return NODE_NEED_COPY;
     if (protected && s->n->history == HISTORY_ABANDONED && s->primary >= 0)

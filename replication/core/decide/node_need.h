@@ -59,6 +59,10 @@ bool node_need_watch(struct node_repair *r, const struct node_need_scene *s);
 enum node_need node_need_of(const struct node_repair *r, const struct node_need_scene *s,
                             bool streams);
 
+/* Returns true if proof.h lets the node follow or be overwritten, once the memory is stored. */
+bool node_need_may(const struct node_need_scene *s, enum proof_verb verb, enum proof_data data);
+/* Returns what a rewind of the node would replace. */
+enum proof_data node_need_data(const struct node_repair *r);
 /* Returns true if the node was last seen on the primary's timeline, and not as a primary. */
 bool node_need_on_timeline(const struct node_need_scene *s);
 /* Returns true if the node's host answers without its server, so node_command will not take long. */

@@ -147,8 +147,9 @@ static struct node_repair_step rebuild(struct node_repair *r, const struct node_
     return NO_STEP;
 }
 
-static void ask_for_copy(struct node_repair *r)
+static void ask_for_copy(struct node_repair *r, enum proof_data data)
 {
+    r->data = data;
     r->state = NODE_REPAIR_REBUILD_DUE;
     r->copied = r->in_place = false;
     r->error[0] = r->rebuild_error[0] = '\0';
@@ -193,6 +194,7 @@ static bool was_futile(const struct node_repair *r, const struct node_need_scene
 static struct node_repair_step rewind_or_give_up(struct node_repair *r,
                                                  const struct node_need_scene *s)
 {
+    r->data = node_need_data(r);
     if (was_futile(r, s))
         count(&r->futile);
     if (r->futile < FUTILE_MAX || !s->f->automatic_rebuild)
@@ -207,21 +209,18 @@ static struct node_repair_step meet(struct node_repair *r, const struct node_nee
 {
     const bool hands_off = s->f->hands_off || s->n->drained;
     if (r->state == NODE_REPAIR_NEEDS_REBUILD && need != NODE_NEED_STATUS) {
-        /* Either side of a snapshot may have the last copy of acknowledged commits. Data on which no server starts has none. */
-        const bool starts = r->action != NODE_ACTION_START_REPLICA;
-        const bool protected = s->n->history == HISTORY_DIVERGED ||
-                               s->n->history == HISTORY_ABANDONED ||
-                               (s->n->history == HISTORY_UNVERIFIED && s->n->seen) ||
-                               (s->n->history == HISTORY_UNCOMPARED && starts);
-        if (s->f->automatic_rebuild && !hands_off && !protected && s->primary >= 0 &&
-            s->f->now >= r->copy_not_before)
-            ask_for_copy(r);
+        const enum proof_data data =
+            r->action == NODE_ACTION_START_REPLICA ? PROOF_DATA_UNUSABLE : PROOF_DATA_ANY;
+        if (s->f->automatic_rebuild && !hands_off && node_need_may(s, PROOF_OVERWRITE, data) &&
+            s->primary >= 0 && s->f->now >= r->copy_not_before)
+            ask_for_copy(r, data);
     } else if (need == NODE_NEED_COPY) {
         fail(r, NODE_REPAIR_NEEDS_REBUILD, DIVERGED);
     } else if (need == NODE_NEED_TIME) {
         /* The receiver of a protected replica runs for a moment at each attempt. */
         if (r->state == NODE_REPAIR_LEFT_ALONE || r->state == NODE_REPAIR_WAITING ||
-            (r->state == NODE_REPAIR_PROTECTED && !view_is_protected(s->n)))
+            (r->state == NODE_REPAIR_PROTECTED &&
+             node_need_may(s, PROOF_OVERWRITE, PROOF_DATA_ANY)))
             r->state = NODE_REPAIR_NONE;
     } else if (!may_act(r, s)) {
         return NO_STEP;
@@ -357,8 +356,10 @@ int node_repair_rebuild(struct node_repair *r, const struct node_repair_facts *f
     if (s.n->found)
         return err_set(e, ERR_REFUSED, "%s was found by a name, so tanist does not change it",
                        name);
-    if (node_repair_rebuilding(r))
+    if (node_repair_rebuilding(r)) {
+        r->data = PROOF_DATA_GIVEN_UP;
         return 0;
+    }
     if (s.primary < 0)
         return err_set(e, ERR_REFUSED, "there is no primary to copy now: see tanist status");
     if (node_need_in_quorum(&s) && (!s.n->drained || s.n->rolling))
@@ -366,7 +367,7 @@ int node_repair_rebuild(struct node_repair *r, const struct node_repair_facts *f
                        "the quorum needs %s, which is stopped during the copy: to accept that, run "
                        "tanist drain %s first",
                        name, name);
-    ask_for_copy(r);
+    ask_for_copy(r, PROOF_DATA_GIVEN_UP);
     return 0;
 }
 

@@ -9,8 +9,8 @@
 #ifndef TANIST_CORE_NODE_REPAIR_H
 #define TANIST_CORE_NODE_REPAIR_H
 
-#include "decide.h"
 #include "node_report.h"
+#include "proof.h"
 
 enum node_repair_state {
     NODE_REPAIR_NONE = 0,
@@ -58,6 +58,8 @@ struct node_repair {
     enum { OLD_DATA_UNKNOWN = 0, OLD_DATA_NONE, OLD_DATA_POSSIBLE } old_data;
     bool copied;   /* the last rebuild has made its copy */
     bool in_place; /* an operator has ordered that it removes the old data first */
+    /* What the rewind or the rebuild that was begun last replaces. */
+    enum proof_data data;
     /* Why it has failed. A node that was never stopped has no `error` a moment later. */
     char rebuild_error[ERR_TEXT_MAX];
 };

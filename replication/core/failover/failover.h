@@ -12,13 +12,6 @@
 #include "replication/base/sm.h"
 #include "replication/core/decide/decide.h"
 
-enum failover_kind {
-    FAILOVER_KIND_NONE = 0,
-    FAILOVER_UNPLANNED,
-    FAILOVER_SWITCHOVER,
-    FAILOVER_KIND_NR
-};
-
 /* Effects, and what the shell does. Those marked * must be answered by DONE or FAILED with the same kind and node. */
 enum failover_effect_kind {
     FX_NONE = 0,

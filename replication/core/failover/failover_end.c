@@ -4,7 +4,6 @@
 
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
-#include "replication/core/decide/history.h"
 
 void failover_end_slots(const struct failover_ctx *c, uint64_t nodes, int to)
 {
@@ -33,11 +32,7 @@ uint64_t failover_end_followers(const struct failover_ctx *c, lsn_t candidate_ls
         /* Who has more than the new writer started from has forked off: pointing it there would not help. */
         const bool forked = view_position(c->in->view, i) > candidate_lsn &&
                             !failover_run_node(c, i)->obs.streaming;
-        /* The view gets the marks of this run only after it. */
-        const struct history_mark *mark =
-            history_mark_of(&c->f->memory, failover_run_node(c, i)->name);
-        if (i != c->f->candidate && failover_run_ready(c, i) && !forked &&
-            !(mark && mark->history == HISTORY_DIVERGED))
+        if (i != c->f->candidate && failover_run_ready(c, i) && !forked)
             nodes |= BIT(i);
     }
     return nodes & ~view_remote(c->in->view, c->f->candidate);

@@ -1,0 +1,166 @@
+#include "proof.h"
+
+#include <string.h>
+
+#include "history_private.h"
+#include "minimum_lsn.h"
+#include "replication/base/bug.h"
+#include "site_takeover.h"
+
+static bool is_primary_of(const struct decide_memory *m, const struct view_node *n)
+{
+    return strcmp(m->writer, n->name) == 0 && m->timeline == n->timeline;
+}
+
+/* Compares the present postmaster of the announced primary with what was acknowledged. */
+static enum proof_reason check_incarnation(const struct view *v, int primary)
+{
+    const struct acknowledged *known = &v->acknowledged;
+    if (known->state == ACKNOWLEDGED_SET_BACK)
+        return PROOF_LACKS_WAL;
+    const bool checked = known->state != ACKNOWLEDGED_CHECKING &&
+                         known->incarnation == v->nodes[primary].obs.postmaster_start;
+    return checked ? PROOF_OK : PROOF_UNCHECKED;
+}
+
+/* Maintenance and a takeover admit a primary that lacks commits. Without a record of that, the next process would replace the node,
+ * whatever clients have committed there. */
+static bool awaits_record(const struct proof_facts *f, int node)
+{
+    const struct view_node *n = &f->view->nodes[node];
+    const struct decide_memory *m = f->memory;
+    if (f->policy->coordinated)
+        return m->timeline && (n->timeline != m->timeline || n->timeline != f->stored->timeline);
+    if (!m->writer[0] || is_primary_of(f->stored, n))
+        return false;
+    return site_takeover_is_pending(m) || (f->policy->deliberate && n->timeline != m->timeline &&
+                                           !history_suffices(f->view, m, f->policy, node));
+}
+
+static enum proof_reason check_serve(const struct proof_facts *f, const struct proof_request *r)
+{
+    const struct view_node *n = &f->view->nodes[r->node];
+    const struct decide_memory *m = f->memory;
+    if (f->view->follows)
+        return PROOF_OK;
+    if (awaits_record(f, r->node))
+        return PROOF_UNRECORDED;
+    if (view_is_refused(n))
+        return PROOF_OTHER_HISTORY;
+    /* The decision for a successor has compared its history. */
+    if (r->decided && !is_primary_of(m, n))
+        return PROOF_OK;
+    const bool admitted = r->decided || r->published || n->obs.postmaster_start == m->writer_start;
+    /* A snapshot brings its old settings, and only a leader can put the quorum in force again. */
+    if (!admitted && m->quorum.n && m->quorum.c[0].k && !n->obs.synchronous_standby_names[0])
+        return PROOF_UNCHECKED;
+    /* The record has only just arrived, so nothing is compared yet. */
+    if (f->view->acknowledged.timeline != n->timeline)
+        return admitted || !m->timeline ? PROOF_OK : PROOF_UNCHECKED;
+    const enum proof_reason reason = check_incarnation(f->view, r->node);
+    return reason == PROOF_UNCHECKED && (r->published || r->by_failover) ? PROOF_OK : reason;
+}
+
+static bool is_unproven_source(const struct proof_facts *f, int source)
+{
+    if (source < 0)
+        return false;
+    const struct view_node *n = &f->view->nodes[source];
+    const bool restarted = is_primary_of(f->memory, n) && n->obs.role == ROLE_PRIMARY &&
+                           f->memory->writer_start &&
+                           n->obs.postmaster_start != f->memory->writer_start;
+    return view_is_refused(n) || (restarted && check_incarnation(f->view, source) != PROOF_OK);
+}
+
+static enum proof_reason check_follow(const struct proof_facts *f, const struct proof_request *r)
+{
+    const struct view_node *n = &f->view->nodes[r->node];
+    const struct history_mark *mark = history_mark_of(f->memory, n->name);
+    /* A site that was given up may have used the number of any timeline that the primary went on with. */
+    const bool has_gone_on = mark && mark->history == HISTORY_ABANDONED &&
+                             (n->timeline > mark->timeline || n->timeline >= f->memory->timeline);
+    if (n->obs.role == ROLE_REPLICA && (n->history == HISTORY_DIVERGED || has_gone_on))
+        return PROOF_OTHER_HISTORY;
+    return is_unproven_source(f, r->source) ? PROOF_SOURCE_UNPROVEN : PROOF_OK;
+}
+
+/* The next process would take the fence or the demotion of a switchover for the operator's work, and leave the cluster without writes.
+ * Nor would it know a quorum, or the node that a takeover has promoted. */
+bool proof_needs_record(const struct decide_memory *m, const struct decide_policy *p)
+{
+    BUG_ON(!p);
+    return p->coordinated || p->quorum.k || m->step == FAILOVER_CATCHUP ||
+           (m->step == FAILOVER_HOLDING && m->kind == FAILOVER_SWITCHOVER) ||
+           (m->step == FAILOVER_PROMOTING && site_takeover_is_pending(m));
+}
+
+static enum proof_reason check_promote(const struct proof_facts *f, const struct proof_request *r)
+{
+    const struct view_node *n = &f->view->nodes[r->node];
+    const lsn_t has = view_position(f->view, r->node);
+    if (strcmp(f->stored->target, n->name) != 0 && proof_needs_record(f->memory, f->policy))
+        return PROOF_UNRECORDED;
+    if (view_is_refused(n))
+        return PROOF_OTHER_HISTORY;
+    const bool suffices = f->policy->quorum.k
+                              ? has >= minimum_lsn_of(&f->view->minimum, f->stored)
+                              : history_is_within(has, r->old_lsn, f->policy->failover_max_lag);
+    return suffices || r->accept_loss ? PROOF_OK : PROOF_LACKS_WAL;
+}
+
+/* Data on which no server starts cannot be compared. It stays only if it was seen to have WAL of its own. */
+static bool protects(enum node_history mark, const struct view_node *n, enum proof_data data)
+{
+    if (mark == HISTORY_SHARED || mark == HISTORY_PROMOTED || data == PROOF_DATA_NEW_COPY)
+        return false;
+    const bool unread = mark == HISTORY_UNCOMPARED || (mark == HISTORY_UNVERIFIED && !n->seen);
+    return !(unread && data == PROOF_DATA_UNUSABLE);
+}
+
+static enum proof_reason check_overwrite(const struct proof_facts *f, const struct proof_request *r)
+{
+    const struct view_node *n = &f->view->nodes[r->node];
+    if (is_unproven_source(f, r->source))
+        return PROOF_SOURCE_UNPROVEN;
+    if (r->data == PROOF_DATA_GIVEN_UP)
+        return PROOF_OK;
+    if (protects(n->history, n, r->data))
+        return PROOF_PROTECTED;
+    const struct history_mark *stored = history_mark_of(f->stored, n->name);
+    if ((stored && protects(stored->history, n, r->data)) ||
+        (r->source >= 0 && !is_primary_of(f->stored, &f->view->nodes[r->source])))
+        return PROOF_UNRECORDED;
+    return PROOF_OK;
+}
+
+enum proof_reason proof_check(const struct proof_facts *f, const struct proof_request *r)
+{
+    BUG_ON(r->node < 0 || r->node >= f->view->n_nodes);
+    BUG_ON(r->source >= f->view->n_nodes);
+    switch (r->verb) {
+    case PROOF_SERVE:
+        return check_serve(f, r);
+    case PROOF_FOLLOW:
+        return check_follow(f, r);
+    case PROOF_PROMOTE:
+        return check_promote(f, r);
+    case PROOF_OVERWRITE:
+        return check_overwrite(f, r);
+    }
+    BUG("a request without a verb");
+}
+
+const char *proof_reason_text(enum proof_reason r)
+{
+    static const char *const texts[PROOF_REASON_NR] = {
+        [PROOF_OK] = "has the primary's history",
+        [PROOF_UNRECORDED] = "is not changed until the journal or etcd has recorded the reason",
+        [PROOF_OTHER_HISTORY] = "has WAL of another history",
+        [PROOF_UNCHECKED] = "has not been compared since the primary's restart",
+        [PROOF_LACKS_WAL] = "lacks WAL that was acknowledged",
+        [PROOF_PROTECTED] = "may have commits that the primary lacks",
+        [PROOF_SOURCE_UNPROVEN] = "gets no WAL from a node that may have another history",
+    };
+    BUG_ON((unsigned)r >= PROOF_REASON_NR);
+    return texts[r];
+}
