@@ -86,6 +86,12 @@ static void add_step(struct strbuf *b, const struct slots_plan *plan, const stru
         strbuf_adds(b, "SELECT pg_catalog.pg_drop_replication_slot(s)");
         add_guard(b, plan, s, "NOT active AND NOT temporary");
         break;
+    case SLOTS_RENAME:
+        strbuf_adds(b, "SELECT pg_catalog.pg_copy_physical_replication_slot(s, ");
+        strbuf_add_sql_literal(b, s->new_name);
+        strbuf_adds(b, "), pg_catalog.pg_drop_replication_slot(s)");
+        add_guard(b, plan, s, UNUSED_PHYSICAL " AND restart_lsn <= lsn");
+        return;
     case SLOTS_ADVANCE:
         break;
     case SLOTS_ACTION_NR:

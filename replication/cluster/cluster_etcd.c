@@ -44,8 +44,10 @@ void cluster_etcd_send(struct cluster *c)
     }
 }
 
-static bool all_are_at_least(const struct coord *k, const char *version)
+bool cluster_members_are_at_least(const struct cluster *c, const char *version)
 {
+    const struct coord *k = c->coord;
+    BUG_ON(!k);
     for (int i = 0; i < k->n_members; i++)
         if (!k->members[i].vanished && strverscmp(k->members[i].version, version) < 0)
             return false;
@@ -64,10 +66,10 @@ static void record_text(const struct cluster *c, const struct decide_memory *m, 
     r->version_reserved = 0;
     r->n_followers = 0;
     /* An older member refuses a record with unknown keys: marks came with 0.3, and their timelines with 0.4. */
-    for (int i = 0; i < m->n_marks && !all_are_at_least(c->coord, "0.4"); i++)
+    for (int i = 0; i < m->n_marks && !cluster_members_are_at_least(c, "0.4"); i++)
         if (m->marks[i].history != HISTORY_ABANDONED)
             r->memory.marks[i].timeline = 0;
-    if (!all_are_at_least(c->coord, "0.3") || journal_encode(r, out, cap, &e) < 0) {
+    if (!cluster_members_are_at_least(c, "0.3") || journal_encode(r, out, cap, &e) < 0) {
         r->memory.n_marks = 0;
         BUG_ON(journal_encode(r, out, cap, &e) < 0); /* names are bounded, so the rest fits */
     }

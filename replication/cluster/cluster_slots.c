@@ -3,11 +3,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "cluster_etcd.h"
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
+#include "replication/core/decide/node_need.h"
 #include "replication/core/decide/slots_advice.h"
 #include "replication/core/decide/slots_logical.h"
+#include "replication/core/decide/slots_withheld.h"
 
 static const usec_t PLAN_TIMEOUT = 10 * USEC_PER_SEC;
 /* A plan that failed or changed nothing is not repeated sooner. */
@@ -26,8 +29,13 @@ void cluster_slots_look(const struct cluster *c, struct slots_look *l)
                                       .keep_bytes = c->failover_conf.slot_keep_size,
                                       .advance_only = c->maintenance};
     l->now = clock_now(c->clock);
-    for (int i = 0; i < c->view.n_nodes; i++)
+    l->copying = 0;
+    for (int i = 0; i < c->view.n_nodes; i++) {
+        const struct node_repair *r = &c->nodes[i]->repair;
         l->of[i] = &c->nodes[i]->slots;
+        if (r->state == NODE_REPAIR_CLONING || node_need_data(r) == PROOF_DATA_NEW_COPY)
+            l->copying |= BIT(i);
+    }
 }
 
 /* ---- slots that a new primary lacks ---- */
@@ -92,8 +100,10 @@ void cluster_slots_take(struct cluster *c, int node, const struct observe_slots 
     if (!slots_known(&l, l.primary))
         return;
     /* A replica's answer also tells which slot of the primary is its own, and so no other program's. */
-    for (int i = 0; i < c->view.n_nodes; i++)
+    for (int i = 0; i < c->view.n_nodes; i++) {
         c->view.nodes[i].slots_lacking = slots_lacking(&l, i);
+        c->view.nodes[i].slot = slots_withheld_state(&l, i);
+    }
     if (node == c->topo.writer && node == l.primary)
         note_originals(c, &l);
 }
@@ -150,7 +160,10 @@ static void log_steps(const struct slots_run *run)
         if (!(run->taken & BIT(i)) || s->action == SLOTS_ADVANCE ||
             slice_starts(slice_of(s->name), SLOTS_MARKER_PREFIX))
             continue;
-        if (s->action == SLOTS_DROP)
+        if (s->action == SLOTS_RENAME)
+            log_event(LOG_INFO, "slot.renamed", kv, 3, "%s on %s is now %s", s->name, run->node,
+                      s->new_name);
+        else if (s->action == SLOTS_DROP)
             log_event(LOG_NOTICE, "slot.dropped", kv, 5, "the unused slot %s on %s", s->name,
                       run->node);
         else
@@ -245,6 +258,7 @@ void cluster_slots_keep(struct cluster *c)
     /* The advances of a member carry no term, so they neither wait for a leader nor end its sessions (fencing_lock.h). */
     if (!leads)
         l.policy.leaderless = l.policy.advance_only = true;
+    l.policy.withholds = !c->coord || cluster_members_are_at_least(c, "0.5");
     const int primary = leads ? c->decision.kept : c->topo.writer;
     for (int i = 0; i < c->view.n_nodes && l.primary == primary; i++) {
         struct node_slot_work *w = &c->nodes[i]->slot_work;

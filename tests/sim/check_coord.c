@@ -74,12 +74,13 @@ void sim_check_step(struct sim *s, const struct failover_effect *fx)
                        failover_effect_name(fx->kind), step);
 }
 
-/* Without a leader any member may advance slots, which takes no lock. */
+/* Without a leader any member may advance slots and give withheld ones back, which takes no lock. */
 static bool only_advances(const struct action *what)
 {
     bool only = what->kind == FX_SLOTS && !what->term && !what->slots.set_standby_slots;
     for (int i = 0; i < what->slots.n; i++)
-        only = only && what->slots.steps[i].action == SLOTS_ADVANCE;
+        only = only && (what->slots.steps[i].action == SLOTS_ADVANCE ||
+                        slice_starts(slice_of(what->slots.steps[i].name), SLOTS_WITHHELD_PREFIX));
     return only;
 }
 

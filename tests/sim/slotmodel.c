@@ -203,6 +203,23 @@ static void check_advance(struct sim *s, int i, const char *name, lsn_t lsn)
                        "%s on node %d", name, i);
 }
 
+static bool rename_slot(struct sim *s, int i, struct sim_slot *slot, const struct slots_step *step)
+{
+    const int from = node_of_slot(s, step->name), to = node_of_slot(s, step->new_name);
+    if (slot->lsn > step->lsn)
+        return true;
+    if (find(s, i, step->new_name))
+        return false;
+    sim_trace(s, "slot %s on node %d becomes %s", step->name, i, step->new_name);
+    struct sim_slot *copy =
+        to < 0 ? add_named(s, i, step->new_name, 0) : &s->slot_model.on[i].of_node[to];
+    copy->lsn = slot->lsn;
+    copy->xmin = slot->xmin;
+    *slot = (struct sim_slot){0};
+    s->nodes[i].slots ^= BIT(to < 0 ? from : to);
+    return true;
+}
+
 /* Returns false if the step fails. */
 static bool take_step(struct sim *s, int i, const char *source, const struct slots_step *step)
 {
@@ -214,6 +231,8 @@ static bool take_step(struct sim *s, int i, const char *source, const struct slo
         sim_check_fail(s, "slots of others are left alone", "%s on node %d", step->name, i);
     if ((slot && j >= 0 && is_used(s, i, j)) || (!slot && step->action != SLOTS_CREATE))
         return true;
+    if (step->action == SLOTS_RENAME)
+        return rename_slot(s, i, slot, step);
     if (step->action == SLOTS_DROP) {
         *slot = (struct sim_slot){0};
         n->slots &= j < 0 ? n->slots : ~BIT(j);

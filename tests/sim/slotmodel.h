@@ -6,7 +6,7 @@
 #include "replication/core/decide/slots_plan.h"
 #include "event.h"
 
-enum { SIM_SLOT_NODES = 7, SIM_NAMED_SLOTS = 8 };
+enum { SIM_SLOT_NODES = 7, SIM_NAMED_SLOTS = 16 };
 
 struct sim;
 

@@ -14,6 +14,7 @@
 #include "replication/core/decide/slots_advice.h"
 #include "replication/core/decide/slots_logical.h"
 #include "replication/core/decide/slots_plan.h"
+#include "replication/core/decide/slots_withheld.h"
 #include "coreview.h"
 
 static struct view v;
@@ -112,7 +113,7 @@ static void make(int n)
     pass(1);
 }
 
-/* The plan in short: "+" create, "~" renew, ">" advance, "-" drop. A marker is "marker". */
+/* The plan in short: "+" create, "~" renew, ">" advance, "-" drop, "=" rename. A marker is "marker". */
 static const char *planned(int node)
 {
     static char text[4096];
@@ -121,7 +122,7 @@ static const char *planned(int node)
     (void)slots_plan(&look, node, &plan);
     for (int i = 0; i < plan.n; i++) {
         const struct slots_step *s = &plan.steps[i];
-        strbuf_addf(&b, "%s%c%s", i ? " " : "", " +~>-"[s->action],
+        strbuf_addf(&b, "%s%c%s", i ? " " : "", " +~>-="[s->action],
                     strstr(s->name, SLOTS_MARKER_PREFIX) ? "marker" : s->name);
         if (s->lsn)
             strbuf_addf(&b, "@%d", (int)s->lsn);
@@ -707,10 +708,80 @@ static void replicas_get_slot_and_dbname(void **state)
     assert_null(strstr(out, "new"));
 }
 
+/* pg1 has crashed at END - 50, and pg2 has been away since. */
+static void miss_restart(void)
+{
+    make(3);
+    look.policy.withholds = true;
+    v.nodes[0].obs.start_checkpoint = v.nodes[0].obs.recovered_lsn = END - 50;
+    v.nodes[0].incarnation_since = look.now;
+    coreview_down(&v, 1, START);
+    v.nodes[1].history = HISTORY_UNCOMPARED;
+    v.nodes[1].obs.streaming = slot(0, "tanist_pg2")->active = false;
+    slot(0, "tanist_pg2")->restart_lsn = REDO;
+}
+
+static bool renames(void)
+{
+    return planned(0)[0] == '=';
+}
+
+static void slot_is_withheld_only_if_that_is_harmless(void **state)
+{
+    (void)state;
+    miss_restart();
+    assert_string_equal(planned(0), "=tanist_pg2@9950");
+    look.policy.withholds = false;
+    assert_false(renames());
+    miss_restart();
+    slot(0, "tanist_pg2")->restart_lsn = END;
+    assert_false(renames());
+    miss_restart();
+    v.nodes[0].obs.start_checkpoint = 0;
+    assert_false(renames());
+    miss_restart();
+    (void)str_copy(v.nodes[0].obs.synchronous_standby_names, TOPO_NAME_MAX, "ANY 1 (a, b)");
+    assert_false(renames());
+    v.peers_of = 0;
+    v.peers = (struct observe_peers){.n = 1, .peers = {{"b", "", PEER_STREAMING, END, END}}};
+    assert_true(renames());
+    (void)str_copy(lists[0].server.standby_slots, TOPO_NAME_MAX, "tanist_pg2");
+    assert_false(renames());
+}
+
+static void withheld_slot_returns_after_the_comparison(void **state)
+{
+    (void)state;
+    miss_restart();
+    slots_withheld_name(&look, 1, END - 50, slot(0, "tanist_pg2")->name);
+    pass(2 * SLOTS_IDLE_FOR);
+    assert_string_equal(planned(0), "+tanist_pg1@9000");
+    v.nodes[1].health.reason = HEALTH_STARTING_LONG;
+    assert_true(renames());
+    coreview_ok(&v, 1, look.now);
+    assert_int_equal(slots_withheld_state(&look, 1), NODE_SLOT_WITHHELD);
+    pass(1);
+    assert_int_equal(slots_withheld_state(&look, 1), NODE_SLOT_DIVERGED);
+    v.nodes[1].obs.restores = true;
+    assert_true(renames());
+    v.nodes[1].obs.restores = false;
+    v.nodes[1].obs.replay_lsn = END - 50;
+    v.nodes[1].obs.unread_wal = true;
+    assert_false(renames());
+    v.nodes[1].obs.unread_wal = false;
+    look.policy.leaderless = look.policy.advance_only = true;
+    assert_true(renames());
+    assert_string_equal(plan.steps[0].new_name, "tanist_pg2");
+    lists[0].server.max_slots = lists[0].n;
+    assert_non_null(strstr(planned(0), "_1_9950 +tanist_pg2@1"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(slot_names),
+        cmocka_unit_test(slot_is_withheld_only_if_that_is_harmless),
+        cmocka_unit_test(withheld_slot_returns_after_the_comparison),
         cmocka_unit_test(lists_are_read),
         cmocka_unit_test(every_candidate_has_every_slot),
         cmocka_unit_test(nothing_is_planned_in_doubt),

@@ -332,7 +332,9 @@ static bool follows_refused_twin(const struct trial *t, int i)
 static bool judge_other(const struct trial *t, int i)
 {
     const struct view_node *n = &t->v->nodes[i];
-    if ((is_ahead(t, i) || follows_refused_twin(t, i)) && !history_is_judged(t->m, n->name)) {
+    const bool has_lost_wal = n->slot == NODE_SLOT_DIVERGED && history_mark_of(t->m, n->name);
+    if ((has_lost_wal || is_ahead(t, i) || follows_refused_twin(t, i)) &&
+        !history_is_judged(t->m, n->name)) {
         history_set_mark(t->m, n->name, HISTORY_DIVERGED, n->obs.replay_lsn);
         return true;
     }

@@ -81,6 +81,9 @@ static enum proof_reason check_follow(const struct proof_facts *f, const struct 
                              (n->timeline > mark->timeline || n->timeline >= f->memory->timeline);
     if (n->obs.role == ROLE_REPLICA && (n->history == HISTORY_DIVERGED || has_gone_on))
         return PROOF_OTHER_HISTORY;
+    if (n->obs.role == ROLE_REPLICA && n->history == HISTORY_UNCOMPARED &&
+        n->slot != NODE_SLOT_FREE)
+        return PROOF_UNCHECKED;
     return is_unproven_source(f, r->source) ? PROOF_SOURCE_UNPROVEN : PROOF_OK;
 }
 

@@ -11,7 +11,8 @@
  *   serve      The primary is within. Members serve only the timeline that etcd records. A daemon that is alone first journals a
  *              primary that lacks commits by the operator's will.
  *   follow     A WAL receiver overwrites the replica's last segment. So the source is not refused or unchecked, and the replica has
- *              no other WAL under the source's timeline number.
+ *              no other WAL under the source's timeline number. One that missed the primary's restart is compared first
+ *              (slots_withheld.h).
  *   promote    The node is not refused, and is the recorded target. It has the minimum LSN (minimum_lsn.h), or in asynchronous mode
  *              lacks at most failover_max_lag.
  *   overwrite  The source is the recorded primary, and the node is within or waived. A mark protects it from the moment of its
@@ -21,7 +22,8 @@
  *
  *   - Members serve a restarted primary without etcd, once they have compared it themselves.
  *   - An asynchronous failover goes on with a full disk. It waives nothing until it is recorded.
- *   - A replica that is only uncompared is read, repointed and promoted. Its promotion protects the other nodes.
+ *   - A replica that is only uncompared is read and promoted, and streams unless its slot is withheld. Its promotion protects the
+ *     other nodes.
  *   - In follow mode, the other manager answers for the history.
  *
  * cluster_publish(), cluster_action() and cluster_node_command() ask before an effect leaves. The planners ask too, so that they

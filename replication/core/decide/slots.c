@@ -114,6 +114,36 @@ const char *slots_choose(const struct slots_look *l, int node, int upstream)
     return s && s->physical && named_by(l->view, own, node) < 0 ? own : l->names[node];
 }
 
+void slots_withheld_name(const struct slots_look *l, int node, lsn_t start, char out[TOPO_NAME_MAX])
+{
+    BUG_ON(l->primary < 0);
+    snprintf(out, TOPO_NAME_MAX, SLOTS_WITHHELD_PREFIX "%08x_%u_%llu",
+             (unsigned)fnv32(slice_of(l->names[node])), l->view->nodes[l->primary].timeline,
+             (unsigned long long)start);
+}
+
+const struct observe_slot *slots_find_withheld(const struct slots_look *l, int node, lsn_t *start)
+{
+    BUG_ON(l->primary < 0);
+    const struct observe_slots *list = l->of[l->primary];
+    const struct observe_slot *found = NULL;
+    lsn_t latest = 0, lsn = 0;
+    for (const struct observe_slot *s = list->slots; s < list->slots + list->n; s++) {
+        char name[TOPO_NAME_MAX];
+        if (!has_prefix(s->name, SLOTS_WITHHELD_PREFIX) ||
+            !str_to_u64(strrchr(s->name, '_') + 1, &lsn))
+            continue;
+        slots_withheld_name(l, node, lsn, name);
+        if (strcmp(name, s->name) == 0 && lsn > latest) {
+            found = s;
+            latest = lsn;
+        }
+    }
+    if (start)
+        *start = latest;
+    return found && !observe_slots_find(list, l->names[node]) ? found : NULL;
+}
+
 uint32_t slots_mark(const struct slots_look *l, const char *slot, int node)
 {
     char text[2 * TOPO_NAME_MAX];
@@ -144,11 +174,17 @@ static bool has_marker(const struct observe_slots *list)
     return false;
 }
 
-static struct slots_use use_of_ours(const struct slots_look *l, int on, const char *name)
+static struct slots_use use_of_ours(const struct slots_look *l, int on,
+                                    const struct observe_slot *s)
 {
+    const char *name = s->name;
     for (int i = 0; i < l->view->n_nodes; i++)
         if (!l->view->nodes[i].found && strcmp(l->names[i], name) == 0)
             return (struct slots_use){i == on ? SLOTS_REWIND : SLOTS_NODE, i};
+    const bool withheld = on == l->primary && has_prefix(name, SLOTS_WITHHELD_PREFIX);
+    for (int i = 0; withheld && i < l->view->n_nodes; i++)
+        if (slots_find_withheld(l, i, NULL) == s)
+            return (struct slots_use){SLOTS_NODE, i};
     return (struct slots_use){has_prefix(name, SLOTS_MARKER_PREFIX) ? SLOTS_MARKER : SLOTS_OBSOLETE,
                               -1};
 }
@@ -159,7 +195,7 @@ struct slots_use slots_use(const struct slots_look *l, int on, const struct obse
     if (!s->physical || s->temporary)
         return (struct slots_use){SLOTS_OTHER, -1};
     if (has_prefix(s->name, SLOTS_PREFIX))
-        return use_of_ours(l, on, s->name);
+        return use_of_ours(l, on, s);
     const bool replica = list->server.role == ROLE_REPLICA;
     const int user = named_by(l->view, s->name, on);
     if (!replica && user >= 0)

@@ -14,8 +14,9 @@
 #include "replication/core/observe/observe_slots.h"
 #include "replication/core/observe/view.h"
 
-#define SLOTS_PREFIX        "tanist_"
-#define SLOTS_MARKER_PREFIX "tanist_copies_"
+#define SLOTS_PREFIX          "tanist_"
+#define SLOTS_MARKER_PREFIX   "tanist_copies_"
+#define SLOTS_WITHHELD_PREFIX "tanist_withheld_"
 enum { SLOTS_MARK_LEN = 8, SLOTS_MARKS_PER_NAME = 6 };
 
 /* "tanist_" and the node's name in PostgreSQL's slot alphabet (a-z 0-9 _); a changed or shortened name gets a hash
@@ -32,6 +33,8 @@ struct slots_policy {
     bool advance_only;
     /* This member sees no leader, but one may have replaced the primary without its knowledge. Needs advance_only. */
     bool leaderless;
+    /* All members know slots_withheld.h. An older one would not give a slot back without etcd. */
+    bool withholds;
 };
 
 /* The input of all decisions about slots. It borrows the view and the lists. */
@@ -41,6 +44,8 @@ struct slots_look {
     int primary;
     struct slots_policy policy;
     usec_t now;
+    /* The nodes that are getting a new copy, or have just got one. */
+    uint64_t copying;
     /* The last list of each node. */
     const struct observe_slots *of[TOPO_NODES_MAX];
     /* slots_name() of each node. */
@@ -67,6 +72,12 @@ bool slots_before(const struct observe_slots *list, lsn_t a, lsn_t b);
  * if the upstream has it, because that slot would otherwise be left unused. A remote replica does not,
  * because slot_keep_size bounds only the slots of tanist. */
 const char *slots_choose(const struct slots_look *l, int node, int upstream);
+
+/* Writes the name under which the primary, which began at `start`, withholds the node's slot. There must be a primary. */
+void slots_withheld_name(const struct slots_look *l, int node, lsn_t start,
+                         char out[TOPO_NAME_MAX]);
+/* Returns that slot (borrowed) and sets *start, which may be NULL. Returns NULL if there is none, or the node has a slot again. */
+const struct observe_slot *slots_find_withheld(const struct slots_look *l, int node, lsn_t *start);
 
 enum slots_purpose {
     SLOTS_OTHER = 0, /* another program's */

@@ -62,7 +62,8 @@ enum slots_reason slots_shortage(const struct slots_look *l, int node)
         return SLOTS_FINE;
     for (int i = 0; i < l->view->n_nodes; i++) {
         const char *name = i == node ? l->names[i] : slots_choose(l, i, node);
-        if (l->view->nodes[i].found || observe_slots_find(l->of[node], name))
+        if (l->view->nodes[i].found || observe_slots_find(l->of[node], name) ||
+            (node == l->primary && slots_find_withheld(l, i, NULL)))
             continue;
         if (!l->of[node]->server.may_manage)
             return SLOTS_NO_RIGHT;

@@ -6,6 +6,7 @@
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
 #include "slots_logical.h"
+#include "slots_withheld.h"
 
 /* The position of a slot that shall keep all that it has: the lowest one that reserves WAL. */
 static const lsn_t KEEP_ALL = 1;
@@ -255,7 +256,8 @@ static void create_node_slots(struct planning *p)
     /* The node's own slot comes first, because the others begin as copies of it. */
     for (int k = 0; k < n && l->policy.manage && p->room > SLOTS_SPARE; k++) {
         const int i = (p->node + k) % n;
-        if (!shall_have_slot_of(p, i) || observe_slots_find(p->list, l->names[i]))
+        if (!shall_have_slot_of(p, i) || observe_slots_find(p->list, l->names[i]) ||
+            (p->node == l->primary && slots_find_withheld(l, i, NULL)))
             continue;
         add_step(p, SLOTS_CREATE, l->names[i], node_slot_lsn(p, i));
         p->room--;
@@ -442,6 +444,11 @@ static void plan_steps(const struct slots_look *l, int node, struct slots_plan *
                          .limit_lsn = limit_lsn(l),
                          .room = slots_room(l, node),
                          .out = out};
+    /* The other steps must wait for a list that has the new names. */
+    if (node == l->primary)
+        slots_withheld_plan(l, out);
+    if (out->n > 0)
+        return;
     choose_source(&p);
     /* A list that is cut may lack any slot, and any marker. */
     if (!p.list->more) {

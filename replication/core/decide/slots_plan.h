@@ -26,12 +26,14 @@ enum slots_action {
     SLOTS_RENEW,
     SLOTS_ADVANCE,
     SLOTS_DROP,
+    /* Copy and drop, unless the slot is beyond `lsn` by then. */
+    SLOTS_RENAME,
     SLOTS_ACTION_NR
 };
 
 struct slots_step {
     enum slots_action action;
-    char name[TOPO_NAME_MAX];
+    char name[TOPO_NAME_MAX], new_name[TOPO_NAME_MAX];
     /* The slot is advanced to this position, if it is behind it. CREATE, RENEW: 0 reserves no WAL. */
     lsn_t lsn;
 };

@@ -198,7 +198,8 @@ static bool woke(struct view *v, int i, const struct health *was, const struct h
     return changed;
 }
 
-/* A WAL record names the one before it. So a replica that replays what it receives has its source's history. */
+/* A WAL record names the position of the one before it. So a replica replays WAL of another history only if a record of each has the
+ * same bounds. slots_withheld.h guards against that chance. */
 static void watch_replay(struct view_node *n, const struct observation *o)
 {
     const bool extended = n->wal_end_at && o->replay_lsn > n->wal_end;

@@ -35,6 +35,14 @@ enum node_history {
     HISTORY_NR
 };
 
+/* A replica's slot on the primary (core/decide/slots_withheld.h). */
+enum node_slot {
+    NODE_SLOT_FREE = 0,
+    NODE_SLOT_WITHHELD,
+    /* The slot is withheld, and yet the replica has more WAL than the primary had at its start. */
+    NODE_SLOT_DIVERGED
+};
+
 /* How far a replica had replayed while it received a timeline. */
 struct view_replayed {
     uint32_t timeline;
@@ -92,6 +100,7 @@ struct view_node {
     bool outgrown;
     /* Slots of other programs on the primary that this node could not continue. */
     int slots_lacking;
+    enum node_slot slot;
     enum patroni_verdict patroni; /* set by the manager before decide */
     bool patroni_leader;          /* likewise: its Patroni is the leader, and nothing contradicts */
     enum topo_unreadable lag_class; /* READ_OK or a lag reason; with hysteresis */
