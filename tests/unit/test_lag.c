@@ -107,9 +107,23 @@ static void thinning_keeps_order_and_the_oldest(void **state)
     }
     assert_true(h.samples[0].lsn == 1);
     assert_true(lag_history_newest(&h) == 10000);
-    /* The last half is exact. */
-    for (int back = 1; back < LAG_SAMPLES_MAX / 4; back++)
+    /* The newest ones are exact. */
+    for (int back = 1; back < 16; back++)
         assert_true(at(&h, (lsn_t)(10000 - back), 10001 * SEC).time == back * SEC);
+}
+
+/* The primary writes a byte each microsecond for ten days. It is sampled twice a second, and every 2 ms in the last minute. */
+static void lag_is_measured_from_milliseconds_to_days(void **state)
+{
+    (void)state;
+    struct lag_history h = {0};
+    const usec_t end = 10 * 86400 * SEC;
+    for (usec_t t = SEC; t <= end; t += t < end - 60 * SEC ? 500 * MS : 2 * MS)
+        lag_history_add(&h, t, (lsn_t)t);
+    for (usec_t lag = 3 * MS; lag < end; lag += lag / 50) {
+        assert_in_range(at(&h, (lsn_t)(end - lag), end).time, lag * 6 / 7 - 2 * MS, lag);
+        assert_in_range(end - lag_fresh_at(&h, (lsn_t)(end - lag)), lag, lag * 7 / 6 + 2 * MS);
+    }
 }
 
 static void hysteresis(void **state)
@@ -164,6 +178,7 @@ int main(void)
         cmocka_unit_test(fresh_at_is_a_promise),
         cmocka_unit_test(thinning_keeps_order_and_the_oldest),
         cmocka_unit_test(hysteresis),
+        cmocka_unit_test(lag_is_measured_from_milliseconds_to_days),
     };
     return cmocka_run_group_tests_name("lag", tests, NULL, NULL);
 }

@@ -1,5 +1,7 @@
 #include "lag.h"
 
+#include <sys/param.h>
+
 #include "replication/base/bug.h"
 
 void lag_history_reset(struct lag_history *h)
@@ -7,14 +9,24 @@ void lag_history_reset(struct lag_history *h)
     h->n = 0;
 }
 
-/* Keeps every second of the older half: recent lag stays exact, old lag gets coarser, and the oldest sample stays. */
-static void thin_out(struct lag_history *h)
+/* Removes each sample whose neighbours are closer in time than 1/divisor of their age. The oldest and the newest one stay. */
+static void remove_close_samples(struct lag_history *h, usec_t now, int divisor)
 {
-    int half = h->n / 2, out = 0;
-    for (int i = 0; i < h->n; i++)
-        if (i >= half || i % 2 == 0)
+    int out = 1;
+    for (int i = 1; i < h->n - 1; i++) {
+        const usec_t next = h->samples[i + 1].at;
+        if ((next - h->samples[out - 1].until) * divisor > MAX(now - next, 0))
             h->samples[out++] = h->samples[i];
-    h->n = out;
+    }
+    h->samples[out] = h->samples[h->n - 1];
+    h->n = out + 1;
+}
+
+/* The gaps grow with their age, so a lag of any length has the same relative error. Divisor 0 would leave two samples. */
+static void thin_out(struct lag_history *h, usec_t now)
+{
+    for (int divisor = 64; h->n > LAG_SAMPLES_MAX * 7 / 8; divisor = divisor * 3 / 4)
+        remove_close_samples(h, now, divisor);
 }
 
 void lag_history_add(struct lag_history *h, usec_t at, lsn_t lsn)
@@ -25,7 +37,7 @@ void lag_history_add(struct lag_history *h, usec_t at, lsn_t lsn)
     if (lsn <= newest)
         return;
     if (h->n == LAG_SAMPLES_MAX)
-        thin_out(h);
+        thin_out(h, at);
     BUG_ON(h->n >= LAG_SAMPLES_MAX);
     h->samples[h->n++] = (struct lag_sample){.at = at, .until = at, .lsn = lsn};
 }
@@ -50,13 +62,12 @@ struct lag lag_measure(const struct lag_history *h, const struct observation *o,
         return (struct lag){.known = false};
     if (o->replay_lsn >= newest)
         return (struct lag){.known = true};
-    for (int i = 0; i < h->n; i++)
-        if (h->samples[i].lsn > o->replay_lsn) {
-            usec_t behind = now - h->samples[i].at;
-            return (struct lag){
-                .known = true, .time = behind > 0 ? behind : 0, .bytes = newest - o->replay_lsn};
-        }
-    BUG("the newest sample was not reached");
+    int missing = h->n - 1;
+    while (missing > 0 && h->samples[missing - 1].lsn > o->replay_lsn)
+        missing--;
+    return (struct lag){.known = true,
+                        .time = MAX(now - h->samples[missing].at, 0),
+                        .bytes = newest - o->replay_lsn};
 }
 
 /* Over its limit? A node that was over returns below the share only. */

@@ -9,7 +9,7 @@
 
 #include "observe.h"
 
-enum { LAG_SAMPLES_MAX = 64 };
+enum { LAG_SAMPLES_MAX = 256 };
 
 struct lag_sample {
     usec_t at,
@@ -17,7 +17,7 @@ struct lag_sample {
     lsn_t lsn;
 };
 
-/* Positions of one writer, oldest first, strictly rising. When full, the older half is thinned out. */
+/* Positions of one writer, oldest first, strictly rising. Old ones are thinned out, so a lag may read up to a seventh too low. */
 struct lag_history {
     int n;
     struct lag_sample samples[LAG_SAMPLES_MAX];
