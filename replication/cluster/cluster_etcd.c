@@ -34,6 +34,10 @@ void cluster_etcd_send(struct cluster *c)
     if (c->forwarded_commands->core.under_way || !knows_location(&c->location->core))
         return;
     const usec_t now = clock_now(c->clock), read_at = coord_read_at(c->coord);
+    if (coord_can_wait(c->coord, now))
+        send_forwarded_command(c);
+    if (c->forwarded_commands->core.under_way)
+        return;
     if (coord_next(c->coord, now, cluster_random(), &t)) {
         send_txn(c, &t, c->member_status.on_answer);
     } else if (!c->member_status.parting) {

@@ -6,7 +6,7 @@
 #include "cluster_state.h"
 
 /* Sends the next request that is due, if none is under way: the coordination's, else one for a
- * forwarded command. The cluster must have a coordination. */
+ * forwarded command. With a slow etcd they take turns. The cluster must have a coordination. */
 void cluster_etcd_send(struct cluster *c);
 /* Returns true if the shared state in etcd contains m, or there is no etcd. Otherwise the write is
  * started when it can be: call again after the next answer. */

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "replication/base/bug.h"
 #include "replication/base/list.h"
@@ -14,6 +15,11 @@
 #include "etcd_text.h"
 
 enum { WATCH_PAUSE_MIN_MS = 100, WATCH_PAUSE_MAX_MS = 5000 };
+enum { ATTEMPTS_MAX = ETCD_TOTAL_MS / ETCD_TIMEOUT_MS };
+/* The longest wait for a connection, or before the next attempt. */
+enum { SLOW_MS = ETCD_TOTAL_MS - ETCD_TIMEOUT_MS };
+/* Two copies of a transaction that etcd has committed together are answered within this time. */
+enum { COPY_ANSWER_MS = 50 };
 
 static_assert((int)COORDINATION_URLS_MAX <= (int)ETCD_HOSTS_MAX,
               "each endpoint may have its own host");
@@ -34,7 +40,8 @@ struct etcd {
     char *token; /* "" but for LOGIN_DONE */
     struct etcd_http *http;
     struct etcd_survey *survey;
-    uv_timer_t reopen; /* watches */
+    uv_timer_t reopen;  /* watches */
+    uv_timer_t overdue; /* requests */
     struct list requests, watches;
 
     /* The newest that any endpoint has shown. */
@@ -47,25 +54,40 @@ struct etcd {
     /* Valid while usage.asked. */
     struct etcd_call *measure_call;
 
+    /* How long the last answer to a read took, and that to a write. */
+    int read_ms, write_ms;
+    /* The last request has got no answer. */
+    bool unanswered;
     char trouble[KV_WHY_MAX];
     /* A write has failed, and none has succeeded since. A full quota, for one, lets reads succeed. */
     bool writes_fail;
     bool closing;
-    /* What has not closed yet: the timer, and the HTTP client and the survey of each configuration. */
+    /* What has not closed yet: the timers, and the HTTP client and the survey of each configuration. */
     int parts;
     void (*done)(void *arg);
     void *done_arg;
 };
 
+/* One copy of a request, or the login before it. */
+struct attempt {
+    struct request *request;
+    struct etcd_call *call; /* NULL: this place is free */
+    /* -1: a reload has removed its URL. */
+    int endpoint;
+    uint64_t began; /* ms of the loop */
+};
+
 struct request {
     struct list_node node;
     struct etcd *etcd;
-    struct etcd_call *call;
+    struct attempt attempts[ATTEMPTS_MAX], *newest;
+    /* When the next attempt begins, in ms of the loop; 0: never. */
+    uint64_t due_at;
     char cluster[TOPO_NAME_MAX], *body;
-    bool changes;
+    bool changes, repeatable;
+    /* An attempt that has ended may have been done; one was refused, perhaps because another was done. */
+    bool maybe_done, refused;
     bool renewed; /* logged in for it once: a second time would not help */
-    /* -1: a reload has removed its URL. */
-    int endpoint;
     int tries;
     uint64_t began; /* ms of the loop */
     int64_t
@@ -97,26 +119,38 @@ static void set_trouble(struct etcd *s, int endpoint, const char *why)
              endpoint < 0 ? "a removed URL" : s->urls[endpoint], why);
 }
 
-/* Whatever failed there, the next endpoint is asked from now on; the watches go along. */
-static void leave_endpoint(struct etcd *s, int endpoint)
+/* The watches go along. */
+static void use_endpoint(struct etcd *s, int endpoint)
 {
-    if (s->at != endpoint || s->n_urls == 1)
-        return;
-    s->at = (endpoint + 1) % s->n_urls;
+    s->at = endpoint;
     LIST_FOR_EACH (at, &s->watches) {
         struct watch *b = LIST_ENTRY(at, struct watch, node);
-        if (b->call && b->endpoint == endpoint)
+        if (b->call && b->endpoint != endpoint)
             watch_close(b, 0);
     }
 }
 
-static void post(struct etcd *s, const char *path, struct etcd_post *p, struct etcd_call **call)
+/* Whatever failed there, the next endpoint is asked from now on. */
+static void leave_endpoint(struct etcd *s, int endpoint)
+{
+    if (s->at == endpoint)
+        use_endpoint(s, (endpoint + 1) % s->n_urls);
+}
+
+/* An etcd that is known to be slow gets no second copy of each request. */
+static int expected_ms(int last_ms)
+{
+    return MIN(MAX(2 * last_ms, ETCD_TIMEOUT_MS), SLOW_MS);
+}
+
+static struct etcd_call *post(struct etcd *s, int endpoint, const char *path, struct etcd_post *p)
 {
     char url[COORDINATION_URL_MAX + 32];
-    snprintf(url, sizeof(url), "%s%s", s->urls[s->at], path);
+    snprintf(url, sizeof(url), "%s%s", s->urls[endpoint], path);
     p->url = url;
     p->token = s->token;
-    *call = etcd_http_post(s->http, p);
+    p->connect_ms = s->unanswered ? SLOW_MS : expected_ms(s->write_ms);
+    return etcd_http_post(s->http, p);
 }
 
 static void set_login(struct etcd *s, enum etcd_login login, char *token)
@@ -132,13 +166,61 @@ static void set_login(struct etcd *s, enum etcd_login login, char *token)
 
 /* ---- Transactions -------------------------------------------------------------------------------------------------- */
 
-static void request_send(struct request *r);
+static void request_send(struct request *r, int endpoint);
+static void on_overdue(uv_timer_t *t);
+
+static int count_attempts(const struct request *r)
+{
+    int n = 0;
+    for (int i = 0; i < ATTEMPTS_MAX; i++)
+        n += r->attempts[i].call != NULL;
+    return n;
+}
+
+/* Returns the request that is due first, or NULL. */
+static struct request *first_due(struct etcd *s)
+{
+    struct request *first = NULL;
+    LIST_FOR_EACH (at, &s->requests) {
+        struct request *r = LIST_ENTRY(at, struct request, node);
+        if (r->due_at && (!first || r->due_at < first->due_at))
+            first = r;
+    }
+    return first;
+}
+
+static void schedule_requests(struct etcd *s)
+{
+    const struct request *r = first_due(s);
+    const uint64_t now = uv_now(s->overdue.loop);
+    if (r)
+        uv_timer_start(&s->overdue, on_overdue, r->due_at > now ? r->due_at - now : 0, 0);
+    else
+        uv_timer_stop(&s->overdue);
+}
+
+static int request_ms_left(const struct request *r)
+{
+    const uint64_t spent = uv_now(r->etcd->overdue.loop) - r->began;
+    return spent < ETCD_TOTAL_MS ? ETCD_TOTAL_MS - (int)spent : 0;
+}
+
+static bool request_may_try(const struct request *r)
+{
+    return !r->refused && r->tries < r->etcd->n_urls && request_ms_left(r) >= ETCD_TIMEOUT_MS / 2 &&
+           count_attempts(r) < ATTEMPTS_MAX;
+}
 
 static void request_answer(struct request *r, const struct kv_answer *a)
 {
     const etcd_answer_cb done = r->done;
     void *arg = r->arg;
+    for (int i = 0; i < ATTEMPTS_MAX; i++)
+        if (r->attempts[i].call)
+            etcd_http_cancel(r->attempts[i].call);
+    r->etcd->unanswered = a->outcome == KV_UNKNOWN;
     list_remove(&r->etcd->requests, &r->node);
+    schedule_requests(r->etcd);
     free(r->body);
     free(r);
     done(arg, a);
@@ -154,16 +236,35 @@ static void request_fail(struct request *r, const char *why)
 
 /* `harmless`: nobody can have changed anything because of it, so it may be asked again elsewhere. Else a repetition that is refused
  * would hide that the first one was done. */
-static void request_elsewhere(struct request *r, bool harmless, const char *why)
+static void attempt_failed(const struct attempt *at, bool harmless, const char *why)
 {
+    struct request *r = at->request;
     struct etcd *s = r->etcd;
-    set_trouble(s, r->endpoint, why);
-    leave_endpoint(s, r->endpoint);
-    const uint64_t spent = uv_now(s->reopen.loop) - r->began;
-    if (harmless && ++r->tries < s->n_urls && spent + ETCD_TIMEOUT_MS <= ETCD_TOTAL_MS)
-        request_send(r);
-    else
+    set_trouble(s, at->endpoint, why);
+    leave_endpoint(s, at->endpoint);
+    r->tries++;
+    r->maybe_done |= !harmless;
+    if (harmless && at == r->newest && request_may_try(r))
+        request_send(r, (at->endpoint + 1) % s->n_urls);
+    else if (count_attempts(r) == 0)
         request_fail(r, s->trouble);
+}
+
+static void on_overdue(uv_timer_t *t)
+{
+    struct etcd *s = t->data;
+    struct request *r = first_due(s);
+    BUG_ON(!r);
+    r->due_at = 0;
+    if (!s->trouble[0])
+        set_trouble(s, r->newest->endpoint, "the answer is late");
+    if (r->refused) {
+        request_fail(r, s->trouble);
+        return;
+    }
+    if (request_may_try(r))
+        request_send(r, (r->newest->endpoint + 1) % s->n_urls);
+    schedule_requests(s);
 }
 
 /* A reading may come from a member that is behind; what changes something went through the consensus, and if it shows less than
@@ -183,66 +284,97 @@ static void learn_marks(struct etcd *s, const struct request *r, const struct kv
     s->term = other || term > s->term ? term : s->term;
 }
 
+static void attempt_answered(const struct attempt *at, const struct kv_answer *a)
+{
+    struct request *r = at->request;
+    struct etcd *s = r->etcd;
+    const uint64_t now = uv_now(s->overdue.loop);
+    *(r->changes ? &s->write_ms : &s->read_ms) = (int)MIN(now - at->began, ETCD_TOTAL_MS);
+    s->answered = at->endpoint;
+    const bool has_copy = r->maybe_done || count_attempts(r) > 0;
+    if (has_copy && at->endpoint >= 0)
+        use_endpoint(s, at->endpoint);
+    /* The refusal may hide that another copy was done. */
+    if (has_copy && r->changes && a->outcome == KV_REFUSED) {
+        r->refused = true;
+        r->due_at = now + COPY_ANSWER_MS;
+        schedule_requests(s);
+        return;
+    }
+    s->writes_fail &= !r->changes;
+    if (!s->writes_fail)
+        s->trouble[0] = '\0';
+    request_answer(r, a);
+}
+
 static void on_txn_end(void *arg, const struct etcd_http_end *end)
 {
-    struct request *r = arg;
+    struct attempt *at = arg;
+    struct request *r = at->request;
     struct etcd *s = r->etcd;
     struct kv_answer a;
     struct etcd_failure f;
     char *memory;
     uint64_t term;
-    r->call = NULL;
+    at->call = NULL;
     if (!end->whole) {
-        request_elsewhere(r, !end->sent || !r->changes, end->why);
+        attempt_failed(at, !end->sent || !r->changes, end->why);
     } else if (!etcd_text_answer(end->text, end->n, s->conf.prefix, r->cluster, &a, &term, &memory,
                                  &f)) {
         if (etcd_text_wants_login(&f) && s->conf.user[0] && !r->renewed) {
             r->renewed = true;
             set_login(s, LOGIN_WANTED, NULL);
-            request_send(r);
+            request_send(r, at->endpoint);
         } else {
-            request_elsewhere(r, !r->changes, f.why);
+            attempt_failed(at, !r->changes, f.why);
         }
     } else if (is_stale(r, &a, term)) {
         free(memory);
-        request_elsewhere(r, true, "the member is behind the others");
+        attempt_failed(at, true, "the member is behind the others");
     } else {
         learn_marks(s, r, &a, term);
-        s->answered = r->endpoint;
-        s->writes_fail &= !r->changes;
-        if (!s->writes_fail)
-            s->trouble[0] = '\0';
-        request_answer(r, &a);
+        attempt_answered(at, &a);
         free(memory);
     }
 }
 
 static void on_login_end(void *arg, const struct etcd_http_end *end)
 {
-    struct request *r = arg;
+    struct attempt *at = arg;
+    struct request *r = at->request;
     struct etcd_failure f = {0};
-    r->call = NULL;
+    at->call = NULL;
     char *token = end->whole ? etcd_text_token(end->text, end->n, &f) : NULL;
     if (token || f.code == ETCD_CODE_STATE) {
         set_login(r->etcd, token ? LOGIN_DONE : LOGIN_NEEDLESS, token);
         r->renewed = true;
-        request_send(r);
+        request_send(r, at->endpoint);
     } else if (f.code == ETCD_CODE_INVALID) { /* wrong everywhere */
-        set_trouble(r->etcd, r->endpoint, f.why);
+        set_trouble(r->etcd, at->endpoint, f.why);
         request_fail(r, r->etcd->trouble);
     } else {
-        request_elsewhere(r, true, end->whole ? f.why : end->why);
+        attempt_failed(at, true, end->whole ? f.why : end->why);
     }
 }
 
-static void request_send(struct request *r)
+/* Endpoint -1 stands for the one in use. */
+static void request_send(struct request *r, int endpoint)
 {
     struct etcd *s = r->etcd;
-    r->endpoint = s->at;
-    r->at_revision = s->revision;
-    r->at_term = s->term;
+    struct attempt *at = r->attempts;
+    BUG_ON(count_attempts(r) == ATTEMPTS_MAX);
+    while (at->call)
+        at++;
+    *at = (struct attempt){.request = r,
+                           .endpoint = endpoint < 0 ? s->at : endpoint,
+                           .began = uv_now(s->overdue.loop)};
+    r->newest = at;
     const bool login = s->login == LOGIN_WANTED;
-    struct etcd_post p = {.timeout_ms = ETCD_TIMEOUT_MS, .on_end = on_txn_end, .arg = r};
+    const int expected = expected_ms(r->changes ? s->write_ms : s->read_ms);
+    struct etcd_post p = {.timeout_ms =
+                              r->repeatable ? MAX(request_ms_left(r), ETCD_TIMEOUT_MS) : expected,
+                          .on_end = on_txn_end,
+                          .arg = at};
     if (login) {
         p.body = etcd_text_login(s->conf.user, s->password);
         p.timeout_ms = ETCD_LOGIN_MS;
@@ -251,7 +383,9 @@ static void request_send(struct request *r)
         p.body = strdup(r->body);
         BUG_ON(!p.body);
     }
-    post(s, login ? "/v3/auth/authenticate" : "/v3/kv/txn", &p, &r->call);
+    at->call = post(s, at->endpoint, login ? "/v3/auth/authenticate" : "/v3/kv/txn", &p);
+    r->due_at = r->repeatable && !login ? at->began + (uint64_t)expected : 0;
+    schedule_requests(s);
 }
 
 void etcd_txn(struct etcd *s, const char *cluster, const struct kv_txn *t, etcd_answer_cb done,
@@ -263,11 +397,14 @@ void etcd_txn(struct etcd *s, const char *cluster, const struct kv_txn *t, etcd_
     r->etcd = s;
     r->body = etcd_text_txn(s->conf.prefix, cluster, t);
     r->changes = t->n_changes > 0;
+    r->repeatable = kv_is_repeatable(t);
+    r->at_revision = s->revision;
+    r->at_term = s->term;
     r->began = uv_now(s->reopen.loop);
     r->done = done;
     r->arg = arg;
     list_push_back(&s->requests, &r->node);
-    request_send(r);
+    request_send(r, s->at);
 }
 
 /* ---- Watches --------------------------------------------------------------------------------------------------------- */
@@ -340,7 +477,7 @@ static void watch_open(struct watch *b)
                           .on_line = on_watch_line,
                           .on_end = on_watch_end,
                           .arg = b};
-    post(s, "/v3/watch", &p, &b->call);
+    b->call = post(s, s->at, "/v3/watch", &p);
 }
 
 static void on_reopen(uv_timer_t *t)
@@ -391,7 +528,7 @@ void etcd_measure(struct etcd *s)
         return;
     s->usage.asked = true;
     s->measure_at = now + EVERY_MS;
-    post(s, "/metrics", &p, &s->measure_call);
+    s->measure_call = post(s, s->at, "/metrics", &p);
 }
 
 struct etcd_usage etcd_usage(const struct etcd *s)
@@ -447,7 +584,7 @@ struct etcd *etcd_new(uv_loop_t *loop, const struct coordination_conf *conf, str
     struct etcd *s = calloc(1, sizeof(*s));
     BUG_ON(!s);
     s->answered = -1;
-    s->parts = 3;
+    s->parts = 4;
     set_login(s, conf->user[0] ? LOGIN_WANTED : LOGIN_NEEDLESS, NULL);
     if (take_conf(s, conf, e) != 0 || !(s->http = new_http(s, loop, e))) {
         etcd_free(s);
@@ -457,7 +594,8 @@ struct etcd *etcd_new(uv_loop_t *loop, const struct coordination_conf *conf, str
     list_init(&s->requests);
     list_init(&s->watches);
     BUG_ON(uv_timer_init(loop, &s->reopen) != 0);
-    s->reopen.data = s;
+    BUG_ON(uv_timer_init(loop, &s->overdue) != 0);
+    s->reopen.data = s->overdue.data = s;
     return s;
 }
 
@@ -485,8 +623,6 @@ void etcd_close(struct etcd *s, void (*done)(void *arg), void *arg)
     s->done_arg = arg;
     LIST_FOR_EACH (at, &s->requests) {
         struct request *r = LIST_ENTRY(at, struct request, node);
-        /* The call may be on a connection from before a reload. */
-        etcd_http_cancel(r->call);
         request_fail(r, "the etcd client is being closed");
     }
     LIST_FOR_EACH (at, &s->watches) {
@@ -496,6 +632,7 @@ void etcd_close(struct etcd *s, void (*done)(void *arg), void *arg)
     etcd_http_close(s->http, on_part_closed, s);
     etcd_survey_close(s->survey, on_part_closed, s);
     uv_close((uv_handle_t *)&s->reopen, on_timer_closed);
+    uv_close((uv_handle_t *)&s->overdue, on_timer_closed);
 }
 
 /* Returns the present index of an endpoint of the list before a reload, or -1. */
@@ -545,7 +682,8 @@ int etcd_reload(struct etcd *s, const struct coordination_conf *conf, struct err
     s->answered = find_endpoint(s, old, s->answered);
     LIST_FOR_EACH (at, &s->requests) {
         struct request *r = LIST_ENTRY(at, struct request, node);
-        r->endpoint = find_endpoint(s, old, r->endpoint);
+        for (int i = 0; i < ATTEMPTS_MAX; i++)
+            r->attempts[i].endpoint = find_endpoint(s, old, r->attempts[i].endpoint);
     }
     replace_connections(s);
     return 0;
@@ -559,4 +697,9 @@ const char *etcd_endpoint(const struct etcd *s)
 const char *etcd_trouble(const struct etcd *s)
 {
     return s->trouble;
+}
+
+int etcd_write_ms(const struct etcd *s)
+{
+    return s->write_ms;
 }

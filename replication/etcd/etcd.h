@@ -1,7 +1,8 @@
 /* The etcd client. It uses the JSON gateway, on the manager's loop. Manager thread.
  *
- * One transaction for each cluster is under way at a time; it ends with an answer, within ETCD_TIMEOUT_MS at every endpoint
- * and ETCD_TOTAL_MS in all. Nothing is concluded here: what an answer means is core/coordination/coord.h. */
+ * One transaction for each cluster is under way at a time, and ends within ETCD_TOTAL_MS. A dead endpoint cannot be told from a slow
+ * one. So a transaction without an answer after ETCD_TIMEOUT_MS is also sent to the next endpoint, and the first answer counts.
+ * Nothing is concluded here: what an answer means is core/coordination/coord.h, whose leases count from before the first attempt. */
 #ifndef TANIST_ETCD_H
 #define TANIST_ETCD_H
 
@@ -54,5 +55,7 @@ const struct etcd_members *etcd_members(const struct etcd *s);
 /* For people: the endpoint that answered last, and why requests fail (empty: they do not). */
 const char *etcd_endpoint(const struct etcd *s);
 const char *etcd_trouble(const struct etcd *s);
+/* Returns how long the last answer to a write took, in ms. */
+int etcd_write_ms(const struct etcd *s);
 
 #endif

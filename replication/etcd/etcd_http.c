@@ -310,7 +310,7 @@ static void set_transport(struct etcd_call *c, const struct etcd_post *p)
     SET(CURLOPT_NOSIGNAL, 1L);
     SET(CURLOPT_PROXY, ""); /* whatever the environment says */
     SET(CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
-    SET(CURLOPT_CONNECTTIMEOUT_MS, (long)ETCD_CONNECT_MS);
+    SET(CURLOPT_CONNECTTIMEOUT_MS, (long)(p->connect_ms ? p->connect_ms : ETCD_CONNECT_MS));
     if (p->timeout_ms) {
         SET(CURLOPT_TIMEOUT_MS, (long)p->timeout_ms);
     } else {

@@ -45,6 +45,7 @@ struct etcd_post {
     char *body;        /* takes (free); NULL: the request is a GET */
     const char *token; /* for Authorization; empty: none */
     int timeout_ms; /* for all of it; 0: an endless answer, which ends after ETCD_SILENCE_S without a byte */
+    int connect_ms; /* with the TLS handshake; 0: ETCD_CONNECT_MS */
     /* An endless answer is handed over by lines (lent for the call), else whole at the end. The call may be cancelled in both. */
     void (*on_line)(void *arg, const char *line, size_t n);
     void (*on_end)(void *arg, const struct etcd_http_end *end);

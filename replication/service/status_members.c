@@ -19,6 +19,14 @@ static void cell_age(struct table *t, usec_t age)
 static void add_own_reason(const struct cluster *c, const struct member_status *s, struct strbuf *b)
 {
     const struct etcd_usage u = etcd_usage(c->etcd);
+    if (etcd_write_ms(c->etcd) >= ETCD_TIMEOUT_MS && !c->coord->trouble &&
+        !etcd_trouble(c->etcd)[0] && s->state != MEMBER_DIFFERS) {
+        strbuf_addf(b,
+                    "etcd is too slow: a write took %d ms, and from %d ms on no failover is "
+                    "possible. Check its disks and the load of its hosts",
+                    etcd_write_ms(c->etcd), (int)(c->coord->policy.leader_lease / 2 / USEC_PER_MS));
+        return;
+    }
     const bool failsafe = !coord_counted(c->coord) && cluster_failsafe_describe(c, b);
     const char *trouble = cluster_claim_trouble(c);
     if (s->state == MEMBER_SILENT || s->failsafe)

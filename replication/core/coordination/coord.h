@@ -211,6 +211,8 @@ struct coord {
     usec_t unanswered_since;
     /* When the last request with a trusted answer was sent; 0: there was none. */
     usec_t learned_at;
+    /* How long that answer took. */
+    usec_t round_trip;
     /* Since when such answers have come without an outage. */
     usec_t learning_since;
     /* Until then a member may have renewed its write lease in a key that was deleted before we saw it; 0: never. */
@@ -253,6 +255,8 @@ void coord_learn(struct coord *c, const struct kv_answer *a, usec_t now);
 void coord_watch_fired(struct coord *c); /* The watch has fired, so a read is due soon. */
 /* Returns when that read is due, or USEC_NEVER if none is needed or an answer must come first. */
 usec_t coord_read_at(const struct coord *c);
+/* With a slow etcd, a transaction is due after every answer. Returns true if the leases last through another request before it. */
+bool coord_can_wait(const struct coord *c, usec_t now);
 
 /* Returns AUTHORITY_HELD for as long as no other member can hold the leader lease. */
 enum authority coord_authority(const struct coord *c, usec_t now);

@@ -8,6 +8,7 @@
 #include "coord_text.h"
 
 static const usec_t RACE = 100 * USEC_PER_MS;
+static const usec_t SLOW_ANSWER = 100 * USEC_PER_MS;
 /* The least time between reads, so that the writes of many members do not keep all of them reading. */
 static const usec_t READ_GAP = 5 * USEC_PER_MS;
 /* A remote member gives the others this head start. If none of them has used it, it leads for so long
@@ -230,6 +231,16 @@ static bool has_changes(const struct coord *c, usec_t now)
         return true;
     return is_leader(c, now) &&
            (gives_up_leader_lease(c, now) || guard_is_outdated(c) || roster_next(c, now, &next));
+}
+
+bool coord_can_wait(const struct coord *c, usec_t now)
+{
+    const usec_t renewed = now + 2 * c->round_trip + MARGIN;
+    const bool just_answered = now - (c->learned_at + c->round_trip) < SLOW_ANSWER / 2;
+    if (c->round_trip < SLOW_ANSWER || !just_answered || c->has_pending || c->leaving ||
+        has_changes(c, now))
+        return false;
+    return renewed < coord_write_lease(c) && (!is_leader(c, now) || renewed < c->leader_until);
 }
 
 /* No other member urgently needs this one's view of the primary, and failsafe mode covers a late renewal. */

@@ -262,6 +262,7 @@ void coord_learn(struct coord *c, const struct kv_answer *a, usec_t now)
             c->blind_until = now;
     }
     c->learned_at = c->sent_at;
+    c->round_trip = now - c->sent_at;
     learn_rights(c, asked, a->outcome == KV_DONE);
     const bool written = (asked == COORD_RENEW || asked == COORD_LEAVE) && a->outcome == KV_DONE;
     const bool withdraws = written && roster_adopt(c, now);

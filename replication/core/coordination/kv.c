@@ -21,6 +21,17 @@ void kv_change(struct kv_txn *t, const char *key, const char *value)
     r->value = value;
 }
 
+bool kv_is_repeatable(const struct kv_txn *t)
+{
+    BUG_ON(t->n_changes > KV_OPS_MAX || t->n_compares > KV_OPS_MAX);
+    for (int i = 0; i < t->n_changes; i++)
+        for (int k = 0; k < t->n_compares; k++)
+            if (strcmp(t->changes[i].key, t->compares[k].key) == 0 &&
+                (t->changes[i].value || t->compares[k].revision))
+                return true;
+    return t->n_changes == 0;
+}
+
 const struct kv_row *kv_find(const struct kv_answer *a, const char *key)
 {
     for (int i = 0; i < a->n_rows; i++)

@@ -3,6 +3,7 @@
 #ifndef TANIST_CORE_KV_H
 #define TANIST_CORE_KV_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 enum {
@@ -56,6 +57,8 @@ struct kv_answer {
 /* Add a comparison or a change to t, which must have room. */
 void kv_compare(struct kv_txn *t, const char *key, int64_t revision);
 void kv_change(struct kv_txn *t, const char *key, const char *value);
+/* Returns true if t may be sent twice: it changes nothing, or it writes a key that it compares, so that at most one copy is done. */
+bool kv_is_repeatable(const struct kv_txn *t);
 /* Returns the row of that key (borrowed), or NULL. */
 const struct kv_row *kv_find(const struct kv_answer *a, const char *key);
 
