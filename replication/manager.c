@@ -6,6 +6,7 @@
 #include "replication/base/bug.h"
 #include "replication/cluster/cluster.h"
 #include "replication/cluster/cluster_command.h"
+#include "replication/cluster/cluster_repeat.h"
 #include "replication/cluster/cluster_configure.h"
 #include "replication/cluster/cluster_coord.h"
 #include "replication/cluster/cluster_observe.h"
@@ -342,5 +343,5 @@ void manager_command(struct manager *m, const struct manager_cmd *cmd, manager_d
         done(arg, &e, "");
         return;
     }
-    cluster_command(m->clusters[cmd->cluster < 0 ? 0 : cmd->cluster], cmd, done, arg);
+    cluster_repeat_command(m->clusters[cmd->cluster < 0 ? 0 : cmd->cluster], cmd, done, arg);
 }

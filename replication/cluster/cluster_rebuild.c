@@ -57,6 +57,8 @@ static void answer(struct cluster *c, struct cluster_rebuild_wait *w, const stru
         e = *forced;
     } else if (node < 0) {
         err_set(&e, ERR_NOTFOUND, "node %s was removed", w->node);
+    } else if (cluster_authority(c) != AUTHORITY_HELD) {
+        err_set(&e, ERR_STATE, "the leader changed, which ends the copy: run tanist rebuild again");
     } else if (!has_ended(c, node, &e)) {
         if (progress_of(c, node) == w->progress && clock_now(c->clock) < w->until)
             return;

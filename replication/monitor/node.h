@@ -44,6 +44,14 @@ struct node_slot_work {
     usec_t log_at, attach_at;
 };
 
+/* A rebuild that was ordered on this member, under a leader's term and a postmaster of the primary (cluster_repeat.c). */
+struct node_rebuild_order {
+    uint64_t term;
+    int64_t primary_start;
+    bool in_place;
+    usec_t lapses_at;
+};
+
 /* Whether the node takes new sessions (service/login_check.c). */
 struct node_logins {
     struct login_refusal refusal;
@@ -86,6 +94,7 @@ struct node {
     struct node_repair repair; /* cluster_node_repair.c */
     struct observe_slots slots;
     struct node_slot_work slot_work;
+    struct node_rebuild_order rebuild_order;
     struct node_logins logins;
     struct node_access access;
     /* What node_command said after a cold start, and when to ask again (service/cold_start.c). */
