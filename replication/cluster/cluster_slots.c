@@ -183,6 +183,26 @@ static bool is_worth_a_warning(const struct err *e)
                                       strcmp(e->sqlstate, "55006") != 0);
 }
 
+/* The positions in a plan change with each probe, so a plan that has failed is known without them. */
+static uint64_t plan_digest(const struct slots_plan *plan, bool with_positions)
+{
+    uint64_t h = 0;
+    for (int i = 0; i < plan->n; i++) {
+        h = h * 31 + (with_positions ? plan->steps[i].lsn : 0) + plan->steps[i].action;
+        for (const char *p = plan->steps[i].name; *p; p++)
+            h = h * 31 + (uint8_t)*p;
+    }
+    for (const char *p = plan->standby_slots; *p; p++)
+        h = h * 31 + (uint8_t)*p;
+    return h;
+}
+
+static bool is_repetition(const struct node_slot_work *w, const struct slots_plan *plan, usec_t now)
+{
+    return now - w->ended_at < SAME_PLAN_AFTER &&
+           (w->digest == plan_digest(plan, true) || w->digest == plan_digest(plan, false));
+}
+
 static void on_plan_done(void *arg, const struct err *e)
 {
     struct slots_run *run = arg;
@@ -191,6 +211,7 @@ static void on_plan_done(void *arg, const struct err *e)
     if (node >= 0) {
         struct node_slot_work *w = &c->nodes[node]->slot_work;
         w->busy = false;
+        w->digest = plan_digest(&run->plan, !e->code || run->taken);
         w->planned_at = w->ended_at = clock_now(c->clock);
         log_steps(run);
         if (e->code && is_worth_a_warning(e) && w->ended_at >= w->log_at) {
@@ -218,19 +239,6 @@ static void start_plan(struct cluster *c, int node, const struct slots_plan *pla
     c->nodes[node]->slot_work.busy = true;
     if (cluster_start_action(c, a, on_plan_done, run, &e) != 0)
         on_plan_done(run, &e);
-}
-
-static uint64_t plan_digest(const struct slots_plan *plan)
-{
-    uint64_t h = 0;
-    for (int i = 0; i < plan->n; i++) {
-        h = h * 31 + plan->steps[i].lsn + plan->steps[i].action;
-        for (const char *p = plan->steps[i].name; *p; p++)
-            h = h * 31 + (uint8_t)*p;
-    }
-    for (const char *p = plan->standby_slots; *p; p++)
-        h = h * 31 + (uint8_t)*p;
-    return h;
 }
 
 enum slots_keeper cluster_slots_keeper(const struct cluster *c, const struct slots_look *l)
@@ -265,10 +273,7 @@ void cluster_slots_keep(struct cluster *c)
         if (w->busy || l.of[i]->asked_at <= w->planned_at)
             continue;
         w->planned_at = l.of[i]->asked_at;
-        if (!slots_plan(&l, i, &plan) ||
-            (plan_digest(&plan) == w->digest && l.now - w->ended_at < SAME_PLAN_AFTER))
-            continue;
-        w->digest = plan_digest(&plan);
-        start_plan(c, i, &plan);
+        if (slots_plan(&l, i, &plan) && !is_repetition(w, &plan, l.now))
+            start_plan(c, i, &plan);
     }
 }

@@ -52,4 +52,10 @@ is(join("\n", map { $_->{line} } grep { ($_->{sqlstate} // '') =~ /^(?:0A|25|42)
 is(join(' ', map { values %$_ } $t->console('SHOW FAILED_CHECKS')), '', 'no background query fails');
 
 $t->stop;
+# contrib/hooks also runs without tanist, so it has its own list. It keeps the read-only default, which shows a fence.
+my %ours = PostgreSQL::Test::Utils::slurp_file("$TestEnv::top/replication/core/control_session.c") =~ /^ +\{"(\w+)", "(.*)", \d+\},$/mg;
+my ($options) = PostgreSQL::Test::Utils::run_command([ 'bash', '-c', '. "$0"; session_options 99; echo "$REPLY"', "$TestEnv::top/contrib/hooks/node.d/base.sh" ]);
+delete $ours{default_transaction_read_only};
+is_deeply({ map { split /=/, tr/\\ //dr } split /-c /, $options }, { map { tr/' //dr } %ours }, 'the hooks have the same settings');
+
 done_testing();

@@ -565,9 +565,24 @@ static void snapshot_is_marked_after_its_crash(void **state)
     assert_int_equal(v.nodes[0].history, HISTORY_DIVERGED);
 }
 
+static void replica_of_two_possible_origins_is_protected(void **state)
+{
+    (void)state;
+    coreview_make(&v, 4, now);
+    promote(1, 1000);
+    promote(2, 1000);
+    history_set_mark(&m, "pg2", HISTORY_PROMOTED, 1000);
+    history_set_mark(&m, "pg3", HISTORY_DIVERGED, 1000);
+    coreview_unfollow(&v, 3);
+    v.nodes[3].timeline = 2;
+    (void)round_of_probes();
+    assert_int_equal(v.nodes[3].history, HISTORY_DIVERGED);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup(replica_of_two_possible_origins_is_protected, setup),
         cmocka_unit_test_setup(fork_points_count, setup),
         cmocka_unit_test_setup(quorum_mode_before_its_first_quorum, setup),
         cmocka_unit_test_setup(unknown_history_counts_against, setup),

@@ -180,6 +180,17 @@ static bool is_copy(const struct trial *t, int i)
            (t->all_asked && !t->p->deliberate && !history_suffices(t->v, t->m, t->p, i));
 }
 
+/* The announced primary is on, or descends from, another timeline with the number of node i's. A failover may then have compared
+ * positions of two histories, and node i may have far more than was reported as lost. */
+static bool began_elsewhere(const struct trial *t, int i)
+{
+    const struct view_node *n = &t->v->nodes[i], *a = &t->v->nodes[t->announced];
+    return t->rightful && t->p->mode != FAILOVER_FOLLOW && n->obs.lineage.timeline == n->timeline &&
+           a->obs.lineage.timeline == a->timeline &&
+           timeline_is_ancestor(&a->obs.lineage, n->timeline) &&
+           !history_begins_like(&a->obs.lineage, &n->obs.lineage);
+}
+
 /* Node i is a primary whose timeline has the number of the announced one's, and other WAL: the timelines begin differently, or both
  * servers have run at once. When the node runs as a replica, nothing shows that any more. */
 static bool is_twin(const struct trial *t, int i)
@@ -187,8 +198,7 @@ static bool is_twin(const struct trial *t, int i)
     const struct view_node *n = &t->v->nodes[i], *a = &t->v->nodes[t->announced];
     if (!t->rightful || t->p->mode == FAILOVER_FOLLOW || n->timeline != t->m->timeline)
         return false;
-    if (n->obs.lineage.timeline == n->timeline && a->obs.lineage.timeline == a->timeline &&
-        !history_begins_like(&n->obs.lineage, &a->obs.lineage))
+    if (began_elsewhere(t, i))
         return true;
     return n->obs.postmaster_start != t->m->writer_start &&
            a->obs.postmaster_start == t->m->writer_start && a->obs.sent_at > n->incarnation_since &&
@@ -213,17 +223,6 @@ static bool is_former_set_back(const struct trial *t, int i)
     lsn_t fork = 0;
     return t->rightful && t->p->mode != FAILOVER_FOLLOW && n->obs.sent_at > a->primary_since &&
            timeline_fork_point(&a->obs.lineage, n->timeline, &fork) && n->obs.flush_lsn < fork;
-}
-
-/* The announced primary descends from another timeline with the number of node i's. A failover has then compared positions of two
- * histories, and node i may have far more than was reported as lost. */
-static bool is_former_twin(const struct trial *t, int i)
-{
-    const struct view_node *n = &t->v->nodes[i], *a = &t->v->nodes[t->announced];
-    return t->rightful && t->p->mode != FAILOVER_FOLLOW && n->obs.lineage.timeline == n->timeline &&
-           a->obs.lineage.timeline == a->timeline &&
-           timeline_is_ancestor(&a->obs.lineage, n->timeline) &&
-           !history_begins_like(&a->obs.lineage, &n->obs.lineage);
 }
 
 /* The primary may be refused before a replica has answered, and the journal's position may be old. A replica that stands still beyond
@@ -256,10 +255,17 @@ static int origin_of(const struct trial *t, int i)
     const bool has_left = t->rightful && !t->m->target[0] && !n->found && !n->obs.streaming &&
                           view_of_cluster(n, t->m->system_identifier) &&
                           n->obs.role == ROLE_REPLICA && n->timeline > t->m->timeline;
-    for (int k = 0; has_left && k < t->v->n_nodes; k++)
-        if (t->v->nodes[k].obs.role == ROLE_PRIMARY && t->v->nodes[k].timeline == n->timeline)
-            return k;
-    return view_upstream(t->v, i);
+    int origin = view_upstream(t->v, i);
+    /* Several primaries may have that number. The one whose mark protects most counts. */
+    for (int k = 0; has_left && k < t->v->n_nodes; k++) {
+        const struct view_node *p = &t->v->nodes[k];
+        const struct history_mark *mark = history_mark_of(t->m, p->name);
+        if (p->obs.role == ROLE_PRIMARY && p->timeline == n->timeline && mark &&
+            (mark->history == HISTORY_DIVERGED ||
+             (mark->history == HISTORY_PROMOTED && origin < 0)))
+            origin = k;
+    }
+    return origin;
 }
 
 /* A replica that has replayed WAL of a refused primary has that primary's history. */
@@ -344,7 +350,7 @@ static bool judge_other(const struct trial *t, int i)
         mark_promoted(t, i, history_shared(t->v, i, t->m->timeline));
     else if (is_twin(t, i))
         mark_promoted(t, i, 0);
-    else if (n->timeline < t->m->timeline && (is_former_set_back(t, i) || is_former_twin(t, i)))
+    else if (n->timeline < t->m->timeline && (is_former_set_back(t, i) || began_elsewhere(t, i)))
         history_set_mark(t->m, n->name, HISTORY_DIVERGED, n->obs.flush_lsn);
     return history_is_judged(t->m, n->name);
 }

@@ -253,7 +253,10 @@ enum node_fix node_need_fix(struct node_repair *r, const struct node_repair_fact
     if (must_rejoin(r, &s))
         return rejoin_is_due(r, &s) ? NODE_FIX_REJOIN : NODE_FIX_NONE;
     const int upstream = node_need_upstream(r, f, node);
-    if (!takes_sql || upstream < 0)
+    /* A repointing restarts the WAL receiver, which the discard of the old data must find streaming. */
+    if (!takes_sql || upstream < 0 ||
+        (r->copied && r->action == NODE_ACTION_DISCARD && node_repair_running(r) &&
+         f->now - r->began_at < SQL_PAUSE))
         return NODE_FIX_NONE;
     /* A silent replica mostly lacks its slot: a copy has the slot name of its original. */
     if (r->silent_at && f->now - r->silent_at > RECEIVER_RETRY) {

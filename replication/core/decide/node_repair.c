@@ -17,6 +17,8 @@ static const usec_t PAUSE = USEC_PER_SEC, COPY_PAUSE = 5 * USEC_PER_SEC;
 enum { DOUBLINGS = 3, COPY_DOUBLINGS = 7, COUNT_MAX = 1 << 30 };
 /* After so many futile rewinds the obstacle counts as lasting. */
 enum { FUTILE_MAX = 3 };
+/* The discard needs a walsender that has caught up, which a probe of the replica does not show. */
+enum { DISCARD_TRIES = 3 };
 
 static const char NO_EFFECT[] = "the last try succeeded without effect: see PostgreSQL's log";
 static const char DIVERGED[] = "its WAL differs from the primary's within one timeline, so it "
@@ -389,8 +391,7 @@ bool node_repair_rebuilding(const struct node_repair *r)
 
 const char *node_repair_rebuild_error(const struct node_repair *r)
 {
-    /* A repointing restarts the WAL receiver of a new copy, so the discard may find it not streaming. */
-    const bool is_repeated = r->action == NODE_ACTION_DISCARD && r->tries < FUTILE_MAX &&
+    const bool is_repeated = r->action == NODE_ACTION_DISCARD && r->tries < DISCARD_TRIES &&
                              (r->result == NODE_RESULT_AGAIN || node_repair_running(r));
     if (r->error[0] && !is_repeated)
         return r->error;
