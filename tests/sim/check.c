@@ -22,12 +22,12 @@ void sim_check_fail(struct sim *s, const char *invariant, const char *fmt, ...)
 /* Every write that any server acknowledged to anybody, through us or past us. */
 static void has_all(struct sim *s, int node, const char *invariant)
 {
-    if (s->history.obscured)
-        return;
-    for (uint32_t b = 1; b <= s->branches && b < SIM_BRANCHES_MAX; b++)
-        if (s->check.served[b] && !sim_pg_has(&s->nodes[node], b, s->check.served[b]))
+    for (uint32_t b = 1; b <= s->branches; b++) {
+        const lsn_t lacks = sim_excuse_lacking(s, node, b);
+        if (lacks)
             sim_check_fail(s, invariant, "node %d lacks branch %u lsn %llu", node, b,
-                           (unsigned long long)s->check.served[b]);
+                           (unsigned long long)lacks);
+    }
 }
 
 static int holders(const struct sim *s, const struct quorum_config *c, uint32_t branch, lsn_t lsn)
@@ -46,7 +46,7 @@ static void check_held(struct sim *s, const struct quorum_record *r, uint32_t br
     for (int i = 0; i < r->n; i++)
         if (r->c[i].k == 0 || holders(s, &r->c[i], branch, lsn) >= r->c[i].k)
             return;
-    if (r->n && !s->history.obscured)
+    if (r->n && !sim_excuses_lacks_copy(s, branch, lsn))
         sim_check_fail(s, "I1: an acknowledged write is on a quorum that the journal knows",
                        "branch %u lsn %llu", branch, (unsigned long long)lsn);
 }
@@ -64,13 +64,7 @@ void sim_check_quorum(struct sim *s)
 
 void sim_check_give_up(struct sim *s, int node)
 {
-    const struct sim_node *n = &s->nodes[node];
-    for (uint32_t b = 1; b <= s->branches && b < SIM_BRANCHES_MAX; b++) {
-        lsn_t has = b == n->branch ? n->flush : 0;
-        for (int k = 0; k < n->n_forks; k++)
-            has = n->forks[k].branch == b ? n->forks[k].end : has;
-        s->check.served[b] = has < s->check.served[b] ? has : s->check.served[b];
-    }
+    sim_excuse_by_command(s, node);
     s->check.acked_lsn = 0;
     s->n_told = 0;
 }
@@ -85,8 +79,11 @@ void sim_check_served(struct sim *s, int node, uint32_t branch, lsn_t lsn)
 {
     if (!s->quorum.k || branch >= SIM_BRANCHES_MAX || (s->sites.abandoned & BIT(node)))
         return;
+    if (sim_excuse_old_primary(s, node, branch, lsn))
+        return;
     const struct decide_memory *m = sim_record(s);
     has_all(s, node, "a server that acknowledges has all that was acknowledged before");
+    sim_excuses_served(s, node, branch, lsn);
     const char *name = s->names.nodes[node].name;
     const struct quorum_record *r = !strcmp(name, m->writer)   ? &m->quorum
                                     : !strcmp(name, m->target) ? &m->plan
@@ -95,8 +92,6 @@ void sim_check_served(struct sim *s, int node, uint32_t branch, lsn_t lsn)
         check_held(s, r, branch, lsn);
         sim_layout_check_served(s, r, node, lsn);
     }
-    if (lsn > s->check.served[branch])
-        s->check.served[branch] = lsn;
 }
 
 /* t: with this writer first, in epoch (among several: reign) `at`. */
@@ -105,8 +100,13 @@ void sim_check_announced(struct sim *s, struct sim_daemon *d, int writer, uint64
     struct sim_check *c = &s->check;
     const struct sim_node *n = &s->nodes[writer];
     sim_sites_check_announced(s, writer);
-    if (writer != c->newest_writer && c->acked_lsn && !s->history.obscured &&
-        !sim_pg_has(n, c->acked_branch, c->acked_lsn)) {
+    if (c->forced & BIT(writer))
+        sim_check_give_up(s, writer);
+    c->forced &= ~BIT(writer);
+    if (writer != c->newest_writer && c->acked_lsn &&
+        !sim_pg_has(n, c->acked_branch, c->acked_lsn) &&
+        !sim_excuses_lacks_copy(s, c->acked_branch, c->acked_lsn) &&
+        !sim_excuses_same_timeline(s, writer, c->acked_branch)) {
         c->lost_writes++;
         if (s->quorum.k)
             sim_check_fail(s, "quorum mode loses no acknowledged write",
@@ -169,14 +169,18 @@ void sim_check_publish(struct sim *s, struct sim_daemon *d, const struct topolog
         sim_check_announced(s, d, t->writer, t->epoch);
     /* The writer's disk may have been replaced unseen, by a new copy or a snapshot. That copy may be a primary again. */
     const struct sim_node *w = &s->nodes[t->writer];
+    if (seen_as_is(s, d, t->writer)) {
+        c->boot = d->boot;
+        c->branch = w->branch;
+        c->lsn = t->nodes[t->writer].replay_lsn;
+    }
     if ((w->recovery || w->timeline > t->timeline || s->history.tampered) &&
         !seen_as_is(s, d, t->writer))
         return;
-    if (s->history.obscured)
-        return;
     for (int i = 0; i < t->n_nodes; i++)
         if (i != t->writer && t->nodes[i].unreadable == READ_OK && seen_as_is(s, d, i) &&
-            !sim_pg_has(&s->nodes[t->writer], s->nodes[i].branch, s->nodes[i].replay))
+            (s->nodes[i].spliced || !sim_pg_has(w, s->nodes[i].branch, s->nodes[i].replay)) &&
+            !sim_excuse_read(s, d, i, t->writer))
             sim_check_fail(s, "I8: a node that left the lineage serves nothing",
                            "node %d beside %d", i, t->writer);
 }
@@ -205,6 +209,19 @@ static void check_revoked(struct sim *s, struct sim_daemon *d)
                        (unsigned long long)revoked);
 }
 
+static void check_bound(struct sim *s, const struct sim_daemon *d, int node)
+{
+    const struct sim_seen *seen = &d->seen;
+    const uint64_t allowed = d->cluster->policy.failover.failover_max_lag;
+    if (seen->boot == d->boot && seen->lsn > allowed &&
+        seen->branch == s->nodes[d->cluster->failover.old_writer].branch &&
+        !sim_pg_has(&s->nodes[node], seen->branch, seen->lsn - allowed) &&
+        !sim_excuses_same_timeline(s, node, seen->branch))
+        sim_check_fail(s, "a failover loses at most failover_max_lag of what was seen",
+                       "node %d has %llu of %llu", node, (unsigned long long)s->nodes[node].flush,
+                       (unsigned long long)seen->lsn);
+}
+
 static void check_promote(struct sim *s, struct sim_daemon *d, int node)
 {
     const struct failover *f = &d->cluster->failover;
@@ -220,11 +237,20 @@ static void check_promote(struct sim *s, struct sim_daemon *d, int node)
                        m->step, m->target);
     sim_check_others(s, d);
     sim_stop_check_promote(s, d, node);
-    if (s->quorum.k && !s->sites.pending) {
+    /* The order reaches only the postmaster that was probed. */
+    if (s->history.tampered && !seen_as_is(s, d, node))
+        return;
+    if (f->accept_loss && !s->sites.pending) {
+        s->check.forced |= BIT(node);
+        s->check.unrevoked[s->nodes[f->old_writer].branch] = true;
+    }
+    if (!s->quorum.k && !f->accept_loss)
+        check_bound(s, d, node);
+    if (s->quorum.k && !f->accept_loss) {
         check_revoked(s, d);
         has_all(s, node, "I3: who is promoted has every acknowledged write");
     }
-    for (int i = 0; i < s->n_nodes && !s->history.obscured; i++)
+    for (int i = 0; i < s->n_nodes && !s->nodes[node].misled; i++)
         if (f->candidates.reason[i] == CANDIDATE_OK && s->nodes[i].upstream < 0 &&
             s->nodes[i].recovery && s->nodes[i].branch == s->nodes[node].branch &&
             s->nodes[i].flush > s->nodes[node].flush)
@@ -271,7 +297,7 @@ static void check_standstill(struct sim *s, int writer)
 void sim_check_start(struct sim *s, struct sim_daemon *d, enum failover_kind kind)
 {
     int writer = s->check.newest_writer;
-    if (s->sites.pending || sim_sites_is_outdated(s, d))
+    if (s->sites.pending || sim_sites_is_outdated(s, d) || d->cluster->command.active)
         return;
     /* A primary that lacks acknowledged WAL is replaced although it is alive. */
     if (writer >= 0 && s->history.tampered && view_is_refused(&d->cluster->view.nodes[writer]))
@@ -303,6 +329,9 @@ void sim_check_ack(struct sim *s, struct sim_daemon *d, const struct sim_ack *a)
                            (unsigned long long)a->epoch, *acks - 1, a->node);
         *acks = a->node + 1;
     }
+    /* Quorum mode waits for no member that is cut off. sim_check_served() has counted the commit. */
+    if (s->store.on && s->quorum.k && c->unrevoked[a->branch] && a->node != c->newest_writer)
+        return;
     sim_history_acknowledged(s, a->branch, a->lsn);
     if (sim_sites_is_outdated(s, d) || (s->sites.abandoned & BIT(a->node)))
         return;

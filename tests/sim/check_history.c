@@ -6,6 +6,8 @@
 #include "replication/base/log.h"
 #include "replication/cluster/cluster_history.h"
 #include "replication/core/decide/history.h"
+#include "replication/core/decide/minimum_lsn.h"
+#include "replication/core/decide/slots_withheld.h"
 #include "sim.h"
 
 /* Beside the run's state: too large to be wiped for each. */
@@ -74,17 +76,29 @@ static const char *value_of(const struct log_kv *kv, int n, const char *key)
 void sim_history_logged(struct sim *s, const char *event, const struct log_kv *kv, int n)
 {
     lsn_t from;
+    if (strcmp(event, "cluster.adopted") == 0) {
+        const int chosen = view_find(&s->names, value_of(kv, n, "node"));
+        sim_history_give_up(s, chosen);
+        sim_check_give_up(s, chosen);
+        s->check.forced |= BIT(chosen);
+        if (s->check.newest_writer >= 0 && s->check.newest_writer != chosen)
+            s->check.unrevoked[s->nodes[s->check.newest_writer].branch] = true;
+    }
     if (strcmp(event, "failover.loss") != 0 && strcmp(event, "history.loss") != 0)
         return;
     const int primary = view_find(&s->names, value_of(kv, n, "node"));
     BUG_ON(primary < 0 || !lsn_parse(value_of(kv, n, "lsn_from"), &from));
+    /* "Has every commit" gives nothing up. */
+    if (strcmp(event, "failover.loss") == 0 && sim_current()->cluster->failover.has_every_commit)
+        return;
     give_up_after(s, &s->nodes[primary], from);
     /* The next switchover does not lose what a snapshot has taken before it. */
     if (!s->quorum.k && primary == s->check.newest_writer && s->check.acked_lsn > from &&
         sim_history_was_taken(s, s->check.acked_branch, s->check.acked_lsn))
         s->check.acked_lsn = 0;
     /* By maintenance the operator accepts the primary's own snapshot, also in quorum mode. */
-    if (s->history.maintained && primary == s->check.newest_writer)
+    if (s->history.tampered && cluster_policy(sim_current()->cluster).deliberate &&
+        strcmp(event, "history.loss") == 0 && primary == s->check.newest_writer)
         sim_check_give_up(s, primary);
 }
 
@@ -180,4 +194,19 @@ void __wrap_acknowledged_watch(struct acknowledged *a, const struct view *v, int
                        "node %d is at %llu, and was known at %llu or %llu", primary,
                        (unsigned long long)a->kept, (unsigned long long)a->lsn,
                        (unsigned long long)a->others);
+}
+
+WRAP(minimum_lsn_update);
+void __wrap_minimum_lsn_update(struct view *v, const struct decide_memory *m,
+                               const struct minimum_lsn *reported)
+{
+    if (sim_world->bug != SIM_BUG_NO_MINIMUM)
+        __real_minimum_lsn_update(v, m, reported);
+}
+
+WRAP(slots_withheld_plan);
+void __wrap_slots_withheld_plan(const struct slots_look *l, struct slots_plan *out)
+{
+    if (sim_world->bug != SIM_BUG_NO_WITHHOLDING)
+        __real_slots_withheld_plan(l, out);
 }

@@ -1,5 +1,6 @@
 /* The rules for moves and takeovers, and their planted bugs. */
 #include <string.h>
+#include <sys/param.h>
 
 #include "replication/base/bug.h"
 #include "replication/core/decide/history.h"
@@ -33,7 +34,10 @@ void sim_sites_recorded(struct sim *s, uint64_t id)
     y->informed = s->store.on ? 0 : BIT(0);
     y->reclaimed = 0;
     y->takeovers++;
-    memset(s->check.served, 0, sizeof(s->check.served));
+    /* A site that keeps its own primary keeps the promise of its quorum. */
+    if (y->takeovers > 1 || (y->abandoned & BIT(MAX(s->check.newest_writer, 0))) ||
+        site_takeover_is_pending(sim_record(s)))
+        sim_excuse_by_command(s, -1);
     s->check.acked_lsn = s->check.reign.reign = s->check.reign.term = 0;
     s->n_told = 0;
 }

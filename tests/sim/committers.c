@@ -62,12 +62,15 @@ void sim_tx_commit(struct sim *s, int i, uint64_t xid, uint64_t tx, lsn_t lsn)
 
 void sim_tx_check(struct sim *s, int i)
 {
-    for (int k = 0; k < s->n_told && !s->history.obscured; k++) {
-        const struct sim_told *t = &s->told[k];
-        if (t->commit >= 0 &&
-            sim_pg_has(&s->nodes[i], commits[t->commit].branch, commits[t->commit].lsn))
+    for (struct sim_told *t = s->told; t < s->told + s->n_told; t++) {
+        const struct sim_commit *c = t->commit < 0 ? NULL : &commits[t->commit];
+        if (!c || !sim_pg_has(&s->nodes[i], c->branch, c->lsn))
+            continue;
+        if (!sim_excuses_lacks_copy(s, c->branch, c->lsn))
             sim_check_fail(s, "I7: what was told as lost is not there", "xid %llu is on node %d",
-                           (unsigned long long)commits[t->commit].xid, i);
+                           (unsigned long long)c->xid, i);
+        s->excuses.counts[EXCUSE_DOUBT]++;
+        t->commit = -1;
     }
 }
 
@@ -214,10 +217,8 @@ static void told_committed(struct sim *s, const struct sim_committer *k)
         if (sim_history_was_taken(s, commits[i].branch, commits[i].lsn))
             return;
         if (sim_pg_has(&s->nodes[node], commits[i].branch, commits[i].lsn)) {
-            if (s->quorum.k && !(s->sites.abandoned & BIT(node)) &&
-                commits[i].branch < SIM_BRANCHES_MAX &&
-                s->check.served[commits[i].branch] < commits[i].lsn)
-                s->check.served[commits[i].branch] = commits[i].lsn;
+            if (s->quorum.k && !(s->sites.abandoned & BIT(node)))
+                sim_excuses_served(s, node, commits[i].branch, commits[i].lsn);
             sim_history_acknowledged(s, commits[i].branch, commits[i].lsn);
             return;
         }
@@ -227,7 +228,10 @@ static void told_committed(struct sim *s, const struct sim_committer *k)
         s->check.told_wrong++;
         return;
     }
-    if (!s->history.obscured)
+    /* Two histories of one timeline number assign the same ids. */
+    if (sim_excuses_same_timeline(s, node, k->branch))
+        s->excuses.counts[EXCUSE_DOUBT]++;
+    else
         sim_check_fail(s, "I7: what was told as committed is there", "xid %llu is not on node %d",
                        (unsigned long long)k->fact.xid, node);
 }
@@ -351,6 +355,7 @@ static void tx_next(struct sim *s, struct sim_daemon *d, int w, int c)
         return;
     *k = (struct sim_committer){.conn = sim_id(s),
                                 .inc = s->nodes[x->writer].incarnation,
+                                .branch = s->nodes[x->writer].branch,
                                 .node = x->writer,
                                 .sent_at = s->now,
                                 .learned = sim_daemon_now(s, d)};

@@ -147,7 +147,8 @@ void sim_daemon_crash(struct sim *s, struct sim_daemon *d)
     sim_trace(s, "t%d crashes in %s", d->index,
               failover_state_name(failover_state_of(&d->cluster->failover)));
     end_process(s, d);
-    sim_history_daemon_crashed(s);
+    s->excuses.snapshot_is_evident = false;
+    memset(s->excuses.replayed[d->index], 0, sizeof(s->excuses.replayed[d->index]));
 }
 
 void sim_daemon_free(struct sim *s, struct sim_daemon *d)

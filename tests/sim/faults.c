@@ -402,6 +402,57 @@ static void strike(struct sim *s)
     }
 }
 
+void sim_faults_order(struct sim *s, int node)
+{
+    enum {
+        HIT_DAEMON,
+        HIT_NODE,
+        HIT_PRIMARY,
+        HIT_LINK,
+        HIT_STREAM,
+        HIT_RECORD,
+        HIT_SWITCHOVER,
+        HIT_SITE,
+        HIT_HISTORY,
+        HIT_NR
+    };
+    enum { FAULTS_MAX = 20 };
+    static const uint32_t within_ms[] = {1, 10, 100, 600};
+    if (!sim_aimed_now(s) || s->aimed.faults == FAULTS_MAX || !sim_chance(s, s->aimed.percent))
+        return;
+    const uint32_t hit = sim_below(s, HIT_NR);
+    if (!(s->aimed.kinds & (1u << hit)))
+        return;
+    s->aimed.faults++;
+    const usec_t delay = some_ms(s, within_ms[sim_below(s, ARRAY_LEN(within_ms))]);
+    const usec_t time = 50 * SIM_MS + some_ms(s, sim_chance(s, 70) ? 1500 : 8000);
+    struct sim_event ev = {.b = hit == HIT_PRIMARY ? s->check.newest_writer : node,
+                           .c = 3,
+                           .daemon = sim_leader(s)->index};
+    if (ev.b < 0)
+        ev.b = (int)sim_below(s, (uint32_t)s->n_nodes);
+    if (hit == HIT_DAEMON)
+        ev.a = 1 + FAULT_DAEMON;
+    else if (hit == HIT_NODE || hit == HIT_PRIMARY)
+        ev.a = 1 + away_for(s);
+    else if (hit == HIT_LINK || hit == HIT_STREAM)
+        ev.a = 1 + (hit == HIT_LINK ? FAULT_CUT_MANAGER : FAULT_CUT_REPLICA);
+    else if (hit == HIT_RECORD && !s->store.on)
+        ev.a = 1 + FAULT_JOURNAL;
+    else if (hit == HIT_RECORD)
+        sim_trouble_leader(s);
+    else if (hit == HIT_SWITCHOVER)
+        s->operator.switchover = true;
+    else if (hit == HIT_SITE && s->sites.n)
+        s->sites.cut_at = s->now + delay;
+    else if (s->sites.takes_over)
+        s->sites.takeover_at = s->now + delay;
+    else if (s->history.fault != HISTORY_FAULT_RESTORE)
+        s->history.step_at = s->now + delay;
+    if (ev.a)
+        plan(s, &ev, delay, time);
+}
+
 void sim_faults_promoted(struct sim *s, int node)
 {
     if (s->healed || !(s->fault_kinds & (1u << FAULT_CRASH)) || !sim_chance(s, 30))

@@ -243,6 +243,12 @@ usec_t sim_trouble_order(struct sim *s, struct sim_daemon *d)
     return time;
 }
 
+void sim_trouble_leader(struct sim *s)
+{
+    const usec_t time = 500 * SIM_MS + some_ms(s, 7000);
+    plan(s, sim_chance(s, 50) ? TROUBLE_STOP : TROUBLE_CUT, sim_leader(s)->index, 0, time);
+}
+
 void sim_trouble_heal(struct sim *s)
 {
     for (int i = 0; i < s->n_daemons; i++)

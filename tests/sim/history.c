@@ -9,9 +9,6 @@
 #define INSPECT_AFTER (15 * SIM_SEC)
 #define INSPECT_EVERY (5 * SIM_SEC)
 
-/* A server writes a checkpoint as it starts, so the loss of less WAL than that cannot be seen. */
-enum { SET_BACK_MIN = 512 };
-
 /* The disk of the fault's node, as it was. */
 static struct sim_node snapshot;
 static struct sim_node_slots snapshot_slots;
@@ -33,37 +30,22 @@ void sim_history_init(struct sim *s)
 {
     struct sim_history *h = &s->history;
     prng_init(&h->prng, s->seed ^ UINT64_C(0x686973746f7279));
-    const bool wanted = s->bug ? (sim_bug_needs(s->bug) & NEEDS_HISTORY) != 0 : chance(s, 40);
+    const bool wanted =
+        s->bug ? (sim_bug_needs(s->bug) & NEEDS_HISTORY) != 0 : chance(s, s->aimed.on ? 60 : 40);
     h->on = wanted && s->n_nodes > 1 && s->mode != FAILOVER_FOLLOW && !s->layout.zones_only &&
             !s->roll_limit && s->found < 0 && !s->sites.takes_over;
-    h->only = h->on && chance(s, 40);
+    h->only = h->on && chance(s, 40) && !s->aimed.on;
     h->step_at = some_ms(s, 4000, 10000);
 }
 
 /* ---- faults ---- */
 
-static void note_tampering(struct sim_history *h)
+static void note_tampering(struct sim *s)
 {
-    h->obscured |= h->tampered;
+    struct sim_history *h = &s->history;
+    s->excuses.snapshot_is_evident &= !h->tampered;
     h->tampered = true;
     h->restored = 0;
-}
-
-/* Returns true if every daemon knows that node i had more than its snapshot. */
-static bool is_known_to_all(const struct sim *s, int i)
-{
-    for (int k = 0; k < s->n_daemons; k++) {
-        const struct cluster *c = s->daemons[k].cluster;
-        if (!s->daemons[k].alive || view_find(&s->names, c->memory.writer) != i ||
-            c->view.nodes[i].obs.flush_lsn < snapshot.flush + SET_BACK_MIN)
-            return false;
-    }
-    return true;
-}
-
-void sim_history_daemon_crashed(struct sim *s)
-{
-    s->history.obscured |= s->history.set_back;
 }
 
 void sim_history_take_snapshot(struct sim *s, int i)
@@ -76,7 +58,8 @@ void sim_history_take_snapshot(struct sim *s, int i)
 static void put_snapshot_back(struct sim *s, int i)
 {
     sim_trace(s, "node %d is set back from %llu", i, (unsigned long long)s->nodes[i].flush);
-    note_tampering(&s->history);
+    sim_excuses_set_back(s, &s->nodes[i], &snapshot);
+    note_tampering(s);
     s->history.copies &= ~BIT(i);
     s->history.taken_branch = s->nodes[i].branch;
     s->history.taken_after = snapshot.flush;
@@ -85,6 +68,7 @@ static void put_snapshot_back(struct sim *s, int i)
         s->history.reattached |= BIT(i);
     before_set_back = s->nodes[i];
     after_set_back = snapshot;
+    s->excuses.guarded_branch = 0;
     sim_pg_set_back(s, i, &snapshot);
     s->slot_model.on[i] = snapshot_slots;
 }
@@ -92,9 +76,7 @@ static void put_snapshot_back(struct sim *s, int i)
 void sim_history_set_back(struct sim *s, int i)
 {
     struct sim_history *h = &s->history;
-    h->obscured |= !is_known_to_all(s, i);
     h->set_back = true;
-    h->maintained = false;
     put_snapshot_back(s, i);
     if (!snapshot.recovery)
         h->snapshot_branches[s->nodes[i].branch] = true;
@@ -137,13 +119,22 @@ static usec_t step_snapshot(struct sim *s, struct sim_history *h)
         return LAST_STEP;
     }
     sim_history_set_back(s, h->node);
-    const bool alone = chance(s, 15) || s->bug == SIM_BUG_TRUSTS_RESTART;
+    /* The primary fails in the same moment as the replica, and returns later. */
+    const int primary = s->check.newest_writer;
+    if (primary >= 0 && primary != h->node && chance(s, 40)) {
+        sim_pg_crash(s, primary);
+        s->nodes[primary].dead_host = true;
+        s->repair.boot_at[primary] = s->now + some_ms(s, 1000, 12000);
+        return LAST_STEP;
+    }
+    const bool alone = chance(s, s->aimed.on ? 50 : 15) || s->bug == SIM_BUG_TRUSTS_RESTART ||
+                       s->bug == SIM_BUG_NO_WITHHOLDING;
     if (alone || chance(s, 30))
         restart_everything(s);
-    /* The nodes that know better return only when the snapshot has served for a while. It then crashes. */
+    /* The nodes that know better return only when the snapshot has served for a while. It may then crash. */
     for (int i = 0; alone && i < s->n_nodes; i++)
         s->repair.boot_at[i] = s->now + (i == h->node ? SIM_MS : some_ms(s, 6000, 14000));
-    return alone ? some_ms(s, 4000, 12000) : LAST_STEP;
+    return alone && (!s->aimed.on || chance(s, 30)) ? some_ms(s, 4000, 12000) : LAST_STEP;
 }
 
 static usec_t step_promotion(struct sim *s, struct sim_history *h)
@@ -157,7 +148,7 @@ static usec_t step_promotion(struct sim *s, struct sim_history *h)
         if (!sim_pg_act(s, &promote))
             return LAST_STEP;
         sim_trace(s, "node %d is promoted by hand", h->node);
-        note_tampering(h);
+        note_tampering(s);
         h->copies |= BIT(h->node);
         s->by_hand |= BIT(h->node);
         return some_ms(s, 100, 6000);
@@ -195,9 +186,11 @@ static void begin_fault(struct sim *s, struct sim_history *h)
     const int other =
         (primary + 1 + (int)prng_below(&h->prng, (uint32_t)s->n_nodes - 1)) % s->n_nodes;
     h->fault = (enum sim_history_fault)(1 + prng_below(&h->prng, HISTORY_FAULT_NR - 1));
+    if (s->aimed.on && chance(s, 30))
+        h->fault = HISTORY_FAULT_SNAPSHOT;
     if (s->bug)
         h->fault = s->bug == SIM_BUG_TRUSTS_COPY ? HISTORY_FAULT_PROMOTION : HISTORY_FAULT_SNAPSHOT;
-    const bool of_replica = h->fault == HISTORY_FAULT_PROMOTION ||
+    const bool of_replica = h->fault == HISTORY_FAULT_PROMOTION || s->bug == SIM_BUG_NO_MINIMUM ||
                             (h->fault == HISTORY_FAULT_SNAPSHOT && chance(s, 25));
     h->node = of_replica ? other : primary;
     h->step = 0;
@@ -277,8 +270,6 @@ static void choose_history(struct sim *s, struct sim_daemon *leader)
         (void)sim_pg_act(s, &(struct failover_effect){.kind = FX_PROMOTE, .to = -1});
         return;
     }
-    sim_history_give_up(s, chosen);
-    sim_check_give_up(s, chosen);
     sim_operator_command(s, leader, MANAGER_ADOPT, chosen);
 }
 

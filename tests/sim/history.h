@@ -34,9 +34,6 @@ struct sim_history {
     /* A node was set back to a snapshot. These branches began so. */
     bool set_back;
     bool snapshot_branches[SIM_BRANCHES_MAX];
-    /* tanist cannot be sure to find out what was done (doc/guarantees.md): no process that knew the lost WAL runs any more, a replica has
- * lost what it confirmed, or one change hides another. The next primary may then lack commits, and only I10 protects them. */
-    bool obscured;
     /* Bit i: node i is a promoted copy with clients of its own; the operator has ordered its rebuild. */
     uint64_t copies, rebuilds;
     /* The branch of a restore on purpose, if nothing else was tampered with; else 0. */
@@ -54,8 +51,6 @@ struct sim_history {
     bool snapshot_served;
     /* The operator had to rebuild a node that was protected after an ordinary restart. */
     bool needless_protection;
-    /* The operator has had maintenance on since the last snapshot came back. */
-    bool maintained;
     /* Replicas that were detached when their snapshot came back, since a primary was last announced. */
     uint64_t reattached;
 };
@@ -76,8 +71,6 @@ void sim_history_restore(struct sim *s, int i);
 
 /* What the operator does is a fault like any other: the time to recover counts from now. */
 void sim_history_allow_time(struct sim *s);
-/* A daemon has crashed, and has lost what it knew of positions. */
-void sim_history_daemon_crashed(struct sim *s);
 /* Returns true if the last node that was set back had this WAL, and has lost it by that. */
 bool sim_history_was_taken(const struct sim *s, uint32_t branch, lsn_t lsn);
 

@@ -29,7 +29,7 @@ static void place_in_zones(struct sim *s)
     for (int i = 0; i < s->n_nodes; i++)
         s->names.nodes[i].zone[0] = (char)('a' + prng_below(&s->layout.prng, zones));
     s->quorum.other_zone = chance(s, 75) && zones_hold_quorum(s);
-    s->layout.zones_only = chance(s, 30);
+    s->layout.zones_only = chance(s, 30) && !s->aimed.on;
     s->layout.next_at = (6 + (usec_t)prng_below(&s->layout.prng, 10)) * SIM_SEC;
 }
 
@@ -163,7 +163,7 @@ void sim_layout_tick(struct sim *s)
 void sim_layout_check_served(struct sim *s, const struct quorum_record *r, int node, lsn_t lsn)
 {
     int outside = 0;
-    if (!s->quorum.other_zone || !r->n || quorum_yielded(r) || s->history.obscured)
+    if (!s->quorum.other_zone || !r->n || quorum_yielded(r))
         return;
     /* The names count from the promotion on, though the record is still open. */
     const struct sim_node *n = &s->nodes[node];
@@ -172,7 +172,7 @@ void sim_layout_check_served(struct sim *s, const struct quorum_record *r, int n
     for (int i = 0; i < s->n_nodes; i++)
         outside += strcmp(s->names.nodes[i].zone, s->names.nodes[node].zone) != 0 &&
                    sim_pg_has(&s->nodes[i], n->branch, lsn);
-    if (outside < s->quorum.k)
+    if (outside < s->quorum.k && !sim_excuses_lacks_copy(s, n->branch, lsn))
         sim_check_fail(s, "an acknowledged write is on a quorum outside of the primary's zone",
                        "node %d lsn %llu", node, (unsigned long long)lsn);
 }

@@ -5,6 +5,7 @@
  *   sim --seeds A..B --go-on                 ... all of them, with a line for each that breaks
  *   sim --seeds A..B --history               ... only those with the faults of history.c
  *   sim --seeds A..B --sites                 ... with standby sites
+ *   sim --seeds A..B --aimed                 ... all as aimed runs (aimed.h)
  *   sim --fresh COUNT                        in place of --seeds: draws the first seed, and prints it
  *   sim --scenario NAME [--seed N]           one of scenarios_*.c
  *   sim --tap [--seeds A..B]                 for prove: the seeds, the scenarios, equal hashes, and that each planted bug is found
@@ -37,7 +38,7 @@ static int usage(void)
     fprintf(stderr,
             "usage: sim [--seed N | --seeds A..B | --fresh COUNT] [--trace] [--tap] [--go-on]\n"
             "           [--history] [--sites] [--daemons N] [--bug NAME | --scenario NAME]\n"
-            "           [--no-bugs]\nbugs:");
+            "           [--aimed] [--no-bugs]\nbugs:");
     for (int b = 1; b < SIM_BUG_NR; b++)
         fprintf(stderr, " %s", sim_bug_name((enum sim_bug)b));
     fprintf(stderr, "\nscenarios:");
@@ -104,6 +105,8 @@ static bool parse(int argc, char **argv, struct options *o)
             o->run.trace = true;
         else if (!strcmp(argv[i], "--history"))
             o->run.history_only = true;
+        else if (!strcmp(argv[i], "--aimed"))
+            o->run.aimed = true;
         else if (!strcmp(argv[i], "--sites"))
             o->run.sites = true;
         else if (!strcmp(argv[i], "--tap"))
@@ -140,6 +143,8 @@ static void print_broken(const struct sim *s, const char *prefix)
     printf("%sreplay: sim --seed %llu --trace", prefix, (unsigned long long)s->seed);
     if (s->sites.n && !s->script.scenario)
         printf(" --sites");
+    if (s->aimed.on)
+        printf(" --aimed");
     if (s->bug)
         printf(" --bug %s", sim_bug_name(s->bug));
     if (s->script.scenario)
@@ -152,6 +157,7 @@ struct sums {
     long doubts, committed, not_committed, unknown, wrong;
     long zones_lost, yields, fetches, moves, etcd_moves, takeovers;
     long history_faults[HISTORY_FAULT_NR], removals, choices, snapshots_served, needless;
+    long excused[EXCUSE_NR];
 };
 
 static void add(struct sums *t, const struct sim_check *c)
@@ -196,6 +202,8 @@ static bool run_seeds(const struct options *o, struct sums *t)
         t->takeovers += sim.sites.takeovers;
         for (int f = 0; f < HISTORY_FAULT_NR; f++)
             t->history_faults[f] += sim.history.faults[f];
+        for (int e = 0; e < EXCUSE_NR; e++)
+            t->excused[e] += sim.excuses.counts[e];
         t->removals += sim.history.removals;
         t->choices += sim.history.choices;
         t->snapshots_served += sim.history.snapshot_served;
@@ -230,6 +238,8 @@ static void print_sums(const struct sums *t, const char *prefix)
     printf("%s%ld repairs removed commits that were given up, %ld histories chosen by hand, %ld "
            "snapshots served, %ld runs protected a node needlessly\n",
            prefix, t->removals, t->choices, t->snapshots_served, t->needless);
+    for (int e = 1; e < EXCUSE_NR; e++)
+        printf("%sexcused: %ld %s\n", prefix, t->excused[e], sim_excuse_text((enum sim_excuse)e));
 }
 
 static bool same_hash(uint64_t seed)
@@ -243,7 +253,10 @@ static bool same_hash(uint64_t seed)
 static bool bug_is_found(enum sim_bug bug)
 {
     /* These break several rules, and are there to prove this one. */
-    const char *rule = sim_bug_needs(bug) & NEEDS_HISTORY ? "I10:" : "";
+    const char *rule = bug == SIM_BUG_NO_MINIMUM            ? "I3:"
+                       : bug == SIM_BUG_NO_WITHHOLDING      ? "I8:"
+                       : sim_bug_needs(bug) & NEEDS_HISTORY ? "I10:"
+                                                            : "";
     const struct options o = {.run.bug = bug};
     for (uint64_t seed = 1; seed <= BUG_SEEDS_MAX; seed++)
         if (!run_one(&o, seed) && slice_starts(slice_of(sim.check.broken), rule))

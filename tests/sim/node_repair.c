@@ -243,6 +243,7 @@ struct node_command *__wrap_node_command_start(uv_loop_t *loop,
         .deadline = s->now + spec->timeout,
         .was_up = s->nodes[i].up};
     j->at = s->now + duration_of(s, j);
+    sim_faults_order(s, i);
     if (j->primary >= 0) {
         j->branch = s->nodes[j->primary].branch;
         j->lsn = s->nodes[j->primary].flush;

@@ -11,14 +11,20 @@ static void on_command_done(void *arg, const struct err *e, const char *text)
         sim_trace(sim_world, "the command fails: %s", e->text);
 }
 
+void sim_operator_give(struct sim *s, struct sim_daemon *d, const struct manager_cmd *cmd)
+{
+    s->who = d->index;
+    sim_trace(s, "command %d for '%s'%s", (int)cmd->kind, cmd->node,
+              cmd->accept_data_loss ? ", with any loss" : "");
+    cluster_command(d->cluster, cmd, on_command_done, NULL);
+}
+
 void sim_operator_command(struct sim *s, struct sim_daemon *d, enum manager_cmd_kind kind, int node)
 {
     struct manager_cmd cmd = {.kind = kind};
     if (node >= 0)
         (void)str_copy(cmd.node, sizeof(cmd.node), s->names.nodes[node].name);
-    s->who = d->index;
-    sim_trace(s, "command %d for node %d", (int)kind, node);
-    cluster_command(d->cluster, &cmd, on_command_done, NULL);
+    sim_operator_give(s, d, &cmd);
 }
 
 struct sim_daemon *sim_operator_leader(struct sim *s)
@@ -152,7 +158,6 @@ static void finish_move(struct sim *s, struct sim_daemon *leader)
 void sim_operator_tick(struct sim *s)
 {
     struct sim_daemon *d = sim_operator_leader(s);
-    s->history.maintained |= s->history.set_back && s->operator.maintenance;
     if (!d)
         return;
     const struct view *v = &d->cluster->view;
@@ -161,11 +166,13 @@ void sim_operator_tick(struct sim *s)
         if (wanted != (v->nodes[i].drained && !v->nodes[i].rolling))
             sim_operator_command(s, d, wanted ? MANAGER_DRAIN : MANAGER_UNDRAIN, i);
     }
-    if (s->operator.maintenance != d->cluster->maintenance)
-        sim_operator_command(
-            s, d, s->operator.maintenance ? MANAGER_MAINTENANCE_ON : MANAGER_MAINTENANCE_OFF, -1);
+    const bool maintenance = s->operator.maintenance || s->now<s->aimed.maintenance_until;
+    if (maintenance != d->cluster->maintenance)
+        sim_operator_command(s, d, maintenance ? MANAGER_MAINTENANCE_ON : MANAGER_MAINTENANCE_OFF,
+                             -1);
     if (s->operator.switchover)
         ask_for_switchover(s, d);
+    sim_aimed_tick(s, d);
     rebuild_protected(s, d);
     restart_demoted_primary(s, d->cluster);
     adopt_source_of_copy(s, d);

@@ -13,7 +13,7 @@
 
 void sim_pg_init(struct sim *s)
 {
-    s->branches = 1;
+    s->branches = s->timeline_of[1] = 1;
     view_init(&s->names, "sim");
     for (int i = 0; i < s->n_nodes; i++) {
         char name[4] = {'n', (char)('0' + i), 0, 0};
@@ -54,13 +54,15 @@ void sim_pg_crash(struct sim *s, int i)
     struct sim_node *n = &s->nodes[i];
     if (n->up && !n->starting && !n->recovery)
         sim_tx_end(s, i);
-    if (n->up)
+    if (n->up) {
         sim_probe_server_ended(s, i);
+        n->down_at = s->now;
+    }
     n->up = n->frozen = n->starting = n->promoting = n->streaming = n->stopping = false;
     n->incarnation = sim_id(s);
     n->receive = n->confirmed = 0;
     n->misled = false;
-    n->paused_at = 0;
+    n->paused_at = n->late_fence_at = 0;
     if (n->leaving)
         n->upstream = -1;
     n->leaving = n->disk_hangs = false;
@@ -93,7 +95,9 @@ void sim_pg_rebuild(struct sim *s, int i, int writer)
     sim_trace(s, "node %d becomes a copy of %d", i, writer);
     sim_pg_crash(s, i);
     n->recovery = true;
-    n->read_only = false;
+    n->read_only = n->spliced = false;
+    /* A copy begins with a checkpoint. */
+    s->nodes[writer].start_checkpoint = 0;
     n->timeline = w->timeline;
     n->branch = w->branch;
     n->n_forks = w->n_forks;
@@ -116,6 +120,8 @@ static void fork_branch(struct sim *s, struct sim_node *n)
     n->forks[n->n_forks++] =
         (struct sim_fork){.timeline = n->timeline, .branch = n->branch, .end = n->flush};
     n->branch = ++s->branches;
+    BUG_ON(n->branch >= SIM_BRANCHES_MAX);
+    s->timeline_of[n->branch] = n->timeline;
 }
 
 void sim_pg_set_back(struct sim *s, int i, const struct sim_node *snapshot)
@@ -124,6 +130,7 @@ void sim_pg_set_back(struct sim *s, int i, const struct sim_node *snapshot)
     sim_pg_crash(s, i);
     n->recovery = snapshot->recovery;
     n->read_only = snapshot->read_only;
+    n->spliced = snapshot->spliced;
     n->timeline = snapshot->timeline;
     n->branch = snapshot->branch;
     n->n_forks = snapshot->n_forks;
@@ -146,7 +153,7 @@ void sim_pg_end_restore(struct sim *s, int i)
     uint32_t newest = 0;
     for (int j = 0; j < s->n_nodes; j++)
         newest = s->nodes[j].timeline > newest ? s->nodes[j].timeline : newest;
-    n->timeline = newest + 1;
+    s->timeline_of[n->branch] = n->timeline = newest + 1;
     sim_pg_start(s, i);
 }
 
@@ -198,8 +205,15 @@ static void stream_one(struct sim *s, int i)
     n->streaming = true;
     n->heard_at = s->now;
     n->misled = is_misled(s, n, u);
-    /* Two promotions have chosen one number, and a replica does not tell where its timeline began. */
-    s->history.obscured |= n->misled && !s->history.set_back;
+    /* By chance, both histories have a record with the bounds of the replica's last one. */
+    if (n->misled && !s->script.scenario && n->flush < u->flush &&
+        (n->flush + u->branch) % 4 == 0) {
+        sim_trace(s, "node %d replays on in the history of node %d", i, n->upstream);
+        n->spliced = true;
+        n->misled = false;
+        /* Nothing can tell the commits of its first history from the others any more. */
+        sim_excuses_set_back(s, n, u);
+    }
     if (n->misled) {
         n->receive = n->confirmed = u->flush;
         return;
@@ -223,6 +237,11 @@ void sim_pg_stream(struct sim *s)
 {
     for (int i = 0; i < s->n_nodes; i++) {
         struct sim_node *n = &s->nodes[i];
+        if (works(n) && n->late_fence_at && s->now >= n->late_fence_at) {
+            sim_trace(s, "a late fence arrives at node %d", i);
+            n->read_only |= n->late_fence_term >= n->term;
+            n->late_fence_at = 0;
+        }
         if (!works(n) || !n->recovery)
             continue;
         if (n->upstream >= 0 && (n->streaming || !n->leaving))
@@ -237,7 +256,7 @@ static void promoted(struct sim *s, struct sim_node *n)
 {
     fork_branch(s, n);
     n->replay = n->flush;
-    n->timeline++;
+    s->timeline_of[n->branch] = ++n->timeline;
     n->limit_in_wal = 0;
     n->start_checkpoint = 0;
     n->misled = false;

@@ -1,5 +1,5 @@
 /* The port for actions (action/actions.h): SQL on its way to the nodes, what it does there, and the
- * answers. An action that its daemon has given up does nothing any more. */
+ * answers. An action that its daemon has given up does nothing any more, unless it is a delayed fence. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -22,6 +22,8 @@ struct sim_action {
     action_done_cb done;
     void *arg;
     usec_t sent_at;
+    /* A fence whose session is open, and whose statement is delayed until then; else 0. */
+    usec_t delayed_until;
     /* The answer. */
     struct err err;
     struct term_fork fork;
@@ -38,6 +40,11 @@ static void push_action(struct sim *s, const struct sim_daemon *d, const struct 
 static void end_action(struct sim_daemon *d, struct sim_action *a)
 {
     d->process.running[a->place] = NULL;
+    if (a->delayed_until > sim_world->now &&
+        a->what.node.server == (int64_t)sim_world->nodes[a->target].incarnation) {
+        sim_world->nodes[a->target].late_fence_at = a->delayed_until;
+        sim_world->nodes[a->target].late_fence_term = a->what.term;
+    }
     if (a->what.fork && a->fork.frontier && !a->err.code)
         *a->what.fork = a->fork;
     if (a->what.answer && !a->err.code)
@@ -113,8 +120,10 @@ static int start_action(struct actions *port, const struct action *what, action_
                              .arg = arg,
                              .sent_at = sim_daemon_now(s, d)};
     d->process.running[place] = a;
-    if (fx.kind != FX_SLOTS)
+    if (fx.kind != FX_SLOTS) {
         sim_trace(s, "action %s node %d to %d", failover_effect_name(fx.kind), fx.node, fx.to);
+        sim_faults_order(s, a->target);
+    }
     push_action(s, d, a, SIM_EV_ACTION_LATE, what->timeout);
     if (!sim_send(s, sim_manager_end(d->index), a->target, &delay))
         push_action(s, d, a, SIM_EV_ACTION_LATE, BROKEN_AFTER);
@@ -188,6 +197,10 @@ static bool run_sql(struct sim *s, struct sim_action *a)
     struct sim_node *n = &s->nodes[a->target];
     if (!n->up || n->starting || !is_same_server(s, a) || !is_entitled(s, a))
         return false;
+    static const struct action fence = {.kind = FX_FENCE};
+    if (action_order_key(&fence) && action_order_key(&a->what) == action_order_key(&fence) &&
+        s->bug != SIM_BUG_LATE_FENCE)
+        n->late_fence_at = 0;
     if (a->fx.kind == FX_CHECKPOINT && n->refuses_checkpoint)
         return false;
     if (a->fx.kind == FX_PROMOTE)
@@ -214,6 +227,12 @@ static void action_arrives(struct sim *s, struct sim_daemon *d, struct sim_actio
     }
     if (has_to_wait(s, a)) {
         push_action(s, d, a, SIM_EV_ACTION_AT, 20 * SIM_MS);
+        return;
+    }
+    if (a->fx.kind == FX_FENCE && !a->delayed_until && sim_aimed_now(s) && is_same_server(s, a) &&
+        is_entitled(s, a) && sim_chance(s, 15)) {
+        a->delayed_until = s->now + (usec_t)sim_below(s, 5000) * SIM_MS;
+        push_action(s, d, a, SIM_EV_ACTION_AT, a->delayed_until - s->now);
         return;
     }
     if (!run_sql(s, a))

@@ -84,6 +84,10 @@ int __wrap_journal_store(const char *dir, const struct journal_record *r, struct
     if (!d->alive || (d->cluster && sim_bugs_journal_lies(sim_world, d, &r->memory)))
         return 0;
     const int rc = __real_journal_store(dir, r, e);
+    const struct decide_memory *was = &d->disk.written, *is = &r->memory;
+    if (d->cluster && (was->step != is->step || was->n_marks != is->n_marks ||
+                       was->writer_start != is->writer_start))
+        sim_faults_order(sim_world, view_find(&sim_world->names, is->target));
     d->disk.written = r->memory;
     d->disk.refused = rc != 0;
     if (rc == 0) {

@@ -14,7 +14,7 @@ static void configure_daemons(struct sim *s, int wanted)
     static const int sizes[] = {1, 1, 1, 1, 2, 2, 3, 3, 3, 4, 5};
     struct prng prng;
     prng_init(&prng, s->seed ^ UINT64_C(0x7a6e6973745f6e73));
-    const int n = sizes[prng_below(&prng, ARRAY_LEN(sizes))];
+    const int n = sizes[prng_below(&prng, s->aimed.on ? 7 : ARRAY_LEN(sizes))];
     const unsigned needs = sim_bug_needs(s->bug);
     if (!wanted && (needs & NEEDS_MEMBERS))
         wanted = n > 1 ? n : 2;
@@ -28,7 +28,7 @@ static void configure(struct sim *s)
 {
     static const int sizes[] = {3, 3, 3, 2, 4, 5, 1, 3, 6, 7};
     const unsigned needs = sim_bug_needs(s->bug);
-    s->n_nodes = sizes[sim_below(s, 10)];
+    s->n_nodes = sizes[sim_below(s, s->aimed.on ? 5 : 10)];
     quorum_policy_default(&s->quorum);
     if (s->n_nodes > 1 && (sim_chance(s, 50) || (needs & NEEDS_QUORUM)) && !(needs & NEEDS_ASYNC))
         s->quorum.k = 1 + (int)sim_below(s, (uint32_t)(s->n_nodes > 4 ? 3 : s->n_nodes - 1));
@@ -37,7 +37,7 @@ static void configure(struct sim *s)
                                                                             : FAILOVER_AUTOMATIC;
     if (sim_chance(s, 40) && !(needs & NEEDS_NO_STOP))
         s->step_down = s->seed % 2 ? STEP_DOWN_SQL : STEP_DOWN_STOP;
-    s->write_every = (sim_chance(s, 50) ? 40 : 300) * SIM_MS;
+    s->write_every = (sim_chance(s, 50) && !s->aimed.on ? 40 : 300) * SIM_MS;
     if (s->store.on) /* as many clients, but they come by several ways */
         s->write_every *= s->n_daemons;
     s->bypass_every = (20 + (usec_t)sim_below(s, 480)) * SIM_MS;
@@ -73,6 +73,7 @@ static void step_models(struct sim *s)
     sim_proxy_synced(s);
     sim_layout_tick(s);
     sim_sites_tick(s);
+    sim_excuses_tick(s);
     sim_history_tick(s);
     sim_operator_tick(s);
     for (int i = 0; s->store.on && i < s->n_daemons; i++) {
@@ -225,6 +226,7 @@ static void start(struct sim *s, int i)
 static void init_models(struct sim *s)
 {
     sim_pg_init(s);
+    sim_aimed_init(s);
     if (s->sites.n) {
         sim_sites_init(s);
     } else {
@@ -250,6 +252,8 @@ bool sim_run(struct sim *s, const struct sim_options *o)
     s->trace = o->trace;
     s->hash = UINT64_C(14695981039346656037);
     prng_init(&s->prng, s->seed);
+    const bool aimed = s->bug ? (sim_bug_needs(s->bug) & NEEDS_AIM) != 0 : s->seed % 7 < 3;
+    s->aimed.on = (aimed || o->aimed) && !o->scenario;
     configure_daemons(s, o->daemons);
     configure(s);
     if (o->sites || (sim_bug_needs(s->bug) & NEEDS_SITES))

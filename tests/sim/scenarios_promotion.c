@@ -126,7 +126,7 @@ static bool hide_node_1_and_let_node_2_follow(struct sim *s)
     set_cut(s, first_leader(s), 1, true);
     s->nodes[2].upstream = 1;
     s->nodes[2].use_slot = false;
-    s->history.tampered = s->history.obscured = true;
+    s->history.tampered = true;
     s->history.copies = BIT(1);
     return true;
 }

@@ -57,7 +57,7 @@ static void set_failover(const struct sim *s, enum sim_file file, struct failove
     if (s->step_down == STEP_DOWN_SQL)
         f->demote = REPL_DEMOTE_SQL;
     /* A whole run writes less than the default. */
-    if (s->history.on)
+    if (s->history.on || s->aimed.on)
         f->failover_max_lag = 16384;
     if (s->repair.on)
         (void)str_copy(f->node_command, sizeof(f->node_command), "model");

@@ -13,8 +13,10 @@
 #include "replication/base/prng.h"
 #include "proxy/core/commit/doubt.h"
 #include "replication/action/node_command.h"
+#include "aimed.h"
 #include "daemon.h"
 #include "event.h"
+#include "excuses.h"
 #include "history.h"
 #include "scenario.h"
 #include "shares.h"
@@ -103,6 +105,10 @@ struct sim_node {
     lsn_t start_checkpoint;
     /* It streams other WAL under its own timeline number: it confirms that, and cannot replay it. */
     bool misled;
+    /* It has replayed such WAL after all, so its data is that of two histories. */
+    bool spliced;
+    /* When it last stopped. */
+    usec_t down_at;
     /* Since when replay is paused by command; 0: it is not. */
     usec_t paused_at;
     /* max_connections, and the highest one of a primary in its WAL. */
@@ -119,6 +125,9 @@ struct sim_node {
     bool disk_hangs;
     usec_t disk_hung;
     bool refuses_checkpoint;
+    /* When the statement of a fence arrives that its daemon has given up, and its term; 0: none is on its way. */
+    usec_t late_fence_at;
+    uint64_t late_fence_term;
 };
 
 enum sim_bug {
@@ -167,6 +176,9 @@ enum sim_bug {
     SIM_BUG_TRUSTS_COPY, /* a primary on a newer timeline is judged by its position, not by its fork point */
     SIM_BUG_TRUSTS_SNAPSHOT, /* a primary that has restarted is not compared with what it had */
     SIM_BUG_TRUSTS_RESTART, /* replicas that were away at that time are not compared with it later */
+    SIM_BUG_NO_MINIMUM,     /* what the quorum has replayed is not remembered */
+    SIM_BUG_NO_WITHHOLDING, /* a replica that has missed a restart streams before it is compared */
+    SIM_BUG_LATE_FENCE,     /* the end of a fence does not wait for the fence */
 
     /* of several daemons */
     SIM_BUG_LATE_WRITE_LEASE,   /* a write lease is counted from the answer */
@@ -206,6 +218,7 @@ struct sim_committer {
     int node;
     uint64_t xid;
     usec_t sent_at, learned, until;
+    uint32_t branch; /* of the node, when it was asked */
     bool in_doubt;
     uint64_t tx; /* the transaction in doubt, as the model knows it */
     struct doubt_case fact;
@@ -256,6 +269,10 @@ struct sim_seen {
     int epoch_acks[SIM_EPOCHS_MAX];   /* node + 1 that acknowledged a write in this epoch */
     uint64_t epoch, version;          /* newest */
     usec_t acked_at;
+    /* The last position that this process has published of a primary. */
+    uint32_t branch;
+    lsn_t lsn;
+    uint64_t boot;
 };
 
 /* One tanist process, and what it leaves on its disk. */
@@ -304,6 +321,10 @@ struct sim_check {
     uint32_t acked_branch;
     usec_t acked_at;
     struct sim_reign reign;
+    /* The nodes that --accept-data-loss or adopt has chosen, and that were not announced since. */
+    uint64_t forced;
+    /* The branches that these commands have ended without detaching their quorum. */
+    bool unrevoked[SIM_BRANCHES_MAX];
     long acks, promotions, failovers, switchovers, restores, kept, gave_up, lost_writes;
     long doubts, told_committed, told_lost, told_unknown, told_wrong;
     lsn_t served[SIM_BRANCHES_MAX]; /* by branch: newest write that a server acknowledged */
@@ -388,6 +409,7 @@ struct sim {
     int n_nodes;
     int found; /* the node that was found by a name; -1: none */
     uint32_t branches;
+    uint32_t timeline_of[SIM_BRANCHES_MAX];
     struct sim_node nodes[SIM_NODES_MAX];
     int cut[SIM_ENDS][SIM_ENDS]; /* > 0: messages from row to column are lost */
     int loss_percent;
@@ -417,6 +439,8 @@ struct sim {
     struct sim_daemon daemons[SIM_DAEMONS_MAX];
     struct sim_repair repair;
     struct sim_history history;
+    struct sim_excuses excuses;
+    struct sim_aimed aimed;
     struct sim_check check;
     struct sim_operator operator;
     enum failover_mode mode;
@@ -468,6 +492,8 @@ void sim_operator_tick(struct sim *s);
 struct sim_daemon *sim_operator_leader(struct sim *s);
 /* Orders a new copy for the node. */
 void sim_operator_rebuild(struct sim *s, struct sim_daemon *leader, int node);
+/* Gives a command with all its options. */
+void sim_operator_give(struct sim *s, struct sim_daemon *d, const struct manager_cmd *cmd);
 /* Gives a command to a daemon that runs. `node` may be -1. */
 void sim_operator_command(struct sim *s, struct sim_daemon *d, enum manager_cmd_kind kind,
                           int node);
@@ -596,6 +622,8 @@ void sim_faults_init(struct sim *s);
 void sim_faults_promoted(struct sim *s, int node);
 void sim_faults_quorum(struct sim *s);
 void sim_faults_run(struct sim *s);
+/* A daemon has sent an order to `node`, or has written a record. `node` may be -1. */
+void sim_faults_order(struct sim *s, int node);
 /* These replicas lose the writer for `time`, and the writer fails during that time or soon after. */
 void sim_faults_behind(struct sim *s, int writer, uint64_t replicas, usec_t time);
 /* A candidate begins to fetch WAL from `source`. */
@@ -607,6 +635,8 @@ void sim_faults_event(struct sim *s, const struct sim_event *ev);
 /* faults_coord.c */
 void sim_trouble_init(struct sim *s);
 void sim_trouble_run(struct sim *s);
+/* The leader stands still, or loses etcd. */
+void sim_trouble_leader(struct sim *s);
 usec_t sim_trouble_order(struct sim *s, struct sim_daemon *d); /* so much later it is sent */
 void sim_trouble_heal(struct sim *s);
 void sim_trouble_event(struct sim *s, const struct sim_event *ev);
@@ -660,6 +690,7 @@ struct sim_options {
     bool trace;
     /* A seed without the faults of history.c is not run. */
     bool history_only;
+    bool aimed;  /* aimed.h; else the seed chooses */
     bool sites;  /* sites.h */
     int daemons; /* 0: as the seed says */
     /* NULL: the seed chooses the cluster and its faults. */
@@ -681,6 +712,7 @@ enum sim_need {
     /* The faults of history.c, which no other bug gets. */
     NEEDS_HISTORY = 64,
     NEEDS_SITES = 128,
+    NEEDS_AIM = 256,
 };
 /* Returns a set of these. */
 unsigned sim_bug_needs(enum sim_bug b);

@@ -1,0 +1,68 @@
+/* What the checks do not hold against tanist (doc/guarantees.md). An excuse covers one commit or one replica, and is counted. None of
+ * them lets a repair remove the last copy of a commit without a report (check_history.c). */
+#ifndef TANIST_SIM_EXCUSES_H
+#define TANIST_SIM_EXCUSES_H
+
+#include "daemon.h"
+#include "etcd.h"
+
+enum sim_excuse {
+    EXCUSE_NONE = 0,
+    /* For a commit that a primary lacks. */
+    EXCUSE_UNSEEN_SNAPSHOT,
+    EXCUSE_FALSE_CONFIRMATION,
+    EXCUSE_SAME_TIMELINE,
+    EXCUSE_COMMAND,
+    EXCUSE_UNREVOKED,
+    EXCUSE_REATTACHED,
+    /* For the answer to a commit in doubt. */
+    EXCUSE_DOUBT,
+    /* For a replica that is read although it has another history. */
+    EXCUSE_UNCOMPARED_READ,
+    EXCUSE_UNMARKED_READ,
+    EXCUSE_SPLICE,
+    EXCUSE_NR
+};
+
+struct sim_excuses {
+    long counts[EXCUSE_NR];
+    /* The replicas that are in these counts. */
+    uint64_t replicas[EXCUSE_NR];
+    int n_commits, n_set_backs;
+    /* The only change behind tanist's back is a primary's snapshot, and each process saw that primary with more WAL. */
+    bool snapshot_is_evident;
+    /* By daemon and branch: how far its process has seen the published primary's quorum replay. */
+    lsn_t replayed[SIM_DAEMONS_MAX][SIM_BRANCHES_MAX];
+    /* Since when the leader could have withheld each node's slot; 0: it cannot. */
+    usec_t withholdable_since[SIM_NODES_MAX];
+    /* The nodes for which that has lasted long enough, and the branch of their primary. */
+    uint64_t guarded;
+    uint32_t guarded_branch;
+};
+
+struct sim_node;
+
+/* Returns what the excuse counts, for people. */
+const char *sim_excuse_text(enum sim_excuse e);
+/* Notes what the daemons see. Call it at every step of the models. */
+void sim_excuses_tick(struct sim *s);
+/* A node's disk is replaced by a snapshot. `before` is the node itself, in s->nodes. */
+void sim_excuses_set_back(struct sim *s, const struct sim_node *before,
+                          const struct sim_node *after);
+/* A server has acknowledged a commit in quorum mode, to anybody. */
+void sim_excuses_served(struct sim *s, int node, uint32_t branch, lsn_t lsn);
+
+/* Returns true if a snapshot has taken a copy of the commit, or a replica of another history has confirmed it. */
+bool sim_excuses_lacks_copy(const struct sim *s, uint32_t branch, lsn_t lsn);
+/* Returns true if the node has other WAL under the timeline number of `branch`. */
+bool sim_excuses_same_timeline(const struct sim *s, int node, uint32_t branch);
+/* Excuses the served commits of a branch that the node lacks. Returns the position of one that has no excuse, or 0. */
+lsn_t sim_excuse_lacking(struct sim *s, int node, uint32_t branch);
+/* The operator gives up the served commits that the node lacks; with -1 all of them. */
+void sim_excuse_by_command(struct sim *s, int node);
+/* Returns true, and counts the commit at `lsn`, if `node` is a replaced primary, and a command or a snapshot has left it a quorum. */
+bool sim_excuse_old_primary(struct sim *s, int node, uint32_t branch, lsn_t lsn);
+/* Returns true if d may read from a replica that has WAL which `primary` lacks. */
+bool sim_excuse_read(struct sim *s, const struct sim_daemon *d, int replica, int primary);
+
+#endif
