@@ -100,15 +100,16 @@ static void on_action(void *arg, const struct err *e)
     free(p);
 }
 
-/* In quorum mode a receiver has a name that nobody else knows. One that has more than the writer's history gets none: its
- * walsender would count it, while it streams the end of the old timeline, as if it had what the writer commits now. */
+/* In quorum mode a receiver has a name that nobody else knows. A replica of another history gets none: it would confirm
+ * commits that it can never replay. */
 static void add_names(const struct cluster *c, struct action *a, int node, bool repair)
 {
     const struct decide_memory *m = repair ? &c->memory : &c->failover.memory;
     if (a->kind == FX_STEP_DOWN) /* what it takes over is the candidate's */
         str_copy(a->application_name, sizeof(a->application_name), c->view.nodes[node].name);
     a->archive = c->policy.quorum.k > 0;
-    const bool astray = repair && rejoin_need(&c->view, node) == REJOIN_REWIND;
+    const bool astray = view_is_refused(&c->view.nodes[node]) ||
+                        (repair && rejoin_need(&c->view, node) == REJOIN_REWIND);
     if (a->kind == FX_REPOINT && c->policy.quorum.k > 0 && m->quorum.secret && !astray)
         quorum_name(m->quorum.secret, c->view.nodes[node].name, a->application_name);
     if (a->kind == FX_PROMOTE && c->policy.quorum.k == 0) {

@@ -1,5 +1,6 @@
 /* Scenarios in which a node is promoted or copied unseen. */
 #include "replication/core/decide/history.h"
+#include "replication/cluster/cluster_quorum.h"
 #include "scenario_steps.h"
 
 /* ---- Node 1 is promoted unseen, and node 2 then gives its timeline the same number. ---- */
@@ -243,6 +244,29 @@ static bool show_node_1_after_node_2(struct sim *s)
 static bool node_2_is_refused(struct sim *s)
 {
     return primary_is_announced(s, 1) && view_is_refused(seen_by(first_leader(s), 2));
+}
+
+/* ---- In quorum mode, that twin is then started as a replica. ---- */
+
+static bool lose_primary_when_that_is_safe(struct sim *s)
+{
+    s->history.tampered = true;
+    return cluster_quorum_safe(first_leader(s)->cluster) == QUORUM_OK && lose_primary(s);
+}
+
+static bool restart_node_2_as_a_replica(struct sim *s)
+{
+    sim_pg_crash(s, 2);
+    s->nodes[2].recovery = true;
+    sim_pg_start(s, 2);
+    return true;
+}
+
+static bool node_2_confirms_nothing(struct sim *s)
+{
+    if (s->nodes[2].app == s->nodes[1].sync.secret)
+        sim_check_fail(s, "a refused node gets no name in the quorum", "node 2");
+    return s->nodes[2].upstream == 1;
 }
 
 /* ---- The same twin is first seen after the failover. ---- */
@@ -536,6 +560,14 @@ const struct sim_scenario sim_promotion_scenarios[] = {
      .daemons = 1,
      .steps = {lose_primary, promote_node_2_beside_node_1, show_node_1_after_node_2,
                node_2_is_refused}},
+    {.name = "twin-is-started-as-a-replica",
+     .nodes = 3,
+     .daemons = 1,
+     .quorum = 1,
+     .configure = do_without_node_command,
+     .steps = {lose_primary_when_that_is_safe, promote_node_2_beside_node_1,
+               show_node_1_after_node_2, node_2_is_refused, restart_node_2_as_a_replica,
+               node_2_confirms_nothing}},
     {.name = "twin-with-the-same-fork-is-seen-late",
      .nodes = 3,
      .daemons = 1,
