@@ -579,9 +579,26 @@ static void replica_of_two_possible_origins_is_protected(void **state)
     assert_int_equal(v.nodes[3].history, HISTORY_DIVERGED);
 }
 
+/* The replica is ahead of the refused primary. That shows lost WAL only if the primary was asked later. */
+static void replica_that_was_asked_later_tells_no_position(void **state)
+{
+    (void)state;
+    history_set_mark(&m, "pg1", HISTORY_DIVERGED, 5 * MB);
+    history_mark_nodes(&v, &m);
+    m.writer_lsn = 11 * MB;
+    coreview_replica(&v, 1, 0, 12 * MB, 12 * MB);
+    for (int later = 0; later <= 1; later++) {
+        struct decide_memory judged = m;
+        v.nodes[0].obs.position_at = v.nodes[1].obs.received_at + (later ? 1 : -1);
+        (void)history_judge(&judged, &v, &p);
+        assert_int_equal(judged.writer_lsn, later ? 12 * MB : 11 * MB);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup(replica_that_was_asked_later_tells_no_position, setup),
         cmocka_unit_test_setup(replica_of_two_possible_origins_is_protected, setup),
         cmocka_unit_test_setup(fork_points_count, setup),
         cmocka_unit_test_setup(quorum_mode_before_its_first_quorum, setup),
