@@ -1,5 +1,5 @@
 /* What the files of the pool share: pool_group.c, pool.c, pool_wait.c (who gets a server), pool_handover.c (between workers and
- * pools), pool_janitor.c (time). Worker's thread. */
+ * pools), pool_janitor.c (time), pool_facts.c. Worker's thread. */
 #ifndef TANIST_POOL_POOL_PRIVATE_H
 #define TANIST_POOL_POOL_PRIVATE_H
 
@@ -12,6 +12,8 @@ void pool_set_limits(struct pool *p, const struct config *c);
 /* Replaces the pool's part of the demand in the limit of its node. */
 void pool_set_demand(struct pool *p, int demand);
 
+/* Returns true if a client logs in, or a connection can be replaced only after a login has succeeded. */
+bool pool_needs_welcome(const struct pool *p);
 /* How many clients wait for a server of it, and since when the first of them does (now: nobody does). */
 size_t pool_demand(const struct pool *p);
 usec_t pool_demand_since(const struct pool *p, usec_t now);

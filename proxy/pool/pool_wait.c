@@ -20,78 +20,11 @@ static int suits(const struct lease *l, const struct server *s)
     return l->ops->suits(l, s);
 }
 
-/* -- demand ------------------------------------------------------------------------------------------------------- */
-
-/* Somebody logs in, or a server can only be replaced if a login succeeds. */
-static bool wants_welcome(const struct pool *p)
-{
-    const struct pool_group *g = p->group;
-    return g->welcome_at == p && !g->welcome && (!list_empty(&g->welcome_waiters) || g->role.due);
-}
-
 /* The primary refuses the key. Clients share the servers that there are, on whatever worker. */
 static bool must_share(const struct pool *p)
 {
-    return UNLIKELY(p->group->role.key == ROLE_KEY_REFUSED) && !wants_welcome(p) &&
+    return UNLIKELY(p->group->role.key == ROLE_KEY_REFUSED) && !pool_needs_welcome(p) &&
            limit_servers(p->limit) > 0;
-}
-
-size_t pool_demand(const struct pool *p)
-{
-    return p->waiters.count + (wants_welcome(p) ? 1 : 0);
-}
-
-static usec_t first_since(const struct list *l, usec_t now)
-{
-    struct list_node *n = list_first(l);
-    return n ? lease_at(n)->wait.queued_at : now;
-}
-
-usec_t pool_demand_since(const struct pool *p, usec_t now)
-{
-    const usec_t w = first_since(&p->waiters, now);
-    /* A login that no client waits for keeps its place at a shared limit. Two such pools would
-     * otherwise let each other go first without end. */
-    const usec_t claimed = p->claim.at ? p->claim.since : now;
-    const usec_t l = wants_welcome(p) ? first_since(&p->group->welcome_waiters, claimed) : now;
-    return w < l ? w : l;
-}
-
-struct poolpolicy_size pool_sizes(const struct pool *p)
-{
-    const struct pool_conf *c = &p->group->conf;
-    const struct limit *node = p->limit->shared[LIMIT_NODE];
-    struct poolpolicy_size size = {.size = (int)c->pool_size,
-                                   .min = (int)c->min_pool_size,
-                                   .reserve = (int)c->reserve_pool_size,
-                                   .reserve_timeout = c->reserve_pool_timeout,
-                                   .node_servers = limit_servers(node),
-                                   .node_max =
-                                       atomic_load_explicit(&node->max, memory_order_relaxed)};
-    for (int kind = 0; kind < STUCK_NR; kind++)
-        size.stuck[kind] = atomic_load_explicit(&p->limit->stuck[kind], memory_order_relaxed);
-    if (size.stuck[STUCK_IDLE] > 0)
-        size.ceiling = limit_ceiling(p->limit, size.size);
-    return size;
-}
-
-const char *pool_waits_for(const struct pool *p)
-{
-    if (p->group->paused)
-        return "paused";
-    if (p->full == p->limit)
-        return "pool_size";
-    if (p->full && atomic_load_explicit(&p->full->refused_above, memory_order_relaxed) > 0)
-        return "server_login_retry";
-    if (p->full && p->full == p->limit->shared[LIMIT_USER])
-        return "max_user_connections";
-    if (p->full && p->full == p->limit->shared[LIMIT_DB])
-        return "max_db_connections";
-    if (p->full)
-        return "node_headroom";
-    if (p->withheld != WITHHELD_NOTHING && list_empty(&p->login))
-        return "busy_node";
-    return worker_now() < p->retry_at ? "server_login_retry" : "login";
 }
 
 /* -- the window --------------------------------------------------------------------------------------------------- */
@@ -163,7 +96,7 @@ static size_t count_ending(const struct pool *p)
 /* A waiter that an idle or soon released server will serve needs no login. The welcome always needs one. */
 static bool window_allows_login(struct pool *p)
 {
-    if (wants_welcome(p) && list_empty(&p->login))
+    if (pool_needs_welcome(p) && list_empty(&p->login))
         return true;
     if ((p->withheld != WITHHELD_IDLE || list_empty(&p->idle)) &&
         p->login.count < holds_logins(p) && p->login.count + count_ending(p) < pool_demand(p))
@@ -202,7 +135,7 @@ static bool make_way(struct pool *p)
 static int capacity(const struct pool *p, usec_t waited)
 {
     const struct poolpolicy_size size = pool_sizes(p);
-    const bool proves = p->group->role.prove_after && wants_welcome(p);
+    const bool proves = p->group->role.prove_after && pool_needs_welcome(p);
     return poolpolicy_capacity(&size, waited) + (proves ? 1 : 0);
 }
 
@@ -234,7 +167,7 @@ static bool has_login_with(const struct pool *p, const struct params_ref *settin
 static struct params_ref *next_login_settings(const struct pool *p)
 {
     size_t ahead = p->login.count;
-    if (wants_welcome(p) && !has_login_with(p, NULL))
+    if (pool_needs_welcome(p) && !has_login_with(p, NULL))
         return NULL;
     LIST_FOR_EACH (n, &p->waiters) {
         struct params_ref *settings = login_settings_for(lease_at(n));
@@ -248,7 +181,7 @@ static struct params_ref *next_login_settings(const struct pool *p)
 /* Returns how many waiters have a place, but no connection that is under way. */
 static int count_unserved(const struct pool *p)
 {
-    return places_for_waiters(p) + wants_welcome(p) - (int)(p->login.count + p->idle.count);
+    return places_for_waiters(p) + pool_needs_welcome(p) - (int)(p->login.count + p->idle.count);
 }
 
 void pool_grow(struct pool *p)
@@ -259,7 +192,7 @@ void pool_grow(struct pool *p)
     bool opened = false;
     while (wants(p, now)) {
         struct err e;
-        if (!wants_welcome(p) && places_for_waiters(p) == 0) {
+        if (!pool_needs_welcome(p) && places_for_waiters(p) == 0) {
             full = p->limit;
             break;
         }
@@ -320,11 +253,6 @@ bool pool_keeps(const struct server *s, usec_t now)
         roles_pending(s->pool->group)) /* whoever takes it looks again */
         return true;
     return role_spares(s);
-}
-
-bool pool_close_needed(const struct server *s)
-{
-    return s->close_after || s->connected_at < s->pool->group->reconnect_at;
 }
 
 bool pool_recalls(const struct server *s)
@@ -466,23 +394,6 @@ void pool_wait(struct pool *p, struct lease *l)
     l->at = p;
     wait_begin(&l->wait, WAIT_CONNECTION, &p->waiters);
     pool_grow(p);
-}
-
-/* More than the settings allow now: they were lowered. */
-bool pool_too_many(const struct pool *p)
-{
-    const int servers = limit_servers(p->limit);
-    bool many = false;
-    if (UNLIKELY(servers > p->group->conf.pool_size)) {
-        const struct poolpolicy_size size = pool_sizes(p);
-        many = servers > poolpolicy_most(&size);
-    }
-    for (int i = 0; i < LIMIT_SHARED_NR; i++) {
-        const struct limit *l = p->limit->shared[i];
-        const int max = limit_max(l);
-        many |= max > 0 && limit_servers(l) > max;
-    }
-    return many;
 }
 
 void pool_release(struct pool *p, struct server *s)
