@@ -349,6 +349,29 @@ static void adopt_marks_replicas_of_a_newer_timeline(void **state)
     assert_int_equal(v.nodes[2].history, HISTORY_PROMOTED);
 }
 
+/* pg3 answers beside pg1 on a newer timeline, and the only replica follows it. */
+static enum decide_verdict verdict_beside_marked(enum node_history history, lsn_t lsn)
+{
+    assert_int_equal(setup(NULL), 0);
+    history_set_mark(&m, "pg3", history, lsn);
+    promote(2, 10 * MB);
+    coreview_unfollow(&v, 2);
+    coreview_replica(&v, 1, 2, 50 * MB, 50 * MB);
+    v.nodes[1].timeline = 2;
+    return round_of_probes();
+}
+
+static void given_up_primary_does_not_return(void **state)
+{
+    (void)state;
+    /* These are the marks of tanist adopt. */
+    assert_int_equal(verdict_beside_marked(HISTORY_PROMOTED, 0), DECIDE_STEADY);
+    assert_int_equal(verdict_beside_marked(HISTORY_DIVERGED, 40 * MB), DECIDE_STEADY);
+    /* The operator has promoted the node by hand, and moved the replica. */
+    assert_int_equal(verdict_beside_marked(HISTORY_PROMOTED, 10 * MB), DECIDE_SUCCEEDED);
+    assert_int_equal(verdict_beside_marked(HISTORY_DIVERGED, 10 * MB), DECIDE_SUCCEEDED);
+}
+
 /* The primary hangs in a WAL switch. The replicas have received its flushed part, and replayed the switch record. */
 static void stall_in_switch(uint32_t segment_size)
 {
@@ -616,6 +639,7 @@ int main(void)
         cmocka_unit_test_setup(former_primary_from_a_snapshot, setup),
         cmocka_unit_test_setup(followers_share_the_refusal, setup),
         cmocka_unit_test_setup(adopt_marks_those_ahead, setup),
+        cmocka_unit_test(given_up_primary_does_not_return),
         cmocka_unit_test_setup(adopt_marks_replicas_of_a_newer_timeline, setup),
         cmocka_unit_test(replayed_switch_is_not_ahead),
         cmocka_unit_test(only_the_primarys_own_switch_explains_a_lead),

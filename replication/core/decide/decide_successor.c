@@ -45,6 +45,15 @@ static bool has_every_replica(const struct scene *s, int w)
     return true;
 }
 
+/* A node that was refused for its promotion has its fork point in its mark. Any other, such as one that the operator has given up, may
+ * have forked from other WAL with the primary's timeline number. Its history file and its replicas prove nothing then. */
+static bool may_have_other_parent(const struct scene *s, int w)
+{
+    const struct history_mark *mark = history_mark_of(s->m, s->v->nodes[w].name);
+    return view_is_refused(&s->v->nodes[w]) && mark && !mark->timeline &&
+           (!mark->lsn || mark->lsn != history_shared(s->v, w, s->m->timeline));
+}
+
 int decide_successor_beside(const struct scene *s, const struct decide_policy *p, uint32_t than)
 {
     uint64_t claims = s->claims & ~BIT(s->announced);
@@ -59,7 +68,7 @@ int decide_successor_beside(const struct scene *s, const struct decide_policy *p
     const struct view_node *n = &s->v->nodes[w];
     if (manager_is_service(n->obs.manager) && p->mode == FAILOVER_FOLLOW)
         return -1;
-    if ((n->drained && p->mode != FAILOVER_FOLLOW) ||
+    if (((n->drained || may_have_other_parent(s, w)) && p->mode != FAILOVER_FOLLOW) ||
         (view_is_refused(n) && !has_every_replica(s, w)) || !history_suffices(s->v, s->m, p, w))
         return -1;
     if (view_followers(s->v, s->announced) > 0 && p->mode != FAILOVER_FOLLOW)
