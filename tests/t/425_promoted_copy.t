@@ -63,8 +63,9 @@ subtest 'a refusal outlasts a restart, although the copy lacks less than failove
     my $t = Tanist->new(cluster => $c, settings => { failover => { mode => 'automatic', node_command => $r->command } });
     $t->start;
     is(($t->cli('drain', 'pg3'))[0], 0, 'drain');
+    my $mark = $t->log_offset;
     rehearse($c, 'pg3');
-    is($t->wait_for_event('history.marked', 0, node => 'pg3')->{history}, 'promoted', 'the copy is refused');
+    is($t->wait_for_event('history.marked', $mark, node => 'pg3')->{history}, 'promoted', 'the copy is refused');
     $t->safe_psql('app', 'INSERT INTO ledger VALUES (1)');
     replicate($c, 'pg2');
     $t->stop;
@@ -99,7 +100,7 @@ subtest 'a copy that tanist never saw beside the primary' => sub {
     replicate($c, 'pg2');
     $c->stop('pg1');
     $t->start(topology => 0);
-    ok($t->wait_for_event('history.marked', 0, node => 'pg3'), 'is refused, because nothing shows its fork point');
+    ok($t->wait_for_event('history.marked', 0, node => 'pg3', history => 'promoted'), 'is refused, because nothing shows its fork point');
     like($t->wait_for_event('history.unreadable', 0, node => 'pg3')->{msg}, qr/timeline 4 .* the file is missing/, 'the log says why');
     eventually_ok(sub { cluster($t)->{verdict} eq 'down-manual' }, 'nothing is promoted in mode manual');
     like(cluster($t)->{advice}, qr/pg3 is on timeline 4, whose history file cannot be read/, 'status says it too');
@@ -121,7 +122,7 @@ subtest 'a detached replica of a managed service' => sub {
     my $t = Tanist->new(cluster => $c, name => 'managed', settings => { failover => { mode => 'follow' } });
     $t->start;
     rehearse($c, 'pg2');
-    ok($t->wait_for_event('history.marked', 0, node => 'pg2'), 'is refused');
+    ok($t->wait_for_event('history.marked', 0, node => 'pg2', history => 'promoted'), 'is refused');
     $t->safe_psql('app', 'INSERT INTO ledger VALUES (1)');
     is($c->sql('pg1', 'SELECT count(*) FROM ledger', 'app'), 1, 'writes go on to the writer');
     $c->stop('pg1');
