@@ -444,6 +444,57 @@ static void switchover_goes_back(void **state)
     }
 }
 
+static void start_switchover_until_the_fence(void)
+{
+    setup_world(3);
+    mute = BIT(FX_FENCE);
+    assert_int_equal(start(FAILOVER_SWITCHOVER, 1, false), 0);
+    while (answer_one())
+        continue;
+    assert_int_equal(failover_state_of(&f), FAILOVER_REVOKING);
+}
+
+static void pass(usec_t time)
+{
+    now += time;
+    event(FAILOVER_EV_TICK, FX_NONE, -1, 0);
+}
+
+static void switchover_waits_for_a_slow_fence(void **state)
+{
+    (void)state;
+    start_switchover_until_the_fence();
+    pass(6 * SEC);
+    assert_true(last[FX_FENCE].deadline > now);
+    event(FAILOVER_EV_DONE, FX_FENCE, 0, 0);
+    run();
+    assert_int_equal(f.result, FAILOVER_PROMOTED);
+
+    /* A primary that is down needs its failover. */
+    start_switchover_until_the_fence();
+    coreview_down(&v, 0, now);
+    pass(3 * SEC);
+    assert_int_equal(failover_state_of(&f), FAILOVER_ABORTING);
+}
+
+static void switchover_waits_for_a_suspect_candidate(void **state)
+{
+    (void)state;
+    static const enum health_verdict verdicts[] = {HEALTH_OK, HEALTH_DOWN, HEALTH_SUSPECT};
+    for (size_t i = 0; i < ARRAY_LEN(verdicts); i++) {
+        start_switchover_until_the_fence();
+        v.nodes[1].health.verdict = HEALTH_SUSPECT;
+        event(FAILOVER_EV_DONE, FX_FENCE, 0, 0);
+        pass(1200 * MS);
+        assert_int_equal(failover_state_of(&f), FAILOVER_CHOOSING);
+        v.nodes[1].health.verdict = verdicts[i];
+        pass(MS);
+        assert_int_equal(failover_state_of(&f) == FAILOVER_ABORTING, verdicts[i] == HEALTH_DOWN);
+        run();
+        assert_int_equal(f.result, verdicts[i] == HEALTH_OK ? FAILOVER_PROMOTED : FAILOVER_KEPT);
+    }
+}
+
 /* demote = sql: the old writer is a replica before the new one is promoted. */
 static void switchover_steps_down(void **state)
 {
@@ -997,6 +1048,8 @@ int main(void)
         cmocka_unit_test(preferred_node_has_time_to_replay_what_it_fetched),
         cmocka_unit_test(switchover),
         cmocka_unit_test(switchover_goes_back),
+        cmocka_unit_test(switchover_waits_for_a_slow_fence),
+        cmocka_unit_test(switchover_waits_for_a_suspect_candidate),
         cmocka_unit_test(switchover_steps_down),
         cmocka_unit_test(step_down_is_not_the_end),
         cmocka_unit_test(switchover_stops_the_old_primary),

@@ -9,7 +9,10 @@
 #define OTHERS_WAIT (300 * USEC_PER_MS)
 
 enum {
-    PLANNED = 3,
+    /* A switchover waits this many revoke_timeouts for a node that misses its probes. */
+    SWITCHOVER_WAITS = 3,
+    /* It waits longer for the fence of a primary that is only slow, because an abort needs the same statements. */
+    FENCE_WAITS = 10,
     REVOKE_DOUBLINGS_MAX = 2,
     MOVES_IN_A_STEP = FAILOVER_STATE_NR /* a step walks forward only: more is a loop */
 };
@@ -257,7 +260,7 @@ static bool step_holding(const struct failover_ctx *c)
         return false;
     /* Nobody is in a hurry to take a healthy writer's sessions from it, and giving up on it would be for nothing. */
     failover_run_move(c, FAILOVER_REVOKING,
-                      f->kind == FAILOVER_SWITCHOVER ? PLANNED * p->revoke_timeout
+                      f->kind == FAILOVER_SWITCHOVER ? FENCE_WAITS * p->revoke_timeout
                                                      : p->revoke_timeout,
                       "all workers drained");
     return true;
@@ -313,6 +316,17 @@ static bool revoking_counted(const struct failover_ctx *c)
     return true;
 }
 
+static bool switchover_may_wait(const struct failover_ctx *c)
+{
+    return c->in->now - c->f->since < SWITCHOVER_WAITS * c->in->policy->revoke_timeout;
+}
+
+static bool fence_is_overdue(const struct failover_ctx *c)
+{
+    const bool is_down = failover_run_node(c, c->f->old_writer)->health.verdict == HEALTH_DOWN;
+    return failover_run_late(c) || (is_down && !switchover_may_wait(c));
+}
+
 /* An old writer that answers is asked to fence itself, and in a failover no replica shall go on to hear it. In
  * asynchronous mode that is best effort, in quorum mode the revoked members are counted. */
 static bool step_revoking(const struct failover_ctx *c)
@@ -349,7 +363,7 @@ static bool step_revoking(const struct failover_ctx *c)
     if (f->hook_pending)
         return false;
     if (f->kind == FAILOVER_SWITCHOVER &&
-        (f->fence_failed || (f->fence_pending && failover_run_late(c)))) {
+        (f->fence_failed || (f->fence_pending && fence_is_overdue(c)))) {
         failover_run_abort(c, "the old primary could not be fenced");
         return true;
     }
@@ -454,6 +468,19 @@ static bool any_position_grows(const struct failover_ctx *c)
     return false;
 }
 
+/* The next probe of a suspect node shows whether a switchover has lost its candidate. */
+static bool awaits_suspect(const struct failover_ctx *c)
+{
+    const struct failover *f = c->f;
+    if (f->kind != FAILOVER_SWITCHOVER || f->candidate >= 0 || !switchover_may_wait(c))
+        return false;
+    for (int i = 0; i < c->in->view->n_nodes; i++)
+        if (i != f->old_writer && (f->named < 0 || f->named == i) &&
+            failover_run_node(c, i)->health.verdict == HEALTH_SUSPECT)
+            return true;
+    return false;
+}
+
 static bool step_choosing(const struct failover_ctx *c)
 {
     struct failover *f = c->f;
@@ -472,6 +499,10 @@ static bool step_choosing(const struct failover_ctx *c)
         return false;
     }
     failover_fetch_choose(c);
+    if (awaits_suspect(c)) {
+        failover_run_ask_again(c, -1);
+        return false;
+    }
     /* Whose promotion failed may be the only one that has all that was acknowledged: it is tried again. */
     if (f->candidate < 0 && failover_run_strict(c))
         f->excluded = 0;
