@@ -45,7 +45,7 @@ summarize() {
     printf '%s\n' "${durations[@]}" | sort -rn
     [ ${#failed[@]} -gt 0 ] || return 0
     # Once more at the end, which may be all that is kept of a long log.
-    grep -E -A3 '^ *#   Failed test|^ *# died|^# .*: skipped, ' "$log" | cut -c1-200 | head -16
+    grep -E -A6 '^ *#   Failed test|^ *# died|^# .*: skipped, ' "$log" | cut -c1-200 | head -16
     printf 'FAILED: %s\n' "${failed[@]}"
     return 1
 }
