@@ -132,8 +132,6 @@ struct server {
     uint8_t string_syntaxes;
     /* 0 if it takes any temp_buffers, else the key of those whom it suits: session/temp_buffers.h. */
     uint64_t temp_buffers;
-    /* Sessions have begun their temporary objects there by this statement, and none has set it. */
-    uint64_t temp_maker;
     struct sstmt_set prepared;
     struct sqlname_set sqlnames;
     uint64_t

@@ -20,7 +20,8 @@ void session_link(struct session *ss, struct server *s)
         server_forget_unnamed(s);
 }
 
-bool session_request_is_known(const struct session *ss)
+/* The inspected batch has arrived whole, and is part of no transaction block. */
+static bool request_is_known(const struct session *ss)
 {
     const struct batch *b = ss->batch;
     BUG_ON(!ss->group || !b);
@@ -34,7 +35,7 @@ bool session_may_change_backend(const struct session *ss)
     const struct batch *b = ss->batch;
     if (ss->loan)
         return false;
-    if (!session_request_is_known(ss))
+    if (!request_is_known(ss))
         return true;
     if (batch_only_sets(b) && session_only_sets(ss))
         return look_names_have(&ss->sets->names, "temp_buffers");

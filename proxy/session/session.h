@@ -172,10 +172,8 @@ enum session_sent { SESSION_SENT = 1, SESSION_WAIT, SESSION_FAILED };
  * the server may refuse them, so the batch goes on when it has answered. */
 enum session_sent session_send(struct session *ss, struct slice next) MUST_CHECK;
 
-/* Returns true if the inspected batch has arrived whole, and is part of no transaction block. */
-bool session_request_is_known(const struct session *ss);
-/* Returns true if it may reach a RESET, temp_buffers or unreadable code, or keep the connection for
- * statements that are not known yet. So may a login that seeks a dedicated backend. */
+/* Returns true if the inspected batch may reach a RESET, temp_buffers or unreadable code, or keep the
+ * connection for statements that are not known yet. So may a login that seeks a dedicated backend. */
 bool session_may_change_backend(const struct session *ss);
 
 #endif

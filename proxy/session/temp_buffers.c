@@ -37,31 +37,10 @@ static bool mark_if_used(struct session *ss, struct server *s)
     return true;
 }
 
-/* Returns the statement's key if the request is one statement that only makes temporary objects, else 0. */
-static uint64_t maker_key(const struct session *ss)
-{
-    const struct batch *b = ss->batch;
-    const bool only_makes = session_request_is_known(ss) && ss->touches == TOUCH_TEMP &&
-                            b->n_statements == 1 && !(b->footprint.facts & FOOTPRINT_OPAQUE_CODE);
-    return only_makes ? b->cost : 0;
-}
-
-/* A RESET is never refused. Code that sets something may set anything. */
-static void track_maker(const struct session *ss, struct server *s)
-{
-    const bool runs_code = ss->batch->bits != CLASS_SESSION || ss->tx != TX_IDLE;
-    if (s->temp_buffers == 0)
-        s->temp_maker = maker_key(ss);
-    if (own_temp_buffers(ss) || look_names_have(ss->names, "temp_buffers") ||
-        ((ss->facts & FACT_ALL_SETTINGS) && (runs_code || !(ss->facts & FACT_RESETS))))
-        s->temp_maker = 0;
-}
-
 void temp_buffers_note(struct session *ss)
 {
     struct server *s = ss->server;
     BUG_ON(!s);
-    track_maker(ss, s);
     /* Most code uses no temporary table. This test needs neither a round trip nor PL/pgSQL. */
     if (s->tx == TX_IDLE && mark_if_used(ss, s) && (ss->touches & TOUCH_ANY) == TOUCH_ANY &&
         !server_test_temp_buffers(s))
@@ -102,7 +81,6 @@ bool temp_buffers_query_size(struct session *ss)
 void temp_buffers_leave(struct session *ss, struct server *s)
 {
     BUG_ON(!s);
-    track_maker(ss, s);
     (void)mark_if_used(ss, s);
     /* A session takes its dedicated backend without asking whether it suits. */
     if (ss->temp_buffers.marked && s->temp_buffers != 0 && s->home_of && s->home_of != &ss->lease)
@@ -118,6 +96,5 @@ bool temp_buffers_suit(const struct session *ss, const struct server *s)
         ss->group->role.key == ROLE_KEY_REFUSED)
         return true;
     return !own_temp_buffers(ss) &&
-           (s->temp_buffers == session_key(ss) || !session_may_change_backend(ss) ||
-            (s->temp_maker != 0 && s->temp_maker == maker_key(ss)));
+           (s->temp_buffers == session_key(ss) || !session_may_change_backend(ss));
 }

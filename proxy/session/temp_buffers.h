@@ -5,8 +5,7 @@
  * such a backend only if one server would refuse it too: its session has used temporary buffers of
  * the same size.
  *
- * A lone CREATE TEMP TABLE pins its session, and would cost each short session a login. It also gets a
- * backend on which earlier sessions have begun with the same statement, and have not set temp_buffers.
+ * A CREATE TEMP TABLE is such a request: it pins its session, which may set the size before the first row.
  *
  * A connection is first marked for the one session that may have used a table there. The server's
  * answers then lift the mark, or widen it to a size. */

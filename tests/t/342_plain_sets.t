@@ -211,11 +211,11 @@ subtest 'requests that need no login of their own' => sub {
 
     my $session = sub { my $w = $t->wire; my @values = map { $w->query($_) } @_; $w->terminate; return $values[-1] };
     $t->wait_current;
-    %pids = map { $session->('CREATE TEMP TABLE cart (a int)', 'INSERT INTO cart VALUES (1)', $pid)->{rows}[0][0] => 1 } 1 .. 3;
-    is(scalar keys %pids, 1, 'short sessions with the same temporary table');
+    my $last = $session->('CREATE TEMP TABLE bulk (a int)', 'INSERT INTO bulk VALUES (1)', $pid)->{rows}[0][0];
+    is($session->($pid)->{rows}[0][0], $last, 'plain writes after the temporary table of another session');
     for my $size (30, 31) {
         my $r = $session->('CREATE TEMP TABLE bulk (a int)', "SET temp_buffers = '${size}MB'", q(INSERT INTO bulk VALUES (1) RETURNING current_setting('temp_buffers')));
-        is($r->{rows}[0][0], "${size}MB", 'another program may set temp_buffers before it uses its table');
+        is($r->{rows}[0][0], "${size}MB", 'the next session may set temp_buffers before it uses its table');
     }
 };
 
