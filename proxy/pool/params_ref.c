@@ -37,9 +37,8 @@ struct params_ref *pool_params(struct pool_group *g, const struct params *p)
     atomic_init(&r->refs, 2);
     const char *isolation = params_get(p, "default_transaction_isolation");
     const char *access = params_get(p, "default_transaction_read_only");
-    r->serializable = isolation && slice_ieq(slice_of(isolation), "serializable");
-    r->repeatable = isolation && slice_ieq(slice_of(isolation), "repeatable read");
-    r->committed = isolation && !r->serializable && !r->repeatable;
+    r->isolation = (uint8_t)(isolation ? classify_isolation_value(slice_of(isolation))
+                                       : ISOLATION_UNSPECIFIED);
     const char *commit = params_get(p, "synchronous_commit");
     r->commit = commit ? (uint8_t)classify_commit_value(slice_of(commit)) : COMMIT_KEPT;
     r->unflushed = r->commit >= COMMIT_MAYBE && !slice_ieq(slice_of(commit), "local") &&

@@ -38,18 +38,17 @@ enum { POOL_KEY_MAX = 256 };
 
 /* Settings, shared. */
 struct params_ref {
-    _Atomic uint32_t refs; /* servers that move take theirs along */
-    bool serializable; /* transactions are, if they do not say otherwise: no standby takes them */
-    bool read_only;    /* the same */
-    bool backslash;    /* standard_conforming_strings is off */
-    uint8_t commit;    /* enum classify_commit: what synchronous_commit is set to */
-    bool unflushed;    /* to off, however it is spelled */
-    bool repeatable, committed; /* the isolation; neither: what role and database say */
-    const char *path;           /* search_path; NULL: what role and database say */
-    struct params_ref *told;    /* of start-up parameters that a server has taken: reports.h */
-    struct list_node node;      /* in the group's list, which holds a reference */
-    usec_t refused_until;       /* no connection logs in with these before */
-    struct params p;            /* allocated only as far as p.len */
+    _Atomic uint32_t refs;   /* servers that move take theirs along */
+    uint8_t isolation;       /* enum classify_isolation; unspecified: what role and database say */
+    bool read_only;          /* transactions are, if they do not say otherwise */
+    bool backslash;          /* standard_conforming_strings is off */
+    uint8_t commit;          /* enum classify_commit: what synchronous_commit is set to */
+    bool unflushed;          /* to off, however it is spelled */
+    const char *path;        /* search_path; NULL: what role and database say */
+    struct params_ref *told; /* of start-up parameters that a server has taken: reports.h */
+    struct list_node node;   /* in the group's list, which holds a reference */
+    usec_t refused_until;    /* no connection logs in with these before */
+    struct params p;         /* allocated only as far as p.len */
 };
 
 void params_unref(struct params_ref *r); /* NULL is fine */

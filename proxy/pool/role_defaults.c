@@ -14,15 +14,6 @@ static bool shows_defaults(const struct pool *p)
            (!g->welcome && (!g->role.prove_after || g->welcome_at == p));
 }
 
-static enum classify_isolation parse_isolation(struct slice value)
-{
-    if (slice_eq(value, "serializable"))
-        return ISOLATION_SERIALIZABLE;
-    if (slice_eq(value, "repeatable read"))
-        return ISOLATION_REPEATABLE_READ;
-    return ISOLATION_READ_COMMITTED;
-}
-
 void role_defaults_take(const struct server *s, struct slice name, struct slice value)
 {
     BUG_ON(s->identity == IDENTITY_NOT_ASKED);
@@ -31,7 +22,7 @@ void role_defaults_take(const struct server *s, struct slice name, struct slice 
         return;
     txlimits_take(&d->limits, name, value);
     if (slice_eq(name, "default_transaction_isolation")) {
-        d->isolation = parse_isolation(value);
+        d->isolation = classify_isolation_value(value);
         d->as_of = s->connected_at;
     }
 }

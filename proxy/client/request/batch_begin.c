@@ -38,7 +38,8 @@ static bool role_is_serializable(const struct client *c)
 
 static bool is_serializable(const struct client *c)
 {
-    return UNLIKELY(c->session.params->serializable) || role_is_serializable(c);
+    return UNLIKELY(c->session.params->isolation == ISOLATION_SERIALIZABLE) ||
+           role_is_serializable(c);
 }
 
 /* A session that is pinned to a replica could not write. */

@@ -107,7 +107,8 @@ static enum primary_context context_of(const struct client *c)
         return PRIMARY_SESSION_MODE;
     if (ss->pin != PIN_NONE)
         return PRIMARY_PINNED;
-    if (ss->params->serializable || (in_transaction && txn_serializable(&c->txn)))
+    if (ss->params->isolation == ISOLATION_SERIALIZABLE ||
+        (in_transaction && txn_serializable(&c->txn)))
         return PRIMARY_SERIALIZABLE;
     if (in_transaction && c->group->rules.transaction_reads == TRANSACTION_READS_PRIMARY &&
         txn_is_repeatable(&c->txn) && !txn_read_only(&c->txn) && !txn_lasts(&c->txn) &&

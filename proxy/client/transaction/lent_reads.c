@@ -51,7 +51,8 @@ bool lent_reads_possible(const struct client *c, size_t from, struct lendable *l
 static bool needs_block(const struct client *c)
 {
     const struct pool_group *g = c->group;
-    if (c->batch->n_local > 0 || c->session.tx == TX_FAILED || c->session.params->repeatable ||
+    if (c->batch->n_local > 0 || c->session.tx == TX_FAILED ||
+        c->session.params->isolation == ISOLATION_REPEATABLE_READ ||
         role_defaults_isolation(g) != ISOLATION_READ_COMMITTED ||
         (g->role.serializable_until && worker_now() < g->role.serializable_until))
         return true;

@@ -69,12 +69,8 @@ void txn_set_request(struct client *c, enum txn_request request)
 /* Returns ISOLATION_UNSPECIFIED if only a backend can tell. */
 static enum classify_isolation default_isolation(const struct client *c)
 {
-    const struct params_ref *p = c->session.params;
-    if (p->serializable)
-        return ISOLATION_SERIALIZABLE;
-    if (p->repeatable)
-        return ISOLATION_REPEATABLE_READ;
-    return p->committed ? ISOLATION_READ_COMMITTED : role_defaults_isolation(c->group);
+    const enum classify_isolation own = c->session.params->isolation;
+    return own != ISOLATION_UNSPECIFIED ? own : role_defaults_isolation(c->group);
 }
 
 bool txn_surely_lasts(const struct client *c)
@@ -86,7 +82,8 @@ bool txn_surely_lasts(const struct client *c)
 bool txn_lasts_by_role(const struct client *c)
 {
     return txn_surely_lasts(c) && !txn_serializable(&c->txn) &&
-           c->txn.asked == ISOLATION_UNSPECIFIED && !c->session.params->repeatable;
+           c->txn.asked == ISOLATION_UNSPECIFIED &&
+           c->session.params->isolation != ISOLATION_REPEATABLE_READ;
 }
 
 static bool session_may_lend(const struct client *c)

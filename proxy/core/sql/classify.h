@@ -146,6 +146,8 @@ enum classify_commit {
 };
 /* What a value of synchronous_commit is: COMMIT_RAISED, COMMIT_LOWERED, or COMMIT_MAYBE if it is none. */
 enum classify_commit classify_commit_value(struct slice value);
+/* Returns the level that a valid value of default_transaction_isolation names. */
+enum classify_isolation classify_isolation_value(struct slice value);
 
 /* What the catalog does not know yet when the statement is done. */
 enum classify_defines {

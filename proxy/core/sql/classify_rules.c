@@ -32,6 +32,14 @@ enum classify_commit classify_commit_value(struct slice value)
     return COMMIT_MAYBE;
 }
 
+enum classify_isolation classify_isolation_value(struct slice value)
+{
+    if (slice_ieq(value, "serializable"))
+        return ISOLATION_SERIALIZABLE;
+    return slice_ieq(value, "repeatable read") ? ISOLATION_REPEATABLE_READ
+                                               : ISOLATION_READ_COMMITTED;
+}
+
 static struct slice unquoted(const struct lex_token *t)
 {
     if (t->kind == LEX_STRING && t->text.n > 2)
