@@ -203,9 +203,10 @@ doc/settings.md: tests/tools/settings-page $(B)/tanist
 conf/tanist.conf.sample: $(B)/tanist
 	$(B)/tanist config sample >$@.tmp && mv $@.tmp $@
 
-sample: ## write the sample file, the settings man page and doc/settings.md from the settings table
+sample: ## write the sample file, the settings man page, and the reference of settings, events, metrics and console
 	rm -f conf/tanist.conf.sample doc/tanist.conf.5.scd doc/settings.md
 	$(MAKE) conf/tanist.conf.sample doc/tanist.conf.5.scd doc/settings.md
+	tests/tools/lint-reference --write $(B)/tanist
 
 export DESTDIR PREFIX SYSCONFDIR UNITDIR
 

@@ -380,7 +380,7 @@ bench-classify: ## nanoseconds per statement of the classifier
 lint: lint-new lint-quick lint-source ## all lints
 
 # `make check` has lint-quick. The other lints need further programs, but no build.
-lint-quick: lint-calls lint-includes lint-owners lint-size lint-tokens lint-runbook lint-schedule lint-conf
+lint-quick: lint-calls lint-includes lint-owners lint-size lint-tokens lint-runbook lint-schedule lint-conf lint-reference
 lint-source: lint-headers lint-format lint-page
 
 lint-calls: $(B)/objects ## calls go down the folders of tests/folders, and circles are small
@@ -407,7 +407,10 @@ lint-new: ## clang-tidy, shellcheck and perlcritic for new files (ANALYZER=no: w
 lint-conf: $(if $(SHELL_SRC),$(QUICK)) ## the committed sample file is the generated one
 	@tests/tools/lint-conf $(QUICK)
 
-lint-tokens: ## every log event token is documented once
+lint-reference: $(QUICK) ## the tables of events, metrics and the console are complete and up to date
+	@tests/tools/lint-reference $(QUICK)
+
+lint-tokens: ## every log event is described once, with its levels and keys
 	@tests/tools/lint-tokens
 
 lint-runbook: ## the runbook has each alert and all that `tanist status` advises
@@ -435,4 +438,4 @@ compdb: ## write compile_commands.json
 .PHONY: check build-tests unit sim sim-fresh e2e schedule check-version diff diff-wrapped diff-shared diff-neighbours check-consistency soak chaos chaos-members check-drivers asan tsan \
 	memcheck fuzz fuzz-build fuzz-run fuzz-seeds fuzz-seeds-run cov check-regress check-classify bench bench-failover bench-site bench-steady \
 	bench-resolution bench-routing bench-applications bench-pages bench-cpu bench-rules bench-catalog bench-logins bench-bad-input bench-http bench-behind-slow bench-workers bench-classify lint lint-calls lint-includes lint-owners lint-headers lint-size lint-format lint-new lint-conf \
-	lint-tokens lint-runbook lint-schedule lint-page format check-install compdb
+	lint-reference lint-tokens lint-runbook lint-schedule lint-page format check-install compdb

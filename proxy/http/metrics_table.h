@@ -1,6 +1,7 @@
 /* Every metric: its name, type, words, and the column that it comes from. Constant.
  *
- * To add one: a row in metrics_table.c and its line in doc/http.md, which a test compares. Rows of one name stand together. */
+ * To add one, add a row to metrics_table.c and run `make sample`, which writes it into doc/http.md. A comment on a line of its own
+ * names the section of that page. Rows of one name stand together, and the first has the help. */
 #ifndef TANIST_PROXY_HTTP_METRICS_TABLE_H
 #define TANIST_PROXY_HTTP_METRICS_TABLE_H
 

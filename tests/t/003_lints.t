@@ -3,7 +3,7 @@ use strict;
 use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/../lib";
-use TestEnv qw($top);
+use TestEnv qw($top $binary);
 use File::Basename qw(dirname);
 use File::Path qw(make_path);
 use IPC::Run ();
@@ -144,6 +144,24 @@ put('tests/schedule', "${rows}new 20\n");
 is(lint('schedule'), $untimed, 'a row without a CPU time');
 put('tests/schedule', "${rows}new 2/0.5\ngone 2/0.5\n");
 like(lint('schedule'), qr{^[1-9]\d* tests/schedule:4: there is no tests/t/gone\.t}, 'a row without a file');
+
+# ---- lint-tokens ----
+
+put('proxy/logs.c', 'LOG_AT(LOG_INFO, "pool.full", LOG_KV({"user", name(u)}, {"node", n}), "x"); log_error("pool.new", "x");');
+put('replication/base/events.txt', "[Pools]\npool.full; debug; user\n    It is full.\npool.gone; info\n");
+my $complaints = lint('tokens');
+like($complaints, qr/\A1 .*\Q$_/s, $_) for 'pool.full lacks the level info', 'pool.full lacks the key node', 'event pool.new is not in', 'no code logs pool.gone';
+
+# ---- lint-reference ----
+
+put('proxy/http/metrics_table.c', qq(metrics[] = {\n    /* Pools */\n    GAUGE("bare", POOLS, "user", .column = "n"),\n};\n));
+put('proxy/admin/columns.txt', "[SHOW LISTS]\nlist, gone\n    a name\n[SHOW GONE]\n");
+put('doc/events.md', "<!-- make sample: events Pools -->\n<!-- end -->\n");
+put("doc/$_.md", '') for qw(http console);
+$complaints = lint('reference', $binary);
+like($complaints, qr/\A1 .*\Q$_/s, $_)
+    for 'its meaning: pool.gone', 'events.md is out of date', 'the metric bare has no help', 'needs the lines <!-- make sample: metrics Pools',
+    'the column items of SHOW LISTS has no description', 'SHOW LISTS has no column gone', 'there is no command SHOW GONE';
 
 chdir $top or die "$top: $!\n";
 done_testing();
