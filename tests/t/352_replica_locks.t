@@ -11,7 +11,7 @@ use Test::More;
 
 # Replay cancels nobody, so what hangs behind it hangs for good.
 my $conf = "max_standby_streaming_delay = -1\n";
-# Replay never checks for a deadlock if it begins to wait just before the alarm of this timer (doc/operations.md).
+# Replay never checks for a deadlock if it begins to wait just before the alarm of this timer (doc/servers.md).
 $conf .= "log_startup_progress_interval = 0\n" if TestEnv::major_of($TestEnv::server_bindir) >= 15;
 my $c = TanistCluster->new(replicas => 1, conf => $conf);
 $c->sql('pg1', <<'SQL', 'app');

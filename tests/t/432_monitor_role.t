@@ -1,4 +1,4 @@
-# The rights that doc/operations.md tells to give are enough for everything: quorum mode, a failover, a returned old primary.
+# The rights that doc/servers.md tells to give are enough for everything: quorum mode, a failover, a returned old primary.
 use strict;
 use warnings;
 use FindBin;
@@ -11,7 +11,7 @@ use TestEnv qw($top eventually_ok);
 use PostgreSQL::Test::Utils;
 use Test::More;
 
-my ($grants, $grants_17) = slurp_file("$top/doc/operations.md") =~ /^```sql\n(.*?)^```/msg or die "operations.md: no grants\n";
+my ($grants, $grants_17) = slurp_file("$top/doc/servers.md") =~ /^```sql\n(.*?)^```/msg or die "servers.md: no grants\n";
 
 # After two failovers a replica is left that commits can wait for.
 my $c = TanistCluster->new(replicas => 3);
