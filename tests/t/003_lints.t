@@ -158,10 +158,12 @@ put('proxy/http/metrics_table.c', qq(metrics[] = {\n    /* Pools */\n    GAUGE("
 put('proxy/admin/columns.txt', "[SHOW LISTS]\nlist, gone\n    a name\n[SHOW GONE]\n");
 put('doc/events.md', "<!-- make sample: events Pools -->\n<!-- end -->\n");
 put("doc/$_.md", '') for qw(http console);
+put('doc/architecture.md', '`pool/moved.h`');
 $complaints = lint('reference', $binary);
 like($complaints, qr/\A1 .*\Q$_/s, $_)
     for 'its meaning: pool.gone', 'events.md is out of date', 'the metric bare has no help', 'needs the lines <!-- make sample: metrics Pools',
-    'the column items of SHOW LISTS has no description', 'SHOW LISTS has no column gone', 'there is no command SHOW GONE';
+    'the column items of SHOW LISTS has no description', 'SHOW LISTS has no column gone', 'there is no command SHOW GONE',
+    'there is no pool/moved.h';
 
 chdir $top or die "$top: $!\n";
 done_testing();
