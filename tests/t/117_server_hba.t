@@ -253,5 +253,12 @@ subtest 'the setting' => sub {
     like(login('192.0.2.9'), qr/^28000/, 'on again');
 };
 
+subtest 'a start while PostgreSQL is down' => sub {
+    $t->stop;
+    $c->node('pg2')->stop('fast');
+    $t->start(topology => 0);
+    like(login('192.0.2.1'), qr/^57P03 no primary is available.*Check that PostgreSQL runs/, 'the refusal names the cause');
+};
+
 $t->stop;
 done_testing;

@@ -104,14 +104,24 @@ static bool read_address(struct attempt *a)
     return hba_address_parse(a->host, &a->request.address);
 }
 
+static void refuse_without_rules(struct client *c, const char *hint)
+{
+    if (roles_primary_is_up(worker_topo(c->w, c->login->cluster)))
+        client_fatal(c, ERRRESP_CANNOT_CONNECT_NOW,
+                     "the rules of the primary's pg_hba.conf are not known", hint);
+    else
+        client_fatal(c, ERRRESP_CANNOT_CONNECT_NOW,
+                     "no primary is available, so tanist cannot read its pg_hba.conf",
+                     "Check that PostgreSQL runs; \"tanist status\" shows each node.");
+}
+
 static const struct hba *find_rules(struct client *c)
 {
     if (c->w->conf->auth.auth_hba != AUTH_HBA_SERVER)
         return c->w->conf->hba;
     const struct hba_offer *offer = server_hba_of(c->w, c->login->cluster);
     if (!offer->rules && offer->hint[0])
-        client_fatal(c, ERRRESP_CANNOT_CONNECT_NOW,
-                     "the rules of the primary's pg_hba.conf are not known", offer->hint);
+        refuse_without_rules(c, offer->hint);
     else if (!offer->rules)
         lookups_wait(c);
     return offer->rules;
