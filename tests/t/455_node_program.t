@@ -98,6 +98,21 @@ $program->ends(0, 'restart', 'restart', 'pg2');
 is($c->sql('pg2', 'SHOW cluster_name'), 'pg2', 'keeps the options of the command line');
 streams('pg2', 'pg1');
 
+# ---- A replica lacks the folder of a new tablespace ----
+
+$c->sql('pg2', 'SELECT pg_wal_replay_pause()');
+mkdir "$dir/new-space";
+$c->sql('pg1', $_) for 'CREATE TABLE to_replay AS SELECT generate_series(1, 50000)', 'DROP TABLE to_replay',
+    "CREATE TABLESPACE new_space LOCATION '$dir/new-space'", 'DROP TABLESPACE new_space';
+rmdir "$dir/new-space" or die "rmdir: $!\n";
+$c->sql('pg2', 'SELECT pg_wal_replay_resume()');
+eventually_ok(sub { !-e "$data{pg2}/postmaster.pid" }, 'the replica stops at the record');
+$r = $program->ends(1, 'its start fails', 'start', 'pg2', ROLE => 'replica');
+like($r->{error}, qr/does not start: directory ".*new-space" does not exist/, 'and names the folder');
+mkdir "$dir/new-space";
+$program->ends(0, 'with the folder it starts', 'start', 'pg2', ROLE => 'replica');
+streams('pg2', 'pg1');
+
 # ---- An upgrade of the package ----
 
 SKIP: {

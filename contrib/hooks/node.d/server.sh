@@ -254,9 +254,22 @@ await_unit() {
     done
 }
 
+# Prints the error of the startup process, if the end of the log shows that it has stopped the server.
+recovery_error() {
+    { tail -n 40 "$log" 2>/dev/null || true; } | awk '
+        /starting PostgreSQL/ { cause = "" }
+        /(FATAL|PANIC): / { errors[++n] = $0 }
+        match($0, /startup process \(PID [0-9]+/) {
+            pid = substr($0, RSTART, RLENGTH)
+            sub(/.* /, "", pid)
+            for (i = 1; i <= n; i++) if (errors[i] ~ "(^|[^0-9])" pid "[^0-9]") cause = errors[i]
+        }
+        END { sub(/.*(FATAL|PANIC): +/, "", cause); print cause }'
+}
+
 # Starts the server, which does not inherit the lock. Recovery of a standby can take hours, so it is awaited for 5 s only.
 launch() {
-    local job began
+    local job began cause
     say step start
     clear_remains
     if ! starts_as_primary; then
@@ -267,13 +280,15 @@ launch() {
     began=$SECONDS
     if under_systemd; then await_unit; fi
     choose_manager
+    cause=$(starts_as_primary || recovery_error)
     chmod o-w "$data"
     # With -f the job stays a process of this user, which `kill -0` can ask; sudo is root's.
     setsid -f -w "${starter[@]}" </dev/null >"$work/start.log" 2>&1 {lock}>&- &
     job=$!
     while ((SECONDS < began + 3600)); do
         if runs; then
-            [[ ! ${pid_file[7]-} =~ ^(ready|standby) ]] || return 0
+            # A standby accepts connections before it comes to the record at which it failed last time.
+            [[ $cause || ! ${pid_file[7]-} =~ ^(ready|standby) ]] || return 0
             starts_as_primary || ((SECONDS <= began + 5)) || return 0
         elif ! kill -0 "$job" 2>/dev/null && ! runs; then
             break
@@ -281,7 +296,8 @@ launch() {
         pause 0.01
     done
     tail -q -n 8 "$work/start.log" "$log" >&2 || true
-    fail 1 "the server does not start. Read $log"
+    cause=$(recovery_error)
+    fail 1 "the server does not start${cause:+: $cause}. Read $log"
 }
 
 # ---- The node's own files: pg_rewind and pg_basebackup bring those of the primary ----
