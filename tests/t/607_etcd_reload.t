@@ -48,7 +48,7 @@ sub renews_ok
 my $load = Load->new(tanist => $t, writers => 1);
 my $dead = 'http://127.0.0.1:' . PostgreSQL::Test::Cluster::get_free_port();
 unlike(reload(etcd => "$dead," . $etcd->urls), qr/restart/, 'another list needs no restart') or die "the list is not reloaded\n";
-eventually_ok(sub { status() =~ /repair \Q$dead\E/ }, 'the survey asks the new URL');
+eventually_ok(sub { status() =~ /nothing\s+answers\s+at\s+\Q$dead\E/ }, 'the survey asks the new URL');
 
 install('ca', qw(stranger.crt etcd.crt));
 install($_, "etcd.$_") for qw(crt key);

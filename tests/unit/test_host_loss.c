@@ -31,6 +31,8 @@ static const struct layout {
     {"a", "ab", "ab", "etcd", .words = "run three"},
     {"aab", "ab", "ab", "etcd", .words = "too many are on host a"},
     {"abc", "ab", "ab", "etcd", .voters = 4, .words = "3 of 4 members and needs 3: list the URL"},
+    {"abC", "ab", "ab", "etcd", .voters = 3, .words = "repair http://c:3"},
+    {"abcD", "ab", "ab", "ok", .voters = 3, .words = "http://d:4. Take the URL of a removed"},
     {"ab?", "ab", "ab", .reason = "unasked"},
     {"abc", "aB", "ab", .reason = "members"},
     {"abc", "aa", "ab", .reason = "members"},

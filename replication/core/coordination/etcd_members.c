@@ -93,10 +93,15 @@ void etcd_members_describe(const struct etcd_members *e, struct strbuf *out)
         const struct slice host = host_of_url(e->at[vital_host(e)].url);
         strbuf_addf(out, ", but too many are on host %.*s", (int)host.n, host.p);
     }
+    /* If every voter of etcd's own list works, a silent URL is not that of a broken voter. */
+    const bool surplus = missing && e->voters && count_working(e) >= e->voters;
+    const char *lead = surplus ? ": all of them work, but nothing answers at " : ": repair ";
     for (int i = 0, n = 0; i < e->n; i++)
         if (missing >> i & 1)
-            strbuf_addf(out, "%s%s", n++ ? ", " : ": repair ", e->at[i].url);
-    if (!missing && etcd_members_lack_one(e))
+            strbuf_addf(out, "%s%s", n++ ? ", " : lead, e->at[i].url);
+    if (surplus)
+        strbuf_adds(out, ". Take the URL of a removed member out of the setting etcd");
+    else if (!missing && etcd_members_lack_one(e))
         strbuf_adds(out, ": list the URL of each in [coordination] etcd");
     else if (!missing && reserve != ETCD_RESERVE_HOST)
         strbuf_adds(out, ": run three, each on a host of its own");

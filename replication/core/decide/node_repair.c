@@ -20,7 +20,8 @@ enum { FUTILE_MAX = 3 };
 /* The discard needs a walsender that has caught up, which a probe of the replica does not show. */
 enum { DISCARD_TRIES = 3 };
 
-static const char NO_EFFECT[] = "the last try succeeded without effect: see PostgreSQL's log";
+static const char NO_EFFECT[] =
+    "PostgreSQL was started, but has stopped again or cannot follow: its log has the cause";
 static const char DIVERGED[] = "its WAL differs from the primary's within one timeline, so it "
                                "cannot be rewound; it may have commits that the primary lacks";
 
