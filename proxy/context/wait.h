@@ -4,7 +4,15 @@
  * A wait is checked from the run queue, when its time has come or something has changed. The table
  * in client/request/wait_reasons.c says what each reason does then. A check may come at any time:
  * a deadline stays in the heap when its wait ends, and serves the client's next waits too. So a
- * client that queues for every request changes the heap once in query_wait_notify. */
+ * client that queues for every request changes the heap once in query_wait_notify.
+ *
+ * A wait ends in one of two ways. A pool or a rule hands a free connection or slot to the first
+ * client of its queue. Other waits are checked from the run queue: after a new snapshot, when a
+ * node has room again, and at their deadline. A request that is routed again in vain keeps its
+ * place. Limits count for the whole request, so a change of queue does not prolong client_hold.
+ *
+ * Each worker has one heap of deadlines and one timer. The janitor applies the other time
+ * limits: those of running statements, transactions and idle sessions. */
 #ifndef TANIST_CONTEXT_WAIT_H
 #define TANIST_CONTEXT_WAIT_H
 

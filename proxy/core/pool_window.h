@@ -7,7 +7,10 @@
  *
  * Benchmark rows, in the first second of a pool: set-read for the pace of logins, and selects of 256 clients for the probe.
  *
- * Pure. One window belongs to each pool of a worker. */
+ * Pure. One window belongs to each pool of a worker.
+ *
+ * A pool prefers the connection used last. Writes do not count for the window, because
+ * concurrent commits share a flush and a message to each replica. */
 #ifndef TANIST_CORE_POOL_WINDOW_H
 #define TANIST_CORE_POOL_WINDOW_H
 

@@ -1,6 +1,9 @@
 /* Listening sockets and who gets an accepted one. The manager opens them; the first worker accepts for all and hands each
  * descriptor to the worker with the fewest clients. So a crowd of logins does not keep the manager from its probes, and a single
- * worker has its clients at once. */
+ * worker has its clients at once.
+ *
+ * The first worker chooses among four workers, or one for each 16 clients if that is more: a
+ * worker with few clients wakes up for every message and shares no reads. */
 #ifndef TANIST_PROXY_LISTENER_H
 #define TANIST_PROXY_LISTENER_H
 

@@ -1,6 +1,14 @@
 /* Catalogs of databases for the classifier: loaded by the manager through WATCH_CATALOG, handed to workers as immutable
  * refcounted objects, refreshed when the database's catalog changed. A database that nobody uses costs nothing: it is not asked
- * (core/sql/catalog_watch.h), and forgotten in the end. */
+ * (core/sql/catalog_watch.h), and forgotten in the end.
+ *
+ * Plain queries fetch objects, edges and bodies in one snapshot. The graph is then built in
+ * slices of 10 ms on the manager's loop.
+ *
+ * A catalog of up to 10,000 rows is loaded from the primary, and a larger one preferably from a
+ * replica. The pause between two loads is at least four times as long as a load. The loads that
+ * only the stream causes also share a budget for each cluster: ten seconds at once, and then a
+ * quarter of one backend's time. */
 #ifndef TANIST_METADATA_CATALOGS_H
 #define TANIST_METADATA_CATALOGS_H
 

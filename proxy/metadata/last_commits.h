@@ -3,7 +3,9 @@
  *
  * A database has slots while it has a catalog. They count only for a read whose table map equals the
  * newest one, and only while that has all DDL that the stream has brought. Any other read depends on
- * the whole WAL. */
+ * the whole WAL.
+ *
+ * A new map may be ahead of the stream, so commits from before its snapshot raise every slot. */
 #ifndef TANIST_METADATA_LAST_COMMITS_H
 #define TANIST_METADATA_LAST_COMMITS_H
 

@@ -1,6 +1,16 @@
 /* The login cache answers what a login must know besides its start-up packet. Equal requests share
  * one read, and core/login_reuse.h decides whether an earlier value serves. Each kind of value has
- * a row in login_sources. Manager's thread, unless a function says otherwise. */
+ * a row in login_sources. Manager's thread, unless a function says otherwise.
+ *
+ * Each kind has a bound, and the last reference wipes a value. These values serve a later login:
+ *
+ * - a verifier: for auth_cache_ttl while the primary is down or slow, unless a role has changed;
+ *   and in place of a query that no node could answer.
+ * - a role and its memberships: only while the primary does not answer, and until a role
+ *   changes.
+ * - an accepted password, as a keyed hash: for auth_cache_ttl, until a role changes or a node
+ *   refuses the pool's key.
+ * - this host's interfaces and users: for one second. */
 #ifndef TANIST_METADATA_LOGIN_CACHE_H
 #define TANIST_METADATA_LOGIN_CACHE_H
 

@@ -3,7 +3,12 @@
  *
  * A walsender takes no SQL, so an ordinary session with the same random application_name goes
  * first. It claims a place in max_wal_senders. Then it finds the walsender beside itself, which
- * proves that both have reached the same server in the same incarnation, and ends. */
+ * proves that both have reached the same server in the same incarnation, and ends.
+ *
+ * The session also proves the timeline. The manager decides when the thread connects
+ * (core/wal_stream_plan.h), and the two exchange notes. A stream begins anew when it is 64 MB
+ * behind, or silent for about three seconds. A tanist that is frozen or cut off delays the
+ * primary's shutdown by at most two seconds. */
 #ifndef TANIST_METADATA_WAL_RECEIVER_H
 #define TANIST_METADATA_WAL_RECEIVER_H
 

@@ -1,4 +1,27 @@
-/* The background queries of the proxy. watch.h explains the members of a row. */
+/* The background queries of the proxy. watch.h explains the members of a row.
+ *
+ * The pause of a watch grows after slow answers.
+ *
+ * - "roles" runs twice a second while clients are connected, so that after a change of a role, a
+ *   real login to PostgreSQL decides about the next client.
+ * - "hba" runs twice a second with auth_hba = server, so that logins follow the primary's
+ *   pg_hba.conf.
+ * - "password settings" runs before auth_query, at most every 30 s, so that an unknown user gets
+ *   the same exchange as a known one.
+ * - "code" runs every second in the busiest databases, so that server connections change
+ *   sessions without a reset.
+ * - "databases" runs every 30 s, so that databases that have not changed are not queried.
+ * - "catalog" runs after DDL, the start of a WAL stream, an unknown name, or a change that the
+ *   last two have found, so that statements are classified by a current catalog.
+ * - "locks" runs while a full pool, or one on a replica, has slow requests, so that connections
+ *   that wait for locks do not starve other clients.
+ * - "walsenders" runs every second while a WAL stream is wanted, so that the stream starts when
+ *   it may, and leaves room for replicas and backups.
+ *
+ * Three checks in replication/service are not watches: the archive's backlog, a full disk or
+ * read-only default, and refused logins. Their results are inputs of the control plane, which
+ * lies below proxy/ and cannot call it. Only the first is periodic. The others begin after a
+ * hint, and the last opens sessions instead of running a query. */
 #include "replication/base/embed_sql.h"
 #include "catalogs_private.h"
 #include "lock_waits.h"

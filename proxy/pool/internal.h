@@ -1,5 +1,10 @@
 /* The sender of internal statements: those that tanist itself runs on a pooled server connection.
- * A feature describes its statement by a constant struct internal. Worker's thread. */
+ * A feature describes its statement by a constant struct internal. Worker's thread.
+ *
+ * Internal statements are the setup of a session, the session-state query, the query for a
+ * transaction id, and the cleanup. The constant names the form of the messages, and the
+ * callbacks for the answer (answer.h). The callback "then" runs after the scan of the answer,
+ * and may send again or release the connection. */
 #ifndef TANIST_POOL_INTERNAL_H
 #define TANIST_POOL_INTERNAL_H
 

@@ -4,7 +4,12 @@
  * A worker whose clients wait sets its bit in limit.wanted and then reads limit.idle. A worker with
  * an idle connection sets its bit in limit.idle and then reads limit.wanted. These accesses are
  * sequentially consistent, so one of the two sees the other. It clears one bit of limit.idle and
- * sends that worker a reminder. No other worker is woken. */
+ * sends that worker a reminder. No other worker is woken.
+ *
+ * Pool limits are shared atomic counts; idle server connections and cancel requests move between
+ * workers as messages. A connection that comes free goes to the worker whose client has waited
+ * longest. The clients of its own worker come first, until another has waited twice as long (at
+ * least 5 ms and at most 1 s longer). */
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>

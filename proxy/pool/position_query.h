@@ -2,7 +2,17 @@
  * that arrived before it was sent. A few may be under way to a node.
  *
  * The control connection is opened on demand and closed when idle. While there is none, the
- * manager's samples take the query's place. Worker's thread. */
+ * manager's samples take the query's place. Worker's thread.
+ *
+ * The query is a prepared statement that every role may run, and leaves at the end of the loop's
+ * turn. Up to four queries are under way in libpq's pipeline mode, so that a read waits for one
+ * round trip and not for two. A replica that lacks a read's commit is asked every millisecond,
+ * or less often if it is usually slow.
+ *
+ * Answers and the manager's samples enter one history for each node (core/route/positions.h),
+ * which a new postmaster incarnation, timeline or role empties. The primary's positions count
+ * only within the write lease. A new connection is used after the next sample, which proves that
+ * it reaches the postmaster incarnation that the snapshot names. */
 #ifndef TANIST_POOL_POSITION_QUERY_H
 #define TANIST_POOL_POSITION_QUERY_H
 

@@ -1,6 +1,8 @@
 /* Sessions of one application mostly differ only in the values of a few custom settings, such as a
  * tenant. A connection passes between them without a reset: prepared statements overwrite each of
- * those settings. Worker's thread. */
+ * those settings. Worker's thread.
+ *
+ * That relies on the manager, which verifies the busiest databases' code every second. */
 #ifndef TANIST_SESSION_OVERWRITE_H
 #define TANIST_SESSION_OVERWRITE_H
 

@@ -3,7 +3,9 @@
  *
  * A pool learns that a name is a placeholder from the session-state query behind a SET that the
  * primary has accepted. A module may be added later. So the names hold for at most ten seconds, and
- * only while the worker has a usable connection to the primary that was open when it learned them. */
+ * only while the worker has a usable connection to the primary that was open when it learned them.
+ *
+ * On PostgreSQL 15 and later, tanist answers a lone SET of an ASCII value itself. */
 #ifndef TANIST_SESSION_PLACEHOLDERS_H
 #define TANIST_SESSION_PLACEHOLDERS_H
 

@@ -5,7 +5,9 @@
  *
  * Several SQL_FILE and SQL_TEXT in a row are joined. The symbol is global. The Makefile finds each
  * .c file that includes this header and compiles it without link-time optimisation, so a file on
- * the hot path leaves its queries to another file. */
+ * the hot path leaves its queries to another file.
+ *
+ * Statements that are assembled from parts, such as those for advisory locks, stay in C. */
 #ifndef TANIST_BASE_EMBED_SQL_H
 #define TANIST_BASE_EMBED_SQL_H
 

@@ -2,7 +2,10 @@
  * the database or the role sets, also after a reload. Pure.
  *
  * They are given by SET and not at the login, so reset_val in pg_settings still has the value that
- * the session would have had. A query that asks what clients get must read that column. */
+ * the session would have had. A query that asks what clients get must read that column.
+ *
+ * A periodic query calls set_config(name, NULL, true) instead, which is cheaper. The first query
+ * of a session gives the settings, also in tanist check and tanist init. */
 #ifndef TANIST_CORE_CONTROL_SESSION_H
 #define TANIST_CORE_CONTROL_SESSION_H
 

@@ -5,7 +5,17 @@
  * There is no timer here, so the owner may free the struct right after pgcontrol_close, also within a
  * callback. No callback comes from within a call.
  *
- *     CLOSED -> CONNECTING -> IDLE <-> BUSY        Each state can return to CLOSED. */
+ *     CLOSED -> CONNECTING -> IDLE <-> BUSY        Each state can return to CLOSED.
+ *
+ * Control connections run probes, actions, queries, locks, LISTEN, the query for peers, position
+ * queries and the WAL stream. A struct pgcontrol_kind has the timeouts and callbacks of each.
+ * The control connection connects, pauses after a failure, and ends a session that reaches
+ * another server or has outdated settings. A new target ends the pause, so no failover waits for
+ * one. make lint-calls refuses other callers of pgconn_new.
+ *
+ * A session that must not have a gap gets a successor after a reload, and its owner chooses the
+ * moment to switch. For LISTEN both sessions receive a marker notification: the old one delivers
+ * what comes before it, and the new one what follows. */
 #ifndef TANIST_PGCONTROL_H
 #define TANIST_PGCONTROL_H
 

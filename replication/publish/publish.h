@@ -6,7 +6,11 @@
  * aborts the plan.
  *
  * adopted(e): the worker makes no new use of the old writer, idle connections to it are closed.
- * drained(e): no transaction is left on the old writer. */
+ * drained(e): no transaction is left on the old writer.
+ *
+ * The epoch of a snapshot rises when routing rules change. A snapshot that brings only new
+ * positions wakes only the workers that wait for one. The others adopt it before their next
+ * event. */
 #ifndef TANIST_PUBLISH_H
 #define TANIST_PUBLISH_H
 

@@ -8,7 +8,14 @@
  * At most one buffer of the answer is held. The rest stays in the socket.
  *
  * The answer of a lent read behind a gate, or with a row limit, is held as a whole (batch.held_whole).
- * It is also refuted by an error, a further row or its size, and then runs on the primary. */
+ * It is also refuted by an error, a further row or its size, and then runs on the primary.
+ *
+ * A read is judged by the position that its node had before it was sent. Without a verdict in
+ * time it counts as refuted. Errors and notices are held with the answer. A refuted run that
+ * goes on for 50 ms more is cancelled.
+ *
+ * Only a read that could run again is sent that way. Other batches ask first: those on a
+ * transaction's own backend, with a Flush or a Close, or longer than 64 kB. */
 #ifndef TANIST_CLIENT_UNCONFIRMED_H
 #define TANIST_CLIENT_UNCONFIRMED_H
 

@@ -1,4 +1,10 @@
-/* The request loop. Worker's thread. */
+/* The request loop. Worker's thread.
+ *
+ * Each step of the loop returns the bytes used, or why it stopped. Nothing that the loop calls
+ * re-enters it: clients wake through the worker's run queue.
+ *
+ * A batch is classified by client_batch_scan and routed by client_batch_link, and reply_on_bytes
+ * passes its answers back. Until the first answer, it can run again elsewhere. */
 #ifndef TANIST_CLIENT_REQUESTS_H
 #define TANIST_CLIENT_REQUESTS_H
 

@@ -1,6 +1,9 @@
 /* tanist answers BEGIN itself. A transaction that lends all of its reads begins on the primary
  * first, so that now() is right whatever comes. Any other takes its BEGIN along with its first
- * statement, and has no server until then. Worker's thread. */
+ * statement, and has no server until then. Worker's thread.
+ *
+ * Taking the BEGIN along saves a round trip. A READ ONLY transaction cannot do that, because a
+ * backend's now() cannot be set back to before a lent read. */
 #ifndef TANIST_CLIENT_DEFERRED_BEGIN_H
 #define TANIST_CLIENT_DEFERRED_BEGIN_H
 

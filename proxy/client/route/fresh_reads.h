@@ -1,5 +1,21 @@
 /* The shell of the rule for fresh reads (core/route/cutoff.h). It fixes a read's cutoffs, gathers
- * what is known of the WAL, and requests what is missing. Worker's thread. */
+ * what is known of the WAL, and requests what is missing. Worker's thread.
+ *
+ * These are the cutoffs, each with the levels or statements that it applies to:
+ *
+ * - the session's minimum LSN, its last use of the primary, a token, a notification: every level
+ *   but eventual.
+ * - the read's arrival: global, and acknowledged beside other tanists.
+ * - the last write to its tables through this process, and the last one that the stream has
+ *   brought: acknowledged.
+ * - the session's last read on a replica, with the tables read there: a statement on the
+ *   primary, which may show a commit later than a replica.
+ *
+ * A use of the primary also covers the commits that it shows before their flush
+ * (replication/core/shown.h).
+ *
+ * The manager samples the WAL positions of all nodes; an eligible replica that was seen behind
+ * is asked again every 100 ms. */
 #ifndef TANIST_CLIENT_FRESH_READS_H
 #define TANIST_CLIENT_FRESH_READS_H
 

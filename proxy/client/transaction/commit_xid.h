@@ -8,7 +8,10 @@
  *
  * A write outside of a transaction commits at its Sync: our question, which each server prepares once, goes in front of that, with a Flush. A
  * Query would commit before its answer is flushed, so an INSERT, UPDATE, DELETE or MERGE outside of a transaction is sent as
- * extended requests instead, if it returns no rows. Its CommandComplete is held until ReadyForQuery, because it says nothing of the commit. */
+ * extended requests instead, if it returns no rows. Its CommandComplete is held until ReadyForQuery, because it says nothing of the commit.
+ *
+ * The Query stays as it is if the database has rules that return rows, or a deferred trigger
+ * that may read the query. */
 #ifndef TANIST_CLIENT_COMMIT_XID_H
 #define TANIST_CLIENT_COMMIT_XID_H
 

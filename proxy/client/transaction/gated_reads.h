@@ -2,7 +2,15 @@
  * replica, and its answer counts if it is the primary's. Worker's thread.
  *
  * The gate goes to the transaction's backend in place of the read. After its answer the read is
- * lent, or else sent there after all. recovery/unconfirmed.h holds the replica's answer. */
+ * lent, or else sent there after all. recovery/unconfirmed.h holds the replica's answer.
+ *
+ * The gate is a Parse or Describe of the read, which takes its locks, and one query for a
+ * snapshot and the insert position. The replica gets two position queries around a new snapshot,
+ * and then the read.
+ *
+ * The gate goes first, so a read that is bound to differ costs no replica anything. Parse does
+ * not lock partitions or the tables within functions, so such reads get no gate. LOCK TABLE
+ * would be no substitute: it fails on column grants and misses the tables of policies. */
 #ifndef TANIST_CLIENT_GATED_READS_H
 #define TANIST_CLIENT_GATED_READS_H
 

@@ -1,5 +1,15 @@
 /* A read that a transaction lends to a replica (core/route/txnode.h): its own short transaction
- * there, and the parked connection to the primary meanwhile. Worker's thread. */
+ * there, and the parked connection to the primary meanwhile. Worker's thread.
+ *
+ * A lent read takes the path of a read outside of a transaction. The connection to the primary
+ * is parked meanwhile, so the session has none for routing, waits, shared reads and retries. The
+ * transaction's present local settings go ahead of the read (local_statements.h). An error makes
+ * the read run again on the primary. If a part of its answer was sent, a statement of tanist's
+ * fails the transaction there instead.
+ *
+ * A lent read with a row limit is followed by an Execute for one more row, and its answer is
+ * held as a whole. Without such a row the portal is finished, and lent_portals.h can make it
+ * again. Otherwise the read runs on the primary. */
 #ifndef TANIST_CLIENT_LENT_READS_H
 #define TANIST_CLIENT_LENT_READS_H
 

@@ -2,7 +2,16 @@
  * the maps of a database. Pure.
  *
  * DDL is recognised by changed rows of catalogs, because VACUUM and ANALYZE invalidate relations
- * too. A temporary table changes catalogs as well. It raises every slot, but keeps the maps. */
+ * too. A temporary table changes catalogs as well. It raises every slot, but keeps the maps.
+ *
+ * The effect depends on what the commit has changed:
+ *
+ * - Rows of tables raise their slots. A partition raises the slot of its root.
+ * - Statistics, large objects, or nothing but TOAST raise no table's slot.
+ * - Other rows of catalogs, or an unknown file, raise every slot and outdate the maps.
+ * - Roles, or a gap, raise every slot of every database.
+ * - So does pg_database, or a gap that may be DDL. These also outdate all maps, as the start of
+ *   a stream does. */
 #ifndef TANIST_CORE_COMMIT_EFFECT_H
 #define TANIST_CORE_COMMIT_EFFECT_H
 

@@ -1,5 +1,9 @@
 /* Plain SETs: SET of a named setting to constants, and SELECT set_config() with constants or
- * parameters. They run no code, read no table, and change only the settings that they name. Pure. */
+ * parameters. They run no code, read no table, and change only the settings that they name. Pure.
+ *
+ * Outside of a transaction, a SET or set_config() of search_path, TimeZone, a timeout or a
+ * similar setting runs on a replica, without a wait for replay. The session-state query asks
+ * only for those names, and goes in the same packet. */
 #ifndef TANIST_CORE_PLAIN_SET_H
 #define TANIST_CORE_PLAIN_SET_H
 

@@ -1,5 +1,7 @@
 /* The parser of SET, RESET, SHOW and set_config(). It returns name, scope and value, and leaves
- * every policy to its callers. Pure; slices borrow from the text or its parameters. */
+ * every policy to its callers. Pure; slices borrow from the text or its parameters.
+ *
+ * Text that cannot be split into tokens is searched for words instead. */
 #ifndef TANIST_CORE_SET_PARSE_H
 #define TANIST_CORE_SET_PARSE_H
 

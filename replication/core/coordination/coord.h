@@ -13,7 +13,17 @@
  * they saw the key change, each by its own clock. Only a successful write proves anything; a read, a watch or silence never does.
  *
  * The primary generation (stored as `reign`) grows whenever another node, or none, is assigned as the primary.
- * The term grows whenever a member takes the leader lease. */
+ * The term grows whenever a member takes the leader lease.
+ *
+ * The leader writes its name and term twice a second. A member's key has the generation that it
+ * has drained, and the primary's position. A member that sees the key decider unchanged for
+ * longer than the leader lease replaces it, with the next term.
+ *
+ * In a failover, the leader writes a state without a primary, and promotes when every member has
+ * drained it or has lost its write lease. Quorum mode need not wait for silent members.
+ *
+ * PREFIX/.system/IDENTIFIER/cluster binds a system identifier to one cluster name. Each journal
+ * records the newest state seen, so a member recognises an older etcd. */
 #ifndef TANIST_CORE_COORD_H
 #define TANIST_CORE_COORD_H
 

@@ -9,7 +9,9 @@
  *
  * A move is written first into the active etcd, and only if no key has changed. Nothing is lost.
  * A takeover cannot use that etcd. It is written into the first one that answers, in the order of
- * their names, so that one of two takeovers fails. It outranks whatever the lost site does. */
+ * their names, so that one of two takeovers fails. It outranks whatever the lost site does.
+ *
+ * The key location and the journal count the moves and takeovers. */
 #ifndef TANIST_CORE_LOCATION_H
 #define TANIST_CORE_LOCATION_H
 

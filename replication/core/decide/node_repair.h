@@ -5,7 +5,10 @@
  *                 `-> NEEDS_REBUILD
  *     REBUILD_DUE -> STOPPING -> REBUILD_DUE -> CLONING -> CATCHING_UP -> DISCARDING -> NONE
  *
- * Nothing here is journaled. Every action can be repeated, so a zeroed state goes on from the view. */
+ * Nothing here is journaled. Every action can be repeated, so a zeroed state goes on from the view.
+ *
+ * The shipped program asks the primary itself before it changes data, so a late call of a former
+ * leader is refused. */
 #ifndef TANIST_CORE_NODE_REPAIR_H
 #define TANIST_CORE_NODE_REPAIR_H
 

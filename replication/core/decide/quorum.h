@@ -11,7 +11,9 @@
  * that, so no automatic promotion happens until it has been dropped.
  *
  * A quorum that has yielded (quorum_yield) is an open configuration that keeps the names of its members. A version that does not
- * know of yielding reads it as open, and so promotes nothing either. */
+ * know of yielding reads it as open, and so promotes nothing either.
+ *
+ * A changed quorum counts after 500 ms, by when walsenders have read it. */
 #ifndef TANIST_CORE_QUORUM_H
 #define TANIST_CORE_QUORUM_H
 

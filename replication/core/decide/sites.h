@@ -4,7 +4,9 @@
  * the active one, and the nodes of all others are remote. No role is stored, so a switchover to a
  * remote node exchanges the roles of two sites.
  *
- * One node of each standby site, its relay, streams from the primary. The others stream from it. */
+ * One node of each standby site, its relay, streams from the primary. The others stream from it.
+ *
+ * A failover only detaches the relay, and the repairs point it at the new primary. */
 #ifndef TANIST_CORE_SITES_H
 #define TANIST_CORE_SITES_H
 

@@ -1,7 +1,9 @@
 /* Which slots to create, advance and drop on one node (slots.h says which it shall have). Pure.
  *
  * A slot is advanced only into a later WAL segment, so an idle cluster needs no step. An active slot is never changed. Neither is a
- * slot of another program on the primary, nor one without a mark on a replica. */
+ * slot of another program on the primary, nor one without a mark on a replica.
+ *
+ * Without a leader, every member that may lead advances the slots. */
 #ifndef TANIST_CORE_SLOTS_PLAN_H
 #define TANIST_CORE_SLOTS_PLAN_H
 

@@ -5,7 +5,17 @@
  *
  * The shell executes effects in the order given and reports each that has a deadline with FAILOVER_DONE, FAILOVER_FAILED
  * (FAILED also for its own timeout). Effects are idempotent; a report for another state's effect is ignored. Promotion never
- * happens before the no-writer epoch is journaled and drained, and its own journal entry is written. */
+ * happens before the no-writer epoch is journaled and drained, and its own journal entry is written.
+ *
+ * - HOLDING: journal and publish an epoch without a primary; wait until every worker has drained
+ *   it.
+ * - REVOKING: detach the replicas, so that their positions stand still; fence the old primary.
+ * - CHOOSING, CATCHUP: take the preferred replica; it fetches what a more advanced one has, and
+ *   replays. A switchover stops the old primary here. WAITING if none qualifies.
+ * - PROMOTING: ends when a probe sees the new timeline. Until it begins, ABORTING can return to
+ *   the old primary.
+ * - ANNOUNCING: publish the new primary; waiting clients continue.
+ * - REPOINTING: the other replicas follow it. */
 #ifndef TANIST_CORE_FAILOVER_H
 #define TANIST_CORE_FAILOVER_H
 

@@ -1,7 +1,11 @@
 /* One probe's answer, typed. Pure: the shell runs the SQL given here and passes the text columns back.
  *
  * A probe runs observe_sql (one row; works on PostgreSQL 13 and later, on a primary and on a replica, for a superuser or a
- * member of pg_monitor). If the node is a primary the shell also runs OBSERVE_PEERS_SQL. Slots are in observe_slots.h. */
+ * member of pg_monitor). If the node is a primary the shell also runs OBSERVE_PEERS_SQL. Slots are in observe_slots.h.
+ *
+ * A probe's row has three parts (see the folder queries). The settings are read only on a new
+ * connection, or when the first part shows that one of their sources has changed; the same probe
+ * then asks again. The WAL part is left out where the server refuses it. */
 #ifndef TANIST_CORE_OBSERVE_H
 #define TANIST_CORE_OBSERVE_H
 

@@ -1,6 +1,20 @@
 /* The parser of a physical replication stream of PostgreSQL 13 to 19: bytes go in, and commits come out. Pure.
  *
- * The caller owns the parser and uses it from one thread. It has a fixed size of about half a megabyte and needs no cleanup. */
+ * The caller owns the parser and uses it from one thread. It has a fixed size of about half a megabyte and needs no cleanup.
+ *
+ * Its parts are these:
+ *
+ * - wal_reader.h joins records across pages, and checks page headers, checksums and the link to
+ *   the previous record.
+ * - wal_record.h, wal_outcome.h decode the headers of any record, and the data of a commit or
+ *   abort.
+ * - wal_tracker.h decides what a record changes.
+ * - wal_pending.h keeps up to 16,384 changes of running transactions.
+ *
+ * A commit whose changes cannot all be listed has a gap, and counts for every table. That
+ * happens if its transaction began before the stream, has more than 512 distinct changes, was
+ * running when the pending changes overflowed, or used an extension's resource manager. WAL that
+ * is not understood ends the stream. */
 #ifndef TANIST_WAL_PARSER_H
 #define TANIST_WAL_PARSER_H
 
