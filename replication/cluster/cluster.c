@@ -22,6 +22,7 @@
 #include "cluster_quorum.h"
 #include "cluster_readiness.h"
 #include "cluster_rebuild.h"
+#include "cluster_resume.h"
 #include "cluster_roll.h"
 #include "cluster_slots.h"
 #include "cluster_takeover.h"
@@ -203,6 +204,7 @@ static void cluster_decide(struct cluster *c)
     cluster_prepare_tick(c);
     cluster_roll_tick(c);
     cluster_takeover_tick(c);
+    cluster_resume_tick(c);
     set_beats(c);
     (void)cluster_readiness(c, false);
     cluster_rebuild_answer(c, NULL);
@@ -314,6 +316,7 @@ struct cluster *cluster_new(const struct cluster_env *env, const struct repl_con
     }
     view_init(&c->view, c->conf.name);
     timers_init(c);
+    list_init(&c->switch_commands);
     cluster_add_nodes(c, conf);
     if (r->cluster[0]) {
         cluster_take_record(c, r);
@@ -376,6 +379,7 @@ static void close_all(struct cluster *c)
     cluster_forwarded_commands_end(c, &e);
     cluster_forget_end(c, &e);
     cluster_takeover_end(c, &e);
+    cluster_resume_tick(c);
     if (c->command.active) {
         c->command.active = false;
         c->command.done(c->command.arg, &e, "");

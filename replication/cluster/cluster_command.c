@@ -19,6 +19,7 @@
 #include "replication/base/str.h"
 #include "replication/core/decide/adopt.h"
 #include "replication/core/decide/history.h"
+#include "replication/core/decide/interrupted.h"
 
 static const usec_t PLAN_LATE =
     60 * USEC_PER_SEC; /* a plan that could not begin for so long is given up */
@@ -92,6 +93,9 @@ static void command_run(struct cluster *c, const struct manager_cmd *cmd, int na
                                                      : cluster_run_command(c, &r, &command, &e);
         if (rc == 0)
             return;
+        /* The replicas may not have been pointed at the primary again yet. */
+        if (cmd->repeats_on)
+            e.code = ERR_AGAIN;
     }
     done(arg, &e, text);
 }
@@ -311,6 +315,17 @@ static bool needs_leader(const struct manager_cmd *cmd)
     return !is_for_any_member(cmd);
 }
 
+static int check_repeat(const struct cluster *c, const struct manager_cmd *cmd, struct err *e)
+{
+    if (!failover_running(&c->failover) &&
+        interrupted_may_repeat(cmd->kind == MANAGER_FAILOVER, cmd->repeats_on, &c->memory,
+                               c->decision.verdict))
+        return 0;
+    return err_set(e, ERR_AGAIN,
+                   "the leader changed while the command ran, and the cluster has not settled: see "
+                   "tanist status");
+}
+
 static void set_maintenance(struct cluster *c, bool on)
 {
     if (c->maintenance && !on && c->planned.state == PLANNED_NONE)
@@ -407,6 +422,10 @@ void cluster_command(struct cluster *c, const struct manager_cmd *cmd, manager_d
         cluster_send_command(c, cmd, done, arg);
         return;
     }
+    if (cmd->repeats_on && check_repeat(c, cmd, &e) != 0) {
+        done(arg, &e, "");
+        return;
+    }
     switch (cmd->kind) {
     case MANAGER_CANCEL:
         cancel(c, done, arg);
@@ -422,7 +441,7 @@ void cluster_command(struct cluster *c, const struct manager_cmd *cmd, manager_d
         cluster_takeover(c, cmd, done, arg);
         return;
     case MANAGER_ROLL:
-        cluster_roll_start(c, cmd->dry_run, done, arg);
+        cluster_roll_start(c, cmd, done, arg);
         return;
     case MANAGER_ADOPT:
         adopt_node(c, cmd, node, done, arg);

@@ -511,14 +511,16 @@ void cluster_run_drop(struct cluster *c)
     c->member_status.record_awaited = false;
     if (!failover_running(&c->failover))
         return;
+    /* ERR_CANCELED would have the command repeated (cluster_resume.h). */
+    const int code = c->failover.cancel ? ERR_REFUSED : ERR_CANCELED;
     failover_init(&c->failover, &c->memory);
     c->driver.n_events = 0;
     c->driver.drain_epoch = 0;
     if (cluster_term(c))
-        err_set(&e, ERR_CANCELED, "%s has become the primary of cluster %s meanwhile",
+        err_set(&e, code, "%s has become the primary of cluster %s meanwhile",
                 c->coord->state.primary, c->conf.name);
     else
-        err_set(&e, ERR_CANCELED,
+        err_set(&e, code,
                 "this tanist has lost the leader's lease of cluster %s; the next leader may "
                 "continue the command: see tanist status",
                 c->conf.name);

@@ -14,17 +14,20 @@
 
 /* ---- a command as text: KIND LOSS DELAY NODE ---- */
 
-/* A dry run and a rebuild in place are kinds of their own, so that a leader of an older version
- * refuses them, and does not run another command. */
+/* A dry run, a repeat and a rebuild in place are kinds of their own, so that a leader of an older version
+ * refuses them, and does not run another command. A repeat has its timeline in place of the delay. */
 static const struct {
     const char *name;
     enum manager_cmd_kind kind;
-    bool dry_run, in_place;
+    bool dry_run, in_place, repeats;
 } kinds[] = {{"switchover", .kind = MANAGER_SWITCHOVER},
+             {"switchover-again", MANAGER_SWITCHOVER, .repeats = true},
              {"switchover-dry-run", MANAGER_SWITCHOVER, .dry_run = true},
              {"failover", .kind = MANAGER_FAILOVER},
+             {"failover-again", MANAGER_FAILOVER, .repeats = true},
              {"failover-dry-run", MANAGER_FAILOVER, .dry_run = true},
              {"roll", .kind = MANAGER_ROLL},
+             {"roll-again", MANAGER_ROLL, .repeats = true},
              {"cancel", .kind = MANAGER_CANCEL},
              {"adopt", .kind = MANAGER_ADOPT},
              {"rebuild", .kind = MANAGER_REBUILD},
@@ -42,9 +45,10 @@ static void write_command(const struct manager_cmd *cmd, char out[FORWARDED_COMM
     const bool in_place = cmd->in_place && cmd->kind == MANAGER_REBUILD;
     for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
         if (kinds[i].kind == cmd->kind && kinds[i].dry_run == cmd->dry_run &&
-            kinds[i].in_place == in_place)
+            kinds[i].in_place == in_place && kinds[i].repeats == (cmd->repeats_on != 0))
             strbuf_adds(&b, kinds[i].name);
-    strbuf_addf(&b, " %d %lld %s", cmd->accept_data_loss, (long long)cmd->delay, cmd->node);
+    strbuf_addf(&b, " %d %lld %s", cmd->accept_data_loss,
+                (long long)(cmd->repeats_on ? cmd->repeats_on : cmd->delay), cmd->node);
 }
 
 /* The next word; *p is moved behind the blank after it. */
@@ -67,13 +71,14 @@ static bool read_command(const char *p, struct manager_cmd *out)
         !str_copy(out->node, sizeof(out->node), p))
         return false;
     out->accept_data_loss = strcmp(loss, "1") == 0;
-    out->delay = (usec_t)us;
     for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
         if (strcmp(kinds[i].name, kind) != 0)
             continue;
         out->kind = kinds[i].kind;
         out->dry_run = kinds[i].dry_run;
         out->in_place = kinds[i].in_place;
+        out->delay = kinds[i].repeats ? 0 : (usec_t)us;
+        out->repeats_on = kinds[i].repeats ? (uint32_t)us : 0;
     }
     return out->kind != 0;
 }

@@ -76,7 +76,8 @@ void cluster_prepare_end(struct cluster *c, const char *why)
                      {"from", c->preparing.primary},
                      {"result", failover_result_name(FAILOVER_KEPT)}),
               4, "nothing was promoted, and no write was held: %s", why);
-    err_set(&e, ERR_REFUSED, "aborted: %s", why);
+    err_set(&e, cluster_authority(c) == AUTHORITY_HELD ? ERR_REFUSED : ERR_STATE, "aborted: %s",
+            why);
     command.done(command.arg, &e, "");
 }
 

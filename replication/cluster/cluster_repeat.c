@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "cluster_command.h"
+#include "cluster_resume.h"
 #include "replication/base/bug.h"
 
 enum { REPEATS_MAX = 3 };
@@ -74,7 +75,7 @@ void cluster_repeat_command(struct cluster *c, const struct manager_cmd *cmd, ma
                             void *arg)
 {
     if (!c->coord || !is_repeatable(cmd)) {
-        cluster_command(c, cmd, done, arg);
+        cluster_resume_command(c, cmd, done, arg);
         return;
     }
     struct given_command *g = malloc(sizeof(*g));

@@ -32,7 +32,9 @@ static const char WAKE_SQL[] = "SELECT pg_catalog.pg_reload_conf()";
 
 /* One command, from the queries for the settings to its answer. */
 struct cluster_roll {
-    bool dry_run;
+    bool dry_run, repeats;
+    /* It ends only because the lead was lost, so the next leader may get it (cluster_resume.h). */
+    bool interrupted;
     manager_done_cb done;
     void *arg;
     uint64_t serial;
@@ -53,7 +55,10 @@ static void answer(struct cluster *c, const struct err *e, const char *text)
 {
     struct cluster_roll *r = c->roll;
     c->roll = NULL;
-    r->done(r->arg, e, text);
+    struct err result = *e;
+    if (e->code && r->interrupted)
+        result.code = ERR_STATE;
+    r->done(r->arg, &result, text);
     free(r);
 }
 
@@ -195,6 +200,8 @@ static void on_switchover(void *arg, const struct err *e, const char *text)
         return;
     if (c->run.held_at > c->roll->steps.since && c->run.announced_at)
         c->roll->held = c->run.announced_at - c->run.held_at;
+    c->roll->interrupted =
+        !c->roll->steps.why.code && (e->code == ERR_STATE || e->code == ERR_CANCELED);
     task_ended(c, e);
 }
 
@@ -349,8 +356,10 @@ static void advance(struct cluster *c)
 
 void cluster_roll_tick(struct cluster *c)
 {
-    if (c->roll && !c->roll->dry_run && cluster_authority(c) != AUTHORITY_HELD)
+    if (c->roll && !c->roll->dry_run && cluster_authority(c) != AUTHORITY_HELD) {
+        c->roll->interrupted |= !c->roll->steps.why.code;
         cluster_roll_end(c, "this tanist is not the leader any more: run the roll again");
+    }
     if (c->roll && !same_nodes(c))
         cluster_roll_end(c, "a reload has changed the nodes: run the roll again");
     if (c->roll && !c->roll->reading && !c->view.tilt)
@@ -390,6 +399,9 @@ static void limits_read(struct cluster *c)
     if (--r->reading > 0)
         return;
     if (make_plan(c, &plan, &e) != 0 || (r->dry_run && plan.order != ROLL_SWITCHOVER)) {
+        /* The node that the last leader has restarted may not be back yet. */
+        if (e.code && r->repeats)
+            e.code = ERR_AGAIN;
         answer(c, &e, r->plan);
         return;
     }
@@ -422,7 +434,8 @@ static void on_limits(struct cluster *c, const struct cluster_sql *q, const stru
     limits_read(c);
 }
 
-void cluster_roll_start(struct cluster *c, bool dry_run, manager_done_cb done, void *arg)
+void cluster_roll_start(struct cluster *c, const struct manager_cmd *cmd, manager_done_cb done,
+                        void *arg)
 {
     struct err e = {0};
     const char *why = c->roll ? "a roll is under way: tanist cancel ends it" : forbidden(c);
@@ -433,7 +446,8 @@ void cluster_roll_start(struct cluster *c, bool dry_run, manager_done_cb done, v
     }
     struct cluster_roll *r = calloc(1, sizeof(*r));
     BUG_ON(!r);
-    r->dry_run = dry_run;
+    r->dry_run = cmd->dry_run;
+    r->repeats = cmd->repeats_on != 0;
     r->done = done;
     r->arg = arg;
     r->serial = cluster_random();

@@ -6,7 +6,8 @@
 
 /* Reads the nodes' settings and makes the plan; then shows it (a dry run) or runs it. `done` comes
  * once, perhaps from within this call. */
-void cluster_roll_start(struct cluster *c, bool dry_run, manager_done_cb done, void *arg);
+void cluster_roll_start(struct cluster *c, const struct manager_cmd *cmd, manager_done_cb done,
+                        void *arg);
 /* Advances the roll, and undrains what an interrupted one has left. Call it after each decision. */
 void cluster_roll_tick(struct cluster *c);
 /* Ends the roll when no restart is under way any more. Returns false if there is none. */

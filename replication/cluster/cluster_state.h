@@ -14,6 +14,7 @@
 #include "cluster_readiness.h"
 #include "journal.h"
 #include "replication/action/actions.h"
+#include "replication/base/list.h"
 #include "replication/base/loop.h"
 #include "replication/core/coordination/coord.h"
 #include "replication/core/coordination/forwarded_command.h"
@@ -360,7 +361,8 @@ struct cluster {
     struct cluster_preparing preparing;
     struct cluster_scheduled scheduled;
     struct cluster_takeover takeover;
-    struct cluster_roll *roll; /* owned; NULL: none (cluster_roll.c) */
+    struct cluster_roll *roll;   /* owned; NULL: none (cluster_roll.c) */
+    struct list switch_commands; /* cluster_resume.c */
     struct cluster_wait waits[CLUSTER_WAITS_MAX];
     struct cluster_rebuild_wait rebuild_waits[CLUSTER_WAITS_MAX];
 

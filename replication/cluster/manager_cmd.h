@@ -35,6 +35,9 @@ struct manager_cmd {
     bool accept_data_loss;
     bool in_place; /* REBUILD: remove the old data before the copy */
     usec_t delay;  /* SWITCHOVER: begin so much later; the command ends at once */
+    /* Not 0: it repeats a SWITCHOVER, FAILOVER or ROLL that was given on this timeline, and runs on no other one. A refusal that may
+     * pass is ERR_AGAIN then. */
+    uint32_t repeats_on;
 };
 
 #endif

@@ -1,6 +1,6 @@
 /* The operator's commands. What is wanted is asked for as soon as the leader can take it. */
 #include "replication/base/str.h"
-#include "replication/cluster/cluster_command.h"
+#include "replication/cluster/cluster_resume.h"
 #include "sim.h"
 
 static void on_command_done(void *arg, const struct err *e, const char *text)
@@ -16,7 +16,7 @@ void sim_operator_give(struct sim *s, struct sim_daemon *d, const struct manager
     s->who = d->index;
     sim_trace(s, "command %d for '%s'%s", (int)cmd->kind, cmd->node,
               cmd->accept_data_loss ? ", with any loss" : "");
-    cluster_command(d->cluster, cmd, on_command_done, NULL);
+    cluster_resume_command(d->cluster, cmd, on_command_done, NULL);
 }
 
 void sim_operator_command(struct sim *s, struct sim_daemon *d, enum manager_cmd_kind kind, int node)

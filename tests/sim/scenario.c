@@ -10,9 +10,9 @@
 
 const struct sim_scenario *sim_scenario_at(int k)
 {
-    static const struct sim_scenario *const lists[] = {sim_failover_scenarios,
-                                                       sim_promotion_scenarios, sim_site_scenarios,
-                                                       sim_snapshot_scenarios};
+    static const struct sim_scenario *const lists[] = {
+        sim_failover_scenarios, sim_promotion_scenarios, sim_site_scenarios, sim_snapshot_scenarios,
+        sim_command_scenarios};
     for (size_t i = 0; i < ARRAY_LEN(lists); i++)
         for (const struct sim_scenario *c = lists[i]; c->name; c++)
             if (k-- == 0)

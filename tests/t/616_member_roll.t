@@ -1,4 +1,4 @@
-# tanist roll with two members and two nodes: it works on the one that does not lead, and a change of the leader leaves nothing drained.
+# tanist roll with two members and two nodes: it works on the one that does not lead, and it goes on under the next leader.
 use strict;
 use warnings;
 use FindBin;
@@ -44,7 +44,9 @@ $nodes->reached;
 eventually_ok(sub { drained() eq 'pg1' }, 'every member drains the replica');
 $leader->kill9;
 $nodes->release;
-ok(!$roll->finish, 'the roll ends with its leader');
+ok($roll->finish, 'the roll outlasts its leader') or diag($out);
+is(scalar($other->events('switchover.done', 0)), 1, '... with one switchover');
+$nodes->all_follow($other, 'pg1');
 eventually_ok(sub { drained() eq '' }, 'the next leader undrains the replica');
 
 $other->stop;

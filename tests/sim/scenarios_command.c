@@ -1,0 +1,185 @@
+/* Scenarios of commands, and of failovers whose leader is lost or slow. */
+#include "replication/cluster/cluster_command.h"
+#include "replication/cluster/cluster_quorum.h"
+#include "replication/cluster/cluster_repeat.h"
+#include "scenario_steps.h"
+
+/* The answer to the scenario's command. */
+static usec_t answered_at;
+static struct err answer;
+
+static void on_answer(void *arg, const struct err *e, const char *text)
+{
+    (void)arg;
+    (void)text;
+    answered_at = sim_world->now;
+    answer = *e;
+}
+
+static bool give(struct sim *s, struct sim_daemon *d, struct manager_cmd cmd)
+{
+    answered_at = 0;
+    s->who = d->index;
+    cluster_repeat_command(d->cluster, &cmd, on_answer, NULL);
+    return true;
+}
+
+static void set_manual_mode(struct sim *s)
+{
+    s->mode = FAILOVER_MANUAL;
+}
+
+static bool switch_over_on_member(struct sim *s)
+{
+    if (s->quorum.k && cluster_quorum_safe(first_leader(s)->cluster) != QUORUM_OK)
+        return false;
+    return give(s, member(s), (struct manager_cmd){.kind = MANAGER_SWITCHOVER});
+}
+
+static bool switch_over_on_leader(struct sim *s)
+{
+    return give(s, first_leader(s), (struct manager_cmd){.kind = MANAGER_SWITCHOVER});
+}
+
+static bool fail_over_on_member(struct sim *s)
+{
+    return first_leader(s)->cluster->decision.verdict == DECIDE_DOWN_MANUAL &&
+           give(s, member(s),
+                (struct manager_cmd){.kind = MANAGER_FAILOVER, .accept_data_loss = true});
+}
+
+/* As a member does that has not read the last record. */
+static bool repeat_on_timeline_1(struct sim *s)
+{
+    const struct manager_cmd cmd = {.kind = MANAGER_SWITCHOVER, .repeats_on = 1};
+    answered_at = 0;
+    s->who = s->script.member;
+    cluster_command(member(s)->cluster, &cmd, on_answer, NULL);
+    return true;
+}
+
+static bool lose_leader_if(struct sim *s, bool due)
+{
+    if (due)
+        sim_faults_crash(s, first_leader(s));
+    return due;
+}
+
+static bool lose_leader_in_the_hold(struct sim *s)
+{
+    return lose_leader_if(s, failover_state_of(&first_leader(s)->cluster->failover) ==
+                                 FAILOVER_REVOKING);
+}
+
+static bool lose_leader_after_the_stop(struct sim *s)
+{
+    return lose_leader_if(s, !s->nodes[0].up);
+}
+
+static bool lose_leader_after_the_promotion(struct sim *s)
+{
+    return lose_leader_if(s, is_primary(s, 1));
+}
+
+static bool lose_etcd_in_the_hold(struct sim *s)
+{
+    return first_leader(s)->cluster->topo.writer < 0 && lose_etcd(s);
+}
+
+static bool find_etcd_after_the_lease(struct sim *s)
+{
+    for (int i = 0; i < s->n_daemons; i++)
+        set_cut(s, &s->daemons[i], SIM_STORE_END, !has_waited(s, 4 * SIM_SEC));
+    return has_waited(s, 4 * SIM_SEC);
+}
+
+static bool cancel_without_a_leader(struct sim *s)
+{
+    if (failover_running(&first_leader(s)->cluster->failover))
+        return false;
+    sim_operator_command(s, first_leader(s), MANAGER_CANCEL, -1);
+    return true;
+}
+
+static bool start_node_0(struct sim *s)
+{
+    s->nodes[0].dead_host = false;
+    sim_pg_start(s, 0);
+    return true;
+}
+
+static bool ends_with(struct sim *s, bool success, uint32_t timeline)
+{
+    if (!answered_at || s->now < answered_at + 2 * SIM_SEC)
+        return false;
+    if ((answer.code == 0) != success || sim_record(s)->timeline != timeline)
+        sim_check_fail(s, "a command outlasts its leader, and switches at most once",
+                       "timeline %u, answer '%s'", sim_record(s)->timeline, answer.text);
+    return true;
+}
+
+static bool succeeds_by_one_switch(struct sim *s)
+{
+    return ends_with(s, true, 2);
+}
+
+static bool fails_after_one_switch(struct sim *s)
+{
+    return ends_with(s, false, 2);
+}
+
+static bool fails_without_a_switch(struct sim *s)
+{
+    return has_waited(s, 8 * SIM_SEC) && ends_with(s, false, 1);
+}
+
+const struct sim_scenario sim_command_scenarios[] = {
+    {.name = "switchover-loses-its-leader-in-the-hold",
+     .nodes = 3,
+     .daemons = 3,
+     .quorum = 1,
+     .steps = {switch_over_on_member, lose_leader_in_the_hold, succeeds_by_one_switch}},
+    {.name = "switchover-loses-its-leader-after-the-stop",
+     .nodes = 3,
+     .daemons = 3,
+     .quorum = 1,
+     .steps = {switch_over_on_member, lose_leader_after_the_stop, succeeds_by_one_switch}},
+    {.name = "switchover-loses-its-leader-after-the-promotion",
+     .nodes = 3,
+     .daemons = 3,
+     .quorum = 1,
+     .steps = {switch_over_on_member, lose_leader_after_the_promotion, succeeds_by_one_switch}},
+    {.name = "switchover-outlasts-the-lease",
+     .nodes = 3,
+     .daemons = 3,
+     .steps = {switch_over_on_leader, lose_etcd_in_the_hold, find_etcd_after_the_lease,
+               succeeds_by_one_switch}},
+    {.name = "interrupted-switchover-is-cancelled",
+     .nodes = 3,
+     .daemons = 3,
+     .steps = {switch_over_on_leader, lose_etcd_in_the_hold, cancel_without_a_leader,
+               find_etcd_after_the_lease, fails_without_a_switch}},
+    {.name = "repeat-comes-after-the-switch",
+     .nodes = 3,
+     .daemons = 3,
+     .steps = {switch_over_on_member, succeeds_by_one_switch, repeat_on_timeline_1,
+               fails_after_one_switch}},
+    {.name = "failover-loses-its-leader-in-the-hold",
+     .nodes = 3,
+     .daemons = 3,
+     .configure = set_manual_mode,
+     .steps = {lose_primary, fail_over_on_member, lose_leader_in_the_hold, succeeds_by_one_switch}},
+    {.name = "failover-loses-its-leader-after-the-promotion",
+     .nodes = 3,
+     .daemons = 3,
+     .configure = set_manual_mode,
+     .steps = {lose_primary, fail_over_on_member, lose_leader_after_the_promotion,
+               succeeds_by_one_switch}},
+    {.name = "primary-returns-before-the-repeat",
+     .nodes = 3,
+     .daemons = 3,
+     .configure = set_manual_mode,
+     .steps = {lose_primary, fail_over_on_member, lose_leader_in_the_hold, start_node_0,
+               fails_without_a_switch}},
+    {0},
+};
