@@ -655,6 +655,8 @@ static void abort_waits_for_the_comparison(void **state)
         assert_int_equal(start(FAILOVER_SWITCHOVER, 1, false), 0);
         while (!count[FX_UNFENCE])
             assert_true(answer_one());
+        v.acknowledged.timeline = v.nodes[0].timeline;
+        v.acknowledged.incarnation = v.nodes[0].obs.postmaster_start;
         v.acknowledged.state = ACKNOWLEDGED_CHECKING;
         assert_true(answer_one());
         assert_int_equal(count[FX_ANNOUNCE], 0);

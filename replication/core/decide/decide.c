@@ -7,6 +7,7 @@
 #include "decide_private.h"
 #include "history.h"
 #include "minimum_lsn.h"
+#include "proof.h"
 #include "site_takeover.h"
 
 void decide_policy_default(struct decide_policy *p)
@@ -118,14 +119,6 @@ static bool refilling(const struct scene *s, const struct decide_policy *p)
            !quorum_covered(&s->m->quorum, s->v, s->announced, a->obs.flush_lsn);
 }
 
-/* The announced writer has restarted or changed its timeline, and the replicas may have more than it has. */
-static bool is_unchecked(const struct scene *s, const struct decide_policy *p)
-{
-    if (s->v->nodes[s->announced].timeline > s->m->timeline)
-        return !s->all_asked && p->mode != FAILOVER_FOLLOW;
-    return s->v->acknowledged.state == ACKNOWLEDGED_CHECKING;
-}
-
 static void announced_claims(const struct scene *s, const struct decide_policy *p, int published,
                              struct decision *d)
 {
@@ -142,7 +135,10 @@ static void announced_claims(const struct scene *s, const struct decide_policy *
         answer(d, DECIDE_SUCCEEDED, other, false);
         return;
     }
-    if (published < 0 && is_unchecked(s, p)) {
+    /* On a new timeline it is its own successor, and a replica that has not answered yet may have more. */
+    const bool unasked =
+        a->timeline > s->m->timeline && !s->all_asked && p->mode != FAILOVER_FOLLOW;
+    if (published < 0 && (unasked || proof_is_pending(s->v, s->announced))) {
         answer(d, DECIDE_NONE, TOPO_NO_WRITER, true);
         return;
     }

@@ -23,6 +23,13 @@ static enum proof_reason check_incarnation(const struct view *v, int primary)
     return checked ? PROOF_OK : PROOF_UNCHECKED;
 }
 
+bool proof_is_pending(const struct view *v, int primary)
+{
+    BUG_ON(primary < 0 || primary >= v->n_nodes);
+    return v->acknowledged.timeline == v->nodes[primary].timeline &&
+           check_incarnation(v, primary) == PROOF_UNCHECKED;
+}
+
 /* Maintenance and a takeover admit a primary that lacks commits. Without a record of that, the next process would replace the node,
  * whatever clients have committed there. */
 static bool awaits_record(const struct proof_facts *f, int node)

@@ -4,6 +4,7 @@
 
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
+#include "replication/core/decide/proof.h"
 
 void failover_end_slots(const struct failover_ctx *c, uint64_t nodes, int to)
 {
@@ -188,8 +189,7 @@ bool failover_end_aborting(const struct failover_ctx *c)
     /* The old writer may fail, or come back from a snapshot, at any time before its announcement. */
     if (f->phase < ABORT_REPOINTING) {
         const bool fits = failover_run_old_fits(c);
-        const bool waits =
-            f->journaling || (fits && c->in->view->acknowledged.state == ACKNOWLEDGED_CHECKING);
+        const bool waits = f->journaling || (fits && proof_is_pending(c->in->view, f->old_writer));
         if (waits && !failover_run_late(c))
             return false;
         if (waits || !fits || f->journal_failed) {
