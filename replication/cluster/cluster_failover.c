@@ -554,10 +554,21 @@ static int run_start(struct cluster *c, const struct failover_request *r, struct
     return 0;
 }
 
+static int check_command(struct cluster *c, const struct failover_request *r, struct err *e)
+{
+    if (r->named >= 0 && !r->accept_loss && site_takeover_is_pending(&c->memory) &&
+        !site_takeover_keeps_promise(&c->view, &c->memory, r->named))
+        return err_set(e, ERR_REFUSED,
+                       "%s lacks WAL that the site's takeover was to keep: wait for the node that "
+                       "has it, or accept data loss",
+                       cluster_node_name(c, r->named));
+    return cluster_node_repair_may_run(c, r->kind, e);
+}
+
 int cluster_run_command(struct cluster *c, const struct failover_request *r,
                         const struct cluster_command *command, struct err *e)
 {
-    if (cluster_node_repair_may_run(c, r->kind, e) != 0)
+    if (check_command(c, r, e) != 0)
         return e->code;
     /* The command is noted first: a run may end within its start. */
     const struct cluster_command was = c->command;
@@ -571,7 +582,7 @@ int cluster_run_command(struct cluster *c, const struct failover_request *r,
 int cluster_run_check(struct cluster *c, const struct failover_request *r, struct err *e)
 {
     const struct failover_input in = cluster_input(c);
-    if (cluster_node_repair_may_run(c, r->kind, e) != 0)
+    if (check_command(c, r, e) != 0)
         return e->code;
     if (!failover_running(&c->failover))
         c->failover.memory = c->memory;

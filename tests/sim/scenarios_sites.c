@@ -246,6 +246,15 @@ static bool drain_node_2_for_a_while(struct sim *s)
     return !s->operator.drained;
 }
 
+static bool ask_for_node_3_while_node_2_is_drained(struct sim *s)
+{
+    struct cluster_policy *p = &west_member(s)->cluster->policy;
+    p->decide.failover_max_lag = p->failover.failover_max_lag = 1 << 20;
+    if (s->operator.drained && s->now %(100 * SIM_MS) == 0)
+        sim_operator_command(s, west_member(s), MANAGER_FAILOVER, 3);
+    return drain_node_2_for_a_while(s);
+}
+
 /* ---- A replica of the active site follows a far one, as a copy by hand does after a move. ---- */
 
 static bool point_node_1_at_the_west(struct sim *s)
@@ -823,6 +832,12 @@ const struct sim_scenario sim_site_scenarios[] = {
      .configure = make_two_sites,
      .steps = {leave_node_3_behind, cut_link, west_takes_over, drain_node_2_for_a_while,
                node_2_is_announced}},
+    {.name = "failover-by-command-during-a-takeover",
+     .nodes = 4,
+     .daemons = 1,
+     .configure = make_two_sites,
+     .steps = {leave_node_3_behind, cut_link, west_takes_over,
+               ask_for_node_3_while_node_2_is_drained, node_2_is_announced}},
     {.name = "cascade-across-the-link",
      .nodes = 4,
      .daemons = 1,

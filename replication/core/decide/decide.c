@@ -249,20 +249,6 @@ static void announced_refused(const struct scene *s, const struct decide_policy 
         answer(d, DECIDE_CONFLICT, TOPO_NO_WRITER, true);
 }
 
-/* A takeover has told the operator how much WAL it keeps. A node with less is promoted only if no
- * other one may have that much. */
-static bool keeps_promise(const struct scene *s, int candidate)
-{
-    const lsn_t promised = history_mark_of(s->m, s->m->writer)->lsn;
-    for (int i = 0; i < s->v->n_nodes; i++) {
-        const struct view_node *n = &s->v->nodes[i];
-        if (!view_is_refused(n) && (n->health.verdict != HEALTH_OK || n->obs.unread_wal ||
-                                    view_position(s->v, i) >= promised))
-            return view_position(s->v, candidate) >= promised;
-    }
-    return true;
-}
-
 /* Another site takes over by command, so neither the mode nor the state of the old one counts. */
 static void announced_abandoned(const struct scene *s, struct decision *d)
 {
@@ -280,7 +266,7 @@ static void announced_abandoned(const struct scene *s, struct decision *d)
         return;
     }
     const int best = candidate_rank(s->v, &rules, &d->candidates);
-    d->start = best >= 0 && keeps_promise(s, best);
+    d->start = best >= 0 && site_takeover_keeps_promise(s->v, s->m, best);
     answer(d, d->start ? DECIDE_FAILOVER : DECIDE_DOWN_NO_CANDIDATE, TOPO_NO_WRITER, true);
 }
 

@@ -13,6 +13,19 @@ bool site_takeover_is_pending(const struct decide_memory *m)
     return mark && mark->history == HISTORY_ABANDONED;
 }
 
+bool site_takeover_keeps_promise(const struct view *v, const struct decide_memory *m, int candidate)
+{
+    BUG_ON(!site_takeover_is_pending(m));
+    const lsn_t promised = history_mark_of(m, m->writer)->lsn;
+    for (int i = 0; i < v->n_nodes; i++) {
+        const struct view_node *n = &v->nodes[i];
+        if (!view_is_refused(n) && (n->health.verdict != HEALTH_OK || n->obs.unread_wal ||
+                                    view_position(v, i) >= promised))
+            return view_position(v, candidate) >= promised;
+    }
+    return true;
+}
+
 /* Returns a node of the active site, or of the one that is taking over. */
 static int active_node(const struct view *v, const struct decide_memory *m)
 {

@@ -20,6 +20,10 @@ struct site_takeover {
 
 /* Returns true if a takeover is recorded in m, and its primary is not announced yet. */
 bool site_takeover_is_pending(const struct decide_memory *m);
+/* The pending takeover of m has told the operator how much WAL it keeps. Returns true if the candidate has that much, or no other
+ * node may have it. */
+bool site_takeover_keeps_promise(const struct view *v, const struct decide_memory *m,
+                                 int candidate);
 
 /* Turns m into the record of the takeover, and gives v its marks. Returns the node that is to be the
  * primary. On a refusal it returns -1 and sets e, and m and v are of no more use. */
