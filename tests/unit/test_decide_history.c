@@ -504,6 +504,22 @@ static void replica_is_compared_after_a_restart(void **state)
     }
 }
 
+static void replay_from_before_a_restart_ends_no_mark(void **state)
+{
+    for (int since = 0; since <= 1; since++) {
+        assert_int_equal(setup(state), 0);
+        restart_unwatched();
+        history_set_mark(&m, v.nodes[1].name, HISTORY_DIVERGED, 11 * MB);
+        m.writer_lsn = 10 * MB;
+        coreview_replica(&v, 1, 0, 11 * MB, 11 * MB);
+        coreview_ok(&v, 1, now);
+        v.nodes[1].upstream_since = SEC;
+        v.nodes[1].extended_after = since ? now : SEC;
+        (void)round_of_probes();
+        assert_int_equal(v.nodes[1].history, since ? HISTORY_SHARED : HISTORY_DIVERGED);
+    }
+}
+
 static void missed_start_counts_from_the_record(void **state)
 {
     for (int missed = 0; missed <= 1; missed++) {
@@ -646,6 +662,7 @@ int main(void)
         cmocka_unit_test_setup(primary_in_a_switch_is_discovered_and_adopted, setup),
         cmocka_unit_test_setup(protection, setup),
         cmocka_unit_test(replica_is_compared_after_a_restart),
+        cmocka_unit_test(replay_from_before_a_restart_ends_no_mark),
         cmocka_unit_test(missed_start_counts_from_the_record),
         cmocka_unit_test(promotion_before_the_comparison),
         cmocka_unit_test(promoted_replica_stays_protected),

@@ -131,7 +131,9 @@ static bool has_rejoined(const struct trial *t, int i)
 {
     const struct view_node *n = &t->v->nodes[i];
     const int source = view_upstream(t->v, i);
-    const bool extended = history_has_extended_since(n, n->upstream_since);
+    /* An earlier postmaster of the primary may have had another history. */
+    const usec_t since = MAX(n->upstream_since, t->v->nodes[t->announced].incarnation_since);
+    const bool extended = history_has_extended_since(n, since);
     return t->rightful && (source < 0 || !history_is_judged(t->m, t->v->nodes[source].name)) &&
            history_replays_from(t->v, i, t->announced, extended ? 0 : UINT64_MAX);
 }
