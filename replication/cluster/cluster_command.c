@@ -380,6 +380,24 @@ static void report_choice(const struct cluster *c, const struct decide_memory *n
                         next->marks[k].node);
 }
 
+/* Members may serve a primary that this one does not publish yet, or any more. */
+static bool members_may_serve_another(const struct cluster *c, int node)
+{
+    const struct coord *k = c->coord;
+    if (!k || c->topo.writer >= 0 || node == cluster_last_primary(c))
+        return false;
+    return k->state.primary[0] || (k->has_pending && k->pending.primary[0]) ||
+           !cluster_others_drained(c);
+}
+
+/* A primary that waits for its quorum is not published. It serves at any moment, and may be the source of a rewind of `node`. */
+static int primary_beside(const struct cluster *c, int node)
+{
+    const int kept = c->decision.kept;
+    const bool runs = kept >= 0 && kept != node && c->view.nodes[kept].health.verdict == HEALTH_OK;
+    return c->topo.writer < 0 && runs ? kept : c->topo.writer;
+}
+
 /* Accepts `node` as the primary of a re-created cluster, or of another history. Calls done before it returns. */
 static void adopt_node(struct cluster *c, const struct manager_cmd *cmd, int node,
                        manager_done_cb done, void *arg)
@@ -392,7 +410,12 @@ static void adopt_node(struct cluster *c, const struct manager_cmd *cmd, int nod
     const bool same = view_of_cluster(&c->view.nodes[node], c->memory.system_identifier);
     if (failover_running(&c->failover))
         err_set(&e, ERR_STATE, "a failover is under way");
-    else if (adopt(&c->view, c->topo.writer, node, &next, &e) == 0 && same)
+    else if (same && !cmd->dry_run && members_may_serve_another(c, node))
+        err_set(&e, ERR_REFUSED,
+                "another member may still write to %s: see tanist status, and try again in some "
+                "seconds",
+                c->memory.writer);
+    else if (adopt(&c->view, primary_beside(c, node), node, &next, &e) == 0 && same)
         report_choice(c, &next, node, &b);
     else if (e.code == 0)
         report_new_cluster(c, &next, &b);
