@@ -207,21 +207,22 @@ static const char *abort_reason(const struct failover *f)
     return "no reason was kept";
 }
 
-static void do_notify(struct cluster *c, const struct failover_effect *fx)
+static bool is_planned(const struct cluster *c)
 {
-    char held[24], total[24], text[CLUSTER_REPORT_MAX];
-    struct strbuf b;
-    struct err e = {0};
-    const bool planned = c->command.active && c->command.kind == MANAGER_SWITCHOVER;
-    const bool good = fx->result == FAILOVER_PROMOTED;
+    return c->command.active && c->command.kind == MANAGER_SWITCHOVER;
+}
+
+/* Logs and counts the end of a run. */
+static void note_result(struct cluster *c, enum failover_result result)
+{
+    char held[24], total[24];
+    const bool planned = is_planned(c), good = result == FAILOVER_PROMOTED;
     const usec_t now = clock_now(c->clock);
-    strbuf_init(&b, text, sizeof(text));
-    report_text(c, fx->result, &b);
     const struct log_kv kv[] = {
         RUN_KV(c),
         {"node", cluster_node_name(c, good ? c->run.to : c->topo.writer)},
         {"from", cluster_node_name(c, c->run.from)},
-        {"result", failover_result_name(fx->result)},
+        {"result", failover_result_name(result)},
         {"held_ms",
          c->run.announced_at ? ms_between(c->run.held_at, c->run.announced_at, held) : NULL},
         {"total_ms", ms_between(c->run.detected_at, now, total)}};
@@ -237,6 +238,18 @@ static void do_notify(struct cluster *c, const struct failover_effect *fx)
     runs->n++;
     if (c->run.held_at)
         runs->held += (c->run.announced_at ? c->run.announced_at : now) - c->run.held_at;
+}
+
+static void do_notify(struct cluster *c, const struct failover_effect *fx)
+{
+    char text[CLUSTER_REPORT_MAX];
+    struct strbuf b;
+    struct err e = {0};
+    const bool planned = is_planned(c), good = fx->result == FAILOVER_PROMOTED;
+    const usec_t now = clock_now(c->clock);
+    strbuf_init(&b, text, sizeof(text));
+    report_text(c, fx->result, &b);
+    note_result(c, fx->result);
     c->past.settle_until = now + SETTLE;
     cluster_pause_repairs(c, now); /* what the run did shall show before it is repaired */
     /* Meanwhile nobody else repairs the node: rejoin_command would do the same at the same time. */
@@ -511,6 +524,9 @@ void cluster_run_drop(struct cluster *c)
     c->member_status.record_awaited = false;
     if (!failover_running(&c->failover))
         return;
+    /* Only the repointing is left, which any leader repairs. The hooks need the lease, so they do not run. */
+    if (failover_state_of(&c->failover) == FAILOVER_REPOINTING && c->topo.writer == c->run.to)
+        note_result(c, FAILOVER_PROMOTED);
     /* ERR_CANCELED would have the command repeated (cluster_resume.h). */
     const int code = c->failover.cancel ? ERR_REFUSED : ERR_CANCELED;
     failover_init(&c->failover, &c->memory);

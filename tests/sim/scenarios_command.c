@@ -93,6 +93,28 @@ static bool find_etcd_after_the_lease(struct sim *s)
     return has_waited(s, 4 * SIM_SEC);
 }
 
+static bool lose_etcd_after_the_announcement(struct sim *s)
+{
+    return first_leader(s)->cluster->topo.writer == 1 && lose_etcd(s);
+}
+
+static bool failover_counts_as_done(struct sim *s)
+{
+    return first_leader(s)->cluster->past.runs[false][true].n == 1;
+}
+
+static bool slow_down_etcd(struct sim *s)
+{
+    for (int i = 0; i < s->n_daemons; i++)
+        s->store.slow[i] = 700 * SIM_MS;
+    return has_waited(s, 2 * SIM_SEC);
+}
+
+static bool is_still_the_first_term(struct sim *s)
+{
+    return s->store.state.term == 1;
+}
+
 static bool cancel_without_a_leader(struct sim *s)
 {
     if (failover_running(&first_leader(s)->cluster->failover))
@@ -131,6 +153,52 @@ static bool fails_after_one_switch(struct sim *s)
 static bool fails_without_a_switch(struct sim *s)
 {
     return has_waited(s, 8 * SIM_SEC) && ends_with(s, false, 1);
+}
+
+/* ---- The operator adopts a promoted replica, while a member still serves the primary. ---- */
+
+static bool cut_off_member_and_hide_primary(struct sim *s)
+{
+    if (!view_is_refused(seen_by(first_leader(s), 1)))
+        return false;
+    set_cut(s, member(s), SIM_STORE_END, true);
+    set_cut(s, first_leader(s), 0, true);
+    for (int w = 0; w < SIM_WORKERS; w++)
+        s->cut[sim_worker_end(s->script.leader, w)][0] = 1;
+    return true;
+}
+
+static bool adopt_node_1_until_it_serves(struct sim *s)
+{
+    if (s->now % (100 * SIM_MS) == 0)
+        sim_operator_command(s, first_leader(s), MANAGER_ADOPT, 1);
+    return node_1_is_announced(s);
+}
+
+/* ---- The same beside a primary that runs, and waits for its quorum. ---- */
+
+static bool promote_node_1_in_quorum(struct sim *s)
+{
+    return cluster_quorum_safe(first_leader(s)->cluster) == QUORUM_OK && promote_node_1_by_hand(s);
+}
+
+static bool restart_primary_when_node_1_is_refused(struct sim *s)
+{
+    if (!view_is_refused(seen_by(first_leader(s), 1)))
+        return false;
+    sim_pg_crash(s, 0);
+    return start_node_0(s);
+}
+
+static bool adoption_of_node_1_is_refused(struct sim *s)
+{
+    if (first_leader(s)->cluster->decision.verdict != DECIDE_REFILLING ||
+        seen_by(first_leader(s), 0)->health.verdict != HEALTH_OK)
+        return false;
+    (void)give(s, first_leader(s), (struct manager_cmd){.kind = MANAGER_ADOPT, .node = "n1"});
+    if (answer.code != ERR_REFUSED)
+        sim_check_fail(s, "no node is adopted beside a primary that is kept", "node 1");
+    return true;
 }
 
 const struct sim_scenario sim_command_scenarios[] = {
@@ -181,5 +249,25 @@ const struct sim_scenario sim_command_scenarios[] = {
      .configure = set_manual_mode,
      .steps = {lose_primary, fail_over_on_member, lose_leader_in_the_hold, start_node_0,
                fails_without_a_switch}},
+    {.name = "lease-ends-after-the-announcement",
+     .nodes = 3,
+     .daemons = 3,
+     .steps = {lose_primary, lose_etcd_after_the_announcement, find_etcd_after_the_lease,
+               failover_counts_as_done}},
+    {.name = "failover-with-a-slow-etcd",
+     .nodes = 3,
+     .daemons = 2,
+     .steps = {slow_down_etcd, lose_primary, failover_counts_as_done, is_still_the_first_term}},
+    {.name = "adoption-beside-a-write-lease",
+     .nodes = 2,
+     .daemons = 2,
+     .steps = {promote_node_1_by_hand, cut_off_member_and_hide_primary,
+               adopt_node_1_until_it_serves}},
+    {.name = "adoption-beside-a-restarted-primary",
+     .nodes = 2,
+     .daemons = 1,
+     .quorum = 1,
+     .steps = {promote_node_1_in_quorum, restart_primary_when_node_1_is_refused,
+               adoption_of_node_1_is_refused}},
     {0},
 };
