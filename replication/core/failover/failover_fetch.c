@@ -4,6 +4,7 @@
 #include "failover_run.h"
 
 #include "replication/base/bug.h"
+#include "replication/core/decide/history.h"
 
 /* Phases of CATCHUP with a source. */
 enum { FETCH_BEGIN = 0, FETCH_POINT, FETCH_RECEIVE, FETCH_DETACH };
@@ -41,6 +42,20 @@ void failover_fetch_choose(const struct failover_ctx *c)
     f->source = lacks ? best : -1;
 }
 
+/* The source may have WAL that a restarted primary lacks. Its mark goes with that WAL, and is recorded first. */
+static void inherit_mark(const struct failover_ctx *c)
+{
+    struct decide_memory *m = &c->f->memory;
+    const char *name = failover_run_node(c, c->f->candidate)->name;
+    const struct history_mark *of = history_mark_of(m, failover_run_node(c, c->f->source)->name);
+    const struct history_mark *own = history_mark_of(m, name);
+    if (!of || of->history != HISTORY_UNCOMPARED ||
+        (own && own->history == HISTORY_UNCOMPARED && own->lsn <= of->lsn))
+        return;
+    history_set_mark(m, name, HISTORY_UNCOMPARED, of->lsn);
+    failover_run_journal(c, FAILOVER_CATCHUP);
+}
+
 void failover_fetch_begin(const struct failover_ctx *c)
 {
     struct failover *f = c->f;
@@ -53,6 +68,7 @@ void failover_fetch_begin(const struct failover_ctx *c)
     else
         failover_run_move(c, FAILOVER_CATCHUP, timeout / 2,
                           "the preferred node lacks what another one has");
+    inherit_mark(c);
 }
 
 static bool is_gone(const struct failover_ctx *c, int i)
@@ -113,7 +129,7 @@ bool failover_fetch_step(const struct failover_ctx *c)
     BUG_ON(f->source < 0);
     if (end_failed_fetch(c))
         return true;
-    if (f->phase == FETCH_BEGIN) {
+    if (f->phase == FETCH_BEGIN && !f->journaling) {
         f->stopped |= bit;
         failover_end_point(c, bit, f->source);
         f->phase = FETCH_POINT;
