@@ -6,6 +6,7 @@
 #include "replication/base/str.h"
 #include "replication/core/decide/alias.h"
 #include "replication/core/decide/history.h"
+#include "replication/core/decide/unreplayed.h"
 
 enum {
     STALLS_MAX =
@@ -279,6 +280,16 @@ static uint64_t caught_up_since_start(const struct failover_ctx *c)
     return nodes;
 }
 
+/* What was seen of a node holds only for that postmaster. */
+static bool choice_holds(const struct failover_ctx *c)
+{
+    const struct failover *f = c->f;
+    BUG_ON(f->n_moves < 2);
+    const struct failover_move *chosen = &f->moves[f->n_moves - 2];
+    return failover_run_node(c, f->candidate)->incarnation_since <= chosen->at &&
+           (!failover_run_strict(c) || quorum_revoked(&f->memory.quorum, c->in->view, f->revoked));
+}
+
 static void send_promote(const struct failover_ctx *c)
 {
     struct failover *f = c->f;
@@ -391,6 +402,11 @@ bool failover_promote_promoting(const struct failover_ctx *c)
             return false;
         if (failover_run_adopt(c, "an earlier promotion succeeded"))
             return true;
+        if (!choice_holds(c)) {
+            failover_run_move(c, FAILOVER_CHOOSING, c->in->policy->revoke_timeout,
+                              "a replica has restarted");
+            return true;
+        }
         send_promote(c);
         f->slots_on = -1;                /* whatever an earlier try has made or not */
         if (c->in->policy->quorum.k > 0) /* clients wait until somebody follows */
@@ -440,9 +456,17 @@ static lsn_t shared_with_old_primary(const struct failover_ctx *c)
 
 static void report_loss(const struct failover_ctx *c)
 {
-    const struct failover *f = c->f;
+    struct failover *f = c->f;
     struct failover_effect *e = failover_run_emit(c, FX_REPORT_LOSS, f->candidate);
     e->lsn_from = shared_with_old_primary(c);
+    /* With several attempts, the position may be that of another node. */
+    const lsn_t fork = f->attempted == BIT(f->candidate)
+                           ? unreplayed_protect(&f->memory, c->in->view, f->candidate, e->lsn_from)
+                           : 0;
+    if (fork) {
+        e->lsn_from = fork;
+        f->has_every_commit = false;
+    }
     e->lsn_to = f->old_lsn > e->lsn_from ? f->old_lsn : e->lsn_from;
     e->lost_bytes = e->lsn_to - e->lsn_from;
 }

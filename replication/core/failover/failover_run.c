@@ -517,9 +517,22 @@ static bool step_choosing(const struct failover_ctx *c)
     return true;
 }
 
+/* A replica that has come back from a disk snapshot asks the old primary for WAL again. */
+static void forget_undone_detachments(const struct failover_ctx *c)
+{
+    struct failover *f = c->f;
+    for (int i = 0; i < c->in->view->n_nodes; i++) {
+        const struct view_node *n = failover_run_node(c, i);
+        if ((f->revoked & BIT(i)) && n->incarnation_since > f->started_at &&
+            n->obs.sent_at > f->revoked_at[i] && view_source(c->in->view, i) == f->old_writer)
+            f->revoked &= ~BIT(i);
+    }
+}
+
 /* Goes on as far as what is known allows. */
 void failover_run_advance(const struct failover_ctx *c)
 {
+    forget_undone_detachments(c);
     for (int moves = 0; failover_running(c->f); moves++) {
         BUG_ON(moves > MOVES_IN_A_STEP);
         bool again = false;
