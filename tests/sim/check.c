@@ -199,12 +199,17 @@ bool sim_check_detached(const struct sim *s, const struct sim_daemon *d, int i)
 static void check_revoked(struct sim *s, struct sim_daemon *d)
 {
     const struct quorum_record *r = &d->cluster->failover.memory.quorum;
-    /* No daemon can keep the operator from undoing a detachment. */
-    uint64_t revoked = s->history.reattached;
+    uint64_t revoked = 0, undone_unseen = 0;
     for (int i = 0; i < s->n_nodes; i++)
         if (sim_check_detached(s, d, i))
             revoked |= BIT(i);
-    if (!quorum_revoked(r, &d->cluster->view, revoked))
+        else if (!seen_as_is(s, d, i))
+            undone_unseen |= s->history.reattached & BIT(i);
+    if (quorum_revoked(r, &d->cluster->view, revoked))
+        return;
+    if (quorum_revoked(r, &d->cluster->view, revoked | undone_unseen))
+        s->excuses.counts[EXCUSE_UNDONE_DETACHMENT]++;
+    else
         sim_check_fail(s, "I2: a quorum is revoked before a node is promoted", "revoked %llx",
                        (unsigned long long)revoked);
 }
@@ -238,8 +243,10 @@ static void check_promote(struct sim *s, struct sim_daemon *d, int node)
     sim_check_others(s, d);
     sim_stop_check_promote(s, d, node);
     /* The order reaches only the postmaster that was probed. */
-    if (s->history.tampered && !seen_as_is(s, d, node))
+    if (s->history.tampered && !seen_as_is(s, d, node)) {
+        s->excuses.counts[EXCUSE_CHANGED_TARGET]++;
         return;
+    }
     if (f->accept_loss && !s->sites.pending) {
         s->check.forced |= BIT(node);
         s->check.unrevoked[s->nodes[f->old_writer].branch] = true;
@@ -283,12 +290,21 @@ static bool hears(const struct sim *s, const struct sim_daemon *d, int i, int wr
            sim_daemon_now(s, d) - v->obs.received_at < 600 * SIM_MS;
 }
 
+/* The operator may give up a primary that tanist would keep. */
+static bool excuse_by_failover_command(struct sim *s, const struct sim_daemon *d)
+{
+    const struct cluster_command *command = &d->cluster->command;
+    const bool ordered = command->active && command->kind == MANAGER_FAILOVER;
+    s->excuses.counts[EXCUSE_ORDERED_FAILOVER] += ordered;
+    return ordered;
+}
+
 /* Two probes that begin after the first of the others answered take longer than that. */
-static void check_standstill(struct sim *s, int writer)
+static void check_standstill(struct sim *s, const struct sim_daemon *d, int writer)
 {
     const struct sim_node *n = &s->nodes[writer];
     if (writer == s->still && n->up && n->incarnation == s->still_inc && s->woken_at &&
-        !n->disk_hung && s->now - s->woken_at < SIM_SEC)
+        !n->disk_hung && s->now - s->woken_at < SIM_SEC && !excuse_by_failover_command(s, d))
         sim_check_fail(s, "a standstill of all nodes is not the death of one",
                        "node %d is given up %lld ms after the first went on", writer,
                        (long long)((s->now - s->woken_at) / SIM_MS));
@@ -297,14 +313,14 @@ static void check_standstill(struct sim *s, int writer)
 void sim_check_start(struct sim *s, struct sim_daemon *d, enum failover_kind kind)
 {
     int writer = s->check.newest_writer;
-    if (s->sites.pending || sim_sites_is_outdated(s, d) || d->cluster->command.active)
+    if (s->sites.pending || sim_sites_is_outdated(s, d))
         return;
     /* A primary that lacks acknowledged WAL is replaced although it is alive. */
     if (writer >= 0 && s->history.tampered && view_is_refused(&d->cluster->view.nodes[writer]))
         return;
     if (kind == FAILOVER_UNPLANNED && writer >= 0 &&
         !s->store.on) /* another daemon may have been away itself */
-        check_standstill(s, writer);
+        check_standstill(s, d, writer);
     if (s->clock_stood)
         return; /* paused with its clock, it acts on what it saw before; the next probe ends such a run */
     if (kind != FAILOVER_UNPLANNED || writer < 0 || !s->nodes[writer].up ||
@@ -313,10 +329,12 @@ void sim_check_start(struct sim *s, struct sim_daemon *d, enum failover_kind kin
         return;
     if (d->cluster->view.nodes[writer].timeline != s->nodes[writer].timeline)
         return;
-    for (int i = 0; i < s->n_nodes; i++)
-        if (i != writer && hears(s, d, i, writer))
-            sim_check_fail(s, "no failover while a replica hears the writer",
-                           "node %d hears node %d", i, writer);
+    int i = 0;
+    while (i < s->n_nodes && (i == writer || !hears(s, d, i, writer)))
+        i++;
+    if (i < s->n_nodes && !excuse_by_failover_command(s, d))
+        sim_check_fail(s, "no failover while a replica hears the writer", "node %d hears node %d",
+                       i, writer);
 }
 
 void sim_check_ack(struct sim *s, struct sim_daemon *d, const struct sim_ack *a)

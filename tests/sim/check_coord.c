@@ -74,13 +74,21 @@ void sim_check_step(struct sim *s, const struct failover_effect *fx)
                        failover_effect_name(fx->kind), step);
 }
 
+/* A withheld slot that cannot be renamed is dropped, and the next step creates the replica's own. */
+static bool gives_slot_back(const struct slots_step *steps, int i)
+{
+    const bool replaces =
+        i > 0 && steps[i].action == SLOTS_CREATE && steps[i - 1].action == SLOTS_DROP;
+    return slice_starts(slice_of(steps[replaces ? i - 1 : i].name), SLOTS_WITHHELD_PREFIX);
+}
+
 /* Without a leader any member may advance slots and give withheld ones back, which takes no lock. */
 static bool only_advances(const struct action *what)
 {
     bool only = what->kind == FX_SLOTS && !what->term && !what->slots.set_standby_slots;
     for (int i = 0; i < what->slots.n; i++)
         only = only && (what->slots.steps[i].action == SLOTS_ADVANCE ||
-                        slice_starts(slice_of(what->slots.steps[i].name), SLOTS_WITHHELD_PREFIX));
+                        gives_slot_back(what->slots.steps, i));
     return only;
 }
 

@@ -217,6 +217,10 @@ static void told_committed(struct sim *s, const struct sim_committer *k)
         if (sim_history_was_taken(s, commits[i].branch, commits[i].lsn))
             return;
         if (sim_pg_has(&s->nodes[node], commits[i].branch, commits[i].lsn)) {
+            /* As in sim_check_ack(): sim_check_served() has counted the commit. */
+            if (s->store.on && s->quorum.k && s->check.unrevoked[commits[i].branch] &&
+                node != s->check.newest_writer)
+                return;
             if (s->quorum.k && !(s->sites.abandoned & BIT(node)))
                 sim_excuses_served(s, node, commits[i].branch, commits[i].lsn);
             sim_history_acknowledged(s, commits[i].branch, commits[i].lsn);

@@ -41,6 +41,11 @@ const char *sim_excuse_text(enum sim_excuse e)
         [EXCUSE_UNMARKED_READ] =
             "replicas of another history with the primary's timeline number, read without a mark",
         [EXCUSE_SPLICE] = "replicas that joined two histories, where no slot could be withheld",
+        [EXCUSE_CHANGED_TARGET] = "orders to promote a node that had changed since its last probe",
+        [EXCUSE_ORDERED_FAILOVER] =
+            "failovers by command from a primary that tanist would have kept",
+        [EXCUSE_UNDONE_DETACHMENT] =
+            "orders to promote after a snapshot had undone a detachment unseen",
     };
     BUG_ON(e <= EXCUSE_NONE || e >= EXCUSE_NR);
     return texts[e];

@@ -1,4 +1,4 @@
-/* What the checks do not hold against tanist (doc/guarantees.md). An excuse covers one commit or one replica, and is counted. None of
+/* What the checks do not hold against tanist (doc/guarantees.md). An excuse covers one commit, replica or order, and is counted. None of
  * them lets a repair remove the last copy of a commit without a report (check_history.c). */
 #ifndef TANIST_SIM_EXCUSES_H
 #define TANIST_SIM_EXCUSES_H
@@ -21,6 +21,10 @@ enum sim_excuse {
     EXCUSE_UNCOMPARED_READ,
     EXCUSE_UNMARKED_READ,
     EXCUSE_SPLICE,
+    /* For one order. */
+    EXCUSE_CHANGED_TARGET,
+    EXCUSE_ORDERED_FAILOVER,
+    EXCUSE_UNDONE_DETACHMENT,
     EXCUSE_NR
 };
 

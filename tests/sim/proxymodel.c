@@ -164,7 +164,11 @@ static void acknowledge(struct sim *s, const struct sim_event *ev)
         return;
     /* A primary that the operator has chosen or restored begins without a quorum, as the first one does. */
     const bool chosen = s->history.tampered && (r->n == 0 || r->c[0].k == 0);
-    if (s->quorum.k && !s->nodes[ev->c].sync.k && ev->branch > 1 && !quorum_yielded(r) && !chosen)
+    /* The record is that of its successor. sim_check_served() counts the commit. */
+    const bool replaced =
+        s->check.unrevoked[ev->branch] && ev->c != view_find(&s->names, sim_record(s)->writer);
+    if (s->quorum.k && !s->nodes[ev->c].sync.k && ev->branch > 1 && !quorum_yielded(r) && !chosen &&
+        !replaced)
         sim_check_fail(s, "a promoted node acknowledges with a quorum only", "node %d", ev->c);
     /* Past us, on a node that was only just promoted, before its checkpointer knows of the quorum: nobody's promise. */
     const struct sim_node *n = &s->nodes[ev->c];

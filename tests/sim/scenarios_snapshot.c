@@ -456,6 +456,112 @@ static bool set_back_during_the_fetch(struct sim *s)
     return true;
 }
 
+/* ---- A detached replica comes back from a snapshot while etcd records the target. ---- */
+
+static bool snapshot_node_in_quorum(struct sim *s, int node)
+{
+    if (cluster_quorum_safe(first_leader(s)->cluster) != QUORUM_OK)
+        return false;
+    sim_history_take_snapshot(s, node);
+    s->history.node = node;
+    return true;
+}
+
+static bool snapshot_the_candidate(struct sim *s)
+{
+    return snapshot_node_in_quorum(s, 1);
+}
+
+static bool snapshot_the_other_replica(struct sim *s)
+{
+    return snapshot_node_in_quorum(s, 2);
+}
+
+static bool lose_primary_two_seconds_later(struct sim *s)
+{
+    return has_waited(s, 2 * SIM_SEC) && lose_primary(s);
+}
+
+static bool set_back_before_the_promotion(struct sim *s)
+{
+    if (failover_state_of(&first_leader(s)->cluster->failover) != FAILOVER_PROMOTING)
+        return false;
+    sim_history_set_back(s, s->history.node);
+    s->nodes[s->history.node].starting = false;
+    return lose_etcd(s);
+}
+
+static bool find_etcd_when_the_snapshot_was_seen(struct sim *s)
+{
+    const int i = s->history.node;
+    s->who = s->script.leader;
+    if (s->now % (100 * SIM_MS) == 0)
+        cluster_probe_all(first_leader(s)->cluster);
+    const bool seen =
+        seen_by(first_leader(s), i)->obs.postmaster_start == (int64_t)s->nodes[i].incarnation;
+    for (int d = 0; d < s->n_daemons; d++)
+        set_cut(s, &s->daemons[d], SIM_STORE_END, !seen);
+    return seen;
+}
+
+/* ---- The primary loses too little WAL to be noticed. Its replica then receives WAL that it cannot replay, and is promoted. ---- */
+
+static bool snapshot_primary_before_a_short_record(struct sim *s)
+{
+    if (s->nodes[1].flush < s->nodes[0].flush)
+        return false;
+    sim_history_take_snapshot(s, 0);
+    s->nodes[1].flush = s->nodes[1].replay = s->nodes[1].receive = s->nodes[0].flush += 10;
+    sim_history_set_back(s, 0);
+    s->nodes[0].starting = false;
+    s->nodes[0].flush += 100;
+    s->nodes[0].start_checkpoint = s->nodes[1].flush;
+    s->cut[0][1] = 1;
+    return true;
+}
+
+static bool lose_primary_when_node_1_is_misled(struct sim *s)
+{
+    s->cut[0][1] = !has_waited(s, 2 * SIM_SEC);
+    return s->nodes[1].misled && has_waited(s, 4 * SIM_SEC) && lose_primary(s);
+}
+
+static bool node_0_is_protected(struct sim *s)
+{
+    return view_is_protected(seen_by(first_leader(s), 0));
+}
+
+/* ---- The candidate was compared with a snapshot, and then fetches the lost history from a replica that was not. ---- */
+
+static bool snapshot_primary_without_node_1(struct sim *s)
+{
+    power_off(s, 1);
+    snapshot_primary_unwatched(s);
+    return true;
+}
+
+static bool start_snapshot_without_replicas(struct sim *s)
+{
+    if (!start_only_the_snapshot(s))
+        return false;
+    power_off(s, 2);
+    return true;
+}
+
+static bool lose_snapshot_and_start_replicas(struct sim *s)
+{
+    struct cluster *c = first_leader(s)->cluster;
+    if (!s->history.snapshot_served || s->nodes[0].flush < s->nodes[2].flush + 2000 ||
+        seen_by(first_leader(s), 2)->history != HISTORY_UNCOMPARED)
+        return false;
+    c->policy.decide.failover_max_lag = c->policy.failover.failover_max_lag = 1 << 20;
+    for (int i = 1; i <= 2; i++) {
+        sim_pg_start(s, i);
+        s->nodes[i].starting = false;
+    }
+    return lose_primary(s);
+}
+
 /* ---- The maintenance of a planned restore begins when a snapshot is refused, and makes tanist accept it at once. ---- */
 
 static bool set_back_both_without_maintenance(struct sim *s)
@@ -1017,6 +1123,28 @@ const struct sim_scenario sim_snapshot_scenarios[] = {
      .quorum = 1,
      .steps = {snapshot_node_1_and_let_it_lag, lose_primary_when_node_1_lags,
                set_back_during_the_fetch}},
+    {.name = "candidate-is-set-back-before-the-promotion",
+     .nodes = 3,
+     .daemons = 2,
+     .quorum = 1,
+     .steps = {snapshot_the_candidate, lose_primary_two_seconds_later,
+               set_back_before_the_promotion, find_etcd_when_the_snapshot_was_seen}},
+    {.name = "replica-is-set-back-before-the-promotion",
+     .nodes = 3,
+     .daemons = 2,
+     .quorum = 1,
+     .steps = {snapshot_the_other_replica, lose_primary_two_seconds_later,
+               set_back_before_the_promotion, find_etcd_when_the_snapshot_was_seen}},
+    {.name = "promotion-leaves-received-wal",
+     .nodes = 2,
+     .daemons = 1,
+     .steps = {snapshot_primary_before_a_short_record, lose_primary_when_node_1_is_misled,
+               start_snapshot_after_the_failover, node_0_is_protected}},
+    {.name = "candidate-fetches-from-an-uncompared-replica",
+     .nodes = 3,
+     .daemons = 1,
+     .steps = {snapshot_primary_without_node_1, start_snapshot_without_replicas,
+               lose_snapshot_and_start_replicas, start_snapshot_after_the_failover}},
     {.name = "maintenance-after-a-refusal",
      .nodes = 2,
      .daemons = 1,
