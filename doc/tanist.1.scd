@@ -139,6 +139,9 @@ from the servers, and failover is manual. A file (see *tanist.conf*(5)) says eve
 *site takeover* _site_
 	Promotes a standby site, because the active one is lost. It says what may be lost, and needs no leader.
 
+*site release* _site_
+	Lets a site that was down serve, although a standby site does not answer. Make sure first that none has taken over.
+
 *site rejoin* _site_ [*--in-place*]
 	Makes a site that was lost a standby site. Its nodes with commits of their own get new copies.
 

@@ -621,6 +621,9 @@ Several tanists in front of one cluster, which agree by etcd\.
 *failsafe* (on or off; default on; change needs a restart)
 	Whether writes go on without etcd while all tanists confirm the primary to each other\. It takes effect if it is on in all of them, and not in follow mode\.
 
+*await_sites* (on or off; default on)
+	Whether a site whose tanists and primary were all down serves only when the etcd of each standby site shows no takeover, or after tanist site release\. off: it serves at once, and its commits are lost if there was a takeover\.
+
 ## [site NAME]
 
 A zone of standby\_zones that has an etcd of its own\.

@@ -129,6 +129,15 @@ groups:
           action: Run `tanist status`, and check the link between the sites.
           runbook: /usr/share/doc/tanist/doc/runbook.md#tanistsitebehind
 
+      - alert: TanistSiteCannotTakeOver
+        expr: tanist_site_can_take_over == 0 unless tanist_site_etcd_down == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The standby site {{ $labels.site }} of cluster {{ $labels.cluster }} could not take over
+          action: Run `tanist status`. It names the obstacle.
+          runbook: /usr/share/doc/tanist/doc/runbook.md#tanistsitecannottakeover
+
       - alert: TanistSiteEtcdDown
         expr: tanist_site_etcd_down == 1 and tanist_site_standby == 1
         for: 5m

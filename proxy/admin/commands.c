@@ -95,6 +95,10 @@ static enum manager_cmd_kind commands_kind(const struct console_parsed *parsed)
         return MANAGER_UNDRAIN;
     case CONSOLE_SITE_TAKEOVER:
         return MANAGER_TAKEOVER;
+    case CONSOLE_SITE_START:
+        return MANAGER_SITE_START;
+    case CONSOLE_SITE_RELEASE:
+        return MANAGER_SITE_RELEASE;
     case CONSOLE_FORGET_MEMBER:
         return MANAGER_FORGET;
     default:

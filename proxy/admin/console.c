@@ -157,6 +157,8 @@ static const struct handler {
     [CONSOLE_REBUILD] = {.run = commands_manager},
     [CONSOLE_DRAIN] = {.run = commands_manager},
     [CONSOLE_SITE_TAKEOVER] = {.run = commands_manager},
+    [CONSOLE_SITE_START] = {.run = commands_manager},
+    [CONSOLE_SITE_RELEASE] = {.run = commands_manager},
     [CONSOLE_FORGET_MEMBER] = {.run = commands_manager},
     [CONSOLE_UNDRAIN] = {.run = commands_manager},
     [CONSOLE_MAINTENANCE] = {.run = commands_manager},

@@ -176,13 +176,12 @@ static int parse_cluster(const char **p, struct console_parsed *out, struct err 
 
 static int parse_node_args(const char **p, struct console_parsed *out, struct err *e)
 {
-    const char *what = out->id == CONSOLE_FORGET_MEMBER   ? "member"
-                       : out->id == CONSOLE_SITE_TAKEOVER ? "site"
-                                                          : "node";
+    const bool is_site = commands[out->id].args == CONSOLE_ARGS_SITE;
+    const char *what = out->id == CONSOLE_FORGET_MEMBER ? "member" : is_site ? "site" : "node";
     int rc = parse_name(p, what, out->node, e);
     if (rc == 0)
         rc = parse_cluster(p, out, e);
-    if (rc == 0 && (out->id == CONSOLE_ADOPT || out->id == CONSOLE_SITE_TAKEOVER))
+    if (rc == 0 && (out->id == CONSOLE_ADOPT || is_site))
         out->dry_run = accept_words(p, "DRY RUN");
     if (rc == 0 && out->id == CONSOLE_REBUILD) {
         out->in_place = accept_words(p, "IN PLACE");

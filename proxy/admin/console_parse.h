@@ -107,6 +107,10 @@ enum console_args_kind {
       "remove a member that is gone for good")                                                     \
     X(SITE_TAKEOVER, "SITE TAKEOVER", "name [CLUSTER name] [DRY RUN]", CHANGE, SITE,               \
       "promote a standby site, because the active one is lost")                                    \
+    X(SITE_START, "SITE START", "name [CLUSTER name] [DRY RUN]", CHANGE, SITE,                     \
+      "start the stopped replicas of a standby site, while the active one is lost")                \
+    X(SITE_RELEASE, "SITE RELEASE", "name [CLUSTER name] [DRY RUN]", CHANGE, SITE,                 \
+      "let a site that was down serve, although a standby site does not answer")                   \
     X(PAUSE, "PAUSE", "[database]", CHANGE, DATABASES,                                             \
       "let transactions end, close all servers, let new requests wait")                            \
     X(RESUME, "RESUME", "[database]", CHANGE, DATABASES, "undo PAUSE or KILL")                     \

@@ -181,6 +181,8 @@ static const struct command commands[] = {
     {"site takeover", "SITE", 1, 1, OPT_DAEMON | OPT_CLUSTER | OPT_DRY_RUN | OPT_YES,
      cli_site_takeover,
      "promote a standby site, because the active one is lost. Recent commits may be lost"},
+    {"site release", "SITE", 1, 1, OPT_DAEMON | OPT_CLUSTER | OPT_DRY_RUN | OPT_YES,
+     cli_site_release, "let a site that was down serve, although a standby site does not answer"},
     {"site rejoin", "SITE", 1, 1, OPT_DAEMON | OPT_CLUSTER | OPT_IN_PLACE | OPT_DRY_RUN | OPT_YES,
      cli_site_rejoin,
      "make a site that was lost a standby site. The commits that only it has are discarded"},

@@ -89,6 +89,7 @@ int cli_config_push(const struct cli *cli);
 int cli_forget(const struct cli *cli);
 int cli_site_move(const struct cli *cli);
 int cli_site_takeover(const struct cli *cli);
+int cli_site_release(const struct cli *cli);
 int cli_site_rejoin(const struct cli *cli);
 
 /* Rebuilds a node without asking, and prints each line of progress behind `indent`. Returns the exit

@@ -164,12 +164,41 @@ int cli_roll(const struct cli *cli)
     return plan_confirmed(cli, sql, &rc) ? change_waiting(cli, sql, DAY_S, report_roll) : rc;
 }
 
-int cli_site_takeover(const struct cli *cli)
+/* The plan of a takeover needs the servers. An error is ignored: the plan reports any obstacle, and a daemon of 0.4.0 lacks this command. */
+static int start_site(const struct cli *cli)
+{
+    char sql[CLI_SQL_MAX];
+    struct cli_conn *conn;
+    struct table *t = NULL;
+    struct strbuf b = cluster_command(cli, "SITE START", cli->args[0], sql);
+    strbuf_adds(&b, cli->dry_run ? " DRY RUN" : "");
+    struct err e = {0};
+    const int rc = cli_ask_connect(cli, &conn);
+    if (rc == CLI_OK && cli_conn_query(conn, sql, CLI_CHANGE_TIMEOUT_S, &t, &e) == 0 && t)
+        print_report(t);
+    (void)fflush(stdout);
+    table_free(t);
+    cli_conn_close(conn);
+    return rc;
+}
+
+static int change_site(const struct cli *cli, const char *words)
 {
     char sql[CLI_SQL_MAX];
     int rc;
-    cluster_command(cli, "SITE TAKEOVER", cli->args[0], sql);
+    cluster_command(cli, words, cli->args[0], sql);
     return plan_confirmed(cli, sql, &rc) ? change(cli, sql) : rc;
+}
+
+int cli_site_takeover(const struct cli *cli)
+{
+    const int rc = start_site(cli);
+    return rc != CLI_OK ? rc : change_site(cli, "SITE TAKEOVER");
+}
+
+int cli_site_release(const struct cli *cli)
+{
+    return change_site(cli, "SITE RELEASE");
 }
 
 int cli_cancel(const struct cli *cli)

@@ -32,10 +32,10 @@ static struct selection select_columns(const struct table *t, const char *const 
 static bool name_is_bool(const char *name)
 {
     static const char *const names[] = {
-        "readable",      "eligible",   "streaming", "replay_paused",  "failover_possible",
-        "failover_safe", "promotable", "here",      "decides",        "may_decide",
-        "may_write",     "can_write",  "ready",     "accepts_logins", "healthy",
-        "quorum_yielded"};
+        "readable",      "eligible",      "streaming",     "replay_paused", "failover_possible",
+        "failover_safe", "promotable",    "here",          "decides",       "may_decide",
+        "may_write",     "can_write",     "can_take_over", "ready",         "accepts_logins",
+        "healthy",       "quorum_yielded"};
     return slice_eq_any(slice_of(name), names, ARRAY_LEN(names));
 }
 

@@ -252,7 +252,7 @@ void cli_status_print(const struct cli_status *s, const struct cli_style *style,
     print_nodes(s->nodes, style, out);
     if (s->sites && table_n_rows(s->sites) > 0) {
         fputc('\n', out);
-        cli_print_people(s->sites, NULL, NULL, style, out);
+        cli_print_people(s->sites, NULL, "obstacle", style, out);
     }
     if (s->members && table_n_rows(s->members) > 0) {
         fputc('\n', out);

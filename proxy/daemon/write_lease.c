@@ -32,7 +32,8 @@ static void send_away(struct client *c)
     const int code = c->state < CLIENT_READY ? ERRRESP_CANNOT_CONNECT_NOW
                      : may_commit            ? ERRRESP_RESOLUTION_UNKNOWN
                                              : ERRRESP_ADMIN_SHUTDOWN;
-    client_fatal(c, code, write_reason_text(WRITE_CUT_OFF),
+    const char *reason = publish_refusal(c->w->proxy->publish, c->group->cluster, worker_now());
+    client_fatal(c, code, reason ? reason : write_reason_text(WRITE_CUT_OFF),
                  code == ERRRESP_RESOLUTION_UNKNOWN
                      ? "Connect to another tanist, and check whether the change was applied."
                      : "Connect to another tanist.");

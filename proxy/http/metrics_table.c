@@ -167,6 +167,8 @@ const struct metric metrics[] = {
           .help = "1 if a node of this standby site streams from the primary."),
     GAUGE("tanist_site_etcd_down", SITES, "cluster,site", .column = "etcd", .is = "down",
           .help = "1 if the etcd of this site does not answer, so that it could not take over."),
+    GAUGE("tanist_site_can_take_over", SITES, "cluster,site", .column = "can_take_over",
+          .help = "1 if this standby site could take over, were the active one lost now."),
     GAUGE("tanist_site_loss_seconds", SITES, "cluster,site", .column = "loss_ms", .scale = MS,
           .help = "How much of the latest commits a standby site may lack."),
     GAUGE("tanist_site_loss_bytes", SITES, "cluster,site", .column = "loss_bytes",

@@ -25,6 +25,7 @@
 #include "cluster_resume.h"
 #include "cluster_roll.h"
 #include "cluster_slots.h"
+#include "cluster_site_start.h"
 #include "cluster_takeover.h"
 #include "cluster_upkeep.h"
 #include "replication/base/bug.h"
@@ -203,6 +204,7 @@ static void cluster_decide(struct cluster *c)
     }
     cluster_prepare_tick(c);
     cluster_roll_tick(c);
+    cluster_site_start_tick(c);
     cluster_takeover_tick(c);
     cluster_resume_tick(c);
     set_beats(c);
@@ -378,6 +380,7 @@ static void close_all(struct cluster *c)
     cluster_prepare_end(c, e.text);
     cluster_forwarded_commands_end(c, &e);
     cluster_forget_end(c, &e);
+    cluster_site_start_end(c, &e);
     cluster_takeover_end(c, &e);
     cluster_resume_tick(c);
     if (c->command.active) {

@@ -13,6 +13,8 @@
 #include "cluster_rebuild.h"
 #include "cluster_roll.h"
 #include "cluster_slots.h"
+#include "cluster_site_boot.h"
+#include "cluster_site_start.h"
 #include "cluster_takeover.h"
 #include "cluster_warnings.h"
 #include "replication/base/log.h"
@@ -304,7 +306,8 @@ bool cluster_resume_left(struct cluster *c)
 /* These commands name no node, and are needed when there is no leader. */
 static bool is_for_any_member(const struct manager_cmd *cmd)
 {
-    return cmd->kind == MANAGER_FORGET || cmd->kind == MANAGER_TAKEOVER;
+    return cmd->kind == MANAGER_FORGET || cmd->kind == MANAGER_TAKEOVER ||
+           cmd->kind == MANAGER_SITE_START || cmd->kind == MANAGER_SITE_RELEASE;
 }
 
 static bool needs_leader(const struct manager_cmd *cmd)
@@ -462,6 +465,12 @@ void cluster_command(struct cluster *c, const struct manager_cmd *cmd, manager_d
         return;
     case MANAGER_TAKEOVER:
         cluster_takeover(c, cmd, done, arg);
+        return;
+    case MANAGER_SITE_START:
+        cluster_site_start(c, cmd, done, arg);
+        return;
+    case MANAGER_SITE_RELEASE:
+        cluster_site_boot_release(c, cmd, done, arg);
         return;
     case MANAGER_ROLL:
         cluster_roll_start(c, cmd, done, arg);

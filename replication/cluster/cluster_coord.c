@@ -16,12 +16,14 @@
 #include "cluster_node_repair.h"
 #include "cluster_publish.h"
 #include "cluster_quorum.h"
+#include "cluster_site_boot.h"
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
 #include "replication/core/coordination/assigned.h"
 #include "replication/core/coordination/member_status.h"
 #include "replication/core/decide/history.h"
+#include "replication/core/decide/sites.h"
 #include "replication/etcd/etcd_set.h"
 
 static const usec_t PART_MAX = USEC_PER_SEC;
@@ -271,7 +273,7 @@ static bool may_decide(const struct cluster *c)
 {
     const struct coord *k = c->coord;
     const bool uncompared = k->state.generation && !k->agreement.revision;
-    return c->member_status.may_decide && !c->retired &&
+    return c->member_status.may_decide && !c->retired && !cluster_awaited_sites(c) &&
            !(c->failover_conf.mode == FAILOVER_FOLLOW && uncompared);
 }
 
@@ -290,12 +292,6 @@ static int64_t idle_rounds(struct cluster *c)
         c->member_status.worked_at = now;
     return (now - c->member_status.worked_at) /
            (c->policy.health.check_interval + c->policy.health.check_timeout);
-}
-
-static bool is_remote(const struct cluster *c)
-{
-    const int primary = cluster_last_primary(c);
-    return primary >= 0 && c->view.nodes[primary].site != c->member_status.site;
 }
 
 /* Workers get a new primary only after they have left the old one (assigned.h). */
@@ -322,9 +318,11 @@ void cluster_coord_tick(struct cluster *c)
     struct coord *k = c->coord;
     if (!k)
         return;
+    cluster_site_boot_tick(c);
+    sites_note_timelines(&c->view, cluster_unconfirmed(c));
     k->policy.decides = may_decide(c);
     const int64_t idle = idle_rounds(c);
-    k->policy.remote = is_remote(c) && idle >= SETTLE_ROUNDS;
+    k->policy.remote = cluster_is_remote(c) && idle >= SETTLE_ROUNDS;
     cluster_agree_tick(c);
     check_leader_lease(c);
     check_primary(c);
@@ -345,7 +343,7 @@ void cluster_coord_tick(struct cluster *c)
     publish_write_lease(c->publish, c->index, write_lease(c));
     cluster_failsafe_tick(c);
     cluster_forget_tick(c);
-    cluster_location_tick(c, idle >= (is_remote(c) ? HANDOVER_ROUNDS : SETTLE_ROUNDS));
+    cluster_location_tick(c, idle >= (cluster_is_remote(c) ? HANDOVER_ROUNDS : SETTLE_ROUNDS));
     cluster_etcd_send(c);
 }
 
@@ -367,6 +365,7 @@ static void set_policy(struct cluster *c, const struct repl_conf *conf)
     const bool failsafe = cluster_failsafe_enabled(c);
     coord_policy_default(p);
     c->member_status.may_decide = conf->coordination.decide;
+    c->location->awaits_sites = conf->coordination.await_sites;
     p->decides = may_decide(c);
     p->counted = c->policy.quorum.k > 0;
     p->lease_ttl = conf->coordination.patience;

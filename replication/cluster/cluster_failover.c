@@ -164,6 +164,15 @@ static void add_moves(struct strbuf *b, const struct failover *f)
     }
 }
 
+/* Returns a node that was told to promote and has stopped answering, or -1. */
+static int unseen_target(const struct cluster *c)
+{
+    for (int i = 0; i < c->view.n_nodes; i++)
+        if ((c->failover.attempted & BIT(i)) && c->view.nodes[i].health.verdict != HEALTH_OK)
+            return i;
+    return -1;
+}
+
 static void report_text(const struct cluster *c, enum failover_result result, struct strbuf *b)
 {
     const struct cluster_run *r = &c->run;
@@ -173,6 +182,10 @@ static void report_text(const struct cluster *c, enum failover_result result, st
                     "%s is the primary of cluster %s now (before: %s), epoch %llu, timeline %u\n",
                     cluster_node_name(c, r->to), c->conf.name, cluster_node_name(c, r->from),
                     (unsigned long long)c->topo.epoch, c->topo.timeline);
+    else if (unseen_target(c) >= 0)
+        strbuf_addf(b, "it is unknown whether %s was promoted; the primary of cluster %s is %s\n",
+                    cluster_node_name(c, unseen_target(c)), c->conf.name,
+                    cluster_node_name(c, c->topo.writer));
     else
         strbuf_addf(b, "nothing was promoted; the primary of cluster %s is %s\n", c->conf.name,
                     cluster_node_name(c, c->topo.writer));
@@ -232,8 +245,10 @@ static void note_result(struct cluster *c, enum failover_result result)
                   "%s took over from %s", cluster_node_name(c, c->run.to),
                   cluster_node_name(c, c->run.from));
     else
-        log_event(LOG_ERROR, planned ? "switchover.aborted" : "failover.aborted", kv, n,
-                  "nothing was promoted: %s", abort_reason(&c->failover));
+        log_event(LOG_ERROR, planned ? "switchover.aborted" : "failover.aborted", kv, n, "%s: %s",
+                  unseen_target(c) < 0 ? "nothing was promoted"
+                                       : "the outcome of the promotion is unknown",
+                  abort_reason(&c->failover));
     struct cluster_runs *runs = &c->past.runs[planned][good];
     runs->n++;
     if (c->run.held_at)

@@ -5,6 +5,7 @@
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
 #include "replication/core/decide/site_takeover.h"
+#include "replication/core/decide/sites.h"
 
 /* An action under way. It has the node's name, because a reload may move the nodes. */
 struct cluster_node_run {
@@ -70,9 +71,11 @@ static bool may_have_lost_timeline(const struct cluster *c, const struct cluster
 {
     const struct view_node *n = &c->view.nodes[r->node];
     if (r->copy)
-        return n->history == HISTORY_ABANDONED;
-    return r->action == NODE_ACTION_START_REPLICA && site_takeover_is_pending(&c->memory) &&
-           !view_is_refused(n);
+        return n->history == HISTORY_ABANDONED ||
+               (r->data == PROOF_DATA_GIVEN_UP &&
+                sites_has_own_history(&c->view, r->primary, r->node));
+    return r->action == NODE_ACTION_START_REPLICA &&
+           (r->for_takeover || site_takeover_is_pending(&c->memory)) && !view_is_refused(n);
 }
 
 static int check_proof(const struct cluster *c, const struct cluster_node_request *r, struct err *e)
@@ -91,8 +94,9 @@ int cluster_node_command(struct cluster *c, const struct cluster_node_request *r
 {
     BUG_ON(!r->done || r->primary >= c->view.n_nodes || r->primary == r->node);
     const struct cluster_node_run *other = run_on(c, r->node);
-    if (cluster_node_command_allowed(c, e) != 0 || cluster_check_site(c, r->node, e) != 0 ||
-        check_proof(c, r, e) != 0)
+    BUG_ON(r->for_takeover && (r->action != NODE_ACTION_START_REPLICA || r->primary >= 0));
+    if ((!r->for_takeover && cluster_node_command_allowed(c, e) != 0) ||
+        cluster_check_site(c, r->node, e) != 0 || check_proof(c, r, e) != 0)
         return e->code;
     if (other)
         return err_set(e, ERR_AGAIN, "node_command is running \"%s\" on %s: try again later",

@@ -41,6 +41,8 @@ struct node_repair_facts cluster_node_repair_facts(const struct cluster *c)
         .has_rejoin_command = c->failover_conf.rejoin_command[0] != '\0',
         .busy = left_alone,
         .fixing = left_alone,
+        .repointable = cluster_repointable(c) & ~c->repairs.busy,
+        .unseen_targets = c->failover.result == FAILOVER_PROMOTED ? 0 : c->failover.attempted,
         .now = clock_now(c->clock),
     };
     for (int i = 0; i < c->n_nodes; i++)

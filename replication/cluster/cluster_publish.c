@@ -245,7 +245,7 @@ static void hold_if_unproven(const struct cluster *c, int decided, struct decide
                                     .published = was >= 0 && was == c->topo.writer,
                                     .decided = what->writer == decided,
                                     .by_failover = what->epoch_min != 0};
-    if (cluster_proof(c, &r) != PROOF_OK) {
+    if (cluster_proof(c, &r) != PROOF_OK || cluster_awaited_sites(c)) {
         what->writer = TOPO_NO_WRITER;
         what->holding = true;
     }

@@ -1,5 +1,6 @@
 #include "cluster_readiness.h"
 
+#include "cluster_site_boot.h"
 #include "cluster_state.h"
 #include "cluster_warnings.h"
 #include "replication/base/bug.h"
@@ -138,6 +139,7 @@ static struct readiness_facts gather_facts(struct cluster *c, usec_t now)
         .quota_low = coord_quota_low(etcd.size, etcd.quota, NULL),
         .excluded = c->coord && failsafe_state_of(c->coord, now) == FAILSAFE_EXCLUDED,
         .has_leader = has_leader(c, now),
+        .awaits_sites = cluster_site_boot_waits(c),
         .has_write_lease = now < publish_write_lease_until(c->publish, c->index),
         .has_short_lease = c->coord && coord_counted(c->coord),
         .others_reach_primary = others_reach_primary(c, primary, now),
@@ -199,7 +201,7 @@ struct readiness cluster_readiness(struct cluster *c, bool stopping)
     f.cut_off = is_cut_off(c, &f, now);
     const struct publish_refusals refusals = {.with_write_lease = refusal(f, true),
                                               .without_write_lease = refusal(f, false),
-                                              .cut_off = f.cut_off};
+                                              .cut_off = f.cut_off || f.awaits_sites};
     publish_refusals(c->publish, c->index, refusals);
     f.stopping = stopping;
     /* Workers know this themselves, and sooner. */

@@ -49,13 +49,23 @@ struct action *cluster_new_action(const struct cluster *c, enum failover_effect_
     return a;
 }
 
+static int check_site_for(const struct cluster *c, enum failover_effect_kind kind, const char *name,
+                          struct err *e)
+{
+    const int node = view_find(&c->view, name);
+    const bool repoints = kind == FX_REPOINT || kind == FX_CREATE_SLOT;
+    return repoints && node >= 0 && (cluster_repointable(c) & BIT(node))
+               ? 0
+               : cluster_check_site(c, node, e);
+}
+
 int cluster_start_action(struct cluster *c, struct action *a, action_done_cb done, void *arg,
                          struct err *e)
 {
-    int rc = cluster_check_site(c, view_find(&c->view, a->node.name), e);
+    int rc = check_site_for(c, a->kind, a->node.name, e);
     /* A slot is made on the node's upstream. */
     if (rc == 0 && a->kind == FX_CREATE_SLOT)
-        rc = cluster_check_site(c, view_find(&c->view, a->to.name), e);
+        rc = check_site_for(c, a->kind, a->to.name, e);
     if (rc == 0)
         rc = c->actions->start(c->actions, a, done, arg, e);
     /* The connection string may hold a password. */
@@ -161,6 +171,40 @@ uint64_t cluster_unconfirmed(const struct cluster *c)
             nodes |= BIT(i);
     }
     return nodes;
+}
+
+uint64_t cluster_repointable(const struct cluster *c)
+{
+    const uint64_t nodes = cluster_unconfirmed(c);
+    return nodes ? nodes & sites_without_takeover(&c->view, ACTIONS_NOWHERE) : 0;
+}
+
+bool cluster_is_remote(const struct cluster *c)
+{
+    const int primary = cluster_last_primary(c);
+    return primary >= 0 && c->view.nodes[primary].site != c->member_status.site;
+}
+
+struct site_boot_facts cluster_site_boot_facts(const struct cluster *c)
+{
+    BUG_ON(!c->location);
+    const struct locator *l = &c->location->core;
+    return (struct site_boot_facts){
+        .coord = c->coord,
+        .view = &c->view,
+        .memory = &c->memory,
+        .unconfirmed = cluster_unconfirmed(c),
+        .lost_active_site = cluster_is_remote(c) &&
+                            c->view.nodes[cluster_last_primary(c)].health.verdict == HEALTH_DOWN &&
+                            !locator_answers(l, locator_active(l), clock_now(c->clock))};
+}
+
+uint64_t cluster_awaited_sites(const struct cluster *c)
+{
+    if (!c->location || !c->location->awaits_sites || c->policy.decide.mode == FAILOVER_FOLLOW)
+        return 0;
+    const struct site_boot_facts f = cluster_site_boot_facts(c);
+    return site_boot_awaited(&c->location->boot, &f);
 }
 
 int cluster_check_site(const struct cluster *c, int node, struct err *e)

@@ -19,6 +19,7 @@
 #include "replication/core/coordination/coord.h"
 #include "replication/core/coordination/forwarded_command.h"
 #include "replication/core/coordination/quorum_lease.h"
+#include "replication/core/coordination/site_boot.h"
 #include "replication/core/failover/failover.h"
 #include "replication/core/decide/planned.h"
 #include "replication/core/decide/prepare.h"
@@ -146,6 +147,9 @@ struct cluster_location {
     /* The last request of cluster_etcd_send(). */
     int sent_to;
     usec_t sent_at;
+    struct site_boot boot;
+    /* The setting await_sites, and whether the wait has been logged. */
+    bool awaits_sites, wait_logged;
 };
 
 /* SITE TAKEOVER (cluster_takeover.c). */
@@ -156,6 +160,15 @@ struct cluster_takeover {
     /* As in struct location: that of this takeover, and that of the one before it. */
     uint64_t id, former_id;
     usec_t began;
+};
+
+/* SITE START (cluster_site_start.c). */
+struct cluster_site_start {
+    manager_done_cb done; /* NULL: none */
+    void *arg;
+    char site[TOPO_NAME_MAX];
+    usec_t began;
+    char report[CLUSTER_REPORT_MAX];
 };
 
 /* This daemon's place among several (cluster_coord.c). */
@@ -361,6 +374,7 @@ struct cluster {
     struct cluster_preparing preparing;
     struct cluster_scheduled scheduled;
     struct cluster_takeover takeover;
+    struct cluster_site_start site_start;
     struct cluster_roll *roll;   /* owned; NULL: none (cluster_roll.c) */
     struct list switch_commands; /* cluster_resume.c */
     struct cluster_wait waits[CLUSTER_WAITS_MAX];
@@ -416,6 +430,14 @@ usec_t cluster_silent_until(const struct cluster *c);
 int cluster_etcd_of(const struct cluster *c, int node);
 /* Returns the nodes that must not be changed: their site may have taken over, as its etcd is silent. */
 uint64_t cluster_unconfirmed(const struct cluster *c);
+/* Returns those of them that may be repointed all the same (sites_without_takeover). */
+uint64_t cluster_repointable(const struct cluster *c);
+/* Returns true if this member is not at the site of the last primary. */
+bool cluster_is_remote(const struct cluster *c);
+/* Returns the facts of site_boot.h, which borrow c. It requires a coordination. */
+struct site_boot_facts cluster_site_boot_facts(const struct cluster *c);
+/* Returns the nodes of the sites that this member waits for before it leads or serves. */
+uint64_t cluster_awaited_sites(const struct cluster *c);
 /* Returns ERR_REFUSED and why, if `node` is one of them; else 0. It may be -1. */
 int cluster_check_site(const struct cluster *c, int node, struct err *e);
 /* Returns true if one of them looks like the primary of such a takeover. */

@@ -20,6 +20,8 @@ struct plan {
     struct journal_record record;
     struct coord_state state;
     int primary;
+    /* As in struct site_takeover. */
+    bool assumes_loss;
 };
 
 /* ---- the plan ---- */
@@ -39,7 +41,9 @@ static int check_etcd(const struct cluster *c, int node, struct err *e)
                        "of its members",
                        site, site);
     return err_set(e, ERR_REFUSED,
-                   "the etcd of site %s does not answer: start a majority of its members", site);
+                   "the etcd of site %s does not answer: start a majority of its members, or see "
+                   "sites.md if they are gone",
+                   site);
 }
 
 /* After a restart, this member's journal may be newer than every copy in reach. */
@@ -58,6 +62,7 @@ static int make_plan(const struct cluster *c, const char *site, struct plan *p, 
     const struct locator *l = c->location ? &c->location->core : NULL;
     const struct site_takeover t = {.node = sites_find(&c->view, site, e),
                                     .can_decide = !l || locator_answers(l, locator_active(l), now),
+                                    .assumes_loss = p->assumes_loss,
                                     .policy = &c->policy.decide,
                                     .now = now};
     if (t.node < 0)
@@ -73,9 +78,19 @@ static int make_plan(const struct cluster *c, const char *site, struct plan *p, 
     p->primary = site_takeover_plan(&t, &p->view, &p->record.memory, e);
     if (p->primary < 0)
         return e->code;
-    if (failover_running(&c->failover))
+    if (failover_running(&c->failover) && !p->assumes_loss)
         return err_set(e, ERR_REFUSED, "a failover is under way: wait, or run tanist cancel");
     return l ? check_etcd(c, t.node, e) : 0;
+}
+
+int cluster_takeover_check(const struct cluster *c, int node, bool assumes_loss, struct err *e)
+{
+    struct plan *p = calloc(1, sizeof(*p));
+    BUG_ON(!p);
+    p->assumes_loss = assumes_loss;
+    const int rc = make_plan(c, sites_name(&c->view, node), p, e);
+    free(p);
+    return rc;
 }
 
 static void describe_plan(const struct cluster *c, const struct plan *p, struct strbuf *b)

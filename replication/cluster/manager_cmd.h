@@ -28,6 +28,8 @@ struct manager_cmd {
         MANAGER_REBUILD_WAIT, /* ends when that has advanced */
         MANAGER_FORGET,       /* node is the name of a member */
         MANAGER_TAKEOVER,     /* node is the name of a site */
+        MANAGER_SITE_START,   /* likewise */
+        MANAGER_SITE_RELEASE, /* likewise */
     } kind;
     int cluster;
     char node[TOPO_NAME_MAX]; /* target; empty: choose */

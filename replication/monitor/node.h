@@ -95,6 +95,8 @@ struct node {
     struct observe_slots slots;
     struct node_slot_work slot_work;
     struct node_rebuild_order rebuild_order;
+    /* cluster_site_start.c */
+    enum { SITE_START_NONE = 0, SITE_START_SENT, SITE_START_DONE, SITE_START_FAILED } site_start;
     struct node_logins logins;
     struct node_access access;
     /* What node_command said after a cold start, and when to ask again (service/cold_start.c). */

@@ -79,7 +79,7 @@ usec_t publish_write_lease_until(const struct publish *p, int cluster);
  * are two because a write lease runs out by the clock, between two calls of the manager. */
 struct publish_refusals {
     const char *with_write_lease, *without_write_lease;
-    /* This member serves nobody but the console (core/coordination/cut_off.h). */
+    /* This member serves nobody but the console (cut_off.h and site_boot.h of core/coordination). */
     bool cut_off;
 };
 /* Manager thread. */

@@ -288,6 +288,7 @@ static void advice_cells(struct table *t, const struct cluster *c, const char *h
     } else if (!running) {
         const struct advice a = advise(&facts);
         advice_text(&c->view, &a, text, sizeof(text));
+        status_sites_advise(c, text, sizeof(text));
     }
     table_cell(t, running ? "failover" : decide_verdict_name(c->decision.verdict));
     table_cell(t, text[0] ? text : hint);

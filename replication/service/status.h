@@ -31,6 +31,9 @@ struct table *status_members(struct manager *m);
 struct table *status_slots(struct manager *m);
 /* cluster, site, role, nodes, relay, candidate, loss_ms, loss_bytes */
 struct table *status_sites(struct manager *m);
+struct cluster;
+/* Appends the advice to take over, if the active site seems lost. text must be a string. */
+void status_sites_advise(const struct cluster *c, char *text, size_t cap);
 
 /* time, level, event, cluster, node, message, id: the newest last, at most 1000 kept. */
 struct table *status_events(struct manager *m);

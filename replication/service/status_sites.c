@@ -1,4 +1,9 @@
 /* The sites of the clusters that have several. */
+#include <stdio.h>
+#include <string.h>
+
+#include "replication/cluster/cluster_takeover.h"
+#include "replication/core/decide/site_takeover.h"
 #include "replication/core/decide/sites.h"
 #include "manager_private.h"
 #include "status.h"
@@ -44,6 +49,16 @@ static uint64_t protected_nodes(const struct view *v)
     return nodes;
 }
 
+static void takeover_cells(struct table *t, const struct cluster *c, int first, bool standby)
+{
+    struct err e = {0};
+    if (standby)
+        table_cell_bool(t, cluster_takeover_check(c, first, true, &e) == 0);
+    else
+        table_cell(t, NULL);
+    table_cell(t, e.code ? e.text : NULL);
+}
+
 static void site_row(struct table *t, const struct cluster *c, int first)
 {
     const struct view *v = &c->view;
@@ -62,6 +77,7 @@ static void site_row(struct table *t, const struct cluster *c, int first)
     known_cell(t, loss.bytes, 1);
     table_cell(t, etcd_state(c, first));
     nodes_cell(t, v, protected_nodes(v) & ~view_remote(v, first));
+    takeover_cells(t, c, first, standby);
 }
 
 static void site_rows(struct table *t, const struct cluster *c)
@@ -76,11 +92,44 @@ static void site_rows(struct table *t, const struct cluster *c)
 
 struct table *status_sites(struct manager *m)
 {
-    static const char *const columns[] = {"cluster", "site",      "role",    "nodes",
-                                          "relay",   "candidate", "loss_ms", "loss_bytes",
-                                          "etcd",    "protected"};
+    static const char *const columns[] = {"cluster", "site",      "role",          "nodes",
+                                          "relay",   "candidate", "loss_ms",       "loss_bytes",
+                                          "etcd",    "protected", "can_take_over", "obstacle"};
     struct table *t = table_new(columns, (int)ARRAY_LEN(columns));
     for (int i = 0; t && i < m->n_clusters; i++)
         site_rows(t, m->clusters[i]);
     return t;
+}
+
+/* Returns a node of the site that should take over from a lost one, or -1. A member proposes its own site, whose row has any obstacle. */
+static int site_to_take_over(const struct cluster *c, int primary)
+{
+    const bool lost = c->location && cluster_site_boot_facts(c).lost_active_site;
+    uint64_t nodes = view_remote(&c->view, primary);
+    for (int i = 0; i < c->view.n_nodes; i++) {
+        struct err e = {0};
+        if (!(nodes & BIT(i)))
+            continue;
+        if (lost ? c->view.nodes[i].site == c->member_status.site
+                 : cluster_takeover_check(c, i, false, &e) == 0)
+            return i;
+        nodes &= view_remote(&c->view, i);
+    }
+    return -1;
+}
+
+void status_sites_advise(const struct cluster *c, char *text, size_t cap)
+{
+    const int primary = cluster_last_primary(c);
+    if (primary < 0 || c->view.nodes[primary].health.verdict != HEALTH_DOWN ||
+        c->policy.decide.mode == FAILOVER_FOLLOW || site_takeover_is_pending(&c->memory) ||
+        (c->coord && !cluster_is_remote(c)))
+        return;
+    const int node = site_to_take_over(c, primary);
+    const size_t n = strlen(text);
+    if (node >= 0)
+        (void)snprintf(text + n, cap - n,
+                       "%ssite %s does not answer: if it is lost and serves nobody, run tanist "
+                       "site takeover %s",
+                       n ? "; " : "", sites_name(&c->view, primary), sites_name(&c->view, node));
 }

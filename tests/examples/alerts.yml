@@ -128,7 +128,17 @@ tests:
       - {series: 'tanist_site_loss_seconds{job="tanist", instance="a", cluster="prod", site="north"}', values: '1x40'}
       - {series: 'tanist_site_etcd_down{job="tanist", instance="a", cluster="prod", site="west"}', values: '0x40'}
       - {series: 'tanist_site_etcd_down{job="tanist", instance="a", cluster="prod", site="north"}', values: '1x40'}
+      - {series: 'tanist_site_can_take_over{job="tanist", instance="a", cluster="prod", site="west"}', values: '0x40'}
+      - {series: 'tanist_site_can_take_over{job="tanist", instance="a", cluster="prod", site="north"}', values: '0x40'}
     alert_rule_test:
+      - alertname: TanistSiteCannotTakeOver
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: tanist, instance: a, cluster: prod, site: west}
+            exp_annotations:
+              summary: The standby site west of cluster prod could not take over
+              action: Run `tanist status`. It names the obstacle.
+              runbook: /usr/share/doc/tanist/doc/runbook.md#tanistsitecannottakeover
       - {alertname: TanistSiteBehind, eval_time: 5m}
       - alertname: TanistSiteBehind
         eval_time: 7m

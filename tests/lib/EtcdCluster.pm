@@ -59,9 +59,10 @@ sub urls { my ($self, @names) = @_; return join ',', map { $self->url($_) } @nam
 sub tls_urls { my ($self) = @_; return join ',', map { 'https://127.0.0.1:' . $self->member($_)->{tls} } $self->names }
 sub running { my ($self, $name) = @_; return defined $self->member($name)->{pid} }
 
+# %env: variables of etcd for this start.
 sub start
 {
-    my ($self, $name) = @_;
+    my ($self, $name, %env) = @_;
     my $m = $self->member($name);
     die "$name runs\n" if $m->{pid};
     my $tls = $self->{tls};
@@ -79,6 +80,7 @@ sub start
         $SIG{$_} = 'DEFAULT' for qw(TERM INT ALRM);
         alarm 0;
         delete @ENV{ grep { /^ETCD_/ } keys %ENV };
+        local @ENV{ keys %env } = values %env;
         open STDIN,  '<',  '/dev/null';
         open STDOUT, '>>', $m->{log};
         open STDERR, '>&', \*STDOUT;

@@ -209,6 +209,7 @@ unsigned sim_bug_needs(enum sim_bug b)
         [SIM_BUG_TAKEOVER_KEEPS_LESS] = NEEDS_SITES,
         [SIM_BUG_IGNORE_SILENT_SITE] = NEEDS_SITES | NEEDS_MEMBERS,
         [SIM_BUG_REWINDS_LOST_SITE] = NEEDS_SITES,
+        [SIM_BUG_BOOTS_UNASKED] = NEEDS_SITES | NEEDS_MEMBERS,
     };
     return needs[b];
 }
@@ -290,6 +291,7 @@ const char *sim_bug_name(enum sim_bug b)
         [SIM_BUG_TAKEOVER_KEEPS_LESS] = "takeover-keeps-less",
         [SIM_BUG_IGNORE_SILENT_SITE] = "ignore-silent-site",
         [SIM_BUG_REWINDS_LOST_SITE] = "rewinds-lost-site",
+        [SIM_BUG_BOOTS_UNASKED] = "boots-unasked",
     };
     return (unsigned)b < SIM_BUG_NR ? names[b] : "invalid";
 }

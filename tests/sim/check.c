@@ -71,7 +71,8 @@ void sim_check_give_up(struct sim *s, int node)
 
 void sim_check_promoted(struct sim *s, int node)
 {
-    if (s->quorum.k && !s->nodes[node].sync.k && !(s->by_hand & BIT(node)))
+    if (s->quorum.k && !s->nodes[node].sync.k && !(s->by_hand & BIT(node)) &&
+        !sim_sites_is_small(s, node))
         sim_check_fail(s, "I5: a node is promoted with its new quorum in force", "node %d", node);
 }
 

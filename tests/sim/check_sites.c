@@ -15,6 +15,12 @@ bool sim_sites_is_outdated(const struct sim *s, const struct sim_daemon *d)
            d->cluster->location->core.newest.location.takeover_id != s->store.location.takeover_id;
 }
 
+bool sim_sites_is_small(const struct sim *s, int node)
+{
+    const int at_site = s->n_nodes - __builtin_popcountll(view_remote(&s->names, node));
+    return s->sites.n && s->quorum.yield_after && at_site <= s->quorum.k;
+}
+
 /* The plan's promise takes the place of all earlier ones. */
 void sim_sites_recorded(struct sim *s, uint64_t id)
 {
@@ -33,6 +39,8 @@ void sim_sites_recorded(struct sim *s, uint64_t id)
     y->abandoned |= view_remote(&s->names, y->node);
     y->informed = s->store.on ? 0 : BIT(0);
     y->reclaimed = 0;
+    for (int i = 0; i < s->n_nodes && !y->takeovers && y->split == SPLIT_LOST; i++)
+        y->were_off |= s->names.nodes[i].site == y->cut ? BIT(i) & y->abandoned : 0;
     y->takeovers++;
     /* A site that keeps its own primary keeps the promise of its quorum. */
     if (y->takeovers > 1 || (y->abandoned & BIT(MAX(s->check.newest_writer, 0))) ||
@@ -101,6 +109,11 @@ void sim_sites_check_announced(struct sim *s, int primary)
 void sim_sites_check_publish(struct sim *s, const struct sim_daemon *d, const struct topology *t)
 {
     sim_sites_watch(s);
+    if (t->writer >= 0 && (s->sites.were_off & BIT(t->writer)) && s->sites.takeovers == 1 &&
+        sim_sites_is_outdated(s, d) &&
+        d->cluster->member_status.site == s->names.nodes[t->writer].site)
+        sim_check_fail(s, "a site that was down during a takeover does not serve",
+                       "t%d uses node %d", d->index, t->writer);
     for (int i = 0; i < t->n_nodes && (s->sites.informed & BIT(d->index)); i++)
         if ((s->sites.abandoned & BIT(i)) &&
             (i == t->writer ||
@@ -120,10 +133,14 @@ void sim_sites_check_order(struct sim *s, const struct sim_daemon *d,
         s->sites.reclaimed |= site & ~s->sites.abandoned;
         s->sites.abandoned |= site;
     }
+    /* A replica may go on as a relay while it has no WAL of the takeover. */
+    const bool keeps_streaming = (fx->kind == FX_REPOINT || fx->kind == FX_CREATE_SLOT) &&
+                                 (cluster_repointable(d->cluster) & BIT(i)) && n->recovery &&
+                                 n->timeline == d->cluster->view.nodes[i].noted_timeline;
     /* A leader fences and starts the nodes that its own takeover has given up, also without their etcd. */
     if (d->cluster->view.nodes[i].history != HISTORY_ABANDONED && sim_sites_is_outdated(s, d) &&
         !sim_sites_is_outdated(s, sim_leader(s)) && sim_daemon_leads(sim_leader(s)) &&
-        !s->clock_stood && !view_is_remote(&s->names, s->sites.node, i))
+        !s->clock_stood && !keeps_streaming && !view_is_remote(&s->names, s->sites.node, i))
         sim_check_fail(s, "no old leader changes a node of the site that has taken over",
                        "t%d: %s of node %d", d->index, failover_effect_name(fx->kind), i);
     /* A receiver overwrites its last segment with the other WAL of the same timeline number. */

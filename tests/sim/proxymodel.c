@@ -168,7 +168,7 @@ static void acknowledge(struct sim *s, const struct sim_event *ev)
     const bool replaced =
         s->check.unrevoked[ev->branch] && ev->c != view_find(&s->names, sim_record(s)->writer);
     if (s->quorum.k && !s->nodes[ev->c].sync.k && ev->branch > 1 && !quorum_yielded(r) && !chosen &&
-        !replaced)
+        !replaced && !sim_sites_is_small(s, ev->c))
         sim_check_fail(s, "a promoted node acknowledges with a quorum only", "node %d", ev->c);
     /* Past us, on a node that was only just promoted, before its checkpointer knows of the quorum: nobody's promise. */
     const struct sim_node *n = &s->nodes[ev->c];

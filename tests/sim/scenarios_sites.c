@@ -1,4 +1,5 @@
 /* Scenarios with a standby site. Nodes 0 and 1 and daemon 0 are in the east, and the next ones in the west. */
+#include "replication/cluster/cluster_site_boot.h"
 #include "replication/core/decide/history.h"
 #include "scenario_steps.h"
 
@@ -757,6 +758,123 @@ static bool node_1_returns_protected(struct sim *s)
     return n->timeline == 2 && view_is_refused(n) && view_is_protected(n);
 }
 
+/* ---- The east loses its power, and boots before its link is back. ---- */
+
+static bool lose_east(struct sim *s)
+{
+    if (!s->sites.split)
+        sim_sites_split(s, EAST, SPLIT_LOST);
+    return has_waited(s, 3 * SIM_SEC);
+}
+
+static bool east_waits(struct sim *s)
+{
+    const struct sim_daemon *d = &s->daemons[EAST];
+    if (d->alive && (sim_daemon_leads(d) || d->cluster->topo.writer >= 0))
+        sim_check_fail(s, "a site that was down waits for its standby site", "t%d", d->index);
+    return has_waited(s, 10 * SIM_SEC) && cluster_site_boot_waits(d->cluster);
+}
+
+static bool release_east(struct sim *s)
+{
+    sim_sites_command(s, &s->daemons[EAST], MANAGER_SITE_RELEASE, EAST);
+    return true;
+}
+
+static bool east_serves(struct sim *s)
+{
+    const struct sim_daemon *d = &s->daemons[EAST];
+    if (d->alive && has_waited(s, SIM_SEC) && cluster_site_boot_waits(d->cluster))
+        sim_check_fail(s, "a site waits only after a cold boot", "t%d", d->index);
+    return d->alive && d->cluster->topo.writer >= 0 && is_primary(s, d->cluster->topo.writer);
+}
+
+/* ---- Behind a cut link, all tanists of the east restart, or one of its two hosts. ---- */
+
+static bool restart_east_member(struct sim *s)
+{
+    sim_faults_crash(s, &s->daemons[EAST]);
+    return true;
+}
+
+/* ---- The only host of the west has rebooted. It takes over. ---- */
+
+static void make_sites_that_yield(struct sim *s)
+{
+    make_two_sites(s);
+    s->quorum.yield_after = 2 * SIM_SEC;
+}
+
+static bool reboot_west_host(struct sim *s)
+{
+    sim_pg_crash(s, 2);
+    sim_faults_crash(s, west_member(s));
+    return true;
+}
+
+static bool west_starts_and_takes_over(struct sim *s)
+{
+    if (s->now % SIM_SEC == 0)
+        sim_sites_command(s, west_member(s), MANAGER_SITE_START, WEST);
+    return west_takes_over(s);
+}
+
+/* ---- The west loses its relay, and with that host its etcd. ---- */
+
+static bool lose_west_etcd(struct sim *s)
+{
+    if (!sim_sites_in_place(s, 2, 0) || !sim_sites_in_place(s, 3, 0))
+        return false;
+    set_cut(s, &s->daemons[EAST], SIM_STORE_END + WEST, true);
+    set_cut(s, &s->daemons[WEST], SIM_STORE_END + WEST, true);
+    return true;
+}
+
+static bool lose_relay_later(struct sim *s)
+{
+    if (!has_waited(s, 3 * SIM_SEC))
+        return false;
+    power_off(s, s->nodes[2].upstream == 0 ? 2 : 3);
+    return true;
+}
+
+static bool survivor_is_the_relay(struct sim *s)
+{
+    const int primary = s->check.newest_writer;
+    return is_primary(s, primary) && sim_sites_in_place(s, s->nodes[2].up ? 2 : 3, primary);
+}
+
+/* ---- The link fails when a move has promoted its node, and is back after the abort. ---- */
+
+static void make_sites_with_daemon_in_the_east(struct sim *s)
+{
+    make_two_sites(s);
+    s->sites.first_daemon = EAST;
+}
+
+static bool move_to_node_2(struct sim *s)
+{
+    if (!sim_sites_in_place(s, 2, 0) || !sim_sites_in_place(s, 3, 0) || !has_waited(s, 3 * SIM_SEC))
+        return false;
+    sim_operator_command(s, &s->daemons[EAST], MANAGER_SWITCHOVER, 2);
+    return true;
+}
+
+static bool cut_link_at_the_promotion(struct sim *s)
+{
+    return !s->nodes[2].recovery && cut_link(s);
+}
+
+static bool mend_link_after_the_abort(struct sim *s)
+{
+    return s->daemons[EAST].cluster->topo.writer == 0 && mend_link(s);
+}
+
+static bool node_2_is_fenced(struct sim *s)
+{
+    return s->nodes[2].read_only;
+}
+
 const struct sim_scenario sim_site_scenarios[] = {
     {.name = "takeover-behind-a-cut-link",
      .nodes = 4,
@@ -1007,5 +1125,47 @@ const struct sim_scenario sim_site_scenarios[] = {
      .steps = {cut_link, lose_primary, west_takes_over, lose_west_nodes, start_node_0_after_node_1,
                lose_node_1_and_restart_east, mend_link, east_takes_over, second_takeover_has_ended,
                node_1_returns_protected}},
+    {.name = "lost-site-boots-before-its-link",
+     .nodes = 4,
+     .daemons = 2,
+     .quorum = 1,
+     .configure = make_two_sites,
+     .steps = {lose_east, west_takes_over, takeover_has_ended, cut_link, east_waits, mend_link}},
+    {.name = "site-that-was-down-is-released",
+     .nodes = 4,
+     .daemons = 2,
+     .quorum = 1,
+     .configure = make_two_sites,
+     .steps = {lose_east, cut_link, east_waits, release_east, east_serves}},
+    {.name = "member-restarts-behind-a-cut-link",
+     .nodes = 4,
+     .daemons = 2,
+     .quorum = 1,
+     .configure = make_two_sites,
+     .steps = {cut_link, restart_east_member, east_serves}},
+    {.name = "host-reboots-behind-a-cut-link",
+     .nodes = 4,
+     .daemons = 3,
+     .configure = make_two_sites,
+     .steps = {cut_link, restart_east_member, lose_primary, east_serves}},
+    {.name = "takeover-by-one-rebooted-host",
+     .nodes = 3,
+     .daemons = 2,
+     .quorum = 1,
+     .configure = make_sites_that_yield,
+     .steps = {lose_east, reboot_west_host, west_starts_and_takes_over, takeover_has_ended}},
+    {.name = "relay-is-lost-with-its-etcd",
+     .nodes = 4,
+     .daemons = 2,
+     .configure = make_two_sites,
+     .steps = {lose_west_etcd, lose_relay_later, survivor_is_the_relay, lose_primary,
+               survivor_is_the_relay}},
+    {.name = "link-fails-in-the-promotion-of-a-move",
+     .nodes = 4,
+     .daemons = 1,
+     .quorum = 1,
+     .configure = make_sites_with_daemon_in_the_east,
+     .steps = {move_to_node_2, cut_link_at_the_promotion, mend_link_after_the_abort,
+               node_2_is_fenced}},
     {0},
 };

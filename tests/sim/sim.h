@@ -209,6 +209,7 @@ enum sim_bug {
     SIM_BUG_TAKEOVER_KEEPS_LESS, /* a takeover does not wait for the node of its plan */
     SIM_BUG_IGNORE_SILENT_SITE,  /* a leader changes nodes of a site whose etcd is silent */
     SIM_BUG_REWINDS_LOST_SITE,   /* the nodes that were given up are repaired like any others */
+    SIM_BUG_BOOTS_UNASKED,       /* a site that was down serves without asking the others */
     SIM_BUG_NR
 };
 

@@ -78,6 +78,7 @@ void sim_sites_set(const struct sim *s, int daemon, struct repl_conf *conf)
                    "west, north");
     (void)str_copy(conf->coordination.zone, sizeof(conf->coordination.zone),
                    zone_of(site_of(s, sim_manager_end(daemon))));
+    conf->coordination.await_sites = s->bug != SIM_BUG_BOOTS_UNASKED;
     for (int site = 1; site < SIM_SITES_MAX; site++)
         if (s->sites.etcds & BIT(site))
             (void)str_copy(conf->sites[conf->n_sites++].name, TOPO_NAME_MAX, zones[site]);
@@ -197,6 +198,22 @@ bool sim_sites_take_over(struct sim *s, struct sim_daemon *d, int site)
     return true;
 }
 
+static void on_site_command(void *arg, const struct err *e, const char *text)
+{
+    (void)arg;
+    sim_trace(sim_world, "the command for a site is over: %s", e->code ? e->text : text);
+}
+
+void sim_sites_command(struct sim *s, struct sim_daemon *d, enum manager_cmd_kind kind, int site)
+{
+    struct manager_cmd cmd = {.kind = kind};
+    if (!d->alive || d->stopped)
+        return;
+    s->who = d->index;
+    (void)str_copy(cmd.node, sizeof(cmd.node), zone_of(site));
+    cluster_command(d->cluster, &cmd, on_site_command, NULL);
+}
+
 /* Two operators may act at once, each on any member. */
 static void order_takeovers(struct sim *s)
 {
@@ -205,6 +222,7 @@ static void order_takeovers(struct sim *s)
     for (int n = 1 + draw(s, 2); n > 0; n--) {
         struct sim_daemon *d = &s->daemons[draw(s, s->n_daemons)];
         const int site = y->split ? (y->cut + 1 + draw(s, y->n - 1)) % y->n : draw(s, y->n);
+        sim_sites_command(s, d, MANAGER_SITE_START, site);
         accepted |= sim_sites_take_over(s, d, site);
     }
     y->takeover_at = s->now + (300 + draw(s, y->split && !accepted ? 1000 : 20000)) * SIM_MS;

@@ -7,6 +7,7 @@
 
 #include "etcd.h"
 #include "replication/base/prng.h"
+#include "replication/cluster/manager_cmd.h"
 
 /* What a site is cut off from. */
 enum sim_split {
@@ -59,6 +60,8 @@ struct sim_sites {
     uint64_t abandoned;
     /* Those of them that had rejoined when an old leader began a promotion at their site. */
     uint64_t reclaimed;
+    /* The nodes of the site that had no power when the first takeover was recorded. */
+    uint64_t were_off;
     /* The daemons that have read it in an etcd. */
     uint64_t informed;
     /* When there was last a leader. */
@@ -81,12 +84,16 @@ void sim_sites_set(const struct sim *s, int daemon, struct repl_conf *conf);
 void sim_sites_split(struct sim *s, int site, unsigned split);
 /* Asks d for the plan of a takeover, and then for the takeover. Returns false if it refuses. */
 bool sim_sites_take_over(struct sim *s, struct sim_daemon *d, int site);
+/* Sends d a command that names a site. */
+void sim_sites_command(struct sim *s, struct sim_daemon *d, enum manager_cmd_kind kind, int site);
 /* Cuts and mends links, and orders moves and takeovers. */
 void sim_sites_tick(struct sim *s);
 
 /* check_sites.c */
 /* Returns true if d does not know of the newest takeover. */
 bool sim_sites_is_outdated(const struct sim *s, const struct sim_daemon *d);
+/* Returns true if the site of a node has too few nodes for a quorum, and may go without one. */
+bool sim_sites_is_small(const struct sim *s, int node);
 /* The takeover with that id is now the newest one. */
 void sim_sites_recorded(struct sim *s, uint64_t id);
 /* Notes which abandoned nodes have come back. */

@@ -99,6 +99,7 @@ static const struct {
     {"etcd went away in a failover", {ETCD_AWAY, DEAD, .changing = true}, "isolated", "no-etcd", ""},
     {"etcd is away and the primary is dead", {ETCD_AWAY, .primary = PRIMARY_DOWN}, "isolated", "no-etcd", ""},
     {"a member is cut off", {ETCD_AWAY, .has_write_lease = false, .cut_off = true}, "cut-off", "no-etcd", ""},
+    {"its site was down", {FOLLOWER, DEAD, .has_leader = false, .awaits_sites = true}, "awaits-sites", "no-leader", ""},
     {"etcd and the replicas pause in quorum mode", {FOLLOWER, NO_SHORT_LEASE}, "unconfirmed", "ok", "ready logins"},
     {"because the primary's host has died", {FOLLOWER, NO_SHORT_LEASE, .primary = PRIMARY_SUSPECT}, "suspect", "ok", "ready logins"},
     {"they stay away", {ETCD_AWAY, NO_SHORT_LEASE}, "no-permit", "no-etcd", ""},

@@ -106,12 +106,14 @@ static bool read_address(struct attempt *a)
 
 static void refuse_without_rules(struct client *c, const char *hint)
 {
+    const char *reason = publish_refusal(c->w->proxy->publish, c->login->cluster, worker_now());
     if (roles_primary_is_up(worker_topo(c->w, c->login->cluster)))
         client_fatal(c, ERRRESP_CANNOT_CONNECT_NOW,
                      "the rules of the primary's pg_hba.conf are not known", hint);
     else
         client_fatal(c, ERRRESP_CANNOT_CONNECT_NOW,
-                     "no primary is available, so tanist cannot read its pg_hba.conf",
+                     reason ? reason
+                            : "no primary is available, so tanist cannot read its pg_hba.conf",
                      "Check that PostgreSQL runs; \"tanist status\" shows each node.");
 }
 

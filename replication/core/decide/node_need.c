@@ -158,6 +158,15 @@ static bool lacks_fence(const struct node_need_scene *s)
             (s->n->timeline == timeline && s->f->has_node_command));
 }
 
+bool node_need_far_fence(const struct node_repair *r, const struct node_need_scene *s)
+{
+    const bool given_up = node_repair_rebuilding(r) && r->data == PROOF_DATA_GIVEN_UP;
+    return (given_up || has_bit(s->f->unseen_targets, s)) &&
+           sites_has_own_history(s->f->view, s->kept, s->node) &&
+           s->n->health.verdict == HEALTH_OK && s->n->obs.role == ROLE_PRIMARY &&
+           !s->n->obs.read_only;
+}
+
 /* A stopped node is for rejoin_command if that has failed on it, or takes the place of node_command.
  * A diverged replica is repointed first. */
 static bool must_rejoin(const struct node_repair *r, const struct node_need_scene *s)
@@ -248,11 +257,15 @@ enum node_fix node_need_fix(struct node_repair *r, const struct node_repair_fact
         return takes_sql && is_left_fenced(&s) ? begin_sql(r, &s, NODE_FIX_UNFENCE) : NODE_FIX_NONE;
     if (s.n->found || !node_need_may(&s, PROOF_FOLLOW, PROOF_DATA_ANY))
         return NODE_FIX_NONE;
-    if (takes_sql && lacks_fence(&s))
+    if (takes_sql && (lacks_fence(&s) || node_need_far_fence(r, &s)))
         return begin_sql(r, &s, NODE_FIX_FENCE);
     if (must_rejoin(r, &s))
         return rejoin_is_due(r, &s) ? NODE_FIX_REJOIN : NODE_FIX_NONE;
     const int upstream = node_need_upstream(r, f, node);
+    /* A site without its etcd keeps getting WAL, and is left as it is otherwise. */
+    if (has_bit(f->repointable, &s) && upstream >= 0 && f->now >= r->sql_not_before &&
+        is_stray(&s, upstream))
+        return begin_sql(r, &s, NODE_FIX_REPOINT);
     /* A repointing restarts the WAL receiver, which the discard of the old data must find streaming. */
     if (!takes_sql || upstream < 0 ||
         (r->copied && r->action == NODE_ACTION_DISCARD && node_repair_running(r) &&

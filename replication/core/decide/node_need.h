@@ -67,6 +67,8 @@ enum proof_data node_need_data(const struct node_repair *r);
 bool node_need_on_timeline(const struct node_need_scene *s);
 /* Returns true if the node's host answers without its server, so node_command will not take long. */
 bool node_need_refuses(const struct view_node *n);
+/* Returns true if the node is a writable primary at a standby site, which an aborted move has promoted or the operator has given up. */
+bool node_need_far_fence(const struct node_repair *r, const struct node_need_scene *s);
 /* Returns true if commits would wait without the node. The primary must be well. */
 bool node_need_in_quorum(const struct node_need_scene *s);
 

@@ -141,6 +141,9 @@ static struct node_repair_step rebuild(struct node_repair *r, const struct node_
             fail(r, NODE_REPAIR_RETRYING, "there is no primary to copy");
         return NO_STEP;
     }
+    /* node_command stops a primary on a later timeline only if it is fenced. */
+    if (node_need_far_fence(r, s) && !s->f->hands_off)
+        return NO_STEP;
     if (r->action != NODE_ACTION_STOP)
         return begin(r, s, NODE_ACTION_STOP);
     /* The stop of a server of another cluster is refused. The clone has its own rule for its data. */

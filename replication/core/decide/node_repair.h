@@ -84,6 +84,10 @@ struct node_repair_facts {
     bool automatic_rebuild, has_node_command, has_rejoin_command;
     uint64_t busy;   /* bit i: a hook, a command or a statement works on node i */
     uint64_t fixing; /* the same without node_command, which no fence may wait for */
+    /* Nodes of `fixing` that may be repointed all the same. */
+    uint64_t repointable;
+    /* The last run has told these nodes to promote, and has ended without seeing it. */
+    uint64_t unseen_targets;
 
     /* Only node_need_fix() looks at these. */
     int published;    /* the writer of the newest snapshot, or -1 */

@@ -193,6 +193,9 @@ void quorum_after(const struct view *v, const struct quorum_policy *p, int node,
     out->c[0] = (struct quorum_config){0};
     out->c[1] = (struct quorum_config){.k = p->k};
     add_members(&out->c[1], v, members);
+    /* A standby site may have fewer nodes than that. */
+    if (out->c[1].n < p->k && p->yield_after)
+        out->n = 1;
 }
 
 static bool same(const struct quorum_config *a, const struct quorum_config *b)

@@ -82,6 +82,11 @@ static const struct {
                        "check the network of this host, and etcd"},
     [WRITE_UNCONFIRMED] = {"unconfirmed", EFFECT_HELD,
                            "neither etcd nor the replicas have confirmed the primary lately", NULL},
+    [WRITE_AWAITS_SITES] =
+        {"awaits-sites", EFFECT_REFUSED,
+         "this site was down, and waits for its standby sites or for tanist site release",
+         "another site may have taken over: repair the link, or make sure that none has and run "
+         "tanist site release SITE"},
 };
 
 static const struct {
@@ -162,6 +167,8 @@ static enum write_reason why_write(const struct readiness_facts *f)
         return WRITE_CUT_OFF;
     if (f->writes_refused)
         return f->primary == PRIMARY_NOT_CONFIGURED ? WRITE_UNKNOWN_PRIMARY : WRITE_DIFFERS;
+    if (f->awaits_sites)
+        return WRITE_AWAITS_SITES;
     if (f->etcd == ETCD_CONNECTING)
         return WRITE_STARTING;
     if (f->etcd == ETCD_NEVER_REACHED)

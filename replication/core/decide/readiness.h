@@ -68,6 +68,8 @@ struct readiness_facts {
     bool has_short_lease;
     /* The others may go on without this member (cut_off.h). */
     bool cut_off;
+    /* Its site was down, and another one may have taken over (site_boot.h). */
+    bool awaits_sites;
     /* Another member has reached the primary since this one lost it. */
     bool others_reach_primary;
     /* This member's configuration is not the cluster's, so it does not lead; it may not even write. */
@@ -123,6 +125,7 @@ enum write_reason {
     WRITE_REFUSES_SESSIONS,
     WRITE_CUT_OFF,
     WRITE_UNCONFIRMED,
+    WRITE_AWAITS_SITES,
     WRITE_NR
 };
 

@@ -112,7 +112,10 @@ static int choose(const struct site_takeover *t, const struct view *v,
         strbuf_addf(&why, "; %s %s", n->name, candidate_reason_text(list.reason[i]));
     }
     if (best < 0)
-        err_set(e, ERR_REFUSED, "site %s has no node to promote%s", sites_name(v, t->node), text);
+        err_set(e, ERR_REFUSED,
+                "site %s has no node to promote%s. Start or repair one; tanist site takeover "
+                "starts stopped ones",
+                sites_name(v, t->node), text);
     return best;
 }
 
@@ -195,12 +198,12 @@ int site_takeover_plan(const struct site_takeover *t, struct view *v, struct dec
 {
     BUG_ON(t->node < 0 || t->node >= v->n_nodes);
     history_mark_nodes(v, m);
-    if (refuse_beside(t, v, m, e) != 0)
+    if (!t->assumes_loss && refuse_beside(t, v, m, e) != 0)
         return -1;
     m->writer_lsn = history_acknowledged(v, m);
     abandon_others(t, v, m);
     const int best = choose(t, v, m, e);
-    if (best < 0 || sites_check_quorum(v, &t->policy->quorum, best, e) != 0)
+    if (best < 0 || sites_check_quorum(v, &t->policy->quorum, best, true, e) != 0)
         return -1;
     abandon_newer(v, best, m);
     record_choice(v, best, m);

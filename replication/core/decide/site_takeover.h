@@ -14,6 +14,8 @@ struct site_takeover {
     int node;
     /* The cluster can have a leader without a takeover: its etcd answers, or it needs none. */
     bool can_decide;
+    /* The plan is only for status, and takes the active site for lost. */
+    bool assumes_loss;
     const struct decide_policy *policy;
     usec_t now;
 };

@@ -28,14 +28,53 @@ int sites_find(const struct view *v, const char *name, struct err *e)
     return -1;
 }
 
-int sites_check_quorum(const struct view *v, const struct quorum_policy *p, int node, struct err *e)
+bool sites_lacks_quorum(const struct view *v, const struct quorum_policy *p, int node)
 {
-    if (__builtin_popcountll(quorum_allowed(v, p, node)) >= p->k)
+    return view_remote(v, node) && __builtin_popcountll(quorum_allowed(v, p, node)) < p->k;
+}
+
+int sites_check_quorum(const struct view *v, const struct quorum_policy *p, int node,
+                       bool emergency, struct err *e)
+{
+    if (!sites_lacks_quorum(v, p, node) || (emergency && p->yield_after))
         return 0;
     return err_set(e, ERR_REFUSED,
                    "the site of %s has too few nodes to confirm its commits: add a node there, "
-                   "lower quorum, or set synchronous = off",
-                   v->nodes[node].name);
+                   "%slower quorum, or set synchronous = off",
+                   v->nodes[node].name, emergency ? "set quorum_yield, " : "");
+}
+
+bool sites_has_own_history(const struct view *v, int primary, int node)
+{
+    BUG_ON(node < 0);
+    return view_is_remote(v, primary, node) && v->nodes[node].history == HISTORY_DIVERGED;
+}
+
+/* A takeover may use the number of any timeline of the active site. */
+void sites_note_timelines(struct view *v, uint64_t unconfirmed)
+{
+    for (int i = 0; i < v->n_nodes; i++) {
+        struct view_node *n = &v->nodes[i];
+        const int from = unconfirmed & BIT(i) ? view_upstream(v, i) : -1;
+        if (!(unconfirmed & BIT(i)) || (from >= 0 && n->timeline == v->nodes[from].noted_timeline))
+            n->noted_timeline = n->timeline;
+    }
+}
+
+uint64_t sites_without_takeover(const struct view *v, const char *detached_host)
+{
+    uint64_t replicas = 0, suspected = 0;
+    for (int i = 0; i < v->n_nodes; i++) {
+        const struct view_node *n = &v->nodes[i];
+        if (!n->seen)
+            continue;
+        if (n->obs.role != ROLE_REPLICA || n->timeline != n->noted_timeline ||
+            strcmp(n->obs.primary_conninfo_host, detached_host) == 0)
+            suspected |= ~view_remote(v, i);
+        else if (n->health.verdict == HEALTH_OK && n->timeline && n->history == HISTORY_SHARED)
+            replicas |= BIT(i);
+    }
+    return replicas & ~suspected;
 }
 
 static bool is_replica_of(const struct view *v, int primary, int i)

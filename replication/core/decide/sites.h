@@ -20,9 +20,20 @@ const char *sites_name(const struct view *v, int node);
 /* Returns the first node of the site with that name. Returns -1 and sets e if there is none. */
 int sites_find(const struct view *v, const char *name, struct err *e);
 
-/* Returns 0 if the site of `node` could confirm that node's commits, else ERR_REFUSED. */
+/* Returns true if the site of `node` has too few nodes ever to confirm that node's commits. */
+bool sites_lacks_quorum(const struct view *v, const struct quorum_policy *p, int node);
+/* Returns ERR_REFUSED if such a site must not get the primary, else 0. In an emergency it may, if the quorum may yield. */
 int sites_check_quorum(const struct view *v, const struct quorum_policy *p, int node,
-                       struct err *e);
+                       bool emergency, struct err *e);
+
+/* Returns true if `node` is remote from `primary`, and has WAL that only a new copy removes. */
+bool sites_has_own_history(const struct view *v, int primary, int node);
+
+/* Notes the timelines that cannot be from an unknown takeover. The etcd of the `unconfirmed` nodes' site is silent. */
+void sites_note_timelines(struct view *v, uint64_t unconfirmed);
+/* Returns the replicas that have no commit of a takeover, and whose site shows none: no node there is a primary, is on another timeline
+ * than the noted one, or was detached by a failover. The fencing lock stops an order that meets the leader of a takeover. */
+uint64_t sites_without_takeover(const struct view *v, const char *detached_host);
 
 /* Returns the relay of the site of `node`, which is remote from `primary`, or -1 if it has none. */
 int sites_relay(const struct view *v, int primary, int node);

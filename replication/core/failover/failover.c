@@ -247,10 +247,9 @@ static int refuse_candidates(const struct failover *f, const struct failover_req
     return err_set(e, ERR_REFUSED, "no node may be promoted");
 }
 
-static int refuse_quorum(const struct failover *f, const struct failover_request *r,
-                         const struct failover_input *in, struct err *e)
+static int refuse_quorum(const struct failover *f, const struct failover_input *in, struct err *e)
 {
-    if (!in->policy->quorum.k || r->accept_loss ||
+    if (!failover_run_counts_quorum(f, in) ||
         quorum_revoked(&f->memory.quorum, in->view, view_ready(in->view, f->old_writer)))
         return 0;
     if (quorum_yielded(&f->memory.quorum))
@@ -309,9 +308,9 @@ int failover_start(struct failover *f, const struct failover_request *r,
     struct failover next = *f;
     begin(&next, r, in, writer);
     if (r->named >= 0 && view_is_remote(in->view, writer, r->named))
-        rc = sites_check_quorum(in->view, &in->policy->quorum, r->named, e);
+        rc = sites_check_quorum(in->view, &in->policy->quorum, r->named, r->accept_loss, e);
     if (rc == 0)
-        rc = refuse_quorum(&next, r, in, e);
+        rc = refuse_quorum(&next, in, e);
     if (rc == 0)
         rc = refuse_candidates(&next, r, in, e);
     if (rc || !fx)

@@ -5,6 +5,7 @@
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
 #include "replication/core/decide/minimum_lsn.h"
+#include "replication/core/decide/sites.h"
 
 #define OTHERS_WAIT (300 * USEC_PER_MS)
 
@@ -273,9 +274,20 @@ void failover_run_hook(const struct failover_ctx *c, enum failover_effect_kind k
     c->f->hook_pending = true;
 }
 
+bool failover_run_counts_quorum(const struct failover *f, const struct failover_input *in)
+{
+    const struct failover_policy *p = in->policy;
+    /* The clean stop of the old primary proves what the candidate has. */
+    const bool leaves_small_site = f->kind == FAILOVER_SWITCHOVER &&
+                                   p->step_down == STEP_DOWN_STOP && f->named >= 0 &&
+                                   view_is_remote(in->view, f->old_writer, f->named) &&
+                                   sites_lacks_quorum(in->view, &p->quorum, f->old_writer);
+    return p->quorum.k > 0 && !f->accept_loss && !leaves_small_site;
+}
+
 bool failover_run_strict(const struct failover_ctx *c)
 {
-    return c->in->policy->quorum.k > 0 && !c->f->accept_loss;
+    return failover_run_counts_quorum(c->f, c->in);
 }
 
 void failover_run_stop(const struct failover_ctx *c, int but)

@@ -88,5 +88,7 @@ bool failover_end_pointed(const struct failover_ctx *c, int to);
 bool failover_end_repointing(const struct failover_ctx *c);
 bool failover_end_waiting(const struct failover_ctx *c);
 bool failover_end_aborting(const struct failover_ctx *c);
+/* Returns true if the run must revoke a quorum of the old primary before it promotes. */
+bool failover_run_counts_quorum(const struct failover *f, const struct failover_input *in);
 
 #endif

@@ -77,10 +77,12 @@ struct view_node {
     /* Known. */
     int64_t server; /* as in struct topo_node */
     struct health health;
-    char sqlstate[6];          /* of the last probe, if the node gave one */
-    bool seen;                 /* obs is valid */
-    struct observation obs;    /* the last good one, however old (see health) */
-    uint32_t timeline;         /* best knowledge: a stopped wal receiver does not make us forget */
+    char sqlstate[6];       /* of the last probe, if the node gave one */
+    bool seen;              /* obs is valid */
+    struct observation obs; /* the last good one, however old (see health) */
+    uint32_t timeline;      /* best knowledge: a stopped wal receiver does not make us forget */
+    /* Its timeline is known to be from no takeover if it is this one (decide/sites.h). */
+    uint32_t noted_timeline;
     enum node_history history; /* set by history_mark_nodes() */
     /* Its position at the last probe. A sample renews the positions in obs, but not the timeline. */
     lsn_t probed_lsn;
