@@ -212,7 +212,7 @@ void cluster_prepare_tick(struct cluster *c)
         cluster_prepare_end(c, why);
         return;
     }
-    if (p->stage != PREPARING_REPLICA)
+    if (p->stage != PREPARING_REPLICA || c->view.tilt)
         return;
     const usec_t now = clock_now(c->clock);
     struct failover_request r = {.kind = FAILOVER_SWITCHOVER,
