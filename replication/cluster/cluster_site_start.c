@@ -19,7 +19,10 @@ static uint64_t leaderless_replicas(const struct cluster *c, const char *site)
         c->view.nodes[primary].health.verdict == HEALTH_OK)
         return 0;
     const struct locator *l = &c->location->core;
-    if (locator_answers(l, locator_active(l), clock_now(c->clock)))
+    const usec_t now = clock_now(c->clock);
+    /* Only the site's etcd shows that no takeover has given it a leader. */
+    if (locator_answers(l, locator_active(l), now) ||
+        !locator_answers(l, cluster_etcd_of(c, first), now))
         return 0;
     uint64_t nodes = 0;
     for (int i = 0; i < c->view.n_nodes; i++) {
@@ -28,7 +31,7 @@ static uint64_t leaderless_replicas(const struct cluster *c, const char *site)
             !view_is_refused(n) && n->obs.role != ROLE_PRIMARY)
             nodes |= BIT(i);
     }
-    return nodes & ~cluster_unconfirmed(c);
+    return nodes;
 }
 
 static void on_started(struct cluster *c, int node, const struct node_report *r,
