@@ -33,7 +33,8 @@ usec_t sim_daemon_now(const struct sim *s, const struct sim_daemon *d)
 
 bool sim_daemon_leads(const struct sim_daemon *d)
 {
-    return d->alive && cluster_authority(d->cluster) == AUTHORITY_HELD;
+    /* A planted bug may ask from within cluster_new(). */
+    return d->alive && d->cluster && cluster_authority(d->cluster) == AUTHORITY_HELD;
 }
 
 void sim_daemon_check(struct sim *s, struct sim_daemon *d)
