@@ -173,8 +173,9 @@ static int start_site(const struct cli *cli)
     struct strbuf b = cluster_command(cli, "SITE START", cli->args[0], sql);
     strbuf_adds(&b, cli->dry_run ? " DRY RUN" : "");
     struct err e = {0};
+    const int timeout_s = cli->timeout_s ? cli->timeout_s : CLI_CHANGE_TIMEOUT_S;
     const int rc = cli_ask_connect(cli, &conn);
-    if (rc == CLI_OK && cli_conn_query(conn, sql, CLI_CHANGE_TIMEOUT_S, &t, &e) == 0 && t)
+    if (rc == CLI_OK && cli_conn_query(conn, sql, timeout_s, &t, &e) == 0 && t)
         print_report(t);
     (void)fflush(stdout);
     table_free(t);
