@@ -324,6 +324,7 @@ struct cluster *cluster_new(const struct cluster_env *env, const struct repl_con
         cluster_take_record(c, r);
         cluster_plan_take(c, r);
         cluster_history_load(c);
+        c->repairs.inherited_at = clock_now(c->clock);
     }
     free(r);
     c->topo.epoch = c->memory.epoch;

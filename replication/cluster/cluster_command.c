@@ -22,6 +22,7 @@
 #include "replication/core/decide/adopt.h"
 #include "replication/core/decide/history.h"
 #include "replication/core/decide/interrupted.h"
+#include "cluster_node_command.h"
 
 static const usec_t PLAN_LATE =
     60 * USEC_PER_SEC; /* a plan that could not begin for so long is given up */
@@ -358,14 +359,20 @@ static void report_new_cluster(const struct cluster *c, const struct decide_memo
     }
 }
 
+/* Returns the position up to which the node has the announced primary's WAL. */
+static lsn_t kept_by(const struct cluster *c, int node)
+{
+    const struct history_mark *own = history_mark_of(&c->memory, cluster_node_name(c, node));
+    return own && own->history == HISTORY_DIVERGED
+               ? own->lsn
+               : history_shared(&c->view, node, c->memory.timeline);
+}
+
 /* The operator chooses one of the histories of the same cluster. */
 static void report_choice(const struct cluster *c, const struct decide_memory *next, int node,
                           struct strbuf *b)
 {
-    const struct history_mark *own = history_mark_of(&c->memory, next->writer);
-    const lsn_t kept = own && own->history == HISTORY_DIVERGED
-                           ? own->lsn
-                           : history_shared(&c->view, node, c->memory.timeline);
+    const lsn_t kept = kept_by(c, node);
     const lsn_t acknowledged = history_acknowledged(&c->view, &c->memory);
     char from[24], to[24];
     strbuf_addf(b, "primary: %s, timeline %u\n", next->writer, next->timeline);
@@ -422,7 +429,13 @@ static void adopt_node(struct cluster *c, const struct manager_cmd *cmd, int nod
         report_choice(c, &next, node, &b);
     else if (e.code == 0)
         report_new_cluster(c, &next, &b);
+    if (e.code == 0 && same && !cmd->dry_run && cluster_node_command_may_overwrite(c, node))
+        err_set(&e, ERR_REFUSED, "a rewind may still be on its way to %s: try again in 15 seconds",
+                next.writer);
     if (e.code == 0 && !cmd->dry_run && cluster_journal(c, &next, &e) == 0) {
+        if (same)
+            cluster_history_reuse(c, reused_lsns_of(next.timeline, kept_by(c, node),
+                                                    history_acknowledged(&c->view, &c->memory)));
         log_event(LOG_NOTICE, "cluster.adopted",
                   LOG_KV({"cluster", c->conf.name}, {"node", next.writer}), 2,
                   "by command: %s is the primary%s", next.writer,

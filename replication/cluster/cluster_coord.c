@@ -127,6 +127,8 @@ static void set_leader(struct cluster *c, uint64_t held)
     const bool has = held != 0;
     char term[24];
     c->member_status.term = held;
+    if (has && k->state.generation)
+        c->repairs.inherited_at = clock_now(c->clock);
     cluster_claim_nodes(c);
     snprintf(term, sizeof(term), "%llu", (unsigned long long)k->term);
     log_event(has ? LOG_NOTICE : LOG_WARNING, has ? "office.taken" : "office.lost",

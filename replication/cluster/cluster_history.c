@@ -73,6 +73,21 @@ void cluster_history_load(struct cluster *c)
     char text[MINIMUM_LSN_TEXT_MAX];
     cluster_read_note(c, "minimum", text, sizeof(text));
     c->view.minimum = c->history.saved_minimum = minimum_lsn_decode(text);
+    char reused[REUSED_LSNS_TEXT_MAX];
+    cluster_read_note(c, "reused", reused, sizeof(reused));
+    c->view.reused = reused_lsns_decode(reused);
+}
+
+void cluster_history_reuse(struct cluster *c, struct reused_lsns more)
+{
+    if (more.timeline && more.timeline == c->memory.timeline &&
+        reused_lsns_add(&c->view.reused, more)) {
+        char text[REUSED_LSNS_TEXT_MAX];
+        reused_lsns_encode(&c->view.reused, text);
+        cluster_write_note(c, "reused", slice_of(text));
+    }
+    if (c->coord && c->memory.timeline && c->view.reused.timeline == c->memory.timeline)
+        (void)reused_lsns_add(&c->coord->reused, c->view.reused);
 }
 
 void cluster_history_save(struct cluster *c)
@@ -120,6 +135,8 @@ void cluster_history_watch(struct cluster *c)
     if (primary >= 0 && is_overruled(c, primary, now))
         cluster_history_forget(c);
     watch_minimum(c, now);
+    if (c->coord)
+        cluster_history_reuse(c, c->coord->reused);
     const lsn_t reported = c->coord ? coord_reported_lsn(c->coord, m) : 0;
     const lsn_t minimum = minimum_lsn_of(&c->view.minimum, m);
     /* The mark of a refused primary carries the finding. */
@@ -233,6 +250,7 @@ void cluster_history_judge(struct cluster *c, const struct decide_policy *policy
         return;
     if (finding == HISTORY_SET_BACK_ACCEPTED) {
         log_loss(c, view_find(&c->view, c->memory.writer), kept, acknowledged);
+        cluster_history_reuse(c, reused_lsns_of(c->memory.timeline, kept, acknowledged));
         cluster_history_forget(c);
         /* In quorum mode the incarnation is admitted when its replicas have caught up. */
         if (!c->memory.quorum.n)

@@ -19,7 +19,9 @@ void cluster_history_detach(struct cluster *c);
 void cluster_history_forget(struct cluster *c);
 /* Journals the primary's position if it has advanced. Call it before the daemon stops. */
 void cluster_history_save(struct cluster *c);
-/* Reads the minimum LSN of an earlier process into the view. */
+/* Stores that these positions of the primary's timeline are used again, and tells the other members. Any other range is ignored. */
+void cluster_history_reuse(struct cluster *c, struct reused_lsns more);
+/* Reads the minimum LSN and the reused positions of an earlier process into the view. */
 void cluster_history_load(struct cluster *c);
 
 #endif

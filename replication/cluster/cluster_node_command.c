@@ -7,6 +7,9 @@
 #include "replication/core/decide/site_takeover.h"
 #include "replication/core/decide/sites.h"
 
+/* The shipped program gives up an ssh connection that is silent for 10 s, after at most 5 s for its start. */
+static const usec_t ARRIVES_WITHIN = 15 * USEC_PER_SEC;
+
 /* An action under way. It has the node's name, because a reload may move the nodes. */
 struct cluster_node_run {
     struct cluster *c;
@@ -143,6 +146,19 @@ enum node_action cluster_node_command_running(const struct cluster *c, int node)
 {
     const struct cluster_node_run *run = run_on(c, node);
     return run ? run->action : NODE_ACTION_NONE;
+}
+
+bool cluster_node_command_may_overwrite(const struct cluster *c, int node)
+{
+    const enum node_action own = cluster_node_command_running(c, node);
+    const struct proof_request request = {.verb = PROOF_OVERWRITE, .node = node, .source = -1};
+    const usec_t since = c->repairs.inherited_at;
+    if (own == NODE_ACTION_REWIND || own == NODE_ACTION_CLONE)
+        return true;
+    return c->failover_conf.node_command[0] && since &&
+           clock_now(c->clock) - since < ARRIVES_WITHIN && node != cluster_last_primary(c) &&
+           c->view.nodes[node].timeline <= c->memory.timeline &&
+           cluster_proof(c, &request) == PROOF_OK;
 }
 
 const struct node_report *cluster_node_command_report(const struct cluster *c, int node)

@@ -40,5 +40,7 @@ void cluster_node_command_cancel(struct cluster *c, int node, const char *why);
 void cluster_node_command_cancel_removed(struct cluster *c);
 /* Ends all actions without their callbacks. Returns how often `closed` will be called with c. */
 int cluster_node_command_close(struct cluster *c, void (*closed)(void *arg));
+/* Returns true while a rewind or a copy may be on its way to the node. The program of an earlier process or leader can outlive it. */
+bool cluster_node_command_may_overwrite(const struct cluster *c, int node);
 
 #endif

@@ -293,6 +293,8 @@ struct cluster_repairs {
     uint64_t slotless; /* its slot could not be made, so it streams without one */
     /* Actions of node_command that are under way, in no order (cluster_node_command.c). */
     struct cluster_node_run *node_runs[TOPO_NODES_MAX];
+    /* An earlier process or leader may have ordered repairs until then. */
+    usec_t inherited_at;
 };
 
 /* The slots of other programs, as the primary last reported them (cluster_slots.c). */

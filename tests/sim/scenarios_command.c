@@ -201,7 +201,89 @@ static bool adoption_of_node_1_is_refused(struct sim *s)
     return true;
 }
 
+/* ---- The daemon crashes while its rewind is on the way to the old primary, which the operator then adopts. ---- */
+
+static bool crash_during_slow_rewind(struct sim *s)
+{
+    struct node_command *rewind = &s->repair.jobs[0][0];
+    if (rewind->action != NODE_ACTION_REWIND)
+        return false;
+    rewind->at = s->now + 9 * SIM_SEC;
+    power_off(s, 1);
+    sim_faults_crash(s, first_leader(s));
+    return start_node_0(s);
+}
+
+static bool try_to_adopt_node_0(struct sim *s)
+{
+    if (s->now % (100 * SIM_MS) == 0 && sim_operator_leader(s))
+        sim_operator_command(s, first_leader(s), MANAGER_ADOPT, 0);
+    return has_waited(s, 5 * SIM_SEC);
+}
+
+static bool start_node_1(struct sim *s)
+{
+    s->nodes[1].dead_host = false;
+    sim_pg_start(s, 1);
+    return true;
+}
+
+/* ---- The primary's snapshot is adopted. Later a snapshot of the given-up history is the only replica. ---- */
+
+static bool snapshot_node_0(struct sim *s)
+{
+    sim_history_take_snapshot(s, 0);
+    return true;
+}
+
+static bool set_primary_back_and_snapshot_replica(struct sim *s)
+{
+    if (has_waited(s, 2 * SIM_SEC))
+        power_off(s, 1);
+    if (seen_by(first_leader(s), 1)->health.verdict != HEALTH_DOWN)
+        return false;
+    sim_history_set_back(s, 0);
+    sim_history_take_snapshot(s, 1);
+    return true;
+}
+
+static bool adopt_refused_primary(struct sim *s)
+{
+    return view_is_refused(seen_by(first_leader(s), 0)) &&
+           give(s, first_leader(s), (struct manager_cmd){.kind = MANAGER_ADOPT, .node = "n0"});
+}
+
+static bool copy_node_1(struct sim *s)
+{
+    if (!has_waited(s, SIM_SEC))
+        return false;
+    s->nodes[1].dead_host = false;
+    sim_pg_rebuild(s, 1, 0);
+    return true;
+}
+
+static bool lose_primary_and_set_replica_back(struct sim *s)
+{
+    if (!has_waited(s, 5 * SIM_SEC) || seen_by(first_leader(s), 1)->history != HISTORY_SHARED)
+        return false;
+    struct cluster *next = member(s)->cluster;
+    next->policy.decide.failover_max_lag = next->policy.failover.failover_max_lag = 1 << 20;
+    power_off(s, 0);
+    sim_history_set_back(s, 1);
+    set_cut(s, first_leader(s), SIM_STORE_END, true);
+    return true;
+}
+
 const struct sim_scenario sim_command_scenarios[] = {
+    {.name = "adoption-before-a-late-rewind",
+     .nodes = 2,
+     .daemons = 1,
+     .steps = {lose_primary, crash_during_slow_rewind, try_to_adopt_node_0, start_node_1}},
+    {.name = "snapshot-of-a-given-up-history",
+     .nodes = 2,
+     .daemons = 2,
+     .steps = {snapshot_node_0, set_primary_back_and_snapshot_replica, adopt_refused_primary,
+               copy_node_1, lose_primary_and_set_replica_back, node_1_is_announced, start_node_0}},
     {.name = "switchover-loses-its-leader-in-the-hold",
      .nodes = 3,
      .daemons = 3,

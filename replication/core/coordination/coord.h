@@ -191,6 +191,7 @@ struct coord {
     enum quorum_reason safe;    /* what the leader says of a failover; set by its shell */
     struct lost_commits lost;   /* the last loss that it knows of; likewise */
     struct minimum_lsn minimum; /* likewise */
+    struct reused_lsns reused;  /* likewise */
     usec_t leader_changed_at, leader_since;
     int n_members; /* without ourselves */
     struct coord_member members[COORD_MEMBERS_MAX];

@@ -35,7 +35,8 @@ static struct coord_leader_lease our_leader_lease(const struct coord *c, uint64_
                                    .term = term,
                                    .safe = c->safe,
                                    .lost = c->lost,
-                                   .minimum = c->minimum};
+                                   .minimum = c->minimum,
+                                   .reused = c->reused};
     if (term == c->term)
         o.held = now - c->leader_since;
     (void)str_copy(o.name, sizeof(o.name), c->self.name);

@@ -26,6 +26,8 @@ static enum coord_trouble learn_leader_lease(struct coord *c, const struct kv_ro
     c->safe = o.safe;
     if (o.boot != c->self.boot)
         c->minimum = o.minimum;
+    if (o.reused.timeline)
+        (void)reused_lsns_add(&c->reused, o.reused);
     if (o.lost.at > c->lost.at)
         c->lost = o.lost;
     (void)str_copy(c->leader, sizeof(c->leader), o.name);

@@ -73,6 +73,11 @@ void coord_write_leader_lease(const struct coord_leader_lease *o, struct strbuf 
         minimum_lsn_encode(&o->minimum, text);
         strbuf_addf(b, "note.minimum %s\n", text);
     }
+    if (o->reused.timeline) {
+        char text[REUSED_LSNS_TEXT_MAX];
+        reused_lsns_encode(&o->reused, text);
+        strbuf_addf(b, "note.reused %s\n", text);
+    }
 }
 
 bool coord_read_leader_lease(const char *text, struct coord_leader_lease *out)
@@ -88,6 +93,8 @@ bool coord_read_leader_lease(const char *text, struct coord_leader_lease *out)
             out->lost = lost_commits_decode(l.value);
         else if (strcmp(l.key, "note.minimum") == 0)
             out->minimum = minimum_lsn_decode(l.value);
+        else if (strcmp(l.key, "note.reused") == 0)
+            out->reused = reused_lsns_decode(l.value);
         else if (!line_text(&l, "decider", out->name, sizeof(out->name)) &&
                  !line_u64(&l, "boot", &out->boot) && !line_u64(&l, "term", &out->term) &&
                  !time_of(&l, "note.held", &out->held) && !line_is_note(&l))

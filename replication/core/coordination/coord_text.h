@@ -13,6 +13,7 @@ struct coord_leader_lease {
     enum quorum_reason safe; /* would a failover lose nothing? */
     struct lost_commits lost;
     struct minimum_lsn minimum;
+    struct reused_lsns reused;
 };
 
 void coord_write_state(const struct coord_state *s, struct strbuf *b);

@@ -97,6 +97,19 @@ static bool judge_restart(const struct trial *t)
     return mark_uncompared(t, t->m->timeline, start);
 }
 
+/* A replica's proof ends with its postmaster, and where two histories have used its position, nothing else is one. */
+static bool judge_reused_position(const struct trial *t, int i)
+{
+    const struct view_node *n = &t->v->nodes[i];
+    const struct history_mark due = {.history = HISTORY_UNCOMPARED, .lsn = t->v->reused.from};
+    if (!reused_lsns_contain(&t->v->reused, t->m->timeline, n->obs.replay_lsn) ||
+        n->timeline != t->m->timeline || n->obs.role != ROLE_REPLICA || n->found ||
+        t->p->mode == FAILOVER_FOLLOW || history_mark_of(t->m, n->name) || is_compared(t, i, &due))
+        return false;
+    history_put_mark(t->m, n->name, due);
+    return true;
+}
+
 /* A replica was promoted before it was compared. Now it is the other nodes that may have what the primary lacks. */
 static bool pass_mark_on(const struct trial *t)
 {
@@ -434,9 +447,9 @@ enum history_finding history_judge(struct decide_memory *m, const struct view *v
         }
     }
     for (int i = 0; i < v->n_nodes; i++)
-        changed |= i != s.announced &&
-                   (find_late_target(&t, i) || judge_source(&t, i) || judge_other(&t, i) ||
-                    learn_from_replica(&t, i) || judge_replica(&t, i));
+        changed |= i != s.announced && (find_late_target(&t, i) || judge_source(&t, i) ||
+                                        judge_other(&t, i) || learn_from_replica(&t, i) ||
+                                        judge_replica(&t, i) || judge_reused_position(&t, i));
     changed |= judge_restart(&t);
     return changed ? HISTORY_MARKED : HISTORY_UNCHANGED;
 }

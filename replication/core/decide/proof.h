@@ -5,6 +5,7 @@
  *   within    Its WAL is a part of the primary's history.
  *   waived    It has WAL beyond that, which a recorded failover or the operator has given up. A restart waives nothing.
  *   unproven  It has a mark (history.h). Or it is the primary, and its postmaster has not been compared yet (acknowledged.h).
+ *             A replica at a position that two histories have used (reused_lsns.h) has a mark until it replays the primary's WAL.
  *
  * The rule:
  *

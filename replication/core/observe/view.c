@@ -249,7 +249,7 @@ static bool take_probe(struct view *v, int i, const struct health_policy *p,
         n->outgrown = false;
         n->incarnation_since = o->received_at;
         n->previous_start = n->obs.postmaster_start;
-        n->wal_end_at = 0;
+        n->wal_end_at = n->extended_after = 0;
         memset(n->replayed, 0, sizeof(n->replayed));
     }
     watch_replay(n, o);

@@ -15,6 +15,7 @@
 #include "stall.h"
 #include "timeline.h"
 #include "visible.h"
+#include "replication/core/reused_lsns.h"
 
 /* No server is crashed, recovered, used and crashed again within that. */
 #define VIEW_GAP USEC_PER_SEC
@@ -149,6 +150,7 @@ struct view {
     int peers_of;                     /* node that peers belong to; -1 none */
     struct observe_peers peers;
     struct minimum_lsn minimum;
+    struct reused_lsns reused;
     struct view_node nodes[TOPO_NODES_MAX];
 };
 
