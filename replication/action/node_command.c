@@ -73,6 +73,8 @@ static void set_all(struct environment *env, const struct node_command_spec *s)
     set_text(env, "NEW_NODE", s->primary.name);
     set_text(env, "NEW_HOST", s->primary.host);
     set_number(env, "NEW_PORT", s->primary.port);
+    set_text(env, "RELAY_HOST", s->relay.host);
+    set_number(env, "RELAY_PORT", s->relay.port);
     set_number(env, "SYSTEM_ID", s->system_identifier);
     set_number(env, "TIMELINE", s->timeline);
     set_text(env, "MONITOR", s->monitor);

@@ -28,6 +28,8 @@ struct node_command_spec {
     bool abandoned;
     const char *cluster;
     struct node_command_place node, primary;
+    /* A replica near the node, from which a copy may be taken. */
+    struct node_command_place relay;
     uint64_t epoch, system_identifier;
     uint32_t timeline;
     const char *monitor, *slot, *replication_user;

@@ -121,6 +121,9 @@ int cluster_node_command(struct cluster *c, const struct cluster_node_request *r
         .cluster = c->conf.name,
         .node = place_of(c, r->node),
         .primary = place_of(c, r->primary),
+        .relay = place_of(c, r->action == NODE_ACTION_CLONE
+                                 ? sites_copy_source(&c->view, r->primary, r->node)
+                                 : -1),
         .epoch = c->topo.epoch,
         .system_identifier = c->memory.system_identifier,
         .timeline = r->timeline ? r->timeline : c->memory.timeline,

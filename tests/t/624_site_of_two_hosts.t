@@ -13,6 +13,18 @@ my $s = TwoSites->new(west => 2);
 my $relay = poll_until(sub { $s->site('main', 'west')->{relay} });
 my ($survivor) = grep { $_ ne $relay } qw(pg3 pg4);
 
+# ---- The other host gets its new copy from the relay ----
+sub copies_of { return scalar(() = PostgreSQL::Test::Utils::slurp_file($s->{cluster}->node($_[0])->logfile) =~ /command: BASE_BACKUP/g) }
+for my $node ('pg1', $relay) {
+    $s->{cluster}->sql($node, $_) for 'ALTER SYSTEM SET log_replication_commands = on', 'SELECT pg_reload_conf()';
+}
+my $before = copies_of('pg1');
+like($s->run('main', 'rebuild', $survivor, '--yes'), qr/^0 /, 'a far node is rebuilt');
+is_deeply([ copies_of('pg1') - $before, copies_of($relay) ], [ 0, 1 ], 'without a copy across the link');
+$s->wait_ready;
+is($s->site('main', 'west')->{relay}, $relay, 'and the relay stays');
+
+# ---- The relay is lost ----
 # The leader would repoint the survivor in any case for as long as the last answer of etcd counts.
 $s->{etcd}{west}->freeze($relay eq 'pg3' ? 'm1' : 'm2');
 poll_until(sub { $s->site('main', 'west')->{etcd} eq 'down' });

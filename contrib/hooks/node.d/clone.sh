@@ -51,8 +51,44 @@ expect_copy_works() {
     expect_readable '^[.]/pg_(wal|tblspc)$'
 }
 
+# at_relay COMMAND...: runs it with the relay in place of the primary.
+at_relay() {
+    local host=${given[NEW_HOST]} port=${given[NEW_PORT]} status=0
+    given[NEW_HOST]=${given[RELAY_HOST]} given[NEW_PORT]=${given[RELAY_PORT]}
+    "$@" || status=$?
+    given[NEW_HOST]=$host given[NEW_PORT]=$port
+    return "$status"
+}
+
+# The relay must replay the primary's timeline from where the node's slot keeps the WAL, and have its tablespaces in the same places.
+relay_has_same_data() {
+    local kept spaces='SELECT oid, pg_tablespace_location(oid) FROM pg_tablespace ORDER BY 1'
+    [[ ${given[RELAY_HOST]-} && $(at_relay query IDENTIFY_SYSTEM "$streaming" replication) == "$primary_system|$primary_timeline|"* ]] &&
+        kept=$(sql "SELECT least(redo_lsn, (SELECT restart_lsn FROM pg_replication_slots WHERE slot_name = '${given[SLOT]}')) FROM pg_control_checkpoint()") &&
+        [[ $(at_relay sql "SELECT pg_is_in_recovery() AND pg_last_wal_replay_lsn() >= '$kept'") == t && $(at_relay sql "$spaces") == "$(sql "$spaces")" ]]
+}
+
+# base_backup OPTION...: makes the copy, or leaves nothing of it.
+base_backup() {
+    local line
+    log_in "$streaming"
+    if ! PGPASSWORD=$secret LC_ALL=C "$bin/pg_basebackup" -w -d "$login" -D "$data$inside.tanist-new" -X stream -c fast --progress --no-sync \
+        --no-manifest "$@" 2>&1 </dev/null | while read -r line; do
+        if [[ $line =~ ^([0-9]+/[0-9]+)\ kB ]]; then say progress "${BASH_REMATCH[1]}"; else echo "$line" >&2; fi
+    done; then
+        rm -rf "${places[@]/%/$inside.tanist-new}"
+        return 1
+    fi
+}
+
+copy_relay() {
+    if relay_has_same_data && at_relay base_backup "$@"; then return 0; fi
+    [[ ! ${given[RELAY_HOST]-} ]] || say warning "the relay ${given[RELAY_HOST]} cannot be copied, so the copy comes from $primary"
+    return 1
+}
+
 copy_primary() {
-    local line i new mappings=()
+    local i new mappings=()
     say step copy
     rm -rf --one-file-system "${places[@]/%/.tanist-new}" "${places[@]/%//.tanist-new}"
     # An ordinary pg_wal is renamed with the data directory.
@@ -62,12 +98,7 @@ copy_primary() {
         [[ ${links[i]} != pg_wal ]] || mappings+=("--waldir=$new")
         [[ ${links[i]} != pg_tblspc/* ]] || mappings+=("--tablespace-mapping=${sources[i]//=/\\=}=${new//=/\\=}")
     done
-    log_in "$streaming"
-    if ! PGPASSWORD=$secret LC_ALL=C "$bin/pg_basebackup" -w -d "$login" -D "$data$inside.tanist-new" -X stream -c fast --progress --no-sync \
-        --no-manifest "${mappings[@]}" 2>&1 </dev/null | while read -r line; do
-        if [[ $line =~ ^([0-9]+/[0-9]+)\ kB ]]; then say progress "${BASH_REMATCH[1]}"; else echo "$line" >&2; fi
-    done; then
-        rm -rf "${places[@]/%/$inside.tanist-new}"
+    if ! copy_relay "${mappings[@]}" && ! base_backup "${mappings[@]}"; then
         [[ ${given[COPY]} != in-place ]] || fail 1 "pg_basebackup failed; the log has its messages. The node has no data: run tanist rebuild again"
         fail 1 "pg_basebackup failed; the log has its messages. The old data is unchanged"
     fi

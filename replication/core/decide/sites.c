@@ -117,6 +117,15 @@ int sites_relay(const struct view *v, int primary, int node)
     return relay;
 }
 
+int sites_copy_source(const struct view *v, int primary, int node)
+{
+    BUG_ON(primary < 0 || node < 0);
+    const int relay = view_is_remote(v, primary, node) ? sites_relay(v, primary, node) : -1;
+    return relay >= 0 && relay != node && v->nodes[relay].timeline == v->nodes[primary].timeline
+               ? relay
+               : -1;
+}
+
 /* A node that is connecting to the primary comes first, and then the top of the cascade. */
 static int claim_to_relay(const struct view *v, int primary, int i)
 {

@@ -38,6 +38,9 @@ uint64_t sites_without_takeover(const struct view *v, const char *detached_host)
 /* Returns the relay of the site of `node`, which is remote from `primary`, or -1 if it has none. */
 int sites_relay(const struct view *v, int primary, int node);
 
+/* Returns the relay from which `node` can get a new copy without the link, or -1. */
+int sites_copy_source(const struct view *v, int primary, int node);
+
 /* Returns the node from which `node` shall stream, or -1 if it is to stay as it is for now.
  * overdue: its site has been without a relay for long, so every node tries the primary. */
 int sites_upstream(const struct view *v, int primary, int node, bool overdue);
