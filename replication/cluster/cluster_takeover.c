@@ -76,10 +76,17 @@ static int make_plan(const struct cluster *c, const char *site, struct plan *p, 
     p->view = c->view;
     take_newest_record(c, &p->record);
     p->primary = site_takeover_plan(&t, &p->view, &p->record.memory, e);
+    /* No stopped server is started without the site's etcd, so that obstacle comes first. */
+    if (p->primary < 0 && l && cluster_site_boot_facts(c).lost_active_site)
+        (void)check_etcd(c, t.node, e);
     if (p->primary < 0)
         return e->code;
     if (failover_running(&c->failover) && !p->assumes_loss)
         return err_set(e, ERR_REFUSED, "a failover is under way: wait, or run tanist cancel");
+    /* The takeover would be proposed to an etcd that has just fallen silent, and get no answer. */
+    if (l && t.can_decide && !p->assumes_loss && c->coord->unanswered_since &&
+        now - c->coord->unanswered_since > USEC_PER_SEC)
+        return err_set(e, ERR_AGAIN, "the active etcd has answered until a moment ago: try again");
     return l ? check_etcd(c, t.node, e) : 0;
 }
 

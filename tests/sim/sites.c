@@ -24,6 +24,9 @@ void sim_sites_configure(struct sim *s)
 {
     prng_init(&s->sites.prng, s->seed ^ UINT64_C(0x7369746573));
     s->n_nodes = 4 + draw(s, draw(s, 2) ? 2 : 4);
+    /* With three nodes, the standby site has one. */
+    if (!s->bug && draw(s, 5) == 0)
+        s->n_nodes = 3;
     s->write_every = 300 * SIM_MS * s->n_daemons;
     s->sites.n = s->n_nodes > 4 && draw(s, 3) == 0 ? 3 : 2;
     s->quorum.k = s->quorum.k > 0;
@@ -55,6 +58,9 @@ void sim_sites_init(struct sim *s)
     y->cut_at = (4 + draw(s, y->takes_over ? 20 : 60)) * SIM_SEC;
     y->move_at = (3 + draw(s, draw(s, 2) ? 3 : 30)) * SIM_SEC;
     y->takeover_at = (4 + draw(s, 30)) * SIM_SEC;
+    /* A site of one node can take over only with a quorum that yields. */
+    if (s->quorum.k && !s->bug && draw(s, 2))
+        s->quorum.yield_after = (500 + draw(s, 4500)) * SIM_MS;
 }
 
 const char *sim_sites_etcd_name(const struct sim *s, int site)

@@ -1,4 +1,4 @@
-# doc/sites.md under pgbench, on two sites of three hosts with a round trip of 30 ms.
+# doc/sites.md under pgbench, on two sites of three hosts with a round trip of 30 ms, and of 200 ms for the moves and the takeover.
 use strict;
 use warnings;
 use FindBin;
@@ -93,6 +93,7 @@ is_complete('main', 'the cut');
 
 # ---- A move and back ----
 
+append_to_file('/run/hosts/link-is-long', '');
 my @steady = map { start_load($_, rate => 10) } qw(pg1 pg4);
 wait_commits(@steady);
 for my $to (qw(west main)) {
@@ -155,6 +156,7 @@ sub start_reader
     return { process => start_pgbench("/run/$host.script", qw(-R 5), 'postgresql://app:app-secret@' . address($host) . ':6432/app?connect_timeout=2') };
 }
 
+unlink '/run/hosts/link-is-long';
 my @readers = map { start_reader($_) } @hosts;
 push @later, start_load('pg1', rate => 10);
 mend_link();
@@ -162,8 +164,11 @@ machines(on => @hosts);
 for my $host (@hosts) {
     wait_until("$host answers", sub { -s "/run/$host.read" });
 }
+sql($_, 'ALTER SYSTEM SET log_replication_commands = on') for @{ $site{west} };
+sql($_, 'SELECT pg_reload_conf()') for @{ $site{west} };
 like(succeeds('pg1', command('site rejoin')), qr/may have commits that the primary lacks/, 'site rejoin says what it discards');
 $primary = is_complete('west', 'the return');
+is(as_root($primary, 'cat /var/log/postgresql/*.log | grep -c "command: BASE_BACKUP"') + 0, 1, 'one copy has crossed the link');
 is(sql($_, $marks, 'app'), -2, "$_ has the new history") for @hosts;
 wait_commits(@later);
 stop_loads(@later, @readers);
