@@ -14,11 +14,14 @@
 #include "proxy/core/node_share.h"
 #include "proxy/core/poolpolicy.h"
 #include "limits.h"
+#include "replication/conf/repl_conf_sites.h"
 
-enum { TICK_MS = 50, SQL_MAX = 2048 };
+enum { TICK_MS = 50 };
 
 static const usec_t INTERVAL = 500 * USEC_PER_MS;
 static const usec_t INTERVAL_URGENT = 100 * USEC_PER_MS;
+/* For a node at another site that no client needs. A claim counts for five seconds. */
+static const usec_t INTERVAL_FAR = 3 * USEC_PER_SEC;
 /* The time for a login or an answer, and that for which a limit outlasts failures. */
 enum { TIMEOUT = 3 * USEC_PER_SEC };
 
@@ -150,16 +153,16 @@ static void on_claims(void *arg, const struct pgresult *r, const struct err *e,
 
 static void announce(struct shared_node *n, bool confirms)
 {
-    char sql[SQL_MAX];
+    char claim[64];
     n->confirms = confirms;
     if (!confirms)
         n->asked_at = clock_now(clock_real());
     n->announced = present_claim(n);
-    const int length =
-        snprintf(sql, sizeof(sql), "/* tanist share %d %d %d */ %s", n->announced.reserved,
-                 n->announced.open, n->announced.wanted, shares_sql_claims);
-    BUG_ON(length >= SQL_MAX);
-    pgcontrol_query(&n->control, &(struct pgconn_query){.sql = sql, .timeout = TIMEOUT}, on_claims);
+    snprintf(claim, sizeof(claim), "/* tanist share %d %d %d */ ", n->announced.reserved,
+             n->announced.open, n->announced.wanted);
+    const struct pgconn_query q = {
+        .sql = shares_sql_claims, .comment = claim, .repeated = true, .timeout = TIMEOUT};
+    pgcontrol_query(&n->control, &q, on_claims);
 }
 
 /* A claim ends with its session, so a new session announces it at once. */
@@ -174,6 +177,20 @@ static const struct pgcontrol_kind claim_query_kind = {.connect_timeout = TIMEOU
                                                        .on_connected = on_connected,
                                                        .on_failed = claim_query_failed};
 
+static usec_t interval_of(const struct shared_node *n, const struct topo_node *node)
+{
+    const struct repl_conf *conf = &n->of->proxy->conf->repl;
+    const struct node_claim claim = present_claim(n);
+    if (n->failing_since)
+        return INTERVAL;
+    if (node_share_is_urgent(&n->share, &n->announced, &claim))
+        return INTERVAL_URGENT;
+    const bool far = repl_conf_site(&conf->failover, node->zone) !=
+                     repl_conf_site(&conf->failover, conf->coordination.zone);
+    return far && claim.wanted == 0 && claim.reserved == n->announced.reserved ? INTERVAL_FAR
+                                                                               : INTERVAL;
+}
+
 static void step_node(struct shared_node *n, const struct topo_node *node, usec_t now)
 {
     const struct pgconn_target to =
@@ -181,9 +198,7 @@ static void step_node(struct shared_node *n, const struct topo_node *node, usec_
     const bool up = node->connections_max > 0 && node->unreadable != READ_DOWN;
     if ((!up && n->control.state == PGCONTROL_CLOSED) || !pgcontrol_ensure(&n->control, &to))
         return;
-    const struct node_claim claim = present_claim(n);
-    const bool urgent = !n->failing_since && node_share_is_urgent(&n->share, &n->announced, &claim);
-    if (now - n->asked_at >= (urgent ? INTERVAL_URGENT : INTERVAL))
+    if (now - n->asked_at >= interval_of(n, node))
         announce(n, false);
 }
 

@@ -33,6 +33,7 @@
 #include "replication/base/str.h"
 #include "replication/core/decide/history.h"
 #include "replication/core/decide/site_takeover.h"
+#include "cluster_link.h"
 
 static const usec_t IN_DOUBT_MAX = 10 * USEC_PER_SEC;
 
@@ -186,6 +187,7 @@ static void cluster_decide(struct cluster *c)
     if (c->close.pending || c->member_status.parting)
         return;
     watch_tilt(c);
+    cluster_link_tick(c);
     cluster_coord_tick(c);
     cluster_discover(c);
     cluster_outliers(c);

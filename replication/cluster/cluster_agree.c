@@ -161,6 +161,8 @@ static void on_claim_answer(void *arg, const struct kv_answer *answer)
     const bool ours = !owner[0] || is_sibling(a, owner);
     a->claim_trouble[0] = '\0';
     a->claim_at = now + (ours ? CLAIM_RECHECK_OURS : CLAIM_RECHECK_OTHER);
+    if (ours && c->coord->policy.spares_reads)
+        a->claim_at += PROBE_BRIEF_EVERY;
     coord_set_claim(c->coord, ours ? COORD_CLAIM_OURS : COORD_CLAIM_OTHER, ours ? "" : owner);
     cluster_mark_dirty(c);
 }

@@ -25,6 +25,7 @@
 #include "replication/core/decide/history.h"
 #include "replication/core/decide/sites.h"
 #include "replication/etcd/etcd_set.h"
+#include "cluster_link.h"
 
 static const usec_t PART_MAX = USEC_PER_SEC;
 /* A leader ends its term, by a handover or a move to another etcd, only when all probes have seen the
@@ -192,7 +193,8 @@ static void watch_quota(struct cluster *c)
     const struct etcd_usage u = etcd_usage(c->etcd);
     char text[256];
     struct strbuf b;
-    etcd_measure(c->etcd);
+    if (!c->coord->policy.spares_reads)
+        etcd_measure(c->etcd);
     strbuf_init(&b, text, sizeof(text));
     if (now < c->member_status.quota_log_at || !coord_quota_low(u.size, u.quota, &b))
         return;
@@ -227,9 +229,13 @@ static void on_answer(void *arg, const struct kv_answer *a)
     cluster_coord_tick(c);
 }
 
-static void on_watch(void *arg)
+static void on_watch(void *arg, const struct kv_answer *written)
 {
     struct cluster *c = arg;
+    if (written && coord_take_renewals(c->coord, written, clock_now(c->clock)))
+        return;
+    if (!written || kv_find(written, "location"))
+        locator_watch_fired(&c->location->core);
     coord_watch_fired(c->coord);
     if (!c->close.pending && !c->member_status.parting)
         cluster_etcd_send(c);
@@ -342,7 +348,9 @@ void cluster_coord_tick(struct cluster *c)
     /* A write lease is good for whatever primary the workers still use. No promotion in quorum mode waits for one. */
     if (c->member_status.revision == k->state_revision && (drained || coord_counted(k)))
         coord_follow(k);
-    publish_write_lease(c->publish, c->index, write_lease(c));
+    const usec_t lease = write_lease(c);
+    publish_write_lease(c->publish, c->index, lease);
+    k->policy.spares_reads = cluster_link_spares_etcd(c, lease);
     cluster_failsafe_tick(c);
     cluster_forget_tick(c);
     cluster_location_tick(c, idle >= (cluster_is_remote(c) ? HANDOVER_ROUNDS : SETTLE_ROUNDS));

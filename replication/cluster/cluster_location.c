@@ -106,8 +106,8 @@ static void on_answer(void *arg, const struct kv_answer *a)
         return;
     if (!l->etcds[i].tried || l->proposing)
         cluster_mark_dirty(c);
-    locator_ended(l, i);
-    (void)learn(c, i, a, l->etcds[i].sent_at);
+    if (locator_ended(l, i, a))
+        (void)learn(c, i, a, l->etcds[i].sent_at);
 }
 
 void cluster_location_tick(struct cluster *c, bool may_move)
@@ -126,7 +126,7 @@ void cluster_location_tick(struct cluster *c, bool may_move)
             etcd_txn(c->etcds->at[i].client, c->conf.name, &t, on_answer, &c->location->clients[i]);
 }
 
-void cluster_location_configure(struct cluster *c, void (*on_watch)(void *arg))
+void cluster_location_configure(struct cluster *c, kv_watch_cb on_watch)
 {
     const bool starts = !c->location;
     if (starts) {

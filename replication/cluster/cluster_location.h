@@ -6,7 +6,7 @@
 #include "cluster_state.h"
 
 /* Takes the manager's etcd clients, at the start and at a reload. Each new one gets the watch. */
-void cluster_location_configure(struct cluster *c, void (*on_watch)(void *arg));
+void cluster_location_configure(struct cluster *c, kv_watch_cb on_watch);
 /* Sends the requests that are due. If may_move, the location follows the primary to its site. */
 void cluster_location_tick(struct cluster *c, bool may_move);
 /* Takes an answer to cluster_etcd_send(). Returns it, or a failure if its etcd is not the active one. */

@@ -73,13 +73,23 @@ static bool sample(struct cluster *c, int i, bool details)
     return node_sample(c->nodes[i], c->policy.health.check_timeout / 2, &ask);
 }
 
+/* See cluster_link.h. */
+static bool is_probed_after_primary(const struct cluster *c, int i)
+{
+    const struct view_node *n = &c->view.nodes[i];
+    return c->nodes[i]->probe.brief && n->health.verdict == HEALTH_OK &&
+           n->obs.role == ROLE_REPLICA;
+}
+
 /* The replicas' positions are wanted from the same moment as the writer's, else a busy writer looks like lag. Who had it all
  * when it was asked last need not be asked again. */
 static void sample_replicas(struct cluster *c, lsn_t flushed)
 {
     for (int i = 0; i < c->n_nodes; i++) {
         const struct view_node *n = &c->view.nodes[i];
-        if (n->seen && n->obs.role == ROLE_REPLICA && n->obs.replay_lsn < flushed)
+        if (is_probed_after_primary(c, i))
+            node_probe(c->nodes[i], c->policy.health.check_timeout);
+        else if (n->seen && n->obs.role == ROLE_REPLICA && n->obs.replay_lsn < flushed)
             (void)sample(c, i, false);
     }
 }
@@ -91,7 +101,8 @@ void cluster_sample_lagging(struct cluster *c)
         return;
     for (int i = 0; i < c->n_nodes; i++) {
         const struct view_node *n = &c->view.nodes[i];
-        if (n->health.verdict == HEALTH_OK && n->lag.bytes > 0 && n->lag_class == READ_OK)
+        if (n->health.verdict == HEALTH_OK && n->lag.bytes > 0 && n->lag_class == READ_OK &&
+            n->obs.replay_lsn < c->view.nodes[w].obs.flush_lsn)
             (void)sample(c, i, false);
     }
 }
@@ -148,6 +159,11 @@ static void on_result(void *arg, struct node *node, const struct probe_result *r
         if (r->history_error.code)
             log_unreadable_history(c, i, r->history_error.text);
     }
+    if (changed)
+        c->ticks.changed_at = clock_now(c->clock);
+    /* The node's own timer acts only if the primary's answer is late. */
+    if (is_probed_after_primary(c, i))
+        n->health.next_at += c->policy.health.check_interval / 4;
     node_schedule(node, &n->health, &c->policy.health);
     if (i == c->topo.writer && was.verdict == HEALTH_OK && n->health.verdict != HEALTH_OK)
         cluster_probe_all(c);

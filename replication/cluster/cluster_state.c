@@ -66,8 +66,10 @@ int cluster_start_action(struct cluster *c, struct action *a, action_done_cb don
     /* A slot is made on the node's upstream. */
     if (rc == 0 && a->kind == FX_CREATE_SLOT)
         rc = check_site_for(c, a->kind, a->to.name, e);
-    if (rc == 0)
+    if (rc == 0) {
+        c->ticks.changed_at = clock_now(c->clock);
         rc = c->actions->start(c->actions, a, done, arg, e);
+    }
     /* The connection string may hold a password. */
     explicit_bzero(a, sizeof(*a));
     free(a);

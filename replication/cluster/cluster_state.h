@@ -240,6 +240,8 @@ struct cluster_ticks {
     uv_timer_cb on_soon;
     bool dirty;
     struct tilt tilt;
+    /* When the cluster was last not quiet (cluster_link.h). */
+    usec_t changed_at;
     /* The cluster's start, the last tick, and the end of the last stall of this loop. */
     usec_t began, last_at, stalled_at;
     enum decide_verdict logged;

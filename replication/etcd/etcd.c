@@ -89,9 +89,9 @@ struct etcd_usage etcd_usage(const struct etcd *s)
     return s->usage;
 }
 
-void etcd_check_members(struct etcd *s)
+void etcd_check_members(struct etcd *s, bool far)
 {
-    etcd_survey_tick(s->survey, s->token);
+    etcd_survey_tick(s->survey, s->token, far);
 }
 
 const struct etcd_members *etcd_members(const struct etcd *s)

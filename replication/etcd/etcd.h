@@ -35,7 +35,7 @@ void etcd_txn(struct etcd *s, const char *cluster, const struct kv_txn *t, etcd_
               void *arg);
 /* on_change is called soon after a key of the cluster has changed, and whenever a change may have been missed. It may come needlessly,
  * or not at all while etcd is away: nothing may depend on it but speed. One watch for each cluster. */
-void etcd_watch(struct etcd *s, const char *cluster, void (*on_change)(void *arg), void *arg);
+void etcd_watch(struct etcd *s, const char *cluster, kv_watch_cb on_change, void *arg);
 
 /* The size of etcd's database and its quota in bytes; 0: not known. */
 struct etcd_usage {
@@ -48,7 +48,7 @@ void etcd_measure(struct etcd *s);
 struct etcd_usage etcd_usage(const struct etcd *s);
 
 /* Asks all endpoints about their members, if that is due (etcd_survey.h). Call it once a second. */
-void etcd_check_members(struct etcd *s);
+void etcd_check_members(struct etcd *s, bool far);
 /* Returns what they have said (borrowed). */
 const struct etcd_members *etcd_members(const struct etcd *s);
 

@@ -51,6 +51,8 @@ int etcd_set_configure(struct etcd_set *s, uv_loop_t *loop, const struct repl_co
     for (int i = 1; i < KV_ETCDS_MAX && rc == 0; i++)
         if (s->at[i].client && !repl_conf_site_section(conf, s->at[i].name))
             close_entry(s, i);
+    const char *zone = conf->coordination.zone;
+    (void)str_copy(s->near, sizeof(s->near), repl_conf_site_section(conf, zone) ? zone : "");
     for (int i = 0; i < conf->n_sites && rc == 0; i++)
         rc = configure_one(s, loop, conf, conf->sites[i].name, e);
     return rc;
@@ -60,7 +62,7 @@ void etcd_set_check_members(const struct etcd_set *s)
 {
     for (int i = 0; i < KV_ETCDS_MAX; i++)
         if (s->at[i].client)
-            etcd_check_members(s->at[i].client);
+            etcd_check_members(s->at[i].client, strcmp(s->at[i].name, s->near) != 0);
 }
 
 void etcd_set_close(struct etcd_set *s, void (*done)(void *arg), void *arg)

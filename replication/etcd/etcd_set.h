@@ -14,6 +14,8 @@ struct etcd_set {
         uint64_t serial;
     } at[KV_ETCDS_MAX];
     uint64_t last_serial;
+    /* The name of the etcd at this member's site. */
+    char near[TOPO_NAME_MAX];
     /* The clients that have not finished closing. */
     int closing;
     void (*done)(void *arg);

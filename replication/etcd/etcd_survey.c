@@ -12,7 +12,7 @@
 #include "replication/conf/repl_conf_coordination.h"
 
 /* A member that does not answer is asked again at the next tick, until it counts as missing. */
-enum { EVERY_MS = 5000, TIMEOUT_MS = 2000, MISSES_MAX = 3 };
+enum { EVERY_MS = 5000, FAR_EVERY_MS = 60000, TIMEOUT_MS = 2000, MISSES_MAX = 3 };
 
 static_assert((int)COORDINATION_URLS_MAX == (int)ETCD_MEMBERS_MAX, "one entry for each URL");
 
@@ -31,6 +31,7 @@ struct endpoint {
 struct etcd_survey {
     uv_loop_t *loop;
     struct etcd_http *http;
+    bool far;
     struct etcd_members members;
     struct endpoint endpoints[ETCD_MEMBERS_MAX];
     void (*done)(void *arg);
@@ -46,7 +47,7 @@ static void take_answer(struct endpoint *p)
     if (!p->healthy && p->misses < MISSES_MAX)
         return;
     p->member->state = p->healthy ? ETCD_MEMBER_WORKS : ETCD_MEMBER_MISSING;
-    p->ask_at = uv_now(p->survey->loop) + EVERY_MS;
+    p->ask_at = uv_now(p->survey->loop) + (p->survey->far && p->healthy ? FAR_EVERY_MS : EVERY_MS);
 }
 
 static void on_health(void *arg, const struct etcd_http_end *end)
@@ -84,9 +85,10 @@ static void ask_endpoint(struct endpoint *p, const char *token)
     (void)etcd_http_post(p->survey->http, &post);
 }
 
-void etcd_survey_tick(struct etcd_survey *s, const char *token)
+void etcd_survey_tick(struct etcd_survey *s, const char *token, bool far)
 {
     BUG_ON(s->done);
+    s->far = far;
     for (int i = 0; i < s->members.n; i++)
         if (!s->endpoints[i].asked && uv_now(s->loop) >= s->endpoints[i].ask_at)
             ask_endpoint(&s->endpoints[i], token);

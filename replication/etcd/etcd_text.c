@@ -95,6 +95,10 @@ static char *text_of(json_t *root)
 
 char *etcd_text_txn(const char *prefix, const char *cluster, const struct kv_txn *t)
 {
+    BUG_ON(t->only && (t->n_compares || t->n_changes));
+    if (t->only)
+        return text_of(json_pack("{s:[{s:{s:o}}]}", "success", "request_range", "key",
+                                 register_key(prefix, cluster, t->only)));
     json_t *compare = json_array(), *success = json_array(), *failure = json_array();
     for (int i = 0; i < t->n_compares; i++)
         json_array_append_new(compare, comparison(prefix, cluster, &t->compares[i]));
@@ -314,6 +318,29 @@ bool etcd_text_watched(const char *line, size_t n, struct etcd_failure *f)
     }
     json_decref(root);
     return goes_on;
+}
+
+char *etcd_text_written(const char *line, size_t n, const char *prefix, const char *cluster,
+                        struct kv_answer *a)
+{
+    struct etcd_failure ignored;
+    char place[512], *memory = malloc(n + 1), *to = memory;
+    BUG_ON(!memory);
+    snprintf(place, sizeof(place), "%s/%s/", prefix, cluster);
+    json_t *root = load(line, n, &ignored);
+    const json_t *events = json_object_get(json_object_get(root, "result"), "events");
+    const size_t count = json_array_size(events);
+    bool ok = count > 0 && count <= KV_ROWS_MAX;
+    for (a->n_rows = 0; ok && (size_t)a->n_rows < count; a->n_rows++) {
+        const json_t *event = json_array_get(events, (size_t)a->n_rows);
+        ok = strcmp(text_at(event, "type"), "DELETE") != 0 &&
+             read_row(json_object_get(event, "kv"), place, &a->rows[a->n_rows], &to);
+    }
+    json_decref(root);
+    if (ok)
+        return memory;
+    free(memory);
+    return NULL;
 }
 
 uint64_t etcd_text_metric(const char *text, size_t n, const char *name)

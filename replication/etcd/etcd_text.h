@@ -34,6 +34,10 @@ bool etcd_text_answer(const char *text, size_t n, const char *prefix, const char
 char *etcd_text_token(const char *text, size_t n, struct etcd_failure *f);
 /* One line of a watch: false with f set if the watch is over, though its connection may stay open. */
 bool etcd_text_watched(const char *line, size_t n, struct etcd_failure *f);
+/* Sets the rows of `a` to the keys that such a line reports as written. Returns the memory of their texts (owned; free), or NULL if
+ * the line reports anything else. */
+char *etcd_text_written(const char *line, size_t n, const char *prefix, const char *cluster,
+                        struct kv_answer *a);
 /* The value of a metric without labels in the text of /metrics; 0 if it is missing or not positive. */
 uint64_t etcd_text_metric(const char *text, size_t n, const char *name);
 /* Returns true if the answer of /health says that the member works. */

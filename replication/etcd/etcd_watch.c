@@ -16,7 +16,7 @@ struct watch {
     int endpoint;
     uint64_t open_at; /* ms of the loop */
     uint64_t pause;
-    void (*on_change)(void *arg);
+    kv_watch_cb on_change;
     void *arg;
 };
 
@@ -62,7 +62,10 @@ static void on_watch_line(void *arg, const char *line, size_t n)
     struct etcd_failure f;
     if (etcd_text_watched(line, n, &f)) {
         b->pause = WATCH_PAUSE_MIN_MS;
-        b->on_change(b->arg);
+        struct kv_answer written;
+        char *memory = etcd_text_written(line, n, b->etcd->conf.prefix, b->cluster, &written);
+        b->on_change(b->arg, memory ? &written : NULL);
+        free(memory);
     } else {
         watch_failed(b);
     }
@@ -103,7 +106,7 @@ static void on_reopen(uv_timer_t *t)
     schedule_watches(s);
 }
 
-void etcd_watch(struct etcd *s, const char *cluster, void (*on_change)(void *arg), void *arg)
+void etcd_watch(struct etcd *s, const char *cluster, kv_watch_cb on_change, void *arg)
 {
     BUG_ON(s->closing);
     struct watch *b = calloc(1, sizeof(*b));

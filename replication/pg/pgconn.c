@@ -539,6 +539,7 @@ static void send_repeated(struct pgconn *c, const struct pgconn_query *q, bool f
     repeating_name(c, name);
     if (q->n_params == 0 && (first || !q->pipelined)) {
         strbuf_init(&b, text, sizeof(text));
+        strbuf_adds(&b, q->comment ? q->comment : "");
         if (first)
             strbuf_addf(&b, "PREPARE \"%s\" AS %s;", name, q->sql);
         strbuf_addf(&b, "EXECUTE \"%s\"", name);
@@ -556,6 +557,14 @@ static void send_repeated(struct pgconn *c, const struct pgconn_query *q, bool f
     }
 }
 
+static void send_commented(struct pgconn *c, const struct pgconn_query *q)
+{
+    char text[REPEATED_BYTES_MAX];
+    const int n = snprintf(text, sizeof(text), "%s%s", q->comment, q->sql);
+    BUG_ON(q->n_params > 0 || n >= (int)sizeof(text));
+    await_answer(c, PQsendQuery(c->pq, text));
+}
+
 void pgconn_query(struct pgconn *c, const struct pgconn_query *q, pgconn_query_cb cb, void *arg)
 {
     BUG_ON(c->state != PGCONN_STATE_IDLE);
@@ -568,6 +577,8 @@ void pgconn_query(struct pgconn *c, const struct pgconn_query *q, pgconn_query_c
     timer_set(c, q->timeout);
     if (c->repeating)
         send_repeated(c, q, c->n_repeated > n_prepared);
+    else if (q->comment)
+        send_commented(c, q);
     else if (q->n_params == 0)
         await_answer(c, PQsendQuery(c->pq, q->sql));
     else

@@ -91,6 +91,8 @@ struct pgconn_query {
     /* The query is prepared once for each connection. sql must outlive the connection, and params
      * are lent until the callback or the close. */
     bool repeated;
+    /* NULL, or text that pg_stat_activity shows in front of this run. The query must have no parameters, and not be pipelined. */
+    const char *comment;
     struct pgconn_copy copy;
     /* A repeated query without parameters runs by Bind, which costs the server less than EXECUTE,
      * and allows pgconn_repeat from its second run on. */

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <stdlib.h>
 
 #include "replication/base/bug.h"
 #include "replication/base/embed_sql.h"
@@ -170,7 +171,8 @@ static void take_config(struct probe *p)
 {
     const usec_t now = clock_now(p->clock);
     p->result.obs.received_at = now;
-    if (now < p->config_at || p->deadline - now < now - p->result.obs.sent_at) {
+    if (now < p->config_at || (p->brief && !p->result.slots.asked_at) ||
+        p->deadline - now < now - p->result.obs.sent_at) {
         probe_deliver(p);
         return;
     }
@@ -250,12 +252,23 @@ static void on_slots(void *arg, const struct pgresult *r, const struct err *e,
     take_history(p);
 }
 
+static bool skips_details(const struct probe *p)
+{
+    return p->brief && p->slots_at && clock_now(p->clock) - p->slots_at < PROBE_BRIEF_EVERY &&
+           p->result.obs.settings_version == p->details_version;
+}
+
 static void ask_slots(struct probe *p)
 {
     if (p->result.obs.no_positions) {
         take_config(p);
         return;
     }
+    if (skips_details(p)) {
+        take_history(p);
+        return;
+    }
+    p->details_version = p->result.obs.settings_version;
     p->slots_at = p->result.slots.asked_at = clock_now(p->clock);
     probe_ask(p, observe_slots_sql(p->result.obs.server_version_num), PROBE_SLOTS, on_slots);
 }
@@ -321,6 +334,17 @@ static bool judge_wal_functions(struct probe *p, const struct err *e)
     return p->wal > was;
 }
 
+static int parse_observation(const struct pgresult *r, struct observe_parts parts,
+                             struct observation *o, struct err *e)
+{
+    const char *fields[OBSERVE_COLUMNS], *text = pgresult_text(r, 0, 0);
+    char *record = strdup(text ? text : "");
+    BUG_ON(!record);
+    const int rc = observe_parse(fields, observe_split(record, fields), parts, o, e);
+    free(record);
+    return rc;
+}
+
 static void on_observed(void *arg, const struct pgresult *r, const struct err *e,
                         enum pgconn_fail fail)
 {
@@ -328,7 +352,7 @@ static void on_observed(void *arg, const struct pgresult *r, const struct err *e
     const struct observe_parts parts = parts_of(p);
     struct observation o = p->settings;
     struct err pe = {0};
-    const char *fields[OBSERVE_COLUMNS];
+
     if (judge_wal_functions(p, e)) {
         probe_observe(p);
         return;
@@ -342,7 +366,7 @@ static void on_observed(void *arg, const struct pgresult *r, const struct err *e
         probe_fail(p, &pe, OBSERVE_PROTOCOL);
         return;
     }
-    if (observe_parse(fields, row_of(r, 0, fields, OBSERVE_COLUMNS), parts, &o, &pe) != 0) {
+    if (parse_observation(r, parts, &o, &pe) != 0) {
         probe_fail(p, &pe, OBSERVE_PROTOCOL);
         return;
     }

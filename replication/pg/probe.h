@@ -17,6 +17,7 @@
 #include "pgcontrol.h"
 
 enum { PROBE_ADDRS_MAX = 4, PROBE_ADDR_LEN = 64 };
+enum { PROBE_BRIEF_EVERY = 60 * USEC_PER_SEC };
 
 /* Where and as whom; lent by the node, may change between probes. */
 struct probe_target {
@@ -86,6 +87,8 @@ struct probe {
     struct probe_events events;
     enum probe_state state;
     bool beat; /* set by the owner: a primary gets a heartbeat with every probe */
+    /* Set by the owner: the slots and the configuration are read only every PROBE_BRIEF_EVERY. */
+    bool brief;
     struct pgcontrol control;
     uint32_t
         history_of; /* the timeline whose history was asked for over this connection; 0: none */
@@ -95,8 +98,9 @@ struct probe {
     enum probe_wal wal;
     /* The last row with settings on this connection. Its outcome is OBSERVE_NONE while they must be read again. */
     struct observation settings;
-    /* When the slots were asked for last. */
+    /* When the slots were asked for last, and the settings_version of that probe. */
     usec_t slots_at;
+    uint64_t details_version;
     /* The last answers on the node's configuration, however old. */
     struct observe_config config;
     /* The last query for it failed on a missing or damaged file. */

@@ -80,9 +80,11 @@ void access_check_tick(struct manager *m, struct cluster *c)
     for (int i = 0; i < c->n_nodes; i++) {
         struct node_access *a = &c->nodes[i]->access;
         const bool reloaded = a->settings_version != c->view.nodes[i].obs.settings_version;
+        const usec_t due =
+            a->ask_at + (c->nodes[i]->probe.brief && !a->failed ? PROBE_BRIEF_EVERY : 0);
         if (!(replicas & BIT(i)))
             *a = (struct node_access){.running = a->running};
-        else if (!a->running && (reloaded || clock_now(c->clock) >= a->ask_at))
+        else if (!a->running && (reloaded || clock_now(c->clock) >= due))
             start_attempt(m, c, i);
     }
 }

@@ -55,6 +55,8 @@ static void read_json(const char *text, size_t n)
     f = (struct etcd_failure){0};
     if (!etcd_text_watched(text, n, &f))
         check_failure(&f);
+    struct kv_answer written;
+    free(etcd_text_written(text, n, "/tanist", "prod", &written));
     BUG_ON(etcd_text_metric(text, n, "quota") > INT64_MAX);
 }
 

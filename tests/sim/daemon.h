@@ -109,7 +109,7 @@ struct sim_process {
     struct sim_action *running[ACTIONS_MAX];
     struct resolver *resolver;
     bool resolving;
-    void (*on_watch)(void *arg);
+    kv_watch_cb on_watch;
     void *watch_arg;
     /* Callbacks that a close has promised. */
     int n_closes;

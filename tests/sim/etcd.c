@@ -137,7 +137,11 @@ static void fire_watches(struct sim *s, int site, bool of_state)
     for (int i = 0; !s->store.silent && i < s->n_daemons; i++)
         if (sim_send(s, SIM_STORE_END + site, sim_manager_end(i), &delay))
             sim_push(s, delay,
-                     (struct sim_event){.kind = SIM_EV_ETCD_WATCH, .daemon = i, .c = of_state});
+                     (struct sim_event){.kind = SIM_EV_ETCD_WATCH,
+                                        .daemon = i,
+                                        .a = site,
+                                        .c = of_state,
+                                        .id = (uint64_t)s->store.now[site].revision});
 }
 
 /* Returns the value that r writes into that key, or NULL. */
@@ -249,8 +253,7 @@ void __wrap_etcd_txn(struct etcd *etcd, const char *cluster, const struct kv_txn
 }
 
 WRAP(etcd_watch);
-void __wrap_etcd_watch(struct etcd *etcd, const char *cluster, void (*on_watch)(void *arg),
-                       void *arg)
+void __wrap_etcd_watch(struct etcd *etcd, const char *cluster, kv_watch_cb on_watch, void *arg)
 {
     struct sim_daemon *d = &sim_world->daemons[etcd->daemon];
     (void)cluster;
@@ -339,6 +342,17 @@ static void answered(struct sim *s, const struct sim_event *ev, bool late)
     r->done(r->arg, &a);
 }
 
+/* A deletion shows only if it is the whole change. Nothing but speed may depend on a watch. */
+static void report_change(const struct sim_picture *p, int64_t revision, const struct sim_daemon *d)
+{
+    static struct kv_answer a;
+    a.n_rows = 0;
+    for (const struct sim_etcd_key *row = p->rows; row < p->rows + p->n; row++)
+        if (row->revision >= revision)
+            a.rows[a.n_rows++] = (struct kv_row){text + row->key, text + row->value, row->revision};
+    d->process.on_watch(d->process.watch_arg, a.n_rows ? &a : NULL);
+}
+
 void sim_etcd_event(struct sim *s, const struct sim_event *ev)
 {
     struct sim_daemon *d = &s->daemons[ev->daemon];
@@ -356,7 +370,7 @@ void sim_etcd_event(struct sim *s, const struct sim_event *ev)
         if (!d->alive)
             break;
         sim_bugs_watch(s, d, ev->c);
-        d->process.on_watch(d->process.watch_arg);
+        report_change(&s->store.now[ev->a], (int64_t)ev->id, d);
         break;
     default:
         BUG("not the store's event");

@@ -119,6 +119,8 @@ static void answer_probe(struct sim *s, struct probe *p, int node)
     /* As in probe.c, a replica is asked for its slots about once a second. */
     if (!r->has_peers && p->slots_at && sent_at - p->slots_at < 900 * SIM_MS)
         return;
+    if (p->brief && p->slots_at && sent_at - p->slots_at < PROBE_BRIEF_EVERY)
+        return;
     sim_slots_observe(s, node, &r->slots);
     p->slots_at = r->slots.asked_at = sent_at;
 }

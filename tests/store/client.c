@@ -41,8 +41,9 @@ static void on_answer(void *arg, const struct kv_answer *a)
     free(q);
 }
 
-static void on_ring(void *arg)
+static void on_ring(void *arg, const struct kv_answer *written)
 {
+    (void)written;
     printf("ring %s\n", (const char *)arg);
 }
 

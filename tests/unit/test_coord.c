@@ -1055,9 +1055,41 @@ static void test_idle_members_write_less(void **state)
     assert_in_range(w->revision - before, 235, 245);
 }
 
+/* Returns true if member 1 needs no read for what member 0 writes in the next two seconds. */
+static bool spares_read(struct world *w)
+{
+    const int64_t before = w->revision;
+    pass(w, 2 * SEC, 1);
+    struct kv_answer *written = answer(w, KV_DONE);
+    written->n_rows = 0;
+    for (int i = 0; i < w->n_rows; i++)
+        if (w->rows[i].revision > before)
+            written->rows[written->n_rows++] = written->rows[i];
+    return coord_take_renewals(&w->c[1], written, w->now);
+}
+
+static void only_renewals_spare_a_read(void **state)
+{
+    struct world *w = make(false);
+    (void)state;
+    pass(w, 2 * SEC, 3);
+    assert_false(spares_read(w));
+    w->c[1].policy.spares_reads = true;
+    const usec_t lease = coord_write_lease(&w->c[1]);
+    assert_true(spares_read(w));
+    assert_int_equal(w->c[1].leader_changed_at, w->now);
+    assert_int_equal(coord_write_lease(&w->c[1]), lease);
+    coord_doubts(&w->c[0], true);
+    assert_false(spares_read(w));
+    coord_doubts(&w->c[0], false);
+    (void)coord_record(&w->c[0], &(struct coord_state){.primary = "another"}, w->now);
+    assert_false(spares_read(w));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_renewals_spare_a_read),
         cmocka_unit_test(test_leader_lease),
         cmocka_unit_test(test_lapsed),
         cmocka_unit_test(test_leader_drains),

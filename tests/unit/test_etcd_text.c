@@ -140,6 +140,24 @@ static bool watched(const char *text)
     return etcd_text_watched(text, strlen(text), &f);
 }
 
+static void a_watch_shows_written_keys(void **state)
+{
+    (void)state;
+#define KV "\"kv\":{\"key\":\"L3RhbmlzdC9jL2s=\",\"value\":\"dg==\",\"mod_revision\":\"7\"}"
+    static const char put[] = "{\"result\":{\"events\":[{" KV "}]}}",
+                      both[] = "{\"result\":{\"events\":[{" KV "},{\"type\":\"DELETE\"," KV "}]}}",
+                      created[] = "{\"result\":{\"created\":true}}";
+    struct kv_answer written;
+    char *texts = etcd_text_written(put, strlen(put), "/tanist", "c", &written);
+    assert_non_null(texts);
+    assert_string_equal(kv_find(&written, "k")->value, "v");
+    free(texts);
+    assert_null(etcd_text_written(both, strlen(both), "/tanist", "c", &written));
+    assert_null(etcd_text_written(created, strlen(created), "/tanist", "c", &written));
+    assert_text(etcd_text_txn("/tanist", "c", &(struct kv_txn){.only = "k"}),
+                "{\"success\":[{\"request_range\":{\"key\":\"L3RhbmlzdC9jL2s=\"}}]}");
+}
+
 static void watches_and_logins(void **state)
 {
     (void)state;
@@ -214,6 +232,7 @@ static void members_and_health(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_watch_shows_written_keys),
         cmocka_unit_test(requests),
         cmocka_unit_test(answers),
         cmocka_unit_test(no_answers),

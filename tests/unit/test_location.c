@@ -59,12 +59,12 @@ static void exchange(struct locator *l, int site, const struct kv_txn *t)
     for (int i = 0; i < t->n_changes && a.outcome == KV_DONE; i++)
         put(s, t->changes[i].key, t->changes[i].value);
     for (int i = 0; i < KEYS; i++)
-        if (s->keys[i].revision)
+        if (s->keys[i].revision && (!t->only || strcmp(t->only, s->keys[i].key) == 0))
             a.rows[a.n_rows++] =
                 (struct kv_row){s->keys[i].key, s->keys[i].value, s->keys[i].revision};
     a.revision = s->revision;
-    locator_ended(l, site);
-    (void)locator_learn(l, site, &a, now);
+    if (!l->etcds[site].asked || locator_ended(l, site, &a))
+        (void)locator_learn(l, site, &a, now);
 }
 
 /* The member works for a moment with the etcds that it reaches. */
@@ -115,6 +115,34 @@ static void a_move_needs_unchanged_keys(void **state)
     put(&stores[MAIN], "decider", "term 3\n");
     run(MAIN, ALL);
     assert_int_equal(locator_active(&members[MAIN]), MAIN);
+}
+
+/* Only the locator's own requests go to the west, and no watch fires. Returns how many of them were for all keys. */
+static int poll_west(int seconds)
+{
+    int whole = 0;
+    for (int tick = 0; tick < 10 * seconds; tick++) {
+        struct kv_txn t = {0};
+        now += 100 * USEC_PER_MS;
+        exchange(&members[MAIN], MAIN, &t);
+        if (locator_next(&members[MAIN], WEST, true, now, &t)) {
+            whole += !t.only;
+            exchange(&members[MAIN], WEST, &t);
+        }
+    }
+    return whole;
+}
+
+static void one_key_shows_a_takeover(void **state)
+{
+    (void)state;
+    assert_in_range(poll_west(60), 1, 3);
+    assert_true(locator_is_current(&members[MAIN], WEST, now));
+    run(WEST, BIT(WEST));
+    take_over(WEST, 7);
+    run(WEST, BIT(WEST));
+    (void)poll_west(1);
+    assert_int_equal(locator_active(&members[MAIN]), WEST);
 }
 
 static void any_member_finishes_a_move(void **state)
@@ -186,6 +214,7 @@ static void a_second_name_of_the_active_etcd_is_not_written(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup(one_key_shows_a_takeover, make_sites),
         cmocka_unit_test_setup(a_move_needs_unchanged_keys, make_sites),
         cmocka_unit_test_setup(any_member_finishes_a_move, make_sites),
         cmocka_unit_test_setup(one_of_two_takeovers_fails, make_sites),

@@ -268,18 +268,34 @@ static void shown_bounds(void **state)
     }
 }
 
+static void a_record_is_split(void **state)
+{
+    const char *fields[OBSERVE_COLUMNS];
+    char record[] = "(t,,\"\",\"ANY 1 (\"\"a\"\", b\\\\)\",)";
+    (void)state;
+    assert_int_equal(observe_split(record, fields), 5);
+    assert_string_equal(fields[0], "t");
+    assert_null(fields[1]);
+    assert_string_equal(fields[2], "");
+    assert_string_equal(fields[3], "ANY 1 (\"a\", b\\)");
+    assert_null(fields[4]);
+
+    char malformed[][8] = {"", "t", "(t", "(\"t)", "(t,", "(t\\"}, wide[OBSERVE_COLUMNS + 3] = "(";
+    for (size_t i = 0; i < ARRAY_LEN(malformed); i++)
+        assert_int_equal(observe_split(malformed[i], fields), 0);
+    memset(wide + 1, ',', OBSERVE_COLUMNS);
+    wide[OBSERVE_COLUMNS + 1] = ')';
+    assert_int_equal(observe_split(wide, fields), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(shown_bounds),
-        cmocka_unit_test(primary),
-        cmocka_unit_test(lineage),
-        cmocka_unit_test(replica),
-        cmocka_unit_test(replica_without_receiver),
-        cmocka_unit_test(malformed),
-        cmocka_unit_test(long_text_is_cut),
-        cmocka_unit_test(parts_left_out),
-        cmocka_unit_test(peers),
+        cmocka_unit_test(a_record_is_split), cmocka_unit_test(shown_bounds),
+        cmocka_unit_test(primary),           cmocka_unit_test(lineage),
+        cmocka_unit_test(replica),           cmocka_unit_test(replica_without_receiver),
+        cmocka_unit_test(malformed),         cmocka_unit_test(long_text_is_cut),
+        cmocka_unit_test(parts_left_out),    cmocka_unit_test(peers),
         cmocka_unit_test(outcomes),
     };
     return cmocka_run_group_tests_name("observe", tests, NULL, NULL);

@@ -49,6 +49,7 @@ struct coord_policy {
     bool remote;         /* is at a standby site, and leaves the lead to a member that is not */
     bool counted;        /* quorum mode: a silent member is harmless and needs no write lease */
     bool failsafe;       /* takes part in failsafe mode */
+    bool spares_reads;   /* does not read etcd after a mere renewal of another member */
     usec_t lease_ttl;    /* how long a write lease is good for */
     usec_t renew;        /* between a member's writes; the leader writes twice as often */
     usec_t leader_lease; /* how long the leader lease is good for */
@@ -222,6 +223,8 @@ struct coord {
     usec_t unanswered_since;
     /* When the last request with a trusted answer was sent; 0: there was none. */
     usec_t learned_at;
+    /* When coord_take_renewals() last spared a read. */
+    usec_t spared_at;
     /* How long that answer took. */
     usec_t round_trip;
     /* Since when such answers have come without an outage. */
@@ -263,6 +266,9 @@ usec_t coord_lease_ttl(const struct coord *c);
 bool coord_next(struct coord *c, usec_t now, uint64_t random, struct kv_txn *t);
 /* Takes the answer to the last transaction. */
 void coord_learn(struct coord *c, const struct kv_answer *a, usec_t now);
+/* Takes the keys that a watch has shown. Returns true if they need no read, because the policy spares reads and they only renew leases.
+ * That prolongs the waits for the others' leases, and never a lease of this member. */
+bool coord_take_renewals(struct coord *c, const struct kv_answer *written, usec_t now);
 void coord_watch_fired(struct coord *c); /* The watch has fired, so a read is due soon. */
 /* Returns when that read is due, or USEC_NEVER if none is needed or an answer must come first. */
 usec_t coord_read_at(const struct coord *c);

@@ -277,7 +277,8 @@ static enum coord_ask choose(const struct coord *c, usec_t now)
     if (coord_forget_next(c, now))
         return COORD_FORGET;
     /* The leader's writes fire the watch twice a second. If they do not, an outage has begun or the watch is broken. */
-    if (now - c->sent_at >= IDLE_READ && roster_armed(c))
+    const bool watches = c->policy.spares_reads && now - c->spared_at < IDLE_READ + MARGIN;
+    if (now - c->sent_at >= IDLE_READ && roster_armed(c) && !watches)
         return COORD_READ;
     return now >= coord_read_at(c) ? COORD_READ : COORD_NOTHING;
 }
@@ -286,7 +287,7 @@ bool coord_next(struct coord *c, usec_t now, uint64_t random, struct kv_txn *t)
 {
     if (c->asked)
         return false;
-    t->n_compares = t->n_changes = 0;
+    kv_begin(t);
     c->asked = choose(c, now);
     switch (c->asked) {
     case COORD_NOTHING:

@@ -67,6 +67,41 @@ static enum coord_trouble learn_member(struct coord *c, const struct kv_row *r, 
     return COORD_FINE;
 }
 
+static bool take_leader_renewal(struct coord *c, const char *text, usec_t now)
+{
+    struct coord_leader_lease o;
+    if (!coord_read_leader_lease(text, &o) || o.term != c->term || o.safe != c->safe ||
+        strcmp(o.name, c->leader) != 0)
+        return false;
+    c->leader_changed_at = now;
+    return true;
+}
+
+static bool take_member_renewal(struct coord *c, const char *text, usec_t now)
+{
+    struct coord_member m;
+    if (!coord_read_member(text, now, &m))
+        return false;
+    struct coord_member *old = find_member(c, &m);
+    if (!old)
+        return m.boot == c->self.boot;
+    old->changed_at = now;
+    return !m.doubts && m.drained == old->drained && m.settings == old->settings &&
+           m.withdrawn_from == old->withdrawn_from;
+}
+
+bool coord_take_renewals(struct coord *c, const struct kv_answer *written, usec_t now)
+{
+    bool spares = c->policy.spares_reads && !c->trouble && !c->relocating;
+    for (const struct kv_row *r = written->rows; spares && r < written->rows + written->n_rows; r++)
+        spares = strcmp(r->key, "decider") == 0
+                     ? take_leader_renewal(c, r->value, now)
+                     : strncmp(r->key, "member/", 7) == 0 && take_member_renewal(c, r->value, now);
+    if (spares)
+        c->spared_at = now;
+    return spares;
+}
+
 static enum coord_trouble learn_state(struct coord *c, const struct kv_row *r, usec_t now)
 {
     struct coord_state s;
@@ -259,7 +294,8 @@ void coord_learn(struct coord *c, const struct kv_answer *a, usec_t now)
         return;
     }
     if (now - c->learned_at > OUTAGE) {
-        c->learning_since = now;
+        if (now - c->spared_at > OUTAGE || !c->spared_at)
+            c->learning_since = now;
         if (may_hide_a_lease(c, a, since))
             c->blind_until = now;
     }

@@ -39,3 +39,9 @@ const struct kv_row *kv_find(const struct kv_answer *a, const char *key)
             return &a->rows[i];
     return NULL;
 }
+
+void kv_begin(struct kv_txn *t)
+{
+    t->n_compares = t->n_changes = 0;
+    t->only = NULL;
+}

@@ -32,6 +32,8 @@ struct kv_txn {
     int n_compares, n_changes;
     struct kv_compare compares[KV_OPS_MAX];
     struct kv_change changes[KV_OPS_MAX];
+    /* NULL, or the only key that the answer to a read has to show. */
+    const char *only;
 };
 
 enum kv_outcome {
@@ -54,6 +56,12 @@ struct kv_answer {
     char why[KV_WHY_MAX]; /* with KV_UNKNOWN: the error message */
 };
 
+/* A watch reports a change. `written` has the keys that were written, and only its rows are set. It is NULL after any other change,
+ * and when one may have been missed. */
+typedef void (*kv_watch_cb)(void *arg, const struct kv_answer *written);
+
+/* Makes t a read of all keys. */
+void kv_begin(struct kv_txn *t);
 /* Add a comparison or a change to t, which must have room. */
 void kv_compare(struct kv_txn *t, const char *key, int64_t revision);
 void kv_change(struct kv_txn *t, const char *key, const char *value);

@@ -7,6 +7,8 @@
 #include "replication/base/bug.h"
 
 static const usec_t READ_EVERY = 500 * USEC_PER_MS, WRITE_PAUSE = 200 * USEC_PER_MS;
+/* For an etcd that answers, and has the newest copy. Its watch reports a takeover at once. */
+static const usec_t BRIEF_EVERY = 1200 * USEC_PER_MS, WHOLE_EVERY = 60 * USEC_PER_SEC;
 /* A lost site may have gone on unseen. A takeover skips more generations and terms than it has used. */
 enum { TAKEOVER_SKIP = 1000000 };
 
@@ -150,11 +152,26 @@ bool locator_learn(struct locator *l, int i, const struct kv_answer *a, usec_t s
     return order >= 0 && names_itself;
 }
 
-void locator_ended(struct locator *l, int i)
+bool locator_ended(struct locator *l, int i, const struct kv_answer *a)
 {
-    l->etcds[i].asked = false;
+    struct location_etcd *e = &l->etcds[i];
+    const struct kv_row *row = kv_find(a, "location");
+    e->asked = false;
     if (l->proposing == PROPOSAL_SENT && l->arbiter == i)
         l->proposing = PROPOSAL_NONE;
+    if (!e->brief)
+        return true;
+    if (!row || row->revision != e->revision || a->etcd_id != e->id)
+        e->whole_at = 0;
+    else if (e->sent_at > e->answered_at)
+        e->answered_at = e->sent_at;
+    return false;
+}
+
+void locator_watch_fired(struct locator *l)
+{
+    for (int i = 0; i < KV_ETCDS_MAX; i++)
+        l->etcds[i].whole_at = 0;
 }
 
 /* ---- requests ---- */
@@ -213,14 +230,24 @@ bool locator_next(struct locator *l, int i, bool leads, usec_t now, struct kv_tx
     struct location_etcd *e = &l->etcds[i];
     if (!e->configured || e->asked)
         return false;
-    t->n_compares = t->n_changes = 0;
+    kv_begin(t);
     if (l->proposing == PROPOSAL_DUE && l->arbiter == i)
         put_proposal(l, t);
     else if (e->answered_at && e->answered_at >= e->sent_at && now - e->written_at >= WRITE_PAUSE)
         put_what_lacks(l, i, leads, t);
+    /* Without the active etcd a takeover is likely. */
+    const bool brief = !t->n_changes && now < e->whole_at && e->answered_at >= e->sent_at &&
+                       locator_is_current(l, i, now) && e->revision &&
+                       locator_answers(l, locator_active(l), now);
     /* The coordination reads the active etcd. */
-    if (!t->n_changes && (i == locator_active(l) || (e->tried && now - e->sent_at < READ_EVERY)))
+    if (!t->n_changes && (i == locator_active(l) ||
+                          (e->tried && now - e->sent_at < (brief ? BRIEF_EVERY : READ_EVERY))))
         return false;
+    e->brief = brief;
+    if (brief)
+        t->only = "location";
+    else
+        e->whole_at = now + WHOLE_EVERY;
     if (t->n_changes)
         e->written_at = now;
     e->asked = true;

@@ -52,6 +52,9 @@ struct location_etcd {
     bool asked, tried;
     /* When the last request and the last write were sent, and the last request that was answered. */
     usec_t sent_at, written_at, answered_at;
+    /* The last request has asked only for the key `location`, which changes with each copy. All keys are read from `whole_at` on. */
+    bool brief;
+    usec_t whole_at;
     uint64_t id;
     /* Its key `location`, and the age of its state. */
     struct location location;
@@ -90,9 +93,12 @@ bool locator_is_current(const struct locator *l, int i, usec_t now);
 bool locator_all_tried(const struct locator *l);
 
 /* Returns true and fills in t if a request to etcd i is due. Only the leader renews the copies.
- * t points into l. Call locator_ended() and locator_learn() with the answer. */
+ * t points into l. Call locator_ended() with the answer. */
 bool locator_next(struct locator *l, int i, bool leads, usec_t now, struct kv_txn *t);
-void locator_ended(struct locator *l, int i);
+/* Returns true if the answer is one for locator_learn(). */
+bool locator_ended(struct locator *l, int i, const struct kv_answer *a);
+/* A watch has shown that a location may have changed, so all keys are read soon. */
+void locator_watch_fired(struct locator *l);
 /* Takes an answer of etcd i to any request that was sent at `sent_at`. Returns true if it is an
  * answer of the active etcd with the newest location. */
 bool locator_learn(struct locator *l, int i, const struct kv_answer *a, usec_t sent_at);

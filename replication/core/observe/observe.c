@@ -10,10 +10,12 @@
 /* clang-format off */
 #define SELECT(columns) SQL_TEXT("SELECT " columns " FROM (") SQL_FILE("observe") SQL_TEXT(") s")
 #define JOIN(file)      SQL_TEXT(", LATERAL (") SQL_FILE(file) SQL_TEXT(") " file)
-EMBED_SQL(observe_sql_base, SELECT("*"));
-EMBED_SQL(observe_sql_wal, SELECT("*") JOIN("observe_wal"));
-EMBED_SQL(observe_sql_settings, SELECT("*") JOIN("observe_settings"));
-EMBED_SQL(observe_sql_all, SELECT("*") JOIN("observe_wal") JOIN("observe_settings"));
+/* The description of so many columns would be four times as long as their values. */
+#define RECORD(joins)   SQL_TEXT("SELECT q FROM (") SELECT("*") joins SQL_TEXT(") q")
+EMBED_SQL(observe_sql_base, RECORD());
+EMBED_SQL(observe_sql_wal, RECORD(JOIN("observe_wal")));
+EMBED_SQL(observe_sql_settings, RECORD(JOIN("observe_settings")));
+EMBED_SQL(observe_sql_all, RECORD(JOIN("observe_wal") JOIN("observe_settings")));
 EMBED_SQL(OBSERVE_MANAGER_SQL, SELECT("manager") JOIN("observe_settings"));
 /* clang-format on */
 
@@ -291,6 +293,27 @@ static void parse_settings(struct row *r, struct observation *o)
         o->limits[i] = (uint32_t)row_u64(r, COL_LIMITS + i, INT32_MAX);
     row_text(r, COL_PENDING_RESTART, o->pending_restart, sizeof(o->pending_restart));
     row_text(r, COL_LISTEN_PORT, o->listen_port, sizeof(o->listen_port));
+}
+
+int observe_split(char *record, const char *fields[OBSERVE_COLUMNS])
+{
+    char *in = record, separator = *in;
+    int n = 0;
+    while (separator == (n ? ',' : '(') && n < OBSERVE_COLUMNS) {
+        char *const start = ++in, *out = start;
+        for (bool quoted = false; *in && (quoted || (*in != ',' && *in != ')')); in++) {
+            if ((*in == '\\' && in[1]) || (quoted && *in == '"' && in[1] == '"'))
+                *out++ = *++in;
+            else if (*in == '"')
+                quoted = !quoted;
+            else
+                *out++ = *in;
+        }
+        fields[n++] = in == start ? NULL : start;
+        separator = *in;
+        *out = '\0';
+    }
+    return separator == ')' ? n : 0;
 }
 
 int observe_parse(const char *const *fields, int n, struct observe_parts parts,

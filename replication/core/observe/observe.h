@@ -131,6 +131,9 @@ enum { OBSERVE_COLUMNS = 52 };
  * its functions gets no row, even where a CASE skips the call. */
 const char *observe_sql(struct observe_parts parts);
 
+/* The row comes as one value of type record. Splits its text in place, and returns the number of fields; 0 if it is malformed. */
+int observe_split(char *record, const char *fields[OBSERVE_COLUMNS]);
+
 /* Takes that row, with NULL for SQL NULL, and sets the outcome to OK. The times in *out stay, and so do its settings if the row
  * has none. An error leaves *out unchanged. */
 int observe_parse(const char *const *fields, int n, struct observe_parts parts,
