@@ -72,12 +72,23 @@ static bool is_awaited(const struct cluster *c, int node)
            n->health.reason == HEALTH_REFUSED_ONCE;
 }
 
+/* A takeover is proposed to an etcd that has answered lately, so that one must either answer again or count as silent. */
+static bool has_etcd_in_doubt(const struct cluster *c)
+{
+    const struct locator *l = c->location ? &c->location->core : NULL;
+    for (int i = 0; l && i < KV_ETCDS_MAX; i++)
+        if (locator_answers(l, i, clock_now(c->clock)) &&
+            l->etcds[i].answered_at < c->site_start.began)
+            return true;
+    return false;
+}
+
 void cluster_site_start_tick(struct cluster *c)
 {
     if (!c->site_start.done)
         return;
     const uint64_t nodes = leaderless_replicas(c, c->site_start.site);
-    bool waits = false;
+    bool waits = has_etcd_in_doubt(c);
     for (int i = 0; i < c->n_nodes; i++) {
         /* The return of the replicas makes the silent nodes suspect again (view.c), and the takeover needs them down. */
         waits |= nodes && c->view.nodes[i].health.reason == HEALTH_SILENT_ONCE;

@@ -208,6 +208,10 @@ static void check_revoked(struct sim *s, struct sim_daemon *d)
             undone_unseen |= s->history.reattached & BIT(i);
     if (quorum_revoked(r, &d->cluster->view, revoked))
         return;
+    /* A site of one node has no quorum, and its move relies on the primary's stop. */
+    const int old = d->cluster->failover.old_writer;
+    if (old >= 0 && sim_sites_is_small(s, old) && s->nodes[old].recovery)
+        return;
     if (quorum_revoked(r, &d->cluster->view, revoked | undone_unseen))
         s->excuses.counts[EXCUSE_UNDONE_DETACHMENT]++;
     else

@@ -167,7 +167,10 @@ static void acknowledge(struct sim *s, const struct sim_event *ev)
     /* The record is that of its successor. sim_check_served() counts the commit. */
     const bool replaced =
         s->check.unrevoked[ev->branch] && ev->c != view_find(&s->names, sim_record(s)->writer);
-    if (s->quorum.k && !s->nodes[ev->c].sync.k && ev->branch > 1 && !quorum_yielded(r) && !chosen &&
+    /* A site that was given up has recorded its yield in its own etcd. */
+    const bool yielded =
+        quorum_yielded(r) || (s->quorum.yield_after && (s->sites.abandoned & BIT(ev->c)));
+    if (s->quorum.k && !s->nodes[ev->c].sync.k && ev->branch > 1 && !yielded && !chosen &&
         !replaced && !sim_sites_is_small(s, ev->c))
         sim_check_fail(s, "a promoted node acknowledges with a quorum only", "node %d", ev->c);
     /* Past us, on a node that was only just promoted, before its checkpointer knows of the quorum: nobody's promise. */
