@@ -124,7 +124,7 @@ A primary and its replicas\.
 	Pause between two probes of a healthy node\. Errors on connections make a probe come at once\.
 
 *check_timeout* (duration, 10ms \.\. 1h; default 1s)
-	How long a probe may take, connecting included\. A node that is silent for check\_misses probes is down\.
+	How long a probe may take, connecting included\. A node that is silent for check\_misses probes is down\. The round trips to a node that is 10 ms away or more are added\.
 
 *check_misses* (number, 1 \.\. 100; default 3)
 	Probes in a row without an answer that make a node down\. A refused connection needs only one more probe\.

@@ -39,7 +39,8 @@ static const struct conf_setting cluster_rows[] = {
     {ROW(struct cluster_conf, check_timeout), .type = CONF_DURATION, .def = "1s", .unit = "ms",
      .min = 10 * USEC_PER_MS, .max = 3600 * USEC_PER_SEC, .flags = CONF_RELOAD,
      .doc = "How long a probe may take, connecting included. A node that is silent for "
-            "check_misses probes is down."},
+            "check_misses probes is down. The round trips to a node that is 10 ms away or more are "
+            "added."},
     {ROW(struct cluster_conf, check_misses), .type = CONF_INT, .def = "3", .min = 1, .max = 100,
      .flags = CONF_RELOAD,
      .doc = "Probes in a row without an answer that make a node down. A refused connection needs "

@@ -5,6 +5,7 @@
 #include "replication/base/bug.h"
 #include "replication/base/clock.h"
 #include "replication/base/recall.h"
+#include "replication/base/round_trip.h"
 #include "replication/base/str.h"
 #include "pgconn_private.h"
 
@@ -176,6 +177,14 @@ static int poll_want(struct pgconn *c, int events)
     return uv_poll_start(&c->poll->handle, events, on_poll);
 }
 
+/* A timeout limits the server's time, so the round trips to another site are added. A login with TLS
+ * and SCRAM takes seven of them, and a query that is prepared first takes two. */
+static usec_t travel_time(const struct pgconn *c)
+{
+    const int trips = c->state == PGCONN_STATE_CONNECTING ? 8 : 3;
+    return trips * round_trip_if_far(PQsocket(c->pq));
+}
+
 static void on_timer(uv_timer_t *t)
 {
     struct pgconn *c = t->data;
@@ -196,9 +205,9 @@ static void on_timer(uv_timer_t *t)
         /* libuv runs timers before it looks at descriptors: after a stall of our own (a starved or stopped machine) the
          * answer may be waiting already. Silence counts only after one more look, which is as late as we were. */
         const usec_t late = clock_now(clock_real()) - c->due_at;
+        const usec_t more = (late > 0 ? 2 * late : 0) + travel_time(c);
         c->graced = true;
-        uv_timer_start(&c->timer, on_timer,
-                       (uint64_t)(GRACE_MS + (late > 0 ? 2 * late / USEC_PER_MS : 0)), 0);
+        uv_timer_start(&c->timer, on_timer, (uint64_t)(GRACE_MS + more / USEC_PER_MS), 0);
         return;
     }
     const char *what = c->state == PGCONN_STATE_CONNECTING ? "no connection" : "no answer";
