@@ -337,8 +337,8 @@ bench-resolution: all ## what commit_resolution costs (ROUNDS=3 SECONDS=3 ONLY=r
 bench-routing: all ## what level session costs who writes, and freshness_wait gives who reads (ROUNDS=20 SECONDS=3 ONLY="writes|reads|lag")
 	BENCH_ROUNDS=$(ROUNDS) BENCH_SECONDS=$(SECONDS) BENCH_ONLY='$(ONLY)' TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/bench/routing.pl
 
-bench-applications: all ## wrong answers and reads on replicas of real programs at the defaults (ONLY="idle|wrong|reads|transactions|pgbench|memory" LEVEL=session TANISTS=2)
-	@tests/drivers/install $(B)/drivers py-django py-sqlalchemy py-psycopg3 jdbc graphile-worker
+bench-applications: all ## wrong answers and reads on replicas of real programs at the defaults (ONLY="idle|wrong|reads|transactions|pgbench|memory|cpu" LEVEL=session TANISTS=2)
+	@tests/drivers/install $(B)/drivers py-django py-sqlalchemy py-psycopg3 jdbc graphile-worker postgraphile
 	BENCH_ONLY='$(ONLY)' BENCH_TANISTS=$(TANISTS) BENCH_LEVEL=$(LEVEL) BENCH_LAGS='$(LAGS)' BENCH_COUNT=$(COUNT) BENCH_ROUNDS=$(ROUNDS) BENCH_SECONDS=$(SECONDS) \
 	  TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/bench/applications.pl
 

@@ -1,7 +1,7 @@
 #!/usr/bin/perl
 # Real programs through two tanists at their defaults, with replicas 0, 50 and 300 ms behind: are their answers right, and do replicas do the reading?
 #
-#   make bench-applications ONLY='idle|wrong|reads|transactions|pgbench|memory' LEVEL=session LAGS='0 50' COUNT=30 SECONDS=3 ROUNDS=8 TANISTS=2
+#   make bench-applications ONLY='idle|wrong|reads|transactions|pgbench|memory|cpu' LEVEL=session LAGS='0 50' COUNT=30 SECONDS=3 ROUNDS=8 TANISTS=2
 #
 # idle          The servers' time for tanist's own statements while each tanist has one client that sends nothing.
 # wrong         COUNT times, a program writes on one connection and needs the result on another, through the other tanist.
@@ -10,6 +10,8 @@
 # transactions  The same in the transactions that each driver begins by default, with transaction_reads = replica.
 # pgbench       The default beside level session, in ROUNDS pairs of runs: the mean ratio with its 95 % interval. One tanist, no added lag.
 # memory        Growth of tanist's heap for each database in use, with its pool and catalog.
+# cpu           The primary's CPU time through one tanist, as a share of that of a direct run with no tanist running: PostGraphile beside
+#               1 and 15 writes a second, and point reads of a table that no replica is fresh for. A run takes four times SECONDS.
 #
 # The servers count the reads, and the time that they spend on planning and running tanist's own statements (pg_stat_statements).
 # That time is a share of the time of all statements, and is also given in milliseconds a second, summed over all nodes and tanists.
@@ -101,7 +103,7 @@ sub environment
     my ($port) = @_;
     return (%ENV, PGHOST => '127.0.0.1', PGPORT => $port, PGUSER => 'app', PGPASSWORD => 'app-secret', PGDATABASE => 'app',
         BENCH_OTHER_PORT => @tanists ? $tanists[-1]->port : $port,
-        PGSSLMODE => 'disable', BENCH_COUNT => $count, BENCH_SECONDS => $seconds, NODE_PATH => "$build/drivers/npm/graphile-worker/node_modules");
+        PGSSLMODE => 'disable', BENCH_COUNT => $count, BENCH_SECONDS => $seconds, NODE_PATH => join ':', map {"$build/drivers/npm/$_/node_modules"} qw(graphile-worker postgraphile));
 }
 
 # Returns the last line of the program's output.
@@ -279,6 +281,55 @@ sub measure_pgbench
     return;
 }
 
+# Returns the seconds of the primary's processes, also of those that have ended.
+sub primary_cpu
+{
+    my @pids = Bench::server_pids($c->node('pg1'));
+    my $ended = sum0((split ' ', PostgreSQL::Test::Utils::slurp_file("/proc/$pids[0]/stat"))[ 15, 16 ]) / 100;
+    return $ended + sum0(map { eval { Bench::cpu($_) } // 0 } @pids);
+}
+
+# Returns pairs of a row and the primary's CPU seconds for it.
+sub run_cpu_loads
+{
+    my ($port) = @_;
+    local %ENV = environment($port);
+    my ($in, $out, %cpu) = ('', '');
+    my $program = IPC::Run::start([ 'node', "$programs/postgraphile.js" ], '<', \$in, '>', \$out);
+    my $serve   = sub { ($in, $out) = ("@_\n", ''); $program->pump until $out };
+    my $measure = sub { my ($row, $code) = @_; my $before = primary_cpu(); $code->(); $cpu{$row} = primary_cpu() - $before };
+    $serve->(3, 1);
+    for my $writes (1, 15) {
+        $measure->("PostGraphile, writes a second: $writes", sub { $serve->(4 * $seconds, $writes) });
+    }
+    $program->finish;
+    my @point = (qw(pgbench -n -c 4 -R 1000 -T), 2 * $seconds, map {"-f$programs/busy_$_"} 'read.sql@19', 'write.sql@1');
+    $measure->('point reads of a busy table', sub { run_program($port, @point) });
+    return %cpu;
+}
+
+sub measure_cpu
+{
+    $c->sql('pg1', PostgreSQL::Test::Utils::slurp_file("$programs/shop.sql"), 'app');
+    $c->sql('pg1', 'CHECKPOINT');
+    for my $lag (@lags) {
+        $c->delay_replay($lag, @replicas);
+        $c->wait_catchup;
+        my %direct = run_cpu_loads($c->node('pg1')->port);
+        $c->delay_replay(0, @replicas);
+        my $t = start_tanist($level);
+        $c->delay_replay($lag, @replicas);
+        wait_replicas($t);
+        my %through = run_cpu_loads($t->port);
+        note sprintf '%7d ms for %5d reads: %s', $_->{total_time_us} / 1000, $_->{total_reads}, join ' ', grep {defined} @$_{qw(reason not_lent object)}
+          for $t->console('SHOW PRIMARY_READS');
+        note "$_->{reason}: $_->{count}" for grep { $_->{reason} eq 'position query' } $t->console('SHOW ROUTES');
+        $t->stop;
+        add_cell("the primary's CPU: $_", /: 1$/ ? '<= 0.4' : '<= 1.1', sprintf '%.2f of %.1f s', $through{$_} / $direct{$_}, $direct{$_}) for sort keys %direct;
+    }
+    return;
+}
+
 sub heap_in_use { my ($t) = @_; return (map { $_->{used} } grep { $_->{name} eq 'heap' } $t->console('SHOW MEM'))[0] }
 
 # The first database of each kind is not counted: it pays for what all of them share.
@@ -349,5 +400,6 @@ $t->wait_for_event('peers.alone', $mark) if $n_tanists > 1 && !$level && chosen(
 measure_pgbench($t) if chosen('pgbench');
 measure_memory($t) if chosen('memory');
 $t->stop;
+measure_cpu() if chosen('cpu');
 ok(scalar @rows, 'measured') and print_table();
 done_testing();

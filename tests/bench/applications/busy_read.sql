@@ -1,0 +1,1 @@
+SELECT title FROM busy WHERE id = 1;

@@ -1,0 +1,1 @@
+INSERT INTO busy (title) VALUES ('x');
