@@ -35,6 +35,9 @@ static void add_reason_row(struct table *t, const char *cluster, const struct re
     table_cell(t, a.advice);
     table_cell_u64(t, row->reason.count.total);
     table_cell_u64(t, read_count_recent(&row->reason.count, now));
+    table_cell(t, a.not_lent);
+    table_cell_u64(t, row->reason.time.total);
+    table_cell_u64(t, read_count_recent(&row->reason.time, now));
 }
 
 void read_reason_rows(struct worker *w, struct table *t)
@@ -79,6 +82,17 @@ struct table *read_share_answer(const struct console_call *call, struct table *t
 
 struct table *read_reason_answer(const struct console_call *call, struct table *t)
 {
+    static const char *const columns[] = {READ_REASON_COLUMNS, "time_rank"};
     (void)call;
-    return table_sorted(t, "recent_reads", "total_reads");
+    struct table *by_time = table_sorted(t, "recent_time_us", "total_time_us");
+    struct table *ranked = by_time ? table_new(columns, (int)ARRAY_LEN(columns)) : NULL;
+    for (int row = 0; ranked && row < table_n_rows(by_time); row++) {
+        for (int col = 0; col < table_n_cols(by_time); col++)
+            table_copy(ranked, by_time, row, col);
+        table_cell_i64(ranked, row + 1);
+    }
+    struct table *out = ranked ? table_sorted(ranked, "recent_reads", "total_reads") : NULL;
+    table_free(by_time);
+    table_free(ranked);
+    return out;
 }

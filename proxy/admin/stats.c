@@ -34,7 +34,7 @@ COLS(users, "database", "user", GROUP_COLS);
 /* key is the id again, among the columns that rows are merged by. */
 COLS(statements, "database", "user", "statement", "key", "calls", "errors", "rows", "time_us",
      "longest_us", "wait_us", "primary", "id", "primary_reason", "primary_cause", "primary_token",
-     "primary_advice");
+     "primary_advice", "not_lent");
 #define CONNECTION                                                                              \
     "type", "user", "database", "replication", "state", "addr", "port", "local_addr",           \
         "local_port", "connect_time", "request_time", "wait", "wait_us", "close_needed", "ptr", \
@@ -201,6 +201,7 @@ static void cells_primary(struct table *t, const struct statement *s)
     table_cell(t, a.cause);
     table_cell(t, a.token);
     table_cell(t, a.advice);
+    table_cell(t, a.not_lent);
 }
 
 static void stats_rows_statements(struct worker *w, struct table *t)

@@ -20,6 +20,7 @@
 #include "proxy/core/sql/classify_memo.h"
 #include "proxy/net/inbuf.h"
 #include "counters.h"
+#include "proxy/core/route/gate_history.h"
 
 struct pstmt_cache {
     struct pstmt *all;
@@ -105,8 +106,9 @@ struct worker_transactions {
     /* These transactions count in read_locks.holders. */
     struct list holders;
     struct worker_gates {
-        /* The best recent time of any batch on the primary. */
-        usec_t round_trip;
+        struct gate_baseline baseline;
+        /* When a gate last asked the manager for a sample. */
+        usec_t sampled_at;
         /* The snapshot of the last gate, and the insert position at which it was first seen. */
         struct gate_snapshot snapshot;
         lsn_t inserted;

@@ -14,11 +14,11 @@ static const char *const kind_names[ROW_KIND_NR] = {
 
 /* The names are in the order of enum trait. */
 static const char *const trait_names[] = {
-    "builtin",  "volatile", "immutable", "aggregate", "variadic", "sql",
-    "plpgsql",  "c",        "internal",  "packaged",  "column",   "typed",
-    "sequence", "foreign",  "temporary", "unlogged",  "view",     "writes",
-    "rules",    "cached",   "idle",      "not_heap",  "no_gate",  "unconverted"};
-_Static_assert(1U << (ARRAY_LEN(trait_names) - 1) == TRAIT_UNCONVERTED, "each trait has a name");
+    "builtin",   "volatile", "immutable",   "aggregate",   "variadic", "sql",      "plpgsql",
+    "c",         "internal", "packaged",    "column",      "typed",    "sequence", "foreign",
+    "temporary", "unlogged", "view",        "writes",      "rules",    "cached",   "idle",
+    "not_heap",  "no_gate",  "unconverted", "hidden_locks"};
+_Static_assert(1U << (ARRAY_LEN(trait_names) - 1) == TRAIT_HIDDEN_LOCKS, "each trait has a name");
 
 /* A phase visits all rows, all nodes or the queue, or asks for the settings. */
 static const struct phase {

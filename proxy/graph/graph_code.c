@@ -37,6 +37,9 @@ static void on_name(void *arg, struct slice name, unsigned roles)
 {
     struct body *b = arg;
     struct node *used = graph_find(b->g, NAME_USED, name);
+    /* These system columns change without a commit. */
+    if (slice_eq(name, "xmax") || slice_eq(name, "cmin") || slice_eq(name, "cmax"))
+        slotset_add(&b->node->reads, SLOT_ANY_WRITE);
     graph_use(b->g, b->node, used);
     if (roles & MENTION_CALL)
         link_call(b, graph_find(b->g, NAME_CALLED, name));

@@ -135,7 +135,7 @@ struct file_map *graph_make_file_map(const struct graph *g, struct graph_source 
     if (!m)
         return NULL;
     b.map = m;
-    m->ambiguous = g->ambiguous;
+
     m->files = (struct mapped_file *)(m + 1);
     m->relations = (uint32_t *)(m->files + b.n_files);
     m->snapshot.running = m->relations + b.n_relations;

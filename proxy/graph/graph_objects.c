@@ -98,9 +98,6 @@ static void declare_relation(struct graph *g, struct row *r, struct node *read)
         const unsigned slot = graph_slot_of(r);
         slotset_add(&read->reads, slot);
         slotset_add(&write->writes, slot);
-        if (r->filenode && used->names_table)
-            slotset_add(&g->ambiguous, slot);
-        used->names_table |= r->filenode != 0;
         if (r->traits & TRAIT_NOT_HEAP)
             slotset_add(&read->reads, SLOT_ANY_WRITE);
         if (r->traits & TRAIT_PACKAGED)

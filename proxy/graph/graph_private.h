@@ -57,6 +57,8 @@ enum trait {
     TRAIT_NO_GATE = 1 << 22,
     /* See table_map.unconverted. */
     TRAIT_UNCONVERTED = 1 << 23,
+    /* See CATALOG_FACT_HIDDEN_LOCKS. */
+    TRAIT_HIDDEN_LOCKS = 1 << 24,
 };
 
 /* The letters of the nodes that stand for all objects of one name. A body refers to these. */
@@ -104,8 +106,7 @@ struct node {
     bool varies;
     /* The node is a table with TRAIT_PACKAGED, or its name. Any write may have changed it. */
     bool written_unseen;
-    /* The node is the name of a table with a file. */
-    bool names_table;
+
     char letter;
     /* The id is an OID, or the hash of the name. */
     uint64_t id;
@@ -152,8 +153,6 @@ struct graph {
     struct graph_entry *entries;
     size_t n_entries, entry_bytes;
     struct table_map *map;
-    /* See file_map.ambiguous. */
-    struct slotset ambiguous;
 };
 
 /* graph_nodes.c. The first two return NULL without memory, and the graph remembers that. */

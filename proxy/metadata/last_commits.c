@@ -224,7 +224,7 @@ void last_commits_begin(struct proxy *p, int cluster, uint32_t timeline, int64_t
     atomic_store(&k->last, 0);
     k->began_at = worker_now();
     recent_ddl_reset(&k->ddl, from);
-    gate_commits_reset(&k->by_xid, next_xid);
+    gate_commits_reset(&k->by_xid, from, next_xid);
     /* The positions of an earlier timeline can lie above those of this one. */
     for (int i = 0; i < BUCKETS; i++)
         k->buckets[i].last = 0;
@@ -415,11 +415,12 @@ struct table_commits last_commits_of(const struct proxy *p, int cluster,
     return generation == atomic_load(&k->generation) ? t : (struct table_commits){0};
 }
 
-lsn_t last_commits_first_unseen(const struct proxy *p, int cluster, const struct gate_snapshot *s)
+lsn_t last_commits_first_unseen(const struct proxy *p, int cluster, const struct gate_snapshot *s,
+                                lsn_t shown)
 {
     struct cluster_commits *k = commits_of(p, cluster);
     uv_mutex_lock(&k->mutex);
-    const lsn_t first = gate_first_unseen(&k->by_xid, s);
+    const lsn_t first = gate_first_unseen(&k->by_xid, s, shown);
     uv_mutex_unlock(&k->mutex);
     return first;
 }

@@ -63,7 +63,8 @@ struct table_commits last_commits_of(const struct proxy *p, int cluster,
                                      const struct catalog_ref *catalog,
                                      const struct table_reads *reads);
 /* Returns gate_first_unseen() for the commits of the stream. It takes a lock. */
-lsn_t last_commits_first_unseen(const struct proxy *p, int cluster, const struct gate_snapshot *s);
+lsn_t last_commits_first_unseen(const struct proxy *p, int cluster, const struct gate_snapshot *s,
+                                lsn_t shown);
 /* Returns gate_last_added() in the same way. */
 lsn_t last_commits_last_added(const struct proxy *p, int cluster,
                               const struct gate_snapshot *before, const struct gate_snapshot *s);

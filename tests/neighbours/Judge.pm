@@ -75,7 +75,7 @@ sub _count_read
     if ($job->{read_only} || $read->{expensive} || $self->_begins_late($job)) {
         # psycopg sends no row limit: it fetches all rows, or declares a cursor.
         my $limited = $read->{limited} && $session->{driver} ne 'py-psycopg3';
-        push @rows, $session->{driver}, $read->{has_settings} ? 'local settings' : (), $limited ? 'row limit' : ();
+        push @rows, $session->{driver}, $read->{has_settings} ? 'local settings' : (), $limited ? 'row limit' : (), $read->{shape} // ();
     }
     for my $row (@rows) {
         $self->{counts}{$kind}{$row}{reads}++;

@@ -90,7 +90,7 @@ sub _transaction_job
 {
     my ($self, $session) = @_;
     my $stage = $self->{stage};
-    my $job = Transactions::generate(%$session{qw(user own)}, session => $session->{row}, newest => $self->{judge}->newest, %$stage{qw(unusual short)});
+    my $job = Transactions::generate(%$session{qw(user own)}, session => $session->{row}, newest => $self->{judge}->newest, %$stage{qw(unusual short replica_reads)});
     return { %$job, replica_reads => $stage->{replica_reads} };
 }
 
@@ -124,7 +124,7 @@ sub _vacuum_job
     return { steps => [ { pause => rand 0.3 }, _sql(one_of('VACUUM', 'VACUUM', 'VACUUM (FREEZE)') . ' ' . (chance(15) ? 'own' : _some_table())) ] };
 }
 
-# One migration runs at a time and locks one table, so that one server has no deadlock. None rewrites its table, which an older snapshot
+# One migration runs at a time and locks one table, so that one server has no deadlock. None rewrites a table with rows, which an older snapshot
 # would then see empty. Dropped columns count towards the limit of 1600.
 sub _migration_job
 {
@@ -134,11 +134,13 @@ sub _migration_job
         $self->{columns}{$table}++ < 1000 ? 'DROP COLUMN IF EXISTS note, ADD note text' : (),
         'DROP CONSTRAINT IF EXISTS known, ADD CONSTRAINT known CHECK (id >= 0)',
         'ALTER v SET DEFAULT ' . int rand 100);
+    my $ddl = "ALTER TABLE $table $change";
+    $ddl = 'TRUNCATE ' . ($table = one_of(qw(banned slow_debit_old slow_credit_old))) if !$self->{stage}{short} && chance(40);
     my $port = chance(30) ? $self->{primary_port} : one_of(@{ $self->{stage}{ports} });
     my $locked = sub { my ($step) = @_; $self->{judge}->table_locked($migration, $step, $table, @{ $self->{sessions} }) };
     return { steps => [
         _connect($migration, $port, 'app'), { pause => rand 0.6 },
-        _sql('BEGIN'), _sql("ALTER TABLE $table $change", after => $locked), { pause => rand 0.1 }, _sql(chance(10) ? 'ROLLBACK' : 'COMMIT') ] };
+        _sql('BEGIN'), _sql($ddl, after => $locked), { pause => rand 0.1 }, _sql(chance(10) ? 'ROLLBACK' : 'COMMIT') ] };
 }
 
 sub _lag_job

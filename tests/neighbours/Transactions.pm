@@ -76,6 +76,13 @@ sub _total_read
         sub { my ($n) = @_; _sums($n, grep { $_ != $except } @$ids) });
 }
 
+sub _function_read
+{
+    my ($self, $book, $ids) = @_;
+    my (undef, @rest) = _total_read($self, $book, $ids);
+    return ("d.n, d.debit, d.credit, @ FROM ${book}_total(?) d WHERE true #", @rest);
+}
+
 sub _grouped_read
 {
     my ($self, $book, $ids) = @_;
@@ -95,7 +102,7 @@ sub _read
     my ($book, $expensive, $now, $own) = (one_of(@BOOKS), chance(50), chance(12), chance($state->{wrote} ? 60 : 8));
     ($book, $expensive, $now, $own) = ('busy', 0, chance(20), 0) if $self->{short};
     my @ids = grep { $state->{role} ne 'other' || 't' . $_ % 3 eq $state->{'app.tenant'} } 0 .. $ROWS - 1;
-    my $form = $expensive ? one_of(\&_total_read, \&_grouped_read) : one_of(\&_point_read, \&_point_read, \&_list_read);
+    my $form = $expensive ? one_of(\&_total_read, \&_grouped_read, \&_function_read) : one_of(\&_point_read, \&_point_read, \&_list_read);
     my ($sql, $parameters, $tables, $rows) = $form->($self, $book, \@ids);
 
     my $columns = join ', ', $own ? '(SELECT v FROM own WHERE id = ?)' : 0, 'current_user',
@@ -105,9 +112,11 @@ sub _read
         @$state{qw(app.tenant app.request)}, $HOUR_OF_THE_EPOCH{ $state->{TimeZone} };
     $sql =~ s/@/$columns/;
     $sql =~ s/ #/$now ? ' AND d.expires > CURRENT_TIMESTAMP' : ''/e;
-    $state->{locks} = { %{ $state->{locks} }, map { $_ => 1 } @$tables };
+    my @hidden = $book eq 'slow' ? map { ("${_}_new", $expensive ? "${_}_old" : ()) } @$tables : $book eq 'calm' && $state->{role} eq 'other' ? 'banned' : ();
+    $state->{locks} = { %{ $state->{locks} }, map { $_ => 1 } @$tables, @hidden };
+    my $shape = $form == \&_function_read ? 'function' : @hidden ? { slow => 'partitions', calm => 'policy' }->{$book} : undef;
     return ([ "SELECT $sql", $own ? $self->{session} : (), @$parameters ],
-        { book => $book, expensive => $expensive, has_settings => $state->{has_settings}, rows_after => sub { map { "$_,$common" } $rows->(@_) } });
+        { book => $book, shape => $shape, expensive => $expensive, has_settings => $state->{has_settings}, rows_after => sub { map { "$_,$common" } $rows->(@_) } });
 }
 
 # ---- Steps ----
@@ -179,6 +188,16 @@ sub _add_unusual
     return $self->_add_select([ 'SELECT set_tenant(?)', $tenant ], $tenant);
 }
 
+# The backend must have the locks of a direct run. One that takes them late may have skipped some, which Judge::table_locked looks after.
+sub _add_lock_list
+{
+    my ($self) = @_;
+    my @locks = sort keys %{ $self->{state}{locks} };
+    my $list  = q(SELECT DISTINCT relname::text FROM pg_locks JOIN pg_class c ON c.oid = relation WHERE pid = pg_backend_pid())
+        . q( AND relkind IN ('r', 'p') AND relname ~ '_debit|_credit|banned' AND relname <> ALL (string_to_array(?, ' ')) ORDER BY 1);
+    return $self->{read_only} || $self->{replica_reads} ? $self->_add_select([ $list, "none @locks" ]) : $self->_add_select([ $list, 'none' ], @locks);
+}
+
 # The error releases the locks that were taken since the savepoint, and the next read must be refused.
 sub _add_failure
 {
@@ -207,6 +226,7 @@ sub _add_block
             $self->{read_only} ? 0  : 10 => sub { $self->_add_write },
             $self->{unusual}   ? 15 : 0 => sub { $self->_add_unusual })->();
     }
+    $self->_add_lock_list if !$depth && !($self->{read_only} && $self->{repeatable}) && chance(40);
     my $fails = chance($depth ? 20 : 3);
     $self->_add_failure($before{locks}) if $fails;
     my $end = $fails || chance($depth ? 40 : 10) ? 'rollback' : 'commit';
@@ -229,7 +249,7 @@ sub _add_short_reader
 }
 
 # Options: user, session (its row of the table `own`), own (the value there), newest (the last commit of each book), unusual (see
-# _add_unusual), short (see _add_short_reader). Returns a hash with steps, read_only, repeatable, and `own` as it is afterwards.
+# _add_unusual), short (see _add_short_reader), replica_reads. Returns a hash with steps, read_only, repeatable, and `own` as it is afterwards.
 sub generate
 {
     my (%o) = @_;

@@ -1,12 +1,20 @@
 -- A book is two tables of 40 rows. Its commit number n stores n in row n mod 40 of both, so that number determines every row.
 -- The rows are wide, so that a few updates fill a page and the next visitor prunes it.
 -- The policy names both custom settings, because a read of one that no code of the database names stays on the primary.
+-- The tables of `slow` have an empty partition, and the policy of `calm` calls a function that reads an empty table.
 SET ROLE app;
-SELECT format('CREATE TABLE %I (id int PRIMARY KEY, v int, expires timestamptz, pad char(350))', name),
+CREATE TABLE banned (tenant text);
+CREATE FUNCTION my_tenant() RETURNS text STABLE SECURITY DEFINER LANGUAGE sql
+    AS $$SELECT current_setting('app.tenant', true) EXCEPT SELECT tenant FROM banned$$;
+SELECT format('CREATE TABLE %I (id int PRIMARY KEY, v int, expires timestamptz, pad char(350))' ||
+              CASE WHEN name ~ 'slow' THEN ' PARTITION BY RANGE (id);
+                  CREATE TABLE %1$s_old PARTITION OF %1$I FOR VALUES FROM (MINVALUE) TO (0);
+                  CREATE TABLE %1$s_new PARTITION OF %1$I FOR VALUES FROM (0) TO (MAXVALUE)' ELSE '' END, name),
        format($$INSERT INTO %I SELECT n, n, 'infinity', '' FROM generate_series(0, 39) n$$, name),
        format('ALTER TABLE %I ENABLE ROW LEVEL SECURITY', name),
-       format($$CREATE POLICY tenant ON %I USING ('t' || mod(id, 3) = current_setting('app.tenant', true)
-                                              AND current_setting('app.request', true) IS DISTINCT FROM 'refused')$$, name)
+       format($$CREATE POLICY tenant ON %I USING ('t' || mod(id, 3) = %s
+                                              AND current_setting('app.request', true) IS DISTINCT FROM 'refused')$$, name,
+              CASE WHEN name ~ 'calm' THEN '(SELECT my_tenant())' ELSE $$current_setting('app.tenant', true)$$ END)
 FROM unnest('{busy_debit, busy_credit, slow_debit, slow_credit, calm_debit, calm_credit}'::text[]) name \gexec
 
 -- Each session writes only its own row.
@@ -15,6 +23,14 @@ ALTER TABLE own ADD PRIMARY KEY (id);
 
 -- A join with this table makes a read expensive. It has 150 rows for each row of a book.
 CREATE TABLE item AS SELECT mod(n, 40) AS id FROM generate_series(1, 6000) n;
+
+SELECT format($f$CREATE FUNCTION %s_total(left_out bigint, OUT n bigint, OUT debit bigint, OUT credit bigint, OUT expires timestamptz)
+STABLE LANGUAGE plpgsql AS $$
+BEGIN
+    SELECT count(*), sum(d.v), 'infinity' INTO n, debit, expires FROM item JOIN %1$s_debit d USING (id) WHERE d.id <> left_out;
+    SELECT sum(c.v) INTO credit FROM item JOIN %1$s_credit c USING (id) WHERE c.id <> left_out;
+END$$$f$, book)
+FROM unnest('{busy, slow, calm}'::text[]) book \gexec
 
 -- A direct call would keep the read on the primary.
 CREATE FUNCTION here() RETURNS int STABLE LANGUAGE sql AS 'SELECT inet_server_port()';

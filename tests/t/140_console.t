@@ -40,7 +40,7 @@ my %columns = (
     STATS_AVERAGES => [ 'database', (map { s/^(?=received|sent)/bytes_/r =~ s/^(?=client_|server_parse|bind)/avg_/r } @stats),
         map { "avg_$_" } grep { !/^(?:client_|server_parse|bind)/ } @averages ],
     STATS_USERS    => [ qw(database user), (map { "total_$_" } @stats), map { "total_$_" } qw(retries held lost in_doubt resolved timeouts weak_commits weak_refused shared_reads shared_sends shared_repeats reads replica_reads) ],
-    STATEMENTS     => [ qw(database user statement calls errors rows time_us longest_us wait_us primary id primary_reason primary_cause primary_token primary_advice) ],
+    STATEMENTS     => [ qw(database user statement calls errors rows time_us longest_us wait_us primary id primary_reason primary_cause primary_token primary_advice not_lent) ],
     TOTALS         => [ qw(name value) ],
     LISTS          => [ qw(list items) ],
     STATE          => [ qw(key value) ],
@@ -69,7 +69,7 @@ my %columns = (
     PINS     => [ qw(id user database addr port node pin application_name) ],
     RULES    => [ qw(rule matches actions requests primary refused waited rejected timeouts in_flight waiting shadowed_by) ],
     READS    => [ qw(cluster total_reads total_replica_reads recent_reads recent_replica_reads total_replica_percent recent_replica_percent) ],
-    PRIMARY_READS => [ qw(cluster reason database object advice total_reads recent_reads) ],
+    PRIMARY_READS => [ qw(cluster reason database object advice total_reads recent_reads not_lent total_time_us recent_time_us time_rank) ],
     ROUTES   => [ qw(reason count meaning) ]);
 $columns{TOPOLOGY} = $columns{CLUSTERS};
 for my $what (sort keys %columns) {

@@ -3,7 +3,7 @@
 # on one server, no wait may last until a limit of tanist ends it, and replicas must serve reads of each kind of transaction.
 #
 # NEIGHBOURS_TRANSACTIONS (make diff-neighbours: 100,000) and NEIGHBOURS_SEED choose the run. NEIGHBOURS_DIRECT=1 connects everybody to the
-# primary instead, which tests the judge.
+# primary instead, which tests the judge and the expected locks.
 use strict;
 use warnings;
 use FindBin;
@@ -42,7 +42,8 @@ my @stages = (
 my $rounds    = ceil($transactions / 2 / @stages / 1000);
 my $per_stage = ceil($transactions / 2 / @stages / $rounds);
 
-my $c = TanistCluster->new(replicas => 2, conf => "max_connections = 200\ntimezone = UTC");
+# A generic plan locks pruned partitions too.
+my $c = TanistCluster->new(replicas => 2, conf => "max_connections = 200\ntimezone = UTC\nplan_cache_mode = force_custom_plan");
 $c->sql('pg1', slurp_file("$top/tests/neighbours/schema.sql"), 'app');
 $c->sql('pg1', "CREATE ROLE $_ LOGIN PASSWORD '$_-secret' IN ROLE app, other") for map { $_->{user} } @stages;
 $c->wait_catchup;
@@ -73,7 +74,7 @@ sub judge_log
 # ---- Reads on replicas ----
 
 my @kinds = ((map { ("$_, READ COMMITTED", "$_, REPEATABLE READ") } 'READ ONLY', 'ordinary'), 'ordinary, READ COMMITTED, transaction_reads = replica');
-my @traits = (@Stage::DRIVERS, 'local settings', 'row limit');
+my @traits = (@Stage::DRIVERS, 'local settings', 'row limit', qw(function partitions policy));
 
 # Returns the traits of which replicas have served no read in this kind of transaction.
 sub never_on_replicas

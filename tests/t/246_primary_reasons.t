@@ -69,7 +69,7 @@ is_explained('SELECT lo_creat(?)',                      'write volatile-function
 
 session('BEGIN', 'SELECT a AS first FROM t FOR SHARE', 'INSERT INTO t VALUES (1)', 'SELECT a AS later FROM t', 'COMMIT');
 is_explained('INSERT INTO t VALUES (?)', 'write dml',              qr/^Nothing/);
-is_explained('SELECT a AS later FROM t', 'goes-on in-transaction', qr/READ ONLY/);
+is_explained('SELECT a AS later FROM t', 'goes-on in-transaction', qr/follows a write/);
 
 session('SELECT pg_advisory_lock(1)', 'SELECT a AS pinned FROM t');
 is_explained('SELECT a AS pinned FROM t', 'goes-on pinned advisory-lock', qr/SHOW PINS/);

@@ -20,6 +20,10 @@ CREATE TABLE other (a int);
 CREATE TABLE parent (a int) PARTITION BY LIST (a);
 CREATE TABLE part PARTITION OF parent DEFAULT;
 CREATE FUNCTION others() RETURNS bigint LANGUAGE plpgsql STABLE AS 'BEGIN RETURN (SELECT count(*) FROM other); END';
+CREATE TABLE old_part PARTITION OF parent FOR VALUES IN (0);
+CREATE FUNCTION locker() RETURNS xid LANGUAGE sql STABLE AS 'SELECT xmax FROM t';
+CREATE SCHEMA private CREATE TABLE secret (a int);
+CREATE FUNCTION secrets() RETURNS bigint LANGUAGE sql STABLE SECURITY DEFINER AS 'SELECT count(*) FROM private.secret';
 CREATE ROLE tenant;
 GRANT tenant TO app;
 CREATE TABLE tenants AS VALUES ('a'), ('b');
@@ -76,7 +80,7 @@ subtest 'which reads' => sub {
     is(loans($REPORT, @$_), 0, "not behind @$_")
       for ['BEGIN ISOLATION LEVEL SERIALIZABLE'], [ 'BEGIN', 'DELETE FROM other' ], [ 'BEGIN', q(SET work_mem = '7MB') ], [ 'BEGIN', 'SELECT FROM t FOR UPDATE' ];
     is(loans(report($_), 'BEGIN'), 0, "not with $_")
-      for 'now()', 'xmax', 'others()', '(SELECT count(*) FROM parent)', '(SELECT count(*) FROM pg_class)', q(repeat('x', 100000));
+      for 'now()', 'xmax', 'locker()', '(SELECT count(*) FROM pg_class)', q(repeat('x', 100000));
 };
 
 subtest 'the transaction goes on on the primary' => sub {
@@ -90,6 +94,46 @@ subtest 'the transaction goes on on the primary' => sub {
     run($w, 'ROLLBACK TO a');
     is(sqlstate($direct->query('BEGIN; LOCK big NOWAIT; ROLLBACK')), 'none', 'ROLLBACK TO releases them');
     run($w, 'ROLLBACK');
+};
+
+subtest 'locks that the text does not show' => sub {
+    my $locks = q(SELECT string_agg(relname, ' ' ORDER BY relname) FROM pg_locks JOIN pg_class c ON c.oid = relation WHERE pid = pg_backend_pid() AND c.oid >= 16384);
+    my %more = ('others()' => 'other', 'secrets()' => 'secret', '(SELECT count(*) FROM parent WHERE a = 1)' => 'parent part', 'CASE WHEN v < 0 THEN others() END' => '');
+    for my $begin ('BEGIN', 'BEGIN ISOLATION LEVEL REPEATABLE READ', 'BEGIN READ ONLY') {
+        for my $expression (sort keys %more) {
+            lent_query(report($expression), $begin, q(SET LOCAL lock_timeout = '7s'));
+            is($w->value($locks), "big $more{$expression} t" =~ s/  / /r, "$begin, $expression");
+        }
+        is($w->value('SHOW lock_timeout'), '7s', 'lock_timeout stays');
+    }
+
+    lent_query(report('others()'));
+    run($w, 'ROLLBACK', 'BEGIN');
+    $c->pause_replay('pg2');
+    run($direct, 'BEGIN', 'LOCK other', 'INSERT INTO other VALUES (7)');
+    $w->send_message('Q', Wire::cstr(report('others()')));
+    $c->poll_sql('pg1', q(SELECT count(*) = 1 FROM pg_stat_activity WHERE wait_event_type = 'Lock' AND query ~ 'others'));
+    run($direct, 'COMMIT');
+    is($w->result->{rows}[0][0], $primary, 'a read whose inner table is locked waits on the primary');
+    is_deeply($w->query('COMMIT')->{tags}, ['COMMIT'], 'and its transaction commits');
+    $c->resume_replay('pg2');
+};
+
+subtest 'what does not end the lending' => sub {
+    is(lent_query($REPORT, 'BEGIN', 'SHOW work_mem')->[1], 1, 'a SHOW');
+    my $wide = sub { report("repeat('x', $_[0])") };
+    lent_query($wide->(1));
+    is($w->value($wide->(100000)), $primary, 'a large answer comes from the primary');
+    cmp_ok(loans($wide->(1), 'BEGIN'), '>', 0, 'and the next calls are lent again');
+
+    run($direct, 'BEGIN', 'UPDATE t SET v = 9');
+    $c->sql('pg1', 'DO $$BEGIN FOR i IN 1..17000 LOOP SET LOCAL synchronous_commit = off; INSERT INTO part VALUES (i); COMMIT; END LOOP; END$$', 'app');
+    $c->wait_catchup;
+    is(lent_query($REPORT, $_)->[1], 1, "a writer that is 17,000 commits old: $_") for 'BEGIN', 'BEGIN ISOLATION LEVEL REPEATABLE READ';
+    run($direct, 'COMMIT');
+    $c->wait_catchup;
+    is($w->query($REPORT)->{rows}[0][1], 1, 'whose commit an older snapshot does not see');
+    run($direct, 'UPDATE t SET v = 1');
 };
 
 subtest 'a direct commit that the replica lacks' => sub {

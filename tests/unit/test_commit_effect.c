@@ -263,7 +263,7 @@ static lsn_t first_unseen(const char *snapshot)
 {
     struct gate_snapshot s;
     assert_true(gate_snapshot_parse(slice_of(snapshot), &s));
-    return last_commits_first_unseen(&proxy, 0, &s);
+    return last_commits_first_unseen(&proxy, 0, &s, 0);
 }
 
 static void a_stream_knows_the_commits_from_its_next_xid_on(void **state)

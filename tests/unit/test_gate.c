@@ -9,6 +9,7 @@
 
 #include "proxy/core/route/gate.h"
 #include "replication/base/prng.h"
+#include "proxy/core/route/gate_history.h"
 
 static const lsn_t NONE = UINT64_MAX;
 static struct gate_commits commits;
@@ -62,17 +63,17 @@ static void test_long_snapshot(void **state)
 static lsn_t first_unseen(const char *text)
 {
     const struct gate_snapshot s = snapshot_of(text);
-    return gate_first_unseen(&commits, &s);
+    return gate_first_unseen(&commits, &s, 0);
 }
 
 static void test_commits(void **state)
 {
     (void)state;
-    gate_commits_reset(&commits, 0);
+    gate_commits_reset(&commits, 1, 0);
     gate_commits_add(&commits, 10, 100);
     assert_int_equal(first_unseen("10:10:"), 0);
 
-    gate_commits_reset(&commits, 10);
+    gate_commits_reset(&commits, 1, 10);
     assert_int_equal(first_unseen("10:10:"), NONE);
     gate_commits_add(&commits, 9, 50);
     gate_commits_add(&commits, 14, 100);
@@ -86,7 +87,7 @@ static void test_commits(void **state)
     assert_int_equal(first_unseen("99:99:"), NONE);
 
     /* A new primary uses the same ids again. */
-    gate_commits_reset(&commits, 11);
+    gate_commits_reset(&commits, 1, 11);
     gate_commits_add(&commits, 15, 400);
     assert_int_equal(first_unseen("11:11:"), 400);
 }
@@ -97,7 +98,7 @@ static void test_horizon(void **state)
     (void)state;
     static const uint32_t starts[] = {3, UINT32_MAX - 100, UINT32_MAX - GATE_COMMITS_MAX - 100};
     for (size_t i = 0; i < ARRAY_LEN(starts); i++) {
-        gate_commits_reset(&commits, starts[i]);
+        gate_commits_reset(&commits, 1, starts[i]);
         for (uint32_t n = 0; n < 3 * GATE_COMMITS_MAX; n++) {
             const uint32_t xid = starts[i] + n,
                            age = n < GATE_COMMITS_MAX ? n : GATE_COMMITS_MAX - 1;
@@ -108,9 +109,9 @@ static void test_horizon(void **state)
                 continue;
             gate_commits_add(&commits, xid, 1000 + n);
             if (oldest >= 3)
-                assert_int_equal(gate_first_unseen(&commits, &s), 1000 + n - age);
+                assert_int_equal(gate_first_unseen(&commits, &s, 0), 1000 + n - age);
             s.xmin = s.running[0] = oldest - 1;
-            assert_int_equal(gate_first_unseen(&commits, &s), 0);
+            assert_int_equal(gate_first_unseen(&commits, &s, 0), 0);
         }
     }
 }
@@ -124,7 +125,7 @@ static lsn_t last_added(const char *before, const char *text)
 static void test_last_added(void **state)
 {
     (void)state;
-    gate_commits_reset(&commits, 10);
+    gate_commits_reset(&commits, 1, 10);
     gate_commits_add(&commits, 12, 100);
     gate_commits_add(&commits, 10, 200);
     gate_commits_add(&commits, 13, 300);
@@ -175,29 +176,66 @@ static void test_judge(void **state)
     }
 }
 
+enum { TRIP = 100, SLOW = TRIP + GATE_WORTH_US };
+static const struct gate_baseline quiet = {.round_trip = TRIP};
+
+static enum loan_refusal after_calls(struct gate_history *h, int n, usec_t took, bool large)
+{
+    while (n-- > 0)
+        gate_history_ran(h, &quiet, took, large);
+    return gate_history_judge(h, &quiet, 1);
+}
+
 static void test_times(void **state)
 {
     (void)state;
-    enum { TRIP = 100, SLOW = TRIP + GATE_WORTH_US };
     struct gate_history h = {0};
-    for (int i = 0; i < GATE_CALLS_MIN; i++) {
-        assert_false(gate_is_expensive(&h, TRIP));
-        assert_int_equal(gate_is_brief(&h, TRIP), i > 0);
-        gate_history_ran(&h, SLOW);
-    }
-    assert_true(gate_is_expensive(&h, TRIP) && !gate_is_expensive(&h, TRIP + 1));
-    gate_history_lent(&h, USEC_PER_SEC, true);
+    assert_false(gate_is_brief(&h, &quiet));
+    assert_int_equal(after_calls(&h, GATE_CALLS_MIN - 1, SLOW, false), REFUSAL_NEW);
+    assert_true(gate_is_brief(&h, &quiet));
+    assert_int_equal(after_calls(&h, 1, SLOW, false), REFUSAL_NONE);
+    assert_int_equal(gate_history_judge(&h, &quiet, 2), REFUSAL_CHEAP);
+    gate_history_lent(&h, USEC_PER_SEC, 0);
     assert_int_equal(h.best, SLOW);
-    gate_history_lent(&h, SLOW - 1, true);
-    assert_false(gate_is_expensive(&h, TRIP));
 
-    /* One slow call means nothing, but many do. */
-    gate_history_ran(&h, TRIP);
-    gate_history_ran(&h, USEC_PER_SEC);
-    assert_false(gate_is_expensive(&h, TRIP));
-    for (int i = 0; i < 500; i++)
-        gate_history_ran(&h, SLOW);
-    assert_true(gate_is_expensive(&h, TRIP));
+    /* One slow call means nothing, and neither do a few cheap or large ones. */
+    assert_int_equal(after_calls(&h, GATE_CALLS_KEPT, TRIP, false), REFUSAL_CHEAP);
+    assert_int_equal(after_calls(&h, 1, 1000 * USEC_PER_SEC, false), REFUSAL_CHEAP);
+    assert_int_equal(after_calls(&h, GATE_CALLS_KEPT, 5000, false), REFUSAL_NONE);
+    assert_int_equal(after_calls(&h, 5, TRIP, false), REFUSAL_NONE);
+    assert_int_equal(after_calls(&h, 3, 50000, true), REFUSAL_NONE);
+    assert_int_equal(after_calls(&h, 5, 50000, true), REFUSAL_LARGE);
+}
+
+/* Half of all batches wait 8 ms for a CPU. */
+static void test_busy_machine(void **state)
+{
+    (void)state;
+    struct gate_baseline b = {0};
+    struct gate_history point = {0}, report = {0};
+    for (int i = 0; i < 200; i++) {
+        const usec_t took = TRIP + i % 2 * 8000;
+        gate_baseline_add(&b, took, true);
+        gate_history_ran(&point, &b, took + 50, false);
+        gate_history_ran(&report, &b, took + 2000, false);
+    }
+    assert_int_equal(gate_history_judge(&point, &b, 1), REFUSAL_CHEAP);
+    assert_int_equal(gate_history_judge(&report, &b, 1), REFUSAL_NONE);
+}
+
+static void test_long_writer(void **state)
+{
+    (void)state;
+    enum { LAST = 20 + 2 * GATE_COMMITS_MAX, END = 1000 + LAST };
+    const struct gate_snapshot s = {10, LAST + 1, 1, {10}}, old = {10, 20, 1, {10}};
+    gate_commits_reset(&commits, 1000, 10);
+    for (uint32_t xid = 11; xid <= LAST; xid++)
+        gate_commits_add(&commits, xid, 1000 + xid);
+    assert_int_equal(gate_first_unseen(&commits, &s, END - GATE_COMMITS_MAX), NONE);
+    assert_int_equal(gate_first_unseen(&commits, &s, END - GATE_COMMITS_MAX - 1), 0);
+    assert_int_equal(gate_first_unseen(&commits, &old, END), 0);
+    gate_commits_add(&commits, 10, END + 1);
+    assert_int_equal(gate_first_unseen(&commits, &s, END), 0);
 }
 
 static void test_misses(void **state)
@@ -206,14 +244,14 @@ static void test_misses(void **state)
     struct gate_history h = {.best = 1000};
     for (int n = 1; n <= GATE_MISSES_MAX + 2; n++) {
         int calls = 0;
-        for (gate_history_lent(&h, 0, false); h.skips > 0; calls++)
-            gate_history_ran(&h, 1000);
+        for (gate_history_missed(&h, REFUSAL_BUSY_TABLE); h.skips > 0; calls++)
+            gate_history_ran(&h, &quiet, 1000, false);
         assert_int_equal(calls, (1 << (n < GATE_MISSES_MAX ? n : GATE_MISSES_MAX)) - 1);
     }
-    gate_history_lent(&h, 1000, true);
+    gate_history_lent(&h, 1000, 1000);
     /* Two loans that were under way together count once. */
-    gate_history_lent(&h, 0, false);
-    gate_history_lent(&h, 0, false);
+    gate_history_missed(&h, REFUSAL_BUSY_TABLE);
+    gate_history_missed(&h, REFUSAL_BUSY_TABLE);
     assert_int_equal(h.skips, 1);
 }
 
@@ -359,7 +397,7 @@ static bool lend_read(struct model *m, unsigned *accepted)
     for (int i = 0; i < 4; i++) {
         f.commits = m->table;
         run_a_while(m);
-        f.first_unseen = gate_first_unseen(&commits, &s);
+        f.first_unseen = gate_first_unseen(&commits, &s, 0);
         for (enum rule rule = EXACT; rule < RULE_NR; rule++) {
             const struct gate_facts weaker = weakened(f, rule, flushed);
             *accepted |= gate_judge(&weaker) == GATE_SAME ? 1U << rule : 0;
@@ -381,7 +419,7 @@ static void test_model(void **state)
         prng_init(&m.r, seed);
         m.writes_table = prng_below(&m.r, 1U << XIDS);
         m.asynchronous = prng_below(&m.r, 1U << XIDS);
-        gate_commits_reset(&commits, (uint32_t)m.first_xid);
+        gate_commits_reset(&commits, 1, (uint32_t)m.first_xid);
         const bool right = lend_read(&m, &accepted);
         for (enum rule rule = EXACT; rule < RULE_NR; rule++)
             wrong[rule] += !right && accepted >> rule & 1;
@@ -398,11 +436,12 @@ static void test_model(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_snapshots),  cmocka_unit_test(test_long_snapshot),
-        cmocka_unit_test(test_commits),    cmocka_unit_test(test_horizon),
-        cmocka_unit_test(test_judge),      cmocka_unit_test(test_times),
-        cmocka_unit_test(test_last_added), cmocka_unit_test(test_patience),
-        cmocka_unit_test(test_misses),     cmocka_unit_test(test_model),
+        cmocka_unit_test(test_long_writer), cmocka_unit_test(test_busy_machine),
+        cmocka_unit_test(test_snapshots),   cmocka_unit_test(test_long_snapshot),
+        cmocka_unit_test(test_commits),     cmocka_unit_test(test_horizon),
+        cmocka_unit_test(test_judge),       cmocka_unit_test(test_times),
+        cmocka_unit_test(test_last_added),  cmocka_unit_test(test_patience),
+        cmocka_unit_test(test_misses),      cmocka_unit_test(test_model),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

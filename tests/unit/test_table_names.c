@@ -37,25 +37,32 @@ static void test_texts(void **state)
     }
 }
 
-static void test_files(void **state)
+static void test_listed(void **state)
 {
     (void)state;
-    static const char expected[] = "a\0#1663#16384\0#0#4294967295";
-    struct table_names names = {0};
-    table_names_add(&names, slice_of("TABLE a"), false);
-    table_names_add_file(&names, 1663, 16384);
-    table_names_add_file(&names, 0, UINT32_MAX);
-    table_names_add_file(&names, 1663, 16384);
-    assert_int_equal(names.len, sizeof(expected));
-    assert_memory_equal(names.text, expected, sizeof(expected));
-    for (uint32_t file = 0; file < TABLE_NAMES_MAX; file++)
-        table_names_add_file(&names, 0, file);
-    assert_true(names.overflowed);
-
+    static const char *const malformed[] = {"", "{", "1", "{a}", "{,}", "{4294967296}"};
+    struct locked_relations l = {0};
     char sql[TABLE_NAMES_SQL_MAX];
     struct strbuf out;
+    assert_true(locked_relations_add(&l, slice_of("{}")) &&
+                locked_relations_add(&l, slice_of("{7,8}")));
+    assert_true(locked_relations_add(&l, slice_of("{9,7}")));
+    for (size_t i = 0; i < ARRAY_LEN(malformed); i++)
+        assert_false(locked_relations_add(&l, slice_of(malformed[i])));
     strbuf_init(&out, sql, sizeof(sql));
-    table_names_lock_sql(&names, names.len, &out);
+    locked_relations_write(&l, 1, &out);
+    assert_string_equal(sql, "'{8,9}'::pg_catalog.oid[]");
+
+    l.n = 0;
+    for (unsigned i = 0; i <= LOCKED_RELATIONS_MAX; i++) {
+        snprintf(sql, sizeof(sql), "{%u}", UINT32_MAX - i);
+        assert_int_equal(locked_relations_add(&l, slice_of(sql)), i < LOCKED_RELATIONS_MAX);
+    }
+    strbuf_init(&out, sql, sizeof(sql) - 2 * TABLE_NAMES_MAX);
+    table_names_lock_sql(&(struct table_names){0}, 0, &l, 0, &out);
+    assert_false(out.truncated);
+    strbuf_init(&out, sql, LOCKED_RELATIONS_TEXT_MAX + 512);
+    locked_relations_lock_sql(&l, &out);
     assert_false(out.truncated);
 }
 
@@ -71,14 +78,14 @@ static void test_full_list(void **state)
     }
     assert_true(names.overflowed);
     strbuf_init(&out, sql, sizeof(sql));
-    table_names_lock_sql(&names, names.len, &out);
+    table_names_lock_sql(&names, names.len, NULL, 0, &out);
     assert_false(out.truncated);
     assert_null(strstr(sql, "$$'"));
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_texts), cmocka_unit_test(test_files),
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_texts), cmocka_unit_test(test_listed),
                                        cmocka_unit_test(test_full_list)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

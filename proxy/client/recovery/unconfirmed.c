@@ -16,6 +16,7 @@
 #include "proxy/pool/server.h"
 #include "proxy/wire/errresp.h"
 #include "retry.h"
+#include "proxy/client/transaction/loan_choice.h"
 
 /* A refuted read gets this time to end. That spares its connection a cancel request and a reset. */
 static const usec_t FINISH_WAIT = 50 * USEC_PER_MS;
@@ -69,14 +70,19 @@ static enum confirmation judge(struct client *c, usec_t now)
 enum whole_answer unconfirmed_take_whole(struct client *c, const uint8_t *p, size_t n)
 {
     struct batch *b = c->batch;
-    struct slice message;
+    struct slice message, locks = {0};
     BUG_ON(!b->held_whole || !c->session.server);
+    const bool gated = c->session.loan == LOAN_GATED, needs_locks = gated && b->lists_locks;
     b->answer = (uint8_t)lendable_answer(p, n, &message);
+    if (b->answer == ANSWER_COMPLETE && needs_locks)
+        b->answer = (uint8_t)lendable_next_row(p, n, &locks);
+    if (b->answer == ANSWER_COMPLETE && gated)
+        gated_reads_on_answer(c, locks);
     /* The rest of the batch may wait for an answer behind these. */
     if (b->answer == ANSWER_INCOMPLETE && n > (b->sent == BATCH_WHOLE ? WHOLE_MAX : 0U))
         b->answer = ANSWER_UNFIT;
-    if (b->answer == ANSWER_COMPLETE &&
-        (b->confirmation == BATCH_CONFIRMED || judge(c, worker_now()) == CONFIRM_YES)) {
+    if (b->answer == ANSWER_COMPLETE && ((b->confirmation == BATCH_CONFIRMED && !needs_locks) ||
+                                         judge(c, worker_now()) == CONFIRM_YES)) {
         confirm(c);
         b->held_whole = false;
         return WHOLE_PASSES;
@@ -136,7 +142,8 @@ static void run_elsewhere(struct client *c)
 static void refute(struct client *c)
 {
     if (c->session.loan == LOAN_GATED || c->batch->answer == ANSWER_UNFIT) {
-        gated_reads_missed(c);
+        loan_choice_missed(c, c->batch->answer == ANSWER_UNFIT ? REFUSAL_LARGE
+                                                               : gated_reads_refusal(c));
         txn_set_request(c, REQUEST_TRIED);
     } else {
         c->w->stats.refuted++;

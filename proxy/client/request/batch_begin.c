@@ -24,9 +24,10 @@
 #include "shared_reads.h"
 #include "proxy/client/route/transaction_node.h"
 #include "proxy/client/own/weak_commits.h"
-#include "proxy/client/transaction/gated_reads.h"
+#include "proxy/client/transaction/loan_choice.h"
 #include "proxy/client/transaction/machine.h"
 #include "proxy/session/listen/channels.h"
+#include "proxy/client/transaction/lent_reads.h"
 
 /* A transaction may name a lower isolation, but the query that applies a session's settings has the role's. */
 static bool role_is_serializable(const struct client *c)
@@ -106,6 +107,7 @@ static enum step_stop link_ready(struct client *c, struct scanned scanned)
     c->batch->confirmation = unconfirmed || gated ? BATCH_UNCONFIRMED : BATCH_CONFIRMED;
     c->batch->held_whole = c->batch->was_held =
         gated || (c->session.loan && (c->batch->facts & BATCH_FETCHES));
+    c->batch->lists_locks = c->session.loan && lent_reads_lists_locks(c);
     if (!session_claims(&c->session)) {
         phase_move(c, PHASE_PREPARING);
         return STEP_AWAITS_SERVER;
@@ -270,7 +272,7 @@ static enum step_stop route(struct client *c, struct scanned scanned)
     const struct topology *t = worker_topo(c->w, c->group->cluster);
     const bool to_primary = r.kind == ROUTE_TO_NODE && t && r.node == t->writer;
     if (UNLIKELY(gated) && (r.kind != ROUTE_TO_NODE || to_primary)) {
-        gated_reads_missed(c);
+        loan_choice_missed(c, REFUSAL_NO_REPLICA);
         return decline_loan(c);
     }
     if (r.kind == ROUTE_WAIT)

@@ -27,6 +27,7 @@
 #include "proxy/client/transaction/transaction_replay.h"
 #include "proxy/client/transaction/machine.h"
 #include "proxy/client/own/weak_commits.h"
+#include "proxy/client/transaction/loan_choice.h"
 
 /* After DISCARD ALL a session-mode client gives its server back. */
 static bool discards(const struct client *c, uint8_t status)
@@ -46,6 +47,8 @@ static void settle_batch(struct client *c, uint8_t status)
     struct group_stats *st = &c->group->stats;
     st->query_time += (uint64_t)(now - c->batch->started);
     time_count(&w->stats.statements, now - c->batch->started);
+    if (status != TX_IDLE && !c->on_replica)
+        loan_choice_explain(c);
     cost_end(c, now);
     if (UNLIKELY(c->batch->ruled))
         client_rules_done(c);

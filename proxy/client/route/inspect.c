@@ -172,6 +172,7 @@ static void batch_add(struct client *c, const struct classification *text)
         b->facts = (b->facts & ~(unsigned)BATCH_CHAINED) | (k->tx.chain ? BATCH_CHAINED : 0U);
     b->facts |= facts_of(k);
     b->may_assign_xid |= k->bits != CLASS_READ && may_assign_xid(k);
+    b->shows |= k->shows;
     b->n_statements += k->n_statements;
     footprint_merge(&b->footprint, &k->footprint);
     /* The catalog lacks a function, or a replica has refused what looks like a read. */

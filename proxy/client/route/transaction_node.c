@@ -21,7 +21,7 @@
 #include "proxy/client/own/own_answers.h"
 #include "proxy/client/state/route_options.h"
 #include "proxy/client/state/server_lease.h"
-#include "proxy/client/transaction/gated_reads.h"
+#include "proxy/client/transaction/loan_choice.h"
 #include "proxy/client/transaction/lent_reads.h"
 #include "proxy/client/transaction/transaction_time.h"
 #include "proxy/client/transaction/machine.h"
@@ -89,7 +89,7 @@ static struct txnode_in input(const struct client *c, unsigned before)
 static void add_loan(const struct client *c, struct txnode_in *in, size_t from)
 {
     struct lendable l;
-    in->expensive = in->lending == LENDS_GATED && gated_reads_pays(c);
+    in->expensive = in->lending == LENDS_GATED && loan_choice_pays(c);
     in->lendable = (in->expensive || (in->lending == LENDS_FRESH && !txn_will_write(c))) &&
                    lent_reads_possible(c, from, &l);
     if (in->expensive && in->lendable && txn_time_in_values(l.values))
@@ -242,7 +242,7 @@ bool txn_lends_behind(struct client *c, size_t n)
 void txn_plan_gate(struct client *c)
 {
     BUG_ON(!c->session.server);
-    if (LIKELY(!txn_is_repeatable(&c->txn) || !gated_reads_pays(c)) || c->on_replica ||
+    if (LIKELY(!txn_is_repeatable(&c->txn) || !loan_choice_pays(c)) || c->on_replica ||
         c->session.loan || c->session.tx != TX_OPEN)
         return;
     struct txnode_in in = input(c, 0);

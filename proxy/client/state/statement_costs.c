@@ -13,6 +13,7 @@
 #include "proxy/wire/decode.h"
 #include "proxy/context/worker.h"
 #include "client.h"
+#include "track_writes.h"
 
 enum { VALUES_MAX = 4096, PARAMETER_MAX = 200 };
 
@@ -110,9 +111,7 @@ static enum primary_context context_of(const struct client *c)
     if (ss->params->isolation == ISOLATION_SERIALIZABLE ||
         (in_transaction && txn_serializable(&c->txn)))
         return PRIMARY_SERIALIZABLE;
-    if (in_transaction && c->group->rules.transaction_reads == TRANSACTION_READS_PRIMARY &&
-        txn_is_repeatable(&c->txn) && !txn_read_only(&c->txn) && !txn_lasts(&c->txn) &&
-        !ss->tx_wrote && !(c->batch->facts & FACT_TELLS_TIME))
+    if (c->batch->movable)
         return PRIMARY_UNWRITTEN;
     if (in_transaction && txn_read_only(&c->txn))
         return PRIMARY_READ_ONLY;
@@ -121,9 +120,12 @@ static enum primary_context context_of(const struct client *c)
 
 static struct primary_call call_of(const struct client *c)
 {
+    const enum primary_context context = context_of(c);
+    const bool may_lend = context == PRIMARY_TRANSACTION || context == PRIMARY_UNWRITTEN;
     return (struct primary_call){.route = c->route_reason,
-                                 .context = (uint8_t)context_of(c),
-                                 .pin = (uint8_t)c->session.pin};
+                                 .context = (uint8_t)context,
+                                 .pin = (uint8_t)c->session.pin,
+                                 .refusal = may_lend ? c->batch->refusal : REFUSAL_NONE};
 }
 
 /* Some of these end with the tag SELECT: CREATE TABLE AS, SELECT INTO, a WITH query that writes. */
@@ -144,14 +146,23 @@ static uint32_t answered_reads(const struct batch *b)
     return n < b->n_statements ? n : b->n_statements;
 }
 
+static unsigned missing_slot(const struct client *c)
+{
+    if (c->batch->refusal == REFUSAL_BUSY_TABLE) {
+        const struct table_reads tables = track_writes_own_tables(c);
+        return last_commits_newest_slot(c->w->proxy, c->group->cluster, c->group->catalog, &tables);
+    }
+    const bool behind =
+        c->route_reason == RR_RECENT || c->route_reason == RR_DIRTY || c->route_reason == RR_FLOOR;
+    return behind ? c->reads.slot : SLOTS_NR;
+}
+
 /* Returns the table whose commit the replicas lacked, or "". Only the WAL stream tells the tables of
  * one slot apart. */
 static const char *table_of(const struct client *c)
 {
-    const unsigned slot = c->reads.slot;
-    const bool behind =
-        c->route_reason == RR_RECENT || c->route_reason == RR_DIRTY || c->route_reason == RR_FLOOR;
-    if (!behind || slot >= SLOTS_NR)
+    const unsigned slot = missing_slot(c);
+    if (slot >= SLOTS_NR)
         return "";
     if (slot < SLOT_FIRST_TABLE)
         return slot == SLOT_ANY_WRITE ? "any table" : "every table";
@@ -165,15 +176,18 @@ static void count_on_primary(struct client *c, uint32_t n, usec_t now)
     const struct batch *b = c->batch;
     const bool plain = b->read || (b->n_statements > 1 && (b->each & CLASS_READ));
     const struct statement *row = plain ? NULL : statements_get(&c->w->costs, b->cost);
-    struct primary_reads reads = {
-        .database = c->group->database, .object = "", .why = call_of(c), .n = n};
+    struct primary_reads reads = {.database = c->group->database,
+                                  .object = "",
+                                  .why = call_of(c),
+                                  .n = n,
+                                  .took = now - b->started};
     if (row && row->learned) {
         reads.why.context = PRIMARY_LEARNED;
     } else if (row && row->cls != REASON_NONE && !is_command(row->cls)) {
         reads.why.cls = row->cls;
         reads.why.required = row->required;
         reads.object = row->token;
-    } else if (!primary_context_decides(&reads.why)) {
+    } else if (!primary_context_decides(&reads.why) || reads.why.refusal == REFUSAL_BUSY_TABLE) {
         reads.object = table_of(c);
     } else if (reads.why.context == PRIMARY_PINNED) {
         reads.object = pin_name(c->session.pin);

@@ -68,8 +68,11 @@ struct txn_tables {
     /* Offsets into `names`: the end of the tables that were read, sent to be locked, and locked. */
     uint16_t read, sent, locked;
     struct table_names names;
-    /* Functions have read these slots, whose names are looked up when they are needed. */
-    struct slotset by_code;
+    /* What replicas have reported besides (owned, or NULL), and how many of those were sent and locked. */
+    struct locked_relations *listed;
+    uint16_t listed_sent, listed_locked;
+    /* The running read has not reported yet. */
+    bool awaits_list;
 };
 
 struct txn_kept {
@@ -79,6 +82,8 @@ struct txn_kept {
     struct lent_portal *portals;
     /* The backend on the primary last got a request then, or 0 before the first. */
     usec_t backend_used_at;
+    /* The primary showed every commit up to here before the BEGIN. */
+    lsn_t shown;
     /* The client gets this answer when the primary has the BEGIN. */
     uint8_t answer_n, answer[BEGIN_ANSWER_MAX];
     /* The BEGIN, and the statements behind it that have changed the modes. */

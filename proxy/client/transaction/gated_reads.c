@@ -5,7 +5,6 @@
 #include "replication/base/bug.h"
 #include "proxy/context/worker.h"
 #include "proxy/core/session/lendable.h"
-#include "proxy/metadata/catalog_ref.h"
 #include "proxy/metadata/last_commits.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/position_query.h"
@@ -14,9 +13,10 @@
 #include "proxy/wire/decode.h"
 #include "proxy/wire/encode.h"
 #include "proxy/client/state/client.h"
-
-/* A larger answer could not be held, and its time is mostly that of sending it. */
-enum { ANSWER_MAX = WORKER_BUF * 3 / 4 };
+#include "lent_reads.h"
+#include "loan_choice.h"
+#include "table_locks.h"
+#include "replication/manager.h"
 
 /* The first row is missing if the transaction has written, or turns out to be SERIALIZABLE. */
 static const char GATE_SQL[] =
@@ -34,12 +34,30 @@ static const char BEGIN_SQL[] =
     "greatest(pg_catalog.pg_last_wal_replay_lsn(),pg_catalog.pg_last_wal_receive_lsn())"
     "," SERVER_LOAD_TIME_SQL " FROM pg_catalog.pg_stat_get_wal_receiver() WHERE pid IS NOT NULL";
 
+/* The steps of a loan. A read whose Parse has taken all its locks stays at the first one. */
+enum gated_step {
+    /* The rule of gate.h judges its rows. */
+    GATED_ROWS = 0,
+    /* The replica has the same rows, and has yet to list the read's locks. */
+    GATED_LISTING,
+    GATED_LOCKING,
+    /* The primary has them. The stream must show that no DDL came before. */
+    GATED_LOCKED,
+    GATED_PROVEN,
+    GATED_FAILED
+};
+
 struct gated_read {
+    enum gated_step step;
+    bool lists_locks;
+    enum loan_refusal refusal;
     struct gate_facts facts;
     struct table_reads tables;
     uint64_t epoch;
-    /* The replica has answered BEGIN_SQL then, or 0. */
-    usec_t begun_at;
+    /* When the replica has answered BEGIN_SQL and the read, or 0; and since when the present step waits. */
+    usec_t begun_at, answered_at, waits_since;
+    /* It is owned, and may be NULL. */
+    struct locked_relations *listed;
     struct gate_snapshot snapshot;
 };
 
@@ -55,66 +73,19 @@ static const struct topology *topology_of(const struct client *c)
     return t;
 }
 
-static struct gate_history *history_of(const struct client *c)
+void gated_reads_on_begin(struct client *c)
 {
-    return c->batch->n_statements > 0 ? statements_gate(&c->w->costs, c->batch->cost) : NULL;
-}
-
-/* -- which reads ------------------------------------------------------------------------------- */
-
-bool gated_reads_pays(const struct client *c)
-{
-    const struct batch *b = c->batch;
-    const struct catalog_ref *catalog = c->group->catalog;
-    const struct gate_history *h = b->others & CLASS_READ ? history_of(c) : NULL;
-    if (LIKELY(!h || !gate_is_expensive(h, gates_of(c)->round_trip)) || h->skips > 0)
-        return false;
-    const unsigned begins = txn_is_at(&c->txn, TXN_OPENING);
-    const unsigned unlocked = FOOTPRINT_BY_CODE | FOOTPRINT_CHILDREN | FOOTPRINT_CATALOGS;
-    if (b->n_statements != 1 + begins || (b->facts & BATCH_PRIMARY) || !catalog ||
-        (catalog->cat.facts & CATALOG_FACT_NO_GATE) || (b->footprint.facts & unlocked))
-        return false;
-    const struct table_reads tables = track_writes_own_tables(c);
-    return !tables.incomplete && !slotset_has(&tables.slots, SLOT_ANY_WRITE) &&
-           !slotset_empty(&tables.slots) && track_writes_commits(c, &tables).seen != 0;
-}
-
-bool gated_reads_is_brief(const struct client *c)
-{
-    const struct gate_history *h = history_of(c);
-    return h && gate_is_brief(h, gates_of(c)->round_trip);
-}
-
-void gated_reads_learn(struct client *c)
-{
-    const struct batch *b = c->batch;
-    const bool lent = c->session.loan != LOAN_NONE;
-    if (b->error != BATCH_FINE || (lent ? !b->was_held : c->on_replica))
-        return;
-    const usec_t took = c->activity.ready_at - b->started;
-    const bool is_query =
-        b->others == CLASS_READ && b->n_statements == 1 && b->selects == b->completed;
-    struct gate_history *h = is_query ? history_of(c) : NULL;
-    if (!lent)
-        gates_of(c)->round_trip = gate_best_time(gates_of(c)->round_trip, took);
-    if (h && lent)
-        gate_history_lent(h, took, true);
-    else if (h)
-        gate_history_ran(h, b->answer_bytes > ANSWER_MAX ? 1 : took);
-}
-
-void gated_reads_missed(struct client *c)
-{
-    struct gate_history *h = history_of(c);
-    if (h)
-        gate_history_lent(h, 0, false);
+    BUG_ON(!c->txn.kept);
+    c->txn.kept->shown = topology_of(c)->sample.visible_lsn;
 }
 
 void gated_reads_forget(struct client *c)
 {
     BUG_ON(!c->txn.kept);
-    if (UNLIKELY(c->txn.kept->gated != NULL))
-        free(c->txn.kept->gated);
+    if (LIKELY(!c->txn.kept->gated))
+        return;
+    free(c->txn.kept->gated->listed);
+    free(c->txn.kept->gated);
     c->txn.kept->gated = NULL;
 }
 
@@ -174,14 +145,16 @@ bool gated_reads_send_gate(struct client *c)
     static const struct internal gate = {.form = INTERNAL_PORTAL, .answer.row = on_gate_row};
     struct txn_kept *k = c->txn.kept;
     BUG_ON(!k || !c->session.server || c->on_replica);
-    if (!k->gated)
-        k->gated = malloc(sizeof(*k->gated));
+    gated_reads_forget(c);
+    k->gated = malloc(sizeof(*k->gated));
     if (!k->gated)
         return false;
-    k->gated->facts = (struct gate_facts){0};
-    k->gated->tables = track_writes_own_tables(c);
-    k->gated->epoch = topology_of(c)->epoch;
-    k->gated->begun_at = 0;
+    *k->gated = (struct gated_read){.lists_locks = batch_locks_more(c->batch),
+                                    .refusal = REFUSAL_UNPROVEN,
+                                    .tables = track_writes_own_tables(c),
+                                    .epoch = topology_of(c)->epoch};
+    if (!txn_lasts(&c->txn))
+        gated_reads_on_begin(c);
     return send_locks(c) && session_prepare_run(&c->session, SID_GATE, GATE_SQL, &gate);
 }
 
@@ -205,13 +178,14 @@ bool gated_reads_open(struct client *c)
     struct gated_read *g = c->txn.kept->gated;
     const struct server *s = c->session.server;
     BUG_ON(!g || !s);
+    gate_baseline_add(&gates_of(c)->baseline, worker_now() - c->batch->started, true);
     if (g->facts.inserted && server_current(s) && s->pool->node == topology_of(c)->writer) {
         g->facts.inserted = gate_end_of_wal(g->facts.inserted);
         g->facts.bound = first_inserted(c, g);
         if (gated_reads_judge(c) != GATE_DIFFERS)
             return true;
     }
-    gated_reads_missed(c);
+    loan_choice_missed(c, g->refusal);
     return false;
 }
 
@@ -229,8 +203,10 @@ static void on_position(struct server *s, const uint8_t *body, size_t n)
 
 static void on_begun(struct server *s, const struct pl_entry *e)
 {
-    if (e->fate == PL_DONE)
-        client_of(s->lease)->txn.kept->gated->begun_at = worker_now();
+    if (e->fate == PL_DONE) {
+        struct gated_read *g = client_of(s->lease)->txn.kept->gated;
+        g->begun_at = g->waits_since = worker_now();
+    }
     setup_on_ended(s, e);
 }
 
@@ -247,6 +223,73 @@ bool gated_reads_send_begin(struct client *c)
     return true;
 }
 
+bool gated_reads_lists_locks(const struct client *c)
+{
+    BUG_ON(!c->txn.kept->gated);
+    return c->txn.kept->gated->lists_locks;
+}
+
+void gated_reads_on_answer(struct client *c, struct slice locks)
+{
+    struct gated_read *g = c->txn.kept->gated;
+    BUG_ON(!g);
+    if (g->answered_at)
+        return;
+    g->answered_at = worker_now();
+    if (g->lists_locks && !table_locks_add_row(&g->listed, (const uint8_t *)locks.p, locks.n))
+        g->step = GATED_FAILED;
+}
+
+usec_t gated_reads_worked(const struct client *c)
+{
+    const struct gated_read *g = c->txn.kept->gated;
+    BUG_ON(!g);
+    return g->answered_at - g->begun_at;
+}
+
+/* -- the locks that the replica has listed ----------------------------------------------------- */
+
+static void on_locked(struct server *s, const struct pl_entry *e)
+{
+    if (e->fate != PL_DONE)
+        return;
+    struct client *c = client_of(s->lease);
+    struct gated_read *g = c->txn.kept->gated;
+    err_clear(&s->refused);
+    if (g->step != GATED_LOCKING || c->session.lease.wait.reason != WAIT_UNCONFIRMED)
+        return;
+    const bool locked = g->facts.inserted && topology_of(c)->epoch == g->epoch;
+    g->step = locked ? GATED_LOCKED : GATED_FAILED;
+    g->facts.bound = g->facts.inserted = gate_end_of_wal(g->facts.inserted);
+    if (locked && !txn_lasts(&c->txn))
+        g->facts.bound = first_inserted(c, g);
+    wait_check_soon(&c->session.lease.wait);
+}
+
+/* A second gate follows the locks. It gives no row if they have failed. */
+static bool send_listed_locks(struct client *c, struct gated_read *g)
+{
+    static const struct internal locks = {.at_once = true, .answer.row = on_gate_row};
+    static const struct internal undo = {.at_once = true, .answer.ended = on_locked};
+    char sql[LOCKED_RELATIONS_TEXT_MAX + 1024 + sizeof(GATE_SQL)];
+    struct strbuf b;
+    strbuf_init(&b, sql, sizeof(sql));
+    strbuf_adds(&b, TABLE_LOCKS_BEGIN);
+    locked_relations_lock_sql(g->listed, &b);
+    strbuf_addf(&b, TABLE_LOCKS_END ";%s", GATE_SQL);
+    BUG_ON(b.truncated);
+    g->facts.inserted = 0;
+    g->waits_since = worker_now();
+    c->txn.facts &= (uint8_t)~TXN_TIMER_STOPPED;
+    struct server *s = c->session.parked;
+    if (!s || !internal_send(s, &locks, sql) || !internal_send(s, &undo, TABLE_LOCKS_UNDO))
+        return false;
+    lent_reads_stop_timer(c);
+    return true;
+}
+
+/* -- the verdict ------------------------------------------------------------------------------- */
+
 /* A snapshot mostly adds a few commits to one whose commits the stream has brought. */
 static void lower_bound(const struct client *c, struct gated_read *g)
 {
@@ -260,28 +303,94 @@ static void lower_bound(const struct client *c, struct gated_read *g)
         *streamed = g->snapshot;
 }
 
+static void await_stream(const struct client *c, const struct gated_read *g)
+{
+    if (!last_commits_await(c->w, c->group->cluster, g->facts.commits.seen + 1))
+        position_query_wake(c->w, c->group->cluster);
+}
+
+static void want_shown(const struct client *c)
+{
+    enum { AT_MOST_EVERY = 100 * USEC_PER_MS };
+    const usec_t now = worker_now();
+    if (now - gates_of(c)->sampled_at < AT_MOST_EVERY)
+        return;
+    gates_of(c)->sampled_at = now;
+    manager_want_sample(c->w->proxy->manager, c->group->cluster, SAMPLE_VISIBLE);
+}
+
+static enum gate_verdict judge_rows(struct client *c, struct gated_read *g)
+{
+    const int cluster = c->group->cluster;
+    BUG_ON(!g->facts.inserted);
+    if (g->begun_at && !g->facts.after)
+        return GATE_DIFFERS;
+    g->facts.commits = track_writes_commits(c, &g->tables);
+    g->facts.first_unseen =
+        last_commits_first_unseen(c->w->proxy, cluster, &g->snapshot, c->txn.kept->shown);
+    /* Beside a long writer, only a replica can tell what the primary shows. */
+    if (g->facts.first_unseen == 0 || g->snapshot.xmax - g->snapshot.xmin > GATE_COMMITS_MAX / 2)
+        want_shown(c);
+    lower_bound(c, g);
+    const enum gate_verdict verdict = gate_judge(&g->facts);
+    if (verdict == GATE_PENDING && g->begun_at)
+        await_stream(c, g);
+    if (verdict == GATE_DIFFERS && g->facts.first_unseen && g->facts.commits.committed)
+        g->refusal = REFUSAL_BUSY_TABLE;
+    return verdict;
+}
+
+/* Commits to the tables do not matter any more. DDL raises the position of a read without any table too. Only a snapshot that is
+ * newer than the locks can lower the bound. */
+static enum gate_verdict judge_locks(struct client *c, struct gated_read *g)
+{
+    const struct table_commits ddl =
+        track_writes_commits(c, &(struct table_reads){.map_id = g->tables.map_id});
+    if (ddl.seen == 0 || ddl.last > g->facts.commits.last)
+        return GATE_DIFFERS;
+    g->facts.commits.seen = ddl.seen;
+    if (!txn_lasts(&c->txn))
+        lower_bound(c, g);
+    if (ddl.seen < g->facts.bound) {
+        await_stream(c, g);
+        return GATE_PENDING;
+    }
+    g->step = GATED_PROVEN;
+    return GATE_SAME;
+}
+
 enum gate_verdict gated_reads_judge(struct client *c)
 {
     struct gated_read *g = c->txn.kept->gated;
-    const int cluster = c->group->cluster;
-    BUG_ON(!g || !g->facts.inserted);
-    if (topology_of(c)->epoch != g->epoch || (g->begun_at && !g->facts.after))
+    BUG_ON(!g);
+    if (topology_of(c)->epoch != g->epoch)
         return GATE_DIFFERS;
-    g->facts.commits = track_writes_commits(c, &g->tables);
-    g->facts.first_unseen = last_commits_first_unseen(c->w->proxy, cluster, &g->snapshot);
-    lower_bound(c, g);
-    const enum gate_verdict verdict = gate_judge(&g->facts);
-    if (verdict == GATE_PENDING && g->begun_at &&
-        !last_commits_await(c->w, cluster, g->facts.commits.seen + 1))
-        position_query_wake(c->w, cluster);
-    return verdict;
+    if (g->step == GATED_ROWS) {
+        const enum gate_verdict verdict = judge_rows(c, g);
+        if (verdict != GATE_SAME || !g->lists_locks)
+            return verdict;
+        g->step = GATED_LISTING;
+    }
+    if (g->step == GATED_LISTING && g->answered_at && g->listed->n > 0)
+        g->step = send_listed_locks(c, g) ? GATED_LOCKING : GATED_FAILED;
+    if (g->step == GATED_LOCKED)
+        return judge_locks(c, g);
+    return g->step == GATED_LOCKING  ? GATE_PENDING
+           : g->step == GATED_FAILED ? GATE_DIFFERS
+                                     : GATE_SAME;
+}
+
+enum loan_refusal gated_reads_refusal(const struct client *c)
+{
+    BUG_ON(!c->txn.kept->gated);
+    return c->txn.kept->gated->refusal;
 }
 
 usec_t gated_reads_deadline(const struct client *c)
 {
     const struct gated_read *g = c->txn.kept->gated;
-    const struct gate_history *h = history_of(c);
+    const struct gate_history *h = loan_choice_history(c);
     const usec_t usual = c->group->rules.freshness_wait;
     BUG_ON(!g);
-    return g->begun_at ? g->begun_at + (h ? gate_patience(h, usual) : usual) : USEC_NEVER;
+    return g->begun_at ? g->waits_since + (h ? gate_patience(h, usual) : usual) : USEC_NEVER;
 }

@@ -19,6 +19,7 @@
 #include "session_timeouts.h"
 #include "table_locks.h"
 #include "transaction.h"
+#include "gated_reads.h"
 
 /* These system columns change without a commit, or are not in the WAL. */
 static bool shows_row_header(const char *sql)
@@ -51,7 +52,7 @@ bool lent_reads_possible(const struct client *c, size_t from, struct lendable *l
 static bool needs_block(const struct client *c)
 {
     const struct pool_group *g = c->group;
-    if (c->batch->n_local > 0 || c->session.tx == TX_FAILED ||
+    if (c->txn.kept->tables.awaits_list || c->batch->n_local > 0 || c->session.tx == TX_FAILED ||
         c->session.params->isolation == ISOLATION_REPEATABLE_READ ||
         role_defaults_isolation(g) != ISOLATION_READ_COMMITTED ||
         (g->role.serializable_until && worker_now() < g->role.serializable_until))
@@ -82,17 +83,30 @@ bool lent_reads_probe(struct client *c, const uint8_t *body, size_t n)
     return answer_expect(c->session.server, PL_EXECUTE_HIDDEN, NULL, NULL);
 }
 
+bool lent_reads_lists_locks(const struct client *c)
+{
+    return c->session.loan == LOAN_GATED
+               ? gated_reads_lists_locks(c)
+               : c->session.loan == LOAN_BLOCK && c->txn.kept->tables.awaits_list;
+}
+
 bool lent_reads_follow(struct client *c)
 {
+    static const struct internal list = {
+        .answer = {.row = table_locks_on_list, .ends_batch = true}};
     static const struct internal commit = {.form = INTERNAL_QUERY};
     BUG_ON(!c->session.loan);
+    if (UNLIKELY(c->batch->lists_locks) &&
+        !internal_send(c->session.server, &list, LOCKED_RELATIONS_SQL))
+        return false;
     return c->session.loan == LOAN_BARE || internal_send(c->session.server, &commit, "COMMIT");
 }
 
 uint8_t lent_reads_status(const struct client *c, uint8_t status)
 {
     BUG_ON(!c->session.loan);
-    if (c->session.loan != LOAN_BARE)
+    /* A cancel request that meets the query for the locks has come too late for the read. */
+    if (c->session.loan != LOAN_BARE && !(c->batch->lists_locks && c->session.tx == TX_OPEN))
         return status;
     return c->batch->error == BATCH_FINE ? TX_OPEN : TX_FAILED;
 }

@@ -32,6 +32,8 @@ bool lent_reads_possible(const struct client *c, size_t from, struct lendable *l
  * false instead if DDL waits for the transaction's locks, and the primary can take them. */
 bool lent_reads_begin(struct client *c) MUST_CHECK;
 
+/* Returns the value of batch.lists_locks for a batch that has got its connection. */
+bool lent_reads_lists_locks(const struct client *c);
 /* Collect what goes behind an Execute of the lent batch, and behind its last message. False: no
  * room. */
 bool lent_reads_probe(struct client *c, const uint8_t *body, size_t n) MUST_CHECK;

@@ -310,6 +310,8 @@ bool txn_send_begin(struct client *c)
     static const struct internal show = {.form = INTERNAL_QUERY, .answer.row = on_isolation};
     const struct txn *t = &c->txn;
     struct server *s = c->session.server;
+    if (t->kept && !c->on_replica)
+        gated_reads_on_begin(c);
     if (!c->session.deferred)
         return true;
     if (!t->kept)

@@ -6,7 +6,7 @@
 #include "proxy/context/worker.h"
 #include "proxy/pool/pool.h"
 #include "proxy/client/state/client.h"
-#include "gated_reads.h"
+#include "loan_choice.h"
 #include "lent_portals.h"
 #include "lent_reads.h"
 #include "local_statements.h"
@@ -56,7 +56,7 @@ static unsigned facts_after(const struct client *c, uint8_t status)
     /* Nothing stays of what is said to a failed transaction. */
     if (status != TX_OPEN && c->session.tx == TX_FAILED)
         return facts;
-    if (b->others & ~plain)
+    if ((b->others & ~plain) && !batch_only_shows(b))
         facts |= leaves_reads_alone(c) ? TXN_HOLDS : TXN_UNREPEATABLE;
     /* On a replica, a guess about new code must not get later statements refused. Dynamic SQL
      * that read_functions lists is more than that guess: it may have run a SET LOCAL. */
@@ -115,7 +115,8 @@ void txn_settle(struct client *c, uint8_t status)
     const struct batch *b = c->batch;
     if (t->kept) {
         txn_learn(c, status);
-        gated_reads_learn(c);
+        loan_choice_learn(c);
+        table_locks_settle(c);
     }
     if (status == TX_IDLE) {
         if (t->place != TXN_NONE)

@@ -1,18 +1,20 @@
 #include "table_locks.h"
 
+#include <stdlib.h>
+
 #include "replication/base/bug.h"
 #include "proxy/context/note.h"
 #include "proxy/context/proxy.h"
 #include "proxy/context/worker.h"
 #include "proxy/core/session/lendable.h"
-#include "proxy/core/sql/file_map.h"
 #include "proxy/metadata/catalog_ref.h"
 #include "proxy/pool/pool.h"
 #include "proxy/session/setup.h"
 #include "proxy/client/state/client.h"
-#include "gated_reads.h"
+#include "loan_choice.h"
 #include "lent_reads.h"
 #include "machine.h"
+#include "proxy/wire/decode.h"
 
 /* DDL repeats its request more often, and then keeps new readers away by replica_locks.h. */
 static const usec_t WANTED_FOR = 100 * USEC_PER_MS;
@@ -30,9 +32,14 @@ void table_locks_note(struct client *c, struct slice sql, bool backslash)
         table_names_add(&c->txn.kept->tables.names, sql, backslash);
 }
 
+static uint16_t n_listed(const struct txn_tables *t)
+{
+    return t->listed ? t->listed->n : 0;
+}
+
 static bool has_unsent(const struct txn_tables *t)
 {
-    return t->read > t->sent || !slotset_empty(&t->by_code);
+    return t->read > t->sent || n_listed(t) > t->listed_sent;
 }
 
 static void count(struct client *c, struct txn_tables *t)
@@ -56,7 +63,7 @@ void table_locks_uncount(struct client *c)
 
 static void uncount_if_locked(struct client *c, const struct txn_tables *t)
 {
-    if (t->locked == t->read && !has_unsent(t))
+    if (t->locked == t->read && t->listed_locked == n_listed(t) && !t->awaits_list)
         table_locks_uncount(c);
 }
 
@@ -67,41 +74,62 @@ bool table_locks_wanted(const struct client *c)
            read_locks_wanted(&c->w->proxy->read_locks, t->database, worker_now());
 }
 
-/* The catalog does not tell which schema's table a function reads. Locks on all tables of that name
- * would block the DDL of other tenants, and could overflow the list. */
-static bool reads_ambiguous_name(const struct client *c)
+bool table_locks_can_list(const struct client *c)
 {
-    const struct file_map *map = c->group->catalog ? c->group->catalog->files : NULL;
-    SLOTSET_FOR_EACH (slot, &c->batch->footprint.reads)
-        if (map && slotset_has(&map->ambiguous, slot))
-            return true;
-    return false;
+    return c->group->catalog && !(c->group->catalog->cat.facts & CATALOG_FACT_HIDDEN_LOCKS);
 }
 
 bool table_locks_take(struct client *c)
 {
     struct txn_tables *t = &c->txn.kept->tables;
-    const struct footprint *f = &c->batch->footprint;
-    const bool by_code = (f->facts & FOOTPRINT_BY_CODE) && c->w->conf->routing.table_lock_wait > 0;
-    if (t->names.overflowed || (by_code && reads_ambiguous_name(c)))
+    const bool lists = batch_locks_more(c->batch) && c->w->conf->routing.table_lock_wait > 0;
+    if (t->names.overflowed || (lists && !table_locks_can_list(c)))
         return false;
-    if (t->names.len == t->locked && !by_code)
+    if (t->names.len == t->locked && !lists)
         return true;
     count(c, t);
     if (UNLIKELY(table_locks_wanted(c))) {
+        table_locks_settle(c);
         uncount_if_locked(c, t);
         return false;
     }
     t->read = t->names.len;
-    if (UNLIKELY(by_code))
-        slotset_merge(&t->by_code, &f->reads);
+    t->awaits_list = lists;
     return true;
+}
+
+bool table_locks_add_row(struct locked_relations **list, const uint8_t *body, size_t n)
+{
+    struct reader row = reader_of(body, n);
+    struct slice value;
+    if (!*list && (*list = malloc(sizeof(**list))) != NULL)
+        (*list)->n = 0;
+    return *list && read_u16(&row) == 1 && decode_value_next(&row, &value) &&
+           locked_relations_add(*list, value);
+}
+
+void table_locks_on_list(struct server *s, const uint8_t *body, size_t n)
+{
+    struct client *c = client_of(s->lease);
+    struct txn_tables *t = &c->txn.kept->tables;
+    if (t->awaits_list && c->batch->error == BATCH_FINE &&
+        !table_locks_add_row(&t->listed, body, n))
+        t->names.overflowed = true;
+}
+
+void table_locks_settle(struct client *c)
+{
+    struct txn_tables *t = &c->txn.kept->tables;
+    if (LIKELY(!t->awaits_list))
+        return;
+    t->awaits_list = false;
+    uncount_if_locked(c, t);
 }
 
 void table_locks_on_restart(struct client *c)
 {
     struct txn_tables *t = &c->txn.kept->tables;
-    t->sent = t->locked = 0;
+    t->sent = t->locked = t->listed_sent = t->listed_locked = 0;
     t->read = t->names.len;
     if (has_unsent(t) && c->session.tx == TX_OPEN)
         count(c, t);
@@ -110,35 +138,24 @@ void table_locks_on_restart(struct client *c)
 void table_locks_release(struct client *c)
 {
     struct txn_tables *t = c->txn.kept ? &c->txn.kept->tables : NULL;
-    if (!t || (t->names.len == 0 && !list_linked(&t->node)))
+    if (!t || (t->names.len == 0 && !t->listed && !t->awaits_list && !list_linked(&t->node)))
         return;
     table_locks_uncount(c);
-    t->names.len = t->read = t->sent = t->locked = 0;
-    t->names.overflowed = false;
-    t->by_code = (struct slotset){0};
+    t->names.len = t->read = t->sent = t->locked = t->listed_sent = t->listed_locked = 0;
+    t->names.overflowed = t->awaits_list = false;
+    free(t->listed);
+    t->listed = NULL;
 }
 
 /* -- real locks -------------------------------------------------------------------------------- */
 
-/* Writes the statement that locks all that was read. Returns false if there is nothing to lock. */
-static bool write_statement(struct client *c, struct strbuf *sql)
+/* Writes the statement that locks all that was read. */
+static void write_statement(struct txn_tables *t, struct strbuf *sql)
 {
-    struct txn_tables *t = &c->txn.kept->tables;
-    const struct file_map *map = c->group->catalog ? c->group->catalog->files : NULL;
-    const bool by_code = map && !slotset_empty(&t->by_code);
-    for (size_t i = 0; by_code && i < map->n_files && !t->names.overflowed; i++) {
-        const struct mapped_file *f = &map->files[i];
-        if (f->kind == FILE_TABLE && f->name && slotset_has(&t->by_code, f->slot))
-            table_names_add_file(&t->names, (uint32_t)(f->key >> 32), (uint32_t)f->key);
-    }
-    t->by_code = (struct slotset){0};
-    t->sent = t->read = by_code ? t->names.len : t->read;
-    if (t->read > 0)
-        table_names_lock_sql(&t->names, t->read, sql);
-    else
-        table_locks_uncount(c);
+    table_names_lock_sql(&t->names, t->read, t->listed, t->listed_sent, sql);
     BUG_ON(sql->truncated);
-    return t->read > 0;
+    t->sent = t->read;
+    t->listed_sent = n_listed(t);
 }
 
 static void on_locked(struct server *s, const struct pl_entry *e)
@@ -148,6 +165,7 @@ static void on_locked(struct server *s, const struct pl_entry *e)
     struct client *c = client_of(s->lease);
     struct txn_tables *t = &c->txn.kept->tables;
     t->locked = t->sent;
+    t->listed_locked = t->listed_sent;
     uncount_if_locked(c, t);
 }
 
@@ -167,7 +185,7 @@ static bool is_brief(const struct client *c)
         return false;
     if (b->others == CLASS_TX_COMMIT || b->others == CLASS_TX_ROLLBACK)
         return true;
-    return b->others == CLASS_READ && gated_reads_is_brief(c) &&
+    return b->others == CLASS_READ && loan_choice_is_brief(c) &&
            read_locks_quiet(&c->w->proxy->read_locks, worker_now());
 }
 
@@ -185,18 +203,18 @@ bool table_locks_send_setup(struct client *c)
         return true;
     if (c->on_replica || c->session.setup_failures > 0)
         table_locks_release(c);
-    t->sent = t->locked = 0;
+    t->sent = t->locked = t->listed_sent = t->listed_locked = 0;
     strbuf_init(&s, sql, sizeof(sql));
-    if (LIKELY(!has_unsent(t)) || is_brief(c) || !write_statement(c, &s))
+    if (LIKELY(!has_unsent(t)) || is_brief(c))
         return true;
+    write_statement(t, &s);
     if (!internal_send(c->session.server, &setup, sql))
         return false;
     internal_add_flush(&c->w->gather);
     return true;
 }
 
-/* The second Query undoes the first one if that has failed, and else only its last savepoint. */
-static bool send_within(struct client *c, struct server *s, bool at_once)
+static NOINLINE bool send_within(struct client *c, struct server *s, bool at_once)
 {
     static const struct internal locks[] = {{.at_once = false}, {.at_once = true}};
     static const struct internal ends[] = {{.answer.ended = on_locked},
@@ -204,13 +222,12 @@ static bool send_within(struct client *c, struct server *s, bool at_once)
     char sql[TABLE_NAMES_SQL_MAX + 128];
     struct strbuf b;
     strbuf_init(&b, sql, sizeof(sql));
-    strbuf_adds(&b, "SAVEPOINT tanist_locks;");
-    if (!write_statement(c, &b))
-        return true;
-    strbuf_adds(&b, ";RELEASE tanist_locks;SAVEPOINT tanist_locks");
+    strbuf_adds(&b, TABLE_LOCKS_BEGIN);
+    write_statement(&c->txn.kept->tables, &b);
+    strbuf_adds(&b, TABLE_LOCKS_END);
     c->txn.facts &= (uint8_t)~TXN_TIMER_STOPPED;
     return internal_send(s, &locks[at_once], sql) &&
-           internal_send(s, &ends[at_once], "ROLLBACK TO tanist_locks;RELEASE tanist_locks");
+           internal_send(s, &ends[at_once], TABLE_LOCKS_UNDO);
 }
 
 bool table_locks_precede(struct client *c)
@@ -237,15 +254,30 @@ static void lock_now(struct client *c)
     }
 }
 
+/* Nobody knows the locks of such a read before its end. If that is late, and the DDL may concern it, it takes them on the primary. */
+static void move_slow_read(struct client *c, const struct txn_tables *t)
+{
+    struct slotset tables = c->batch->footprint.reads;
+    const usec_t now = worker_now();
+    slotset_add(&tables, SLOT_ANY_TABLE);
+    if (c->session.server && c->batch->lists_locks && c->batch->confirmation == BATCH_CONFIRMED &&
+        now - c->batch->started > c->w->conf->routing.table_lock_wait / 2 &&
+        read_locks_excluded(&c->w->proxy->read_locks, t->database, &tables, now))
+        c->session.lease.ops->blocked(&c->session.lease);
+}
+
 static void on_wanted(void *worker, const void *database)
 {
     const struct list *holders = &((struct worker *)worker)->transactions.holders;
     for (struct list_node *n = list_first(holders), *next; n; n = next) {
         const struct txn_tables *t = LIST_ENTRY(n, struct txn_tables, node);
         next = list_next(holders, n);
-        if (t->database == *(const uint32_t *)database && has_unsent(t) &&
-            t->client->session.tx == TX_OPEN)
+        if (t->database != *(const uint32_t *)database || t->client->session.tx != TX_OPEN)
+            continue;
+        if (has_unsent(t))
             lock_now(t->client);
+        else if (t->awaits_list)
+            move_slow_read(t->client, t);
     }
 }
 

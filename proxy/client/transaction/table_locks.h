@@ -2,7 +2,9 @@
  *
  * At first it is only counted (context/read_locks.h). It takes real locks on the primary ahead of a
  * statement that may take long, and when DDL asks for that. The DDL waits until all have done so. So
- * the waiting for their end, lock_timeout, NOWAIT and deadlocks are PostgreSQL's. */
+ * the waiting for their end, lock_timeout, NOWAIT and deadlocks are PostgreSQL's.
+ *
+ * The tables are those that the reads name. For a read through functions or partitions, its replica lists them. */
 #ifndef TANIST_CLIENT_TABLE_LOCKS_H
 #define TANIST_CLIENT_TABLE_LOCKS_H
 
@@ -12,12 +14,29 @@
 #include "replication/base/str.h"
 
 struct client;
+struct locked_relations;
+struct server;
+
+/* Statements between the first two cannot fail the transaction, if the third one follows as a Query of its own. That undoes them after an
+ * error, and else only the last savepoint. */
+#define TABLE_LOCKS_BEGIN "SAVEPOINT tanist_locks;"
+#define TABLE_LOCKS_END   ";RELEASE tanist_locks;SAVEPOINT tanist_locks"
+#define TABLE_LOCKS_UNDO  "ROLLBACK TO tanist_locks;RELEASE tanist_locks"
 
 /* Notes the relations of a read that is being inspected. */
 void table_locks_note(struct client *c, struct slice sql, bool backslash);
 /* Counts the transaction as a holder of those, ahead of a loan. Returns false if the read should
  * run on the primary instead. */
 bool table_locks_take(struct client *c) MUST_CHECK;
+/* Takes in that the batch was answered. */
+void table_locks_settle(struct client *c);
+
+/* Returns true if the session may run LOCKED_RELATIONS_SQL. */
+bool table_locks_can_list(const struct client *c);
+/* Takes its row for the transaction. */
+void table_locks_on_list(struct server *s, const uint8_t *body, size_t n);
+/* Adds such a row to *list, which is made (owned; free) if it is NULL. Returns false if the list then lacks something. */
+bool table_locks_add_row(struct locked_relations **list, const uint8_t *body, size_t n) MUST_CHECK;
 
 /* Collect the real locks that the batch needs: behind the BEGIN on a new connection, and on the
  * transaction's backend. False: no room. */

@@ -118,9 +118,9 @@ void txn_learn(struct client *c, uint8_t status)
     struct txn *b = &c->txn;
     const struct batch *batch = c->batch;
     if (!b->kind) {
-        const bool reads = !(batch->each & ~(unsigned)(CLASS_READ | CLASS_TX_BEGIN));
+        const bool reads = !(batch->others & ~(unsigned)(CLASS_READ | CLASS_TX_BEGIN));
         if (batch_has_statement(batch))
-            b->kind = reads && !b->read_only && txn_lending(c) == LENDS_FRESH
+            b->kind = reads && !b->read_only && !txn_lasts(b) && txn_lending(c) != LENDS_NOTHING
                           ? txkinds_of(batch->cost)
                           : NO_KIND;
         return;
@@ -129,7 +129,8 @@ void txn_learn(struct client *c, uint8_t status)
         return;
     /* set_config() is a volatile function too. */
     const bool wrote = (batch->each & CLASS_WRITE) ||
-                       ((batch->each & CLASS_UNKNOWN) && !(batch->facts & FACT_BY_VALUE));
+                       ((batch->others & CLASS_UNKNOWN) && !(batch->facts & FACT_BY_VALUE) &&
+                        !batch_only_shows(batch));
     if (!wrote && status != TX_IDLE && !(batch->facts & BATCH_CHAINS))
         return;
     /* A transaction that has failed did not get as far as its writes. */

@@ -1,11 +1,8 @@
 #include "gate.h"
 
-#include <assert.h>
 #include <string.h>
 
 #include "replication/base/bug.h"
-
-static_assert((1 << GATE_MISSES_MAX) - 1 <= UINT8_MAX, "gate_history.skips holds it");
 
 /* -- snapshots --------------------------------------------------------------------------------- */
 
@@ -48,17 +45,23 @@ static bool precedes(uint32_t a, uint32_t b)
     return (int32_t)(a - b) < 0;
 }
 
-void gate_commits_reset(struct gate_commits *c, uint32_t next_xid)
+void gate_commits_reset(struct gate_commits *c, lsn_t from, uint32_t next_xid)
 {
     /* A new primary gives out ids again that the old one had used. */
     if (c->next != c->horizon)
         memset(c->ring, 0, sizeof(c->ring));
     c->horizon = c->next = next_xid;
+    c->forgotten = from;
 }
 
 void gate_commits_add(struct gate_commits *c, uint32_t xid, lsn_t end)
 {
-    if (xid == 0 || c->horizon == 0 || precedes(xid, c->horizon))
+    if (xid == 0 || c->horizon == 0)
+        return;
+    const bool is_old = precedes(xid, c->horizon);
+    const lsn_t dropped = is_old ? end : c->ring[xid % GATE_COMMITS_MAX].end;
+    c->forgotten = dropped > c->forgotten ? dropped : c->forgotten;
+    if (is_old)
         return;
     c->ring[xid % GATE_COMMITS_MAX].xid = xid;
     c->ring[xid % GATE_COMMITS_MAX].end = end;
@@ -75,10 +78,11 @@ static lsn_t lower_to_commit(const struct gate_commits *c, uint32_t xid, lsn_t f
     return committed && end < first ? end : first;
 }
 
-lsn_t gate_first_unseen(const struct gate_commits *c, const struct gate_snapshot *s)
+lsn_t gate_first_unseen(const struct gate_commits *c, const struct gate_snapshot *s, lsn_t shown)
 {
     BUG_ON(s->n_running > GATE_RUNNING_MAX);
-    if (c->horizon == 0 || precedes(s->xmin, c->horizon) || precedes(s->xmax, s->xmin))
+    const uint32_t oldest = shown >= c->forgotten ? s->xmax : s->xmin;
+    if (c->horizon == 0 || precedes(oldest, c->horizon) || precedes(s->xmax, s->xmin))
         return 0;
     lsn_t first = UINT64_MAX;
     for (uint32_t i = 0; i < s->n_running; i++)
@@ -134,57 +138,4 @@ enum gate_verdict gate_judge(const struct gate_facts *f)
     if (last > f->before)
         return GATE_DIFFERS;
     return f->commits.seen >= f->bound && f->commits.seen >= f->after ? GATE_SAME : GATE_PENDING;
-}
-
-/* -- histories --------------------------------------------------------------------------------- */
-
-usec_t gate_best_time(usec_t best, usec_t took)
-{
-    enum { FADES_BY = 256 };
-    const usec_t faded = best + best / FADES_BY + 1;
-    return best == 0 || took < faded ? took : faded;
-}
-
-void gate_history_ran(struct gate_history *h, usec_t took)
-{
-    h->best = gate_best_time(h->best, took);
-    h->last = took;
-    if (h->calls < GATE_CALLS_MIN)
-        h->calls++;
-    if (h->skips > 0)
-        h->skips--;
-}
-
-/* A replica may be further away than the primary, so its times only lower the estimate. */
-void gate_history_lent(struct gate_history *h, usec_t took, bool used)
-{
-    if (used) {
-        h->best = took < h->best ? took : h->best;
-        h->misses = 0;
-        return;
-    }
-    /* Loans that were under way together have missed for one cause. */
-    if (h->skips > 0)
-        return;
-    if (h->misses < GATE_MISSES_MAX)
-        h->misses++;
-    /* The declined call itself is the first to run on the primary. */
-    h->skips = (uint8_t)((1U << h->misses) - 1);
-}
-
-usec_t gate_patience(const struct gate_history *h, usec_t at_least)
-{
-    const usec_t instead = h->last < GATE_PATIENCE_MAX ? h->last : GATE_PATIENCE_MAX;
-    const usec_t longer = instead > h->best / 2 ? instead : h->best / 2;
-    return longer > at_least ? longer : at_least;
-}
-
-bool gate_is_expensive(const struct gate_history *h, usec_t round_trip)
-{
-    return h->calls == GATE_CALLS_MIN && h->best - round_trip >= GATE_WORTH_US;
-}
-
-bool gate_is_brief(const struct gate_history *h, usec_t round_trip)
-{
-    return h->calls > 0 && h->best - round_trip < GATE_BRIEF_US;
 }

@@ -14,11 +14,8 @@
 #ifndef TANIST_CORE_GATE_H
 #define TANIST_CORE_GATE_H
 
-#include "replication/base/clock.h"
 #include "replication/base/str.h"
 #include "table_commits.h"
-
-/* -- the rule ---------------------------------------------------------------------------------- */
 
 enum { GATE_RUNNING_MAX = 256, GATE_COMMITS_MAX = 16384 };
 
@@ -37,19 +34,22 @@ bool gate_snapshot_equal(const struct gate_snapshot *a, const struct gate_snapsh
  * up to `next`. A horizon of 0 means that nothing is known. */
 struct gate_commits {
     uint32_t horizon, next;
+    /* The commits that it lacks end here or before. */
+    lsn_t forgotten;
     struct {
         uint32_t xid;
         lsn_t end;
     } ring[GATE_COMMITS_MAX];
 };
 
-/* Empties the table for a stream that brings all commits of the ids from next_xid on. */
-void gate_commits_reset(struct gate_commits *c, uint32_t next_xid);
+/* Empties the table for a stream that brings all commits that end above `from`, and so all of the ids from next_xid on. */
+void gate_commits_reset(struct gate_commits *c, lsn_t from, uint32_t next_xid);
 /* Records a commit. */
 void gate_commits_add(struct gate_commits *c, uint32_t xid, lsn_t end);
 /* Returns the end of the first streamed commit that the snapshot does not see. Returns UINT64_MAX if
- * there is none, and 0 if the snapshot is older than the table. */
-lsn_t gate_first_unseen(const struct gate_commits *c, const struct gate_snapshot *s);
+ * there is none, and 0 if the snapshot is older than the table. The snapshot sees each commit up to `shown`, which clears a
+ * transaction that has been running for longer than the table reaches back. */
+lsn_t gate_first_unseen(const struct gate_commits *c, const struct gate_snapshot *s, lsn_t shown);
 
 /* Returns the end of the last commit that s sees and `before` does not, or 0. Returns UINT64_MAX if
  * the table lacks one of the ids that have ended in between, which may have rolled back. */
@@ -75,40 +75,5 @@ enum gate_verdict { GATE_PENDING = 0, GATE_SAME, GATE_DIFFERS };
 
 /* Applies the rule. GATE_DIFFERS also stands for what cannot be proved. */
 enum gate_verdict gate_judge(const struct gate_facts *f);
-
-/* -- which reads are worth it ------------------------------------------------------------------ */
-
-enum {
-    /* A gate costs the primary about as much as a point read. Without this limit the row
-     * pages-in-transactions of `make bench-pages` loses. */
-    GATE_WORTH_US = 500,
-    /* DDL can wait for so short a read. Locking the tables of lent reads ahead of each one costs the
-     * row tenant-pages-read-only a tenth. */
-    GATE_BRIEF_US = 20000,
-    /* The first calls of a statement fill caches. */
-    GATE_CALLS_MIN = 4,
-    /* After n declined loans in a row, the next 2^n - 1 calls stay on the primary. */
-    GATE_MISSES_MAX = 8,
-    GATE_PATIENCE_MAX = 500 * USEC_PER_MS
-};
-
-/* The recent calls of one kind of statement. Zero: none. */
-struct gate_history {
-    /* The best time tells the cost, and the last one on the primary also its load. */
-    usec_t best, last;
-    uint8_t calls, misses, skips;
-};
-
-/* Returns the best of recent times, given the last result or 0. An old best time fades. */
-usec_t gate_best_time(usec_t best, usec_t took);
-/* Adds a call that ran on the primary. */
-void gate_history_ran(struct gate_history *h, usec_t took);
-/* Adds a call whose answer from a replica was checked, and was used or not. */
-void gate_history_lent(struct gate_history *h, usec_t took, bool used);
-/* Returns how long a verdict is worth waiting for: about as long as the primary would take. */
-usec_t gate_patience(const struct gate_history *h, usec_t at_least);
-/* These return true if the kind is known to be expensive, and brief, beside that round trip. */
-bool gate_is_expensive(const struct gate_history *h, usec_t round_trip);
-bool gate_is_brief(const struct gate_history *h, usec_t round_trip);
 
 #endif

@@ -59,6 +59,44 @@ static const struct {
         {"Nothing to change, unless it lasts: then check the log for catalog errors.", false},
 };
 
+#define BEGIN_READ_ONLY "If the transaction never writes, begin it READ ONLY."
+#define OR_SETTING                                                                             \
+    " transaction_reads = replica would also move this read, but can change answers in every " \
+    "transaction: now() is then later than the first reads, which are only as fresh as the "   \
+    "consistency level."
+#define WITH_SETTING(text) text, text OR_SETTING
+
+/* `movable` is the advice for PRIMARY_UNWRITTEN, if that setting overcomes the refusal. */
+static const struct {
+    const char *name, *advice, *movable;
+} by_refusal[REFUSAL_NR] = {
+    [REFUSAL_AFTER_WRITE] = {"after-write",
+                             "The read follows a write, a lock or a SET, and may depend on it. If "
+                             "it does not, run it before that or outside of the transaction.",
+                             NULL},
+    [REFUSAL_TIME] = {"now",
+                      "Only the primary has the transaction's now(). Pass the time as a parameter.",
+                      NULL},
+    [REFUSAL_CHEAP] =
+        {"cheap",
+         WITH_SETTING("The read costs the primary less than its loan would. " BEGIN_READ_ONLY)},
+    [REFUSAL_NEW] = {"first-calls",
+                     WITH_SETTING(
+                         "Each worker first times four calls on the primary. " BEGIN_READ_ONLY)},
+    [REFUSAL_LARGE] =
+        {"large-answer",
+         WITH_SETTING(
+             "Keep the answer below 48 kB, with a LIMIT or fewer columns. " BEGIN_READ_ONLY)},
+    [REFUSAL_BUSY_TABLE] =
+        {"busy-table",
+         "The replicas lacked a commit to this table. Reduce their lag, or write it less often.",
+         NULL},
+    [REFUSAL_UNPROVEN] = {"unproven", WITH_SETTING("The WAL stream could not prove that a replica "
+                                                   "has the same answer. " BEGIN_READ_ONLY)},
+    [REFUSAL_NO_REPLICA] = {"no-replica",
+                            "No replica was free. SHOW LAG says why one is not eligible.", NULL},
+};
+
 static const struct {
     const char *cause, *advice;
 } by_context[PRIMARY_CONTEXT_NR] = {
@@ -68,11 +106,7 @@ static const struct {
     [PRIMARY_TRANSACTION] = {"in-transaction",
                              "If the transaction never writes, begin it READ ONLY. Otherwise the "
                              "read may depend on its writes, locks and local settings."},
-    [PRIMARY_UNWRITTEN] =
-        {"in-transaction",
-         "If the transaction never writes, begin it READ ONLY. transaction_reads = replica would "
-         "also move this read, but can change answers in every transaction: now() is then later "
-         "than the first reads, which are only as fresh as the consistency level."},
+    [PRIMARY_UNWRITTEN] = {"in-transaction", BEGIN_READ_ONLY OR_SETTING},
     [PRIMARY_READ_ONLY] =
         {"in-transaction",
          "A READ ONLY transaction runs now(), cursors and all behind a SET or a lock on "
@@ -147,7 +181,7 @@ struct primary_advice primary_advice(const struct primary_call *call, const char
 {
     BUG_ON(call->route >= RR_NR);
     BUG_ON(call->cls >= REASON_NR);
-    BUG_ON(call->context >= PRIMARY_CONTEXT_NR);
+    BUG_ON(call->context >= PRIMARY_CONTEXT_NR || call->refusal >= REFUSAL_NR);
     struct primary_advice a = {.reason = route_reason_token((enum route_reason)call->route)};
     /* What is no read needs the primary, whatever else would have sent it there. */
     if (call->cls != REASON_NONE) {
@@ -157,6 +191,12 @@ struct primary_advice primary_advice(const struct primary_call *call, const char
         a.advice = by_class[call->cls].advice ? by_class[call->cls].advice : UNPROVEN;
         if (call->required && strstr(a.advice, ONLY_READS))
             a.advice = UNPROVEN;
+    } else if (primary_context_decides(call) && call->refusal != REFUSAL_NONE) {
+        const char *movable =
+            call->context == PRIMARY_UNWRITTEN ? by_refusal[call->refusal].movable : NULL;
+        a.cause = by_context[PRIMARY_TRANSACTION].cause;
+        a.not_lent = by_refusal[call->refusal].name;
+        a.advice = movable ? movable : by_refusal[call->refusal].advice;
     } else if (primary_context_decides(call)) {
         a.cause = by_context[call->context].cause;
         a.token = call->context == PRIMARY_PINNED ? pin_name((enum pin)call->pin) : NULL;

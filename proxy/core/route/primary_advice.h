@@ -7,6 +7,7 @@
 #include <stdint.h>
 
 #include "proxy/core/sql/classify.h"
+#include "gate_history.h"
 
 /* What, beside its own text, can keep a read on the primary. */
 enum primary_context {
@@ -18,7 +19,7 @@ enum primary_context {
     PRIMARY_SESSION_MODE,
     /* A replica has refused this text as a write. */
     PRIMARY_LEARNED,
-    /* A READ COMMITTED transaction that may write has only read so far. */
+    /* transaction_reads = replica would lend the read. */
     PRIMARY_UNWRITTEN,
     /* A READ ONLY transaction has begun on the primary, or has moved there. */
     PRIMARY_READ_ONLY,
@@ -37,6 +38,8 @@ struct primary_call {
     uint8_t pin;
     /* The result of primary_is_required. */
     bool required;
+    /* enum loan_refusal */
+    uint8_t refusal;
 };
 
 struct primary_advice {
@@ -44,6 +47,8 @@ struct primary_advice {
     const char *reason, *advice;
     /* The class or the context, and the name or pin behind it. NULL: the reason says it all. */
     const char *cause, *token;
+    /* Why a transaction has not lent the read, or NULL. */
+    const char *not_lent;
 };
 
 /* Returns true if the classification's token is a name. Other tokens may be values, which

@@ -6,7 +6,7 @@
 /* A key may use any of this many consecutive rows. */
 enum { PROBES = 8 };
 
-void read_count_add(struct read_count *c, uint32_t n, usec_t now)
+void read_count_add(struct read_count *c, uint64_t n, usec_t now)
 {
     const int64_t period = now / READ_PERIOD_US;
     BUG_ON(now < 0);
@@ -35,7 +35,11 @@ static unsigned reason_index(const struct primary_call *why)
     BUG_ON(why->route >= RR_NR || why->cls >= REASON_NR || why->context >= PRIMARY_CONTEXT_NR);
     if (why->cls != REASON_NONE)
         return RR_NR + (unsigned)why->cls;
-    return primary_context_decides(why) ? RR_NR + REASON_NR + (unsigned)why->context : why->route;
+    if (!primary_context_decides(why))
+        return why->route;
+    const unsigned of_refusal =
+        PRIMARY_CONTEXT_NR + 2U * why->refusal + (why->context == PRIMARY_UNWRITTEN);
+    return RR_NR + REASON_NR + (why->refusal ? of_refusal : why->context);
 }
 
 static uint64_t row_key(const struct primary_reads *reads)
@@ -54,6 +58,7 @@ static void replace_row(struct read_counts *c, struct read_row *row,
         struct reason_count *rest = &c->without_row[reason_index(&row->reason.why)];
         rest->why = row->reason.why;
         rest->count.total += row->reason.count.total;
+        rest->time.total += row->reason.time.total;
     }
     *row = (struct read_row){0};
     str_copy(row->database, sizeof(row->database), reads->database);
@@ -88,5 +93,6 @@ void read_counts_add_primary(struct read_counts *c, const struct primary_reads *
     struct reason_count *reason = find_count(c, reads, now);
     reason->why = reads->why;
     read_count_add(&reason->count, reads->n, now);
+    read_count_add(&reason->time, reads->took > 0 ? (uint64_t)reads->took : 0, now);
     read_count_add(&c->on_primary, reads->n, now);
 }

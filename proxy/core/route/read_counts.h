@@ -17,7 +17,7 @@ enum {
     READ_PERIOD_US = 5 * 1000 * 1000,
     READ_PERIODS = 13,
     READ_ROWS = 256,
-    READ_REASONS = RR_NR + REASON_NR + PRIMARY_CONTEXT_NR,
+    READ_REASONS = RR_NR + REASON_NR + PRIMARY_CONTEXT_NR + 2 * REFUSAL_NR,
     READ_DATABASE_MAX = 64,
     READ_OBJECT_MAX = 128
 };
@@ -26,12 +26,13 @@ struct read_count {
     uint64_t total;
     /* The number of the last period that had a read. Period n is at n % READ_PERIODS. */
     int64_t newest;
-    uint32_t periods[READ_PERIODS];
+    uint64_t periods[READ_PERIODS];
 };
 
 struct reason_count {
     struct primary_call why;
-    struct read_count count;
+    /* The reads, and their microseconds on the primary. */
+    struct read_count count, time;
 };
 
 struct read_row {
@@ -53,10 +54,11 @@ struct primary_reads {
     const char *database, *object;
     struct primary_call why;
     uint32_t n;
+    usec_t took;
 };
 
 /* Adds n reads that have ended now. */
-void read_count_add(struct read_count *c, uint32_t n, usec_t now);
+void read_count_add(struct read_count *c, uint64_t n, usec_t now);
 
 /* Returns the reads of the last minute. */
 uint64_t read_count_recent(const struct read_count *c, usec_t now);

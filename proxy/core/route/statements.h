@@ -7,7 +7,7 @@
 #include <stdint.h>
 
 #include "replication/base/str.h"
-#include "gate.h"
+#include "gate_history.h"
 #include "primary_advice.h"
 #include "sharing.h"
 

@@ -87,6 +87,8 @@ struct batch {
     bool sets_on_primary;
     /* A statement may give its transaction an id, and certainly takes a snapshot. */
     bool may_assign_xid;
+    /* A statement is a SHOW. */
+    bool shows;
     /* This many statements, of any class, are plain SETs of custom settings and so write nothing. */
     unsigned n_custom_sets;
     /* `each`, and what may change in the session (enum classify_touch), without local statements. */
@@ -124,6 +126,11 @@ struct batch {
     uint8_t answer;
     /* The gate of client/transaction/gated_reads.h goes ahead of it. */
     bool gates;
+    /* It is lent, and a query for its locks follows it (core/sql/locked_relations.h). */
+    bool lists_locks;
+    /* enum loan_refusal, for a read of a transaction that has run on the primary; and whether transaction_reads = replica would lend it. */
+    uint8_t refusal;
+    bool movable;
 
     /* What was answered. */
     uint32_t asked, completed; /* statements, as far as they can be counted */
@@ -157,6 +164,18 @@ static inline bool batch_opened(const struct batch *b)
 static inline bool batch_has_statement(const struct batch *b)
 {
     return (b->each & ~(unsigned)CLASS_TX_BEGIN) || b->n_local > 0;
+}
+
+/* Returns true if it is one SHOW. */
+static inline bool batch_only_shows(const struct batch *b)
+{
+    return b->n_statements == 1 && b->shows && !b->changes;
+}
+
+/* Returns true if it locks relations that its Parse does not. */
+static inline bool batch_locks_more(const struct batch *b)
+{
+    return b->footprint.facts & (FOOTPRINT_BY_CODE | FOOTPRINT_CHILDREN);
 }
 
 /* Returns true if all of its statements count in n_sets. */

@@ -96,3 +96,20 @@ enum lent_answer lendable_answer(const uint8_t *p, size_t n, struct slice *messa
         return ANSWER_CANCELED;
     }
 }
+
+enum lent_answer lendable_next_row(const uint8_t *p, size_t n, struct slice *row)
+{
+    struct frame f = {0};
+    *row = (struct slice){0};
+    for (size_t at = 0, ends = 0; ends < 2; at += f.total) {
+        const enum frame_result r = frame_next(p + at, n - at, FRAME_BACKEND, &f);
+        if (r == FRAME_BAD || (r == FRAME_OK && f.type == MSG_B_ERROR_RESPONSE))
+            return ANSWER_UNFIT;
+        if (r != FRAME_OK || f.total > n - at)
+            return ANSWER_INCOMPLETE;
+        if (ends == 1 && f.type == MSG_B_DATA_ROW)
+            *row = (struct slice){(const char *)p + at + FRAME_HEADER, f.body_len};
+        ends += f.type == MSG_B_READY_FOR_QUERY;
+    }
+    return row->p ? ANSWER_COMPLETE : ANSWER_UNFIT;
+}

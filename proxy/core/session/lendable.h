@@ -42,5 +42,7 @@ enum lent_answer {
 /* Judges the n bytes with which an answer begins. A row limit must be followed by an Execute for one
  * more row. With ANSWER_CANCELED, *message is the error's text, borrowed. */
 enum lent_answer lendable_answer(const uint8_t *p, size_t n, struct slice *message);
+/* Judges the answer of the Query that follows such a complete answer. With ANSWER_COMPLETE, *row is the body of its only DataRow. */
+enum lent_answer lendable_next_row(const uint8_t *p, size_t n, struct slice *row);
 
 #endif

@@ -46,6 +46,8 @@ enum catalog_fact {
     /* Some roles may lack the right to call the functions of a gate (core/route/gate.h), or a view
      * or policy uses cmin, xmax or cmax, which change without a commit. */
     CATALOG_FACT_NO_GATE = 4096,
+    /* Some roles may lack the right to list their locks (locked_relations.h). */
+    CATALOG_FACT_HIDDEN_LOCKS = 8192,
 };
 
 struct catalog {

@@ -194,6 +194,7 @@ struct classification {
     bool calls_session_function;
     /* It has an INSERT without RETURNING, or a query calls nextval(), so lastval() may follow. */
     bool draws_number;
+    bool shows; /* a statement is a SHOW */
     /* PREPARE, EXECUTE and DEALLOCATE: the name, as it is written; of the last such statement. */
     struct slice prepared;
     uint8_t defines; /* enum classify_defines */

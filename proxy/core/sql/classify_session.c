@@ -160,6 +160,7 @@ bool scan_session_command(struct scan *sc, struct classification *out)
         reset(sc);
         return true;
     case WORD_SHOW:
+        out->shows = true;
         show(sc);
         return true;
     case WORD_DISCARD:

@@ -56,8 +56,6 @@ struct file_map {
     char *names;
     /* Each slot has the offset of a list of its tables: "a, b". */
     uint32_t slot_names[SLOTS_NR];
-    /* These slots have a table whose name occurs in several schemas. */
-    struct slotset ambiguous;
 };
 
 static inline uint64_t file_map_key(uint32_t tablespace, uint32_t filenode)

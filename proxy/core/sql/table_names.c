@@ -45,23 +45,18 @@ void table_names_add(struct table_names *names, struct slice sql, bool backslash
                         (struct mentions_sink){on_mention, names});
 }
 
-void table_names_add_file(struct table_names *names, uint32_t tablespace, uint32_t filenode)
-{
-    char buf[QUALIFIED_MAX];
-    struct strbuf name;
-    strbuf_init(&name, buf, sizeof(buf));
-    strbuf_addf(&name, "#%u#%u", tablespace, filenode);
-    append(names, &name);
-}
+/* A WITH query that nothing uses is parsed, but neither planned nor checked for privileges. So it locks no partition. */
+#define PARSE_READ " EXECUTE 'WITH t AS (SELECT FROM ONLY ' || r || ') SELECT';"
+#define OR_SKIP    " EXCEPTION WHEN OTHERS THEN NULL; END; END LOOP;"
 
-/* Names go in hexadecimal, so that no quote or encoding can end the literal. LOCK needs the privilege for the whole table and refuses
- * materialized views; a query does neither, but has no NOWAIT. Hundreds of partitions would fill the server's lock table. */
-void table_names_lock_sql(const struct table_names *names, size_t len, struct strbuf *out)
+/* Names go in hexadecimal, so that no quote or encoding can end the literal. table_to_xmlschema() needs libxml (locked_relations.c). */
+void table_names_lock_sql(const struct table_names *names, size_t len,
+                          const struct locked_relations *more, unsigned from, struct strbuf *out)
 {
-    BUG_ON(len == 0 || len > names->len || names->text[len - 1] != 0);
+    BUG_ON(len > names->len || (len > 0 && names->text[len - 1] != 0));
     strbuf_adds(out, "DO /* tanist: locks of reads on a replica */ $$DECLARE n text; r regclass;"
                      " w text := pg_catalog.current_setting('lock_timeout');"
-                     " BEGIN FOREACH n IN ARRAY '{");
+                     " BEGIN SET LOCAL lock_timeout = 1; FOREACH n IN ARRAY '{");
     for (size_t i = 0; i + 1 < len; i++) {
         if (names->text[i])
             strbuf_addf(out, "%02x", (uint8_t)names->text[i]);
@@ -69,17 +64,11 @@ void table_names_lock_sql(const struct table_names *names, size_t len, struct st
             strbuf_addc(out, ',');
     }
     strbuf_adds(out, "}'::text[] LOOP BEGIN"
-                     " n := pg_catalog.convert_from(pg_catalog.decode(n, 'hex'),"
-                     " pg_catalog.pg_client_encoding());"
-                     " r := CASE WHEN n LIKE '#%' THEN pg_catalog.pg_filenode_relation("
-                     "pg_catalog.split_part(n, '#', 2)::oid, pg_catalog.split_part(n, '#', 3)::oid)"
-                     " ELSE pg_catalog.to_regclass(n) END;"
-                     " CONTINUE WHEN r IS NULL;"
-                     " n := CASE WHEN EXISTS (SELECT FROM pg_catalog.pg_inherits WHERE inhparent = "
-                     "r OFFSET 64) THEN 'ONLY ' ELSE '' END || r;"
-                     " BEGIN EXECUTE 'LOCK ' || n || ' IN ACCESS SHARE MODE NOWAIT';"
-                     " EXCEPTION WHEN insufficient_privilege OR wrong_object_type THEN"
-                     " SET LOCAL lock_timeout = 1; EXECUTE 'SELECT FROM ' || n || ' LIMIT 0';"
-                     " PERFORM pg_catalog.set_config('lock_timeout', w, true); END;"
-                     " EXCEPTION WHEN OTHERS THEN NULL; END; END LOOP; END$$");
+                     " r := pg_catalog.to_regclass(pg_catalog.convert_from("
+                     "pg_catalog.decode(n, 'hex'), pg_catalog.pg_client_encoding()));"
+                     " CONTINUE WHEN r IS NULL;" PARSE_READ OR_SKIP " FOREACH r IN ARRAY ");
+    locked_relations_write(more, from, out);
+    strbuf_adds(out, " LOOP BEGIN BEGIN PERFORM pg_catalog.table_to_xmlschema(r, false, false, '');"
+                     " EXCEPTION WHEN OTHERS THEN" PARSE_READ " END;" OR_SKIP
+                     " PERFORM pg_catalog.set_config('lock_timeout', w, true); END$$");
 }

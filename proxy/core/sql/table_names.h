@@ -9,8 +9,12 @@
 #include <stdint.h>
 
 #include "replication/base/str.h"
+#include "locked_relations.h"
 
-enum { TABLE_NAMES_MAX = 1000, TABLE_NAMES_SQL_MAX = 2 * TABLE_NAMES_MAX + 1536 };
+enum {
+    TABLE_NAMES_MAX = 1000,
+    TABLE_NAMES_SQL_MAX = 2 * TABLE_NAMES_MAX + LOCKED_RELATIONS_TEXT_MAX + 1536
+};
 
 /* All zero is an empty list. */
 struct table_names {
@@ -24,11 +28,9 @@ struct table_names {
 /* Appends the names of sql that the list lacks. backslash: standard_conforming_strings is off. */
 void table_names_add(struct table_names *names, struct slice sql, bool backslash);
 
-/* Appends the table that has this file, unless the list has it. */
-void table_names_add_file(struct table_names *names, uint32_t tablespace, uint32_t filenode);
-
-/* Writes one statement of less than TABLE_NAMES_SQL_MAX bytes that takes ACCESS SHARE locks on the names in the first `len` bytes of
- * the list. It skips a relation that is missing, that the role may not read, or that is locked exclusively. */
-void table_names_lock_sql(const struct table_names *names, size_t len, struct strbuf *out);
+/* Writes one statement of less than TABLE_NAMES_SQL_MAX bytes that takes ACCESS SHARE locks: on the names in the first `len` bytes of
+ * the list as a Parse does, and on `more`, which may be NULL, from index `from` on. It skips what is missing or locked exclusively. */
+void table_names_lock_sql(const struct table_names *names, size_t len,
+                          const struct locked_relations *more, unsigned from, struct strbuf *out);
 
 #endif

@@ -24,24 +24,31 @@ function summary(c) {
 }
 
 /** @param {import('./state.js').Reason} r */
+function title(r) {
+  return [r.reason, r.not_lent, r.object].filter(Boolean).join(' · ');
+}
+
+/** @param {import('./state.js').Reason} r */
 function row(r) {
   return h(
     'tr',
     null,
-    h('th', { scope: 'row' }, r.reason, r.object && ` · ${r.object}`, h('span', { class: 'sub' }, r.database)),
+    h('th', { scope: 'row' }, title(r), h('span', { class: 'sub' }, r.database)),
     h('td', { class: 'num' }, count(r.recent_reads)),
+    h('td', { class: 'num' }, `${count(Math.round(r.recent_time_us / 1000))} ms`),
     h('td', null, r.advice),
   );
 }
 
 export function draw() {
   const recent = state.reasons.filter((r) => r.recent_reads > 0 && chosen(r.cluster));
-  const shown = list.choose(recent, (r) => [r.reason, r.object, r.database].join(' '));
+  recent.sort((a, b) => a.time_rank - b.time_rank);
+  const shown = list.choose(recent, (r) => [title(r), r.database].join(' '));
   render(/** @type {Element} */ (byId('reads').lastElementChild), [
     state.sample?.clusters.filter((c) => chosen(c.cluster)).map(summary),
     list.head(),
     recent.length > 0 &&
-      table({ 'Why on the primary': '', Reads: 'num', 'What would change that': '' }, shown.map(row)),
+      table({ 'Why on the primary': '', Reads: 'num', Time: 'num', 'What would change that': '' }, shown.map(row)),
     list.foot(),
   ]);
 }

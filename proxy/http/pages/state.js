@@ -27,7 +27,8 @@ import { clusterOf } from './findings.js';
  * @typedef {{rule: string, matches: string, actions: string, requests: number, primary: number, refused: number, waited: number,
  *   rejected: number, timeouts: number, in_flight: number, waiting: number, shadowed_by: string | null}} Rule
  * @typedef {{cluster: string, recent_replica_percent: number | null}} Reads
- * @typedef {{cluster: string, reason: string, database: string | null, object: string | null, advice: string, recent_reads: number}} Reason
+ * @typedef {{cluster: string, reason: string, database: string | null, object: string | null, advice: string, recent_reads: number,
+ *   not_lent: string | null, recent_time_us: number, time_rank: number}} Reason
  * @typedef {{name: string, cluster: string}} Database
  * @typedef {{time: string, level: string, event: string, cluster: string | null, node: string | null, message: string, id: number}} Event_
  *

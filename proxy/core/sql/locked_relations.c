@@ -1,0 +1,65 @@
+#include "locked_relations.h"
+
+#include <assert.h>
+#include <string.h>
+
+#include "replication/base/bug.h"
+
+static_assert(LOCKED_RELATIONS_MAX == 2048, "the query's limit is one more");
+
+const char LOCKED_RELATIONS_SQL[] =
+    "SELECT ARRAY(SELECT relation FROM pg_catalog.pg_lock_status()"
+    " WHERE pid OPERATOR(pg_catalog.=) pg_catalog.pg_backend_pid()"
+    " AND relation OPERATOR(pg_catalog.>=) '16384'"
+    " AND pg_catalog.pg_index_has_property(relation, 'clusterable') IS NULL LIMIT 2049)";
+
+static bool has_oid(const struct locked_relations *l, unsigned n, uint32_t oid)
+{
+    for (unsigned i = 0; i < n; i++)
+        if (l->oids[i] == oid)
+            return true;
+    return false;
+}
+
+bool locked_relations_add(struct locked_relations *l, struct slice value)
+{
+    BUG_ON(l->n > LOCKED_RELATIONS_MAX);
+    const unsigned before = l->n;
+    if (value.n < 2 || value.p[0] != '{' || value.p[value.n - 1] != '}')
+        return false;
+    for (const char *p = value.p + 1, *end = value.p + value.n - 1, *next; p < end; p = next + 1) {
+        uint64_t oid;
+        next = memchr(p, ',', (size_t)(end - p));
+        next = next ? next : end;
+        if (!slice_to_u64((struct slice){p, (size_t)(next - p)}, &oid) || oid > UINT32_MAX)
+            return false;
+        if (has_oid(l, before, (uint32_t)oid))
+            continue;
+        if (l->n == LOCKED_RELATIONS_MAX)
+            return false;
+        l->oids[l->n++] = (uint32_t)oid;
+    }
+    return true;
+}
+
+void locked_relations_write(const struct locked_relations *l, unsigned from, struct strbuf *out)
+{
+    strbuf_adds(out, "'{");
+    for (unsigned i = from; l && i < l->n; i++)
+        strbuf_addf(out, "%s%u", i > from ? "," : "", l->oids[i]);
+    strbuf_adds(out, "}'::pg_catalog.oid[]");
+}
+
+/* table_to_xmlschema() keeps its ACCESS SHARE lock, and needs no privilege on the table or its schema. The array's elements are computed in
+ * order, so lock_timeout is short only for it. */
+void locked_relations_lock_sql(const struct locked_relations *l, struct strbuf *out)
+{
+    BUG_ON(l->n == 0);
+    strbuf_adds(out, "SELECT pg_catalog.set_config('lock_timeout', (ARRAY["
+                     "pg_catalog.current_setting('lock_timeout'),"
+                     "pg_catalog.set_config('lock_timeout', '1', true),"
+                     "(SELECT pg_catalog.count(pg_catalog.table_to_xmlschema(r, false, false, ''))"
+                     " FROM pg_catalog.unnest(");
+    locked_relations_write(l, 0, out);
+    strbuf_adds(out, ") r)::pg_catalog.text])[1], true)");
+}
