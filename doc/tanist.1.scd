@@ -46,7 +46,7 @@ tanist - replication middleware for PostgreSQL: one port in front of a primary a
 
 *tanist* *pause*|*resume* [_database_] [*-c* _file_]
 
-*tanist* *maintenance* on|off [*-c* _file_]
+*tanist* *hold*|*maintenance* on|off [*-c* _file_]
 
 *tanist* *reload*|*restart*|*stop* [*-c* _file_]
 
@@ -160,6 +160,9 @@ from the servers, and failover is manual. A file (see *tanist.conf*(5)) says eve
 *pause* [_database_], *resume* [_database_]
 	Lets transactions end, closes all server connections of the database (of all) and lets new requests wait; ends that.
 	*pause* returns when no server connection is left. Interrupted, or when its time is over, it leaves nothing paused.
+
+*hold* on|off
+	While on, writes wait on all members, and no node is promoted or repaired. The hold outlasts a restart of tanist.
 
 *maintenance* on|off
 	While on, nothing is promoted by itself.

@@ -99,6 +99,8 @@ static enum manager_cmd_kind commands_kind(const struct console_parsed *parsed)
         return MANAGER_SITE_START;
     case CONSOLE_SITE_RELEASE:
         return MANAGER_SITE_RELEASE;
+    case CONSOLE_HOLD:
+        return parsed->on ? MANAGER_HOLD_ON : MANAGER_HOLD_OFF;
     case CONSOLE_FORGET_MEMBER:
         return MANAGER_FORGET;
     default:

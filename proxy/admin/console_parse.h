@@ -103,6 +103,8 @@ enum console_args_kind {
     X(UNDRAIN, "UNDRAIN", "node [CLUSTER name]", CHANGE, NODE, "undo DRAIN")                       \
     X(MAINTENANCE, "MAINTENANCE", "ON|OFF [CLUSTER name]", CHANGE, ON_OFF,                         \
       "while on, nothing is promoted by itself")                                                   \
+    X(HOLD, "HOLD", "ON|OFF [CLUSTER name]", CHANGE, ON_OFF,                                       \
+      "while on, writes wait on all members, and no node is promoted or repaired")                 \
     X(FORGET_MEMBER, "FORGET MEMBER", "name [CLUSTER name]", CHANGE, MEMBER,                       \
       "remove a member that is gone for good")                                                     \
     X(SITE_TAKEOVER, "SITE TAKEOVER", "name [CLUSTER name] [DRY RUN]", CHANGE, SITE,               \

@@ -85,7 +85,12 @@ static void change_gates(struct control_gates *c, const struct control_req *r, u
 
 void control_apply(const struct control_gates *c, struct pool_group *g)
 {
-    g->paused = control_paused(c, g->database);
+    const bool paused = control_paused(c, g->database);
+    if (g->paused && !paused) {
+        g->resumed_at = worker_now();
+        wait_check_queue(&g->w->waits.queues[g->cluster][QUEUE_HELD], SIZE_MAX);
+    }
+    g->paused = paused;
     g->disabled = control_disabled(c, g->database);
 }
 

@@ -199,6 +199,8 @@ static const struct command commands[] = {
     {"pause", "[DATABASE]", 0, 1, OPT_DAEMON, cli_pause,
      "let transactions end, close all server connections, let new requests wait"},
     {"resume", "[DATABASE]", 0, 1, OPT_DAEMON, cli_resume, "undo pause"},
+    {"hold", "on|off", 1, 1, OPT_DAEMON | OPT_CLUSTER, cli_hold,
+     "while on, writes wait on all members, and no node is promoted or repaired"},
     {"maintenance", "on|off", 1, 1, OPT_DAEMON | OPT_CLUSTER, cli_maintenance,
      "while on, nothing is promoted by itself"},
     {"reload", "", 0, 0, OPT_DAEMON, cli_reload, "let the daemon read its configuration again"},

@@ -75,6 +75,7 @@ int cli_drain(const struct cli *cli);
 int cli_undrain(const struct cli *cli);
 int cli_pause(const struct cli *cli);
 int cli_resume(const struct cli *cli);
+int cli_hold(const struct cli *cli);
 int cli_maintenance(const struct cli *cli);
 int cli_reload(const struct cli *cli);
 int cli_restart(const struct cli *cli);

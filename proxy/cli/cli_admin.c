@@ -216,6 +216,9 @@ int cli_adopt(const struct cli *cli)
 {
     char sql[CLI_SQL_MAX];
     struct strbuf b = cluster_command(cli, "ADOPT", cli->args[0], sql);
+    int rc;
+    if (!cli->yes && isatty(STDIN_FILENO))
+        return plan_confirmed(cli, sql, &rc) ? change(cli, sql) : rc;
     if (cli->dry_run)
         strbuf_adds(&b, " DRY RUN");
     if (!cli->dry_run && !confirmed(cli, sql))
@@ -313,6 +316,23 @@ static int gave_up(struct cli_conn *conn, int signo, int rc, const char *resume,
     return CLI_TIMED_OUT;
 }
 
+static void warn_of_other_members(struct cli_conn *conn)
+{
+    struct table *t = NULL;
+    struct err ignored = {0};
+    bool others = false;
+    if (cli_conn_query(conn, "SHOW MEMBERS", CLI_SHOW_TIMEOUT_S, &t, &ignored) != 0)
+        return;
+    for (int row = 0; t && row < table_n_rows(t); row++)
+        others |= strcmp(table_text(t, row, "here"), "t") != 0;
+    table_free(t);
+    if (others)
+        fputs("warning: only this member is paused. The others still write, and as the leader they "
+              "start\n"
+              "stopped servers and failovers. For work on the primary, use tanist hold on\n",
+              stderr);
+}
+
 static int report_pause(const struct cli *cli, struct outcome *o)
 {
     char resume[CLI_SQL_MAX];
@@ -327,6 +347,7 @@ static int report_pause(const struct cli *cli, struct outcome *o)
                 cli->args[0], cli->args[0]);
     else
         fputs("everything is paused until tanist resume\n", stderr);
+    warn_of_other_members(o->conn);
     return CLI_OK;
 }
 
@@ -343,14 +364,24 @@ int cli_resume(const struct cli *cli)
     return change(cli, database_command(cli, "RESUME", sql));
 }
 
-int cli_maintenance(const struct cli *cli)
+static int turn(const struct cli *cli, const char *name, const char *on, const char *off)
 {
-    bool on = strcmp(cli->args[0], "on") == 0;
-    if (!on && strcmp(cli->args[0], "off") != 0) {
-        fprintf(stderr, "tanist: maintenance is on or off, not \"%s\"\n", cli->args[0]);
+    const bool is_on = strcmp(cli->args[0], "on") == 0;
+    if (!is_on && strcmp(cli->args[0], "off") != 0) {
+        fprintf(stderr, "tanist: %s is on or off, not \"%s\"\n", name, cli->args[0]);
         return CLI_USAGE;
     }
-    return change_cluster(cli, on ? "MAINTENANCE ON" : "MAINTENANCE OFF", NULL);
+    return change_cluster(cli, is_on ? on : off, NULL);
+}
+
+int cli_hold(const struct cli *cli)
+{
+    return turn(cli, "hold", "HOLD ON", "HOLD OFF");
+}
+
+int cli_maintenance(const struct cli *cli)
+{
+    return turn(cli, "maintenance", "MAINTENANCE ON", "MAINTENANCE OFF");
 }
 
 int cli_reload(const struct cli *cli)

@@ -165,6 +165,14 @@ static void want_welcomes(struct worker *w, int cluster)
             pool_want_welcome(g);
 }
 
+/* A cluster that was made anew may have another version, other defaults and other passwords. */
+static void forget_logins(struct worker *w, int cluster)
+{
+    GROUPS_FOR_EACH (g, w)
+        if (g->cluster == cluster)
+            roles_forget_logins(g);
+}
+
 void drain_look_again(struct worker *w, int cluster)
 {
     check_waits(w, cluster);
@@ -193,6 +201,9 @@ void drain_adopt(struct worker *w, int cluster, struct topo_snapshot *s)
     if (moved)
         move_places(w, cluster, &old->topo, &s->topo);
     spread_adopt(w, cluster, old ? &old->topo : NULL);
+    if (old && old->topo.system_identifier &&
+        old->topo.system_identifier != s->topo.system_identifier)
+        forget_logins(w, cluster);
     topo_snapshot_unref(old);
     if (new_epoch) {
         const usec_t now = worker_now();

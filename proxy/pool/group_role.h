@@ -76,6 +76,8 @@ void roles_expect(struct pool_group *g, uint32_t oid);
 /* Returns true if a connection that has just logged in has the group's role. While the manager
  * gets no answers, one to the primary gives the group its role instead. */
 bool roles_admit(struct server *s);
+/* Discards all that servers have reported at their logins, because the cluster was made anew. */
+void roles_forget_logins(struct pool_group *g);
 /* Some command may have changed a role, and proxy->defaults was counted up for it. */
 void roles_changed(struct worker *w, int cluster);
 /* Does an answer cover all such commands? One relaxed load. */

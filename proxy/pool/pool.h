@@ -180,6 +180,7 @@ struct pool_group {
     uint8_t unasked[RESERVATION_SLOTS];
     usec_t snapshots_leave_until; /* REPEATABLE READ transactions begin on the primary until then */
     bool paused, disabled;        /* by the console */
+    usec_t resumed_at;            /* 0: never */
     bool moved; /* a reload made another database of it, or none: its clients are to leave */
     usec_t reconnect_at; /* servers that connected before are closed when they are released */
     uint64_t avoid;      /* bit i: logins to node i have failed; ask pool_avoid */

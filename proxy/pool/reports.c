@@ -101,9 +101,11 @@ void reports_tell(struct writer *w, const struct params *now, const struct param
         return;
     while (params_next(now, &at, &n, &v)) {
         const char *before = params_get(told, n);
-        /* Nodes may differ in their version; a session does not change it. */
-        if ((!before || strcmp(before, v) != 0) && strcmp(n, "server_version") != 0 &&
-            !settings_has_prefix(slice_of(n)))
+        /* Nodes may differ in their minor version. */
+        const bool differs = strcmp(n, "server_version") == 0
+                                 ? before && strtol(before, NULL, 10) != strtol(v, NULL, 10)
+                                 : !before || strcmp(before, v) != 0;
+        if (differs && !settings_has_prefix(slice_of(n)))
             encode_parameter_status(w, spelled(n), v);
     }
 }

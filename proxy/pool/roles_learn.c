@@ -13,6 +13,12 @@ static void renew(struct pool_group *g)
         params_become(&LIST_ENTRY(n, struct params_ref, node)->told, NULL);
 }
 
+void roles_forget_logins(struct pool_group *g)
+{
+    renew(g);
+    role_key_doubt(g);
+}
+
 static bool learn(struct pool_group *g, const struct identity *is, usec_t moved_at)
 {
     const bool first = !g->role.known;

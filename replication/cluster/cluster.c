@@ -13,6 +13,7 @@
 #include "cluster_forget.h"
 #include "cluster_follow.h"
 #include "cluster_history.h"
+#include "cluster_hold.h"
 #include "cluster_node_command.h"
 #include "cluster_node_repair.h"
 #include "cluster_observe.h"
@@ -148,7 +149,8 @@ static bool decide_steady(struct cluster *c)
     if (!abandon(c, d))
         return false;
     cluster_history_announce(c, &policy, d->writer);
-    const bool wait = is_left_fenced(c, d) || cluster_roll_holds(c);
+    const bool wait =
+        is_left_fenced(c, d) || cluster_roll_holds(c) || (c->maintenance & MAINTENANCE_HOLD);
     cluster_assign(c, wait ? TOPO_NO_WRITER : d->writer, wait || d->holding, 0);
     if (!cluster_recorded(c, &c->memory))
         return d->kept < 0;
@@ -193,7 +195,7 @@ static void cluster_decide(struct cluster *c)
     cluster_outliers(c);
     cluster_judge_patroni(c);
     cluster_history_watch(c);
-    view_refresh(&c->view, c->topo.writer, &c->policy.lag, clock_now(c->clock));
+    view_refresh(&c->view, cluster_hold_measured_primary(c), &c->policy.lag, clock_now(c->clock));
     if (failover_running(&c->failover)) {
         cluster_node_repair_tick(c, true);
         cluster_failover_tick(c);
@@ -260,6 +262,9 @@ static void on_tick(uv_timer_t *t)
         cluster_probe_all(c);
     if (clock_now(c->clock) < c->past.settle_until)
         probe_unreadable(c);
+    /* The primary may be stopped at any moment of a hold. */
+    if (cluster_hold_measured_primary(c) != c->topo.writer)
+        cluster_want_sample(c, SAMPLE_OF_USE);
     cluster_sample_lagging(c);
     cluster_follow_tick(c);
     cluster_plan_due(c);

@@ -8,6 +8,7 @@
 #include "cluster_forget.h"
 #include "cluster_dry_run.h"
 #include "cluster_history.h"
+#include "cluster_hold.h"
 #include "cluster_prepare.h"
 #include "cluster_publish.h"
 #include "cluster_rebuild.h"
@@ -79,6 +80,8 @@ static void command_run(struct cluster *c, const struct manager_cmd *cmd, int na
     struct cluster_dry_run dry_run = candidates_text(c, &r, &b);
     if (c->policy.decide.mode == FAILOVER_FOLLOW) {
         err_set(&e, ERR_REFUSED, "failover.mode is follow: another manager changes this cluster");
+    } else if (c->maintenance & MAINTENANCE_HOLD) {
+        err_set(&e, ERR_REFUSED, "the cluster is on hold: run tanist hold off first");
     } else if (cluster_check_site(c, named, &e) != 0) {
         strbuf_reset(&b);
     } else if (cmd->dry_run) {
@@ -110,15 +113,39 @@ static bool is_known(const struct cluster *c, const struct cluster_wait *w)
                      publish_all_adopted(c->publish, c->index, c->topo.epoch));
 }
 
+static void answer_hold(struct cluster *c, struct cluster_wait *w)
+{
+    struct err e = {0};
+    if (cluster_authority(c) != AUTHORITY_HELD)
+        err_set(&e, ERR_STATE, "the leader has changed: run the command again");
+    else if (w->drained != ((c->maintenance & MAINTENANCE_HOLD) != 0))
+        err_set(&e, ERR_REFUSED, "another command has changed the hold meanwhile");
+    else if (clock_now(c->clock) >= w->until)
+        err_set(&e, ERR_TIMEOUT, "not all members have followed yet: see tanist status");
+    else if (!cluster_hold_is_settled(c))
+        return;
+    const manager_done_cb done = w->done;
+    w->done = NULL;
+    done(w->arg, &e,
+         w->drained && !e.code
+             ? "writes wait, and no node is promoted or repaired, until tanist hold off\n"
+             : "");
+}
+
 void cluster_answer_waits(struct cluster *c, const struct err *e)
 {
     const struct err none = {0};
     for (int i = 0; i < CLUSTER_WAITS_MAX; i++) {
         const struct cluster_wait w = c->waits[i];
+        if (w.done && !w.node[0] && !e) {
+            answer_hold(c, &c->waits[i]);
+            continue;
+        }
         if (!w.done || (!e && !is_known(c, &w) && clock_now(c->clock) < w.until))
             continue;
         c->waits[i].done = NULL;
-        const bool writer = w.drained && topology_find(&c->topo, w.node) == c->topo.writer;
+        const bool writer =
+            w.drained && w.node[0] && topology_find(&c->topo, w.node) == c->topo.writer;
         w.done(w.arg, e ? e : &none,
                writer ? "no reads go there any more; it is the primary, so writes do until a "
                         "switchover\n"
@@ -126,21 +153,26 @@ void cluster_answer_waits(struct cluster *c, const struct err *e)
     }
 }
 
+static struct cluster_wait *free_wait(struct cluster *c)
+{
+    for (int i = 0; i < CLUSTER_WAITS_MAX; i++)
+        if (!c->waits[i].done)
+            return &c->waits[i];
+    return NULL;
+}
+
 static bool wait_for_workers(struct cluster *c, const struct manager_cmd *cmd, manager_done_cb done,
                              void *arg)
 {
-    for (int i = 0; i < CLUSTER_WAITS_MAX; i++) {
-        struct cluster_wait *w = &c->waits[i];
-        if (w->done)
-            continue;
-        *w = (struct cluster_wait){.done = done,
-                                   .arg = arg,
-                                   .drained = cmd->kind == MANAGER_DRAIN,
-                                   .until = clock_now(c->clock) + USEC_PER_SEC};
-        str_copy(w->node, sizeof(w->node), cmd->node);
-        return true;
-    }
-    return false;
+    struct cluster_wait *w = free_wait(c);
+    if (!w)
+        return false;
+    *w = (struct cluster_wait){.done = done,
+                               .arg = arg,
+                               .drained = cmd->kind == MANAGER_DRAIN,
+                               .until = clock_now(c->clock) + USEC_PER_SEC};
+    str_copy(w->node, sizeof(w->node), cmd->node);
+    return true;
 }
 
 static void set_plan(struct cluster *c, const char *node, usec_t delay)
@@ -282,10 +314,10 @@ void cluster_paused(struct cluster *c, bool paused)
     if (paused ? !planned_pause(&c->planned, now)
                : c->planned.state != PLANNED_PAUSED || !planned_resume(&c->planned, now))
         return;
-    const char *effect =
-        cluster_authority(c) == AUTHORITY_HELD
-            ? "no failover by itself until RESUME"
-            : "the leader still fails over and repairs nodes, unless you run tanist maintenance on";
+    const char *effect = cluster_authority(c) == AUTHORITY_HELD
+                             ? "no failover by itself until RESUME"
+                             : "the leader still fails over and repairs nodes, unless you run "
+                               "tanist maintenance on or tanist hold on";
     if (paused)
         log_event(LOG_NOTICE, "cluster.paused", LOG_KV(RUN_KV(c)), 1,
                   "everything is paused by command: %s", effect);
@@ -330,13 +362,42 @@ static int check_repeat(const struct cluster *c, const struct manager_cmd *cmd, 
                    "tanist status");
 }
 
-static void set_maintenance(struct cluster *c, bool on)
+static void set_maintenance(struct cluster *c, enum maintenance kind, bool on)
 {
-    if (c->maintenance && !on && c->planned.state == PLANNED_NONE)
+    if ((c->maintenance & kind) && !on && c->planned.state == PLANNED_NONE)
         (void)planned_resume(&c->planned, clock_now(c->clock));
-    c->maintenance = on;
-    log_event(LOG_NOTICE, on ? "cluster.maintenance.on" : "cluster.maintenance.off",
-              LOG_KV(RUN_KV(c)), 1, "by command");
+    c->maintenance = on ? c->maintenance | kind : c->maintenance & ~(unsigned)kind;
+    if (kind == MAINTENANCE_HOLD)
+        log_event(LOG_NOTICE, on ? "cluster.hold.on" : "cluster.hold.off", LOG_KV(RUN_KV(c)), 1,
+                  "by command");
+    else
+        log_event(LOG_NOTICE, on ? "cluster.maintenance.on" : "cluster.maintenance.off",
+                  LOG_KV(RUN_KV(c)), 1, "by command");
+}
+
+static void set_hold(struct cluster *c, bool on, manager_done_cb done, void *arg)
+{
+    static const usec_t FOR_MEMBERS = 20 * USEC_PER_SEC;
+    struct cluster_wait *w = free_wait(c);
+    struct err e = {0};
+    if (!w)
+        err_set(&e, ERR_LIMIT, "too many commands are under way: try again");
+    if (!w || (on && cluster_hold_check(c, &e) != 0)) {
+        done(arg, &e, "");
+        return;
+    }
+    set_maintenance(c, MAINTENANCE_HOLD, on);
+    cluster_mark_dirty(c);
+    if (cluster_journal(c, &c->memory, &e) != 0 && on && !c->coord) {
+        set_maintenance(c, MAINTENANCE_HOLD, false);
+        done(arg, &e, "");
+        return;
+    }
+    *w = (struct cluster_wait){.done = done,
+                               .arg = arg,
+                               .drained = on,
+                               .until = clock_now(c->clock) + c->policy.failover.drain_timeout +
+                                        FOR_MEMBERS};
 }
 
 static void report_new_cluster(const struct cluster *c, const struct decide_memory *next,
@@ -357,6 +418,10 @@ static void report_new_cluster(const struct cluster *c, const struct decide_memo
                 ? "belongs to it"
                 : "does not belong to it and serves nothing until it is a copy of the primary");
     }
+    strbuf_addf(b,
+                "given up: every commit of the former cluster that %s lacks; tanist cannot compare "
+                "the two\n",
+                next->writer);
 }
 
 /* Returns the position up to which the node has the announced primary's WAL. */
@@ -495,6 +560,10 @@ void cluster_command(struct cluster *c, const struct manager_cmd *cmd, manager_d
     case MANAGER_REBUILD_WAIT:
         cluster_rebuild(c, cmd, done, arg);
         return;
+    case MANAGER_HOLD_ON:
+    case MANAGER_HOLD_OFF:
+        set_hold(c, cmd->kind == MANAGER_HOLD_ON, done, arg);
+        return;
     case MANAGER_FORGET:
         cluster_forget(c, cmd->node, done, arg);
         return;
@@ -511,7 +580,7 @@ void cluster_command(struct cluster *c, const struct manager_cmd *cmd, manager_d
         break;
     case MANAGER_MAINTENANCE_ON:
     case MANAGER_MAINTENANCE_OFF:
-        set_maintenance(c, cmd->kind == MANAGER_MAINTENANCE_ON);
+        set_maintenance(c, MAINTENANCE_ON, cmd->kind == MANAGER_MAINTENANCE_ON);
         break;
     }
     if (!e.code) {

@@ -113,7 +113,8 @@ static void watch_minimum(struct cluster *c, usec_t now)
 /* The operator may end the maintenance before a probe has shown the restored primary, w. */
 static void watch_work(struct cluster *c, int w, usec_t now)
 {
-    if (c->maintenance || c->planned.state == PLANNED_PAUSED || c->planned.state == PLANNED_LEFT)
+    if ((c->maintenance & MAINTENANCE_ON) || c->planned.state == PLANNED_PAUSED ||
+        c->planned.state == PLANNED_LEFT)
         c->history.work_at = now;
     else if (w >= 0 && c->view.nodes[w].obs.sent_at > c->history.work_at &&
              c->view.nodes[w].obs.role == ROLE_PRIMARY &&

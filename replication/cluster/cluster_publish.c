@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "cluster_etcd.h"
 #include "replication/base/bug.h"
@@ -163,7 +164,7 @@ static bool same_numbers(const struct topology *a, const struct topology *b)
         s->insert_lsn != t->insert_lsn || s->visible_at != t->visible_at ||
         s->visible_lsn != t->visible_lsn || s->flush_covers != t->flush_covers ||
         a->lineage_known != b->lineage_known || a->commit_hash != b->commit_hash ||
-        a->switchover_since != b->switchover_since)
+        a->switchover_since != b->switchover_since || a->held_until != b->held_until)
         return false;
     for (int i = 0; i < a->n_nodes; i++) {
         const struct topo_node *x = &a->nodes[i], *y = &b->nodes[i];
@@ -267,6 +268,8 @@ void cluster_publish(struct cluster *c, int writer, bool holding, uint64_t epoch
     const struct term_known known = {.fork = &c->fork, .view = &c->view, .now = what.now};
     term_follow(&c->topo, &known, t);
     t->switchover_since = switchover_since(c, t, what.now);
+    t->held_until =
+        c->maintenance & MAINTENANCE_HOLD ? USEC_NEVER : MIN(c->topo.held_until, what.now);
     received_follow(&c->publishing.received, &c->view, &c->memory, t);
     if (!moved && same_numbers(t, &c->topo))
         return;

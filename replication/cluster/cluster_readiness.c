@@ -129,6 +129,7 @@ static struct readiness_facts gather_facts(struct cluster *c, usec_t now)
     return (struct readiness_facts){
         .check_fails = c->checks.check_fails,
         .paused = c->planned.state == PLANNED_PAUSED,
+        .on_hold = c->maintenance & MAINTENANCE_HOLD,
         .mode = c->policy.decide.mode,
         .verdict = c->decision.verdict,
         .changing = is_changing(c),
@@ -207,9 +208,9 @@ struct readiness cluster_readiness(struct cluster *c, bool stopping)
     /* Workers know this themselves, and sooner. */
     f.no_rules = c->checks.no_rules;
     const struct readiness r = readiness_assess(&f);
-    if (f.changing)
+    if (f.changing || f.on_hold)
         s->changing_at = now;
-    if (r.can_write || r.write == WRITE_PAUSED)
+    if (r.can_write || r.write == WRITE_PAUSED || r.write == WRITE_ON_HOLD)
         s->unwritable_since = 0;
     else if (!s->unwritable_since)
         s->unwritable_since = now;

@@ -24,6 +24,7 @@ static bool is_repeatable(const struct manager_cmd *cmd)
 {
     return cmd->kind == MANAGER_DRAIN || cmd->kind == MANAGER_UNDRAIN ||
            cmd->kind == MANAGER_MAINTENANCE_ON || cmd->kind == MANAGER_MAINTENANCE_OFF ||
+           cmd->kind == MANAGER_HOLD_ON || cmd->kind == MANAGER_HOLD_OFF ||
            cmd->kind == MANAGER_REBUILD || cmd->kind == MANAGER_REBUILD_WAIT ||
            (cmd->dry_run && (cmd->kind == MANAGER_SWITCHOVER || cmd->kind == MANAGER_FAILOVER));
 }

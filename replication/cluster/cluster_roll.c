@@ -82,7 +82,10 @@ static const char *forbidden(const struct cluster *c)
         return "failover.mode is follow: another manager restarts the nodes of this cluster";
     if (!c->failover_conf.node_command[0])
         return "a roll needs node_command: set it in section [failover]";
+    if (c->maintenance & MAINTENANCE_HOLD)
+        return "the cluster is on hold: run tanist hold off first";
     if (c->maintenance)
+
         return "maintenance is on: run tanist maintenance off first";
     return c->planned.state == PLANNED_PAUSED ? "everything is paused: run tanist resume first"
                                               : NULL;

@@ -65,7 +65,7 @@ struct cluster_preparing {
     usec_t probed_at;
 };
 
-/* DRAIN and UNDRAIN are answered when every worker knows. */
+/* DRAIN and UNDRAIN are answered when every worker knows. HOLD has no node, and drains the whole cluster. */
 enum { CLUSTER_WAITS_MAX = 8 };
 struct cluster_wait {
     manager_done_cb done; /* NULL: none */
@@ -356,8 +356,8 @@ struct cluster {
     struct decision decision;
     struct topology topo;
     struct planned planned;
-    bool maintenance;
-    bool retired;     /* another process decides, and writes the journal (cluster_retire.c) */
+    unsigned maintenance; /* enum maintenance */
+    bool retired;         /* another process decides, and writes the journal (cluster_retire.c) */
     bool interrupted; /* an earlier process ended within a failover, and may have left a fence */
     usec_t leader_certain_at; /* when the primary's Patroni last said that it leads; 0: never */
 

@@ -66,7 +66,7 @@ int journal_encode(const struct journal_record *r, char *out, size_t cap, struct
                     (unsigned long long)m->marks[i].lsn, history_name(m->marks[i].history),
                     m->marks[i].node);
     }
-    strbuf_addf(&b, "maintenance %d\n", r->maintenance ? 1 : 0);
+    strbuf_addf(&b, "maintenance %u\n", r->maintenance);
     if (r->mark.generation)
         strbuf_addf(&b, "reign %llu\nrevision %llu\n", (unsigned long long)r->mark.generation,
                     (unsigned long long)r->mark.revision);
@@ -121,7 +121,7 @@ static bool set_number(struct journal_record *r, struct slice key, uint64_t n)
     else if (slice_eq(key, "revision"))
         r->mark.revision = (int64_t)n;
     else if (slice_eq(key, "maintenance"))
-        r->maintenance = n != 0;
+        r->maintenance = n > (MAINTENANCE_ON | MAINTENANCE_HOLD) ? MAINTENANCE_ON : (unsigned)n;
     else
         return false;
     return true;

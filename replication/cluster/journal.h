@@ -15,13 +15,16 @@
 
 enum { JOURNAL_TEXT_MAX = 32768 };
 
+/* Version 0.4.0 takes any of these bits for the first. */
+enum maintenance { MAINTENANCE_ON = 1, MAINTENANCE_HOLD = 2 };
+
 struct journal_record {
     char cluster[TOPO_NAME_MAX];
     struct decide_memory memory;
     uint64_t version_reserved; /* versions below this may have been published */
     struct coord_mark mark;    /* with [coordination] only: of the state that memory is from */
     struct location location;  /* of that state */
-    bool maintenance;
+    unsigned maintenance;      /* enum maintenance */
     /* A planned switchover: when, in microseconds since 1970 (0: none), and to whom (empty: choose then). */
     int64_t switchover_at;
     char switchover_to[TOPO_NAME_MAX];

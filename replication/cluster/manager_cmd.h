@@ -30,6 +30,8 @@ struct manager_cmd {
         MANAGER_TAKEOVER,     /* node is the name of a site */
         MANAGER_SITE_START,   /* likewise */
         MANAGER_SITE_RELEASE, /* likewise */
+        MANAGER_HOLD_ON,
+        MANAGER_HOLD_OFF,
     } kind;
     int cluster;
     char node[TOPO_NAME_MAX]; /* target; empty: choose */

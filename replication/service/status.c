@@ -291,7 +291,7 @@ static void advice_cells(struct table *t, const struct cluster *c, const char *h
         status_sites_advise(c, text, sizeof(text));
     }
     table_cell(t, running ? "failover" : decide_verdict_name(c->decision.verdict));
-    table_cell(t, text[0] ? text : hint);
+    table_cell(t, text[0] && !(c->maintenance & MAINTENANCE_HOLD) ? text : hint);
 }
 
 static void readiness_cells(struct table *t, const struct readiness *r)

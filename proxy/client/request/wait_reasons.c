@@ -1,6 +1,7 @@
 #include "wait_reasons.h"
 
 #include <stdio.h>
+#include <sys/param.h>
 
 #include "replication/base/bug.h"
 #include "replication/manager.h"
@@ -56,9 +57,18 @@ static usec_t client_login_timeout(const struct client *c)
     return c->state < CLIENT_READY && c->deadline ? c->deadline : USEC_NEVER;
 }
 
+/* A time limit begins anew at the end of an operator's HOLD. */
+static usec_t hold_end(const struct client *c)
+{
+    const struct topology *t = worker_topo(c->w, c->group->cluster);
+    return t ? t->held_until : 0;
+}
+
 static usec_t query_wait_timeout(const struct client *c)
 {
-    return poolpolicy_deadline(c->session.lease.wait.queued_at, c->group->conf.query_wait_timeout);
+    const usec_t since = c->session.lease.wait.queued_at, end = hold_end(c);
+    return poolpolicy_deadline(end == USEC_NEVER ? since : MAX(since, end),
+                               c->group->conf.query_wait_timeout);
 }
 
 static usec_t query_wait_timeout_held(const struct client *c)
@@ -66,10 +76,17 @@ static usec_t query_wait_timeout_held(const struct client *c)
     return poolpolicy_deadline(c->session.lease.wait.held_at, c->group->conf.query_wait_timeout);
 }
 
+/* The servers may be stopped during a PAUSE, and need a moment after it. */
 static usec_t client_hold(const struct client *c)
 {
-    return c->doubt ? c->doubt->deadline
-                    : c->session.lease.wait.held_at + c->w->conf->repl.failover.client_hold;
+    if (c->doubt)
+        return c->doubt->deadline;
+    const usec_t planned = MAX(hold_end(c), c->group->resumed_at);
+    if (planned == USEC_NEVER)
+        return USEC_NEVER;
+    const usec_t end =
+        MAX(c->session.lease.wait.held_at, planned) + c->w->conf->repl.failover.client_hold;
+    return c->group->paused ? MAX(end, query_wait_timeout_held(c)) : end;
 }
 
 static usec_t client_hold_answered(const struct client *c)

@@ -124,8 +124,10 @@ bool txn_may_write(const struct client *c)
 bool txn_in_switchover(const struct client *c)
 {
     const struct topology *t = worker_topo(c->w, c->group->cluster);
-    return t && t->switchover_since &&
-           worker_now() - t->switchover_since < c->w->conf->repl.failover.client_hold;
+    if (!t || t->writer != TOPO_NO_WRITER)
+        return false;
+    const usec_t since = t->held_until > t->switchover_since ? t->held_until : t->switchover_since;
+    return since && worker_now() - since < c->w->conf->repl.failover.client_hold;
 }
 
 bool txn_may_queue_for_primary(const struct client *c)

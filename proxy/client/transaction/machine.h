@@ -26,7 +26,7 @@ bool txn_may_write(const struct client *c);
 bool txn_has_primary(const struct client *c);
 /* Returns true if a new backend there would take them, or lacks only a free connection. */
 bool txn_may_queue_for_primary(const struct client *c);
-/* Returns true while there is no primary because of a planned switchover, for at most client_hold.
+/* Returns true while there is no primary because of a HOLD, or for at most client_hold of a planned switchover.
  * Transactions then end on the old primary, or wait for the new one. */
 bool txn_in_switchover(const struct client *c);
 /* Returns true if the transaction should begin on the primary before its first statement. */

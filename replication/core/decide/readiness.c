@@ -29,6 +29,9 @@ static const struct {
     [WRITE_STARTING] = {"starting", EFFECT_READS_ONLY, "tanist is starting", NULL},
     [WRITE_PAUSED] = {"paused", EFFECT_PAUSED, "all databases are paused",
                       "run tanist resume when the work is done"},
+    [WRITE_ON_HOLD] = {"hold", EFFECT_PAUSED, "an operator has put the cluster on hold",
+                       "run tanist hold off when the work is done; after an interrupted upgrade, "
+                       "run that command again"},
     [WRITE_CHANGING] = {"changing", EFFECT_HELD, "a failover or switchover is under way", NULL},
     [WRITE_SUSPECT] = {"suspect", EFFECT_HELD, "the primary did not answer the last probe", NULL},
     [WRITE_REFILLING] = {"refilling", EFFECT_HELD,
@@ -184,6 +187,8 @@ static enum write_reason why_write(const struct readiness_facts *f)
         return WRITE_UNKNOWN_PRIMARY;
     if (f->primary == PRIMARY_DOWN && f->others_reach_primary && !f->changing)
         return WRITE_UNREACHABLE;
+    if (f->on_hold)
+        return WRITE_ON_HOLD;
     if (f->paused)
         return WRITE_PAUSED;
     return f->published ? with_primary(f) : without_primary(f);

@@ -46,6 +46,7 @@ struct readiness_facts {
     bool no_rules;
     /* PAUSE holds every database of the cluster. */
     bool paused;
+    bool on_hold;
     enum failover_mode mode;
     enum decide_verdict verdict;
     /* A failover or switchover runs, here or on the leader. */
@@ -126,6 +127,7 @@ enum write_reason {
     WRITE_CUT_OFF,
     WRITE_UNCONFIRMED,
     WRITE_AWAITS_SITES,
+    WRITE_ON_HOLD,
     WRITE_NR
 };
 

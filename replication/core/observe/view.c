@@ -296,13 +296,16 @@ bool view_limits_below(const struct view *v, int i, int primary)
 
 static void take_sample(struct view *v, int writer)
 {
-    if (v->history_of != writer) {
+    const uint64_t system = v->nodes[writer].obs.system_identifier;
+    if (v->history_of != writer || (system && v->history_system && v->history_system != system)) {
         lag_history_reset(&v->history);
         lag_history_reset(&v->inserted);
         memset(&v->sample, 0, sizeof(v->sample));
         visible_reset(&v->visible, v->nodes[writer].timeline);
         v->history_of = writer;
     }
+    v->history_system = system;
+
     const struct view_node *w = &v->nodes[writer];
     if (!w->seen || w->obs.role != ROLE_PRIMARY)
         return;

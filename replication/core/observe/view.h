@@ -142,6 +142,7 @@ struct view {
     /* Its insert positions, for commits that do not wait for the flush. */
     struct lag_history inserted;
     int history_of;            /* node whose positions history holds; -1 none */
+    uint64_t history_system;   /* its system identifier then */
     struct topo_sample sample; /* newest of the present writer */
     struct visible visible;    /* of the present writer */
     struct timeline_history
