@@ -74,7 +74,7 @@ say = $(if $(V),,@printf '  %-5s %s\n' '$(1)' '$(2)')
 
 # The files with the ending $(2) in the folders $(1) and below.
 below = $(sort $(shell find $(1) -name '*.$(2)'))
-PURE_SRC := $(call below,replication/base replication/core proxy/wire proxy/core,c)
+PURE_SRC := $(call below,replication/base replication/core proxy/wire proxy/core proxy/setup/core,c)
 SHELL_SRC := $(filter-out $(PURE_SRC),$(call below,replication proxy,c))
 
 obj = $(patsubst %.c,$(B)/%.o,$(1))
@@ -98,7 +98,7 @@ $(B)/%.o: %.c | have-tools
 	$(Q)$(CC) $(ALL_CFLAGS) -MMD -MP -c -o $@ $<
 
 # With musl, this header is what makes stderr escape control characters.
-$(B)/proxy/cli/%.o: ALL_CFLAGS += -include proxy/cli/cli_text.h
+$(call obj,$(wildcard proxy/cli/*.c proxy/setup/*.c)): ALL_CFLAGS += -include proxy/cli/cli_text.h
 
 # Its assembler code takes in the files of the page, as they are and compressed.
 PAGES := $(wildcard proxy/http/pages/*.* proxy/http/pages/vendor/*.*)

@@ -13,7 +13,7 @@ use Test::More;
 
 my $dir = PostgreSQL::Test::Utils::tempdir_short();
 system_or_bail('mkdir', '-p', "$dir/contrib");
-system_or_bail('cp', '-r', "$top/contrib/demo", "$top/contrib/hooks", "$dir/contrib/");
+system_or_bail('cp', '-rL', "$top/contrib/demo", "$top/contrib/hooks", "$dir/contrib/");
 
 sub demo
 {

@@ -8,11 +8,11 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "proxy/core/init/init_conf.h"
-#include "proxy/core/init/init_files.h"
-#include "proxy/core/init/init_refusal.h"
-#include "proxy/core/init/init_report.h"
-#include "proxy/core/init/init_roster.h"
+#include "proxy/setup/core/init_conf.h"
+#include "proxy/setup/core/init_files.h"
+#include "proxy/setup/core/init_refusal.h"
+#include "proxy/setup/core/init_report.h"
+#include "proxy/setup/core/init_roster.h"
 
 #define DEFAULTS                                                                                \
     "running=yes major=15 system_id=1 data=used cluster=main superuser=true database=postgres " \

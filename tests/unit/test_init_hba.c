@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-#include "proxy/core/init/init_hba.h"
+#include "proxy/setup/core/init_hba.h"
 
 /* The server and its tanist are at 10.0.0.1. */
 #define ROLE "1 host all,replication tanist 10.0.0.1/32 md5 \n"

@@ -9,7 +9,7 @@
 #include "replication/base/str.h"
 #include "proxy/core/hba/hba_change.h"
 #include "proxy/core/hba/hba_file.h"
-#include "proxy/core/postgres/setting_change.h"
+#include "proxy/setup/core/setting_change.h"
 
 static void statements(void **state)
 {

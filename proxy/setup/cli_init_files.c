@@ -14,7 +14,7 @@
 #include "replication/base/bug.h"
 #include "replication/pg/passfile.h"
 #include "proxy/conf/system_paths.h"
-#include "proxy/core/init/init_files.h"
+#include "proxy/setup/core/init_files.h"
 #include "proxy/wire/crypto.h"
 
 enum { PASSWORD_BYTES = 24 };
@@ -31,7 +31,8 @@ static bool locate_hooks(struct cli_init *in)
     const char *folder = dirname(program);
     for (size_t i = 0; i < ARRAY_LEN(places); i++) {
         (void)snprintf(path, sizeof path, "%s/%s/hooks/setup", folder, places[i]);
-        if (realpath(path, found) && str_copy(in->facts.hooks, INIT_PATH_MAX, dirname(found)))
+        if (access(path, F_OK) == 0 && realpath(dirname(path), found) &&
+            str_copy(in->facts.hooks, INIT_PATH_MAX, found))
             return true;
     }
     return cli_init_fail(

@@ -12,10 +12,10 @@
 #include "replication/base/bug.h"
 #include "replication/base/table.h"
 #include "proxy/conf/proxy_conf.h"
-#include "proxy/core/init/init_files.h"
-#include "cli_ask.h"
-#include "cli_conn.h"
-#include "cli_text.h"
+#include "proxy/setup/core/init_files.h"
+#include "proxy/cli/cli_ask.h"
+#include "proxy/cli/cli_conn.h"
+#include "proxy/cli/cli_text.h"
 
 enum { LINE_BYTES = 2048, NOT_STARTED = 127 };
 

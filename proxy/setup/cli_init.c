@@ -7,13 +7,13 @@
 #include "replication/base/bug.h"
 #include "replication/base/networks.h"
 #include "proxy/conf/proxy_conf.h"
-#include "proxy/core/init/init_refusal.h"
-#include "proxy/core/init/init_report.h"
+#include "proxy/setup/core/init_refusal.h"
+#include "proxy/setup/core/init_report.h"
 #include "proxy/daemon/resources.h"
 #include "proxy/wire/crypto.h"
-#include "cli_ask.h"
-#include "cli_conn.h"
-#include "cli_text.h"
+#include "proxy/cli/cli_ask.h"
+#include "proxy/cli/cli_conn.h"
+#include "proxy/cli/cli_text.h"
 
 _Static_assert((int)CLI_ARGS_MAX <= (int)INIT_HOSTS_MAX, "each argument is a host");
 

@@ -9,8 +9,8 @@
 #include "replication/conf/repl_conf_sites.h"
 #include "replication/etcd/etcd_admin.h"
 #include "proxy/conf/proxy_conf.h"
-#include "proxy/core/init/init_files.h"
-#include "proxy/core/init/init_sites.h"
+#include "proxy/setup/core/init_files.h"
+#include "proxy/setup/core/init_sites.h"
 
 static struct init_host *take_url(struct cli_init *in, const char *site, const char *url)
 {

@@ -4,11 +4,11 @@
 #include "replication/base/embed_sql.h"
 #include "replication/base/table.h"
 #include "replication/core/setting_owner.h"
-#include "proxy/core/postgres/setting_change.h"
-#include "cli.h"
+#include "proxy/setup/core/setting_change.h"
+#include "proxy/cli/cli.h"
 #include "cli_postgres.h"
 #include "cli_postgres_logins.h"
-#include "cli_text.h"
+#include "proxy/cli/cli_text.h"
 
 EMBED_SQL(cli_sql_postgres_setting, SQL_FILE("postgres_setting"));
 

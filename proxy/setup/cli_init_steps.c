@@ -5,16 +5,16 @@
 #include <uv.h>
 
 #include "replication/base/bug.h"
-#include "proxy/core/init/init_conf.h"
-#include "proxy/core/init/init_files.h"
-#include "proxy/core/init/init_hba.h"
-#include "proxy/core/init/init_rule.h"
-#include "proxy/core/init/init_settings.h"
-#include "proxy/core/init/init_sites.h"
+#include "proxy/setup/core/init_conf.h"
+#include "proxy/setup/core/init_files.h"
+#include "proxy/setup/core/init_hba.h"
+#include "proxy/setup/core/init_rule.h"
+#include "proxy/setup/core/init_settings.h"
+#include "proxy/setup/core/init_sites.h"
 #include "proxy/wire/scram.h"
-#include "cli_ask.h"
-#include "cli_conn.h"
-#include "cli_text.h"
+#include "proxy/cli/cli_ask.h"
+#include "proxy/cli/cli_conn.h"
+#include "proxy/cli/cli_text.h"
 
 enum { LOGIN_TRIES = 40, LOGIN_PAUSE_MS = 250 };
 

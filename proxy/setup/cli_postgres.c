@@ -9,11 +9,11 @@
 #include "replication/base/table.h"
 #include "replication/conf/repl_conf_discover.h"
 #include "proxy/conf/proxy_conf.h"
-#include "cli.h"
-#include "cli_ask.h"
-#include "cli_conn.h"
-#include "cli_text.h"
-#include "cli_user.h"
+#include "proxy/cli/cli.h"
+#include "proxy/cli/cli_ask.h"
+#include "proxy/cli/cli_conn.h"
+#include "proxy/cli/cli_text.h"
+#include "proxy/cli/cli_user.h"
 
 enum { STATEMENT_TIMEOUT_S = 30 };
 

@@ -9,14 +9,14 @@
 #include "replication/base/embed_sql.h"
 #include "replication/core/observe/observe.h"
 #include "proxy/conf/system_paths.h"
-#include "proxy/core/init/init_conf.h"
-#include "proxy/core/init/init_files.h"
-#include "proxy/core/init/init_hba.h"
-#include "proxy/core/init/init_needs.h"
-#include "proxy/core/init/init_roster.h"
-#include "proxy/core/init/init_sites.h"
+#include "proxy/setup/core/init_conf.h"
+#include "proxy/setup/core/init_files.h"
+#include "proxy/setup/core/init_hba.h"
+#include "proxy/setup/core/init_needs.h"
+#include "proxy/setup/core/init_roster.h"
+#include "proxy/setup/core/init_sites.h"
 #include "proxy/wire/scram.h"
-#include "cli_conn.h"
+#include "proxy/cli/cli_conn.h"
 
 EMBED_SQL(cli_sql_init_rules, SQL_FILE("init_rules"));
 EMBED_SQL(cli_sql_init_server, SQL_FILE("init_server"));

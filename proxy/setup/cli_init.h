@@ -1,5 +1,5 @@
 /* The parts of `tanist init`, `host`, `undo` and `config push`. Each command lists the hosts, looks at
- * them, lets proxy/core/init make a plan, asks, applies the steps, and verifies the result. All of it
+ * them, lets proxy/setup/core make a plan, asks, applies the steps, and verifies the result. All of it
  * blocks, in the main thread.
  *
  * A function that returns false has printed the reason. */
@@ -9,8 +9,8 @@
 #include <sys/types.h>
 
 #include "replication/base/err.h"
-#include "proxy/core/init/init_plan.h"
-#include "cli.h"
+#include "proxy/setup/core/init_plan.h"
+#include "proxy/cli/cli.h"
 
 /* A file reaches hooks/setup in one environment variable, which has at most 128 kB. */
 enum { CLI_INIT_FILE_MAX = 96 * 1024, CLI_INIT_LOGIN_TIMEOUT_S = 10 };

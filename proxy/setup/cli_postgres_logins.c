@@ -8,10 +8,10 @@
 #include "replication/base/table.h"
 #include "replication/core/conninfo.h"
 #include "proxy/core/hba/hba_change.h"
-#include "cli.h"
+#include "proxy/cli/cli.h"
 #include "cli_postgres.h"
 #include "cli_postgres_rules.h"
-#include "cli_text.h"
+#include "proxy/cli/cli_text.h"
 
 enum { ROLES_MAX = 1024, ADDRESS_MAX = 64 };
 

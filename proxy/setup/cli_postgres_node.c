@@ -9,7 +9,7 @@
 #include "replication/base/str.h"
 #include "replication/base/table.h"
 #include "replication/core/conninfo.h"
-#include "cli_conn.h"
+#include "proxy/cli/cli_conn.h"
 
 enum { LOGIN_TIMEOUT_S = 5, SERVICE_BYTES_MAX = 4 * CONNINFO_TEXT_MAX };
 

@@ -10,12 +10,12 @@
 #include "replication/base/table.h"
 #include "replication/service/etcd_check.h"
 #include "proxy/conf/proxy_conf.h"
-#include "proxy/core/init/init_roster.h"
-#include "proxy/core/init/init_sites.h"
-#include "cli_ask.h"
-#include "cli_conn.h"
-#include "cli_find.h"
-#include "cli_text.h"
+#include "proxy/setup/core/init_roster.h"
+#include "proxy/setup/core/init_sites.h"
+#include "proxy/cli/cli_ask.h"
+#include "proxy/cli/cli_conn.h"
+#include "proxy/cli/cli_find.h"
+#include "proxy/cli/cli_text.h"
 
 enum { POLL_MS = 100, COPY_POLL_MS = 500, ETCD_TIMEOUT_S = 30 };
 

@@ -3,11 +3,11 @@
 
 #include "replication/base/table.h"
 #include "proxy/core/hba/hba.h"
-#include "cli.h"
+#include "proxy/cli/cli.h"
 #include "cli_postgres.h"
 #include "cli_postgres_logins.h"
 #include "cli_postgres_rules.h"
-#include "cli_text.h"
+#include "proxy/cli/cli_text.h"
 
 #define BACKUP_SUFFIX ".before-copy-hba"
 

@@ -9,9 +9,9 @@
 #include "replication/conf/repl_conf_sites.h"
 #include "replication/pg/resolver.h"
 #include "proxy/conf/proxy_conf.h"
-#include "proxy/core/init/init_files.h"
-#include "proxy/core/init/init_roster.h"
-#include "proxy/core/init/init_sites.h"
+#include "proxy/setup/core/init_files.h"
+#include "proxy/setup/core/init_roster.h"
+#include "proxy/setup/core/init_sites.h"
 
 /* ---- Addresses ---- */
 
