@@ -233,7 +233,10 @@ sub write_hook
     }
     close $c;
     open my $s, '>', $script or die;
-    print $s "#!/bin/sh\nexec flock -o $self->{dir}/\$TANIST_NODE.lock $hook $conf\n";
+    print $s "#!/bin/sh\n";
+    # The hook leaves the old data of a copy to the operator, and it would fill the small disks.
+    print $s "[ \$TANIST_NODE != $_->{name} ] || rm -rf $_->{small}/wal.tanist-old.*\n" for grep { $_->{small} } values %{ $self->{nodes} };
+    print $s "exec flock -o $self->{dir}/\$TANIST_NODE.lock $hook $conf\n";
     close $s;
     chmod 0755, $script;
     return $script;
