@@ -258,12 +258,15 @@ static void time_replicas(struct client *c, const struct eligible_in *in, const 
     const struct position *newest = positions_newest(in->wal.primary);
     if (lacks->node_at > in->wal.commits.seen && (!newest || lacks->node_at > newest->lsn))
         return;
-    for (int i = 0; i < in->topo->n_nodes; i++)
-        if (e->behind & route_bit(i))
-            replay_delay_miss(&c->w->routing.fresh[c->group->cluster].delays[i], &in->known[i],
-                              lacks->node_at, cutoff_flushed_by(&in->wal, lacks->node_at));
-    if (in->wal.commits.seen)
-        poll_replicas(c, e->behind);
+    const usec_t flushed_by = cutoff_flushed_by(&in->wal, lacks->node_at);
+    for (int i = 0; i < in->topo->n_nodes; i++) {
+        struct replay_delay *delay = &c->w->routing.fresh[c->group->cluster].delays[i];
+        if (!(e->behind & route_bit(i)))
+            continue;
+        replay_delay_miss(delay, &in->known[i], lacks->node_at, flushed_by);
+        if (in->wal.commits.seen && replay_delay_is_due(delay, in->now - flushed_by))
+            poll_replicas(c, route_bit(i));
+    }
 }
 
 /* Returns the slot whose commit keeps the read off the replicas, or SLOTS_NR if none is known. */

@@ -90,3 +90,10 @@ void replay_delay_miss(struct replay_delay *d, const struct positions *replica, 
     d->target = lsn;
     d->since = flushed_by;
 }
+
+/* The manager's samples are close enough to time a slower replica. */
+bool replay_delay_is_due(const struct replay_delay *d, usec_t age)
+{
+    static const usec_t SOON = 25 * USEC_PER_MS;
+    return d->expected - age <= SOON;
+}

@@ -26,6 +26,10 @@ struct replay_delay {
 void replay_delay_miss(struct replay_delay *d, const struct positions *replica, lsn_t lsn,
                        usec_t flushed_by);
 
+/* Returns true if the replica may soon have a commit of that age, and so is worth a position query although no read waits.
+ * The last commit to a busy table is never that old. Benchmark row: point reads of a busy table. */
+bool replay_delay_is_due(const struct replay_delay *d, usec_t age);
+
 /* A zeroed one describes idle nodes. */
 struct replica_wait_facts {
     /* These arrays are indexed by node. Each may be NULL. */
