@@ -212,6 +212,8 @@ void cluster_reload(struct cluster *c, const struct repl_conf *conf)
     view_init(&c->view, c->conf.name);
     c->view.tilt = old->tilt;
     c->view.acknowledged = old->acknowledged;
+    c->view.minimum = old->minimum;
+    c->view.reused = old->reused;
     configure_names(c, conf);
     const int n_nodes = list_nodes(c, conf, confs);
     for (int i = 0; i < n_nodes; i++) {

@@ -123,6 +123,19 @@ static void watch_work(struct cluster *c, int w, usec_t now)
         c->history.work_at = 0;
 }
 
+/* In failsafe mode a restarted primary serves although no leader compares the replicas with it, and it may be a snapshot. */
+static void watch_unjudged_restart(struct cluster *c, int primary, usec_t now)
+{
+    const struct observation *o = &c->view.nodes[primary].obs;
+    if (c->memory.quorum.n || o->role != ROLE_PRIMARY ||
+        o->postmaster_start == c->stored.writer_start ||
+        o->postmaster_start == c->history.unjudged_start ||
+        failsafe_state_of(c->coord, now) != FAILSAFE_ACTIVE)
+        return;
+    c->history.unjudged_start = o->postmaster_start;
+    cluster_history_reuse(c, reused_lsns_of(o->timeline, o->flush_lsn, o->flush_lsn));
+}
+
 void cluster_history_watch(struct cluster *c)
 {
     struct acknowledged *a = &c->view.acknowledged;
@@ -138,6 +151,8 @@ void cluster_history_watch(struct cluster *c)
     watch_minimum(c, now);
     if (c->coord)
         cluster_history_reuse(c, c->coord->reused);
+    if (c->coord && primary >= 0)
+        watch_unjudged_restart(c, primary, now);
     const lsn_t reported = c->coord ? coord_reported_lsn(c->coord, m) : 0;
     const lsn_t minimum = minimum_lsn_of(&c->view.minimum, m);
     /* The mark of a refused primary carries the finding. */

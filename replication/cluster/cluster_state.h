@@ -128,6 +128,8 @@ struct cluster_history {
     /* The server that was last announced without a failover. */
     int64_t announced_start;
     uint32_t announced_timeline;
+    /* The last incarnation of the primary that began to serve in failsafe mode. */
+    int64_t unjudged_start;
     /* When each replica may be detached again. */
     usec_t detach_at[TOPO_NODES_MAX];
 };

@@ -266,6 +266,8 @@ static bool lose_primary_and_set_replica_back(struct sim *s)
 {
     if (!has_waited(s, 5 * SIM_SEC) || seen_by(first_leader(s), 1)->history != HISTORY_SHARED)
         return false;
+    /* The reused positions must outlast a reload. */
+    sim_daemon_reload(s, member(s));
     struct cluster *next = member(s)->cluster;
     next->policy.decide.failover_max_lag = next->policy.failover.failover_max_lag = 1 << 20;
     power_off(s, 0);
@@ -274,7 +276,50 @@ static bool lose_primary_and_set_replica_back(struct sim *s)
     return true;
 }
 
+/* ---- Without etcd, a snapshot of the primary serves unnoticed. Then the replica of the former history replaces it. ---- */
+
+static bool lose_etcd_and_snapshot_primary(struct sim *s)
+{
+    if (!has_waited(s, 3 * SIM_SEC))
+        return false;
+    sim_history_take_snapshot(s, 0);
+    return lose_etcd(s);
+}
+
+static void crash_daemons(struct sim *s)
+{
+    for (int i = 0; i < s->n_daemons; i++)
+        sim_faults_crash(s, &s->daemons[i]);
+}
+
+static bool lose_power_and_set_primary_back(struct sim *s)
+{
+    if (!has_waited(s, SIM_SEC))
+        return false;
+    power_off(s, 1);
+    sim_history_set_back(s, 0);
+    crash_daemons(s);
+    return true;
+}
+
+static bool boot_replica_and_etcd_instead(struct sim *s)
+{
+    if (!has_waited(s, 6 * SIM_SEC))
+        return false;
+    power_off(s, 0);
+    crash_daemons(s);
+    for (int i = 0; i < s->n_daemons; i++)
+        set_cut(s, &s->daemons[i], SIM_STORE_END, false);
+    return start_node_1(s);
+}
+
 const struct sim_scenario sim_command_scenarios[] = {
+    {.name = "snapshot-serves-in-failsafe-mode",
+     .nodes = 2,
+     .daemons = 2,
+     .failsafe = true,
+     .steps = {lose_etcd_and_snapshot_primary, lose_power_and_set_primary_back,
+               boot_replica_and_etcd_instead, node_1_is_announced, start_node_0}},
     {.name = "adoption-before-a-late-rewind",
      .nodes = 2,
      .daemons = 1,
