@@ -194,6 +194,7 @@ static void keep_history(struct view *to, const struct view *from)
     to->sample = from->sample;
     to->visible = from->visible;
     to->history_of = primary;
+    to->history_system = from->history_system;
 }
 
 /* The view is made anew in the order of the configuration; what is known of a node moves with its name. Positions in
@@ -245,8 +246,10 @@ void cluster_reload(struct cluster *c, const struct repl_conf *conf)
     c->repairs.slotless = 0;
     c->preparing.wait.level = 0;
     c->quorum.watch = (struct quorum_watch){0};
-    for (int i = 0; i < n_nodes; i++)
+    for (int i = 0; i < n_nodes; i++) {
         node_need_reload(&c->nodes[i]->repair);
+        c->nodes[i]->command_check.due = clock_now(c->clock);
+    }
     c->decision.kept = -1;
     keep_history(&c->view, old);
     const int primary =

@@ -16,17 +16,18 @@ struct cluster_node_run {
     int place; /* in c->node_runs */
     char node[TOPO_NAME_MAX];
     enum node_action action;
+    /* It changes no server, so others run beside it. */
+    bool harmless;
     struct node_command *command;
     cluster_node_cb done;
     void (*closed)(void *arg);
 };
 
-/* The action "password" changes no server, so others run beside it. */
 static struct cluster_node_run *run_on(const struct cluster *c, int node)
 {
     BUG_ON(node < 0 || node >= c->view.n_nodes);
     for (int i = 0; i < TOPO_NODES_MAX; i++)
-        if (c->repairs.node_runs[i] && c->repairs.node_runs[i]->action != NODE_ACTION_PASSWORD &&
+        if (c->repairs.node_runs[i] && !c->repairs.node_runs[i]->harmless &&
             strcmp(c->repairs.node_runs[i]->node, c->view.nodes[node].name) == 0)
             return c->repairs.node_runs[i];
     return NULL;
@@ -98,8 +99,9 @@ int cluster_node_command(struct cluster *c, const struct cluster_node_request *r
     BUG_ON(!r->done || r->primary >= c->view.n_nodes || r->primary == r->node);
     const struct cluster_node_run *other = run_on(c, r->node);
     BUG_ON(r->for_takeover && (r->action != NODE_ACTION_START_REPLICA || r->primary >= 0));
-    if ((!r->for_takeover && cluster_node_command_allowed(c, e) != 0) ||
-        cluster_check_site(c, r->node, e) != 0 || check_proof(c, r, e) != 0)
+    BUG_ON(r->only_checks && r->action != NODE_ACTION_STATUS);
+    if (!r->only_checks && ((!r->for_takeover && cluster_node_command_allowed(c, e) != 0) ||
+                            cluster_check_site(c, r->node, e) != 0 || check_proof(c, r, e) != 0))
         return e->code;
     if (other)
         return err_set(e, ERR_AGAIN, "node_command is running \"%s\" on %s: try again later",
@@ -134,7 +136,12 @@ int cluster_node_command(struct cluster *c, const struct cluster_node_request *r
     };
     struct cluster_node_run *run = malloc(sizeof(*run));
     BUG_ON(!run);
-    *run = (struct cluster_node_run){.c = c, .place = place, .action = r->action, .done = r->done};
+    *run =
+        (struct cluster_node_run){.c = c,
+                                  .place = place,
+                                  .action = r->action,
+                                  .harmless = r->only_checks || r->action == NODE_ACTION_PASSWORD,
+                                  .done = r->done};
     str_copy(run->node, sizeof(run->node), spec.node.name);
     run->command = node_command_start(&c->loop->uv, &spec, on_ended, run, e);
     if (!run->command) {

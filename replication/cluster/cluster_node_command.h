@@ -20,6 +20,8 @@ struct cluster_node_request {
     enum proof_data data;
     /* A replica is started before a takeover, when there can be no leader. */
     bool for_takeover;
+    /* A status that any member may run, and that keeps no other action waiting. */
+    bool only_checks;
     cluster_node_cb done;
 };
 

@@ -74,6 +74,14 @@ struct node_access {
     char error[ERR_TEXT_MAX];
 };
 
+/* service/node_command_check.h */
+struct node_command_check {
+    /* 0: not planned yet. */
+    usec_t due;
+    bool running;
+    char error[ERR_TEXT_MAX];
+};
+
 struct node {
     struct node_conf conf;
     int index; /* in the view and in the topology */
@@ -99,6 +107,7 @@ struct node {
     enum { SITE_START_NONE = 0, SITE_START_SENT, SITE_START_DONE, SITE_START_FAILED } site_start;
     struct node_logins logins;
     struct node_access access;
+    struct node_command_check command_check;
     /* What node_command said after a cold start, and when to ask again (service/cold_start.c). */
     struct last_primary_disk disk;
     usec_t disk_ask_at;

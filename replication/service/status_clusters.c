@@ -181,7 +181,7 @@ void status_warnings_cells(struct table *t, const struct cluster *c)
 
 struct table *status_differences(struct manager *m)
 {
-    static const char *const columns[] = {"cluster", "node", "differs"};
+    static const char *const columns[] = {"cluster", "node", "differs", "node_command_error"};
     char text[TABLE_CELL_MAX];
     struct strbuf b;
     struct table *t = table_new(columns, (int)ARRAY_LEN(columns));
@@ -192,6 +192,8 @@ struct table *status_differences(struct manager *m)
             table_cell(t, c->conf.name);
             table_cell(t, cluster_node_name(c, j));
             (void)cluster_warnings_differences(c, j, &b);
+            move_to_cell(t, &b);
+            strbuf_adds(&b, c->nodes[j]->command_check.error);
             move_to_cell(t, &b);
         }
     }

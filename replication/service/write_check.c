@@ -11,6 +11,7 @@
 #include "access_check.h"
 #include "archive_check.h"
 #include "cold_start.h"
+#include "node_command_check.h"
 #include "login_check.h"
 #include "replication/base/bug.h"
 #include "replication/base/embed_sql.h"
@@ -86,6 +87,7 @@ void manager_check_writes(struct manager *m)
         access_check_tick(m, c);
         archive_check_tick(m, c);
         cold_start_tick(c);
+        node_command_check_tick(c);
         const struct view_node *primary =
             c->topo.writer < 0 ? NULL : &c->view.nodes[c->topo.writer];
         /* Otherwise the query service would ask a replica. */

@@ -86,6 +86,9 @@ function ofData(s, c) {
   for (const n of s.nodes)
     if (n.cluster === c.cluster && n.differs)
       all.push(['warn', `differs ${n.node}`, `${n.node} differs from the primary in ${n.differs}`]);
+  for (const n of s.nodes)
+    if (n.cluster === c.cluster && n.node_command_error)
+      all.push(['warn', `command ${n.node}`, `${n.node} could not be started or repaired: ${n.node_command_error}`]);
   const prefix = s.clusters.length > 1 ? `${c.cluster}: ` : '';
   return all.flatMap(([level, key, text]) =>
     text ? [{ level, key: `${key} ${c.cluster}`, text: prefix + sentence(text, names) }] : [],

@@ -14,7 +14,8 @@ import { clusterOf } from './findings.js';
  * @typedef {{cluster: string, node: string, host: string, port: number, role: string, state: string, readable: boolean, reason: string,
  *   timeline: number | null, lag_ms: number | null, lag_bytes: number | null, zone: string, server_version: string | null, reads: number,
  *   writes: number, in_flight: number, servers: number, share: string, drained: boolean, repair: string | null,
- *   repair_percent: number | null, repair_note: string | null, repair_error: string | null, differs: string | null}} Node_
+ *   repair_percent: number | null, repair_note: string | null, repair_error: string | null, differs: string | null,
+ *   node_command_error: string | null}} Node_
  * @typedef {{database: string, state: string, since: string, since_ms: number}} Pause
  * @typedef {{cluster: string, state: string, since_ms: number | null, deadline_ms: number | null, writer: string | null,
  *   candidate: string | null, reason: string, planned_in_ms: number | null}} Failover
