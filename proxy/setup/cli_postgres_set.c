@@ -20,6 +20,8 @@ struct setting_run {
     struct table *before[TOPO_NODES_MAX];
     /* The nodes that were altered, and those that need a restart. */
     uint64_t altered, restarts;
+    /* The promise that the value ends, or NULL. */
+    const char *warning;
 };
 
 static bool row_has(const struct table *t, const char *column, const char *value)
@@ -142,6 +144,8 @@ static int plan_node_setting(struct setting_run *r, int node, struct err *e)
         .prepared = highest_fact(r->p, "prepared"),
         .checksums = cli_postgres_node_is(n, "checksums"),
     };
+    if (!r->warning)
+        r->warning = setting_change_warning(r->change.name, &facts);
     return setting_change_check(r->change.name, &facts, e);
 }
 
@@ -162,6 +166,19 @@ static const char *shown_value(const struct table *t, const char *altered)
     if (!value)
         value = table_value(t, 0, "by_default");
     return !value ? "the default" : *value ? value : "''";
+}
+
+static void print_setting_warnings(const struct setting_run *r)
+{
+    const char *const words[] = {"check_command", r->change.value, NULL};
+    struct err e = {0};
+    if (r->warning)
+        printf("Warning: with this value, %s.\n", r->warning);
+    for (int i = 0;
+         i < r->p->n_open && r->change.value && strcmp(r->change.name, "archive_command") == 0; i++)
+        if (cli_postgres_node_run(&r->p->nodes[i], words, NULL, &e) != 0)
+            cli_text_printf(stdout, "Warning: %s could not archive: %s.\n",
+                            r->p->nodes[i].conf.name, e.text);
 }
 
 static void print_setting_plan(const struct setting_run *r)
@@ -265,6 +282,7 @@ int cli_postgres_set(const struct cli *cli)
         rc = plan_setting(&r);
     if (rc == CLI_OK) {
         print_setting_plan(&r);
+        print_setting_warnings(&r);
         rc = cli_postgres_apply(r.p, &change);
     }
     if (rc == CLI_OK && !cli->dry_run)

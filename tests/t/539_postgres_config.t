@@ -42,6 +42,25 @@ subtest 'set and reset' => sub {
     eventually_ok(sub { column('pending_restart') !~ /max_files/ }, 'a change that was taken back waits for no restart');
 };
 
+subtest 'warnings' => sub {
+    for (
+        [ synchronous_commit => 'false',                              'a failover can lose' ],
+        [ archive_command    => 'test -f %p && absent-program %p',    'pg3 could not archive: it lacks the program absent-program' ],
+        [ archive_command    => 'gzip <%p >/nonexistent/wal/%f.gz', 'cannot write in /nonexistent/wal' ])
+    {
+        like(postgres('set', @$_[ 0, 1 ], '--dry-run'), qr/^0 .*Warning: [^\n]*$_->[2]/s, "$_->[0] = $_->[1]");
+    }
+    my $harmless = postgres(qw(set archive_command), q(LANG=C gzip <%p 2>&1 | sh -c 'far; away >/there/%f'), '--dry-run');
+    like($harmless, qr/^0 (?!.*Warning)/s, 'a command that may work gets none');
+
+    my $conf = files('postgresql.conf')->[1];
+    system_or_bail(qw(openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=pg2),
+        '-keyout', path('pg2', '../server.key'), '-out', path('pg2', '../server.crt'));
+    put('pg2', 'postgresql.conf', "${conf}ssl = on\nssl_cert_file = '../server.crt'\nssl_key_file = '../server.key'\n");
+    like(postgres(qw(set max_files_per_process 800 --dry-run)), qr/^0 /, 'a certificate may lie beside the data directory');
+    put('pg2', 'postgresql.conf', $conf);
+};
+
 subtest 'refused settings' => sub {
     my $before = files('postgresql.auto.conf');
     for (

@@ -201,3 +201,33 @@ int setting_change_check(const char *name, const struct setting_change_facts *f,
     const bool falls = is_number && str_to_i64(f->in_force, &other) && next < other;
     return falls ? check_lower_number(name, next, f, e) : 0;
 }
+
+const char *setting_change_warning(const char *name, const struct setting_change_facts *f)
+{
+    static const char unconfirmed[] =
+        "commits wait for no replica, so a failover can lose them, also in quorum mode";
+    static const struct {
+        const char *name, *value, *effect;
+    } rows[] = {
+        {"synchronous_commit", "off", unconfirmed},
+        {"synchronous_commit", "local", unconfirmed},
+        {"synchronous_commit", "remote_write",
+         "a replica confirms commits before they are on its disk, so a power loss can lose them"},
+        {"fsync", "off", "a power loss can lose commits and damage the data"},
+        {"full_page_writes", "off",
+         "an old primary cannot be rewound, and a power loss can damage the data"},
+        {"archive_mode", "off",
+         "the archive ends, so backups cannot be restored beyond this point"},
+        {"archive_command", "",
+         "WAL piles up until the disk is full, unless archive_library archives it"},
+        {"hot_standby_feedback", "off", "vacuum cancels reads on the replicas"},
+        {"max_slot_wal_keep_size", "-1",
+         "the slot of a stopped replica can fill the primary's disk"},
+    };
+    BUG_ON(!f->in_force || !f->next);
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+        if (strcmp(name, rows[i].name) == 0 && strcmp(f->next, rows[i].value) == 0 &&
+            strcmp(f->in_force, f->next) != 0)
+            return rows[i].effect;
+    return NULL;
+}

@@ -45,6 +45,8 @@ struct setting_change_facts {
 /* Returns 0, or ERR_REFUSED with what the next value would break. */
 int setting_change_check(const char *name, const struct setting_change_facts *f, struct err *e)
     MUST_CHECK;
+/* Returns which promise the next value ends, as a sentence, or NULL. */
+const char *setting_change_warning(const char *name, const struct setting_change_facts *f);
 /* Returns true if a replica needs the setting at least as high as its primary. */
 bool setting_change_is_limit(const char *name);
 

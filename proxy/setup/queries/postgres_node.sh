@@ -27,9 +27,14 @@ complaints() {
 # The server checks its settings against each other, loads its libraries and its certificate, and computes the size of its
 # shared memory. It gives up before it allocates any, because System V memory has no huge pages. Source: PostmasterMain.
 try_start() {
+    # The links in the scratch directory do not reach beyond the data directory.
+    for each in ssl_cert_file ssl_key_file ssl_ca_file ssl_crl_file ssl_dh_params_file; do
+        file=$(server -C $each) || continue
+        case $file in ../* | ./../* | pg_*) set -- "$@" -c "$each=$PWD/$file" ;; esac
+    done
     kind=MemTotal
     [ "$(server -C huge_pages)" != on ] || kind=Hugetlb
-    server -c shared_memory_type=sysv -c huge_pages=on -c listen_addresses= -c unix_socket_directories= \
+    server "$@" -c shared_memory_type=sysv -c huge_pages=on -c listen_addresses= -c unix_socket_directories= \
         -c logging_collector=off -c log_min_messages=debug3 >/dev/null || true
     bytes=$(sed -n 's/.*IpcMemoryCreate(size=\([0-9]*\)).*/\1/p' "$scratch/postmaster.log")
     [ "$bytes" ] || fail "the server would not start: $(complaints)"
@@ -64,6 +69,17 @@ try_setting() {
     postmaster:* | *.* | *:ssl_* | *_wal_size | *:dynamic_library_path | *:summarize_wal | *:sync_replication_slots) try_start ;;
     esac
     printf '%s' "$value"
+}
+
+# check_command TEXT: looks for the programs of a shell command, and the folders of its %f. What is quoted may be for another host.
+check_command() {
+    plain=$(printf '%s\n' "$1" | sed -E "s/'[^']*'|\"[^\"]*\"/?/g; s/[<>]&[0-9-]//g; s/[<>]/ /g" | tr ';|&(' '\n')
+    for each in $(printf '%s\n' "$plain" | awk '$1 ~ /^[A-Za-z\/][A-Za-z0-9\/._-]*$/ { print $1 }'); do
+        command -v "$each" >/dev/null || fail "it lacks the program $each"
+    done
+    for each in $(printf '%s\n' "$plain" | grep -vw ssh | tr ' ' '\n' | sed -n 's|^\(/[A-Za-z0-9/._-]*\)/%f.*|\1|p'); do
+        [ -w "$each" ] || fail "the user $(id -un) cannot write in $each"
+    done
 }
 
 # ---- Logins ----
