@@ -38,6 +38,8 @@ tanist - replication middleware for PostgreSQL: one port in front of a primary a
 
 *tanist* *postgres* *set* _name_ _value_|*reset* _name_|*copy-hba* [*--dry-run*] [*--yes*] [*-c* _file_]
 
+*tanist* *postgres* *upgrade* _version_ [_name_=_value_]... [*--dry-run*] [*--yes*] [*-c* _file_]
+
 *tanist* *drain*|*undrain* _node_ [*-c* _file_]
 
 *tanist* *adopt* _node_ [*--dry-run*] [*--yes*] [*-c* _file_]
@@ -132,6 +134,10 @@ from the servers, and failover is manual. A file (see *tanist.conf*(5)) says eve
 *postgres copy-hba*
 	Copies pg_hba.conf, pg_ident.conf and the files that they name from the primary to the other nodes, and reloads
 	all. Rules that would lock out a tanist or a replica are refused.
+
+*postgres upgrade* _version_ [_name_=_value_]...
+	Upgrades a cluster of *init* to a new major version, while clients stay connected. It rehearses, prints a plan and
+	asks. The settings apply to the new version. A second run goes on after an interruption, or upgrades the last replica.
 
 *site move* _site_
 	Makes a standby site the active one, by a switchover.

@@ -172,6 +172,11 @@ static const struct command commands[] = {
     {"postgres copy-hba", "", 0, 0, OPT_DAEMON | OPT_CLUSTER | OPT_DRY_RUN | OPT_YES,
      cli_postgres_copy_hba,
      "copy the primary's rules for logins to all nodes: pg_hba.conf and pg_ident.conf"},
+    {"postgres upgrade", "VERSION [NAME=VALUE]...", 1, CLI_ARGS_MAX, OPT_PLAN, cli_postgres_upgrade,
+     "upgrade to a new major version, while clients stay connected. It rehearses, prints a plan "
+     "and asks.\n"
+     "The settings apply to the new version. Run it again to go on after an interruption, and to "
+     "upgrade the last replica"},
     {"cancel", "", 0, 0, OPT_DAEMON | OPT_CLUSTER, cli_cancel,
      "cancel a planned switchover, one that has not promoted yet, a roll or a rebuild"},
     {"failover", "", 0, 0, OPT_DAEMON | OPT_TO | OPT_CLUSTER | OPT_DRY_RUN | OPT_ACCEPT | OPT_YES,
@@ -257,7 +262,7 @@ static void print_overview(FILE *out)
           "COMMAND [OPTION]...\n\n",
           out);
     for (size_t i = 0; i < ARRAY_LEN(commands); i++) {
-        char text[40];
+        char text[48];
         snprintf(text, sizeof text, "%s %s", commands[i].words, commands[i].args);
         /* The first sentence is enough here. */
         fprintf(out, "  %-24s %.*s\n", text, (int)strcspn(commands[i].doc, ".:"), commands[i].doc);

@@ -66,6 +66,7 @@ int cli_top(const struct cli *cli);
 int cli_switchover(const struct cli *cli);
 int cli_roll(const struct cli *cli);
 int cli_postgres_set(const struct cli *cli);
+int cli_postgres_upgrade(const struct cli *cli);
 int cli_postgres_copy_hba(const struct cli *cli);
 int cli_cancel(const struct cli *cli);
 int cli_failover(const struct cli *cli);

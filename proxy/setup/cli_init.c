@@ -14,6 +14,7 @@
 #include "proxy/cli/cli_ask.h"
 #include "proxy/cli/cli_conn.h"
 #include "proxy/cli/cli_text.h"
+#include "cli_upgrade.h"
 
 _Static_assert((int)CLI_ARGS_MAX <= (int)INIT_HOSTS_MAX, "each argument is a host");
 
@@ -159,7 +160,7 @@ static int run_command(const struct cli *cli, enum init_command command)
     /* Progress must also show through a pipe, in order with the errors. */
     (void)setvbuf(stdout, NULL, _IOLBF, 0);
     strbuf_init(&b, report, sizeof report);
-    const int rc = plan_and_apply(&in, &b);
+    const int rc = command == INIT_UPGRADE ? cli_upgrade_run(&in, &b) : plan_and_apply(&in, &b);
     for (int i = 0; i < in.facts.n_hosts; i++) {
         cli_conn_close(in.admin[i]);
         free_texts(&in.facts.hosts[i]);
@@ -207,4 +208,9 @@ int cli_undo(const struct cli *cli)
 int cli_config_push(const struct cli *cli)
 {
     return run_command(cli, INIT_PUSH);
+}
+
+int cli_postgres_upgrade(const struct cli *cli)
+{
+    return run_command(cli, INIT_UPGRADE);
 }

@@ -94,7 +94,7 @@ bool cli_init_etcd_hosts(struct cli_init *in)
 bool cli_init_etcd_members(struct cli_init *in)
 {
     return in->facts.command == INIT_UNDO || in->facts.command == INIT_PUSH ||
-           take_each_etcd(in, take_member_list);
+           in->facts.command == INIT_UPGRADE || take_each_etcd(in, take_member_list);
 }
 
 static void write_peer_url(const struct init_host *h, char url[INIT_VALUE_MAX])

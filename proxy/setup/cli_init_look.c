@@ -287,8 +287,8 @@ static bool check_host_needs(struct cli_init *in, struct init_host *h)
     }
     if (h->port && h->server.running && (init_needs_hba(f, h) || init_needs_settings(f, h)))
         strbuf_adds(&b, "reload\n");
-    if (h->port && init_needs_ssh(f, h) && is_new(f, h))
-        strbuf_adds(&b, "sshd\n");
+    if (h->port && init_needs_ssh(f, h) && !init_facts_lists(h->machine.done, "access"))
+        strbuf_addf(&b, "sshd %s\n", h->source);
     if (is_new(f, h) && (h->runs_tanist || h->machine.here))
         strbuf_addf(&b, "tanist %u\n", f->listen_port);
     add_ports(f, h, &b);
@@ -324,6 +324,12 @@ bool cli_init_look(struct cli_init *in)
         look_at_machine(in, &f->hosts[i]);
     init_roster_choose_first(f);
     for (struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++) {
+        /* The primary has kept no WAL for it. */
+        if (h != f->hosts && h->fate == INIT_FATE_JOINS && h->machine.former_replica &&
+            init_facts_in_cluster(f, h)) {
+            h->server.system_id = 0;
+            (void)str_copy(h->machine.data, sizeof h->machine.data, "outdated");
+        }
         const bool runs =
             f->sql_only || (!*h->failure && h->server.running && init_facts_in_cluster(f, h));
         if (h->port && runs && !query_server(in, h))

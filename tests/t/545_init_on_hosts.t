@@ -69,6 +69,10 @@ sql('pg1', q(ALTER ROLE postgres PASSWORD 'right'));
 is_refused('a wrong password', 'sudo tanist init postgresql://postgres@localhost', qr/password/, password => 'wrong');
 is_refused('an unreachable host', $init =~ s/10\.0\.0\.13/10.0.0.14/r, qr/10\.0\.0\.14 cannot be reached/);
 
+as_root('pg2', 'echo AllowUsers admin >/etc/ssh/sshd_config.d/few.conf');
+is_refused('an sshd that admits only some users', $init, qr/10\.0\.0\.12 would refuse postgres.* AllowUsers/);
+as_root('pg2', 'echo "AllowUsers admin post*@10.0.0.0/24" >/etc/ssh/sshd_config.d/few.conf');
+
 sql('pg3', 'CREATE TABLE precious AS SELECT 42');
 is_refused('a host with data', $init, qr/10\.0\.0\.13 has data/);
 is(sql('pg3', 'TABLE precious'), 42, 'the data is there');

@@ -69,7 +69,7 @@ void gate_history_lent(struct gate_history *h, usec_t took, usec_t worked);
 /* Adds a loan that was in vain. The call then runs on the primary. */
 void gate_history_missed(struct gate_history *h, enum loan_refusal why);
 
-/* Returns REFUSAL_NONE if the statement is worth so many round trips to the primary, else REFUSAL_NEW, REFUSAL_CHEAP or REFUSAL_LARGE. */
+/* Returns REFUSAL_NONE if the statement is worth `trips` round trips to the primary, else REFUSAL_NEW, REFUSAL_CHEAP or REFUSAL_LARGE. */
 enum loan_refusal gate_history_judge(const struct gate_history *h, const struct gate_baseline *b,
                                      int trips);
 /* Returns how long a verdict is worth waiting for: about as long as the primary would take. */

@@ -6,7 +6,15 @@
 
 enum { INIT_HOSTS_MAX = 30 };
 
-enum init_command { INIT_SET_UP = 0, INIT_ADD, INIT_REPLACE, INIT_REMOVE, INIT_UNDO, INIT_PUSH };
+enum init_command {
+    INIT_SET_UP = 0,
+    INIT_ADD,
+    INIT_REPLACE,
+    INIT_REMOVE,
+    INIT_UNDO,
+    INIT_PUSH,
+    INIT_UPGRADE
+};
 
 enum init_file {
     /* There is none, or only the example of the package. */

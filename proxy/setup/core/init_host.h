@@ -23,7 +23,8 @@ struct init_machine {
     char addresses[INIT_PATH_MAX];
     /* The major versions of the installed servers, separated by spaces. */
     char installed[INIT_NAME_MAX];
-    /* The data directory on the node's port: none, unused (as initdb left it) or used. */
+    /* The data directory on the node's port: none, unused (as initdb left it) or used. It counts as
+     * outdated if it is a former replica of this cluster that joins again. */
     char data[INIT_NAME_MAX];
     char data_directory[INIT_PATH_MAX];
     /* Debian's name of that cluster. */
@@ -40,6 +41,8 @@ struct init_machine {
     bool certificate_usable;
     /* The server would stream with the role tanist. */
     bool streams_as_tanist;
+    /* The server is a replica that undo has stopped. */
+    bool former_replica;
     /* Its authority for etcd was made by init, and it has the key. */
     bool own_authority, authority_key;
     /* It has all that this machine has of etcd's authorities, and of the hosts' ssh keys. */
@@ -52,6 +55,13 @@ struct init_machine {
     char conf[INIT_NAME_MAX];
     /* The actions of hooks/setup that have nothing left to do, separated by spaces. */
     char done[INIT_VALUE_MAX];
+    /* A major upgrade (upgrade_plan.h): the host's stage, whether it began as the primary, and where that has stopped. */
+    char stage[INIT_NAME_MAX];
+    bool leads;
+    char checkpoint[INIT_NAME_MAX];
+    uint64_t rehearsal_s;
+    /* Its server has a recovery_min_apply_delay. */
+    bool delayed;
 };
 
 /* One PostgreSQL server. Only the first three facts are known of one that is not queried. */

@@ -166,7 +166,7 @@ static void check_empty_host(const struct init_facts *f, const struct init_host 
                     "%s has data of another cluster. To make replicas of empty hosts, name the "
                     "primary by its host, not by a connection string",
                     h->host);
-    else if (!init_facts_lists("none unused", h->machine.data))
+    else if (!init_facts_lists("none unused outdated", h->machine.data))
         strbuf_addf(why,
                     "%s has data of another cluster in %s. Name another host, or stop that server "
                     "and move its data away",

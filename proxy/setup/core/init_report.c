@@ -115,6 +115,8 @@ static const char *role_of(const struct init_facts *f, const struct init_host *h
         return h->machine.away ? "no answer" : h->failure;
     if (!h->port)
         return h->runs_etcd && f->command != INIT_PUSH ? "witness" : "member";
+    if (strcmp(h->machine.data, "outdated") == 0)
+        return "former replica";
     if (!init_facts_in_cluster(f, h))
         return strcmp(h->machine.data, "used") == 0 ? "another cluster" : "empty";
     return !h->server.running ? "stopped" : h->server.in_recovery ? "replica" : "primary";
@@ -201,6 +203,22 @@ static void add_site_warnings(const struct init_facts *f, const char *site, stru
                                     : "tanist. A takeover needs one outside of the lost site");
 }
 
+static void add_copy_warnings(const struct init_facts *f, const struct init_host *h,
+                              struct strbuf *b)
+{
+    const char *own = h->machine.data_directory,
+               *original = init_facts_primary(f)->machine.data_directory;
+    if (strcmp(h->machine.data, "outdated") == 0)
+        strbuf_addf(b, "Warning: the copy REPLACES the former replica in %s of %s.\n", own,
+                    h->node);
+    if (*own && *original && strcmp(own, original) != 0)
+        strbuf_addf(b,
+                    "Warning: %s gets its copy in %s, but the primary's data is in %s.\n"
+                    "Adapt the backup's configuration there, or first make the cluster with "
+                    "pg_createcluster -d.\n",
+                    h->node, own, original);
+}
+
 void init_report_plan(const struct init_facts *f, const struct init_plan *p, struct strbuf *b)
 {
     add_hosts(f, b);
@@ -213,6 +231,9 @@ void init_report_plan(const struct init_facts *f, const struct init_plan *p, str
     }
     if (p->n && init_facts_grows(f) && f->hosts[0].server.superuser)
         add_logins(f, b);
+    for (int i = 0; i < f->n_servers && init_facts_grows(f); i++)
+        if (init_needs_copy(f, &f->hosts[i]))
+            add_copy_warnings(f, &f->hosts[i], b);
     for (const struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++)
         if (f->command != INIT_UNDO && init_sites_exist(f) && init_sites_is_first(f, h))
             add_site_warnings(f, h->site, b);

@@ -61,6 +61,7 @@ release_server() {
 revoke_key() {
     local key text file
     find_server
+    rm -f "$HOME/.tanist-upgrade-${given[PORT]}/settings"
     [[ ! $data ]] || rm -f "$data.tanist/pgpass" "$HOME/.tanist/${data//\//_}/pgpass"
     [[ " ${given[ADDRESSES]} " != *" ${given[ADDRESS]} "* ]] && is_authorized || return 0
     read -r _ key _ <<<"${given[KEY]}"

@@ -98,9 +98,38 @@ server_needs_reload() {
 
 # ---- Needs of the machine ----
 
+# sshd_names KEYWORD NAME...: a pattern of that keyword in `sshd_rules` fits a name. One for certain hosts counts only if it admits.
+sshd_names() {
+    local keyword pattern name
+    while read -r keyword pattern; do
+        [[ $keyword == "$1" ]] || continue
+        [[ $1 != allow* ]] || pattern=${pattern%@*}
+        # shellcheck disable=SC2053 # it is a pattern
+        for name in "${@:2}"; do [[ $name != $pattern ]] || return 0; done
+    done <<<"$sshd_rules"
+    return 1
+}
+
+# The login itself can be tried only later, when the host has tanist's key. Fails if it would be refused; REPLY then names the cause.
+sshd_admits_postgres() {
+    local groups
+    has_user postgres && sshd_rules=$(sshd -T -C "user=postgres,host=$1,addr=$1" 2>/dev/null) || return 0
+    read -r -a groups < <(id -Gn postgres)
+    REPLY=
+    [[ $sshd_rules != *$'\nallowusers '* ]] || sshd_names allowusers postgres || REPLY=AllowUsers
+    [[ $sshd_rules != *$'\nallowgroups '* ]] || sshd_names allowgroups "${groups[@]}" || REPLY=AllowGroups
+    ! sshd_names denyusers postgres || REPLY=DenyUsers
+    ! sshd_names denygroups "${groups[@]}" || REPLY=DenyGroups
+    ! sshd_names pubkeyauthentication no || REPLY=PubkeyAuthentication
+    [[ ! $(getent passwd postgres) =~ /(nologin|false)$ ]] || REPLY="that user's shell"
+    [[ ! $REPLY ]]
+}
+
+# machine_needs_sshd ADDRESS: that of tanist.
 machine_needs_sshd() {
     local keys=(/etc/ssh/ssh_host_*_key.pub)
     ((${#keys[@]} > 0)) || say problem "${given[HOST]} has no ssh server, by which tanist starts PostgreSQL. Install openssh-server there"
+    sshd_admits_postgres "$1" || say problem "sshd on ${given[HOST]} would refuse postgres, as which tanist starts the server. Change $REPLY there"
 }
 
 machine_needs_tanist() {

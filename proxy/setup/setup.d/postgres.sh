@@ -58,6 +58,13 @@ judge_data() {
     fi
 }
 
+# A replica that `undo` or `host remove` has stopped: it would stream with a password file that they have removed.
+is_former_replica() {
+    has_data && ! runs && [[ -f $data/standby.signal ]] && ! was_primary || return 1
+    parse_conninfo "$(setting primary_conninfo)"
+    [[ ${option[passfile]-} =~ \.tanist/(.*/)?pgpass$ && ! -e ${option[passfile]} ]]
+}
+
 expect_free_port() {
     ! has_listener "${given[PORT]}" ||
         fail "$REFUSED" "port ${given[PORT]} of ${given[HOST]} is in use, but not by a server of the user $(id -un). Use sudo, or give a connection string"
@@ -103,10 +110,11 @@ look_at_server() {
         if [[ $cluster ]]; then REPLY="sudo pg_ctlcluster ${cluster/\// } restart"; else REPLY="sudo -u $(id -un) $bin/pg_ctl restart -D ${data@Q}"; fi
         say restart_command "$REPLY"
         if [[ $usage == used ]] && has_data; then look_at_logins; fi
+        if is_former_replica; then say former_replica yes; fi
         if is_authorized && ! starts_at_boot; then say authorized yes; fi
     else
         expect_free_port
-        [[ ! ${given[MAJOR]} ]] || expect_no_cluster "${given[MAJOR]}" "${given[CLUSTER]:-main}"
+        [[ ! ${given[MAJOR]} ]] || { expect_no_cluster "${given[MAJOR]}" "${given[CLUSTER]:-main}" && say data_directory "$new_data"; }
     fi
     say data "$usage"
     say running "$running"
@@ -184,7 +192,7 @@ vacate_server() {
         read_control
         judge_data
     fi
-    [[ $usage != used ]] || fail "$REFUSED" "${given[HOST]} has data in $data. Move it away, or name another host"
-    # The copy brings the primary's rules only in place of the package's.
-    is_packaged_hba "$(setting hba_file)" || extend_hba
+    [[ $usage != used ]] || is_former_replica || fail "$REFUSED" "${given[HOST]} has data in $data. Move it away, or name another host"
+    # The copy brings the primary's rules only to a new node, and only in place of the package's.
+    [[ $usage != used ]] && is_packaged_hba "$(setting hba_file)" || extend_hba
 }

@@ -1,0 +1,173 @@
+# The rehearsal of a major upgrade on one host, beside the running server. Each obstacle is reported as a problem, and the work goes on.
+# shellcheck shell=bash
+
+readonly UPGRADE_ROOM_KB=131072 SCHEMA_ERRORS_MAX=20
+
+readonly UPGRADE_LOSSES="
+SELECT 'the logical slot ' || slot_name || '; its consumer must copy the data again' FROM pg_replication_slots
+    WHERE slot_type = 'logical' AND current_setting('server_version_num')::int < 170000
+UNION ALL SELECT 'the position of the subscription ' || subname || ', which is disabled' FROM pg_subscription
+    WHERE current_setting('server_version_num')::int < 170000
+UNION ALL SELECT 'the WAL of the slot ' || slot_name || '; its consumer needs a new base backup' FROM pg_replication_slots
+    WHERE slot_type = 'physical' AND NOT temporary AND slot_name !~ '^tanist_'"
+
+# Keeps the settings of the command for the time when this host changes.
+store_settings() {
+    local line value
+    [[ $(words_of set) || ! -f $state/settings || ! $(words_of keep) ]] || return 0
+    while IFS= read -r line; do
+        value=${line#*=} && value=${value//\\/\\\\}
+        printf "%s = '%s'\n" "${line%%=*}" "${value//\'/\'\'}"
+    done < <(words_of set) | write_file "$state/settings"
+}
+
+check_host_for_upgrade() {
+    local name free needed
+    while IFS= read -r name; do
+        [[ $name == /* ]] || name=/usr/lib/postgresql/$new_major/lib/$name
+        [[ -f $name || -f $name.so ]] || say problem "${given[HOST]} lacks the library ${name##*/} for version $new_major. Install its package there"
+    done < <(words_of library)
+    free=$(df -Pk "$new_data" | awk 'NR == 2 {print $4}') needed=$(words_of room)
+    needed=$((${needed:-0} + UPGRADE_ROOM_KB))
+    ((free >= needed)) || fail "$REFUSED" "${given[HOST]} has $((free / 1024)) MB free in $new_data, and needs $((needed / 1024)) MB. Make room there"
+    ln "$old_data/PG_VERSION" "$new_data/link" 2>/dev/null ||
+        say problem "$old_data and $new_data on ${given[HOST]} are not in one file system. Move the data into a folder below its mount point"
+}
+
+# The new cluster has timeline 1 again, so the history files of the old archive would mislead its replicas.
+check_archive() {
+    local name word words
+    use_old
+    for name in archive_command archive_library restore_command; do
+        [[ $(setting "$name") && ($name == restore_command || $(setting archive_mode) != off) ]] || continue
+        grep -qi "^$name " "$state/settings" ||
+            say problem "${given[HOST]} has a WAL archive, and the new version needs a new one. Add $name='...' to the command"
+    done
+    read -r -a words < <(sed -n "s/^archive_command //p" "$state/settings" | tr "\"'=<>;|&()" ' ') || return 0
+    for word in "${words[@]}"; do
+        [[ $word != /*/%f* || -w ${word%/%f*} ]] || say warning "$(id -un) cannot write in ${word%/%f*}, which the new archive_command names"
+    done
+}
+
+# new_data_directory OPTION...
+new_data_directory() {
+    use_new
+    empty_folders "$new_data" ${new_wal:+"$new_wal"}
+    logged "$state/initdb.log" "$bin/initdb" -N -A reject -D "$data" ${new_wal:+-X "$new_wal"} "$@" ||
+        fail 1 "initdb fails on ${given[HOST]}: $(grep -m 2 'error\|FATAL' "$state/initdb.log")"
+    rm "$data"/{postgresql,pg_hba,pg_ident}.conf
+    chmod --reference="$old_data/" "$data/"
+    carry_own_files
+}
+
+# start_scratch SETTING...
+start_scratch() {
+    private_options "port=${given[PORT]}" archive_mode=off shared_buffers=128MB huge_pages=off fsync=off autovacuum=off "$@"
+    rm -f "$state/scratch.log"
+    LC_ALL=C "$bin/pg_ctl" start -s -D "$data" -l "$state/scratch.log" -o "$REPLY" </dev/null >/dev/null 2>&1 && runs
+}
+
+with_old_paths() {
+    local text
+    text=$(cat) && text=${text//"$new_data/"/"$old_data/"}
+    echo "${text//"$new_conf/"/"$old_conf/"}"
+}
+
+# Fails if the new version does not start with this host's settings, rules and certificates.
+try_configuration() {
+    local name path
+    if ! start_scratch; then
+        say problem "version $new_major does not start on ${given[HOST]}. Correct the old configuration: $(sed -nE 's/.tanist-hidden//g
+            /starting PostgreSQL|listening on|is shut down/d; s/.*(LOG|FATAL|CONTEXT): +(.*)/\2;/p' "$state/scratch.log" | with_old_paths)"
+        return 1
+    fi
+    halt INT
+    for name in {hba,ident,ssl_cert,ssl_key,ssl_ca}_file; do
+        path=$(setting "$name") && [[ $path ]] && path=$(cd "$data" && realpath -m "$path") || continue
+        [[ $path != "$(realpath "$old_conf")"/* && $path != "$(realpath "$old_data")"/* ]] ||
+            say problem "$name on ${given[HOST]} would still lead to $path, which the upgrade removes. Name that file in $old_conf/postgresql.conf"
+    done
+    [[ $(setting data_directory) -ef $new_data && $(setting port) == "${given[PORT]}" ]] ||
+        say problem "the new server on ${given[HOST]} would have another port, or the old data_directory. Set both in $old_conf/postgresql.conf"
+}
+
+# ---- The primary ----
+
+# Sets `choices`, the options of initdb that pg_upgrade needs to be the same.
+read_initdb_choices() {
+    local text
+    own_sql 'SELECT rolname FROM pg_roles WHERE oid = 10' >"$state/superuser"
+    text=$(own_sql "SELECT unnest(ARRAY['--encoding=' || pg_encoding_to_char(encoding), '--lc-collate=' || datcollate, '--lc-ctype=' || datctype])
+        FROM pg_database WHERE datname = 'template0'")
+    mapfile -t choices <<<"$text"
+    choices+=(-U "$(<"$state/superuser")" "--wal-segsize=$((segment_bytes >> 20))")
+    [[ $(stat -c %a "$data/") != *750 ]] || choices+=(--allow-group-access)
+    if [[ ${control[Data page checksum version]} != 0 ]]; then choices+=(--data-checksums); elif ((new_major >= 18)); then choices+=(--no-data-checksums); fi
+}
+
+# pg_upgrade --check does not load the schema, which is where most upgrades fail.
+try_schema() {
+    local socket=$1 options line
+    session_options "$old_major"
+    options="$REPLY -c default_transaction_read_only=off"
+    start_scratch "hba_file=$state/trust" || fail 1 "the scratch server on ${given[HOST]} does not start: $(tail -n 3 "$state/scratch.log")"
+    PGOPTIONS=$options "$bin/pg_dumpall" -w -h "$socket" -p "${given[PORT]}" --schema-only --quote-all-identifiers --lock-wait-timeout=60s \
+        --no-{tablespaces,subscriptions,role-passwords} 2>"$state/dump.log" |
+        PGOPTIONS=$options LC_ALL=C "$bin/psql" -Xqb -v VERBOSITY=terse -h "$state" -p "${given[PORT]}" -U "$(<"$state/superuser")" postgres \
+            >/dev/null 2>"$state/schema.log" || say problem "the schema cannot be copied: $(tail -qn 2 "$state"/{dump,schema}.log)"
+    halt INT
+    while IFS= read -r line; do
+        say problem "version $new_major refuses $line. Change or drop that first"
+    done < <(awk -v most="$SCHEMA_ERRORS_MAX" 'sub(/^ERROR: +/, "") { sub(/ at character [0-9]+$/, ""); error = $0 }
+        sub(/^STATEMENT: +/, "") && error !~ /^role .* already exists/ && !(n && /OWNER TO|^(GRANT|REVOKE|COMMENT)/) && !seen[error]++ && n++ < most {
+            sub(/( AS|;| \()$/, ""); print substr($0, 1, 150) ": " error }' "$state/schema.log")
+}
+
+check_ways_to_replicas() {
+    local host why
+    for host in $(words_of replica); do
+        has_program rsync || { say problem "${given[HOST]} lacks rsync. Install it there" && return; }
+        why=$(as_tanist ssh -F "$state/ssh_config" "postgres@$host" true 2>&1) ||
+            say problem "${given[HOST]} cannot log in as postgres@$host with tanist's key. Allow that for rsync: $why"
+    done
+}
+
+rehearse_primary() {
+    local socket=${pid_file[4]:-localhost} began works=yes
+    own_sql "$UPGRADE_LOSSES" | sed 's/^/tanist: text=/'
+    [[ $(own_sql "SELECT last_failed_time > coalesce(last_archived_time, '-infinity') FROM pg_stat_archiver") != t || $(setting archive_mode) == off ]] ||
+        say problem "archiving fails on ${given[HOST]}, so the old version's last WAL would be lost. Read the server's log"
+    check_ways_to_replicas
+    read_initdb_choices
+    echo 'local all all trust' >"$state/trust"
+    new_data_directory "${choices[@]}"
+    try_configuration || { works='' && : >"$config" && : >"$data/postgresql.auto.conf"; }
+    began=$SECONDS
+    try_schema "$socket"
+    say size_kb "$(du -sk "$data/" | cut -f 1)"
+    new_data_directory "${choices[@]}"
+    [[ $works ]] || : >"$data/postgresql.auto.conf"
+    run_pg_upgrade --check -p "${given[PORT]}" || say problem "pg_upgrade --check fails: $(pg_upgrade_error)"
+    say rehearsal_s $((SECONDS - began))
+}
+
+upgrade_rehearse() {
+    local version
+    version=$(words_of version)
+    begin_step none
+    need_server
+    [[ ! $(words_of linked) ]] || has_program rsync || say problem "${given[HOST]} lacks rsync. Install it there"
+    [[ -x /usr/lib/postgresql/$version/bin/pg_upgrade ]] || fail "$REFUSED" "${given[HOST]} lacks version $version. Install postgresql-$version there"
+    store_settings
+    choose_places "$version"
+    check_archive
+    check_host_for_upgrade
+    copy_configuration
+    if runs_as_primary; then
+        rehearse_primary
+    else
+        new_data_directory --no-locale
+        try_configuration || true
+        empty_folders "$new_data" ${new_wal:+"$new_wal"}
+    fi
+}
