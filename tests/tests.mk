@@ -325,6 +325,9 @@ bench: all $(B)/bench_network ## throughput, CPU and memory beside pgbouncer (RO
 bench-failover: all ## how long writes stand still (RUNS=10 KINDS=kill,stop,switchover SYNC=off|quorum; MEMBERS=3: several tanists)
 	BENCH_MEMBERS=$(MEMBERS) BENCH_RUNS=$(RUNS) BENCH_KINDS=$(KINDS) BENCH_SYNC=$(SYNC) TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/bench/failover.pl
 
+bench-upgrade: all ## how long a major upgrade holds the writes, on hosts in containers (TABLES=100 MEGABYTES=50)
+	prove --timer -v tests/bench/upgrade.pl :: $(or $(TABLES),100) $(or $(MEGABYTES),50)
+
 bench-site: all ## reads and writes of a tanist that is 30 ms from the primary
 	prove -I tests/lib --timer -v tests/bench/site.pl
 
@@ -436,6 +439,6 @@ compdb: ## write compile_commands.json
 .PHONY: lint-quick lint-source
 .PHONY: check-upgrade check-musl check-all check-release e2e-ci asan-build asan-unit tsan-build tsan-unit fuzz-seeds-build
 .PHONY: check build-tests unit sim sim-fresh e2e schedule check-version diff diff-wrapped diff-shared diff-neighbours check-consistency soak chaos chaos-members check-drivers asan tsan \
-	memcheck fuzz fuzz-build fuzz-run fuzz-seeds fuzz-seeds-run cov check-regress check-classify bench bench-failover bench-site bench-steady \
+	memcheck fuzz fuzz-build fuzz-run fuzz-seeds fuzz-seeds-run cov check-regress check-classify bench bench-failover bench-site bench-upgrade bench-steady \
 	bench-resolution bench-routing bench-applications bench-pages bench-cpu bench-rules bench-catalog bench-logins bench-bad-input bench-http bench-behind-slow bench-workers bench-classify lint lint-calls lint-includes lint-owners lint-headers lint-size lint-format lint-new lint-conf \
 	lint-reference lint-tokens lint-runbook lint-schedule lint-page format check-install compdb
