@@ -8,6 +8,7 @@
 #include "cluster_publish.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
+#include "replication/core/decide/alias.h"
 #include "replication/core/decide/history.h"
 #include "replication/core/decide/minimum_lsn.h"
 
@@ -210,15 +211,14 @@ static void log_loss(const struct cluster *c, int primary, lsn_t from, lsn_t to)
         cluster_node_name(c, primary), bytes);
 }
 
-static void log_unknown_loss(const struct cluster *c, int primary, lsn_t to)
+static void log_unknown_loss(const struct cluster *c, int primary, lsn_t to, const char *why)
 {
     char to_text[24];
     log_event(LOG_WARNING, "history.loss",
               LOG_KV({"cluster", c->conf.name}, {"node", cluster_node_name(c, primary)},
                      {"lsn_from", "0/0"}, {"lsn_to", lsn_text(to, to_text)}, {"bytes", "unknown"}),
-              5,
-              "%s is the primary, and may lack any earlier write: its history file cannot be read",
-              cluster_node_name(c, primary));
+              5, "%s is the primary, and may lack any earlier write: %s",
+              cluster_node_name(c, primary), why);
 }
 
 static void log_mark(const struct cluster *c, int i)
@@ -330,13 +330,18 @@ void cluster_history_announce(struct cluster *c, const struct decide_policy *pol
         if (history_is_known(&c->view, primary, m->timeline))
             log_loss(c, primary, from, to);
         else
-            log_unknown_loss(c, primary, to);
+            log_unknown_loss(c, primary, to, "its history file cannot be read");
         /* A switchover loses no commit, and neither does a promotion that the quorum has proven. */
         if (from && from < to && !policy->deliberate && !m->quorum.n &&
             m->kind != FAILOVER_SWITCHOVER)
             cluster_loss_record(c, from, to);
         history_refuse_newer(m, &c->view, primary);
     } else if (m->writer[0] && policy->mode != FAILOVER_FOLLOW) {
+        const int former = view_find(&c->view, m->writer);
+        if (former >= 0 && n->obs.postmaster_start != m->writer_start &&
+            !alias_of(&c->view, former, primary))
+            log_unknown_loss(c, primary, history_acknowledged(&c->view, m),
+                             "its timeline has the number of the former primary's");
         history_refuse_twins(m, &c->view, primary);
     }
     /* The members of a restored primary's quorum have another history. */

@@ -194,10 +194,13 @@ static bool is_known_to_all(const struct sim *s, const struct served_commit *c,
                             const struct set_back *by)
 {
     const lsn_t needed = by->after.recovery ? c->lsn : MAX(c->lsn, by->after.flush + SET_BACK_MIN);
-    for (int d = 0; d < s->n_daemons; d++)
+    bool known = false;
+    for (int d = 0; d < s->n_daemons; d++) {
         if (s->daemons[d].alive && s->excuses.replayed[d][c->branch] < needed)
             return false;
-    return true;
+        known |= s->daemons[d].alive;
+    }
+    return known;
 }
 
 static enum sim_excuse excuse_for(const struct sim *s, int node, const struct served_commit *c)

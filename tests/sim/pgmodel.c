@@ -308,6 +308,7 @@ static void observe_replica(const struct sim *s, const struct sim_node *n, struc
         (void)str_copy(o->primary_conninfo_host, sizeof(o->primary_conninfo_host), "node");
         o->primary_conninfo_port = (uint16_t)(SIM_PORT + n->upstream);
     }
+    o->control_timeline = n->timeline;
     o->receiver = o->streaming = o->timeline_received = n->streaming;
     if (!n->streaming)
         return;

@@ -1028,7 +1028,120 @@ static bool abort_gives_up(struct sim *s)
     return !failover_running(&c->failover) && c->failover.result == FAILOVER_GAVE_UP;
 }
 
+/* ---- Of the two replicas with the last commits, one comes back from a snapshot, and the other dies after the choice. ---- */
+
+static bool snapshot_node_1_and_let_node_3_lag(struct sim *s)
+{
+    if (cluster_quorum_safe(first_leader(s)->cluster) != QUORUM_OK)
+        return false;
+    s->cut[0][3] = 1;
+    return snapshot_node_1(s);
+}
+
+static bool lose_primary_and_set_back_node_1(struct sim *s)
+{
+    if (s->check.acked_lsn <= s->nodes[3].flush)
+        return false;
+    sim_history_set_back(s, 1);
+    return lose_primary(s);
+}
+
+static bool lose_node_2_after_the_choice(struct sim *s)
+{
+    if (first_leader(s)->cluster->failover.sm.state != FAILOVER_CATCHUP)
+        return false;
+    power_off(s, 2);
+    return true;
+}
+
+static bool successor_claims_nothing(struct sim *s)
+{
+    const struct failover *f = &first_leader(s)->cluster->failover;
+    return has_waited(s, 12 * SIM_SEC) && !f->has_every_commit;
+}
+
+/* ---- A replica comes back from a snapshot of the timeline that a restore has given up, with more WAL than the primary has. ---- */
+
+static bool snapshot_node_1_and_restore_primary(struct sim *s)
+{
+    if (!has_waited(s, 6 * SIM_SEC))
+        return false;
+    sim_history_restore(s, 0);
+    return snapshot_node_1(s);
+}
+
+static bool set_back_node_1_when_it_follows(struct sim *s)
+{
+    s->operator.maintenance = first_leader(s)->cluster->memory.timeline == 1;
+    if (seen_by(first_leader(s), 1)->timeline == 1)
+        return false;
+    sim_history_set_back(s, 1);
+    return true;
+}
+
+static bool node_1_is_seen_on_timeline_1(struct sim *s)
+{
+    return seen_by(first_leader(s), 1)->timeline == 1;
+}
+
+/* ---- The primary is accepted from a snapshot, while a node that has copied the lost WAL starts. ---- */
+
+static bool snapshot_successor(struct sim *s)
+{
+    return has_waited(s, 3 * SIM_SEC) && primary_is_announced(s, 1) && snapshot_node_1(s);
+}
+
+static bool set_back_when_node_0_is_rewound(struct sim *s)
+{
+    s->nodes[0].dead_host = !has_waited(s, SIM_SEC);
+    if (!s->nodes[0].recovery)
+        return false;
+    power_off(s, 0);
+    sim_history_set_back(s, 1);
+    return true;
+}
+
+static bool start_node_0_when_the_snapshot_serves(struct sim *s)
+{
+    s->operator.maintenance = true;
+    if (s->history.snapshot_served)
+        sim_pg_start(s, 0);
+    return s->history.snapshot_served;
+}
+
+static bool hide_node_1_when_node_0_answers(struct sim *s)
+{
+    const bool answers = seen_by(first_leader(s), 0)->obs.role == ROLE_REPLICA;
+    set_cut(s, first_leader(s), 1, answers);
+    return answers;
+}
+
+static bool show_node_1_and_end_maintenance(struct sim *s)
+{
+    set_cut(s, first_leader(s), 1, !has_waited(s, 3 * SIM_SEC));
+    s->operator.maintenance = !has_waited(s, 6 * SIM_SEC);
+    return !s->operator.maintenance;
+}
+
 const struct sim_scenario sim_snapshot_scenarios[] = {
+    {.name = "witness-of-the-last-commits-dies",
+     .nodes = 4,
+     .daemons = 1,
+     .quorum = 2,
+     .steps = {snapshot_node_1_and_let_node_3_lag, lose_primary_and_set_back_node_1,
+               lose_node_2_after_the_choice, successor_claims_nothing}},
+    {.name = "replica-from-a-snapshot-of-an-older-timeline",
+     .nodes = 2,
+     .daemons = 1,
+     .quorum = 1,
+     .steps = {snapshot_primary_under_maintenance, snapshot_node_1_and_restore_primary,
+               set_back_node_1_when_it_follows, node_1_is_seen_on_timeline_1}},
+    {.name = "copy-of-lost-wal-is-not-read",
+     .nodes = 2,
+     .daemons = 1,
+     .steps = {lose_primary, snapshot_successor, set_back_when_node_0_is_rewound,
+               start_node_0_when_the_snapshot_serves, hide_node_1_when_node_0_answers,
+               show_node_1_and_end_maintenance}},
     {.name = "snapshot-without-a-leader",
      .nodes = 2,
      .daemons = 2,

@@ -11,7 +11,7 @@
 #include "replication/core/observe/observe.h"
 
 static const struct observe_parts all = {.wal = true, .settings = true};
-enum { BASE_END = 9, WAL_END = 27 };
+enum { BASE_END = 9, WAL_END = 28 };
 
 /* Rows as PostgreSQL 15 gave them. */
 static const char *const primary_row[OBSERVE_COLUMNS] = {
@@ -19,7 +19,7 @@ static const char *const primary_row[OBSERVE_COLUMNS] = {
     "f", "1795222503540976", "1795222504000000", NULL, NULL, NULL, NULL, NULL, NULL,
     /* observe_wal.sql */
     "1", "f", "0/3040590", "0/3040600", NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL,
-    "1:726", NULL, NULL, NULL, "7:9:7 committed",
+    "1:726", NULL, NULL, NULL, "7:9:7 committed", NULL,
     /* observe_settings.sql */
     "7710421939135605028", "150020", "t", "off", "100", "", NULL, NULL, "f", "25510", "60000000",
     NULL, "\t\ton\nw\\374\\\\101\t\toff\n", "f", "f", "f"};
@@ -28,7 +28,7 @@ static const char *const replica_row[OBSERVE_COLUMNS] = {
     "t", "1795222503946935", NULL, NULL, NULL, NULL, NULL, NULL, NULL,
     /* observe_wal.sql */
     "2", "t", NULL, NULL, "0/3040590", "0/3040580", "f", "streaming", "127.0.0.1", "25510", "s1",
-    "0/3040590", "348458", NULL, NULL, NULL, NULL, NULL,
+    "0/3040590", "348458", NULL, NULL, NULL, NULL, NULL, "1",
     /* observe_settings.sql */
     "7710421939135605028", "150020", "f", "on", "100", "ANY 1 (*)", "127.0.0.1", NULL, "t", "25511",
     "2000000", "Patroni", "\t\ton\n", "t", "f", "t"};
@@ -92,7 +92,9 @@ static void replica(void **state)
     assert_int_equal(observe_parse(replica_row, OBSERVE_COLUMNS, all, &o, &e), 0);
     assert_int_equal(o.role, ROLE_REPLICA);
     assert_int_equal(o.timeline, 2);
+    assert_int_equal(o.control_timeline, 1);
     assert_true(o.timeline_received);
+
     assert_true(o.receive_lsn == 0x3040590 && o.replay_lsn == 0x3040580);
     assert_true(o.receiver && o.streaming && o.delayed);
     assert_string_equal(o.sender_host, "127.0.0.1");
@@ -133,7 +135,8 @@ static void malformed(void **state)
 {
     (void)state;
     /* Each typed column in turn gets text that is not of its type: an error, and the old content stays. */
-    static const int typed[] = {0, 27, 9, 10, 13, 14, 15, 18, 20, 21, 1, 28, 29, 30, 31, 34, 35};
+    static const int typed[] = {0,  1,  9,  10, 13, 14, 15, 18, 20,
+                                21, 27, 28, 29, 30, 31, 32, 35, 36};
     for (size_t i = 0; i < ARRAY_LEN(typed); i++) {
         const char *row[OBSERVE_COLUMNS];
         memcpy(row, replica_row, sizeof(row));
@@ -145,7 +148,7 @@ static void malformed(void **state)
         assert_int_equal(o.timeline, 77);
         assert_int_equal(o.outcome, OBSERVE_NONE);
     }
-    static const int required[] = {0, 27, 9, 14};
+    static const int required[] = {0, 28, 14};
     for (size_t i = 0; i < ARRAY_LEN(required); i++) {
         const char *row[OBSERVE_COLUMNS];
         memcpy(row, replica_row, sizeof(row));
@@ -157,7 +160,11 @@ static void malformed(void **state)
     assert_int_equal(observe_parse(replica_row, OBSERVE_COLUMNS - 1, all, &o, NULL), ERR_PROTO);
     const char *row[OBSERVE_COLUMNS];
     memcpy(row, replica_row, sizeof(row));
-    row[9] = "0";
+    row[9] = NULL;
+    assert_int_equal(observe_parse(row, OBSERVE_COLUMNS, all, &o, NULL), 0);
+    assert_int_equal(o.timeline, 1);
+    row[27] = NULL;
+
     assert_int_equal(observe_parse(row, OBSERVE_COLUMNS, all, &o, NULL), ERR_PROTO);
     row[9] = "4294967296";
     assert_int_equal(observe_parse(row, OBSERVE_COLUMNS, all, &o, NULL), ERR_PROTO);
@@ -171,7 +178,7 @@ static void long_text_is_cut(void **state)
     big[sizeof(big) - 1] = '\0';
     const char *row[OBSERVE_COLUMNS];
     memcpy(row, replica_row, sizeof(row));
-    row[17] = row[19] = row[32] = row[33] = row[36] = big;
+    row[17] = row[19] = row[33] = row[34] = row[37] = big;
     struct observation o = {0};
     assert_int_equal(observe_parse(row, OBSERVE_COLUMNS, all, &o, NULL), 0);
     assert_int_equal(strlen(o.sender_host), TOPO_HOST_MAX - 1);

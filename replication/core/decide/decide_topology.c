@@ -51,6 +51,12 @@ static bool is_level(const struct view *v, int i, int writer)
            view_position(v, i) == end;
 }
 
+static bool may_have_lost_wal(const struct view *v, const struct view_node *n)
+{
+    return n->history == HISTORY_UNCOMPARED &&
+           reused_lsns_contain(&v->reused, n->timeline, n->obs.replay_lsn);
+}
+
 static enum topo_unreadable why_unreadable(const struct view *v, int i, const struct topology *t)
 {
     const struct view_node *n = &v->nodes[i];
@@ -73,7 +79,7 @@ static enum topo_unreadable why_unreadable(const struct view *v, int i, const st
     if (t->no_positions)
         return READ_NO_POSITIONS;
     if ((t->timeline && n->timeline != t->timeline) || view_is_refused(n) ||
-        may_follow_another(v, i, t->writer))
+        may_have_lost_wal(v, n) || may_follow_another(v, i, t->writer))
         return READ_TIMELINE;
     if (n->drained)
         return READ_DRAINED;

@@ -24,7 +24,7 @@
  *   - Members serve a restarted primary without etcd, once they have compared it themselves.
  *   - An asynchronous failover goes on with a full disk. It waives nothing until it is recorded.
  *   - A replica that is only uncompared is read and promoted, and streams unless its slot is withheld. Its promotion protects the
- *     other nodes.
+ *     other nodes. It is not read at a position that two histories have used.
  *   - In follow mode, the other manager answers for the history.
  *
  * cluster_publish(), cluster_action() and cluster_node_command() ask before an effect leaves. The planners ask too, so that they

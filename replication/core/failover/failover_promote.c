@@ -269,15 +269,18 @@ bool failover_promote_catchup(const struct failover_ctx *c)
     return false;
 }
 
-/* Returns the nodes that were seen to catch up with the old primary since their start. They have all that they ever confirmed. */
-static uint64_t caught_up_since_start(const struct failover_ctx *c)
+/* Returns the revoked nodes whose confirmed commits are all on the candidate. A node has all that it ever confirmed if it was seen to
+ * catch up with the old primary since its start. */
+static uint64_t covered_by_candidate(const struct failover_ctx *c)
 {
+    const struct failover *f = c->f;
     const struct view *v = c->in->view;
     uint64_t nodes = 0;
-    for (int i = 0; i < v->n_nodes && v->history_of == c->f->old_writer; i++)
-        if (lag_fresh_at(&v->history, view_position(v, i)) >= v->nodes[i].incarnation_since)
+    for (int i = 0; i < v->n_nodes && v->history_of == f->old_writer; i++)
+        if (lag_fresh_at(&v->history, view_position(v, i)) >= v->nodes[i].incarnation_since &&
+            v->nodes[i].obs.sent_at >= f->revoked_at[i] && view_position(v, i) <= f->candidate_lsn)
             nodes |= BIT(i);
-    return nodes;
+    return nodes & f->revoked;
 }
 
 /* What was seen of a node holds only for that postmaster. */
@@ -301,9 +304,8 @@ static void send_promote(const struct failover_ctx *c)
     f->candidate_lsn = view_position(c->in->view, f->candidate);
     f->shared_lsn = view_position_within(c->in->view, f->candidate,
                                          f->old_timeline ? f->old_timeline : UINT32_MAX);
-    f->has_every_commit =
-        failover_run_strict(c) &&
-        quorum_revoked(&f->memory.quorum, c->in->view, f->revoked & caught_up_since_start(c));
+    f->has_every_commit = failover_run_strict(c) &&
+                          quorum_revoked(&f->memory.quorum, c->in->view, covered_by_candidate(c));
     f->attempted |= BIT(f->candidate);
     failover_run_emit(c, FX_PROMOTE, f->candidate);
 }

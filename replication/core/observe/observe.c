@@ -78,6 +78,8 @@ enum wal_column {
     COL_RECOVERED,
     COL_UNREAD_WAL,
     COL_SHOWN,
+    COL_CONTROL_TIMELINE,
+
     WAL_COLUMNS
 };
 enum settings_column {
@@ -248,6 +250,9 @@ static void parse_wal(struct row *r, struct observation *o)
 {
     row_require(r, o->role == ROLE_PRIMARY ? COL_FLUSH : COL_REPLAY);
     o->timeline = (uint32_t)row_u64(r, COL_TIMELINE, UINT32_MAX);
+    o->control_timeline = (uint32_t)row_u64(r, COL_CONTROL_TIMELINE, UINT32_MAX);
+    if (o->timeline < o->control_timeline)
+        o->timeline = o->control_timeline;
     o->timeline_received = row_bool(r, COL_TIMELINE_RECEIVED);
     o->flush_lsn = row_lsn(r, COL_FLUSH);
     o->insert_lsn = row_lsn(r, COL_INSERT);

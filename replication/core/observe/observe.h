@@ -54,6 +54,8 @@ struct observation {
     uint64_t system_identifier;
     uint32_t
         timeline; /* primary: current; replica: received, or the best that its control file knows */
+    /* Replica: the timeline in its control file. Only another disk has a lower one later. */
+    uint32_t control_timeline;
     bool timeline_received;        /* replica: from the live wal receiver */
     lsn_t flush_lsn, insert_lsn;   /* primary */
     lsn_t receive_lsn, replay_lsn; /* replica; receive is 0 if it never streamed since its start */
@@ -125,7 +127,7 @@ struct observation {
 struct observe_parts {
     bool wal, settings;
 };
-enum { OBSERVE_COLUMNS = 52 };
+enum { OBSERVE_COLUMNS = 53 };
 
 /* Returns the constant query for a row with these parts. Every member of pg_monitor may run it. A role that may not call one of
  * its functions gets no row, even where a CASE skips the call. */

@@ -109,7 +109,8 @@ static uint32_t timeline_of(const struct view_node *n, const struct observation 
         !n->timeline)
         return o->timeline;
     bool same_cluster = n->obs.system_identifier == o->system_identifier;
-    if (!same_cluster || o->replay_lsn < n->obs.replay_lsn)
+    if (!same_cluster || o->replay_lsn < n->obs.replay_lsn ||
+        o->control_timeline < n->obs.control_timeline)
         return o->timeline;
     return n->timeline > o->timeline ? n->timeline : o->timeline;
 }
