@@ -3,7 +3,7 @@
  * The primary may have come back from a snapshot. WAL records are linked by their positions only, so a replica with the lost WAL can
  * replay on in the other history, and then nothing shows that. The replica's slot is therefore withheld: it gets another name, which
  * has the position of the primary's start. A replica that is beyond that position without its slot has diverged. For any other one,
- * each member can give the slot back without etcd. */
+ * each member can give the slot back without etcd. Where no slot can be withheld, heartbeats of random length make that chance smaller. */
 #ifndef TANIST_CORE_SLOTS_WITHHELD_H
 #define TANIST_CORE_SLOTS_WITHHELD_H
 
