@@ -110,12 +110,19 @@ static void end_config(struct probe *p, const struct err *e, enum pgconn_fail fa
     probe_deliver(p);
 }
 
+/* A node that goes away during a query counts as it was last seen. */
+static bool is_answer(enum pgconn_fail fail)
+{
+    return fail == PGCONN_OK || fail == PGCONN_SERVER;
+}
+
 static void on_ident(void *arg, const struct pgresult *r, const struct err *e,
                      enum pgconn_fail fail)
 {
     struct probe *p = arg;
     const char *hash = r && pgresult_rows(r) == 1 ? pgresult_text(r, 0, 0) : NULL;
-    str_copy(p->config.ident, sizeof(p->config.ident), hash ? hash : "");
+    if (is_answer(fail))
+        str_copy(p->config.ident, sizeof(p->config.ident), hash ? hash : "");
     if (r)
         p->config.files_version_read = p->config.files_version;
     end_config(p, e, fail);
@@ -126,7 +133,8 @@ static void on_file_settings(void *arg, const struct pgresult *r, const struct e
 {
     struct probe *p = arg;
     const char *fields[OBSERVE_FILE_SETTING_COLUMNS];
-    p->config.files = (struct observe_files){.known = r != NULL};
+    if (is_answer(fail))
+        p->config.files = (struct observe_files){.known = r != NULL};
     if (!r) {
         end_config(p, e, fail);
         return;
@@ -150,7 +158,8 @@ static void on_hba(void *arg, const struct pgresult *r, const struct err *e, enu
 {
     struct probe *p = arg;
     const char *hash = r && pgresult_rows(r) == 1 ? pgresult_text(r, 0, 0) : NULL;
-    str_copy(p->config.hba, sizeof(p->config.hba), hash ? hash : "");
+    if (is_answer(fail))
+        str_copy(p->config.hba, sizeof(p->config.hba), hash ? hash : "");
     take_files(p, e, fail);
 }
 
