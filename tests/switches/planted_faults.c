@@ -7,6 +7,7 @@
 #include "proxy/core/route/cutoff.h"
 #include "proxy/core/route/gate.h"
 #include "proxy/core/route/commit_effect.h"
+#include "proxy/core/sql/locked_relations.h"
 #include "proxy/pool/last_writes.h"
 #include "proxy/graph/graph.h"
 
@@ -54,6 +55,17 @@ void __wrap_last_writes_finish(struct last_writes *w, const struct slotset *slot
     __real_last_writes_finish(w, &before, before_at, unflushed);
     before = *slots;
     before_at = now;
+}
+
+/* "no-locks": the primary does not take the locks that a lent read has taken on its replica. */
+__typeof__(locked_relations_lock_sql) __real_locked_relations_lock_sql,
+    __wrap_locked_relations_lock_sql;
+void __wrap_locked_relations_lock_sql(const struct locked_relations *l, struct strbuf *out)
+{
+    if (is_planted("no-locks"))
+        strbuf_adds(out, "SELECT 0");
+    else
+        __real_locked_relations_lock_sql(l, out);
 }
 
 /* "old-position": the newest position counts, although it was asked for before the read arrived. */

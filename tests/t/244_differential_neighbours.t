@@ -3,7 +3,8 @@
 # on one server, no wait may last until a limit of tanist ends it, and replicas must serve reads of each kind of transaction.
 #
 # NEIGHBOURS_TRANSACTIONS (make diff-neighbours: 100,000) and NEIGHBOURS_SEED choose the run. NEIGHBOURS_DIRECT=1 connects everybody to the
-# primary instead, which tests the judge and the expected locks.
+# primary instead, which tests the judge and the expected locks. With TANIST_FAULT=no-locks the run must fail, after `make build-tests`.
+
 use strict;
 use warnings;
 use FindBin;
@@ -13,7 +14,7 @@ use Tanist;
 use Judge;
 use Routes qw(wait_catalog);
 use Stage;
-use TestEnv qw($top poll_until);
+use TestEnv qw($build $top poll_until);
 use WalStream qw(cluster_row);
 use List::Util qw(min sum0);
 use POSIX qw(ceil);
@@ -128,7 +129,7 @@ sub run_stages
 # other tanist.
 sub start_tanist
 {
-    my $t = Tanist->new(cluster => $c, settings => {
+    my $t = Tanist->new(cluster => $c, program => $ENV{TANIST_FAULT} && "$build/tanist-test", settings => {
         tanist               => { log_level => 'info' },
         failover             => { mode => 'manual' },
         'cluster prod'       => { check_timeout => '1min' },
