@@ -49,4 +49,7 @@ like($err, qr/^\Q$file\E:4:\d+: .*nonsense/m, 'an unknown section in the same ru
 is($rc, 1, 'check: no such file');
 like($err, qr/none\.conf/, 'and it is named');
 
+system('cp', '-r', map({"$top/contrib/hooks/$_"} qw(node node.d rejoin)), $dir);
+ok(-f "$dir/$_", "a plain copy from contrib/hooks has $_") for qw(node node.d/base.sh rejoin);
+
 done_testing();
