@@ -219,6 +219,8 @@ sub compare
                     run_load(\%part, $part{warm_up} // 2, @proxies);
                     for my $lag (@{ $part{lags} }) {
                         $c->delay_replay($lag, @replicas);
+                        # That is a reload, after which each connection reports its settings once.
+                        run_load(\%part, 2, @proxies);
                         push @{ $runs{$lag}{$target} }, run_load(\%part, $seconds, @proxies);
                     }
                 });
