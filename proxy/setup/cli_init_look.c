@@ -287,10 +287,9 @@ static bool check_host_needs(struct cli_init *in, struct init_host *h)
     }
     if (h->port && h->server.running && (init_needs_hba(f, h) || init_needs_settings(f, h)))
         strbuf_adds(&b, "reload\n");
-        /* init refuses a server that is not one of Debian's clusters, so sshd would not help there. */
+    /* init refuses a server that is not one of Debian's clusters, so sshd would not help there. */
     if (h->port && init_needs_ssh(f, h) && !init_facts_lists(h->machine.done, "access") &&
         (*h->machine.cluster || !init_facts_in_cluster(f, h)))
-
         strbuf_addf(&b, "sshd %s\n", h->source);
     if (is_new(f, h) && (h->runs_tanist || h->machine.here))
         strbuf_addf(&b, "tanist %u\n", f->listen_port);

@@ -4,7 +4,6 @@
 #
 # NEIGHBOURS_TRANSACTIONS (make diff-neighbours: 100,000) and NEIGHBOURS_SEED choose the run. NEIGHBOURS_DIRECT=1 connects everybody to the
 # primary instead, which tests the judge and the expected locks. With NEIGHBOURS_FAULT=no-locks the run must fail, after `make build-tests`.
-
 use strict;
 use warnings;
 use FindBin;
@@ -27,7 +26,6 @@ my $transactions = $ENV{NEIGHBOURS_TRANSACTIONS} || 2000;
 my $seed         = $ENV{NEIGHBOURS_SEED}         || 1;
 my $direct       = $ENV{NEIGHBOURS_DIRECT};
 my @planted      = map { (program => "$build/tanist-test", env => { TANIST_FAULT => $_ }) } $ENV{NEIGHBOURS_FAULT} // ();
-
 
 # Writers and vacuum are in every stage. Each stage has its own user, because tanist may keep a user's transactions on the primary after
 # one has failed, and that would hide the faults of the later stages.
@@ -131,7 +129,7 @@ sub run_stages
 # other tanist.
 sub start_tanist
 {
-    my $t = Tanist->new(cluster => $c, @planted,  settings => {
+    my $t = Tanist->new(cluster => $c, @planted, settings => {
         tanist               => { log_level => 'info' },
         failover             => { mode => 'manual' },
         'cluster prod'       => { check_timeout => '1min' },

@@ -94,7 +94,6 @@ static void replica(void **state)
     assert_int_equal(o.timeline, 2);
     assert_int_equal(o.control_timeline, 1);
     assert_true(o.timeline_received);
-
     assert_true(o.receive_lsn == 0x3040590 && o.replay_lsn == 0x3040580);
     assert_true(o.receiver && o.streaming && o.delayed);
     assert_string_equal(o.sender_host, "127.0.0.1");
@@ -164,7 +163,6 @@ static void malformed(void **state)
     assert_int_equal(observe_parse(row, OBSERVE_COLUMNS, all, &o, NULL), 0);
     assert_int_equal(o.timeline, 1);
     row[27] = NULL;
-
     assert_int_equal(observe_parse(row, OBSERVE_COLUMNS, all, &o, NULL), ERR_PROTO);
     row[9] = "4294967296";
     assert_int_equal(observe_parse(row, OBSERVE_COLUMNS, all, &o, NULL), ERR_PROTO);

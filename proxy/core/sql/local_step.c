@@ -13,7 +13,7 @@ static struct local_step savepoint_step(struct lexer *lx)
     const struct lex_token first = lex_next(lx);
     struct lex_token last = first;
     char folded[LEX_NAME_MAX + 1];
-        struct slice name = {0};
+    struct slice name = {0};
     for (struct lex_token t = first; !lex_ends_statement(&t); t = lex_next(lx))
         last = t;
     const bool is_known =

@@ -4,7 +4,7 @@
  * takes replayed WAL away, so a successor without this position lacks commits. Received WAL would not do: it can end within a record.
  *
  * The position belongs to one admitted incarnation of the primary, and is void under a record that names another one. So a promotion,
-  * tanist adopt and an accepted restore all end it.
+ * tanist adopt and an accepted restore all end it.
  *
  * Each probe of the primary renews it in memory, and etcd gets it twice a second. The file is written every five seconds if the position
  * has advanced by 8 kB or there is no primary, and when the daemon stops. */

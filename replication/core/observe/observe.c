@@ -79,7 +79,6 @@ enum wal_column {
     COL_UNREAD_WAL,
     COL_SHOWN,
     COL_CONTROL_TIMELINE,
-
     WAL_COLUMNS
 };
 enum settings_column {

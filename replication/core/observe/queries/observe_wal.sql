@@ -2,8 +2,7 @@
 -- that fail in recovery. All of them are volatile, so the planner cannot fold them.
 SELECT
     -- After a promotion, the timeline in the control file is stale until the first checkpoint.
-        CASE WHEN s.rec THEN w.received_tli::text
-
+    CASE WHEN s.rec THEN w.received_tli::text
         ELSE ('x' || substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8))::bit(32)::int::text END,
     s.rec AND w.status = 'streaming',
     CASE WHEN s.rec THEN NULL ELSE pg_current_wal_flush_lsn() END,
@@ -28,7 +27,6 @@ SELECT
     CASE WHEN NOT s.rec THEN concat(txid_current_snapshot(), ' ',
         txid_status(txid_snapshot_xmax(txid_current_snapshot()) - 1)) END,
     CASE WHEN s.rec THEN GREATEST(c.timeline_id, (pg_control_recovery()).min_recovery_end_timeline) END
-
 -- The replay position is read before the received one, which is then never less.
 FROM (SELECT pg_last_wal_receive_lsn() IS NULL AS unasked, pg_last_wal_replay_lsn() AS lsn OFFSET 0) y
 CROSS JOIN pg_control_checkpoint() c
