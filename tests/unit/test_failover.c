@@ -401,6 +401,12 @@ static void switchover(void **state)
     assert_true(f.goal_lsn == 5000);
     assert_int_equal(count[FX_PROMOTE], 0);
     coreview_replica(&v, 1, 0, 5000, 5000);
+    /* The same position on a later timeline is other WAL. */
+    v.nodes[1].timeline++;
+    v.nodes[1].obs.sent_at = now;
+    event(FAILOVER_EV_TICK, FX_NONE, -1, 0);
+    assert_int_equal(failover_state_of(&f), FAILOVER_CATCHUP);
+    v.nodes[1].timeline--;
     run();
     assert_int_equal(f.result, FAILOVER_PROMOTED);
     assert_int_equal(now_topology.writer, 1);

@@ -118,10 +118,13 @@ static bool follow_up(const struct failover_ctx *c)
     return false;
 }
 
+/* A candidate that has followed another promotion passes any position without the old primary's WAL. */
 static bool replayed(const struct failover_ctx *c, lsn_t goal)
 {
-    const struct observation *o = &failover_run_node(c, c->f->candidate)->obs;
-    return goal && o->sent_at >= c->f->since && o->replay_lsn >= goal;
+    const struct view_node *n = failover_run_node(c, c->f->candidate);
+    if (c->f->old_timeline && n->timeline > c->f->old_timeline)
+        return false;
+    return goal && n->obs.sent_at >= c->f->since && n->obs.replay_lsn >= goal;
 }
 
 /* What the old writer writes when it is stopped reaches the candidate before the promotion, or it could not follow. Once it has
