@@ -120,12 +120,14 @@ enum topo_term_says topology_term_of(const struct topology *t, uint64_t xid, use
     /* Older ones are forgotten. */
     if (t->n_terms == 0 || (t->n_terms == TOPO_TERMS_MAX && t->terms[0].by > learned))
         return TOPO_TERM_UNKNOWN;
+    /* A term without a frontier need not descend from the one before, so it can bring back what that one had lost. */
+    for (int i = 0; i < t->n_terms; i++)
+        if (t->terms[i].by > learned && (!t->terms[i].frontier || !xid))
+            return TOPO_TERM_UNKNOWN;
     for (int i = 0; i < t->n_terms; i++) {
         const struct topo_term *m = &t->terms[i];
         if (m->by <= learned)
             continue;
-        if (!m->frontier || !xid)
-            return TOPO_TERM_UNKNOWN;
         if (xid >= m->frontier)
             return m->exact && m->after >= learned ? TOPO_TERM_OTHER : TOPO_TERM_UNKNOWN;
         /* A life that nobody has seen may have assigned it anew. */

@@ -13,6 +13,7 @@
 #include "replication/base/attrs.h"
 #include "replication/base/prng.h"
 #include "replication/core/observe/term.h"
+#include "coreview.h"
 
 static void name_node(struct topology *t, int i, enum topo_role role, int64_t incarnation)
 {
@@ -179,6 +180,10 @@ static void terms_of_a_failover(void **state)
     term_follow(&a, &k, &t);
     assert_int_equal(topology_term_of(&t, 699, 3000), TOPO_TERM_UNKNOWN);
     v->nodes[0].restarts = 0;
+    v->nodes[0].ran_unseen_at = 3900;
+    term_follow(&a, &k, &t);
+    assert_int_equal(topology_term_of(&t, 699, 3000), TOPO_TERM_UNKNOWN);
+    v->nodes[0].ran_unseen_at = 0;
     t.lineage_known = true; /* it comes from another one, whose time we have not seen */
     t.n_forks = 2;
     t.forks[1] = (struct topo_fork){2, 0x3000};
@@ -375,9 +380,46 @@ static void random_history(void **state)
     free(v);
 }
 
+static void an_undone_failover_proves_no_loss(void **state)
+{
+    (void)state;
+    struct topology t = {
+        .n_terms = 2,
+        .terms = {{.node = "a", .by = 100},
+                  {.node = "b", .after = 300, .by = 400, .frontier = 700, .exact = true},
+                  {.node = "a", .by = 500}}};
+    assert_int_equal(topology_term_of(&t, 700, 200), TOPO_TERM_OTHER);
+    t.n_terms = 3;
+    assert_int_equal(topology_term_of(&t, 700, 200), TOPO_TERM_UNKNOWN);
+}
+
+static void a_resumed_stream_shows_an_unseen_restart(void **state)
+{
+    (void)state;
+    static struct view v;
+    struct health_policy p;
+    health_policy_default(&p);
+    coreview_make(&v, 2, 1000);
+    struct observation o = v.nodes[1].obs;
+    (void)str_copy(o.primary_conninfo_host, sizeof(o.primary_conninfo_host), o.sender_host);
+    o.primary_conninfo_port = o.sender_port;
+    o.streaming = false;
+    /* The first gain is the rest of the old stream. */
+    static const lsn_t gains[] = {8, 0, 8};
+    for (size_t i = 0; i < ARRAY_LEN(gains); i++) {
+        assert_int_equal(v.nodes[0].ran_unseen_at, 0);
+        o.sent_at = o.received_at += 1000;
+        o.receive_lsn += gains[i];
+        (void)view_observe(&v, 1, &p, &o);
+    }
+    assert_int_equal(v.nodes[0].ran_unseen_at, o.received_at);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_resumed_stream_shows_an_unseen_restart),
+        cmocka_unit_test(an_undone_failover_proves_no_loss),
         cmocka_unit_test(terms_of_one_writer),
         cmocka_unit_test(terms_without_a_writer),
         cmocka_unit_test(terms_of_a_failover),

@@ -41,6 +41,9 @@ static usec_t watched(const struct term_known *k, const struct topo_term *last, 
     /* A life that began and ended between two snapshots was seen, but has no term. */
     if (k->view->nodes[i].restarts - last->restarts > (again ? 1U : 0U))
         return 0;
+    /* Only its replicas have seen its last life. */
+    if (!again && k->view->nodes[i].ran_unseen_at > k->view->nodes[i].health.last_ok)
+        return 0;
     return k->view->nodes[i].watched_from;
 }
 

@@ -5,7 +5,7 @@
  * transaction that was meant only if no term began since, or if the id lies below the frontier of each that did: the first
  * id that may have been assigned anew. And if no life came between that nobody has seen: it may have assigned the id, and its
  * WAL be on the next writer. So the frontier counts only if the writer was heard of all the time, be it that it refused; a life
- * within VIEW_GAP would not be seen. Source: GetNewTransactionId in
+ * within VIEW_GAP is seen only if a replica's stream resumes. Source: GetNewTransactionId in
  * varsup.c, pg_xact_status in xid8funcs.c. */
 #ifndef TANIST_CORE_TERM_H
 #define TANIST_CORE_TERM_H

@@ -215,6 +215,20 @@ static void watch_replay(struct view_node *n, const struct observation *o)
     }
 }
 
+/* A replica whose stream had ended has received more, so its source has run again. Call this before o is stored. */
+static void watch_source(struct view *v, int i, const struct observation *o)
+{
+    struct view_node *n = &v->nodes[i];
+    if (o->streaming)
+        n->streamed_at = o->received_at;
+    if (!n->seen || n->obs.role != ROLE_REPLICA || n->obs.streaming ||
+        o->receive_lsn <= n->probed_lsn)
+        return;
+    const int source = view_pointed_at(v, i);
+    if (source >= 0 && v->nodes[source].health.last_ok < n->obs.sent_at)
+        v->nodes[source].ran_unseen_at = o->received_at;
+}
+
 static void watch_timeline(struct view_node *n, const struct observation *o)
 {
     if (o->role != ROLE_REPLICA || !o->timeline_received)
@@ -255,6 +269,7 @@ static bool take_probe(struct view *v, int i, const struct health_policy *p,
     }
     watch_replay(n, o);
     watch_timeline(n, o);
+    watch_source(v, i, o);
     bool new_primary = !n->seen || n->obs.role != ROLE_PRIMARY || n->timeline != timeline;
     if (o->role != ROLE_PRIMARY)
         n->primary_since = 0;

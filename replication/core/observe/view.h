@@ -109,6 +109,10 @@ struct view_node {
     enum topo_unreadable lag_class; /* READ_OK or a lag reason; with hysteresis */
     /* Without a gap over VIEW_GAP it was heard in between what runs there, or that nothing does. */
     usec_t watched_from, watched_to;
+    /* When a replica last showed WAL from this node that it had got while the node seemed to be down. */
+    usec_t ran_unseen_at;
+    /* When the node last answered with a running WAL receiver. */
+    usec_t streamed_at;
     usec_t clock_asked;   /* when the probe was sent that brought obs.clock; samples bring none */
     usec_t primary_since; /* first observed as a primary on this timeline; 0: it is none */
     /* When the first answer of its present incarnation came. */
