@@ -756,12 +756,19 @@ static void withheld_slot_returns_after_the_comparison(void **state)
     slots_withheld_name(&look, 1, END - 50, slot(0, "tanist_pg2")->name);
     pass(2 * SLOTS_IDLE_FOR);
     assert_string_equal(planned(0), "+tanist_pg1@9000");
+    /* After a long absence, the first 57P03 already has this reason. */
     v.nodes[1].health.reason = HEALTH_STARTING_LONG;
+    v.nodes[1].health.starting_at = look.now;
+    assert_false(renames());
+    pass(31 * USEC_PER_SEC);
     assert_true(renames());
     coreview_ok(&v, 1, look.now);
     assert_int_equal(slots_withheld_state(&look, 1), NODE_SLOT_WITHHELD);
     pass(1);
     assert_int_equal(slots_withheld_state(&look, 1), NODE_SLOT_DIVERGED);
+    v.nodes[1].streamed_at = look.now;
+    assert_true(renames());
+    v.nodes[1].streamed_at = 0;
     v.nodes[1].obs.restores = true;
     assert_true(renames());
     v.nodes[1].obs.restores = false;

@@ -6,13 +6,17 @@
 #include "replication/base/str.h"
 #include "sync_standbys.h"
 
+/* A standby may need WAL before it accepts connections, so it gets its slot after a start of this length. */
+static const usec_t STARTING_MAX = 30 * USEC_PER_SEC;
+
 /* Returns true if the replica can have got WAL since the primary's start only by its slot there. */
 static bool depends_on_slot(const struct slots_look *l, int node)
 {
     const struct view_node *n = &l->view->nodes[node], *primary = &l->view->nodes[l->primary];
     const int source = view_pointed_at(l->view, node);
     return view_of_cluster(n, primary->obs.system_identifier) && n->obs.role == ROLE_REPLICA &&
-           n->timeline == primary->timeline && !n->obs.streaming && !n->obs.restores &&
+           n->timeline == primary->timeline && !n->obs.streaming &&
+           n->streamed_at <= primary->incarnation_since && !n->obs.restores &&
            strcmp(n->obs.primary_slot, l->names[node]) == 0 && (source < 0 || source == l->primary);
 }
 
@@ -37,8 +41,8 @@ static enum node_slot judge_replica(const struct slots_look *l, int node, lsn_t 
     if (answers && n->obs.replay_lsn > start)
         return l->of[l->primary]->asked_at > n->obs.received_at ? NODE_SLOT_DIVERGED
                                                                 : NODE_SLOT_WITHHELD;
-    /* A standby may need WAL before it accepts connections. */
-    if (answers ? !n->obs.unread_wal : n->health.reason == HEALTH_STARTING_LONG)
+    const bool starts_long = n->health.starting_at && l->now - n->health.starting_at > STARTING_MAX;
+    if (answers ? !n->obs.unread_wal : starts_long)
         return NODE_SLOT_FREE;
     return n->history != HISTORY_DIVERGED && commits_wait(l) ? NODE_SLOT_FREE : NODE_SLOT_WITHHELD;
 }

@@ -148,6 +148,10 @@ bool health_probed(struct health *h, const struct health_policy *p, const struct
     const bool refused = h->reason == HEALTH_REFUSED || h->reason == HEALTH_REFUSED_ONCE;
     if (o->outcome == OBSERVE_REFUSED && !refused)
         h->refused_at = o->sent_at;
+    if (o->outcome != OBSERVE_STARTING)
+        h->starting_at = 0;
+    else if (!h->starting_at)
+        h->starting_at = o->received_at;
     /* Any other outcome tells better what is wrong with the node. */
     const bool damaged = h->damaged && (o->outcome == OBSERVE_OK || o->outcome == OBSERVE_AUTH ||
                                         o->outcome == OBSERVE_QUERY);

@@ -48,6 +48,8 @@ struct health {
     usec_t suspect_at; /* sent_at of the first probe without success since then; 0 when OK */
     usec_t refused_at; /* sent_at of the probe that was refused first; 0 when OK */
     int misses;        /* probes without any sign of life in a row */
+    /* received_at of the first 57P03 in a row; 0 after any other outcome. */
+    usec_t starting_at;
     usec_t
         forgiven_at; /* probes that began before do not count: not only this one was silent; 0 none */
     usec_t next_at; /* advice: probe at this moment; 0 means now */
