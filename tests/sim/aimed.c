@@ -53,7 +53,8 @@ static void give_command(struct sim *s, struct sim_daemon *d, enum command which
         cmd.kind = MANAGER_CANCEL;
     } else if (which == COMMAND_ADOPT && s->history.tampered) {
         cmd.kind = MANAGER_ADOPT;
-    } else if (which == COMMAND_FORGET) {
+    } else if (which == COMMAND_FORGET && (node % s->n_daemons || !sim_files_mistaken(s))) {
+        /* Without t0, a mistake in another file would be a change by all members. */
         cmd.kind = MANAGER_FORGET;
         (void)snprintf(cmd.node, sizeof(cmd.node), "t%d", node % s->n_daemons);
     } else if (which == COMMAND_REBUILD) {
@@ -75,8 +76,14 @@ static void repeat_forced_failover(struct sim *s, struct sim_daemon *leader)
     const bool stuck = c->decision.verdict == DECIDE_DOWN_QUORUM ||
                        c->decision.verdict == DECIDE_DOWN_NO_CANDIDATE ||
                        c->decision.verdict == DECIDE_DOWN_MANUAL;
-    if (stuck && c->memory.target[0] && (s->aimed.commands & (1u << COMMAND_ACCEPT_LOSS)) &&
-        s->healed && s->now % (10 * SIM_SEC) == 0)
+    const int target = view_find(&s->names, c->memory.target);
+    if (!stuck || target < 0 || !(s->aimed.commands & (1u << COMMAND_ACCEPT_LOSS)) || !s->healed ||
+        s->now % (10 * SIM_SEC) != 0)
+        return;
+    if (c->decision.verdict == DECIDE_DOWN_NO_CANDIDATE && !s->nodes[target].recovery &&
+        s->now % (20 * SIM_SEC) == 0)
+        sim_operator_command(s, leader, MANAGER_ADOPT, target);
+    else
         sim_operator_give(
             s, leader, &(struct manager_cmd){.kind = MANAGER_FAILOVER, .accept_data_loss = true});
 }

@@ -58,6 +58,8 @@ void sim_check_quorum(struct sim *s)
     if (writer < 0)
         return;
     const uint32_t branch = s->nodes[writer].branch;
+    if (s->history.tampered)
+        sim_excuses_quorum_changed(s, writer);
     if (branch < SIM_BRANCHES_MAX && s->check.served[branch])
         check_held(s, &m->quorum, branch, s->check.served[branch]);
 }
@@ -120,7 +122,10 @@ void sim_check_announced(struct sim *s, struct sim_daemon *d, int writer, uint64
     }
     if (writer != c->newest_writer)
         sim_tx_check(s, writer);
-    if (writer != c->newest_writer && s->quorum.k)
+    /* A snapshot has just made it a replica again, which takes no write. */
+    if (writer != c->newest_writer && s->history.tampered && n->recovery)
+        s->excuses.counts[EXCUSE_CHANGED_TARGET]++;
+    else if (writer != c->newest_writer && s->quorum.k)
         has_all(s, writer, "what is announced has every acknowledged write");
     if (writer != c->newest_writer)
         c->acked_lsn = 0;
@@ -223,10 +228,15 @@ static void check_bound(struct sim *s, const struct sim_daemon *d, int node)
 {
     const struct sim_seen *seen = &d->seen;
     const uint64_t allowed = d->cluster->policy.failover.failover_max_lag;
-    if (seen->boot == d->boot && seen->lsn > allowed &&
-        seen->branch == s->nodes[d->cluster->failover.old_writer].branch &&
-        !sim_pg_has(&s->nodes[node], seen->branch, seen->lsn - allowed) &&
-        !sim_excuses_same_timeline(s, node, seen->branch))
+    if (seen->boot != d->boot || seen->lsn <= allowed ||
+        seen->branch != s->nodes[d->cluster->failover.old_writer].branch ||
+        sim_pg_has(&s->nodes[node], seen->branch, seen->lsn - allowed) ||
+        sim_excuses_same_timeline(s, node, seen->branch))
+        return;
+    if (d->cluster->view.nodes[node].history == HISTORY_UNCOMPARED &&
+        s->nodes[node].flush >= seen->lsn && s->history.tampered)
+        s->excuses.counts[EXCUSE_UNCOMPARED_TARGET]++;
+    else
         sim_check_fail(s, "a failover loses at most failover_max_lag of what was seen",
                        "node %d has %llu of %llu", node, (unsigned long long)s->nodes[node].flush,
                        (unsigned long long)seen->lsn);
@@ -262,10 +272,13 @@ static void check_promote(struct sim *s, struct sim_daemon *d, int node)
         check_revoked(s, d);
         has_all(s, node, "I3: who is promoted has every acknowledged write");
     }
+    /* A restarted replica whose replay is paused does not show the WAL on its disk. */
     for (int i = 0; i < s->n_nodes && !s->nodes[node].misled; i++)
-        if (f->candidates.reason[i] == CANDIDATE_OK && s->nodes[i].upstream < 0 &&
-            s->nodes[i].recovery && s->nodes[i].branch == s->nodes[node].branch &&
-            s->nodes[i].flush > s->nodes[node].flush)
+        if (f->candidates.reason[i] == CANDIDATE_OK &&
+            !(d->cluster->view.nodes[i].obs.unread_wal &&
+              d->cluster->view.nodes[i].obs.replay_paused) &&
+            s->nodes[i].upstream < 0 && s->nodes[i].recovery &&
+            s->nodes[i].branch == s->nodes[node].branch && s->nodes[i].flush > s->nodes[node].flush)
             sim_check_fail(s, "the most advanced candidate is promoted",
                            "node %d has %llu, node %d has %llu", i,
                            (unsigned long long)s->nodes[i].flush, node,
@@ -358,8 +371,12 @@ void sim_check_ack(struct sim *s, struct sim_daemon *d, const struct sim_ack *a)
     sim_history_acknowledged(s, a->branch, a->lsn);
     if (sim_sites_is_outdated(s, d) || (s->sites.abandoned & BIT(a->node)))
         return;
-    const bool late =
-        c->newest_writer != a->node && c->newest_writer_at > (s->store.on ? a->reign : a->epoch);
+    /* A member that stood still finds its old primary promoted anew, and recorded, just before the announcement. */
+    const bool recorded = s->store.on && s->quorum.k &&
+                          sim_record(s)->step == FAILOVER_ANNOUNCING &&
+                          view_find(&s->names, sim_record(s)->writer) == a->node;
+    const bool late = c->newest_writer != a->node && !recorded &&
+                      c->newest_writer_at > (s->store.on ? a->reign : a->epoch);
     /* Among several in quorum mode somebody may hear late of what the successor has. */
     if (late &&
         !(s->store.on && s->quorum.k && sim_pg_has(&s->nodes[c->newest_writer], a->branch, a->lsn)))

@@ -65,6 +65,9 @@ void sim_check_others(struct sim *s, struct sim_daemon *d)
 void sim_check_step(struct sim *s, const struct failover_effect *fx)
 {
     const int step = sim_record(s)->step;
+    /* An abort needs no record of its own to announce the primary that the store still has. */
+    if (fx->kind == FX_ANNOUNCE && !step && fx->node == view_find(&s->names, sim_record(s)->writer))
+        return;
     const bool fits = fx->kind == FX_HOLD ? step == FAILOVER_HOLDING
                       : fx->kind == FX_ANNOUNCE
                           ? step == FAILOVER_ANNOUNCING || step == FAILOVER_ABORTING

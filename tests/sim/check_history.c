@@ -53,7 +53,11 @@ void sim_history_acknowledged(struct sim *s, uint32_t branch, lsn_t lsn)
     BUG_ON(h->n_acks == SIM_COMMITS_MAX);
     h->snapshot_served |= branch < SIM_BRANCHES_MAX && h->snapshot_branches[branch];
     /* A daemon that stood still passes on the answer to a commit from before the restore. */
-    const bool given_up = h->taken_reported && sim_history_was_taken(s, branch, lsn);
+    bool given_up = h->taken_reported && sim_history_was_taken(s, branch, lsn);
+    /* A command has given up all that the new primary lacks, also a commit whose answer was under way. */
+    given_up |= branch < SIM_BRANCHES_MAX && s->check.unrevoked[branch] &&
+                s->check.newest_writer >= 0 &&
+                !sim_pg_has(&s->nodes[s->check.newest_writer], branch, lsn);
     acks[h->n_acks++] =
         (struct acknowledged_commit){.branch = branch, .lsn = lsn, .given_up = given_up};
 }

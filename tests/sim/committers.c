@@ -66,7 +66,9 @@ void sim_tx_check(struct sim *s, int i)
         const struct sim_commit *c = t->commit < 0 ? NULL : &commits[t->commit];
         if (!c || !sim_pg_has(&s->nodes[i], c->branch, c->lsn))
             continue;
-        if (!sim_excuses_lacks_copy(s, c->branch, c->lsn))
+        const bool undone = t->branch && !sim_pg_has(&s->nodes[i], t->branch, t->lsn) &&
+                            sim_excuses_lacks_copy(s, t->branch, t->lsn);
+        if (!undone && !sim_excuses_lacks_copy(s, c->branch, c->lsn))
             sim_check_fail(s, "I7: what was told as lost is not there", "xid %llu is on node %d",
                            (unsigned long long)c->xid, i);
         s->excuses.counts[EXCUSE_DOUBT]++;
@@ -243,6 +245,10 @@ static void told_committed(struct sim *s, const struct sim_committer *k)
 static void told_lost(struct sim *s, const struct sim_committer *k)
 {
     struct sim_told t = {.tx = k->tx, .commit = -1};
+    if (k->fact.node >= 0) {
+        t.branch = s->nodes[k->fact.node].branch;
+        t.lsn = s->nodes[k->fact.node].flush;
+    }
     for (int i = s->n_commits - 1; i >= 0 && t.commit < 0; i--)
         if (commits[i].tx == k->tx)
             t.commit = i;

@@ -41,7 +41,9 @@ const char *sim_excuse_text(enum sim_excuse e)
         [EXCUSE_UNMARKED_READ] =
             "replicas of another history with the primary's timeline number, read without a mark",
         [EXCUSE_SPLICE] = "replicas that joined two histories, where no slot could be withheld",
-        [EXCUSE_CHANGED_TARGET] = "orders to promote a node that had changed since its last probe",
+        [EXCUSE_UNCOMPARED_TARGET] = "orders to promote an uncompared replica of another history",
+        [EXCUSE_CHANGED_TARGET] =
+            "orders to promote or announce a node that had changed since its last probe",
         [EXCUSE_ORDERED_FAILOVER] =
             "failovers by command from a primary that tanist would have kept",
         [EXCUSE_UNDONE_DETACHMENT] =
@@ -114,7 +116,11 @@ static void watch_absent_replicas(struct sim *s)
             sim_check_fail(s,
                            "I8: a replica that has missed a restart gets no WAL of another history",
                            "node %d", i);
-        if (!can || !depends || n->up || n->spliced || n->down_at > s->nodes[primary].down_at ||
+        /* The slot's name has only the last start, so a replica that left the history before it cannot be told. */
+        const bool left_earlier = n->flush <= s->nodes[primary].life_lsn &&
+                                  !sim_pg_has(&s->nodes[primary], n->branch, n->flush);
+        if (!can || !depends || left_earlier || n->up || n->spliced ||
+            n->down_at > s->nodes[primary].down_at ||
             sim_leader(s)->cluster->view.nodes[i].history != HISTORY_UNCOMPARED)
             x->withholdable_since[i] = 0;
         else if (!x->withholdable_since[i])
@@ -152,12 +158,26 @@ void sim_excuses_set_back(struct sim *s, const struct sim_node *before,
 
 /* ---- commits ---- */
 
+static bool is_falsely_confirmed(const struct sim *s, int node, lsn_t lsn)
+{
+    for (const struct sim_node *n = s->nodes; n < s->nodes + s->n_nodes; n++)
+        if (n->misled && n->upstream == node && n->app && n->receive >= lsn)
+            return true;
+    return false;
+}
+
+void sim_excuses_quorum_changed(const struct sim *s, int node)
+{
+    for (struct served_commit *c = commits; c < commits + s->excuses.n_commits; c++)
+        c->falsely_confirmed |=
+            c->branch == s->nodes[node].branch && is_falsely_confirmed(s, node, c->lsn);
+}
+
 void sim_excuses_served(struct sim *s, int node, uint32_t branch, lsn_t lsn)
 {
     struct served_commit c = {.lsn = lsn, .branch = branch};
     BUG_ON(s->excuses.n_commits == SIM_COMMITS_MAX || branch >= SIM_BRANCHES_MAX);
-    for (const struct sim_node *n = s->nodes; n < s->nodes + s->n_nodes; n++)
-        c.falsely_confirmed |= n->misled && n->upstream == node && n->app && n->receive >= lsn;
+    c.falsely_confirmed = is_falsely_confirmed(s, node, lsn);
     commits[s->excuses.n_commits++] = c;
     s->check.served[branch] = MAX(s->check.served[branch], lsn);
 }

@@ -22,6 +22,7 @@ enum sim_excuse {
     EXCUSE_UNMARKED_READ,
     EXCUSE_SPLICE,
     /* For one order. */
+    EXCUSE_UNCOMPARED_TARGET,
     EXCUSE_CHANGED_TARGET,
     EXCUSE_ORDERED_FAILOVER,
     EXCUSE_UNDONE_DETACHMENT,
@@ -55,6 +56,8 @@ void sim_excuses_set_back(struct sim *s, const struct sim_node *before,
                           const struct sim_node *after);
 /* A server has acknowledged a commit in quorum mode, to anybody. */
 void sim_excuses_served(struct sim *s, int node, uint32_t branch, lsn_t lsn);
+/* The primary's quorum has changed, so its present replicas stand for the earlier commits too. */
+void sim_excuses_quorum_changed(const struct sim *s, int node);
 
 /* Returns true if a snapshot has taken a copy of the commit, or a replica of another history has confirmed it. */
 bool sim_excuses_lacks_copy(const struct sim *s, uint32_t branch, lsn_t lsn);

@@ -343,6 +343,9 @@ static void stand_still(struct sim *s)
     if (s->still >= 0)
         s->still_inc = s->nodes[s->still].incarnation;
     const usec_t first = 500 * SIM_MS + some_ms(s, 8000);
+    /* A shorter one need not delay any probe by half of check_timeout, and so may not show. */
+    if (first < SIM_SEC)
+        s->still = -1;
     s->woken_at = 0;
     for (int i = 0; i < s->n_nodes; i++) {
         sim_pg_freeze(s, i, true);

@@ -243,6 +243,9 @@ struct sim_open {
 struct sim_told {
     uint64_t tx; /* certainly not committed, it was told */
     int commit;  /* its index; -1: none so far */
+    /* The history that the answer was about. */
+    uint32_t branch;
+    lsn_t lsn;
 };
 
 struct sim_worker {

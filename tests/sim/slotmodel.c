@@ -215,6 +215,7 @@ static bool rename_slot(struct sim *s, int i, struct sim_slot *slot, const struc
         to < 0 ? add_named(s, i, step->new_name, 0) : &s->slot_model.on[i].of_node[to];
     copy->lsn = slot->lsn;
     copy->xmin = slot->xmin;
+    copy->withheld_from = from;
     *slot = (struct sim_slot){0};
     s->nodes[i].slots ^= BIT(to < 0 ? from : to);
     return true;
@@ -297,6 +298,18 @@ static bool names_streaming_replicas(const struct sim *s, int w)
     return streaming || alone ? listed == streaming : listed != 0;
 }
 
+/* A node that stays down keeps its withheld slot. */
+static uint64_t withheld_of_stopped(const struct sim *s, int i)
+{
+    uint64_t nodes = 0;
+    for (const struct sim_slot *slot = s->slot_model.on[i].named;
+         slot < s->slot_model.on[i].named + SIM_NAMED_SLOTS; slot++)
+        if (slice_starts(slice_of(slot->name), SLOTS_WITHHELD_PREFIX) &&
+            !s->nodes[slot->withheld_from].up)
+            nodes |= BIT(slot->withheld_from);
+    return nodes;
+}
+
 const char *sim_slots_unsettled(const struct sim *s, int i, int w)
 {
     const struct sim_node *n = &s->nodes[i];
@@ -305,10 +318,10 @@ const char *sim_slots_unsettled(const struct sim *s, int i, int w)
     if (s->mode == FAILOVER_FOLLOW || s->n_nodes == 1 || !(configured & BIT(i)) ||
         (i != w && !(n->up && n->recovery && n->streaming && n->upstream == w)))
         return NULL;
-    if (n->slots != configured)
+    if ((n->slots | withheld_of_stopped(s, i)) != configured)
         return "a node's slot is missing";
     for (int j = 0; j < s->n_nodes; j++) {
-        if (is_used(s, i, j) || !(configured & BIT(j)))
+        if (is_used(s, i, j) || !(n->slots & BIT(j)))
             continue;
         if (node_slot_lsn(s, i, j) + KEEP_BYTES + SEGMENT < on->previous_redo)
             return "an unused slot keeps more than the limit";

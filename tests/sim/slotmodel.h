@@ -15,6 +15,8 @@ struct sim_slot {
     char name[TOPO_NAME_MAX];
     lsn_t lsn;
     bool xmin, logical;
+    /* The node of a withheld slot. */
+    int withheld_from;
 };
 
 struct sim_node_slots {
