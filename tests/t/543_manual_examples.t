@@ -52,5 +52,10 @@ my $eventual = q{SET tanist.consistency = 'eventual';};
 is(sql("BEGIN; $eventual ROLLBACK; RESET ALL; SHOW tanist.consistency"), 'eventual', 'ROLLBACK and RESET ALL do not undo a setting');
 is(sql("$eventual DISCARD ALL; SHOW tanist.consistency"),                'global',   'DISCARD ALL does');
 is(sql('SHOW tanist.consistency', options => '-c tanist.consistency=eventual'), 'eventual', 'options come before the pool section');
+
+sql('CREATE FUNCTION price(int) RETURNS int LANGUAGE plpgsql AS $$BEGIN INSERT INTO orders VALUES ($1); RETURN 1; END$$');
+eventually_ok(sub { ($t->cli(qw(explain --database app), 'SELECT price(7)'))[1] =~ /volatile-function.*\ndecided by\s+price/ }, 'explain names the function');
+$c->sql('pg1', slurp_file("$top/doc/applications.md") =~ s/.*^ALTER ROLE reports (.*?;).*/ALTER ROLE app $1/msr);
+eventually_ok(sub { sql('SHOW tanist.consistency') eq 'eventual' }, 'a default of the role sets the level');
 $t->stop;
 done_testing();
