@@ -324,19 +324,22 @@ static void answered(struct sim *s, const struct sim_event *ev, bool late)
     struct sim_daemon *d = &s->daemons[ev->daemon];
     if (r->id != ev->id || !r->awaited)
         return;
+    const char *only = r->txn.only;
     a.outcome = late ? KV_UNKNOWN : r->outcome;
     a.etcd_id = late ? 0 : r->shown.id;
     a.revision = late ? 0 : r->shown.revision;
-    a.n_rows = late ? 0 : r->shown.n;
-    for (int i = 0; i < a.n_rows; i++) {
+    a.n_rows = 0;
+    for (int i = 0; !late && i < r->shown.n; i++) {
         const struct sim_etcd_key *row = &r->shown.rows[i];
-        a.rows[i] = (struct kv_row){text + row->key, text + row->value, row->revision};
+        if (!only || strcmp(text + row->key, only) == 0)
+            a.rows[a.n_rows++] = (struct kv_row){text + row->key, text + row->value, row->revision};
     }
     r->awaited = false;
     release(r);
     if (d->boot != r->boot)
         return;
-    if (!late && s->sites.takeovers &&
+    /* The nodes that a takeover gives up are in its state, which an answer of one key lacks. */
+    if (!late && !only && s->sites.takeovers &&
         location_in(&r->shown).takeover_id == s->store.location.takeover_id)
         s->sites.informed |= BIT(d->index);
     r->done(r->arg, &a);

@@ -145,6 +145,22 @@ static void one_key_shows_a_takeover(void **state)
     assert_int_equal(locator_active(&members[MAIN]), WEST);
 }
 
+static void a_changed_key_is_followed_by_a_whole_read_at_once(void **state)
+{
+    struct kv_txn t;
+    (void)state;
+    (void)poll_west(5);
+    run(WEST, BIT(WEST));
+    take_over(WEST, 7);
+    run(WEST, BIT(WEST));
+    assert_true(locator_next(&members[MAIN], WEST, true, now, &t));
+    assert_non_null(t.only);
+    exchange(&members[MAIN], WEST, &t);
+    assert_true(locator_next(&members[MAIN], WEST, true, now, &t));
+    exchange(&members[MAIN], WEST, &t);
+    assert_int_equal(locator_active(&members[MAIN]), WEST);
+}
+
 static void any_member_finishes_a_move(void **state)
 {
     (void)state;
@@ -215,6 +231,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(one_key_shows_a_takeover, make_sites),
+        cmocka_unit_test_setup(a_changed_key_is_followed_by_a_whole_read_at_once, make_sites),
         cmocka_unit_test_setup(a_move_needs_unchanged_keys, make_sites),
         cmocka_unit_test_setup(any_member_finishes_a_move, make_sites),
         cmocka_unit_test_setup(one_of_two_takeovers_fails, make_sites),
