@@ -235,7 +235,8 @@ cp "$data/postgresql.conf" "$0.conf"
 primary="host=127.0.0.1 port=$port user=tanist password=tanist-secret dbname=postgres"
 # Until its first checkpoint, the new primary's control file has the old timeline, and pg_rewind would do nothing.
 psql -qAtX "$primary" -c CHECKPOINT
-PGOPTIONS='-c jit=off' pg_rewind -D "$data" --source-server="$primary"
+# The pg_rewind of PostgreSQL 13 makes a temporary table.
+PGOPTIONS='-c jit=off -c default_transaction_read_only=off' pg_rewind -D "$data" --source-server="$primary"
 cp "$0.conf" "$data/postgresql.conf"
 cat >>"$data/postgresql.auto.conf" <<CONF
 primary_conninfo = 'host=127.0.0.1 port=$port user=replicator password=replicator-secret application_name=$node'
