@@ -85,7 +85,6 @@ static const char *forbidden(const struct cluster *c)
     if (c->maintenance & MAINTENANCE_HOLD)
         return "the cluster is on hold: run tanist hold off first";
     if (c->maintenance)
-
         return "maintenance is on: run tanist maintenance off first";
     return c->planned.state == PLANNED_PAUSED ? "everything is paused: run tanist resume first"
                                               : NULL;

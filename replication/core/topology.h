@@ -140,8 +140,9 @@ struct topology {
     uint64_t system_identifier;
     uint32_t timeline; /* of the writer; the newest known when there is none */
     int16_t writer;    /* index into nodes, or TOPO_NO_WRITER: clients that need it are held */
-    bool holding; /* a failover or switchover is under way: hold writers instead of failing them */
-                  /* The hold is that of a planned switchover, and began then; else 0. */
+    /* A failover or switchover is under way: hold writers instead of failing them. */
+    bool holding;
+    /* The hold is that of a planned switchover, and began then; else 0. */
     usec_t switchover_since;
     /* The end of an operator's last HOLD: USEC_NEVER while it lasts, 0 if there was none. */
     usec_t held_until;

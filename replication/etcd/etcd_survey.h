@@ -18,7 +18,7 @@ struct etcd_survey *etcd_survey_new(uv_loop_t *loop, const struct coordination_c
 void etcd_survey_continue(struct etcd_survey *s, const struct etcd_survey *old);
 /* Ends what is under way; `done` comes when nothing of it is left. */
 void etcd_survey_close(struct etcd_survey *s, void (*done)(void *arg), void *arg);
-/* Asks the URLs that are due. `token` is that of the last login, or empty. Call it once a second. 
+/* Asks the URLs that are due. `token` is that of the last login, or empty. Call it once a second.
  * The working members of a `far` etcd, which is at another site, are asked less often. */
 void etcd_survey_tick(struct etcd_survey *s, const char *token, bool far);
 /* Returns borrowed. */

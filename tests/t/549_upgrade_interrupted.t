@@ -38,7 +38,7 @@ sub kill_at
         as_root($leader, 'systemctl kill --kill-whom=main --signal=KILL tanist');
         return '';
     };
-        # A short step would be over before the test has read its title.
+    # A short step would be over before the test has read its title.
     my $freeze = qq{while read -r line; do case \$line in [[]*"$title"*) kill -STOP \$(cat /run/upgrade.pid) ;; esac; echo "\$line"; done};
     my $line   = $title =~ /adopt|go on|statistics|folders/ ? "sudo sh -c 'sh /run/upgrade --yes | $freeze'" : $upgrade;
     my (undef, $screen) = type('pg3', $line, watch => $watch);

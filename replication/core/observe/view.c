@@ -321,7 +321,6 @@ static void take_sample(struct view *v, int writer)
         v->history_of = writer;
     }
     v->history_system = system;
-
     const struct view_node *w = &v->nodes[writer];
     if (!w->seen || w->obs.role != ROLE_PRIMARY)
         return;
