@@ -80,12 +80,15 @@ static void repeat_forced_failover(struct sim *s, struct sim_daemon *leader)
     if (!stuck || target < 0 || !(s->aimed.commands & (1u << COMMAND_ACCEPT_LOSS)) || !s->healed ||
         s->now % (10 * SIM_SEC) != 0)
         return;
+    struct manager_cmd cmd = {.kind = MANAGER_FAILOVER, .accept_data_loss = true};
+    /* A node of another site is promoted only by its name. */
+    if (c->decision.candidates.reason[target] == CANDIDATE_REMOTE)
+        (void)str_copy(cmd.node, sizeof(cmd.node), s->names.nodes[target].name);
     if (c->decision.verdict == DECIDE_DOWN_NO_CANDIDATE && !s->nodes[target].recovery &&
         s->now % (20 * SIM_SEC) == 0)
         sim_operator_command(s, leader, MANAGER_ADOPT, target);
     else
-        sim_operator_give(
-            s, leader, &(struct manager_cmd){.kind = MANAGER_FAILOVER, .accept_data_loss = true});
+        sim_operator_give(s, leader, &cmd);
 }
 
 void sim_aimed_tick(struct sim *s, struct sim_daemon *leader)
