@@ -242,6 +242,25 @@ static void check_bound(struct sim *s, const struct sim_daemon *d, int node)
                        (unsigned long long)seen->lsn);
 }
 
+static void check_most_advanced(struct sim *s, const struct sim_daemon *d, int node)
+{
+    const struct sim_node *target = &s->nodes[node];
+    for (int i = 0; i < s->n_nodes && !target->misled; i++) {
+        const struct sim_node *n = &s->nodes[i];
+        const struct observation *seen = &d->cluster->view.nodes[i].obs;
+        if (d->cluster->failover.candidates.reason[i] != CANDIDATE_OK || n->upstream >= 0 ||
+            !n->recovery || n->branch != target->branch || n->flush <= target->flush)
+            continue;
+        /* A restarted replica whose replay is paused does not show the WAL on its disk. */
+        if (seen->unread_wal && seen->replay_paused)
+            s->excuses.counts[EXCUSE_PAUSED_CANDIDATE]++;
+        else
+            sim_check_fail(s, "the most advanced candidate is promoted",
+                           "node %d has %llu, node %d has %llu", i, (unsigned long long)n->flush,
+                           node, (unsigned long long)target->flush);
+    }
+}
+
 static void check_promote(struct sim *s, struct sim_daemon *d, int node)
 {
     const struct failover *f = &d->cluster->failover;
@@ -272,17 +291,7 @@ static void check_promote(struct sim *s, struct sim_daemon *d, int node)
         check_revoked(s, d);
         has_all(s, node, "I3: who is promoted has every acknowledged write");
     }
-    /* A restarted replica whose replay is paused does not show the WAL on its disk. */
-    for (int i = 0; i < s->n_nodes && !s->nodes[node].misled; i++)
-        if (f->candidates.reason[i] == CANDIDATE_OK &&
-            !(d->cluster->view.nodes[i].obs.unread_wal &&
-              d->cluster->view.nodes[i].obs.replay_paused) &&
-            s->nodes[i].upstream < 0 && s->nodes[i].recovery &&
-            s->nodes[i].branch == s->nodes[node].branch && s->nodes[i].flush > s->nodes[node].flush)
-            sim_check_fail(s, "the most advanced candidate is promoted",
-                           "node %d has %llu, node %d has %llu", i,
-                           (unsigned long long)s->nodes[i].flush, node,
-                           (unsigned long long)s->nodes[node].flush);
+    check_most_advanced(s, d, node);
 }
 
 void sim_check_effect(struct sim *s, struct sim_daemon *d, const struct failover_effect *fx)
@@ -374,7 +383,8 @@ void sim_check_ack(struct sim *s, struct sim_daemon *d, const struct sim_ack *a)
     /* A member that stood still finds its old primary promoted anew, and recorded, just before the announcement. */
     const bool recorded = s->store.on && s->quorum.k &&
                           sim_record(s)->step == FAILOVER_ANNOUNCING &&
-                          view_find(&s->names, sim_record(s)->writer) == a->node;
+                          view_find(&s->names, sim_record(s)->writer) == a->node &&
+                          sim_pg_has(&s->nodes[a->node], a->branch, a->lsn);
     const bool late = c->newest_writer != a->node && !recorded &&
                       c->newest_writer_at > (s->store.on ? a->reign : a->epoch);
     /* Among several in quorum mode somebody may hear late of what the successor has. */

@@ -55,9 +55,12 @@ void sim_history_acknowledged(struct sim *s, uint32_t branch, lsn_t lsn)
     /* A daemon that stood still passes on the answer to a commit from before the restore. */
     bool given_up = h->taken_reported && sim_history_was_taken(s, branch, lsn);
     /* A command has given up all that the new primary lacks, also a commit whose answer was under way. */
-    given_up |= branch < SIM_BRANCHES_MAX && s->check.unrevoked[branch] &&
-                s->check.newest_writer >= 0 &&
-                !sim_pg_has(&s->nodes[s->check.newest_writer], branch, lsn);
+    if (!given_up && branch < SIM_BRANCHES_MAX && s->check.unrevoked[branch] &&
+        s->check.newest_writer >= 0 &&
+        !sim_pg_has(&s->nodes[s->check.newest_writer], branch, lsn)) {
+        given_up = true;
+        s->excuses.counts[EXCUSE_LATE_ANSWER]++;
+    }
     acks[h->n_acks++] =
         (struct acknowledged_commit){.branch = branch, .lsn = lsn, .given_up = given_up};
 }

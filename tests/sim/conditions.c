@@ -103,11 +103,13 @@ void sim_cond_check_probe(struct sim *s, struct sim_daemon *d, int i, bool answe
     if (s->now - seen->since > d->cluster->policy.health.stall_timeout + 3 * SIM_SEC &&
         h->verdict != HEALTH_DOWN)
         sim_check_fail(s, "a primary that cannot commit has failed", "node %d", i);
+    if (h->reason != HEALTH_STALLED || n->disk_hung)
+        return;
     /* A snapshot that no probe has reached is behind the position that was due. */
-    const bool unseen_snapshot =
-        s->history.tampered &&
-        d->cluster->view.nodes[i].obs.postmaster_start != (int64_t)n->incarnation;
-    if (h->reason == HEALTH_STALLED && !n->disk_hung && !unseen_snapshot)
+    if (s->history.tampered &&
+        d->cluster->view.nodes[i].obs.postmaster_start != (int64_t)n->incarnation)
+        s->excuses.counts[EXCUSE_STALLED_SNAPSHOT]++;
+    else
         sim_check_fail(s, "a primary that commits has not stalled", "node %d", i);
 }
 

@@ -36,6 +36,7 @@ const char *sim_excuse_text(enum sim_excuse e)
             "commits of a primary that a command replaced without detaching its quorum",
         [EXCUSE_REATTACHED] =
             "direct commits of an old primary, to which a snapshot attached a replica again",
+        [EXCUSE_LATE_ANSWER] = "commits that a command gave up while their answer was under way",
         [EXCUSE_DOUBT] = "answers to commits in doubt, across a snapshot",
         [EXCUSE_UNCOMPARED_READ] = "replicas of another history, read while uncompared",
         [EXCUSE_UNMARKED_READ] =
@@ -48,6 +49,10 @@ const char *sim_excuse_text(enum sim_excuse e)
             "failovers by command from a primary that tanist would have kept",
         [EXCUSE_UNDONE_DETACHMENT] =
             "orders to promote after a snapshot had undone a detachment unseen",
+        [EXCUSE_PAUSED_CANDIDATE] =
+            "orders to promote that passed over a paused replica with unreplayed WAL",
+        [EXCUSE_STALLED_SNAPSHOT] =
+            "probes that took a primary for stalled, before its snapshot had answered",
     };
     BUG_ON(e <= EXCUSE_NONE || e >= EXCUSE_NR);
     return texts[e];

@@ -1,5 +1,5 @@
-/* What the checks do not hold against tanist (doc/guarantees.md). An excuse covers one commit, replica or order, and is counted. None of
- * them lets a repair remove the last copy of a commit without a report (check_history.c). */
+/* What the checks do not hold against tanist (doc/guarantees.md). An excuse covers one commit, replica, order or probe, and is counted.
+ * None of them lets a repair remove the last copy of a commit without a report (check_history.c). */
 #ifndef TANIST_SIM_EXCUSES_H
 #define TANIST_SIM_EXCUSES_H
 
@@ -15,6 +15,7 @@ enum sim_excuse {
     EXCUSE_COMMAND,
     EXCUSE_UNREVOKED,
     EXCUSE_REATTACHED,
+    EXCUSE_LATE_ANSWER,
     /* For the answer to a commit in doubt. */
     EXCUSE_DOUBT,
     /* For a replica that is read although it has another history. */
@@ -26,6 +27,9 @@ enum sim_excuse {
     EXCUSE_CHANGED_TARGET,
     EXCUSE_ORDERED_FAILOVER,
     EXCUSE_UNDONE_DETACHMENT,
+    EXCUSE_PAUSED_CANDIDATE,
+    /* For one probe. */
+    EXCUSE_STALLED_SNAPSHOT,
     EXCUSE_NR
 };
 
