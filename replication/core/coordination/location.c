@@ -239,8 +239,9 @@ bool locator_next(struct locator *l, int i, bool leads, usec_t now, struct kv_tx
     const bool brief = !t->n_changes && now < e->whole_at && e->answered_at >= e->sent_at &&
                        locator_is_current(l, i, now) && e->revision &&
                        locator_answers(l, locator_active(l), now);
-    const bool has_changed = e->brief && !e->whole_at;
-    const usec_t pause = has_changed || !e->tried ? 0 : brief ? BRIEF_EVERY : READ_EVERY;
+    /* A poll that has failed or has shown a change is followed by a whole read at once. */
+    const bool owes_whole = e->brief && !e->whole_at;
+    const usec_t pause = owes_whole || !e->tried ? 0 : brief ? BRIEF_EVERY : READ_EVERY;
     /* The coordination reads the active etcd. */
     if (!t->n_changes && (i == locator_active(l) || now - e->sent_at < pause))
         return false;

@@ -6,7 +6,8 @@
 #include "replication/base/str.h"
 #include "sync_standbys.h"
 
-/* A standby may need WAL before it accepts connections, so it gets its slot after a start of this length. */
+/* A standby may need WAL before it accepts connections, so it gets its slot after a start of this length.
+ * HEALTH_STARTING_LONG cannot serve here: it also counts the time for which the node was down. */
 static const usec_t STARTING_MAX = 30 * USEC_PER_SEC;
 
 /* Returns true if the replica can have got WAL since the primary's start only by its slot there. */
