@@ -107,6 +107,9 @@ subtest 'the end of a wait' => sub {
 };
 
 subtest 'statement_timeout' => sub {
+    # PostgreSQL 13 resumes replay up to a second late, and the first reads below would time out.
+    $c->wait_catchup;
+    $t->wait_current;
     my $SET      = 'SET statement_timeout = 300';
     my %sessions = (
         'a read'                => run($t->wire, $SET),
