@@ -165,6 +165,36 @@ subtest 'a write takes the locks along' => sub {
     $c->resume_replay('pg2');
 };
 
+subtest 'a rollback to a savepoint releases what was read since' => sub {
+    $t->wait_current;
+    my $held = sub {
+        my ($reader) = @_;
+        $reader->value('INSERT INTO other VALUES (2)');
+        my $tables = join ' ', grep { holders_of($_) } qw(kept partly one.same);
+        $reader->value('ROLLBACK');
+        return $tables;
+    };
+    my @before = ('TABLE kept', 'SAVEPOINT a', 'SELECT counted_in_one()', 'SAVEPOINT b');
+    for my $case (
+        [ 'kept one.same',        'ROLLBACK TO b' ],
+        [ 'kept',                 'ROLLBACK TO a' ],
+        [ 'kept partly one.same', 'RELEASE a' ],
+        [ 'kept partly',          'ROLLBACK TO a', 'SELECT a FROM partly' ],
+        [ 'kept',                 'ROLLBACK TO a; SAVEPOINT c', 'SELECT a FROM partly', 'ROLLBACK TO c' ],
+        [ 'kept',                 'SELECT 1 / 0', 'ROLLBACK TO a' ])
+    {
+        my ($expected, @statements) = @$case;
+        my $reader = reader_of('partly', @before);
+        $reader->query($_) for @statements;
+        is($held->($reader), $expected, join '; ', @statements);
+    }
+
+    my $reader = reader_of('partly', @before);
+    $reader->send_raw(Wire::parse('', 'ROLLBACK TO a') . Wire::bind('', '') . Wire::execute('') . extended_messages('SELECT a FROM partly'));
+    is(sqlstate($reader->result), 'none', 'a rollback and a read in one batch');
+    like($held->($reader), qr/^(kept )?partly$/, 'keep the table of that read');
+};
+
 subtest 'deadlocks' => sub {
     my $reader = reader_of('kept');
     $changer->value('BEGIN; LOCK other IN EXCLUSIVE MODE');

@@ -65,6 +65,8 @@ struct txn_tables {
     struct list_node node;
     struct client *client;
     uint32_t database;
+    /* This changes when the lists are emptied, so that older marks of savepoints stand for their begin. */
+    uint32_t generation;
     /* Offsets into `names`: the end of the tables that were read, sent to be locked, and locked. */
     uint16_t read, sent, locked;
     struct table_names names;

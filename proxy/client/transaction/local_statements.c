@@ -1,5 +1,6 @@
 #include "local_statements.h"
 
+#include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -15,6 +16,7 @@
 #include "proxy/context/worker.h"
 #include "proxy/client/state/client.h"
 #include "machine.h"
+#include "table_locks.h"
 #include "proxy/core/session/local_log.h"
 
 enum {
@@ -36,6 +38,7 @@ struct local_statements {
         uint32_t from, end, index;
         /* A row limit may end it before it has set everything. */
         bool may_stop;
+        bool rolls_back;
     } noted[LOCAL_NOTED_MAX];
 };
 
@@ -94,9 +97,11 @@ static bool note(struct client *c, const struct statement_text *t, uint32_t inde
     write_messages(&w, t->sql, t->st, t->rest);
     BUG_ON(w.bad);
     entry.size = (uint32_t)w.n;
+    entry.tables = table_locks_mark(c);
     memcpy(at, &entry, sizeof(entry));
     inbuf_wrote(&l->entries, sizeof(entry) + w.n);
     l->noted[b->n_local].may_stop = t->limits_rows && t->kind == TXLOCAL_COMPUTED;
+    l->noted[b->n_local].rolls_back = entry.step.verb == LOCAL_ROLLBACK;
     l->noted[b->n_local].from = (uint32_t)from;
     l->noted[b->n_local].end = (uint32_t)l->entries.n;
     l->noted[b->n_local++].index = index;
@@ -208,22 +213,51 @@ static struct local_log log_of(const struct client *c)
     return l ? (struct local_log){l->entries.p, l->kept} : (struct local_log){0};
 }
 
+bool local_rolls_back(const struct client *c)
+{
+    for (unsigned i = 0; c->txn.local && i < c->batch->n_local; i++)
+        if (c->txn.local->noted[i].rolls_back)
+            return true;
+    return false;
+}
+
+/* Returns the mark of the newest savepoint, which a ROLLBACK TO has just returned to. */
+static struct tables_mark newest_mark(const struct local_log *log)
+{
+    struct tables_mark mark = {0};
+    struct local_entry e;
+    struct slice messages;
+    for (size_t at = 0; local_log_next(log, &at, &e, &messages);)
+        if (e.step.verb == LOCAL_SAVEPOINT)
+            mark = e.tables;
+    return mark;
+}
+
 /* A statement that has reached its row limit does not count as completed. */
 bool local_settle(struct client *c)
 {
     struct local_statements *l = c->txn.local;
     const struct batch *b = c->batch;
     const bool ran_all = b->error == BATCH_FINE && b->sent == BATCH_WHOLE;
+    const bool drops_tables = local_rolls_back(c) && c->session.loan && !(b->others & CLASS_READ);
     for (unsigned i = 0; l && i < b->n_local; i++) {
         if (l->noted[i].may_stop && b->completed < b->asked)
             return false;
         if (!ran_all && l->noted[i].index >= b->completed)
             return !(b->facts & BATCH_FETCHES);
+        /* An earlier statement of the batch may have dropped tables since this one was noted. */
+        if (drops_tables) {
+            const struct tables_mark now = table_locks_mark(c);
+            memcpy(l->entries.p + l->noted[i].from + offsetof(struct local_entry, tables), &now,
+                   sizeof(now));
+        }
         struct local_log log = log_of(c);
         if (!local_log_apply(&log, l->noted[i].from))
             return false;
         l->kept = log.n;
         l->has_completed = true;
+        if (drops_tables && l->noted[i].rolls_back)
+            table_locks_roll_back(c, newest_mark(&log));
     }
     return true;
 }

@@ -27,7 +27,11 @@ const struct classification *local_note_query(struct client *c, struct slice sql
 const struct classification *local_note_bind(struct client *c, const struct pstmt *st,
                                              struct slice body, struct classification *copy);
 
-/* Keeps the noted statements that the server has completed. Returns false if that is not known. */
+/* Returns true if one of the batch's noted statements is a ROLLBACK TO. */
+bool local_rolls_back(const struct client *c);
+
+/* Keeps the noted statements that the server has completed. A lent ROLLBACK TO also drops the tables that were read since its savepoint.
+ * Returns false if that is not known. */
 bool local_settle(struct client *c) MUST_CHECK;
 
 /* True if the transaction has completed any. */

@@ -1,6 +1,7 @@
 #include "table_locks.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "replication/base/bug.h"
 #include "proxy/context/note.h"
@@ -13,6 +14,7 @@
 #include "proxy/client/state/client.h"
 #include "loan_choice.h"
 #include "lent_reads.h"
+#include "local_statements.h"
 #include "machine.h"
 #include "proxy/wire/decode.h"
 
@@ -85,6 +87,9 @@ bool table_locks_take(struct client *c)
     const bool lists = batch_locks_more(c->batch) && c->w->conf->routing.table_lock_wait > 0;
     if (t->names.overflowed || (lists && !table_locks_can_list(c)))
         return false;
+    /* The lists would not tell what was read before the rollback, and what behind it. */
+    if (UNLIKELY(local_rolls_back(c)) && (c->batch->others & CLASS_READ))
+        return false;
     if (t->names.len == t->locked && !lists)
         return true;
     count(c, t);
@@ -143,8 +148,32 @@ void table_locks_release(struct client *c)
     table_locks_uncount(c);
     t->names.len = t->read = t->sent = t->locked = t->listed_sent = t->listed_locked = 0;
     t->names.overflowed = t->awaits_list = false;
+    t->generation++;
     free(t->listed);
     t->listed = NULL;
+}
+
+struct tables_mark table_locks_mark(const struct client *c)
+{
+    const struct txn_tables *t = &c->txn.kept->tables;
+    return (struct tables_mark){
+        .generation = t->generation, .names = t->read, .listed = n_listed(t)};
+}
+
+void table_locks_roll_back(struct client *c, struct tables_mark mark)
+{
+    struct txn_tables *t = &c->txn.kept->tables;
+    if (mark.generation != t->generation)
+        mark = (struct tables_mark){0};
+    BUG_ON(mark.names > t->names.len || mark.listed > n_listed(t));
+    t->names.len = t->read = mark.names;
+    t->sent = MIN(t->sent, mark.names);
+    t->locked = MIN(t->locked, mark.names);
+    if (t->listed)
+        t->listed->n = mark.listed;
+    t->listed_sent = MIN(t->listed_sent, mark.listed);
+    t->listed_locked = MIN(t->listed_locked, mark.listed);
+    uncount_if_locked(c, t);
 }
 
 /* -- real locks -------------------------------------------------------------------------------- */

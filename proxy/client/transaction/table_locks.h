@@ -12,6 +12,7 @@
 
 #include "replication/base/attrs.h"
 #include "replication/base/str.h"
+#include "proxy/core/session/local_log.h"
 
 struct client;
 struct locked_relations;
@@ -49,6 +50,11 @@ void table_locks_on_restart(struct client *c);
 void table_locks_uncount(struct client *c);
 /* Also forgets the tables. */
 void table_locks_release(struct client *c);
+
+/* Returns how far the tables go that the transaction has read so far. */
+struct tables_mark table_locks_mark(const struct client *c);
+/* Forgets the tables behind the mark, after a lent ROLLBACK TO. */
+void table_locks_roll_back(struct client *c, struct tables_mark mark);
 
 /* Asks the transactions of the client's database for their real locks, its own too. Returns true if
  * one has yet to take them. The request holds for a moment only. */

@@ -8,8 +8,16 @@
 #include "replication/base/clock.h"
 #include "proxy/core/sql/local_step.h"
 
+/* The ends of a transaction's lists of tables at some moment (client/transaction/table_locks.h). */
+struct tables_mark {
+    uint32_t generation;
+    uint16_t names, listed;
+};
+
 struct local_entry {
     struct local_step step;
+    /* What had been read before this statement. */
+    struct tables_mark tables;
     /* The statement_timeout that it sets, 0 if that is not known, or -1 if it sets none. */
     usec_t timeout;
     /* The bytes of its messages. */
