@@ -58,6 +58,16 @@ is($w->value('SELECT /* tanist: primary */ min(a) FROM t'), 0, 'on the primary i
 is($w->value('SELECT min(a) FROM t'), 0, 'and does not go back behind it');
 flush_all();
 
+my $bystander = $t->wire;
+$bystander->query('SET synchronous_commit = off');
+reads_on_replica($w, 'it returns to the replica again');
+stop_flushing();
+$c->sql('pg1', 'SET synchronous_commit = off; INSERT INTO t VALUES (-1)', 'app');
+is($w->value('SELECT /* tanist: primary */ min(a) FROM t'), -1, 'it sees another such commit while a client of tanist has that setting too');
+is($w->value('SELECT min(a) FROM t'), -1, 'and does not go back behind it either');
+$bystander->terminate;
+flush_all();
+
 $w->query(q(SET tanist.consistency = 'global'));
 reads_on_replica($w, 'so it does at level global');
 stop_flushing();

@@ -127,7 +127,7 @@ my $hasty = session();
 $hasty->value('SET synchronous_commit = off');
 $s = session();
 is(scalar(grep { $hasty->value($RAISE) != $s->value('TABLE busy') } 1 .. 20), 0, 'unflushed commits through this tanist are seen');
-eventually_ok(sub { $hasty->value($RAISE) && $s->value('TABLE busy') && quiet_on_replica($s) }, 'and do not keep the reader on the primary');
+eventually_ok(sub { quiet_on_replica($s) }, 'and keep the reader on the primary only until they are flushed');
 
 # ---- Direct commits at the default level ----
 

@@ -102,8 +102,6 @@ static void need_past(struct check *k, const struct freshness *f, int node,
     const usec_t seen_write_at = cutoffs->seen_write_at;
     const usec_t used_primary_at = f->dirty ? f->dirty_since : 0;
     const bool unflushed = f->dirty_async || f->notified;
-    struct check inferred = *k;
-    need_moment(k, used_primary_at, unflushed || f->async_of_others, RR_DIRTY);
     struct wal_facts wal = *k->wal;
     wal.flushes_soon = cutoffs->awaits_flush;
     if (f->saw_unflushed)
@@ -111,6 +109,8 @@ static void need_past(struct check *k, const struct freshness *f, int node,
             &k->lacks,
             cutoff_check((struct cutoff){.moment = used_primary_at, .shown = true}, k->at, &wal),
             RR_DIRTY);
+    struct check inferred = *k;
+    need_moment(k, used_primary_at, unflushed || f->async_of_others, RR_DIRTY);
     wal.flushes_soon &= f->flush_expected;
     add_result(&k->lacks,
                cutoff_check((struct cutoff){.lsn = freshness_needed(f, k->topo, node, f->lsn)},

@@ -141,7 +141,8 @@ static void raise_to_flushed(struct freshness *f, const struct topology *t,
 /* A write in the margin keeps its id, which shows whether a forced failover has lost it. */
 static void close_dirty(struct freshness *f, const struct topology *t, const struct topo_sample *s)
 {
-    const bool flushed = s->flush_covers && !f->dirty_async && !f->async_of_others;
+    const bool own_flushed = s->flush_covers && !f->dirty_async;
+    const bool flushed = own_flushed && !f->async_of_others;
     const lsn_t before = f->lsn - f->others_bytes;
     const lsn_t certain = before > s->flush_lsn ? before : s->flush_lsn;
     check_write(f, t);
@@ -151,13 +152,15 @@ static void close_dirty(struct freshness *f, const struct topology *t, const str
         raise_to_flushed(f, t, s);
     else
         raise_to(f, t, freshness_position(s, true));
-    if (flushed && f->saw_unflushed)
-        add_margin(f, s->shown.upto);
-    f->flush_expected = flushed && !f->notified && (f->flush_expected || before <= s->flush_lsn);
+    f->flush_expected = (flushed || (own_flushed && f->saw_unflushed)) && !f->notified &&
+                        (f->flush_expected || before <= s->flush_lsn);
     if (f->notified)
         add_margin(f, freshness_position(s, true));
-    else if (f->async_of_others && !f->dirty_async && s->flush_covers && f->lsn > certain)
+    else if (f->async_of_others && own_flushed && f->lsn > certain)
         f->others_bytes = f->lsn - certain;
+    /* No statement tells the tables of a direct commit, so these bytes are not inferred. */
+    if (f->saw_unflushed)
+        add_margin(f, s->shown.upto);
     f->dirty = f->dirty_async = f->async_of_others = f->notified = f->saw_unflushed = false;
 }
 
