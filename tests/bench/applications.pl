@@ -281,12 +281,18 @@ sub measure_pgbench
     return;
 }
 
-# Returns the seconds of the primary's processes, also of those that have ended.
+# Returns the seconds of the primary's processes, also of those that have ended. One that ends during a reading would be in neither sum,
+# so such a reading is taken again.
 sub primary_cpu
 {
-    my @pids = Bench::server_pids($c->node('pg1'));
-    my $ended = sum0((split ' ', PostgreSQL::Test::Utils::slurp_file("/proc/$pids[0]/stat"))[ 15, 16 ]) / 100;
-    return $ended + sum0(map { eval { Bench::cpu($_) } // 0 } @pids);
+    for (1 .. 100) {
+        my @pids = Bench::server_pids($c->node('pg1'));
+        my $ended = sum0((split ' ', PostgreSQL::Test::Utils::slurp_file("/proc/$pids[0]/stat"))[ 15, 16 ]) / 100;
+        my $running = sum0(map { eval { Bench::cpu($_) } // 0 } @pids);
+        return $ended + $running if "@pids" eq join ' ', Bench::server_pids($c->node('pg1'));
+        note 'a process has ended during a reading of the CPU time';
+    }
+    die "the processes of the primary keep changing\n";
 }
 
 # Returns pairs of a row and the primary's CPU seconds for it.
