@@ -1,9 +1,15 @@
 #include "round_trip.h"
 
-#include <linux/tcp.h>
 #include <netinet/in.h>
 #include <sys/param.h>
 #include <sys/socket.h>
+
+/* glibc's struct tcp_info lacks tcpi_min_rtt. musl has it, but comes without the kernel's headers. */
+#ifdef __GLIBC__
+#include <linux/tcp.h>
+#else
+#include <netinet/tcp.h>
+#endif
 
 usec_t round_trip_if_far(int fd)
 {
