@@ -2,6 +2,8 @@
 
 #include <netdb.h>
 
+#include "replication/base/bug.h"
+
 static void on_timer_closed(uv_handle_t *h)
 {
     struct oneshot *c = CONTAINER_OF((uv_timer_t *)h, struct oneshot, timer);
@@ -14,6 +16,8 @@ static void end(struct oneshot *c, const struct err *why)
         return;
     c->ended = true;
     stream_close(&c->st);
+    uv_freeaddrinfo(c->addresses);
+    c->addresses = c->untried = NULL;
     if (c->resolving) /* its callback closes the timer */
         (void)uv_cancel((uv_req_t *)&c->resolve);
     else
@@ -48,9 +52,20 @@ static void on_gone(struct stream *st)
     end(CONTAINER_OF(st, struct oneshot, st), NULL);
 }
 
+static void connect_next(struct oneshot *c);
+
+/* Only a connection that never opened is replaced, so the message is sent at most once. */
+static void give_up(struct oneshot *c, const struct err *why)
+{
+    if (c->st.state == STREAM_CONNECTING && c->untried)
+        connect_next(c);
+    else
+        end(c, why);
+}
+
 static void on_error(struct stream *st, const struct err *e)
 {
-    end(CONTAINER_OF(st, struct oneshot, st), e);
+    give_up(CONTAINER_OF(st, struct oneshot, st), e);
 }
 
 static const struct stream_ops ops = {.on_ready = on_ready,
@@ -61,7 +76,24 @@ static const struct stream_ops ops = {.on_ready = on_ready,
 
 static void on_timeout(uv_timer_t *t)
 {
-    end(CONTAINER_OF(t, struct oneshot, timer), NULL);
+    give_up(CONTAINER_OF(t, struct oneshot, timer), NULL);
+}
+
+static void connect_next(struct oneshot *c)
+{
+    struct loop *l = CONTAINER_OF(c->timer.loop, struct loop, uv);
+    struct err e;
+    BUG_ON(!c->untried);
+    stream_close(&c->st);
+    while (c->untried) {
+        const struct addrinfo *a = c->untried;
+        c->untried = a->ai_next;
+        if (stream_connect(&c->st, &ops, l, a->ai_addr, a->ai_addrlen, &e) == 0) {
+            uv_timer_start(&c->timer, on_timeout, (uint64_t)c->timeout_ms, 0);
+            return;
+        }
+    }
+    end(c, &e);
 }
 
 static void start_timer(struct oneshot *c, struct loop *l)
@@ -92,18 +124,18 @@ int oneshot_start_on(struct oneshot *c, struct loop *l, int fd, struct err *e)
 static void on_resolved(uv_getaddrinfo_t *req, int status, struct addrinfo *list)
 {
     struct oneshot *c = CONTAINER_OF(req, struct oneshot, resolve);
-    struct loop *l = CONTAINER_OF(req->loop, struct loop, uv);
     struct err e;
     c->resolving = false;
     if (c->ended) {
+        uv_freeaddrinfo(list);
         uv_close((uv_handle_t *)&c->timer, on_timer_closed);
     } else if (status < 0) {
         err_set(&e, ERR_IO, "%s", uv_strerror(status));
         end(c, &e);
-    } else if (stream_connect(&c->st, &ops, l, list->ai_addr, list->ai_addrlen, &e) < 0) {
-        end(c, &e);
+    } else {
+        c->addresses = c->untried = list;
+        connect_next(c);
     }
-    uv_freeaddrinfo(list);
 }
 
 int oneshot_start_by_name(struct oneshot *c, struct loop *l, const char *host, const char *port,

@@ -11,7 +11,7 @@ enum { ONESHOT_MAX = 512 };
 struct oneshot {
     uint8_t bytes[ONESHOT_MAX];
     struct writer message; /* of bytes; written before the start */
-    int timeout_ms;        /* for all of it */
+    int timeout_ms;        /* for the lookup of a name, and for each address */
     /* Once. Why it could not be sent; NULL: it was taken, or took too long, or was ended. */
     void (*on_end)(struct oneshot *c, const struct err *why);
     void (*on_closed)(struct oneshot *c); /* later: the memory may go */
@@ -22,12 +22,14 @@ struct oneshot {
     struct stream st;
     uv_timer_t timer;
     uv_getaddrinfo_t resolve;
+    struct addrinfo *addresses, *untried; /* the name's list, and the rest of it */
     bool resolving, ended;
 };
 
 /* If they fail, no callback comes. */
 int oneshot_start(struct oneshot *c, struct loop *l, const struct sockaddr *addr,
                   socklen_t addr_len, struct err *e) MUST_CHECK;
+/* Tries the addresses of host in turn, until one accepts the connection. */
 int oneshot_start_by_name(struct oneshot *c, struct loop *l, const char *host, const char *port,
                           struct err *e) MUST_CHECK;
 /* Takes fd, a connected socket, also on failure. */
