@@ -3,6 +3,7 @@ use strict;
 use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/../lib";
+use Slapd;
 use TanistCluster;
 use Tanist;
 use PostgreSQL::Test::Utils qw(slurp_file slurp_dir append_to_file system_or_bail);
@@ -155,26 +156,29 @@ subtest 'a primary, and later its replica' => sub {
 subtest "the operator's rules, and an undo" => sub {
     start_over();
     my $file  = $c->node('pg1')->data_dir . '/pg_hba.conf';
-    my $rules = <<'END' =~ s/\n/\r\n/gr;
+    my $method =
+          Slapd::server_has_ldap()
+        ? 'ldap ldapserver=127.0.0.1 ldapbasedn="dc=a, dc=b" ldapbinddn=x ldapbindpasswd=rule-secret'
+        : 'radius radiusservers=127.0.0.1 radiussecrets=rule-secret';
+    my $rules = <<"END" =~ s/\n/\r\n/gr;
 local all all trust
 host all,replication postgres 127.0.0.1/32 trust
 # B\xfcro
-hostssl "my shop",app +admin 192.0.2.0 255.255.255.0 ldap ldapserver=127.0.0.1 ldapbasedn="dc=a, dc=b" ldapbinddn=x ldapbindpasswd=ldap-secret
+hostssl "my shop",app +admin 192.0.2.0 255.255.255.0 $method
 hostssl app app 2001:db8::/32 scram-sha-256
 host all all samehost reject
 host all all all reject
 END
-    $rules =~ s/\\xfc/\xfc/;
     unlink $file;
     append_to_file($file, $rules);
     $c->node('pg1')->reload;
     my ($status, $out, $err) = init($primary, '--clients', '192.0.2.0/24', '--yes');
     is($status, 1, 'init notices that an earlier line hides its own');
     like($err, qr/refuses tanist's login for a client/, 'by a real login');
-    unlike($out . $err, qr/ldap-secret/, 'the plan has no password');
-    is(join('', slurp_file($file) =~ /^(.*) # tanist init(\n)/mg), <<'END', "only the operator's rules are copied");
+    unlike($out . $err, qr/rule-secret/, 'the plan has no password');
+    is(join('', slurp_file($file) =~ /^(.*) # tanist init(\n)/mg), <<"END", "only the operator's rules are copied");
 hostssl all,replication tanist 127.0.0.1/32 scram-sha-256
-hostssl "my shop",app +admin 127.0.0.1/32 ldap ldapserver=127.0.0.1 ldapbasedn="dc=a, dc=b" ldapbinddn=x ldapbindpasswd=ldap-secret
+hostssl "my shop",app +admin 127.0.0.1/32 $method
 hostssl app app 127.0.0.1/32 scram-sha-256
 END
     append_to_file("$etc/tanist.conf", "[tanist]\nstate_dir = " . $t->dir . "\n");
