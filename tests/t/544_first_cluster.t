@@ -72,7 +72,7 @@ sub start_application
     my $dir = tempdir(DIR => '/run');
     my ($list, $rest) = $section{'A tanist on each host'} =~ /^psql 'host=(\S+) ([^']+)'/m or die "the page has no connection string\n";
     my $conninfo = 'host=' . join(',', address($host), grep { $_ ne address($host) } split /,/, $list) . " $rest password=app-secret";
-    append_to_file("$dir/$_", '') for qw(acknowledged found);
+    append_to_file("$dir/$_", '') for qw(acknowledged found missed);
     append_to_file("$dir/write", <<"END");
 \\set id random(1, 2000000000)
 INSERT INTO written VALUES (:id);
@@ -81,12 +81,24 @@ END
     append_to_file("$dir/read", <<"END");
 \\setshell id tail -n 1 $newest
 SELECT count(*) FROM written WHERE id = :id \\gset
+\\if :count = 0
+\\shell echo :id at \$(date +%T.%N) for $host >>$dir/missed
+\\endif
 \\shell echo :count >>$dir/found
 END
     return { processes => [ map { start_pgbench("$dir/$_", qw(-R 25), $conninfo) } qw(write read) ], dir => $dir, host => $host };
 }
 
 sub found { my (@applications) = @_; return map { read_file("$_->{dir}/found") =~ /^(\d+)\n/mg } @applications }
+
+# Returns a line for each read that has missed its row. A reader that finds the last line of $newest half written looks for a row that
+# never existed, so only acknowledged rows count.
+sub stale_reads
+{
+    my (@applications) = @_;
+    my %exists = map { $_ => 1 } 0, acknowledged(@applications);
+    return grep { $exists{ (split ' ')[0] } } map { read_file("$_->{dir}/missed") =~ /^(.+)\n/mg } @applications;
+}
 
 # Watches the files for so long, and returns the longest time in which one of them did not grow.
 sub longest_pause
@@ -123,8 +135,7 @@ sub cut_network
     $_->signal('KILL') for map { @{ $_->{processes} } } @applications;
     $_->finish for map { @{ $_->{processes} } } @applications;
 
-    my @found = found(@applications);
-    is(scalar(grep { !$_ } @found), 0, 'none of ' . @found . ' reads is stale');
+    is(join("\n", stale_reads(@applications)), '', 'none of ' . found(@applications) . ' reads is stale');
     is(missing($primary, acknowledged(@applications)), 0, 'no acknowledged commit is lost');
     return $primary;
 }
