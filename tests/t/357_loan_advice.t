@@ -80,9 +80,9 @@ like(advice('no-replica', 'BEGIN', report('alone')), qr/SHOW LAG/, 'a drained re
 $t->cli(qw(undrain pg2));
 moves('when that is back', 'BEGIN', report('alone'));
 
-like(advice('total', 'BEGIN', 'SELECT here() called, total()'), qr/declare it STABLE/, 'a volatile function');
+like(advice('total', 'BEGIN', 'SELECT here() calling, total()'), qr/declare it STABLE/, 'a volatile function');
 $w->value('ALTER FUNCTION total STABLE');
-moves('once it is STABLE', 'BEGIN', 'SELECT here() called, total()');
+moves('once it is STABLE', 'BEGIN', 'SELECT here() calling, total()');
 
 my @reasons = sort { $a->{time_rank} <=> $b->{time_rank} } $t->console('SHOW PRIMARY_READS');
 my @times   = map { $_->{recent_time_us} } @reasons;
