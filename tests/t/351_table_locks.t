@@ -25,6 +25,11 @@ CREATE TABLE other (a int);
 CREATE VIEW of_emptied AS TABLE emptied;
 CREATE TABLE parent (a int, b int) PARTITION BY LIST (a);
 CREATE TABLE part PARTITION OF parent DEFAULT;
+CREATE TABLE heir (a int, b int);
+CREATE TABLE middle (a int, b int);
+CREATE TABLE ancestor (a int, b int);
+ALTER TABLE heir INHERIT middle;
+ALTER TABLE middle INHERIT ancestor;
 CREATE TABLE "odd$$'" (a int, b int);
 CREATE SCHEMA one CREATE TABLE same (a int, b int);
 CREATE SCHEMA two CREATE TABLE same (a int, b int);
@@ -208,6 +213,22 @@ subtest 'deadlocks' => sub {
     $_->send_raw(query_message('LOCK kept')) for @readers;
     is_deeply([ sort map { sqlstate($_->result) } @readers ], [qw(40P01 none)], 'two readers lock their table');
     $_->value('ROLLBACK') for @readers;
+};
+
+subtest 'DDL from elsewhere has locked a parent, and goes on to its children' => sub {
+    my $direct = Wire->connect(host => '127.0.0.1', port => $c->node('pg1')->port, database => 'app', user => 'app', password => 'app-secret');
+    for my $parent (qw(parent ancestor)) {
+        my $reader = reader_of("$parent, counted()");
+        $direct->value("BEGIN; LOCK ONLY $parent");
+        $reader->send_raw(query_message("INSERT INTO $parent VALUES (1, 2)"));
+        eventually_ok(sub { $monitor->value(q(SELECT count(*) FROM pg_stat_activity WHERE wait_event_type = 'Lock' AND query ~ '^INSERT')) },
+            "the reader of $parent waits with its own statement");
+        is(sqlstate($direct->query("LOCK $parent")), 'none', 'the DDL gets the children');
+        $direct->query('ROLLBACK');
+        is(sqlstate($reader->result), 'none', 'the reader goes on without a deadlock');
+        is(holders_of('other'), 1, 'and holds the other table that it has read');
+        $reader->value('ROLLBACK');
+    }
 };
 
 subtest 'a reader whose own DDL is under way' => sub {

@@ -50,8 +50,8 @@ static void test_listed(void **state)
     for (size_t i = 0; i < ARRAY_LEN(malformed); i++)
         assert_false(locked_relations_add(&l, slice_of(malformed[i])));
     strbuf_init(&out, sql, sizeof(sql));
-    locked_relations_write(&l, 1, &out);
-    assert_string_equal(sql, "'{8,9}'::pg_catalog.oid[]");
+    locked_relations_write(&l, &out);
+    assert_string_equal(sql, "'{7,8,9}'::pg_catalog.oid[]");
 
     l.n = 0;
     for (unsigned i = 0; i <= LOCKED_RELATIONS_MAX; i++) {

@@ -42,11 +42,11 @@ bool locked_relations_add(struct locked_relations *l, struct slice value)
     return true;
 }
 
-void locked_relations_write(const struct locked_relations *l, unsigned from, struct strbuf *out)
+void locked_relations_write(const struct locked_relations *l, struct strbuf *out)
 {
     strbuf_adds(out, "'{");
-    for (unsigned i = from; l && i < l->n; i++)
-        strbuf_addf(out, "%s%u", i > from ? "," : "", l->oids[i]);
+    for (unsigned i = 0; l && i < l->n; i++)
+        strbuf_addf(out, "%s%u", i > 0 ? "," : "", l->oids[i]);
     strbuf_adds(out, "}'::pg_catalog.oid[]");
 }
 
@@ -60,6 +60,6 @@ void locked_relations_lock_sql(const struct locked_relations *l, struct strbuf *
                      "pg_catalog.set_config('lock_timeout', '1', true),"
                      "(SELECT pg_catalog.count(pg_catalog.table_to_xmlschema(r, false, false, ''))"
                      " FROM pg_catalog.unnest(");
-    locked_relations_write(l, 0, out);
+    locked_relations_write(l, out);
     strbuf_adds(out, ") r)::pg_catalog.text])[1], true)");
 }

@@ -23,8 +23,8 @@ extern const char LOCKED_RELATIONS_SQL[];
 
 /* Appends the relations of that value that the list lacks. Returns false if it is malformed, or if some find no room. */
 bool locked_relations_add(struct locked_relations *l, struct slice value) MUST_CHECK;
-/* Writes the list from index `from` on as a constant of type oid[], in less than LOCKED_RELATIONS_TEXT_MAX bytes. l may be NULL. */
-void locked_relations_write(const struct locked_relations *l, unsigned from, struct strbuf *out);
+/* Writes the list as a constant of type oid[], in less than LOCKED_RELATIONS_TEXT_MAX bytes. l may be NULL. */
+void locked_relations_write(const struct locked_relations *l, struct strbuf *out);
 /* Writes a query that locks them all as a read does, or fails without waiting. It takes at most 512 bytes more. */
 void locked_relations_lock_sql(const struct locked_relations *l, struct strbuf *out);
 

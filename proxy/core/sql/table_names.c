@@ -49,6 +49,15 @@ void table_names_add(struct table_names *names, struct slice sql, bool backslash
 #define PARSE_READ " EXECUTE 'WITH t AS (SELECT FROM ONLY ' || r || ') SELECT';"
 #define OR_SKIP    " EXCEPTION WHEN OTHERS THEN NULL; END; END LOOP;"
 
+/* DDL locks a parent before its children. A transaction that held only the child would get into a deadlock when it used the parent again.
+ * So r is locked together with its listed ancestors, or not at all. The role may lack the right to look them up. */
+#define FIND_FAMILY                                                                              \
+    " family := ARRAY[r]; i := 1; BEGIN WHILE family[i] IS NOT NULL LOOP"                        \
+    " family := pg_catalog.array_cat(family, ARRAY(SELECT inhparent FROM pg_catalog.pg_inherits" \
+    " WHERE inhrelid OPERATOR(pg_catalog.=) family[i]"                                           \
+    " AND pg_catalog.array_position(listed, inhparent) IS NOT NULL));"                           \
+    " i := i OPERATOR(pg_catalog.+) 1; END LOOP; EXCEPTION WHEN OTHERS THEN NULL; END;"
+
 /* Names go in hexadecimal, so that no quote or encoding can end the literal. table_to_xmlschema() needs libxml (locked_relations.c). */
 void table_names_lock_sql(const struct table_names *names, size_t len,
                           const struct locked_relations *more, unsigned from, struct strbuf *out)
@@ -56,7 +65,9 @@ void table_names_lock_sql(const struct table_names *names, size_t len,
     BUG_ON(len > names->len || (len > 0 && names->text[len - 1] != 0));
     strbuf_adds(out, "DO /* tanist: locks of reads on a replica */ $$DECLARE n text; r regclass;"
                      " w text := pg_catalog.current_setting('lock_timeout');"
-                     " BEGIN SET LOCAL lock_timeout = 1; FOREACH n IN ARRAY '{");
+                     " i int; family oid[]; listed oid[] := ");
+    locked_relations_write(more, out);
+    strbuf_adds(out, "; BEGIN SET LOCAL lock_timeout = 1; FOREACH n IN ARRAY '{");
     for (size_t i = 0; i + 1 < len; i++) {
         if (names->text[i])
             strbuf_addf(out, "%02x", (uint8_t)names->text[i]);
@@ -66,9 +77,11 @@ void table_names_lock_sql(const struct table_names *names, size_t len,
     strbuf_adds(out, "}'::text[] LOOP BEGIN"
                      " r := pg_catalog.to_regclass(pg_catalog.convert_from("
                      "pg_catalog.decode(n, 'hex'), pg_catalog.pg_client_encoding()));"
-                     " CONTINUE WHEN r IS NULL;" PARSE_READ OR_SKIP " FOREACH r IN ARRAY ");
-    locked_relations_write(more, from, out);
-    strbuf_adds(out, " LOOP BEGIN BEGIN PERFORM pg_catalog.table_to_xmlschema(r, false, false, '');"
-                     " EXCEPTION WHEN OTHERS THEN" PARSE_READ " END;" OR_SKIP
+                     " CONTINUE WHEN r IS NULL;" PARSE_READ OR_SKIP);
+    strbuf_addf(out, " FOREACH r IN ARRAY listed[%u:] LOOP", from + 1);
+    strbuf_adds(out, FIND_FAMILY);
+    strbuf_adds(out, " BEGIN FOREACH r IN ARRAY family LOOP"
+                     " BEGIN PERFORM pg_catalog.table_to_xmlschema(r, false, false, '');"
+                     " EXCEPTION WHEN OTHERS THEN" PARSE_READ " END; END LOOP;" OR_SKIP
                      " PERFORM pg_catalog.set_config('lock_timeout', w, true); END$$");
 }

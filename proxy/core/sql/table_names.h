@@ -29,7 +29,8 @@ struct table_names {
 void table_names_add(struct table_names *names, struct slice sql, bool backslash);
 
 /* Writes one statement of less than TABLE_NAMES_SQL_MAX bytes that takes ACCESS SHARE locks: on the names in the first `len` bytes of
- * the list as a Parse does, and on `more`, which may be NULL, from index `from` on. It skips what is missing or locked exclusively. */
+ * the list as a Parse does, and on `more`, which may be NULL, from index `from` on. It skips what is missing or locked exclusively,
+ * and the descendants of such a relation. */
 void table_names_lock_sql(const struct table_names *names, size_t len,
                           const struct locked_relations *more, unsigned from, struct strbuf *out);
 
