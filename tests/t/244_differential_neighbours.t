@@ -115,10 +115,11 @@ sub run_stages
     my $done = sum0(map { run_stage($name, \@tanists, %$_) } (@stages) x $rounds);
 
     # On a busy machine the replicas are seldom fresh, so a short run may need more transactions to see a read of each kind there.
+    # The rarest kind comes once in 1,000 to 2,000 transactions.
     for my $more ($direct ? () : ([ $stages[0], @kinds[ 0 .. 3 ] ], [ $stages[-1], $kinds[-1] ])) {
         my ($options, @wanted) = @$more;
         my $enough = sub { !grep { never_on_replicas($_) } @wanted };
-        $done += run_stage($name, \@tanists, %$options, transactions => 3000, enough => $enough) unless $enough->();
+        $done += run_stage($name, \@tanists, %$options, transactions => 20_000, enough => $enough) unless $enough->();
         is(join(', ', never_on_replicas($_)), '', "$name: replicas serve every sort of read in transactions that are $_") for @wanted;
     }
     note_counts($judge->take_counts) unless $direct;
