@@ -624,6 +624,24 @@ static void failed_start_is_followed_by_a_failover(void **state)
     assert_true(d.start);
 }
 
+/* An aborted switchover has made it a replica. The journal has only an older position of it. */
+static void lag_counts_from_a_demoted_writer(void **state)
+{
+    (void)state;
+    setup_world(3);
+    fp.failover_max_lag = 200;
+    acknowledged_reset(&v.acknowledged, f.memory.system_identifier, f.memory.timeline, 5000, 0);
+    kill_writer();
+    coreview_replica(&v, 0, -1, 5000, 5000);
+    coreview_ok(&v, 0, now);
+    assert_int_not_equal(start(FAILOVER_UNPLANNED, -1, false), 0);
+    fp.failover_max_lag = 4000;
+    assert_int_equal(start(FAILOVER_UNPLANNED, -1, false), 0);
+    run();
+    assert_int_equal(f.result, FAILOVER_PROMOTED);
+    assert_true(last[FX_REPORT_LOSS].lost_bytes == 4000);
+}
+
 static void writer_dies_in_switchover(void **state)
 {
     (void)state;
@@ -1063,6 +1081,7 @@ int main(void)
         cmocka_unit_test(switchover_stops_the_old_primary),
         cmocka_unit_test(abort_starts_the_old_primary),
         cmocka_unit_test(failed_start_is_followed_by_a_failover),
+        cmocka_unit_test(lag_counts_from_a_demoted_writer),
         cmocka_unit_test(writer_dies_in_switchover),
         cmocka_unit_test(abort_waits_for_the_comparison),
         cmocka_unit_test(false_alarm),

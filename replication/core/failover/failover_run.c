@@ -180,12 +180,14 @@ static void learn_old_lsn(const struct failover_ctx *c)
 {
     struct failover *f = c->f;
     if (f->old_writer < 0 || !failover_run_ours(c, f->old_writer) ||
-        failover_run_node(c, f->old_writer)->obs.role != ROLE_PRIMARY ||
         view_is_refused(failover_run_node(c, f->old_writer)))
         return;
+    /* This also holds if an aborted switchover has left the old writer a replica. */
     if (c->in->view->acknowledged.timeline == f->old_timeline &&
         c->in->view->acknowledged.lsn > f->old_lsn)
         f->old_lsn = c->in->view->acknowledged.lsn;
+    if (failover_run_node(c, f->old_writer)->obs.role != ROLE_PRIMARY)
+        return;
     lsn_t at = view_position(c->in->view, f->old_writer);
     if (failover_run_node(c, f->old_writer)->timeline == f->old_timeline && at > f->old_lsn)
         f->old_lsn = at;
