@@ -1,5 +1,7 @@
 /* What clusters do that no crash or lost message explains: replay that lags or pauses, a primary with higher limits than its
  * replicas, a disk that hangs, and another manager. The models, and the rules that concern them. */
+#include <sys/param.h>
+
 #include "sim.h"
 
 /* ---- replay ---- */
@@ -49,7 +51,11 @@ void sim_cond_level_limits(struct sim *s)
 {
     uint32_t highest = 0;
     for (int i = 0; i < s->n_nodes; i++)
-        highest = s->nodes[i].limit > highest ? s->nodes[i].limit : highest;
+        highest = MAX(highest, s->nodes[i].limit);
+    /* The primary whose WAL has paused a replica may have been rebuilt with a lower limit since. */
+    for (int i = 0; s->healed && i < s->n_nodes; i++)
+        if (s->nodes[i].recovery)
+            highest = MAX(highest, s->nodes[i].limit_in_wal);
     for (int i = 0; i < s->n_nodes; i++) {
         if (s->nodes[i].limit == highest)
             continue;

@@ -103,7 +103,8 @@ void sim_pg_rebuild(struct sim *s, int i, int writer)
     n->n_forks = w->n_forks;
     memcpy(n->forks, w->forks, sizeof(n->forks));
     n->flush = n->replay = w->flush;
-    n->limit = w->limit;
+    /* A limit that a roll has raised is in the configuration, with which the copy starts. */
+    n->limit = n->limit == s->roll_limit && n->limit > w->limit ? n->limit : w->limit;
     n->limit_in_wal = 0;
     n->upstream = writer;
     n->use_slot = false;
