@@ -206,6 +206,7 @@ static void check_advance(struct sim *s, int i, const char *name, lsn_t lsn)
 static bool rename_slot(struct sim *s, int i, struct sim_slot *slot, const struct slots_step *step)
 {
     const int from = node_of_slot(s, step->name), to = node_of_slot(s, step->new_name);
+    BUG_ON(from < 0 && to < 0);
     if (slot->lsn > step->lsn)
         return true;
     if (find(s, i, step->new_name))
