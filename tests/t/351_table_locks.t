@@ -46,7 +46,15 @@ my $t = Tanist->new(
     settings => { routing => { transaction_reads => 'replica', table_lock_wait => '1h', max_lag => 'off', freshness_wait => '30s' } });
 $t->start;
 my $replica = $c->node('pg2')->port;
-my $monitor = Wire->connect(host => '127.0.0.1', port => $c->node('pg1')->port, database => 'app', user => 'app', password => 'app-secret');
+
+# A session on the primary that does not go through tanist.
+sub direct_session
+{
+    my ($user) = @_;
+    return Wire->connect(host => '127.0.0.1', port => $c->node('pg1')->port, database => 'app', user => $user, password => "$user-secret");
+}
+
+my $monitor = direct_session('app');
 
 # A session whose open transaction has run the statements and read the relation on the replica. Each such transaction is of a
 # new kind, or tanist would learn that they write.
@@ -71,18 +79,24 @@ sub lock_is_awaited
     return eventually_ok(sub { $monitor->value('SELECT count(*) FROM pg_locks WHERE NOT granted') }, $what);
 }
 
+sub insert_waits
+{
+    my ($what) = @_;
+    return eventually_ok(sub { $monitor->value(q(SELECT count(*) FROM pg_stat_activity WHERE wait_event_type = 'Lock' AND query ~ '^INSERT')) }, $what);
+}
+
 sub change_is_held
 {
     my ($what) = @_;
     return eventually_ok(sub { grep { $_->{waits_for} eq 'table-lock' } $t->console('SHOW CLIENTS') }, $what);
 }
 
-# The number of idle transactions that hold the relation on the primary.
+# The number of transactions that hold the relation on the primary, and are idle or in the given state.
 sub holders_of
 {
-    my ($relation) = @_;
-    return $monitor->value(
-        "SELECT count(*) FROM pg_locks JOIN pg_stat_activity USING (pid) WHERE relation = '$relation'::regclass AND state = 'idle in transaction'");
+    my ($relation, $state) = @_;
+    $state //= 'idle in transaction';
+    return $monitor->value("SELECT count(*) FROM pg_locks JOIN pg_stat_activity USING (pid) WHERE relation = '$relation'::regclass AND state = '$state'");
 }
 
 sub query_message { my ($sql) = @_; return Wire::message('Q', Wire::cstr($sql)) }
@@ -161,7 +175,7 @@ subtest 'a write takes the locks along' => sub {
     $reader->value('COMMIT');
 
     $reader = reader_of('partly');
-    my $direct = Wire->connect(port => $c->node('pg1')->port, database => 'app', user => 'tanist', password => 'tanist-secret');
+    my $direct = direct_session('tanist');
     $c->pause_replay('pg2');
     $direct->value('BEGIN; LOCK partly');
     is(sqlstate($reader->query('INSERT INTO other VALUES (2)')), 'none', 'but does not wait for a table that is locked already');
@@ -216,19 +230,30 @@ subtest 'deadlocks' => sub {
 };
 
 subtest 'DDL from elsewhere has locked a parent, and goes on to its children' => sub {
-    my $direct = Wire->connect(host => '127.0.0.1', port => $c->node('pg1')->port, database => 'app', user => 'app', password => 'app-secret');
+    my $direct = direct_session('app');
     for my $parent (qw(parent ancestor)) {
         my $reader = reader_of("$parent, counted()");
         $direct->value("BEGIN; LOCK ONLY $parent");
         $reader->send_raw(query_message("INSERT INTO $parent VALUES (1, 2)"));
-        eventually_ok(sub { $monitor->value(q(SELECT count(*) FROM pg_stat_activity WHERE wait_event_type = 'Lock' AND query ~ '^INSERT')) },
-            "the reader of $parent waits with its own statement");
+        insert_waits("the reader of $parent waits with its own statement");
         is(sqlstate($direct->query("LOCK $parent")), 'none', 'the DDL gets the children');
         $direct->query('ROLLBACK');
         is(sqlstate($reader->result), 'none', 'the reader goes on without a deadlock');
         is(holders_of('other'), 1, 'and holds the other table that it has read');
         $reader->value('ROLLBACK');
     }
+};
+
+# The transaction could avoid this deadlock only by giving up its other table, which DDL could then empty between two of its reads.
+subtest 'DDL from elsewhere has locked one table, and goes on to another' => sub {
+    my ($reader, $direct) = (reader_of('kept, other'), direct_session('app'));
+    $direct->value('BEGIN; LOCK kept');
+    $reader->send_raw(query_message('INSERT INTO kept VALUES (1, 2)'));
+    insert_waits('the reader of both waits for the first');
+    is(holders_of('other', 'active'), 1, 'and holds the second');
+    $direct->send_raw(query_message('LOCK other'));
+    is_deeply([ sort map { sqlstate($_->result) } $reader, $direct ], [qw(40P01 none)], 'PostgreSQL ends the deadlock');
+    $_->value('ROLLBACK') for $reader, $direct;
 };
 
 subtest 'a reader whose own DDL is under way' => sub {
