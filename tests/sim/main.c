@@ -10,6 +10,7 @@
  *   sim --scenario NAME [--seed N]           one of scenarios_*.c
  *   sim --tap [--seeds A..B]                 for prove: the seeds, the scenarios, equal hashes, and that each planted bug is found
  *   sim --tap --no-bugs                      ... without the planted bugs, which take longest */
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -325,6 +326,13 @@ static void on_bug(const char *file, int line, const char *what)
     print_broken(&sim, "# ");
 }
 
+/* Not safe in a signal handler, but the process ends in any case, and a long run is useless without the seed. */
+static void on_crash(int signal_number)
+{
+    (void)signal(signal_number, SIG_DFL);
+    on_bug(__FILE__, __LINE__, strsignal(signal_number));
+}
+
 int main(int argc, char **argv)
 {
     struct options o = {.from = 1, .to = 300};
@@ -333,6 +341,7 @@ int main(int argc, char **argv)
     if (!parse(argc, argv, &o))
         return usage();
     bug_set_hook(on_bug);
+    (void)signal(SIGSEGV, on_crash);
     if (o.tap)
         return tap(&o);
     bool good = run_seeds(&o, &t);

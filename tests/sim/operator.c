@@ -47,10 +47,12 @@ static void ask_for_switchover(struct sim *s, struct sim_daemon *leader)
     sim_operator_command(s, d, MANAGER_SWITCHOVER, -1);
 }
 
+/* The leader may not have discovered the node yet. */
 void sim_operator_rebuild(struct sim *s, struct sim_daemon *leader, int node)
 {
     sim_operator_command(s, leader, MANAGER_REBUILD, node);
-    if (node_repair_rebuilding(&leader->cluster->nodes[node]->repair))
+    const int i = view_find(&leader->cluster->view, s->names.nodes[node].name);
+    if (i >= 0 && node_repair_rebuilding(&leader->cluster->nodes[i]->repair))
         s->history.rebuilds |= BIT(node);
 }
 
