@@ -50,19 +50,29 @@ static bool try_command(struct attempts *a, const char *sql, struct table **rows
     return done;
 }
 
-/* Until its first answer from etcd, a daemon shows only what its journal has. */
+/* Until its first answer from etcd, a daemon shows only what its journal has. One that has started during the hold may refuse
+ * logins until the hold ends, so the upgrade must not wait for those. */
+static bool read_cluster(const struct table *t, struct upgrade_request *r, struct err *e)
+{
+    const char *reason = table_text(t, 0, "write_reason");
+    const bool held = init_facts_lists("hold hold-no-rules", reason);
+    const bool serves = strcmp(table_text(t, 0, "accepts_logins"), "t") == 0 &&
+                        !init_facts_lists("starting changing", reason);
+    if (!(held || serves) || !str_to_u64(table_text(t, 0, "system_identifier"), &r->system_id)) {
+        err_set(e, ERR_STATE, "the cluster is not ready: %s", table_text(t, 0, "write_because"));
+        return false;
+    }
+    (void)str_copy(r->writer, sizeof r->writer, table_text(t, 0, "writer"));
+    r->held = held;
+    r->maintenance = strcmp(table_text(t, 0, "mode"), "maintenance") == 0;
+    return true;
+}
+
 static bool try_asking(struct attempts *a, struct upgrade_request *r)
 {
     struct table *t = NULL;
     const bool known = try_command(a, "SHOW CLUSTERS", &t) && t && table_n_rows(t) == 1 &&
-                       strcmp(table_text(t, 0, "accepts_logins"), "t") == 0 &&
-                       !init_facts_lists("starting changing", table_text(t, 0, "write_reason")) &&
-                       str_to_u64(table_text(t, 0, "system_identifier"), &r->system_id);
-    if (known) {
-        (void)str_copy(r->writer, sizeof r->writer, table_text(t, 0, "writer"));
-        r->held = strcmp(table_text(t, 0, "write_reason"), "hold") == 0;
-        r->maintenance = strcmp(table_text(t, 0, "mode"), "maintenance") == 0;
-    }
+                       read_cluster(t, r, &a->e);
     table_free(t);
     return known;
 }

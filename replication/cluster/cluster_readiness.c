@@ -210,7 +210,8 @@ struct readiness cluster_readiness(struct cluster *c, bool stopping)
     const struct readiness r = readiness_assess(&f);
     if (f.changing || f.on_hold)
         s->changing_at = now;
-    if (r.can_write || r.write == WRITE_PAUSED || r.write == WRITE_ON_HOLD)
+    if (r.can_write || r.write == WRITE_PAUSED || r.write == WRITE_ON_HOLD ||
+        r.write == WRITE_ON_HOLD_NO_RULES)
         s->unwritable_since = 0;
     else if (!s->unwritable_since)
         s->unwritable_since = now;

@@ -46,6 +46,14 @@ sub kill_at
     return ok($killed, "killed at: $title") || die "$screen\n";
 }
 
+# During the hold, a tanist that starts cannot read the rules for logins.
+sub restart_tanist
+{
+    my ($host) = @_;
+    as_root($host, 'systemctl restart tanist');
+    return wait_until("$host refuses logins", sub { as_root($host, 'tanist status --format json || true') =~ /no-rules"/ });
+}
+
 sub serves_ok
 {
     my ($versions) = @_;
@@ -63,6 +71,7 @@ serves_ok("$old $old $old");
 for (['make a checkpoint'], ['HOLD ALL'], [ 'run pg_upgrade', '/var/lib/postgresql/18/main/postmaster.pid' ], ['rsync']) {
     wait_well(@hosts);
     kill_at($_->[0], $_->[1] // ($_->[0] =~ /checkpoint/ && '/var/lib/postgresql/.tanist-upgrade-5432/leads'));
+    restart_tanist('pg2') if $_->[0] eq 'rsync';
     like((type('pg2', $upgrade))[1], qr/The old version serves again/, 'the same command goes back, also on another host');
     serves_ok("$old $old $old");
 }
@@ -72,6 +81,7 @@ for (['make a checkpoint'], ['HOLD ALL'], [ 'run pg_upgrade', '/var/lib/postgres
 wait_well(@hosts);
 my @before = acknowledged(@loads);
 kill_at('start the new primary', '/etc/postgresql/18/main/postgresql.conf');
+restart_tanist('pg3');
 kill_at($_) for 'start the new replica', 'adopt', 'let the writes go on', 'statistics', 'folders';
 like(succeeds('pg2', $upgrade), qr/after the new primary's first start/, 'the same command goes on');
 serves_ok("18 18 $old");

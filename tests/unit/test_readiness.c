@@ -49,7 +49,9 @@ static const struct {
 
     {"tanist starts", {ALONE, .verdict = DECIDE_NONE, .primary = PRIMARY_NOT_PROBED, .published = false, .n_candidates = 0}, "starting", "no-candidate", "logins"},
     {"tanist stops", {ALONE, .stopping = true}, "stopping", "ok", ""},
-        {"a long hold", {ALONE, DEAD, .on_hold = true, .unwritable_for = 99 * SEC}, "hold", "ok", "ready logins"},
+    {"a long hold", {ALONE, DEAD, .on_hold = true, .unwritable_for = 99 * SEC}, "hold", "ok", "ready logins"},
+    {"a start during a hold", {FOLLOWER, DEAD, .on_hold = true, .no_rules = true}, "hold-no-rules", "ok", ""},
+    {"before etcd has confirmed that hold", {FOLLOWER, DEAD, .on_hold = true, .no_rules = true, .etcd = ETCD_CONNECTING}, "no-rules", "no-etcd", ""},
     {"a pause", {ALONE, .paused = true}, "paused", "ok", "ready logins"},
     {"a long pause, and the primary restarts", {ALONE, DEAD, .paused = true, .verdict = DECIDE_DOWN_PLANNED, .unwritable_for = 99 * SEC}, "paused", "ok", "ready logins"},
 

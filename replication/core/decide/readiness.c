@@ -17,6 +17,9 @@ enum effect {
     EFFECT_REFUSED,
 };
 
+static const char HOLD_HINT[] = "run tanist hold off when the work is done; after an interrupted "
+                                "upgrade, run that command again";
+
 static const struct {
     const char *name;
     enum effect effect;
@@ -29,9 +32,11 @@ static const struct {
     [WRITE_STARTING] = {"starting", EFFECT_READS_ONLY, "tanist is starting", NULL},
     [WRITE_PAUSED] = {"paused", EFFECT_PAUSED, "all databases are paused",
                       "run tanist resume when the work is done"},
-    [WRITE_ON_HOLD] = {"hold", EFFECT_PAUSED, "an operator has put the cluster on hold",
-                       "run tanist hold off when the work is done; after an interrupted upgrade, "
-                       "run that command again"},
+    [WRITE_ON_HOLD] = {"hold", EFFECT_PAUSED, "an operator has put the cluster on hold", HOLD_HINT},
+    [WRITE_ON_HOLD_NO_RULES] = {"hold-no-rules", EFFECT_REFUSED,
+                                "an operator has put the cluster on hold, and this tanist cannot "
+                                "read the primary's pg_hba.conf until that ends",
+                                HOLD_HINT},
     [WRITE_CHANGING] = {"changing", EFFECT_HELD, "a failover or switchover is under way", NULL},
     [WRITE_SUSPECT] = {"suspect", EFFECT_HELD, "the primary did not answer the last probe", NULL},
     [WRITE_REFILLING] = {"refilling", EFFECT_HELD,
@@ -239,7 +244,7 @@ struct readiness readiness_assess(const struct readiness_facts *f)
     struct readiness r = {.write = why_write(f), .failover = why_failover(f)};
     /* Another reason that refuses logins is probably the cause. */
     if (f->no_rules && writes[r.write].effect != EFFECT_REFUSED)
-        r.write = WRITE_NO_RULES;
+        r.write = r.write == WRITE_ON_HOLD ? WRITE_ON_HOLD_NO_RULES : WRITE_NO_RULES;
     const enum effect effect = writes[r.write].effect;
     /* A member that is not the leader has no verdict of its own. */
     const bool steady = f->verdict == DECIDE_STEADY || f->verdict == DECIDE_DISCOVERED ||

@@ -128,6 +128,7 @@ enum write_reason {
     WRITE_UNCONFIRMED,
     WRITE_AWAITS_SITES,
     WRITE_ON_HOLD,
+    WRITE_ON_HOLD_NO_RULES,
     WRITE_NR
 };
 
