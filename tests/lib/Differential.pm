@@ -7,6 +7,7 @@ package Differential;
 
 use strict;
 use warnings;
+use Pump qw(pump_if_running);
 use TestEnv qw($build);
 use TanistCluster;
 use Tanist;
@@ -76,7 +77,7 @@ sub _compare
     while ($self->{meanwhile} && $tester->pumpable) {
         $self->{meanwhile}->();
         sleep 0.3;
-        $tester->pump_nb;
+        pump_if_running($tester);
     }
     ok($tester->finish, $what) or diag($out);
     note($1) if $out =~ /(\d+ statements in .*)/;

@@ -14,6 +14,7 @@ use Exporter 'import';
 use File::Basename qw(basename dirname);
 use File::Path qw(make_path remove_tree);
 use IPC::Run ();
+use Pump qw(pump_if_running);
 use JSON::PP qw(decode_json);
 use Test::More ();
 use Time::HiRes qw(sleep);
@@ -116,13 +117,13 @@ sub type
     record(gmtime() . " $host\$ $line\n");
     my $session = IPC::Run::start([ 'machine', 'terminal', $host, $line ], '<', \$keys, '>&', \$screen);
     my $has_ended = sub {
-        $session->pump_nb;
+        my $runs = pump_if_running($session);
         if (substr($screen, $answered) =~ m{(\[y/N\])|^Password[^\n]*: }m) {
             $keys .= ($1 ? $o{answer} // 'y' : $o{password} // 'app-secret') . "\n";
             $answered = length $screen;
         }
         $keys .= $o{watch}->($screen) if $o{watch};
-        return !$session->pumpable;
+        return !$runs;
     };
     eval { wait_until($line, $has_ended) } or die "$@$screen\n";
     $session->finish;

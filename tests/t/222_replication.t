@@ -6,6 +6,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Wire;
+use Pump qw(pump_if_running);
 use TestEnv qw(eventually_ok poll_until);
 use IPC::Run ();
 use PostgreSQL::Test::Cluster;
@@ -177,7 +178,7 @@ $wr->query('IDENTIFY_SYSTEM');
 $c->wait_catchup;    # or no replica is within failover_max_lag
 $c->kill9('pg1');
 ok($wr->closed_in($TestEnv::timeout), 'the primary dies: its replication connections end');
-eventually_ok(sub { $h->pump_nb; !$h->pumpable }, 'streams, too');
+eventually_ok(sub { !pump_if_running($h) }, 'streams, too');
 eval { $h->finish };
 my $new;
 poll_until(sub { $new = eval { replication('database', fail_ok => 1) }; return $new && !$new->{error} });

@@ -8,6 +8,7 @@ use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
+use Pump qw(pump_if_running);
 use TestEnv qw($build eventually_ok poll_until);
 use IPC::Run ();
 use Test::More;
@@ -60,7 +61,7 @@ sub start_checker
     return $run;
 }
 
-sub running { my ($run) = @_; return $run->{h}->pumpable && do { $run->{h}->pump_nb; $run->{h}->pumpable } }
+sub running { my ($run) = @_; return pump_if_running($run->{h}) }
 
 sub result
 {

@@ -5,6 +5,7 @@ use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
+use Pump qw(pump_if_running);
 use TestEnv qw($binary);
 use IPC::Run ();
 use Test::More;
@@ -24,9 +25,8 @@ for ([qw(pg1 pg2 300ms)], [qw(pg2 pg3 10s)]) {
     $s->query('SET synchronous_commit = off');
     my $out = '';
     my $command = IPC::Run::start([ $binary, 'switchover', '--to', $to, '--yes', '-c', $t->conf_file ], '<', \undef, '>&', \$out);
-    while ($command->pumpable) {
+    while (pump_if_running($command)) {
         $acknowledged++ unless $s->query('INSERT INTO t VALUES (1)')->{error};
-        $command->pump_nb;
     }
     ok($command->finish, "wal_writer_delay = $delay: the switchover succeeds") or diag($out);
     is($c->sql($to, 'SELECT count(*) FROM t', 'app'), $acknowledged, "wal_writer_delay = $delay: no acknowledged commit is lost");
