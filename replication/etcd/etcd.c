@@ -43,7 +43,8 @@ struct etcd_call *etcd_send(struct etcd *s, int endpoint, const char *path, stru
     snprintf(url, sizeof(url), "%s%s", s->urls[endpoint], path);
     p->url = url;
     p->token = s->token;
-    p->connect_ms = s->unanswered ? SLOW_MS : etcd_expected_ms(s->write_ms);
+    /* An answer takes one round trip, and a new connection with TLS up to three. */
+    p->connect_ms = s->unanswered ? SLOW_MS : etcd_expected_ms(2 * MAX(s->read_ms, s->write_ms));
     return etcd_http_post(s->http, p);
 }
 

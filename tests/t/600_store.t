@@ -244,7 +244,7 @@ for ([ [ $e->urls, 'user=tanist', 'password_file=/nowhere' ], qr/^\[coordination
 # ---- TLS ----
 
 SKIP: {
-    skip 'no openssl command', 3 if system('openssl version >/dev/null 2>&1') != 0;
+    skip 'no openssl command', 4 if system('openssl version >/dev/null 2>&1') != 0;
     my $key = sub { "-newkey rsa:2048 -nodes -subj /CN=$_[0] -keyout $dir/$_[0].key" };
     my $openssl = sub { system("openssl $_[0] >>$dir/log 2>&1") == 0 or die "openssl $_[0]: see $dir/log\n" };
     append_to_file("$dir/ext", "subjectAltName=IP:127.0.0.1\nextendedKeyUsage=serverAuth,clientAuth\n");
@@ -261,6 +261,18 @@ SKIP: {
     poll_until(sub { $r = txn($tls{stranger}, 'prod'); $r->{text} !~ /timed out|timeout/i });
     like($r->{text}, qr/^unknown .*certificate/, 'a member whose authority is not known');
     is(txn($tls{nobody}, 'prod')->{outcome}, 'unknown', 'a client without a certificate');
+
+    # A distant etcd: the watch takes the kept connection, and the next handshake takes longer than an answer did.
+    my $link = Relay->new(port => $s->tls_urls =~ /(\d+)$/);
+    $link->set(delay => 0.35, way => 's2c');
+    $tls{distant} = client('https://127.0.0.1:' . $link->port, "ca_file=$dir/ca.crt", @own);
+    poll_until(sub { txn($tls{distant}, 'prod')->{outcome} eq 'done' }) or die for 1, 2;
+    $tls{distant}{in} .= "bell prod\n";
+    line($tls{distant}, qr/ring prod\n/);
+    $link->set(delay => 0.5, way => 's2c');
+    like(txn($tls{distant}, 'prod')->{text}, qr/^done/, 'a new connection gets the time that the last answer calls for');
+    # The relay's process has inherited the input of the earlier clients, which would never see its end.
+    $link->stop;
     close_client($_) for values %tls;
 }
 done_testing();
