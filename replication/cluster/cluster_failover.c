@@ -37,6 +37,7 @@ static void report_effect(struct cluster *c, const struct failover_effect *fx, c
                                 .effect = fx->kind,
                                 .node = fx->node,
                                 .to = fx->to,
+                                .canceled = e->code == ERR_CANCELED,
                                 .lsn = fx->lsn_to};
     str_copy(ev.detail, sizeof(ev.detail), e->text);
     queue_event(c, &ev);

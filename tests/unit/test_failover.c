@@ -501,6 +501,42 @@ static void switchover_waits_for_a_suspect_candidate(void **state)
     }
 }
 
+/* A node of another site is not changed while that site's etcd answers late. */
+static void switchover_repeats_a_failed_stop(void **state)
+{
+    (void)state;
+    static const struct {
+        usec_t fails_for;
+        enum failover_result result;
+    } rows[] = {{MS, FAILOVER_PROMOTED}, {4 * SEC, FAILOVER_PROMOTED}, {6 * SEC, FAILOVER_KEPT}};
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        setup_world(3);
+        fails = BIT(FX_STOP_RECEIVER);
+        assert_int_equal(start(FAILOVER_SWITCHOVER, 1, false), 0);
+        for (const usec_t until = now + rows[i].fails_for; now < until;)
+            if (!answer_one())
+                pass(10 * MS);
+        assert_int_equal(count[FX_PROMOTE], 0);
+        /* Each failure is a warning in the log. */
+        assert_in_range(count[FX_STOP_RECEIVER], 1, 21);
+        fails = 0;
+        run();
+        assert_int_equal(f.result, rows[i].result);
+    }
+
+    /* A repetition would cancel the later stop that has replaced this one. */
+    setup_world(3);
+    mute = BIT(FX_STOP_RECEIVER);
+    assert_int_equal(start(FAILOVER_SWITCHOVER, 1, false), 0);
+    while (!count[FX_STOP_RECEIVER])
+        if (!answer_one())
+            pass(10 * MS);
+    give(&(struct failover_event){
+        .kind = FAILOVER_EV_FAILED, .effect = FX_STOP_RECEIVER, .node = 2, .canceled = true});
+    pass(SEC);
+    assert_int_equal(count[FX_STOP_RECEIVER], 1);
+}
+
 /* demote = sql: the old writer is a replica before the new one is promoted. */
 static void switchover_steps_down(void **state)
 {
@@ -1076,6 +1112,7 @@ int main(void)
         cmocka_unit_test(switchover_goes_back),
         cmocka_unit_test(switchover_waits_for_a_slow_fence),
         cmocka_unit_test(switchover_waits_for_a_suspect_candidate),
+        cmocka_unit_test(switchover_repeats_a_failed_stop),
         cmocka_unit_test(switchover_steps_down),
         cmocka_unit_test(step_down_is_not_the_end),
         cmocka_unit_test(switchover_stops_the_old_primary),

@@ -165,6 +165,8 @@ static void absorb_failed(struct failover *f, const struct failover_event *ev)
     if (ev->effect == FX_CREATE_SLOT && ev->to == f->slots_on)
         f->slots_asked &= ~node;
     /* In a switchover's CATCHUP a receiver that was not stopped stays pending: the run must not go on. */
+    if (ev->effect == FX_STOP_RECEIVER && s == FAILOVER_CATCHUP && !ev->canceled)
+        f->stop_failed |= f->pending & node;
 }
 
 void failover_step(struct failover *f, const struct failover_event *ev,

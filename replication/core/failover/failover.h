@@ -105,6 +105,7 @@ struct failover_event {
     int node, to;                     /* DONE, FAILED: of the effect */
     uint64_t epoch;                   /* DONE of DRAIN: the epoch that is drained */
     char detail[OBSERVE_TEXT_MAX];    /* FAILED: why, for people */
+    bool canceled;                    /* FAILED: by tanist itself, as for a later action */
     lsn_t lsn;                        /* DONE of STOP; 0: the shutdown was not clean */
 };
 
@@ -222,6 +223,9 @@ struct failover {
     /* A switchover's CATCHUP: FX_END_SENDERS, and since when only the candidate receives WAL (0: not yet). */
     enum { SENDERS_RUN = 0, SENDERS_ENDING, SENDERS_ENDED, SENDERS_REFUSED } senders;
     usec_t senders_at, alone_at;
+    /* The pending nodes whose FX_STOP_RECEIVER has failed, and when that was last repeated. */
+    uint64_t stop_failed;
+    usec_t stop_repeated_at;
     lsn_t seen_replay;
     usec_t seen_at, failed_at;
     int stalls;

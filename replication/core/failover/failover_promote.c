@@ -58,6 +58,19 @@ static void isolate_candidate(const struct failover_ctx *c)
     }
 }
 
+/* A stop can fail for a moment only, as it does while the etcd of the node's site answers late. */
+static void repeat_failed_stops(const struct failover_ctx *c)
+{
+    struct failover *f = c->f;
+    if (!f->stop_failed || c->in->now - f->stop_repeated_at < RECEIVER_STOP)
+        return;
+    for (int i = 0; i < c->in->view->n_nodes; i++)
+        if (f->stop_failed & f->pending & BIT(i))
+            failover_run_emit(c, FX_STOP_RECEIVER, i);
+    f->stop_failed = 0;
+    f->stop_repeated_at = c->in->now;
+}
+
 /* A clean stop sends its last WAL only to replicas that are connected. */
 static bool candidate_streams(const struct failover_ctx *c)
 {
@@ -198,12 +211,13 @@ static bool step_catchup_planned(const struct failover_ctx *c)
         failover_run_ask(c, -1);
         f->phase = PLAN_FOLLOW;
     }
-    if (f->phase == PLAN_REVOKE)
-        return catchup_revoked(c);
-    if (f->pending && c->in->now - f->since > RECEIVER_STOP_MAX) {
+    if (f->phase == PLAN_FOLLOW && f->pending && c->in->now - f->since > RECEIVER_STOP_MAX) {
         failover_run_abort(c, "a replica could not be cut off from the old primary");
         return true;
     }
+    repeat_failed_stops(c);
+    if (f->phase == PLAN_REVOKE)
+        return catchup_revoked(c);
     isolate_candidate(c);
     learn_goal(c);
     const bool level = replayed(c, f->goal_lsn);

@@ -44,7 +44,7 @@ void failover_run_move(const struct failover_ctx *c, enum failover_state to, use
     *m = (struct failover_move){.at = c->in->now, .from = failover_state_of(f), .to = to};
     (void)str_copy(m->reason, sizeof(m->reason), reason);
     f->phase = 0;
-    f->pending = f->repoint_sent = 0;
+    f->pending = f->repoint_sent = f->stop_failed = 0;
     f->hook_pending = f->hook_failed = f->vetted = false;
     f->fence_pending = f->fence_failed = f->drain_failed = f->promote_failed = false;
     f->step_down_failed = false;
@@ -53,7 +53,7 @@ void failover_run_move(const struct failover_ctx *c, enum failover_state to, use
     f->seen_at = f->failed_at = 0;
     f->stalls = 0;
     f->senders = SENDERS_RUN;
-    f->senders_at = c->in->now;
+    f->senders_at = f->stop_repeated_at = c->in->now;
     f->alone_at = 0;
     f->since = c->in->now;
     f->deadline = c->in->now + timeout;
