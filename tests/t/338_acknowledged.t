@@ -159,6 +159,10 @@ sub freshness_wait
 
 # ---- Writes whose tables are known ----
 
+# After a commit without a flush, a replica needs all WAL that was inserted when tanist started. That may end with a hint of tanist's
+# own login, which no commit has flushed.
+flush_wal();
+$c->wait_catchup;
 settle_and_pause();
 sees_write($_) for @precise;
 freshness_wait('10s');
