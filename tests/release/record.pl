@@ -4,6 +4,7 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TestEnv qw(poll_until);
+use Snapshot;
 use Surface;
 use JSON::PP ();
 use MIME::Base64 qw(encode_base64 decode_base64);
@@ -81,6 +82,39 @@ my %record = (
         poll_until(sub { slurp_file($journal) =~ /^marked pg2$/m });
         $t->stop;
         append_to_file("$out/marked.journal", slurp_file($journal));
+    },
+
+    # All writes are on hold.
+    held => sub {
+        my $t = Tanist->new(cluster => TanistCluster->new(replicas => 1, name => 'held'), settings => {%quorum});
+        $t->start;
+        wait_safe($t);
+        run($t, qw(hold on));
+        $t->stop;
+        append_to_file("$out/held.journal", slurp_file($t->dir . '/prod.journal'));
+    },
+
+    # Both nodes were set back to snapshots, and pg1 was adopted. The quorum has replayed new WAL since.
+    positions => sub {
+        my $etcd = EtcdCluster->new(members => 1);
+        my $c    = TanistCluster->new(replicas => 1, name => 'positions');
+        my @snapshots = map { Snapshot->new($c, $_) } qw(pg2 pg1);
+        my $t = Tanist->new(cluster => $c, settings => { %quorum, coordination => { etcd => $etcd->urls, name => 'old', address => '127.0.0.1:1' } });
+        my $commit = sub {
+            wait_safe($t);
+            $c->sql('pg1', 'CREATE TABLE ledger AS SELECT generate_series(1, 1000)');
+            my $end = $c->sql('pg1', q(SELECT pg_current_wal_flush_lsn() - '0/0'));
+            poll_until(sub { $etcd->get('/tanist/prod/decider') =~ /^note.minimum \d+ \d+ (\d+)$/m && $1 >= $end });
+        };
+        $t->start;
+        $commit->();
+        $c->stop($_) for qw(pg2 pg1);
+        $_->restore for @snapshots;
+        poll_until(sub { slurp_file($t->dir . '/prod.journal') =~ /^marked pg1$/m && ($t->cli(qw(adopt pg1 --yes)))[0] == 0 });
+        $commit->();
+        write_keys($etcd, 'positions.json');
+        $t->stop;
+        append_to_file("$out/positions-$_", slurp_file($t->dir . "/prod.$_")) for qw(journal minimum reused);
     },
 
     # A failover has lost a commit.

@@ -1,15 +1,16 @@
-# Journals and etcd keys that earlier releases wrote (tests/release/data) open, and nothing of them is lost when this version writes
-# them again. No PostgreSQL runs here, so all that the daemon knows comes from the stored state.
+# Journals, etcd keys and other state that earlier releases wrote (tests/release/data) open, and nothing of them is lost when this
+# version writes them again. No PostgreSQL runs here, so all that the daemon knows comes from the stored state.
 use strict;
 use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use EtcdCluster;
 use Tanist;
-use TestEnv qw($top poll_until);
+use TestEnv qw($top eventually_ok poll_until);
+use File::Path qw(make_path);
 use JSON::PP ();
 use PostgreSQL::Test::Cluster;
-use PostgreSQL::Test::Utils qw(slurp_file append_to_file);
+use PostgreSQL::Test::Utils qw(slurp_file append_to_file run_command);
 use Test::More;
 
 my $data  = "$top/tests/release/data";
@@ -79,6 +80,14 @@ sub etcd_with
     return ($etcd, $keys);
 }
 
+# An etcd with a lower revision than the journal's would count as restored from a backup.
+sub reach_revision
+{
+    my ($etcd, $keys, $journal) = @_;
+    $etcd->put('/tanist/prod/state', $keys->{'/tanist/prod/state'}) for 1 .. ($journal =~ /^revision (\d+)$/m)[0];
+    return;
+}
+
 sub etcd_keeps
 {
     my ($t, $etcd, $keys) = @_;
@@ -101,6 +110,31 @@ for my $file (@dumps) {
     };
 }
 
+my @positions = map { s/\.json$//r } glob "$data/*/positions.json";
+cmp_ok(scalar @positions, '>=', 1, 'there are a minimum LSN and reused positions');
+for my $stem (@positions) {
+    for my $source ('etcd', 'state_dir') {
+        subtest substr($stem, length "$data/") . " in $source" => sub {
+            # That cluster had two nodes.
+            delete local $nodes{'node pg3'};
+            my ($etcd, $keys) = etcd_with("$stem.json");
+            my $lease = $keys->{'/tanist/prod/decider'};
+            my %old   = $lease =~ /^note\.(minimum|reused) (.*)$/mg;
+            my $t     = daemon(coordination => { etcd => $etcd->urls, name => 'new' });
+            if ($source eq 'state_dir') {
+                $etcd->put('/tanist/prod/decider', $lease =~ s/^note\.(?:minimum|reused) .*\n//mgr);
+                append_to_file($t->dir . "/prod.$_", $old{$_} = slurp_file("$stem-$_")) for qw(minimum reused);
+                append_to_file($t->dir . '/prod.journal', my $journal = slurp_file("$stem-journal"));
+                reach_revision($etcd, $keys, $journal);
+            }
+            $t->start;
+            eventually_ok(sub { $etcd->get('/tanist/prod/decider') =~ /\Adecider new\n.*^note\.$_ \Q$old{$_}\E$/ms }, "the new leader passes on: $_")
+              for qw(minimum reused);
+            $t->stop;
+        };
+    }
+}
+
 my @takeovers = map { s/-main\.json$//r } glob "$data/*/sites-main.json";
 cmp_ok(scalar @takeovers, '>=', 1, 'there is a takeover of a site');
 for my $stem (@takeovers) {
@@ -114,8 +148,7 @@ for my $stem (@takeovers) {
             map { ($_ => { %{ $nodes{$_} }, zone => 'west' }) } 'node pg2', 'node pg3');
         my $journal = slurp_file("$stem-west-journal");
         append_to_file($t->dir . "/prod.$_", slurp_file("$stem-west-$_")) for qw(journal failsafe);
-        # An etcd with a lower revision than the journal's would count as restored from a backup.
-        $west->put('/tanist/prod/state', $keys->{'/tanist/prod/state'}) for 1 .. ($journal =~ /^revision (\d+)$/m)[0];
+        reach_revision($west, $keys, $journal);
         $t->start;
         ok($t->find_event('journal.read', 0, writer => $journal =~ /^writer (.*)$/m), 'the journal names the primary of the takeover');
         ok($t->wait_for_event('office.taken', 0), 'the member leads again');
@@ -125,6 +158,30 @@ for my $stem (@takeovers) {
         my $new = slurp_file($t->dir . '/prod.journal');
         keeps($journal, $new);
         cmp_ok(($new =~ /^reign (\d+)$/m)[0], '>=', ($journal =~ /^reign (\d+)$/m)[0], 'the generation does not go back');
+    };
+}
+
+# The folders of both clusters are moved below the test's own, and have no data.
+my @upgrades = glob "$data/*/upgrade-*.json";
+cmp_ok(scalar @upgrades, '>=', 2, 'there are stages of a major upgrade');
+for my $file (@upgrades) {
+    subtest substr($file, length "$data/") => sub {
+        my $home  = PostgreSQL::Test::Utils::tempdir();
+        my $files = JSON::PP::decode_json(slurp_file($file) =~ s{/(?:etc|var/lib)/postgresql}{$home$&}gr);
+        my ($stage, $old) = ($file =~ /upgrade-(\w+)\.json$/, $files->{places} =~ /old_major="(\d+)"/);
+        my ($state, $control, $new) = map {"$home/$_"} '.tanist-upgrade-5432', "var/lib/postgresql/$old/main/global/pg_control", 'var/lib/postgresql/18/main';
+        make_path($state, $control =~ s{/[^/]*$}{}r, $new);
+        append_to_file("$state/$_", $files->{$_}) for keys %$files;
+        append_to_file("$control.old", '');
+        my $step = sub {
+            local @ENV{qw(HOME PG_CLUSTER_CONF_ROOT)} = ($home, "$home/etc/postgresql");
+            local @ENV{ map {"TANIST_$_"} qw(ACTION CONF_FILE OWNER PORT TEXT) } = ('upgrade', "$home/tanist.conf", 'tanist', 5432, "step $_[0]\nversion 18");
+            return { (run_command(["$top/contrib/hooks/setup"]))[0] =~ /^tanist: (\w+)=(.*)$/mg };
+        };
+        my $forward = $stage eq 'switched';
+        is(join(' ', @{ $step->('look') }{qw(stage leads cluster old_major major)}), "$stage yes main $old " . ($forward ? 18 : $old), 'the stage is known');
+        like($step->('forget')->{error} // '', $forward ? qr/the new version has started/ : qr/^$/, 'the way back is open only before the new primary has started');
+        is(join(' ', grep { -e } $state, $new, $control), $forward ? "$state $new" : $control, 'only the right cluster can start');
     };
 }
 done_testing();
