@@ -55,6 +55,57 @@ for my $local ('SET LOCAL app.tenant = 1', q(SELECT set_config('role', 'app', tr
     $reader->terminate;
 }
 
+sub wait_phase
+{
+    my ($name, $phase) = @_;
+    return poll_until(sub { grep { $_->{application_name} eq $name && $_->{phase} eq $phase } $t->console('SHOW CLIENTS') });
+}
+
+# The code makes tanist send statements of its own for that client. The node's pool loses all its connections before those are answered.
+sub lose_setup
+{
+    my ($node, $name, $code) = @_;
+    my @pids = split /\n/, $c->sql($node, "SELECT pid FROM pg_stat_activity WHERE usename = 'app' AND pid <> $locker->{backend_pid}");
+    kill 'STOP', @pids;
+    $code->();
+    wait_phase($name, 'preparing');
+    $c->cut_connections($node, 'pid IN (' . join(',', @pids) . ')');
+    kill 'CONT', @pids;
+    return;
+}
+
+subtest 'BEGIN READ ONLY is sent again' => sub {
+    $t->wait_current;
+    my $reader = $t->wire('app', parameters => { application_name => 'begins' });
+    $reader->value($read);
+    lose_setup('pg1', 'begins', sub { $reader->send_message('Q', Wire::cstr('BEGIN READ ONLY')) });
+    is($reader->result->{types} . $reader->{status}, 'CZT', 'it succeeds');
+    is($c->sql('pg1', q(SELECT count(*) FROM pg_stat_activity WHERE application_name = 'begins' AND state = 'idle in transaction')), 1, 'on a new backend');
+    is($reader->query('INSERT INTO t VALUES (7)')->{error}{C}, '25006', 'which refuses a write');
+    $reader->value('ROLLBACK');
+    is($locker->value('WITH gone AS (DELETE FROM t RETURNING a) SELECT count(*) FROM gone'), 0, 'nothing is committed');
+    $reader->terminate;
+};
+
+subtest 'a request that has got its error does not run' => sub {
+    my %requests = (simple => Wire::message('Q', Wire::cstr('TABLE t')), extended => Wire::parse('', 'TABLE t') . Wire::bind('', '') . Wire::execute('') . Wire::sync());
+    for my $form (sort keys %requests) {
+        $t->wait_current;
+        my $reader = $t->wire('app', parameters => { application_name => $form });
+        $reader->value($_) for 'SET tanist.route = replica', 'BEGIN READ ONLY', 'TABLE t';
+        $c->pause_replay('pg2');
+        $w->value('INSERT INTO t VALUES (7); DELETE FROM t');
+        $reader->send_raw($requests{$form});
+        poll_until(sub { grep { $_->{application_name} eq $form && $_->{state} eq 'waiting' } $t->console('SHOW CLIENTS') });
+        lose_setup('pg2', $form, sub { $reader->cancel });
+        $c->resume_replay('pg2');
+        my $r = $reader->result;
+        is("$r->{types} $r->{error}{C} $r->{status}", 'EZ 57014 E', "$form: the error is its only answer, and the transaction has failed");
+        is($reader->query('ROLLBACK')->{status} . $reader->value('SELECT 1'), 'I1', 'the session goes on');
+        $reader->terminate;
+    }
+};
+
 $c->pause_replay('pg2');
 my $unsure = $t->wire;
 $unsure->send_message('Q', Wire::cstr('INSERT INTO t VALUES (1); COMMIT; SELECT pg_sleep(600)'));

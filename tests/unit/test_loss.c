@@ -32,7 +32,9 @@ enum {
     SECOND = 1 << 17,
     FLUSHED = 1 << 18,
     /* Code ran of which nothing is known. */
-    GUESSED = 1 << 19
+    GUESSED = 1 << 19,
+    /* The client has got an error in place of the answer. */
+    SETUP_FAILED = 1 << 20
 };
 
 enum { READ = CLASS_READ, WRITE = CLASS_WRITE, BEGIN = CLASS_TX_BEGIN, COMMIT = CLASS_TX_COMMIT };
@@ -45,6 +47,7 @@ static enum loss_verdict judge(unsigned bits, unsigned how)
                  (how & FLUSHED ? BATCH_FLUSH : 0U) | (how & LOCKS ? FACT_LOCKS : 0U),
         .n_statements = how & SECOND ? 2 : 1,
         .error = how & FAILED ? BATCH_FAILED : BATCH_FINE,
+        .setup = how & SETUP_FAILED ? BATCH_SETUP_FAILED : BATCH_SETUP_OPEN,
         .sent = how & UNSENT ? BATCH_UNSENT : BATCH_WHOLE,
         .form = how & EXTENDED ? BATCH_EXTENDED : BATCH_SIMPLE,
         .asked = how & SECOND ? 2 : 1,
@@ -75,6 +78,7 @@ static void test_cases(void **state)
     } rows[] = {
         {0, UNSENT, LOSS_NOTHING},
         {0, UNSENT | DEFERRED, LOSS_NOTHING},
+        {0, UNSENT | DEFERRED | SETUP_FAILED, LOSS_TRANSACTION},
         {0, UNSENT | IN_TX, LOSS_TRANSACTION},
 
         {READ, 0, LOSS_AGAIN},

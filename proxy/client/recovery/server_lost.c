@@ -69,6 +69,15 @@ static void disconnect_writer(struct client *c)
     client_disconnect_lost(c);
 }
 
+/* A request whose setup has failed has got its error already. */
+static void skip_failed_request(struct client *c)
+{
+    if (c->batch->setup != BATCH_SETUP_FAILED)
+        return;
+    client_batch_reset(c, false);
+    client_skip_request(c);
+}
+
 /* plain: it did nothing else to the session. wrote: in the transaction before. */
 static void go_on(struct client *c, enum loss_verdict a, bool plain, bool wrote)
 {
@@ -86,6 +95,7 @@ static void go_on(struct client *c, enum loss_verdict a, bool plain, bool wrote)
         c->group->stats.lost++;
         client_lose_transaction(c, batch_opened(c->batch) ? TX_LOST_REPORTED : TX_LOST);
         if (!batch_opened(c->batch)) {
+            skip_failed_request(c);
             client_wake(c);
             return;
         }
@@ -170,6 +180,12 @@ void client_on_parked_lost(struct client *c, const struct err *e)
         disconnect_writer(c);
 }
 
+static bool may_replay(const struct client *c, enum loss_verdict a)
+{
+    return c->batch->setup != BATCH_SETUP_FAILED &&
+           (a == LOSS_TRANSACTION || (a == LOSS_AGAIN && c->session.deferred));
+}
+
 void client_on_server_lost(struct client *c, bool aborted, const char *why)
 {
     txn_on_server_gone(c); /* what has only read so far */
@@ -210,8 +226,7 @@ void client_on_server_lost(struct client *c, bool aborted, const char *why)
      * has seen is recorded already. */
     if (!c->session.deferred || !txn_read_only(&c->txn) || (a != LOSS_NOTHING && a != LOSS_AGAIN))
         freshness_primary(&c->session.floor, false, worker_now());
-    if (UNLIKELY(c->tx.replay != NULL) &&
-        client_replay_lost(c, a == LOSS_TRANSACTION || (a == LOSS_AGAIN && c->session.deferred)))
+    if (UNLIKELY(c->tx.replay != NULL) && client_replay_lost(c, may_replay(c, a)))
         return;
     if (a != LOSS_NOTHING && a != LOSS_AGAIN)
         txn_forget(c);

@@ -67,8 +67,10 @@ enum loss_verdict loss_judge(const struct loss *l)
         return LOSS_SESSION;
     if (b->commit == BATCH_UNSYNCED) /* the next primary may lack it */
         return LOSS_IN_DOUBT;
+    /* A transaction whose client has got an error must not begin again. */
     if (!batch_opened(b))
-        return in_tx && !l->deferred ? LOSS_TRANSACTION : LOSS_NOTHING;
+        return in_tx && (!l->deferred || b->setup == BATCH_SETUP_FAILED) ? LOSS_TRANSACTION
+                                                                         : LOSS_NOTHING;
     if (l->deferred && unseen && (!commits || l->on_replica))
         return may_repeat ? LOSS_AGAIN : LOSS_TRANSACTION;
     if (loss_batch_done(b, l->tx))
