@@ -138,7 +138,7 @@ DEPS_CHECK := $(DEPS_RUN) $(DEPS_SERVER) libipc-run-perl libcmocka-dev libpg-que
 DEPS_TEST := $(DEPS_RUN) haproxy curl postgresql-server-dev-MAJOR libipc-run-perl libcmocka-dev libpg-query-dev \
 	clang clang-format clang-tidy shellcheck libperl-critic-perl libclang-rt-dev valgrind git openssl bzip2 libfaketime locales
 # The Debian package is built and installed by a test.
-DEPS_TEST += $(DEPS_DEB) lintian mmdebstrap systemd iproute2
+DEPS_TEST += $(DEPS_DEB) lintian mmdebstrap systemd iproute2 e2fsprogs mount
 DEPS_TEST += openssh-client libwrap0 slapd
 DEPS_TEST += libio-socket-ssl-perl
 DEPS_TEST += default-jdk-headless libpostgresql-jdbc-java python3-psycopg python3-asyncpg

@@ -221,6 +221,9 @@ chaos-members: all $(B)/chaos ## the same with several tanists that agree by etc
 	TANIST_TEST_MAX=14400 prove -I tests/lib --timer -v tests/chaos/members :: --faults $(or $(FAULTS),20) --seed $(or $(SEED),1) \
 	  --nodes $(or $(NODES),3) --mode $(or $(MODE),quorum) $(CHAOS_OPTIONS)
 
+chaos-power: $(QUICK) $(B)/chaos ## stories of power loss on three hosts; needs root (STORIES=16 SEED=1 TANIST_BUILD=... CHAOS_OPTIONS='...')
+	prove --timer -v tests/chaos/power :: $(if $(STORIES),--stories $(STORIES)) --seed $(or $(SEED),1) $(CHAOS_OPTIONS)
+
 check-drivers: deps deps-drivers all ## programs of many drivers and ORMs, directly and through tanist (DRIVERS="jdbc php")
 	$(PROVE_SKIPS) --timer tests/drivers/run $(if $(DRIVERS),:: $(DRIVERS))
 
@@ -439,7 +442,7 @@ compdb: ## write compile_commands.json
 .PHONY: check-slow check-hosts check-tools which-checks e2e-quick e2e-slow e2e-hosts e2e-tools asan-quick asan-quick-unit asan-quick-e2e
 .PHONY: lint-quick lint-source
 .PHONY: check-upgrade check-musl check-all check-release e2e-ci asan-build asan-unit tsan-build tsan-unit fuzz-seeds-build
-.PHONY: check build-tests unit sim sim-fresh e2e schedule check-version diff diff-wrapped diff-shared diff-neighbours check-consistency soak chaos chaos-members check-drivers asan tsan \
+.PHONY: check build-tests unit sim sim-fresh e2e schedule check-version diff diff-wrapped diff-shared diff-neighbours check-consistency soak chaos chaos-members chaos-power check-drivers asan tsan \
 	memcheck fuzz fuzz-build fuzz-run fuzz-seeds fuzz-seeds-run cov check-regress check-classify bench bench-failover bench-site bench-upgrade bench-steady \
 	bench-resolution bench-routing bench-applications bench-pages bench-cpu bench-rules bench-catalog bench-logins bench-bad-input bench-http bench-behind-slow bench-workers bench-classify lint lint-calls lint-includes lint-owners lint-headers lint-size lint-format lint-new lint-conf \
 	lint-reference lint-tokens lint-runbook lint-schedule lint-page format check-install compdb

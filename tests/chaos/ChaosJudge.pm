@@ -113,6 +113,14 @@ sub read_logs
     push @{ $self->{new} }, $self->_read_client($_) for 0 .. $self->{clients} - 1;
 }
 
+# The commits that were acknowledged since the last step, each with the times t0 and t1 of its request and its answer.
+sub new_commits
+{
+    my ($self) = @_;
+    $self->read_logs;
+    return grep { $_->{told} eq 'c' } @{ $self->{new} };
+}
+
 sub step
 {
     my ($self) = @_;

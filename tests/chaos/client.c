@@ -10,7 +10,7 @@
  * FOLDER/client.N gets a line for each: seq kind outcome begun ended state lsn. outcome: c (told that it is committed), n (told
  * that it is not, or never asked to commit), u (08007, or the connection went while it committed: unknown). state: the
  * SQLSTATE, "lost" for a connection that went without one, "-". lsn: a position within the transaction, where it was
- * asked for. Ends on SIGTERM. */
+ * asked for. After SIGUSR1 no transaction begins until SIGUSR2. Ends on SIGTERM. */
 #include <libpq-fe.h>
 
 #include <errno.h>
@@ -64,12 +64,17 @@ static struct chaos_client clients[CLIENTS_MAX];
 static char **conninfos;
 static int n_conninfos;
 static int pace_ms;
-static atomic_bool stopped;
+static atomic_bool stopped, paused;
 
 static void on_term(int sig)
 {
     (void)sig;
     atomic_store(&stopped, true);
+}
+
+static void on_pause_or_resume(int sig)
+{
+    atomic_store(&paused, sig == SIGUSR1);
 }
 
 static double now(void)
@@ -310,6 +315,10 @@ static void *run(void *arg)
 {
     struct chaos_client *k = arg;
     while (!atomic_load(&stopped)) {
+        if (atomic_load(&paused)) {
+            nap(50);
+            continue;
+        }
         if (!k->conn) {
             k->conn = PQconnectdb(conninfos[(k->id + k->logins++) % n_conninfos]);
             k->until = now() + 4 + draw(k, 4);
@@ -345,6 +354,8 @@ int main(int argc, char **argv)
     n_conninfos = argc - 5;
     signal(SIGPIPE, SIG_IGN);
     signal(SIGTERM, on_term);
+    signal(SIGUSR1, on_pause_or_resume);
+    signal(SIGUSR2, on_pause_or_resume);
     pthread_t thread[CLIENTS_MAX];
     for (int i = 0; i < n; i++) {
         struct chaos_client *k = &clients[i];
