@@ -149,6 +149,17 @@ streams('pg1', 'pg2');
 is($c->sql('pg2', "SELECT usename, application_name FROM $TestEnv::senders"), 'replicator|pg1', 'with the login that the new primary had');
 $program->ends(77, 'a standby does not start as a primary', 'start', 'pg1', ROLE => 'primary');
 
+# ---- A running standby has no login for streaming ----
+
+# A first primary that was started as a replica has no primary_conninfo, and tanist's SQL adds only the address.
+my $auto_conf = slurp_file("$data{pg1}/postgresql.auto.conf");
+$program->ends(0, 'rewind of a standby whose login works', 'rewind', 'pg1', from => 'pg2', SLOT => 'another');
+is(slurp_file("$data{pg1}/postgresql.auto.conf"), $auto_conf, 'changes no setting');
+$c->sql('pg1', $_) for "ALTER SYSTEM SET primary_conninfo = 'host=127.0.0.1 port=${\ $c->node('pg2')->port} user=unknown'", 'SELECT pg_reload_conf()';
+$c->poll_sql('pg2', "SELECT count(*) = 0 FROM $TestEnv::senders");
+$program->ends(0, 'rewind of a standby whose login fails', 'rewind', 'pg1', from => 'pg2', SLOT => 'tanist_pg1');
+streams('pg1', 'pg2');
+
 # ---- A crash, at the default wal_keep_size and without an archive ----
 
 $c->sql('pg2', $_) for 'CHECKPOINT', 'SELECT pg_switch_wal()', "INSERT INTO t VALUES ('both')", 'DROP ROLE replicator';

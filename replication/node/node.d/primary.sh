@@ -91,10 +91,19 @@ follows_primary() {
 }
 
 # A standby that accepts connections is redirected by tanist's SQL, which may be cutting it off for a failover at this moment.
+# That SQL sets only the address, and a node that has always been the primary has no login to go with it.
+needs_new_conninfo() {
+    if follows_primary; then
+        ! query IDENTIFY_SYSTEM "$(setting primary_conninfo)" replication >/dev/null 2>&1 && follows_primary
+    else
+        [[ ${pid_file[7]-} != ready* || ! ${option[host]-} ]]
+    fi
+}
+
 redirect() {
     if ! runs; then
         follow "$data"
-    elif ! follows_primary && [[ ${pid_file[7]-} != ready* || ! ${option[host]-} ]]; then
+    elif needs_new_conninfo; then
         follow "$data"
         kill -HUP "$pid"
     fi
