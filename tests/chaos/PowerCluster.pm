@@ -2,7 +2,8 @@
 #
 #   PowerCluster::install_programs($binary);    # once
 #   my $c = PowerCluster->new($log_folder);     # returns when the cluster is redundant
-#   $c->power_off(@hosts);  $c->power_on($host);  $c->sql($host, 'SELECT 1');  $c->tanist($host, 'hold on');
+#   $c->power_off(@hosts);  $host->boot;  $c->start_services($host);
+#   $c->sql($host, 'SELECT 1');  $c->tanist($host, 'hold on');
 #   $c->is_redundant or print $c->because;
 package PowerCluster;
 
@@ -49,7 +50,7 @@ sub new
     $self->_create_replica($_, $primary) for @replicas;
     for my $host ($self->hosts) {
         $host->must("mkdir state; cat >tanist.conf <<'END'\n" . $self->_tanist_conf($host) . "END\nsync -f .");
-        $self->_start_services($host);
+        $self->start_services($host);
     }
     within(120, sub { $self->is_redundant }) or die "the cluster does not come together: $self->{because}. See $folder\n";
     return $self;
@@ -151,7 +152,8 @@ etcd = $etcd
 END
 }
 
-sub _start_services
+# Call this after each boot.
+sub start_services
 {
     my ($self, $host) = @_;
     my $peers = join ',', map { $_->name . '=http://' . $_->address . ':2380' } $self->hosts;
@@ -167,13 +169,6 @@ sub power_off
     PowerHost::lose_power(@hosts);
     delete $self->{sessions}{ $_->name } for @hosts;
     return;
-}
-
-sub power_on
-{
-    my ($self, $host) = @_;
-    $host->boot;
-    return $self->_start_services($host);
 }
 
 # ---- Questions ----
@@ -217,6 +212,20 @@ sub leader
 {
     my ($self) = @_;
     return first { my $name = $_->name; grep { $_->{decides} && $_->{member} eq $name } @{ $self->_status($_)->{members} // [] } } $self->running;
+}
+
+sub is_safe
+{
+    my ($self) = @_;
+    return $self->_status($self->leader // return 0)->{clusters}[0]{failover_safe};
+}
+
+# Returns the leader's last error in the repair of that host's node, or the empty string.
+sub repair_error
+{
+    my ($self, $host) = @_;
+    my $node = first { $_->{node} eq $host->name } @{ $self->_status($self->leader // return '')->{nodes} // [] };
+    return $node && $node->{repair_error} || '';
 }
 
 # Returns the host of the only running server that is not in recovery, or undef.

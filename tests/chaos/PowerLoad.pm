@@ -35,13 +35,27 @@ sub _conninfo
         . ' sslmode=disable connect_timeout=2 tcp_user_timeout=3000 keepalives_idle=1 keepalives_interval=1 keepalives_count=3';
 }
 
+# Without this, a server would replay an earlier story's backlog at each start.
+sub _checkpoint
+{
+    my ($cluster, $primary) = @_;
+    my $lsn = $cluster->must_sql($primary, 'CHECKPOINT; SELECT pg_current_wal_lsn()');
+    for my $replica (grep { $_ != $primary } $cluster->hosts) {
+        within(60, sub { $cluster->must_sql($replica, "SELECT pg_last_wal_replay_lsn() >= '$lsn'") eq 't' }) or die $replica->name . " does not replay\n";
+        $cluster->must_sql($replica, 'CHECKPOINT');
+    }
+    return;
+}
+
 sub new
 {
     my ($class, $cluster, $number) = @_;
     my $folder = $cluster->folder . "/clients-$number";
     mkdir $folder or die "$folder: $!\n";
     my $primary = $cluster->primary // die "the cluster has no primary before story $number\n";
+    my $had_backlog = $cluster->must_sql($primary, "SELECT to_regclass('backlog')");
     $cluster->must_sql($primary, "DROP TABLE IF EXISTS acct, keyed, plain, bulk, backlog; $ChaosJudge::ddl $bulk_ddl");
+    _checkpoint($cluster, $primary) if $had_backlog;
     my @hosts = $cluster->hosts;
     my @conninfos = map { _conninfo(@hosts[ $_ .. $#hosts, 0 .. $_ - 1 ]) } 0 .. $#hosts;
     my $self = bless { cluster => $cluster }, $class;

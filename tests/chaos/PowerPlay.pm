@@ -2,8 +2,8 @@
 #
 #   my $result = PowerPlay::play($cluster, $number, $line);
 #
-# The result has `kind`, `cast` (the hosts of the letters), `commits`, and `faults` with a sentence for each. If the cluster has
-# recovered, it also has three times in seconds:
+# The result has `kind`, `cast` (the hosts of the letters), `commits`, the commands `typed` for an operator, and `faults` with a sentence
+# for each. If the cluster has recovered, it also has three times in seconds:
 #
 #   pause         the longest time without a commit
 #   reaction      the same, but each pause counts only from the last event in it: a power loss, a boot, or the end of a command
@@ -19,10 +19,12 @@ use PowerStories;
 use PowerWorld qw(within);
 use Time::HiRes qw(time sleep);
 
-# Nobody types what `tanist status` asks for. A cluster that has not recovered after so many seconds needs an operator.
+# A cluster that has not recovered after so many seconds needs an operator.
 my $PATIENCE = 90;
 # tanist needs some seconds to notice that commits have stopped, and clients need some to leave a host that is off.
 my ($NOTICE_SECONDS, $RECONNECT_SECONDS) = (6, 4);
+# node_command keeps this file from before pg_rewind until after it.
+my $REWINDING = 'data.tanist/rewinding';
 
 sub _hosts { my ($self, @letters) = @_; return @{ $self->{cast} }{@letters} }
 
@@ -32,11 +34,33 @@ sub _await
     return within($PATIENCE, $code) // die "no $what within $PATIENCE s\n";
 }
 
+# Only a new copy helps a node that lost power during pg_rewind, and by default that needs a command. doc/failover.md lists this case.
+sub _rebuild_half_rewound
+{
+    my ($self) = @_;
+    for my $host (grep { $_->is_on && $self->{half_rewound}{ $_->name } } $self->{cluster}->hosts) {
+        next unless $self->{cluster}->repair_error($host) =~ /^pg_rewind was interrupted/;
+        delete $self->{half_rewound}{ $host->name };
+        push @{ $self->{typed} }, 'rebuild ' . $host->name;
+        $self->_command('rebuild --yes ' . $host->name);
+    }
+    return;
+}
+
+sub _power_on
+{
+    my ($self, $host) = @_;
+    return if $host->is_on;
+    $host->boot;
+    $self->{half_rewound}{ $host->name } = 1 if $host->must("test ! -e $REWINDING || echo yes");
+    return $self->{cluster}->start_services($host);
+}
+
 sub _await_redundancy
 {
     my ($self) = @_;
     my $cluster = $self->{cluster};
-    within($PATIENCE, sub { $cluster->is_redundant }) or die "no full redundancy within $PATIENCE s: " . $cluster->because . "\n";
+    within($PATIENCE, sub { $self->_rebuild_half_rewound; $cluster->is_redundant }) or die "no full redundancy within $PATIENCE s: " . $cluster->because . "\n";
     return;
 }
 
@@ -74,15 +98,29 @@ sub _command
     return;
 }
 
-# The sender is stopped, because a stopped receiver would find the WAL in its socket later.
+# The senders are stopped, because a stopped receiver would find the WAL in its socket later. Returns the primary.
+sub _stop_senders
+{
+    my ($self, $condition) = @_;
+    my $cluster = $self->{cluster};
+    my $primary = $cluster->primary // die "there is no primary whose stream could stall\n";
+    $primary->must('kill -STOP ' . $cluster->must_sql($primary, "SELECT string_agg(pid::text, ' ') FROM pg_stat_replication WHERE sync_state = 'quorum' AND $condition"));
+    return $primary;
+}
+
 sub _stall
 {
     my ($self, $replica) = @_;
-    my $cluster = $self->{cluster};
-    my $primary = $cluster->primary // die "there is no primary whose stream could stall\n";
-    my $sender = $cluster->must_sql($primary, "SELECT pid FROM pg_stat_replication WHERE sync_state = 'quorum' AND client_addr = '${\ $replica->address}'");
-    $primary->must("kill -STOP $sender");
+    $self->_stop_senders("client_addr = '${\ $replica->address}'");
     return $self->_await_writes;
+}
+
+sub _diverge
+{
+    my ($self) = @_;
+    my $primary = $self->_stop_senders('true');
+    my $unsent = "SELECT max(sent_lsn) < pg_current_wal_flush_lsn() FROM pg_stat_replication WHERE sync_state = 'quorum'";
+    return $self->_await('unsent WAL', sub { $self->{cluster}->must_sql($primary, $unsent) ne 'f' });
 }
 
 sub _freeze
@@ -96,14 +134,17 @@ my %AWAIT = (
     writes     => \&_await_writes,
     failover   => \&_await_failover,
     redundancy => \&_await_redundancy,
+    safety     => sub { my ($self) = @_; $self->_await('safe failover', sub { $self->{cluster}->is_safe }) },
+    rewind     => sub { my ($self) = @_; $self->{cast}{A}->must("timeout $PATIENCE sh -c 'until test -e $REWINDING; do sleep 0.02; done'") },
     leader     => sub { my ($self) = @_; $self->_await('leader', sub { $self->{cluster}->leader }) },
 );
 my %STEP = (
     idle       => sub { my ($self) = @_; $self->{load}->pause; undef $self->{writing_since}; sleep 1 },
     busy       => sub { my ($self) = @_; $self->{load}->start_bulk; sleep 1 },
     off        => sub { my ($self, @letters) = @_; $self->{cluster}->power_off(grep { $_->is_on } $self->_hosts(@letters)) },
-    on         => sub { my ($self, $letter) = @_; $self->{cluster}->power_on($_) for grep { !$_->is_on } $self->_hosts($letter) },
+    on         => sub { my ($self, $letter) = @_; $self->_power_on($self->_hosts($letter)) },
     stall      => sub { my ($self, $letter) = @_; $self->_stall($self->_hosts($letter)) },
+    diverge    => \&_diverge,
     freeze     => sub { my ($self, $letter) = @_; $self->_freeze($self->_hosts($letter)) },
     backlog    => sub { my ($self) = @_; $self->{load}->write_backlog },
     wait       => sub { my (undef, $seconds) = @_; sleep $seconds },
@@ -134,7 +175,7 @@ sub _play_steps
         $STEP{$verb}->($self, @words);
         push @{ $self->{events} }, time if $verb =~ /^(?:off|on|switchover|hold)$/;
     }
-    $cluster->power_on($_) for grep { !$_->is_on } $cluster->hosts;
+    $self->_power_on($_) for $cluster->hosts;
     my $over = time;
     $self->_end_idleness;
     $self->_await_redundancy;
@@ -167,7 +208,7 @@ sub play
 {
     my ($cluster, $number, $line) = @_;
     my ($kind, @steps) = PowerStories::parse($line);
-    my $self = bless { cluster => $cluster, events => [], load => PowerLoad->new($cluster, $number) }, __PACKAGE__;
+    my $self = bless { cluster => $cluster, events => [], typed => [], load => PowerLoad->new($cluster, $number) }, __PACKAGE__;
     my %result = (kind => $kind, cast => $self->_cast);
     $cluster->record("==== story $number, $line ($result{cast})");
 
@@ -186,7 +227,7 @@ sub play
         eval { push @faults, $self->{load}->faults; 1 } or push @faults, $@;
     }
     push @faults, $cluster->ended_programs, _false_statuses($cluster, @pauses);
-    return { %result, commits => scalar @commits, faults => \@faults };
+    return { %result, commits => scalar @commits, typed => $self->{typed}, faults => \@faults };
 }
 
 1;

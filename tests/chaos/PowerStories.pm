@@ -7,12 +7,15 @@
 #   idle, busy        The clients pause until the story awaits writes or ends, or they go on beside a bulk writer.
 #   off X..., on X    The hosts lose power in the same moment, or the host boots.
 #   stall X           The primary's WAL stream to X stands still, and more commits are acknowledged.
+#   diverge           Both streams stand still, until the primary has flushed WAL that no replica has.
 #   freeze X          The replay of X stands still. It goes on receiving and confirming WAL.
 #   backlog           The primary writes so many small rows that a server needs about a second to replay them after a restart.
 #   wait SECONDS
 #   switchover X, hold on, hold off     The command of tanist must succeed.
 #   await writes      A client must commit.
 #   await failover    The same, on another primary than A. That host is B from now on.
+#   await safety      The leader must report that a failover would lose nothing.
+#   await rewind      pg_rewind must begin on A.
 #   await leader, await redundancy
 package PowerStories;
 
@@ -59,9 +62,10 @@ sub _outage_with_one_late
     my ($primary, @hosts) = @_;
     my ($late, @early) = _shuffled(@hosts);
     my ($behind, $ahead) = _shuffled(grep { $_ ne $primary } qw(A B C));
-    # Only a power loss ends a stall or a freeze.
+    # Only a power loss ends these steps.
     my %is_lost = map { $_ => 1 } @hosts;
-    my @lag = $is_lost{$primary} && _one_of(0, 1, 1) ? ($is_lost{$ahead} && _one_of(0, 1) ? "freeze $ahead" : (), "stall $behind") : ();
+    my @stall = ($is_lost{$ahead} && _one_of(0, 1) ? "freeze $ahead" : (), "stall $behind");
+    my @lag = $is_lost{$primary} ? @{ _one_of([], ['diverge'], \@stall, \@stall) } : ();
     return (@lag, "off @hosts", @early ? (_absence(), _boot(@early)) : (), 'await writes', _absence(), "on $late");
 }
 
@@ -83,10 +87,12 @@ sub _after_switchover
 # The old primary is still off, or has only begun to rejoin.
 sub _after_failover
 {
-    my @failover = ('off A', 'await failover', _gap());
-    return (@failover, 'on A', _gap(), _outage(_some_hosts())) if _one_of(0, 1);
+    my @failover = (_one_of(0, 1) ? 'diverge' : (), 'off A', 'await failover', _gap());
+    return (@failover, 'on A', _gap(), _outage(_some_hosts())) if _one_of(0, 0, 1);
     my @hosts = split ' ', _one_of('B', 'C', 'B C', 'B C');
-    return (@failover, "off @hosts", _absence(), _boot('A', @hosts));
+    return (@failover, "off @hosts", _absence(), _boot('A', @hosts)) if _one_of(0, 1);
+    my ($late, @early) = _shuffled('A', @hosts);
+    return (@failover, 'await safety', "off @hosts", _absence(), _boot(@early), 'await writes', _absence(), "on $late");
 }
 
 my @menu = (
@@ -109,12 +115,12 @@ sub draw
     srand($seed * 1_000_003 + $number);
     rand for 1 .. 5;
     my @steps = ($steps_of{$kind} // die "the kinds are: @KINDS\n")->();
-    my $load = grep({ /^stall/ } @steps) ? 'busy' : _one_of(qw(idle busy busy));
+    my $load = grep({ /^(?:stall|diverge)/ } @steps) ? 'busy' : _one_of(qw(idle busy busy));
     return "$kind: " . join '; ', $load, @steps;
 }
 
-my $STEP = qr/idle | busy | backlog | off(?:\ [ABCL])+ | (?:on|stall|freeze|switchover)\ [ABCL] | wait\ \d+(?:\.\d+)? | hold\ (?:on|off)
-    | await\ (?:writes|failover|leader|redundancy)/x;
+my $STEP = qr/idle | busy | backlog | diverge | off(?:\ [ABCL])+ | (?:on|stall|freeze|switchover)\ [ABCL] | wait\ \d+(?:\.\d+)? | hold\ (?:on|off)
+    | await\ (?:writes|failover|safety|rewind|leader|redundancy)/x;
 
 # Returns the kind of a line, and its steps as lists of words. Dies at a step that it does not know.
 sub parse

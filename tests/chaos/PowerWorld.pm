@@ -76,7 +76,7 @@ sub configure_network
     my ($device, $number) = @_;
     open my $ip, '|-', qw(ip -batch -) or die "ip: $!\n";
     print $ip "link set lo up\naddress add ${\ address_of($number)}/24 dev $device\nlink set $device up\n";
-    printf $ip "neighbour add %s lladdr %s dev $device\n", address_of($_), mac_of($_) for grep { $_ != $number } @NUMBERS;
+    printf $ip "neighbour replace %s lladdr %s nud permanent dev $device\n", address_of($_), mac_of($_) for grep { $_ != $number } @NUMBERS;
     close $ip or die "the network of $device cannot be configured\n";
     return;
 }
