@@ -75,7 +75,12 @@ static void configure_view_node(struct cluster *c, int i, const struct node_conf
 static struct node *make_node(struct cluster *c, const struct node_conf *conf)
 {
     const struct node_sink sink = cluster_sink(c);
-    return node_new(&c->loop->uv, c->clock, conf, c->conf.monitor, &sink);
+    struct node *n = node_new(&c->loop->uv, c->clock, conf, c->conf.monitor, &sink);
+    if (n) {
+        n->probe.view = &c->view;
+        n->probe.index = &n->index;
+    }
+    return n;
 }
 
 int cluster_add_node(struct cluster *c, const struct node_conf *conf)

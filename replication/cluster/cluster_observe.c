@@ -62,6 +62,16 @@ static void log_unreadable_history(const struct cluster *c, int i, const char *e
               n->timeline, n->name, error);
 }
 
+static void log_unknown_timeline(const struct cluster *c, int i, const char *error)
+{
+    const struct view_node *n = &c->view.nodes[i];
+    log_event(c->policy.decide.mode == FAILOVER_FOLLOW ? LOG_INFO : LOG_WARNING, "timeline.unknown",
+              LOG_KV({"cluster", c->conf.name}, {"node", n->name}), 2,
+              "%s may be on a later timeline than %u, and IDENTIFY_SYSTEM has failed there: %s. "
+              "Check that the role of monitor has REPLICATION, or run CHECKPOINT twice on %s",
+              n->name, n->timeline, error, n->name);
+}
+
 static bool sample(struct cluster *c, int i, bool details)
 {
     const struct view_node *n = &c->view.nodes[i];
@@ -158,6 +168,8 @@ static void on_result(void *arg, struct node *node, const struct probe_result *r
         cluster_respect_manager(c, n, &node->conf);
         if (r->history_error.code)
             log_unreadable_history(c, i, r->history_error.text);
+        if (r->identify_error.code)
+            log_unknown_timeline(c, i, r->identify_error.text);
     }
     if (changed)
         c->ticks.changed_at = clock_now(c->clock);

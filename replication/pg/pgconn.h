@@ -41,6 +41,8 @@ struct pgconn_target {
     /* Unless this is NULL, the connection is one for physical replication, with these options behind
      * those of conninfo. It takes no SQL, so its owner must verify the server. */
     const char *walsender_options;
+    /* The connection takes replication commands beside SQL (replication=database). */
+    bool replication_commands;
 };
 
 /* Where a connection leads. Every connect asks the server. */

@@ -31,10 +31,12 @@ PGconn *pgconn_start(const struct pgconn_target *t)
 {
     char port[8], options[OPTIONS_MAX] = "";
     const char *name = t->application_name ? t->application_name : "tanist";
-    const char *replication = t->walsender_options ? "true" : NULL;
+    const char *replication = t->walsender_options      ? "true"
+                              : t->replication_commands ? "database"
+                                                        : NULL;
     const bool has_conninfo = t->conninfo && *t->conninfo;
     snprintf(port, sizeof(port), "%u", (unsigned)t->port);
-    if (replication)
+    if (t->walsender_options)
         join_options(t, options);
     /* libpq skips a keyword whose value is NULL or empty. */
     const char *const keys[] = {

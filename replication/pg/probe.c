@@ -354,6 +354,46 @@ static int parse_observation(const struct pgresult *r, struct observe_parts part
     return rc;
 }
 
+static void ask_replica_slots(struct probe *p)
+{
+    if (!p->slots_at || clock_now(p->clock) - p->slots_at >= REPLICA_SLOTS_EVERY)
+        ask_slots(p);
+    else
+        probe_finish(p);
+}
+
+/* The node has answered the probe already, so a failure only leaves its timeline in doubt. */
+static void on_identified(void *arg, const struct replica_identity *answer, const struct err *e,
+                          enum pgconn_fail fail)
+{
+    struct probe *p = arg;
+    const bool refused = outcome_of(fail, e, true) == OBSERVE_AUTH;
+    if (!answer || !replica_timeline_identify(&p->result.obs, answer))
+        p->identify_at =
+            clock_now(p->clock) + (refused ? CONFIG_AFTER_FAILURE : PROBE_IDENTIFY_AGAIN);
+    p->result.identify_error = *e;
+    /* The probe's own connection may have ended meanwhile. */
+    p->again = p->control.state == PGCONTROL_CLOSED;
+    p->again_timeout = p->deadline - p->result.obs.sent_at;
+    if (p->again)
+        probe_finish(p);
+    else
+        ask_replica_slots(p);
+}
+
+static void take_replica(struct probe *p)
+{
+    if (!p->view || clock_now(p->clock) < p->identify_at ||
+        !replica_timeline_is_in_doubt(p->view, *p->index, &p->result.obs)) {
+        ask_replica_slots(p);
+        return;
+    }
+    struct pgconn_target to = probe_place(p->target, "");
+    to.server = p->control.peer.server;
+    p->state = PROBE_IDENTIFYING;
+    identify_start(&p->identify, &to, time_left(p) / 2);
+}
+
 static void on_observed(void *arg, const struct pgresult *r, const struct err *e,
                         enum pgconn_fail fail)
 {
@@ -389,10 +429,7 @@ static void on_observed(void *arg, const struct pgresult *r, const struct err *e
     o.sent_at = p->result.obs.sent_at;
     p->result.obs = o;
     if (o.role != ROLE_PRIMARY) {
-        if (!p->slots_at || clock_now(p->clock) - p->slots_at >= REPLICA_SLOTS_EVERY)
-            ask_slots(p);
-        else
-            probe_finish(p);
+        take_replica(p);
         return;
     }
     p->result.has_peers = true;
@@ -446,6 +483,7 @@ void probe_init(struct probe *p, uv_loop_t *loop, const struct clock *clock,
         .on_connected = probe_observe, .on_failed = on_failed, .on_lost = on_lost};
     *p = (struct probe){.clock = clock, .target = target, .events = *events, .state = PROBE_IDLE};
     p->control = (struct pgcontrol){.kind = &kind, .loop = loop, .clock = clock, .arg = p};
+    identify_init(&p->identify, loop, clock, on_identified, p);
 }
 
 struct pgconn_target probe_place(const struct probe_target *t, const char *node)
@@ -464,6 +502,7 @@ static void probe_connect(struct probe *p)
     BUG_ON(!p->target->is_socket && !to.addr[0]);
     p->state = PROBE_CONNECTING;
     p->history_of = 0;
+    p->identify_at = 0;
     p->wal = PROBE_WAL_ALLOWED;
     p->settings.outcome = OBSERVE_NONE;
     pgcontrol_connect(&p->control, &to, time_left(p));
@@ -485,6 +524,7 @@ void probe_run(struct probe *p, usec_t timeout)
     p->result.has_peers = p->result.peers.more = false;
     p->result.peers.n = 0;
     err_clear(&p->result.history_error);
+    err_clear(&p->result.identify_error);
     observe_slots_clear(&p->result.slots, 0);
     p->tries = 0;
     if (p->control.state == PGCONTROL_IDLE)
@@ -565,6 +605,7 @@ bool probe_busy(const struct probe *p)
 void probe_disconnect(struct probe *p)
 {
     pgcontrol_close(&p->control);
+    identify_cancel(&p->identify);
     p->state = PROBE_IDLE;
     p->again = false;
 }
@@ -574,4 +615,5 @@ void probe_close(struct probe *p)
     BUG_ON(p->closed);
     p->closed = true;
     pgcontrol_close(&p->control);
+    identify_cancel(&p->identify);
 }

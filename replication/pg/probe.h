@@ -14,10 +14,11 @@
 #include "replication/core/observe/observe_slots.h"
 #include "replication/core/observe/timeline.h"
 #include "replication/core/observe/visible.h"
+#include "identify.h"
 #include "pgcontrol.h"
 
 enum { PROBE_ADDRS_MAX = 4, PROBE_ADDR_LEN = 64 };
-enum { PROBE_BRIEF_EVERY = 60 * USEC_PER_SEC };
+enum { PROBE_BRIEF_EVERY = 60 * USEC_PER_SEC, PROBE_IDENTIFY_AGAIN = USEC_PER_SEC };
 
 /* Where and as whom; lent by the node, may change between probes. */
 struct probe_target {
@@ -38,6 +39,8 @@ struct probe_result {
     struct observe_slots slots;
     /* Why obs.lineage is not known. Only the first such result of a timeline has it. */
     struct err history_error;
+    /* Why IDENTIFY_SYSTEM has failed, if this probe tried it. */
+    struct err identify_error;
 };
 
 struct probe_sample {
@@ -68,6 +71,7 @@ enum probe_state {
     PROBE_IDLE = 1,
     PROBE_CONNECTING,
     PROBE_OBSERVING,
+    PROBE_IDENTIFYING,
     PROBE_BEATING,
     PROBE_PEERS,
     PROBE_SLOTS,
@@ -89,7 +93,13 @@ struct probe {
     bool beat; /* set by the owner: a primary gets a heartbeat with every probe */
     /* Set by the owner: the slots and the configuration are read only every PROBE_BRIEF_EVERY. */
     bool brief;
+    /* Lent by the owner: the view that takes the results, and the node's index in it. With NULL, IDENTIFY_SYSTEM is never sent. */
+    const struct view *view;
+    const int *index;
     struct pgcontrol control;
+    struct identify identify;
+    /* IDENTIFY_SYSTEM has not ended a doubt, and is not tried again before then. */
+    usec_t identify_at;
     uint32_t
         history_of; /* the timeline whose history was asked for over this connection; 0: none */
     struct timeline_history history; /* timeline 0: we may not read it */

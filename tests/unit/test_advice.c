@@ -231,6 +231,14 @@ static void dead_quorum(void)
     m.quorum.c[0] = (struct quorum_config){.k = 1, .n = 2, .members = {"pg2", "pg3"}};
 }
 
+static void dead_beside_a_restart(void)
+{
+    dead_quorum();
+    coreview_ok(&v, 2, SEC);
+    m.timeline = v.nodes[0].timeline = v.nodes[1].timeline = 2;
+    coreview_replica(&v, 2, -1, 0, 1001);
+}
+
 static void dead_unprotected(void)
 {
     dead_quorum();
@@ -351,6 +359,7 @@ static const struct row {
     {dead_alone, "down-no-candidate", "no-candidate", "start it"},
     {dead_manual_alone, "down-manual", "no-candidate", "start it"},
     {dead_quorum, "down-quorum", "quorum", "pg1"},
+    {dead_beside_a_restart, "down-quorum", "timeline-unknown", "pg3 has not shown"},
     {dead_starting, "down-no-candidate", "node-command", "node_command starts it"},
     {dead_unprotected, "down-quorum", "unprotected", "pg1"},
     {dead_paused, "down-planned", "paused", "tanist resume"},

@@ -157,6 +157,9 @@ static struct advice down(const struct advice_facts *f, int w)
         return about(f->planned == PLANNED_OVER ? ADVICE_RESUMED : ADVICE_PAUSED, w, -1);
     if (verdict == DECIDE_DOWN_MANUAL && f->mode == FAILOVER_FOLLOW)
         return about(ADVICE_FOLLOW, w, -1);
+    for (int i = 0; i < f->view->n_nodes && verdict != DECIDE_DOWN_MANUAL; i++)
+        if (f->decision->candidates.reason[i] == CANDIDATE_TIMELINE_UNKNOWN)
+            return about(ADVICE_TIMELINE_UNKNOWN, w, i);
     if (verdict == DECIDE_DOWN_QUORUM)
         return about(quorum_yielded(&f->memory->quorum) ? ADVICE_UNPROTECTED : ADVICE_QUORUM, w,
                      -1);
@@ -287,6 +290,9 @@ static const struct {
     [ADVICE_UNPROTECTED] = {"unprotected",
                             "$1 is down and may have commits that no replica has: start it"},
     [ADVICE_NO_CANDIDATE] = {"no-candidate", "$1 is down and no replica can take over: start it"},
+    [ADVICE_TIMELINE_UNKNOWN] =
+        {"timeline-unknown", "$1 is down, and $2 has not shown its timeline: start $1, or wait "
+                             "until $2 has replayed its WAL and then run CHECKPOINT twice there"},
     [ADVICE_NODE_COMMAND] =
         {"node-command",
          "$1 is down and node_command starts it: wait, unless its error says otherwise"},

@@ -4,6 +4,7 @@
 
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
+#include "replication/core/observe/replica_timeline.h"
 
 enum { PG_VERSION_MIN = 130000 };
 
@@ -85,6 +86,8 @@ static enum candidate_reason judge(const struct view *v, const struct candidate_
         return CANDIDATE_NOT_REPLICA;
     if (r->system_identifier && n->obs.system_identifier != r->system_identifier)
         return CANDIDATE_FOREIGN;
+    if (n->timeline < newest && !view_is_refused(n) && !replica_timeline_precedes(v, i, newest))
+        return CANDIDATE_TIMELINE_UNKNOWN;
     /* One that is still on an older timeline, and could follow, would give its next one a number that is taken. */
     if ((newest && n->timeline != newest) || view_is_refused(n))
         return CANDIDATE_TIMELINE;
@@ -282,6 +285,8 @@ static const char *const reasons[CANDIDATE_NR] = {
     [CANDIDATE_REMOTE] = "is at a standby site: only a command that names it promotes it",
     [CANDIDATE_BELOW_MINIMUM] = "lacks commits that the quorum had replayed",
     [CANDIDATE_BARRED] = "refuses what a failover needs",
+    [CANDIDATE_TIMELINE_UNKNOWN] =
+        "has not shown its timeline: it still replays its own WAL, or refuses IDENTIFY_SYSTEM",
     [CANDIDATE_FORKED] = "has followed another promoted node, and may lack commits of the primary",
 };
 

@@ -35,6 +35,8 @@ enum candidate_reason {
     CANDIDATE_FORKED,        /* on a later timeline, and may lack too much of the primary's */
     CANDIDATE_REMOTE,        /* at a standby site, and not named */
     CANDIDATE_BELOW_MINIMUM, /* lacks WAL that the quorum had replayed */
+    /* It shows an older timeline, and may be on the newest (replica_timeline.h). */
+    CANDIDATE_TIMELINE_UNKNOWN,
     CANDIDATE_NR
 };
 

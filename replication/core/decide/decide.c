@@ -8,6 +8,7 @@
 #include "history.h"
 #include "minimum_lsn.h"
 #include "proof.h"
+#include "replication/core/observe/replica_timeline.h"
 #include "site_takeover.h"
 
 void decide_policy_default(struct decide_policy *p)
@@ -224,7 +225,9 @@ static void announced_gone(const struct scene *s, const struct decide_policy *p,
         answer(d, DECIDE_DOWN_PLANNED, TOPO_NO_WRITER, true);
         return;
     }
-    if (p->quorum.k && !quorum_revoked(&s->m->quorum, s->v, view_ready(s->v, s->announced))) {
+    const uint64_t members =
+        replica_timeline_comparable(s->v, view_ready(s->v, s->announced), s->m->timeline);
+    if (p->quorum.k && !quorum_revoked(&s->m->quorum, s->v, members)) {
         answer(d, DECIDE_DOWN_QUORUM, TOPO_NO_WRITER, true);
         return;
     }

@@ -9,6 +9,7 @@
 #include "history_private.h"
 #include "replication/base/str.h"
 #include "replication/core/observe/manager_signs.h"
+#include "replication/core/observe/replica_timeline.h"
 
 /* What the rules look at. */
 struct trial {
@@ -40,7 +41,7 @@ static bool is_compared(const struct trial *t, int i, const struct history_mark 
         return n->disk_timeline && n->disk_read_at >= a->incarnation_since &&
                was_replaced_before(t, n->disk_timeline, due);
     if (n->obs.system_identifier != t->m->system_identifier || alias_of(t->v, i, t->announced) ||
-        n->timeline < due->timeline)
+        replica_timeline_precedes(t->v, i, due->timeline))
         return true;
     if (n->obs.role == ROLE_PRIMARY)
         return was_replaced_before(t, n->timeline, due);

@@ -1,6 +1,7 @@
 #include "received.h"
 
 #include "replication/base/bug.h"
+#include "replication/core/observe/replica_timeline.h"
 
 /* All of one look at the cluster. */
 struct look {
@@ -99,7 +100,7 @@ static bool adds_nothing(const struct look *l, int i)
 {
     const struct view_node *n = &l->v->nodes[i];
     if (n->health.verdict == HEALTH_OK)
-        return !is_of_cluster(n, l->t) || n->timeline != l->timeline;
+        return !is_of_cluster(n, l->t) || replica_timeline_precedes(l->v, i, l->timeline);
     if (l->t->writer != TOPO_NO_WRITER)
         return false;
     if (i == l->primary)

@@ -13,8 +13,10 @@ enum rejoin rejoin_need(const struct view *v, int i)
     /* Its writer was announced by another daemon, and we have not seen that one's history yet. */
     if (n->timeline > v->lineage.timeline)
         return REJOIN_UNKNOWN;
-    return timeline_can_follow(&v->lineage, n->timeline, view_position(v, i)) ? REJOIN_FOLLOW
-                                                                              : REJOIN_REWIND;
+    if (timeline_can_follow(&v->lineage, n->timeline, view_position(v, i)))
+        return REJOIN_FOLLOW;
+    /* Until a restarted replica has replayed its own WAL, only its control file names a timeline, and that may be an old one. */
+    return n->obs.unread_wal ? REJOIN_UNKNOWN : REJOIN_REWIND;
 }
 
 bool rejoin_own_wal(const struct view *v, int i, lsn_t *from, lsn_t *to)

@@ -6,6 +6,7 @@
 #include "replication/base/str.h"
 #include "replication/core/decide/minimum_lsn.h"
 #include "replication/core/decide/sites.h"
+#include "replication/core/observe/replica_timeline.h"
 
 #define OTHERS_WAIT (300 * USEC_PER_MS)
 
@@ -455,11 +456,14 @@ bool failover_run_proven(const struct failover_ctx *c, uint64_t known)
 {
     const struct failover *f = c->f;
     const struct view *v = c->in->view;
-    if (f->candidate < 0 || !quorum_revoked(&f->memory.quorum, v, known) ||
+    if (f->candidate < 0 ||
         view_position(v, f->candidate) < minimum_lsn_of(&v->minimum, &f->memory))
         return false;
     const struct view_node *best = failover_run_node(c, f->candidate);
     known &= ~failover_run_outsiders(f, v, f->candidate);
+    if (!quorum_revoked(&f->memory.quorum, v,
+                        replica_timeline_comparable(v, known, best->timeline)))
+        return false;
     for (int i = 0; i < v->n_nodes; i++) {
         const struct view_node *n = failover_run_node(c, i);
         if (!(known & BIT(i)) || i == f->candidate)

@@ -56,7 +56,9 @@ struct observation {
         timeline; /* primary: current; replica: received, or the best that its control file knows */
     /* Replica: the timeline in its control file. Only another disk has a lower one later. */
     uint32_t control_timeline;
-    bool timeline_received;        /* replica: from the live wal receiver */
+    bool timeline_received; /* replica: from the live wal receiver */
+    /* Replica: IDENTIFY_SYSTEM has shown that it has no WAL of a later timeline (replica_timeline.h). */
+    bool timeline_identified;
     lsn_t flush_lsn, insert_lsn;   /* primary */
     lsn_t receive_lsn, replay_lsn; /* replica; receive is 0 if it never streamed since its start */
     /* Primary: its snapshot before those positions. */
@@ -122,6 +124,14 @@ struct observation {
     struct timeline_history
         lineage; /* primary: of its timeline; timeline 0: not known (we may not read the file) */
 };
+
+/* Returns the end of the node's WAL: a primary's flush position, or the later of a replica's two. */
+static inline lsn_t observe_position(const struct observation *o)
+{
+    if (o->role == ROLE_PRIMARY)
+        return o->flush_lsn;
+    return o->receive_lsn > o->replay_lsn ? o->receive_lsn : o->replay_lsn;
+}
 
 /* The parts of a probe's row that can be left out. */
 struct observe_parts {

@@ -1,6 +1,7 @@
 #include "view.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 #include "replication/base/attrs.h"
 #include "replication/base/bug.h"
@@ -56,17 +57,10 @@ int view_find(const struct view *v, const char *name)
     return -1;
 }
 
-static lsn_t position(const struct observation *o)
-{
-    if (o->role == ROLE_PRIMARY)
-        return o->flush_lsn;
-    return o->receive_lsn > o->replay_lsn ? o->receive_lsn : o->replay_lsn;
-}
-
 lsn_t view_position(const struct view *v, int i)
 {
     BUG_ON(i < 0 || i >= v->n_nodes);
-    return v->nodes[i].seen ? position(&v->nodes[i].obs) : 0;
+    return v->nodes[i].seen ? observe_position(&v->nodes[i].obs) : 0;
 }
 
 lsn_t view_position_on_timeline(const struct view *v, int i)
@@ -108,6 +102,10 @@ static uint32_t timeline_of(const struct view_node *n, const struct observation 
     if (o->role == ROLE_PRIMARY || n->obs.role == ROLE_PRIMARY || o->timeline_received ||
         !n->timeline)
         return o->timeline;
+    if (o->timeline_identified && o->postmaster_start != n->obs.postmaster_start)
+        return o->timeline;
+    if (o->timeline_identified)
+        return MAX(o->timeline, n->shown_timeline);
     bool same_cluster = n->obs.system_identifier == o->system_identifier;
     if (!same_cluster || o->replay_lsn < n->obs.replay_lsn ||
         o->control_timeline < n->obs.control_timeline)
@@ -209,8 +207,8 @@ static void watch_replay(struct view_node *n, const struct observation *o)
     /* More WAL may still come from its own disk or from the archive, which has the old history. */
     if (o->role != ROLE_REPLICA || o->unread_wal || (o->restores && !o->streaming)) {
         n->wal_end_at = 0;
-    } else if (extended || !n->wal_end_at || position(o) == n->wal_end) {
-        n->wal_end = position(o);
+    } else if (extended || !n->wal_end_at || observe_position(o) == n->wal_end) {
+        n->wal_end = observe_position(o);
         n->wal_end_at = o->sent_at;
     }
 }
@@ -231,6 +229,9 @@ static void watch_source(struct view *v, int i, const struct observation *o)
 
 static void watch_timeline(struct view_node *n, const struct observation *o)
 {
+    n->shown_timeline = MAX(n->shown_timeline, o->timeline);
+    if (o->timeline_identified)
+        n->identified_lsn = observe_position(o);
     if (o->role != ROLE_REPLICA || !o->timeline_received)
         return;
     if (n->replayed[0].timeline != o->timeline)
@@ -265,6 +266,8 @@ static bool take_probe(struct view *v, int i, const struct health_policy *p,
         n->incarnation_since = o->received_at;
         n->previous_start = n->obs.postmaster_start;
         n->wal_end_at = n->extended_after = 0;
+        n->shown_timeline = 0;
+        n->identified_lsn = 0;
         memset(n->replayed, 0, sizeof(n->replayed));
     }
     watch_replay(n, o);
@@ -279,7 +282,7 @@ static bool take_probe(struct view *v, int i, const struct health_policy *p,
     n->obs.position_at = n->clock_asked = o->sent_at;
     n->seen = true;
     n->timeline = timeline;
-    n->probed_lsn = position(o);
+    n->probed_lsn = observe_position(o);
     const int source = o->role == ROLE_REPLICA ? view_source(v, i) : -1;
     if (source >= 0 || o->streaming || o->role != ROLE_REPLICA)
         n->followed_primary = source >= 0 && v->nodes[source].obs.role == ROLE_PRIMARY;

@@ -82,6 +82,10 @@ struct view_node {
     bool seen;              /* obs is valid */
     struct observation obs; /* the last good one, however old (see health) */
     uint32_t timeline;      /* best knowledge: a stopped wal receiver does not make us forget */
+    /* The newest timeline that its present incarnation has shown. `timeline` may rest on an earlier one. */
+    uint32_t shown_timeline;
+    /* Its position when IDENTIFY_SYSTEM last named the timeline of all its WAL; 0: never in this incarnation. */
+    lsn_t identified_lsn;
     /* Its timeline is known to be from no takeover if it is this one (decide/sites.h). */
     uint32_t noted_timeline;
     enum node_history history; /* set by history_mark_nodes() */

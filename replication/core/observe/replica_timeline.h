@@ -1,0 +1,32 @@
+/* The timeline of a replica that has no WAL receiver. Pure.
+ *
+ * SQL shows only the control file then, which follows a promotion as late as the next restartpoint. So the timeline in the view is a
+ * lower bound, and a replica that seems to be on an old timeline may have the last commits of the present one.
+ *
+ * IDENTIFY_SYSTEM names the timeline that was replayed last, and the position up to which the replica is known to have it. That is
+ * the timeline of all its WAL only if it has replayed what it found at its start, and if both positions are equal.
+ * Source: GetStandbyFlushRecPtr in walsender.c. */
+#ifndef TANIST_CORE_REPLICA_TIMELINE_H
+#define TANIST_CORE_REPLICA_TIMELINE_H
+
+#include "view.h"
+
+/* An answer to IDENTIFY_SYSTEM. */
+struct replica_identity {
+    uint64_t system_identifier;
+    uint32_t timeline;
+    lsn_t lsn;
+};
+
+/* Returns true if the probe o of node i needs IDENTIFY_SYSTEM before the view takes it: the node may be on a later timeline than its
+ * present postmaster has shown. */
+bool replica_timeline_is_in_doubt(const struct view *v, int i, const struct observation *o);
+/* Adds the answer to o, the probe that came just before it. Returns true if that has ended the doubt. */
+bool replica_timeline_identify(struct observation *o, const struct replica_identity *answer);
+/* Returns true if node i is known to have no WAL of `timeline`, or of a later one. */
+bool replica_timeline_precedes(const struct view *v, int i, uint32_t timeline);
+/* Returns `nodes` without those that may have more WAL of `timeline` than all that show it. Such a replica may have left the history
+ * long ago, or may alone have the last commits, so it counts for no quorum. */
+uint64_t replica_timeline_comparable(const struct view *v, uint64_t nodes, uint32_t timeline);
+
+#endif
