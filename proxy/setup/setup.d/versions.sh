@@ -198,11 +198,13 @@ switch_clusters() {
 # ---- Servers ----
 
 # private_options SETTING...: the options of a server that only the upgrade can reach, as a part of a shell command.
+# It runs no subscription, because no replica would get those rows.
 private_options() {
     local word
     REPLY=
     for word in "config_file=$config" "data_directory=$data" "unix_socket_directories=$state" "external_pid_file=$state/pid" listen_addresses= \
-        logging_collector=off log_destination=stderr lc_messages=C synchronous_standby_names= max_slot_wal_keep_size=-1 "$@"; do
+        logging_collector=off log_destination=stderr lc_messages=C synchronous_standby_names= max_slot_wal_keep_size=-1 \
+        max_logical_replication_workers=0 "$@"; do
         REPLY+=" -c '${word//\'/\'\\\'\'}'"
     done
 }
@@ -231,7 +233,8 @@ run_pg_upgrade() {
     session_options "$old_major"
     options="$REPLY -c synchronous_commit=off -c default_transaction_read_only=off"
     use_old
-    private_options "hba_file=$state/trust" ssl=off
+    # The tables must stay as the linked replicas have them, so no background worker of an extension may run either.
+    private_options "hba_file=$state/trust" ssl=off max_worker_processes=0
     old=(-b "$bin" -d "$data" -o "$REPLY")
     use_new
     private_options "hba_file=$state/trust" ssl=off archive_mode=off shared_buffers=128MB huge_pages=off
