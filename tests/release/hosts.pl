@@ -1,5 +1,5 @@
-# hosts.pl OLD-TREE, run by check-upgrade: init of the previous release makes a cluster. After the upgrade, the host on which it ran dies
-# for good and is replaced, and an undo leaves the server's rules as they were.
+# hosts.pl OLD-TREE, run by check-upgrade: init of the previous release makes a cluster. After the upgrade, init turns on etcd's pre-vote.
+# Then the host on which it ran dies for good and is replaced, and an undo leaves the server's rules as they were.
 use strict;
 use warnings;
 use FindBin;
@@ -7,6 +7,13 @@ use lib "$FindBin::RealBin/../lib";
 use Machines qw(@hosts as_root machine power sql succeeds wait_well);
 use MachineLoad qw(acknowledged missing start_load stop_loads wait_commits);
 use Test::More;
+
+sub pre_vote_ok
+{
+    my $environment = q(tr '\0' '\n' </proc/$(systemctl show -p MainPID --value etcd)/environ);
+    like(as_root($_, $environment), qr/^ETCD_PRE_VOTE=true$/m, "the etcd of $_ runs with pre-vote") for @hosts;
+    return;
+}
 
 my $hba = as_root('pg1', 'cat /etc/postgresql/*/main/pg_hba.conf');
 sql('pg1', 'SET ROLE app; CREATE TABLE written (id bigint PRIMARY KEY)', 'app');
@@ -21,11 +28,17 @@ succeeds('pg1', 'sudo tanist check --live');
 
 my @loads = map { start_load($_, rate => 20) } qw(pg2 pg3);
 wait_commits(@loads);
+succeeds('pg1', "sudo tanist init @hosts --members");
+pre_vote_ok();
+like(succeeds('pg2', "sudo tanist init @hosts --members"), qr/Nothing to do/, 'a second run has nothing to do');
+wait_well(@hosts);
+wait_commits(@loads);
 power(off => shift @hosts);
 machine(create => 'pg4');
 wait_well(@hosts);
 succeeds('pg2', 'sudo tanist host replace pg1 pg4');
 push @hosts, 'pg4';
+pre_vote_ok();
 succeeds('pg4', 'sudo tanist postgres set work_mem 32MB');
 succeeds('pg3', 'sudo tanist config push');
 my $primary = wait_well(@hosts);

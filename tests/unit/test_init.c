@@ -110,7 +110,7 @@ static const char *plan(void)
         "authority",   "switchover",   "drain",  "purge",    "stop",    "reset",   "drop",
         "halt",        "slots",        "unlist", "erase",    "revoke",  "unhba",   "list",
         "site",        "forget",       "push",   "conf",     "start",   "reload",  "copy",
-        "etcd",        "coordination", "join",   "member",   "PURGE"};
+        "etcd",        "coordination", "join",   "member",   "prevote", "PURGE"};
     look_ahead();
     struct strbuf *b = empty_text();
     if (init_refusal(&f, b))
@@ -274,6 +274,25 @@ static void test_remove(void **state)
     f.hosts[2].fate = INIT_FATE_LEAVES;
     report(&f.hosts[1], "running=no");
     assert_has(plan(), "no replica would be left");
+}
+
+static void members_without_pre_vote(enum init_command command)
+{
+    members(command, 3, 3);
+    report(&f.hosts[0], "etcd_lacks_pre_vote=yes");
+    report(&f.hosts[2], "etcd_lacks_pre_vote=yes");
+}
+
+static void test_pre_vote(void **state)
+{
+    (void)state;
+    members_without_pre_vote(INIT_SET_UP);
+    assert_string_equal(plan(), "prevote13");
+    str_copy(f.hosts[1].machine.done, sizeof f.hosts[1].machine.done, "access member");
+    assert_null(strstr(plan(), "prevote"));
+    members_without_pre_vote(INIT_UNDO);
+    assert_has(plan(), "erase123 revoke123 PURGE");
+    assert_null(strstr(plan(), "prevote"));
 }
 
 static void test_undo(void **state)
@@ -603,6 +622,7 @@ int main(void)
         cmocka_unit_test(test_add),
         cmocka_unit_test(test_replace),
         cmocka_unit_test(test_remove),
+        cmocka_unit_test(test_pre_vote),
         cmocka_unit_test(test_undo),
         cmocka_unit_test(test_new_site),
         cmocka_unit_test(test_site_before_members),

@@ -42,6 +42,7 @@ static const struct fact {
     MACHINE(knows_authority, FACT_FLAG),
     MACHINE(knows_hosts, FACT_FLAG),
     MACHINE(etcd_data, FACT_FLAG),
+    MACHINE(etcd_lacks_pre_vote, FACT_FLAG),
     MACHINE(etcd, FACT_TEXT),
     MACHINE(conf, FACT_TEXT),
     MACHINE(done, FACT_LIST),

@@ -49,6 +49,8 @@ struct init_machine {
     bool knows_authority, knows_hosts;
     /* init's etcd has data there. */
     bool etcd_data;
+    /* It runs with the unit of version 0.5.0 or earlier. */
+    bool etcd_lacks_pre_vote;
     /* etcd: none, unused, ours or foreign. */
     char etcd[INIT_NAME_MAX];
     /* tanist.conf: none, packaged, member or other. */

@@ -190,6 +190,16 @@ bool init_needs_authority(const struct init_facts *f, const struct init_host *h)
            (!h->machine.knows_authority || init_needs_new_authority(f, h));
 }
 
+/* A restart beside a member that is down could cost etcd its majority. */
+bool init_needs_pre_vote(const struct init_facts *f, const struct init_host *h)
+{
+    for (const struct init_host *m = f->hosts; m < f->hosts + f->n_hosts; m++)
+        if (m->etcd_id && strcmp(m->etcd_site, h->etcd_site) == 0 &&
+            !init_facts_lists(m->machine.done, "etcd"))
+            return false;
+    return h->etcd_id && h->machine.etcd_lacks_pre_vote;
+}
+
 /* All members of a new etcd begin empty, also after an interruption. It had only a copy of the keys. */
 bool init_needs_etcd_erased(const struct init_facts *f, const struct init_host *h)
 {

@@ -38,6 +38,7 @@ bool init_needs_etcd_added(const struct init_facts *f, const struct init_host *h
 bool init_needs_etcd_removed(const struct init_facts *f, const struct init_host *h);
 bool init_needs_new_authority(const struct init_facts *f, const struct init_host *h);
 bool init_needs_authority(const struct init_facts *f, const struct init_host *h);
+bool init_needs_pre_vote(const struct init_facts *f, const struct init_host *h);
 bool init_needs_etcd_erased(const struct init_facts *f, const struct init_host *h);
 
 /* ---- Hosts that leave ---- */

@@ -58,6 +58,7 @@ enum init_step_kind {
     /* The daemon that knows the cluster enters etcd first. */
     INIT_STEP_JOIN,
     INIT_STEP_MEMBER,
+    INIT_STEP_PRE_VOTE,
     INIT_STEP_PURGE_HERE,
     INIT_STEP_NR
 };

@@ -4,6 +4,8 @@
 readonly ETCD_UNIT=/etc/systemd/system/etcd.service.d/tanist.conf ETCD_KEYS=/etc/etcd/tanist ETCD_DATA=/var/lib/etcd/tanist
 # At the level of warnings, etcd logs every request that comes by HTTP with a certificate.
 readonly ETCD_LOGGING='Environment=ETCD_LOGGER=zap ETCD_LOG_LEVEL=error'
+# Without pre-vote, a member that returns from a cut forces an election. It is the default only from etcd 3.5 on.
+readonly PRE_VOTE_LINE='Environment=ETCD_PRE_VOTE=true'
 
 # etcd_url ADDRESS PORT
 etcd_url() { if [[ $1 == *:* ]]; then echo "https://[$1]:$2"; else echo "https://$1:$2"; fi; }
@@ -33,6 +35,7 @@ Environment=ETCD_INITIAL_ADVERTISE_PEER_URLS=$(etcd_url "${given[ADDRESS]}" 2380
 Environment=ETCD_INITIAL_CLUSTER_TOKEN=tanist
 $(etcd_members)
 $ETCD_LOGGING
+$PRE_VOTE_LINE
 END
     for side in ETCD ETCD_PEER; do
         printf "Environment=${side}_%s\n" CLIENT_CERT_AUTH=true "TRUSTED_CA_FILE=$ETCD_KEYS/ca.crt" "CERT_FILE=$ETCD_KEYS/member.pem" "KEY_FILE=$ETCD_KEYS/member.pem"
@@ -66,11 +69,19 @@ judge_etcd() {
 has_same_members() { grep -qxF "$(etcd_members)" "$ETCD_UNIT"; }
 etcd_has_started() { [[ -d $ETCD_DATA/member/wal ]] && etcd_listens; }
 
+# The process tells, because the unit has the line already before the restart.
+runs_without_pre_vote() {
+    local environment
+    environment=/proc/$(systemctl show -p MainPID --value etcd.service)/environ
+    [[ -r $environment ]] && ! grep -qsz '^ETCD_PRE_VOTE=' "$environment"
+}
+
 look_at_etcd() {
     judge_etcd
     say etcd "$etcd"
     [[ $etcd == ours ]] || return 0
     [[ ! -d $ETCD_DATA/member/wal ]] || say etcd_data yes
+    if runs_without_pre_vote; then say etcd_lacks_pre_vote yes; fi
     if etcd_has_started && { [[ ${given[COORDINATED]} ]] || has_same_members; }; then say 'done' etcd; fi
 }
 
@@ -108,4 +119,12 @@ start_etcd() {
         ((SECONDS < end)) || fail 1 "etcd does not start on $host. Read journalctl -u etcd there"
         pause 0.1
     done
+}
+
+# The restart ends when the member has joined the others again, so the next one can follow.
+turn_on_pre_vote() {
+    [[ -f $ETCD_UNIT ]] && runs_without_pre_vote || return 0
+    grep -qxF "$PRE_VOTE_LINE" "$ETCD_UNIT" || put_file "$ETCD_UNIT" root 644 "$(<"$ETCD_UNIT")"$'\n'"$PRE_VOTE_LINE"
+    systemctl daemon-reload
+    systemctl restart etcd.service || fail 1 "etcd does not restart on ${given[HOST]}. Read journalctl -u etcd there"
 }
