@@ -1,12 +1,12 @@
 #include "actions_pg_private.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "replication/base/str.h"
 #include "replication/core/conninfo.h"
 
-/* The old primary of a switchover. With demote = sql it is asked, in SQL, to restart itself as a replica of the candidate. With
- * node_command it is only readied for its stop. */
+/* The old primary of a switchover. With demote = sql it is asked, in SQL, to restart itself as a replica of the candidate. */
 
 /* It has most likely never been a replica: how one logs in to the new primary is what the candidate knows. It follows nobody yet: if
  * the promotion is not seen and another node is promoted, both begin the same timeline, and a replica of the first would be taken
@@ -59,23 +59,38 @@ static const char KEEP_UNARCHIVED[] =
     "if test $how = mv; then rm \"$r\"; else mv \"$r\" \"$f.done\"; fi; "
     "echo \"tanist: $f is not archived, and is kept in pg_wal/unarchived\"; done) || exit; ";
 
+/* Stops the server, and after $2 hundredths of a second ends its walsenders but for those in $3 (actions_consumers.c). Only children
+ * of the stopping postmaster are signaled. */
+static const char END_CONSUMERS[] =
+    "now() { read -r t x </proc/uptime && t=${t%.*}${t#*.}; }; now && due=$((t + $2)) && "
+    "read -r pm <\"$1/postmaster.pid\" && kill -INT $pm && while sleep 0.1; now && "
+    "test -f \"$1/postmaster.pid\" && kill -0 $pm && test $t -lt $((due + 6000)); do "
+    "test $t -lt $due || for p in $(grep -ls \"^PPid:.$pm\\$\" /proc/[0-9]*/status | cut -d/ -f3); "
+    "do case \" $3 \" in *\" $p \"*) continue;; esac; "
+    "grep -qsa \" walsender \" /proc/$p/cmdline && kill $p; done; done; ";
+
 /* pg_ctl must outlive the server that starts it, so it leaves the server's process group, to which signals go. What it and
  * the next postmaster have to say goes where the server's messages went. standby.signal comes first: whoever starts the
  * server from then on starts a replica. Source: signal_child in postmaster.c. */
-int actions_demote_sql(const char *bindir, const char *datadir, bool archives, char *out,
-                       size_t cap)
+int actions_demote_sql(const struct actions_restart *how, char *out, size_t cap)
 {
     static const char script[] =
         "cat >/dev/null; command -v setsid >/dev/null && test -x \"$bin/pg_ctl\" && "
         ": >\"$data/standby.signal\" && "
-        "{ setsid sh -c \"$first\"'exec \"$0/pg_ctl\" restart -s -w -t 3600 -m fast -D \"$1\"' "
-        "\"$bin\" \"$data\" </dev/null >&2 & }";
-    char program[SQL_MAX / 2];
+        "{ setsid sh -c \"$consumers$first\"'exec \"$0/pg_ctl\" restart -s -w -t 3600 -m fast -D "
+        "\"$1\"' "
+        "\"$bin\" \"$data\" \"$hundredths\" \"$physical\" </dev/null >&2 & }";
+    char program[SQL_MAX], hundredths[24];
     struct strbuf b;
     strbuf_init(&b, program, sizeof(program));
-    assign(&b, "bin", bindir);
-    assign(&b, "data", datadir);
-    assign(&b, "first", archives ? KEEP_UNARCHIVED : "");
+    snprintf(hundredths, sizeof(hundredths), "%lld",
+             (long long)(how->consumer_wait / (10 * USEC_PER_MS)));
+    assign(&b, "bin", how->bindir);
+    assign(&b, "data", how->datadir);
+    assign(&b, "first", how->archives ? KEEP_UNARCHIVED : "");
+    assign(&b, "consumers", how->consumer_wait ? END_CONSUMERS : "");
+    assign(&b, "hundredths", hundredths);
+    assign(&b, "physical", how->consumer_wait ? how->physical : "");
     strbuf_adds(&b, script);
     if (b.truncated)
         return ERR_LIMIT;
@@ -90,8 +105,12 @@ static enum actions_verdict restart(struct actions_run *r, const struct pgresult
     const char *bin = pgresult_rows(prev) == 1 ? pgresult_text(prev, 0, 0) : NULL;
     const char *data = bin ? pgresult_text(prev, 0, 1) : NULL;
     const char *mode = data ? pgresult_text(prev, 0, 2) : NULL;
-    if (!mode ||
-        actions_demote_sql(bin, data, strcmp(mode, "on") == 0, r->sql, sizeof(r->sql)) != 0) {
+    const struct actions_restart how = {.bindir = bin,
+                                        .datadir = data,
+                                        .archives = mode && strcmp(mode, "on") == 0,
+                                        .consumer_wait = r->consumers.wait,
+                                        .physical = r->consumers.physical};
+    if (!mode || actions_demote_sql(&how, r->sql, sizeof(r->sql)) != 0) {
         err_set(&r->err, ERR_SERVER, "where %s has its programs and its data cannot be read",
                 r->what.node.name);
         return STEP_FAIL;
@@ -104,6 +123,12 @@ enum actions_verdict actions_demote_step(struct actions_run *r, const struct pgr
     /* With the target of an earlier restore, the restarted server would promote itself or stop replaying. */
     if (r->at == 2) {
         const enum actions_verdict v = actions_clear_target(r, prev);
+        if (v != STEP_DONE)
+            return v;
+    }
+    /* This comes before the fence is taken out of the files. */
+    if (r->at == 3) {
+        const enum actions_verdict v = actions_await_consumers(r, prev);
         if (v != STEP_DONE)
             return v;
     }
@@ -133,26 +158,4 @@ enum actions_verdict actions_demote_step(struct actions_run *r, const struct pgr
     default:
         return STEP_DONE;
     }
-}
-
-/* The shutdown checkpoint is written only when every logical walsender has had all WAL confirmed. One whose receiver lags or hangs
- * would hold writers for wal_sender_timeout. Source: WalSndWaitStopping in walsender.c. */
-#define LAGGING                                                                             \
-    " FROM pg_catalog.pg_stat_replication r JOIN pg_catalog.pg_stat_activity a USING (pid)" \
-    " WHERE a.datid IS NOT NULL"                                                            \
-    " AND coalesce(r.write_lsn, '0/0') < pg_catalog.pg_current_wal_flush_lsn()"
-
-/* They may catch up at first, and then are told to end. One whose socket is full blocks in saying so, until it is told again. */
-static const usec_t CATCH_UP = 200 * USEC_PER_MS, GIVE_UP = 2 * USEC_PER_SEC;
-
-enum actions_verdict actions_before_stop_step(struct actions_run *r, const struct pgresult *prev)
-{
-    const usec_t took = clock_now(r->owner->clock) - (r->deadline - r->what.timeout);
-    const bool asked = r->at++ % 2;
-    if (asked)
-        return prev && pgresult_rows(prev) > 0 && took < GIVE_UP ? STEP_WAIT : STEP_DONE;
-    str_copy(r->sql, sizeof(r->sql),
-             took < CATCH_UP ? "SELECT pid" LAGGING
-                             : "SELECT pg_catalog.pg_terminate_backend(pid)" LAGGING);
-    return STEP_OPTIONAL;
 }

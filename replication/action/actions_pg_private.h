@@ -41,6 +41,17 @@ enum actions_stage {
     RUN_ENDED      /* its handles are being closed */
 };
 
+/* What actions_await_consumers() has found. */
+struct actions_consumers {
+    int steps;
+    usec_t began_at;
+    /* As in struct actions_restart. An answer has room for both. */
+    usec_t wait;
+    char physical[ACTION_ANSWER_MAX - 16];
+    /* The pids of the logical walsenders that would hold up the shutdown, with commas. */
+    char unconfirmed[SQL_MAX / 2];
+};
+
 struct actions_run {
     struct list_node link;
     struct actions_pg *owner;
@@ -64,6 +75,7 @@ struct actions_run {
     /* Of actions_clear_target(): how often it has asked, and what is left to do. */
     int target_queries;
     char target_plan[ACTIONS_TARGET_PLAN_MAX];
+    struct actions_consumers consumers;
     enum { ORDER_LOCK_NONE = 0, ORDER_LOCK_TRIED, ORDER_LOCK_AWAITED, ORDER_LOCK_HELD } order_lock;
     enum actions_stage stage;
     int closing;
@@ -75,12 +87,15 @@ enum actions_verdict actions_demote_step(struct actions_run *r, const struct pgr
 enum actions_verdict actions_before_stop_step(struct actions_run *r, const struct pgresult *prev);
 enum actions_verdict actions_statement_step(struct actions_run *r, const struct pgresult *prev);
 enum actions_verdict actions_end_senders_step(struct actions_run *r, const struct pgresult *prev);
+enum actions_verdict actions_end_readers_step(struct actions_run *r, const struct pgresult *prev);
 enum actions_verdict actions_create_slot_step(struct actions_run *r, const struct pgresult *prev);
 enum actions_verdict actions_slots_step(struct actions_run *r, const struct pgresult *prev);
 enum actions_verdict actions_shut_out_step(struct actions_run *r, const struct pgresult *prev);
 enum actions_verdict actions_clear_target_step(struct actions_run *r, const struct pgresult *prev);
 /* The statements that take a recovery target out of the server's files. Call it until it returns STEP_DONE or STEP_FAIL. */
 enum actions_verdict actions_clear_target(struct actions_run *r, const struct pgresult *prev);
+/* Gives logical consumers a moment to confirm all WAL, and fills r->consumers. Call it until it returns STEP_DONE. */
+enum actions_verdict actions_await_consumers(struct actions_run *r, const struct pgresult *prev);
 
 #define ACTIONS_READ_CONNINFO "SELECT pg_catalog.current_setting('primary_conninfo', true)"
 /* The step before a statement that holds a primary_conninfo. */

@@ -82,6 +82,8 @@ static void set_all(struct environment *env, const struct node_command_spec *s)
     set_text(env, "REPLICATION_USER", s->replication_user);
     if (s->sources)
         set_text(env, "SOURCES", s->sources);
+    if (s->end_senders)
+        set_text(env, "END_SENDERS", s->end_senders);
 }
 
 static void on_line(void *arg, const char *line)

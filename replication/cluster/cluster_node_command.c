@@ -132,6 +132,7 @@ int cluster_node_command(struct cluster *c, const struct cluster_node_request *r
         .monitor = c->conf.monitor,
         .slot = (c->repairs.slotless >> r->node) & 1 ? NULL : slot,
         .replication_user = c->conf.replication_user,
+        .end_senders = r->end_senders,
         .timeout = r->timeout > USEC_PER_MS ? r->timeout : USEC_PER_MS,
     };
     struct cluster_node_run *run = malloc(sizeof(*run));

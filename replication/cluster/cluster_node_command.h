@@ -18,6 +18,8 @@ struct cluster_node_request {
     usec_t timeout;    /* of a rewind and a clone: since their last line of output */
     enum node_copy copy;
     enum proof_data data;
+    /* As in struct node_command_spec. */
+    const char *end_senders;
     /* A replica is started before a takeover, when there can be no leader. */
     bool for_takeover;
     /* A status that any member may run, and that keeps no other action waiting. */

@@ -48,6 +48,8 @@ struct cluster_roll {
     usec_t started_at, probed_at;
     /* Since when writes are held for the primary's restart (0: they are not), and for how long they were. */
     usec_t held_at, held;
+    /* The answer of FX_STOP, for the restart of the primary. */
+    char end_senders[ACTION_ANSWER_MAX];
     char plan[CLUSTER_REPORT_MAX / 2];
 };
 
@@ -179,8 +181,11 @@ static bool task_runs(const struct cluster *c)
 
 static void on_sql(struct cluster *c, const struct cluster_sql *q, const struct err *e)
 {
-    if (task_runs(c) && c->roll->serial == q->serial)
-        task_ended(c, e);
+    if (!task_runs(c) || c->roll->serial != q->serial)
+        return;
+    if (q->kind == FX_STOP)
+        str_copy(c->roll->end_senders, sizeof(c->roll->end_senders), q->answer);
+    task_ended(c, e);
 }
 
 static void on_node_command(struct cluster *c, int node, const struct node_report *report,
@@ -221,7 +226,9 @@ static void start_sql(struct cluster *c, enum failover_effect_kind kind, const c
 static void start_node_command(struct cluster *c, enum node_action action, usec_t timeout)
 {
     struct err e = {0};
+    const bool primary = c->roll->steps.state == ROLL_RESTARTING_PRIMARY;
     const struct cluster_node_request q = {.action = action,
+                                           .end_senders = primary ? c->roll->end_senders : NULL,
                                            .node = roll_node(&c->roll->steps),
                                            .primary = -1,
                                            .timeout = timeout,

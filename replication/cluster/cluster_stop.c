@@ -48,7 +48,7 @@ static void on_started(struct cluster *c, int node, const struct node_report *r,
         report(c, FX_START, 0, e);
 }
 
-static void run_command(struct cluster *c, enum failover_effect_kind kind)
+static void run_command(struct cluster *c, enum failover_effect_kind kind, const char *end_senders)
 {
     struct err e = {0};
     const struct cluster_node_request r = {
@@ -56,6 +56,7 @@ static void run_command(struct cluster *c, enum failover_effect_kind kind)
         .node = c->failover.old_writer,
         .primary = -1,
         .timeout = c->failover.deadline - clock_now(c->clock),
+        .end_senders = end_senders,
         .done = kind == FX_STOP ? on_stopped : on_started,
     };
     if (cluster_node_command(c, &r, &e) != 0)
@@ -70,7 +71,7 @@ static void on_senders_ended(struct cluster *c, const struct cluster_sql *q, con
     if (e->code)
         report(c, FX_STOP, 0, e);
     else
-        run_command(c, FX_STOP);
+        run_command(c, FX_STOP, q->answer);
 }
 
 static void on_replica_started(struct cluster *c, int node, const struct node_report *r,
@@ -110,6 +111,6 @@ void cluster_stop_effect(struct cluster *c, const struct failover_effect *fx, cl
     } else {
         /* A primary that is back only after the run still has its fence. */
         c->interrupted = true;
-        run_command(c, FX_START);
+        run_command(c, FX_START, NULL);
     }
 }

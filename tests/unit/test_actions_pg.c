@@ -15,10 +15,10 @@ static void demote(void **state)
 {
     (void)state;
     char sql[1024], small[64];
-    assert_int_equal(actions_demote_sql("/usr/bin", "/o'k/data", false, sql, sizeof(sql)), 0);
+    const struct actions_restart how = {.bindir = "/usr/bin", .datadir = "/o'k/data"};
+    assert_int_equal(actions_demote_sql(&how, sql, sizeof(sql)), 0);
     assert_non_null(strstr(sql, "TO PROGRAM E'bin=''/usr/bin''; data=''/o''\\\\''''k/data''; "));
-    assert_int_equal(actions_demote_sql("/usr/bin", "/data", false, small, sizeof(small)),
-                     ERR_LIMIT);
+    assert_int_equal(actions_demote_sql(&how, small, sizeof(small)), ERR_LIMIT);
 }
 
 /* The key of a lock has a sign, the term has none. */

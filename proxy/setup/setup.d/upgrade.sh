@@ -41,6 +41,18 @@ expect_same_tablespaces() {
         fail "$AGAIN" "the tablespaces have changed since the rehearsal"
 }
 
+# TANIST_END_SENDERS of hooks/node. A consumer that may lack changes gets a minute.
+readonly END_OF_SENDERS="
+SELECT concat_ws(' ', CASE WHEN bool_or(datid IS NOT NULL AND coalesce(greatest(write_lsn, flush_lsn), '0/0') < pg_current_wal_flush_lsn())
+    THEN 60000 ELSE 1000 END, string_agg(pid::text, ' ') FILTER (WHERE datid IS NULL))
+FROM pg_stat_replication JOIN pg_stat_activity USING (pid) HAVING EXISTS (SELECT FROM pg_replication_slots WHERE slot_type = 'logical')"
+
+# From version 17 on, pg_upgrade keeps the logical slots, and needs each consumer's confirmation for that.
+stop_primary() {
+    ((major >= 17)) || given[END_SENDERS]=$(own_sql "$END_OF_SENDERS")
+    halt INT
+}
+
 upgrade_convert() {
     begin_step begun
     use_old
@@ -49,7 +61,7 @@ upgrade_convert() {
     expect_same_tablespaces
     own_sql "SELECT slot_name FROM pg_replication_slots WHERE slot_type = 'physical' AND NOT temporary" | write_file "$state/slots"
     set_stage stopped
-    halt INT
+    stop_primary
     read_control
     say checkpoint "${control[Latest checkpoint location]}"
     # The unit's ExecStop would stop the server of pg_upgrade.

@@ -140,10 +140,29 @@ signal_standby() {
     sync "$data/standby.signal" "$data"
 }
 
+# Call this while the server shuts down, which it does only when each logical consumer has confirmed all WAL. The caller declares
+# `senders_due`, empty at first. A walsender whose socket is full needs a second signal.
+end_late_senders() {
+    local wait physical now process title
+    [[ ${given[END_SENDERS]-} =~ ^([0-9]+)([0-9\ ]*)$ ]] || return 0
+    wait=${BASH_REMATCH[1]} physical="${BASH_REMATCH[2]} "
+    read -r now _ </proc/uptime
+    now=$((10#${now/./} * 10))
+    ((now >= ${senders_due:=$((now + 10#$wait))})) || return 0
+    senders_due=$((now + 100))
+    for process in /proc/[0-9]*; do
+        [[ $process/cwd -ef $data && $physical != *" ${process#/proc/} "* ]] || continue
+        { IFS= read -r -d '' title <"$process/cmdline"; } 2>/dev/null || true
+        if [[ ${title-} == postgres:*' walsender '* ]]; then kill "${process#/proc/}" 2>/dev/null || true; fi
+        title=''
+    done
+}
+
 await_end() {
-    local end=$((SECONDS + 3600))
+    local end=$((SECONDS + 3600)) senders_due=''
     while is_server "$pid"; do
         ((SECONDS < end)) || fail 1 "the server does not stop"
+        end_late_senders
         pause 0.004
     done
 }
@@ -196,9 +215,10 @@ finish_shutdown() {
 
 # Returns when the shutdown checkpoint is written, or the postmaster has gone.
 await_shutdown() {
-    local round=0 end=$((SECONDS + 3600))
+    local round=0 end=$((SECONDS + 3600)) senders_due=''
     while is_server "$pid"; do
         ((SECONDS < end)) || fail 1 "the server does not stop"
+        end_late_senders
         pause 0.004
         ((++round % 5 == 0)) || continue
         read_control
