@@ -322,6 +322,36 @@ static enum actions_verdict step_witness(struct actions_run *r, const struct pgr
     }
 }
 
+/* step_witness() writes a number without a unit, which tells its value from the operator's. A role that may not read the files
+ * sees only which of them has the value. */
+static const char WITNESS_IN_FILE[] =
+    "SELECT pg_catalog.count(*) > 0 FROM pg_catalog.pg_file_settings WHERE name = "
+    "'wal_receiver_timeout' AND sourcefile ~ 'postgresql[.]auto[.]conf$' AND setting = ";
+static const char WITNESS_IN_FORCE[] =
+    "SELECT pg_catalog.count(*) > 0 FROM pg_catalog.pg_settings WHERE name = "
+    "'wal_receiver_timeout' AND sourcefile ~ 'postgresql[.]auto[.]conf$' AND setting = ";
+
+static enum actions_verdict step_reset_witness(struct actions_run *r, const struct pgresult *prev)
+{
+    const long long ms = (long long)(r->what.receiver_timeout / USEC_PER_MS);
+    if (r->at == 1 && prev)
+        r->at++;
+    switch (r->at++) {
+    case 0:
+        snprintf(r->sql, sizeof(r->sql), "%s'%lld'", WITNESS_IN_FILE, ms);
+        return STEP_OPTIONAL;
+    case 1:
+        snprintf(r->sql, sizeof(r->sql), "%s'%lld'", WITNESS_IN_FORCE, ms);
+        return STEP_SQL;
+    case 2:
+        return is_true(prev) ? sql(r, "ALTER SYSTEM RESET wal_receiver_timeout") : STEP_DONE;
+    case 3:
+        return sql(r, "SELECT pg_catalog.pg_reload_conf()");
+    default:
+        return STEP_DONE;
+    }
+}
+
 actions_step_fn actions_sql_step(enum failover_effect_kind kind)
 {
     switch ((int)kind) {
@@ -350,6 +380,10 @@ actions_step_fn actions_sql_step(enum failover_effect_kind kind)
         return actions_clear_target_step;
     case FX_END_SENDERS:
         return actions_end_senders_step;
+    case FX_END_READERS:
+        return actions_end_readers_step;
+    case FX_RESET_WITNESS:
+        return step_reset_witness;
     case FX_SHUT_OUT:
         return actions_shut_out_step;
     case FX_STEP_DOWN:

@@ -21,6 +21,7 @@
 #include "cluster_prepare.h"
 #include "cluster_publish.h"
 #include "cluster_quorum.h"
+#include "cluster_readers.h"
 #include "cluster_readiness.h"
 #include "cluster_rebuild.h"
 #include "cluster_resume.h"
@@ -207,6 +208,7 @@ static void cluster_decide(struct cluster *c)
         cluster_node_repair_tick(c, recorded);
     }
     cluster_prepare_tick(c);
+    cluster_readers_tick(c);
     cluster_roll_tick(c);
     cluster_site_start_tick(c);
     cluster_takeover_tick(c);

@@ -412,6 +412,8 @@ static void do_effect(struct cluster *c, const struct failover_effect *fx)
     case FX_WITNESS:
     case FX_STATEMENT:
     case FX_CLEAR_TARGET:
+    case FX_END_READERS:
+    case FX_RESET_WITNESS:
     case FX_SLOTS:
     case FX_NR:
         break;

@@ -14,6 +14,7 @@
 #include "replication/core/decide/password_copy.h"
 #include "replication/core/decide/recovery_target.h"
 #include "replication/core/decide/restartpoint.h"
+#include "replication/core/decide/blocked_replay.h"
 #include "replication/core/observe/health.h"
 #include "replication/core/observe/login_refusal.h"
 #include "node_address.h"
@@ -114,6 +115,7 @@ struct node {
     struct recovery_target_work recovery_target;
     struct password_copy password_copy;
     struct restartpoint restartpoint;
+    struct blocked_replay blocked_replay;
     struct probe_target target;
     struct node_address address;
     /* What on_addr reported last. */

@@ -203,6 +203,9 @@ static bool run_sql(struct sim *s, struct sim_action *a)
         n->late_fence_at = 0;
     if (a->fx.kind == FX_CHECKPOINT && n->refuses_checkpoint)
         return false;
+    /* The model's replay waits for no reader, so there is nobody to end. */
+    if (a->fx.kind == FX_END_READERS)
+        return true;
     if (a->fx.kind == FX_PROMOTE)
         return promote(s, a);
     if (!sim_pg_act(s, &a->fx))

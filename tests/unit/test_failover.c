@@ -141,6 +141,8 @@ static void do_effect(const struct failover_effect *e)
     case FX_WITNESS:
     case FX_STATEMENT:
     case FX_CLEAR_TARGET:
+    case FX_END_READERS:
+    case FX_RESET_WITNESS:
     case FX_SLOTS:
     case FX_UNFENCE_NEW:
     case FX_REPORT_LOSS:

@@ -69,6 +69,16 @@ bool failover_running(const struct failover *f)
     return f->sm.state != FAILOVER_STEADY;
 }
 
+uint64_t failover_awaited_replicas(const struct failover *f)
+{
+    const enum failover_state s = failover_state_of(f);
+    if (s == FAILOVER_CATCHUP || s == FAILOVER_PROMOTING)
+        return BIT(f->candidate) | f->pending;
+    /* Until a failover has its candidate, any replica may be the one that it lacks. */
+    const bool chooses = s == FAILOVER_REVOKING || s == FAILOVER_CHOOSING || s == FAILOVER_WAITING;
+    return chooses && f->kind == FAILOVER_UNPLANNED ? ~f->remote : 0;
+}
+
 void failover_check(const struct failover *f)
 {
     enum failover_state s = failover_state_of(f);
@@ -366,6 +376,8 @@ const char *failover_effect_name(enum failover_effect_kind k)
         [FX_SHUT_OUT] = "shut-out",
         [FX_STATEMENT] = "statement",
         [FX_CLEAR_TARGET] = "clear-target",
+        [FX_END_READERS] = "end-readers",
+        [FX_RESET_WITNESS] = "reset-witness",
     };
     return (unsigned)k < FX_NR ? names[k] : "invalid";
 }

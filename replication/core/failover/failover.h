@@ -60,6 +60,8 @@ enum failover_effect_kind {
     FX_SHUT_OUT, /*   after a switchover: replica `to`, which is away, shall not stream from node again */
     FX_STATEMENT,    /*   one statement of the shell, outside of runs */
     FX_CLEAR_TARGET, /*   take a left-over recovery target out of the files of node, likewise */
+    FX_END_READERS, /*   end sessions that block the replay of node (decide/blocked_replay.h), by the shell only */
+    FX_RESET_WITNESS, /*   take FX_WITNESS back on the primary, by the shell's repairs only */
     FX_NR
 };
 
@@ -258,6 +260,8 @@ void failover_step(struct failover *f, const struct failover_event *ev,
                    const struct failover_input *in, struct failover_effects *fx);
 
 bool failover_running(const struct failover *f);
+/* Returns the nodes whose replay the held writes may be waiting for. Some of them may be no replicas. */
+uint64_t failover_awaited_replicas(const struct failover *f);
 enum failover_state failover_state_of(const struct failover *f);
 const char *failover_state_name(enum failover_state s);
 const char *failover_effect_name(enum failover_effect_kind k);
