@@ -179,7 +179,8 @@ int cluster_action(struct cluster *c, enum failover_effect_kind kind, int node, 
     BUG_ON(!p);
     str_copy(a->user, sizeof(a->user), c->conf.replication_user);
     a->epoch = c->topo.epoch;
-    a->receiver_timeout = c->failover_conf.receiver_timeout;
+    a->receiver_timeout = kind == FX_RESET_WITNESS ? c->view.nodes[node].obs.receiver_timeout
+                                                   : c->failover_conf.receiver_timeout;
     add_command(c, a, node);
     if (to >= 0)
         cluster_place(c, to, &a->to);
@@ -267,9 +268,12 @@ static void start_fix(struct cluster *c, int node, enum node_fix fix, int to)
         enum failover_effect_kind kind;
         bool names_node;
     } fixes[NODE_FIX_NR] = {
-        [NODE_FIX_UNFENCE] = {FX_UNFENCE, false}, [NODE_FIX_FENCE] = {FX_FENCE, false},
-        [NODE_FIX_REJOIN] = {FX_REJOIN, true},    [NODE_FIX_REPOINT] = {FX_CREATE_SLOT, true},
+        [NODE_FIX_UNFENCE] = {FX_UNFENCE, false},
+        [NODE_FIX_FENCE] = {FX_FENCE, false},
+        [NODE_FIX_REJOIN] = {FX_REJOIN, true},
+        [NODE_FIX_REPOINT] = {FX_CREATE_SLOT, true},
         [NODE_FIX_WITNESS] = {FX_WITNESS, false},
+        [NODE_FIX_RESET_WITNESS] = {FX_RESET_WITNESS, false},
     };
     const bool rejoins = fix == NODE_FIX_REJOIN;
     if (rejoins)
@@ -296,6 +300,7 @@ void cluster_repair(struct cluster *c)
     f.interrupted = c->interrupted;
     f.misconfigured = c->quorum.step.unnamed | cluster_slots_unattached(c);
     f.detached_host = ACTIONS_NOWHERE;
+    f.configured_receiver_timeout = c->failover_conf.receiver_timeout;
     if (c->policy.decide.mode == FAILOVER_AUTOMATIC)
         f.receiver_timeout = c->failover_conf.receiver_timeout;
     for (int i = 0; i < c->n_nodes; i++) {

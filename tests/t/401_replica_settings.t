@@ -22,6 +22,9 @@ set_on('pg4', "primary_conninfo = '$uri'");
 $c->poll_sql('pg4', "SELECT pid <> $receiver AND status = 'streaming' FROM pg_stat_wal_receiver");
 $c->wait_streaming;
 
+# An earlier release has left this on the node that it promoted.
+set_on('pg1', 'wal_receiver_timeout = 2000');
+
 my $t = Tanist->new(cluster => $c, settings => { 'node pg2' => { priority => 1 } });
 $t->start;
 sub cluster { my ($row) = $t->console('SHOW CLUSTERS'); return $row }
@@ -35,7 +38,11 @@ subtest 'check --live advises a passfile' => sub {
     unlike($err, qr/node pg1|secret/, 'neither the primary nor the password is');
 };
 
+my $timeout_is_usual = q(SELECT source = 'default' FROM pg_settings WHERE name = 'wal_receiver_timeout');
+ok($c->poll_sql('pg1', $timeout_is_usual), "a replica's wal_receiver_timeout is taken back on the primary");
+
 subtest 'a failover repoints every replica' => sub {
+    $c->poll_sql('pg2', 'SHOW wal_receiver_timeout', '2s');
     $t->wait_candidates(qw(pg2 pg3 pg4));
     my %from = map { $_ => -s $c->node($_)->logfile } qw(pg3 pg4);
     $c->stop('pg1');
@@ -45,6 +52,16 @@ subtest 'a failover repoints every replica' => sub {
         my @lines = grep { /replicator-secret/ } split /\n/, slurp_file($c->node($name)->logfile, $from{$name});
         is(join("\n", grep { !/parameter "primary_conninfo" changed/ } @lines), '', "no statement with the password is in the log of $name");
     }
+};
+
+subtest 'wal_receiver_timeout of the promoted node' => sub {
+    ok($c->poll_sql('pg2', $timeout_is_usual), "tanist's value is taken back, because it would stall subscriptions");
+    set_on('pg2', "wal_receiver_timeout = '2s'");
+    my $mark = $t->log_offset;
+    $t->reload;
+    ok($t->wait_for_event('failover.action.done', $mark, action => 'reset-witness'), 'an equal value is examined');
+    is($c->sql('pg2', 'SHOW wal_receiver_timeout'), '2s', "and stays if it is the operator's");
+    set_on('pg2', 'wal_receiver_timeout = DEFAULT');
 };
 
 subtest 'an invalidated slot' => sub {

@@ -68,6 +68,7 @@ for my $round (1, 2) {
     ok($new && $new->{node} ne $old, "round $round: a replica took over");
     ok($load->wait_acks(5), "round $round: clients go on");
     $load->stop;
+    ok($c->poll_sql($new->{node}, 'SHOW wal_receiver_timeout', '1min'), "round $round: it has lost a replica's timeout");
     $c->start($old);
     my $back = $t->wait_for_event('rejoin.needed', $mark, node => $old);
     ok($back, "round $round: the old primary is back, and must be made a replica");

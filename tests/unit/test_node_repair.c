@@ -539,6 +539,32 @@ static void a_slow_witness_delays_no_other_fix(void **state)
     FIXES(NODE, 1, REPOINT);
 }
 
+static void a_primary_loses_the_timeout_of_a_witness(void **state)
+{
+    (void)state;
+    usec_t *has = &v.nodes[PRIMARY].obs.receiver_timeout;
+    f.configured_receiver_timeout = 5 * USEC_PER_SEC;
+    FIXES(PRIMARY, 100, NONE);
+    *has = 3 * USEC_PER_SEC;
+    FIXES(PRIMARY, 100, NONE);
+    *has = 5 * USEC_PER_SEC;
+    FIXES(PRIMARY, 1, RESET_WITNESS);
+    FIXES(PRIMARY, 58, NONE);
+    *has = 2 * USEC_PER_SEC;
+    FIXES(PRIMARY, 3, RESET_WITNESS);
+}
+
+/* Both nodes share `r` here, like one node in its two roles. */
+static void a_change_of_role_ends_the_pause_of_both_timeout_fixes(void **state)
+{
+    (void)state;
+    f.receiver_timeout = v.nodes[PRIMARY].obs.receiver_timeout = 2 * USEC_PER_SEC;
+    for (int round = 0; round < 2; round++) {
+        FIXES(NODE, 1, WITNESS);
+        FIXES(PRIMARY, 1, RESET_WITNESS);
+    }
+}
+
 static void output_is_parsed(void **state)
 {
     (void)state;
@@ -589,6 +615,8 @@ int main(void)
         TEST(an_old_primary_is_fenced_before_it_rejoins),
         TEST(a_diverged_replica_rejoins_without_node_command),
         TEST(a_slow_witness_delays_no_other_fix),
+        TEST(a_primary_loses_the_timeout_of_a_witness),
+        TEST(a_change_of_role_ends_the_pause_of_both_timeout_fixes),
         TEST(output_is_parsed),
 
     };

@@ -22,6 +22,9 @@ static const usec_t SQL_PAUSE = 5 * USEC_PER_SEC, LONG_PAUSE = 60 * USEC_PER_SEC
 /* The next probe of a new primary brings its history. */
 static const usec_t HISTORY_WAIT = 2 * USEC_PER_SEC;
 
+/* The default of receiver_timeout, which a node may have got before the operator changed that setting. */
+static const usec_t USUAL_RECEIVER_TIMEOUT = 2 * USEC_PER_SEC;
+
 /* ---- what both fixes and needs look at ---- */
 
 struct node_need_scene node_need_gather(const struct node_repair_facts *f, int node)
@@ -235,6 +238,26 @@ static enum node_fix begin_sql(struct node_repair *r, const struct node_need_sce
     return fix;
 }
 
+/* On a primary, wal_receiver_timeout applies to subscriptions, whose publisher may be silent for longer. */
+static bool may_have_witness_timeout(const struct node_need_scene *s)
+{
+    const usec_t has = s->n->obs.receiver_timeout;
+    return s->primary == s->node && has > 0 &&
+           (has == s->f->configured_receiver_timeout || has == USUAL_RECEIVER_TIMEOUT);
+}
+
+static enum node_fix fix_of_primary(struct node_repair *r, const struct node_need_scene *s)
+{
+    if (is_left_fenced(s))
+        return begin_sql(r, s, NODE_FIX_UNFENCE);
+    if (!may_have_witness_timeout(s) || s->f->now < r->reset_not_before)
+        return NODE_FIX_NONE;
+    /* The node may change its role at any moment. */
+    r->witness_not_before = 0;
+    r->reset_not_before = s->f->now + LONG_PAUSE;
+    return NODE_FIX_RESET_WITNESS;
+}
+
 int node_need_upstream(const struct node_repair *r, const struct node_repair_facts *f, int node)
 {
     /* node_command removes the old data of a new copy only while that streams from the primary. */
@@ -254,7 +277,7 @@ enum node_fix node_need_fix(struct node_repair *r, const struct node_repair_fact
     const bool takes_sql =
         s.n->health.verdict == HEALTH_OK && !has_bit(f->fixing, &s) && f->now >= r->sql_not_before;
     if (node == s.kept)
-        return takes_sql && is_left_fenced(&s) ? begin_sql(r, &s, NODE_FIX_UNFENCE) : NODE_FIX_NONE;
+        return takes_sql ? fix_of_primary(r, &s) : NODE_FIX_NONE;
     if (s.n->found || !node_need_may(&s, PROOF_FOLLOW, PROOF_DATA_ANY))
         return NODE_FIX_NONE;
     if (takes_sql && (lacks_fence(&s) || node_need_far_fence(r, &s)))
@@ -282,6 +305,7 @@ enum node_fix node_need_fix(struct node_repair *r, const struct node_repair_fact
         return NODE_FIX_NONE;
     /* No other fix has to wait for this one. */
     r->witness_not_before = f->now + LONG_PAUSE;
+    r->reset_not_before = 0;
     return NODE_FIX_WITNESS;
 }
 
@@ -293,7 +317,7 @@ void node_need_pause(struct node_repair *r, const struct view_node *n, usec_t no
 
 void node_need_reload(struct node_repair *r)
 {
-    r->rejoin_not_before = r->witness_not_before = 0;
+    r->rejoin_not_before = r->witness_not_before = r->reset_not_before = 0;
 }
 
 /* ---- needs ---- */

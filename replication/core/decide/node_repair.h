@@ -56,7 +56,7 @@ struct node_repair {
     /* Since when its site, a standby site, has no relay. */
     usec_t no_relay_at;
     /* The earliest times of the next fixes (node_need.h). */
-    usec_t sql_not_before, witness_not_before, rejoin_not_before;
+    usec_t sql_not_before, witness_not_before, reset_not_before, rejoin_not_before;
     bool rejoin_failed; /* the last rejoin_command did, and the node has not streamed since */
     enum { OLD_DATA_UNKNOWN = 0, OLD_DATA_NONE, OLD_DATA_POSSIBLE } old_data;
     bool copied;   /* the last rebuild has made its copy */
@@ -96,6 +96,8 @@ struct node_repair_facts {
     uint64_t misconfigured;
     const char *detached_host; /* in the primary_conninfo of a replica that tanist has detached */
     usec_t receiver_timeout;   /* the longest that a replica may have; 0: any */
+    /* The setting receiver_timeout, whatever the mode is. */
+    usec_t configured_receiver_timeout;
 
     usec_t now;
 };
