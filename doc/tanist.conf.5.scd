@@ -543,7 +543,7 @@ What happens when the primary is down\.
 	tanist acts as in mode follow when a node shows that another program manages the cluster (Patroni, CloudNativePG, pg\_auto\_failover, repmgr, Stolon, a cloud provider)\. on: tanist ignores these signs; two managers may then promote two nodes\.
 
 *receiver_timeout* (duration, 0 \.\. 1h; default 2s)
-	In mode automatic, wal\_receiver\_timeout of the replicas is lowered to this (ALTER SYSTEM)\. After half of it without a message a replica asks the primary for one, so it can confirm that the primary is alive when tanist cannot reach it\. 0: leave it as it is\.
+	In mode automatic, wal\_receiver\_timeout of the replicas is lowered to this (ALTER SYSTEM)\. After half of it without a message a replica asks the primary for one, so it can confirm that the primary is alive when tanist cannot reach it\. The value is taken back on the primary\. 0: leave it as it is\.
 
 *profile* (fast \| conservative; default fast)
 	fast: a refused connection needs one more probe, silence check\_misses of them\. conservative: twice as many unanswered probes, and a replica's confirmation that the primary is alive is valid three times as long\. In quorum mode a false alarm costs a pause, never data\.

@@ -203,8 +203,8 @@ static const struct conf_setting failover_rows[] = {
      .min = 0, .max = 3600 * USEC_PER_SEC, .flags = CONF_RELOAD,
      .doc = "In mode automatic, wal_receiver_timeout of the replicas is lowered to this (ALTER "
             "SYSTEM). After half of it without a message a replica asks the primary for one, so it "
-            "can confirm that the primary is alive when tanist cannot reach it. 0: leave it as it "
-            "is."},
+            "can confirm that the primary is alive when tanist cannot reach it. The value is taken "
+            "back on the primary. 0: leave it as it is."},
     {ROW(struct failover_conf, profile), .type = CONF_ENUM, .def = "fast", .values = profile_values,
      .flags = CONF_RELOAD,
      .doc = "fast: a refused connection needs one more probe, silence check_misses of them. "
