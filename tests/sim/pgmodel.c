@@ -1,11 +1,10 @@
 /* PostgreSQL as seen from outside: role, branch of history, WAL positions, streaming, promotion, crash, freeze. */
 #include <stdlib.h>
 #include <string.h>
-#include <sys/param.h>
 
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
-#include "replication/core/decide/slots.h"
+#include "probemodel.h"
 #include "sim.h"
 
 #define GAP                  (200 * SIM_MS) /* of silence ends "without a break" */
@@ -36,6 +35,7 @@ void sim_pg_init(struct sim *s)
             .replay_rate = 1 << 20,
             .next_xid = 700,
         };
+    sim_shown_init(s);
 }
 
 bool sim_pg_has(const struct sim_node *n, uint32_t branch, lsn_t lsn)
@@ -54,6 +54,7 @@ void sim_pg_crash(struct sim *s, int i)
     struct sim_node *n = &s->nodes[i];
     if (n->up && !n->starting && !n->recovery)
         sim_tx_end(s, i);
+    sim_shown_crash(s, i);
     if (n->up) {
         sim_probe_server_ended(s, i);
         n->down_at = s->now;
@@ -67,8 +68,6 @@ void sim_pg_crash(struct sim *s, int i)
         n->upstream = -1;
     n->leaving = n->disk_hangs = false;
     n->term = 0; /* the lock ends with its session */
-    if (n->recovery)
-        n->replay -= n->replay > 2000 ? sim_below(s, 1000) : 0;
 }
 
 void sim_pg_start(struct sim *s, int i)
@@ -193,6 +192,8 @@ static void stream_one(struct sim *s, int i)
     if (refused && connected(s, i, n->upstream)) {
         n->streaming = false;
         n->confirmed = 0;
+        if (works(u))
+            sim_shown_refuse(s, i);
         return;
     }
     if (refused || u->frozen || !connected(s, i, n->upstream)) {
@@ -229,9 +230,8 @@ static void stream_one(struct sim *s, int i)
         n->n_forks = u->n_forks;
         memcpy(n->forks, u->forks, sizeof(n->forks));
     }
-    n->flush = goal;
+    n->flush = n->confirmed = sim_shown_stream(s, i, goal);
     n->limit_in_wal = u->recovery ? u->limit_in_wal : u->limit;
-    n->receive = n->confirmed = goal;
 }
 
 void sim_pg_stream(struct sim *s)
@@ -243,7 +243,7 @@ void sim_pg_stream(struct sim *s)
             n->read_only |= n->late_fence_term >= n->term;
             n->late_fence_at = 0;
         }
-        if (!works(n) || !n->recovery)
+        if (!works(n) || !sim_shown_step(s, i) || !n->recovery)
             continue;
         if (n->upstream >= 0 && (n->streaming || !n->leaving))
             stream_one(s, i);
@@ -265,6 +265,7 @@ static void promoted(struct sim *s, struct sim_node *n)
     n->recovery = n->promoting = n->streaming = n->leaving = n->detached = false;
     n->paused_at = 0;
     n->upstream = -1;
+    sim_shown_promote(s, (int)(n - s->nodes));
     sim_tx_life(s, (int)(n - s->nodes), false);
 }
 
@@ -282,6 +283,7 @@ void sim_pg_event(struct sim *s, const struct sim_event *ev)
         if (!s->woken_at)
             s->woken_at = s->now;
         n->start_checkpoint = n->flush;
+        sim_shown_start(s, ev->a);
         if (!n->recovery)
             sim_tx_life(s, ev->a, true);
     } else if (n->promoting && n->limit_in_wal > n->limit) {
@@ -292,75 +294,6 @@ void sim_pg_event(struct sim *s, const struct sim_event *ev)
         sim_faults_promoted(s, ev->a);
     }
     sim_trace(s, "node %d %s", ev->a, ev->kind == SIM_EV_UP ? "is up" : "is promoted");
-}
-
-static void observe_replica(const struct sim *s, const struct sim_node *n, struct observation *o)
-{
-    o->receive_lsn = n->receive;
-    o->replay_lsn = n->replay;
-    o->unread_wal = !n->receive && n->replay < n->flush;
-    o->replay_paused = sim_cond_paused(n);
-    o->has_primary_conninfo = n->upstream >= 0 || n->detached;
-    if (n->upstream < 0 && n->detached)
-        (void)str_copy(o->primary_conninfo_host, sizeof(o->primary_conninfo_host), ACTIONS_NOWHERE);
-    if (n->use_slot)
-        slots_name(s->names.nodes[n - s->nodes].name, o->primary_slot);
-    if (n->upstream >= 0) {
-        (void)str_copy(o->primary_conninfo_host, sizeof(o->primary_conninfo_host), "node");
-        o->primary_conninfo_port = (uint16_t)(SIM_PORT + n->upstream);
-    }
-    o->control_timeline = n->timeline;
-    o->receiver = o->streaming = o->timeline_received = n->streaming;
-    if (!n->streaming)
-        return;
-    if (n->use_slot)
-        slots_name(s->names.nodes[n - s->nodes].name, o->receiver_slot);
-    (void)str_copy(o->sender_host, sizeof(o->sender_host), "node");
-    o->sender_port = (uint16_t)(SIM_PORT + n->upstream);
-    o->message_age_known = true;
-    o->message_age = s->now - n->heard_at;
-}
-
-void sim_pg_observe(struct sim *s, int i, struct observation *o)
-{
-    const struct sim_node *n = &s->nodes[i];
-    memset(o, 0, sizeof(*o));
-    if (!n->up) {
-        o->outcome = OBSERVE_REFUSED;
-        return;
-    }
-    if (n->starting) {
-        o->outcome = OBSERVE_STARTING;
-        (void)str_copy(o->sqlstate, sizeof(o->sqlstate), "57P03");
-        return;
-    }
-    o->outcome = OBSERVE_OK;
-    o->role = n->recovery ? ROLE_REPLICA : ROLE_PRIMARY;
-    o->system_identifier = SIM_SYSID;
-    o->timeline = n->timeline;
-    o->postmaster_start = (int64_t)n->incarnation;
-    o->clock = s->now;
-    o->server_version_num = 150000;
-    o->commit_flushes = true;
-    o->limits[0] = n->limit;
-    o->read_only = n->read_only;
-    (void)str_copy(o->synchronous_standby_names, sizeof(o->synchronous_standby_names),
-                   n->sync.text);
-    if (n->recovery) {
-        observe_replica(s, n, o);
-        return;
-    }
-    o->flush_lsn = o->insert_lsn = n->flush;
-    o->start_xid = n->start_xid;
-
-    o->start_checkpoint = n->start_checkpoint;
-    o->recovered_lsn = n->life_lsn;
-
-    o->lineage.timeline = n->timeline;
-    for (int k = 0; k < n->n_forks; k++)
-        if (n->forks[k].timeline != (k + 1 < n->n_forks ? n->forks[k + 1].timeline : n->timeline))
-            o->lineage.forks[o->lineage.n++] =
-                (struct timeline_fork){n->forks[k].timeline, n->forks[k].end};
 }
 
 /* A primary that is stopped sends its last checkpoint to those who hear it, unless it is killed before; it starts as a
@@ -405,6 +338,7 @@ bool sim_pg_act(struct sim *s, const struct failover_effect *fx)
         n->confirmed = 0;
     } else if (fx->kind == FX_CHECKPOINT) {
         n->start_checkpoint = 0;
+        sim_shown_checkpoint(s, fx->node);
     } else if (fx->kind == FX_END_SENDERS) {
         sim_cond_end_senders(s, fx->node);
     } else if (fx->kind == FX_STEP_DOWN) {
@@ -489,25 +423,4 @@ lsn_t sim_pg_confirmed_lsn(const struct sim *s, int i)
     const lsn_t now = quorum_lsn(s, i, &n->sync);
     const lsn_t before = s->now < n->sync_at ? quorum_lsn(s, i, &n->was_sync) : 0;
     return now > before ? now : before;
-}
-
-void sim_pg_peers(const struct sim *s, int i, struct observe_peers *out)
-{
-    out->n = 0;
-    out->more = false;
-    for (int j = 0; j < s->n_nodes; j++) {
-        const struct sim_node *r = &s->nodes[j];
-        if (!r->up || r->upstream != i || !r->streaming ||
-            (r->branch != s->nodes[i].branch && !r->misled))
-            continue;
-        struct observe_peer *p = &out->peers[out->n++];
-        *p = (struct observe_peer){.state = PEER_STREAMING,
-                                   .flush_lsn = r->confirmed,
-                                   .replay_lsn = MIN(r->replay, r->confirmed)};
-        const char *name = s->names.nodes[j].name;
-        if (r->app)
-            quorum_name(r->app, name, p->application_name);
-        else
-            (void)str_copy(p->application_name, sizeof(p->application_name), name);
-    }
 }

@@ -5,6 +5,7 @@
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
 #include "replication/monitor/name_watch.h"
+#include "probemodel.h"
 #include "sim.h"
 
 /* A probe is several statements. */
@@ -102,6 +103,19 @@ static void fail_probe(struct probe *p, enum observe_outcome outcome)
     p->result.slots.asked_at = 0;
 }
 
+/* As take_replica() in probe.c does it. The second connection can fail by itself. */
+static void identify_replica(struct sim *s, struct probe *p, int node)
+{
+    struct observation *o = &p->result.obs;
+    struct replica_identity answer;
+    if (!p->view || o->sent_at < p->identify_at ||
+        !replica_timeline_is_in_doubt(p->view, *p->index, o))
+        return;
+    if (!sim_pg_identify(s, node, &answer) || sim_chance(s, (uint32_t)s->loss_percent) ||
+        !replica_timeline_identify(o, &answer))
+        p->identify_at = o->sent_at + PROBE_IDENTIFY_AGAIN;
+}
+
 static void answer_probe(struct sim *s, struct probe *p, int node)
 {
     struct probe_result *r = &p->result;
@@ -112,6 +126,7 @@ static void answer_probe(struct sim *s, struct probe *p, int node)
     r->slots.asked_at = 0;
     if (r->obs.outcome != OBSERVE_OK)
         return;
+    identify_replica(s, p, node);
     sim_cond_beat(s, node, p->beat, &r->obs);
     sim_pg_peers(s, node, &r->peers);
     for (int k = 0; s->bug == SIM_BUG_COUNT_ALL && k < r->peers.n; k++)

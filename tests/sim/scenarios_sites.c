@@ -707,6 +707,7 @@ static bool promote_node_2_by_a_late_order(struct sim *s)
 static bool crash_node_2_after_the_move(struct sim *s)
 {
     if (west_member(s)->cluster->topo.writer != 2 || s->nodes[3].timeline != 2 ||
+        s->nodes[3].replay <= s->nodes[3].forks[0].end ||
         failover_running(&s->daemons[EAST].cluster->failover))
         return false;
     sim_pg_crash(s, 2);
