@@ -504,6 +504,32 @@ static void replica_is_compared_after_a_restart(void **state)
     }
 }
 
+/* pg2 shows timeline 1, which the primary has left at 5 MB, and more WAL than the primary has. */
+static void restart_takes_no_waiver_back(void **state)
+{
+    static const struct {
+        uint32_t timeline;
+        lsn_t start;
+        bool identified, waived;
+    } rows[] = {
+        {2, 10 * MB, true, true}, {2, 10 * MB, false, false}, {1, 10 * MB, true, false},
+        {0, 10 * MB, true, true}, {0, 10 * MB, false, false}, {0, 5 * MB, true, false},
+    };
+    for (size_t k = 0; k < ARRAY_LEN(rows); k++) {
+        assert_int_equal(setup(state), 0);
+        v.nodes[0].timeline = 2;
+        v.nodes[0].obs.lineage =
+            (struct timeline_history){.timeline = 2, .n = 1, .forks = {{1, 5 * MB}}};
+        coreview_replica(&v, 1, 0, 30 * MB, 30 * MB);
+        v.nodes[1].timeline = 1;
+        v.nodes[1].obs.timeline_received = false;
+        v.nodes[1].probed_lsn = 30 * MB;
+        v.nodes[1].identified_lsn = rows[k].identified ? 30 * MB : 0;
+        const struct history_mark due = {.lsn = rows[k].start, .timeline = rows[k].timeline};
+        assert_int_equal(history_is_waived(&v, 1, 0, &due), rows[k].waived);
+    }
+}
+
 static void replay_from_before_a_restart_ends_no_mark(void **state)
 {
     for (int since = 0; since <= 1; since++) {
@@ -662,6 +688,7 @@ int main(void)
         cmocka_unit_test_setup(primary_in_a_switch_is_discovered_and_adopted, setup),
         cmocka_unit_test_setup(protection, setup),
         cmocka_unit_test(replica_is_compared_after_a_restart),
+        cmocka_unit_test(restart_takes_no_waiver_back),
         cmocka_unit_test(replay_from_before_a_restart_ends_no_mark),
         cmocka_unit_test(missed_start_counts_from_the_record),
         cmocka_unit_test(promotion_before_the_comparison),

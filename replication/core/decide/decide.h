@@ -63,7 +63,7 @@ struct history_mark {
     lsn_t lsn;
     /* HISTORY_ABANDONED: the site that took over had this timeline up to `lsn`.
      * HISTORY_PROMOTED: a lost target was told to leave this timeline.
-     * HISTORY_UNCOMPARED: the node was last known before this timeline, on which the primary has restarted.
+     * HISTORY_UNCOMPARED: the primary has restarted on this timeline; 0: that is not recorded.
      * It is 0 for any other node. */
     uint32_t timeline;
 };

@@ -8,6 +8,7 @@
 #include "history_private.h"
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
+#include "replication/core/observe/replica_timeline.h"
 
 /* ---- the rule ---- */
 
@@ -123,11 +124,31 @@ void history_mark_lost_target(struct decide_memory *m, const char *node)
                      (struct history_mark){.history = HISTORY_PROMOTED, .timeline = m->timeline});
 }
 
+void history_mark_uncompared(struct decide_memory *m, const char *node, uint32_t timeline,
+                             lsn_t start)
+{
+    history_put_mark(
+        m, node,
+        (struct history_mark){.history = HISTORY_UNCOMPARED, .lsn = start, .timeline = timeline});
+}
+
 /* HISTORY_UNCOMPARED says only that a comparison is due, so any finding replaces it. */
 bool history_is_judged(const struct decide_memory *m, const char *node)
 {
     const struct history_mark *mark = history_mark_of(m, node);
     return mark && mark->history != HISTORY_UNCOMPARED;
+}
+
+bool history_is_waived(const struct view *v, int i, int primary, const struct history_mark *due)
+{
+    BUG_ON(i < 0 || i >= v->n_nodes || primary >= v->n_nodes);
+    lsn_t fork = 0;
+    if (due->timeline)
+        return replica_timeline_precedes(v, i, due->timeline);
+    /* Most marks of 0.5.0 have only the position of the restart. */
+    return primary >= 0 && replica_timeline_precedes(v, i, v->nodes[primary].timeline) &&
+           timeline_fork_point(&v->nodes[primary].obs.lineage, v->nodes[i].timeline, &fork) &&
+           fork < due->lsn;
 }
 
 void history_admit(struct decide_memory *m, const char *node)

@@ -43,6 +43,12 @@ const struct history_mark *history_mark_of(const struct decide_memory *m, const 
 /* Marks a node that was told to promote and has not been seen since, as HISTORY_PROMOTED. The mark also ends if the node answers as a
  * replica of m->timeline before a new primary is announced. */
 void history_mark_lost_target(struct decide_memory *m, const char *node);
+/* Marks a node as HISTORY_UNCOMPARED with a primary that has restarted at this position. */
+void history_mark_uncompared(struct decide_memory *m, const char *node, uint32_t timeline,
+                             lsn_t start);
+/* Returns true if the restart behind `due`, the HISTORY_UNCOMPARED mark of replica i, cannot concern it: all its WAL is known to be of
+ * timelines that had ended before. What ended them has given up the rest, or has left a mark of its own. `primary` may be -1. */
+bool history_is_waived(const struct view *v, int i, int primary, const struct history_mark *due);
 /* Sets the mark of a node. HISTORY_SHARED removes it. */
 void history_set_mark(struct decide_memory *m, const char *node, enum node_history history,
                       lsn_t lsn);

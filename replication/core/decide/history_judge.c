@@ -9,7 +9,6 @@
 #include "history_private.h"
 #include "replication/base/str.h"
 #include "replication/core/observe/manager_signs.h"
-#include "replication/core/observe/replica_timeline.h"
 
 /* What the rules look at. */
 struct trial {
@@ -40,13 +39,14 @@ static bool is_compared(const struct trial *t, int i, const struct history_mark 
     if (!n->seen || n->obs.sent_at < a->incarnation_since)
         return n->disk_timeline && n->disk_read_at >= a->incarnation_since &&
                was_replaced_before(t, n->disk_timeline, due);
-    if (n->obs.system_identifier != t->m->system_identifier || alias_of(t->v, i, t->announced) ||
-        replica_timeline_precedes(t->v, i, due->timeline))
+    if (n->obs.system_identifier != t->m->system_identifier || alias_of(t->v, i, t->announced))
         return true;
     if (n->obs.role == ROLE_PRIMARY)
         return was_replaced_before(t, n->timeline, due);
     if (n->obs.role != ROLE_REPLICA || n->obs.unread_wal)
         return false;
+    if (history_is_waived(t->v, i, t->rightful ? t->announced : -1, due))
+        return true;
     /* WAL that it has received and does not replay may be that of an earlier snapshot. */
     if (n->obs.replay_lsn <= due->lsn && n->obs.receive_lsn <= n->obs.replay_lsn)
         return true;
@@ -67,12 +67,13 @@ static bool mark_uncompared(const struct trial *t, uint32_t timeline, lsn_t star
         const struct history_mark *old = history_mark_of(t->m, n->name);
         if (i == t->announced || n->found)
             continue;
-        /* etcd does not record which nodes have followed the primary, and a new member has no journal that does. */
-        const bool was_behind = n->timeline < timeline && (n->timeline || !t->p->coordinated);
         const struct history_mark due = {
-            .history = HISTORY_UNCOMPARED, .lsn = start, .timeline = was_behind ? timeline : 0};
+            .history = HISTORY_UNCOMPARED, .lsn = start, .timeline = timeline};
         if (old && old->history == HISTORY_PROMOTED && old->lsn > start)
             history_set_mark(t->m, n->name, HISTORY_DIVERGED, old->lsn);
+        /* The earlier of two restarts counts. */
+        else if (old && old->history == HISTORY_UNCOMPARED && old->timeline > timeline)
+            history_mark_uncompared(t->m, n->name, timeline, MIN(old->lsn, start));
         else if (!old && !is_compared(t, i, &due))
             history_put_mark(t->m, n->name, due);
         else
@@ -102,7 +103,8 @@ static bool judge_restart(const struct trial *t)
 static bool judge_reused_position(const struct trial *t, int i)
 {
     const struct view_node *n = &t->v->nodes[i];
-    const struct history_mark due = {.history = HISTORY_UNCOMPARED, .lsn = t->v->reused.from};
+    const struct history_mark due = {
+        .history = HISTORY_UNCOMPARED, .lsn = t->v->reused.from, .timeline = t->m->timeline};
     if (!reused_lsns_contain(&t->v->reused, t->m->timeline, n->obs.replay_lsn) ||
         n->timeline != t->m->timeline || n->obs.role != ROLE_REPLICA || n->found ||
         t->p->mode == FAILOVER_FOLLOW || history_mark_of(t->m, n->name) || is_compared(t, i, &due))
@@ -118,11 +120,11 @@ static bool pass_mark_on(const struct trial *t)
     const struct history_mark *own = history_mark_of(t->m, a->name);
     if (!own || own->history != HISTORY_UNCOMPARED || !history_answers_as_primary(a, t->m))
         return false;
-    const lsn_t start = own->lsn;
+    const struct history_mark due = *own;
     const lsn_t fork = history_shared(t->v, t->announced, t->m->timeline - 1);
     history_set_mark(t->m, a->name, HISTORY_SHARED, 0);
-    if (!fork || fork > start)
-        (void)mark_uncompared(t, 0, start);
+    if (!fork || fork > due.lsn)
+        (void)mark_uncompared(t, due.timeline, due.lsn);
     return true;
 }
 

@@ -3,6 +3,8 @@
  * meanwhile, because nothing that it tells another replica confirms a commit. */
 #include "failover_run.h"
 
+#include <sys/param.h>
+
 #include "replication/base/bug.h"
 #include "replication/core/decide/history.h"
 
@@ -49,10 +51,13 @@ static void inherit_mark(const struct failover_ctx *c)
     const char *name = failover_run_node(c, c->f->candidate)->name;
     const struct history_mark *of = history_mark_of(m, failover_run_node(c, c->f->source)->name);
     const struct history_mark *own = history_mark_of(m, name);
-    if (!of || of->history != HISTORY_UNCOMPARED ||
-        (own && own->history == HISTORY_UNCOMPARED && own->lsn <= of->lsn))
+    if (!of || of->history != HISTORY_UNCOMPARED)
         return;
-    history_set_mark(m, name, HISTORY_UNCOMPARED, of->lsn);
+    if (!own || own->history != HISTORY_UNCOMPARED)
+        own = of;
+    else if (own->lsn <= of->lsn && own->timeline <= of->timeline)
+        return;
+    history_mark_uncompared(m, name, MIN(own->timeline, of->timeline), MIN(own->lsn, of->lsn));
     failover_run_journal(c, FAILOVER_CATCHUP);
 }
 

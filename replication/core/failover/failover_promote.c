@@ -387,7 +387,7 @@ static void set_target(const struct failover_ctx *c)
     /* The primary has restarted, and the candidate does not replay what it has received. So that primary may be a snapshot, and
      * nothing tells where the two histories part. The promotion passes this mark on to the other nodes. */
     if (mark && mark->history == HISTORY_UNCOMPARED && n->obs.replay_lsn < n->obs.receive_lsn)
-        history_set_mark(&f->memory, n->name, HISTORY_UNCOMPARED, 0);
+        history_mark_uncompared(&f->memory, n->name, mark->timeline, 0);
 }
 
 bool failover_promote_promoting(const struct failover_ctx *c)
