@@ -126,10 +126,12 @@ static void answer_hold(struct cluster *c, struct cluster_wait *w)
         return;
     const manager_done_cb done = w->done;
     w->done = NULL;
-    done(w->arg, &e,
-         w->drained && !e.code
-             ? "writes wait, and no node is promoted or repaired, until tanist hold off\n"
-             : "");
+    char text[CLUSTER_REPORT_MAX];
+    struct strbuf b;
+    strbuf_init(&b, text, sizeof(text));
+    if (w->drained && !e.code)
+        cluster_hold_describe(c, &b);
+    done(w->arg, &e, text);
 }
 
 void cluster_answer_waits(struct cluster *c, const struct err *e)

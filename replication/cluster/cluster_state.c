@@ -277,6 +277,7 @@ struct decide_policy cluster_policy(const struct cluster *c)
 {
     struct decide_policy p = c->policy.decide;
     p.deliberate = c->history.work_at != 0;
+    p.on_hold = (c->maintenance & MAINTENANCE_HOLD) != 0;
     p.coordinated = c->coord != NULL;
     return p;
 }

@@ -214,6 +214,20 @@ bool coord_barrier(const struct coord *c, uint64_t generation, usec_t now, const
     return !awaited && !may_miss_a_lease(c, now) && c->state.generation >= generation;
 }
 
+bool coord_undrained_are_silent(const struct coord *c, uint64_t generation, usec_t now,
+                                struct strbuf *silent)
+{
+    bool all = true;
+    for (int i = 0; i < c->n_members && c->policy.counted; i++) {
+        const struct coord_member *m = &c->members[i];
+        if (m->drained >= generation)
+            continue;
+        all = all && now - m->changed_at >= c->policy.lease_ttl;
+        strbuf_addf(silent, "%s%s", silent->n ? ", " : "", m->name);
+    }
+    return all;
+}
+
 usec_t coord_answered_at(const struct coord *c)
 {
     usec_t at = 0;

@@ -217,7 +217,7 @@ static void announced_gone(const struct scene *s, const struct decide_policy *p,
         answer(d, DECIDE_SUSPECT, s->announced, false);
         return;
     }
-    if (p->mode != FAILOVER_AUTOMATIC && !ours) {
+    if (p->on_hold || (p->mode != FAILOVER_AUTOMATIC && !ours)) {
         answer(d, DECIDE_DOWN_MANUAL, TOPO_NO_WRITER, true);
         return;
     }

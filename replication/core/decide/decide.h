@@ -44,6 +44,8 @@ struct decide_policy {
     struct quorum_policy quorum;
     bool planned;    /* work on the writer is under way (planned.h): its silence is no failure */
     bool deliberate; /* the operator works on the nodes, and may restore the writer (history.h) */
+    /* The cluster is on hold, so not even the end of an interrupted switchover promotes a node. */
+    bool on_hold;
     /* There are members, which may serve the primary while none of them leads. */
     bool coordinated;
     /* The nodes whose site may have taken over, because its etcd is silent. */
