@@ -275,6 +275,7 @@ static void check_promote(struct sim *s, struct sim_daemon *d, int node)
         sim_check_fail(s, "promote only after the journal", "journal has step %d target %s",
                        m->step, m->target);
     sim_check_others(s, d);
+    sim_hold_check_change(s, d, node, "promotion");
     sim_stop_check_promote(s, d, node);
     /* The order reaches only the postmaster that was probed. */
     if (s->history.tampered && !seen_as_is(s, d, node)) {
@@ -367,6 +368,7 @@ void sim_check_start(struct sim *s, struct sim_daemon *d, enum failover_kind kin
 void sim_check_ack(struct sim *s, struct sim_daemon *d, const struct sim_ack *a)
 {
     struct sim_check *c = &s->check;
+    sim_hold_check_commit(s, d);
     if (a->epoch < SIM_EPOCHS_MAX) {
         int *acks = &d->seen.epoch_acks[a->epoch];
         if (*acks && *acks != a->node + 1)
@@ -481,6 +483,7 @@ void sim_check_end(struct sim *s)
 {
     const struct cluster *c = sim_leader(s)->cluster;
     const int w = c->topo.writer;
+    sim_protections_check_end(s);
     if (sim_node_repair_missing(s) >= 0)
         sim_check_fail(s, "in the end node_command has brought every node back", "node %d",
                        sim_node_repair_missing(s));

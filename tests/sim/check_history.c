@@ -88,6 +88,7 @@ void sim_history_logged(struct sim *s, const char *event, const struct log_kv *k
         sim_history_give_up(s, chosen);
         sim_check_give_up(s, chosen);
         s->check.forced |= BIT(chosen);
+        s->protections.exempt = true;
         if (s->check.newest_writer >= 0 && s->check.newest_writer != chosen)
             s->check.unrevoked[s->nodes[s->check.newest_writer].branch] = true;
     }

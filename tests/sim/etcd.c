@@ -399,6 +399,11 @@ static int find_member(const struct sim_picture *p, int daemon)
 
 /* An operator tidies up: the key of a daemon is gone. That is also how a change of settings is forced, so the key of t0, whose file
  * is always right, stays while another file is wrong. */
+bool sim_etcd_has_member(const struct sim *s, int daemon)
+{
+    return find_member(&s->store.now[active_site(s)], daemon) >= 0;
+}
+
 void sim_etcd_delete(struct sim *s, int daemon)
 {
     struct sim_picture *p = &s->store.now[active_site(s)];

@@ -146,6 +146,8 @@ void sim_etcd_connect(const struct sim *s, struct sim_daemon *d);
 
 void sim_etcd_event(struct sim *s, const struct sim_event *ev);
 void sim_etcd_lag(struct sim *s, bool on);
+/* Returns true if the active etcd has a key of that daemon. */
+bool sim_etcd_has_member(const struct sim *s, int daemon);
 void sim_etcd_delete(struct sim *s, int daemon);
 void sim_etcd_restore(struct sim *s);
 void sim_etcd_clear(struct sim *s);

@@ -16,6 +16,8 @@ enum sim_excuse {
     EXCUSE_UNREVOKED,
     EXCUSE_REATTACHED,
     EXCUSE_LATE_ANSWER,
+    /* For a commit during a hold. */
+    EXCUSE_SILENT_IN_HOLD,
     /* For the answer to a commit in doubt. */
     EXCUSE_DOUBT,
     /* For a replica that is read although it has another history. */

@@ -30,11 +30,11 @@ void sim_history_init(struct sim *s)
 {
     struct sim_history *h = &s->history;
     prng_init(&h->prng, s->seed ^ UINT64_C(0x686973746f7279));
-    const bool wanted =
-        s->bug ? (sim_bug_needs(s->bug) & NEEDS_HISTORY) != 0 : chance(s, s->aimed.on ? 60 : 40);
+    const uint32_t percent = s->power.step ? 25 : s->aimed.on ? 70 : 45;
+    const bool wanted = s->bug ? (sim_bug_needs(s->bug) & NEEDS_HISTORY) != 0 : chance(s, percent);
     h->on = wanted && s->n_nodes > 1 && s->mode != FAILOVER_FOLLOW && !s->layout.zones_only &&
             !s->roll_limit && s->found < 0 && !s->sites.takes_over;
-    h->only = h->on && chance(s, 40) && !s->aimed.on;
+    h->only = h->on && chance(s, 40) && !s->aimed.on && !s->power.step;
     h->step_at = some_ms(s, 4000, 10000);
 }
 
@@ -171,8 +171,9 @@ static usec_t step_restore(struct sim *s, struct sim_history *h)
         s->operator.maintenance = true;
         return some_ms(s, 1000, 2000);
     }
-    if (h->step == 2 && leader && leader->cluster->maintenance && !snapshot.recovery &&
-        leader->cluster->topo.writer == h->node && !failover_running(&leader->cluster->failover)) {
+    if (h->step == 2 && leader && (leader->cluster->maintenance & MAINTENANCE_ON) &&
+        !snapshot.recovery && leader->cluster->topo.writer == h->node &&
+        !failover_running(&leader->cluster->failover)) {
         sim_history_restore(s, h->node);
         return some_ms(s, 3200, 6000);
     }

@@ -49,8 +49,6 @@ struct sim_history {
     long removals, choices;
     /* A primary from a snapshot has acknowledged a commit. */
     bool snapshot_served;
-    /* The operator had to rebuild a node that was protected after an ordinary restart. */
-    bool needless_protection;
     /* Replicas that were detached when their snapshot came back, since a primary was last announced. */
     uint64_t reattached;
 };

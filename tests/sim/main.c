@@ -157,8 +157,9 @@ struct sums {
     long runs, acks, failovers, switchovers, promotions, kept, gave_up, lost, restores;
     long doubts, committed, not_committed, unknown, wrong;
     long zones_lost, yields, fetches, moves, etcd_moves, takeovers;
-    long history_faults[HISTORY_FAULT_NR], removals, choices, snapshots_served, needless;
-    long excused[EXCUSE_NR];
+    long history_faults[HISTORY_FAULT_NR], removals, choices, snapshots_served;
+    long after_failover, after_switchover, holds_asked, holds_confirmed;
+    long excused[EXCUSE_NR], protected[PROTECTION_NR];
 };
 
 static void add(struct sums *t, const struct sim_check *c)
@@ -208,7 +209,12 @@ static bool run_seeds(const struct options *o, struct sums *t)
         t->removals += sim.history.removals;
         t->choices += sim.history.choices;
         t->snapshots_served += sim.history.snapshot_served;
-        t->needless += sim.history.needless_protection;
+        for (int p = 0; p < PROTECTION_NR; p++)
+            t->protected[p] += sim.protections.counts[p];
+        t->after_failover += sim.power.after_failover;
+        t->after_switchover += sim.power.after_switchover;
+        t->holds_asked += sim.hold.asked;
+        t->holds_confirmed += sim.hold.confirmed;
         if (!ok && !o->go_on)
             return false;
         if (!ok)
@@ -237,8 +243,14 @@ static void print_sums(const struct sums *t, const char *prefix)
            t->history_faults[HISTORY_FAULT_PROMOTION], t->history_faults[HISTORY_FAULT_RESTORE],
            t->history_faults[HISTORY_FAULT_RESTART]);
     printf("%s%ld repairs removed commits that were given up, %ld histories chosen by hand, %ld "
-           "snapshots served, %ld runs protected a node needlessly\n",
-           prefix, t->removals, t->choices, t->snapshots_served, t->needless);
+           "snapshots served\n",
+           prefix, t->removals, t->choices, t->snapshots_served);
+    printf(
+        "%s%ld cold boots soon after a failover, %ld after a switchover; %ld of %ld holds began\n",
+        prefix, t->after_failover, t->after_switchover, t->holds_confirmed, t->holds_asked);
+    for (int p = 1; p < PROTECTION_NR; p++)
+        printf("%sexcused: %ld %s\n", prefix, t->protected[p],
+               sim_protection_text((enum sim_protection)p));
     for (int e = 1; e < EXCUSE_NR; e++)
         printf("%sexcused: %ld %s\n", prefix, t->excused[e], sim_excuse_text((enum sim_excuse)e));
 }
@@ -256,6 +268,8 @@ static bool bug_is_found(enum sim_bug bug)
     /* These break several rules, and are there to prove this one. */
     const char *rule = bug == SIM_BUG_NO_MINIMUM            ? "I3:"
                        : bug == SIM_BUG_NO_WITHHOLDING      ? "I8:"
+                       : bug == SIM_BUG_FORGETS_WAIVER      ? "I11:"
+                       : sim_bug_needs(bug) & NEEDS_HOLD    ? "I12:"
                        : sim_bug_needs(bug) & NEEDS_HISTORY ? "I10:"
                                                             : "";
     const struct options o = {.run.bug = bug};

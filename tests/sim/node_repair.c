@@ -20,12 +20,13 @@ static bool goes_wrong(struct sim *s, uint32_t percent)
 void sim_node_repair_init(struct sim *s)
 {
     prng_init(&s->repair.prng, s->seed ^ UINT64_C(0x726570616972));
-    const bool wanted = below(s, 100) < 25 || s->bug == SIM_BUG_START_RACES ||
-                        s->bug == SIM_BUG_START_REPLACED || s->bug == SIM_BUG_CLONE_RUNNING;
+    const bool wanted = below(s, 100) < (s->power.step ? 75 : 25) ||
+                        s->bug == SIM_BUG_START_RACES || s->bug == SIM_BUG_START_REPLACED ||
+                        s->bug == SIM_BUG_CLONE_RUNNING;
     s->repair.alone = wanted && !(sim_bug_needs(s->bug) & NEEDS_NO_STOP) &&
                       s->mode != FAILOVER_FOLLOW && !s->layout.zones_only && !s->roll_limit &&
                       s->found < 0;
-    s->repair.on = s->repair.alone || s->history.on ||
+    s->repair.on = s->repair.alone || s->history.on || s->power.step ||
                    (s->step_down == STEP_DOWN_STOP && s->mode != FAILOVER_FOLLOW);
     s->repair.strike_at = (4 + (usec_t)below(s, 20)) * SIM_SEC;
 }
@@ -252,6 +253,9 @@ struct node_command *__wrap_node_command_start(uv_loop_t *loop,
               j->action == NODE_ACTION_START_PRIMARY ? " primary" : "", i);
     sim_found_check_order(s, &(struct failover_effect){.node = i, .to = j->primary});
     sim_sites_check_order(s, d, &(struct failover_effect){.node = i, .to = j->primary});
+    /* A rebuild goes on during a hold, up to the removal of the old data. */
+    if (!node_repair_rebuilding(&c->nodes[i]->repair) && j->action != NODE_ACTION_DISCARD)
+        sim_hold_check_change(s, d, i, node_report_action_name(j->action));
     if (j->action == NODE_ACTION_RESTART)
         sim_roll_check_restart(s, d, i);
     return j;
@@ -362,7 +366,7 @@ void sim_node_repair_tick(struct sim *s)
 {
     if (!s->repair.on)
         return;
-    if (s->repair.alone && !s->healed && !s->store_only && !s->history.only)
+    if (s->repair.alone && !s->healed && !s->store_only && !s->history.only && !s->power.step)
         strike(s);
     for (int i = 0; i < s->n_nodes; i++) {
         if (s->repair.boot_at[i] && s->now >= s->repair.boot_at[i]) {

@@ -61,8 +61,8 @@ static void copy_diverged_by_hand(struct sim *s, const struct cluster *c, int i)
 {
     const int primary = c->decision.kept;
     if (c->view.nodes[i].history == HISTORY_DIVERGED && primary >= 0 && s->nodes[i].recovery &&
-        s->nodes[i].upstream != primary && !failover_running(&c->failover)) {
-        s->history.needless_protection = true;
+        s->nodes[i].upstream != primary && !failover_running(&c->failover) &&
+        sim_protections_excuse(s, i)) {
         sim_history_allow_time(s);
         sim_pg_rebuild(s, i, primary);
     }
@@ -95,13 +95,12 @@ static void rebuild_protected(struct sim *s, struct sim_daemon *leader)
         if (!s->repair.on)
             copy_diverged_by_hand(s, c, i);
         if (c->view.nodes[i].history == HISTORY_SHARED ||
-            (state != NODE_REPAIR_PROTECTED && state != NODE_REPAIR_NEEDS_REBUILD))
+            (state != NODE_REPAIR_PROTECTED && state != NODE_REPAIR_NEEDS_REBUILD) ||
+            !sim_protections_excuse(s, i))
             continue;
         /* The quorum may need the node, so writes have waited for the operator. */
-        if (c->view.nodes[i].history == HISTORY_UNCOMPARED) {
-            s->history.needless_protection |= !s->history.tampered;
+        if (c->view.nodes[i].history == HISTORY_UNCOMPARED)
             sim_history_allow_time(s);
-        }
         sim_operator_rebuild(s, leader, i);
     }
 }
@@ -169,7 +168,7 @@ void sim_operator_tick(struct sim *s)
             sim_operator_command(s, d, wanted ? MANAGER_DRAIN : MANAGER_UNDRAIN, i);
     }
     const bool maintenance = s->operator.maintenance || s->now<s->aimed.maintenance_until;
-    if (maintenance != d->cluster->maintenance)
+    if (maintenance != ((d->cluster->maintenance & MAINTENANCE_ON) != 0))
         sim_operator_command(s, d, maintenance ? MANAGER_MAINTENANCE_ON : MANAGER_MAINTENANCE_OFF,
                              -1);
     if (s->operator.switchover)

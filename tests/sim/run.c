@@ -74,7 +74,10 @@ static void step_models(struct sim *s)
     sim_layout_tick(s);
     sim_sites_tick(s);
     sim_excuses_tick(s);
+    sim_protections_tick(s);
     sim_history_tick(s);
+    sim_power_tick(s);
+    sim_hold_tick(s);
     sim_operator_tick(s);
     for (int i = 0; s->store.on && i < s->n_daemons; i++) {
         sim_files_tick(s, &s->daemons[i]);
@@ -236,8 +239,10 @@ static void init_models(struct sim *s)
     sim_roll_init(s);
     sim_slots_init(s);
     sim_shares_init(s);
+    sim_power_init(s);
     sim_history_init(s);
     sim_node_repair_init(s);
+    sim_hold_init(s);
     if (s->store.on)
         sim_etcd_init(s);
 }

@@ -11,8 +11,8 @@
 const struct sim_scenario *sim_scenario_at(int k)
 {
     static const struct sim_scenario *const lists[] = {
-        sim_failover_scenarios, sim_promotion_scenarios, sim_site_scenarios, sim_snapshot_scenarios,
-        sim_command_scenarios};
+        sim_failover_scenarios, sim_promotion_scenarios, sim_site_scenarios,
+        sim_snapshot_scenarios, sim_command_scenarios,   sim_power_scenarios};
     for (size_t i = 0; i < ARRAY_LEN(lists); i++)
         for (const struct sim_scenario *c = lists[i]; c->name; c++)
             if (k-- == 0)
@@ -43,6 +43,8 @@ void sim_scenario_init(struct sim *s)
     prng_init(&s->history.prng, s->seed);
     sim_node_repair_init(s);
     s->repair.alone = false;
+    sim_hold_init(s);
+    s->hold.on = false;
     if (c->configure)
         c->configure(s);
     if (s->store.on)

@@ -40,6 +40,7 @@ struct sim_script {
 /* scenarios_*.c: the failures that seeds have found, each reduced to the steps that cause it. A row without a name ends a list. */
 extern const struct sim_scenario sim_command_scenarios[];
 extern const struct sim_scenario sim_failover_scenarios[];
+extern const struct sim_scenario sim_power_scenarios[];
 extern const struct sim_scenario sim_promotion_scenarios[];
 extern const struct sim_scenario sim_site_scenarios[];
 extern const struct sim_scenario sim_snapshot_scenarios[];

@@ -79,6 +79,7 @@ static bool mark_node_2_while_hidden(struct sim *s)
     if (seen_by(first_leader(s), 2)->health.verdict != HEALTH_DOWN)
         return false;
     history_set_mark(&c->memory, s->names.nodes[2].name, HISTORY_DIVERGED, s->nodes[2].flush);
+    s->protections.exempt = true;
     sim_pg_rebuild(s, 2, 0);
     return true;
 }

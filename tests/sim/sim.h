@@ -18,6 +18,9 @@
 #include "event.h"
 #include "excuses.h"
 #include "history.h"
+#include "hold.h"
+#include "power.h"
+#include "protections.h"
 #include "scenario.h"
 #include "shares.h"
 #include "sites.h"
@@ -177,8 +180,11 @@ enum sim_bug {
     SIM_BUG_TRUSTS_SNAPSHOT, /* a primary that has restarted is not compared with what it had */
     SIM_BUG_TRUSTS_RESTART, /* replicas that were away at that time are not compared with it later */
     SIM_BUG_NO_MINIMUM,     /* what the quorum has replayed is not remembered */
-    SIM_BUG_NO_WITHHOLDING, /* a replica that has missed a restart streams before it is compared */
-    SIM_BUG_LATE_FENCE,     /* the end of a fence does not wait for the fence */
+    SIM_BUG_NO_WITHHOLDING,  /* a replica that has missed a restart streams before it is compared */
+    SIM_BUG_LATE_FENCE,      /* the end of a fence does not wait for the fence */
+    SIM_BUG_FORGETS_WAIVER,  /* a restart protects a replica whose timeline a failover has ended */
+    SIM_BUG_EARLY_HOLD,      /* hold on returns before the workers have drained */
+    SIM_BUG_REPAIRS_IN_HOLD, /* node_command works during a hold */
 
     /* of several daemons */
     SIM_BUG_LATE_WRITE_LEASE,   /* a write lease is counted from the answer */
@@ -445,6 +451,9 @@ struct sim {
     struct sim_history history;
     struct sim_excuses excuses;
     struct sim_aimed aimed;
+    struct sim_power power;
+    struct sim_hold hold;
+    struct sim_protections protections;
     struct sim_check check;
     struct sim_operator operator;
     enum failover_mode mode;
@@ -717,6 +726,9 @@ enum sim_need {
     NEEDS_HISTORY = 64,
     NEEDS_SITES = 128,
     NEEDS_AIM = 256,
+    /* power.c and hold.c. */
+    NEEDS_POWER = 512,
+    NEEDS_HOLD = 1024,
 };
 /* Returns a set of these. */
 unsigned sim_bug_needs(enum sim_bug b);

@@ -1,0 +1,162 @@
+/* Scenarios of power losses and holds. */
+#include "replication/cluster/cluster_quorum.h"
+#include "scenario_steps.h"
+
+static bool quorum_is_safe(struct sim *s)
+{
+    const struct sim_daemon *d = sim_operator_leader(s);
+    return d && !failover_running(&d->cluster->failover) &&
+           (!s->quorum.k || cluster_quorum_safe(d->cluster) == QUORUM_OK);
+}
+
+/* ---- A failover gives up a large transaction. All hosts lose power before the old primary is back. ---- */
+
+static void leave_starts_to_tanist(struct sim *s)
+{
+    s->repair.alone = true;
+}
+
+static bool lose_primary_with_unsent_wal(struct sim *s)
+{
+    if (!quorum_is_safe(s) || !has_waited(s, SIM_SEC))
+        return false;
+    sim_power_lose_primary(s, s->check.newest_writer);
+    return true;
+}
+
+static bool lose_all_power(struct sim *s)
+{
+    if (!quorum_is_safe(s) || !has_waited(s, SIM_SEC))
+        return false;
+    for (int i = 0; i < s->n_nodes; i++)
+        power_off(s, i);
+    for (int i = 0; i < s->n_daemons; i++)
+        sim_daemon_crash(s, &s->daemons[i]);
+    return true;
+}
+
+/* Another member leads after the boot, if there is one. It starts the former primaries as replicas. */
+static bool boot_all_hosts(struct sim *s)
+{
+    for (int i = 0; i < s->n_nodes; i++)
+        sim_node_repair_boot(s, i);
+    for (int i = 0; i < s->n_daemons; i++)
+        sim_push(s, i == s->script.member ? SIM_MS : 6 * SIM_SEC,
+                 (struct sim_event){.kind = SIM_EV_RESTART, .daemon = i});
+    return true;
+}
+
+static bool all_replicas_stream(struct sim *s)
+{
+    int streaming = 0;
+    for (int i = 0; i < s->n_nodes; i++)
+        streaming += s->nodes[i].streaming;
+    return streaming == s->n_nodes - 1;
+}
+
+/* ---- holds ---- */
+
+static bool begin_hold(struct sim *s)
+{
+    if (!quorum_is_safe(s))
+        return false;
+    s->hold.at = s->now + 20 * SIM_SEC;
+    sim_hold_ask(s, sim_leader(s));
+    return true;
+}
+
+static bool hold_has_begun(struct sim *s)
+{
+    return s->hold.state == HOLD_CONFIRMED;
+}
+
+static bool hold_has_ended(struct sim *s)
+{
+    return s->hold.state == HOLD_UNWANTED;
+}
+
+/* ---- A switchover was aborted after its order to stop. During a later hold the primary runs as a replica. ---- */
+
+static bool abort_switchover_in_the_stop(struct sim *s)
+{
+    const struct cluster *c = first_leader(s)->cluster;
+    s->operator.switchover = !c->past.ended_at && !failover_running(&c->failover);
+    struct node_command *stop = &s->repair.jobs[s->script.leader][0];
+    if (stop->action != NODE_ACTION_STOP)
+        return false;
+    stop->result = NODE_RESULT_FAILED;
+    return true;
+}
+
+static bool restart_node_0_as_a_replica(struct sim *s)
+{
+    sim_pg_crash(s, 0);
+    s->nodes[0].recovery = true;
+    s->nodes[0].replay = s->nodes[0].flush;
+    sim_pg_start(s, 0);
+    return true;
+}
+
+/* ---- In quorum mode a member writes without etcd, so it misses the hold. ---- */
+
+static bool cut_member_from_etcd(struct sim *s)
+{
+    set_cut(s, member(s), SIM_STORE_END, true);
+    return true;
+}
+
+static bool reconnect_member_after_2_s(struct sim *s)
+{
+    set_cut(s, member(s), SIM_STORE_END, !has_waited(s, 2 * SIM_SEC));
+    return has_waited(s, 2 * SIM_SEC);
+}
+
+static bool hold_names_nobody(struct sim *s)
+{
+    return hold_has_begun(s) && !s->hold.named;
+}
+
+static bool hold_names_the_member(struct sim *s)
+{
+    return hold_has_begun(s) && s->hold.named == BIT(s->script.member);
+}
+
+const struct sim_scenario sim_power_scenarios[] = {
+    {.name = "cold-boot-after-a-failover",
+     .nodes = 3,
+     .daemons = 3,
+     .quorum = 1,
+     .configure = leave_starts_to_tanist,
+     .steps = {lose_primary_with_unsent_wal, node_1_is_announced, lose_all_power, boot_all_hosts,
+               all_replicas_stream}},
+    {.name = "cold-boot-without-etcd",
+     .nodes = 3,
+     .daemons = 1,
+     .quorum = 1,
+     .configure = leave_starts_to_tanist,
+     .steps = {lose_primary_with_unsent_wal, node_1_is_announced, lose_all_power, boot_all_hosts,
+               all_replicas_stream}},
+    {.name = "cold-boot-after-two-failovers",
+     .nodes = 4,
+     .daemons = 2,
+     .configure = leave_starts_to_tanist,
+     .steps = {lose_primary_with_unsent_wal, node_1_is_announced, lose_primary_with_unsent_wal,
+               node_2_is_announced, lose_all_power, boot_all_hosts, all_replicas_stream}},
+    {.name = "hold-after-an-aborted-switchover",
+     .nodes = 3,
+     .daemons = 1,
+     .steps = {abort_switchover_in_the_stop, begin_hold, hold_has_begun,
+               restart_node_0_as_a_replica, hold_has_ended, node_1_is_announced}},
+    {.name = "hold-waits-for-a-member-without-etcd",
+     .nodes = 3,
+     .daemons = 2,
+     .quorum = 1,
+     .steps = {quorum_is_safe, cut_member_from_etcd, begin_hold, reconnect_member_after_2_s,
+               hold_names_nobody}},
+    {.name = "hold-names-a-silent-member",
+     .nodes = 3,
+     .daemons = 2,
+     .quorum = 1,
+     .steps = {quorum_is_safe, cut_member_from_etcd, begin_hold, hold_names_the_member}},
+    {0},
+};
