@@ -63,11 +63,13 @@ static void note_primary(struct sim *s, int i)
     struct sim_watched_node *w = &p->nodes[i];
     const bool restarted = w->incarnation && w->incarnation != n->incarnation &&
                            n->timeline >= durable_record(s)->timeline;
+    /* The old primary may restart between a promotion and its record. */
+    const bool succeeds = w->branch != n->branch || i == p->target - 1;
     p->site[n->branch] = s->names.nodes[i].site;
     for (int k = 0; k < s->n_nodes; k++) {
         if (k != i && restarted)
             keep_oldest(&p->nodes[k].unwatched, n->timeline);
-        if (w->branch != n->branch) {
+        if (succeeds) {
             keep_oldest(&p->nodes[k].successor_unwatched, w->unwatched);
             keep_oldest(&p->nodes[k].successor_unwatched, w->successor_unwatched);
         }
@@ -115,6 +117,16 @@ static void watch_replica(struct sim *s, int i, int primary)
     }
 }
 
+/* Failsafe mode lets clients write to a restarted primary that the record does not know yet. */
+static bool serves_unjudged(const struct sim *s, int primary)
+{
+    bool failsafe = false;
+    for (int i = 0; i < s->n_daemons && s->store.on && !s->quorum.k; i++)
+        failsafe |= s->store.failsafe[i].on && !sim_daemon_leads(&s->daemons[i]) &&
+                    s->daemons[i].alive && s->daemons[i].cluster->topo.writer == primary;
+    return failsafe && durable_record(s)->writer_start != (int64_t)s->nodes[primary].incarnation;
+}
+
 void sim_protections_tick(struct sim *s)
 {
     struct sim_protections *p = &s->protections;
@@ -130,6 +142,8 @@ void sim_protections_tick(struct sim *s)
         /* A candidate fetches WAL from another replica. */
         else if (n->streaming && n->upstream >= 0 && s->nodes[n->upstream].recovery)
             keep_oldest(&w->unwatched, p->nodes[n->upstream].unwatched);
+        if (n->recovery && w->incarnation != n->incarnation && n->timeline == p->unjudged)
+            keep_oldest(&w->unwatched, n->timeline);
         w->incarnation = n->incarnation;
         w->branch = n->branch;
     }
@@ -137,6 +151,8 @@ void sim_protections_tick(struct sim *s)
         p->recorded[s->nodes[writer].branch] = true;
     p->target = view_find(&s->names, m->target) + 1;
     const int primary = recorded_primary(s);
+    if (primary >= 0 && serves_unjudged(s, primary))
+        p->unjudged = s->nodes[primary].timeline;
     for (int i = 0; i < s->n_nodes; i++)
         watch_replica(s, i, primary);
 }

@@ -7,7 +7,8 @@
  *   - The node's timeline is in the primary's past, and no failover has left the node's site since.
  *   - The record named the target of the failover that ended the timeline, until it named that node as the primary.
  *   - After each restart of a primary on that timeline or an earlier one, a leader has watched the node replay the primary's WAL. It
- *     has also watched each node that was promoted later.
+ *     has also watched each node that became the recorded primary later.
+ *     If the restarted primary has served without a leader, each later restart of a replica on its timeline counts too.
  *   - The node shows its timeline: it is no replica, or the monitoring role may run IDENTIFY_SYSTEM.
  *
  * The model decides that from its own nodes, from the record, and from the answers that probes have brought to the leader. */
@@ -42,6 +43,8 @@ struct sim_protections {
         usec_t since;
         lsn_t goal;
     } nodes[SIM_NODES_MAX];
+    /* The last timeline whose restarted primary has served without a leader; 0: none. */
+    uint32_t unjudged;
     /* The target in the record of the last step, + 1. */
     int target;
     /* By branch: a recorded failover has begun it; its primary was at this site. */
