@@ -768,6 +768,9 @@ static void withheld_slot_returns_after_the_comparison(void **state)
     assert_int_equal(slots_withheld_state(&look, 1), NODE_SLOT_DIVERGED);
     v.nodes[1].streamed_at = look.now;
     assert_true(renames());
+    v.nodes[1].history = HISTORY_DIVERGED;
+    assert_false(renames());
+    v.nodes[1].history = HISTORY_UNCOMPARED;
     v.nodes[1].streamed_at = 0;
     v.nodes[1].obs.restores = true;
     assert_true(renames());

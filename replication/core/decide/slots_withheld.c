@@ -15,9 +15,11 @@ static bool depends_on_slot(const struct slots_look *l, int node)
 {
     const struct view_node *n = &l->view->nodes[node], *primary = &l->view->nodes[l->primary];
     const int source = view_pointed_at(l->view, node);
+    /* A receiver shows "streaming" for a moment even if its slot is missing, so that overrules no finding. */
+    const bool has_streamed = n->history != HISTORY_DIVERGED &&
+                              (n->obs.streaming || n->streamed_at > primary->incarnation_since);
     return view_of_cluster(n, primary->obs.system_identifier) && n->obs.role == ROLE_REPLICA &&
-           n->timeline == primary->timeline && !n->obs.streaming &&
-           n->streamed_at <= primary->incarnation_since && !n->obs.restores &&
+           n->timeline == primary->timeline && !has_streamed && !n->obs.restores &&
            strcmp(n->obs.primary_slot, l->names[node]) == 0 && (source < 0 || source == l->primary);
 }
 
