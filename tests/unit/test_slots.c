@@ -766,11 +766,15 @@ static void withheld_slot_returns_after_the_comparison(void **state)
     assert_int_equal(slots_withheld_state(&look, 1), NODE_SLOT_WITHHELD);
     pass(1);
     assert_int_equal(slots_withheld_state(&look, 1), NODE_SLOT_DIVERGED);
-    v.nodes[1].streamed_at = look.now;
-    assert_true(renames());
+    /* A receiver shows this for a moment, before the primary refuses its missing slot. */
+    v.nodes[1].obs.streaming = true;
+    assert_int_equal(slots_withheld_state(&look, 1), NODE_SLOT_WITHHELD);
     v.nodes[1].history = HISTORY_DIVERGED;
     assert_false(renames());
     v.nodes[1].history = HISTORY_UNCOMPARED;
+    v.nodes[1].obs.streaming = false;
+    v.nodes[1].streamed_at = look.now;
+    assert_true(renames());
     v.nodes[1].streamed_at = 0;
     v.nodes[1].obs.restores = true;
     assert_true(renames());

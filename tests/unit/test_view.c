@@ -144,6 +144,23 @@ static void since_when_a_primary(void **state)
     assert_true(v.nodes[1].primary_since == 0);
 }
 
+static void only_new_wal_shows_a_stream(void **state)
+{
+    (void)state;
+    struct health_policy p;
+    health_policy_default(&p);
+    coreview_make(&v, 2, 1000);
+    struct observation o = v.nodes[1].obs;
+    (void)view_observe(&v, 1, &p, &o);
+    o.sent_at = o.received_at = 2000;
+    (void)view_observe(&v, 1, &p, &o);
+    assert_true(v.nodes[1].streamed_at < 2000);
+    o.sent_at = o.received_at = 3000;
+    o.receive_lsn++;
+    (void)view_observe(&v, 1, &p, &o);
+    assert_int_equal(v.nodes[1].streamed_at, 2000);
+}
+
 static void timeline_is_not_forgotten(void **state)
 {
     (void)state;
@@ -271,6 +288,7 @@ int main(void)
         cmocka_unit_test(standstill),
         cmocka_unit_test(paused),
         cmocka_unit_test(since_when_a_primary),
+        cmocka_unit_test(only_new_wal_shows_a_stream),
         cmocka_unit_test(timeline_is_not_forgotten),
         cmocka_unit_test(timeline_is_recalled),
         cmocka_unit_test(lag_follows_the_writer),

@@ -15,12 +15,10 @@ static bool depends_on_slot(const struct slots_look *l, int node)
 {
     const struct view_node *n = &l->view->nodes[node], *primary = &l->view->nodes[l->primary];
     const int source = view_pointed_at(l->view, node);
-    /* A receiver shows "streaming" for a moment even if its slot is missing, so that overrules no finding. */
-    const bool has_streamed = n->history != HISTORY_DIVERGED &&
-                              (n->obs.streaming || n->streamed_at > primary->incarnation_since);
     return view_of_cluster(n, primary->obs.system_identifier) && n->obs.role == ROLE_REPLICA &&
-           n->timeline == primary->timeline && !has_streamed && !n->obs.restores &&
-           strcmp(n->obs.primary_slot, l->names[node]) == 0 && (source < 0 || source == l->primary);
+           n->timeline == primary->timeline && n->streamed_at <= primary->incarnation_since &&
+           !n->obs.restores && strcmp(n->obs.primary_slot, l->names[node]) == 0 &&
+           (source < 0 || source == l->primary);
 }
 
 static bool commits_wait(const struct slots_look *l)
@@ -40,10 +38,12 @@ static enum node_slot judge_replica(const struct slots_look *l, int node, lsn_t 
     if ((!marked && !l->policy.leaderless) || (l->copying & BIT(node)) ||
         (answers && !depends_on_slot(l, node)))
         return NODE_SLOT_FREE;
-    /* Only a later list shows that the slot was still withheld at the replica's answer. */
+    /* Only a later list shows that the slot was still withheld at the replica's answer. Only a later answer shows whether a receiver
+     * gets WAL. */
     if (answers && n->obs.replay_lsn > start)
-        return l->of[l->primary]->asked_at > n->obs.received_at ? NODE_SLOT_DIVERGED
-                                                                : NODE_SLOT_WITHHELD;
+        return l->of[l->primary]->asked_at > n->obs.received_at && !n->obs.streaming
+                   ? NODE_SLOT_DIVERGED
+                   : NODE_SLOT_WITHHELD;
     const bool starts_long = n->health.starting_at && l->now - n->health.starting_at > STARTING_MAX;
     if (answers ? !n->obs.unread_wal : starts_long)
         return NODE_SLOT_FREE;

@@ -217,8 +217,8 @@ static void watch_replay(struct view_node *n, const struct observation *o)
 static void watch_source(struct view *v, int i, const struct observation *o)
 {
     struct view_node *n = &v->nodes[i];
-    if (o->streaming)
-        n->streamed_at = o->received_at;
+    if (n->seen && o->receive_lsn > n->probed_lsn)
+        n->streamed_at = n->obs.sent_at;
     if (!n->seen || n->obs.role != ROLE_REPLICA || n->obs.streaming ||
         o->receive_lsn <= n->probed_lsn)
         return;

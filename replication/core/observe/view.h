@@ -115,7 +115,7 @@ struct view_node {
     usec_t watched_from, watched_to;
     /* When a replica last showed WAL from this node that it had got while the node seemed to be down. */
     usec_t ran_unseen_at;
-    /* When the node last answered with a running WAL receiver. */
+    /* A replica has received WAL after this moment. A running receiver does not show that, because its request may yet be refused. */
     usec_t streamed_at;
     usec_t clock_asked;   /* when the probe was sent that brought obs.clock; samples bring none */
     usec_t primary_since; /* first observed as a primary on this timeline; 0: it is none */
