@@ -325,6 +325,22 @@ static void expect_promoted(int node)
     assert_int_equal(count[FX_PROMOTE], 1);
 }
 
+/* While a failover runs, node_command does not start the old primary. */
+static void run_ends_if_a_replica_cannot_be_compared(void **state)
+{
+    (void)state;
+    for (int replays = 0; replays <= 1; replays++) {
+        start_with_priority();
+        f.old_timeline = v.nodes[1].timeline = 2;
+        v.nodes[2].obs.unread_wal = replays;
+        v.nodes[2].obs.receive_lsn = 0;
+        v.nodes[2].obs.replay_lsn = replays ? 900 : 1400;
+        run();
+        assert_int_equal(f.result, FAILOVER_GAVE_UP);
+        assert_int_equal(count[FX_PROMOTE], 0);
+    }
+}
+
 static void preferred_node_fetches_or_is_passed_over(void **state)
 {
     (void)state;
@@ -1108,6 +1124,7 @@ int main(void)
         cmocka_unit_test(automatic),
         cmocka_unit_test(one_replica_and_sixty_three),
         cmocka_unit_test(named_is_fast_forwarded),
+        cmocka_unit_test(run_ends_if_a_replica_cannot_be_compared),
         cmocka_unit_test(preferred_node_fetches_or_is_passed_over),
         cmocka_unit_test(preferred_node_has_time_to_replay_what_it_fetched),
         cmocka_unit_test(switchover),

@@ -157,6 +157,8 @@ static void only_a_compared_replica_counts(void **state)
     assert_true(identify(&o, 1, END - 100));
     observe(&o);
     assert_int_equal(replica_timeline_comparable(&v, both, 2), both);
+    v.nodes[2].obs.unread_wal = true;
+    assert_int_equal(replica_timeline_comparable(&v, both, 2), BIT(1));
 }
 
 int main(void)

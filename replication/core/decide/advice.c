@@ -158,7 +158,8 @@ static struct advice down(const struct advice_facts *f, int w)
     if (verdict == DECIDE_DOWN_MANUAL && f->mode == FAILOVER_FOLLOW)
         return about(ADVICE_FOLLOW, w, -1);
     for (int i = 0; i < f->view->n_nodes && verdict != DECIDE_DOWN_MANUAL; i++)
-        if (f->decision->candidates.reason[i] == CANDIDATE_TIMELINE_UNKNOWN)
+        if (f->decision->candidates.reason[i] == CANDIDATE_TIMELINE_UNKNOWN ||
+            (f->view->nodes[i].health.verdict == HEALTH_OK && f->view->nodes[i].obs.unread_wal))
             return about(ADVICE_TIMELINE_UNKNOWN, w, i);
     if (verdict == DECIDE_DOWN_QUORUM)
         return about(quorum_yielded(&f->memory->quorum) ? ADVICE_UNPROTECTED : ADVICE_QUORUM, w,

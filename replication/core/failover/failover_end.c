@@ -5,6 +5,7 @@
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
 #include "replication/core/decide/proof.h"
+#include "replication/core/observe/replica_timeline.h"
 
 void failover_end_slots(const struct failover_ctx *c, uint64_t nodes, int to)
 {
@@ -122,8 +123,10 @@ bool failover_end_waiting(const struct failover_ctx *c)
     }
     if (failover_run_strict(c)) {
         const struct view *v = c->in->view;
-        if (!quorum_revoked(&f->memory.quorum, v, view_ready(v, f->old_writer)) ||
-            !may_be_promoted(c) || c->in->now - f->since < FAILOVER_RUN_ASK_WAITING) {
+        const uint64_t members =
+            replica_timeline_comparable(v, view_ready(v, f->old_writer), f->old_timeline);
+        if (!quorum_revoked(&f->memory.quorum, v, members) || !may_be_promoted(c) ||
+            c->in->now - f->since < FAILOVER_RUN_ASK_WAITING) {
             failover_run_ask_again(c, -1);
             return false;
         }

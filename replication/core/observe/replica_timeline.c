@@ -69,8 +69,9 @@ uint64_t replica_timeline_comparable(const struct view *v, uint64_t nodes, uint3
         if ((nodes & BIT(i)) && v->nodes[i].timeline == timeline)
             end = MAX(end, view_position(v, i));
     for (int i = 0; i < v->n_nodes; i++)
-        if (v->nodes[i].timeline < timeline && view_position(v, i) > end &&
-            !replica_timeline_precedes(v, i, timeline))
+        if (v->nodes[i].obs.unread_wal ||
+            (v->nodes[i].timeline < timeline && view_position(v, i) > end &&
+             !replica_timeline_precedes(v, i, timeline)))
             nodes &= ~BIT(i);
     return nodes;
 }

@@ -25,8 +25,8 @@ bool replica_timeline_is_in_doubt(const struct view *v, int i, const struct obse
 bool replica_timeline_identify(struct observation *o, const struct replica_identity *answer);
 /* Returns true if node i is known to have no WAL of `timeline`, or of a later one. */
 bool replica_timeline_precedes(const struct view *v, int i, uint32_t timeline);
-/* Returns `nodes` without those that may have more WAL of `timeline` than all that show it. Such a replica may have left the history
- * long ago, or may alone have the last commits, so it counts for no quorum. */
+/* Returns `nodes` without those that may have more WAL of `timeline` than all that show it: a replica that still replays its own WAL,
+ * and one with a later position whose timeline is in doubt. Such a replica may alone have the last commits, so it counts for no quorum. */
 uint64_t replica_timeline_comparable(const struct view *v, uint64_t nodes, uint32_t timeline);
 
 #endif
