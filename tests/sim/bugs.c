@@ -157,6 +157,20 @@ struct node_repair_step __wrap_node_repair_next(struct node_repair *r,
     return __real_node_repair_next(r, &facts, node);
 }
 
+WRAP(replica_timeline_is_in_doubt);
+bool __wrap_replica_timeline_is_in_doubt(const struct view *v, int i, const struct observation *o)
+{
+    return sim_world->bug != SIM_BUG_STALE_TIMELINE && __real_replica_timeline_is_in_doubt(v, i, o);
+}
+
+WRAP(replica_timeline_comparable);
+uint64_t __wrap_replica_timeline_comparable(const struct view *v, uint64_t nodes, uint32_t timeline)
+{
+    return sim_world->bug == SIM_BUG_STALE_TIMELINE
+               ? nodes
+               : __real_replica_timeline_comparable(v, nodes, timeline);
+}
+
 /* A member that does not lead calls this, and nothing else, after its decision. */
 WRAP(cluster_slots_keep);
 void __wrap_cluster_slots_keep(struct cluster *c)
@@ -193,6 +207,7 @@ unsigned sim_bug_needs(enum sim_bug b)
         [SIM_BUG_NO_WITHHOLDING] = NEEDS_AIM | NEEDS_HISTORY | NEEDS_ALONE | NEEDS_ASYNC,
         [SIM_BUG_LATE_FENCE] = NEEDS_AIM | NEEDS_ALONE,
         [SIM_BUG_FORGETS_WAIVER] = NEEDS_POWER | NEEDS_MEMBERS,
+        [SIM_BUG_STALE_TIMELINE] = NEEDS_POWER | NEEDS_QUORUM,
         [SIM_BUG_EARLY_HOLD] = NEEDS_HOLD,
         [SIM_BUG_REPAIRS_IN_HOLD] = NEEDS_HOLD,
         [SIM_BUG_LATE_WRITE_LEASE] = LEASES,
@@ -269,6 +284,7 @@ const char *sim_bug_name(enum sim_bug b)
         [SIM_BUG_NO_WITHHOLDING] = "no-withholding",
         [SIM_BUG_LATE_FENCE] = "late-fence",
         [SIM_BUG_FORGETS_WAIVER] = "forgets-waiver",
+        [SIM_BUG_STALE_TIMELINE] = "stale-timeline",
         [SIM_BUG_EARLY_HOLD] = "early-hold",
         [SIM_BUG_REPAIRS_IN_HOLD] = "repairs-in-hold",
         [SIM_BUG_LATE_WRITE_LEASE] = "late-write-lease",

@@ -251,9 +251,11 @@ static void check_most_advanced(struct sim *s, const struct sim_daemon *d, int n
         if (d->cluster->failover.candidates.reason[i] != CANDIDATE_OK || n->upstream >= 0 ||
             !n->recovery || n->branch != target->branch || n->flush <= target->flush)
             continue;
-        /* A restarted replica whose replay is paused does not show the WAL on its disk. */
+        /* A restarted replica does not show the WAL on its disk before it has replayed that. */
         if (seen->unread_wal && seen->replay_paused)
             s->excuses.counts[EXCUSE_PAUSED_CANDIDATE]++;
+        else if (d->process.notes.awaited_in_vain[i] > d->cluster->failover.started_at)
+            s->excuses.counts[EXCUSE_REPLAYING_CANDIDATE]++;
         else
             sim_check_fail(s, "the most advanced candidate is promoted",
                            "node %d has %llu, node %d has %llu", i, (unsigned long long)n->flush,

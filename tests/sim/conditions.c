@@ -67,8 +67,23 @@ void sim_cond_level_limits(struct sim *s)
     }
 }
 
-void sim_cond_check_chosen(struct sim *s, const struct sim_daemon *d)
+static void note_awaited(const struct sim *s, struct sim_daemon *d)
 {
+    const struct failover *f = &d->cluster->failover;
+    for (int k = 1; k < f->n_moves; k++) {
+        const usec_t took = f->moves[k].at - f->moves[k - 1].at;
+        if (f->moves[k].from != FAILOVER_CHOOSING || f->moves[k].at != f->since ||
+            took < d->cluster->policy.failover.revoke_timeout)
+            continue;
+        for (int i = 0; i < s->n_nodes; i++)
+            if (d->cluster->view.nodes[i].obs.unread_wal)
+                d->process.notes.awaited_in_vain[i] = f->since;
+    }
+}
+
+void sim_cond_check_chosen(struct sim *s, struct sim_daemon *d)
+{
+    note_awaited(s, d);
     const struct failover *f = &d->cluster->failover;
     const struct sim_node *n = &s->nodes[f->candidate];
     const struct view_node *seen = &d->cluster->view.nodes[f->candidate];

@@ -72,6 +72,8 @@ struct sim_notes {
     /* When the wait before a switchover began, and the primary's position then. */
     usec_t asked_at;
     lsn_t asked_lsn;
+    /* When a choice last gave up the wait for a replica that replayed its own WAL. */
+    usec_t awaited_in_vain[SIM_NODES_MAX];
     /* The roll under way, or NULL. */
     const struct roll *roll;
     uint32_t limit_seen[SIM_NODES_MAX];

@@ -53,6 +53,8 @@ const char *sim_excuse_text(enum sim_excuse e)
             "orders to promote after a snapshot had undone a detachment unseen",
         [EXCUSE_PAUSED_CANDIDATE] =
             "orders to promote that passed over a paused replica with unreplayed WAL",
+        [EXCUSE_REPLAYING_CANDIDATE] =
+            "orders to promote that had waited in vain for the replay of a restarted replica",
         [EXCUSE_STALLED_SNAPSHOT] =
             "probes that took a primary for stalled, before its snapshot had answered",
     };

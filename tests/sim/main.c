@@ -266,12 +266,12 @@ static bool same_hash(uint64_t seed)
 static bool bug_is_found(enum sim_bug bug)
 {
     /* These break several rules, and are there to prove this one. */
-    const char *rule = bug == SIM_BUG_NO_MINIMUM            ? "I3:"
-                       : bug == SIM_BUG_NO_WITHHOLDING      ? "I8:"
-                       : bug == SIM_BUG_FORGETS_WAIVER      ? "I11:"
-                       : sim_bug_needs(bug) & NEEDS_HOLD    ? "I12:"
-                       : sim_bug_needs(bug) & NEEDS_HISTORY ? "I10:"
-                                                            : "";
+    const char *rule = bug == SIM_BUG_NO_MINIMUM || bug == SIM_BUG_STALE_TIMELINE ? "I3:"
+                       : bug == SIM_BUG_NO_WITHHOLDING                            ? "I8:"
+                       : bug == SIM_BUG_FORGETS_WAIVER                            ? "I11:"
+                       : sim_bug_needs(bug) & NEEDS_HOLD                          ? "I12:"
+                       : sim_bug_needs(bug) & NEEDS_HISTORY                       ? "I10:"
+                                                                                  : "";
     const struct options o = {.run.bug = bug};
     for (uint64_t seed = 1; seed <= BUG_SEEDS_MAX; seed++)
         if (!run_one(&o, seed) && slice_starts(slice_of(sim.check.broken), rule))

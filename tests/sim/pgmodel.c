@@ -4,7 +4,6 @@
 
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
-#include "probemodel.h"
 #include "sim.h"
 
 #define GAP                  (200 * SIM_MS) /* of silence ends "without a break" */

@@ -5,7 +5,6 @@
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
 #include "replication/monitor/name_watch.h"
-#include "probemodel.h"
 #include "sim.h"
 
 /* A probe is several statements. */

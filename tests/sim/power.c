@@ -23,6 +23,7 @@ void sim_power_init(struct sim *s)
     if (wanted && s->n_nodes > 1 && s->mode != FAILOVER_FOLLOW && !s->layout.zones_only &&
         !s->roll_limit && s->found < 0)
         p->step = POWER_AWAITS_CHANGE;
+    p->only = p->step && !s->aimed.on && below(s, 2);
     p->at = in_ms(s, 3000, 8000);
 }
 
@@ -71,6 +72,38 @@ static void lose_power(struct sim *s, struct sim_power *p)
     p->after_failover += all && !p->switchover;
 }
 
+static void set_wal_rates(struct sim *s, int but, uint32_t rate)
+{
+    for (int i = 0; i < s->n_nodes; i++)
+        if (i != but)
+            s->nodes[i].wal_rate = rate;
+}
+
+/* The quorum has settled, and can do without one of its members. */
+static bool has_spare_member(struct sim *s)
+{
+    const struct quorum_record *r = &sim_record(s)->quorum;
+    return r->n == 1 && r->c[0].k && r->c[0].n > r->c[0].k;
+}
+
+static void begin_lag(struct sim *s, struct sim_power *p)
+{
+    p->last_replica = (int)below(s, (uint32_t)s->n_nodes);
+    for (int k = 0; k < s->n_nodes && !s->nodes[p->last_replica].streaming; k++)
+        p->last_replica = (p->last_replica + 1) % s->n_nodes;
+    set_wal_rates(s, p->last_replica, 0);
+    p->step = POWER_AWAITS_UNEVEN_LOSS;
+    p->at = in_ms(s, 30, 300);
+}
+
+static void end_uneven_loss(struct sim *s, const struct sim_power *p)
+{
+    sim_trace(s, "the primary and node %d lose power", p->last_replica);
+    set_wal_rates(s, p->last_replica, 1 << 20);
+    power_off(s, s->check.newest_writer, in_ms(s, 4000, 15000));
+    power_off(s, p->last_replica, in_ms(s, 200, 3000));
+}
+
 void sim_power_tick(struct sim *s)
 {
     struct sim_power *p = &s->power;
@@ -80,14 +113,25 @@ void sim_power_tick(struct sim *s)
         /* A second change may come before the loss. */
         p->step = below(s, 5) ? POWER_AWAITS_LOSS : POWER_AWAITS_CHANGE;
         p->at = in_ms(s, 0, below(s, 2) ? 300 : 4000);
+        if (s->n_nodes > s->quorum.k + 1 && below(s, 2)) {
+            sim_node_repair_boot(s, p->old_primary);
+            p->step = POWER_AWAITS_LAG;
+            p->at = in_ms(s, 10000, 12000);
+        }
     }
-    if (s->now < p->at)
+    if (s->now < p->at && !(p->step == POWER_AWAITS_LAG && has_spare_member(s)))
         return;
     if (p->step == POWER_AWAITS_CHANGE) {
         change_primary(s, p);
         return;
     }
-    if (p->step == POWER_AWAITS_LOSS)
+    if (p->step == POWER_AWAITS_LAG) {
+        begin_lag(s, p);
+        return;
+    }
+    if (p->step == POWER_AWAITS_UNEVEN_LOSS)
+        end_uneven_loss(s, p);
+    else if (p->step == POWER_AWAITS_LOSS)
         lose_power(s, p);
     else if (!p->switchover)
         sim_node_repair_boot(s, p->old_primary);

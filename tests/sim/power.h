@@ -10,15 +10,20 @@ enum sim_power_step {
     POWER_NEVER = 0,
     POWER_AWAITS_CHANGE,
     POWER_AWAITS_SUCCESSOR,
-    POWER_AWAITS_LOSS
+    POWER_AWAITS_LOSS,
+    /* One replica will be the last that receives WAL, and then lose power together with the primary. */
+    POWER_AWAITS_LAG,
+    POWER_AWAITS_UNEVEN_LOSS
 };
 
 struct sim_power {
     struct prng prng;
     enum sim_power_step step;
+    /* The faults of faults.c do not strike beside these, so the quorum is mostly complete at a loss. */
+    bool only;
     /* When the step is due. A successor is awaited until then. */
     usec_t at;
-    int old_primary;
+    int old_primary, last_replica;
     /* All hosts have lost power after a failover, and after a switchover. */
     bool switchover;
     long after_failover, after_switchover;

@@ -10,9 +10,6 @@
 #define WAL_SENDER_TIMEOUT (60 * SIM_SEC)
 enum { WAL_PAGE = 8192 };
 
-static struct sim_shown shown_of[SIM_NODES_MAX];
-static struct sim_rights rights;
-
 /* A scenario gets none of what is left to chance. */
 static bool by_chance(struct sim *s, uint32_t percent)
 {
@@ -32,10 +29,10 @@ static uint32_t timeline_at(const struct sim_node *n, lsn_t lsn)
 
 void sim_shown_init(struct sim *s)
 {
-    rights = (struct sim_rights){.replication = !by_chance(s, 15)};
-    rights.history = !by_chance(s, 10);
+    s->rights = (struct sim_rights){.replication = !by_chance(s, 15)};
+    s->rights.history = !by_chance(s, 10);
     for (int i = 0; i < s->n_nodes; i++)
-        shown_of[i] = (struct sim_shown){.min_recovery = s->nodes[i].replay,
+        s->shown[i] = (struct sim_shown){.min_recovery = s->nodes[i].replay,
                                          .busy = by_chance(s, 30),
                                          .received_timeline = s->nodes[i].recovery};
 }
@@ -77,7 +74,7 @@ static void tear_record(struct sim *s, int i)
 void sim_shown_crash(struct sim *s, int i)
 {
     struct sim_node *n = &s->nodes[i];
-    struct sim_shown *w = &shown_of[i];
+    struct sim_shown *w = &s->shown[i];
     if (!n->up)
         return;
     const bool clean = n->flush == n->stop_checkpoint + SIM_CHECKPOINT_BYTES;
@@ -97,7 +94,7 @@ void sim_shown_start(struct sim *s, int i)
 {
     static const uint32_t reads_ms[] = {1, 1, 300, 1500, 5000};
     const struct sim_node *n = &s->nodes[i];
-    struct sim_shown *w = &shown_of[i];
+    struct sim_shown *w = &s->shown[i];
     *w = (struct sim_shown){.min_recovery = n->replay, .busy = w->busy};
     w->clean_start = !n->recovery && n->flush == n->stop_checkpoint + SIM_CHECKPOINT_BYTES;
     if (n->recovery)
@@ -109,21 +106,20 @@ void sim_shown_start(struct sim *s, int i)
 
 void sim_shown_promote(struct sim *s, int i)
 {
-    (void)s;
-    shown_of[i].promoted = shown_of[i].checkpointed = true;
-    shown_of[i].reads_until = 0;
+    s->shown[i].promoted = s->shown[i].checkpointed = true;
+    s->shown[i].reads_until = 0;
 }
 
 void sim_shown_checkpoint(struct sim *s, int i)
 {
-    shown_of[i].min_recovery = s->nodes[i].replay;
-    shown_of[i].checkpointed = true;
+    s->shown[i].min_recovery = s->nodes[i].replay;
+    s->shown[i].checkpointed = true;
 }
 
 static void step_primary(struct sim *s, int i)
 {
     struct sim_node *n = &s->nodes[i];
-    struct sim_shown *w = &shown_of[i];
+    struct sim_shown *w = &s->shown[i];
     if (n->disk_hangs)
         return;
     n->flush += w->unflushed;
@@ -135,7 +131,7 @@ static void step_primary(struct sim *s, int i)
 static bool read_own_wal(struct sim *s, int i)
 {
     struct sim_node *n = &s->nodes[i];
-    struct sim_shown *w = &shown_of[i];
+    struct sim_shown *w = &s->shown[i];
     const lsn_t from = n->replay;
     sim_cond_replay(n);
     if (s->now < w->reads_until)
@@ -147,7 +143,7 @@ static bool read_own_wal(struct sim *s, int i)
 
 bool sim_shown_step(struct sim *s, int i)
 {
-    struct sim_shown *w = &shown_of[i];
+    struct sim_shown *w = &s->shown[i];
     w->handshakes = false;
     if (w->busy && sim_below(s, 200) == 0)
         sim_shown_checkpoint(s, i);
@@ -162,7 +158,7 @@ lsn_t sim_shown_stream(struct sim *s, int i, lsn_t goal)
 {
     struct sim_node *n = &s->nodes[i];
     const struct sim_node *u = &s->nodes[n->upstream];
-    struct sim_shown *w = &shown_of[i];
+    struct sim_shown *w = &s->shown[i];
     const uint32_t timeline = timeline_at(n, n->replay + 1);
     const bool begins = timeline != w->received_timeline;
     w->received_timeline = timeline;
@@ -176,14 +172,14 @@ lsn_t sim_shown_stream(struct sim *s, int i, lsn_t goal)
             goal = MIN(goal, n->forks[k].end);
     /* A replica passes the part of a record on that it has received. */
     const bool torn = u->recovery && !u->misled && goal == u->flush && u->receive > goal &&
-                      shown_of[n->upstream].received_timeline == timeline;
+                      s->shown[n->upstream].received_timeline == timeline;
     n->receive = MAX(torn ? u->receive : goal, begins ? 0 : n->receive);
     return goal;
 }
 
 void sim_shown_refuse(struct sim *s, int i)
 {
-    shown_of[i].handshakes = by_chance(s, 3);
+    s->shown[i].handshakes = by_chance(s, 3);
 }
 
 /* ---- answers ---- */
@@ -191,7 +187,7 @@ void sim_shown_refuse(struct sim *s, int i)
 static void observe_receiver(const struct sim *s, int i, struct observation *o)
 {
     const struct sim_node *n = &s->nodes[i];
-    const struct sim_shown *w = &shown_of[i];
+    const struct sim_shown *w = &s->shown[i];
     o->receiver = o->streaming = o->timeline_received = true;
     o->timeline = MAX(o->timeline, n->misled || !n->streaming || !w->received_timeline
                                        ? timeline_at(n, n->flush)
@@ -208,7 +204,7 @@ static void observe_receiver(const struct sim *s, int i, struct observation *o)
 static void observe_replica(const struct sim *s, int i, struct observation *o)
 {
     const struct sim_node *n = &s->nodes[i];
-    const struct sim_shown *w = &shown_of[i];
+    const struct sim_shown *w = &s->shown[i];
     o->receive_lsn = n->receive;
     o->replay_lsn = n->replay;
     o->unread_wal = w->reads_until != 0;
@@ -232,7 +228,7 @@ static void observe_replica(const struct sim *s, int i, struct observation *o)
 static void observe_primary(const struct sim *s, int i, struct observation *o)
 {
     const struct sim_node *n = &s->nodes[i];
-    const struct sim_shown *w = &shown_of[i];
+    const struct sim_shown *w = &s->shown[i];
     o->timeline = n->timeline;
     o->flush_lsn = n->flush;
     o->insert_lsn = n->flush + w->unflushed;
@@ -243,7 +239,7 @@ static void observe_primary(const struct sim *s, int i, struct observation *o)
     o->recovered_lsn = w->clean_start ? 0 : n->life_lsn;
     if (w->promoted && w->received_timeline && n->n_forks)
         o->promoted_lsn = o->recovered_lsn = n->forks[n->n_forks - 1].end;
-    if (!rights.history && n->timeline > 1)
+    if (!s->rights.history && n->timeline > 1)
         return;
     o->lineage.timeline = n->timeline;
     for (int k = 0; k < n->n_forks; k++)
@@ -290,9 +286,9 @@ void sim_pg_peers(const struct sim *s, int i, struct observe_peers *out)
         const struct sim_node *r = &s->nodes[j];
         if (has_row(s, j, i))
             out->peers[out->n++] = row_of(s, j);
-        else if (r->dead_host && shown_of[j].last_sender == s->nodes[i].incarnation &&
+        else if (r->dead_host && s->shown[j].last_sender == s->nodes[i].incarnation &&
                  s->now - r->down_at < WAL_SENDER_TIMEOUT)
-            out->peers[out->n++] = shown_of[j].last_row;
+            out->peers[out->n++] = s->shown[j].last_row;
     }
 }
 
@@ -300,9 +296,9 @@ bool sim_pg_identify(const struct sim *s, int i, struct replica_identity *out)
 {
     const struct sim_node *n = &s->nodes[i];
     const uint32_t timeline = timeline_at(n, n->replay);
-    const bool same = n->misled || shown_of[i].received_timeline == timeline;
+    const bool same = n->misled || s->shown[i].received_timeline == timeline;
     *out = (struct replica_identity){.system_identifier = SIM_SYSID,
                                      .timeline = timeline,
                                      .lsn = same ? MAX(n->receive, n->replay) : n->replay};
-    return rights.replication;
+    return s->rights.replication;
 }

@@ -273,7 +273,7 @@ bool sim_run(struct sim *s, const struct sim_options *o)
     for (int i = 0; i < s->n_daemons; i++)
         start(s, i);
     sim_faults_init(s);
-    if (s->layout.zones_only || s->history.only)
+    if (s->layout.zones_only || s->history.only || s->power.only)
         s->fault_kinds = 0;
     else if (s->store.on)
         sim_trouble_init(s);

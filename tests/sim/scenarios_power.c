@@ -54,6 +54,56 @@ static bool all_replicas_stream(struct sim *s)
     return streaming == s->n_nodes - 1;
 }
 
+/* ---- After a switchover only node 2 has the last commits. It crashes with the primary, and its replay then takes a while. ---- */
+
+static bool stop_stream_to_node_0(struct sim *s)
+{
+    if (!quorum_is_safe(s) || !all_replicas_stream(s) || !has_waited(s, 3 * SIM_SEC))
+        return false;
+    s->nodes[0].wal_rate = 0;
+    return true;
+}
+
+static bool lose_primary_and_restart_node_2(struct sim *s)
+{
+    if (!has_waited(s, 300 * SIM_MS))
+        return false;
+    power_off(s, 1);
+    sim_pg_crash(s, 2);
+    sim_pg_start(s, 2);
+    s->nodes[0].wal_rate = 1 << 20;
+    s->nodes[2].replay_rate = 30;
+    return true;
+}
+
+static bool finish_replay_when_node_2_looks_old(struct sim *s)
+{
+    if (seen_by(sim_leader(s), 2)->timeline != 1)
+        return false;
+    s->nodes[2].replay_rate = 1 << 20;
+    return true;
+}
+
+static bool take_replication_right(struct sim *s)
+{
+    s->rights.replication = false;
+    return true;
+}
+
+static bool checkpoint_node_2_after_a_long_wait(struct sim *s)
+{
+    if (!has_waited(s, 5 * SIM_SEC) || !s->nodes[0].recovery)
+        return false;
+    sim_shown_checkpoint(s, 2);
+    return true;
+}
+
+/* It is preferred, and fetches the commits first. */
+static bool node_0_is_announced(struct sim *s)
+{
+    return primary_is_announced(s, 0);
+}
+
 /* ---- holds ---- */
 
 static bool begin_hold(struct sim *s)
@@ -142,6 +192,20 @@ const struct sim_scenario sim_power_scenarios[] = {
      .configure = leave_starts_to_tanist,
      .steps = {lose_primary_with_unsent_wal, node_1_is_announced, lose_primary_with_unsent_wal,
                node_2_is_announced, lose_all_power, boot_all_hosts, all_replicas_stream}},
+    {.name = "stale-control-file",
+     .nodes = 3,
+     .daemons = 1,
+     .quorum = 1,
+     .steps = {quorum_is_safe, switch_over_to_1, stop_stream_to_node_0,
+               lose_primary_and_restart_node_2, finish_replay_when_node_2_looks_old,
+               node_0_is_announced}},
+    {.name = "stale-control-file-without-the-right-to-ask",
+     .nodes = 3,
+     .daemons = 1,
+     .quorum = 1,
+     .steps = {take_replication_right, quorum_is_safe, switch_over_to_1, stop_stream_to_node_0,
+               lose_primary_and_restart_node_2, finish_replay_when_node_2_looks_old,
+               checkpoint_node_2_after_a_long_wait, node_0_is_announced}},
     {.name = "hold-after-an-aborted-switchover",
      .nodes = 3,
      .daemons = 1,

@@ -20,6 +20,7 @@
 #include "history.h"
 #include "hold.h"
 #include "power.h"
+#include "probemodel.h"
 #include "protections.h"
 #include "scenario.h"
 #include "shares.h"
@@ -183,6 +184,7 @@ enum sim_bug {
     SIM_BUG_NO_WITHHOLDING,  /* a replica that has missed a restart streams before it is compared */
     SIM_BUG_LATE_FENCE,      /* the end of a fence does not wait for the fence */
     SIM_BUG_FORGETS_WAIVER,  /* a restart protects a replica whose timeline a failover has ended */
+    SIM_BUG_STALE_TIMELINE,  /* a replica's control file is believed */
     SIM_BUG_EARLY_HOLD,      /* hold on returns before the workers have drained */
     SIM_BUG_REPAIRS_IN_HOLD, /* node_command works during a hold */
 
@@ -421,6 +423,8 @@ struct sim {
     uint32_t branches;
     uint32_t timeline_of[SIM_BRANCHES_MAX];
     struct sim_node nodes[SIM_NODES_MAX];
+    struct sim_shown shown[SIM_NODES_MAX];
+    struct sim_rights rights;
     int cut[SIM_ENDS][SIM_ENDS]; /* > 0: messages from row to column are lost */
     int loss_percent;
     usec_t delay_max;
@@ -524,7 +528,6 @@ void sim_pg_set_back(struct sim *s, int i, const struct sim_node *snapshot);
 void sim_pg_end_restore(struct sim *s, int i);
 void sim_pg_stream(struct sim *s);
 void sim_pg_event(struct sim *s, const struct sim_event *ev);
-void sim_pg_observe(struct sim *s, int i, struct observation *o);
 bool sim_pg_act(
     struct sim *s,
     const struct failover_effect *fx); /* at the node; false: it answers with an error */
@@ -534,7 +537,6 @@ bool sim_pg_write(struct sim *s, int i, bool bypass, lsn_t *lsn);
 void sim_pg_set_sync(struct sim *s, int i, const char *names);
 /* Returns the secret in the first of tanist's application names in text, or 0. */
 uint64_t sim_pg_secret_of(const char *text);
-void sim_pg_peers(const struct sim *s, int i, struct observe_peers *out);
 /* The newest position of node i that enough members have confirmed. */
 lsn_t sim_pg_confirmed_lsn(const struct sim *s, int i);
 
@@ -581,7 +583,7 @@ void sim_cond_beat(struct sim *s, int i, bool beat, struct observation *o);
 /* The other manager of follow mode makes every node a replica of the newest primary. */
 void sim_cond_manage(struct sim *s);
 /* Rules: a run has chosen its candidate; the view has taken a probe; decide() has answered. */
-void sim_cond_check_chosen(struct sim *s, const struct sim_daemon *d);
+void sim_cond_check_chosen(struct sim *s, struct sim_daemon *d);
 void sim_cond_check_probe(struct sim *s, struct sim_daemon *d, int i, bool answered);
 void sim_cond_check_decision(struct sim *s, const struct sim_daemon *d,
                              const struct decision *found);
