@@ -78,12 +78,14 @@ sub lose
     return poll_until(sub { !_pid($data) });
 }
 
-# Ends a node's server as a crash does. Its host is out of reach until power_on, which starts no server.
+# Ends a node's server as a crash does. Its host is out of reach until power_on, which starts no server. The processes of the server
+# that the test has stopped by SIGSTOP follow its name.
 sub power_off
 {
-    my ($self, $name) = @_;
+    my ($self, $name, @stopped) = @_;
     append_to_file("$self->{dir}/off-$name", '');
     kill 'QUIT', _pid($self->{data}{$name});
+    kill 'KILL', @stopped;
     poll_until(sub { !_pid($self->{data}{$name}) });
     return $self->find_servers;
 }

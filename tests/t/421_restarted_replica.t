@@ -39,8 +39,8 @@ sub crash_after_switchover
     is($c->sql('pg3', $control), 't', 'the control file of pg3 names an earlier one');
     my $mark = $t->log_offset;
     $r->power_off('pg3');
-    kill 'KILL', $sender;
-    $r->power_off($_) for 'pg2', @also;
+    $r->power_off('pg2', $sender);
+    $r->power_off($_) for @also;
     return $mark;
 }
 
