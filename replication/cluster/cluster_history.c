@@ -253,10 +253,18 @@ static void show_marks(struct cluster *c)
     }
 }
 
+/* The other members may serve that node before etcd's answer arrives here, so it is too late to refuse it. */
+static bool successor_is_proposed(const struct cluster *c)
+{
+    const struct coord *k = c->coord;
+    return k && k->has_pending && k->pending.primary[0] &&
+           strcmp(k->pending.primary, c->memory.writer) != 0;
+}
+
 void cluster_history_judge(struct cluster *c, const struct decide_policy *policy)
 {
     struct err e = {0};
-    if (cluster_authority(c) != AUTHORITY_HELD)
+    if (cluster_authority(c) != AUTHORITY_HELD || successor_is_proposed(c))
         return;
     const struct history_mark *own = history_mark_of(&c->memory, c->memory.writer);
     const lsn_t kept = own ? own->lsn : c->view.acknowledged.kept;

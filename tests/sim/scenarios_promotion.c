@@ -502,7 +502,32 @@ static bool run_start_when_node_1_is_recorded(struct sim *s)
     return true;
 }
 
+/* ---- The operator drains a promoted node while its announcement is on the way to etcd. ---- */
+
+static bool drain_node_1_when_it_is_proposed(struct sim *s)
+{
+    const struct coord *k = first_leader(s)->cluster->coord;
+    if (!k->has_pending || view_find(&s->names, k->pending.primary) != 1)
+        return false;
+    s->operator.drained = BIT(1);
+    sim_operator_command(s, first_leader(s), MANAGER_DRAIN, 1);
+    return true;
+}
+
+static bool node_1_serves_and_was_never_refused(struct sim *s)
+{
+    if (view_is_refused(seen_by(first_leader(s), 1)))
+        sim_check_fail(s, "a node whose announcement is under way is not refused", "node 1");
+    return first_leader(s)->cluster->topo.writer == 1;
+}
+
 const struct sim_scenario sim_promotion_scenarios[] = {
+    {.name = "drain-during-an-announcement",
+     .nodes = 3,
+     .daemons = 2,
+     .configure = leave_failovers_to_the_operator,
+     .steps = {lose_primary, promote_node_1_by_hand, drain_node_1_when_it_is_proposed,
+               node_1_serves_and_was_never_refused}},
     {.name = "promotion-while-the-primary-is-started",
      .nodes = 2,
      .daemons = 2,
