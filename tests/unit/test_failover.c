@@ -325,6 +325,20 @@ static void expect_promoted(int node)
     assert_int_equal(count[FX_PROMOTE], 1);
 }
 
+/* A promotion may be seen only after the run, which then announces nothing. */
+static void candidate_loses_an_old_fence_with_its_promotion(void **state)
+{
+    (void)state;
+    setup_world(2);
+    v.nodes[1].obs.read_only = true;
+    promote_works = false;
+    kill_writer();
+    assert_int_equal(start(FAILOVER_UNPLANNED, -1, false), 0);
+    run();
+    assert_int_equal(f.result, FAILOVER_GAVE_UP);
+    assert_non_null(strstr(trace_text, "unfence-new:2 promote:2"));
+}
+
 /* While a failover runs, node_command does not start the old primary. */
 static void run_ends_if_a_replica_cannot_be_compared(void **state)
 {
@@ -1124,6 +1138,7 @@ int main(void)
         cmocka_unit_test(automatic),
         cmocka_unit_test(one_replica_and_sixty_three),
         cmocka_unit_test(named_is_fast_forwarded),
+        cmocka_unit_test(candidate_loses_an_old_fence_with_its_promotion),
         cmocka_unit_test(run_ends_if_a_replica_cannot_be_compared),
         cmocka_unit_test(preferred_node_fetches_or_is_passed_over),
         cmocka_unit_test(preferred_node_has_time_to_replay_what_it_fetched),

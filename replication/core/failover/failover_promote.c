@@ -324,6 +324,9 @@ static void send_promote(const struct failover_ctx *c)
     f->has_every_commit = failover_run_strict(c) &&
                           quorum_revoked(&f->memory.quorum, c->in->view, covered_by_candidate(c));
     f->attempted |= BIT(f->candidate);
+    /* A former primary may still have its fence, and a promotion that is seen only after the run ends without an announcement here. */
+    if (failover_run_node(c, f->candidate)->obs.read_only)
+        failover_run_emit(c, FX_UNFENCE_NEW, f->candidate);
     failover_run_emit(c, FX_PROMOTE, f->candidate);
 }
 
