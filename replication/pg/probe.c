@@ -368,10 +368,11 @@ static void on_identified(void *arg, const struct replica_identity *answer, cons
 {
     struct probe *p = arg;
     const bool refused = outcome_of(fail, e, true) == OBSERVE_AUTH;
+    if (!p->identify_at)
+        p->result.identify_error = *e;
     if (!answer || !replica_timeline_identify(&p->result.obs, answer))
         p->identify_at =
             clock_now(p->clock) + (refused ? CONFIG_AFTER_FAILURE : PROBE_IDENTIFY_AGAIN);
-    p->result.identify_error = *e;
     /* The probe's own connection may have ended meanwhile. */
     p->again = p->control.state == PGCONTROL_CLOSED;
     p->again_timeout = p->deadline - p->result.obs.sent_at;

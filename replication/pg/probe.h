@@ -39,7 +39,7 @@ struct probe_result {
     struct observe_slots slots;
     /* Why obs.lineage is not known. Only the first such result of a timeline has it. */
     struct err history_error;
-    /* Why IDENTIFY_SYSTEM has failed, if this probe tried it. */
+    /* Why IDENTIFY_SYSTEM has failed. Only the first such result of a connection has it. */
     struct err identify_error;
 };
 

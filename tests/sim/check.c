@@ -139,7 +139,10 @@ static bool seen_as_is(const struct sim *s, const struct sim_daemon *d, int i)
 {
     const struct sim_node *n = &s->nodes[i];
     const struct observation *o = &d->cluster->view.nodes[i].obs;
-    return n->recovery == (o->role == ROLE_REPLICA) && n->timeline == o->timeline &&
+    /* A replica that had passed its last fork at the probe is unchanged, whichever timeline it has shown. */
+    const lsn_t fork = n->n_forks ? n->forks[n->n_forks - 1].end : 0;
+    const bool unmoved = n->recovery && d->cluster->view.nodes[i].probed_lsn > fork;
+    return n->recovery == (o->role == ROLE_REPLICA) && (n->timeline == o->timeline || unmoved) &&
            o->postmaster_start == (int64_t)n->incarnation;
 }
 

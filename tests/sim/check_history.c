@@ -184,6 +184,16 @@ lsn_t __wrap_acknowledged_before_start(const struct observation *o)
     return trusts_restart() ? UINT64_MAX : __real_acknowledged_before_start(o);
 }
 
+/* A replica that could not show its timeline has more WAL than a primary that has been replaced, because it has followed the successor. */
+static bool is_passed_by_a_successor(const struct sim *s, const struct acknowledged *a)
+{
+    for (int i = 0; i < s->n_nodes; i++)
+        if (s->excuses.shown_too_old[i] == a->timeline && s->nodes[i].timeline > a->timeline &&
+            a->others > a->kept)
+            return true;
+    return false;
+}
+
 WRAP(acknowledged_watch);
 void __wrap_acknowledged_watch(struct acknowledged *a, const struct view *v, int primary,
                                lsn_t reported, usec_t now)
@@ -196,8 +206,12 @@ void __wrap_acknowledged_watch(struct acknowledged *a, const struct view *v, int
     /* A leader that was paused with its clock judges its own target, which the next leader has replaced. */
     const bool replaced = sim_world->clock_stood &&
                           strcmp(v->nodes[primary].name, sim_record(sim_world)->writer) != 0;
-    if (a->state == ACKNOWLEDGED_SET_BACK && !sim_world->history.tampered && !sim_world->by_hand &&
-        !replaced && !sim_sites_is_outdated(sim_world, sim_current()))
+    if (a->state != ACKNOWLEDGED_SET_BACK || sim_world->history.tampered || sim_world->by_hand ||
+        replaced || sim_sites_is_outdated(sim_world, sim_current()))
+        return;
+    if (is_passed_by_a_successor(sim_world, a))
+        sim_world->excuses.counts[EXCUSE_HIDDEN_SUCCESSOR] += a->set_back_at == now;
+    else
         sim_check_fail(sim_world, "a primary that has all its WAL is not taken for a snapshot",
                        "node %d is at %llu, and was known at %llu or %llu", primary,
                        (unsigned long long)a->kept, (unsigned long long)a->lsn,

@@ -55,6 +55,10 @@ const char *sim_excuse_text(enum sim_excuse e)
             "orders to promote that passed over a paused replica with unreplayed WAL",
         [EXCUSE_REPLAYING_CANDIDATE] =
             "orders to promote that had waited in vain for the replay of a restarted replica",
+        [EXCUSE_HIDDEN_SUCCESSOR] = "probes that took a replaced primary for a snapshot, because a "
+                                    "replica did not show its later timeline",
+        [EXCUSE_UNIDENTIFIED_READ] =
+            "replicas of a later timeline, read after IDENTIFY_SYSTEM had failed to show that",
         [EXCUSE_STALLED_SNAPSHOT] =
             "probes that took a primary for stalled, before its snapshot had answered",
     };
@@ -312,9 +316,12 @@ bool sim_excuse_read(struct sim *s, const struct sim_daemon *d, int replica, int
 {
     const struct sim_node *n = &s->nodes[replica];
     struct sim_excuses *x = &s->excuses;
-    if (!n->spliced && !sim_excuses_same_timeline(s, primary, n->branch))
+    const bool hidden = d->cluster->view.nodes[replica].timeline == x->shown_too_old[replica] &&
+                        (x->unidentified & BIT(replica));
+    if (!n->spliced && !hidden && !sim_excuses_same_timeline(s, primary, n->branch))
         return false;
     const enum sim_excuse e = n->spliced ? EXCUSE_SPLICE
+                              : hidden   ? EXCUSE_UNIDENTIFIED_READ
                               : d->cluster->view.nodes[replica].history == HISTORY_UNCOMPARED
                                   ? EXCUSE_UNCOMPARED_READ
                                   : EXCUSE_UNMARKED_READ;

@@ -23,6 +23,7 @@ enum sim_excuse {
     /* For a replica that is read although it has another history. */
     EXCUSE_UNCOMPARED_READ,
     EXCUSE_UNMARKED_READ,
+    EXCUSE_UNIDENTIFIED_READ,
     EXCUSE_SPLICE,
     /* For one order. */
     EXCUSE_UNCOMPARED_TARGET,
@@ -32,6 +33,7 @@ enum sim_excuse {
     EXCUSE_PAUSED_CANDIDATE,
     EXCUSE_REPLAYING_CANDIDATE,
     /* For one probe. */
+    EXCUSE_HIDDEN_SUCCESSOR,
     EXCUSE_STALLED_SNAPSHOT,
     EXCUSE_NR
 };
@@ -50,6 +52,10 @@ struct sim_excuses {
     /* The nodes for which that has lasted long enough, and the branch of their primary. */
     uint64_t guarded;
     uint32_t guarded_branch;
+    /* The last timeline that a probe has brought from a replica that was on a later one, and had no receiver; 0: none. */
+    uint32_t shown_too_old[SIM_NODES_MAX];
+    /* The replicas on which IDENTIFY_SYSTEM has once left a doubt. */
+    uint64_t unidentified;
 };
 
 struct sim_node;

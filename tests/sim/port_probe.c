@@ -111,8 +111,10 @@ static void identify_replica(struct sim *s, struct probe *p, int node)
         !replica_timeline_is_in_doubt(p->view, *p->index, o))
         return;
     if (!sim_pg_identify(s, node, &answer) || sim_chance(s, (uint32_t)s->loss_percent) ||
-        !replica_timeline_identify(o, &answer))
+        !replica_timeline_identify(o, &answer)) {
         p->identify_at = o->sent_at + PROBE_IDENTIFY_AGAIN;
+        s->excuses.unidentified |= BIT(node);
+    }
 }
 
 static void answer_probe(struct sim *s, struct probe *p, int node)
@@ -126,6 +128,8 @@ static void answer_probe(struct sim *s, struct probe *p, int node)
     if (r->obs.outcome != OBSERVE_OK)
         return;
     identify_replica(s, p, node);
+    if (r->obs.timeline < s->nodes[node].timeline && !r->obs.streaming)
+        s->excuses.shown_too_old[node] = r->obs.timeline;
     sim_cond_beat(s, node, p->beat, &r->obs);
     sim_pg_peers(s, node, &r->peers);
     for (int k = 0; s->bug == SIM_BUG_COUNT_ALL && k < r->peers.n; k++)

@@ -145,7 +145,10 @@ bool sim_shown_step(struct sim *s, int i)
 {
     struct sim_shown *w = &s->shown[i];
     w->handshakes = false;
-    if (w->busy && sim_below(s, 200) == 0)
+    /* Status asks the operator for it, and checkpoint_timeout would bring it later. */
+    const bool advised =
+        !s->rights.replication && s->now > s->heal_at + 10 * SIM_SEC && s->nodes[i].recovery;
+    if (advised || (w->busy && sim_below(s, 200) == 0))
         sim_shown_checkpoint(s, i);
     if (!s->nodes[i].recovery)
         step_primary(s, i);

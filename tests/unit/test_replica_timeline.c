@@ -5,6 +5,7 @@
 #include <setjmp.h>
 #include <cmocka.h>
 
+#include "replication/base/str.h"
 #include "replication/core/decide/rejoin.h"
 #include "replication/core/observe/replica_timeline.h"
 #include "coreview.h"
@@ -131,13 +132,30 @@ static void a_common_failover_asks_nothing(void **state)
     assert_true(replica_timeline_is_in_doubt(&v, 1, &o));
 }
 
-static void the_recorded_primary_raises_the_doubt(void **state)
+static void a_source_may_have_been_promoted_unseen(void **state)
 {
     (void)state;
-    const struct observation o = restart();
+    struct observation o = restart();
+    o.postmaster_start--;
+    o.receive_lsn = END;
+    (void)str_copy(o.primary_conninfo_host, sizeof(o.primary_conninfo_host), v.nodes[2].host);
+    o.primary_conninfo_port = v.nodes[2].port;
+    assert_false(replica_timeline_is_in_doubt(&v, 1, &o));
+    o.receive_lsn++;
+    assert_true(replica_timeline_is_in_doubt(&v, 1, &o));
+}
+
+static void a_new_process_asks_once_and_after_a_promotion(void **state)
+{
+    (void)state;
+    struct observation o = restart();
     view_init(&v, "new");
     (void)view_add_node(&v, "pg1");
     (void)view_add_node(&v, "pg2");
+    assert_true(replica_timeline_is_in_doubt(&v, 1, &o));
+    assert_true(identify(&o, 1, END));
+    observe(&o);
+    o.replay_lsn++;
     assert_false(replica_timeline_is_in_doubt(&v, 1, &o));
     acknowledged_reset(&v.acknowledged, COREVIEW_SYSID, 2, FORK, 0);
     assert_true(replica_timeline_is_in_doubt(&v, 1, &o));
@@ -169,7 +187,8 @@ int main(void)
         cmocka_unit_test(an_answer_holds_for_one_position_of_one_postmaster),
         cmocka_unit_test(other_answers_end_no_doubt),
         cmocka_unit_test(a_common_failover_asks_nothing),
-        cmocka_unit_test(the_recorded_primary_raises_the_doubt),
+        cmocka_unit_test(a_source_may_have_been_promoted_unseen),
+        cmocka_unit_test(a_new_process_asks_once_and_after_a_promotion),
         cmocka_unit_test(only_a_compared_replica_counts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -772,7 +772,13 @@ static void withheld_slot_returns_after_the_comparison(void **state)
     v.nodes[1].history = HISTORY_DIVERGED;
     assert_false(renames());
     v.nodes[1].history = HISTORY_UNCOMPARED;
-    v.nodes[1].obs.streaming = false;
+    v.nodes[1].obs.streaming = v.nodes[1].obs.timeline_received = false;
+    /* Its control file may name an earlier timeline than it is on. */
+    v.nodes[1].timeline--;
+    assert_int_equal(slots_withheld_state(&look, 1), NODE_SLOT_WITHHELD);
+    v.nodes[1].identified_lsn = v.nodes[1].probed_lsn = END;
+    assert_int_equal(slots_withheld_state(&look, 1), NODE_SLOT_FREE);
+    v.nodes[1].timeline++;
     v.nodes[1].streamed_at = look.now;
     assert_true(renames());
     v.nodes[1].streamed_at = 0;

@@ -87,9 +87,9 @@ static enum topo_unreadable why_unreadable(const struct view *v, int i, const st
         return READ_LEAVING;
     if (outlier_ejected(&n->outlier))
         return READ_EJECTED;
-    /* While the writer is gone nobody can stream: then only the lag decides. */
+    /* While the writer is gone nobody can stream: then only the lag decides, unless the replica's own WAL may lead to a later timeline. */
     bool writer_ok = t->writer >= 0 && v->nodes[t->writer].health.verdict == HEALTH_OK;
-    if (writer_ok && !n->obs.streaming && !is_level(v, i, t->writer))
+    if (writer_ok ? !n->obs.streaming && !is_level(v, i, t->writer) : n->obs.unread_wal)
         return READ_NOT_STREAMING;
     return n->lag_class;
 }

@@ -4,6 +4,7 @@
 
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
+#include "replication/core/observe/replica_timeline.h"
 #include "sync_standbys.h"
 
 /* A standby may need WAL before it accepts connections, so it gets its slot after a start of this length.
@@ -16,9 +17,10 @@ static bool depends_on_slot(const struct slots_look *l, int node)
     const struct view_node *n = &l->view->nodes[node], *primary = &l->view->nodes[l->primary];
     const int source = view_pointed_at(l->view, node);
     return view_of_cluster(n, primary->obs.system_identifier) && n->obs.role == ROLE_REPLICA &&
-           n->timeline == primary->timeline && n->streamed_at <= primary->incarnation_since &&
-           !n->obs.restores && strcmp(n->obs.primary_slot, l->names[node]) == 0 &&
-           (source < 0 || source == l->primary);
+           n->timeline <= primary->timeline &&
+           !replica_timeline_precedes(l->view, node, primary->timeline) &&
+           n->streamed_at <= primary->incarnation_since && !n->obs.restores &&
+           strcmp(n->obs.primary_slot, l->names[node]) == 0 && (source < 0 || source == l->primary);
 }
 
 static bool commits_wait(const struct slots_look *l)
@@ -27,6 +29,14 @@ static bool commits_wait(const struct slots_look *l)
     sync_standbys_of(l->view->nodes[l->primary].obs.synchronous_standby_names, &l->view->peers,
                      false, &s);
     return s.needed > 0 && (l->view->peers_of != l->primary || s.present < s.needed);
+}
+
+/* Only a later list shows that the slot was still withheld at the replica's answer, and only a later answer whether a receiver gets WAL. */
+static bool is_beyond_doubt(const struct slots_look *l, int node)
+{
+    const struct view_node *n = &l->view->nodes[node];
+    return l->of[l->primary]->asked_at > n->obs.received_at && !n->obs.streaming &&
+           n->timeline == l->view->nodes[l->primary].timeline;
 }
 
 /* A member without a leader may not have read the node's mark. */
@@ -38,12 +48,8 @@ static enum node_slot judge_replica(const struct slots_look *l, int node, lsn_t 
     if ((!marked && !l->policy.leaderless) || (l->copying & BIT(node)) ||
         (answers && !depends_on_slot(l, node)))
         return NODE_SLOT_FREE;
-    /* Only a later list shows that the slot was still withheld at the replica's answer. Only a later answer shows whether a receiver
-     * gets WAL. */
     if (answers && n->obs.replay_lsn > start)
-        return l->of[l->primary]->asked_at > n->obs.received_at && !n->obs.streaming
-                   ? NODE_SLOT_DIVERGED
-                   : NODE_SLOT_WITHHELD;
+        return is_beyond_doubt(l, node) ? NODE_SLOT_DIVERGED : NODE_SLOT_WITHHELD;
     const bool starts_long = n->health.starting_at && l->now - n->health.starting_at > STARTING_MAX;
     if (answers ? !n->obs.unread_wal : starts_long)
         return NODE_SLOT_FREE;

@@ -31,12 +31,18 @@ bool replica_timeline_is_in_doubt(const struct view *v, int i, const struct obse
     if (o->role != ROLE_REPLICA || o->no_positions || o->timeline_received || o->unread_wal)
         return false;
     const bool restarted = n->obs.postmaster_start != o->postmaster_start;
-    if (!restarted && n->identified_lsn == observe_position(o))
+    /* The replica may be the only node that knows of a promotion. */
+    if (restarted || (!n->replayed[0].timeline && !n->identified_lsn))
+        return true;
+    if (n->identified_lsn == observe_position(o))
         return false;
-    const uint32_t shown = restarted ? o->timeline : MAX(o->timeline, n->shown_timeline);
+    const uint32_t shown = MAX(o->timeline, n->shown_timeline);
     const uint32_t newest = newest_timeline(v, o->system_identifier);
     /* A replica that has moved unseen may have followed another promotion, which the known history lacks. */
-    const bool stands = !restarted && !n->obs.unread_wal && n->probed_lsn == observe_position(o);
+    const bool stands = !n->obs.unread_wal && n->probed_lsn == observe_position(o);
+    const int source = view_at(v, o->primary_conninfo_host, o->primary_conninfo_port, i);
+    if (!stands && source >= 0 && v->nodes[source].obs.role != ROLE_PRIMARY)
+        return true;
     return shown < newest && !(stands && ends_before_fork(v, shown, n->probed_lsn, newest));
 }
 

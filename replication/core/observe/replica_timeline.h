@@ -18,8 +18,8 @@ struct replica_identity {
     lsn_t lsn;
 };
 
-/* Returns true if the probe o of node i needs IDENTIFY_SYSTEM before the view takes it: the node may be on a later timeline than its
- * present postmaster has shown. */
+/* Returns true if the probe o of node i needs IDENTIFY_SYSTEM before the view takes it: its present postmaster has shown only its
+ * control file, or may have gone on to a later timeline since it last showed one. */
 bool replica_timeline_is_in_doubt(const struct view *v, int i, const struct observation *o);
 /* Adds the answer to o, the probe that came just before it. Returns true if that has ended the doubt. */
 bool replica_timeline_identify(struct observation *o, const struct replica_identity *answer);
