@@ -5,7 +5,6 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TestEnv qw($top poll_until);
-use IPC::Run ();
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
 use Test::More;
@@ -36,18 +35,22 @@ sql('CREATE TABLE t (a int PRIMARY KEY)');
 sql(sprintf 'CREATE SUBSCRIPTION everything CONNECTION $$%s$$ PUBLICATION everything', $source->connstr('postgres'));
 poll_until(sub { sql(q(SELECT srsubstate FROM pg_subscription_rel)) eq 'r' });
 
-# A lock keeps the second row from the table until the server stops.
-my $locker = IPC::Run::start([ "$bin/psql", '-Xq', '-h', $dir, '-p', $port, '-U', $user, '-d', 'postgres', '-c', 'BEGIN; LOCK t; SELECT pg_sleep(600)' ], '>&', \my $ignored);
-poll_until(sub { sql(q(SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep')) });
+# Under this postmaster, a trigger keeps the second row from the table. The holder of a lock could end before the worker does.
+my $start = sql('SELECT pg_postmaster_start_time()');
+sql(<<"END");
+CREATE FUNCTION stall() RETURNS trigger LANGUAGE plpgsql AS
+    \$\$BEGIN PERFORM pg_sleep(600) WHERE pg_postmaster_start_time() = '$start'; RETURN NEW; END\$\$;
+CREATE TRIGGER stall BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION stall();
+ALTER TABLE t ENABLE ALWAYS TRIGGER stall
+END
 $source->safe_psql('postgres', 'INSERT INTO t VALUES (2)');
-poll_until(sub { sql(q(SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'relation')) });
+poll_until(sub { sql(q(SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep')) });
 
 my %files = (stage => 'begun', superuser => $user, trust => 'local all all trust',
     places => "old_major=$major new_major=$major old_data=$dir/old new_data=$dir/new cluster_name=main spaces=()");
 append_to_file("$state/$_", "$files{$_}\n") for keys %files;
 local @ENV{ map {"TANIST_$_"} qw(ACTION CONF_FILE OWNER PORT TEXT) } = ('upgrade', "$dir/tanist.conf", $user, $port, "step convert\nversion $major");
 ok(run_log(["$top/contrib/hooks/setup"], '<', \undef), 'pg_upgrade has run');
-$locker->finish;
 
 system_or_bail("$bin/pg_ctl", qw(start -s -D), "$dir/new", '-l', "$dir/new.log", '-o', "-p $port -k $dir -c listen_addresses= -c max_logical_replication_workers=0");
 is(sql('TABLE t'), 1, 'the new cluster has only the row of before the checkpoint');
