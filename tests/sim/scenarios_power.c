@@ -54,6 +54,27 @@ static bool all_replicas_stream(struct sim *s)
     return streaming == s->n_nodes - 1;
 }
 
+/* ---- A replica loses power again after its start, before it could be compared with the restarted primary. ---- */
+
+static bool restart_all_nodes_with_slow_replay(struct sim *s)
+{
+    for (int i = 0; i < s->n_nodes; i++)
+        sim_pg_crash(s, i);
+    s->nodes[2].replay_rate = 0;
+    return true;
+}
+
+static bool crash_node_2_during_its_replay(struct sim *s)
+{
+    const struct view_node *n = seen_by(first_leader(s), 2);
+    if (n->health.verdict != HEALTH_OK || !n->obs.unread_wal || n->history != HISTORY_UNCOMPARED ||
+        s->repair.jobs[s->script.leader][2].action != NODE_ACTION_NONE)
+        return false;
+    sim_pg_crash(s, 2);
+    s->nodes[2].replay_rate = 1 << 20;
+    return true;
+}
+
 /* ---- After a switchover only node 2 has the last commits. It crashes with the primary, and its replay then takes a while. ---- */
 
 static bool stop_stream_to_node_0(struct sim *s)
@@ -192,6 +213,13 @@ const struct sim_scenario sim_power_scenarios[] = {
      .configure = leave_starts_to_tanist,
      .steps = {lose_primary_with_unsent_wal, node_1_is_announced, lose_primary_with_unsent_wal,
                node_2_is_announced, lose_all_power, boot_all_hosts, all_replicas_stream}},
+    {.name = "second-loss-before-a-comparison",
+     .nodes = 3,
+     .daemons = 1,
+     .quorum = 1,
+     .configure = leave_starts_to_tanist,
+     .steps = {quorum_is_safe, restart_all_nodes_with_slow_replay, crash_node_2_during_its_replay,
+               all_replicas_stream}},
     {.name = "stale-control-file",
      .nodes = 3,
      .daemons = 1,

@@ -451,8 +451,10 @@ static enum node_need need_of_unverified(const struct node_repair *r,
         return NODE_NEED_STATUS;
     const bool stopped = uncompared || (s->n->history != HISTORY_UNVERIFIED &&
                                         s->n->obs.role == ROLE_REPLICA && is_down(s));
-    return (!s->n->seen || stopped) && start_may_help(r, s) ? NODE_NEED_START_REPLICA
-                                                            : NODE_NEED_OPERATOR;
+    /* The last start has worked if the node has answered since, even if it failed again before its comparison. */
+    const bool may_help =
+        start_may_help(r, s) || (uncompared && s->n->health.last_ok > r->began_at);
+    return (!s->n->seen || stopped) && may_help ? NODE_NEED_START_REPLICA : NODE_NEED_OPERATOR;
 }
 
 enum node_need node_need_of(const struct node_repair *r, const struct node_need_scene *s,
