@@ -139,11 +139,18 @@ static bool seen_as_is(const struct sim *s, const struct sim_daemon *d, int i)
 {
     const struct sim_node *n = &s->nodes[i];
     const struct observation *o = &d->cluster->view.nodes[i].obs;
-    /* A replica that had passed its last fork at the probe is unchanged, whichever timeline it has shown. */
-    const lsn_t fork = n->n_forks ? n->forks[n->n_forks - 1].end : 0;
-    const bool unmoved = n->recovery && d->cluster->view.nodes[i].probed_lsn > fork;
-    return n->recovery == (o->role == ROLE_REPLICA) && (n->timeline == o->timeline || unmoved) &&
+    return n->recovery == (o->role == ROLE_REPLICA) &&
+           sim_pg_last_timeline(n) == d->process.notes.timeline_at_probe[i] &&
            o->postmaster_start == (int64_t)n->incarnation;
+}
+
+/* A replica knows of a branch before its replay has passed the fork. */
+static uint32_t replayed_branch(const struct sim_node *n)
+{
+    for (int k = 0; k < n->n_forks; k++)
+        if (n->replay <= n->forks[k].end)
+            return n->forks[k].branch;
+    return n->branch;
 }
 
 void sim_check_publish(struct sim *s, struct sim_daemon *d, const struct topology *t)
@@ -188,7 +195,8 @@ void sim_check_publish(struct sim *s, struct sim_daemon *d, const struct topolog
         return;
     for (int i = 0; i < t->n_nodes; i++)
         if (i != t->writer && t->nodes[i].unreadable == READ_OK && seen_as_is(s, d, i) &&
-            (s->nodes[i].spliced || !sim_pg_has(w, s->nodes[i].branch, s->nodes[i].replay)) &&
+            (s->nodes[i].spliced ||
+             !sim_pg_has(w, replayed_branch(&s->nodes[i]), s->nodes[i].replay)) &&
             !sim_excuse_read(s, d, i, t->writer))
             sim_check_fail(s, "I8: a node that left the lineage serves nothing",
                            "node %d beside %d", i, t->writer);

@@ -59,6 +59,8 @@ struct sim_probe {
     /* The query that has no answer yet; 0: none. */
     uint64_t query;
     usec_t deadline;
+    /* The node's true timeline when it answered. */
+    uint32_t timeline;
 };
 
 /* Answers of a node in a row while its disk hangs. */
@@ -74,6 +76,8 @@ struct sim_notes {
     lsn_t asked_lsn;
     /* When a choice last gave up the wait for a replica that replayed its own WAL. */
     usec_t awaited_in_vain[SIM_NODES_MAX];
+    /* Each node's true timeline at its last good probe, whichever it has shown. */
+    uint32_t timeline_at_probe[SIM_NODES_MAX];
     /* The roll under way, or NULL. */
     const struct roll *roll;
     uint32_t limit_seen[SIM_NODES_MAX];

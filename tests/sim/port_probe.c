@@ -171,6 +171,7 @@ static void query_arrives(struct sim *s, struct sim_daemon *d, struct sim_probe 
         answer_sample(n, &p->real->sample);
     } else {
         answer_probe(s, p->real, p->conn.node);
+        p->timeline = sim_pg_last_timeline(n);
     }
     if (s->stale_max)
         delay += (usec_t)sim_below(s, (uint32_t)s->stale_max);
@@ -194,6 +195,8 @@ static void deliver_answer(struct sim_probe *model, bool timed_out)
         if (timed_out)
             fail_probe(p, OBSERVE_TIMEOUT);
         conn->connected = p->result.obs.outcome == OBSERVE_OK;
+        if (conn->connected)
+            sim_current()->process.notes.timeline_at_probe[conn->node] = model->timeline;
         conn->peer.server = p->result.obs.postmaster_start;
         p->control.peer = conn->peer;
         p->result.obs.received_at = clock_now(p->clock);

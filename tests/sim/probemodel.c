@@ -25,6 +25,11 @@ static uint32_t timeline_at(const struct sim_node *n, lsn_t lsn)
     return n->timeline;
 }
 
+uint32_t sim_pg_last_timeline(const struct sim_node *n)
+{
+    return n->recovery ? timeline_at(n, n->flush) : n->timeline;
+}
+
 /* ---- the life of a server ---- */
 
 void sim_shown_init(struct sim *s)

@@ -76,6 +76,8 @@ lsn_t sim_shown_stream(struct sim *s, int i, lsn_t goal);
 /* The upstream of replica i takes its login, and refuses its request. */
 void sim_shown_refuse(struct sim *s, int i);
 
+/* Returns the true timeline of the node's last record. A replica can know of a later one. */
+uint32_t sim_pg_last_timeline(const struct sim_node *n);
 void sim_pg_observe(struct sim *s, int i, struct observation *o);
 void sim_pg_peers(const struct sim *s, int i, struct observe_peers *out);
 /* Returns false if the role may not ask. */
