@@ -451,9 +451,8 @@ static enum node_need need_of_unverified(const struct node_repair *r,
         return NODE_NEED_STATUS;
     const bool stopped = uncompared || (s->n->history != HISTORY_UNVERIFIED &&
                                         s->n->obs.role == ROLE_REPLICA && is_down(s));
-    /* The last start has worked if the node has answered since, even if it failed again before its comparison. */
-    const bool may_help =
-        start_may_help(r, s) || (uncompared && s->n->health.last_ok > r->began_at);
+    /* A server that was started may have failed again before its comparison, and nothing else ends that mark. */
+    const bool may_help = start_may_help(r, s) || (uncompared && r->result == NODE_RESULT_DONE);
     return (!s->n->seen || stopped) && may_help ? NODE_NEED_START_REPLICA : NODE_NEED_OPERATOR;
 }
 
