@@ -402,4 +402,9 @@ void sim_node_repair_by_hand(struct sim *s)
     for (int i = 0; w >= 0 && !sim_record(s)->target[0] && i < s->n_nodes; i++)
         if (s->nodes[i].timeline > s->nodes[w].timeline)
             sim_pg_start(s, w);
+    /* The target of an interrupted failover is still a replica, and no candidate any more. Status asks for the old primary. */
+    const int target = view_find(&s->names, sim_record(s)->target);
+    if (w >= 0 && target >= 0 && works(&s->nodes[target]) && s->nodes[target].recovery &&
+        sim_leader(s)->cluster->decision.verdict == DECIDE_DOWN_NO_CANDIDATE)
+        sim_pg_start(s, w);
 }
