@@ -77,8 +77,8 @@ static struct node *make_node(struct cluster *c, const struct node_conf *conf)
     const struct node_sink sink = cluster_sink(c);
     struct node *n = node_new(&c->loop->uv, c->clock, conf, c->conf.monitor, &sink);
     if (n) {
-        n->probe.view = &c->view;
-        n->probe.index = &n->index;
+        n->probe.view = n->second.view = &c->view;
+        n->probe.index = n->second.index = &n->index;
     }
     return n;
 }
