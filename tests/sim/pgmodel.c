@@ -336,7 +336,6 @@ bool sim_pg_act(struct sim *s, const struct failover_effect *fx)
         n->streaming = false;
         n->confirmed = 0;
     } else if (fx->kind == FX_CHECKPOINT) {
-        n->start_checkpoint = 0;
         sim_shown_checkpoint(s, fx->node);
     } else if (fx->kind == FX_END_SENDERS) {
         sim_cond_end_senders(s, fx->node);

@@ -111,14 +111,14 @@ void sim_shown_start(struct sim *s, int i)
 
 void sim_shown_promote(struct sim *s, int i)
 {
-    s->shown[i].promoted = s->shown[i].checkpointed = true;
+    s->shown[i].promoted = true;
     s->shown[i].reads_until = 0;
 }
 
 void sim_shown_checkpoint(struct sim *s, int i)
 {
     s->shown[i].min_recovery = s->nodes[i].replay;
-    s->shown[i].checkpointed = true;
+    s->nodes[i].start_checkpoint = 0;
 }
 
 static void step_primary(struct sim *s, int i)
@@ -240,7 +240,7 @@ static void observe_primary(const struct sim *s, int i, struct observation *o)
     o->timeline = n->timeline;
     o->flush_lsn = n->flush;
     o->insert_lsn = n->flush + w->unflushed;
-    if (!w->checkpointed && n->start_checkpoint) {
+    if (n->start_checkpoint) {
         o->start_xid = n->start_xid;
         o->start_checkpoint = w->clean_start ? n->stop_checkpoint : n->start_checkpoint;
     }

@@ -51,8 +51,8 @@ struct sim_shown {
     lsn_t sender_end;
     /* A primary's WAL that is inserted, and not flushed yet. */
     lsn_t unflushed;
-    /* A primary has started after a clean stop, or by a promotion; it has made a checkpoint since. */
-    bool clean_start, promoted, checkpointed;
+    /* A primary has started after a clean stop, or by a promotion. */
+    bool clean_start, promoted;
     /* The row that the replica had in pg_stat_replication when it crashed, and that server's incarnation; 0: it had none. */
     struct observe_peer last_row;
     uint64_t last_sender;

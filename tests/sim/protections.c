@@ -230,8 +230,9 @@ bool sim_protections_excuse(struct sim *s, int node)
 
 void sim_protections_check_end(struct sim *s)
 {
+    /* Without node_command, tanist learns nothing of a stopped node. */
     for (int i = 0; i < s->n_nodes && recorded_primary(s) >= 0; i++)
-        if (!sim_protections_excuse(s, i))
+        if ((s->nodes[i].up || s->repair.on) && !sim_protections_excuse(s, i))
             sim_check_fail(s, "I11: a protection ends when tanist has the evidence",
                            "node %d is %s on timeline %u", i, protection_of(s, i),
                            s->nodes[i].timeline);
