@@ -143,6 +143,11 @@ static void a_source_may_have_been_promoted_unseen(void **state)
     assert_false(replica_timeline_is_in_doubt(&v, 1, &o));
     o.receive_lsn++;
     assert_true(replica_timeline_is_in_doubt(&v, 1, &o));
+    /* After a long gap between two probes, the replica may have been detached from that source again. */
+    o.primary_conninfo_host[0] = '\0';
+    assert_false(replica_timeline_is_in_doubt(&v, 1, &o));
+    o.sent_at += VIEW_GAP + 1;
+    assert_true(replica_timeline_is_in_doubt(&v, 1, &o));
 }
 
 static void a_new_process_asks_once_and_after_a_promotion(void **state)

@@ -41,7 +41,8 @@ bool replica_timeline_is_in_doubt(const struct view *v, int i, const struct obse
     /* A replica that has moved unseen may have followed another promotion, which the known history lacks. */
     const bool stands = !n->obs.unread_wal && n->probed_lsn == observe_position(o);
     const int source = view_at(v, o->primary_conninfo_host, o->primary_conninfo_port, i);
-    if (!stands && source >= 0 && v->nodes[source].obs.role != ROLE_PRIMARY)
+    const bool unwatched = o->sent_at - n->obs.sent_at > VIEW_GAP;
+    if (!stands && (unwatched || (source >= 0 && v->nodes[source].obs.role != ROLE_PRIMARY)))
         return true;
     return shown < newest && !(stands && ends_before_fork(v, shown, n->probed_lsn, newest));
 }
