@@ -21,7 +21,8 @@ const char *sim_protection_text(enum sim_protection p)
             "protected nodes whose timeline was ended by a promotion that the record had lost",
         [PROTECTION_OTHER_PROMOTION] = "protected nodes with WAL of a promotion that was given up",
         [PROTECTION_OTHER_SITE] = "protected nodes that a failover to another site left behind",
-        [PROTECTION_NO_RIGHT] = "protected replicas whose timeline the role may not ask for",
+        [PROTECTION_NO_RIGHT] =
+            "protected nodes whose timeline or fork point the role may not ask for",
     };
     BUG_ON(p <= PROTECTION_NEEDLESS || p >= PROTECTION_NR);
     return texts[p];
@@ -194,8 +195,9 @@ static enum sim_protection reason_of(const struct sim *s, int i, int primary)
     if (w->successor_unwatched && w->successor_unwatched <= n->timeline)
         return PROTECTION_UNWATCHED_SUCCESSOR;
     struct replica_identity answer;
-    return n->recovery && !sim_pg_identify(s, i, &answer) ? PROTECTION_NO_RIGHT
-                                                          : PROTECTION_NEEDLESS;
+    return !s->rights.history || (n->recovery && !sim_pg_identify(s, i, &answer))
+               ? PROTECTION_NO_RIGHT
+               : PROTECTION_NEEDLESS;
 }
 
 /* Returns the token of the record's mark on the node, if that keeps repairs away from it; else NULL. */
