@@ -47,6 +47,17 @@ static void give_up_after(struct sim *s, const struct sim_node *primary, lsn_t f
             acks[k].given_up = true;
 }
 
+/* Returns the node that a command has promoted out of this branch, announced or not, or else the newest writer. */
+static int successor_of(const struct sim *s, uint32_t branch)
+{
+    for (int i = 0; i < s->n_nodes; i++) {
+        const struct sim_node *n = &s->nodes[i];
+        if ((s->check.forced & BIT(i)) && !n->recovery && n->branch > branch)
+            return i;
+    }
+    return s->check.newest_writer;
+}
+
 void sim_history_acknowledged(struct sim *s, uint32_t branch, lsn_t lsn)
 {
     struct sim_history *h = &s->history;
@@ -55,9 +66,9 @@ void sim_history_acknowledged(struct sim *s, uint32_t branch, lsn_t lsn)
     /* A daemon that stood still passes on the answer to a commit from before the restore. */
     bool given_up = h->taken_reported && sim_history_was_taken(s, branch, lsn);
     /* A command has given up all that the new primary lacks, also a commit whose answer was under way. */
-    if (!given_up && branch < SIM_BRANCHES_MAX && s->check.unrevoked[branch] &&
-        s->check.newest_writer >= 0 &&
-        !sim_pg_has(&s->nodes[s->check.newest_writer], branch, lsn)) {
+    const int successor = successor_of(s, branch);
+    if (!given_up && branch < SIM_BRANCHES_MAX && s->check.unrevoked[branch] && successor >= 0 &&
+        !sim_pg_has(&s->nodes[successor], branch, lsn)) {
         given_up = true;
         s->excuses.counts[EXCUSE_LATE_ANSWER]++;
     }
