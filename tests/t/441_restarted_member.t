@@ -31,7 +31,8 @@ is($c->sql('pg2', 'SELECT pg_last_wal_receive_lsn() IS NULL'), 't', 'pg2 does no
 
 my $mark = $t->log_offset;
 $t->start(topology => 0);
-poll_until(sub { $t->find_event('failover.done', $mark) || $t->find_event('failover.waiting', $mark) });
+$t->wait_for_event('node.up', $mark, node => $_) for qw(pg2 pg3);
+poll_until(sub { $t->find_event('failover.done', $mark) || ($t->cli('status'))[1] =~ /pg2 has not shown its timeline/ });
 ok(!$t->find_event('failover.promote.sent', $mark), 'the failover waits');
 
 $c->sql('pg2', $_) for 'ALTER SYSTEM RESET recovery_min_apply_delay', 'SELECT pg_reload_conf()';
