@@ -51,7 +51,7 @@ struct cluster_conf {
     char monitor[REPL_CONNINFO_MAX]; /* conninfo without host and port, for probes and actions */
     usec_t check_interval;           /* default 500ms */
     usec_t check_timeout;            /* default 1s */
-    int64_t check_misses; /* unanswered probes in a row that make a node down; default 2 */
+    int64_t check_misses; /* unanswered probes in a row that make a node down; default 3 */
     char replication_user
         [TOPO_NAME_MAX]; /* for primary_conninfo when re-pointing; empty: keep what the replica has */
     char patroni_ca_file[REPL_CONNINFO_MAX];

@@ -176,6 +176,32 @@ static void each_confirmation_renews_the_lease(void **state)
     assert_int_equal(renew(START + 60 * SEC, true), START + 3 * SEC + LEASE);
 }
 
+/* Returns when a leader declares a primary down that is silent from START on, to both connections of each probe. */
+static usec_t declared_down_at(void)
+{
+    struct health h;
+    usec_t now = START;
+    health_init(&h);
+    while (h.verdict != HEALTH_DOWN) {
+        struct observation miss = {.outcome = OBSERVE_TIMEOUT, .sent_at = now};
+        miss.received_at = now += health_probe_timeout(&h, &health);
+        (void)health_probed(&h, &health, &miss);
+        (void)health_probed(&h, &health, &miss);
+    }
+    return now;
+}
+
+/* check_misses is 3 by default. */
+static void it_ends_when_the_leader_declares_the_primary_down(void **state)
+{
+    (void)state;
+    for (int misses = 3; misses <= 12; misses++) {
+        make(3);
+        health.misses = misses;
+        assert_int_equal(renew(START, true), declared_down_at());
+    }
+}
+
 static void too_few_followers_end_it_at_once(void **state)
 {
     (void)state;
@@ -208,6 +234,7 @@ int main(void)
         cmocka_unit_test(nor_with_etcd_a_lease_or_no_other_member),
         cmocka_unit_test(a_process_that_stood_still_looks_again),
         cmocka_unit_test(each_confirmation_renews_the_lease),
+        cmocka_unit_test(it_ends_when_the_leader_declares_the_primary_down),
         cmocka_unit_test(too_few_followers_end_it_at_once),
         cmocka_unit_test(it_has_no_end_while_nobody_can_promote),
     };

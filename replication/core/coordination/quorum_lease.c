@@ -8,9 +8,8 @@
 /* A shorter lease would end between two requests to etcd. */
 static usec_t lease_length(const struct quorum_lease_facts *f)
 {
-    const struct health_policy *p = f->health;
-    const usec_t detection = p->check_timeout + (p->misses - 1) * (p->check_timeout / 2);
-    return MAX(detection, f->coord->policy.renew + f->coord->policy.renew / 2);
+    const usec_t renew = f->coord->policy.renew;
+    return MAX(health_detection_time(f->health), renew + renew / 2);
 }
 
 /* Returns the replicas whose last probe was sent at `since` or later, and found them streaming from the primary. */

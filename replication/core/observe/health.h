@@ -81,6 +81,8 @@ void health_hint(struct health *h, usec_t now);
 usec_t health_next_probe(const struct health *h);
 /* How long the next probe may take. */
 usec_t health_probe_timeout(const struct health *h, const struct health_policy *p);
+/* Returns the shortest time from the first unanswered probe until a silent node is down. */
+usec_t health_detection_time(const struct health_policy *p);
 
 const char *health_verdict_name(enum health_verdict v);
 const char *health_reason_name(enum health_reason r); /* token */
