@@ -765,6 +765,10 @@ static void withheld_slot_returns_after_the_comparison(void **state)
     coreview_ok(&v, 1, look.now);
     assert_int_equal(slots_withheld_state(&look, 1), NODE_SLOT_WITHHELD);
     pass(1);
+    /* Only a sample has shown that WAL, which may have come since the probe. */
+    v.nodes[1].probed_lsn = END - 50;
+    assert_int_equal(slots_withheld_state(&look, 1), NODE_SLOT_WITHHELD);
+    v.nodes[1].probed_lsn = v.nodes[1].obs.replay_lsn;
     assert_int_equal(slots_withheld_state(&look, 1), NODE_SLOT_DIVERGED);
     /* A receiver shows this for a moment, before the primary refuses its missing slot. */
     v.nodes[1].obs.streaming = true;

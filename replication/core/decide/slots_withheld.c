@@ -31,12 +31,13 @@ static bool commits_wait(const struct slots_look *l)
     return s.needed > 0 && (l->view->peers_of != l->primary || s.present < s.needed);
 }
 
-/* Only a later list shows that the slot was still withheld at the replica's answer, and only a later answer whether a receiver gets WAL. */
-static bool is_beyond_doubt(const struct slots_look *l, int node)
+/* Only a later list shows that the slot was still withheld at the replica's answer, and only a later answer whether a receiver gets WAL.
+ * The position must be that answer's own. A sample may have moved it since, with WAL that came by a slot which is being given back. */
+static bool is_beyond_doubt(const struct slots_look *l, int node, lsn_t start)
 {
     const struct view_node *n = &l->view->nodes[node];
     return l->of[l->primary]->asked_at > n->obs.received_at && !n->obs.streaming &&
-           n->timeline == l->view->nodes[l->primary].timeline;
+           n->probed_lsn > start && n->timeline == l->view->nodes[l->primary].timeline;
 }
 
 /* A member without a leader may not have read the node's mark. */
@@ -49,7 +50,7 @@ static enum node_slot judge_replica(const struct slots_look *l, int node, lsn_t 
         (answers && !depends_on_slot(l, node)))
         return NODE_SLOT_FREE;
     if (answers && n->obs.replay_lsn > start)
-        return is_beyond_doubt(l, node) ? NODE_SLOT_DIVERGED : NODE_SLOT_WITHHELD;
+        return is_beyond_doubt(l, node, start) ? NODE_SLOT_DIVERGED : NODE_SLOT_WITHHELD;
     const bool starts_long = n->health.starting_at && l->now - n->health.starting_at > STARTING_MAX;
     if (answers ? !n->obs.unread_wal : starts_long)
         return NODE_SLOT_FREE;
