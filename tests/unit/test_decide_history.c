@@ -504,6 +504,27 @@ static void replica_is_compared_after_a_restart(void **state)
     }
 }
 
+/* The restart is not admitted, as during a hold. pg2 is compared, and then shows nothing that would prove it again. */
+static void comparison_lasts_until_the_next_restart(void **state)
+{
+    (void)state;
+    assert_int_equal(round_of_probes(), DECIDE_STEADY);
+    m.writer_start = v.nodes[0].obs.postmaster_start;
+    restart_primary(10 * MB, 20 * MB);
+    coreview_replica(&v, 1, 0, 20 * MB, 20 * MB);
+    coreview_down(&v, 2, SEC);
+    v.nodes[0].incarnation_since = now + SEC;
+    (void)round_of_probes();
+    assert_int_equal(v.nodes[1].history, HISTORY_SHARED);
+    coreview_replica(&v, 1, -1, 20 * MB, 15 * MB);
+    (void)round_of_probes();
+    assert_int_equal(v.nodes[1].history, HISTORY_SHARED);
+    assert_int_equal(v.nodes[2].history, HISTORY_UNCOMPARED);
+    restart_primary(12 * MB, 20 * MB);
+    (void)round_of_probes();
+    assert_int_equal(v.nodes[1].history, HISTORY_UNCOMPARED);
+}
+
 /* pg2 shows timeline 1, which the primary has left at 5 MB, and more WAL than the primary has. */
 static void restart_takes_no_waiver_back(void **state)
 {
@@ -688,6 +709,7 @@ int main(void)
         cmocka_unit_test_setup(primary_in_a_switch_is_discovered_and_adopted, setup),
         cmocka_unit_test_setup(protection, setup),
         cmocka_unit_test(replica_is_compared_after_a_restart),
+        cmocka_unit_test_setup(comparison_lasts_until_the_next_restart, setup),
         cmocka_unit_test(restart_takes_no_waiver_back),
         cmocka_unit_test(replay_from_before_a_restart_ends_no_mark),
         cmocka_unit_test(missed_start_counts_from_the_record),

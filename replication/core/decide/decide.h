@@ -85,6 +85,8 @@ struct decide_memory {
     int kind;            /* enum failover_kind of the run under way; 0 none */
     int64_t
         writer_start; /* start of the writer's postmaster when it was last admitted; 0 unknown */
+    /* A later start of it, for which `marks` has every node that was not compared. The journal lacks it, so a new leader judges anew. */
+    int64_t judged_start;
     struct quorum_record quorum; /* of the announced writer */
     struct quorum_record plan;   /* of `target`, in force there before it is promoted */
     int n_marks;

@@ -83,12 +83,15 @@ static bool mark_uncompared(const struct trial *t, uint32_t timeline, lsn_t star
     return marked;
 }
 
-/* A snapshot looks like any restart if only the nodes that are away know better. */
+/* A snapshot looks like any restart if only the nodes that are away know better.
+ * A hold or a short quorum delays the admission of the restart. A replica that was compared meanwhile stays so, as it does afterwards. */
 static bool judge_restart(const struct trial *t)
 {
     const struct view_node *a = &t->v->nodes[t->announced];
-    if (!t->rightful || !t->m->writer_start || t->m->writer_start == a->obs.postmaster_start)
+    if (!t->rightful || !t->m->writer_start || t->m->writer_start == a->obs.postmaster_start ||
+        t->m->judged_start == a->obs.postmaster_start)
         return false;
+    t->m->judged_start = a->obs.postmaster_start;
     lsn_t start = acknowledged_before_start(&a->obs);
     /* The primary tells only its last start. The snapshot may have come back at an earlier one, which no leader has judged.
      * A daemon that is alone has journaled each start that it served. */
