@@ -199,8 +199,7 @@ lsn_t __wrap_acknowledged_before_start(const struct observation *o)
 static bool is_passed_by_a_successor(const struct sim *s, const struct acknowledged *a)
 {
     for (int i = 0; i < s->n_nodes; i++)
-        if (s->excuses.shown_too_old[i] == a->timeline && s->nodes[i].timeline > a->timeline &&
-            a->others > a->kept)
+        if (sim_excuses_mistaken(s, i, a->timeline) && a->others > a->kept)
             return true;
     return false;
 }

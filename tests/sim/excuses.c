@@ -312,12 +312,19 @@ bool sim_excuse_old_primary(struct sim *s, int node, uint32_t branch, lsn_t lsn)
 
 /* ---- replicas ---- */
 
+bool sim_excuses_mistaken(const struct sim *s, int replica, uint32_t timeline)
+{
+    /* A view keeps the timeline that it has seen earlier, if the control file names a still older one. */
+    const uint32_t shown = s->excuses.shown_too_old[replica];
+    return shown && shown <= timeline && timeline < s->nodes[replica].timeline;
+}
+
 bool sim_excuse_read(struct sim *s, const struct sim_daemon *d, int replica, int primary)
 {
     const struct sim_node *n = &s->nodes[replica];
     struct sim_excuses *x = &s->excuses;
-    const bool hidden = d->cluster->view.nodes[replica].timeline == x->shown_too_old[replica] &&
-                        (x->unidentified & BIT(replica));
+    const bool hidden = (x->unidentified & BIT(replica)) &&
+                        sim_excuses_mistaken(s, replica, d->cluster->view.nodes[replica].timeline);
     if (!n->spliced && !hidden && !sim_excuses_same_timeline(s, primary, n->branch))
         return false;
     const enum sim_excuse e = n->spliced ? EXCUSE_SPLICE

@@ -72,6 +72,8 @@ void sim_excuses_served(struct sim *s, int node, uint32_t branch, lsn_t lsn);
 /* The primary's quorum has changed, so its present replicas stand for the earlier commits too. */
 void sim_excuses_quorum_changed(const struct sim *s, int node);
 
+/* Returns true if the probes of a replica may have placed it on `timeline`, although it is on a later one. */
+bool sim_excuses_mistaken(const struct sim *s, int replica, uint32_t timeline);
 /* Returns true if a snapshot has taken a copy of the commit, or a replica of another history has confirmed it. */
 bool sim_excuses_lacks_copy(const struct sim *s, uint32_t branch, lsn_t lsn);
 /* Returns true if the node has other WAL under the timeline number of `branch`. */

@@ -105,21 +105,22 @@ static void rebuild_protected(struct sim *s, struct sim_daemon *leader)
     }
 }
 
-/* No failover starts while the quorum has yielded, or if all other nodes run as primaries or were promoted by hand. So the operator removes the standby.signal that a late stop has left. */
+/* No failover starts while the quorum has yielded, or if all other nodes run as primaries, were promoted by hand or were found by a name. So the operator removes the standby.signal that a late stop has left. */
 static void restart_demoted_primary(struct sim *s, const struct cluster *c)
 {
-    const bool yielded =
-        c->decision.verdict == DECIDE_DOWN_QUORUM && quorum_yielded(&c->memory.quorum);
-    if (!s->healed || !(yielded || c->decision.verdict == DECIDE_DOWN_NO_CANDIDATE))
+    const enum decide_verdict verdict = c->decision.verdict;
+    const bool yielded = (verdict == DECIDE_DOWN_QUORUM || verdict == DECIDE_DOWN_MANUAL) &&
+                         quorum_yielded(&c->memory.quorum);
+    if (!s->healed || !(yielded || verdict == DECIDE_DOWN_NO_CANDIDATE))
         return;
     const int i = view_find(&s->names, c->memory.demoted);
     for (int k = 0; k < s->n_nodes && !yielded; k++)
-        if (k != i &&
+        if (k != i && k != s->found &&
             !(s->nodes[k].up && !s->nodes[k].recovery &&
               k != view_find(&s->names, c->memory.target)) &&
             !((s->by_hand & BIT(k)) && view_is_refused(&c->view.nodes[k])))
             return;
-    if (i < 0 || !s->nodes[i].up || !s->nodes[i].recovery || s->history.tampered)
+    if (i < 0 || !s->nodes[i].recovery || s->history.tampered)
         return;
     sim_trace(s, "node %d is restarted as the primary by hand", i);
     sim_pg_crash(s, i);

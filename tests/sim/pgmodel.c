@@ -1,6 +1,7 @@
 /* PostgreSQL as seen from outside: role, branch of history, WAL positions, streaming, promotion, crash, freeze. */
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
@@ -116,6 +117,9 @@ void sim_pg_rebuild(struct sim *s, int i, int writer)
 static void fork_branch(struct sim *s, struct sim_node *n)
 {
     BUG_ON(n->n_forks == SIM_FORKS_MAX);
+    /* A replica knows the forks of its source before it has received the WAL up to them. */
+    for (int k = 0; k < n->n_forks; k++)
+        n->forks[k].end = MIN(n->forks[k].end, n->flush);
     n->forks[n->n_forks++] =
         (struct sim_fork){.timeline = n->timeline, .branch = n->branch, .end = n->flush};
     n->branch = ++s->branches;
