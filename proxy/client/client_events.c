@@ -19,6 +19,7 @@
 #include "proxy/client/recovery/await_setup.h"
 #include "proxy/client/response/batch_end.h"
 #include "proxy/client/state/client.h"
+#include "proxy/client/state/failed_runs.h"
 #include "proxy/client/transaction/machine.h"
 #include "proxy/client/transaction/replica_locks.h"
 #include "proxy/client/recovery/commit_in_doubt.h"
@@ -204,6 +205,7 @@ static void lost(struct lease *l, struct server *s, const struct err *e, bool ab
     const bool cut_off = is_within_message(c, s);
     char why[ERR_TEXT_MAX];
     str_copy(why, sizeof(why), e->text);
+    failed_runs_on_lost(c, s, e);
     client_doubt_owed(s, &c->w->owed);
     if (c->shared)
         shared_abandon(c);

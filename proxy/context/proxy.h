@@ -92,6 +92,9 @@ struct proxy {
         [REPL_CLUSTERS_MAX]; /* relaxed; sessions that may commit without waiting for the flush */
     _Atomic int64_t given_up
         [REPL_CLUSTERS_MAX]; /* relaxed; reads waited in vain to see on the primary what replicas showed then */
+    /* Both are relaxed. See client/state/failed_runs.h. */
+    _Atomic int32_t second_runs[REPL_CLUSTERS_MAX];
+    _Atomic int64_t crashed_at[REPL_CLUSTERS_MAX][TOPO_NODES_MAX];
     uv_signal_t signals[4];
     uv_timer_t tick;
     struct stop stop;

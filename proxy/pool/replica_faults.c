@@ -14,6 +14,10 @@ static const struct check_kind files = {
     .name = "replica_files",
     .effect = "such reads run again on the primary: install or repair the file on that node's host",
     .report_holds = 600 * USEC_PER_SEC};
+static const struct check_kind disk = {
+    .name = "replica_disk",
+    .effect = "such reads try one other replica, but never the primary: free space on that node",
+    .report_holds = 600 * USEC_PER_SEC};
 
 static void send_report(struct pool *p, struct failed_check *check)
 {
@@ -35,9 +39,19 @@ void replica_faults_setting(struct pool *p, const char *name)
     send_report(p, &check);
 }
 
-void replica_faults_file(struct pool *p, struct slice message)
+static void report_error(struct pool *p, const struct check_kind *kind, struct slice message)
 {
-    struct failed_check check = {.kind = &files};
+    struct failed_check check = {.kind = kind};
     err_set(&check.error, ERR_SERVER, "node %s: %.*s", p->name, (int)message.n, message.p);
     send_report(p, &check);
+}
+
+void replica_faults_file(struct pool *p, struct slice message)
+{
+    report_error(p, &files, message);
+}
+
+void replica_faults_disk(struct pool *p, struct slice message)
+{
+    report_error(p, &disk, message);
 }

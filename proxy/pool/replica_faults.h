@@ -11,5 +11,7 @@ struct pool;
 void replica_faults_setting(struct pool *p, const char *name);
 /* The pool's node has given this error, which is about its own files. */
 void replica_faults_file(struct pool *p, struct slice message);
+/* The pool's node has given this error, because one of its disks is full. */
+void replica_faults_disk(struct pool *p, struct slice message);
 
 #endif

@@ -34,6 +34,7 @@
     X(INSUFFICIENT_PRIVILEGE, "42501", ERROR)                                         \
     X(UNDEFINED_OBJECT, "42704", ERROR)                                               \
     X(DUPLICATE_STATEMENT, "42P05", ERROR)                                            \
+    X(DISK_FULL, "53100", ERROR)                                                      \
     X(OUT_OF_MEMORY, "53200", FATAL)                                                  \
     X(TOO_MANY_CONNECTIONS, "53300", FATAL)                                           \
     X(CONFIGURATION_LIMIT, "53400", ERROR)                                            \

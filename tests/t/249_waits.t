@@ -117,6 +117,22 @@ sub lose_commit
     return $w;
 }
 
+# A read of the table loses its connection while it waits for a lock. The function gets the code that releases that lock.
+sub lose_read
+{
+    my ($w, $table, $with_release) = @_;
+    my $locker = Wire->connect(port => $c->node('pg1')->port, user => 'tanist', password => 'tanist-secret', database => 'app');
+    my $waits  = "wait_event_type = 'Lock' AND query ~ 'TABLE $table'";
+    $t->wait_current;
+    $locker->value("BEGIN; LOCK $table");
+    my $mark = $t->log_offset;
+    start($w, "/* tanist: primary */ TABLE $table");
+    poll_until(sub { $c->cut_connections('pg1', $waits) });
+    $t->wait_for_event('client.server.lost', $mark);
+    $with_release->(sub { $locker->terminate });
+    return $w;
+}
+
 # A read follows another one for at most 100 ms, and only while the database's code is verified. So this repeats until it sees one.
 sub follow_read
 {
@@ -258,6 +274,10 @@ my %cases  = (
     CATALOG => {
         settings => { $c->relayed }, obstacle => \&outdate_catalog, enter => \&lose_answered_read, cancel => 'ignored',
         shown    => qr/^waiting/, limit => [ failover => 'client_hold' ], late => '08007' },
+    SECOND_RUN => {
+        settings => { $c->relayed }, client => sub { session('SET client_min_messages = error') },
+        obstacle => sub { push @others, lose_read($t->wire, 'gate', sub { push @undo, @_ }) }, enter => sub { lose_read($_[0], 'other', sub { $_[0]->() }) },
+        shown    => qr/^waiting retry$/, seconds => 10, late => 'ok' },
     OWN_REPLICA => {
         client => sub { on_replica('SET tanist.route = replica', 'BEGIN READ ONLY') }, obstacle => \&leave_replica_behind,
         enter  => $READ, shown => qr/^read recent-write$/, limit => [ failover => 'client_hold' ], late => '40001' },

@@ -6,6 +6,7 @@
 #include <cmocka.h>
 
 #include "proxy/core/session/batch.h"
+#include "proxy/core/commit/crashes.h"
 #include "proxy/core/commit/loss.h"
 
 /* How a case differs from a Query that was sent to the primary, is kept, and has no answer yet. */
@@ -34,7 +35,8 @@ enum {
     /* Code ran of which nothing is known. */
     GUESSED = 1 << 19,
     /* The client has got an error in place of the answer. */
-    SETUP_FAILED = 1 << 20
+    SETUP_FAILED = 1 << 20,
+    CRASHES = 1 << 21
 };
 
 enum { READ = CLASS_READ, WRITE = CLASS_WRITE, BEGIN = CLASS_TX_BEGIN, COMMIT = CLASS_TX_COMMIT };
@@ -60,6 +62,7 @@ static enum loss_verdict judge(unsigned bits, unsigned how)
         .batch = &b,
         .tx = how & (IN_TX | DEFERRED) ? 'T' : 'I',
         .runs = how & OFTEN ? LOSS_RUNS_MAX : 0,
+        .crashes = how & CRASHES,
         .deferred = how & DEFERRED,
         .retained = !(how & TOO_LONG),
         .on_replica = how & REPLICA,
@@ -85,6 +88,8 @@ static void test_cases(void **state)
         {READ, ROWS_TOLD, LOSS_ABORTED},
         {READ, TOO_LONG, LOSS_ABORTED},
         {READ, OFTEN, LOSS_ABORTED},
+        {READ, CRASHES, LOSS_ABORTED},
+        {READ, DEFERRED | CRASHES, LOSS_TRANSACTION},
         {READ, COMPLETE | EXTENDED, LOSS_DONE},
 
         {WRITE, 0, LOSS_IN_DOUBT},
@@ -156,9 +161,36 @@ static void test_promises(void **state)
     }
 }
 
+static void test_crashes(void **state)
+{
+    enum { SECOND_US = USEC_PER_SEC, MINUTE_US = 60 * SECOND_US };
+    static const struct {
+        const char *story;
+        struct crash first, second;
+        bool stops;
+    } rows[] = {
+        {"two nodes", {.node = 1}, {.node = 0, .ran = SECOND_US}, true},
+        {"two warnings", {1, CRASH_WARNED, 0}, {2, CRASH_WARNED, 0}, true},
+        {"one node twice", {.node = 1}, {.node = 1}, false},
+        {"a shutdown, then a crash", {1, CRASH_NONE, 0}, {.node = 2}, false},
+        {"a crash, then a shutdown", {.node = 1}, {2, CRASH_NONE, 0}, false},
+        {"a minute between them", {.node = 1}, {.node = 2, .ran = MINUTE_US}, false},
+        {"a minute for each", {.node = 1, .ran = MINUTE_US}, {.node = 2, .ran = MINUTE_US}, true},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        struct crashes all = {0};
+        crashes_add(&all, rows[i].first);
+        assert_false(crashes_stop_read(&all));
+        crashes_add(&all, rows[i].second);
+        if (crashes_stop_read(&all) != rows[i].stops)
+            fail_msg("%s", rows[i].story);
+    }
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_cases),
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_cases), cmocka_unit_test(test_crashes),
                                        cmocka_unit_test(test_promises)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

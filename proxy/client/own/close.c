@@ -12,6 +12,7 @@
 #include "proxy/context/worker.h"
 #include "proxy/client/state/async_commits.h"
 #include "proxy/client/state/client.h"
+#include "proxy/client/state/failed_runs.h"
 #include "proxy/client/transaction/replica_locks.h"
 #include "proxy/client/state/kept_request.h"
 #include "proxy/client/state/rules.h"
@@ -86,6 +87,7 @@ void client_close(struct client *c, const char *why)
     if (c->tx.lock_request)
         replica_locks_settle(c, true);
     client_async_end(c);
+    failed_runs_forget(c);
     if (c->group) {
         c->group->n_clients--;
         limits_client_goes(w->proxy->limits, c->id.database, c->id.user);

@@ -11,6 +11,7 @@
 #include "proxy/wire/msgtype.h"
 #include "proxy/context/worker.h"
 #include "proxy/client/state/client.h"
+#include "proxy/client/state/failed_runs.h"
 #include "proxy/client/state/kept_request.h"
 #include "proxy/client/state/server_lease.h"
 #include "proxy/client/transaction/lent_reads.h"
@@ -168,6 +169,7 @@ void client_disconnect_lost(struct client *c)
 void client_answered(struct client *c)
 {
     client_count_run(c, false);
+    failed_runs_forget(c);
     answer_and_skip(c);
     client_wake(c);
 }
@@ -189,6 +191,7 @@ void client_error(struct client *c, int code, const char *message, const char *h
     }
     client_ready_since(c, worker_now());
     send_error(c, code, ERRRESP_SEV_ERROR, message, hint);
+    failed_runs_forget(c);
     session_set_loan(&c->session, LOAN_NONE);
     if (c->session.parked)
         lent_reads_fail_parked(c);

@@ -3,12 +3,14 @@
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "proxy/core/session/setup_retry.h"
+#include "proxy/core/route/error_meaning.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
 #include "proxy/session/setup.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/context/worker.h"
 #include "proxy/client/state/client.h"
+#include "proxy/client/state/failed_runs.h"
 #include "proxy/client/state/kept_request.h"
 #include "proxy/client/own/own_answers.h"
 #include "retry.h"
@@ -82,6 +84,7 @@ static void retry_request(struct client *c, const struct err *e)
 static void fail_request(struct client *c, const struct errresp *e)
 {
     setup_give_up(&c->session);
+    failed_runs_forget(c);
     if (c->state == CLIENT_CLOSED)
         return;
     if (!c->batch->cancel_sent)
@@ -265,6 +268,8 @@ bool await_setup_on_settings(struct client *c, const struct err *refused)
     /* The replica's host may lack a locale or a library that the settings name. */
     if (refused && !c->batch->cancel_sent && !setup_interrupted(slice_of(refused->sqlstate)) &&
         c->on_replica && client_route_mode(c) == ROUTE_AUTO && !c->batch->retry) {
+        if (error_meaning_names_time_zone(slice_of(refused->text)))
+            failed_runs_on_fault(c, HOST_FAULT_SUSPECTED, slice_of(refused->text));
         setup_give_up(&c->session);
         client_release_server(c);
         client_batch_reset(c, true);

@@ -6,9 +6,11 @@
 #include "proxy/wire/errresp.h"
 #include "proxy/client/route/choose_node.h"
 #include "proxy/client/state/client.h"
+#include "proxy/client/state/failed_runs.h"
 #include "proxy/client/state/kept_request.h"
 #include "proxy/client/own/own_answers.h"
 #include "proxy/client/state/server_lease.h"
+#include "proxy/client/transaction/gated_reads.h"
 #include "proxy/client/transaction/machine.h"
 #include "proxy/client/transaction/session_timeouts.h"
 
@@ -35,10 +37,15 @@ void client_run_again(struct client *c, bool on_primary)
 void client_retry(struct client *c)
 {
     BUG_ON(!c->session.server);
+    const bool to_replica = failed_runs_leaves_disk(c);
+    if (to_replica && c->session.loan == LOAN_GATED)
+        txn_set_request(c, gated_reads_change_replica(c) ? REQUEST_GATED : REQUEST_TRIED);
+    else if (to_replica && c->session.loan)
+        txn_set_request(c, REQUEST_NEW);
     c->batch->sent = BATCH_UNSENT; /* nothing of it is left on the server */
     txn_on_server_gone(c);
     client_release_server(c);
     log_debug("client.retried", "a statement of %s runs again", c->id.peer);
     if (c->state != CLIENT_CLOSED)
-        client_run_again(c, true);
+        client_run_again(c, !to_replica);
 }

@@ -12,7 +12,9 @@
 #include "proxy/wire/errresp.h"
 #include "proxy/context/worker.h"
 #include "proxy/client/state/client.h"
+#include "proxy/client/state/failed_runs.h"
 #include "commit_in_doubt.h"
+#include "crashed_read.h"
 #include "proxy/client/own/definitions.h"
 #include "proxy/client/state/kept_request.h"
 #include "proxy/client/own/own_answers.h"
@@ -42,6 +44,7 @@ static enum loss_verdict judge(const struct client *c, bool aborted)
     return loss_judge(&(struct loss){.batch = c->batch,
                                      .tx = c->session.tx,
                                      .runs = c->activity.lost_runs,
+                                     .crashes = crashes_stop_read(&c->failed.crashes),
                                      .deferred = c->session.deferred,
                                      .retained = client_request(c)->retained.n > 0,
                                      .on_replica = c->on_replica ||
@@ -87,6 +90,8 @@ static void go_on(struct client *c, enum loss_verdict a, bool plain, bool wrote)
         return;
     case LOSS_AGAIN:
         client_run_again(c, false);
+        if (c->state != CLIENT_CLOSED && failed_runs_must_wait(c))
+            client_wait(c, WAIT_SECOND_RUN, QUEUE_OTHER);
         return;
     case LOSS_DONE:
         txn_set_status(c, TX_IDLE, 0);
@@ -121,6 +126,19 @@ static void go_on(struct client *c, enum loss_verdict a, bool plain, bool wrote)
     case LOSS_SESSION:
         BUG("a lost session cannot continue");
     }
+    client_answered(c);
+}
+
+/* lost_transaction = disconnect does not apply, because its programs would repeat the read. */
+static void stop_crashing_read(struct client *c, enum loss_verdict a)
+{
+    c->group->stats.lost++;
+    txn_forget(c);
+    if (a == LOSS_TRANSACTION)
+        client_lose_transaction(c, TX_LOST_REPORTED);
+    else
+        txn_set_status(c, TX_IDLE, 0);
+    crashed_read_say(c);
     client_answered(c);
 }
 
@@ -198,7 +216,12 @@ void client_on_server_lost(struct client *c, bool aborted, const char *why)
     const bool answered_read = a == LOSS_ABORTED && is_answered_read(c);
     const bool disconnects =
         (a == LOSS_TRANSACTION || a == LOSS_ABORTED) && txn_loss_disconnects(c);
+    const bool crashes = crashes_stop_read(&c->failed.crashes) && batch_opened(c->batch) &&
+                         (a == LOSS_TRANSACTION || a == LOSS_ABORTED) && !answered_read &&
+                         !client_replay_runs(c);
     BUG_ON(c->session.server != NULL);
+    if (crashes)
+        crashed_read_log(c);
     if (a == LOSS_AGAIN)
         client_count_run(c, true);
     if (UNLIKELY(c->session.defines) && c->session.reads_state)
@@ -226,6 +249,10 @@ void client_on_server_lost(struct client *c, bool aborted, const char *why)
      * has seen is recorded already. */
     if (!c->session.deferred || !txn_read_only(&c->txn) || (a != LOSS_NOTHING && a != LOSS_AGAIN))
         freshness_primary(&c->session.floor, false, worker_now());
+    if (crashes) {
+        stop_crashing_read(c, a);
+        return;
+    }
     if (UNLIKELY(c->tx.replay != NULL) && client_replay_lost(c, may_replay(c, a)))
         return;
     if (a != LOSS_NOTHING && a != LOSS_AGAIN)

@@ -12,6 +12,7 @@
 #include "proxy/client/recovery/unconfirmed.h"
 #include "proxy/client/route/choose_node.h"
 #include "proxy/client/state/client.h"
+#include "proxy/client/state/failed_runs.h"
 #include "proxy/client/own/forward.h"
 #include "proxy/client/route/inspect.h"
 #include "proxy/client/state/kept_request.h"
@@ -243,6 +244,17 @@ static enum step_stop refuse(struct client *c, enum route_reason reason)
     return STEP_RESTART;
 }
 
+/* A statement that has filled a replica's disk could fill the primary's too. */
+static enum step_stop refuse_full_disk(struct client *c)
+{
+    wait_end(&c->session.lease.wait);
+    client_error(c, ERRRESP_DISK_FULL,
+                 c->failed.message ? c->failed.message : "the disk of a replica is full",
+                 "Free space on the replica that tanist status names, or make the statement need "
+                 "less. It is not repeated on the primary.");
+    return STEP_RESTART;
+}
+
 static enum step_stop link_node(struct client *c, const struct route_out *r, struct scanned scanned)
 {
     if (r->kind == ROUTE_QUEUE ||
@@ -277,6 +289,9 @@ static enum step_stop route(struct client *c, struct scanned scanned)
     }
     if (r.kind == ROUTE_WAIT)
         return STEP_QUEUED;
+    if (failed_runs_met_full_disk(c) &&
+        (to_primary || r.kind == ROUTE_HOLD || r.kind == ROUTE_REFUSE))
+        return refuse_full_disk(c);
     /* What the transaction's own backend has run cannot run again. */
     if (to_primary && c->session.loan && c->reads.proof == PROOF_DEFERRED) {
         client_route_refuted(c);
@@ -321,6 +336,8 @@ enum step_stop client_batch_link(struct client *c, struct scanned scanned)
         return STEP_RESTART;
     if (verdict == TXNODE_LEND || !c->session.parked || !skips_routing(c))
         return route(c, scanned);
+    if (failed_runs_met_full_disk(c))
+        return refuse_full_disk(c);
     const enum step_stop stop = link_parked(c, scanned);
     client_route_stays(c);
     return stop;

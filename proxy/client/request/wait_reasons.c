@@ -14,6 +14,7 @@
 #include "proxy/client/route/rule_limits.h"
 #include "proxy/client/route/transaction_node.h"
 #include "proxy/client/state/client.h"
+#include "proxy/client/state/failed_runs.h"
 #include "proxy/client/state/kept_request.h"
 #include "proxy/client/state/rules_private.h"
 #include "proxy/client/transaction/replica_locks.h"
@@ -116,6 +117,11 @@ static usec_t statement_timeout(const struct client *c)
     return poolpolicy_deadline(c->activity.waits_since, session_timeouts_statement(c));
 }
 
+static usec_t second_run_wait(const struct client *c)
+{
+    return c->session.lease.wait.since + SECOND_RUN_WAIT;
+}
+
 static usec_t table_lock_wait(const struct client *c)
 {
     return c->session.lease.wait.since + c->w->conf->routing.table_lock_wait;
@@ -127,6 +133,12 @@ static void resume(struct client *c)
 {
     wait_end(&c->session.lease.wait);
     client_wake(c);
+}
+
+static void begin_second_run(struct client *c)
+{
+    failed_runs_begin_turn(c);
+    resume(c);
 }
 
 static void run_request(struct wait *w)
@@ -278,6 +290,9 @@ static const struct reason reasons[WAIT_NR] = {
     [WAIT_CATALOG] = {
         .deadline = client_hold_answered, .blocked = server_lost_awaits_catalog,
         .go_on = server_lost_end_read, .period = 100 * USEC_PER_MS},
+    [WAIT_SECOND_RUN] = {
+        .deadline = second_run_wait, .blocked = failed_runs_awaits_turn, .go_on = begin_second_run,
+        .period = 10 * USEC_PER_MS, .cancel = cancel_unsent, .name = RR_RETRY, .timed = true},
     /* The request loop decides whether the transaction stays, moves or fails. */
     [WAIT_OWN_REPLICA] = {
         .go_on = client_wake, .period = 100 * USEC_PER_MS,

@@ -10,6 +10,7 @@
 #include "proxy/client/state/async_commits.h"
 #include "proxy/client/route/choose_node.h"
 #include "proxy/client/state/client.h"
+#include "proxy/client/state/failed_runs.h"
 #include "proxy/client/transaction/replica_locks.h"
 #include "proxy/client/own/definitions.h"
 #include "proxy/client/state/kept_request.h"
@@ -131,6 +132,8 @@ void client_on_ready(struct client *c, uint8_t status)
     struct server *s = c->session.server;
     session_batch_ends(&c->session, status);
     client_count_run(c, false);
+    if (UNLIKELY(c->failed.any) && !client_replay_runs(c))
+        failed_runs_on_answer(c);
     settle_batch(c, status);
     if (UNLIKELY(c->tx.replay != NULL) && !client_replay_on_ready(c, status))
         return;

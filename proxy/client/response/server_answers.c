@@ -217,6 +217,8 @@ static void on_complete(struct chunk *k, const uint8_t *msg, size_t have)
 static void on_notice(struct chunk *k, const struct frame *f, const uint8_t *msg, size_t have)
 {
     struct server *s = k->s;
+    if (have == f->total && reply_crash_warning(k, msg + FRAME_HEADER, f->body_len))
+        return;
     reply_synthesize(k);
     const bool drop = (have == f->total && have <= NOTICE_WHOLE_MAX &&
                        is_unsynced(k, msg + FRAME_HEADER, f->body_len)) ||

@@ -13,6 +13,7 @@
 #include "proxy/wire/frame.h"
 #include "proxy/client/recovery/await_setup.h"
 #include "proxy/client/state/client.h"
+#include "proxy/client/state/failed_runs.h"
 #include "proxy/client/route/inspect.h"
 #include "proxy/client/state/kept_request.h"
 #include "proxy/client/route/rule_limits.h"
@@ -57,6 +58,41 @@ static void on_terminated(struct chunk *k, const uint8_t *msg, size_t total)
     termination_of_backend(k->s);
 }
 
+static void lose_server(struct chunk *k, const struct err *e, bool aborted)
+{
+    /* The client may learn of its success; or of rows, if it turns out one. */
+    if (loss_batch_done(k->c->batch, k->c->session.tx) || k->c->batch->xid)
+        gather_flush(k->g);
+    else
+        gather_drop(k->g);
+    k->dead = true;
+    server_broken(k->s, e, aborted);
+}
+
+static bool is_bound(const struct client *c)
+{
+    return session_is_bound(&c->session) || c->group->conf.pool_mode == POOL_SESSION;
+}
+
+/* Source: quickdie in postgres.c. The read could not run again once its client had the warning. */
+bool reply_crash_warning(struct chunk *k, const uint8_t *body, size_t n)
+{
+    const struct client *c = k->c;
+    const struct batch *b = c->batch;
+    struct msg_error m;
+    struct err e;
+    if (b->delivered || k->g->sent || k->ready || k->settles || k->unsynced || k->awaited ||
+        !batch_opened(b) || client_request(c)->retained.n == 0 || is_bound(c) ||
+        (!b->read && b->bits != CLASS_READ))
+        return false;
+    if (decode_error(body, n, &m) < 0 || !slice_eq(m.routine, "quickdie"))
+        return false;
+    decode_error_to(&m, &e);
+    failed_runs_note_sign(k->c, slice_eq(m.sqlstate, "57P02") ? CRASH_WARNED : CRASH_UNEXPLAINED);
+    lose_server(k, &e, false);
+    return true;
+}
+
 static void on_fatal(struct chunk *k, const struct msg_error *m, const uint8_t *msg, size_t total)
 {
     struct err e;
@@ -67,9 +103,7 @@ static void on_fatal(struct chunk *k, const struct msg_error *m, const uint8_t *
     const bool nothing_done = !slice_eq(m->severity, "PANIC") && k->c->batch->completed == 0 &&
                               !k->c->batch->delivered && !k->g->sent;
     const bool server_goes = error_meaning_of(m) & MEANS_SERVER_GOES;
-    const bool bound =
-        session_is_bound(&k->c->session) || s->pool->group->conf.pool_mode == POOL_SESSION;
-    if (bound || !server_goes) {
+    if (is_bound(k->c) || !server_goes) {
         /* It is about this session (a time-out, a wrong setting), or the session cannot go on elsewhere: the client
          * receives what it would receive directly. */
         if (server_goes)
@@ -87,13 +121,8 @@ static void on_fatal(struct chunk *k, const struct msg_error *m, const uint8_t *
         s->close_after = true;
         return;
     }
-    if (loss_batch_done(k->c->batch, k->c->session.tx) || k->c->batch->xid)
-        gather_flush(
-            k->g); /* the client may learn of its success; or of rows, if it turns out one */
-    else
-        gather_drop(k->g);
-    k->dead = true;
-    server_broken(s, &e, nothing_done);
+    failed_runs_note_sign(k->c, error_meaning_of(m) & MEANS_CRASH ? CRASH_UNEXPLAINED : CRASH_NONE);
+    lose_server(k, &e, nothing_done);
 }
 
 /* An error of ours in place of the server's. */
@@ -190,6 +219,35 @@ static void learn_of_node(const struct chunk *k, const struct msg_error *m)
         p->group->role.serializable_until = worker_now() + SERIALIZABLE_FOR;
     if ((meaning & MEANS_HOST) && k->c->on_replica)
         replica_faults_file(p, m->message);
+    if ((meaning & MEANS_DISK_FULL) && k->c->on_replica)
+        replica_faults_disk(p, m->message);
+}
+
+/* Returns true if another node may answer the read that has got this error. */
+static bool other_node_may_answer(const struct client *c, const struct msg_error *m)
+{
+    const unsigned meaning = error_meaning_of(m);
+    if ((meaning & MEANS_DISK_FULL) && c->on_replica)
+        return !failed_runs_met_full_disk(c);
+    /* A transaction gets the errors of its lent reads from its own backend, which they abort. */
+    return (meaning & MEANS_TRY_PRIMARY) ||
+           (c->session.parked && !slice_eq(m->sqlstate, "57014") && !failed_runs_met_full_disk(c));
+}
+
+/* Discards the answer if the read is to run elsewhere. It may have been refuted already. */
+static void move_read(struct chunk *k, const struct msg_error *m)
+{
+    struct client *c = k->c;
+    const unsigned meaning = error_meaning_of(m);
+    if (!reply_moves(k) && other_node_may_answer(c, m) && reply_error_may_move(k)) {
+        gather_drop(k->g);
+        c->batch->error = BATCH_MOVES;
+        if (meaning & MEANS_NO_READ)
+            client_learn(c);
+    }
+    if (reply_moves(k) && c->on_replica && (meaning & (MEANS_DISK_FULL | MEANS_MAYBE_HOST)))
+        failed_runs_on_fault(
+            c, meaning & MEANS_DISK_FULL ? HOST_FAULT_DISK_FULL : HOST_FAULT_SUSPECTED, m->message);
 }
 
 /* `have` bytes of it are there; all, unless it is very long. */
@@ -235,14 +293,7 @@ void reply_error_on(struct chunk *k, const struct frame *f, const uint8_t *msg, 
     const struct slice refusal = refused_name(k, &m);
     const unsigned meaning = error_meaning_of(&m);
     const bool is_cancel = slice_eq(m.sqlstate, "57014");
-    /* A transaction gets the errors of its lent reads from its own backend, which they abort. */
-    const bool moves = (meaning & MEANS_TRY_PRIMARY) || (k->c->session.parked && !is_cancel);
-    if (!reply_moves(k) && moves && reply_error_may_move(k)) {
-        gather_drop(k->g);
-        k->c->batch->error = BATCH_MOVES;
-        if (meaning & MEANS_NO_READ)
-            client_learn(k->c);
-    }
+    move_read(k, &m);
     s->copy = COPY_NOT;
     batch_failed(k->c->batch);
     if (UNLIKELY(k->c->tx.replay != NULL))

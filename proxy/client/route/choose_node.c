@@ -12,6 +12,7 @@
 #include "proxy/context/worker.h"
 #include "proxy/client/state/async_commits.h"
 #include "proxy/client/state/client.h"
+#include "proxy/client/state/failed_runs.h"
 #include "proxy/client/transaction/replica_locks.h"
 #include "proxy/client/transaction/machine.h"
 #include "proxy/client/state/route_options.h"
@@ -27,6 +28,9 @@ static const usec_t SAMPLE_WAIT = 100 * USEC_PER_MS;
 
 /* A session spends at most a twentieth of its time on waiting to rebalance (core/route/rebalance.h). */
 static const usec_t REBALANCE_WAIT = REBALANCE_GAP / 20;
+
+/* A read that has met a full disk fails if no other replica is fresh within this time. */
+static const usec_t OTHER_REPLICA_WAIT = USEC_PER_SEC;
 
 /* So many reads of a worker and cluster may wait for samples. Further ones use the primary. */
 enum { ROUTE_WAITERS_MAX = 10000 };
@@ -69,6 +73,10 @@ static struct route_scope scope_of(const struct client *c)
                             .primary_weight = (uint32_t)conf->primary_weight};
     if (UNLIKELY(c->rules != NULL))
         client_rules_steer(c, &s);
+    if (failed_runs_met_full_disk(c)) {
+        s.forbidden |= route_bit(c->failed.fault_node);
+        s.primary_weight = 0;
+    }
     /* A SET, or a transaction that may write, is neither held nor refused for lack of a replica. */
     if (UNLIKELY(s.when_no_replica != NO_REPLICA_PRIMARY) && s.n_groups == 0 &&
         (txn_may_write(c) || batch_sets_anywhere(c->batch) || c->session.loan == LOAN_GATED))
@@ -128,6 +136,8 @@ static struct eligible_in eligible_input(struct client *c, usec_t now, bool is_r
                              .full =
                                  UNLIKELY(w->spread[cluster].limited) ? spread_full(w, cluster) : 0,
                              .barred = worker_bars(w, cluster, now)};
+    if (UNLIKELY(c->failed.any))
+        in.avoid |= failed_runs_crashed_nodes(c);
     /* The transaction has its connection there already. */
     if (UNLIKELY(c->session.parked != NULL) && c->session.parked->pool->node < TOPO_NODES_MAX) {
         in.full &= ~route_bit(c->session.parked->pool->node);
@@ -295,7 +305,9 @@ static void begin_routing(struct client *c, usec_t now)
     const struct route_waits waits = {.usual = c->group->rules.freshness_wait,
                                       .catch_up = c->w->conf->routing.catch_up_wait};
     c->reads.began = now;
-    const usec_t usual = route_wait_for(waits, &c->reads.behind_since, now);
+    usec_t usual = route_wait_for(waits, &c->reads.behind_since, now);
+    if (failed_runs_met_full_disk(c) && usual < OTHER_REPLICA_WAIT)
+        usual = OTHER_REPLICA_WAIT;
     c->reads.wait = c->session.loan == LOAN_GATED ? 0 : route_wait_beside(usual, primary_delay(c));
     c->reads.primary_is_busy = c->reads.wait > usual;
     if (c->reads.proof != PROOF_FAILED)

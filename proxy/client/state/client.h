@@ -86,6 +86,7 @@ struct client {
     enum client_phase phase;
     struct client_input input;
     struct client_activity activity;
+    struct failed_runs failed;
     struct tracked_writes writes;
     struct batch *batch;         /* kept_request.h */
     struct client_rules *rules;  /* rules.h; NULL: there are none */

@@ -9,6 +9,7 @@
 #include "replication/base/clock.h"
 #include "replication/base/list.h"
 #include "replication/base/loop.h"
+#include "proxy/core/commit/crashes.h"
 #include "proxy/core/commit/terminated.h"
 #include "proxy/core/route/demand.h"
 #include "proxy/net/inbuf.h"
@@ -39,6 +40,34 @@ enum termination_loss {
 struct termination {
     struct terminated event; /* at == 0: there is none to decide */
     enum termination_loss loss;
+};
+
+/* How far a read has come after an error about a replica's host. */
+enum host_fault {
+    HOST_FAULT_NONE = 0,
+    /* The error is the host's fault only if the primary answers the read. */
+    HOST_FAULT_SUSPECTED,
+    /* The replica's disk is full, and the rest of its answer is being read. */
+    HOST_FAULT_DISK_FULL,
+    /* The read has left that replica, and must not use the primary. */
+    HOST_FAULT_DISK_LEFT
+};
+
+/* What the earlier runs of the present request have met (failed_runs.h). */
+struct failed_runs {
+    struct crashes crashes;
+    /* The read waits for its turn or has waited, since this time. Otherwise it is 0. */
+    usec_t turn_since;
+    /* The message of the host's error is owned, and may be NULL. */
+    char *message;
+    /* These are an enum host_fault and the index of its node. */
+    uint8_t fault, fault_node;
+    /* This is the enum crash_sign of the server connection that is being lost or was lost last. */
+    uint8_t sign;
+    /* The read is counted in proxy.second_runs. */
+    bool counted;
+    /* Any other member may be set. */
+    bool any;
 };
 
 /* What a client gets from the listener that took it. */

@@ -223,6 +223,18 @@ bool gated_reads_send_begin(struct client *c)
     return true;
 }
 
+bool gated_reads_change_replica(struct client *c)
+{
+    struct gated_read *g = c->txn.kept->gated;
+    BUG_ON(!g);
+    if (g->answered_at || g->step > GATED_LISTING)
+        return false;
+    g->step = GATED_ROWS;
+    g->facts.before = g->facts.after = 0;
+    g->begun_at = g->waits_since = 0;
+    return true;
+}
+
 bool gated_reads_lists_locks(const struct client *c)
 {
     BUG_ON(!c->txn.kept->gated);

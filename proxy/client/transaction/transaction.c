@@ -4,6 +4,7 @@
 #include "proxy/pool/pool.h"
 #include "proxy/context/worker.h"
 #include "proxy/client/state/client.h"
+#include "proxy/client/state/failed_runs.h"
 #include "proxy/client/state/kept_request.h"
 #include "proxy/client/state/route_options.h"
 #include "proxy/client/state/track_writes.h"
@@ -54,6 +55,7 @@ void client_lose_transaction(struct client *c, enum client_tx_end end)
     track_writes_finish(c, TX_IDLE);
     txn_forget(c);
     client_replay_free(c);
+    failed_runs_forget(c);
     c->tx.end = (uint8_t)end;
     txn_set_status(c, TX_FAILED, 0);
     phase_rewind(c);

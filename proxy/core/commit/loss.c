@@ -59,7 +59,8 @@ enum loss_verdict loss_judge(const struct loss *l)
 {
     const struct batch *b = l->batch;
     const bool in_tx = l->tx != 'I', commits = b->facts & BATCH_COMMITS;
-    const bool unseen = l->retained && !b->delivered, may_repeat = l->runs < LOSS_RUNS_MAX;
+    const bool unseen = l->retained && !b->delivered;
+    const bool may_repeat = l->runs < LOSS_RUNS_MAX && !l->crashes;
 
     if (batch_opened(b) && l->answered)
         return l->changes ? judge_lost_changes(l) : LOSS_DONE;

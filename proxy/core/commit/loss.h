@@ -17,6 +17,8 @@ struct loss {
     bool deferred; /* the transaction can begin again on another server */
     bool retained; /* the batch's bytes are still there */
     bool on_replica;
+    /* The batch may be what crashes its servers (crashes.h). */
+    bool crashes;
     /* The server had answered everything; only ReadyForQuery was kept back. */
     bool answered;
     bool aborted; /* the server said FATAL before it completed anything */

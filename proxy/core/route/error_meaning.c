@@ -8,7 +8,8 @@ enum {
     SQLSTATE_LEN = 5,
     WRITES = MEANS_TRY_PRIMARY | MEANS_NO_READ,
     IN_RECOVERY = WRITES | MEANS_RECOVERY,
-    OF_HOST = MEANS_TRY_PRIMARY | MEANS_RECOVERY | MEANS_HOST
+    OF_HOST = MEANS_TRY_PRIMARY | MEANS_RECOVERY | MEANS_HOST,
+    OF_TIME_ZONE = MEANS_TRY_PRIMARY | MEANS_MAYBE_HOST
 };
 
 /* The first row that fits counts. */
@@ -38,6 +39,10 @@ static const struct {
     {"55000", NULL, WRITES},
 
     {"40001", NULL, MEANS_TRY_PRIMARY | MEANS_SERVER_GOES}, /* conflict with recovery */
+    /* The postmaster is dead. */
+    {"57P01", "WaitEventSetWaitBlock", MEANS_SERVER_GOES | MEANS_CRASH},
+    {"57P01", "secure_read", MEANS_SERVER_GOES | MEANS_CRASH},
+    {"57P01", "secure_write", MEANS_SERVER_GOES | MEANS_CRASH},
     {"57P0", NULL, MEANS_SERVER_GOES},
     {"08P01", NULL, 0}, /* the client broke the protocol */
     {"08", NULL, MEANS_SERVER_GOES},
@@ -51,16 +56,36 @@ static const struct {
     {"", "internal_load_library", OF_HOST},
     {"", "incompatible_module_error", OF_HOST},
     {"", "report_newlocale_failure", OF_HOST},
+    /* A missing time zone and a misspelled one give the same error. The last two are those of
+     * PostgreSQL 16 and later. */
+    {"22023", "timestamp_zone", OF_TIME_ZONE},
+    {"22023", "timestamptz_zone", OF_TIME_ZONE},
+    {"22023", "timetz_zone", OF_TIME_ZONE},
+    {"22023", "timestamptz_trunc_zone", OF_TIME_ZONE},
+    {"22023", "parse_sane_timezone", OF_TIME_ZONE},
+    {"22023", "DecodeDateTime", OF_TIME_ZONE},
+    {"22023", "DecodeTimeOnly", OF_TIME_ZONE},
+    {"22023", "DecodeTimezoneName", OF_TIME_ZONE},
+    {"22023", "DateTimeParseError", OF_TIME_ZONE},
+    {"53100", NULL, MEANS_DISK_FULL},
     /* Extensions report their missing files that way, but also wrong arguments. */
     {"XX000", NULL, MEANS_TRY_PRIMARY},
 };
 
+bool error_meaning_names_time_zone(struct slice message)
+{
+    static const char name[] = "TimeZone";
+    return message.n > 0 && memmem(message.p, message.n, name, sizeof(name) - 1) != NULL;
+}
+
 unsigned error_meaning_of(const struct msg_error *m)
 {
     if (slice_eq(m->severity, "PANIC"))
-        return MEANS_SERVER_GOES;
+        return MEANS_SERVER_GOES | MEANS_CRASH;
     if (m->sqlstate.n != SQLSTATE_LEN)
         return 0;
+    if (slice_eq(m->routine, "call_string_check_hook") && error_meaning_names_time_zone(m->message))
+        return OF_TIME_ZONE;
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         if (memcmp(m->sqlstate.p, rows[i].sqlstate, strlen(rows[i].sqlstate)) == 0 &&
             (!rows[i].routine || slice_eq(m->routine, rows[i].routine)))

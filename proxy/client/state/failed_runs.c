@@ -1,0 +1,172 @@
+#include "failed_runs.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "replication/base/bug.h"
+#include "proxy/context/worker.h"
+#include "proxy/pool/pool.h"
+#include "proxy/pool/replica_faults.h"
+#include "proxy/pool/server.h"
+#include "shared_queue.h"
+
+/* Another worker gets this time to notice the same crash, and to count its culprit. */
+static const usec_t NOTICE_WAIT = 50 * USEC_PER_MS;
+
+/* -- crashes ----------------------------------------------------------------------------------- */
+
+static _Atomic int32_t *second_runs_of(const struct client *c)
+{
+    return &c->w->proxy->second_runs[c->group->cluster];
+}
+
+static void end_turn(struct client *c)
+{
+    if (c->failed.counted)
+        atomic_fetch_sub_explicit(second_runs_of(c), 1, memory_order_relaxed);
+    c->failed.counted = false;
+}
+
+void failed_runs_note_sign(struct client *c, enum crash_sign sign)
+{
+    c->failed.any = true;
+    c->failed.sign = (uint8_t)sign;
+}
+
+static bool runs_read(const struct client *c)
+{
+    const struct batch *b = c->batch;
+    return c->state == CLIENT_READY && batch_opened(b) && !c->doubt &&
+           (c->on_replica || b->read || (b->bits & ~(unsigned)CLASS_TX_BEGIN) == CLASS_READ);
+}
+
+/* tanist itself ends connections for lack of a write lease, or to drain a node that is well. */
+static bool is_ended_on_purpose(const struct server *s, const struct err *e)
+{
+    const struct topology *t = worker_topo(s->w, s->pool->group->cluster);
+    const int node = s->pool->node;
+    return !t || node >= t->n_nodes ||
+           (e->code == ERR_STATE && t->nodes[node].unreadable != READ_DOWN);
+}
+
+static void add_crash(struct client *c, struct crash crash)
+{
+    c->failed.any = true;
+    c->activity.runs_alone = true;
+    crashes_add(&c->failed.crashes, crash);
+}
+
+void failed_runs_on_lost(struct client *c, const struct server *s, const struct err *e)
+{
+    const usec_t now = worker_now();
+    if (!runs_read(c) || is_ended_on_purpose(s, e))
+        failed_runs_note_sign(c, CRASH_NONE);
+    else if (e->code != ERR_SERVER)
+        failed_runs_note_sign(c, CRASH_UNEXPLAINED);
+    if (c->failed.sign == CRASH_NONE)
+        return;
+    const struct crash crash = {
+        .node = s->pool->node, .sign = c->failed.sign, .ran = now - c->batch->started};
+    atomic_store_explicit(&c->w->proxy->crashed_at[c->group->cluster][crash.node], now,
+                          memory_order_relaxed);
+    end_turn(c);
+    add_crash(c, crash);
+    /* The followers have not begun, unless the head's answer was there and had to wait. */
+    if (!c->shared || c->shared->state < SHARED_SENT || !s->st.paused)
+        return;
+    const struct list *followers = &c->shared->followers;
+    LIST_FOR_EACH (n, followers)
+        add_crash(client_of(lease_at(n)), crash);
+}
+
+static bool gets_no_warnings(const struct client *c)
+{
+    const char *level = params_get(&c->session.params->p, "client_min_messages");
+    return level && strcasecmp(level, "error") == 0;
+}
+
+bool failed_runs_must_wait(struct client *c)
+{
+    if (c->failed.sign == CRASH_NONE || c->failed.crashes.last == 0)
+        return false;
+    if (c->failed.sign == CRASH_WARNED || gets_no_warnings(c)) {
+        c->failed.turn_since = worker_now();
+        return true;
+    }
+    failed_runs_begin_turn(c);
+    return false;
+}
+
+bool failed_runs_awaits_turn(struct client *c, usec_t now)
+{
+    int32_t none = 0;
+    BUG_ON(c->failed.counted);
+    c->failed.counted =
+        now - c->failed.turn_since >= NOTICE_WAIT &&
+        atomic_compare_exchange_strong_explicit(second_runs_of(c), &none, 1, memory_order_relaxed,
+                                                memory_order_relaxed);
+    return !c->failed.counted;
+}
+
+void failed_runs_begin_turn(struct client *c)
+{
+    if (!c->failed.counted)
+        atomic_fetch_add_explicit(second_runs_of(c), 1, memory_order_relaxed);
+    c->failed.counted = true;
+}
+
+/* The snapshot may not show yet that the culprit has crashed a further node during the wait. */
+uint64_t failed_runs_crashed_nodes(const struct client *c)
+{
+    const struct failed_runs *f = &c->failed;
+    uint64_t nodes = f->crashes.last ? route_bit(f->crashes.last - 1) : 0;
+    for (int i = 0; f->turn_since && i < TOPO_NODES_MAX; i++)
+        if (atomic_load_explicit(&c->w->proxy->crashed_at[c->group->cluster][i],
+                                 memory_order_relaxed) >= f->turn_since)
+            nodes |= route_bit(i);
+    return nodes;
+}
+
+/* -- faults of one host ------------------------------------------------------------------------ */
+
+void failed_runs_on_fault(struct client *c, enum host_fault fault, struct slice message)
+{
+    struct failed_runs *f = &c->failed;
+    BUG_ON(!c->session.server);
+    if (failed_runs_met_full_disk(c) || c->session.server->pool->node >= TOPO_NODES_MAX)
+        return;
+    free(f->message);
+    f->message = message.p ? strndup(message.p, message.n) : NULL;
+    f->fault = (uint8_t)fault;
+    f->fault_node = (uint8_t)c->session.server->pool->node;
+    f->any = true;
+}
+
+bool failed_runs_leaves_disk(struct client *c)
+{
+    if (c->failed.fault != HOST_FAULT_DISK_FULL)
+        return false;
+    c->failed.fault = HOST_FAULT_DISK_LEFT;
+    return true;
+}
+
+/* -- the end of the request -------------------------------------------------------------------- */
+
+void failed_runs_on_answer(struct client *c)
+{
+    const struct failed_runs *f = &c->failed;
+    if (f->fault == HOST_FAULT_SUSPECTED && f->message && !c->on_replica &&
+        c->batch->error == BATCH_FINE && c->group->pools[f->fault_node])
+        replica_faults_file(c->group->pools[f->fault_node], slice_of(f->message));
+    failed_runs_forget(c);
+}
+
+void failed_runs_forget(struct client *c)
+{
+    if (LIKELY(!c->failed.any))
+        return;
+    end_turn(c);
+    free(c->failed.message);
+    c->failed = (struct failed_runs){0};
+}
