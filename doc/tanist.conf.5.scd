@@ -52,6 +52,18 @@ The daemon\.
 *client_login_timeout* (duration, at most 1h, or off; default 60s)
 	A client that has not logged in after this time is disconnected\. 0: no limit\.
 
+*tcp_keepalives_idle* (duration, at most 32767s, or off; default 0)
+	A client's connection gets a TCP keepalive probe after it was idle for this long\. PostgreSQL's setting of this name applies instead if it is shorter, as for the next three settings\. 0: PostgreSQL's value, else that of the operating system\.
+
+*tcp_keepalives_interval* (duration, at most 32767s, or off; default 0)
+	Time between the keepalive probes that a client does not answer\. 0: PostgreSQL's value, else that of the operating system\.
+
+*tcp_keepalives_count* (number, 0 \.\. 127; default 0)
+	A client is disconnected after this many unanswered keepalive probes, and its locks are released\. 0: PostgreSQL's value, else that of the operating system\.
+
+*tcp_user_timeout* (duration, at most 24d, or off; default 0)
+	A client is disconnected if it does not acknowledge data for this long\. That also ends a client that only stops reading a large answer\. 0: PostgreSQL's value, else no limit of its own\.
+
 *stop_timeout* (duration, 0 \.\. 1h; default 10s)
 	How long transactions may take to end when tanist is stopped (tanist stop, SHUTDOWN, SIGTERM)\. Sessions between two transactions end at once (57P01), and new ones are refused (57P03), so that clients go on to the next host\. 0: everything ends at once, as with SIGINT\. After a restart, clients that cannot move to the new process have this time, and their open transactions 60 times as long\.
 

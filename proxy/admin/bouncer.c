@@ -108,7 +108,7 @@ struct table *bouncer_stats_sums(const struct averages *a, const struct table *s
 
 /* ---- SHOW CONFIG -------------------------------------------------------------------------------------------------- */
 
-/* As pgbouncer writes it: seconds, 0 and 1. */
+/* As pgbouncer writes it: in its unit, and 0 and 1. */
 static void config_cell(struct table *t, const struct foreign_name *b, const struct conf_setting *s,
                         const void *instance)
 {
@@ -119,6 +119,8 @@ static void config_cell(struct table *t, const struct foreign_name *b, const str
     } else if (s->type == CONF_INT) {
         const int64_t v = *(const int64_t *)field;
         table_cell_i64(t, v < 0 ? 0 : v); /* auto */
+    } else if (s->type == CONF_DURATION && b->unit && strcmp(b->unit, "ms") == 0) {
+        table_cell_i64(t, (int64_t)(*(const usec_t *)field / USEC_PER_MS));
     } else if (s->type == CONF_DURATION) {
         table_cellf(t, "%g", (double)*(const usec_t *)field / (double)USEC_PER_SEC);
     } else {

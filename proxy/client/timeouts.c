@@ -21,6 +21,7 @@
 #include "proxy/client/state/rules.h"
 #include "proxy/client/recovery/termination.h"
 #include "proxy/client/transaction/lent_reads.h"
+#include "client_keepalive.h"
 
 enum { SWEEP_MAX = 4096, CANCEL_GRACE_S = 5 };
 
@@ -140,6 +141,8 @@ static void enforce_limits(struct client *c, usec_t now)
 
 static void look(struct client *c, usec_t now)
 {
+    if (LIKELY(c->state != CLIENT_CLOSED))
+        client_keepalive_tick(c);
     /* A woken client is between two states. The next tick sees where it has got to. */
     if (UNLIKELY(client_woken(c)))
         return;

@@ -123,6 +123,24 @@ static const struct conf_setting tanist_rows[] = {
     {ROW(struct tanist_conf, client_login_timeout), .type = CONF_DURATION, .def = "60s",
      .unit = "s", .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 3600 * USEC_PER_SEC,
      .doc = "A client that has not logged in after this time is disconnected. 0: no limit."},
+    {ROW(struct tanist_conf, tcp_keepalives_idle), .type = CONF_DURATION, .def = "0", .unit = "s",
+     .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 32767 * USEC_PER_SEC,
+     .doc = "A client's connection gets a TCP keepalive probe after it was idle for this long. "
+            "PostgreSQL's setting of this name applies instead if it is shorter, as for the next "
+            "three settings. 0: PostgreSQL's value, else that of the operating system."},
+    {ROW(struct tanist_conf, tcp_keepalives_interval), .type = CONF_DURATION, .def = "0",
+     .unit = "s", .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 32767 * USEC_PER_SEC,
+     .doc = "Time between the keepalive probes that a client does not answer. 0: PostgreSQL's "
+            "value, else that of the operating system."},
+    {ROW(struct tanist_conf, tcp_keepalives_count), .type = CONF_INT, .def = "0",
+     .flags = CONF_RELOAD, .min = 0, .max = 127,
+     .doc = "A client is disconnected after this many unanswered keepalive probes, and its locks "
+            "are released. 0: PostgreSQL's value, else that of the operating system."},
+    {ROW(struct tanist_conf, tcp_user_timeout), .type = CONF_DURATION, .def = "0", .unit = "ms",
+     .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 24LL * 86400 * USEC_PER_SEC,
+     .doc = "A client is disconnected if it does not acknowledge data for this long. That also "
+            "ends a client that only stops reading a large answer. 0: PostgreSQL's value, else "
+            "no limit of its own."},
     {ROW(struct tanist_conf, stop_timeout), .type = CONF_DURATION, .def = "10s", .unit = "s",
      .flags = CONF_RELOAD, .min = 0, .max = 3600 * USEC_PER_SEC,
      .doc = "How long transactions may take to end when tanist is stopped (tanist stop, SHUTDOWN, "

@@ -56,6 +56,9 @@ struct tanist_conf { /* [tanist] */
     char unix_socket_dir
         [CONF_PATH_MAX]; /* for clients besides the control socket in state_dir; empty: none */
     usec_t client_login_timeout;
+    /* These are for the sockets of clients. 0: no limit of tanist's. */
+    usec_t tcp_keepalives_idle, tcp_keepalives_interval, tcp_user_timeout;
+    int64_t tcp_keepalives_count;
     usec_t stop_timeout;
     /* Negative: auto. */
     usec_t stop_delay;

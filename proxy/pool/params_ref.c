@@ -47,6 +47,9 @@ struct params_ref *pool_params(struct pool_group *g, const struct params *p)
     const char *conforming = params_get(p, "standard_conforming_strings");
     r->backslash = conforming && strcmp(conforming, "off") == 0;
     r->read_only = access && slice_ieq(slice_of(access), "on");
+    uint32_t at = 0;
+    for (const char *name, *value; params_next(p, &at, &name, &value);)
+        keepalive_take(&r->keepalive, slice_of(name), slice_of(value));
     list_push_front(&g->params, &r->node);
     return r;
 }

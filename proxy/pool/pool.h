@@ -38,6 +38,9 @@ enum { POOL_KEY_MAX = 256 };
 
 /* Settings, shared. */
 struct params_ref {
+    /* The keepalive settings among them. */
+    struct keepalive keepalive;
+
     _Atomic uint32_t refs;   /* servers that move take theirs along */
     uint8_t isolation;       /* enum classify_isolation; unspecified: what role and database say */
     bool read_only;          /* transactions are, if they do not say otherwise */
@@ -105,6 +108,9 @@ struct pool {
     usec_t retry_at;  /* no new logins before, after one failed */
     /* Logins before this time do not prefer channel binding, because the node has refused it. */
     usec_t unbound_until;
+    /* The node has refused these settings, as bits (server_keepalive.h). They are left out until then. */
+    uint32_t keepalive_refused;
+    usec_t keepalive_refused_until;
     struct key_test key_test;
     struct other_defaults other_defaults;
     /* See replica_faults.h. */

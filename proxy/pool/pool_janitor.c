@@ -3,6 +3,7 @@
  * servers that are closed. */
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
+#include "replication/base/recall.h"
 #include "cancel.h"
 #include "group_catalog.h"
 #include "lease.h"
@@ -46,9 +47,10 @@ static bool idle_is_over(const struct server *s, usec_t now)
                                         .warm = poolpolicy_warm(&size)};
     if (s->home_of) /* as long as the session, like a backend without tanist */
         return !pool_keeps(s, now);
-    return !pool_keeps(s, now) ||
-           (((poolpolicy_idle_over(&v) && !role_servers_are_reserve(p)) || pool_too_many(p)) &&
-            !role_spares(s));
+    return !pool_keeps(s, now) || ((((poolpolicy_idle_over(&v) || server_keepalive_outdated(s)) &&
+                                     !role_servers_are_reserve(p)) ||
+                                    pool_too_many(p)) &&
+                                   !role_spares(s));
 }
 
 /* Dedicated backends are closed last, but another member's clients may wait for their place. */
@@ -94,6 +96,22 @@ static void expire_servers(struct pool *p, usec_t now)
     }
     while ((s = pool_find(&p->busy, cleaning_is_over, now)) != NULL)
         server_close(s, "could not be cleaned in time");
+}
+
+/* The loss may change the list in any way, so the next one waits for the next tick. */
+static void break_vanished(struct pool *p, usec_t now)
+{
+    LIST_FOR_EACH (n, &p->busy) {
+        struct server *s = LIST_ENTRY(n, struct server, node);
+        struct err e;
+        if (LIKELY(!server_keepalive_vanished(s, now)))
+            continue;
+        /* The request must not arrive after its client has heard of the loss. */
+        (void)recall_unconfirmed(s->st.fd);
+        err_set(&e, ERR_IO, "server has not acknowledged the request");
+        server_broken(s, &e, false);
+        return;
+    }
 }
 
 /* Opens one more if the pool has fewer than `size`. Pools that wait for a shared limit come first.
@@ -244,6 +262,7 @@ void pool_groups_tick(struct worker *w, usec_t now)
         for (int i = 0; i < LIMIT_SHARED_NR; i++)
             limit_expire_refusal(p->limit->shared[i], now);
         expire_servers(p, now);
+        break_vanished(p, now);
         tend_key(p, now);
         stuck_tick(p, now);
         pool_kick(p);

@@ -27,6 +27,13 @@ void role_defaults_take(const struct server *s, struct slice name, struct slice 
     }
 }
 
+void role_defaults_take_keepalive(const struct server *s)
+{
+    struct role_defaults *d = &s->pool->group->defaults;
+    if (s->connected_at >= d->as_of && shows_defaults(s->pool))
+        d->keepalive = s->keepalive.of_role;
+}
+
 void role_defaults_adopt(struct pool_group *g, const struct role_defaults *other)
 {
     if (other->as_of > g->defaults.as_of)

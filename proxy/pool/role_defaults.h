@@ -3,6 +3,7 @@
 #ifndef TANIST_POOL_ROLE_DEFAULTS_H
 #define TANIST_POOL_ROLE_DEFAULTS_H
 
+#include "replication/core/keepalive.h"
 #include "proxy/core/session/txlimits.h"
 #include "proxy/core/sql/classify.h"
 
@@ -14,10 +15,14 @@ struct role_defaults {
     usec_t as_of;
     struct txlimits limits;
     enum classify_isolation isolation;
+    /* Those that ALTER ROLE or ALTER DATABASE has set. */
+    struct keepalive keepalive;
 };
 
 /* Takes a row of TXLIMITS_SQL from a connection that logs in. Other names are ignored. */
 void role_defaults_take(const struct server *s, struct slice name, struct slice value);
+/* Takes the keepalive settings from a connection whose login has shown them all. */
+void role_defaults_take_keepalive(const struct server *s);
 /* Takes the defaults of the same group on another worker, if they are newer. */
 void role_defaults_adopt(struct pool_group *g, const struct role_defaults *other);
 /* Returns ISOLATION_UNSPECIFIED if no login has shown the level since the defaults last changed. */

@@ -18,6 +18,7 @@
 #include "proxy/net/stream.h"
 #include "proxy/wire/startup.h"
 #include "server_defaults.h"
+#include "server_keepalive.h"
 
 struct lease;
 struct limit;
@@ -115,6 +116,7 @@ struct server {
     /* Its start-up packet had these, so RESET leads to them (session/login_settings.h). May be NULL. */
     struct params_ref *login_settings;
     struct server_defaults own_defaults;
+    struct server_keepalive keepalive;
     /* custom_settings.c */
     uint64_t
         used_by; /* serial of the only client since all its settings were known; 0: none; UINT64_MAX: several */

@@ -41,7 +41,8 @@ void server_identity_ask(struct server *s)
     strbuf_init(&sql, text, sizeof(text));
     strbuf_addf(&sql, ISOLATION_SQL "%s;" IDENTITY_SQL, server_defaults_sql);
     server_defaults_begin(s, equal_defaults_version(s->pool), &sql);
-    strbuf_adds(&sql, SETTINGS_DEFAULTS_SQL);
+    strbuf_addf(&sql, SETTINGS_DEFAULTS_SQL ";%s", server_keepalive_sql);
+    s->keepalive.of_role = (struct keepalive){0};
     encode_query(&w, is_physical(s) ? "IDENTIFY_SYSTEM" : text);
     BUG_ON(w.bad || sql.truncated);
     s->identity = IDENTITY_UNCONFIRMED;
@@ -80,8 +81,10 @@ static void take_default(struct server *s, struct reader row)
     struct reader again = row;
     struct slice name, value;
     reports_add_default(s, &again);
-    if (decode_value_next(&row, &name) && decode_value_next(&row, &value))
-        role_defaults_take(s, name, value);
+    if (!decode_value_next(&row, &name) || !decode_value_next(&row, &value))
+        return;
+    role_defaults_take(s, name, value);
+    keepalive_take(&s->keepalive.of_role, name, value);
 }
 
 void server_identity_row(struct server *s, const uint8_t *body, size_t n)

@@ -45,12 +45,16 @@ static void send_startup(struct server *s)
 {
     uint8_t out[OUT_MAX];
     struct writer w = writer_of(out, sizeof(out));
-    struct startup_pair pairs[2 + PARAMS_MAX] = {{"user", s->pool->group->user},
-                                                 {"database", s->pool->group->dbname}};
+    struct startup_pair pairs[2 + PARAMS_MAX + KEEPALIVE_NR] = {
+        {"user", s->pool->group->user}, {"database", s->pool->group->dbname}};
+    struct server_keepalive_texts texts;
     size_t n = 2;
     uint32_t at = 0;
     for (const char *name, *value; params_next(params_said(s->login_settings), &at, &name, &value);)
         pairs[n++] = (struct startup_pair){name, value};
+    server_keepalive_tune(s);
+    if (!s->lease)
+        n += server_keepalive_startup(s, &texts, pairs + n);
     if (s->lease)
         s->lease->ops->startup(s->lease, s, &w);
     else
@@ -126,9 +130,17 @@ static bool try_without_settings(struct server *s, const struct err *e)
     return server_open_again(s, &again) == 0;
 }
 
+/* Returns true if the login is tried again without a keepalive setting that was refused. */
+static bool try_without_keepalive(struct server *s, const struct err *e)
+{
+    struct err again = {0};
+    return server_keepalive_refused(s, e) && server_open_again(s, &again) == 0;
+}
+
 void server_login_fail(struct server *s, const struct err *e)
 {
-    if (try_unbound(s, e) || try_other_way(s, e) || try_without_settings(s, e))
+    if (try_unbound(s, e) || try_other_way(s, e) || try_without_keepalive(s, e) ||
+        try_without_settings(s, e))
         return;
     struct pool *p = s->pool;
     struct err copy = *e;
@@ -259,6 +271,7 @@ static void on_login_done(struct server *s)
     const bool tells = role_key_worked(s) && !s->login_settings;
     role_servers_tested(p, s->ready_at);
     reports_settle(s);
+    role_defaults_take_keepalive(s);
     server_defaults_end(s);
     struct params_ref *welcome = params_take(s->reports);
     const usec_t connected_at = s->connected_at;
@@ -289,6 +302,15 @@ static void on_other_server(struct server *s)
     fail(s, ERR_STATE, "08001", TOPO_OTHER_SERVER);
 }
 
+/* The role or the database has keepalive settings that the start-up packet did not allow for. */
+static void repeat_for_keepalive(struct server *s)
+{
+    struct err e = {0};
+    s->keepalive.repeated = true;
+    if (server_open_again(s, &e) < 0)
+        server_login_fail(s, &e);
+}
+
 /* The first ReadyForQuery ends the start-up, the second one the identity query. */
 static void on_ready_for_query(struct server *s)
 {
@@ -298,6 +320,8 @@ static void on_ready_for_query(struct server *s)
         server_identity_ask(s);
     else if (s->identity != IDENTITY_CONFIRMED)
         on_other_server(s);
+    else if (!s->keepalive.repeated && server_keepalive_outdated(s))
+        repeat_for_keepalive(s);
     else if (roles_admit(s))
         on_login_done(s);
     else

@@ -166,6 +166,18 @@ static void add_oids(const struct standins_primary *p, enum standin_state state,
     strbuf_adds(s, "}';");
 }
 
+/* The locks must not outlast this host. */
+static void add_begin(const struct standins_primary *p, struct strbuf *s)
+{
+    const struct topology *t = publish_current(p->proxy->publish, p->cluster);
+    const struct keepalive unknown = {0};
+    const struct keepalive k =
+        keepalive_for_backend(t && t->writer >= 0 ? &t->nodes[t->writer].keepalive : &unknown);
+    strbuf_adds(s, " BEGIN ISOLATION LEVEL READ COMMITTED;");
+    for (enum keepalive_setting i = 0; i <= KEEPALIVE_COUNT; i++)
+        strbuf_addf(s, " SET LOCAL %s = %d;", keepalive_name(i), k.values[i]);
+}
+
 /* A simple query under READ COMMITTED leaves no snapshot that would hold back vacuum. */
 static void send_step(void *arg)
 {
@@ -180,7 +192,7 @@ static void send_step(void *arg)
         strbuf_addf(&s, " SET standin.reindexed = '%s'; %s", p->reindexed, locks_sql_survey);
     } else if (p->step.kind == STANDIN_LOCK) {
         if (!(p->in_transaction >> p->step.connection & 1))
-            strbuf_adds(&s, " BEGIN ISOLATION LEVEL READ COMMITTED;");
+            add_begin(p, &s);
         add_oids(p, STANDIN_CHOSEN, &s);
         strbuf_adds(&s, locks_sql_take);
     }

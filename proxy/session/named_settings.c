@@ -13,6 +13,7 @@
 #include "proxy/pool/last_writes.h"
 #include "proxy/pool/pool.h"
 #include "proxy/wire/decode.h"
+#include "keepalive_sets.h"
 #include "session_private.h"
 
 /* These OIDs are the same in every version: pg_proc.dat, transam.h. */
@@ -97,6 +98,7 @@ static void note_bound_reset(struct session *ss, const struct setting_step *step
 static void on_step(void *arg, const struct setting_step *step)
 {
     struct session *ss = arg;
+    keepalive_sets_note(ss, step);
     if (step->action == SETTING_RESETS && step->certain && step->name.n > 0 && !ss->refill)
         note_bound_reset(ss, step);
     if (step->action == SETTING_ROLLS_BACK) {

@@ -339,6 +339,8 @@ void session_free(struct session *ss)
     listen_drop(ss);
     free(ss->sets);
     ss->sets = NULL;
+    free(ss->keepalive_sets);
+    ss->keepalive_sets = NULL;
     named_clear(&ss->named);
     named_clear(&ss->made);
     session_set_unnamed(ss, NULL);

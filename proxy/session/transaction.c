@@ -5,6 +5,7 @@
 
 #include "replication/base/bug.h"
 #include "proxy/core/session/batch.h"
+#include "keepalive_sets.h"
 #include "named_settings.h"
 #include "session_private.h"
 
@@ -84,6 +85,8 @@ void session_transaction_ends(struct session *ss, bool on_replica)
     if (ss->tx_wrote && !on_replica)
         session_wrote(ss);
     ss->tx_wrote = ss->discards.unsettled = false;
+    if (UNLIKELY(ss->keepalive_sets != NULL))
+        keepalive_sets_settle(ss);
 }
 
 unsigned session_take_defines(struct session *ss)

@@ -173,7 +173,8 @@ static bool same_numbers(const struct topology *a, const struct topology *b)
             x->incarnation != y->incarnation || x->timeline != y->timeline ||
             x->unreadable != y->unreadable || x->connections_max != y->connections_max ||
             x->well != y->well || x->covers_at != y->covers_at ||
-            x->settings_version != y->settings_version)
+            x->settings_version != y->settings_version ||
+            !keepalive_equal(&x->keepalive, &y->keepalive))
             return false;
     }
     return true;

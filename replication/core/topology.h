@@ -10,6 +10,7 @@
 
 #include "replication/base/clock.h"
 #include "replication/base/err.h"
+#include "keepalive.h"
 #include "shown.h"
 
 enum {
@@ -97,6 +98,8 @@ struct topo_node {
     /* This changes at each reload of its configuration. */
     uint64_t settings_version;
     uint32_t connections_max; /* that ordinary roles may have there; 0: not known */
+    /* As in struct observation. */
+    struct keepalive keepalive;
 };
 
 /* A position of the writer, sampled by the manager. A session whose write was answered before sent_at is covered by

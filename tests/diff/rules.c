@@ -349,7 +349,7 @@ const struct rule grammar_rules[] = {
 {"show", 1, 0, 0, 0, "SELECT current_setting('@txpar@')"},
 {"show", 2, 0, 0, 0, "SELECT name, setting, unit FROM pg_settings WHERE name IN ('work_mem', 'search_path', 'TimeZone', 'DateStyle', 'statement_timeout') ORDER BY name COLLATE \"C\""},
 {"show", 2, 0, 0, 0, "@state@"},
-{"state", 1, 0, 0, 0, "SELECT string_agg(name || '=' || setting, ' ' ORDER BY name COLLATE \"C\") FROM pg_settings WHERE context IN ('user', 'superuser') AND name NOT IN ('transaction_read_only', 'application_name') AND name NOT LIKE 'plpgsql.%' AND name NOT LIKE 'tcp_%'"},
+{"state", 1, 0, 0, 0, "SELECT string_agg(name || '=' || setting, ' ' ORDER BY name COLLATE \"C\") FROM pg_settings WHERE context IN ('user', 'superuser') AND name NOT IN ('client_connection_check_interval', 'transaction_read_only', 'application_name') AND name NOT LIKE 'plpgsql.%' AND name NOT LIKE 'tcp_%'"},
 {"txpar", 2, 0, 0, 0, "transaction_isolation"},
 {"txpar", 2, 0, 0, 0, "transaction_read_only"},
 {"txpar", 1, 0, 0, 0, "transaction_deferrable"},

@@ -84,6 +84,9 @@ imports('with auth_user an expired password stays refused', 'pgbouncer', ini('au
     has => { 'auth/auth_query' => qr/rolvaliduntil/, 'listen main/address' => '*' });
 imports('auth_user for some databases only', 'pgbouncer', ini('', "a = host=db1 auth_user=lookup\nb = host=db1"),
     has => $local, notes => [qr/auth_user=lookup Databases without auth_user/]);
+imports('keepalive', 'pgbouncer', ini("tcp_keepidle = 30\ntcp_keepintvl = 5\ntcp_keepcnt = 4\ntcp_user_timeout = 12500"),
+    has => { 'tanist/tcp_keepalives_idle' => '30s', 'tanist/tcp_keepalives_interval' => '5s', 'tanist/tcp_keepalives_count' => 4,
+        'tanist/tcp_user_timeout' => '12500ms' }, never => qr/not needed any more/i);
 imports('trust', 'pgbouncer', ini('auth_type = trust'), has => { 'auth/method' => 'trust-listed' });
 imports('trust with a query that selects users', 'pgbouncer', ini("auth_type = trust\nauth_user = lookup\nauth_query = SELECT * FROM some(\$1)"),
     has => { 'auth/method' => 'trust-listed' }, notes => [qr/does not use auth_query/]);

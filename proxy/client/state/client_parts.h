@@ -9,6 +9,7 @@
 #include "replication/base/clock.h"
 #include "replication/base/list.h"
 #include "replication/base/loop.h"
+#include "replication/core/keepalive.h"
 #include "proxy/core/commit/crashes.h"
 #include "proxy/core/commit/terminated.h"
 #include "proxy/core/route/demand.h"
@@ -114,6 +115,8 @@ struct client_links {
     uint32_t slot;
     /* The length of client.in when the sweep of timeouts.h last came by. */
     uint32_t stands_at;
+    /* The options that its socket has got: client_keepalive.h. */
+    struct keepalive keepalive;
 };
 
 /* What lets a client stay: a place among the logins, and then its role. */

@@ -86,6 +86,7 @@ static void read_set_config(const struct walk *w, struct lexer lx)
     report_step(
         w, (struct setting_step){.action = action_of(c.value.is_null, constant_argument(&c.value)),
                                  .name = named ? name : slice_of(NULL),
+                                 .value = constant_argument(&c.value),
                                  .local = local,
                                  .certain = named && w->selects});
 }
@@ -105,6 +106,7 @@ static void read_set(const struct walk *w, struct lexer lx, enum set_verb verb)
         report_name(w, name, c.local);
     report_step(w, (struct setting_step){.action = action_of(c.resets, c.value.text),
                                          .name = c.form == SET_FORM_ALL ? slice_of(NULL) : name,
+                                         .value = c.value.text,
                                          .local = c.local,
                                          .certain = name.n > 0});
 }

@@ -24,6 +24,8 @@ struct setting_step {
     enum setting_action action;
     /* An empty name stands for all settings if the step is certain, and otherwise for any. */
     struct slice name;
+    /* The constant that it sets; empty if that is not known. */
+    struct slice value;
     bool local;
     /* It takes place if its statement succeeds. That is not known of code. */
     bool certain;

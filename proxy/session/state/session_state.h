@@ -17,6 +17,7 @@
 #include "proxy/pool/server.h"
 
 struct batch_names;
+struct keepalive_sets;
 struct pool_group;
 struct params_ref;
 struct resets;
@@ -160,6 +161,8 @@ struct session {
     struct look_names *modules;
     /* This is NULL unless the batch has such SETs. */
     struct batch_sets *sets;
+    /* See keepalive_sets.h. May be NULL. */
+    struct keepalive_sets *keepalive_sets;
     struct discards discards;
     struct temp_buffers temp_buffers;
     /* See login_settings.h. NULL if it has none. */

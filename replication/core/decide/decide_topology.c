@@ -148,6 +148,7 @@ static void fill_node(const struct view *v, int i, const struct topology *prev, 
     t->fresh_at = n->fresh_at;
     t->complete_at = n->complete_at;
     t->settings_version = n->obs.settings_version;
+    t->keepalive = n->obs.keepalive;
     t->incarnation = n->seen ? n->obs.postmaster_start : 0;
     t->connections_max = n->obs.max_connections > 0 ? (uint32_t)n->obs.max_connections : 0;
     /* The session that finds peers is not a part of node_headroom. A superuser has a reserved place for it. */

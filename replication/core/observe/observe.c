@@ -103,7 +103,8 @@ enum settings_column {
     COL_PENDING_RESTART,
     COL_SEGMENT_SIZE,
     COL_LIMITS,
-    SETTINGS_COLUMNS = COL_LIMITS + OBSERVE_LIMITS
+    COL_KEEPALIVE = COL_LIMITS + OBSERVE_LIMITS,
+    SETTINGS_COLUMNS
 };
 _Static_assert(BASE_COLUMNS + WAL_COLUMNS + SETTINGS_COLUMNS == OBSERVE_COLUMNS,
                "columns of observe_sql");
@@ -295,6 +296,7 @@ static void parse_settings(struct row *r, struct observation *o)
     o->no_alter_system = row_bool(r, COL_NO_ALTER_SYSTEM);
     for (int i = 0; i < OBSERVE_LIMITS; i++)
         o->limits[i] = (uint32_t)row_u64(r, COL_LIMITS + i, INT32_MAX);
+    o->keepalive = keepalive_parse(r->f[COL_KEEPALIVE]);
     row_text(r, COL_PENDING_RESTART, o->pending_restart, sizeof(o->pending_restart));
     row_text(r, COL_LISTEN_PORT, o->listen_port, sizeof(o->listen_port));
 }

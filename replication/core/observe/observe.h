@@ -112,6 +112,8 @@ struct observation {
     bool flush_due;
     usec_t wal_writer_delay;
     uint32_t limits[OBSERVE_LIMITS];
+    /* The node's own values, without those of a role. It gives each setting that the version has. */
+    struct keepalive keepalive;
     /* Names of the settings that wait for a restart, with commas; cut if they do not fit. */
     char pending_restart[OBSERVE_TEXT_MAX];
     /* allow_alter_system is off. */
@@ -137,7 +139,7 @@ static inline lsn_t observe_position(const struct observation *o)
 struct observe_parts {
     bool wal, settings;
 };
-enum { OBSERVE_COLUMNS = 53 };
+enum { OBSERVE_COLUMNS = 54 };
 
 /* Returns the constant query for a row with these parts. Every member of pg_monitor may run it. A role that may not call one of
  * its functions gets no row, even where a CASE skips the call. */

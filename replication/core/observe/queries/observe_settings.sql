@@ -41,7 +41,7 @@ SELECT (pg_control_system()).system_identifier,
     p.pending, pg_size_bytes(current_setting('wal_segment_size')),
     current_setting('max_connections'), current_setting('max_worker_processes'),
     current_setting('max_wal_senders'), current_setting('max_prepared_transactions'),
-    current_setting('max_locks_per_transaction')
+    current_setting('max_locks_per_transaction'), p.keepalive
 FROM (SELECT max(setting) FILTER (WHERE name = 'primary_conninfo') AS setting,
     -- PostgreSQL keeps the flag for a setting that was added to the files and taken out again.
     string_agg(name, ', ') FILTER (WHERE CASE WHEN pending_restart AND source = 'default'
@@ -52,6 +52,14 @@ FROM (SELECT max(setting) FILTER (WHERE name = 'primary_conninfo') AS setting,
     -- Patroni passes these settings on the command line of a server that it starts.
     count(*) FILTER (WHERE name IN ('wal_log_hints', 'track_commit_timestamp')
         AND source = 'command line') AS others,
+    -- A value of the monitoring role or of its conninfo is not the node's.
+    string_agg(name || '=' || CASE WHEN source NOT IN ('user', 'database', 'database user', 'client') THEN reset_val
+        WHEN has_function_privilege('pg_catalog.pg_show_all_file_settings()', 'execute')
+        THEN coalesce((SELECT word FROM ts_stat(format('SELECT array_to_tsvector(ARRAY[setting])
+            FROM pg_show_all_file_settings() WHERE lower(name) = %L AND applied ORDER BY seqno DESC LIMIT 1', name))),
+            '0')
+        ELSE '0' END, ',')
+        FILTER (WHERE starts_with(name, 'tcp_') OR name = 'client_connection_check_interval') AS keepalive,
     max(of_server) FILTER (WHERE name = 'default_transaction_read_only') AS read_only,
     max(of_server) FILTER (WHERE name = 'synchronous_commit') AS commit_level
     FROM (SELECT *, CASE

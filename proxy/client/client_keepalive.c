@@ -1,0 +1,51 @@
+#include "client_keepalive.h"
+
+#include "proxy/context/worker.h"
+#include "proxy/net/tcp_keepalive.h"
+#include "proxy/pool/pool.h"
+#include "proxy/session/keepalive_sets.h"
+#include "proxy/client/state/client.h"
+
+/* A fraction must not become 0, which would turn the setting off. */
+static int32_t round_up(usec_t time, usec_t unit)
+{
+    return (int32_t)((time + unit - 1) / unit);
+}
+
+static struct keepalive configured(const struct tanist_conf *conf)
+{
+    struct keepalive k = {0};
+    keepalive_give(&k, KEEPALIVE_IDLE, round_up(conf->tcp_keepalives_idle, USEC_PER_SEC));
+    keepalive_give(&k, KEEPALIVE_INTERVAL, round_up(conf->tcp_keepalives_interval, USEC_PER_SEC));
+    keepalive_give(&k, KEEPALIVE_COUNT, (int32_t)conf->tcp_keepalives_count);
+    keepalive_give(&k, KEEPALIVE_USER_TIMEOUT, round_up(conf->tcp_user_timeout, USEC_PER_MS));
+    return k;
+}
+
+/* Any node that was probed stands in for a missing primary. */
+static struct keepalive of_cluster(const struct topology *t)
+{
+    if (t && t->writer >= 0)
+        return t->nodes[t->writer].keepalive;
+    for (int i = 0; t && i < t->n_nodes; i++)
+        if (t->nodes[i].keepalive.given)
+            return t->nodes[i].keepalive;
+    return (struct keepalive){0};
+}
+
+void client_keepalive_tick(struct client *c)
+{
+    const struct keepalive operators = configured(&c->w->conf->tanist);
+    struct keepalive want = {0};
+    BUG_ON(c->state == CLIENT_CLOSED);
+    if (c->group) {
+        want = of_cluster(worker_topo(c->w, c->group->cluster));
+        keepalive_override(&want, &c->group->defaults.keepalive);
+        keepalive_sets_override(&c->session, &want);
+    }
+    keepalive_shorten(&want, &operators);
+    if (LIKELY(keepalive_equal(&want, &c->links.keepalive)))
+        return;
+    tcp_keepalive_apply(c->st.fd, &c->links.keepalive, &want);
+    c->links.keepalive = want;
+}

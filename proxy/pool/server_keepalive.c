@@ -1,0 +1,111 @@
+#include "server_keepalive.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "replication/base/embed_sql.h"
+#include "replication/base/log.h"
+#include "proxy/context/worker.h"
+#include "proxy/net/tcp_keepalive.h"
+#include "pool.h"
+#include "server.h"
+
+EMBED_SQL(server_keepalive_sql, SQL_FILE("keepalive"));
+
+static const usec_t REFUSED_TIME = 600 * USEC_PER_SEC;
+/* The kernel retransmits for the seventh time after 25.4 s. */
+static const usec_t UNACKNOWLEDGED_MAX = 26 * USEC_PER_SEC;
+
+void server_keepalive_tune(const struct server *s)
+{
+    /* One more probe than the backend's lets that end first. */
+    static const struct keepalive none,
+        own = {.values = {[KEEPALIVE_IDLE] = KEEPALIVE_IDLE_S,
+                          [KEEPALIVE_INTERVAL] = KEEPALIVE_INTERVAL_S,
+                          [KEEPALIVE_COUNT] = KEEPALIVE_PROBES + 1}};
+    tcp_keepalive_apply(s->st.fd, &none, &own);
+}
+
+/* Gives nothing while the node's own settings are not known. */
+static struct keepalive wanted_settings(const struct server *s)
+{
+    const struct topology *t = worker_topo(s->w, s->pool->group->cluster);
+    if (!t || s->pool->node >= t->n_nodes || !t->nodes[s->pool->node].keepalive.given)
+        return (struct keepalive){0};
+    struct keepalive own = t->nodes[s->pool->node].keepalive;
+    keepalive_override(&own, &s->keepalive.of_role);
+    return keepalive_for_backend(&own);
+}
+
+size_t server_keepalive_startup(struct server *s, struct server_keepalive_texts *texts,
+                                struct startup_pair *pairs)
+{
+    struct server_keepalive *k = &s->keepalive;
+    const uint32_t refused =
+        worker_now() < s->pool->keepalive_refused_until ? s->pool->keepalive_refused : 0;
+    size_t n = 0;
+    if (!k->repeated)
+        k->of_role = s->pool->group->defaults.keepalive;
+    k->sent = wanted_settings(s);
+    k->sent.given &= ~refused;
+    for (enum keepalive_setting i = 0; i < KEEPALIVE_NR; i++) {
+        if (!keepalive_gives(&k->sent, i))
+            continue;
+        snprintf(texts->values[i], sizeof(texts->values[i]), "%d", k->sent.values[i]);
+        pairs[n++] = (struct startup_pair){keepalive_name(i), texts->values[i]};
+    }
+    return n;
+}
+
+/* A pooler in front of the node may refuse them all, and PostgreSQL on Windows refuses the check. */
+bool server_keepalive_refused(struct server *s, const struct err *e)
+{
+    struct pool *p = s->pool;
+    uint32_t refused = 0;
+    for (enum keepalive_setting i = 0; i < KEEPALIVE_NR; i++)
+        if (keepalive_gives(&s->keepalive.sent, i) && strstr(e->text, keepalive_name(i)))
+            refused |= i == KEEPALIVE_CHECK ? 1U << i : ~0U;
+    if (e->code != ERR_SERVER || s->state != SERVER_LOGIN || !refused)
+        return false;
+    if (worker_now() >= p->keepalive_refused_until) {
+        p->keepalive_refused = 0;
+        LOG_AT(LOG_WARNING, "server.keepalive.refused", LOG_KV({"node", p->name}),
+               "%s; logging in without it. Set it on the node, or locks may outlast the loss of "
+               "tanist's host",
+               e->text);
+    }
+    p->keepalive_refused |= refused;
+    p->keepalive_refused_until = worker_now() + REFUSED_TIME;
+    return true;
+}
+
+bool server_keepalive_outdated(const struct server *s)
+{
+    const struct keepalive wanted = wanted_settings(s), *sent = &s->keepalive.sent;
+    for (enum keepalive_setting i = 0; i < KEEPALIVE_NR; i++)
+        if (keepalive_gives(sent, i) && keepalive_gives(&wanted, i) &&
+            sent->values[i] != wanted.values[i])
+            return true;
+    return false;
+}
+
+/* The kernel sends no keepalive probes while data is unacknowledged. */
+bool server_keepalive_vanished(struct server *s, usec_t now)
+{
+    struct server_keepalive *k = &s->keepalive;
+    if (s->state != SERVER_LINKED || pipeline_empty(&s->pl)) {
+        k->silent_since = 0;
+        return false;
+    }
+    if (!k->silent_since || k->received != s->st.received) {
+        k->silent_since = now;
+        k->received = s->st.received;
+    }
+    if (now - k->silent_since < UNACKNOWLEDGED_MAX)
+        return false;
+    if (tcp_keepalive_unacknowledged(s->st.fd, UNACKNOWLEDGED_MAX))
+        return true;
+    /* The statement only takes long, and is looked at again in a few seconds. */
+    k->silent_since += KEEPALIVE_INTERVAL_S * USEC_PER_SEC;
+    return false;
+}

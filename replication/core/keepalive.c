@@ -1,0 +1,137 @@
+#include "keepalive.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "replication/base/attrs.h"
+#include "replication/base/bug.h"
+
+static const struct {
+    const char *name;
+    /* The unit of a bare number; 0: the setting is no time. */
+    double unit_ms;
+} settings[KEEPALIVE_NR] = {
+    [KEEPALIVE_IDLE] = {"tcp_keepalives_idle", 1e3},
+    [KEEPALIVE_INTERVAL] = {"tcp_keepalives_interval", 1e3},
+    [KEEPALIVE_COUNT] = {"tcp_keepalives_count", 0},
+    [KEEPALIVE_USER_TIMEOUT] = {"tcp_user_timeout", 1},
+    [KEEPALIVE_CHECK] = {"client_connection_check_interval", 1},
+};
+
+const char *keepalive_name(enum keepalive_setting setting)
+{
+    BUG_ON((unsigned)setting >= KEEPALIVE_NR);
+    return settings[setting].name;
+}
+
+void keepalive_give(struct keepalive *k, enum keepalive_setting setting, int32_t value)
+{
+    BUG_ON((unsigned)setting >= KEEPALIVE_NR || value < 0);
+    k->given |= 1U << setting;
+    k->values[setting] = value;
+}
+
+/* Returns the factor of a unit, or 0 if the setting does not take it. */
+static double unit_factor(enum keepalive_setting setting, const char *unit)
+{
+    static const struct {
+        const char *name;
+        double ms;
+    } units[] = {{"us", 1e-3}, {"ms", 1}, {"s", 1e3}, {"min", 6e4}, {"h", 36e5}, {"d", 864e5}};
+    if (!*unit)
+        return 1;
+    for (size_t i = 0; settings[setting].unit_ms > 0 && i < ARRAY_LEN(units); i++)
+        if (strcmp(unit, units[i].name) == 0)
+            return units[i].ms / settings[setting].unit_ms;
+    return 0;
+}
+
+static void take_value(struct keepalive *k, enum keepalive_setting setting, struct slice value)
+{
+    char text[48], *end;
+    if (value.n == 0 || !slice_copy(text, sizeof(text), value))
+        return;
+    /* PostgreSQL reads integers in octal and hexadecimal too. */
+    double number = (double)strtoll(text, &end, 0);
+    if (*end == '.' || *end == 'e' || *end == 'E')
+        number = strtod(text, &end);
+    if (end == text)
+        return;
+    end += strspn(end, " \t");
+    end[strcspn(end, " \t")] = '\0';
+    const double factor = unit_factor(setting, end), rounded = number * factor + 0.5;
+    if (factor > 0 && rounded >= 0 && rounded <= INT32_MAX)
+        keepalive_give(k, setting, (int32_t)rounded);
+}
+
+void keepalive_take(struct keepalive *k, struct slice name, struct slice value)
+{
+    for (enum keepalive_setting i = 0; i < KEEPALIVE_NR; i++)
+        if (slice_ieq(name, settings[i].name))
+            take_value(k, i, value);
+}
+
+struct keepalive keepalive_parse(const char *text)
+{
+    struct keepalive k = {0};
+    while (text && *text) {
+        const size_t n = strcspn(text, ","), name = strcspn(text, "=,");
+        if (name < n)
+            keepalive_take(&k, (struct slice){text, name},
+                           (struct slice){text + name + 1, n - name - 1});
+        text += n + (text[n] == ',');
+    }
+    return k;
+}
+
+void keepalive_forget(struct keepalive *k, struct slice name)
+{
+    for (int i = 0; i < KEEPALIVE_NR; i++) {
+        if (name.n == 0 || slice_ieq(name, settings[i].name)) {
+            k->given &= ~(1U << i);
+            k->values[i] = 0;
+        }
+    }
+}
+
+void keepalive_override(struct keepalive *k, const struct keepalive *over)
+{
+    for (enum keepalive_setting i = 0; over->given >> i; i++)
+        if (keepalive_gives(over, i))
+            keepalive_give(k, i, over->values[i]);
+}
+
+/* The defaults of the operating system count as longer than any value. */
+static int32_t shorter(int32_t a, int32_t b)
+{
+    return a == 0 || (b > 0 && b < a) ? b : a;
+}
+
+void keepalive_shorten(struct keepalive *k, const struct keepalive *other)
+{
+    for (enum keepalive_setting i = 0; other->given >> i; i++)
+        if (keepalive_gives(other, i))
+            keepalive_give(k, i, shorter(k->values[i], other->values[i]));
+}
+
+bool keepalive_equal(const struct keepalive *a, const struct keepalive *b)
+{
+    return a->given == b->given && memcmp(a->values, b->values, sizeof(a->values)) == 0;
+}
+
+/* Few probes are spread over the whole time, so that a short cut does not take them all. */
+struct keepalive keepalive_for_backend(const struct keepalive *own)
+{
+    enum { PROBING_S = KEEPALIVE_INTERVAL_S * KEEPALIVE_PROBES };
+    const int32_t *v = own->values;
+    const int32_t count = shorter(v[KEEPALIVE_COUNT],
+                                  PROBING_S / shorter(v[KEEPALIVE_INTERVAL], KEEPALIVE_INTERVAL_S));
+    struct keepalive k = {0};
+    keepalive_give(&k, KEEPALIVE_IDLE, shorter(v[KEEPALIVE_IDLE], KEEPALIVE_IDLE_S));
+    keepalive_give(&k, KEEPALIVE_INTERVAL, shorter(v[KEEPALIVE_INTERVAL], PROBING_S / count));
+    /* The count that the system has by default must not rise. */
+    keepalive_give(&k, KEEPALIVE_COUNT, v[KEEPALIVE_COUNT] ? count : KEEPALIVE_PROBES);
+    if (keepalive_gives(own, KEEPALIVE_CHECK))
+        keepalive_give(&k, KEEPALIVE_CHECK, shorter(v[KEEPALIVE_CHECK], KEEPALIVE_CHECK_MS));
+    return k;
+}

@@ -1,0 +1,70 @@
+/* PostgreSQL's settings by which one end of a TCP connection notices that the other has vanished.
+ * Pure.
+ *
+ * A backend that serves tanist gets values that end it soon after tanist's host has vanished
+ * (keepalive_for_backend). A client's socket gets those that a direct connection would have. */
+#ifndef TANIST_CORE_KEEPALIVE_H
+#define TANIST_CORE_KEEPALIVE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "replication/base/str.h"
+
+/* The first two are in seconds, and the last two in milliseconds. */
+enum keepalive_setting {
+    KEEPALIVE_IDLE = 0,
+    KEEPALIVE_INTERVAL,
+    KEEPALIVE_COUNT,
+    KEEPALIVE_USER_TIMEOUT,
+    /* client_connection_check_interval is the only one that is no option of the socket. */
+    KEEPALIVE_CHECK,
+    KEEPALIVE_NR
+};
+
+/* An idle backend ends 23 s after the last packet, and survives any cut of less than 16 s. */
+enum {
+    KEEPALIVE_IDLE_S = 5,
+    KEEPALIVE_INTERVAL_S = 2,
+    KEEPALIVE_PROBES = 9,
+    KEEPALIVE_CHECK_MS = 2000
+};
+
+/* All zero gives no setting. */
+struct keepalive {
+    /* Bit 1 << enum keepalive_setting: that setting is given. */
+    uint32_t given;
+    /* 0 is the default of the operating system, or off. */
+    int32_t values[KEEPALIVE_NR];
+};
+
+/* Returns PostgreSQL's name of a setting. */
+const char *keepalive_name(enum keepalive_setting setting);
+
+static inline bool keepalive_gives(const struct keepalive *k, enum keepalive_setting setting)
+{
+    return k->given >> setting & 1;
+}
+
+/* Gives a setting. value must not be negative. */
+void keepalive_give(struct keepalive *k, enum keepalive_setting setting, int32_t value);
+/* Takes a setting, in any spelling that PostgreSQL accepts. Other names are ignored, and so is a
+ * value that cannot be read. */
+void keepalive_take(struct keepalive *k, struct slice name, struct slice value);
+/* Returns the settings of a text such as "name=value,name=value". text may be NULL. */
+struct keepalive keepalive_parse(const char *text);
+/* Takes a setting back. An empty name stands for all. */
+void keepalive_forget(struct keepalive *k, struct slice name);
+
+/* Replaces the settings of k by those that `over` gives. */
+void keepalive_override(struct keepalive *k, const struct keepalive *over);
+/* Does the same, but only where `other` has a value that ends a connection sooner. */
+void keepalive_shorten(struct keepalive *k, const struct keepalive *other);
+bool keepalive_equal(const struct keepalive *a, const struct keepalive *b);
+
+/* Returns the settings for a backend that would have `own` otherwise. None is longer than its own.
+ * The check is given only if `own` gives it, because PostgreSQL 13 lacks it. A user timeout is never
+ * given: it would also end a backend whose reader only pauses. */
+struct keepalive keepalive_for_backend(const struct keepalive *own);
+
+#endif
