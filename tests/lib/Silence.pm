@@ -4,13 +4,14 @@
 #   Silence::begin($w->{socket});                  # the socket drops every packet that arrives
 #   Silence::end($w->{socket});
 #   my %socket_at = Silence::sockets_of($t);       # copies of a daemon's TCP sockets, by "own port>peer's port"
+#   my @kept = Silence::lose_host($t, $port);      # kills a daemon, whose connections stay silent while @kept exists
 #
 # A copy keeps its connection open after the daemon's end. Only a daemon with core_dumps = on allows copies.
 package Silence;
 
 use strict;
 use warnings;
-use Socket qw(AF_INET SOL_SOCKET sockaddr_family unpack_sockaddr_in);
+use Socket qw(AF_INET SOL_SOCKET SO_KEEPALIVE sockaddr_family unpack_sockaddr_in);
 
 use constant { ATTACH_FILTER => 26, DETACH_FILTER => 27, PIDFD_OPEN => 434, PIDFD_GETFD => 438 };
 
@@ -74,6 +75,20 @@ sub all_acknowledged
     open my $table, '<', '/proc/net/tcp' or die "/proc/net/tcp: $!\n";
     my %wanted = map { sprintf('%04X %04X', $port, $_) => 1 } @peers;
     return !grep { /^\s*\d+: \w+:(\w+) \w+:(\w+) \w+ (\w+):/ && $wanted{"$1 $2"} && hex $3 } <$table>;
+}
+
+# Waits until the server with this port has nothing in flight. The sockets send no probes, because the kernel follows the last one with
+# a reset, which a lost host cannot send.
+sub lose_host
+{
+    my ($t, $port) = @_;
+    TestEnv::suspend($t->pid);
+    my %sockets = sockets_of($t);
+    TestEnv::poll_until(sub { all_acknowledged($port, map { /^(\d+)>$port$/ } keys %sockets) });
+    setsockopt $_, SOL_SOCKET, SO_KEEPALIVE, 0 or die "SO_KEEPALIVE: $!\n" for values %sockets;
+    begin(values %sockets);
+    $t->kill9;
+    return values %sockets;
 }
 
 1;

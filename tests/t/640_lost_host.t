@@ -7,7 +7,7 @@ use Silence;
 use TanistCluster;
 use Tanist;
 use Wire;
-use TestEnv qw(eventually_ok poll_until);
+use TestEnv qw(eventually_ok);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 0);
@@ -42,21 +42,21 @@ $c->poll_sql('pg1', "SELECT count(*) = 1 FROM pg_stat_activity WHERE wait_event 
 
 my $of_frozen = client($frozen, lock_row(3));
 my $cut = client($living, lock_row(4));
+my $cut_at_server = client($living, lock_row(6));
+my $own_port = $cut_at_server->value('SELECT inet_client_port()');
 my $pager = client($living, lock_row(5));
 $pager->send_message('Q', Wire::cstr(q{COPY (SELECT repeat('x', 99999) FROM generate_series(1, 600)) TO STDOUT}));
 $c->poll_sql('pg1', "SELECT count(*) = 1 FROM pg_stat_activity WHERE wait_event = 'ClientWrite'");
 TestEnv::suspend($frozen->pid);
 
-TestEnv::suspend($lost->pid);
-my %sockets = Silence::sockets_of($lost);
-poll_until(sub { Silence::all_acknowledged($port, map { /^(\d+)>$port$/ } keys %sockets) });
-Silence::begin(values %sockets);
-$lost->kill9;
+my @silent = Silence::lose_host($lost, $port);
 
-Silence::begin($cut->{socket});
-ok($cut->silent_for(10), 'a client is cut off for ten seconds');
-Silence::end($cut->{socket});
-is($cut->query('COMMIT')->{tags}[0], 'COMMIT', 'its transaction survives');
+my $to_server = { Silence::sockets_of($living) }->{"$own_port>$port"};
+Silence::begin($cut->{socket}, $to_server);
+ok($cut->silent_for(10), 'a client and a server connection are cut off for ten seconds');
+Silence::end($cut->{socket}, $to_server);
+is($cut->query('COMMIT')->{tags}[0], 'COMMIT', 'the transaction of the client survives');
+is($cut_at_server->query('COMMIT')->{tags}[0], 'COMMIT', 'so does that on the server connection');
 
 eventually_ok(sub { row_is_free(1) }, 'the row lock of an idle transaction of the lost host is released');
 eventually_ok(sub { lock_is_free(1) }, 'so is an advisory lock');
