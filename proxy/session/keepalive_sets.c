@@ -8,6 +8,8 @@
 
 struct keepalive_sets {
     struct keepalive session, local;
+    /* The SETs of earlier transactions, which may have been rolled back. */
+    struct keepalive earlier;
 };
 
 void keepalive_sets_note(struct session *ss, const struct setting_step *step)
@@ -25,23 +27,38 @@ void keepalive_sets_note(struct session *ss, const struct setting_step *step)
     keepalive_forget(&sets->local, step->name);
     if (!step->local)
         keepalive_forget(&sets->session, step->name);
+    if (!step->local && !set.given)
+        keepalive_forget(&sets->earlier, step->name);
     keepalive_override(step->local ? &sets->local : &sets->session, &set);
 }
 
 void keepalive_sets_settle(struct session *ss)
 {
-    BUG_ON(!ss->keepalive_sets);
-    ss->keepalive_sets->local = (struct keepalive){0};
+    struct keepalive_sets *sets = ss->keepalive_sets;
+    BUG_ON(!sets);
+    sets->local = (struct keepalive){0};
     if (ss->group->conf.pool_mode == POOL_SESSION)
         return;
-    free(ss->keepalive_sets);
-    ss->keepalive_sets = NULL;
+    keepalive_override(&sets->earlier, &sets->session);
+    sets->session = (struct keepalive){0};
+}
+
+/* A backend on a Unix socket shows that a setting is set, but always with the value 0. */
+static void override_by_settings(const struct session *ss, struct keepalive *k)
+{
+    const struct keepalive *shown = &ss->params->keepalive;
+    struct keepalive asked = ss->base ? ss->base->keepalive : (struct keepalive){0};
+    if (ss->keepalive_sets)
+        keepalive_override(&asked, &ss->keepalive_sets->earlier);
+    for (enum keepalive_setting i = 0; i < KEEPALIVE_NR; i++)
+        if (keepalive_gives(shown, i))
+            keepalive_give(k, i, shown->values[i] ? shown->values[i] : asked.values[i]);
 }
 
 void keepalive_sets_override(const struct session *ss, struct keepalive *k)
 {
-    if (ss->params)
-        keepalive_override(k, &ss->params->keepalive);
+    if (ss->params && UNLIKELY(ss->params->keepalive.given))
+        override_by_settings(ss, k);
     if (UNLIKELY(ss->keepalive_sets != NULL)) {
         keepalive_override(k, &ss->keepalive_sets->session);
         keepalive_override(k, &ss->keepalive_sets->local);

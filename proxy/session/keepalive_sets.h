@@ -11,8 +11,7 @@ struct setting_step;
 
 /* Notes a step of the session's batch. Without memory it is ignored. */
 void keepalive_sets_note(struct session *ss, const struct setting_step *step);
-/* Forgets what has ended with the transaction, or is among the session's settings now. The session
- * must have keepalive_sets. */
+/* Takes in the end of a transaction. The session must have keepalive_sets. */
 void keepalive_sets_settle(struct session *ss);
 /* Replaces settings of k by those that the session has chosen. */
 void keepalive_sets_override(const struct session *ss, struct keepalive *k);

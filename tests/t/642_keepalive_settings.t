@@ -54,6 +54,10 @@ $w->query($_) for 'BEGIN', "SET tcp_keepalives_idle = '1min'", "SELECT set_confi
 socket_has($w, "60 $interval $count 7000", 'a SET counts within its transaction');
 $w->query('COMMIT');
 socket_has($w, "60 $interval $count 0", 'and a local one only there');
+$w->query($_) for 'BEGIN', 'SET tcp_keepalives_count = 2', 'SET tcp_keepalives_idle = 30';
+socket_has($w, "30 $interval 2 0", 'another transaction sets values');
+$w->query('ROLLBACK');
+socket_has($w, "60 $interval $count 0", 'its rollback undoes them');
 $w->query('DISCARD ALL');
 socket_has($t->wire('app', parameters => { options => '-c tcp_keepalives_interval=11' }), "$idle 11 $count 0", 'a start-up parameter counts');
 
@@ -80,5 +84,14 @@ $w->query($_) for 'BEGIN', 'UPDATE t SET a = 2';
 poll_until(sub { Silence::all_acknowledged($t->port, $w->{socket}->sockport) });
 Silence::begin($w->{socket});
 eventually_ok(sub { $c->sql('pg1', 'SELECT a FROM t FOR UPDATE SKIP LOCKED', 'app') eq '1' }, 'a vanished client loses its lock');
+
+$t->stop(signal => 'INT');
+$t->set('node pg1', host => $c->node('pg1')->host);
+$t->write_conf;
+$t->start;
+$w = $t->wire('app', parameters => { options => '-c tcp_keepalives_interval=11' });
+is($w->value('SELECT inet_server_port() IS NULL'), 't', 'a backend is on a Unix socket, where it shows no values');
+$w->query('SET tcp_keepalives_idle = 40');
+socket_has($w, '20 11 3 0', 'its client has a SET and a start-up parameter all the same');
 
 done_testing;
