@@ -60,6 +60,19 @@ static void test_primary(void **unused)
     assert_false(p.holding);
 }
 
+/* A follower drains only while the state names no primary. */
+static void test_announced(void **unused)
+{
+    (void)unused;
+    start("pg2");
+    last.writer = 0;
+    assert_true(publish(false, true).announced);
+    assert_false(publish(true, true).announced);
+    start("");
+    state.holding = true;
+    assert_false(publish(false, true).announced);
+}
+
 /* There is no primary between two primaries, until the workers have drained the first. */
 static void test_by_none(void **unused)
 {
@@ -105,9 +118,8 @@ static void test_found_primary(void **unused)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_primary),
-        cmocka_unit_test(test_by_none),
-        cmocka_unit_test(test_promoted_again),
+        cmocka_unit_test(test_primary),       cmocka_unit_test(test_by_none),
+        cmocka_unit_test(test_announced),     cmocka_unit_test(test_promoted_again),
         cmocka_unit_test(test_found_primary),
     };
     cmocka_set_message_output(CM_OUTPUT_TAP);

@@ -23,6 +23,8 @@ void assigned_publish(const struct assigned *a, struct decide_publish *what)
     what->writer = primary_of(a);
     what->holding = what->writer < 0 && (s->holding || !s->generation || s->primary[0]);
     what->epoch_min = granted ? a->epoch_min : 0;
+    /* A follower may have missed the drain. One that began now would read from a replaced primary. */
+    what->announced = !a->decides && s->primary[0];
     /* Our workers always have no primary between two primaries, even if we have missed that state. */
     const int was =
         last->writer >= 0 ? view_find(a->view, last->nodes[last->writer].name) : TOPO_NO_WRITER;

@@ -141,6 +141,8 @@ void decide(const struct view *v, const struct decide_memory *m, const struct de
 struct decide_publish {
     int writer; /* TOPO_NO_WRITER */
     bool holding;
+    /* Another member has announced the primary of the memory's timeline. Earlier primaries are deposed. */
+    bool announced;
     uint64_t epoch_min; /* the epoch is at least this: it moves if it must; 0: no wish */
     usec_t now;
     usec_t began; /* of the daemon: what it finds in good order soon after has not been away */

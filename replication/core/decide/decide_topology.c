@@ -114,6 +114,13 @@ static bool is_deposed(const struct view *v, int i, const struct topology *t)
            (patroni_ends_transactions(n->patroni) || (v->follows && decide_superseder(v, i) >= 0));
 }
 
+/* Transactions are left on such a node only until its successor is published. */
+static bool is_replaced(const struct topo_node *n, const struct decide_memory *m,
+                        const struct topology *t)
+{
+    return t->writer == TOPO_NO_WRITER && n->role == ROLE_PRIMARY && n->timeline < m->timeline;
+}
+
 static void fill_node(const struct view *v, int i, const struct topology *prev, uint64_t next_epoch,
                       struct topology *out)
 {
@@ -236,6 +243,7 @@ bool decide_topology(const struct view *v, const struct decide_memory *m,
     for (int i = 0; i < v->n_nodes; i++) {
         const int was = topology_find(prev, v->nodes[i].name);
         fill_node(v, i, prev, next, out);
+        out->nodes[i].deposed |= what->announced && is_replaced(&out->nodes[i], m, out);
         out->nodes[i].readable_since =
             readable_since(was >= 0 ? &prev->nodes[was] : NULL, &out->nodes[i], what);
     }
