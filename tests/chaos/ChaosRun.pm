@@ -11,6 +11,7 @@ use strict;
 use warnings;
 use TestEnv qw($top $build);
 use ChaosJudge;
+use ChaosLocks;
 use Getopt::Long ();
 use POSIX ();
 use Tanist;
@@ -89,6 +90,24 @@ sub start_clients
         folder => $logs, clients => $o->{clients}, asynchronous => !$self->{quorum},
         sql => sub { return $self->{cluster}->must($self->{writer}, $_[0], 'app', 600) });
     return;
+}
+
+# Returns when every member has idle clients that hold locks.
+sub take_locks
+{
+    my ($self) = @_;
+    my @members = map { { host => $_->host, port => $_->port, database => 'app', user => 'app', password => 'app-secret' } } @{ $self->{t} };
+    my $locks = $self->{locks} = ChaosLocks->new(members => \@members);
+    return $self->until_true(60, sub { $locks->all_held }) || fail('the clients take their locks');
+}
+
+sub judge_locks
+{
+    my ($self, $i) = @_;
+    my $locks = delete $self->{locks} or return;
+    $locks->stop;
+    $self->until_true(90, sub { $locks->is_over }) or die "the holders of locks do not end\n";
+    return is(join("\n", $locks->faults), '', "$i: no lock was left behind or held twice (" . $locks->summary . ')');
 }
 
 sub _run_aside
@@ -175,6 +194,37 @@ sub has_writer
     return $row;
 }
 
+# Returns the members that say themselves that they lead.
+sub leaders
+{
+    my ($self) = @_;
+    return grep { grep { $_->{here} eq 't' && $_->{decides} eq 't' } $self->console($_, 'SHOW MEMBERS') } @{ $self->{t} };
+}
+
+# Returns whether all members follow that leader and see every node well, all replicas stream, and a failover is possible.
+sub members_are_whole
+{
+    my ($self, $leader) = @_;
+    my ($c, @t) = ($self->{cluster}, @{ $self->{t} });
+    $self->has_writer($leader) or return 0;
+    my @members = $self->console($leader, 'SHOW MEMBERS');
+    # Who was killed is shown for a while.
+    my @odd = grep { $_->{state} !~ /^(?:following|silent|left)$/ } @members;
+    return $self->because("$odd[0]{member} is $odd[0]{state}") if @odd;
+    my $follow = grep { $_->{state} eq 'following' } @members;
+    return $self->because("$follow tanists follow") if $follow != @t;
+    for my $t (@t) {
+        my %nodes = map { $_->{node} => $_ } $self->console($t, 'SHOW NODES');
+        for my $n ($c->names) {
+            my $s = $nodes{$n} or return $self->because("$t->{name} does not show $n");
+            return $self->because("$t->{name}: $n is $s->{state}, $s->{role}") if $s->{state} ne 'ok' || $s->{role} ne ($n eq $self->{writer} ? 'primary' : 'replica');
+        }
+    }
+    my $streaming = $c->sql($self->{writer}, qq{SELECT count(*) FROM $TestEnv::senders WHERE state = 'streaming' AND application_name <> 'ledger'}) // 0;
+    return $self->because("$streaming replicas stream from $self->{writer}") if $streaming != $c->names - 1;
+    return 1;
+}
+
 # ---- Faults ----
 
 sub kill_tanist
@@ -182,6 +232,7 @@ sub kill_tanist
     my ($self, $t, $down) = @_;
     return if defined $self->{back}{ $t->{name} };
     $t->kill9;
+    $self->{locks}->member_lost(grep { $self->{t}[$_] == $t } 0 .. $#{ $self->{t} }) if $self->{locks};
     $self->{back}{ $t->{name} } = time + $down;
     return;
 }

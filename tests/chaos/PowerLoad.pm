@@ -1,7 +1,9 @@
-# The clients of one story, on new tables: those of client.c, whose answers ChaosJudge checks, and one that writes WAL in bulk.
+# The clients of one story, on new tables: those of client.c, whose answers ChaosJudge checks, those of ChaosLocks, and one that writes
+# WAL in bulk.
 #
 #   my $load = PowerLoad->new($cluster, $number);   # the clients of client.c run
 #   $load->start_bulk;  $load->pause;  $load->resume;  $load->stop;
+#   $load->locks;  $load->release_locks;  $load->take_locks;
 #   my @times = $load->commit_times;                # before the next call
 #   my @faults = $load->faults;
 package PowerLoad;
@@ -9,6 +11,7 @@ package PowerLoad;
 use strict;
 use warnings;
 use ChaosJudge;
+use ChaosLocks;
 use List::Util qw(uniq);
 use PowerCluster;
 use PowerWorld qw($top spawn within);
@@ -54,19 +57,44 @@ sub new
     mkdir $folder or die "$folder: $!\n";
     my $primary = $cluster->primary // die "the cluster has no primary before story $number\n";
     my $had_backlog = $cluster->must_sql($primary, "SELECT to_regclass('backlog')");
-    $cluster->must_sql($primary, "DROP TABLE IF EXISTS acct, keyed, plain, bulk, backlog; $ChaosJudge::ddl $bulk_ddl");
+    $cluster->must_sql($primary, "DROP TABLE IF EXISTS acct, keyed, plain, bulk, backlog, locked; $ChaosJudge::ddl $ChaosLocks::ddl $bulk_ddl");
     _checkpoint($cluster, $primary) if $had_backlog;
     my @hosts = $cluster->hosts;
     my @conninfos = map { _conninfo(@hosts[ $_ .. $#hosts, 0 .. $_ - 1 ]) } 0 .. $#hosts;
-    my $self = bless { cluster => $cluster }, $class;
+    my $self = bless { cluster => $cluster, former_locks => [] }, $class;
     $self->{clients} = spawn(sub {
         open STDERR, '>', "$folder/notices" or die "$folder/notices: $!\n";
         exec "$top/build/chaos", $CLIENTS, $PACE_MS, $number, $folder, @conninfos or die "build/chaos: $!\n";
     });
     $self->{judge} = ChaosJudge->new(folder => $folder, clients => $CLIENTS,
         sql => sub { $cluster->must_sql($cluster->primary // die("the judge finds no primary\n"), $_[0]) });
+    $self->take_locks;
     return $self;
 }
+
+# Returns the present holders of locks, or undef.
+sub locks { my ($self) = @_; return $self->{locks} }
+
+sub take_locks
+{
+    my ($self) = @_;
+    my %login = (port => $PowerCluster::PORT, database => 'postgres', user => 'app', password => $PowerCluster::PASSWORD);
+    $self->{locks} = ChaosLocks->new(members => [ map { +{ %login, host => $_->address } } $self->{cluster}->hosts ]);
+    return;
+}
+
+sub release_locks
+{
+    my ($self) = @_;
+    my $locks = delete $self->{locks} or return;
+    $locks->stop;
+    within(90, sub { $locks->is_over }) or die "the holders of locks do not end\n";
+    push @{ $self->{former_locks} }, $locks;
+    return;
+}
+
+sub lock_faults { my ($self) = @_; return map { $_->faults } @{ $self->{former_locks} } }
+sub lock_summary { my ($self) = @_; return join '; ', map { $_->summary } @{ $self->{former_locks} } }
 
 sub _write_bulk
 {
@@ -92,8 +120,8 @@ sub write_backlog
 }
 
 sub start_bulk { my ($self) = @_; $self->{bulk} = spawn(sub { _write_bulk($self->{cluster}->hosts) }); return }
-sub pause { my ($self) = @_; kill 'USR1', $self->{clients}; return }
-sub resume { my ($self) = @_; kill 'USR2', $self->{clients}; return }
+sub pause { my ($self) = @_; kill 'USR1', $self->{clients}; $_->pause for $self->{locks} // (); return }
+sub resume { my ($self) = @_; kill 'USR2', $self->{clients}; $_->resume for $self->{locks} // (); return }
 
 sub stop
 {
@@ -101,7 +129,7 @@ sub stop
     my @pids = grep { defined } delete @$self{qw(clients bulk)};
     kill 'TERM', @pids;
     waitpid $_, 0 for @pids;
-    return;
+    return $self->release_locks;
 }
 
 # Returns how many clients have committed a transaction that they began after that time.

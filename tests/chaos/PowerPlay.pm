@@ -2,7 +2,7 @@
 #
 #   my $result = PowerPlay::play($cluster, $number, $line);
 #
-# The result has `kind`, `cast` (the hosts of the letters), `commits`, the commands `typed` for an operator, and `faults` with a sentence
+# The result has `kind`, `cast` (the hosts of the letters), `commits`, a summary of the `locks`, the commands `typed` for an operator, and `faults` with a sentence
 # for each. If the cluster has recovered, it also has three times in seconds:
 #
 #   pause         the longest time without a commit
@@ -56,6 +56,24 @@ sub _power_on
     return $self->{cluster}->start_services($host);
 }
 
+sub _power_off
+{
+    my ($self, @hosts) = @_;
+    my @all = $self->{cluster}->hosts;
+    $self->{cluster}->power_off(@hosts);
+    my $locks = $self->{load}->locks or return;
+    $locks->member_lost($_) for grep { my $host = $all[$_]; grep { $_ == $host } @hosts } 0 .. $#all;
+    return;
+}
+
+sub _await_free_locks
+{
+    my ($self) = @_;
+    my $locks = $self->{load}->locks or return;
+    $self->_end_idleness;
+    return $self->_await("release of a lost member's locks", sub { !$locks->any_left_behind || $locks->faults });
+}
+
 sub _await_redundancy
 {
     my ($self) = @_;
@@ -98,6 +116,16 @@ sub _command
     return;
 }
 
+# A switchover and a hold would wait for the open transactions of the holders, and then end their sessions.
+sub _planned_change
+{
+    my ($self, $words) = @_;
+    $self->{load}->release_locks;
+    $self->_command($words);
+    $self->{load}->take_locks if $words ne 'hold on';
+    return;
+}
+
 # The senders are stopped, because a stopped receiver would find the WAL in its socket later. Returns the primary.
 sub _stop_senders
 {
@@ -134,6 +162,7 @@ my %AWAIT = (
     writes     => \&_await_writes,
     failover   => \&_await_failover,
     redundancy => \&_await_redundancy,
+    locks      => \&_await_free_locks,
     safety     => sub { my ($self) = @_; $self->_await('safe failover', sub { $self->{cluster}->is_safe }) },
     rewind     => sub { my ($self) = @_; $self->{cast}{A}->must("timeout $PATIENCE sh -c 'until test -e $REWINDING; do sleep 0.02; done'") },
     leader     => sub { my ($self) = @_; $self->_await('leader', sub { $self->{cluster}->leader }) },
@@ -141,15 +170,15 @@ my %AWAIT = (
 my %STEP = (
     idle       => sub { my ($self) = @_; $self->{load}->pause; undef $self->{writing_since}; sleep 1 },
     busy       => sub { my ($self) = @_; $self->{load}->start_bulk; sleep 1 },
-    off        => sub { my ($self, @letters) = @_; $self->{cluster}->power_off(grep { $_->is_on } $self->_hosts(@letters)) },
+    off        => sub { my ($self, @letters) = @_; $self->_power_off(grep { $_->is_on } $self->_hosts(@letters)) },
     on         => sub { my ($self, $letter) = @_; $self->_power_on($self->_hosts($letter)) },
     stall      => sub { my ($self, $letter) = @_; $self->_stall($self->_hosts($letter)) },
     diverge    => \&_diverge,
     freeze     => sub { my ($self, $letter) = @_; $self->_freeze($self->_hosts($letter)) },
     backlog    => sub { my ($self) = @_; $self->{load}->write_backlog },
     wait       => sub { my (undef, $seconds) = @_; sleep $seconds },
-    switchover => sub { my ($self, $letter) = @_; $self->_command('switchover --yes --to ' . $self->{cast}{$letter}->name) },
-    hold       => sub { my ($self, $word) = @_; $self->_command("hold $word") },
+    switchover => sub { my ($self, $letter) = @_; $self->_planned_change('switchover --yes --to ' . $self->{cast}{$letter}->name) },
+    hold       => sub { my ($self, $word) = @_; $self->_planned_change("hold $word") },
     await      => sub { my ($self, $what) = @_; $AWAIT{$what}->($self) },
 );
 
@@ -168,6 +197,7 @@ sub _play_steps
     my ($self, @steps) = @_;
     my ($cluster, $load) = @$self{qw(cluster load)};
     $self->_await('commit of every client', sub { $load->all_write_since(0) });
+    $self->_await('lock of every holder', sub { $load->locks->all_held });
     $self->{writing_since} = time;
     for my $step (@steps) {
         my ($verb, @words) = @$step;
@@ -226,8 +256,8 @@ sub play
         $result{redundancy} = $redundant - $over;
         eval { push @faults, $self->{load}->faults; 1 } or push @faults, $@;
     }
-    push @faults, $cluster->ended_programs, _false_statuses($cluster, @pauses);
-    return { %result, commits => scalar @commits, typed => $self->{typed}, faults => \@faults };
+    push @faults, $self->{load}->lock_faults, $cluster->ended_programs, _false_statuses($cluster, @pauses);
+    return { %result, commits => scalar @commits, locks => $self->{load}->lock_summary, typed => $self->{typed}, faults => \@faults };
 }
 
 1;

@@ -16,6 +16,7 @@
 #   await failover    The same, on another primary than A. That host is B from now on.
 #   await safety      The leader must report that a failover would lose nothing.
 #   await rewind      pg_rewind must begin on A.
+#   await locks       The locks that clients held through the lost hosts must be free.
 #   await leader, await redundancy
 package PowerStories;
 
@@ -116,11 +117,13 @@ sub draw
     rand for 1 .. 5;
     my @steps = ($steps_of{$kind} // die "the kinds are: @KINDS\n")->();
     my $load = grep({ /^(?:stall|diverge)/ } @steps) ? 'busy' : _one_of(qw(idle busy busy));
+    # A host that boots resets its old connections, which frees their locks. So the last host sometimes stays off until they are free.
+    splice @steps, -1, 0, 'await locks' if grep({ $_ eq 'await writes' } @steps) && _one_of(0, 0, 1);
     return "$kind: " . join '; ', $load, @steps;
 }
 
 my $STEP = qr/idle | busy | backlog | diverge | off(?:\ [ABCL])+ | (?:on|stall|freeze|switchover)\ [ABCL] | wait\ \d+(?:\.\d+)? | hold\ (?:on|off)
-    | await\ (?:writes|failover|safety|rewind|leader|redundancy)/x;
+    | await\ (?:writes|failover|safety|rewind|locks|leader|redundancy)/x;
 
 # Returns the kind of a line, and its steps as lists of words. Dies at a step that it does not know.
 sub parse
