@@ -125,6 +125,20 @@ static void losses(void **state)
     if_lost(c, 2, "");
 }
 
+/* The keys of earlier starts are still in etcd. */
+static void losses_after_cold_boot(void **state)
+{
+    (void)state;
+    struct coord *c = coord();
+    member(c, "b", 2);
+    member(c, "a", 3);
+    member(c, "a", 4);
+    member(c, "b", 5);
+    member(c, "c", 6);
+    member(c, "c", 7);
+    if_lost(c, 1, "a or c becomes the leader within 4 s");
+}
+
 /* During an upgrade: what is for people may be new, all else must be known. */
 static void notes(void **state)
 {
@@ -138,9 +152,8 @@ static void notes(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(who_decides),
-        cmocka_unit_test(states),
-        cmocka_unit_test(losses),
+        cmocka_unit_test(who_decides), cmocka_unit_test(states),
+        cmocka_unit_test(losses),      cmocka_unit_test(losses_after_cold_boot),
         cmocka_unit_test(notes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -167,6 +167,19 @@ static long long seconds(usec_t t)
     return (long long)((t + USEC_PER_SEC - 1) / USEC_PER_SEC);
 }
 
+/* Each start of a member has its own key, and after a cold boot all keys look new for a while.
+ * Returns true if the k-th member is the first living one of its name. -1 is this member. */
+static bool is_first_of_name(const struct coord *c, int k, usec_t now)
+{
+    for (int before = -1; before < k; before++) {
+        const struct member_status s =
+            member_status_of(c, before < 0 ? NULL : &c->members[before], now);
+        if (lives(&s) && strcmp(s.name, c->members[k].name) == 0)
+            return false;
+    }
+    return true;
+}
+
 void member_status_if_lost(const struct coord *c, int i, usec_t now, char *out, size_t cap)
 {
     const struct coord_member *gone = member_at(c, i);
@@ -186,6 +199,8 @@ void member_status_if_lost(const struct coord *c, int i, usec_t now, char *out, 
         const struct coord_member *m = k < 0 ? NULL : &c->members[k];
         const struct member_status s = member_status_of(c, m, now);
         if (m == gone || !lives(&s)) /* who was replaced has left */
+            continue;
+        if (strcmp(s.name, lost.name) == 0 || !is_first_of_name(c, k, now))
             continue;
         others += !s.writes_refused;
         if (lost.decides && s.may_decide && !s.difference)
