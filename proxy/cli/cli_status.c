@@ -17,6 +17,19 @@ static bool is(const struct table *t, int row, const char *column, const char *v
     return text && strcmp(text, value) == 0;
 }
 
+/* A primary that rejects the probes rejects auth_query too, and new clients cannot log in without it. */
+static bool lacks_passwords(const struct cli_status *s, int cluster)
+{
+    const struct table *t = s->failed_checks;
+    if (!t || !is(s->clusters, cluster, "write_reason", "unchecked"))
+        return false;
+    for (int row = 0; row < table_n_rows(t); row++)
+        if (is(t, row, "check", "auth_query") &&
+            is(t, row, "cluster", table_text(s->clusters, cluster, "cluster")))
+            return true;
+    return false;
+}
+
 /* can_write decides. A daemon that is older than this program lacks that column: then the writer
  * and the write lease do. A pause of a single database counts as well, and so do a single
  * database that the primary cannot open, and a second node that takes writes. */
@@ -25,7 +38,7 @@ int cli_status_exit(const struct cli_status *s)
     for (int row = 0; row < table_n_rows(s->clusters); row++) {
         if (is(s->clusters, row, "can_write", "f") || !*table_text(s->clusters, row, "writer") ||
             *table_text(s->clusters, row, "refused_sessions") ||
-            *table_text(s->clusters, row, "two_primaries"))
+            *table_text(s->clusters, row, "two_primaries") || lacks_passwords(s, row))
             return CLI_WAITING;
     }
     for (int row = 0; s->members && row < table_n_rows(s->members); row++)

@@ -136,6 +136,8 @@ struct pool {
     } lending;
     int asked; /* other workers that have not answered whether they can spare a server */
     struct err last_error; /* of a login, until one succeeds */
+    /* The last login has failed in its TLS handshake. */
+    bool tls_failed;
 };
 
 struct pool_group {

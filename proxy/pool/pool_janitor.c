@@ -4,10 +4,12 @@
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/recall.h"
+#include "replication/service/outage_check.h"
 #include "cancel.h"
 #include "group_catalog.h"
 #include "lease.h"
 #include "pool_private.h"
+#include "pool_shutdown.h"
 #include "role_servers.h"
 #include "server.h"
 #include "stuck.h"
@@ -15,6 +17,9 @@
 #include "spread.h"
 
 enum { ROOMS_MAX = 16 /* searches for room in a tick */ };
+
+/* A login that takes longer makes the manager try one. */
+static const usec_t LOGIN_SLOW = 2 * USEC_PER_SEC;
 
 struct server *pool_find(const struct list *l, server_test test, usec_t now)
 {
@@ -47,10 +52,10 @@ static bool idle_is_over(const struct server *s, usec_t now)
                                         .warm = poolpolicy_warm(&size)};
     if (s->home_of) /* as long as the session, like a backend without tanist */
         return !pool_keeps(s, now);
-    return !pool_keeps(s, now) || ((((poolpolicy_idle_over(&v) || server_keepalive_outdated(s)) &&
-                                     !role_servers_are_reserve(p)) ||
-                                    pool_too_many(p)) &&
-                                   !role_spares(s));
+    const bool is_over = poolpolicy_idle_over(&v) || server_keepalive_outdated(s);
+    return !pool_keeps(s, now) ||
+           (((is_over && !role_servers_are_reserve(p)) || pool_too_many(p)) && !role_spares(s) &&
+            !pool_shutdown_waits(p));
 }
 
 /* Dedicated backends are closed last, but another member's clients may wait for their place. */
@@ -65,6 +70,11 @@ static bool exceeds_node_limit(const struct server *s, usec_t now)
 static bool login_is_over(const struct server *s, usec_t now)
 {
     return s->deadline && now > s->deadline;
+}
+
+static bool login_is_slow(const struct server *s, usec_t now)
+{
+    return now - s->connected_at > LOGIN_SLOW;
 }
 
 static bool cleaning_is_over(const struct server *s, usec_t now)
@@ -141,6 +151,21 @@ static void tend_key(struct pool *p, usec_t now)
     if (size > 0 && !open_up_to(p, size, now) && p->key_test.due)
         role_servers_tested(p, now);
     role_servers_tick(p, now);
+}
+
+/* Only a pool's own login shows that its TLS works again, and a balancer may send no client until then. */
+static void watch_logins(struct pool *p, usec_t now)
+{
+    const struct worker *w = p->group->w;
+    const struct topology *t = worker_topo(w, p->group->cluster);
+    if (!t || p->node >= t->n_nodes)
+        return;
+    if (pool_find(&p->login, login_is_slow, now))
+        outage_check_hint(w->proxy->manager, p->group->cluster, p->node, OUTAGE_HINT_TROUBLE);
+    if (p->tls_failed && now >= p->retry_at + LOGIN_SLOW) {
+        const struct poolpolicy_size size = pool_sizes(p);
+        (void)open_up_to(p, poolpolicy_capacity(&size, 0) + 1, now);
+    }
 }
 
 /* All connections to the primary may be in long transactions, where they cannot be asked. */
@@ -263,6 +288,9 @@ void pool_groups_tick(struct worker *w, usec_t now)
             limit_expire_refusal(p->limit->shared[i], now);
         expire_servers(p, now);
         break_vanished(p, now);
+        if (pool_shutdown_tick(p, now))
+            pool_close_idle(p, NULL, 0, "its node is shutting down");
+        watch_logins(p, now);
         tend_key(p, now);
         stuck_tick(p, now);
         pool_kick(p);

@@ -6,6 +6,7 @@
 #include "home.h"
 #include "lease.h"
 #include "pool_private.h"
+#include "pool_shutdown.h"
 #include "server.h"
 #include "proxy/context/worker.h"
 #include "places.h"
@@ -251,6 +252,8 @@ bool pool_keeps(const struct server *s, usec_t now)
         return true;
     if (!pool_recalls(s) && server_current(s) && list_empty(&s->pool->waiters) &&
         roles_pending(s->pool->group)) /* whoever takes it looks again */
+        return true;
+    if (!pool_recalls(s) && home_keeps(s) && pool_shutdown_waits(s->pool))
         return true;
     return role_spares(s);
 }
@@ -531,7 +534,8 @@ void pool_login_failed(struct pool *p, const struct err *e)
     else if (told && still_full && limit_servers(p->limit) == 0)
         welcome_crowded(p->group, e);
     /* A full node, or a key that is outdated: those that wait get one of the servers that there are. */
-    const bool serves = (full && (!list_empty(&p->busy) || !list_empty(&p->idle))) || must_share(p);
+    const bool serves = (full && (!list_empty(&p->busy) || !list_empty(&p->idle))) ||
+                        must_share(p) || (pool_shutdown_waits(p) && limit_servers(p->limit) > 0);
     if ((final && !serves) || !(writer || serves))
         pool_refuse_all(&p->waiters, e);
     else if ((full || serves) && pool_demand(p) > 0)

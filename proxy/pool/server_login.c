@@ -6,7 +6,9 @@
 #include "replication/base/log.h"
 #include "replication/core/observe/login_refusal.h"
 #include "replication/manager.h"
+#include "replication/core/observe/login_outage.h"
 #include "replication/service/login_check.h"
+#include "replication/service/outage_check.h"
 #include "lease.h"
 #include "node_auth.h"
 #include "pool.h"
@@ -137,6 +139,21 @@ static bool try_without_keepalive(struct server *s, const struct err *e)
     return server_keepalive_refused(s, e) && server_open_again(s, &again) == 0;
 }
 
+/* A certificate that is refused gives ERR_AUTH. A login that fails later has passed the handshake. */
+static void hint_outage(const struct server *s, const struct err *e)
+{
+    struct pool *p = s->pool;
+    struct manager *m = s->w->proxy->manager;
+    const bool in_tls = s->state == SERVER_TLS_ASKED || s->state == SERVER_TLS;
+    if (p->tls_failed && s->state == SERVER_LOGIN)
+        outage_check_hint(m, p->group->cluster, p->node, OUTAGE_HINT_CONNECTED);
+    p->tls_failed = in_tls && (e->code == ERR_TLS || e->code == ERR_AUTH);
+    if (p->tls_failed)
+        outage_check_hint(m, p->group->cluster, p->node, OUTAGE_HINT_TLS);
+    if (login_outage_counts(e->sqlstate))
+        outage_check_hint(m, p->group->cluster, p->node, OUTAGE_HINT_TROUBLE);
+}
+
 void server_login_fail(struct server *s, const struct err *e)
 {
     if (try_unbound(s, e) || try_other_way(s, e) || try_without_keepalive(s, e) ||
@@ -150,8 +167,10 @@ void server_login_fail(struct server *s, const struct err *e)
            LOG_KV({"node", p->name}, {"database", p->group->dbname}, {"user", p->group->user}),
            "%s", copy.text);
     /* Older servers report "could not write init file" as an internal error. */
-    if (strcmp(copy.sqlstate, "53100") == 0 || strcmp(copy.sqlstate, "XX000") == 0)
+    if (strcmp(copy.sqlstate, "53100") == 0 || strcmp(copy.sqlstate, "XX000") == 0 ||
+        strcmp(copy.sqlstate, "58P01") == 0)
         manager_hint_disk_full(w->proxy->manager, p->group->cluster);
+    hint_outage(s, &copy);
     role_key_failed(s, &copy);
     if (copy.code == ERR_AUTH && strcmp(copy.sqlstate, "28P01") == 0) {
         /* As PostgreSQL says it; an expired password looks to us as if the role had another one. */
@@ -256,6 +275,8 @@ static void on_error_response(struct server *s, const uint8_t *body, size_t n)
 static void on_login_done(struct server *s)
 {
     struct pool *p = s->pool;
+    p->tls_failed = false;
+    outage_check_hint(s->w->proxy->manager, p->group->cluster, p->node, OUTAGE_HINT_CONNECTED);
     s->deadline = 0;
     s->last_used = s->ready_at = worker_now();
     s->tx = 'I';

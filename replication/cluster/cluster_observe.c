@@ -277,6 +277,13 @@ static void on_patroni(void *arg)
     cluster_mark_dirty(arg);
 }
 
+void cluster_observe_shutdown(struct cluster *c, int node, enum topo_shutdown state)
+{
+    BUG_ON(node < 0 || node >= c->n_nodes);
+    c->view.nodes[node].shutdown = state;
+    cluster_mark_dirty(c);
+}
+
 /* ---- hints and samples ---- */
 
 void cluster_probe_soon(struct cluster *c, int node)

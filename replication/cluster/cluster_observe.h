@@ -20,4 +20,7 @@ void cluster_want_sample(struct cluster *c, enum sample_need need);
  * the clock until they are asked again, and the next probe may be further away than max_lag. */
 void cluster_sample_lagging(struct cluster *c);
 
+/* Puts the state of a node's smart shutdown into the view, and so into the next snapshot. */
+void cluster_observe_shutdown(struct cluster *c, int node, enum topo_shutdown state);
+
 #endif

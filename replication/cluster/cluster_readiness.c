@@ -103,9 +103,12 @@ static enum readiness_primary primary_state(const struct cluster *c, int primary
     if (h->reason == HEALTH_DAMAGED || refused_scope(c, primary) == REFUSES_ALL)
         return PRIMARY_REFUSES_SESSIONS;
     /* The WAL writer may take three rounds to flush a heartbeat. */
+    if (h->verdict == HEALTH_OK && n->stall.length > stall_limit(c) + 3 * n->obs.wal_writer_delay)
+        return PRIMARY_STALLED;
     if (h->verdict == HEALTH_OK)
-        return n->stall.length > stall_limit(c) + 3 * n->obs.wal_writer_delay ? PRIMARY_STALLED
-                                                                              : PRIMARY_ANSWERS;
+        return n->shutdown != SHUTDOWN_NONE || c->nodes[primary]->outage.kind != LOGIN_OUTAGE_NONE
+                   ? PRIMARY_REFUSES_SESSIONS
+                   : PRIMARY_ANSWERS;
     if (h->reason == HEALTH_AUTH || h->reason == HEALTH_TOO_MANY || h->reason == HEALTH_BROKEN)
         return PRIMARY_REJECTS_PROBE;
     return h->verdict == HEALTH_DOWN ? PRIMARY_DOWN : PRIMARY_SUSPECT;
@@ -149,6 +152,7 @@ static struct readiness_facts gather_facts(struct cluster *c, usec_t now)
         .primary = primary_state(c, primary),
         .published = c->topo.writer >= 0,
         .disk_full = cluster_check_confirmed(c, WRITE_CHECK_DISK),
+        .xid_limit = primary >= 0 && c->nodes[primary]->probe.config.xid_limit,
         .read_only = cluster_check_confirmed(c, WRITE_CHECK_READ_ONLY),
         .commits_wait = sync_commits_wait(&s->sync, &c->view, c->topo.writer, stall_limit(c)),
         .refuses_some = refused_scope(c, primary) == REFUSES_SOME,

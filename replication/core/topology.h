@@ -57,6 +57,15 @@ enum topo_unreadable {
     READ_NR
 };
 
+/* What the pools do during a node's smart shutdown (observe/shutdown.h). */
+enum topo_shutdown {
+    SHUTDOWN_NONE = 0,
+    /* They keep their connections, which cannot be replaced. */
+    SHUTDOWN_WAITING,
+    /* They close each connection as it becomes idle. */
+    SHUTDOWN_DRAINING
+};
+
 struct topo_node {
     char name[TOPO_NAME_MAX];
     char zone[TOPO_NAME_MAX];
@@ -77,6 +86,7 @@ struct topo_node {
     bool deposed;
     /* Its last probe succeeded and found no fence (a primary with default_transaction_read_only). */
     bool well;
+    enum topo_shutdown shutdown;
     bool lag_known;
     usec_t lag;         /* time behind, when lag_known */
     uint64_t lag_bytes; /* behind the newest known primary position */

@@ -67,6 +67,7 @@ static void closed_one(void *arg)
         return;
     void (*cb)(void *) = n->on_closed;
     void *cb_arg = n->closed_arg;
+    free(n->shutdown_backends);
     free(n);
     cb(cb_arg);
 }

@@ -16,6 +16,7 @@
 #include "replication/core/decide/restartpoint.h"
 #include "replication/core/decide/blocked_replay.h"
 #include "replication/core/observe/health.h"
+#include "replication/core/observe/login_outage.h"
 #include "replication/core/observe/login_refusal.h"
 #include "node_address.h"
 #include "replication/action/fencing_lock.h"
@@ -64,6 +65,17 @@ struct node_logins {
     char database[TOPO_NAME_MAX], error[ERR_TEXT_MAX];
 };
 
+/* Whether the node takes new connections at all (service/outage_check.c). */
+struct node_outage {
+    struct login_outage seen;
+    /* What was logged last. */
+    enum login_outage_kind kind;
+    bool running;
+    /* The last login got 57P03, while the probe had the connection of this number. 0: it did not. */
+    uint64_t refused_beside;
+    char error[ERR_TEXT_MAX];
+};
+
 /* Whether tanist could act on the replica (service/access_check.c). Zeroed: it could. */
 struct node_access {
     bool running;
@@ -107,6 +119,10 @@ struct node {
     /* cluster_site_start.c */
     enum { SITE_START_NONE = 0, SITE_START_SENT, SITE_START_DONE, SITE_START_FAILED } site_start;
     struct node_logins logins;
+    struct node_outage outage;
+    struct shutdown shutdown;
+    /* Owned: what probe.shutdown.backends points to; NULL before the first shutdown. */
+    char *shutdown_backends;
     struct node_access access;
     struct node_command_check command_check;
     /* What node_command said after a cold start, and when to ask again (service/cold_start.c). */

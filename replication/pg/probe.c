@@ -175,18 +175,88 @@ static void on_config(void *arg, const struct pgresult *r, const struct err *e,
         take_files(p, e, fail);
 }
 
+static void on_config_with_postmaster(void *arg, const struct pgresult *r, const struct err *e,
+                                      enum pgconn_fail fail)
+{
+    struct probe *p = arg;
+    p->pid_file_failed = fail == PGCONN_SERVER && p->control.state == PGCONTROL_IDLE;
+    if (p->pid_file_failed)
+        probe_ask(p, OBSERVE_CONFIG_SQL, PROBE_CONFIG, on_config);
+    else
+        on_config(p, r, e, fail);
+}
+
+/* The node has answered the probe already, so a failure does not count against it. */
+static void end_shutdown_task(struct probe *p)
+{
+    p->again = p->control.state == PGCONTROL_CLOSED;
+    p->again_timeout = p->deadline - p->result.obs.sent_at;
+    probe_deliver(p);
+}
+
+static void on_sessions_counted(void *arg, const struct pgresult *r, const struct err *e,
+                                enum pgconn_fail fail)
+{
+    struct probe *p = arg;
+    struct shutdown_sessions *s = &p->shutdown.sessions;
+    const char *fields[3] = {0};
+    uint64_t all, others;
+    (void)e;
+    (void)fail;
+    if (r && pgresult_rows(r) == 1)
+        (void)row_of(r, 0, fields, 3);
+    if (fields[0] && fields[1] && fields[2] && str_to_u64(fields[0], &all) &&
+        str_to_u64(fields[1], &others)) {
+        *s = (struct shutdown_sessions){
+            .asked_at = p->result.obs.received_at, .all = (int)all, .others = (int)others};
+        str_copy(s->names, sizeof(s->names), fields[2]);
+    }
+    end_shutdown_task(p);
+}
+
+static void on_sessions_ended(void *arg, const struct pgresult *r, const struct err *e,
+                              enum pgconn_fail fail)
+{
+    struct probe *p = arg;
+    (void)e;
+    (void)fail;
+    if (r)
+        pgcontrol_close(&p->control);
+    end_shutdown_task(p);
+}
+
+/* A timeout would cost the connection, and no other can be made. So the query has a whole probe's time. */
+static void run_shutdown_task(struct probe *p)
+{
+    const bool ends = p->shutdown.task == PROBE_END_SESSIONS;
+    const struct pgconn_query q = {.sql = ends ? SHUTDOWN_END_SQL : SHUTDOWN_SESSIONS_SQL,
+                                   .params = &p->shutdown.backends,
+                                   .n_params = ends ? 0 : 1,
+                                   .timeout = p->deadline - p->result.obs.sent_at};
+    p->shutdown.task = PROBE_NO_TASK;
+    p->state = PROBE_SHUTDOWN;
+    pgcontrol_query(&p->control, &q, ends ? on_sessions_ended : on_sessions_counted);
+}
+
 /* The last step of a good probe. One that has used half of its time leaves it to a later one. */
 static void take_config(struct probe *p)
 {
     const usec_t now = clock_now(p->clock);
     p->result.obs.received_at = now;
+    if (p->shutdown.task != PROBE_NO_TASK) {
+        run_shutdown_task(p);
+        return;
+    }
     if (now < p->config_at || (p->brief && !p->result.slots.asked_at) ||
         p->deadline - now < now - p->result.obs.sent_at) {
         probe_deliver(p);
         return;
     }
     p->config_at = now + CONFIG_EVERY;
-    probe_ask(p, OBSERVE_CONFIG_SQL, PROBE_CONFIG, on_config);
+    if (p->config.may_read_files && !p->pid_file_failed)
+        probe_ask(p, OBSERVE_CONFIG_POSTMASTER_SQL, PROBE_CONFIG, on_config_with_postmaster);
+    else
+        probe_ask(p, OBSERVE_CONFIG_SQL, PROBE_CONFIG, on_config);
 }
 
 static void on_history(void *arg, const struct pgresult *r, const struct err *e,
@@ -502,6 +572,10 @@ static void probe_connect(struct probe *p)
     const struct pgconn_target to = probe_place(p->target, "");
     BUG_ON(!p->target->is_socket && !to.addr[0]);
     p->state = PROBE_CONNECTING;
+    p->connects++;
+    p->config.postmaster = POSTMASTER_UNREAD;
+    p->pid_file_failed = false;
+    p->shutdown = (struct probe_shutdown){0};
     p->history_of = 0;
     p->identify_at = 0;
     p->wal = PROBE_WAL_ALLOWED;

@@ -12,6 +12,7 @@
 #include "replication/core/observe/observe.h"
 #include "replication/core/observe/observe_config.h"
 #include "replication/core/observe/observe_slots.h"
+#include "replication/core/observe/shutdown.h"
 #include "replication/core/observe/timeline.h"
 #include "replication/core/observe/visible.h"
 #include "identify.h"
@@ -78,12 +79,23 @@ enum probe_state {
     PROBE_HISTORY,
     PROBE_HISTORY_BYTES,
     PROBE_CONFIG,
+    PROBE_SHUTDOWN,
     PROBE_SAMPLING
 };
 
 /* What is known about the WAL functions on a connection. A promotion during a probe also makes one fail. So they count as refused
  * only if the probe fails with them, succeeds without them, and fails with them again. */
 enum probe_wal { PROBE_WAL_ALLOWED = 0, PROBE_WAL_FAILED, PROBE_WAL_RETRIED, PROBE_WAL_REFUSED };
+
+/* What a probe does in a smart shutdown, where no other connection can be made. Each connection
+ * begins with it zeroed. */
+struct probe_shutdown {
+    /* Set by the owner for one probe. PROBE_END_SESSIONS also ends the probe's own connection. */
+    enum { PROBE_NO_TASK = 0, PROBE_COUNT_SESSIONS, PROBE_END_SESSIONS } task;
+    /* Lent by the owner: the parameter of SHUTDOWN_SESSIONS_SQL. */
+    const char *backends;
+    struct shutdown_sessions sessions;
+};
 
 struct probe {
     const struct clock *clock;
@@ -115,6 +127,11 @@ struct probe {
     struct observe_config config;
     /* The last query for it failed on a missing or damaged file. */
     bool config_damaged;
+    /* The query that reads postmaster.pid has failed on this connection. */
+    bool pid_file_failed;
+    /* The number of attempts to connect, which identifies the connection. */
+    uint64_t connects;
+    struct probe_shutdown shutdown;
     /* When a probe asks for it next. The owner may set USEC_NEVER. */
     usec_t config_at;
     usec_t deadline; /* of the probe under way */

@@ -9,7 +9,9 @@
 #include "replication/cluster/cluster_state.h"
 #include "replication/etcd/etcd_set.h"
 #include "events.h"
+#include "outage_check.h"
 #include "query_private.h"
+#include "shutdown_check.h"
 
 /* Wakes the manager's loop for hints and wishes; one is under way at a time. */
 struct manager_wake {
@@ -41,6 +43,10 @@ struct manager {
     _Atomic uint64_t disk_hints;
     /* Bit i: node i has refused a server connection (login_check.h). Likewise. */
     _Atomic uint64_t login_hints[REPL_CLUSTERS_MAX];
+    /* Bit i: a pool's login to node i has met that (outage_check.h). Likewise. */
+    _Atomic uint64_t outage_hints[REPL_CLUSTERS_MAX][OUTAGE_HINT_NR];
+    /* A hash set of pids (shutdown_check.h). Relaxed: filled by any thread, emptied by the manager. */
+    _Atomic uint32_t shutdown_backends[REPL_CLUSTERS_MAX][SHUTDOWN_BACKENDS_MAX];
     struct sample_requests wishes;
 
     bool started, freed;

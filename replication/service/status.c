@@ -42,6 +42,18 @@ static void spread_cells(struct table *t, const struct cluster *c, int i)
 
 /* ---- nodes ---- */
 
+/* Every primary is fenced until one is announced, as after a cold boot. It is an old one only if
+ * something shows a later one. */
+static const char *unreadable_text(const struct cluster *c, int i, enum topo_unreadable why)
+{
+    const int last = cluster_last_primary(c);
+    const bool superseded = c->topo.writer >= 0 || (last >= 0 && last != i) ||
+                            (c->decision.fenced & BIT(i)) || view_is_refused(&c->view.nodes[i]) ||
+                            c->view.nodes[i].timeline < c->topo.timeline;
+    return why == READ_FENCED && !superseded ? "is a primary that gets no writes yet"
+                                             : topo_unreadable_text(why);
+}
+
 static void node_row(struct table *t, const struct cluster *c, int i)
 {
     const struct view_node *v = &c->view.nodes[i];
@@ -66,7 +78,7 @@ static void node_row(struct table *t, const struct cluster *c, int i)
     else if (why == READ_DRAINED && v->rolling)
         table_cell(t, "is drained for its restart by tanist roll");
     else if (why != READ_OK && v->health.verdict == HEALTH_OK)
-        table_cell(t, topo_unreadable_text(why));
+        table_cell(t, unreadable_text(c, i, why));
     else if (v->health.verdict != HEALTH_OK)
         table_cell(t, health_reason_text(v->health.reason));
     else
@@ -144,7 +156,7 @@ static void lag_row(struct table *t, const struct cluster *c, int i)
         table_cellf(t, "%s (%s)", topo_unreadable_text(why),
                     outlier_reason_text(v->outlier.reason));
     else
-        table_cell(t, topo_unreadable_text(why));
+        table_cell(t, unreadable_text(c, i, why));
     if (v->lag.known) {
         cell_ms(t, v->lag.time);
         table_cell_u64(t, v->lag.bytes);

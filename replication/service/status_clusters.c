@@ -123,15 +123,31 @@ static void move_to_cell(struct table *t, struct strbuf *b)
     strbuf_reset(b);
 }
 
+static void add_shutdown(const struct node *n, struct strbuf *b)
+{
+    const struct shutdown_sessions *s = &n->probe.shutdown.sessions;
+    strbuf_addf(b, "%s is shutting down, and refuses new sessions", n->conf.name);
+    if (s->others > 0 && shutdown_sessions_known(&n->shutdown, s))
+        strbuf_addf(b, ". It waits for %d other session%s: %s%s. End %s, or stop it in fast mode",
+                    s->others, s->others == 1 ? "" : "s", s->names,
+                    s->others > SHUTDOWN_NAMES_MAX ? " and more" : "",
+                    s->others == 1 ? "that" : "these");
+}
+
 static void add_refused_sessions(const struct cluster *c, struct strbuf *b)
 {
     const int primary = cluster_last_primary(c);
-    const struct node_logins *l = primary < 0 ? NULL : &c->nodes[primary]->logins;
-    if (!l || l->refusal.scope == REFUSES_NONE)
+    if (primary < 0)
         return;
-    if (l->refusal.scope == REFUSES_ALL)
+    const struct node *n = c->nodes[primary];
+    const struct node_logins *l = &n->logins;
+    if (n->shutdown.state != SHUTDOWN_NONE)
+        add_shutdown(n, b);
+    else if (n->outage.kind != LOGIN_OUTAGE_NONE)
+        strbuf_addf(b, "%s takes no new connections: %s", n->conf.name, n->outage.error);
+    else if (l->refusal.scope == REFUSES_ALL)
         strbuf_addf(b, "%s refuses every new session: %s", cluster_node_name(c, primary), l->error);
-    else
+    else if (l->refusal.scope == REFUSES_SOME)
         strbuf_addf(b, "%s refuses new sessions of database %s: %s", cluster_node_name(c, primary),
                     l->database, l->error);
 }

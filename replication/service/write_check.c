@@ -18,7 +18,9 @@
 #include "replication/cluster/cluster_readiness.h"
 #include "replication/etcd/etcd.h"
 #include "manager_private.h"
+#include "outage_check.h"
 #include "query.h"
+#include "shutdown_check.h"
 
 static const usec_t TIMEOUT = 5 * USEC_PER_SEC;
 /* A monitoring role that is read-only by ALTER ROLE keeps its suspicion alive for ever. */
@@ -34,13 +36,30 @@ static const char DISK_SQL[] =
 
 EMBED_SQL(write_check_sql_read_only, SQL_FILE("read_only"));
 
+/* PostgreSQL ignores the error of making the directory for temporary files, and then reports the
+ * missing directory. Where that is an internal error, only the system's words tell the cause. */
+static bool lacks_room_for_file(const struct err *e)
+{
+    const bool by_text = strcmp(e->sqlstate, "XX000") == 0 &&
+                         (strstr(e->text, "No such file") || strstr(e->text, "No space left"));
+    return strstr(e->text, "pgsql_tmp") && (by_text || strcmp(e->sqlstate, "58P01") == 0);
+}
+
+/* The directory cannot be made either if the files of the databases are gone. */
+static bool says_disk_full(const struct cluster *c, int node, const struct err *e)
+{
+    const struct probe *p = node >= 0 && node < c->n_nodes ? &c->nodes[node]->probe : NULL;
+    return strcmp(e->sqlstate, "53100") == 0 ||
+           (lacks_room_for_file(e) && p && !p->config.file_missing && !p->config_damaged);
+}
+
 /* Without an answer of the server the last result stands. */
 static void on_disk_checked(void *arg, const struct query_result *r, const struct err *e)
 {
     struct write_check *k = arg;
-    k->running = NULL;
     if (r || e->sqlstate[0])
-        k->confirmed = !r && strcmp(e->sqlstate, "53100") == 0;
+        k->confirmed = !r && says_disk_full(k->running, k->node, e);
+    k->running = NULL;
 }
 
 static void on_read_only_checked(void *arg, const struct query_result *r, const struct err *e)
@@ -84,6 +103,8 @@ void manager_check_writes(struct manager *m)
     for (int i = 0; i < m->n_clusters && !m->closing; i++) {
         struct cluster *c = m->clusters[i];
         login_check_tick(m, c);
+        outage_check_tick(m, c);
+        shutdown_check_tick(m, c);
         access_check_tick(m, c);
         archive_check_tick(m, c);
         cold_start_tick(c);

@@ -213,7 +213,9 @@ static void learn_of_node(const struct chunk *k, const struct msg_error *m)
 {
     struct pool *p = k->s->pool;
     const unsigned meaning = error_meaning_of(m);
-    if (slice_eq(m->sqlstate, "53100"))
+    /* A file or directory that could not be made may be reported as missing. */
+    if (slice_eq(m->sqlstate, "53100") || slice_eq(m->routine, "OpenTemporaryFileInTablespace") ||
+        (slice_eq(m->sqlstate, "58P01") && !k->c->on_replica))
         manager_hint_disk_full(k->s->w->proxy->manager, p->group->cluster);
     if (meaning & MEANS_SERIALIZABLE)
         p->group->role.serializable_until = worker_now() + SERIALIZABLE_FOR;

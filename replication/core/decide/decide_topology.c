@@ -76,6 +76,8 @@ static enum topo_unreadable why_unreadable(const struct view *v, int i, const st
         return why_no_writer(v, i, t);
     if (n->obs.role != ROLE_REPLICA)
         return READ_NOT_REPLICA;
+    if (n->shutdown != SHUTDOWN_NONE)
+        return READ_STARTING;
     if (t->no_positions)
         return READ_NO_POSITIONS;
     if ((t->timeline && n->timeline != t->timeline) || view_is_refused(n) ||
@@ -143,6 +145,9 @@ static void fill_node(const struct view *v, int i, const struct topology *prev, 
     t->deposed = is_deposed(v, i, out);
     t->well = n->seen && n->health.verdict == HEALTH_OK &&
               !(n->obs.role == ROLE_PRIMARY && n->obs.read_only);
+    /* A replica that refuses the probe's new connection may still have those of the pools. */
+    t->shutdown =
+        t->role == ROLE_REPLICA && t->unreadable == READ_STARTING ? SHUTDOWN_DRAINING : n->shutdown;
     t->lag_known = n->lag.known;
     t->lag = n->lag.time;
     t->lag_bytes = n->lag.bytes;

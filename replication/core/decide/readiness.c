@@ -54,6 +54,10 @@ static const struct {
                        "check the storage of the primary"},
     [WRITE_DISK_FULL] = {"disk-full", EFFECT_READS_ONLY, "the data disk of the primary is full",
                          "free space on the primary's disk, or enlarge it"},
+    [WRITE_XID_LIMIT] = {"xid-limit", EFFECT_READS_ONLY,
+                         "the primary has reached the limit of transaction ids",
+                         "end old transactions, prepared ones too, and drop stale replication "
+                         "slots; then run VACUUM in the database with the oldest datfrozenxid"},
     [WRITE_READ_ONLY] = {"read-only", EFFECT_READS_ONLY,
                          "default_transaction_read_only is on at the primary",
                          "find out why it was set, then reset it"},
@@ -159,6 +163,8 @@ static enum write_reason with_primary(const struct readiness_facts *f)
         return WRITE_DISK_FULL;
     if (f->primary == PRIMARY_REFUSES_SESSIONS)
         return WRITE_REFUSES_SESSIONS;
+    if (f->xid_limit)
+        return WRITE_XID_LIMIT;
     if (f->read_only)
         return f->changing || f->just_changed ? WRITE_CHANGING : WRITE_READ_ONLY;
     if (f->commits_wait)

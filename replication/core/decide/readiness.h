@@ -31,7 +31,8 @@ enum readiness_primary {
     PRIMARY_REJECTS_PROBE,
     /* It runs, but its WAL does not reach the disk (stall.h). */
     PRIMARY_STALLED,
-    /* It runs, but a fault of its own lets no new session begin (login_refusal.h). */
+    /* It runs, but a fault of its own lets no new session begin (login_refusal.h, login_outage.h),
+     * or it is shutting down. */
     PRIMARY_REFUSES_SESSIONS,
     PRIMARY_SUSPECT,
     PRIMARY_DOWN,
@@ -80,6 +81,8 @@ struct readiness_facts {
     /* Workers send writes to it. */
     bool published;
     bool disk_full;
+    /* It assigns no transaction ids, to prevent a wraparound. */
+    bool xid_limit;
     /* default_transaction_read_only is on for every role. */
     bool read_only;
     /* Its synchronous standbys do not confirm commits (sync_standbys.h). */
@@ -129,6 +132,7 @@ enum write_reason {
     WRITE_AWAITS_SITES,
     WRITE_ON_HOLD,
     WRITE_ON_HOLD_NO_RULES,
+    WRITE_XID_LIMIT,
     WRITE_NR
 };
 

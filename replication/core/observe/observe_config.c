@@ -45,15 +45,25 @@ static const char *const names[] = {SETTINGS(NAME)};
 _Static_assert(ARRAY_LEN(names) == OBSERVE_CONFIG_SETTINGS, "settings of OBSERVE_CONFIG_SQL");
 
 enum {
-    COL_MAY_READ_HBA = OBSERVE_CONFIG_SETTINGS,
+    COL_POSTMASTER = OBSERVE_CONFIG_SETTINGS,
+    COL_MAY_READ_HBA,
     COL_ARCHIVES,
     COL_MISSING,
     COL_FILES_VERSION,
+    COL_MAY_READ_FILES,
+    COL_XID_LIMIT,
     COL_DATABASES
 };
 
-EMBED_SQL(OBSERVE_CONFIG_SQL,
-          SQL_TEXT("SELECT " SETTINGS(COLUMN) "* FROM (") SQL_FILE("config") SQL_TEXT(") c"));
+#define CONFIG_WITH(postmaster)                                  \
+    SQL_TEXT("SELECT " SETTINGS(COLUMN) postmaster ", * FROM (") \
+    SQL_FILE("config")                                           \
+    SQL_TEXT(") "                                                \
+             "c")
+EMBED_SQL(OBSERVE_CONFIG_SQL, CONFIG_WITH("NULL"));
+/* The status is the file's last line, and is padded to eight characters (pidfile.h). */
+EMBED_SQL(OBSERVE_CONFIG_POSTMASTER_SQL,
+          CONFIG_WITH("pg_read_file('postmaster.pid', -9, 8, true) = 'stopping'"));
 _Static_assert(OBSERVE_CONFIG_DATABASES == 8, "the LIMIT of OBSERVE_CONFIG_SQL");
 EMBED_SQL(OBSERVE_HBA_SQL, SQL_FILE("hba_hash"));
 EMBED_SQL(OBSERVE_FILE_SETTINGS_SQL, SQL_FILE("file_settings"));
@@ -98,6 +108,11 @@ bool observe_config_parse(const char *const *fields, int n, struct observe_confi
     }
     out->archives = is_true(fields[COL_ARCHIVES]);
     out->file_missing = is_true(fields[COL_MISSING]);
+    out->may_read_files = is_true(fields[COL_MAY_READ_FILES]);
+    out->postmaster = !fields[COL_POSTMASTER]           ? POSTMASTER_UNREAD
+                      : is_true(fields[COL_POSTMASTER]) ? POSTMASTER_STOPS
+                                                        : POSTMASTER_RUNS;
+    out->xid_limit = is_true(fields[COL_XID_LIMIT]);
     take_databases(out, fields[COL_DATABASES] ? fields[COL_DATABASES] : "");
     return true;
 }

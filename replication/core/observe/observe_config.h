@@ -13,7 +13,7 @@
 enum {
     OBSERVE_CONFIG_SETTINGS = 20,
     OBSERVE_CONFIG_DATABASES = 8,
-    OBSERVE_CONFIG_COLUMNS = OBSERVE_CONFIG_SETTINGS + 5,
+    OBSERVE_CONFIG_COLUMNS = OBSERVE_CONFIG_SETTINGS + 8,
     OBSERVE_FILE_SETTINGS_MAX = 256,
     OBSERVE_FILE_SETTING_COLUMNS = 4
 };
@@ -34,6 +34,9 @@ struct observe_files {
     } all[OBSERVE_FILE_SETTINGS_MAX];
 };
 
+/* What the last line of postmaster.pid says. */
+enum observe_postmaster { POSTMASTER_UNREAD = 0, POSTMASTER_RUNS, POSTMASTER_STOPS };
+
 /* Zeroed: nothing is known. */
 struct observe_config {
     bool known;
@@ -53,6 +56,11 @@ struct observe_config {
     bool archives;
     /* A catalog of the monitor's database has no file. */
     bool file_missing;
+    /* The monitoring role may call pg_read_file(). */
+    bool may_read_files;
+    enum observe_postmaster postmaster;
+    /* The oldest transaction id is so old that a primary assigns no further one. */
+    bool xid_limit;
     /* Some databases that take connections, those with sessions first. */
     int n_databases;
     char databases[OBSERVE_CONFIG_DATABASES][TOPO_NAME_MAX];
@@ -60,6 +68,8 @@ struct observe_config {
 
 /* One row, for every member of pg_monitor on PostgreSQL 13 and later. */
 extern const char OBSERVE_CONFIG_SQL[];
+/* The same row with observe_config.postmaster; only if may_read_files. */
+extern const char OBSERVE_CONFIG_POSTMASTER_SQL[];
 /* One value for observe_config.hba; only if may_read_hba. */
 extern const char OBSERVE_HBA_SQL[];
 /* The rows for observe_config.files, and at most one value for observe_config.ident; only if due. */

@@ -103,6 +103,8 @@ struct view_node {
     usec_t visible_at;
     struct outlier outlier;
     struct stall stall;
+    /* Set by the manager (shutdown.h). */
+    enum topo_shutdown shutdown;
     /* A replica: since its start, a primary had higher limits than it has (OBSERVE_LIMITS). */
     bool outgrown;
     /* Slots of other programs on the primary that this node could not continue. */

@@ -9,6 +9,12 @@ SELECT has_function_privilege('pg_catalog.pg_hba_file_rules()', 'execute') AS ma
     -- The files are read after each reload, and once a minute for edits that were not reloaded.
     CASE WHEN has_function_privilege('pg_catalog.pg_show_all_file_settings()', 'execute')
         THEN concat(pg_conf_load_time(), date_trunc('minute', now())) END AS files_version,
+    has_function_privilege('pg_catalog.pg_read_file(text, bigint, bigint, boolean)', 'execute')
+        AS may_read_files,
+    -- The limit is xidStopLimit of SetTransactionIdLimit() in varsup.c. An invalid database does not count.
+    (SELECT max(age(datfrozenxid)) FROM pg_catalog.pg_database WHERE datconnlimit <> -2) >= 2147483647
+        - CASE WHEN current_setting('server_version_num')::int < 140000 THEN 1000000 ELSE 3000000 END
+        AS xid_limit,
     -- A name with other bytes than ASCII may be invalid in this session's encoding.
     array_to_string(ARRAY(SELECT datname FROM pg_catalog.pg_database
         WHERE datallowconn AND datconnlimit <> -2 AND datname ~ '^[ -~]+$'

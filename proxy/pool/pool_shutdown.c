@@ -1,0 +1,41 @@
+#include "pool_shutdown.h"
+
+#include "replication/core/observe/shutdown.h"
+#include "replication/service/shutdown_check.h"
+#include "proxy/context/worker.h"
+#include "pool.h"
+#include "server.h"
+
+static enum topo_shutdown shutdown_of_node(const struct pool *p)
+{
+    const struct topology *t = worker_topo(p->group->w, p->group->cluster);
+    return t && p->node < t->n_nodes ? t->nodes[p->node].shutdown : SHUTDOWN_NONE;
+}
+
+bool pool_shutdown_waits(const struct pool *p)
+{
+    return shutdown_of_node(p) == SHUTDOWN_WAITING;
+}
+
+/* A client may keep its connection for hours, and the node would stay up for it. */
+static void report_backends(const struct list *servers, usec_t now)
+{
+    LIST_FOR_EACH (n, servers) {
+        const struct server *s = LIST_ENTRY(n, struct server, node);
+        if (s->state != SERVER_LINKED || now - s->linked_at <= SHUTDOWN_HELD_MAX)
+            shutdown_check_report(s->w->proxy->manager, s->pool->group->cluster, s->pid);
+    }
+}
+
+bool pool_shutdown_tick(struct pool *p, usec_t now)
+{
+    const enum topo_shutdown state = shutdown_of_node(p);
+    if (state == SHUTDOWN_WAITING) {
+        report_backends(&p->idle, now);
+        report_backends(&p->busy, now);
+    } else if (state == SHUTDOWN_DRAINING) {
+        LIST_FOR_EACH (n, &p->busy)
+            LIST_ENTRY(n, struct server, node)->close_after = true;
+    }
+    return state == SHUTDOWN_DRAINING;
+}

@@ -1,0 +1,22 @@
+/* Finds out whether a node that answers its probes takes new connections at all
+ * (core/observe/login_outage.h). A login costs a process, so it needs a hint, or a minute since the last. */
+#ifndef TANIST_OUTAGE_CHECK_H
+#define TANIST_OUTAGE_CHECK_H
+
+struct cluster;
+struct manager;
+
+/* What a pool's login has met. */
+enum outage_hint {
+    OUTAGE_HINT_TROUBLE = 0,
+    OUTAGE_HINT_TLS,
+    OUTAGE_HINT_CONNECTED,
+    OUTAGE_HINT_NR
+};
+
+/* Any thread: records the hint for the next tick. */
+void outage_check_hint(struct manager *m, int cluster, int node, enum outage_hint hint);
+/* Manager's loop, about once a second: takes the hints, and starts the logins that are due. */
+void outage_check_tick(struct manager *m, struct cluster *c);
+
+#endif

@@ -1,0 +1,93 @@
+# A primary answers its old connections and takes no new ones. That is reported, and starts no failover.
+use strict;
+use warnings;
+use FindBin;
+use lib "$FindBin::RealBin/../lib";
+use Readiness;
+use TanistCluster;
+use TestEnv qw(poll_until);
+use TlsWire;
+use PostgreSQL::Test::Utils;
+use Test::More;
+use Wire;
+
+my $c    = TanistCluster->new(replicas => 1);
+my $node = $c->node('pg1');
+my $dir  = PostgreSQL::Test::Utils::tempdir();
+$c->sql('pg1', 'CREATE TABLE t (a int); GRANT ALL ON t TO app', 'app');
+my $REFUSES = 'refuses-sessions: status 6, readyz 503, login ok, metric 0';
+
+# The certificate "expired" ends before it begins.
+TlsWire::self_signed("$dir/$_") for qw(ca node);
+system_or_bail(qw(openssl req -new -subj /CN=node -key), "$dir/node.key", '-out', "$dir/node.csr");
+chmod 0600, "$dir/node.key";
+for ([ valid => 90 ], [ expired => -1 ]) {
+    system_or_bail(qw(openssl x509 -req -set_serial 1 -days), $_->[1], '-in', "$dir/node.csr",
+        '-CA', "$dir/ca.crt", '-CAkey', "$dir/ca.key", '-out', "$dir/$_->[0].crt");
+}
+
+sub present
+{
+    my ($name, $certificate) = @_;
+    my $before = $c->sql($name, 'SELECT pg_conf_load_time()');
+    $c->node($name)->append_conf('postgresql.conf', "ssl = on\nssl_cert_file = '$dir/$certificate.crt'\nssl_key_file = '$dir/node.key'");
+    $c->node($name)->reload;
+    $c->poll_sql($name, "SELECT pg_conf_load_time() <> '$before'");
+}
+present($_, 'valid') for $c->names;
+
+my $t = Readiness::daemon(cluster => $c, settings => { failover => { mode => 'automatic' }, server_tls => { mode => 'verify-ca', ca_file => "$dir/ca.crt" } });
+$t->start;
+$t->wait_ready;
+
+# RECONNECT does what server_lifetime does within an hour. Returns a session whose write waits.
+sub write_without_pool
+{
+    my ($w) = @_;
+    $t->console('RECONNECT');
+    $w->send_message('Q', Wire::cstr('INSERT INTO t VALUES (1)'));
+    return $w;
+}
+
+subtest 'the postmaster hangs' => sub {
+    my $w = $t->wire;
+    $w->value('INSERT INTO t VALUES (0)');
+    TestEnv::suspend($node->{_pid});
+    write_without_pool($w);
+    Readiness::says($t, $REFUSES, 'clients cannot write');
+    Readiness::prints($t, qr/pg1 takes no new connections: a login gets no answer/, 'status says why');
+    is(join(' ', map { Readiness::metric($t, "tanist_cluster_$_") } qw(ready primary_known)), '0 1', 'the condition of TanistCannotWrite holds');
+    kill 'CONT', $node->{_pid};
+    Readiness::says($t, $Readiness::WELL, 'it goes on');
+    is($t->safe_psql('app', 'INSERT INTO t VALUES (2) RETURNING a'), 2, 'a new client writes');
+};
+
+sub certificate_expires
+{
+    my ($says) = @_;
+    my $w = $t->wire;
+    $w->value('INSERT INTO t VALUES (0)');
+    my $mark = $t->log_offset;
+    present('pg1', 'expired');
+    write_without_pool($w);
+    Readiness::says($t, $REFUSES, 'clients cannot write');
+    Readiness::prints($t, qr/pg1 takes no new connections: .*$says/, 'status says why');
+    like($t->find_event('server.login.failed', $mark)->{msg}, qr/certificate has expired/, 'the log has the cause');
+    $w->close;
+    poll_until(sub { !grep { $_->{database} eq 'app' } $t->console('SHOW CLIENTS') });
+    present('pg1', 'valid');
+    Readiness::says($t, $Readiness::WELL, 'the renewal is noticed without a client');
+}
+
+subtest 'the certificate expires, and only the pools verify it' => sub { certificate_expires(qr/\[server_tls\] fails/) };
+
+subtest 'the certificate expires, and the monitor verifies it too' => sub {
+    $t->set('cluster prod', monitor => "'user=tanist password=tanist-secret dbname=postgres sslmode=verify-ca sslrootcert=$dir/ca.crt'");
+    $t->restart;
+    $t->wait_ready;
+    certificate_expires(qr/certificate verify failed/);
+};
+
+is($t->find_event($_, 0), undef, "the log has no $_") for qw(node.down failover.detected);
+$t->stop;
+done_testing();
