@@ -599,6 +599,26 @@ static void promotion_before_the_comparison(void **state)
     }
 }
 
+/* pg3 last answered before the restart, but after the start of pg2's postmaster. */
+static void promotion_makes_no_old_answer_count(void **state)
+{
+    (void)state;
+    restart_unwatched();
+    coreview_down(&v, 0, SEC);
+    coreview_replica(&v, 2, -1, 9 * MB, 9 * MB);
+    now += 2 * SEC;
+    promote(1, 10 * MB);
+    coreview_ok(&v, 1, now);
+    (void)str_copy(m.writer, sizeof(m.writer), "pg2");
+    m.timeline = 2;
+    m.writer_start = v.nodes[1].obs.postmaster_start;
+    (void)round_of_probes();
+    assert_int_equal(v.nodes[2].history, HISTORY_UNCOMPARED);
+    coreview_ok(&v, 2, now);
+    (void)round_of_probes();
+    assert_int_equal(v.nodes[2].history, HISTORY_SHARED);
+}
+
 static void promoted_replica_stays_protected(void **state)
 {
     for (lsn_t fork = 10 * MB; fork <= 11 * MB; fork += MB) {
@@ -714,6 +734,7 @@ int main(void)
         cmocka_unit_test(replay_from_before_a_restart_ends_no_mark),
         cmocka_unit_test(missed_start_counts_from_the_record),
         cmocka_unit_test(promotion_before_the_comparison),
+        cmocka_unit_test_setup(promotion_makes_no_old_answer_count, setup),
         cmocka_unit_test(promoted_replica_stays_protected),
         cmocka_unit_test(copy_is_protected_after_a_restart),
         cmocka_unit_test(twin_of_the_primary_is_refused),

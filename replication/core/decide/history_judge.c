@@ -36,7 +36,8 @@ static bool was_replaced_before(const struct trial *t, uint32_t timeline,
 static bool is_compared(const struct trial *t, int i, const struct history_mark *due)
 {
     const struct view_node *n = &t->v->nodes[i], *a = &t->v->nodes[t->announced];
-    if (!n->seen || n->obs.sent_at < a->incarnation_since)
+    /* The postmaster of a promoted replica may be older than the restart, and so may an answer from its time as a replica. */
+    if (!n->seen || n->obs.sent_at < MAX(a->incarnation_since, a->primary_since))
         return n->disk_timeline && n->disk_read_at >= a->incarnation_since &&
                was_replaced_before(t, n->disk_timeline, due);
     if (n->obs.system_identifier != t->m->system_identifier || alias_of(t->v, i, t->announced))
