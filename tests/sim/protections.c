@@ -96,12 +96,12 @@ static bool can_record(const struct sim *s, const struct sim_daemon *d)
            !failover_running(&d->cluster->failover);
 }
 
-/* A receiver that is cut off still shows that it streams, but gets no WAL that could prove its history. */
-static bool receives_from(const struct sim *s, int i, int primary)
+/* Only replayed WAL proves a history. A replica that is cut off or paused still shows that it streams. */
+static bool replays_from(const struct sim *s, int i, int primary)
 {
     const struct sim_node *n = &s->nodes[i];
     return n->streaming && n->upstream == primary && n->branch == s->nodes[primary].branch &&
-           !s->cut[i][primary] && !s->cut[primary][i];
+           !s->cut[i][primary] && !s->cut[primary][i] && !sim_cond_paused(n);
 }
 
 static void watch_replica(struct sim *s, int i, int primary)
@@ -110,7 +110,7 @@ static void watch_replica(struct sim *s, int i, int primary)
     const struct sim_daemon *d = sim_operator_leader(s);
     const struct sim_node *n = &s->nodes[i];
     const bool watched = primary >= 0 && d && can_record(s, d) && answers_leader(s, d, primary) &&
-                         answers_leader(s, d, i) && (i == primary || receives_from(s, i, primary));
+                         answers_leader(s, d, i) && (i == primary || replays_from(s, i, primary));
     if (!watched) {
         w->boot = 0;
     } else if (w->boot != d->boot) {
