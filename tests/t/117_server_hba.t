@@ -94,6 +94,9 @@ subtest 'the monitoring role may not read the rules' => sub {
     like(login('192.0.2.1'), qr/^57P03 .*GRANT EXECUTE ON FUNCTION pg_hba_file_rules/, 'logins are refused');
     is(readyz(), "503 no-rules\n", 'and balancers learn it');
     is(($t->cli('status'))[0], 6, 'status ends with 6');
+    $t->cli('hold', 'on');
+    eventually_ok(sub { readyz() eq "503 hold-no-rules\n" && ($t->cli('status'))[0] == 6 }, 'also during a hold');
+    $t->cli('hold', 'off');
     my ($grant) = status() =~ /check hba fails.*?run (GRANT .*? TO\s+watcher).*logins are refused/s;
     ok($grant, 'status still works, and gives the command') or return;
     $c->sql('pg1', $grant);

@@ -73,6 +73,7 @@ subtest 'other node names' => sub {
     $t->start(topology => 0);
     differs_ok($t, qr/\[node db1\] is not in the cluster.*\[node pg1\] is missing/, 'renamed');
     takes_no_writes_ok($t);
+    is(($t->console('SHOW CLUSTERS'))[0]{write_reason}, 'unknown-primary', 'its file lacks the primary');
     eventually_ok(sub { (row($leader, 'renamed')->{may_write} // '') eq 'f' }, 'the leader shows that');
     $t->stop;
 };

@@ -3,6 +3,7 @@ use strict;
 use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/../lib";
+use EtcdCluster;
 use Readiness;
 use Relay;
 use TanistCluster;
@@ -86,6 +87,25 @@ subtest 'another manager has not replaced the primary' => sub {
     exits($t, 'awaits-manager: 6');
     $t->stop;
     $c->start('pg1');
+};
+
+subtest 'a member in quorum mode has lost etcd and the replica' => sub {
+    plan skip_all => EtcdCluster::missing() if EtcdCluster::missing();
+    my $etcd = EtcdCluster->new(members => 1);
+    my @relays = map { Relay->new(port => $_) } $etcd->member('m1')->{client}, $c->node('pg2')->port;
+    # The member steps aside only after `patience`.
+    my %both = (patience => '10min', failsafe => 'off');
+    my @quorum = (failover => { mode => 'manual', synchronous => 'quorum' });
+    my $leader = daemon('leader', @quorum, coordination => { %both, name => 'leader', etcd => $etcd->urls });
+    my $t = daemon('member', @quorum, coordination => { %both, name => 'member', etcd => 'http://127.0.0.1:' . $relays[0]->port, decide => 'off' });
+    $t->set('node pg2', port => $relays[1]->port);
+    $_->start for $leader, $t;
+    eventually_ok(sub { Readiness::cluster($t)->{failover_safe} }, 'the quorum is formed');
+    $_->set(mode => 'drop') for @relays;
+    exits($t, 'unconfirmed: 6');
+    $_->set(mode => 'reset'), $_->set(mode => 'pass') for @relays;
+    exits($t, 'ok: 0');
+    $_->stop for $t, $leader;
 };
 
 subtest 'the primary is restarted without its quorum' => sub {
