@@ -262,7 +262,7 @@ struct server *pool_find(const struct list *l, server_test test, usec_t now);
 /* Closes each idle server connection that passes. */
 void pool_close_idle(struct pool *p, server_test test, usec_t now, const char *why);
 
-/* Nodes whose logins have failed just now, and that this worker has no server of: bits by index. */
+/* Nodes whose logins have failed just now or keep failing, and that this worker has no server of: bits by index. */
 uint64_t pool_avoid_now(struct pool_group *g);
 static inline uint64_t pool_avoid(struct pool_group *g)
 {

@@ -10,6 +10,7 @@
 #include "lease.h"
 #include "pool_private.h"
 #include "pool_shutdown.h"
+#include "replica_faults.h"
 #include "role_servers.h"
 #include "server.h"
 #include "stuck.h"
@@ -153,6 +154,16 @@ static void tend_key(struct pool *p, usec_t now)
     role_servers_tick(p, now);
 }
 
+/* A pool that has connections left goes on with them. */
+static void avoid_replica(struct pool *p)
+{
+    const uint64_t node = BIT(p->node), before = p->group->avoid;
+    replica_faults_logins(p);
+    p->group->avoid |= node;
+    if (pool_avoid(p->group) & node & ~before)
+        pool_reroute(p);
+}
+
 /* Only a pool's own login shows that its TLS works again, and a balancer may send no client until then. */
 static void watch_logins(struct pool *p, usec_t now)
 {
@@ -160,6 +171,8 @@ static void watch_logins(struct pool *p, usec_t now)
     const struct topology *t = worker_topo(w, p->group->cluster);
     if (!t || p->node >= t->n_nodes)
         return;
+    if (t->nodes[p->node].no_logins)
+        avoid_replica(p);
     if (pool_find(&p->login, login_is_slow, now))
         outage_check_hint(w->proxy->manager, p->group->cluster, p->node, OUTAGE_HINT_TROUBLE);
     if (p->tls_failed && now >= p->retry_at + LOGIN_SLOW) {

@@ -467,12 +467,20 @@ void pool_refuse_all(struct list *queue, const struct err *e)
     wait_end_all(queue, refuse, e);
 }
 
+/* A login to such a replica may hang for server_connect_timeout, and a read with it. */
+static bool takes_no_logins(const struct pool *p)
+{
+    const struct topology *t = worker_topo(p->group->w, p->group->cluster);
+    return t && p->node < t->n_nodes && t->nodes[p->node].no_logins;
+}
+
 uint64_t pool_avoid_now(struct pool_group *g)
 {
     const usec_t now = worker_now();
     for (int i = 0; i < TOPO_NODES_MAX; i++) {
         const struct pool *p = g->avoid >> i & 1 ? g->pools[i] : NULL;
-        if (!p || now >= p->retry_at || !list_empty(&p->idle) || !list_empty(&p->busy))
+        if (!p || (now >= p->retry_at && !takes_no_logins(p)) || !list_empty(&p->idle) ||
+            !list_empty(&p->busy))
             g->avoid &= ~(UINT64_C(1) << i);
     }
     return g->avoid;

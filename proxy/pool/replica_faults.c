@@ -18,6 +18,10 @@ static const struct check_kind disk = {
     .name = "replica_disk",
     .effect = "such reads try one other replica, but never the primary: free space on that node",
     .report_holds = 600 * USEC_PER_SEC};
+static const struct check_kind logins = {
+    .name = "replica_logins",
+    .effect = "reads that need a new connection avoid that node: see the event node.logins.fail",
+    .report_holds = 5 * USEC_PER_SEC};
 
 static void send_report(struct pool *p, struct failed_check *check)
 {
@@ -54,4 +58,9 @@ void replica_faults_file(struct pool *p, struct slice message)
 void replica_faults_disk(struct pool *p, struct slice message)
 {
     report_error(p, &disk, message);
+}
+
+void replica_faults_logins(struct pool *p)
+{
+    report_error(p, &logins, slice_of("it takes no new connections"));
 }

@@ -13,5 +13,7 @@ void replica_faults_setting(struct pool *p, const char *name);
 void replica_faults_file(struct pool *p, struct slice message);
 /* The pool's node has given this error, because one of its disks is full. */
 void replica_faults_disk(struct pool *p, struct slice message);
+/* The pool's node answers its probes, but takes no new connections. */
+void replica_faults_logins(struct pool *p);
 
 #endif

@@ -173,8 +173,8 @@ static bool same_numbers(const struct topology *a, const struct topology *b)
             x->incarnation != y->incarnation || x->timeline != y->timeline ||
             x->unreadable != y->unreadable || x->connections_max != y->connections_max ||
             x->well != y->well || x->covers_at != y->covers_at ||
-            x->settings_version != y->settings_version ||
-            !keepalive_equal(&x->keepalive, &y->keepalive))
+            x->settings_version != y->settings_version || x->shutdown != y->shutdown ||
+            x->no_logins != y->no_logins || !keepalive_equal(&x->keepalive, &y->keepalive))
             return false;
     }
     return true;

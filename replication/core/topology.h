@@ -87,6 +87,8 @@ struct topo_node {
     /* Its last probe succeeded and found no fence (a primary with default_transaction_read_only). */
     bool well;
     enum topo_shutdown shutdown;
+    /* A replica that takes no new connections. Only the pools that have some can use it. */
+    bool no_logins;
     bool lag_known;
     usec_t lag;         /* time behind, when lag_known */
     uint64_t lag_bytes; /* behind the newest known primary position */

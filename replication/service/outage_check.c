@@ -38,6 +38,7 @@ static void report_outage(struct cluster *c, struct node *n)
     if (kind == o->kind)
         return;
     o->kind = kind;
+    c->view.nodes[n->index].no_logins = kind != LOGIN_OUTAGE_NONE;
     if (kind == LOGIN_OUTAGE_NONE)
         log_event(LOG_NOTICE, "node.logins.work", kv, 2, "%s takes new connections again",
                   n->conf.name);
@@ -104,6 +105,7 @@ void outage_check_tick(struct manager *m, struct cluster *c)
         /* The probe's next connection is a login, too. */
         if (c->view.nodes[i].health.verdict != HEALTH_OK) {
             *o = (struct node_outage){.seen.checked_at = now, .running = o->running};
+            c->view.nodes[i].no_logins = false;
             continue;
         }
         if (!o->seen.checked_at)

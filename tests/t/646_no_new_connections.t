@@ -1,4 +1,4 @@
-# A primary answers its old connections and takes no new ones. That is reported, and starts no failover.
+# A node answers its old connections and takes no new ones. That is reported, and starts no failover.
 use strict;
 use warnings;
 use FindBin;
@@ -15,6 +15,7 @@ my $c    = TanistCluster->new(replicas => 1);
 my $node = $c->node('pg1');
 my $dir  = PostgreSQL::Test::Utils::tempdir();
 $c->sql('pg1', 'CREATE TABLE t (a int); GRANT ALL ON t TO app', 'app');
+$c->sql('pg1', q{CREATE FUNCTION here() RETURNS int LANGUAGE sql STABLE AS 'SELECT inet_server_port()'}, 'app');
 my $REFUSES = 'refuses-sessions: status 6, readyz 503, login ok, metric 0';
 
 # The certificate "expired" ends before it begins.
@@ -60,6 +61,25 @@ subtest 'the postmaster hangs' => sub {
     kill 'CONT', $node->{_pid};
     Readiness::says($t, $Readiness::WELL, 'it goes on');
     is($t->safe_psql('app', 'INSERT INTO t VALUES (2) RETURNING a'), 2, 'a new client writes');
+};
+
+subtest 'the postmaster of the replica hangs' => sub {
+    # A read that waited for a login there would never end.
+    $t->set('pool *' => server_connect_timeout => '1h');
+    $t->restart;
+    $t->wait_ready;
+    my $replica = $c->node('pg2');
+    my $w       = $t->wire;
+    my $port    = sub { ($_[0] // $w)->value('SELECT here()') };
+    poll_until(sub { $port->() == $replica->port });
+    TestEnv::suspend($replica->{_pid});
+    $t->console('RECONNECT');
+    poll_until(sub { $port->() == $node->port && $t->find_event('node.logins.fail', 0, node => 'pg2') });
+    Readiness::prints($t, qr/check replica_logins .*node pg2: it takes no new connections/, 'status names it');
+    Readiness::says($t, $Readiness::WELL, 'clients can write');
+    is_deeply([ map { $port->($t->wire) } 1 .. 10 ], [ ($node->port) x 10 ], 'the primary answers the reads of new sessions');
+    kill 'CONT', $replica->{_pid};
+    TestEnv::eventually_ok(sub { $port->() == $replica->port }, 'the replica serves again when it goes on');
 };
 
 sub certificate_expires

@@ -148,6 +148,7 @@ static void fill_node(const struct view *v, int i, const struct topology *prev, 
     /* A replica that refuses the probe's new connection may still have those of the pools. */
     t->shutdown =
         t->role == ROLE_REPLICA && t->unreadable == READ_STARTING ? SHUTDOWN_DRAINING : n->shutdown;
+    t->no_logins = t->role == ROLE_REPLICA && n->no_logins;
     t->lag_known = n->lag.known;
     t->lag = n->lag.time;
     t->lag_bytes = n->lag.bytes;

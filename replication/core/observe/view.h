@@ -105,6 +105,8 @@ struct view_node {
     struct stall stall;
     /* Set by the manager (shutdown.h). */
     enum topo_shutdown shutdown;
+    /* Set by the manager: it takes no new connections (login_outage.h). */
+    bool no_logins;
     /* A replica: since its start, a primary had higher limits than it has (OBSERVE_LIMITS). */
     bool outgrown;
     /* Slots of other programs on the primary that this node could not continue. */
