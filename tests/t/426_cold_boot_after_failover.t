@@ -7,6 +7,7 @@ use EtcdCluster;
 use NodeRepair;
 use TanistCluster;
 use Tanist;
+use TestEnv qw(poll_until);
 use Test::More;
 
 plan skip_all => EtcdCluster::missing() if EtcdCluster::missing();
@@ -20,6 +21,9 @@ $t->start;
 # The old primary gets more WAL than its successor will have, so its position cannot clear it.
 $r->power_off('pg2');
 $c->sql('pg1', "CREATE TABLE lost$_ (); SELECT pg_switch_wal()") for 1 .. 3;
+# A loss that tanist has not seen would let it fail over by itself.
+my $end = $c->sql('pg1', 'SELECT pg_current_wal_flush_lsn()');
+poll_until(sub { $c->sql('pg1', "SELECT '$end' <= '" . (grep { $_->{node} eq 'pg1' } $t->console('SHOW NODES'))[0]{replay_lsn} . "'::pg_lsn") eq 't' });
 my $mark = $t->log_offset;
 $r->power_off('pg1');
 $t->wait_for_event('node.down', $mark, node => 'pg1');
