@@ -144,11 +144,11 @@ static bool seen_as_is(const struct sim *s, const struct sim_daemon *d, int i)
            o->postmaster_start == (int64_t)n->incarnation;
 }
 
-/* A replica knows of a branch before its replay has passed the fork. */
-static uint32_t replayed_branch(const struct sim_node *n)
+/* Returns the branch in which the node's WAL up to `lsn` ends. A replica knows of a branch before its replay has passed the fork. */
+static uint32_t branch_at(const struct sim_node *n, lsn_t lsn)
 {
     for (int k = 0; k < n->n_forks; k++)
-        if (n->replay <= n->forks[k].end)
+        if (lsn <= n->forks[k].end)
             return n->forks[k].branch;
     return n->branch;
 }
@@ -196,7 +196,7 @@ void sim_check_publish(struct sim *s, struct sim_daemon *d, const struct topolog
     for (int i = 0; i < t->n_nodes; i++)
         if (i != t->writer && t->nodes[i].unreadable == READ_OK && seen_as_is(s, d, i) &&
             (s->nodes[i].spliced ||
-             !sim_pg_has(w, replayed_branch(&s->nodes[i]), s->nodes[i].replay)) &&
+             !sim_pg_has(w, branch_at(&s->nodes[i], s->nodes[i].replay), s->nodes[i].replay)) &&
             !sim_excuse_read(s, d, i, t->writer))
             sim_check_fail(s, "I8: a node that left the lineage serves nothing",
                            "node %d beside %d", i, t->writer);
@@ -239,9 +239,9 @@ static void check_bound(struct sim *s, const struct sim_daemon *d, int node)
 {
     const struct sim_seen *seen = &d->seen;
     const uint64_t allowed = d->cluster->policy.failover.failover_max_lag;
-    if (seen->boot != d->boot || seen->lsn <= allowed ||
-        seen->branch != s->nodes[d->cluster->failover.old_writer].branch ||
-        sim_pg_has(&s->nodes[node], seen->branch, seen->lsn - allowed) ||
+    const struct sim_node *old = &s->nodes[d->cluster->failover.old_writer];
+    if (seen->boot != d->boot || seen->lsn <= allowed || seen->branch != old->branch ||
+        sim_pg_has(&s->nodes[node], branch_at(old, seen->lsn - allowed), seen->lsn - allowed) ||
         sim_excuses_same_timeline(s, node, seen->branch))
         return;
     if (d->cluster->view.nodes[node].history == HISTORY_UNCOMPARED &&
