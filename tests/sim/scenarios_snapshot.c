@@ -456,6 +456,31 @@ static bool set_back_during_the_fetch(struct sim *s)
     return true;
 }
 
+/* ---- The source of a fetch comes back from a snapshot, and the fetch fails. Node 3 has the most WAL then. ---- */
+
+static bool snapshot_node_2_when_node_1_lags(struct sim *s)
+{
+    s->cut[0][1] = s->cut[2][1] = 1;
+    if (!has_waited(s, SIM_SEC))
+        return false;
+    sim_history_take_snapshot(s, 2);
+    return true;
+}
+
+static bool lose_primary_when_nodes_2_and_3_are_level(struct sim *s)
+{
+    return has_waited(s, SIM_SEC) && s->nodes[2].replay == s->nodes[0].flush &&
+           s->nodes[3].replay == s->nodes[0].flush && lose_primary(s);
+}
+
+static bool set_the_source_back(struct sim *s)
+{
+    if (s->nodes[1].upstream != 2)
+        return false;
+    sim_history_set_back(s, 2);
+    return true;
+}
+
 /* ---- A detached replica comes back from a snapshot while etcd records the target. ---- */
 
 static bool snapshot_node_in_quorum(struct sim *s, int node)
@@ -1236,6 +1261,11 @@ const struct sim_scenario sim_snapshot_scenarios[] = {
      .quorum = 1,
      .steps = {snapshot_node_1_and_let_it_lag, lose_primary_when_node_1_lags,
                set_back_during_the_fetch}},
+    {.name = "source-of-a-fetch-is-set-back",
+     .nodes = 4,
+     .daemons = 1,
+     .steps = {snapshot_node_2_when_node_1_lags, lose_primary_when_nodes_2_and_3_are_level,
+               set_the_source_back}},
     {.name = "candidate-is-set-back-before-the-promotion",
      .nodes = 3,
      .daemons = 2,

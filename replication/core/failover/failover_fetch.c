@@ -81,7 +81,8 @@ static bool is_gone(const struct failover_ctx *c, int i)
     return !failover_run_ready(c, i) && failover_run_node(c, i)->health.verdict != HEALTH_SUSPECT;
 }
 
-/* The source was proven when it was chosen. A new choice would need an answer of the node that has just failed. */
+/* The source was proven when it was chosen. A new choice would need an answer of the node that has just failed, so it is made only
+ * if the source is gone or has restarted, perhaps from a snapshot. */
 static void fall_back(const struct failover_ctx *c)
 {
     struct failover *f = c->f;
@@ -89,7 +90,8 @@ static void fall_back(const struct failover_ctx *c)
     f->source = -1;
     failover_run_move(c, FAILOVER_CHOOSING, c->in->policy->revoke_timeout,
                       "the preferred node did not get what it lacks");
-    if (f->candidates.reason[source] != CANDIDATE_OK || is_gone(c, source))
+    if (f->candidates.reason[source] != CANDIDATE_OK || is_gone(c, source) ||
+        failover_run_node(c, source)->incarnation_since > f->started_at)
         return;
     f->candidate = source;
     failover_run_move(c, FAILOVER_CATCHUP, c->in->policy->catchup_timeout,
