@@ -284,6 +284,13 @@ void cluster_observe_shutdown(struct cluster *c, int node, enum topo_shutdown st
     cluster_mark_dirty(c);
 }
 
+void cluster_observe_logins(struct cluster *c, int node, bool fail)
+{
+    BUG_ON(node < 0 || node >= c->n_nodes);
+    c->view.nodes[node].no_logins = fail;
+    cluster_mark_dirty(c);
+}
+
 /* ---- hints and samples ---- */
 
 void cluster_probe_soon(struct cluster *c, int node)

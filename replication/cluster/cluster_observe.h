@@ -22,5 +22,7 @@ void cluster_sample_lagging(struct cluster *c);
 
 /* Puts the state of a node's smart shutdown into the view, and so into the next snapshot. */
 void cluster_observe_shutdown(struct cluster *c, int node, enum topo_shutdown state);
+/* Does the same with the finding that a node takes no new connections, or takes them again. */
+void cluster_observe_logins(struct cluster *c, int node, bool fail);
 
 #endif

@@ -5,6 +5,7 @@
 
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
+#include "replication/cluster/cluster_observe.h"
 #include "manager_private.h"
 #include "query.h"
 
@@ -38,7 +39,6 @@ static void report_outage(struct cluster *c, struct node *n)
     if (kind == o->kind)
         return;
     o->kind = kind;
-    c->view.nodes[n->index].no_logins = kind != LOGIN_OUTAGE_NONE;
     if (kind == LOGIN_OUTAGE_NONE)
         log_event(LOG_NOTICE, "node.logins.work", kv, 2, "%s takes new connections again",
                   n->conf.name);
@@ -46,7 +46,7 @@ static void report_outage(struct cluster *c, struct node *n)
         log_event(LOG_ERROR, "node.logins.fail", kv, 2,
                   "%s answers its probes, but takes no new connections: %s", n->conf.name,
                   o->error);
-    cluster_mark_dirty(c);
+    cluster_observe_logins(c, n->index, kind != LOGIN_OUTAGE_NONE);
 }
 
 static void on_test_login(void *arg, const struct query_result *r, const struct err *e)
@@ -105,7 +105,8 @@ void outage_check_tick(struct manager *m, struct cluster *c)
         /* The probe's next connection is a login, too. */
         if (c->view.nodes[i].health.verdict != HEALTH_OK) {
             *o = (struct node_outage){.seen.checked_at = now, .running = o->running};
-            c->view.nodes[i].no_logins = false;
+            if (c->view.nodes[i].no_logins)
+                cluster_observe_logins(c, i, false);
             continue;
         }
         if (!o->seen.checked_at)
