@@ -235,6 +235,24 @@ static void kill_writer(void)
         coreview_unfollow(&v, i);
 }
 
+/* pg2 has received the beginning of a record, up to the end of a page. Its promotion drops that. */
+static void loss_begins_at_the_fork(void **state)
+{
+    enum { FORK = 8000, RECEIVED = 8192 };
+    (void)state;
+    for (lsn_t known = RECEIVED; known <= RECEIVED + 100; known += 100) {
+        setup_world(2);
+        v.nodes[0].obs.flush_lsn = known;
+        coreview_replica(&v, 1, 0, RECEIVED, RECEIVED);
+        v.nodes[1].obs.lineage =
+            (struct timeline_history){.timeline = 2, .n = 1, .forks = {{1, FORK}}};
+        kill_writer();
+        assert_int_equal(start(FAILOVER_UNPLANNED, -1, false), 0);
+        run();
+        assert_int_equal(last[FX_REPORT_LOSS].lost_bytes, known > RECEIVED ? known - FORK : 0);
+    }
+}
+
 static void automatic(void **state)
 {
     (void)state;
@@ -1136,6 +1154,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(automatic),
+        cmocka_unit_test(loss_begins_at_the_fork),
         cmocka_unit_test(one_replica_and_sixty_three),
         cmocka_unit_test(named_is_fast_forwarded),
         cmocka_unit_test(candidate_loses_an_old_fence_with_its_promotion),

@@ -490,6 +490,10 @@ static void report_loss(const struct failover_ctx *c)
         f->has_every_commit = false;
     }
     e->lsn_to = f->old_lsn > e->lsn_from ? f->old_lsn : e->lsn_from;
+    /* The promotion has dropped a record that was received in part. A restarted primary may have written commits in its place. */
+    const lsn_t shared = history_shared(c->in->view, f->candidate, f->memory.timeline);
+    if (e->lsn_to > e->lsn_from && shared && shared < e->lsn_from)
+        e->lsn_from = shared;
     e->lost_bytes = e->lsn_to - e->lsn_from;
 }
 
