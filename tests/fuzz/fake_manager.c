@@ -13,7 +13,9 @@
 #include "replication/service/channels.h"
 #include "replication/service/member_secrets.h"
 #include "replication/service/login_check.h"
+#include "replication/service/outage_check.h"
 #include "replication/service/query.h"
+#include "replication/service/shutdown_check.h"
 #include "replication/service/status.h"
 #include "fake_answers.h"
 #include "fake_sql.h"
@@ -310,6 +312,8 @@ WRAP(limit_take_control); bool __wrap_limit_take_control(struct limit *node, int
 WRAP(manager_hint); void __wrap_manager_hint(struct manager *m, int cluster, int node) {}
 WRAP(manager_hint_disk_full); void __wrap_manager_hint_disk_full(struct manager *m, int cluster) {}
 WRAP(login_check_hint); void __wrap_login_check_hint(struct manager *m, int cluster, int node) {}
+WRAP(outage_check_hint); void __wrap_outage_check_hint(struct manager *m, int cluster, int node, enum outage_hint hint) {}
+WRAP(shutdown_check_report); void __wrap_shutdown_check_report(struct manager *m, int cluster, uint32_t pid) {}
 WRAP(status_note_no_rules); void __wrap_status_note_no_rules(struct manager *m, int cluster, bool no_rules) {}
 WRAP(manager_check_writes); void __wrap_manager_check_writes(struct manager *m) {}
 WRAP(manager_query_leave); void __wrap_manager_query_leave(struct manager *m, int cluster, const char *dbname) {}
