@@ -25,7 +25,10 @@ replace_hba() {
     # The next look would take lines that were neither checked nor loaded for finished work.
     trap '' HUP INT TERM
     edit_file "$hba" "$1"
-    hba_loads || { edit_file "$hba" "$before" && fail "$REFUSED" "the server on ${given[HOST]} refuses a new line of $hba, which stays as it was: $REPLY"; }
+    if ! hba_loads; then
+        (edit_file "$hba" "$before") || fail 1 "the server on ${given[HOST]} refuses a new line of $hba, which cannot be restored. Remove $REPLY"
+        fail "$REFUSED" "the server on ${given[HOST]} refuses a new line of $hba, which stays as it was: $REPLY"
+    fi
     if runs; then kill -HUP "$pid"; fi
 }
 

@@ -65,9 +65,13 @@ replace_conf() {
     read -r -a rights < <(stat -c '%u:%g %a' "$file")
     [[ ${given[CONF_IS_PUBLIC]} || ${rights[1]} == *0 ]] || rights=("${given[OWNER]}" 600)
     trap '' HUP INT TERM PIPE
-    [[ $before == "${given[TEXT]}" ]] || cp -p "$file" "$file.former"
+    [[ $before == "${given[TEXT]}" ]] || copy_file "$file" "$file.former"
     put_file "$file" "${rights[@]}" "${given[TEXT]}"
-    reload_tanist || { put_file "$file" "${rights[@]}" "$before" && fail 1 "tanist on ${given[HOST]} keeps its former configuration: $REPLY"; }
+    if ! reload_tanist; then
+        (put_file "$file" "${rights[@]}" "$before") ||
+            fail 1 "tanist on ${given[HOST]} refuses the new $file, which cannot be restored. Move $file.former back: $REPLY"
+        fail 1 "tanist on ${given[HOST]} keeps its former configuration: $REPLY"
+    fi
     [[ $REPLY != *'needs a restart'* ]] || say warning "$REPLY"
 }
 

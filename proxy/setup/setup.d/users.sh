@@ -51,15 +51,10 @@ make_folder() { (umask 022 && mkdir -p "$1"); }
 
 # put_file FILE OWNER[:GROUP] MODE TEXT: all of it or nothing, durably.
 put_file() {
-    local new
-    make_folder "${1%/*}"
-    new=$(mktemp "${1%/*}/.tanist.XXXXXX")
-    printf '%s\n' "$4" >"$new"
-    chmod "$3" "$new"
-    ((EUID != 0)) || chown -h "$2$([[ $2 == *:* ]] || echo :)" "$new"
-    sync "$new"
-    mv -fT "$new" "$1"
-    sync "${1%/*}"
+    local new='' owner=$2
+    [[ $owner == *:* ]] || owner+=:
+    make_folder "${1%/*}" && new=$(mktemp "${1%/*}/.tanist.XXXXXX") && printf '%s\n' "$4" >"$new" && chmod "$3" "$new" &&
+        { ((EUID != 0)) || chown -h "$owner" "$new"; } && sync "$new" && mv -fT "$new" "$1" && sync "${1%/*}" || fail_to_write "$1" "$new"
 }
 
 # add_lines FILE TEXT: appends the lines that the file lacks.

@@ -60,13 +60,15 @@ long_step() {
 # logged FILE COMMAND...
 logged() { LC_ALL=C "${@:2}" >"$1" 2>&1; }
 
-# write_file FILE: the standard input, all of it or nothing, durably.
-write_file() {
-    cat >"$1.tmp"
-    sync "$1.tmp"
-    mv -f "$1.tmp" "$1"
-    sync "${1%/*}"
+# fail_to_write FILE TEMPORARY. bash ignores `set -e` within a function that is a condition or stands left of && or ||. So the functions that
+# write files check each command, and end the step themselves.
+fail_to_write() {
+    rm -f "$2" || true
+    fail 1 "$1 cannot be written${given[HOST]:+ on ${given[HOST]}}. Check the free space and the rights there"
 }
+
+# write_file FILE: the standard input, all of it or nothing, durably.
+write_file() { cat >"$1.tmp" && sync "$1.tmp" && mv -f "$1.tmp" "$1" && sync "${1%/*}" || fail_to_write "$1" "$1.tmp"; }
 
 # ---- Connection strings ----
 

@@ -20,15 +20,15 @@ active_lines() { awk '{ sub(/#.*/, "") } NF { $1 = $1; print }'; }
 
 can_edit() { [[ (! -e $1 || -O $1) && -w $(dirname "$(realpath -m "$1")") ]]; }
 
+# copy_file FILE COPY: all of it or nothing, with its owner and mode.
+copy_file() { cp -p "$1" "$2.tmp" && sync "$2.tmp" && mv -f "$2.tmp" "$2" || fail_to_write "$2" "$2.tmp"; }
+
 # edit_file FILE TEXT: all of it or nothing. The file keeps its mode, and its first text stays in FILE.before-tanist.
 edit_file() {
     local file
-    file=$(realpath -m "$1")
-    if [[ -f $file ]]; then
-        [[ -e $file.before-tanist ]] || cp -p "$file" "$file.before-tanist"
-        cp -p "$file" "$file.tmp"
-    fi
-    write_file "$file" <<<"$2"
+    file=$(realpath -m "$1") || fail_to_write "$1" ''
+    [[ ! -f $file || -e $file.before-tanist ]] || copy_file "$file" "$file.before-tanist"
+    { [[ ! -f $file ]] || cp -p "$file" "$file.tmp"; } && write_file "$file" <<<"$2" || fail_to_write "$file" "$file.tmp"
 }
 
 # primary_file EXPRESSION: prints the primary's file of that name, whatever its encoding is.

@@ -1,0 +1,45 @@
+# A write of the scripts that fails ends the step and leaves the old file, also where bash ignores `set -e`.
+use strict;
+use warnings;
+use TestEnv qw($top);
+use PostgreSQL::Test::Utils;
+use Test::More;
+
+my $dir   = Cwd::abs_path(PostgreSQL::Test::Utils::tempdir);
+my @parts = map { "$top/contrib/hooks/$_.sh" } qw(node.d/base node.d/config setup.d/users setup.d/hba setup.d/member setup.d/versions);
+
+# Runs the commands, in which `fill_disk` lets all further writes fail, on a file with the line "old". Returns the output.
+sub fails_and_leaves
+{
+    my ($name, $commands, $text) = @_;
+    unlink glob "$dir/* $dir/.tanist*";
+    append_to_file("$dir/stage", "old\n");
+    my $program = 'dir=$1 file=$1/stage; for part in "${@:2}"; do . "$part"; done; fill_disk() { trap "" XFSZ; ulimit -f 0; }';
+    IPC::Run::run([ 'bash', '-c', "$program\n$commands\necho goes on", 'bash', $dir, @parts ], '<', \undef, '>&', \my $out);
+    is($? >> 8, 1, "$name: the step fails");
+    like($out, qr/^tanist: error=\Q$dir\E\/stage\S* cannot be written/m, "$name: it names the file");
+    is(slurp_file("$dir/stage"), $text, "$name: the file is whole");
+    is(join(' ', glob "$dir/*.tmp $dir/.tanist*"), '', "$name: no temporary file is left");
+    return $out;
+}
+
+for my $call ('write_file "$file" <<<new', 'edit_file "$file" new', 'put_file "$file" nobody 600 new') {
+    fails_and_leaves($_, "fill_disk; $_", "old\n") for $call, "$call && true", "$call || true", "if $call; then true; fi";
+    ok(!-e "$dir/stage.before-tanist", 'no empty file passes for the first text');
+}
+fails_and_leaves('the stage of an upgrade', 'state=$dir; fill_disk; set_stage switched', "old\n");
+
+# The disk fills between the change and its undoing.
+like(fails_and_leaves('pg_hba.conf', <<'END', "new\n"), qr/cannot be restored\. Remove line 1\n\z/, 'the error says what to do');
+hba=$file given[HOST]=pg1
+hba_loads() { [[ $(<"$hba") == old ]] || { fill_disk; REPLY='line 1'; false; }; }
+replace_hba new
+END
+like(fails_and_leaves('tanist.conf', <<'END', "new\n"), qr/cannot be restored\. Move \S+stage\.former back/, 'the error says what to do');
+given=([HOST]=pg1 [CONF_FILE]=$file [CONF_IS_PUBLIC]=yes [TEXT]=new)
+reload_tanist() { fill_disk; REPLY=refused; false; }
+replace_conf
+END
+is(slurp_file("$dir/stage.former"), "old\n", 'that copy has the former text');
+
+done_testing();
