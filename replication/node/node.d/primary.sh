@@ -113,8 +113,12 @@ redirect() {
 
 # expect_cluster SYSTEM TIMELINE: the node belongs to that cluster, and to no later timeline. Each may be empty.
 expect_cluster() {
-    [[ ${1:-${control[Database system identifier]}} == "${control[Database system identifier]}" ]] ||
+    if [[ ${1:-${control[Database system identifier]}} != "${control[Database system identifier]}" ]]; then
+        # `tanist postgres upgrade` keeps this file on each host until that host has the new version.
+        [[ ! -f ${HOME-}/.tanist-upgrade-${given[PORT]}/settings ]] ||
+            fail "$REFUSED" "the node has version $major and is the way back of a major upgrade. Keep its data, or finish with tanist postgres upgrade"
         fail "$REFUSED" "$data belongs to another cluster. Check the node's address. Stop that server, and move its data away unless it was never used"
+    fi
     # The failovers of a lost site count no more, once its primary is stopped or fenced.
     if [[ ${given[ABANDONED]} ]] && { ! runs_as_primary || is_fenced; }; then return 0; fi
     ((timeline <= ${2:-$timeline})) ||
