@@ -10,7 +10,7 @@ use TestEnv qw(poll_until);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 1);
-$c->sql('pg1', 'CREATE TABLE t (a int); GRANT ALL ON t TO app', 'app');
+$c->sql('pg1', 'CREATE TABLE t (a int); CREATE TABLE u (a int); GRANT ALL ON t, u TO app', 'app');
 $c->wait_catchup;
 my $t = Tanist->new(cluster => $c, settings => { $c->relayed, routing => { max_lag => 'off' }, failover => { mode => 'manual' } });
 $t->start;
@@ -87,14 +87,15 @@ subtest 'BEGIN READ ONLY is sent again' => sub {
     $reader->terminate;
 };
 
+# The locks on t may reach the replica only now, since no commit has flushed them. A reader of t would then block the replay.
 subtest 'a request that has got its error does not run' => sub {
-    my %requests = (simple => Wire::message('Q', Wire::cstr('TABLE t')), extended => Wire::parse('', 'TABLE t') . Wire::bind('', '') . Wire::execute('') . Wire::sync());
+    my %requests = (simple => Wire::message('Q', Wire::cstr('TABLE u')), extended => Wire::parse('', 'TABLE u') . Wire::bind('', '') . Wire::execute('') . Wire::sync());
     for my $form (sort keys %requests) {
         $t->wait_current;
         my $reader = $t->wire('app', parameters => { application_name => $form });
-        $reader->value($_) for 'SET tanist.route = replica', 'BEGIN READ ONLY', 'TABLE t';
+        $reader->value($_) for 'SET tanist.route = replica', 'BEGIN READ ONLY', 'TABLE u';
         $c->pause_replay('pg2');
-        $w->value('INSERT INTO t VALUES (7); DELETE FROM t');
+        $w->value('INSERT INTO u VALUES (7)');
         $reader->send_raw($requests{$form});
         poll_until(sub { grep { $_->{application_name} eq $form && $_->{state} eq 'waiting' } $t->console('SHOW CLIENTS') });
         lose_setup('pg2', $form, sub { $reader->cancel });
