@@ -10,6 +10,9 @@
 /* Reads wait this long for the primary's answer, and avoid a replica that differs for this long. */
 static const usec_t ANSWER_AWAITED = 250 * USEC_PER_MS, DIFFERENCE_HOLDS = 250 * USEC_PER_MS;
 
+/* After this time without a free connection to the primary, a read waits for one again. */
+static const usec_t EXTENSION = 5 * USEC_PER_SEC;
+
 /* The probes show every reload. proxy.defaults shows one by a client of this process sooner. */
 static uint64_t version_of(const struct pool_group *g, int node)
 {
@@ -86,6 +89,25 @@ static bool is_current(const struct pool_group *g, int primary)
     return d->version == version_of(g, primary) && d->connected_at >= g->role.since;
 }
 
+static uint64_t content_of(const struct pool_group *g)
+{
+    const struct topology *t = worker_topo(g->w, g->cluster);
+    BUG_ON(!t || t->writer < 0);
+    return g->custom_key + t->nodes[t->writer].defaults_hash +
+           atomic_load_explicit(&g->w->proxy->defaults, memory_order_relaxed);
+}
+
+static bool seems_unchanged(const struct pool_group *g)
+{
+    const struct primary_defaults *d = &g->on_primary;
+    return d->values && d->content == content_of(g) && d->connected_at >= g->role.since;
+}
+
+static bool is_extended(const struct pool_group *g)
+{
+    return worker_now() < g->on_primary.extended_until && seems_unchanged(g);
+}
+
 /* A start-up packet hides some defaults, so a connection without one is the better source. */
 static void learn_from(const struct server *s)
 {
@@ -99,6 +121,7 @@ static void learn_from(const struct server *s)
                          (struct primary_defaults){.values = d->values,
                                                    .login_settings = s->login_settings,
                                                    .version = d->version,
+                                                   .content = content_of(g),
                                                    .connected_at = s->connected_at,
                                                    .asked_at = d->asked_at,
                                                    .since = worker_now()});
@@ -133,8 +156,8 @@ static bool needs_answer(const struct pool_group *g, const struct defaults_user 
 {
     const struct topology *t = worker_topo(g->w, g->cluster);
     const struct params_ref *hidden = g->on_primary.login_settings;
-    if (!roles_primary_is_up(t) ||
-        LIKELY(is_current(g, t->writer) && (!hidden || sets_all_of(user->request.own, &hidden->p))))
+    if (!roles_primary_is_up(t) || LIKELY((is_current(g, t->writer) || is_extended(g)) &&
+                                          (!hidden || sets_all_of(user->request.own, &hidden->p))))
         return false;
     const struct pool *p = g->pools[t->writer];
     const bool refuses = p && p->last_error.code && limit_servers(p->limit) <= (int)p->login.count;
@@ -173,6 +196,18 @@ void equal_defaults_tick(struct pool_group *g)
         equal_defaults_forget(&g->on_primary);
     else if (g->stats.replica_reads > 0 && g->role.key != ROLE_KEY_REFUSED)
         (void)ask_primary(g);
+}
+
+bool equal_defaults_extend(const struct pool *p, usec_t waited)
+{
+    struct pool_group *g = p->group;
+    const struct topology *t = worker_topo(g->w, g->cluster);
+    if (waited < ANSWER_AWAITED || !t || p->node != t->writer || is_current(g, t->writer) ||
+        !seems_unchanged(g))
+        return false;
+    const bool begins = !is_extended(g);
+    g->on_primary.extended_until = worker_now() + EXTENSION;
+    return begins;
 }
 
 /* -- the rule ---------------------------------------------------------------------------------- */

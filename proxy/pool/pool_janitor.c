@@ -304,6 +304,8 @@ void pool_groups_tick(struct worker *w, usec_t now)
         if (pool_shutdown_tick(p, now))
             pool_close_idle(p, NULL, 0, "its node is shutting down");
         watch_logins(p, now);
+        if (p->full && equal_defaults_extend(p, now - pool_demand_since(p, now)))
+            pool_reroute(p);
         tend_key(p, now);
         stuck_tick(p, now);
         pool_kick(p);

@@ -18,6 +18,7 @@ CREATE FUNCTION here() RETURNS int LANGUAGE sql STABLE AS 'SELECT inet_server_po
 CREATE TABLE big AS SELECT generate_series(1, 100000) AS a;
 CREATE VIEW region AS SELECT coalesce(nullif(current_setting('app.region', true), ''), 'none') AS name;
 CREATE EXTENSION fuzzystrmatch;
+CREATE EXTENSION pg_trgm;
 CREATE OR REPLACE FUNCTION soundex(text) RETURNS text IMMUTABLE STRICT LANGUAGE C AS './own', 'soundex';
 CREATE ROLE tenant;
 GRANT tenant TO other;
@@ -86,6 +87,47 @@ subtest 'a custom setting, and one for speed' => sub {
     $c->node('pg2')->append_conf('postgresql.conf', q(app.region = ''));
     $c->node('pg2')->reload;
     becomes($w, 'name FROM region', "$replica none", 'work_mem may differ');
+};
+
+subtest 'two spellings of one value' => sub {
+    my $w     = $t->wire;
+    my $match = q('tree' % 'trees');
+    my %spellings = ('pg_trgm.similarity_threshold' => [ '0.50', '.5' ], search_path => [ '"$user", public', '"$user",public' ], timezone => [ 'UTC', 'Etc/UTC' ]);
+    for my $node (0, 1) {
+        $c->node('pg' . ($node + 1))->append_conf('postgresql.conf', join "\n", map { "$_ = '$spellings{$_}[$node]'" } sort keys %spellings);
+        alter_system('pg' . ($node + 1), 'RESET work_mem');
+    }
+    $t->wait_current;
+    becomes($w, $match, "$replica t", 'the replica serves');
+    $c->node('pg2')->append_conf('postgresql.conf', 'pg_trgm.similarity_threshold = 0.99');
+    alter_system('pg2', 'RESET work_mem');
+    becomes($w, $match, "$primary t", 'but not with another value');
+    $c->node('pg2')->append_conf('postgresql.conf', 'pg_trgm.similarity_threshold = 5.0e-1');
+    alter_system('pg2', 'RESET work_mem');
+    becomes($w, $match, "$replica t", 'it serves again, with the module loaded');
+};
+
+subtest 'a reload while the primary has no free connection' => sub {
+    my $w = $t->wire;
+    $t->set('tanist', max_user_connections => 1)->reload;
+    my $job = run($t->wire, 'BEGIN', 'SELECT txid_current()');
+    $c->poll_sql('pg1', q(SELECT count(*) = 1 FROM pg_stat_activity WHERE usename = 'app'));
+    my $reload = sub {
+        my ($name, $value) = @_;
+        alter_system('pg1', "SET $name = '$value'");
+        poll_until(sub { grep { ($_->{differs} // '') =~ /\Q$value/ } $t->console('SHOW NODES') });
+        $t->console('SHOW CLIENTS');    # Each worker answers this after it has taken the topology.
+    };
+    $reload->(temp_file_limit => '777777');
+    is(read_at($w, $HOUR), "$replica 0", 'reads go on if the reload has changed nothing for them');
+    $reload->(timezone => 'Asia/Tokyo');
+    $w->send_message('Q', Wire::cstr("SELECT here(), $HOUR"));
+    ok($w->silent_for(1), 'otherwise they wait for the primary');
+    run($job, 'COMMIT');
+    is("@{ $w->result->{rows}[0] }", "$primary 9", 'and have the new value');
+    alter_system('pg1', 'RESET ALL');
+    $t->set('tanist', max_user_connections => undef)->reload;
+    becomes($w, $HOUR, "$replica 0", 'equal nodes serve again');
 };
 
 subtest 'a transaction that has begun before an ALTER ROLE' => sub {

@@ -1,5 +1,11 @@
 -- Returns the name and a hash of each built-in setting that can change an answer, unless it is empty.
-SELECT n, pg_catalog.hashtextextended(v, 0), 0, 0
+-- Spellings of one value get one hash. Only the primary shows the text of these settings to a client.
+SELECT n, pg_catalog.hashtextextended(CASE
+    WHEN n OPERATOR(pg_catalog.=) 'search_path'
+        THEN pg_catalog.regexp_replace(v, E'("[^"]*")| ', E'\\1', 'g')
+    WHEN pg_catalog.starts_with(n, 'lc_') THEN pg_catalog.replace(v, '.UTF-8', '.utf8')
+    WHEN v OPERATOR(pg_catalog.=) 'Etc/UTC' AND n OPERATOR(pg_catalog.=) 'timezone' THEN 'UTC'
+    ELSE v END, 0), 0, 0
 FROM pg_catalog.unnest('{array_nulls, backslash_quote, bytea_output, client_encoding, datestyle,
     default_text_search_config, default_transaction_isolation, extra_float_digits,
     gin_fuzzy_search_limit, intervalstyle, lc_monetary, lc_numeric, lc_time, lo_compat_privileges,

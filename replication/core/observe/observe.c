@@ -104,6 +104,7 @@ enum settings_column {
     COL_SEGMENT_SIZE,
     COL_LIMITS,
     COL_KEEPALIVE = COL_LIMITS + OBSERVE_LIMITS,
+    COL_DEFAULTS_HASH,
     SETTINGS_COLUMNS
 };
 _Static_assert(BASE_COLUMNS + WAL_COLUMNS + SETTINGS_COLUMNS == OBSERVE_COLUMNS,
@@ -297,6 +298,7 @@ static void parse_settings(struct row *r, struct observation *o)
     for (int i = 0; i < OBSERVE_LIMITS; i++)
         o->limits[i] = (uint32_t)row_u64(r, COL_LIMITS + i, INT32_MAX);
     o->keepalive = keepalive_parse(r->f[COL_KEEPALIVE]);
+    o->defaults_hash = (uint64_t)row_i64(r, COL_DEFAULTS_HASH);
     row_text(r, COL_PENDING_RESTART, o->pending_restart, sizeof(o->pending_restart));
     row_text(r, COL_LISTEN_PORT, o->listen_port, sizeof(o->listen_port));
 }

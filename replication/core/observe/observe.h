@@ -51,6 +51,8 @@ struct observation {
     bool no_positions;
     /* While this stays the same on a connection, so do the members that observe_settings.sql gives. */
     uint64_t settings_version;
+    /* A hash of the node's defaults for what statements mean and print, as far as the monitor sees them. */
+    uint64_t defaults_hash;
     uint64_t system_identifier;
     uint32_t
         timeline; /* primary: current; replica: received, or the best that its control file knows */
@@ -139,7 +141,7 @@ static inline lsn_t observe_position(const struct observation *o)
 struct observe_parts {
     bool wal, settings;
 };
-enum { OBSERVE_COLUMNS = 54 };
+enum { OBSERVE_COLUMNS = 55 };
 
 /* Returns the constant query for a row with these parts. Every member of pg_monitor may run it. A role that may not call one of
  * its functions gets no row, even where a CASE skips the call. */

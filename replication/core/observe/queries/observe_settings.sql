@@ -41,7 +41,7 @@ SELECT (pg_control_system()).system_identifier,
     p.pending, pg_size_bytes(current_setting('wal_segment_size')),
     current_setting('max_connections'), current_setting('max_worker_processes'),
     current_setting('max_wal_senders'), current_setting('max_prepared_transactions'),
-    current_setting('max_locks_per_transaction'), p.keepalive
+    current_setting('max_locks_per_transaction'), p.keepalive, p.defaults
 FROM (SELECT max(setting) FILTER (WHERE name = 'primary_conninfo') AS setting,
     -- PostgreSQL keeps the flag for a setting that was added to the files and taken out again.
     string_agg(name, ', ') FILTER (WHERE CASE WHEN pending_restart AND source = 'default'
@@ -60,6 +60,9 @@ FROM (SELECT max(setting) FILTER (WHERE name = 'primary_conninfo') AS setting,
             '0')
         ELSE '0' END, ',')
         FILTER (WHERE starts_with(name, 'tcp_') OR name = 'client_connection_check_interval') AS keepalive,
+    -- The groups' names are translated, so each is given by one of its settings.
+    hashtextextended(string_agg(name || '=' || reset_val, ',') FILTER (WHERE strpos(name, '.') > 0 OR category = ANY (of_answers)), 0)
+        AS defaults,
     max(of_server) FILTER (WHERE name = 'default_transaction_read_only') AS read_only,
     max(of_server) FILTER (WHERE name = 'synchronous_commit') AS commit_level
     FROM (SELECT *, CASE
@@ -73,4 +76,7 @@ FROM (SELECT max(setting) FILTER (WHERE name = 'primary_conninfo') AS setting,
         THEN coalesce((SELECT word FROM ts_stat(format('SELECT array_to_tsvector(ARRAY[lower(setting)])
             FROM pg_show_all_file_settings() WHERE lower(name) = %L AND applied ORDER BY seqno DESC LIMIT 1', name))),
             boot_val)
-        ELSE reset_val END AS of_server FROM pg_catalog.pg_settings) g) p
+        ELSE reset_val END AS of_server,
+        array_agg(category) FILTER (WHERE name IN ('search_path', 'TimeZone', 'gin_fuzzy_search_limit',
+            'array_nulls', 'transform_null_equals')) OVER () AS of_answers
+        FROM pg_catalog.pg_settings) g) p
