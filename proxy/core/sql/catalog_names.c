@@ -17,7 +17,8 @@ enum {
 /* The formatter would move the items of such lists at every run. */
 /* clang-format off */
 
-/* Functions that answer for the node or the session they run in, or act on them, though pg_proc may call them stable. */
+/* Functions that answer for the node or the session they run in, or act on them, though pg_proc may call them stable.
+ * A new slot may be temporary, and so may the copy of one. tests/t/685_backend_state.t notices a function that a new version adds. */
 static const struct {
     const char *name;
     unsigned effects;
@@ -44,14 +45,14 @@ static const struct {
     {"pg_advisory_unlock_shared", LOCKS},
     {"pg_available_wal_summaries", QUIET},
     {"pg_backend_pid", QUIET},
-    {"pg_backup_start", LOUD},
+    {"pg_backup_start", LOUD | EFFECT_PINS},
     {"pg_backup_stop", LOUD},
     {"pg_blocking_pids", QUIET},
     {"pg_conf_load_time", QUIET},
-    {"pg_copy_logical_replication_slot", LOUD},
-    {"pg_copy_physical_replication_slot", LOUD},
-    {"pg_create_logical_replication_slot", LOUD},
-    {"pg_create_physical_replication_slot", LOUD},
+    {"pg_copy_logical_replication_slot", LOUD | EFFECT_PINS},
+    {"pg_copy_physical_replication_slot", LOUD | EFFECT_PINS},
+    {"pg_create_logical_replication_slot", LOUD | EFFECT_PINS},
+    {"pg_create_physical_replication_slot", LOUD | EFFECT_PINS},
     {"pg_current_logfile", QUIET},
     {"pg_current_snapshot", QUIET},
     {"pg_current_xact_id", QUIET},
@@ -77,7 +78,7 @@ static const struct {
     {"pg_sequence_last_value", QUIET},
     {"pg_show_all_file_settings", QUIET},
     {"pg_show_all_settings", QUIET},
-    {"pg_start_backup", LOUD},
+    {"pg_start_backup", LOUD | EFFECT_PINS},
     {"pg_stop_backup", LOUD},
     {"pg_tablespace_databases", QUIET},
     {"pg_try_advisory_lock", LOCKS},
@@ -154,10 +155,10 @@ static const char *const harmless_functions[] = {
     "pg_partition_tree", "pg_partition_ancestors", "amvalidate",
 };
 
-/* Functions of extensions that keep state in the backend's memory for later statements: hypopg, isn, pg_variables. */
+/* Functions of extensions that keep state in the backend's memory for later statements: hypopg, isn, pg_variables, sepgsql. */
 static const char *const pinning_functions[] = {
     "hypopg_create_index", "hypopg_hide_index", "isn_weak", "pgv_insert", "pgv_set", "pgv_set_date", "pgv_set_int", "pgv_set_jsonb",
-    "pgv_set_numeric", "pgv_set_text", "pgv_set_timestamp", "pgv_set_timestamptz",
+    "pgv_set_numeric", "pgv_set_text", "pgv_set_timestamp", "pgv_set_timestamptz", "sepgsql_setcon",
 };
 /* clang-format on */
 
