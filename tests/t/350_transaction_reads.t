@@ -23,8 +23,11 @@ CREATE FUNCTION here() RETURNS int LANGUAGE sql STABLE AS 'SELECT inet_server_po
 CREATE VIEW began AS SELECT now() AS at;
 CREATE VIEW began_nested AS SELECT at FROM began;
 CREATE VIEW began_keyword AS SELECT CURRENT_TIMESTAMP AS at;
+CREATE VIEW began_cast AS SELECT ('now'::text)::timestamptz AS at;
+CREATE VIEW began_range AS SELECT upper(('[2000-01-01,NOW)'::text)::tstzrange) AS at;
 CREATE FUNCTION began_at() RETURNS timestamptz LANGUAGE plpgsql STABLE AS 'BEGIN RETURN now(); END';
 CREATE TABLE people (age int, born timestamptz DEFAULT now());
+CREATE VIEW unknown_age AS SELECT 'unknown' AS word, age::text::int FROM people;
 CREATE TABLE tenants (name text);
 INSERT INTO tenants VALUES ('a'), ('b');
 ALTER TABLE tenants ENABLE ROW LEVEL SECURITY;
@@ -173,12 +176,14 @@ subtest 'one now()' => sub {
     run($w, 'RESET tanist.consistency');
 
     run($w, q(SELECT '2000-01-01'::timestamptz));
-    for my $hidden ('TABLE began', 'TABLE began_nested', 'TABLE began_keyword', 'SELECT began_at()', q(SELECT 'now'::timestamptz)) {
+    for my $hidden ('TABLE began', 'TABLE began_nested', 'TABLE began_keyword', 'TABLE began_cast', 'TABLE began_range', 'SELECT began_at()',
+        q(SELECT 'now'::timestamptz), q(SELECT E' Now '::text::timestamptz), q(SELECT ($${now}$$::timestamptz[])[1])) {
         my $now = run($w, 'BEGIN')->value($hidden);
         is(run($w, 'DELETE FROM t WHERE false')->value('SELECT now()'), $now, $hidden);
         run($w, 'COMMIT');
     }
     is(node_of(run($w, 'BEGIN')->query('SELECT here(), max(age) FROM people')), 'replica', 'a column "age" and a default show no time');
+    is(node_of(run($w, 'COMMIT', 'BEGIN')->query('SELECT here(), count(*) FROM unknown_age')), 'replica', 'nor does a cast beside another word');
     run($w, 'COMMIT');
 };
 

@@ -1,6 +1,7 @@
 #include "transaction_time.h"
 
 #include "replication/base/bug.h"
+#include "proxy/core/sql/catalog_names.h"
 #include "proxy/core/sql/txlocal.h"
 #include "proxy/metadata/catalogs.h"
 #include "proxy/pool/pool.h"
@@ -15,7 +16,7 @@ bool txn_time_in_values(struct slice rest)
     if (rest.n == 0 || decode_bind_rest((const uint8_t *)rest.p, rest.n, &values) < 0)
         return false;
     for (unsigned i = 0; i < values.n_params && decode_value_next(&values.params, &value); i++)
-        if (txlocal_value_tells_time(value))
+        if (catalog_names_time_literal(value))
             return true;
     return false;
 }

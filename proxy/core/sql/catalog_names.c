@@ -264,10 +264,21 @@ bool catalog_names_harmless(struct slice name)
     return is_listed(name, harmless_functions, ARRAY_LEN(harmless_functions));
 }
 
-bool catalog_names_time_literal(struct slice s)
+bool catalog_names_time_literal(struct slice value)
 {
-    return slice_ieq(s, "'now'") || slice_ieq(s, "'today'") || slice_ieq(s, "'tomorrow'") ||
-           slice_ieq(s, "'yesterday'");
+    enum { TIME_TEXT_MAX = 80 };
+    bool found = false;
+    for (size_t i = 0; value.n <= TIME_TEXT_MAX && i < value.n; i++) {
+        struct slice word = {value.p + i, 0};
+        for (; i < value.n && str_is_letter(value.p[i]); i++)
+            word.n++;
+        if (slice_ieq(word, "now") || slice_ieq(word, "today") || slice_ieq(word, "tomorrow") ||
+            slice_ieq(word, "yesterday"))
+            found = true;
+        else if (word.n > 1 && !slice_ieq(word, "infinity") && !slice_ieq(word, "utc"))
+            return false;
+    }
+    return found;
 }
 
 /* A volatile function of a user is believed to write or to read; nextval() and the like fail on a replica. */

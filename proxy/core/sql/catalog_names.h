@@ -17,8 +17,9 @@ unsigned catalog_names_use(struct slice name);
 bool catalog_names_uses_session(struct slice name, uint64_t bits);
 /* Returns whether a volatile function of pg_catalog with this name may run on a replica. */
 bool catalog_names_harmless(struct slice name);
-/* Returns whether date and time types compute this quoted string from the transaction's start. */
-bool catalog_names_time_literal(struct slice s);
+/* Returns whether a string, read as a date or time or as a range or array of them, depends on the
+ * start of the transaction. The string may have its quotes. */
+bool catalog_names_time_literal(struct slice value);
 
 /* Bits of a name because of how it begins; 0 for nearly all. */
 uint64_t catalog_names_prefix(struct slice name);

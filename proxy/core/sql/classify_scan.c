@@ -343,7 +343,7 @@ static ALWAYS_INLINE void query_token(struct scan *sc)
     } else if (UNLIKELY(kind == LEX_OP)) {
         if (sc->cat && (sc->cat->operators_n || sc->cat->any_operator))
             scan_rule_operator(sc);
-    } else if (kind == LEX_STRING) {
+    } else if (lex_is_string(&t->lex)) {
         sc->v.facts |= catalog_names_time_literal(t->lex.text) ? FACT_TELLS_TIME : 0U;
     } else if (UNLIKELY(kind == LEX_SEMI)) { /* not at the end: within parentheses */
         scan_deny(sc, CLASS_UNKNOWN, REASON_SYNTAX, t->lex.text);

@@ -224,7 +224,7 @@ static void on_mention(void *arg, const struct mention *m)
         c->sink->on_operator(c->sink->arg, m->token.text);
     else if (m->token.kind == LEX_SEMI)
         c->creates_table = c->wraps_query = false;
-    else if (m->token.kind == LEX_STRING && catalog_names_time_literal(m->token.text))
+    else if (lex_is_string(&m->token) && catalog_names_time_literal(m->token.text))
         c->out.effects |= EFFECT_TIME | EFFECT_FOLDS;
 }
 

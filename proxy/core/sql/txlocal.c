@@ -337,23 +337,6 @@ bool txlocal_sets_timeout(struct slice text, bool backslash, const struct msg_bi
 }
 
 /* The word may stand beside a time of day, or in an array or range. Other words make it prose. */
-bool txlocal_value_tells_time(struct slice value)
-{
-    enum { TIME_TEXT_MAX = 80 };
-    bool found = false;
-    for (size_t i = 0; value.n <= TIME_TEXT_MAX && i < value.n; i++) {
-        struct slice word = {value.p + i, 0};
-        for (; i < value.n && str_is_letter(value.p[i]); i++)
-            word.n++;
-        if (slice_ieq(word, "now") || slice_ieq(word, "today") || slice_ieq(word, "tomorrow") ||
-            slice_ieq(word, "yesterday"))
-            found = true;
-        else if (word.n > 1 && !slice_ieq(word, "infinity") && !slice_ieq(word, "utc"))
-            return false;
-    }
-    return found;
-}
-
 static bool describes_node(struct slice name)
 {
     static const char *const prefixes[] = {"all",

@@ -31,9 +31,6 @@ enum txlocal txlocal_next(struct lexer *lx, const struct msg_bind_rest *values, 
 bool txlocal_sets_timeout(struct slice text, bool backslash, const struct msg_bind_rest *values,
                           struct slice *value);
 
-/* Returns true if a parameter, read as a date or time, depends on the start of the transaction. */
-bool txlocal_value_tells_time(struct slice value);
-
 /* Returns true if the text asks for a setting that describes the server, such as its port. */
 bool txlocal_asks_node_setting(struct slice sql, bool backslash);
 

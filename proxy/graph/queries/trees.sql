@@ -40,6 +40,14 @@ SELECT 'tree' AS kind, pg_catalog.concat(letter, oid) AS node, NULL::text AS nam
         (SELECT pg_catalog.string_agg(l || pg_catalog.split_part(piece, ' ', 1), ' ')
          FROM (VALUES ('f', ':funcid '), ('r', ':relid '), ('v', '{SQLVALUEFUNCTION :op ')) v(l, field),
              pg_catalog.unnest((pg_catalog.string_to_array(tree, field))[2:]) piece),
+        -- A cast of a text with the word now, today, tomorrow or yesterday counts as CURRENT_DATE.
+        -- The tree has the text as decimal bytes: the word in any case, between bytes that are no letters.
+        CASE WHEN pg_catalog.strpos(tree, '{COERCEVIAIO ') = 0 THEN NULL
+             WHEN tree ~ pg_catalog.concat(' ([0-9]|[1-5][0-9]|6[0-4]|91|123) (',
+                 '(78|110) (79|111) (87|119)|(84|116) (79|111) (68|100) (65|97) (89|121)|',
+                 '(84|116) (79|111) (77|109) (79|111) (82|114) (82|114) (79|111) (87|119)|',
+                 '(89|121) (69|101) (83|115) (84|116) (69|101) (82|114) (68|100) (65|97) (89|121)',
+                 ') ([]]|([0-9]|[1-5][0-9]|6[0-4]|93|125) )') THEN 'v0' END,
         (SELECT pg_catalog.string_agg(pg_catalog.concat(
              CASE d.refclassid WHEN 'pg_catalog.pg_proc'::regclass THEN 'f'
                                WHEN 'pg_catalog.pg_type'::regclass THEN 't' ELSE 'o' END, d.refobjid), ' ')
