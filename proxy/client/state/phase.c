@@ -1,10 +1,13 @@
 #include "phase.h"
 
+#include <stdio.h>
+
 #include "replication/base/log.h"
 #include "replication/base/sm.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
 #include "client.h"
+#include "lent_states.h"
 
 enum has { NEVER = 1, ALWAYS, MAYBE };
 
@@ -97,9 +100,24 @@ static const char *violation(const struct client *c)
     return NULL;
 }
 
+static NOINLINE void check_lent_read(struct client *c)
+{
+    struct lent_violation v;
+    char detail[128];
+    if (LIKELY(!lent_states_violated(c, &v)))
+        return;
+    snprintf(detail, sizeof(detail), "\"%s\", and %s is %s", v.state, v.field,
+             v.is_set ? "true" : "false");
+    report(c, "its read is in state ", detail);
+}
+
 void client_check(struct client *c)
 {
-    const char *what = c->state == CLIENT_READY && !client_woken(c) ? violation(c) : NULL;
+    if (c->state != CLIENT_READY || client_woken(c))
+        return;
+    const char *what = violation(c);
     if (UNLIKELY(what != NULL))
         report(c, what, "");
+    if (c->session.tx != TX_IDLE || c->session.loan || c->session.parked)
+        check_lent_read(c);
 }

@@ -59,7 +59,7 @@ void phase_rewind(struct client *c);
 /* Returns the name for SHOW CLIENTS: empty during login, at the console and for replication. */
 const char *client_phase_name(const struct client *c);
 
-/* Checks that the client's other state agrees with its phase. Call it after each event. A violation, like a move without an edge,
+/* Checks that the client's other state agrees with its phase and with lent_states.h. Call it after each event. A violation, like a move without an edge,
  * is logged once (client.inconsistent), which fails every end-to-end test. It does not end the daemon with all its other clients. */
 void client_check(struct client *c);
 

@@ -9,7 +9,9 @@
  *
  * A lent read with a row limit is followed by an Execute for one more row, and its answer is
  * held as a whole. Without such a row the portal is finished, and lent_portals.h can make it
- * again. Otherwise the read runs on the primary. */
+ * again. Otherwise the read runs on the primary.
+ *
+ * state/lent_states.h has the table of valid states. */
 #ifndef TANIST_CLIENT_LENT_READS_H
 #define TANIST_CLIENT_LENT_READS_H
 

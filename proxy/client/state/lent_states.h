@@ -1,0 +1,22 @@
+/* The valid states of a lent read (transaction/lent_reads.h). Worker's thread.
+ *
+ * Routing, the session and the batch each keep a part of that state. The table in lent_states.c says
+ * which parts go together, and client_check asserts it. */
+#ifndef TANIST_STATE_LENT_STATES_H
+#define TANIST_STATE_LENT_STATES_H
+
+#include <stdbool.h>
+
+struct client;
+
+/* The names are static: the client's state, and a field that contradicts it. */
+struct lent_violation {
+    const char *state, *field;
+    bool is_set;
+};
+
+/* Returns true, and fills *out, if the client's fields fit no row of the table. The client must be
+ * between two events. */
+bool lent_states_violated(const struct client *c, struct lent_violation *out);
+
+#endif
