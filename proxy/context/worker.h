@@ -147,6 +147,13 @@ static inline const struct topology *worker_topo(const struct worker *w, int clu
     return w->topo[cluster] ? &w->topo[cluster]->topo : NULL;
 }
 
+/* Returns a node of that topology, or NULL before the first one and after a reload has removed the node. */
+static inline const struct topo_node *worker_node(const struct worker *w, int cluster, int node)
+{
+    const struct topology *t = worker_topo(w, cluster);
+    return t && node < t->n_nodes ? &t->nodes[node] : NULL;
+}
+
 /* Returns whether a replica refused this statement within WORKER_LEARNED_FOR. */
 bool worker_learned(const struct worker *w, struct slice sql);
 /* Records that a replica refused this statement. It may displace the record of another one. */

@@ -117,7 +117,7 @@ static void break_vanished(struct pool *p, usec_t now)
         struct err e;
         if (LIKELY(!server_keepalive_vanished(s, now)))
             continue;
-        /* The request must not arrive after its client has heard of the loss. */
+        /* The request must not arrive after its client has received the error. */
         (void)recall_unconfirmed(s->st.fd);
         err_set(&e, ERR_IO, "server has not acknowledged the request");
         server_broken(s, &e, false);
@@ -168,10 +168,10 @@ static void avoid_replica(struct pool *p)
 static void watch_logins(struct pool *p, usec_t now)
 {
     const struct worker *w = p->group->w;
-    const struct topology *t = worker_topo(w, p->group->cluster);
-    if (!t || p->node >= t->n_nodes)
+    const struct topo_node *n = worker_node(w, p->group->cluster, p->node);
+    if (!n)
         return;
-    if (t->nodes[p->node].no_logins)
+    if (n->no_logins)
         avoid_replica(p);
     if (pool_find(&p->login, login_is_slow, now))
         outage_check_hint(w->proxy->manager, p->group->cluster, p->node, OUTAGE_HINT_TROUBLE);

@@ -8,8 +8,8 @@
 
 static enum topo_shutdown shutdown_of_node(const struct pool *p)
 {
-    const struct topology *t = worker_topo(p->group->w, p->group->cluster);
-    return t && p->node < t->n_nodes ? t->nodes[p->node].shutdown : SHUTDOWN_NONE;
+    const struct topo_node *n = worker_node(p->group->w, p->group->cluster, p->node);
+    return n ? n->shutdown : SHUTDOWN_NONE;
 }
 
 bool pool_shutdown_waits(const struct pool *p)

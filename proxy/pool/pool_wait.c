@@ -470,8 +470,8 @@ void pool_refuse_all(struct list *queue, const struct err *e)
 /* A login to such a replica may hang for server_connect_timeout, and a read with it. */
 static bool takes_no_logins(const struct pool *p)
 {
-    const struct topology *t = worker_topo(p->group->w, p->group->cluster);
-    return t && p->node < t->n_nodes && t->nodes[p->node].no_logins;
+    const struct topo_node *n = worker_node(p->group->w, p->group->cluster, p->node);
+    return n && n->no_logins;
 }
 
 uint64_t pool_avoid_now(struct pool_group *g)

@@ -219,8 +219,8 @@ socklen_t server_node_address(const struct topo_node *n, struct sockaddr_storage
 
 socklen_t server_address(const struct pool *p, struct sockaddr_storage *out)
 {
-    const struct topology *t = worker_topo(p->group->w, p->group->cluster);
-    return t && p->node < t->n_nodes ? server_node_address(&t->nodes[p->node], out) : 0;
+    const struct topo_node *n = worker_node(p->group->w, p->group->cluster, p->node);
+    return n ? server_node_address(n, out) : 0;
 }
 
 struct server *server_open(struct pool *p, struct err *e)

@@ -123,6 +123,6 @@ bool server_identity_denied(struct server *s, const struct err *e)
 
 bool server_replaced(const struct server *s)
 {
-    const struct topology *t = worker_topo(s->w, s->pool->group->cluster);
-    return t && s->pool->node < t->n_nodes && t->nodes[s->pool->node].server != s->server;
+    const struct topo_node *n = worker_node(s->w, s->pool->group->cluster, s->pool->node);
+    return n && n->server != s->server;
 }

@@ -29,10 +29,10 @@ void server_keepalive_tune(const struct server *s)
 /* Gives nothing while the node's own settings are not known. */
 static struct keepalive wanted_settings(const struct server *s)
 {
-    const struct topology *t = worker_topo(s->w, s->pool->group->cluster);
-    if (!t || s->pool->node >= t->n_nodes || !t->nodes[s->pool->node].keepalive.given)
+    const struct topo_node *n = worker_node(s->w, s->pool->group->cluster, s->pool->node);
+    if (!n || !n->keepalive.given)
         return (struct keepalive){0};
-    struct keepalive own = t->nodes[s->pool->node].keepalive;
+    struct keepalive own = n->keepalive;
     keepalive_override(&own, &s->keepalive.of_role);
     return keepalive_for_backend(&own);
 }
