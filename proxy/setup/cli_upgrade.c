@@ -48,7 +48,8 @@ static bool run_step(struct upgrade *u, struct init_host *h, const char *step, c
     char text[CLI_INIT_FILE_MAX];
     struct strbuf b;
     strbuf_init(&b, text, sizeof text);
-    strbuf_addf(&b, "step %s\nversion %u\n%s", step, (unsigned)u->request.version, facts);
+    strbuf_addf(&b, "step %s\nversion %u\n%s%s", step, (unsigned)u->request.version,
+                u->in->facts.n_servers == 1 ? "alone yes\n" : "", facts);
     for (int i = 1; i < u->in->cli.n_args; i++)
         strbuf_addf(&b, "set %s\n", u->in->cli.args[i]);
     return b.truncated ? cli_init_fail("the settings are too long")
@@ -192,7 +193,7 @@ static bool apply_at(struct upgrade *u, enum upgrade_step_kind kind, struct init
     case UPGRADE_STEP_LINK:
         return link_replica(u, h);
     case UPGRADE_STEP_START_PRIMARY:
-        return is_still_held(u) && run_step(u, h, upgrade_plan_action(kind), "");
+        return is_still_held(u) && run_step(u, h, upgrade_plan_rule(kind)->action, "");
     case UPGRADE_STEP_ADOPT:
         return is_still_held(u) && cli_upgrade_adopt(u->in, primary_of(u));
     case UPGRADE_STEP_RELEASE:
@@ -200,16 +201,14 @@ static bool apply_at(struct upgrade *u, enum upgrade_step_kind kind, struct init
     case UPGRADE_STEP_COPY:
         return copy_replica(u, h);
     default:
-        return run_step(u, h, upgrade_plan_action(kind), u->request.held ? "held yes\n" : "");
+        return run_step(u, h, upgrade_plan_rule(kind)->action, u->request.held ? "held yes\n" : "");
     }
 }
 
-/* The primary's stage decides the course, so it changes first and is removed last. */
 static bool apply_step(struct upgrade *u, struct upgrade_step step)
 {
     struct init_facts *f = &u->in->facts;
-    const int first =
-        u->plan.primary + (step.kind == UPGRADE_STEP_CLEAN || step.kind == UPGRADE_STEP_FORGET);
+    const int first = u->plan.primary + upgrade_plan_rule(step.kind)->primary_is_last;
     for (int k = 0; k < f->n_servers; k++) {
         const int i = (first + k) % f->n_servers;
         if ((step.hosts >> i & 1) && !apply_at(u, step.kind, &f->hosts[i]))
@@ -218,23 +217,24 @@ static bool apply_step(struct upgrade *u, struct upgrade_step step)
     return step.hosts || apply_at(u, step.kind, NULL);
 }
 
-/* Returns the step that has failed, or UPGRADE_STEP_NR. The steps that lead to the end of the hold take no interrupt. */
-static enum upgrade_step_kind apply_steps(struct upgrade *u, struct strbuf *b)
+/* Returns the row of the step that has failed, or NULL. */
+static const struct upgrade_step_rule *apply_steps(struct upgrade *u, struct strbuf *b)
 {
     for (int i = 0; i < u->plan.n; i++) {
         const struct upgrade_step step = u->plan.steps[i];
-        handle_interrupts(step.kind < UPGRADE_STEP_START_PRIMARY ? on_interrupt
-                          : step.kind <= UPGRADE_STEP_FORGET     ? SIG_IGN
-                                                                 : SIG_DFL);
+        const struct upgrade_step_rule *rule = upgrade_plan_rule(step.kind);
+        handle_interrupts(rule->interrupt == UPGRADE_INTERRUPT_GOES_BACK ? on_interrupt
+                          : rule->interrupt == UPGRADE_INTERRUPT_IGNORED ? SIG_IGN
+                                                                         : SIG_DFL);
         if (interrupted && u->plan.course == UPGRADE_ANEW)
-            return step.kind;
+            return rule;
         strbuf_reset(b);
         upgrade_plan_title(&u->in->facts, step, b);
         cli_text_printf(stdout, "%s[%d/%d] %s\n", i ? "" : "\n", i + 1, u->plan.n, b->p);
         if (!apply_step(u, step))
-            return step.kind;
+            return rule;
     }
-    return UPGRADE_STEP_NR;
+    return NULL;
 }
 
 /* A replica that is lost must not keep the writes waiting, and the daemon starts one that stays stopped. */
@@ -263,12 +263,13 @@ static int end_rehearsal(struct upgrade *u, const char *result, int exit_code)
 static int apply_plan(struct upgrade *u, struct strbuf *b)
 {
     const struct upgrade_plan *p = &u->plan;
-    const enum upgrade_step_kind failed = apply_steps(u, b);
-    if (p->course == UPGRADE_ANEW && failed <= UPGRADE_STEP_START_PRIMARY && go_back(u))
+    const struct upgrade_step_rule *failed = apply_steps(u, b);
+    if (failed && failed->failure == UPGRADE_FAILURE_GOES_BACK && p->course == UPGRADE_ANEW &&
+        go_back(u))
         return end_rehearsal(u, "The old version serves again, with all commits.", CLI_USAGE);
-    if (failed != UPGRADE_STEP_NR) {
+    if (failed) {
         fprintf(stderr, "%sCorrect that, and run the same command again.\n",
-                failed <= UPGRADE_STEP_RELEASE ? "WRITES MAY STILL WAIT. " : "");
+                failed->failure == UPGRADE_FAILURE_ENDS ? "" : "WRITES MAY STILL WAIT. ");
         return CLI_USAGE;
     }
     if (p->course == UPGRADE_BACK) {

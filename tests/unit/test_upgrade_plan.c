@@ -98,8 +98,63 @@ static void test_courses(void **state)
     }
 }
 
+/* The primary's facts, the new version, and the sentence of the plan. One replica is linked. */
+static const struct {
+    const char *facts;
+    uint64_t version;
+    const char *text;
+} estimates[] = {
+    {"rehearsal_s=4", 18, "about 12 s. "},
+    {"rehearsal_s=4 large_objects=150000 large_objects_ms=92000", 18,
+     "about 104 s (large objects: 150000, which take 92 s). "},
+    {"files=100000", 18, "about 28 s. "},
+    {"status_kb=500000", 18, "about 28 s. "},
+    {"size_kb=500000", 18, "about 18 s. "},
+    {"tables=3000 sampled_kb=250000", 18, "about 8 s. "},
+    {"tables=3000 sampled_kb=250000", 17, "about 23 s. "},
+};
+
+static void test_estimates(void **state)
+{
+    static struct init_facts f;
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(estimates); i++) {
+        char text[2048];
+        struct strbuf b;
+        struct upgrade_plan p;
+        struct upgrade_request r = serves;
+        r.version = estimates[i].version;
+        f = (struct init_facts){.quorum = 1, .n_servers = 2, .hosts[0].node = "pg1"};
+        describe(&f.hosts[0], "stage=none cluster=main major=15 running=yes");
+        describe(&f.hosts[0], estimates[i].facts);
+        describe(&f.hosts[1], "stage=none cluster=main major=15 running=yes in_recovery=yes");
+        strbuf_init(&b, text, sizeof text);
+        assert_true(upgrade_plan_make(&f, &r, &p, &b));
+        upgrade_plan_report(&f, &p, "", &b);
+        if (!strstr(text, estimates[i].text))
+            fail_msg("row %zu: %s", i, text);
+    }
+}
+
+/* Ctrl-C must not end a step that the writes wait for, nor lead back from one after which there is no way back. */
+static void test_rules_of_steps(void **state)
+{
+    (void)state;
+    for (int kind = 0; kind < UPGRADE_STEP_NR; kind++) {
+        const struct upgrade_step_rule *r = upgrade_plan_rule((enum upgrade_step_kind)kind);
+        assert_true(r->title && r->interrupt && r->failure);
+        assert_true(r->interrupt != UPGRADE_INTERRUPT_ENDS || r->failure == UPGRADE_FAILURE_ENDS);
+        assert_true(r->interrupt != UPGRADE_INTERRUPT_GOES_BACK ||
+                    r->failure == UPGRADE_FAILURE_GOES_BACK);
+    }
+    assert_int_equal(upgrade_plan_rule(UPGRADE_STEP_START_PRIMARY)->interrupt,
+                     UPGRADE_INTERRUPT_IGNORED);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_courses)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_courses),
+                                       cmocka_unit_test(test_estimates),
+                                       cmocka_unit_test(test_rules_of_steps)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -61,7 +61,10 @@ struct init_machine {
     char stage[INIT_NAME_MAX];
     bool leads;
     char checkpoint[INIT_NAME_MAX];
-    uint64_t rehearsal_s;
+    /* What the rehearsal has measured: its seconds for the schema, and the time that all large objects would take. */
+    uint64_t rehearsal_s, large_objects, large_objects_ms;
+    /* The files of all relations, the size of pg_xact and pg_multixact, the tables, and how much a rough ANALYZE reads of those. */
+    uint64_t files, status_kb, tables, sampled_kb;
     /* Its server has a recovery_min_apply_delay. */
     bool delayed;
 };

@@ -8,27 +8,36 @@ enum {
     /* An older pg_upgrade gives the tablespaces new OIDs. */
     VERSION_MIN = 15,
     /* The stops, starts and logins of a hold take about this long. */
-    HOLD_BASE_S = 8
+    HOLD_BASE_S = 8,
+    /* pg_upgrade carries the statistics from this version on. For an older one, the hold includes an ANALYZE. */
+    VERSION_WITH_STATISTICS = 18,
+    /* Assumed rates of modest disks and networks: to link and sync files, to copy or read, and to analyze. */
+    FILES_PER_S = 10000,
+    KB_PER_S = 50000,
+    TABLES_PER_S = 300
 };
 
-static const struct {
-    const char *action, *title;
-} steps[UPGRADE_STEP_NR] = {
-    [UPGRADE_STEP_BEGIN] = {"begin", "make a checkpoint"},
-    [UPGRADE_STEP_HOLD] = {NULL, "HOLD ALL WRITES"},
-    [UPGRADE_STEP_CONVERT] = {"convert", "stop the primary, and run pg_upgrade --link"},
-    [UPGRADE_STEP_LINK] = {"stop", "stop the replica, and make the same links with rsync"},
-    [UPGRADE_STEP_START_PRIMARY] = {"start_primary",
-                                    "start the new primary, AFTER WHICH THE OLD ONE IS UNUSABLE"},
-    [UPGRADE_STEP_START_REPLICA] = {"start_replica", "start the new replica"},
-    [UPGRADE_STEP_ADOPT] = {NULL, "adopt the new cluster"},
-    [UPGRADE_STEP_BACK] = {"back", "go back to the old version"},
-    [UPGRADE_STEP_RELEASE] = {NULL, "let the writes go on"},
-    [UPGRADE_STEP_FORGET] = {"forget", "remove the files of the upgrade"},
-    [UPGRADE_STEP_ANALYZE] = {"analyze", "renew the statistics"},
-    [UPGRADE_STEP_COPY] = {"empty", "REMOVE THE OLD VERSION'S DATA, and copy the primary"},
-    [UPGRADE_STEP_CLEAN] = {"clean", "remove the old version's folders and sudo rule"},
+/* clang-format off */
+#define STEP(kind, action, interrupt, failure, primary_is_last, title) \
+    [UPGRADE_STEP_##kind] = {action, UPGRADE_INTERRUPT_##interrupt, UPGRADE_FAILURE_##failure, primary_is_last, title}
+
+static const struct upgrade_step_rule steps[UPGRADE_STEP_NR] = {
+    /*   step           action           Ctrl-C     failure     primary is last */
+    STEP(BEGIN,         "begin",         GOES_BACK, GOES_BACK,  false, "make a checkpoint"),
+    STEP(HOLD,          NULL,            GOES_BACK, GOES_BACK,  false, "HOLD ALL WRITES"),
+    STEP(CONVERT,       "convert",       GOES_BACK, GOES_BACK,  false, "stop the primary, and run pg_upgrade --link"),
+    STEP(LINK,          "stop",          GOES_BACK, GOES_BACK,  false, "stop the replica, and make the same links with rsync"),
+    STEP(START_PRIMARY, "start_primary", IGNORED,   GOES_BACK,  false, "start the new primary, AFTER WHICH THE OLD ONE IS UNUSABLE"),
+    STEP(START_REPLICA, "start_replica", IGNORED,   KEEPS_HOLD, false, "start the new replica"),
+    STEP(ADOPT,         NULL,            IGNORED,   KEEPS_HOLD, false, "adopt the new cluster"),
+    STEP(BACK,          "back",          IGNORED,   KEEPS_HOLD, false, "go back to the old version"),
+    STEP(RELEASE,       NULL,            IGNORED,   KEEPS_HOLD, false, "let the writes go on"),
+    STEP(FORGET,        "forget",        IGNORED,   ENDS,       true,  "remove the files of the upgrade"),
+    STEP(ANALYZE,       "analyze",       ENDS,      ENDS,       false, "renew the statistics"),
+    STEP(COPY,          "empty",         ENDS,      ENDS,       false, "REMOVE THE OLD VERSION'S DATA, and copy the primary"),
+    STEP(CLEAN,         "clean",         ENDS,      ENDS,       true,  "remove the old version's folders and sudo rule"),
 };
+/* clang-format on */
 
 static bool is_at(const struct init_host *h, const char *stages)
 {
@@ -170,7 +179,7 @@ bool upgrade_plan_make(const struct init_facts *f, const struct upgrade_request 
                        struct upgrade_plan *p, struct strbuf *why)
 {
     BUG_ON(f->n_servers > INIT_HOSTS_MAX || why->n > 0);
-    *p = (struct upgrade_plan){0};
+    *p = (struct upgrade_plan){.version = r->version};
     choose_course(f, r, p);
     if ((p->course == UPGRADE_ANEW || p->course == UPGRADE_FINISH) &&
         (p->primary < 0 || r->maintenance)) {
@@ -189,10 +198,10 @@ bool upgrade_plan_make(const struct init_facts *f, const struct upgrade_request 
     return why->n == 0;
 }
 
-const char *upgrade_plan_action(enum upgrade_step_kind kind)
+const struct upgrade_step_rule *upgrade_plan_rule(enum upgrade_step_kind kind)
 {
     BUG_ON(kind >= UPGRADE_STEP_NR);
-    return steps[kind].action;
+    return &steps[kind];
 }
 
 void upgrade_plan_title(const struct init_facts *f, struct upgrade_step step, struct strbuf *b)
@@ -204,11 +213,29 @@ void upgrade_plan_title(const struct init_facts *f, struct upgrade_step step, st
     strbuf_addf(b, "%s: %s", step.hosts ? "" : "all members", steps[step.kind].title);
 }
 
+/* pg_upgrade handles each file and copies the transactions' status. rsync repeats both for each linked replica, and sends the new catalog. */
+static uint64_t estimate_hold_s(const struct init_host *primary, const struct upgrade_plan *p)
+{
+    const struct init_machine *m = &primary->machine;
+    const uint64_t replicas = (uint64_t)__builtin_popcount(p->linked);
+    uint64_t ms = m->large_objects_ms + (1 + replicas) * m->files * 1000 / FILES_PER_S;
+    ms += ((1 + replicas) * m->status_kb + replicas * primary->server.size_kb) * 1000 / KB_PER_S;
+    if (p->version < VERSION_WITH_STATISTICS)
+        ms += m->tables * 1000 / TABLES_PER_S + m->sampled_kb * 1000 / KB_PER_S;
+    return HOLD_BASE_S + m->rehearsal_s + ms / 1000;
+}
+
 static void report_effects(const struct init_facts *f, const struct upgrade_plan *p,
                            const char *losses, struct strbuf *b)
 {
-    strbuf_addf(b, "\nWrites and transactions will wait for about %u s. ",
-                (unsigned)f->hosts[p->primary].machine.rehearsal_s + HOLD_BASE_S);
+    const struct init_host *primary = &f->hosts[p->primary];
+    strbuf_addf(b, "\nWrites and transactions will wait for about %llu s",
+                (unsigned long long)estimate_hold_s(primary, p));
+    if (primary->machine.large_objects)
+        strbuf_addf(b, " (large objects: %llu, which take %llu s)",
+                    (unsigned long long)primary->machine.large_objects,
+                    (unsigned long long)primary->machine.large_objects_ms / 1000);
+    strbuf_adds(b, ". ");
     if (p->spare)
         strbuf_addf(b,
                     "Other reads go on while pg_upgrade runs.\n%s keeps the old version as a way "

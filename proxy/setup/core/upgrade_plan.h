@@ -5,11 +5,28 @@
  *
  * Each host records its stage, from which a second command knows what an interrupted one has left:
  *
- *   none -> prepared -> begun -> stopped -> converted -> switched -> none     the primary, which `leads`
- *   none -> prepared -> begun -> stopped --------------> switched -> none     a linked replica
- *   none -> prepared ----------------------------------> emptied --> none     a replica that gets a copy
+ *   none <-> prepared -> begun <-> stopped <-> converted -> switched -> none     the primary, which `leads`
+ *   none <-> prepared -> begun <-> stopped ---------------> switched -> none     a linked replica
+ *   none <-> prepared ------------------------------------> emptied --> none     a replica that gets a copy
+ *   none <-------------- begun                                                   either of the first two
  *
- * Until the primary is switched, the way leads back. From then on it leads forward. */
+ * These steps of setup.d/upgrade.sh take the edges:
+ *
+ *   none      -> prepared    rehearse
+ *   prepared  -> begun       begin
+ *   begun     -> stopped     convert on the primary, stop on a replica
+ *   stopped   -> converted   convert, after the proof of setup.d/linked.sh
+ *   converted -> switched    start_primary
+ *   stopped   -> switched    start_replica
+ *   prepared  -> emptied     empty
+ *   switched  -> none        clean
+ *   emptied   -> none        clean
+ *   converted -> stopped     back, before it removes the new cluster
+ *   stopped   -> begun       back; also start_replica, if the old server has run meanwhile
+ *   begun     -> none        forget, which first does what back does
+ *   prepared  -> none        forget
+ *
+ * An interrupted upgrade goes back until the primary is switched, and forward from then on. */
 #ifndef TANIST_SETUP_UPGRADE_PLAN_H
 #define TANIST_SETUP_UPGRADE_PLAN_H
 
@@ -40,6 +57,34 @@ enum upgrade_step_kind {
     UPGRADE_STEP_NR
 };
 
+/* What Ctrl-C does during a step. */
+enum upgrade_interrupt {
+    /* The command notes it, and goes back before the next step. */
+    UPGRADE_INTERRUPT_GOES_BACK = 1,
+    /* The step leads to the end of the hold. */
+    UPGRADE_INTERRUPT_IGNORED,
+    UPGRADE_INTERRUPT_ENDS
+};
+
+/* What the command does if a step fails. */
+enum upgrade_failure {
+    /* A new upgrade goes back, unless the primary is switched. Otherwise the writes may still wait. */
+    UPGRADE_FAILURE_GOES_BACK = 1,
+    UPGRADE_FAILURE_KEEPS_HOLD,
+    UPGRADE_FAILURE_ENDS
+};
+
+/* One row of the table of steps. */
+struct upgrade_step_rule {
+    /* The step of the script `setup` that does it; NULL: the daemon does. */
+    const char *action;
+    enum upgrade_interrupt interrupt;
+    enum upgrade_failure failure;
+    /* The primary's stage decides the course, so it changes first, and is removed last. */
+    bool primary_is_last;
+    const char *title;
+};
+
 /* The command, and what the daemon shows. */
 struct upgrade_request {
     uint64_t version;
@@ -57,6 +102,7 @@ struct upgrade_step {
 
 struct upgrade_plan {
     enum upgrade_course course;
+    uint64_t version;
     int primary;
     /* Sets of hosts. */
     unsigned linked, spare, copied;
@@ -67,8 +113,8 @@ struct upgrade_plan {
 /* Makes the plan from the servers of f. Returns false after it has appended a line for each obstacle. */
 bool upgrade_plan_make(const struct init_facts *f, const struct upgrade_request *r,
                        struct upgrade_plan *p, struct strbuf *why) MUST_CHECK;
-/* Returns the step of the script `setup` that does it, or NULL. */
-const char *upgrade_plan_action(enum upgrade_step_kind kind);
+/* Returns the row of that step (borrowed). */
+const struct upgrade_step_rule *upgrade_plan_rule(enum upgrade_step_kind kind);
 /* Appends where the step runs and what it does, as a part of one line. */
 void upgrade_plan_title(const struct init_facts *f, struct upgrade_step step, struct strbuf *b);
 /* Appends the plan, and what it means for clients. `losses` has the rehearsal's lines. */
