@@ -13,11 +13,24 @@ BEGIN {
         exit 0;
     }
 }
-use Machines qw(@hosts as_root sql succeeds wait_well);
+use Machines qw(@hosts as_root read_file sql succeeds wait_well);
+use Writer qw(build_writer);
 
-our @EXPORT_OK = qw(set_up versions);
+our @EXPORT_OK = qw(install_writer set_up versions);
 
 sub versions { return join ' ', map { sql($_, q(SELECT current_setting('server_version_num')::int / 10000)) } @hosts }
+
+# Builds the library of Writer.pm for both versions, and installs it on all hosts.
+sub install_writer
+{
+    my ($old) = @_;
+    my %headers = ($old => '', 18 => "$ENV{HOSTS_LAYER}/../18");
+    for my $major (keys %headers) {
+        build_writer("$headers{$major}/usr/include/postgresql/$major/server", '/run/writer.so');
+        as_root($_, "cat >/usr/lib/postgresql/$major/lib/writer.so", read_file('/run/writer.so')) for @hosts;
+    }
+    return;
+}
 
 # Makes a cluster of three members with the table of MachineLoad.pm. Returns its major version.
 sub set_up

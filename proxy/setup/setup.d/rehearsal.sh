@@ -1,15 +1,25 @@
 # The rehearsal of a major upgrade on one host, beside the running server. Each obstacle is reported as a problem, and the work goes on.
 # shellcheck shell=bash
 
-readonly UPGRADE_ROOM_KB=131072 SCHEMA_ERRORS_MAX=20
+readonly UPGRADE_ROOM_KB=131072 SCHEMA_ERRORS_MAX=20 SAMPLE_OBJECTS=2000
 
 readonly UPGRADE_LOSSES="
 SELECT 'the logical slot ' || slot_name || '; its consumer must copy the data again' FROM pg_replication_slots
     WHERE slot_type = 'logical' AND current_setting('server_version_num')::int < 170000
-UNION ALL SELECT 'the position of the subscription ' || subname || ', which is disabled' FROM pg_subscription
-    WHERE current_setting('server_version_num')::int < 170000
+UNION ALL SELECT 'the enabled state of the subscription ' || subname || ', but none of its rows; enable it afterwards' FROM pg_subscription
+    WHERE subenabled AND current_setting('server_version_num')::int < 170000
+UNION ALL SELECT 'WAL archiving, until you run stanza-upgrade of pgBackRest afterwards'
+    WHERE current_setting('archive_mode') <> 'off' AND current_setting('archive_command') ~ 'pgbackrest'
 UNION ALL SELECT 'the WAL of the slot ' || slot_name || '; its consumer needs a new base backup' FROM pg_replication_slots
     WHERE slot_type = 'physical' AND NOT temporary AND slot_name !~ '^tanist_'"
+
+# Large objects, the statements that pg_upgrade needs for them, and the tables with the kilobytes that a rough ANALYZE reads.
+readonly DATABASE_SIZES="
+SELECT concat_ws(' ', objects, statements + comments + labels, tables, sampled_kb) FROM
+    (SELECT count(*) objects, 2 * count(*) + coalesce(sum(cardinality(lomacl)), 0) statements FROM pg_largeobject_metadata) o,
+    (SELECT count(*) comments FROM pg_description WHERE classoid = 'pg_largeobject'::regclass) c,
+    (SELECT count(*) labels FROM pg_seclabel WHERE classoid = 'pg_largeobject'::regclass) l,
+    (SELECT count(*) tables, 8 * sum(least(relpages, 300)) sampled_kb FROM pg_class WHERE relkind IN ('r', 'm')) t"
 
 # Keeps the settings of the command for the time when this host changes.
 store_settings() {
@@ -19,6 +29,19 @@ store_settings() {
         value=${line#*=} && value=${value//\\/\\\\}
         printf "%s = '%s'\n" "${line%%=*}" "${value//\'/\'\'}"
     done < <(words_of set) | write_file "$state/settings"
+}
+
+# A drop-in may name the old version's programs, so only the operator can copy it.
+check_unit() {
+    local old_unit=postgresql@$old_major-$cluster_name new_unit=postgresql@$new_major-$cluster_name old_files new_files file copy
+    under_systemd || return 0
+    old_files=$(systemctl show -p FragmentPath -p DropInPaths --value "$old_unit")
+    new_files=$(systemctl show -p FragmentPath -p DropInPaths --value "$new_unit")
+    for file in $old_files; do
+        copy=${file/"$old_unit"/"$new_unit"}
+        [[ $copy == "$file" || ${new_files//$'\n'/ }' ' == *"/$new_unit${copy#*"$new_unit"} "* ]] ||
+            say problem "$file on ${given[HOST]} would not apply to version $new_major. Copy it to $copy, or make that file empty, and run systemctl daemon-reload"
+    done
 }
 
 check_host_for_upgrade() {
@@ -75,10 +98,14 @@ with_old_paths() {
 
 # Fails if the new version does not start with this host's settings, rules and certificates.
 try_configuration() {
-    local name path
+    local name path errors line
     if ! start_scratch; then
-        say problem "version $new_major does not start on ${given[HOST]}. Correct the old configuration: $(sed -nE 's/.tanist-hidden//g
-            /starting PostgreSQL|listening on|is shut down/d; s/.*(LOG|FATAL|CONTEXT): +(.*)/\2;/p' "$state/scratch.log" | with_old_paths)"
+        errors=$(awk '/starting PostgreSQL|listening on|is shut down/ { next } { gsub(/.tanist-hidden/, "") }
+            sub(/.*(LOG|FATAL): +/, "") && !(n && /contains errors$/) { printf "%s%s", n++ ? "\n" : "", $0 }
+            sub(/.*CONTEXT: +/, "") { printf "; %s", $0 }' "$state/scratch.log" | with_old_paths)
+        while IFS= read -r line; do
+            say_whole problem "version $new_major does not start on ${given[HOST]}. Correct the old configuration: $line"
+        done <<<"$errors"
         return 1
     fi
     halt INT
@@ -107,17 +134,22 @@ read_initdb_choices() {
 
 # pg_upgrade --check does not load the schema, which is where most upgrades fail.
 try_schema() {
-    local socket=$1 options line
+    local socket=$1 options line contents=(--schema-only)
+    ((new_major < 18)) || contents=(--no-data --statistics)
     session_options "$old_major"
     options="$REPLY -c default_transaction_read_only=off"
     start_scratch "hba_file=$state/trust" || fail 1 "the scratch server on ${given[HOST]} does not start: $(tail -n 3 "$state/scratch.log")"
-    PGOPTIONS=$options "$bin/pg_dumpall" -w -h "$socket" -p "${given[PORT]}" --schema-only --quote-all-identifiers --lock-wait-timeout=60s \
+    PGOPTIONS=$options "$bin/pg_dumpall" -w -h "$socket" -p "${given[PORT]}" "${contents[@]}" --quote-all-identifiers --lock-wait-timeout=60s \
         --no-{tablespaces,subscriptions,role-passwords} 2>"$state/dump.log" |
         PGOPTIONS=$options LC_ALL=C "$bin/psql" -Xqb -v VERBOSITY=terse -h "$state" -p "${given[PORT]}" -U "$(<"$state/superuser")" postgres \
             >/dev/null 2>"$state/schema.log" || say problem "the schema cannot be copied: $(tail -qn 2 "$state"/{dump,schema}.log)"
     halt INT
     while IFS= read -r line; do
-        say problem "version $new_major refuses $line. Change or drop that first"
+        if [[ $line == *'"pg_attver"' ]]; then
+            say problem "version $new_major on ${given[HOST]} is older than the old version's minor release, and refuses its column option pg_attver. Install the newest minor release of $new_major on every host"
+        else
+            say problem "version $new_major refuses $line. Change or drop that first"
+        fi
     done < <(awk -v most="$SCHEMA_ERRORS_MAX" 'sub(/^ERROR: +/, "") { sub(/ at character [0-9]+$/, ""); error = $0 }
         sub(/^STATEMENT: +/, "") && error !~ /^role .* already exists/ && !(n && /OWNER TO|^(GRANT|REVOKE|COMMENT)/) && !seen[error]++ && n++ < most {
             sub(/( AS|;| \()$/, ""); print substr($0, 1, 150) ": " error }' "$state/schema.log")
@@ -132,8 +164,45 @@ check_ways_to_replicas() {
     done
 }
 
+# Reports what the time of the hold grows with, apart from the schema. Sets `object_statements`.
+survey_databases() {
+    local database text line n objects=0 tables=0 sampled_kb=0 files copied_kb
+    object_statements=0
+    list_databases
+    for database in "${databases[@]#* }"; do
+        text=$(own_sql "$DATABASE_SIZES" "$database")
+        read -r -a n <<<"$text"
+        objects=$((objects + n[0])) object_statements=$((object_statements + n[1])) tables=$((tables + n[2])) sampled_kb=$((sampled_kb + n[3]))
+        ((major < 17)) || continue
+        text=$(own_sql "$UNFINISHED_COPIES" "$database")
+        while IFS= read -r line; do [[ ! $line ]] || say problem "$line"; done <<<"$text"
+    done
+    files=$(find "$data/base/" "$data"/pg_tblspc/*/PG_"$major"_*/ -ignore_readdir_race -type f | wc -l)
+    copied_kb=$(du -ck "$data"/pg_{xact,multixact}/ | tail -n 1)
+    say large_objects "$objects"
+    say files "$files"
+    say status_kb "${copied_kb%%[!0-9]*}"
+    say tables "$tables"
+    say sampled_kb "$sampled_kb"
+}
+
+# A dump of the schema lacks the large objects, and pg_upgrade makes each by statements of its own. A sample gives their time on this host.
+time_large_objects() {
+    local began ended
+    ((object_statements > 0)) || return 0
+    start_scratch "hba_file=$state/trust" || fail 1 "the scratch server on ${given[HOST]} does not start: $(tail -n 3 "$state/scratch.log")"
+    began=${EPOCHREALTIME//[!0-9]/}
+    PGUSER=$(<"$state/superuser") own_sql "CREATE ROLE tanist_sample; BEGIN;
+        SELECT format('SELECT lo_create(%s)', i), format('ALTER LARGE OBJECT %s OWNER TO tanist_sample', i), CASE i % 200 WHEN 0 THEN 'COMMIT AND CHAIN' END
+        FROM generate_series(1, $SAMPLE_OBJECTS) i \\gexec" >/dev/null
+    ended=${EPOCHREALTIME//[!0-9]/}
+    halt INT
+    say large_objects_ms $(((ended > began ? ended - began : 0) * object_statements / (2 * SAMPLE_OBJECTS) / 1000))
+}
+
 rehearse_primary() {
     local socket=${pid_file[4]:-localhost} began works=yes
+    survey_databases
     own_sql "$UPGRADE_LOSSES" | sed 's/^/tanist: text=/'
     [[ $(own_sql "SELECT last_failed_time > coalesce(last_archived_time, '-infinity') FROM pg_stat_archiver") != t || $(setting archive_mode) == off ]] ||
         say problem "archiving fails on ${given[HOST]}, so the old version's last WAL would be lost. Read the server's log"
@@ -142,12 +211,13 @@ rehearse_primary() {
     echo 'local all all trust' >"$state/trust"
     new_data_directory "${choices[@]}"
     try_configuration || { works='' && : >"$config" && : >"$data/postgresql.auto.conf"; }
+    time_large_objects
     began=$SECONDS
     try_schema "$socket"
     say size_kb "$(du -sk "$data/" | cut -f 1)"
     new_data_directory "${choices[@]}"
     [[ $works ]] || : >"$data/postgresql.auto.conf"
-    run_pg_upgrade --check -p "${given[PORT]}" || say problem "pg_upgrade --check fails: $(pg_upgrade_error)"
+    run_pg_upgrade --check -p "${given[PORT]}" || say_whole problem "pg_upgrade --check fails: $(pg_upgrade_error)"
     say rehearsal_s $((SECONDS - began))
 }
 
@@ -161,6 +231,7 @@ upgrade_rehearse() {
     store_settings
     choose_places "$version"
     check_archive
+    check_unit
     check_host_for_upgrade
     copy_configuration
     if runs_as_primary; then

@@ -28,7 +28,10 @@ upgrade_begin() {
     begin_step prepared
     use_old
     runs || fail "$AGAIN" "the server on ${given[HOST]} has stopped"
-    if starts_as_primary; then write_file "$state/leads" </dev/null; fi
+    if starts_as_primary; then
+        record_names
+        write_file "$state/leads" </dev/null
+    fi
     set_stage begun
     own_sql CHECKPOINT
 }
@@ -53,20 +56,27 @@ stop_primary() {
     halt INT
 }
 
+# A server that is `alone` needs no proof, and has no replica to take over.
 upgrade_convert() {
+    local stopped_at subscriptions=0
     begin_step begun
     use_old
     read_control
     runs_as_primary && ! is_fenced || fail "$AGAIN" "${given[HOST]} is no longer the primary"
     expect_same_tablespaces
     own_sql "SELECT slot_name FROM pg_replication_slots WHERE slot_type = 'physical' AND NOT temporary" | write_file "$state/slots"
+    ((major >= 17)) || subscriptions=$(own_sql 'SELECT count(*) FROM pg_subscription')
+    rm -f "$state"/subscriptions-*
     set_stage stopped
     stop_primary
     read_control
+    stopped_at=$checkpoint
     say checkpoint "${control[Latest checkpoint location]}"
     # The unit's ExecStop would stop the server of pg_upgrade.
     if under_systemd; then await_unit; fi
+    ((subscriptions == 0)) || save_subscriptions
     run_pg_upgrade || fail 1 "pg_upgrade has failed: $(pg_upgrade_error)"
+    [[ $(words_of alone) ]] || prove_tables_unchanged "$stopped_at"
     set_stage converted
 }
 
@@ -137,6 +147,7 @@ upgrade_start_primary() {
     start_cluster
     own_sql "SELECT pg_create_physical_replication_slot(name, true) FROM unnest('{$(paste -sd , "$state/slots")}'::name[]) name
         WHERE name NOT IN (SELECT slot_name FROM pg_replication_slots)" >/dev/null
+    restore_subscriptions
     # Older versions keep no statistics, and would plan the first queries blindly.
     ((major >= 18)) || analyze_all '-c default_statistics_target=1'
     read_control
@@ -164,16 +175,39 @@ upgrade_start_replica() {
 
 # ---- Afterwards ----
 
+readonly OUTDATED_EXTENSIONS="
+SELECT string_agg(format('ALTER EXTENSION %I UPDATE;', name), ' ') FROM pg_available_extensions WHERE installed_version <> default_version"
+
+# Archiving gets 10 s to show that it works. pgBackRest refuses the WAL of a cluster that it does not know.
+try_archive() {
+    local command result='' stanza=STANZA end=$((SECONDS + 10))
+    command=$(own_sql "SELECT concat(current_setting('archive_command'), current_setting('archive_library', true)) WHERE current_setting('archive_mode') <> 'off'")
+    [[ $command ]] || return 0
+    if [[ $command == *pgbackrest* ]]; then
+        [[ ! $command =~ --stanza[=\ ]([[:alnum:]._-]+) ]] || stanza=${BASH_REMATCH[1]}
+        say todo "ARCHIVING FAILS until you set pg1-path=$data in pgBackRest's configuration on each upgraded host, and then run: sudo -u $(id -un) pgbackrest --stanza=$stanza stanza-upgrade"
+        return 0
+    fi
+    own_sql 'SELECT pg_switch_wal()' >/dev/null
+    while [[ ! $result ]] && ((SECONDS < end)); do
+        pause 0.1
+        result=$(own_sql "SELECT coalesce(last_archived_time, '-infinity') > coalesce(last_failed_time, '-infinity') FROM pg_stat_archiver
+            WHERE archived_count + failed_count > 0")
+    done
+    [[ $result == t ]] || say todo "archiving has not worked since the upgrade. Read the server's log, and correct archive_command"
+}
+
 upgrade_analyze() {
-    local name extensions
+    local database line text
     need_server
     runs_as_primary || return 0
     analyze_all ''
-    while IFS= read -r name; do
-        extensions=$(own_sql "SELECT string_agg(format('ALTER EXTENSION %I UPDATE;', name), ' ') FROM pg_available_extensions
-            WHERE installed_version <> default_version" "$name" 2>/dev/null) || continue
-        [[ ! $extensions ]] || say todo "in the database $name: $extensions"
-    done < <(own_sql 'SELECT datname FROM pg_database WHERE datallowconn')
+    list_databases
+    for database in "${databases[@]#* }"; do
+        text=$(own_sql "$OUTDATED_EXTENSIONS; $DISABLED_SUBSCRIPTIONS" "$database" 2>/dev/null) || text='check the extensions and subscriptions'
+        while IFS= read -r line; do [[ ! $line ]] || say_whole todo "in the database $database: $line"; done <<<"$text"
+    done
+    try_archive
 }
 
 # Leaves only the replica's own files, so that a rebuild can follow.
@@ -221,12 +255,18 @@ upgrade_back() {
     [[ ! $stage =~ ^(switched|emptied)$ ]] || fail "$REFUSED" "the new version has started on ${given[HOST]}. Run the command again, which goes on"
     [[ $stage != none ]] || return 0
     [[ $stage != converted ]] || set_stage stopped
+    [[ $stage != stopped || $(words_of alone) ]] || disable_changed_cluster
     remove_new_cluster
     rm -rf "${old_data:?}/$ARRIVING"{,-wal}
     [[ $stage == stopped ]] || return 0
     use_old
-    has_data || { mv "$data"/global/pg_control{.old,} && sync "$data/global"; }
-    [[ ! $(words_of held) ]] || start_cluster
+    if [[ ! -f $data/global/pg_control.unusable ]]; then
+        if ! has_data; then
+            mv "$data"/global/pg_control{.old,}
+            sync "$data/global"
+        fi
+        [[ ! $(words_of held) ]] || start_cluster
+    fi
     set_stage begun
 }
 

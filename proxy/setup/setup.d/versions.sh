@@ -7,6 +7,13 @@
 # words_of KIND: prints the rest of each line of TEXT that begins with that word.
 words_of() { sed -n "s/^$1 //p" <<<"${given[TEXT]}"; }
 
+# say_whole KEY TEXT: `say` cuts a long text off, so this gives it several lines.
+say_whole() {
+    local line lines
+    lines=$(fold -s -w 400 <<<"${2//$'\n'/ }")
+    while IFS= read -r line; do say "$1" "$line"; done <<<"$lines"
+}
+
 open_upgrade() {
     state=$HOME/.tanist-upgrade-${given[PORT]} stage=none
     [[ ! -f $state/stage ]] || stage=$(<"$state/stage")
@@ -31,15 +38,15 @@ begin_step() {
     [[ " $* " == *" $stage "* ]] || fail "$AGAIN" "another command has changed the upgrade on ${given[HOST]}"
 }
 
-# use_cluster MAJOR DATA
+# use_cluster MAJOR DATA CONFIGURATION
 use_cluster() {
     major=$1 data=$2 cluster=$1/$cluster_name bin=/usr/lib/postgresql/$1/bin server_options=()
-    config=$(debian_root)/$cluster/postgresql.conf
+    config=${3:-$(debian_root)/$cluster}/postgresql.conf
     [[ -f $config ]] || config+=.tanist-hidden
 }
 
-use_old() { use_cluster "$old_major" "$old_data"; }
-use_new() { use_cluster "$new_major" "$new_data"; }
+use_old() { use_cluster "$old_major" "$old_data" "${old_conf-}"; }
+use_new() { use_cluster "$new_major" "$new_data" "${new_conf-}"; }
 
 # ---- Places ----
 
@@ -68,8 +75,11 @@ choose_places() {
     for place in "$data"/* "$old_conf"/*; do
         [[ -L $place ]] || ! mountpoint -q "$place" || fail "$REFUSED" "$place on ${given[HOST]} is a mount point. Mount it elsewhere, and leave a link"
     done
-    [[ ! -f $new_conf/postgresql.conf ]] ||
-        fail "$REFUSED" "${given[HOST]} has a cluster $new_major/$cluster_name already. If it is unused, run there: pg_dropcluster --stop $new_major $cluster_name"
+    if [[ -f $new_conf/postgresql.conf ]]; then
+        say problem "${given[HOST]} has a cluster $new_major/$cluster_name already. If it is unused, run there: pg_dropcluster --stop $new_major $cluster_name"
+        # The problem prevents the upgrade. The rehearsal goes on beside that cluster, and finds the other obstacles.
+        new_conf+=.tanist-rehearsal new_data+=.tanist-rehearsal
+    fi
     list_new_places
     for place in "${places[@]}"; do
         [[ ! -e $place || ! $(ls -A "$place" 2>&1) ]] || fail "$REFUSED" "${given[HOST]} has files in $place, which the new version needs. Move them away"
@@ -209,6 +219,23 @@ private_options() {
     done
 }
 
+# linked_options MAJOR SETTING...: private_options for a server whose tables must stay as the linked replicas have them. No background worker
+# and no login trigger may run in it. linked.sh needs its WAL.
+linked_options() {
+    local triggers=()
+    (($1 < 17)) || triggers=(event_triggers=off)
+    private_options "hba_file=$state/trust" ssl=off max_worker_processes=0 "${triggers[@]}" "${@:2}"
+}
+
+old_server_options() { linked_options "$old_major" wal_keep_size=1TB; }
+
+# Sets `databases`, each as its OID and name.
+list_databases() {
+    local text
+    text=$(own_sql "SELECT oid || ' ' || datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2")
+    mapfile -t databases <<<"$text"
+}
+
 stop_private_server() { if runs && [[ ${pid_file[4]-} == "$state" ]]; then halt INT; fi; }
 
 # Starts the server as `node` would.
@@ -233,11 +260,10 @@ run_pg_upgrade() {
     session_options "$old_major"
     options="$REPLY -c synchronous_commit=off -c default_transaction_read_only=off"
     use_old
-    # The tables must stay as the linked replicas have them, so no background worker of an extension may run either.
-    private_options "hba_file=$state/trust" ssl=off max_worker_processes=0
+    old_server_options
     old=(-b "$bin" -d "$data" -o "$REPLY")
     use_new
-    private_options "hba_file=$state/trust" ssl=off archive_mode=off shared_buffers=128MB huge_pages=off
+    linked_options "$new_major" wal_keep_size=1GB archive_mode=off shared_buffers=128MB huge_pages=off
     (cd "$state" && PGOPTIONS=$options logged pg_upgrade.log "$bin/pg_upgrade" --link "${old[@]}" -D "$data" -O "$REPLY" -U "$(<superuser)" -j "$(nproc)" "$@" </dev/null)
 }
 

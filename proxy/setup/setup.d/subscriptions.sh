@@ -1,0 +1,50 @@
+# Subscriptions in a major upgrade. Before version 17, pg_upgrade forgets their tables and positions, and disables them. A subscription
+# that is enabled without its tables discards all changes, and reports no error. So the upgrade carries both, as later versions do.
+# shellcheck shell=bash
+
+readonly UNFINISHED_COPIES="
+SELECT format('the subscription %I in the database %I is still copying %s. Wait for the end of that', subname, current_database(), min(srrelid::regclass::text))
+    FROM pg_subscription_rel JOIN pg_subscription ON oid = srsubid WHERE srsubstate <> 'r' GROUP BY subname"
+
+readonly OWN_SUBSCRIPTIONS='pg_subscription s WHERE subdbid = (SELECT oid FROM pg_database WHERE datname = current_database())'
+readonly WITHOUT_TABLES='NOT EXISTS (SELECT FROM pg_subscription_rel WHERE srsubid = s.oid)'
+
+# Prints the statements for the new server, which can be repeated. Tables keep their OIDs, and subscriptions do not. ALTER SUBSCRIPTION
+# REFRESH cannot replace the INSERT: it needs an enabled subscription, whose worker would be first.
+readonly SUBSCRIPTION_STATES="
+SELECT format(\$\$SELECT pg_replication_origin_advance('pg_' || oid, %2\$L) FROM $OWN_SUBSCRIPTIONS AND subname = %1\$L AND NOT subenabled AND $WITHOUT_TABLES;
+    INSERT INTO pg_subscription_rel (srsubid, srrelid, srsubstate)
+        SELECT oid, unnest(%3\$L::oid[]), 'r' FROM $OWN_SUBSCRIPTIONS AND subname = %1\$L AND $WITHOUT_TABLES;\$\$,
+    subname, coalesce(pg_replication_origin_progress('pg_' || oid, false), '0/0'), ARRAY(SELECT srrelid FROM pg_subscription_rel WHERE srsubid = s.oid))
+FROM $OWN_SUBSCRIPTIONS"
+
+readonly DISABLED_SUBSCRIPTIONS="
+SELECT format(CASE WHEN $WITHOUT_TABLES THEN 'DO NOT ENABLE the subscription %I, which has no tables and would discard all changes. Create it anew'
+    ELSE 'ALTER SUBSCRIPTION %I ENABLE;' END, subname) FROM $OWN_SUBSCRIPTIONS AND NOT subenabled"
+
+# The positions are final only after the stop, so the old server runs once more, without workers.
+save_subscriptions() {
+    local database text
+    old_server_options
+    LC_ALL=C "$bin/pg_ctl" start -s -t 3600 -D "$data" -l "$state/private.log" -o "-b -p ${given[PORT]} $REPLY" </dev/null >/dev/null 2>&1 && runs ||
+        fail 1 "the old server on ${given[HOST]} does not start to show its subscriptions: $(tail -n 3 "$state/private.log")"
+    list_databases
+    for database in "${databases[@]}"; do
+        text=$(own_sql "$UNFINISHED_COPIES" "${database#* }")
+        [[ ! $text ]] || fail "$AGAIN" "${text%%$'\n'*}"
+        text=$(own_sql "$SUBSCRIPTION_STATES" "${database#* }")
+        [[ ! $text ]] || write_file "$state/subscriptions-${database%% *}" <<<"$text"
+    done
+    halt INT
+}
+
+# Databases keep their OIDs.
+restore_subscriptions() {
+    local database text
+    list_databases
+    for database in "${databases[@]}"; do
+        [[ -f $state/subscriptions-${database%% *} ]] || continue
+        text=$(<"$state/subscriptions-${database%% *}")
+        own_sql "$text" "${database#* }" >/dev/null
+    done
+}
