@@ -368,6 +368,12 @@ static void check_plain_listeners(const struct config *c)
                 "not: set tls in [listen] for clients with sslmode=require\n");
 }
 
+/* The texts are values of server_version. */
+static bool has_other_major(const char *a, const char *b)
+{
+    return strtol(a, NULL, 10) != strtol(b, NULL, 10);
+}
+
 /* Nodes of one cluster are copies of one system. */
 static int check_same_system(const struct table *t)
 {
@@ -378,9 +384,14 @@ static int check_same_system(const struct table *t)
             if (!a || !b || strcmp(table_get(t, row, 0), table_get(t, other, 0)) != 0 ||
                 strcmp(a, b) == 0)
                 continue;
-            fprintf(stderr,
-                    "error: nodes %s and %s of cluster %s are not copies of one system (%s, %s)\n",
-                    table_get(t, other, 1), table_get(t, row, 1), table_get(t, row, 0), b, a);
+            fprintf(
+                stderr,
+                "error: nodes %s and %s of cluster %s are not copies of one system (%s, %s)%s\n",
+                table_get(t, other, 1), table_get(t, row, 1), table_get(t, row, 0), b, a,
+                has_other_major(table_get(t, row, 4), table_get(t, other, 4))
+                    ? ". The one with the older version is the way back of a major upgrade, until "
+                      "you finish that"
+                    : "");
             bad++;
         }
     return bad;

@@ -54,6 +54,16 @@ static const char *unreadable_text(const struct cluster *c, int i, enum topo_unr
                                              : topo_unreadable_text(why);
 }
 
+/* A node that is down counts as it was last seen. */
+static bool awaits_major_upgrade(const struct cluster *c, const struct view_node *n)
+{
+    if (c->topo.writer < 0 || !n->seen || n->found)
+        return false;
+    const struct observation *primary = &c->view.nodes[c->topo.writer].obs;
+    return n->obs.role == ROLE_REPLICA &&
+           n->obs.server_version_num / 10000 < primary->server_version_num / 10000;
+}
+
 static void node_row(struct table *t, const struct cluster *c, int i)
 {
     const struct view_node *v = &c->view.nodes[i];
@@ -72,8 +82,11 @@ static void node_row(struct table *t, const struct cluster *c, int i)
     table_cell(t, health_verdict_name(v->health.verdict));
     table_cell_bool(t, why == READ_OK);
     /* One reason: why it does not serve, else why it is suspected, else nothing. */
-    if (why != READ_OK && v->health.verdict == HEALTH_OK && v->obs.role == ROLE_PRIMARY &&
-        v->patroni != PATRONI_ALLOWS)
+    if (awaits_major_upgrade(c, v))
+        table_cell(t, "has an older major version and is the way back of an upgrade: keep its "
+                      "data, or finish with tanist postgres upgrade");
+    else if (why != READ_OK && v->health.verdict == HEALTH_OK && v->obs.role == ROLE_PRIMARY &&
+             v->patroni != PATRONI_ALLOWS)
         table_cell(t, patroni_verdict_text(v->patroni));
     else if (why == READ_DRAINED && v->rolling)
         table_cell(t, "is drained for its restart by tanist roll");

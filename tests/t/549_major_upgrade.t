@@ -58,19 +58,27 @@ wait_commits(@loads);
 
 sub folders { return [ map { as_root($_, 'ls -A /etc/postgresql /srv/space; ls -dA ~postgres/.tanist* ~postgres/*/* 2>&1 || true') } @hosts ] }
 
+# apt makes such a cluster.
+as_root($_, 'pg_createcluster 18 main -- -N >/dev/null') for qw(pg1 pg2);
 my $before = folders();
 sql('pg2', 'CREATE VIEW checkpoints AS SELECT checkpoints_timed FROM pg_stat_bgwriter; CREATE EXTENSION old_snapshot', 'app');
-sql('pg1', 'ALTER SYSTEM SET vacuum_defer_cleanup_age = 0');
+my @gone = qw(vacuum_defer_cleanup_age old_snapshot_threshold promote_trigger_file force_parallel_mode db_user_namespace trace_recovery_messages);
+sql('pg1', join ';', map { "ALTER SYSTEM SET $_ = '" . sql('pg1', "SELECT setting FROM pg_settings WHERE name = '$_'") . "'" } @gone);
+my $unit = '/etc/systemd/system/postgresql@';
+as_root('pg2', "mkdir $unit$old-main.service.d; printf '[Service]\\nLimitNOFILE=4711\\n' >\$_/files.conf; systemctl daemon-reload");
 as_root('pg3', 'cd ~postgres; mkdir 18; mount -t tmpfs -o size=1m tmpfs 18');
 my ($code, $screen) = type('pg1', 'sudo tanist postgres upgrade 18');
 is($code, 4, 'the rehearsal refuses') or die "$screen\n";
 like($screen, $_, "one run reports $_")
-  for qr/refuses CREATE VIEW .*checkpoints/, qr/lacks the library old_snapshot/, qr/vacuum_defer_cleanup_age/, qr/has \d MB free/, qr/Add archive_command=/;
+  for qr/refuses CREATE VIEW .*checkpoints/, qr/lacks the library old_snapshot/, qr/has \d MB free/, qr/Add archive_command=/,
+  qr/12 has a cluster 18.main already/, qr/files\.conf on \S+ would not apply/, map {qr/"$_" in file \S+ line \d+$/m} @gone;
 as_root('pg3', 'cd ~postgres; umount 18; rmdir 18');
 is_deeply(folders(), $before, 'it leaves nothing behind');
 unlike(as_root($_, 'journalctl -u tanist'), qr/cluster\.hold/, "no client of $_ has waited") for @hosts;
 sql('pg2', 'DROP VIEW checkpoints; DROP EXTENSION old_snapshot', 'app');
-sql('pg1', 'ALTER SYSTEM RESET vacuum_defer_cleanup_age');
+sql('pg1', "ALTER SYSTEM RESET $_") for @gone;
+as_root($_, 'pg_dropcluster 18 main') for qw(pg1 pg2);
+as_root('pg2', "cp -r $unit$old-main.service.d ${unit}18-main.service.d; systemctl daemon-reload");
 
 # ---- The upgrade ----
 
@@ -88,12 +96,34 @@ wait_commits(@loads);
 like($screen, qr/ALTER EXTENSION pg_stat_statements UPDATE/, 'outdated extensions are named');
 is(sql('pg2', 'SELECT count(*), (SELECT count(*) FROM pg_stats_ext) FROM basket', 'app'), '7|1', 'unlogged rows and statistics are there');
 
+like($screen, qr/large objects: 1, which take/, 'the estimate includes the large objects');
+unlike($screen, qr/archiving has not worked/, 'the new archive works');
+like(as_root('pg2', 'cat /proc/$(head -1 ~postgres/18/main/postmaster.pid)/limits'), qr/open files +4711/, 'the copied drop-in applies');
+
+sub way_back_ok
+{
+    my ($when, @members) = @_;
+    for my $host (@members) {
+        ok(wait_until("$host names the way back", sub { as_root($host, 'tanist status') =~ s/\s+/ /gr =~ /way back of an? (major )?upgrade/ }), "$when, status on $host names the way back");
+    }
+    note as_root('pg1', 'tanist status');
+    my $check = (type('pg1', 'sudo tanist check --live'))[1];
+    like($check, qr/way back of a major upgrade/, 'and so does the check');
+    return unlike($check . as_root('pg1', 'tanist status'), qr/data\s+away/, 'neither gives its data up');
+}
+
+way_back_ok('between the commands', @hosts);
+stop_loads($loads[2], $reads);
+power($_ => 'pg3') for qw(off on);
+# The member on pg3 has not seen its server since then, and refers to the leader.
+way_back_ok('after a reboot', qw(pg1 pg2));
+
 interrupt('pg3', 'sudo tanist postgres upgrade 18', 'copy the primary');
 succeeds('pg3', 'sudo tanist postgres upgrade 18');
 is(versions(), '18 18 18', 'the second command finishes it');
 is(wait_well(@hosts), 'pg2', 'the cluster is well');
 like(succeeds('pg2', 'sudo tanist postgres upgrade 18'), qr/Nothing to do/, 'a third has nothing to do');
-stop_loads(@loads, $reads);
+stop_loads(@loads[ 0, 1 ]);
 unlike(read_file($_), qr/error|abort/i, 'no client has got an error') for '/run/reads.log', map {"$_->{dir}/script.log"} @loads;
 unlike(as_root('pg2', 'cat /var/log/postgresql/postgresql-18-main.log'), qr/"synchronous_standby_names" (removed|changed to ""$)/m, 'commits have always waited for a replica');
 

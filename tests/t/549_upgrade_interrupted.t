@@ -4,7 +4,7 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use MajorUpgrade qw(set_up versions);
-use Machines qw(@hosts as_root commands interrupt read_file sql succeeds type wait_until wait_well);
+use Machines qw(@hosts as_root commands interrupt power read_file sql succeeds type wait_until wait_well);
 use JSON::PP qw(decode_json);
 use MachineLoad qw(acknowledged missing start_load stop_loads wait_commits);
 use Test::More;
@@ -88,6 +88,8 @@ serves_ok("18 18 $old");
 
 # ---- The way back ----
 
+stop_loads(pop @loads);
+power($_ => 'pg3') for qw(off on);
 my ($recipe) = read_file('doc/major-upgrade.md') =~ /^## The way back(.*?)^## /ms;
 for my $line (commands($recipe)) {
     my ($command, $places) = split /\s+# on /, $line;
