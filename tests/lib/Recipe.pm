@@ -54,7 +54,7 @@ sub _run_line
     return ($self->{on}{$line} // die "the test does not know what to do for: $line\n")->() if $line =~ /^#/;
     my @nodes = $line =~ s/\s+# on (.*)// ? map { $self->_name($_) } $1 =~ /pg\d/g : ();
     $line =~ s/^sudo (?:-u \w+ )?//;
-    $line =~ s/\b(pg\d)\b/$self->_name($1)/ge;
+    $line =~ s/\b(pg\d)\b(?!-)/$self->_name($1)/ge;
     $line =~ s/host=10\.0\.0\.1(\d)/'host=127.0.0.1 port=' . $self->{cluster}->node($self->_name("pg$1"))->port/ge;
     $line =~ s{/usr/lib/postgresql/15/bin}{$TestEnv::server_bindir}g;
     $line =~ s/\Q$_\E/$self->{replace}{$_}/g for keys %{ $self->{replace} // {} };

@@ -1,4 +1,4 @@
-# With pgBackRest: a backup, two failovers, the runbook's restore to a point between them, and a switchover.
+# With pgBackRest: a backup, two failovers, the runbook's restores of a table and to a point between the failovers, and a switchover.
 use strict;
 use warnings;
 use FindBin;
@@ -55,6 +55,7 @@ sub fail_over
 
 $t->safe_psql('app', 'CREATE TABLE notes (id serial, note text)');
 note_down('before the backup');
+$t->safe_psql('app', 'CREATE TABLE orders (id serial PRIMARY KEY); INSERT INTO orders SELECT FROM generate_series(1, 100)');
 pgbackrest('pg1', 'backup');
 
 # The first primary dies with WAL that it could not archive.
@@ -74,10 +75,37 @@ my $primary = fail_over($second);
 note_down('third primary');
 poll_until(sub { !kept() });
 
-# ---- The recipe ----
-
 my @replicas = grep { $_ ne $primary } $c->names;
-my $recipe = Recipe->new('Restore to a point in time', tanist => $t, cluster => $c, nodes => { pg1 => $primary, pg2 => $replicas[0], pg3 => $replicas[1] },
+
+# ---- A table comes back, and the cluster goes on ----
+
+$t->safe_psql('app', 'INSERT INTO orders SELECT FROM generate_series(1, 20)');
+my $before_drop = $c->sql($primary, 'SELECT clock_timestamp()');
+$t->safe_psql('app', 'DROP TABLE orders');
+note_down('after the mistake');
+my ($all_notes, $mark, $copy) = (notes($primary), $t->log_offset, "$dir/restored");
+END { local $? = $?; system('pg_ctl', 'stop', '-s', '-m', 'immediate', '-D', $copy) if $copy && -e "$copy/postmaster.pid" }
+
+my $recipe = Recipe->new('Get a table back', tanist => $t, cluster => $c, nodes => { pg1 => $primary }, pgbackrest => sub { '--config=' . config($_[0]) },
+    replace => { '2026-11-21 14:05:00+00' => $before_drop, '/var/lib/postgresql/restored' => $copy,
+        'postgresql://app@10.0.0.11:6432/app' => $t->conninfo('app') =~ s/'//gr,
+        '--stanza=main --pg1-path' => '--config=' . config($replicas[0]) . ' --stanza=main --pg1-path' });
+$recipe->run_block for 1, 2;
+my ($isolation) = run_command([ 'psql', '-XAt', '-h', $copy, '-p', 5432, '-U', 'postgres', '-c', q(SELECT pg_is_in_recovery(), string_agg(setting, '')
+    FROM pg_settings WHERE name IN ('archive_mode', 'primary_conninfo', 'synchronous_standby_names', 'listen_addresses')) ]);
+is($isolation, 'f|off', 'the restored server neither archives, streams nor listens');
+$recipe->run_block for 3, 4;
+$recipe->done;
+is($t->safe_psql('app', 'INSERT INTO orders DEFAULT VALUES; SELECT count(*), max(id) > 120 FROM orders'), '121|t', 'the table has its rows and its sequence');
+is(notes($primary), $all_notes, 'no later commit is lost');
+is(join(' ', map { m{([^/]+)$} } glob "$dir/repo/archive/main/*/0000000[34].history $dir/repo/archive/main/*/00000004*"), '00000003.history',
+    'the archive has no timeline of the restored server');
+ok(!$t->find_event('failover.done', $mark), 'the primary has stayed');
+$r->whole($t, 'and the replicas stream');
+
+# ---- The whole cluster goes back ----
+
+$recipe = Recipe->new('Restore to a point in time', tanist => $t, cluster => $c, nodes => { pg1 => $primary, pg2 => $replicas[0], pg3 => $replicas[1] },
     replace => { '2026-11-21 14:05:00+00' => $point }, pgbackrest => sub { '--config=' . config($_[0]) });
 $recipe->run_block for 1, 2;
 $c->poll_sql($primary, 'SELECT NOT pg_is_in_recovery()');
@@ -89,6 +117,14 @@ $recipe->run_block;
 $recipe->done;
 $r->all_follow($t, $primary);
 $r->whole($t, 'the replicas stream');
+
+# The restart that is really due shows that tanist has read the settings after the reload.
+$c->sql($primary, 'ALTER SYSTEM SET max_files_per_process = 999');
+poll_until(sub { slurp_file($c->node($primary)->data_dir . '/postgresql.auto.conf') !~ /^recovery_target/m });
+$c->node($primary)->reload;
+my $status = poll_until(sub { ($t->cli('status'))[1] =~ /(waits for a restart.*max_files_per_process.*)/ && $1 });
+unlike($status, qr/recovery_target/, 'status waits for no restart because of the removed target');
+$c->sql($primary, 'ALTER SYSTEM RESET max_files_per_process');
 
 # ---- With the target that the restore has left, the node would promote itself again as a replica ----
 

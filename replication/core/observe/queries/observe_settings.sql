@@ -44,7 +44,9 @@ SELECT (pg_control_system()).system_identifier,
     current_setting('max_locks_per_transaction'), p.keepalive, p.defaults
 FROM (SELECT max(setting) FILTER (WHERE name = 'primary_conninfo') AS setting,
     -- PostgreSQL keeps the flag for a setting that was added to the files and taken out again.
-    string_agg(name, ', ') FILTER (WHERE CASE WHEN pending_restart AND source = 'default'
+    -- A primary ignores the recovery target that a restore has left, so no restart is due when that is removed.
+    string_agg(name, ', ') FILTER (WHERE CASE WHEN starts_with(name, 'recovery_target') AND NOT pg_is_in_recovery() THEN false
+        WHEN pending_restart AND source = 'default'
             AND has_function_privilege('pg_catalog.pg_show_all_file_settings()', 'execute')
         THEN EXISTS (SELECT FROM ts_stat(format('SELECT array_to_tsvector(ARRAY[name])
             FROM pg_show_all_file_settings() WHERE lower(name) = %L', name)))
