@@ -6,6 +6,7 @@
 #include <cmocka.h>
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "replication/base/attrs.h"
@@ -127,6 +128,64 @@ static void keeps_the_newest(void **state)
     assert_true(timeline_is_ancestor(&h, 100));
 }
 
+/* Parses "TIMELINE PARENT=END...", a side of a row of histories.txt. */
+static void parse_side(char *side, struct timeline_history *h)
+{
+    char *parents;
+    const uint32_t timeline = (uint32_t)strtoul(side, &parents, 10);
+    for (char *p = parents; *p; p++)
+        if (*p == ' ' || *p == '=')
+            *p = *p == ' ' ? '\n' : '\t';
+    assert_int_equal(parse(timeline, parents, h), 0);
+}
+
+static lsn_t end_of(const struct timeline_history *h, uint32_t timeline)
+{
+    lsn_t end;
+    return timeline_fork_point(h, timeline, &end) ? end : UINT64_MAX;
+}
+
+static void check_history_row(const char *row)
+{
+    char sides[2][128], shared[16], position[32], remark[16] = "";
+    struct timeline_history node, primary;
+    lsn_t fork = UINT64_MAX;
+    assert_true(sscanf(row, "%127[^|]|%127[^|]|%15s %31s %15s", sides[0], sides[1], shared,
+                       position, remark) >= 4);
+    parse_side(sides[0], &node);
+    parse_side(sides[1], &primary);
+    assert_true(strcmp(position, "none") == 0 || lsn_parse(position, &fork));
+    const uint32_t timeline = (uint32_t)strtoul(shared, NULL, 10);
+    const lsn_t ours = end_of(&node, timeline), theirs = end_of(&primary, timeline);
+    if (!timeline_is_ancestor(&node, timeline) || !timeline_is_ancestor(&primary, timeline) ||
+        (ours < theirs ? ours : theirs) != fork)
+        fail_msg("another fork: %s", row);
+    /* The number of a timeline does not tell twins apart. */
+    if (strcmp(remark, "twin") == 0)
+        return;
+    if (timeline_can_follow(&primary, node.timeline, fork) != (timeline == node.timeline) ||
+        (fork != UINT64_MAX && timeline_can_follow(&primary, node.timeline, fork + 1)))
+        fail_msg("another answer to whether the node can follow: %s", row);
+}
+
+/* tests/t/681_shell_decisions.t gives the same rows to find_fork of hooks/node. */
+static void agrees_with_the_shell(void **state)
+{
+    (void)state;
+    char row[512];
+    int rows = 0;
+    FILE *table = fopen("tests/unit/data/histories.txt", "r");
+    assert_non_null(table);
+    while (fgets(row, sizeof(row), table)) {
+        if (row[0] == '#' || row[0] == '\n')
+            continue;
+        check_history_row(row);
+        rows++;
+    }
+    fclose(table);
+    assert_true(rows > 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -136,6 +195,7 @@ int main(void)
         cmocka_unit_test(refuses_a_cut_file),
         cmocka_unit_test(refuses),
         cmocka_unit_test(keeps_the_newest),
+        cmocka_unit_test(agrees_with_the_shell),
     };
     return cmocka_run_group_tests_name("timeline", tests, NULL, NULL);
 }
