@@ -329,8 +329,8 @@ bench: all $(B)/bench_network ## throughput, CPU and memory beside pgbouncer (RO
 bench-failover: all ## how long writes stand still (RUNS=10 KINDS=kill,stop,switchover SYNC=off|quorum; MEMBERS=3: several tanists)
 	BENCH_MEMBERS=$(MEMBERS) BENCH_RUNS=$(RUNS) BENCH_KINDS=$(KINDS) BENCH_SYNC=$(SYNC) TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/bench/failover.pl
 
-bench-upgrade: all ## how long a major upgrade holds the writes, on hosts in containers (TABLES=100 MEGABYTES=50)
-	prove --timer -v tests/bench/upgrade.pl :: $(or $(TABLES),100) $(or $(MEGABYTES),50)
+bench-upgrade: all ## how long a major upgrade holds the writes, on hosts in containers (TABLES=100 MEGABYTES=50 OBJECTS=0)
+	prove --timer -v tests/bench/upgrade.pl :: $(or $(TABLES),100) $(or $(MEGABYTES),50) $(or $(OBJECTS),0)
 
 bench-site: all ## reads and writes of a tanist that is 30 ms from the primary
 	prove -I tests/lib --timer -v tests/bench/site.pl

@@ -45,6 +45,15 @@ ok(!-e "$u->{dir}/old/$_", "the changed cluster has no $_") for qw(global/pg_con
 $u = begun("writer.hook = '/old'");
 ok(($u->step('convert', 'alone yes'))[0], 'a server without replicas needs no proof');
 
+if (UpgradeSteps::major() < 17) {
+    $u = begun();
+    $u->sql(q(CREATE SUBSCRIPTION prices CONNECTION '' PUBLICATION prices WITH (connect = false);
+        INSERT INTO pg_subscription_rel SELECT oid, 'beat'::regclass, 'd' FROM pg_subscription));
+    like(($u->step('convert'))[1], qr/error=the subscription prices .* is still copying public\.beat/, 'an unfinished copy of a subscription fails the step');
+    $u->step('back', 'held yes');
+    is($u->sql('SHOW max_worker_processes'), 8, 'and the old server runs as usual again');
+}
+
 # The proof is the first to call find, whose stub removes the WAL.
 $u = begun();
 append_to_file("$libraries/find", "#!/bin/sh\nrm -f $u->{dir}/old/pg_wal/0*\nexec /usr/bin/find \"\$@\"\n");

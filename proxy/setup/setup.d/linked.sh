@@ -31,7 +31,9 @@ function field(name) {
 }
 END { print first ? first " " last " " before " " found : "" }'
 
+# The names in a database of the encoding SQL_ASCII may be invalid in UTF-8.
 readonly RELATION_NAMES="
+SET client_encoding = SQL_ASCII;
 SELECT format('%s/%s %s in the database %I', d.oid, pg_relation_filenode(c.oid), c.oid::regclass, datname) FROM pg_class c, pg_database d
     WHERE datname = current_database() AND (c.oid >= 16384 OR relname ~ '^pg_largeobject') AND pg_relation_filenode(c.oid) IS NOT NULL"
 

@@ -170,8 +170,11 @@ survey_databases() {
     object_statements=0
     list_databases
     for database in "${databases[@]#* }"; do
-        text=$(own_sql "$DATABASE_SIZES" "$database")
-        read -r -a n <<<"$text"
+        if ! text=$(own_sql "$DATABASE_SIZES" "$database" 2>&1); then
+            say problem "the database $database on ${given[HOST]} cannot be read: $text"
+            continue
+        fi
+        read -r -a n <<<"${text##*$'\n'}"
         objects=$((objects + n[0])) object_statements=$((object_statements + n[1])) tables=$((tables + n[2])) sampled_kb=$((sampled_kb + n[3]))
         ((major < 17)) || continue
         text=$(own_sql "$UNFINISHED_COPIES" "$database")

@@ -20,7 +20,7 @@ FROM $OWN_SUBSCRIPTIONS"
 
 readonly DISABLED_SUBSCRIPTIONS="
 SELECT format(CASE WHEN $WITHOUT_TABLES THEN 'DO NOT ENABLE the subscription %I, which has no tables and would discard all changes. Create it anew'
-    ELSE 'ALTER SUBSCRIPTION %I ENABLE;' END, subname) FROM $OWN_SUBSCRIPTIONS AND NOT subenabled"
+    ELSE 'ALTER SUBSCRIPTION %I ENABLE; -- unless you had disabled it' END, subname) FROM $OWN_SUBSCRIPTIONS AND NOT subenabled"
 
 # The positions are final only after the stop, so the old server runs once more, without workers.
 save_subscriptions() {
