@@ -30,7 +30,7 @@ for my $call ('write_file "$file" <<<new', 'edit_file "$file" new', 'put_file "$
 fails_and_leaves('the stage of an upgrade', 'state=$dir; fill_disk; set_stage switched', "old\n");
 
 # The disk fills between the change and its undoing.
-like(fails_and_leaves('pg_hba.conf', <<'END', "new\n"), qr/cannot be restored\. Remove line 1\n\z/, 'the error says what to do');
+like(fails_and_leaves('pg_hba.conf', <<'END', "new\n"), qr/cannot be restored\. Correct line 1\n\z/, 'the error says what to do');
 hba=$file given[HOST]=pg1
 hba_loads() { [[ $(<"$hba") == old ]] || { fill_disk; REPLY='line 1'; false; }; }
 replace_hba new

@@ -22,8 +22,11 @@ has_authorities() { [[ -f $1 ]] && ! grep -qvxFf "$1" <<<"${given[ETCD_CA]}"; }
 
 # add_authorities FILE
 add_authorities() {
-    has_authorities "$1" ||
-        put_file "$1" root 644 "$({ [[ ! -f $1 ]] || cat "$1" && echo "${given[ETCD_CA]}"; } | split_certificates | awk '!seen[$0]++' | tr '|' '\n')"
+    local text=''
+    ! has_authorities "$1" || return 0
+    [[ ! -f $1 ]] || text=$(<"$1")$'\n'
+    text=$(split_certificates <<<"$text${given[ETCD_CA]}" | awk '!seen[$0]++' | tr '|' '\n')
+    put_file "$1" root 644 "$text"
 }
 
 # Two authorities with one name would be taken for each other.
@@ -39,8 +42,10 @@ make_authority() {
 }
 
 read_authority() {
-    given[ETCD_CA]=$(cat "${given[DIR]}/etcd-ca.crt" 2>/dev/null) || true
-    given[ETCD_CA_KEY]=$(cat "${given[DIR]}/etcd-ca.key" 2>/dev/null) || true
+    local ca=${given[DIR]}/etcd-ca
+    given+=([ETCD_CA]='' [ETCD_CA_KEY]='')
+    [[ ! -r $ca.crt ]] || given[ETCD_CA]=$(cat "$ca.crt")
+    [[ ! -r $ca.key ]] || given[ETCD_CA_KEY]=$(cat "$ca.key")
 }
 
 look_at_own_authority() {

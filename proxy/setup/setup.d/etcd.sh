@@ -20,7 +20,7 @@ etcd_members() {
 
 etcd_unit() {
     local side
-    cat <<END
+    guarded 0 cat <<END
 # Written by tanist init. Only the owner of a certificate from $ETCD_KEYS/ca.crt can connect.
 [Service]
 Restart=always
@@ -53,7 +53,7 @@ etcd_has_no_keys() {
 # Sets `etcd`: none, unused, ours or foreign.
 judge_etcd() {
     local changes=(/etc/systemd/system/etcd.servic[e] /etc/systemd/system/etcd.service.d/*.conf)
-    if ! has_systemd || ! has_user etcd || ! systemctl cat etcd.service >/dev/null 2>&1; then
+    if ! has_systemd || ! has_user etcd || ! (systemctl cat etcd.service >/dev/null 2>&1); then
         etcd=none
     elif [[ -f $ETCD_UNIT ]]; then
         etcd=ours
@@ -73,7 +73,7 @@ etcd_has_started() { [[ -d $ETCD_DATA/member/wal ]] && etcd_listens; }
 runs_without_pre_vote() {
     local environment
     environment=/proc/$(systemctl show -p MainPID --value etcd.service)/environ
-    [[ -r $environment ]] && ! grep -qsz '^ETCD_PRE_VOTE=' "$environment"
+    [[ -r $environment ]] && ! command grep -qsz '^ETCD_PRE_VOTE=' "$environment"
 }
 
 look_at_etcd() {
@@ -91,7 +91,7 @@ expect_own_etcd() {
 }
 
 start_etcd() {
-    local host=${given[HOST]} end=$((SECONDS + 60))
+    local text host=${given[HOST]} end=$((SECONDS + 60))
     # The member is new to the cluster, so what the host has of an earlier one is void.
     [[ ! ${given[TEXT]} ]] || erase_etcd
     judge_etcd
@@ -107,7 +107,8 @@ start_etcd() {
         store_authority
         put_file "$ETCD_KEYS/ca.crt" root 644 "${given[ETCD_CA]}"
         put_file "$ETCD_KEYS/member.pem" etcd 600 "${given[ETCD_CERTIFICATE]}"$'\n'"${given[ETCD_KEY]}"
-        put_file "$ETCD_UNIT" root 644 "$(etcd_unit)"
+        text=$(etcd_unit)
+        put_file "$ETCD_UNIT" root 644 "$text"
         ;;
     esac
     systemctl daemon-reload
@@ -123,8 +124,10 @@ start_etcd() {
 
 # The restart ends when the member has joined the others again, so the next one can follow.
 turn_on_pre_vote() {
+    local text
     [[ -f $ETCD_UNIT ]] && runs_without_pre_vote || return 0
-    grep -qxF "$PRE_VOTE_LINE" "$ETCD_UNIT" || put_file "$ETCD_UNIT" root 644 "$(<"$ETCD_UNIT")"$'\n'"$PRE_VOTE_LINE"
+    text=$(<"$ETCD_UNIT")
+    grep -qxF "$PRE_VOTE_LINE" <<<"$text" || put_file "$ETCD_UNIT" root 644 "$text"$'\n'"$PRE_VOTE_LINE"
     systemctl daemon-reload
     systemctl restart etcd.service || fail 1 "etcd does not restart on ${given[HOST]}. Read journalctl -u etcd there"
 }

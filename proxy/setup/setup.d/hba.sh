@@ -10,9 +10,14 @@ find_hba() {
 }
 
 # Fails if the running server would not load the file; REPLY then says why. A hostssl line without TLS has an error, but is loaded.
+# A server that does not let its owner in cannot be asked. One that has answered before a change must also answer after it.
 hba_loads() {
     runs || return 0
-    REPLY=$(own_sql "SELECT 'line ' || line_number || coalesce(': ' || error, '') FROM pg_hba_file_rules WHERE type IS NULL LIMIT 1") || true
+    if REPLY=$(own_sql "SELECT 'line ' || line_number || coalesce(': ' || error, '') FROM pg_hba_file_rules WHERE type IS NULL LIMIT 1"); then
+        hba_was_checked=yes
+    elif [[ ${hba_was_checked-} ]]; then
+        REPLY='the failure of psql, which could not check the file'
+    fi
     [[ ! $REPLY ]]
 }
 
@@ -26,7 +31,7 @@ replace_hba() {
     trap '' HUP INT TERM
     edit_file "$hba" "$1"
     if ! hba_loads; then
-        (edit_file "$hba" "$before") || fail 1 "the server on ${given[HOST]} refuses a new line of $hba, which cannot be restored. Remove $REPLY"
+        (edit_file "$hba" "$before") || fail 1 "the server on ${given[HOST]} refuses a new line of $hba, which cannot be restored. Correct $REPLY"
         fail "$REFUSED" "the server on ${given[HOST]} refuses a new line of $hba, which stays as it was: $REPLY"
     fi
     if runs; then kill -HUP "$pid"; fi

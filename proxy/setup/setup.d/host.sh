@@ -26,7 +26,7 @@ look_at_host() {
 lacks_sudo_rule() {
     has_systemd && has_program sudo && [[ ! ${given[PG_CLUSTER_CONF_ROOT]} ]] || return 1
     unit=postgresql@${fact[major]-}-${fact[cluster]-}
-    [[ $unit =~ ^postgresql@[0-9]+-[[:alnum:]._-]+$ ]] && ! sudo -n -l -U postgres systemctl start "$unit" >/dev/null 2>&1
+    [[ $unit =~ ^postgresql@[0-9]+-[[:alnum:]._-]+$ ]] && ! (sudo -n -l -U postgres systemctl start "$unit" >/dev/null 2>&1)
 }
 
 add_sudo_rule() {

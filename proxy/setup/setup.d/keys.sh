@@ -102,5 +102,5 @@ copy_server_certificate() {
         fail "$REFUSED" "$dir has only one of server.crt and server.key. Bring the other, or move it away"
     put_file "$dir/server.key" "${given[OWNER]}" 600 "$key"
     put_file "$dir/.copied.crt" "${given[OWNER]}" 644 "${fact[certificate_text]//|/$'\n'}"
-    put_file "$dir/server.crt" "${given[OWNER]}" 644 "$(<"$dir/.copied.crt")"
+    put_file "$dir/server.crt" "${given[OWNER]}" 644 "${fact[certificate_text]//|/$'\n'}"
 }

@@ -41,14 +41,15 @@ halt_replica() {
 }
 
 drop_slots() {
-    local own="FROM pg_replication_slots WHERE slot_name ~ '^tanist_' AND slot_type = 'physical'" file
+    local own="FROM pg_replication_slots WHERE slot_name ~ '^tanist_' AND slot_type = 'physical'" file comments
     need_server
     await_sql "SELECT pg_drop_replication_slot(slot_name) $own AND NOT active; SELECT pg_terminate_backend(active_pid) $own AND active;
         SELECT count(*) = 0 $own" "keeps a slot of tanist"
     file=${config%/*}/start.conf
     # A cluster that was made for a copy has no note in that file.
     if [[ $cluster ]] && { grep -qs '^# tanist starts' "$file" || [[ -e $config.before-tanist ]]; }; then
-        edit_file "$file" "$(grep '^#' "$file" | grep -v '^# tanist starts')"$'\n\nauto'
+        comments=$(grep -s '^#' "$file" | grep -v '^# tanist starts') || true
+        edit_file "$file" "$comments"$'\n\nauto'
     fi
 }
 

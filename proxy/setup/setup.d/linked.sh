@@ -52,7 +52,7 @@ scan_wal() {
     printf -v start %X/%X $(($2 >> 32)) $(($2 & 0xFFFFFFFF))
     linked=$(find "$old_data/base/" "$old_data"/pg_tblspc/*/PG_"$old_major"_*/ -type f -links +1 -name '[0-9]*')
     # pg_waldump fails at the end of the WAL too, so the caller checks the last LSN.
-    found=$({ printf '%s\n' "$linked" && LC_ALL=C "$bin/pg_waldump" -p "$data/pg_wal" -t "$1" -s "$start" 2>/dev/null || true; } | awk "$WAL_SCAN")
+    found=$({ printf '%s\n' "$linked" && LC_ALL=C guarded 125 "$bin/pg_waldump" -p "$data/pg_wal" -t "$1" -s "$start" 2>/dev/null || true; } | awk "$WAL_SCAN")
     read -r first_lsn last_lsn lsn_before changed_file changing_record <<<"$found"
 }
 

@@ -25,7 +25,7 @@ list_archive_needs() {
     for word in "${words[@]}"; do
         [[ $word != /*%* ]] || { word=${word%%\%*} && word=${word%/*}; }
         if [[ $word != /* ]]; then
-            if [[ $word =~ ^[[:alpha:]][[:alnum:]._-]*$ && $(type -t "$word") == file ]]; then echo "program $word"; fi
+            if [[ $word =~ ^[[:alpha:]][[:alnum:]._-]*$ && $(type -at "$word") =~ ^(function.)?file ]]; then echo "program $word"; fi
         elif [[ $word/ == "$data"/* ]]; then
             continue
         elif [[ -d $word && -w $word ]]; then

@@ -34,7 +34,7 @@ own_sql() {
     local REPLY
     session_options "$major"
     printf '%s\n' "$1" | PGOPTIONS="$REPLY -c default_transaction_read_only=off" PGCLIENTENCODING=UTF8 PGCONNECT_TIMEOUT=10 LC_ALL=C \
-        PGDATABASE=${2:-postgres} "$bin/psql" -XAtqw -v ON_ERROR_STOP=1 -v VERBOSITY=terse -h "${pid_file[4]:-localhost}" -p "${given[PORT]}"
+        PGDATABASE=${2:-postgres} "$bin/psql" -XAtqw -v ON_ERROR_STOP=1 -v VERBOSITY=terse -h "${pid_file[4]:-localhost}" -p "${given[PORT]}" || return
 }
 
 run_sql() {
@@ -128,9 +128,10 @@ look_at_server() {
 starts_at_boot() { [[ $cluster ]] && ! grep -qsE '^[[:space:]]*(manual|disabled)' "${config%/*}/start.conf"; }
 
 end_start_at_boot() {
-    local file=${config%/*}/start.conf
+    local comments file=${config%/*}/start.conf
     starts_at_boot || return 0
-    edit_file "$file" "$(grep -s '^#' "$file")"$'\n\n# tanist starts this server, so that a former primary accepts no writes after a reboot.\nmanual'
+    comments=$(grep -s '^#' "$file") || true
+    edit_file "$file" "$comments"$'\n\n# tanist starts this server, so that a former primary accepts no writes after a reboot.\nmanual'
 }
 
 admit_tanist() {
@@ -149,7 +150,7 @@ lock_server() {
 
 expect_restart_works() {
     need_server
-    setting port >/dev/null || fail "$REFUSED" "the server on ${given[HOST]} would not start with $config. Correct what pg_file_settings shows"
+    (setting port >/dev/null) || fail "$REFUSED" "the server on ${given[HOST]} would not start with $config. Correct what pg_file_settings shows"
     hba_loads || fail "$REFUSED" "the server on ${given[HOST]} would not start with its pg_hba.conf. Correct $REPLY"
 }
 

@@ -23,12 +23,13 @@ SELECT concat_ws(' ', objects, statements + comments + labels, tables, sampled_k
 
 # Keeps the settings of the command for the time when this host changes.
 store_settings() {
-    local line value
+    local line value text=''
     [[ $(words_of set) || ! -f $state/settings || ! $(words_of keep) ]] || return 0
     while IFS= read -r line; do
         value=${line#*=} && value=${value//\\/\\\\}
-        printf "%s = '%s'\n" "${line%%=*}" "${value//\'/\'\'}"
-    done < <(words_of set) | write_file "$state/settings"
+        text+="${line%%=*} = '${value//\'/\'\'}'"$'\n'
+    done < <(words_of set)
+    write_file "$state/settings" <<<"${text%$'\n'}"
 }
 
 # A drop-in may name the old version's programs, so only the operator can copy it.
@@ -86,7 +87,7 @@ new_data_directory() {
 # start_scratch SETTING...
 start_scratch() {
     private_options "port=${given[PORT]}" archive_mode=off shared_buffers=128MB huge_pages=off fsync=off autovacuum=off "$@"
-    rm -f "$state/scratch.log"
+    rm -f "$state/scratch.log" || fail_to_write "$state/scratch.log" ''
     LC_ALL=C "$bin/pg_ctl" start -s -D "$data" -l "$state/scratch.log" -o "$REPLY" </dev/null >/dev/null 2>&1 && runs
 }
 
@@ -204,20 +205,22 @@ time_large_objects() {
 }
 
 rehearse_primary() {
-    local socket=${pid_file[4]:-localhost} began works=yes
+    local socket=${pid_file[4]:-localhost} began failing size works=yes
     survey_databases
     own_sql "$UPGRADE_LOSSES" | sed 's/^/tanist: text=/'
-    [[ $(own_sql "SELECT last_failed_time > coalesce(last_archived_time, '-infinity') FROM pg_stat_archiver") != t || $(setting archive_mode) == off ]] ||
+    failing=$(own_sql "SELECT last_failed_time > coalesce(last_archived_time, '-infinity') FROM pg_stat_archiver")
+    [[ $failing != t || $(setting archive_mode) == off ]] ||
         say problem "archiving fails on ${given[HOST]}, so the old version's last WAL would be lost. Read the server's log"
     check_ways_to_replicas
     read_initdb_choices
     echo 'local all all trust' >"$state/trust"
     new_data_directory "${choices[@]}"
-    try_configuration || { works='' && : >"$config" && : >"$data/postgresql.auto.conf"; }
+    try_configuration || { works=''; : >"$config"; : >"$data/postgresql.auto.conf"; }
     time_large_objects
     began=$SECONDS
     try_schema "$socket"
-    say size_kb "$(du -sk "$data/" | cut -f 1)"
+    size=$(du -sk "$data/" | cut -f 1)
+    say size_kb "$size"
     new_data_directory "${choices[@]}"
     [[ $works ]] || : >"$data/postgresql.auto.conf"
     run_pg_upgrade --check -p "${given[PORT]}" || say_whole problem "pg_upgrade --check fails: $(pg_upgrade_error)"

@@ -58,13 +58,14 @@ stop_primary() {
 
 # A server that is `alone` needs no proof, and has no replica to take over.
 upgrade_convert() {
-    local stopped_at subscriptions=0
+    local slots stopped_at subscriptions=0
     begin_step begun
     use_old
     read_control
     runs_as_primary && ! is_fenced || fail "$AGAIN" "${given[HOST]} is no longer the primary"
     expect_same_tablespaces
-    own_sql "SELECT slot_name FROM pg_replication_slots WHERE slot_type = 'physical' AND NOT temporary" | write_file "$state/slots"
+    slots=$(own_sql "SELECT slot_name FROM pg_replication_slots WHERE slot_type = 'physical' AND NOT temporary")
+    write_file "$state/slots" <<<"$slots"
     ((major >= 17)) || subscriptions=$(own_sql 'SELECT count(*) FROM pg_subscription')
     rm -f "$state"/subscriptions-*
     set_stage stopped
@@ -82,7 +83,7 @@ upgrade_convert() {
 
 # rsync compares only sizes, so the replica's files must be of the very checkpoint at which the primary has stopped.
 upgrade_stop() {
-    local wanted
+    local wanted checksum
     wanted=$(words_of checkpoint)
     begin_step begun
     use_old
@@ -94,7 +95,8 @@ upgrade_stop() {
     read_control
     [[ ${control[Latest checkpoint location]} == "$wanted" && ${control[Database cluster state]} == 'shut down in recovery' ]] ||
         fail 1 "${given[HOST]} has not stopped at the primary's last checkpoint"
-    cksum <"$data/global/pg_control" | write_file "$state/control"
+    checksum=$(cksum <"$data/global/pg_control")
+    write_file "$state/control" <<<"$checksum"
     if [[ $new_wal ]]; then ln -s "$new_wal" "$new_data/pg_wal"; else mkdir "$new_data/pg_wal"; fi
     cp -a "$data/pg_tblspc" "$new_data/"
     ln -sfn "$old_data" "$state/old"
@@ -103,10 +105,10 @@ upgrade_stop() {
 # send_folders PLACE FOLDER...: sends folders of the working directory to that place below the replica's old data directory.
 # The options are those of pg_upgrade's manual. A replica has no use for unlogged rows, and has its own settings and certificates.
 send_folders() {
-    {
-        printf "/$ARRIVING/%s\n" pg_wal pg_tblspc "${own[@]##*/}"
-        find "${@:2}" -name '[0-9]*_init' | sed -E 's|(.*)_init|/\1\n/\1.*\n/\1_fsm\n/\1_vm|'
-    } >"$state/excluded"
+    local excluded
+    excluded=$(printf "/$ARRIVING/%s\n" pg_wal pg_tblspc "${own[@]##*/}" &&
+        find "${@:2}" -name '[0-9]*_init' | sed -E 's|(.*)_init|/\1\n/\1.*\n/\1_fsm\n/\1_vm|')
+    write_file "$state/excluded" <<<"$excluded"
     # shellcheck disable=SC2016 # the replica's shell expands it
     as_tanist rsync --archive --delete --hard-links --size-only --no-inc-recursive --relative --no-owner --no-group \
         "--exclude-from=$state/excluded" -e "ssh -F '$state/ssh_config'" \
@@ -141,6 +143,7 @@ analyze_all() {
 # The new server writes to files that it shares with the old one, so there is no way back from here.
 upgrade_start_primary() {
     begin_step converted switched
+    [[ -f $state/leads ]] || fail "$AGAIN" "${given[HOST]} is not the primary of the upgrade"
     set_stage switched
     switch_clusters
     use_new
@@ -156,10 +159,11 @@ upgrade_start_primary() {
 
 upgrade_start_replica() {
     begin_step stopped switched
+    [[ ! -f $state/leads ]] || fail "$AGAIN" "${given[HOST]} is the primary of the upgrade"
     if [[ $stage == stopped ]]; then
         use_old
         ! runs && [[ $(cksum <"$data/global/pg_control") == "$(<"$state/control")" ]] ||
-            { set_stage begun && fail "$AGAIN" "the old server on ${given[HOST]} has run meanwhile, so it needs a new copy"; }
+            { set_stage begun; fail "$AGAIN" "the old server on ${given[HOST]} has run meanwhile, so it needs a new copy"; }
         use_new
         find "$old_data/$ARRIVING" -mindepth 1 -maxdepth 1 -exec mv -t "$data" {} +
         cp -a "$old_data/$ARRIVING-wal"/* "$data/pg_wal/"

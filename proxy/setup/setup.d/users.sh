@@ -2,8 +2,9 @@
 # a link there could lead to any file.
 # shellcheck shell=bash
 
+# A program that has not arrived whole would do nothing, and succeed.
 # shellcheck disable=SC2016 # the called shell expands it
-readonly READ_PROGRAM='eval "$(cat)"'
+readonly READ_PROGRAM='REPLY=$(cat) && [[ $REPLY == *"# end" ]] || exit 126; eval "$REPLY"'
 declare -A fact=()
 PATH+=:/usr/sbin:/sbin
 umask 077
@@ -14,12 +15,7 @@ program_of() {
     printf '%s\n' "$library"
     declare -p library given
     printf '%q ' "$@"
-}
-
-# pass_on STATUS: ends with the status of a call that has reported its error.
-pass_on() {
-    reported=yes
-    exit "$1"
+    echo '# end'
 }
 
 # run_as USER COMMAND...: a caller other than root stays who it is.
@@ -41,8 +37,7 @@ collect() {
     done <<<"$collected"
 }
 
-has_user() { id -u "$1" >/dev/null 2>&1; }
-has_program() { command -v "$1" >/dev/null; }
+has_user() { (id -u "$1" >/dev/null 2>&1); }
 has_postgres() { [[ ${given[PORT]} ]] && { ((EUID != 0)) || has_user postgres; }; }
 has_listener() { grep -qsE "$(printf ':%04X 0+:0000 0A ' "$((10#$1))")" /proc/net/tcp{,6}; }
 has_systemd() { [[ -d /run/systemd/system ]]; }
@@ -63,7 +58,7 @@ add_lines() {
     [[ -e $1 ]] || : >"$1"
     while IFS= read -r line; do
         if [[ ! $line || $'\n'$(<"$1")$'\n' == *$'\n'"$line"$'\n'* ]]; then continue; fi
-        [[ ! $(tail -c 1 "$1") ]] || line=$'\n'$line
+        [[ ! $(guarded 0 tail -c 1 "$1") ]] || line=$'\n'$line
         printf '%s\n' "$line" >>"$1"
     done <<<"$2"
     sync "$1" "${1%/*}"

@@ -21,13 +21,15 @@ open_upgrade() {
     [[ ! -f $state/places ]] || . "$state/places"
 }
 
-set_stage() { write_file "$state/stage" <<<"$1" && stage=$1; }
+set_stage() {
+    write_file "$state/stage" <<<"$1"
+    stage=$1
+}
 
 # The programs of a step inherit the lock, so it also waits for those of a command that was killed.
 lock_upgrade() {
     open_upgrade
-    mkdir -p "$state"
-    exec {lock}>"$state/lock"
+    mkdir -p "$state" && exec {lock}>"$state/lock" || fail_to_write "$state/lock" ''
     flock -w "${1:-30}" "$lock" || return 1
     open_upgrade
 }
@@ -64,7 +66,7 @@ list_new_places() {
 
 # Only places that were empty are recorded, because remove_new_cluster relies on that.
 choose_places() {
-    local link place
+    local link place text
     old_major=$major new_major=$1 cluster_name=${cluster#*/} old_data=${data%/} old_conf=${config%/*} old_wal='' new_wal='' spaces=()
     new_data=$(place_beside "$old_data") new_conf=$(debian_root)/$new_major/$cluster_name
     [[ ! -L $data/pg_wal ]] || { old_wal=$(realpath "$data/pg_wal") && new_wal=$(place_beside "$old_wal"); }
@@ -84,7 +86,8 @@ choose_places() {
     for place in "${places[@]}"; do
         [[ ! -e $place || ! $(ls -A "$place" 2>&1) ]] || fail "$REFUSED" "${given[HOST]} has files in $place, which the new version needs. Move them away"
     done
-    declare -p {old,new}_{major,data,conf,wal} cluster_name spaces | sed 's/^declare /&-g /' | write_file "$state/places"
+    text=$(declare -p {old,new}_{major,data,conf,wal} cluster_name spaces | sed 's/^declare /&-g /')
+    write_file "$state/places" <<<"$text"
     set_stage prepared
     for place in "${places[@]}"; do
         make_folder "$place" 2>/dev/null && [[ -w $place ]] || fail "$REFUSED" "$(id -un) cannot make $place on ${given[HOST]}. Make it, with that owner"
@@ -159,7 +162,8 @@ copy_configuration() {
         write_file "$file" <<<"$text"
     done
     # A failover resets this one in postgresql.auto.conf.
-    grep -i '^restore_command ' "$state/settings" >>"$new_conf/postgresql.conf.tanist-hidden" || true
+    text=$(grep -i '^restore_command ' "$state/settings") || return 0
+    printf '%s\n' "$text" >>"$new_conf/postgresql.conf.tanist-hidden"
 }
 
 # Sets `own`. The old directory will be removed, so that includes what only looks like a folder of PostgreSQL.
@@ -171,15 +175,16 @@ list_carried_files() {
 
 # Links the certificates and logs of the old data directory into the new one, and gives that the settings of ALTER SYSTEM and of the command.
 carry_own_files() {
-    local path
+    local path text
     use_old
     list_carried_files
     for path in "${own[@]}"; do
         [[ ! ${path##*/} =~ ^(postmaster.opts|current_logfiles|postgresql.auto.conf)$ ]] || continue
         rm -rf "${new_data:?}/${path##*/}"
-        cp -al "$path" "$new_data/" 2>/dev/null || { rm -rf "${new_data:?}/${path##*/}" && cp -a "$path" "$new_data/"; }
+        cp -al "$path" "$new_data/" 2>/dev/null || copy_over "$new_data" "$path"
     done
-    { with_new_paths "$old_data/postgresql.auto.conf" && cat "$state/settings"; } | write_file "$new_data/postgresql.auto.conf"
+    text=$(with_new_paths "$old_data/postgresql.auto.conf" && cat "$state/settings")
+    write_file "$new_data/postgresql.auto.conf" <<<"$text"
     use_new
 }
 
@@ -276,9 +281,11 @@ pg_upgrade_error() {
 
 # as_tanist COMMAND...: runs it with tanist's key for the other hosts, which is never stored here.
 as_tanist() {
-    printf '%s\n' "${given[KNOWN_HOSTS]}" >"$state/known_hosts"
-    printf '%s\n' "UserKnownHostsFile \"$state/known_hosts\"" 'BatchMode yes' 'IdentitiesOnly no' 'ConnectTimeout 10' 'ServerAliveInterval 10' \
-        "${given[SSH_CONFIG]}" 'Host *' 'Include /etc/ssh/ssh_config' >"$state/ssh_config"
+    local text
+    write_file "$state/known_hosts" <<<"${given[KNOWN_HOSTS]}" || return
+    printf -v text '%s\n' "UserKnownHostsFile \"$state/known_hosts\"" 'BatchMode yes' 'IdentitiesOnly no' 'ConnectTimeout 10' 'ServerAliveInterval 10' \
+        "${given[SSH_CONFIG]}" 'Host *' 'Include /etc/ssh/ssh_config'
+    write_file "$state/ssh_config" <<<"$text" || return
     # shellcheck disable=SC2016 # the called shell expands it
     printf '%s\n' "${given[PRIVATE_KEY]}" | ssh-agent sh -c 'ssh-add -q - && exec "$@"' sh "$@" {lock}>&-
 }

@@ -46,7 +46,7 @@ action_status() {
 action_check() {
     local tool
     for tool in "$bin"/{postgres,psql,pg_ctl,pg_isready,pg_rewind,pg_waldump,pg_basebackup,initdb} flock setsid awk find xargs; do
-        command -v "$tool" >/dev/null || fail "$REFUSED" "$tool is missing on the node. Install it"
+        has_program "$tool" || fail "$REFUSED" "$tool is missing on the node. Install it"
     done
     action_status
     runs || expect_silence
@@ -226,7 +226,7 @@ give_up_data() {
 }
 
 replace_data() {
-    local suffix
+    local suffix plan
     runs || expect_silence
     list_places
     list_mounts
@@ -249,7 +249,8 @@ replace_data() {
         write_places "$work/moving-out" "$suffix"
         swap_inside
     else
-        printf '%s\n' "$suffix" "${places[@]}" | write_file "$work/swapping"
+        printf -v plan '%s\n' "$suffix" "${places[@]}"
+        write_file "$work/swapping" <<<"${plan%$'\n'}"
         swap
     fi
 }

@@ -54,7 +54,7 @@ archive_now() {
 # keep_file NAME FOLDER. It is a copy, because PostgreSQL overwrites the files that it recycles.
 keep_file() {
     mkdir -p "$2/archive_status"
-    cp --reflink=auto "$data/pg_wal/$1" "$2/$1.tmp" || { rm -f "$2/$1.tmp" && fail 1 "WAL that waits for the archive cannot be copied to $2"; }
+    cp --reflink=auto "$data/pg_wal/$1" "$2/$1.tmp" || { rm -f "$2/$1.tmp"; fail 1 "WAL that waits for the archive cannot be copied to $2"; }
     sync "$2/$1.tmp"
     mv -f "$2/$1.tmp" "$2/$1"
     : >"$2/archive_status/$1.ready"
@@ -113,16 +113,18 @@ archive_loop() {
 
 # Starts that archiver in a session of its own, unless one runs.
 archive_kept() {
-    local waiting=("$work"/unarchived-*/archive_status/*.ready)
+    local program waiting=("$work"/unarchived-*/archive_status/*.ready)
     ((${#waiting[@]} > 0)) && runs || return 0
     read_control
     name_kept
-    {
-        echo 'shopt -s nullglob'
+    # That archiver tries again after each failure, so no failure ends it.
+    program=$(
+        echo 'shopt -s nullglob; guarded() { "${@:2}"; }'
         declare -p data work kept bin config server_options ARCHIVE_PAUSE_MAX ARCHIVE_FAILURES_MAX
         declare -f is_server runs setting list_ready archive_file archive_loop
         echo archive_loop
-    } | write_file "$work/archive"
+    )
+    write_file "$work/archive" <<<"$program"
     setsid -f flock -o -w 5 "$work/archive.lock" bash "$work/archive" </dev/null >/dev/null 2>&1 {lock}>&-
 }
 
@@ -141,7 +143,7 @@ warn_of_archive_command() {
     local command words word path folder copies='^(test|\[|cp|cat|dd|gzip|install|lz4|rsync|xz|zstd)$'
     [[ $(setting archive_mode) != off ]] && command=$(setting archive_command) && [[ $command ]] || return 0
     read -r -a words <<<"${command//[\"\'<>;]/ }"
-    path=$(tr '\0' '\n' <"/proc/$pid/environ" 2>/dev/null | sed -n 's/^PATH=//p') || true
+    path=$(command tr '\0' '\n' <"/proc/$pid/environ" 2>/dev/null | sed -n 's/^PATH=//p') || true
     if [[ ${words[0]-} =~ ^[[:alnum:]/][[:alnum:]/._-]*$ ]] &&
         ! (cd "$data" && PATH=$path:$PATH command -v "${words[0]}" >/dev/null); then
         say warning "as a primary it could not archive WAL: the program ${words[0]} of archive_command is missing"

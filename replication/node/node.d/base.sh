@@ -15,13 +15,20 @@ server_options=()
 
 say() {
     local value=${2//$'\n'/ }
-    printf 'tanist: %s=%s\n' "$1" "${value:0:450}"
+    ((${#value} <= 450)) || { value=${value:0:446} && value="${value% *} ..."; }
+    printf 'tanist: %s=%s\n' "$1" "$value"
 }
 
 # fail STATUS TEXT
 fail() {
     say error "$2"
     reported=yes
+    exit "$1"
+}
+
+# pass_on STATUS: ends with the status of another shell. That has reported its error, unless it could not start or was killed.
+pass_on() {
+    (($1 > 125)) || reported=yes
     exit "$1"
 }
 
@@ -69,6 +76,48 @@ fail_to_write() {
 
 # write_file FILE: the standard input, all of it or nothing, durably.
 write_file() { cat >"$1.tmp" && sync "$1.tmp" && mv -f "$1.tmp" "$1" && sync "${1%/*}" || fail_to_write "$1" "$1.tmp"; }
+
+# ---- Programs whose failure would pass for an answer ----
+
+# bash ignores the status of a program in a condition, in $(...) as an argument, and in <(...). An empty output would then be taken for the
+# answer. So these programs run through `guarded`, which ends the whole script by a signal. `command NAME` runs one without that guard.
+trap 'fail 1 "${given[ACTION]-} has stopped${given[HOST]:+ on ${given[HOST]}}, because a program failed; the log has its messages"' USR1
+
+# end_script PROGRAM STATUS: works also in a subshell.
+end_script() {
+    echo "$1 failed with status $2" >&2 || true
+    kill -USR1 $$
+    exit 1
+}
+
+# guarded MAX COMMAND...: a status above MAX is a failure. SIGPIPE is none, and with a MAX of 125 neither is a program that is not installed.
+guarded() {
+    local status=0
+    command "${@:2}" || status=$?
+    ((status <= $1 || status == 141 || (status == 127 && $1 == 125))) || end_script "$2" "$status"
+    return "$status"
+}
+
+# guard MAX PROGRAM...
+guard() {
+    local name
+    for name in "${@:2}"; do eval "$name() { guarded $1 $name \"\$@\"; }"; done
+}
+
+guard 0 base64 cksum cut date df dirname fold nproc paste realpath sed sort stat tr wc
+guard 1 awk
+guard 125 cmp getent id mountpoint openssl sudo systemctl timeout
+
+# The status 2 is an answer only where a file is missing, or is not for this user.
+grep() {
+    local word status=0
+    guarded 2 grep "$@" || status=$?
+    ((status == 2)) || return "$status"
+    for word in "$@"; do [[ $word != /* || -r $word ]] || return 2; done
+    end_script grep 2
+}
+
+has_program() { type -P "$1" >/dev/null; }
 
 # ---- Connection strings ----
 
@@ -156,7 +205,7 @@ log_in() {
 # query SQL CONNINFO [replication]
 query() {
     log_in "${@:2}"
-    PGPASSWORD=$secret LC_ALL=C "$bin/psql" -XAtqw -d "$login" -c "$1"
+    PGPASSWORD=$secret LC_ALL=C "$bin/psql" -XAtqw -d "$login" -c "$1" || return
 }
 
 sql() { query "$1" "${given[SOURCE]-}"; }

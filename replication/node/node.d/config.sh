@@ -182,6 +182,8 @@ named_files() {
         { gsub(/,/, " "); for (i = 1; i <= NF; i++) if ($i ~ /^@./) print substr($i, 2) }'
 }
 
+warn_of_named_file() { say warning "the primary's pg_$1.conf names $2. Copy it to the node"; }
+
 # bring_named_files KIND FOLDER TEXT: brings the files that those rules name and the node lacks, as far as they lie below the folder.
 bring_named_files() {
     local names i name there text
@@ -190,14 +192,17 @@ bring_named_files() {
         name=${names[i]#"$2"/}
         there="regexp_replace(current_setting('$1_file'), '[^/]*\$', '') || '$name'"
         if [[ ! $name =~ ^[[:alnum:]._][[:alnum:]/._-]*$ || $name == *..* ]]; then
-            (cd "$2" && [[ -e $name ]]) || say warning "the primary's pg_$1.conf names $name. Copy it to the node"
+            (cd "$2" && [[ -e $name ]]) || warn_of_named_file "$1" "$name"
         elif [[ $name == */ ]]; then
             mkdir -p "$2/$name"
-            mapfile -t -O "${#names[@]}" names < <(sql "SELECT '$name' || f FROM pg_ls_dir($there) f WHERE f LIKE '%.conf'")
+            text=$(sql "SELECT '$name' || f FROM pg_ls_dir($there) f WHERE f LIKE '%.conf'") || warn_of_named_file "$1" "$name"
+            [[ ! $text ]] || mapfile -t -O "${#names[@]}" names <<<"$text"
         elif text=$(primary_file "$there"); then
             mkdir -p "$(dirname "$2/$name")"
             [[ -e $2/$name ]] || write_file "$2/$name" <<<"$text"
             mapfile -t -O "${#names[@]}" names < <(named_files <<<"$text" | sed "s|^[^/]|$(dirname "$name")/&|")
+        else
+            warn_of_named_file "$1" "$name"
         fi
     done
 }

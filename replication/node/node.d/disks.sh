@@ -37,8 +37,9 @@ list_places_of_copy() {
 
 # write_places FILE WORD
 write_places() {
-    local i
-    { echo "$2" && for i in "${!places[@]}"; do echo "${links[i]}|${places[i]}"; done; } | write_file "$1"
+    local i text=$2
+    for i in "${!places[@]}"; do text+=$'\n'"${links[i]}|${places[i]}"; done
+    write_file "$1" <<<"$text"
 }
 
 # read_places FILE: leaves its word in REPLY.

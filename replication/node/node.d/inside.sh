@@ -45,7 +45,10 @@ move_in() {
     list_mounts
     for ((i = ${#places[@]} - 1; i >= 0; i--)); do
         path=$data/$1/${links[i]}
-        if [[ -L $path ]]; then ln -sfn "${places[i]}" "$path" && sync "${path%/*}"; fi
+        if [[ -L $path ]]; then
+            ln -sfn "${places[i]}" "$path"
+            sync "${path%/*}"
+        fi
         list_arrivals "$i" "$1"
         move_entries "${places[i]}"
         sync "${places[i]}"

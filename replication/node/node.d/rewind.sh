@@ -59,7 +59,7 @@ has_diverged() {
     local start
     printf -v start %X/%X $((fork >> 32)) $((fork & 0xFFFFFFFF))
     ((timeline != fork_timeline || checkpoint >= fork || replayed > fork)) ||
-        "$bin/pg_waldump" -p "$data/pg_wal" -t "$timeline" -s "$start" -n 1 >/dev/null 2>&1
+        (guarded 125 "$bin/pg_waldump" -p "$data/pg_wal" -t "$timeline" -s "$start" -n 1 >/dev/null 2>&1)
 }
 
 # A standby's control file names a new timeline only when a page or a restartpoint of it has been written, and pg_rewind believes
@@ -111,9 +111,10 @@ unbar() {
 # Crash recovery, without connections and without recycling WAL. A single-user server refuses standby.signal, so two settings keep a
 # postmaster from serving meanwhile.
 recover() {
-    local status=0
+    local settings status=0
     [[ ${control[Database cluster state]} != 'shut down' ]] || return 0
-    write_file "$data/postgresql.auto.conf" <<<"$(<"$data/postgresql.auto.conf")
+    settings=$(<"$data/postgresql.auto.conf")
+    write_file "$data/postgresql.auto.conf" <<<"$settings
 hba_file = '/tanist has not finished a rewind' $BARRED
 listen_addresses = '' $BARRED"
     rm -f "$data/standby.signal" "$data/recovery.signal"
@@ -140,7 +141,10 @@ keep_wal() {
     mkdir -p "$work/diverged.tmp" "$folder"
     list_segments $((fork / segment_bytes)) $((checkpoint / segment_bytes + 1))
     for path in "${segments[@]}" "$data"/pg_wal/*.history; do cp --reflink=auto "$path" "$work/diverged.tmp/"; done
-    for path in "$work"/diverged.tmp/*; do sync "$path" && mv -f "$path" "$folder/"; done
+    for path in "$work"/diverged.tmp/*; do
+        sync "$path"
+        mv -f "$path" "$folder/"
+    done
     rmdir "$work/diverged.tmp"
     sync "$folder" "$work"
     say wal_kept "$folder"
@@ -162,10 +166,11 @@ fetch_segment() {
 }
 
 # Tells this data directory from one that an operator has put in its place.
-identity() { stat -c '%i %W' "$data/global/pg_control" 2>/dev/null; }
+identity() { ! has_data || stat -c '%i %W' "$data/global/pg_control"; }
 
 # Saves what pg_rewind removes or overwrites: the node's own files, and the WAL before the fork, with which recovery will begin.
 save_for_rewind() {
+    local file
     rm -rf "$work/own" "$work/wal" "$work/rewind.log"
     mkdir "$work/own" "$work/wal"
     list_own_files
@@ -173,17 +178,19 @@ save_for_rewind() {
     list_segments "$1" $((fork / segment_bytes - 1))
     ((${#segments[@]} == 0)) || cp -l -t "$work/wal" "${segments[@]}" 2>/dev/null || cp -n -t "$work/wal" "${segments[@]}"
     find "$work/own" "$work/wal" "$work" -maxdepth 2 \( -type f -o -type d \) -exec sync {} +
-    write_file "$work/rewinding" <<<"$(identity)
+    file=$(identity)
+    write_file "$work/rewinding" <<<"$file
 $(</proc/sys/kernel/random/boot_id)"
 }
 
 # pg_rewind removes every file that would keep a server from starting, but leaves the directory's mode, which PostgreSQL refuses.
 # An interrupted pg_rewind cannot be repeated, so it has a session of its own, and finishes even if the caller gives up.
 run_pg_rewind() {
+    local program
     # That of PostgreSQL 13 makes a temporary table.
     log_in "${given[SOURCE]-}" writing
-    { echo 'set -o pipefail' && declare -p restore home data bin login fork segment_bytes && declare -f segment_of fetch_segment &&
-        echo 'fetch_segment "$@"'; } >"$work/fetch"
+    program=$(declare -p restore home data bin login fork segment_bytes && declare -f segment_of fetch_segment)
+    printf '%s\n' 'set -o pipefail' "$program" 'fetch_segment "$@"' >"$work/fetch"
     save_for_rewind "$1"
     chmod o+w "$data"
     write_file "$data/recovery.conf" <<<"$BARRED"
@@ -193,7 +200,7 @@ run_pg_rewind() {
     echo 'restore_command = '\''bash "$FETCH" %f'\' >"$data/postgresql.conf"
     FETCH=$work/fetch PGPASSWORD=$secret long_step rewind logged "$work/rewind.log" setsid -w "$bin/pg_rewind" \
         -D "$data" --source-server="$login" --progress --restore-target-wal --no-ensure-shutdown </dev/null || true
-    grep -v ' kB (.*) copied' "$work/rewind.log" >&2 || true
+    command grep -v ' kB (.*) copied' "$work/rewind.log" >&2 || true
     settle_rewind
 }
 

@@ -9,11 +9,11 @@ find_debian_cluster() {
     for file in "${given[PG_CLUSTER_CONF_ROOT]:-/etc/postgresql}"/*/*/postgresql.conf; do
         [[ $file =~ ([^/]+/[^/]+)/postgresql.conf$ ]] && name=${BASH_REMATCH[1]}
         postgres=("${given[BINDIR]:-/usr/lib/postgresql/${name%/*}/bin}/postgres" -D "${file%/*}")
-        place=$("${postgres[@]}" -C data_directory 2>/dev/null) || continue
+        place=$(guarded 125 "${postgres[@]}" -C data_directory 2>/dev/null) || continue
         if [[ $data ]]; then
             [[ $place == "$data" || $place -ef $data ]] || continue
         else
-            [[ $("${postgres[@]}" -C port) == "${given[PORT]}" ]] || continue
+            [[ $(guarded 125 "${postgres[@]}" -C port) == "${given[PORT]}" ]] || continue
         fi
         [[ ! $cluster ]] || fail "$REFUSED" "the clusters $cluster and $name both fit this node. Set DATADIR"
         cluster=$name config=$file bin=${postgres[0]%/*} REPLY=$place
@@ -93,7 +93,7 @@ make_work_folder() {
 }
 
 has_data() { [[ -f $data/global/pg_control ]]; }
-setting() { "$bin/postgres" -D "$data" -c "config_file=$config" "${server_options[@]}" -C "$1" 2>/dev/null; }
+setting() { guarded 125 "$bin/postgres" -D "$data" -c "config_file=$config" "${server_options[@]}" -C "$1" 2>/dev/null; }
 number_of() { REPLY=$((16#${1%/*} << 32 | 16#${1#*/})); }
 
 # Fills `control`, and sets `timeline`, and `checkpoint` and `replayed` as numbers. A promotion shows in the minimum recovery point first.
@@ -170,7 +170,7 @@ await_end() {
 # A wrong DATADIR, or a server in a container, would look like a server that has stopped.
 expect_silence() {
     local status=0
-    "$bin/pg_isready" -q -t 2 -h "${given[HOST]}" -p "${given[PORT]}" -U postgres -d postgres || status=$?
+    guarded 125 "$bin/pg_isready" -q -t 2 -h "${given[HOST]}" -p "${given[PORT]}" -U postgres -d postgres || status=$?
     ((status > 1)) || runs || fail "$REFUSED" "a server answers at port ${given[PORT]}, but none runs in $data. Check DATADIR"
 }
 
@@ -253,7 +253,7 @@ choose_manager() {
     [[ ! $cluster ]] || log=/var/log/postgresql/postgresql-${cluster/\//-}.log
     if [[ ${given[START]-} ]]; then
         manager=START starter=(sh -c "${given[START]}")
-    elif under_systemd && sudo -n -l systemctl start "$unit" >/dev/null 2>&1; then
+    elif under_systemd && (sudo -n -l systemctl start "$unit" >/dev/null 2>&1); then
         manager=systemd starter=(sudo -n systemctl start "$unit")
     elif [[ $cluster ]]; then
         manager=pg_ctlcluster starter=(pg_ctlcluster "${cluster%/*}" "${cluster#*/}" start)
