@@ -165,5 +165,15 @@ like($complaints, qr/\A1 .*\Q$_/s, $_)
     'the column items of SHOW LISTS has no description', 'SHOW LISTS has no column gone', 'there is no command SHOW GONE',
     'there is no pool/moved.h';
 
+# ---- lint-shell ----
+
+for my $line ('write_file "$f" <<<"$1" && stage=$1', 'works || { put_file "$f" root 600 "$old" && fail 1 x; }', "mv a b &&\n    sync .",
+    'own_sql "$q" | write_file "$f"', 'edit_file "$f" "$(grep x "$f")"', 'write_file "$f" < <(list)') {
+    put('script.sh', "# a comment\n$line\n");
+    like(lint('shell', 'script.sh'), qr/^1 script\.sh:2: /, 'a hidden failure: ' . $line =~ s/\s+/ /gr);
+}
+put('script.sh', qq(cp a b && sync b &&\n    mv b c || fail 1 x\n[[ -f \$f ]] || write_file "\$f" <<<"\$text"\n));
+is(lint('shell', 'script.sh'), '0 ', 'a list that ends in fail hides none');
+
 chdir $top or die "$top: $!\n";
 done_testing();
