@@ -64,7 +64,7 @@ $(PROGRAM_BIN) $(B)/classify_oracle: $(LIB)
 # The daemon with the switches of proxy/context/test_switches.h. It is never installed.
 $(B)/tanist-test: private TEST_LIBS += -Wl,--wrap=graph_add_row,--wrap=last_writes_announce,--wrap=last_writes_finish
 $(B)/tanist-test: private TEST_LIBS += -Wl,--wrap=positions_after,--wrap=cutoff_check,--wrap=commit_effect_local,--wrap=gate_judge
-$(B)/tanist-test: private TEST_LIBS += -Wl,--wrap=locked_relations_lock_sql
+$(B)/tanist-test: private TEST_LIBS += -Wl,--wrap=locked_relations_lock_sql,--wrap=txn_send_begin
 $(B)/tanist-test: private TEST_LIBS += $(call wraps,tests/switches/routing_switches.c tests/switches/test_switches.c)
 $(B)/tanist-test: $(call obj,proxy/main.c $(wildcard tests/switches/*.c)) $(LIB)
 	$(link-test)

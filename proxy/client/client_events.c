@@ -23,6 +23,7 @@
 #include "proxy/client/transaction/machine.h"
 #include "proxy/client/transaction/replica_locks.h"
 #include "proxy/client/recovery/commit_in_doubt.h"
+#include "proxy/client/recovery/owed_answers.h"
 #include "proxy/client/recovery/retry.h"
 #include "proxy/client/own/hangup.h"
 #include "proxy/client/state/kept_request.h"
@@ -206,7 +207,7 @@ static void lost(struct lease *l, struct server *s, const struct err *e, bool ab
     char why[ERR_TEXT_MAX];
     str_copy(why, sizeof(why), e->text);
     failed_runs_on_lost(c, s, e);
-    client_doubt_owed(s, &c->w->owed);
+    owed_answers_note(c, s);
     if (c->shared)
         shared_abandon(c);
     session_give_up(&c->session, why);

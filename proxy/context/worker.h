@@ -13,7 +13,6 @@
 #include "replication/publish/publish.h"
 #include "proxy/core/route/read_counts.h"
 #include "proxy/core/route/statements.h"
-#include "proxy/core/commit/doubt.h"
 #include "proxy/net/gather.h"
 #include "gates.h"
 #include "proxy.h"
@@ -95,7 +94,6 @@ struct worker {
 
     /* Owner: proxy/client. */
     struct worker_clients clients;
-    struct doubt_owed owed; /* by the server that is lost at this moment */
 
     /* Owner: proxy/admin. */
     struct control_gates control;

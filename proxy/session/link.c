@@ -130,7 +130,16 @@ void session_give_up(struct session *ss, const char *why)
 
 void session_reports_sent(struct session *ss)
 {
+    if (!ss->reported_before && ss->server->tx != TX_IDLE)
+        ss->reported_before = params_take(ss->reported);
     params_become(&ss->reported, ss->server->reports);
+}
+
+void session_undo_reports(struct session *ss)
+{
+    if (ss->reported_before)
+        params_become(&ss->reported, ss->reported_before);
+    params_become(&ss->reported_before, NULL);
 }
 
 void session_over(struct session *ss)

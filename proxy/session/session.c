@@ -346,6 +346,7 @@ void session_free(struct session *ss)
     session_set_unnamed(ss, NULL);
     params_unref(ss->params);
     params_unref(ss->reported);
+    params_become(&ss->reported_before, NULL);
     params_unref(ss->base);
     params_unref(ss->login_settings);
     ss->params = ss->reported = ss->base = ss->login_settings = NULL;

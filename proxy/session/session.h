@@ -45,6 +45,8 @@ static inline bool session_awaits(const struct session *ss)
 }
 /* Records that the client has received the settings that the linked connection has reported. */
 void session_reports_sent(struct session *ss);
+/* Records that it has received those from before its transaction again. */
+void session_undo_reports(struct session *ss);
 
 /* -- transactions and batches (transaction.c) -------------------------------------------------------------------------- */
 

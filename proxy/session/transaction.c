@@ -5,6 +5,7 @@
 
 #include "replication/base/bug.h"
 #include "proxy/core/session/batch.h"
+#include "proxy/pool/pool.h"
 #include "keepalive_sets.h"
 #include "named_settings.h"
 #include "session_private.h"
@@ -85,6 +86,8 @@ void session_transaction_ends(struct session *ss, bool on_replica)
     if (ss->tx_wrote && !on_replica)
         session_wrote(ss);
     ss->tx_wrote = ss->discards.unsettled = false;
+    if (UNLIKELY(ss->reported_before != NULL))
+        params_become(&ss->reported_before, NULL);
     if (UNLIKELY(ss->keepalive_sets != NULL))
         keepalive_sets_settle(ss);
 }

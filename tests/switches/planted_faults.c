@@ -1,8 +1,9 @@
-/* Faults of level `acknowledged` and of the gate that tests must find; TANIST_FAULT names one. The linker's --wrap
+/* Faults of level `acknowledged`, of the gate and of transactions that tests must find; TANIST_FAULT names one. The linker's --wrap
  * puts these functions in front of the product's, in tanist-test only. */
 #include <stdlib.h>
 #include <string.h>
 
+#include "proxy/client/transaction/machine.h"
 #include "proxy/core/route/positions.h"
 #include "proxy/core/route/cutoff.h"
 #include "proxy/core/route/gate.h"
@@ -55,6 +56,13 @@ void __wrap_last_writes_finish(struct last_writes *w, const struct slotset *slot
     __real_last_writes_finish(w, &before, before_at, unflushed);
     before = *slots;
     before_at = now;
+}
+
+/* "no-begin": a BEGIN that tanist has answered does not reach the server. */
+__typeof__(txn_send_begin) __real_txn_send_begin, __wrap_txn_send_begin;
+bool __wrap_txn_send_begin(struct client *c)
+{
+    return is_planted("no-begin") || __real_txn_send_begin(c);
 }
 
 /* "no-locks": the primary does not take the locks that a lent read has taken on its replica. */

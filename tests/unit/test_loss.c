@@ -36,15 +36,25 @@ enum {
     GUESSED = 1 << 19,
     /* The client has got an error in place of the answer. */
     SETUP_FAILED = 1 << 20,
-    CRASHES = 1 << 21
+    CRASHES = 1 << 21,
+    /* The transaction had failed before the batch. */
+    IN_FAILED = 1 << 22,
+    /* The client lacks answers to extended messages; or to some that tanist cannot give. */
+    OWED = 1 << 23,
+    OWED_MORE = 1 << 24
 };
 
 enum { READ = CLASS_READ, WRITE = CLASS_WRITE, BEGIN = CLASS_TX_BEGIN, COMMIT = CLASS_TX_COMMIT };
+enum { ROLLBACK = CLASS_TX_ROLLBACK };
 
-static enum loss_verdict judge(unsigned bits, unsigned how)
+static enum loss_verdict judge_block(unsigned first, unsigned bits, enum classify_block block,
+                                     unsigned how)
 {
     const struct batch b = {
         .bits = bits,
+        .each = bits,
+        .first = first,
+        .block = block,
         .facts = (bits & COMMIT ? BATCH_COMMITS : 0U) | (how & PARTIAL ? BATCH_PARTIAL : 0U) |
                  (how & FLUSHED ? BATCH_FLUSH : 0U) | (how & LOCKS ? FACT_LOCKS : 0U),
         .n_statements = how & SECOND ? 2 : 1,
@@ -60,7 +70,12 @@ static enum loss_verdict judge(unsigned bits, unsigned how)
     };
     return loss_judge(&(struct loss){
         .batch = &b,
-        .tx = how & (IN_TX | DEFERRED) ? 'T' : 'I',
+        .owes = how & OWED_MORE ? OWES_MORE
+                : how & OWED    ? OWES_COMMAND
+                                : OWES_READY,
+        .tx = how & IN_FAILED            ? 'E'
+              : how & (IN_TX | DEFERRED) ? 'T'
+                                         : 'I',
         .runs = how & OFTEN ? LOSS_RUNS_MAX : 0,
         .crashes = how & CRASHES,
         .deferred = how & DEFERRED,
@@ -71,6 +86,56 @@ static enum loss_verdict judge(unsigned bits, unsigned how)
         .changes = (how & LOCKS ? TOUCH_LOCKS : 0U) | (how & SETS ? TOUCH_SETTINGS : 0U) |
                    (how & GUESSED ? TOUCH_ANY : 0U),
     });
+}
+
+static enum loss_verdict judge(unsigned bits, unsigned how)
+{
+    return judge_block(bits, bits, bits & (COMMIT | ROLLBACK) ? BLOCK_ENDED : BLOCK_UNCHANGED, how);
+}
+
+/* A lost transaction ends as a failed one does on PostgreSQL. */
+static void test_ends(void **state)
+{
+    static const struct {
+        unsigned first, second;
+        enum classify_block block;
+        unsigned how;
+        enum loss_verdict verdict;
+    } rows[] = {
+        {ROLLBACK, 0, BLOCK_ENDED, IN_TX, LOSS_ROLLED_BACK},
+        {ROLLBACK, 0, BLOCK_ENDED, IN_TX | OWED, LOSS_ROLLED_BACK},
+        {ROLLBACK, 0, BLOCK_ENDED, IN_TX | OWED_MORE, LOSS_ABORTED},
+        {ROLLBACK, 0, BLOCK_ENDED, 0, LOSS_ROLLED_BACK},
+        {ROLLBACK, 0, BLOCK_OPEN, IN_TX, LOSS_ROLLED_BACK},
+        {COMMIT, 0, BLOCK_ENDED, IN_FAILED, LOSS_ROLLED_BACK},
+        {COMMIT, 0, BLOCK_OPEN, IN_TX, LOSS_IN_DOUBT},
+
+        {ROLLBACK, READ, BLOCK_LEFT, IN_TX, LOSS_ABORTED},
+        {ROLLBACK, WRITE, BLOCK_LEFT, IN_TX, LOSS_IN_DOUBT},
+        {ROLLBACK, WRITE, BLOCK_LEFT, DEFERRED, LOSS_IN_DOUBT},
+        {ROLLBACK, BEGIN, BLOCK_OPEN, IN_TX, LOSS_TRANSACTION},
+        {WRITE, ROLLBACK, BLOCK_ENDED, IN_TX, LOSS_TRANSACTION},
+
+        /* The client has its error. */
+        {WRITE, 0, BLOCK_UNCHANGED, FAILED | ROWS_TOLD, LOSS_DONE},
+        {WRITE, 0, BLOCK_UNCHANGED, IN_TX | FAILED | ROWS_TOLD, LOSS_TRANSACTION},
+        {READ, 0, BLOCK_UNCHANGED, DEFERRED | UNSENT | FAILED | ROWS_TOLD, LOSS_TRANSACTION},
+        {COMMIT, 0, BLOCK_ENDED, IN_TX | FAILED | ROWS_TOLD, LOSS_DONE},
+        {WRITE, COMMIT, BLOCK_ENDED, IN_TX | FAILED | ROWS_TOLD, LOSS_DONE},
+        {COMMIT, BEGIN, BLOCK_OPEN, IN_TX | FAILED | ROWS_TOLD, LOSS_TRANSACTION},
+
+        /* A Parse follows the read. */
+        {READ, 0, BLOCK_UNCHANGED, EXTENDED | COMPLETE | ROWS_TOLD | OWED, LOSS_ABORTED},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        /* The first of two statements is complete. */
+        const enum loss_verdict got =
+            judge_block(rows[i].first, rows[i].first | rows[i].second, rows[i].block,
+                        rows[i].how | (rows[i].second ? SECOND : 0U));
+        if (got != rows[i].verdict)
+            fail_msg("row %zu: verdict %d instead of %d", i, got, rows[i].verdict);
+    }
 }
 
 static void test_cases(void **state)
@@ -190,7 +255,8 @@ static void test_crashes(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_cases), cmocka_unit_test(test_crashes),
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_cases), cmocka_unit_test(test_ends),
+                                       cmocka_unit_test(test_crashes),
                                        cmocka_unit_test(test_promises)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,5 +1,7 @@
 #include "failed_transaction.h"
 
+#include "replication/base/bug.h"
+#include "proxy/core/sql/sqllex.h"
 #include "proxy/pool/pool.h"
 #include "proxy/wire/decode.h"
 #include "proxy/wire/errresp.h"
@@ -7,7 +9,20 @@
 #include "proxy/wire/msgtype.h"
 #include "proxy/client/state/client.h"
 #include "own_answers.h"
+#include "proxy/client/transaction/machine.h"
 #include "proxy/client/transaction/transaction.h"
+
+/* The statements that PostgreSQL runs in a failed transaction, as bits. */
+enum exit {
+    EXIT_NONE = 0,
+    EXIT_ROLLBACK = 1,
+    EXIT_COMMIT = 2,
+    /* With one of the two: AND CHAIN. */
+    EXIT_CHAIN = 4,
+    EXIT_TO_SAVEPOINT = 8,
+    /* Further statements follow in the same Query. */
+    EXIT_MORE = 16
+};
 
 static void refuse(struct client *c)
 {
@@ -18,56 +33,110 @@ static void refuse(struct client *c)
     client_say(c, txn_report_loss(c) ? &client_lost_transaction : &failed);
 }
 
-static enum client_parsed end_of(const struct classification *k)
-{
-    if (k->n_statements != 1)
-        return PARSED_OTHER;
-    return k->bits == CLASS_TX_ROLLBACK ? PARSED_ROLLBACK
-           : k->bits == CLASS_TX_COMMIT ? PARSED_COMMIT
-                                        : PARSED_OTHER;
-}
-
-static void end_transaction(struct client *c)
-{
-    client_say_done(c, "ROLLBACK");
-    txn_end_lost(c);
-}
-
-/* PostgreSQL answers ROLLBACK to the COMMIT of a transaction that has failed, and no error: its client has received one
- * before. If ours has not, this is the moment, or it would take the transaction for committed. */
-static void refuse_commit(struct client *c)
-{
-    refuse(c);
-    txn_end_lost(c);
-}
-
-static void classify(struct client *c, struct slice sql, struct classification *k)
+static void classify(const struct client *c, struct slice sql, struct classification *k)
 {
     const struct classify_opts opts = {.backslash = params_backslash(c->session.reported)};
     classify_sql(sql, NULL, &opts, k);
 }
 
-static void on_query(struct client *c, const uint8_t *body, size_t n)
+/* Returns the bits of enum exit for the text's first statement. */
+static unsigned exit_of(struct slice sql, const struct classification *k)
+{
+    const unsigned rest = k->n_statements > 1 ? EXIT_MORE : k->tx.chain ? EXIT_CHAIN : 0U;
+    if (k->first & (CLASS_TX_COMMIT | CLASS_TX_ROLLBACK))
+        return (k->first & CLASS_TX_COMMIT ? EXIT_COMMIT : EXIT_ROLLBACK) | rest;
+    struct lexer lx;
+    lex_init(&lx, sql, false);
+    const struct lex_token word = lex_next(&lx);
+    return k->first == CLASS_TX_SAVEPOINT && lex_is(&word, "rollback") ? EXIT_TO_SAVEPOINT
+                                                                       : EXIT_NONE;
+}
+
+static unsigned exit_of_text(const struct client *c, struct slice sql)
+{
+    struct classification k;
+    classify(c, sql, &k);
+    return k.n_statements == 1 ? exit_of(sql, &k) : EXIT_NONE;
+}
+
+static unsigned exit_of_statement(struct client *c, struct slice name)
+{
+    const struct pstmt *p = session_statement(&c->session, name);
+    return p ? exit_of_text(c, (struct slice){p->sql, p->sql_len}) : EXIT_NONE;
+}
+
+static bool defer_again(struct client *c)
+{
+    c->answers.bound = EXIT_NONE;
+    client_say_undone(c);
+    if (txn_defer_lost(c))
+        return true;
+    client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory to begin the transaction", NULL);
+    return false;
+}
+
+bool client_end_lost(struct client *c, bool chains)
+{
+    BUG_ON(c->tx.end == TX_KEPT);
+    if (!chains) {
+        c->answers.bound = EXIT_NONE;
+        txn_end_lost(c);
+        return true;
+    }
+    if (!defer_again(c))
+        return false;
+    txn_chain_lost(c);
+    return true;
+}
+
+/* Returns false, and has sent an error, unless the statement ends the transaction successfully. */
+static bool may_end(struct client *c, unsigned kind)
+{
+    /* The savepoint is lost too. A framework replaces the first error by this one. */
+    if (kind == EXIT_TO_SAVEPOINT) {
+        (void)txn_report_loss(c);
+        client_say(c, &client_lost_transaction);
+        return false;
+    }
+    /* PostgreSQL answers ROLLBACK to the COMMIT of a failed transaction, because its client has had
+     * an error. One that has had none would take the transaction for committed. */
+    const bool commit_fails = (kind & EXIT_COMMIT) && c->tx.end == TX_LOST;
+    if (kind != EXIT_NONE && !commit_fails)
+        return true;
+    refuse(c);
+    if (commit_fails)
+        (void)client_end_lost(c, false);
+    return false;
+}
+
+static void end_transaction(struct client *c, unsigned kind)
+{
+    client_say_done(c, "ROLLBACK");
+    (void)client_end_lost(c, kind & EXIT_CHAIN);
+}
+
+/* Returns false if the Query is left to a server, where the transaction begins and fails anew. */
+static bool on_query(struct client *c, const uint8_t *body, size_t n)
 {
     struct slice sql;
-    struct classification k;
-    if (decode_string(body, n, &sql) < 0) {
-        refuse(c);
-        client_send_ready(c);
-        return;
+    struct classification k = {0};
+    unsigned kind = EXIT_NONE;
+    if (decode_string(body, n, &sql) == 0) {
+        classify(c, sql, &k);
+        kind = exit_of(sql, &k);
     }
-    classify(c, sql, &k);
-    const enum client_parsed end = end_of(&k);
-    if (end == PARSED_COMMIT && c->tx.end == TX_LOST) {
-        refuse_commit(c);
-    } else if (end != PARSED_OTHER) {
-        end_transaction(c);
-    } else if (k.empty) {
+    if (k.empty) {
         client_say_empty(c, MSG_B_EMPTY_QUERY_RESPONSE);
-    } else {
-        refuse(c);
+    } else if (may_end(c, kind)) {
+        if (kind & EXIT_MORE) {
+            (void)defer_again(c);
+            return false;
+        }
+        end_transaction(c, kind);
     }
-    client_send_ready(c);
+    if (c->state != CLIENT_CLOSED)
+        client_send_ready(c);
+    return true;
 }
 
 static void skip(struct client *c)
@@ -79,12 +148,9 @@ static void skip(struct client *c)
 static int on_parse(struct client *c, const uint8_t *body, size_t n)
 {
     struct msg_parse m;
-    struct classification k;
     if (decode_parse(body, n, &m) < 0)
         return ERR_PROTO;
-    classify(c, m.sql, &k);
-    c->answers.parsed = (uint8_t)end_of(&k);
-    if (c->answers.parsed == PARSED_OTHER) {
+    if (exit_of_text(c, m.sql) == EXIT_NONE) {
         skip(c);
         return 0;
     }
@@ -97,16 +163,10 @@ static int on_parse(struct client *c, const uint8_t *body, size_t n)
 static int on_bind(struct client *c, const uint8_t *body, size_t n)
 {
     struct msg_bind m;
-    struct classification k;
     if (decode_bind(body, n, n, &m) < 0)
         return ERR_PROTO;
-    const struct pstmt *p = session_statement(&c->session, m.statement);
-    c->answers.parsed = PARSED_OTHER;
-    if (p) {
-        classify(c, (struct slice){p->sql, p->sql_len}, &k);
-        c->answers.parsed = (uint8_t)end_of(&k);
-    }
-    if (c->answers.parsed != PARSED_OTHER)
+    c->answers.bound = (uint8_t)exit_of_statement(c, m.statement);
+    if (c->answers.bound != EXIT_NONE)
         client_say_empty(c, MSG_B_BIND_COMPLETE);
     else
         skip(c);
@@ -118,7 +178,7 @@ static int on_describe(struct client *c, const uint8_t *body, size_t n)
     struct msg_target m;
     if (decode_target(body, n, &m) < 0)
         return ERR_PROTO;
-    if (c->answers.parsed == PARSED_OTHER) {
+    if ((m.kind == 'S' ? exit_of_statement(c, m.name) : c->answers.bound) == EXIT_NONE) {
         skip(c);
         return 0;
     }
@@ -151,13 +211,10 @@ static int on_extended(struct client *c, const struct frame *f, const uint8_t *b
     case 'C':
         return on_close(c, body, f->body_len);
     case 'E':
-        if (c->answers.parsed == PARSED_COMMIT && c->tx.end == TX_LOST) {
-            refuse_commit(c);
-            c->answers.skip = SKIP_TO_SYNC;
-        } else if (c->answers.parsed != PARSED_OTHER)
-            end_transaction(c);
+        if (may_end(c, c->answers.bound))
+            end_transaction(c, c->answers.bound);
         else
-            skip(c);
+            c->answers.skip = SKIP_TO_SYNC;
         return 0;
     case 'F':
         refuse(c);
@@ -206,9 +263,10 @@ struct step client_lost_request(struct client *c, const struct frame *f)
         c->answers.skip = SKIP_NOTHING;
         client_send_ready(c);
     } else if (f->type == MSG_F_QUERY) {
-        on_query(c, c->input.view + FRAME_HEADER, f->body_len);
+        if (!on_query(c, c->input.view + FRAME_HEADER, f->body_len))
+            return step_stops(STEP_RESTART);
     } else if (on_extended(c, f, c->input.view + FRAME_HEADER) < 0) {
         skip(c);
     }
-    return step_used(f->total);
+    return c->state == CLIENT_CLOSED ? step_stops(STEP_CLOSED) : step_used(f->total);
 }

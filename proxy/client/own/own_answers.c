@@ -4,6 +4,7 @@
 
 #include "replication/base/bug.h"
 #include "proxy/pool/pool.h"
+#include "proxy/pool/reports.h"
 #include "proxy/pool/server.h"
 #include "proxy/pool/spread.h"
 #include "proxy/wire/encode.h"
@@ -82,8 +83,27 @@ void client_say_ready(struct client *c, enum tx_status status)
     stream_send(&c->st, out, w.n);
 }
 
+void client_write_undone(struct client *c, struct writer *w)
+{
+    const struct session *ss = &c->session;
+    if (ss->reported_before)
+        reports_tell(w, &ss->reported_before->p, &ss->reported->p);
+    session_undo_reports(&c->session);
+}
+
+NOINLINE void client_say_undone(struct client *c)
+{
+    uint8_t out[REPORTS_ROOM];
+    struct writer w = writer_of(out, sizeof(out));
+    client_write_undone(c, &w);
+    if (w.n > 0)
+        stream_send(&c->st, out, w.n);
+}
+
 void client_send_ready(struct client *c)
 {
+    if (UNLIKELY(c->session.reported_before != NULL) && txn_is_undone(c, c->session.tx))
+        client_say_undone(c);
     client_say_ready(c, c->session.tx);
 }
 
@@ -110,13 +130,13 @@ void client_breaks_protocol(struct client *c, const char *what)
     client_fatal(c, ERRRESP_PROTOCOL_VIOLATION, what, NULL);
 }
 
-/* Drops the client's messages up to and including the Sync (or the Query) that it waits for. */
-static void answer_and_skip(struct client *c)
+/* After an error, drops the client's messages up to the Sync that it has not sent yet. */
+static void answer_and_skip(struct client *c, bool failed)
 {
     track_writes_finish(c, TX_IDLE);
     if (c->batch->sent == BATCH_WHOLE)
         client_send_ready(c);
-    else /* The rest up to Sync is still to come, or waits in c->in. */
+    else if (failed) /* The rest up to Sync is still to come, or waits in c->in. */
         c->answers.skip = SKIP_TO_SYNC;
     client_batch_reset(c, false);
 }
@@ -166,11 +186,11 @@ void client_disconnect_lost(struct client *c)
                  "Connect again, and run the transaction again.");
 }
 
-void client_answered(struct client *c)
+void client_answered(struct client *c, bool failed)
 {
     client_count_run(c, false);
     failed_runs_forget(c);
-    answer_and_skip(c);
+    answer_and_skip(c, failed);
     client_wake(c);
 }
 
@@ -199,7 +219,7 @@ void client_error(struct client *c, int code, const char *message, const char *h
                  .deferred) /* as any error in a block, it stays failed until the client ends it */
         client_lose_transaction(c, TX_LOST_REPORTED);
     if (batch_opened(c->batch))
-        answer_and_skip(c);
+        answer_and_skip(c, true);
     else
         client_skip_request(c);
     client_wake(c);
@@ -215,8 +235,7 @@ void client_refuse(struct client *c, int code, const char *message, const char *
         client_skip_request(c);
         return;
     }
-    if (c->session.server &&
-        (session_is_bound(&c->session) || c->group->conf.pool_mode == POOL_SESSION)) {
+    if (c->session.server && (txn_binds_session(c) || c->group->conf.pool_mode == POOL_SESSION)) {
         client_fatal(c, code, message, hint);
         return;
     }

@@ -28,6 +28,10 @@ static inline void client_skip_to_sync(struct client *c)
 
 /* BackendKeyData: what cancels the client's statements. */
 void client_write_key(const struct client *c, struct writer *w);
+/* Writes ParameterStatus for the settings that the session's transaction has changed, because that
+ * is undone. w needs REPORTS_ROOM. */
+void client_write_undone(struct client *c, struct writer *w);
+void client_say_undone(struct client *c);
 /* ReadyForQuery with the state that the client believes in. */
 void client_send_ready(struct client *c);
 
@@ -53,7 +57,8 @@ COLD void client_disconnect_lost(struct client *c);
 extern const struct errresp client_lost_transaction;
 /* An ErrorResponse, and nothing else. */
 void client_say_error(struct client *c, int code, const char *message, const char *hint);
-/* What its lost server owed has been sent: ReadyForQuery, or everything up to Sync is skipped; and it goes on. */
-void client_answered(struct client *c);
+/* Ends a batch whose lost server's answers tanist has given, and wakes the client. If its Sync is
+ * still to come, the messages up to that are skipped after an error, and otherwise routed anew. */
+void client_answered(struct client *c, bool failed);
 
 #endif

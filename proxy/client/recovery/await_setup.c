@@ -17,6 +17,7 @@
 #include "proxy/client/state/server_lease.h"
 #include "proxy/client/transaction/gated_reads.h"
 #include "proxy/client/transaction/machine.h"
+#include "proxy/client/transaction/transaction.h"
 #include "proxy/client/transaction/transaction_replay.h"
 #include "proxy/client/state/route_options.h"
 #include "proxy/client/transaction/session_timeouts.h"
@@ -160,6 +161,7 @@ static void on_answered(struct server *s, const struct err *refused)
     struct client *c = client_of(s->lease);
     /* await_setup_on_error has seen every error that matters. */
     (void)refused;
+    txn_trust_status(c);
     if (c->batch->gates && passes_gate(c))
         return;
     if (c->batch->cancel_sent) {

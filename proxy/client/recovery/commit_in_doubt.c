@@ -9,8 +9,6 @@
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
 #include "proxy/wire/decode.h"
-#include "proxy/wire/encode.h"
-#include "proxy/wire/msgtype.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/context/worker.h"
 #include "proxy/client/state/client.h"
@@ -18,74 +16,7 @@
 #include "proxy/client/own/own_answers.h"
 #include "proxy/client/state/server_lease.h"
 #include "proxy/client/transaction/transaction.h"
-
-/* -- what is owed --------------------------------------------------------------------------------------------------- */
-
-void client_doubt_owed(const struct server *s, struct doubt_owed *out)
-{
-    const struct pipeline *p = &s->pl;
-    *out = (struct doubt_owed){0};
-    for (uint32_t i = 0; i < p->n; i++) {
-        const uint8_t kind = pipeline_at(p, i)->kind;
-        if (out->n == sizeof(out->kinds)) {
-            out->more = true;
-            return;
-        }
-        out->kinds[out->n++] = kind;
-    }
-}
-
-/* Answers can be made up for a COMMIT, and where everything but ReadyForQuery has come. */
-static bool can_tell(const struct client *c, const struct doubt_owed *o)
-{
-    const bool commit = c->batch->bits == CLASS_TX_COMMIT;
-    if (o->more)
-        return false;
-    for (int i = 0; i < o->n; i++) {
-        const uint8_t k = o->kinds[i];
-        const bool ours = k == PL_HIDDEN_QUERY || k == PL_PARSE_HIDDEN || k == PL_BIND_HIDDEN ||
-                          k == PL_EXECUTE_HIDDEN || k == PL_SETUP || k == PL_SYNC;
-        const bool of_commit = k == PL_QUERY || k == PL_PARSE || k == PL_BIND || k == PL_DESCRIBE ||
-                               k == PL_EXECUTE || k == PL_CLOSE_FAKE;
-        if (!ours && !(commit && of_commit))
-            return false;
-    }
-    return true;
-}
-
-static void make_up(struct client *c, const struct doubt *d)
-{
-    uint8_t out[sizeof(d->owed.kinds) * 16];
-    struct writer w = writer_of(out, sizeof(out));
-    for (int i = 0; i < d->owed.n; i++) {
-        switch (d->owed.kinds[i]) {
-        case PL_PARSE:
-            encode_empty(&w, MSG_B_PARSE_COMPLETE);
-            break;
-        case PL_BIND:
-            encode_empty(&w, MSG_B_BIND_COMPLETE);
-            break;
-        case PL_DESCRIBE:
-            encode_empty(&w, MSG_B_NO_DATA);
-            break;
-        case PL_CLOSE_FAKE:
-            encode_empty(&w, MSG_B_CLOSE_COMPLETE);
-            break;
-        case PL_QUERY:
-        case PL_EXECUTE:
-            if (d->held_n == 0)
-                encode_command_complete(&w, "COMMIT");
-            break;
-        default:
-            break;
-        }
-    }
-    BUG_ON(w.bad);
-    if (d->held_n)
-        stream_send(&c->st, d->held, d->held_n);
-    if (w.n)
-        stream_send(&c->st, out, w.n);
-}
+#include "owed_answers.h"
 
 /* -- the end -------------------------------------------------------------------------------------------------------- */
 
@@ -106,7 +37,9 @@ static void tell_end(struct client *c, const struct doubt *d, enum doubt_verdict
     log_end(c, v);
     if (v == DOUBT_IS_COMMITTED) {
         st->resolved++;
-        make_up(c, d);
+        if (d->held_n)
+            stream_send(&c->st, d->held, d->held_n);
+        owed_answers_send(c, &d->owed, d->held_n ? NULL : "COMMIT");
     } else if (v == DOUBT_IS_LOST) {
         st->lost++;
         client_say_error(c, ERRRESP_SERIALIZATION_FAILURE,
@@ -162,7 +95,7 @@ static void end(struct client *c, enum doubt_verdict v)
     txn_set_status(c, TX_IDLE, 0);
     if (d.whole)
         c->batch->sent = BATCH_WHOLE;
-    client_answered(c);
+    client_answered(c, v != DOUBT_IS_COMMITTED);
 }
 
 /* -- the beginning -------------------------------------------------------------------------------------------------- */
@@ -190,12 +123,13 @@ static bool make(struct client *c)
 bool client_doubt_begin(struct client *c, bool wrote)
 {
     const struct batch *b = c->batch;
-    const struct doubt_owed *o = &c->w->owed;
+    const struct doubt_owed *o = &client_request(c)->owed;
     const bool commit = b->bits == CLASS_TX_COMMIT && c->session.tx == TX_OPEN;
     const bool unsynced = b->commit == BATCH_UNSYNCED,
                nothing = !unsynced && (b->commit == BATCH_EMPTY || (commit && !wrote));
-    if ((b->facts & BATCH_CHAINS) || !can_tell(c, o) || (!b->xid && !unsynced && !nothing) ||
-        !make(c))
+    const bool can_tell =
+        owed_answers_of(o) <= (b->bits == CLASS_TX_COMMIT ? OWES_COMMAND : OWES_READY);
+    if ((b->facts & BATCH_CHAINS) || !can_tell || (!b->xid && !unsynced && !nothing) || !make(c))
         return false;
     c->doubt->owed = *o;
     client_batch_reset(c, false);

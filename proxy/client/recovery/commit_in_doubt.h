@@ -17,12 +17,9 @@
 #include "proxy/core/session/pipeline.h"
 
 struct client;
-struct server;
 
 /* The primary is asked again after this time if the transaction was in progress, or no answer came. */
 #define DOUBT_PAUSE (50 * USEC_PER_MS)
-
-void client_doubt_owed(const struct server *s, struct doubt_owed *out);
 
 /* The server is lost within a commit. wrote: its transaction had before. False: nobody can find out; nothing was done. */
 bool client_doubt_begin(struct client *c, bool wrote);

@@ -16,9 +16,11 @@
 #include "commit_in_doubt.h"
 #include "crashed_read.h"
 #include "proxy/client/own/definitions.h"
+#include "proxy/client/own/failed_transaction.h"
 #include "proxy/client/state/kept_request.h"
 #include "proxy/client/own/own_answers.h"
 #include "proxy/client/route/inspect.h"
+#include "owed_answers.h"
 #include "retry.h"
 #include "termination.h"
 #include "proxy/client/transaction/transaction.h"
@@ -39,16 +41,25 @@ static unsigned lost_changes(const struct client *c)
     return ends_without_effect(c) ? 0 : session_unread_changes(&c->session);
 }
 
+/* A batch can write behind the end of a READ ONLY transaction. */
+static bool cannot_write(const struct client *c)
+{
+    const struct batch *b = c->batch;
+    const bool goes_on = (b->each & (CLASS_TX_COMMIT | CLASS_TX_ROLLBACK)) &&
+                         (b->others & (CLASS_WRITE | CLASS_UNKNOWN));
+    return c->on_replica || (c->session.deferred && txn_read_only(&c->txn) && !goes_on);
+}
+
 static enum loss_verdict judge(const struct client *c, bool aborted)
 {
     return loss_judge(&(struct loss){.batch = c->batch,
+                                     .owes = owed_answers_of(&client_request(c)->owed),
                                      .tx = c->session.tx,
                                      .runs = c->activity.lost_runs,
                                      .crashes = crashes_stop_read(&c->failed.crashes),
                                      .deferred = c->session.deferred,
                                      .retained = client_request(c)->retained.n > 0,
-                                     .on_replica = c->on_replica ||
-                                                   (c->session.deferred && txn_read_only(&c->txn)),
+                                     .on_replica = cannot_write(c),
                                      .answered = c->session.reads_state || c->session.sync_in,
                                      .changes = lost_changes(c),
                                      .prepared = c->session.ran_prepare,
@@ -72,13 +83,32 @@ static void disconnect_writer(struct client *c)
     client_disconnect_lost(c);
 }
 
-/* A request whose setup has failed has got its error already. */
-static void skip_failed_request(struct client *c)
+/* The client gets one error for a request, as from PostgreSQL. */
+static void lose_transaction(struct client *c)
 {
-    if (c->batch->setup != BATCH_SETUP_FAILED)
+    const bool opened = batch_opened(c->batch), reported = loss_is_reported(c->batch);
+    c->group->stats.lost++;
+    client_lose_transaction(c, opened || reported ? TX_LOST_REPORTED : TX_LOST);
+    if (opened) {
+        if (!reported)
+            client_say(c, &client_lost_transaction);
+        client_answered(c, true);
         return;
-    client_batch_reset(c, false);
-    client_skip_request(c);
+    }
+    if (reported) {
+        client_batch_reset(c, false);
+        client_skip_request(c);
+    }
+    client_wake(c);
+}
+
+/* May close the client. */
+static void answer_rollback(struct client *c)
+{
+    owed_answers_send(c, &client_request(c)->owed, c->batch->completed ? NULL : "ROLLBACK");
+    client_lose_transaction(c, TX_LOST_REPORTED);
+    if (client_end_lost(c, c->batch->block == BLOCK_OPEN))
+        client_answered(c, false);
 }
 
 /* plain: it did nothing else to the session. wrote: in the transaction before. */
@@ -95,17 +125,14 @@ static void go_on(struct client *c, enum loss_verdict a, bool plain, bool wrote)
         return;
     case LOSS_DONE:
         txn_set_status(c, TX_IDLE, 0);
-        break;
+        client_answered(c, c->batch->error != BATCH_FINE);
+        return;
+    case LOSS_ROLLED_BACK:
+        answer_rollback(c);
+        return;
     case LOSS_TRANSACTION:
-        c->group->stats.lost++;
-        client_lose_transaction(c, batch_opened(c->batch) ? TX_LOST_REPORTED : TX_LOST);
-        if (!batch_opened(c->batch)) {
-            skip_failed_request(c);
-            client_wake(c);
-            return;
-        }
-        client_say(c, &client_lost_transaction);
-        break;
+        lose_transaction(c);
+        return;
     case LOSS_ABORTED:
         c->group->stats.lost++;
         client_say_error(c, ERRRESP_SERIALIZATION_FAILURE,
@@ -126,7 +153,7 @@ static void go_on(struct client *c, enum loss_verdict a, bool plain, bool wrote)
     case LOSS_SESSION:
         BUG("a lost session cannot continue");
     }
-    client_answered(c);
+    client_answered(c, true);
 }
 
 /* lost_transaction = disconnect does not apply, because its programs would repeat the read. */
@@ -139,7 +166,7 @@ static void stop_crashing_read(struct client *c, enum loss_verdict a)
     else
         txn_set_status(c, TX_IDLE, 0);
     crashed_read_say(c);
-    client_answered(c);
+    client_answered(c, true);
 }
 
 /* Returns true for a single read that has succeeded, unless it has changed a setting. */
@@ -200,7 +227,7 @@ void client_on_parked_lost(struct client *c, const struct err *e)
 
 static bool may_replay(const struct client *c, enum loss_verdict a)
 {
-    return c->batch->setup != BATCH_SETUP_FAILED &&
+    return !loss_is_reported(c->batch) &&
            (a == LOSS_TRANSACTION || (a == LOSS_AGAIN && c->session.deferred));
 }
 
@@ -209,8 +236,8 @@ void client_on_server_lost(struct client *c, bool aborted, const char *why)
     txn_on_server_gone(c); /* what has only read so far */
     const enum loss_verdict a = judge(c, aborted);
     /* A channel that the shared connection lacks was only on the server. */
-    const bool pinned = a == LOSS_SESSION || session_is_bound(&c->session) ||
-                        !listen_ready(&c->session) || c->group->conf.pool_mode == POOL_SESSION;
+    const bool pinned = a == LOSS_SESSION || txn_binds_session(c) || !listen_ready(&c->session) ||
+                        c->group->conf.pool_mode == POOL_SESSION;
     const bool wrote = c->session.tx_wrote && !ends_without_effect(c);
     const bool plain = lost_changes(c) == 0;
     const bool answered_read = a == LOSS_ABORTED && is_answered_read(c);
@@ -218,7 +245,7 @@ void client_on_server_lost(struct client *c, bool aborted, const char *why)
         (a == LOSS_TRANSACTION || a == LOSS_ABORTED) && txn_loss_disconnects(c);
     const bool crashes = crashes_stop_read(&c->failed.crashes) && batch_opened(c->batch) &&
                          (a == LOSS_TRANSACTION || a == LOSS_ABORTED) && !answered_read &&
-                         !client_replay_runs(c);
+                         !loss_is_reported(c->batch) && !client_replay_runs(c);
     BUG_ON(c->session.server != NULL);
     if (crashes)
         crashed_read_log(c);
@@ -257,7 +284,9 @@ void client_on_server_lost(struct client *c, bool aborted, const char *why)
         return;
     if (a != LOSS_NOTHING && a != LOSS_AGAIN)
         txn_forget(c);
-    if (answered_read)
+    if (txn_binds_session(c)) /* The replay was its last chance. */
+        lose_session(c, a, why);
+    else if (answered_read)
         client_wait(c, WAIT_CATALOG, QUEUE_OTHER);
     else if (disconnects)
         disconnect_writer(c);

@@ -2,6 +2,7 @@
 #include "requests.h"
 
 #include "replication/base/bug.h"
+#include "replication/base/log.h"
 #include "proxy/core/session/lendable.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
@@ -212,6 +213,19 @@ static enum step_stop open_batch(struct client *c)
     return STEP_GOES_ON;
 }
 
+/* Only a bug leads here. The statement would be committed by itself, and survive a ROLLBACK. */
+static COLD struct step fail_outside_block(struct client *c)
+{
+    log_error("client.inconsistent", "the server connection of client %s is not in its transaction",
+              c->id.peer);
+    gather_flush(&c->w->gather);
+    c->session.server->close_after = true;
+    c->group->stats.lost++;
+    client_refuse(c, (int)client_lost_transaction.code, client_lost_transaction.message,
+                  client_lost_transaction.hint);
+    return step_stops(STEP_RESTART);
+}
+
 /* A message that is stopped here comes again, and must not be inspected twice. */
 static struct step send_inspected(struct client *c, const struct frame *f, enum step_stop stop)
 {
@@ -267,6 +281,8 @@ static struct step step_linked(struct client *c, const struct frame *f)
     stop = signal_calls_hold(c, f);
     if (stop)
         return send_inspected(c, f, stop);
+    if (c->phase != PHASE_SENT && UNLIKELY(txn_misses_block(c)))
+        return fail_outside_block(c);
     if (!c->on_replica)
         track_writes_send(c);
     client_aim(c);

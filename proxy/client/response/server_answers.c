@@ -17,6 +17,8 @@
 #include "proxy/client/transaction/commit_xid.h"
 #include "proxy/client/transaction/lent_reads.h"
 #include "proxy/client/transaction/replica_locks.h"
+#include "proxy/client/transaction/transaction.h"
+#include "proxy/client/own/own_answers.h"
 #include "proxy/client/own/definitions.h"
 #include "proxy/client/own/notifications.h"
 #include "proxy/client/recovery/retry.h"
@@ -101,7 +103,9 @@ static void on_lent_ready(struct chunk *k)
     if (reply_moves(k))
         return;
     struct writer w = gather_writer(k->g, REPORTS_ROOM + FRAME_HEADER + 1);
-    if (UNLIKELY(c->batch->n_local > 0) && c->session.reported != k->s->reports)
+    if (UNLIKELY(k->status == TX_FAILED) && txn_is_undone(c, TX_FAILED))
+        client_write_undone(c, &w);
+    else if (UNLIKELY(c->batch->n_local > 0) && c->session.reported != k->s->reports)
         client_write_reports(c, &w);
     encode_ready(&w, k->status);
     if (LIKELY(!c->tx.replay) || !client_replay_hears(c, w.p, w.n))
@@ -480,5 +484,6 @@ void reply_on_linked(struct lease *l, struct server *s)
     struct client *c = client_of(l);
     session_link(&c->session, s);
     client_xid_forget(c);
+    txn_trust_status(c);
     c->received_at_link = s->st.received;
 }

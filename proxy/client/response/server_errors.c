@@ -60,11 +60,18 @@ static void on_terminated(struct chunk *k, const uint8_t *msg, size_t total)
 
 static void lose_server(struct chunk *k, const struct err *e, bool aborted)
 {
-    /* The client may learn of its success; or of rows, if it turns out one. */
-    if (loss_batch_done(k->c->batch, k->c->session.tx) || k->c->batch->xid)
+    struct batch *b = k->c->batch;
+    const bool only_ends = (b->bits == CLASS_TX_COMMIT || b->bits == CLASS_TX_ROLLBACK) &&
+                           client_request(k->c)->retained.n == 0;
+    const bool failed = b->error == BATCH_FAILED || b->error == BATCH_MUTED;
+    /* The client may learn of its success, or of its error; or of rows, if it turns out one. tanist
+     * adds to the answers of a COMMIT or ROLLBACK only those that are still owed. */
+    if (loss_batch_done(b, k->c->session.tx) || b->xid || only_ends ||
+        ((b->delivered || k->g->sent) && failed))
         gather_flush(k->g);
     else
         gather_drop(k->g);
+    b->delivered |= k->g->sent;
     k->dead = true;
     server_broken(k->s, e, aborted);
 }
@@ -329,6 +336,8 @@ void reply_out_of_step(struct chunk *k, uint8_t type)
         gather_flush(k->g);
     gather_drop(k->g);
     k->dead = true;
-    batch_failed(k->c->batch); /* whatever was dropped with it */
+    /* Whatever was dropped, the batch is not done. The client has no error for that yet. */
+    if (k->c->batch->error != BATCH_MOVES)
+        k->c->batch->error = BATCH_BROKEN;
     server_broken(k->s, &e, false);
 }

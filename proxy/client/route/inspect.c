@@ -174,6 +174,7 @@ static void batch_add(struct client *c, const struct classification *text)
     b->may_assign_xid |= k->bits != CLASS_READ && may_assign_xid(k);
     b->shows |= k->shows;
     b->n_statements += k->n_statements;
+    b->block = classify_block_after(b->block, k->block);
     footprint_merge(&b->footprint, &k->footprint);
     /* The catalog lacks a function, or a replica has refused what looks like a read. */
     if (UNLIKELY(k->bits & CLASS_UNKNOWN) &&

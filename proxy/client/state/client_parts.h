@@ -148,12 +148,19 @@ struct client_tx {
     /* It has run more than reads and settings. */
     bool has_written;
     bool changed_settings;
+    /* Its backend has changes of the session that no rollback would undo: a PREPARE, or what was
+     * committed without a moment outside of a block. */
+    bool has_lasting_changes;
+    /* The linked connection was sent its BEGIN, and has not reported a status since. */
+    bool begin_sent;
+    /* It has had a savepoint or comes from a chain. An error then need not undo all its settings,
+     * and a chain passes its modes on even if it has failed. */
+    bool is_nested;
+    /* Its modes, as far as statements have named them: enum classify_isolation and classify_access. */
+    uint8_t isolation, access;
     /* enum client_tx_end */
     uint8_t end;
 };
-
-/* The last Parse or Bind in it was the end that is awaited. */
-enum client_parsed { PARSED_OTHER = 0, PARSED_ROLLBACK, PARSED_COMMIT };
 
 /* An error was answered: what the client has sent behind it means nothing. */
 enum client_skip {
@@ -168,8 +175,10 @@ struct client_answers {
     struct inbuf notes;
     /* The client may have missed notifications, and is disconnected when it is next idle. */
     bool missed_notifications;
-    /* enum client_skip and enum client_parsed */
-    uint8_t skip, parsed;
+    /* enum client_skip */
+    uint8_t skip;
+    /* The kind of statement that was last bound in a lost transaction (own/failed_transaction.c). */
+    uint8_t bound;
     /* The transaction's enum classify_commit is kept only while worker.weak is set. */
     uint8_t commit_level;
 };

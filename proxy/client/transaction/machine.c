@@ -20,9 +20,17 @@
 #include "local_statements.h"
 #include "machine_private.h"
 #include "table_locks.h"
+#include "transaction.h"
 #include "proxy/metadata/roles.h"
 
 static_assert(BEGIN_TEXT_MAX <= UINT8_MAX, "txn.len holds it");
+
+static const char *const isolations[] = {
+    [ISOLATION_UNSPECIFIED] = "",
+    [ISOLATION_READ_COMMITTED] = ", ISOLATION LEVEL READ COMMITTED",
+    [ISOLATION_REPEATABLE_READ] = ", ISOLATION LEVEL REPEATABLE READ",
+    [ISOLATION_SERIALIZABLE] = ", ISOLATION LEVEL SERIALIZABLE",
+};
 
 void txn_move_to(struct client *c, enum txn_place to)
 {
@@ -182,6 +190,7 @@ bool txn_can_restart(const struct client *c)
 void txn_adopt_modes(struct client *c, const struct classify_tx *tx)
 {
     struct txn *t = &c->txn;
+    txn_note_modes(c, tx);
     if (tx->access != ACCESS_UNSPECIFIED)
         t->read_only = tx->access == ACCESS_READ_ONLY;
     if (tx->isolation != ISOLATION_UNSPECIFIED) {
@@ -226,6 +235,7 @@ bool txn_defer(struct client *c, struct slice sql)
     BUG_ON(c->session.tx != TX_IDLE);
     txn_forget(c);
     c->txn = by_default(c);
+    c->tx.isolation = c->tx.access = 0;
     if (!txn_keep_text(c, sql)) {
         txn_forget(c);
         return false;
@@ -243,6 +253,35 @@ bool txn_defer_modes(struct client *c, struct slice sql)
         return false;
     txn_begin_again(c);
     txn_adopt_modes(c, &c->batch->tx);
+    return true;
+}
+
+/* An abort resets the modes that a BEGIN has set, but not those that a chain has passed on. */
+bool txn_defer_lost(struct client *c)
+{
+    char sql[BEGIN_TEXT_MAX];
+    struct strbuf s;
+    BUG_ON(c->txn.place != TXN_NONE || c->session.server);
+    c->txn = by_default(c);
+    c->txn.facts = TXN_UNREPEATABLE;
+    strbuf_init(&s, sql, sizeof(sql));
+    strbuf_adds(&s, "BEGIN");
+    if (c->tx.is_nested && (c->tx.isolation || c->tx.access)) {
+        txn_adopt_modes(
+            c, &(struct classify_tx){.isolation = c->tx.isolation, .access = c->tx.access});
+        strbuf_addf(&s, " %s%s;COMMIT AND CHAIN",
+                    c->tx.access == ACCESS_UNSPECIFIED ? "NOT DEFERRABLE"
+                    : c->txn.read_only                 ? "READ ONLY"
+                                                       : "READ WRITE",
+                    isolations[c->tx.isolation]);
+    } else {
+        c->tx.isolation = c->tx.access = 0;
+    }
+    if (!txn_keep_text(c, slice_of(sql)))
+        return false;
+    c->tx.end = TX_KEPT;
+    txn_move_to(c, TXN_DEFERRED);
+    phase_rewind(c);
     return true;
 }
 
@@ -285,12 +324,6 @@ static void on_isolation(struct server *s, const uint8_t *body, size_t n)
 /* The empty SELECT takes a snapshot, since what must come before one is refused behind it. */
 static bool send_own_begin(struct client *c)
 {
-    static const char *const isolations[] = {
-        [ISOLATION_UNSPECIFIED] = "",
-        [ISOLATION_READ_COMMITTED] = ", ISOLATION LEVEL READ COMMITTED",
-        [ISOLATION_REPEATABLE_READ] = ", ISOLATION LEVEL REPEATABLE READ",
-        [ISOLATION_SERIALIZABLE] = ", ISOLATION LEVEL SERIALIZABLE",
-    };
     const struct txn *t = &c->txn;
     const bool lent = c->session.loan != LOAN_NONE;
     const bool names_default = lent || txn_lasts_by_role(c);
@@ -303,7 +336,8 @@ static bool send_own_begin(struct client *c)
         strbuf_adds(&s, t->kept->sql);
     if (t->progress >= TXN_SNAPSHOT && !lent)
         strbuf_adds(&s, "\n;SELECT");
-    return !s.truncated && internal_send(c->session.server, &setup_pipelined, sql);
+    c->tx.begin_sent = !s.truncated && internal_send(c->session.server, &setup_pipelined, sql);
+    return c->tx.begin_sent;
 }
 
 bool txn_send_begin(struct client *c)
@@ -406,6 +440,7 @@ void txn_begin_again(struct client *c)
     if (t->read_only && t->progress >= TXN_QUERIED)
         txn_advance(t, TXN_TIME_LOST);
     t->facts &= TXN_UNREPEATABLE | TXN_LENT_LAST;
+    c->tx.has_lasting_changes = false;
     if (t->place == TXN_PRIMARY || t->place == TXN_PARKED)
         table_locks_on_restart(c);
     txn_move_to(c, TXN_DEFERRED);
@@ -416,6 +451,8 @@ void txn_on_server_gone(struct client *c)
     wait_end_if(&c->session.lease.wait, WAIT_OWN_REPLICA);
     if (!c->session.deferred && txn_can_restart(c))
         txn_begin_again(c);
+    else if (c->session.deferred && !c->session.parked && !c->session.loan && c->txn.kept)
+        table_locks_on_restart(c); /* The setup may have locked them on that backend. */
 }
 
 void txn_on_parked_lost(struct client *c, const char *why)

@@ -14,14 +14,66 @@
 void txn_set_status(struct client *c, enum tx_status status, usec_t began)
 {
     session_set_status(&c->session, status);
-    if (status == TX_IDLE)
+    if (status == TX_IDLE) {
         c->tx.since = 0;
-    else if (c->tx.since == 0)
+        c->tx.has_lasting_changes = c->tx.is_nested = false;
+        c->tx.isolation = c->tx.access = 0;
+    } else if (c->tx.since == 0) {
         c->tx.since = began;
+    }
+}
+
+void txn_note_modes(struct client *c, const struct classify_tx *modes)
+{
+    if (modes->isolation != ISOLATION_UNSPECIFIED)
+        c->tx.isolation = (uint8_t)modes->isolation;
+    if (modes->access != ACCESS_UNSPECIFIED)
+        c->tx.access = (uint8_t)modes->access;
+}
+
+/* Takes in the transaction control of a batch that leaves a block open. */
+static void note_control(struct client *c)
+{
+    const struct batch *b = c->batch;
+    if (b->bits & CLASS_TX_BEGIN) {
+        if (b->bits & (CLASS_TX_COMMIT | CLASS_TX_ROLLBACK)) {
+            c->tx.is_nested = false;
+            c->tx.isolation = c->tx.access = 0;
+        }
+        txn_note_modes(c, &b->tx);
+    }
+    c->tx.is_nested |= (b->bits & CLASS_TX_SAVEPOINT) || (b->facts & BATCH_CHAINED);
+}
+
+static bool makes_lasting_changes(const struct client *c)
+{
+    const struct batch *b = c->batch;
+    if ((b->bits & CLASS_TX_COMMIT) && c->session.tx != TX_FAILED && b->completed > 0)
+        return session_unread_changes(&c->session) & TOUCH_ANY;
+    return c->session.ran_prepare && (b->changes & TOUCH_PREPARED) &&
+           !(b->facts & FACT_DEALLOCATES) && b->completed > 0;
+}
+
+/* A replay makes the changes again. */
+bool txn_binds_session(const struct client *c)
+{
+    return session_is_bound(&c->session) || (c->tx.has_lasting_changes && !c->tx.replay);
+}
+
+bool txn_is_undone(const struct client *c, enum tx_status status)
+{
+    if (status == TX_FAILED)
+        return c->tx.end != TX_KEPT || !c->tx.is_nested;
+    return status == TX_IDLE;
 }
 
 void txn_note_batch(struct client *c, uint8_t status)
 {
+    if (status != TX_IDLE && (c->batch->bits & (CLASS_TX | CLASS_SESSION))) {
+        note_control(c);
+        c->tx.has_lasting_changes |= makes_lasting_changes(c);
+    }
+    txn_trust_status(c);
     c->tx.xid_valid_at = c->batch->started;
     if (status == TX_IDLE)
         c->tx.xid = 0;
@@ -52,11 +104,14 @@ void txn_undo_session(struct client *c)
 
 void client_lose_transaction(struct client *c, enum client_tx_end end)
 {
+    if (batch_opened(c->batch))
+        note_control(c);
     track_writes_finish(c, TX_IDLE);
     txn_forget(c);
     client_replay_free(c);
     failed_runs_forget(c);
     c->tx.end = (uint8_t)end;
+    c->tx.has_written = c->tx.changed_settings = c->tx.has_lasting_changes = false;
     txn_set_status(c, TX_FAILED, 0);
     phase_rewind(c);
 }
@@ -91,6 +146,14 @@ void txn_end_lost(struct client *c)
     c->tx.end = TX_KEPT;
     txn_set_status(c, TX_IDLE, 0);
     phase_rewind(c);
+}
+
+void txn_chain_lost(struct client *c)
+{
+    BUG_ON(!c->session.deferred);
+    c->tx.since = 0;
+    c->tx.is_nested = true;
+    txn_set_status(c, TX_OPEN, worker_now());
 }
 
 void txn_give_up_start(struct client *c)

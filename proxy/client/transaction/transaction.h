@@ -10,6 +10,28 @@ void txn_set_status(struct client *c, enum tx_status status, usec_t began);
 /* Adds an answered batch to client.tx. The session must still have its status from before. */
 void txn_note_batch(struct client *c, uint8_t status);
 
+/* Adds the modes that a BEGIN or SET TRANSACTION names to client.tx. */
+void txn_note_modes(struct client *c, const struct classify_tx *modes);
+
+/* Returns true if the session cannot go on without its server connection. */
+bool txn_binds_session(const struct client *c);
+
+/* Returns true if all that the transaction has set is undone when it has this status. */
+bool txn_is_undone(const struct client *c, enum tx_status status);
+
+/* The guard of transaction blocks. Returns true if a statement that is sent now would run outside of
+ * the client's open block. It asks the linked connection, and not the transaction machine. */
+static inline bool txn_misses_block(const struct client *c)
+{
+    return c->session.tx != TX_IDLE && c->session.server->tx == TX_IDLE && !c->tx.begin_sent &&
+           !c->session.loan;
+}
+/* Takes in that the linked connection's status is current: it is new, or has answered all setup. */
+static inline void txn_trust_status(struct client *c)
+{
+    c->tx.begin_sent = false;
+}
+
 /* Counts a transaction that has ended after this time. */
 void txn_count(struct client *c, usec_t took);
 
@@ -30,6 +52,8 @@ bool txn_report_loss(struct client *c);
 
 /* Leaves PHASE_LOST: the client has ended that transaction. */
 void txn_end_lost(struct client *c);
+/* Takes in that it has done so with AND CHAIN. Call it after txn_defer_lost. */
+void txn_chain_lost(struct client *c);
 
 /* Gives up TXN_STARTING, which has no server connection, and wakes the client. */
 void txn_give_up_start(struct client *c);

@@ -183,7 +183,8 @@ bool client_replay_on_ready(struct client *c, uint8_t status)
         txsum_batch(&r->told);
         r->at_batch = r->told;
         r->done = r->log.n;
-        if (status != TX_OPEN)
+        /* A chain leaves a block open too, and what it has committed must not run again. */
+        if (status != TX_OPEN || (c->batch->bits & (CLASS_TX_COMMIT | CLASS_TX_ROLLBACK)))
             client_replay_free(c);
         return true;
     }
@@ -208,6 +209,7 @@ void client_replay_fail(struct client *c)
     forget_rest(c);
     c->group->stats.lost++;
     client_batch_reset(c, false);
-    client_lose_transaction(c, txn_disconnects(c) ? TX_LOST_DISCONNECTS : TX_LOST);
+    const bool disconnects = txn_disconnects(c) || c->tx.has_lasting_changes;
+    client_lose_transaction(c, disconnects ? TX_LOST_DISCONNECTS : TX_LOST);
     client_wake(c);
 }

@@ -22,7 +22,7 @@ enum doubt_status {
     DOUBT_FORGOTTEN /* too old for the server to know */
 };
 
-/* What a lost server owed its client; kept for the moment of the loss. */
+/* What a lost server owed its client: the enum pl_kind of each unanswered message. */
 struct doubt_owed {
     uint8_t n;
     bool more; /* than fit */

@@ -2,6 +2,8 @@
 
 #include "proxy/core/session/batch.h"
 
+enum { ENDS = CLASS_TX_COMMIT | CLASS_TX_ROLLBACK };
+
 static bool only(const struct batch *b, unsigned bits)
 {
     return (b->bits & ~bits) == 0;
@@ -19,6 +21,43 @@ bool loss_batch_done(const struct batch *b, uint8_t tx)
         return false;
     return b->bits == CLASS_READ ||
            (b->form != BATCH_EXTENDED && only(b, CLASS_READ | CLASS_WRITE | CLASS_UNKNOWN));
+}
+
+/* A gate's error is the answer to a batch that was not sent. */
+bool loss_is_reported(const struct batch *b)
+{
+    return b->setup == BATCH_SETUP_FAILED ||
+           (b->delivered && (b->error == BATCH_FAILED || b->error == BATCH_MUTED));
+}
+
+/* PostgreSQL answers ROLLBACK to the COMMIT of a failed transaction too. */
+static bool only_rolls_back(const struct loss *l)
+{
+    const struct batch *b = l->batch;
+    return (b->bits == CLASS_TX_ROLLBACK || (b->bits == CLASS_TX_COMMIT && l->tx == 'E')) &&
+           b->n_statements == 1 && b->asked == 1 && !loss_is_reported(b) &&
+           l->owes <= OWES_COMMAND && (l->tx != 'I' || b->block == BLOCK_ENDED);
+}
+
+static bool may_commit(const struct batch *b)
+{
+    return (b->facts & BATCH_COMMITS) ||
+           (b->block == BLOCK_LEFT && (b->each & (CLASS_WRITE | CLASS_UNKNOWN | CLASS_SESSION)));
+}
+
+/* Returns false if PostgreSQL is in no transaction block after an error in this batch. A ROLLBACK
+ * does not fail, and a COMMIT that fails ends its block. */
+static bool fails_in_block(const struct loss *l)
+{
+    const struct batch *b = l->batch;
+    if (l->tx == 'I' && !(b->bits & CLASS_TX_BEGIN))
+        return false;
+    if (b->block == BLOCK_UNCHANGED)
+        return true;
+    if (b->block == BLOCK_OPEN)
+        return !(b->first & CLASS_TX_COMMIT) || b->completed > 0;
+    const bool at_end = b->completed + 1 >= b->n_statements && b->error != BATCH_FINE;
+    return !(b->first & ENDS) && !at_end;
 }
 
 static bool took_lock(const struct loss *l)
@@ -58,7 +97,7 @@ static enum loss_verdict judge_lost_changes(const struct loss *l)
 enum loss_verdict loss_judge(const struct loss *l)
 {
     const struct batch *b = l->batch;
-    const bool in_tx = l->tx != 'I', commits = b->facts & BATCH_COMMITS;
+    const bool in_tx = l->tx != 'I', commits = may_commit(b);
     const bool unseen = l->retained && !b->delivered;
     const bool may_repeat = l->runs < LOSS_RUNS_MAX && !l->crashes;
 
@@ -70,14 +109,20 @@ enum loss_verdict loss_judge(const struct loss *l)
         return LOSS_IN_DOUBT;
     /* A transaction whose client has got an error must not begin again. */
     if (!batch_opened(b))
-        return in_tx && (!l->deferred || b->setup == BATCH_SETUP_FAILED) ? LOSS_TRANSACTION
-                                                                         : LOSS_NOTHING;
+        return in_tx && (!l->deferred || loss_is_reported(b)) ? LOSS_TRANSACTION : LOSS_NOTHING;
     if (l->deferred && unseen && (!commits || l->on_replica))
         return may_repeat ? LOSS_AGAIN : LOSS_TRANSACTION;
-    if (loss_batch_done(b, l->tx))
+    if (only_rolls_back(l))
+        return LOSS_ROLLED_BACK;
+    /* The rest of a pipeline could not use a portal that was only bound. */
+    if (loss_batch_done(b, l->tx) && l->owes <= OWES_QUERY && b->completed >= b->n_statements)
         return l->changes ? judge_lost_changes(l) : LOSS_DONE;
+    if (loss_is_reported(b) && !fails_in_block(l))
+        return l->changes ? judge_lost_changes(l) : LOSS_DONE;
+    if (loss_is_reported(b) && commits)
+        return l->changes && b->completed > 0 ? LOSS_SESSION : LOSS_TRANSACTION;
     if ((in_tx || (b->bits & CLASS_TX_BEGIN)) && !commits)
-        return LOSS_TRANSACTION;
+        return fails_in_block(l) ? LOSS_TRANSACTION : LOSS_ABORTED;
 
     const bool reads = only(b, CLASS_READ) || batch_only_sets(b);
     const bool undone = l->aborted && !(b->facts & BATCH_PARTIAL);

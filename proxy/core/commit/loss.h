@@ -10,8 +10,19 @@ struct batch;
 /* A batch that was lost so often in a row may be what ends its servers. */
 enum { LOSS_RUNS_MAX = 3 };
 
+/* What the client still lacks of its answer. Each value includes those before it. */
+enum loss_owes {
+    OWES_READY = 1,
+    /* A Query has not ended. It may have all its CommandComplete messages. */
+    OWES_QUERY,
+    /* Extended messages lack answers that tanist can give for a command without rows. */
+    OWES_COMMAND,
+    OWES_MORE
+};
+
 struct loss {
     const struct batch *batch;
+    enum loss_owes owes;
     uint8_t tx;    /* the status last sent to the client: I, T or E */
     uint8_t runs;  /* so often the batch has run again */
     bool deferred; /* the transaction can begin again on another server */
@@ -37,10 +48,15 @@ enum loss_verdict {
     LOSS_TRANSACTION, /* the same, but it stays in a failed one */
     LOSS_IN_DOUBT,    /* it may be committed (doubt.h) */
     /* The client may rely on session state that is gone, and must be disconnected. */
-    LOSS_SESSION
+    LOSS_SESSION,
+    /* The batch only rolls back, which the loss has done too. tanist gives its answers. */
+    LOSS_ROLLED_BACK
 };
 
 enum loss_verdict loss_judge(const struct loss *l);
+
+/* Returns true if the client has got an error for the batch, so that it must not get another. */
+bool loss_is_reported(const struct batch *b);
 
 /* Is the batch answered and over as a transaction, but for ReadyForQuery? CommandComplete proves that of a Query and of
  * COMMIT. Other extended requests commit later, at Sync. */

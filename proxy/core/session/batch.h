@@ -60,8 +60,9 @@ enum batch_setup {
 enum batch_error {
     BATCH_FINE = 0,
     BATCH_FAILED,
-    BATCH_MUTED, /* that was sent; the rest of its answer is not */
-    BATCH_MOVES  /* nothing of its answer is sent: it runs again elsewhere */
+    BATCH_BROKEN, /* none did, but the server is out of step */
+    BATCH_MUTED,  /* that was sent; the rest of its answer is not */
+    BATCH_MOVES   /* nothing of its answer is sent: it runs again elsewhere */
 };
 
 /* What is known of its commit, before the client is answered. */
@@ -81,6 +82,7 @@ struct batch {
     unsigned each, first; /* as in struct classification: of all statements, and of the first */
     unsigned facts;       /* enum classify_fact, enum batch_fact */
     unsigned n_statements;
+    enum classify_block block;
     /* This many of them are plain SETs for the session, outside of a transaction. */
     unsigned n_sets;
     /* Only the primary can check one of their values. */

@@ -265,12 +265,20 @@ static void add_code(struct scan *sc, struct slice statement, struct classificat
     classify_add_effects(out, v->effects & ~(unsigned)EFFECT_PRIMARY);
 }
 
+static enum classify_block block_of(unsigned bits, bool chains)
+{
+    if (bits & (CLASS_TX_COMMIT | CLASS_TX_ROLLBACK))
+        return chains ? BLOCK_OPEN : BLOCK_ENDED;
+    return bits & CLASS_TX_BEGIN ? BLOCK_OPEN : BLOCK_UNCHANGED;
+}
+
 /* What the statement just scanned adds to the whole. */
 static void merge(struct classification *out, const struct scan *sc)
 {
     const unsigned bits = sc->v.bits ? sc->v.bits : (unsigned)CLASS_READ;
     if (out->n_statements++ == 0)
         out->first = bits;
+    out->block = (uint8_t)classify_block_after(out->block, block_of(bits, out->tx.chain));
     out->bits |= bits;
     out->facts |= sc->v.facts & FACTS_OF_READS;
     out->draws_number |= sc->v.draws_number && sc->v.reason != REASON_UTILITY;

@@ -135,6 +135,22 @@ struct classify_tx {
     bool chain; /* COMMIT or ROLLBACK AND CHAIN: a new transaction follows at once */
 };
 
+/* Where statements leave a transaction block, if they all succeed. */
+enum classify_block {
+    BLOCK_UNCHANGED = 0,
+    BLOCK_OPEN,
+    BLOCK_ENDED,
+    /* Statements follow the end, and are committed as a transaction of their own. */
+    BLOCK_LEFT
+};
+
+/* Returns where they leave it together with further statements, which by themselves give `next`. */
+static inline enum classify_block classify_block_after(enum classify_block before,
+                                                       enum classify_block next)
+{
+    return next != BLOCK_UNCHANGED ? next : before == BLOCK_ENDED ? BLOCK_LEFT : before;
+}
+
 /* What a text does to synchronous_commit; the higher counts. A name that no text shows (set_config($1, $2, true)) and what
  * functions do within is not seen. */
 enum classify_commit {
@@ -198,6 +214,7 @@ struct classification {
     /* PREPARE, EXECUTE and DEALLOCATE: the name, as it is written; of the last such statement. */
     struct slice prepared;
     uint8_t defines; /* enum classify_defines */
+    uint8_t block;   /* enum classify_block */
     enum classify_commit commit;
     struct slice hint; /* text of a comment hint, after "tanist:"; borrowed */
     uint64_t

@@ -133,6 +133,8 @@ struct session {
     bool wrote; /* at all, so that some server may have its currval() */
 
     /* The rest ties it to a transaction or a server, and means nothing while it rests (session_is_idle). */
+    /* `reported` as it was before the transaction changed it, or NULL. */
+    struct params_ref *reported_before;
     uint8_t tx;        /* enum tx_status, as sent to the client */
     bool deferred;     /* its BEGIN was answered; a server gets it with the next batch */
     bool tx_wrote;     /* since the transaction began */

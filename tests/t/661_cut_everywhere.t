@@ -1,0 +1,19 @@
+# A server connection is closed, terminated or cancelled behind each message of each script (tests/lib/Cuts.pm).
+use strict;
+use warnings;
+use FindBin;
+use lib "$FindBin::RealBin/../lib";
+use Cuts;
+use List::Util qw(sum0);
+use Test::More;
+
+my $cuts = Cuts->new(players => 8);
+my $struck = $cuts->run(hows => [qw(close fatal cancel)]);
+cmp_ok($struck->{$_}, '>', 300, "many strikes have met $_") for qw(pg1 pg2);
+cmp_ok(sum0(map { $_->{total_shared_reads} } $cuts->tanist->console('SHOW STATS')), '>', 0, 'reads were shared');
+
+note 'transactions that run again after a loss, and that begin with reads on a replica';
+$cuts->tanist->set(failover => (transaction_replay => 'on'))->set(routing => (transaction_reads => 'replica'))->reload;
+$cuts->run(hows => ['close']);
+$cuts->tanist->stop;
+done_testing();
