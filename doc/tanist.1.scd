@@ -42,6 +42,8 @@ tanist - replication middleware for PostgreSQL: one port in front of a primary a
 
 *tanist* *drain*|*undrain* _node_ [*-c* _file_]
 
+*tanist* *reindexed* [*-c* _file_]
+
 *tanist* *adopt* _node_ [*--dry-run*] [*--yes*] [*-c* _file_]
 
 *tanist* *rebuild* _node_ [*--in-place*] [*--yes*] [*-c* _file_]
@@ -162,6 +164,9 @@ from the servers, and failover is manual. A file (see *tanist.conf*(5)) says eve
 *drain* _node_, *undrain* _node_
 	*drain* moves new reads away from a node, and lets its open transactions end. A drained primary still gets writes.
 	A drained replica is neither promoted nor repaired. *undrain* ends that.
+
+*reindexed*
+	Confirms that the indexes were rebuilt after the primary's version of libc or ICU has changed. *status* asks for that until then.
 
 *pause* [_database_], *resume* [_database_]
 	Lets transactions end, closes all server connections of the database (of all) and lets new requests wait; ends that.

@@ -147,6 +147,9 @@ A primary and its replicas\.
 *patroni_ca_file* (text)
 	Certificates (PEM) of the authorities that may have signed the certificates of Patroni's REST API\. Empty: the system's\.
 
+*equal_collation_versions* (text)
+	Versions of libc or ICU that you have checked to sort text alike, in groups with commas between them, such as 2\.36 2\.41, 153\.120 153\.128\. A node whose version is in one group with the primary's counts as equal\. Empty: a replica with another version serves no reads of the databases that use the library\.
+
 ## [node NAME]
 
 One PostgreSQL server\.

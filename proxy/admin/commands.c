@@ -85,6 +85,8 @@ static enum manager_cmd_kind commands_kind(const struct console_parsed *parsed)
         return MANAGER_ROLL;
     case CONSOLE_CANCEL:
         return MANAGER_CANCEL;
+    case CONSOLE_REINDEXED:
+        return MANAGER_REINDEXED;
     case CONSOLE_ADOPT:
         return MANAGER_ADOPT;
     case CONSOLE_REBUILD:

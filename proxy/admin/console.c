@@ -161,6 +161,7 @@ static const struct handler {
     [CONSOLE_SITE_RELEASE] = {.run = commands_manager},
     [CONSOLE_FORGET_MEMBER] = {.run = commands_manager},
     [CONSOLE_UNDRAIN] = {.run = commands_manager},
+    [CONSOLE_REINDEXED] = {.run = commands_manager},
     [CONSOLE_HOLD] = {.run = commands_manager},
     [CONSOLE_MAINTENANCE] = {.run = commands_manager},
     [CONSOLE_PAUSE] = {.run = commands_control},

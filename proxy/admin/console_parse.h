@@ -105,6 +105,8 @@ enum console_args_kind {
       "while on, nothing is promoted by itself")                                                   \
     X(HOLD, "HOLD", "ON|OFF [CLUSTER name]", CHANGE, ON_OFF,                                       \
       "while on, writes wait on all members, and no node is promoted or repaired")                 \
+    X(REINDEXED, "REINDEXED", "[CLUSTER name]", CHANGE, CLUSTER,                                   \
+      "confirm that the indexes were rebuilt after a change of the primary's collations")          \
     X(FORGET_MEMBER, "FORGET MEMBER", "name [CLUSTER name]", CHANGE, MEMBER,                       \
       "remove a member that is gone for good")                                                     \
     X(SITE_TAKEOVER, "SITE TAKEOVER", "name [CLUSTER name] [DRY RUN]", CHANGE, SITE,               \

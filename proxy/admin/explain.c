@@ -48,6 +48,7 @@ struct plan {
     struct freshness floor;
     struct wal_facts wal;
     uint64_t group_nodes[RULE_GROUPS_MAX];
+    uint64_t other_collations;
     bool read;
 };
 
@@ -64,9 +65,11 @@ static enum topo_unreadable unreadable(const struct plan *p, int i)
     return lag.max_lag && n->lag > lag.max_lag ? READ_LAG_TIME : READ_LAG_BYTES;
 }
 
-/* Returns which commits replica i lacks for the statement, or RR_NONE. */
+/* Returns which commits replica i lacks for the statement, or RR_COLLATION, or RR_NONE. */
 static enum route_reason replica_lacks(const struct plan *p, int i)
 {
+    if (p->other_collations & route_bit(i))
+        return RR_COLLATION;
     const enum consistency level = p->reads.level;
     const bool sees_others = level == CONSISTENCY_ACKNOWLEDGED || level == CONSISTENCY_GLOBAL;
     struct freshness session = p->floor;
@@ -97,7 +100,8 @@ static void explain_replica(const struct plan *p, int i, const char *item, struc
     const enum route_reason lacks = replica_lacks(p, i);
     char text[200];
     snprintf(text, sizeof(text), "%s",
-             why != READ_OK       ? topo_unreadable_text(why)
+             why != READ_OK          ? topo_unreadable_text(why)
+             : lacks == RR_COLLATION ? "may have other collations than the primary"
              : lacks == RR_RECENT ? "has not replayed the last commit to the statement's tables yet"
              : lacks != RR_NONE   ? "has not replayed the minimum LSN (floor) yet"
              : p->read            ? "eligible"
@@ -268,8 +272,8 @@ void explain(struct proxy *p, const struct explain *x, struct table *out)
         return;
     }
     const int cluster = config_database_cluster(p->conf, d);
-    const struct catalog_ref *ref =
-        catalogs_peek(p, cluster, d->dbname[0] ? d->dbname : x->database);
+    const char *dbname = d->dbname[0] ? d->dbname : x->database;
+    const struct catalog_ref *ref = catalogs_peek(p, cluster, dbname);
     const struct catalog *cat = ref ? &ref->cat : NULL;
     const struct classify_opts opts = {.override = config_functions(p->conf),
                                        .tables = ref ? ref->tables : NULL};
@@ -306,6 +310,7 @@ void explain(struct proxy *p, const struct explain *x, struct table *out)
     const struct table_reads tables = {.slots = k.footprint.reads,
                                        .map_id = ref ? ref->tables->id : 0,
                                        .incomplete = k.bits != CLASS_READ};
+    plan.other_collations = plan.t ? topology_other_collations(plan.t, dbname) : 0;
     plan.wal.commits = last_commits_of(p, cluster, ref, &tables);
     explain_plan(&plan, x, (k.each & ~(unsigned)CLASS_TX) == 0, out);
 }

@@ -27,7 +27,11 @@ struct table *show_cluster_rows(const struct proxy *p)
     struct table *clusters = status_clusters(p->manager, p->leaves_until != 0);
     struct table *promised = clusters ? promise_add_columns(p, clusters) : NULL;
     struct table *host_loss = status_host_loss(p->manager);
-    struct table *t = promised && host_loss ? merge_beside(promised, host_loss) : NULL;
+    struct table *reindex = status_reindex(p->manager);
+    struct table *last = host_loss && reindex ? merge_beside(host_loss, reindex) : NULL;
+    struct table *t = promised && last ? merge_beside(promised, last) : NULL;
+    table_free(last);
+    table_free(reindex);
     table_free(host_loss);
     table_free(promised);
     table_free(clusters);

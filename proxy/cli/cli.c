@@ -199,6 +199,8 @@ static const struct command commands[] = {
      "interrupted"},
     {"drain", "NODE", 1, 1, OPT_DAEMON | OPT_CLUSTER, cli_drain, "send no new reads to a node"},
     {"undrain", "NODE", 1, 1, OPT_DAEMON | OPT_CLUSTER, cli_undrain, "undo drain"},
+    {"reindexed", "", 0, 0, OPT_DAEMON | OPT_CLUSTER, cli_reindexed,
+     "confirm that the indexes were rebuilt after a change of the primary's collations"},
     {"forget", "MEMBER", 1, 1, OPT_DAEMON | OPT_CLUSTER, cli_forget,
      "stop waiting for a member that is gone"},
     {"pause", "[DATABASE]", 0, 1, OPT_DAEMON, cli_pause,

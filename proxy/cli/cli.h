@@ -74,6 +74,7 @@ int cli_adopt(const struct cli *cli);
 int cli_rebuild(const struct cli *cli);
 int cli_drain(const struct cli *cli);
 int cli_undrain(const struct cli *cli);
+int cli_reindexed(const struct cli *cli);
 int cli_pause(const struct cli *cli);
 int cli_resume(const struct cli *cli);
 int cli_hold(const struct cli *cli);

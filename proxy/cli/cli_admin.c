@@ -75,6 +75,24 @@ static int change_cluster(const struct cli *cli, const char *words, const char *
     return change(cli, sql);
 }
 
+/* The command itself reports whatever goes wrong here. */
+static bool has_other_collations(const struct cli *cli, const char *node)
+{
+    struct cli quiet = *cli;
+    struct cli_conn *conn = NULL;
+    struct table *t = NULL;
+    struct err ignored = {0};
+    bool found = false;
+    quiet.quiet = true;
+    if (cli_ask_connect(&quiet, &conn) == CLI_OK &&
+        cli_conn_query(conn, "SHOW NODES", CLI_SHOW_TIMEOUT_S, &t, &ignored) == 0)
+        for (int row = 0; t && row < table_n_rows(t); row++)
+            found |= !strcmp(table_text(t, row, "node"), node) && *table_text(t, row, "collation");
+    table_free(t);
+    cli_conn_close(conn);
+    return found;
+}
+
 static int promote(const struct cli *cli, const char *word)
 {
     char sql[CLI_SQL_MAX];
@@ -86,7 +104,8 @@ static int promote(const struct cli *cli, const char *word)
     }
     if (cli->accept_data_loss)
         strbuf_adds(&b, " ACCEPT DATA LOSS");
-    if (!cli->dry_run && !cli->yes && isatty(STDIN_FILENO))
+    const bool asks = !cli->yes && isatty(STDIN_FILENO);
+    if (!cli->dry_run && (asks || (cli->to && has_other_collations(cli, cli->to))))
         cli_slots_warn_of_loss(cli, sql);
     if (cli->dry_run)
         strbuf_adds(&b, " DRY RUN");
@@ -276,6 +295,11 @@ int cli_drain(const struct cli *cli)
 int cli_undrain(const struct cli *cli)
 {
     return change_cluster(cli, "UNDRAIN", cli->args[0]);
+}
+
+int cli_reindexed(const struct cli *cli)
+{
+    return change_cluster(cli, "REINDEXED", NULL);
 }
 
 int cli_forget(const struct cli *cli)

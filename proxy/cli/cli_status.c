@@ -88,6 +88,7 @@ static void print_clusters(const struct table *t, const struct cli_style *style,
         add_note(&b, "", table_value(t, row, "refused_sessions"));
         add_note(&b, "", table_value(t, row, "two_primaries"));
         add_note(&b, "", table_value(t, row, "lost_commits"));
+        add_note(&b, "", table_value(t, row, "reindex"));
         add_note(&b, "", table_value(t, row, "last_primary_because"));
         add_note(&b, "", table_value(t, row, "advice"));
         add_note(&b, "", table_value(t, row, "archive_backlog"));
@@ -136,6 +137,7 @@ static void print_nodes(const struct table *t, const struct cli_style *style, FI
         add_note(&b, "node_command fails", table_value(t, row, "node_command_error"));
         add_note(&b, "waits for a restart", table_value(t, row, "pending_restart"));
         add_note(&b, "differs from the primary in", table_value(t, row, "differs"));
+        add_note(&b, "collation", table_value(t, row, "collation"));
         add_note(&b, "Patroni", table_value(t, row, "patroni"));
         table_cell(shown, text);
     }

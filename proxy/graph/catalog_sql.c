@@ -11,6 +11,7 @@ EMBED_SQL(catalog_sql_graph,
 EMBED_SQL(catalog_sql_version,
           SQL_TEXT("SELECT v.*, (SELECT moved FROM (") SQL_FILE("moved")
           SQL_TEXT(") m WHERE here), (") SQL_FILE("code")
+          SQL_TEXT("), (") SQL_FILE("libc_collation")
           SQL_TEXT(") FROM (") SQL_FILE("version") SQL_TEXT(") v"));
 EMBED_SQL(catalog_sql_settings, SQL_FILE("settings"));
 EMBED_SQL(catalog_sql_code, SQL_FILE("code"));

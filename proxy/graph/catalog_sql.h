@@ -10,7 +10,7 @@ extern const char catalog_sql_graph[];
 extern const char catalog_sql_settings[];
 
 /* The one row has a number that changes when the graph may have, the primary's position or NULL,
- * and what catalog_sql_moved and catalog_sql_code say of this database. */
+ * what catalog_sql_moved and catalog_sql_code say of this database, and has_libc of collation_check_hint(). */
 extern const char catalog_sql_version[];
 
 /* The one row has a text of less than CATALOG_CODE_MAX bytes that changes with the commit that

@@ -45,7 +45,8 @@ bool check_node_runs(const struct topology *t, int node)
 static bool check_replica(const struct topo_node *n, const struct check *c)
 {
     const enum topo_unreadable why = n->unreadable;
-    if (n->role != ROLE_REPLICA || n->drained || (c->streaming && why == READ_NOT_STREAMING))
+    if (n->role != ROLE_REPLICA || n->drained || n->sorts_otherwise ||
+        (c->streaming && why == READ_NOT_STREAMING))
         return false;
     if (c->limited && (!n->lag_known || n->lag_bytes > c->lag_max))
         return false;

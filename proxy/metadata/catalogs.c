@@ -6,6 +6,7 @@
 
 #include "replication/base/log.h"
 #include "replication/manager.h"
+#include "replication/service/collation_check.h"
 #include "catalogs_private.h"
 #include "last_commits.h"
 #include "read_functions.h"
@@ -221,6 +222,8 @@ enum watch_step catalogs_parse_version(struct watch *k, const struct query_resul
         w->changed = true; /* a later period comes back to it */
     } else {
         lsn_t lsn = 0;
+        collation_check_hint(e->proxy->manager, e->cluster, e->dbname,
+                             slice_eq(slice_of(query_text(r, 0, 4)), "t"));
         /* A snapshot on the primary keeps VACUUM from cleaning meanwhile. But logins wait for the
          * first catalog, and reads for one with new code. */
         const bool urgent = !e->current || (e->changed & DEFINES_CODE) ||

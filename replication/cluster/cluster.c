@@ -196,6 +196,7 @@ static void cluster_decide(struct cluster *c)
     cluster_outliers(c);
     cluster_judge_patroni(c);
     cluster_history_watch(c);
+    cluster_collations_update(c, c->topo.writer);
     view_refresh(&c->view, cluster_hold_measured_primary(c), &c->policy.lag, clock_now(c->clock));
     if (failover_running(&c->failover)) {
         cluster_node_repair_tick(c, true);
@@ -420,6 +421,7 @@ void cluster_free(struct cluster *c)
     if (!c)
         return;
     BUG_ON(c->close.pending != -1);
+    free(c->checks.collations.survey.databases);
     free(c->coord);
     free(c->location);
     free(c->forwarded_commands);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cluster_collations_text.h"
 #include "cluster_forwarded_command.h"
 #include "cluster_failover.h"
 #include "cluster_forget.h"
@@ -47,6 +48,7 @@ static struct cluster_dry_run candidates_text(struct cluster *c, const struct fa
     if (r->kind == FAILOVER_SWITCHOVER)
         cluster_prepare_plan(c, writer, best, b);
     cluster_dry_run_warn(c, r, best, b);
+    cluster_collations_plan(c, best, b);
     cluster_slots_plan(c, writer, best, b);
     if (best >= 0)
         cluster_warnings_plan(c, b);
@@ -579,6 +581,9 @@ void cluster_command(struct cluster *c, const struct manager_cmd *cmd, manager_d
         c->view.nodes[node].rolling = false;
         log_event(LOG_NOTICE, cmd->kind == MANAGER_DRAIN ? "node.drained" : "node.undrained",
                   LOG_KV(RUN_KV(c), {"node", cmd->node}), 2, "by command");
+        break;
+    case MANAGER_REINDEXED:
+        cluster_collations_reindexed(c);
         break;
     case MANAGER_MAINTENANCE_ON:
     case MANAGER_MAINTENANCE_OFF:

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "cluster_action.h"
+#include "cluster_collations_text.h"
 #include "cluster_etcd.h"
 #include "cluster_node_repair.h"
 #include "cluster_publish.h"
@@ -200,6 +201,7 @@ static void report_text(const struct cluster *c, enum failover_result result, st
     if (r->lost_time)
         strbuf_addf(b, "commits of the last %lld ms before the failure may be lost\n",
                     (long long)(r->lost_time / USEC_PER_MS));
+    cluster_collations_report(c, b);
     add_moves(b, &c->failover);
 }
 

@@ -35,6 +35,7 @@ static const struct {
              {"rebuild-wait", .kind = MANAGER_REBUILD_WAIT},
              {"drain", .kind = MANAGER_DRAIN},
              {"undrain", .kind = MANAGER_UNDRAIN},
+             {"reindexed", .kind = MANAGER_REINDEXED},
              {"hold-on", .kind = MANAGER_HOLD_ON},
              {"hold-off", .kind = MANAGER_HOLD_OFF},
              {"maintenance-on", .kind = MANAGER_MAINTENANCE_ON},

@@ -164,7 +164,9 @@ static bool same_numbers(const struct topology *a, const struct topology *b)
         s->insert_lsn != t->insert_lsn || s->visible_at != t->visible_at ||
         s->visible_lsn != t->visible_lsn || s->flush_covers != t->flush_covers ||
         a->lineage_known != b->lineage_known || a->commit_hash != b->commit_hash ||
-        a->switchover_since != b->switchover_since || a->held_until != b->held_until)
+        a->switchover_since != b->switchover_since || a->held_until != b->held_until ||
+        a->n_databases != b->n_databases ||
+        memcmp(a->databases, b->databases, a->n_databases * sizeof(a->databases[0])) != 0)
         return false;
     for (int i = 0; i < a->n_nodes; i++) {
         const struct topo_node *x = &a->nodes[i], *y = &b->nodes[i];
@@ -174,7 +176,9 @@ static bool same_numbers(const struct topology *a, const struct topology *b)
             x->unreadable != y->unreadable || x->connections_max != y->connections_max ||
             x->well != y->well || x->covers_at != y->covers_at ||
             x->settings_version != y->settings_version || x->shutdown != y->shutdown ||
-            x->no_logins != y->no_logins || !keepalive_equal(&x->keepalive, &y->keepalive))
+            x->no_logins != y->no_logins || x->other_collations != y->other_collations ||
+            x->sorts_otherwise != y->sorts_otherwise ||
+            !keepalive_equal(&x->keepalive, &y->keepalive))
             return false;
     }
     return true;
@@ -265,7 +269,9 @@ void cluster_publish(struct cluster *c, int writer, bool holding, uint64_t epoch
     follow_shared_state(c, &what);
     hold_if_unproven(c, writer, &what);
     hold_if_moved(c, &what);
+    cluster_collations_update(c, what.writer);
     const bool moved = decide_topology(&c->view, &c->memory, &c->topo, &what, t);
+    collation_survey_publish(&c->checks.collations.survey, t);
     const struct term_known known = {.fork = &c->fork, .view = &c->view, .now = what.now};
     term_follow(&c->topo, &known, t);
     t->switchover_since = switchover_since(c, t, what.now);

@@ -3,6 +3,7 @@
 #ifndef TANIST_CLUSTER_READINESS_H
 #define TANIST_CLUSTER_READINESS_H
 
+#include "cluster_collations.h"
 #include "cluster_dry_run.h"
 #include "cluster_loss.h"
 #include "replication/core/coordination/cut_off.h"
@@ -55,6 +56,7 @@ struct cluster_checks {
     struct write_check writes[WRITE_CHECK_NR];
     struct login_check logins;
     struct archive_check archive;
+    struct collation_check collations;
     struct cluster_dry_run_check dry_run;
 };
 

@@ -26,6 +26,7 @@ static bool is_repeatable(const struct manager_cmd *cmd)
            cmd->kind == MANAGER_MAINTENANCE_ON || cmd->kind == MANAGER_MAINTENANCE_OFF ||
            cmd->kind == MANAGER_HOLD_ON || cmd->kind == MANAGER_HOLD_OFF ||
            cmd->kind == MANAGER_REBUILD || cmd->kind == MANAGER_REBUILD_WAIT ||
+           cmd->kind == MANAGER_REINDEXED ||
            (cmd->dry_run && (cmd->kind == MANAGER_SWITCHOVER || cmd->kind == MANAGER_FAILOVER));
 }
 

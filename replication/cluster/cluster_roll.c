@@ -248,7 +248,11 @@ static void start_switchover(struct cluster *c)
                                        .named = c->roll->steps.plan.target};
     const struct cluster_command command = {
         .active = true, .kind = MANAGER_SWITCHOVER, .done = on_switchover, .arg = c};
-    if (cluster_prepare_start(c, &r, &command, &e) != 0)
+    /* The restart of the target may have loaded a newer library. */
+    if (c->view.nodes[r.named].sorts_otherwise && cluster_collations_compare(c, r.named).differ)
+        err_set(&e, ERR_REFUSED, "%s now has other collations than the primary: see tanist status",
+                cluster_node_name(c, r.named));
+    if (e.code || cluster_prepare_start(c, &r, &command, &e) != 0)
         task_ended(c, &e);
 }
 

@@ -9,6 +9,7 @@
 #include <uv.h>
 
 #include "cluster_agree.h"
+#include "cluster_collations.h"
 #include "cluster_failsafe.h"
 #include "cluster_forget.h"
 #include "cluster_readiness.h"
@@ -390,6 +391,7 @@ struct cluster {
     struct cluster_journal journal;
     struct cluster_publishing publishing;
     struct cluster_history history;
+    struct cluster_collations collations;
     struct cluster_readiness readiness;
     struct cluster_repairs repairs;
     struct cluster_slots slots;

@@ -32,6 +32,7 @@ struct manager_cmd {
         MANAGER_SITE_RELEASE, /* likewise */
         MANAGER_HOLD_ON,
         MANAGER_HOLD_OFF,
+        MANAGER_REINDEXED,
     } kind;
     int cluster;
     char node[TOPO_NAME_MAX]; /* target; empty: choose */

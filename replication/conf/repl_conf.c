@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "replication/base/str.h"
+#include "replication/core/observe/collation_versions.h"
 #include "replication/pg/passfile.h"
 #include "replication/pg/pgconn.h"
 #include "repl_conf_coordination.h"
@@ -51,6 +52,12 @@ static const struct conf_setting cluster_rows[] = {
     {ROW(struct cluster_conf, patroni_ca_file), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc = "Certificates (PEM) of the authorities that may have signed the certificates of "
             "Patroni's REST API. Empty: the system's."},
+    {ROW(struct cluster_conf, equal_collation_versions), .type = CONF_STRING, .flags = CONF_RELOAD,
+     .doc =
+         "Versions of libc or ICU that you have checked to sort text alike, in groups with "
+         "commas between them, such as 2.36 2.41, 153.120 153.128. A node whose version is in one "
+         "group with the primary's counts as equal. Empty: a replica with another version serves "
+         "no reads of the databases that use the library."},
 };
 
 static const struct conf_setting node_rows[] = {
@@ -453,6 +460,9 @@ static void check_cluster(const struct repl_conf *c, const struct cluster_conf *
         conf_diag_add(diags, false, section, "",
                       "the cluster has no node: add a section [node NAME] with cluster = %s",
                       cc->name);
+    if (!collation_groups_valid(cc->equal_collation_versions))
+        conf_diag_add(diags, false, section, "equal_collation_versions",
+                      "needs groups of two or more versions, as in 2.36 2.41, 153.120 153.128");
     char passfile[REPL_CONNINFO_MAX] = "", text[ERR_TEXT_MAX];
     if (pgconn_conninfo_each(cc->monitor, check_monitor_keyword, passfile, &e) != 0)
         conf_diag_add(diags, false, section, "monitor", "is wrong: %s", e.text);

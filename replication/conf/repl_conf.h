@@ -55,6 +55,7 @@ struct cluster_conf {
     char replication_user
         [TOPO_NAME_MAX]; /* for primary_conninfo when re-pointing; empty: keep what the replica has */
     char patroni_ca_file[REPL_CONNINFO_MAX];
+    char equal_collation_versions[256];
 };
 
 struct failover_conf {

@@ -42,6 +42,7 @@ void topology_copy(struct topology *to, const struct topology *from)
 {
     BUG_ON(from->n_nodes > TOPO_NODES_MAX);
     memcpy(to, from, offsetof(struct topology, nodes) + from->n_nodes * sizeof(from->nodes[0]));
+    memcpy(to->databases, from->databases, from->n_databases * sizeof(from->databases[0]));
 }
 
 static bool same_address(const struct topo_node *a, const struct topo_node *b)
@@ -113,6 +114,19 @@ unsigned topo_share(const struct topo_node *n, usec_t slow_start, usec_t now)
     if (back_for >= slow_start)
         return 1000;
     return 100 + (back_for > 0 ? (unsigned)(900 * back_for / slow_start) : 0);
+}
+
+uint64_t topology_other_collations(const struct topology *t, const char *dbname)
+{
+    const uint64_t hash = slice_hash(slice_of(dbname));
+    uint64_t used = UINT64_MAX, nodes = 0;
+    for (int i = 0; i < t->n_databases; i++)
+        if (t->databases[i].hash == hash)
+            used = t->databases[i].collations;
+    for (int i = 0; i < t->n_nodes; i++)
+        if (t->nodes[i].other_collations & used)
+            nodes |= UINT64_C(1) << i;
+    return nodes;
 }
 
 enum topo_term_says topology_term_of(const struct topology *t, uint64_t xid, usec_t learned)

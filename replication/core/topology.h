@@ -20,6 +20,7 @@ enum {
     TOPO_HOST_MAX = 256,
     TOPO_FORKS_MAX = 8,
     TOPO_TERMS_MAX = 8,
+    TOPO_DATABASES_MAX = 1024,
     TOPO_COMMIT_MAX = 2048
 };
 
@@ -89,6 +90,9 @@ struct topo_node {
     enum topo_shutdown shutdown;
     /* A replica that takes no new connections. Only the pools that have some can use it. */
     bool no_logins;
+    /* As in struct view_node. */
+    uint8_t other_collations;
+    bool sorts_otherwise;
     bool lag_known;
     usec_t lag;         /* time behind, when lag_known */
     uint64_t lag_bytes; /* behind the newest known primary position */
@@ -150,6 +154,13 @@ struct topo_term {
     bool exact;        /* ... and nothing from there on was taken over */
 };
 
+/* The collation libraries that a database uses (observe/collation_versions.h). */
+struct topo_database {
+    /* The slice_hash() of its name. */
+    uint64_t hash;
+    uint64_t collations;
+};
+
 struct topology {
     char cluster[TOPO_NAME_MAX];
     uint64_t epoch;
@@ -165,7 +176,9 @@ struct topology {
     usec_t held_until;
     /* A node refuses the WAL functions, so no replica can be shown to have a commit. */
     bool no_positions;
-    uint16_t n_nodes;
+    /* Some node has other_collations. */
+    bool other_collations;
+    uint16_t n_nodes, n_databases;
     struct topo_sample sample;
     /* What synchronous_commit is at first: lines of role, database and value between tabs; an empty role or database is any.
      * The last line has no end if some did not fit. */
@@ -177,6 +190,8 @@ struct topology {
     uint8_t n_terms;
     struct topo_term terms[TOPO_TERMS_MAX]; /* of the writers, oldest first */
     struct topo_node nodes[TOPO_NODES_MAX];
+    /* A database that is not listed may use every library. */
+    struct topo_database databases[TOPO_DATABASES_MAX];
 };
 
 /* 0, or ERR_INVALID and why: index bounds, writer is a primary, role_since <= epoch, names unique. */
@@ -203,6 +218,9 @@ int topology_diff(const struct topology *old, const struct topology *new,
 /* Slow start: what a node has of its weight, in thousandths. A tenth when it comes back, all of it after slow_start (0: at
  * once). */
 unsigned topo_share(const struct topo_node *n, usec_t slow_start, usec_t now);
+
+/* Returns the nodes that may sort the text of a database otherwise than the primary: bit i is node i. */
+uint64_t topology_other_collations(const struct topology *t, const char *dbname);
 
 /* What a transaction id means by now (term.h). */
 enum topo_term_says {

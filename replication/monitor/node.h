@@ -87,6 +87,16 @@ struct node_access {
     char error[ERR_TEXT_MAX];
 };
 
+/* service/collation_check.h. Zeroed at first. */
+struct node_collation_check {
+    bool running;
+    /* The incarnation that was last asked for its versions, and when. */
+    int64_t incarnation;
+    usec_t asked_at;
+    /* The libraries whose difference was logged. */
+    unsigned logged;
+};
+
 /* service/node_command_check.h */
 struct node_command_check {
     /* 0: not planned yet. */
@@ -124,6 +134,7 @@ struct node {
     /* Owned: what probe.shutdown.backends points to; NULL before the first shutdown. */
     char *shutdown_backends;
     struct node_access access;
+    struct node_collation_check collation_check;
     struct node_command_check command_check;
     /* What node_command said after a cold start, and when to ask again (service/cold_start.c). */
     struct last_primary_disk disk;

@@ -187,7 +187,7 @@ static void on_config_with_postmaster(void *arg, const struct pgresult *r, const
 }
 
 /* The node has answered the probe already, so a failure does not count against it. */
-static void end_shutdown_task(struct probe *p)
+static void end_extra_query(struct probe *p)
 {
     p->again = p->control.state == PGCONTROL_CLOSED;
     p->again_timeout = p->deadline - p->result.obs.sent_at;
@@ -211,7 +211,7 @@ static void on_sessions_counted(void *arg, const struct pgresult *r, const struc
             .asked_at = p->result.obs.received_at, .all = (int)all, .others = (int)others};
         str_copy(s->names, sizeof(s->names), fields[2]);
     }
-    end_shutdown_task(p);
+    end_extra_query(p);
 }
 
 static void on_sessions_ended(void *arg, const struct pgresult *r, const struct err *e,
@@ -222,7 +222,7 @@ static void on_sessions_ended(void *arg, const struct pgresult *r, const struct 
     (void)fail;
     if (r)
         pgcontrol_close(&p->control);
-    end_shutdown_task(p);
+    end_extra_query(p);
 }
 
 /* A timeout would cost the connection, and no other can be made. So the query has a whole probe's time. */
@@ -238,6 +238,40 @@ static void run_shutdown_task(struct probe *p)
     pgcontrol_query(&p->control, &q, ends ? on_sessions_ended : on_sessions_counted);
 }
 
+static void take_config(struct probe *p);
+
+static bool lacks_collations(const struct probe *p)
+{
+    return p->config_at != USEC_NEVER &&
+           p->collations.incarnation != p->result.obs.postmaster_start;
+}
+
+static void on_collations(void *arg, const struct pgresult *r, const struct err *e,
+                          enum pgconn_fail fail)
+{
+    struct probe *p = arg;
+    const char *fields[COLLATION_VERSIONS_COLUMNS];
+    const int n = r && pgresult_rows(r) == 1 ? row_of(r, 0, fields, COLLATION_VERSIONS_COLUMNS) : 0;
+    (void)e;
+    if (fail != PGCONN_CLOSED)
+        collation_answer_take(&p->collations, p->result.obs.postmaster_start,
+                              n == COLLATION_VERSIONS_COLUMNS ? fields : NULL);
+    if (p->control.state == PGCONTROL_CLOSED)
+        end_extra_query(p);
+    else
+        take_config(p);
+}
+
+/* The probe's result waits for the versions, so that a restarted node serves no read before they are
+ * compared. The query has a whole probe's time, because a login may have used most of this one's. */
+static void ask_collations(struct probe *p)
+{
+    const struct pgconn_query q = {.sql = collation_versions_sql(p->result.obs.server_version_num),
+                                   .timeout = p->deadline - p->result.obs.sent_at};
+    p->state = PROBE_CONFIG;
+    pgcontrol_query(&p->control, &q, on_collations);
+}
+
 /* The last step of a good probe. One that has used half of its time leaves it to a later one. */
 static void take_config(struct probe *p)
 {
@@ -245,6 +279,10 @@ static void take_config(struct probe *p)
     p->result.obs.received_at = now;
     if (p->shutdown.task != PROBE_NO_TASK) {
         run_shutdown_task(p);
+        return;
+    }
+    if (lacks_collations(p)) {
+        ask_collations(p);
         return;
     }
     if (now < p->config_at || (p->brief && !p->result.slots.asked_at) ||
@@ -426,7 +464,8 @@ static int parse_observation(const struct pgresult *r, struct observe_parts part
 
 static void ask_replica_slots(struct probe *p)
 {
-    if (!p->slots_at || clock_now(p->clock) - p->slots_at >= REPLICA_SLOTS_EVERY)
+    if (!p->slots_at || clock_now(p->clock) - p->slots_at >= REPLICA_SLOTS_EVERY ||
+        lacks_collations(p))
         ask_slots(p);
     else
         probe_finish(p);

@@ -9,6 +9,7 @@
 #include <stdbool.h>
 #include <uv.h>
 
+#include "replication/core/observe/collation_versions.h"
 #include "replication/core/observe/observe.h"
 #include "replication/core/observe/observe_config.h"
 #include "replication/core/observe/observe_slots.h"
@@ -125,7 +126,9 @@ struct probe {
     uint64_t details_version;
     /* The last answers on the node's configuration, however old. */
     struct observe_config config;
-    /* The last query for it failed on a missing or damaged file. */
+    /* A probe asks for these once in each incarnation, unless config_at is USEC_NEVER. */
+    struct collation_answer collations;
+    /* The last query for the configuration failed on a missing or damaged file. */
     bool config_damaged;
     /* The query that reads postmaster.pid has failed on this connection. */
     bool pid_file_failed;

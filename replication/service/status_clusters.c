@@ -2,6 +2,7 @@
 
 #include "replication/base/str.h"
 #include "replication/base/table.h"
+#include "replication/cluster/cluster_collations_text.h"
 #include "replication/cluster/cluster_quorum.h"
 #include "replication/cluster/cluster_warnings.h"
 #include "replication/core/decide/split_brain.h"
@@ -197,7 +198,8 @@ void status_warnings_cells(struct table *t, const struct cluster *c)
 
 struct table *status_differences(struct manager *m)
 {
-    static const char *const columns[] = {"cluster", "node", "differs", "node_command_error"};
+    static const char *const columns[] = {"cluster", "node", "differs", "node_command_error",
+                                          "collation"};
     char text[TABLE_CELL_MAX];
     struct strbuf b;
     struct table *t = table_new(columns, (int)ARRAY_LEN(columns));
@@ -210,6 +212,8 @@ struct table *status_differences(struct manager *m)
             (void)cluster_warnings_differences(c, j, &b);
             move_to_cell(t, &b);
             strbuf_adds(&b, c->nodes[j]->command_check.error);
+            move_to_cell(t, &b);
+            cluster_collations_node_text(c, j, &b);
             move_to_cell(t, &b);
         }
     }

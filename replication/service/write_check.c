@@ -10,6 +10,7 @@
 
 #include "access_check.h"
 #include "archive_check.h"
+#include "collation_check.h"
 #include "cold_start.h"
 #include "node_command_check.h"
 #include "login_check.h"
@@ -107,6 +108,7 @@ void manager_check_writes(struct manager *m)
         shutdown_check_tick(m, c);
         access_check_tick(m, c);
         archive_check_tick(m, c);
+        collation_check_tick(m, c);
         cold_start_tick(c);
         node_command_check_tick(c);
         const struct view_node *primary =

@@ -140,7 +140,7 @@ struct table *fake_answers_rows(const struct query_spec *q)
     else if (q->sql == roles_sql_fingerprint || q->sql == roles_sql_fingerprint_public)
         add_roles(t, "{}", "{}");
     else if (q->sql == catalog_sql_version || q->sql == catalog_sql_code)
-        add_row(t, (const char *[]){version, "0/1000", version, version}, 4);
+        add_row(t, (const char *[]){version, "0/1000", version, version, "f"}, 5);
     else if (q->sql == catalog_sql_moved)
         add_row(t, (const char *[]){"6462", version}, 2);
     else if (q->sql == catalog_sql_settings)

@@ -12,6 +12,7 @@
 #include "proxy/metadata/peer_query.h"
 #include "replication/service/channels.h"
 #include "replication/service/member_secrets.h"
+#include "replication/service/collation_check.h"
 #include "replication/service/login_check.h"
 #include "replication/service/outage_check.h"
 #include "replication/service/query.h"
@@ -311,6 +312,7 @@ WRAP(member_secrets_announce); void __wrap_member_secrets_announce(struct manage
 WRAP(limit_take_control); bool __wrap_limit_take_control(struct limit *node, int budget) { return false; }
 WRAP(manager_hint); void __wrap_manager_hint(struct manager *m, int cluster, int node) {}
 WRAP(manager_hint_disk_full); void __wrap_manager_hint_disk_full(struct manager *m, int cluster) {}
+WRAP(collation_check_hint); void __wrap_collation_check_hint(struct manager *m, int cluster, const char *dbname, bool has_libc) {}
 WRAP(login_check_hint); void __wrap_login_check_hint(struct manager *m, int cluster, int node) {}
 WRAP(outage_check_hint); void __wrap_outage_check_hint(struct manager *m, int cluster, int node, enum outage_hint hint) {}
 WRAP(shutdown_check_report); void __wrap_shutdown_check_report(struct manager *m, int cluster, uint32_t pid) {}

@@ -5,7 +5,7 @@
 #   $recipe->done;           # one assertion: no block is left
 #
 # `nodes` says which node of the test plays a node of the page. A comment "# on pg1" chooses the node of a command, for which `pgbackrest`
-# returns options. `on` has what the test does for a line that is only a comment.
+# returns options. `on` has what the test does for a line that is only a comment. `page` names another page than the runbook.
 package Recipe;
 
 use strict;
@@ -19,7 +19,8 @@ use Test::More;
 sub new
 {
     my ($class, $title, %o) = @_;
-    my ($text) = slurp_file("$top/doc/runbook.md") =~ /^### \Q$title\E\n(.*?)^##/ms or die "the runbook has no recipe '$title'\n";
+    my $page = $o{page} // 'runbook';
+    my ($text) = slurp_file("$top/doc/$page.md") =~ /^### \Q$title\E\n(.*?)^##/ms or die "doc/$page.md has no recipe '$title'\n";
     return bless { %o, blocks => [ $text =~ /^```sh\n(.*?)^```$/gms ], variables => '' }, $class;
 }
 

@@ -55,11 +55,11 @@ my %columns = (
         can_write write_reason write_because failover_reason ready accepts_logins healthy quorum_yielded losable_zones blocking_zones
         two_primaries refused_sessions lost_commits last_primary last_primary_because archive_backlog archive_segments archive_wait_ms
         promise promise_because peers wal_stream wal_stream_because wal_stream_advice wal_stream_starts wal_stream_lsn
-        survives_host_loss host_loss_reason host_loss_because) ],
+        survives_host_loss host_loss_reason host_loss_because reindex) ],
     NODES          => [ qw(cluster node host port role state readable reason timeline lag_ms lag_bytes replay_lsn weight zone last_probe_ms probe_ms
             probes probe_failures server_version epoch_since reads writes in_flight servers connects connect_failures
             share ejected_ms returns_ms drained max_in_flight patroni pending_restart server_limit
-            repair repair_percent repair_note repair_error differs node_command_error) ],
+            repair repair_percent repair_note repair_error differs node_command_error collation) ],
     LAG => [ qw(cluster node eligible reason lag_ms lag_bytes max_lag_ms max_lag_bytes resume_ms resume_bytes received_lsn replay_lsn writer_lsn
             streaming paused zone weight share ejected_ms returns_ms drained) ],
     MEMBERS  => [ qw(cluster member address here decides since since_ms may_decide state writer permit_ms if_lost version reason may_write

@@ -253,6 +253,36 @@ static void best_has_most_of_the_lineage(void **state)
     }
 }
 
+/* pg2 has the most WAL and the highest priority, but sorts otherwise. */
+static void other_collations(void **state)
+{
+    (void)state;
+    const lsn_t end = 2 * CANDIDATE_FETCH_MAX;
+    struct candidate_rules r = rules();
+    r.max_lag = UINT64_MAX;
+    coreview_make(&v, 3, 10);
+    coreview_replica(&v, 1, 0, end, end);
+    coreview_replica(&v, 2, 0, 900, 800);
+    v.nodes[2].lag = (struct lag){.known = true, .time = 60 * USEC_PER_SEC};
+    v.nodes[1].priority = 10;
+    v.nodes[1].sorts_otherwise = true;
+    /* It stays the source of the WAL, however far the equal replica is behind. */
+    assert_int_equal(candidate_rank(&v, &r, &list), 1);
+    assert_int_equal(list.preferred, 2);
+    r.no_fetch = true;
+    (void)candidate_rank(&v, &r, &list);
+    assert_int_equal(list.preferred, 1);
+    r.no_fetch = false;
+    r.excluded = 1 << 2;
+    (void)candidate_rank(&v, &r, &list);
+    assert_int_equal(list.preferred, 1);
+    r.will_catch_up = true;
+    expect(&r, 1, CANDIDATE_COLLATION);
+    assert_int_equal(list.preferred, -1);
+    r.named = 1;
+    expect(&r, 1, CANDIDATE_OK);
+}
+
 static void sixty_four(void **state)
 {
     (void)state;
@@ -277,6 +307,7 @@ int main(void)
         cmocka_unit_test(preference),
         cmocka_unit_test(is_a_total_order),
         cmocka_unit_test(best_has_most_of_the_lineage),
+        cmocka_unit_test(other_collations),
         cmocka_unit_test(sixty_four),
     };
     return cmocka_run_group_tests_name("candidate", tests, NULL, NULL);

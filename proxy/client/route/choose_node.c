@@ -145,6 +145,8 @@ static struct eligible_in eligible_input(struct client *c, usec_t now, bool is_r
     }
     if (in.topo)
         fresh_reads_facts(c, &in, is_read);
+    if (in.topo && UNLIKELY(in.topo->other_collations))
+        in.other_collations = topology_other_collations(in.topo, c->group->dbname);
     if (in.topo && is_read)
         in.differing = differing_replicas(c, in.topo);
     return in;

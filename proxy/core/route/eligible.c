@@ -7,8 +7,8 @@ struct replicas {
     uint64_t readable, fresh;
     /* A readable replica lags so little that the read has the time to wait for it. */
     bool near;
-    /* Only its settings keep a further replica from being readable. */
-    bool differs;
+    /* Only its settings or collations keep a further replica from being readable; else RR_NONE. */
+    enum route_reason differs;
     /* The replicas that are worth a wait, and two sets as in struct eligible. */
     uint64_t awaited, unconfirmed, behind;
     struct shortfall least;
@@ -67,8 +67,8 @@ static struct replicas survey_among(const struct demand *d, const struct eligibl
             continue;
         if (!(nodes & route_bit(i)) || !in_scope(&in->scope, i))
             continue;
-        if (UNLIKELY(in->differing & route_bit(i))) {
-            r.differs = true;
+        if (UNLIKELY((in->differing | in->other_collations) & route_bit(i))) {
+            r.differs = in->other_collations & route_bit(i) ? RR_COLLATION : RR_SETTINGS;
             continue;
         }
         r.readable |= route_bit(i);
@@ -208,7 +208,7 @@ static void fall_back(struct eligible *e, const struct demand *d, const struct e
     const enum no_replica policy =
         behind || r->differs ? NO_REPLICA_PRIMARY : in->scope.when_no_replica;
     e->basis = ELIGIBLE_FALLBACK;
-    e->reason = behind ? r->least.reason : r->differs ? RR_SETTINGS : RR_NO_REPLICA;
+    e->reason = behind ? r->least.reason : r->differs ? r->differs : RR_NO_REPLICA;
     e->replica_lacks = r->least;
     e->behind = r->behind;
     e->want_sample = behind;

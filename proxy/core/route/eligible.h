@@ -56,8 +56,8 @@ struct eligible_in {
     struct route_time time;
     /* The nodes to which logins have just failed, and the nodes that are at max_in_flight. */
     uint64_t avoid, full;
-    /* The replicas whose settings would change the answer. */
-    uint64_t differing;
+    /* The replicas whose settings, and those whose collations, would change the answer. */
+    uint64_t differing, other_collations;
     /* This tanist has no write lease, so it may not use the primary. */
     bool barred;
     /* The batch may run twice on the primary, because it certainly has no effect. */

@@ -142,6 +142,7 @@ static const char *const by_route[RR_NR] = {
     [RR_LOCKED] = "Keep transactions with DDL short, and set lock_timeout in them.",
     [RR_RECENT] = REDUCE_LAG,
     [RR_SETTINGS] = "Give all nodes the same value of the setting that SHOW FAILED_CHECKS names.",
+    [RR_COLLATION] = "Give all hosts the same libc and ICU: SHOW NODES has the versions.",
     [RR_POSITION] = "Check the primary's load, the network to it, and wal_stream in SHOW CLUSTERS.",
 };
 

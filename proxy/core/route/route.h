@@ -44,7 +44,9 @@ enum route_kind { ROUTE_TO_NODE = 1, ROUTE_HOLD, ROUTE_REFUSE, ROUTE_WAIT, ROUTE
     X(RR_LOCKED, "table-lock", "DDL holds or waits for a table that it may read")                  \
     X(RR_POSITION, "position", "the primary's WAL position or the WAL stream has not arrived yet") \
     X(RR_SETTINGS, "settings",                                                                     \
-      "no replica is known to have the settings that the session has on the primary")
+      "no replica is known to have the settings that the session has on the primary")              \
+    X(RR_COLLATION, "collation",                                                                   \
+      "no replica is known to have the primary's versions of the database's collations")
 
 enum route_reason {
     RR_NONE = 0,

@@ -80,12 +80,15 @@ function ofData(s, c) {
   const all = [
     ['bad', 'primaries', c.two_primaries],
     ['bad', 'sessions', c.refused_sessions],
+    ['bad', 'reindex', c.reindex],
     ['warn', 'last', c.last_primary_because],
     ['warn', 'archive', c.archive_backlog],
   ];
   for (const n of s.nodes)
     if (n.cluster === c.cluster && n.differs)
       all.push(['warn', `differs ${n.node}`, `${n.node} differs from the primary in ${n.differs}`]);
+  for (const n of s.nodes)
+    if (n.cluster === c.cluster && n.collation) all.push(['warn', `collation ${n.node}`, `${n.node}: ${n.collation}`]);
   for (const n of s.nodes)
     if (n.cluster === c.cluster && n.node_command_error)
       all.push(['warn', `command ${n.node}`, `${n.node} could not be started or repaired: ${n.node_command_error}`]);

@@ -8,14 +8,14 @@ import { clusterOf } from './findings.js';
  * @typedef {{cluster: string, epoch: number, timeline: number, writer: string | null, mode: string, failover_possible: boolean, because: string,
  *   nodes: number, quorum: string | null, failover_safe: boolean, safe_because: string, verdict: string, advice: string | null,
  *   can_write: boolean, write_reason: string, write_because: string, failover_reason: string, accepts_logins: boolean,
- *   two_primaries: string | null, refused_sessions: string | null, lost_commits: string | null,
+ *   two_primaries: string | null, refused_sessions: string | null, lost_commits: string | null, reindex: string | null,
  *   last_primary_because: string | null, archive_backlog: string | null, promise_because: string,
  *   host_loss_because: string | null, wal_stream_because: string | null, wal_stream_advice: string | null}} Cluster
  * @typedef {{cluster: string, node: string, host: string, port: number, role: string, state: string, readable: boolean, reason: string,
  *   timeline: number | null, lag_ms: number | null, lag_bytes: number | null, zone: string, server_version: string | null, reads: number,
  *   writes: number, in_flight: number, servers: number, share: string, drained: boolean, repair: string | null,
  *   repair_percent: number | null, repair_note: string | null, repair_error: string | null, differs: string | null,
- *   node_command_error: string | null}} Node_
+ *   node_command_error: string | null, collation: string | null}} Node_
  * @typedef {{database: string, state: string, since: string, since_ms: number}} Pause
  * @typedef {{cluster: string, state: string, since_ms: number | null, deadline_ms: number | null, writer: string | null,
  *   candidate: string | null, reason: string, planned_in_ms: number | null}} Failover

@@ -29,6 +29,7 @@
 
 #include "coord_failsafe.h"
 #include "coord_settings.h"
+#include "replication/core/decide/collation_record.h"
 #include "replication/core/decide/decide.h"
 #include "replication/core/decide/loss_bound.h"
 #include "replication/core/decide/lost_commits.h"
@@ -193,6 +194,8 @@ struct coord {
     struct lost_commits lost;   /* the last loss that it knows of; likewise */
     struct minimum_lsn minimum; /* likewise */
     struct reused_lsns reused;  /* likewise */
+    /* The newest record that this member or a leader has had. */
+    struct collation_record collations;
     usec_t leader_changed_at, leader_since;
     int n_members; /* without ourselves */
     struct coord_member members[COORD_MEMBERS_MAX];

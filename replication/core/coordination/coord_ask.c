@@ -36,7 +36,8 @@ static struct coord_leader_lease our_leader_lease(const struct coord *c, uint64_
                                    .safe = c->safe,
                                    .lost = c->lost,
                                    .minimum = c->minimum,
-                                   .reused = c->reused};
+                                   .reused = c->reused,
+                                   .collations = c->collations};
     if (term == c->term)
         o.held = now - c->leader_since;
     (void)str_copy(o.name, sizeof(o.name), c->self.name);

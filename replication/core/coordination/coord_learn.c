@@ -30,6 +30,8 @@ static enum coord_trouble learn_leader_lease(struct coord *c, const struct kv_ro
         (void)reused_lsns_add(&c->reused, o.reused);
     if (o.lost.at > c->lost.at)
         c->lost = o.lost;
+    if (o.collations.serial > c->collations.serial)
+        c->collations = o.collations;
     (void)str_copy(c->leader, sizeof(c->leader), o.name);
     return COORD_FINE;
 }

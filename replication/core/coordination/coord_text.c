@@ -78,6 +78,11 @@ void coord_write_leader_lease(const struct coord_leader_lease *o, struct strbuf 
         reused_lsns_encode(&o->reused, text);
         strbuf_addf(b, "note.reused %s\n", text);
     }
+    if (o->collations.serial) {
+        char text[COLLATION_RECORD_TEXT_MAX];
+        collation_record_encode(&o->collations, text);
+        strbuf_addf(b, "note.collations %s\n", text);
+    }
 }
 
 bool coord_read_leader_lease(const char *text, struct coord_leader_lease *out)
@@ -95,6 +100,8 @@ bool coord_read_leader_lease(const char *text, struct coord_leader_lease *out)
             out->minimum = minimum_lsn_decode(l.value);
         else if (strcmp(l.key, "note.reused") == 0)
             out->reused = reused_lsns_decode(l.value);
+        else if (strcmp(l.key, "note.collations") == 0)
+            out->collations = collation_record_decode(l.value);
         else if (!line_text(&l, "decider", out->name, sizeof(out->name)) &&
                  !line_u64(&l, "boot", &out->boot) && !line_u64(&l, "term", &out->term) &&
                  !time_of(&l, "note.held", &out->held) && !line_is_note(&l))

@@ -14,6 +14,7 @@ struct coord_leader_lease {
     struct lost_commits lost;
     struct minimum_lsn minimum;
     struct reused_lsns reused;
+    struct collation_record collations;
 };
 
 void coord_write_state(const struct coord_state *s, struct strbuf *b);

@@ -116,6 +116,8 @@ static enum candidate_reason judge(const struct view *v, const struct candidate_
         return CANDIDATE_LAG;
     if (r->named >= 0 && r->named != i)
         return CANDIDATE_NOT_NAMED;
+    if (r->will_catch_up && r->named != i && n->sorts_otherwise)
+        return CANDIDATE_COLLATION;
     if (is_left_behind(v, r, i))
         return CANDIDATE_NOT_STREAMING;
     if (r->level && !(r->level & (UINT64_C(1) << i)))
@@ -137,6 +139,8 @@ static bool replays_late(const struct view_node *n)
 
 int candidate_compare_merit(const struct view_node *x, const struct view_node *y)
 {
+    if (x->sorts_otherwise != y->sorts_otherwise)
+        return x->sorts_otherwise ? 1 : -1;
     if (x->slots_lacking != y->slots_lacking)
         return x->slots_lacking < y->slots_lacking ? -1 : 1;
     return x->priority > y->priority ? -1 : x->priority < y->priority ? 1 : 0;
@@ -182,10 +186,14 @@ static bool can_draw_level(const struct view *v, const struct candidate_rules *r
     const struct view_node *n = &v->nodes[i];
     const bool eligible =
         list->reason[i] == CANDIDATE_OK || (list->reason[i] == CANDIDATE_LAG && r->named < 0);
-    if (!eligible || n->timeline != v->nodes[list->order[0]].timeline || replays_late(n))
+    const struct view_node *first = &v->nodes[list->order[0]];
+    /* Indexes that give wrong answers are worse than a longer wait. */
+    const bool worth_waiting = first->sorts_otherwise && !n->sorts_otherwise;
+    if (!eligible || n->timeline != first->timeline || (replays_late(n) && !worth_waiting))
         return false;
     const uint64_t lacks = missing_bytes(v, i, view_position(v, list->order[0]));
-    return lacks == 0 || (!r->no_fetch && !n->obs.replay_paused && lacks <= CANDIDATE_FETCH_MAX);
+    return lacks == 0 || (!r->no_fetch && !n->obs.replay_paused &&
+                          (lacks <= CANDIDATE_FETCH_MAX || worth_waiting));
 }
 
 static int preferred_of(const struct view *v, const struct candidate_rules *r,
@@ -287,6 +295,8 @@ static const char *const reasons[CANDIDATE_NR] = {
     [CANDIDATE_BARRED] = "refuses what a failover needs",
     [CANDIDATE_TIMELINE_UNKNOWN] =
         "has not shown its timeline: it still replays its own WAL, or refuses IDENTIFY_SYSTEM",
+    [CANDIDATE_COLLATION] =
+        "may have other collations than the primary: only a switchover that names it promotes it",
     [CANDIDATE_FORKED] = "has followed another promoted node, and may lack commits of the primary",
 };
 

@@ -1,5 +1,5 @@
-/* Who may be promoted, and in which order. Pure. Total order: lineage, then position, then prompt replay, then ready slots, priority,
- * weight, name. A node that is better by slots or priority is preferred to the first of that order if it can fetch what it lacks. */
+/* Who may be promoted, and in which order. Pure. Total order: lineage, then position, then prompt replay, then equal collations, ready
+ * slots, priority, weight, name. A node that is better by collations, slots or priority is preferred to the first of that order if it can fetch what it lacks. */
 #ifndef TANIST_CORE_CANDIDATE_H
 #define TANIST_CORE_CANDIDATE_H
 
@@ -37,6 +37,8 @@ enum candidate_reason {
     CANDIDATE_BELOW_MINIMUM, /* lacks WAL that the quorum had replayed */
     /* It shows an older timeline, and may be on the newest (replica_timeline.h). */
     CANDIDATE_TIMELINE_UNKNOWN,
+    /* A switchover that names no node: the replica sorts text otherwise. */
+    CANDIDATE_COLLATION,
     CANDIDATE_NR
 };
 

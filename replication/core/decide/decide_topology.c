@@ -149,6 +149,8 @@ static void fill_node(const struct view *v, int i, const struct topology *prev, 
     t->shutdown =
         t->role == ROLE_REPLICA && t->unreadable == READ_STARTING ? SHUTDOWN_DRAINING : n->shutdown;
     t->no_logins = t->role == ROLE_REPLICA && n->no_logins;
+    t->other_collations = n->other_collations;
+    t->sorts_otherwise = n->sorts_otherwise;
     t->lag_known = n->lag.known;
     t->lag = n->lag.time;
     t->lag_bytes = n->lag.bytes;

@@ -133,7 +133,7 @@ static bool may_take_over(const struct roll_facts *f, uint64_t replicas, int i)
 {
     const struct view_node *n = &f->view->nodes[i];
     if (!n->promotable || n->drained || n->obs.delayed || n->obs.no_promote ||
-        n->obs.no_alter_system || view_is_remote(f->view, f->primary, i))
+        n->obs.no_alter_system || n->sorts_otherwise || view_is_remote(f->view, f->primary, i))
         return false;
     return below(next_of(f, f->primary), next_of(f, i)) < 0 &&
            __builtin_popcountll(members_of(f, replicas, i)) >= f->quorum->k;

@@ -107,6 +107,10 @@ struct view_node {
     enum topo_shutdown shutdown;
     /* Set by the manager: it takes no new connections (login_outage.h). */
     bool no_logins;
+    /* Set by the manager: the libraries (collation_versions.h) whose versions are not known to be the
+     * primary's, and whether some database may use one of them. */
+    uint8_t other_collations;
+    bool sorts_otherwise;
     /* A replica: since its start, a primary had higher limits than it has (OBSERVE_LIMITS). */
     bool outgrown;
     /* Slots of other programs on the primary that this node could not continue. */
