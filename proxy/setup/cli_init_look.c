@@ -7,6 +7,7 @@
 
 #include "replication/base/bug.h"
 #include "replication/base/embed_sql.h"
+#include "replication/core/observe/collation_versions.h"
 #include "replication/core/observe/observe.h"
 #include "proxy/conf/system_paths.h"
 #include "proxy/setup/core/init_conf.h"
@@ -147,6 +148,9 @@ static void replace_text(struct init_host *h, enum init_text kind, const char *t
 static bool query_server(struct cli_init *in, struct init_host *h)
 {
     if (!query_facts(in, h, cli_sql_init_server, OBSERVE_MANAGER_SQL))
+        return false;
+    if (init_facts_grows(&in->facts) && !init_facts_owns_machines(&in->facts) &&
+        !query_facts(in, h, collation_versions_sql((int)h->server.major * 10000), "NULL"))
         return false;
     if (!h->server.superuser || !init_facts_grows(&in->facts))
         return true;

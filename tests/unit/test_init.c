@@ -242,6 +242,20 @@ static void test_add(void **state)
     assert_has(plan(), "tanist host remove pg2");
 }
 
+static void test_other_libraries(void **state)
+{
+    (void)state;
+    static const enum init_command commands[] = {INIT_ADD, INIT_REPLACE};
+    for (size_t i = 0; i < ARRAY_LEN(commands); i++) {
+        members(commands[i], 3, 4);
+        assert_null(strstr(printed(), "collations"));
+        init_host_take(&f.hosts[3], "tanist: other_libc=glibc 2.41, and the primary glibc 2.36");
+        init_host_take(&f.hosts[3], "tanist: other_icu=ICU 76, and the primary ICU 72");
+        assert_has(printed(), "Warning: pg4 has glibc 2.41, and the primary glibc 2.36.\nIt will");
+        assert_has(printed(), "Warning: pg4 has ICU 76, and the primary ICU 72.\nIt will");
+    }
+}
+
 static void test_replace(void **state)
 {
     (void)state;
@@ -621,6 +635,7 @@ int main(void)
         cmocka_unit_test(test_members),
         cmocka_unit_test(test_add),
         cmocka_unit_test(test_replace),
+        cmocka_unit_test(test_other_libraries),
         cmocka_unit_test(test_remove),
         cmocka_unit_test(test_pre_vote),
         cmocka_unit_test(test_undo),

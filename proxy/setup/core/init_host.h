@@ -67,6 +67,8 @@ struct init_machine {
     uint64_t files, status_kb, tables, sampled_kb;
     /* Its server has a recovery_min_apply_delay. */
     bool delayed;
+    /* Its version of a library and the primary's, as text, if they differ. */
+    char other_libc[INIT_VALUE_MAX], other_icu[INIT_VALUE_MAX];
 };
 
 /* One PostgreSQL server. Only the first three facts are known of one that is not queried. */
@@ -91,6 +93,8 @@ struct init_server {
     bool encrypted;
     bool ssl;
     char listen_addresses[INIT_PATH_MAX];
+    /* The columns of collation_versions_sql(). They are read only where init logs in to no machine. */
+    char libc[INIT_NAME_MAX], icu[INIT_NAME_MAX], icu_tailored[INIT_NAME_MAX];
     uint64_t wal_senders, slots;
     bool minimal_wal, rewindable, hot_standby, feedback, slots_limited, other_slots, synchronous;
 };

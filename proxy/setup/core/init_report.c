@@ -203,6 +203,42 @@ static void add_site_warnings(const struct init_facts *f, const char *site, stru
                                     : "tanist. A takeover needs one outside of the lost site");
 }
 
+static void add_library_warning(const struct init_host *h, const char *versions, struct strbuf *b)
+{
+    if (*versions)
+        strbuf_addf(
+            b,
+            "Warning: %s has %s.\n"
+            "It will serve no reads of databases whose collations come from that library, "
+            "and\nits promotion needs a reindex. Use the same system (doc/os-upgrade.md).\n",
+            h->node, versions);
+}
+
+/* Appends nothing if the versions are equal, or if one is not known. */
+static void add_versions(const char *library, const char *own, const char *of_primary,
+                         struct strbuf *b)
+{
+    if (*own && *of_primary && strcmp(own, of_primary) != 0)
+        strbuf_addf(b, "%s %s, and the primary %s %s", library, own, library, of_primary);
+}
+
+static void add_collation_warnings(const struct init_host *primary, const struct init_host *h,
+                                   struct strbuf *b)
+{
+    char text[4 * INIT_NAME_MAX];
+    struct strbuf versions;
+    add_library_warning(h, h->machine.other_libc, b);
+    add_library_warning(h, h->machine.other_icu, b);
+    strbuf_init(&versions, text, sizeof text);
+    add_versions("libc", h->server.libc, primary->server.libc, &versions);
+    add_library_warning(h, text, b);
+    strbuf_reset(&versions);
+    add_versions("ICU", h->server.icu, primary->server.icu, &versions);
+    if (versions.n == 0)
+        add_versions("ICU", h->server.icu_tailored, primary->server.icu_tailored, &versions);
+    add_library_warning(h, text, b);
+}
+
 static void add_copy_warnings(const struct init_facts *f, const struct init_host *h,
                               struct strbuf *b)
 {
@@ -234,6 +270,8 @@ void init_report_plan(const struct init_facts *f, const struct init_plan *p, str
     for (int i = 0; i < f->n_servers && init_facts_grows(f); i++)
         if (init_needs_copy(f, &f->hosts[i]))
             add_copy_warnings(f, &f->hosts[i], b);
+    for (int i = 0; i < f->n_servers && init_facts_grows(f) && init_facts_primary(f); i++)
+        add_collation_warnings(init_facts_primary(f), &f->hosts[i], b);
     for (const struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++)
         if (f->command != INIT_UNDO && init_sites_exist(f) && init_sites_is_first(f, h))
             add_site_warnings(f, h->site, b);

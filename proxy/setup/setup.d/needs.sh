@@ -36,10 +36,14 @@ list_archive_needs() {
     done
 }
 
+libc_version() { getconf GNU_LIBC_VERSION 2>/dev/null || true; }
+# icu_version PROGRAM: the major version of the ICU that it loads.
+icu_version() { { ldd "$1" 2>/dev/null || true; } | sed -n 's/^[[:space:]]*libicui18n[.]so[.]\([0-9]*\).*/ICU \1/p'; }
+
 list_needs() {
     local names name needs
     need_server
-    needs=$(own_sql "$SERVER_NEEDS")$'\n'$(list_archive_needs)$'\n'"libc $(getconf GNU_LIBC_VERSION 2>/dev/null || true)"
+    needs=$(own_sql "$SERVER_NEEDS")$'\n'$(list_archive_needs)$'\n'"libc $(libc_version)"$'\n'"icu $(icu_version "$bin/postgres")"
     names=$(own_sql 'SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2')
     while IFS= read -r name; do
         needs+=$'\n'$(own_sql "$DATABASE_NEEDS" "$name" 2>/dev/null) || say warning "the database $name cannot be read. See that all hosts have its extensions"
@@ -77,11 +81,10 @@ server_needs_tls() {
     is_on_node "$1" || lacks "a certificate, but pg_hba.conf demands TLS. Put one at the primary's paths, with its key in $1"
 }
 
-server_needs_libc() {
-    local own
-    own=$(getconf GNU_LIBC_VERSION 2>/dev/null) || return 0
-    [[ $own == "$1" ]] || say warning "the host has $own, and the primary $1. If they sort text differently, indexes give wrong answers there. Use the same release of the system"
-}
+# compare_library FACT OWN PRIMARY: the plan warns of the fact.
+compare_library() { [[ ! $2 || $2 == "$3" ]] || say "$1" "$2, and the primary $3"; }
+server_needs_libc() { compare_library other_libc "$(libc_version)" "$1"; }
+server_needs_icu() { compare_library other_icu "$(icu_version "${bin:-/usr/lib/postgresql/${given[MAJOR]}/bin}/postgres")" "$1"; }
 
 # A reload also applies what others have edited and not loaded yet.
 server_needs_reload() {
