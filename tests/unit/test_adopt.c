@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "replication/core/decide/adopt.h"
+#include "replication/core/decide/history.h"
 #include "coreview.h"
 
 #define SEC USEC_PER_SEC
@@ -70,8 +71,61 @@ static void what_is_remembered(void **state)
     assert_int_equal(d.writer, 0);
 }
 
+/* pg1 and pg2 have each begun a timeline 2. pg3 has the one of pg1, which is down, and less WAL than pg2. */
+static struct decide_memory make_twins(void)
+{
+    struct decide_memory m = coreview_memory();
+    coreview_make(&v, 3, 10 * SEC);
+    coreview_primary(&v, 0, 2, 1500);
+    coreview_primary(&v, 1, 2, 9000);
+    v.nodes[1].obs.promoted_lsn = 0;
+    coreview_replica(&v, 2, 0, 1500, 1500);
+    v.nodes[2].timeline = m.timeline = 2;
+    coreview_down(&v, 0, SEC);
+    return m;
+}
+
+static enum node_history mark_of_pg3(const struct decide_memory *m)
+{
+    const struct history_mark *mark = history_mark_of(m, "pg3");
+    return mark ? mark->history : HISTORY_SHARED;
+}
+
+static void replica_of_a_twin_is_refused(void **state)
+{
+    struct err e = {0};
+    (void)state;
+    struct decide_memory m = make_twins();
+    v.nodes[1].history = HISTORY_PROMOTED;
+    assert_int_equal(adopt(&v, TOPO_NO_WRITER, 1, &m, &e), 0);
+    assert_int_equal(mark_of_pg3(&m), HISTORY_DIVERGED);
+
+    m = make_twins();
+    v.nodes[1].obs.promoted_lsn = 1100;
+    history_refuse_twins(&m, &v, 1);
+    assert_int_equal(mark_of_pg3(&m), HISTORY_DIVERGED);
+
+    m = make_twins();
+    v.nodes[0].obs.lineage = (struct timeline_history){.timeline = 2, .n = 1, .forks = {{1, 1000}}};
+    v.nodes[1].obs.lineage = (struct timeline_history){.timeline = 2, .n = 1, .forks = {{1, 1100}}};
+    assert_int_equal(adopt(&v, TOPO_NO_WRITER, 1, &m, &e), 0);
+    assert_int_equal(mark_of_pg3(&m), HISTORY_DIVERGED);
+}
+
+/* The disk of pg1 may have moved to pg2. */
+static void replica_of_a_moved_primary_is_kept(void **state)
+{
+    struct err e = {0};
+    (void)state;
+    struct decide_memory m = make_twins();
+    assert_int_equal(adopt(&v, TOPO_NO_WRITER, 1, &m, &e), 0);
+    assert_int_equal(mark_of_pg3(&m), HISTORY_SHARED);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(who), cmocka_unit_test(what_is_remembered)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(who), cmocka_unit_test(what_is_remembered),
+                                       cmocka_unit_test(replica_of_a_twin_is_refused),
+                                       cmocka_unit_test(replica_of_a_moved_primary_is_kept)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

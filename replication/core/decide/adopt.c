@@ -40,7 +40,7 @@ static int refuse(const struct view *v, int primary, int node, const struct deci
 }
 
 /* Marks the nodes that have more of the chosen primary's timeline, or a newer one, which a failover would prefer. A node that was not
- * seen is taken to have all of the former primary. */
+ * seen is taken to have all of the former primary. A replica with another timeline of that number is marked whatever its position is. */
 static void mark_those_ahead(struct decide_memory *next, const struct view *v,
                              const struct decide_memory *m, int node)
 {
@@ -57,8 +57,9 @@ static void mark_those_ahead(struct decide_memory *next, const struct view *v,
         const lsn_t has = n->seen ? at : m->writer_lsn;
         if (old && (old->history == HISTORY_DIVERGED || old->history == HISTORY_ABANDONED))
             history_set_mark(next, n->name, old->history, old->lsn);
-        else if (has > kept && (set_back || (n->timeline == w->timeline &&
-                                             n->obs.role == ROLE_REPLICA && !n->obs.streaming)))
+        else if (history_follows_twin(v, i, node) ||
+                 (has > kept && (set_back || (n->timeline == w->timeline &&
+                                              n->obs.role == ROLE_REPLICA && !n->obs.streaming))))
             history_set_mark(next, n->name, HISTORY_DIVERGED, has);
         else if ((n->seen ? n->timeline : m->timeline) > w->timeline)
             history_set_mark(next, n->name, HISTORY_PROMOTED, 0);

@@ -279,12 +279,25 @@ int history_twin_behind(const struct view *v, int i, int primary)
     return -1;
 }
 
+bool history_follows_twin(const struct view *v, int i, int primary)
+{
+    const int twin = history_twin_behind(v, i, primary);
+    if (twin < 0 || alias_of(v, twin, primary))
+        return false;
+    const struct view_node *w = &v->nodes[primary];
+    const struct timeline_history *own = &w->obs.lineage, *other = &v->nodes[twin].obs.lineage;
+    return view_is_refused(w) || w->obs.promoted_lsn ||
+           (own->timeline == w->timeline && other->timeline == w->timeline &&
+            !history_begins_like(own, other));
+}
+
 void history_refuse_twins(struct decide_memory *m, const struct view *v, int primary)
 {
     BUG_ON(primary < 0 || primary >= v->n_nodes);
     for (int i = 0; i < v->n_nodes; i++) {
         const struct view_node *n = &v->nodes[i];
-        if (!n->found && !view_is_refused(n) && is_past_twin(v, i, primary))
+        if (!n->found && !view_is_refused(n) &&
+            (is_past_twin(v, i, primary) || history_follows_twin(v, i, primary)))
             history_set_mark(m, n->name, HISTORY_DIVERGED, n->obs.replay_lsn);
     }
 }

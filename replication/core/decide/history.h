@@ -62,6 +62,8 @@ void history_refuse_newer(struct decide_memory *m, const struct view *v, int pri
 /* A twin is another primary whose timeline has the same number as that of `primary`. Returns the twin from which replica i has that
  * timeline, also by way of other replicas, or -1. */
 int history_twin_behind(const struct view *v, int i, int primary);
+/* Returns true if there is such a twin, and its timeline is known to be another one. A disk that has only moved to `primary` is none. */
+bool history_follows_twin(const struct view *v, int i, int primary);
 /* Call this when another node becomes the primary under the announced timeline's number. It marks the replicas that are known to have
  * other WAL of that number. */
 void history_refuse_twins(struct decide_memory *m, const struct view *v, int primary);
