@@ -98,6 +98,22 @@ static void an_unseen_node_is_started_while_the_primary_is_fenced(void **state)
     ASKS(NODE, 9, START_REPLICA);
 }
 
+/* Its WAL ends beyond the primary's, whose history is not known. Each try of its receiver shows as a stream for a moment. */
+static void a_refused_receiver_does_not_delay_the_rewind(void **state)
+{
+    struct node_repair_step step = {0};
+    (void)state;
+    v.lineage = (struct timeline_history){0};
+    serve(NODE, ROLE_REPLICA, 1, 9000);
+    for (int tries = 0; tries < 3 && !step.action; tries++) {
+        v.nodes[NODE].obs.streaming = true;
+        (void)node_repair_next(&r, &f, NODE);
+        v.nodes[NODE].obs.streaming = false;
+        step = step_within(NODE, 5);
+    }
+    assert_int_equal(step.action, NODE_ACTION_REWIND);
+}
+
 static void a_stopped_replica_is_started_and_then_rewound(void **state)
 {
     (void)state;
@@ -591,6 +607,7 @@ static void output_is_parsed(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        TEST(a_refused_receiver_does_not_delay_the_rewind),
         TEST(a_stopped_replica_is_started_and_then_rewound),
         TEST(an_unseen_node_is_started_while_the_primary_is_fenced),
         TEST(an_old_primary_is_never_started_as_it_is),

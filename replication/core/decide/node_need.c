@@ -323,12 +323,13 @@ void node_need_reload(struct node_repair *r)
 /* ---- needs ---- */
 
 /* A receiver says "streaming" for a moment before it learns that its WAL is gone, so only the
- * position shows that it works. */
+ * position shows that it works. On another timeline, a position beyond the primary's does not. */
 bool node_need_watch(struct node_repair *r, const struct node_need_scene *s)
 {
     const struct view *v = s->f->view;
     const struct health *h = &s->n->health;
-    const bool answers = h->verdict == HEALTH_OK, streams = answers && s->n->obs.streaming;
+    const bool answers = h->verdict == HEALTH_OK;
+    const bool streams = answers && s->n->obs.streaming && node_need_on_timeline(s);
     const bool starts = h->reason == HEALTH_STARTING || h->reason == HEALTH_STARTING_LONG;
     const lsn_t at = view_position(v, s->node);
     const bool moves = at != r->position || (streams && at >= view_position(v, s->announced));
@@ -338,8 +339,10 @@ bool node_need_watch(struct node_repair *r, const struct node_need_scene *s)
     watch_conditions(r, s);
     /* An earlier leader may have made a copy that it did not see streaming. */
     if (r->old_data == OLD_DATA_UNKNOWN && h->verdict != HEALTH_UNKNOWN)
-        r->old_data = streams || s->node == s->announced ? OLD_DATA_NONE : OLD_DATA_POSSIBLE;
-    return streams && moves && node_need_on_timeline(s);
+        r->old_data = (answers && s->n->obs.streaming) || s->node == s->announced
+                          ? OLD_DATA_NONE
+                          : OLD_DATA_POSSIBLE;
+    return streams && moves;
 }
 
 static bool is_stuck(const struct node_repair *r, const struct node_need_scene *s)
