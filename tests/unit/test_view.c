@@ -97,6 +97,29 @@ static void standstill(void **state)
     }
 }
 
+/* The primary's last answer was under way when the standstill began, and its next probe has not failed yet. */
+static void standstill_during_an_answer(void **state)
+{
+    (void)state;
+    struct health_policy p;
+    health_policy_default(&p);
+    coreview_make(&v, 2, 1000);
+    struct observation o = v.nodes[0].obs;
+    o.sent_at = 1000 * USEC_PER_MS;
+    o.received_at = 1005 * USEC_PER_MS;
+    (void)view_observe(&v, 0, &p, &o);
+    o = v.nodes[1].obs;
+    coreview_down(&v, 1, 1003 * USEC_PER_MS);
+    o.sent_at = o.received_at = 2010 * USEC_PER_MS;
+    (void)view_observe(&v, 1, &p, &o);
+    o = (struct observation){.outcome = OBSERVE_TIMEOUT,
+                             .sent_at = 1500 * USEC_PER_MS,
+                             .received_at = 2500 * USEC_PER_MS};
+    for (int i = 0; i < p.misses; i++)
+        (void)view_observe(&v, 0, &p, &o);
+    assert_int_equal(v.nodes[0].health.verdict, HEALTH_SUSPECT);
+}
+
 /* Our machine was paused, and its clocks with it: only the node's clock tells that something may have come and gone there. */
 static void paused(void **state)
 {
@@ -286,6 +309,7 @@ int main(void)
         cmocka_unit_test(nodes),
         cmocka_unit_test(observe_reports_what_matters),
         cmocka_unit_test(standstill),
+        cmocka_unit_test(standstill_during_an_answer),
         cmocka_unit_test(paused),
         cmocka_unit_test(since_when_a_primary),
         cmocka_unit_test(only_new_wal_shows_a_stream),

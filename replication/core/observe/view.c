@@ -163,11 +163,13 @@ static void watch(struct view_node *n, const struct observation *o)
     n->watched_to = o->sent_at;
 }
 
-/* a has come back: did b fall silent with it? Perhaps nobody has noticed yet. */
-static bool together(const struct health *a, const struct health *b, const struct health_policy *p)
+/* a has come back: did the other node fall silent with it? Perhaps nobody has noticed yet, and its last answer was under way then. */
+static bool together(const struct health *a, const struct view_node *other,
+                     const struct health_policy *p)
 {
+    const struct health *b = &other->health;
     if (!b->suspect_at)
-        return b->last_ok < a->suspect_at;
+        return other->obs.sent_at <= a->suspect_at;
     const usec_t round = p->check_interval + p->check_timeout; /* every node is asked within it */
     const usec_t apart = health_trouble(a) - health_trouble(b);
     return apart <= round && -apart <= round;
@@ -183,7 +185,7 @@ static bool woke(struct view *v, int i, const struct health *was, const struct h
         const struct health *h = &v->nodes[j].health;
         if (j == i)
             continue;
-        if (together(was, h, p)) {
+        if (together(was, &v->nodes[j], p)) {
             fallen |= UINT64_C(1) << j;
             n_fallen++;
         } else {
