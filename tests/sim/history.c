@@ -274,6 +274,24 @@ static void choose_history(struct sim *s, struct sim_daemon *leader)
     sim_operator_command(s, leader, MANAGER_ADOPT, chosen);
 }
 
+/* Status advises that if a restored primary waits for a quorum which needs a repair. */
+static void adopt_restored(struct sim *s, struct sim_daemon *leader, int primary)
+{
+    const struct cluster *c = leader->cluster;
+    const struct quorum_config *quorum = quorum_newest(&c->memory.quorum);
+    if (c->decision.verdict != DECIDE_REFILLING || !quorum ||
+        c->view.nodes[primary].timeline <= c->memory.timeline)
+        return;
+    const uint64_t members = quorum_members(quorum, &c->view);
+    int usable = 0;
+    for (int i = 0; i < c->view.n_nodes; i++)
+        usable += (members & BIT(i)) && !view_is_refused(&c->view.nodes[i]);
+    if (usable >= quorum->k)
+        return;
+    sim_history_allow_time(s);
+    sim_operator_command(s, leader, MANAGER_ADOPT, primary);
+}
+
 /* tanist leaves the nodes alone that may have more than the primary. The operator copies over them. */
 static void settle(struct sim *s)
 {
@@ -289,6 +307,8 @@ static void settle(struct sim *s)
             choose_history(s, leader);
         return;
     }
+    if (!unaided)
+        adopt_restored(s, leader, primary);
     /* A snapshot or a copy may have a fence of which tanist knows nothing any more. */
     if (s->nodes[primary].read_only)
         sim_history_allow_time(s);

@@ -296,6 +296,16 @@ static void refilling(void)
     refuses(0, HEALTH_SUSPECT, HEALTH_STARTING, "57P03");
 }
 
+static void restored(void)
+{
+    dead_quorum();
+    coreview_ok(&v, 0, 10 * SEC);
+    coreview_primary(&v, 0, 2, 1100);
+    v.nodes[0].obs.lineage = (struct timeline_history){.timeline = 2, .n = 1, .forks = {{1, 1000}}};
+    v.nodes[0].obs.postmaster_start = 2;
+    m.writer_start = 1;
+}
+
 static void not_leader(void)
 {
     p.mode = FAILOVER_FOLLOW;
@@ -371,6 +381,7 @@ static const struct row {
     {stepped_down_alone, "down-no-candidate", "demoted", "is a replica now"},
     {not_leader, "not-leader", "not-leader", "patronictl"},
     {refilling, "refilling", "refilling", "pg1"},
+    {restored, "refilling", "restored", "tanist adopt pg1"},
     {stalled_manual, "down-manual", "stalled", "pg1 runs but cannot commit"},
     {damaged_manual, "down-manual", "damaged", "pg1 runs but has lost database files"},
     {superseded, "superseded", "superseded", "pg2 is on a newer timeline than pg1"},

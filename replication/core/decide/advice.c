@@ -177,6 +177,13 @@ static struct advice suspect(const struct view *v, int w)
     return about(id == ADVICE_SILENT ? ADVICE_NONE : id, w, -1);
 }
 
+/* Only a recorded timeline is the source of a repair, and a new one is recorded when the quorum has caught up. */
+static struct advice refilling_advice(const struct advice_facts *f, int w)
+{
+    const bool restored = w >= 0 && f->view->nodes[w].timeline > f->memory->timeline;
+    return about(restored ? ADVICE_RESTORED : ADVICE_REFILLING, w, -1);
+}
+
 struct advice advise(const struct advice_facts *f)
 {
     const struct decision *d = f->decision;
@@ -199,7 +206,7 @@ struct advice advise(const struct advice_facts *f)
     case DECIDE_NOT_LEADER:
         return about(ADVICE_NOT_LEADER, -1, -1);
     case DECIDE_REFILLING:
-        return about(ADVICE_REFILLING, w, -1);
+        return refilling_advice(f, w);
     case DECIDE_NONE:
         return w < 0 ? no_primary(f) : about(trouble(&f->view->nodes[w]), w, -1);
     case DECIDE_MANY:
@@ -307,6 +314,10 @@ static const struct {
     [ADVICE_REFILLING] =
         {"refilling",
          "$1 was restarted: clients wait until its synchronous replicas have caught up"},
+    [ADVICE_RESTORED] = {"restored",
+                         "$1 was restored to a new timeline: clients wait until its synchronous "
+                         "replicas have caught up. If one of these needs a rewind or a new copy, "
+                         "run tanist adopt $1 first"},
     [ADVICE_STALLED] = {"stalled", "$1 runs but cannot commit: check its storage"},
     [ADVICE_DAMAGED] = {"damaged",
                         "$1 runs but has lost database files: check its storage, or see what "
