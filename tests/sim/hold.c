@@ -24,6 +24,13 @@ void sim_hold_init(struct sim *s)
     h->at = in_ms(s, 3000, 25000);
 }
 
+/* The name of a member's earlier process does not excuse the one that runs. */
+static bool is_named(const char *text, int daemon)
+{
+    return strstr(text, (const char[]){':', ' ', 't', (char)('0' + daemon), '\0'}) ||
+           strstr(text, (const char[]){',', ' ', 't', (char)('0' + daemon), '\0'});
+}
+
 static void on_answer(void *arg, const struct err *e, const char *text)
 {
     struct sim *s = sim_world;
@@ -37,8 +44,7 @@ static void on_answer(void *arg, const struct err *e, const char *text)
     h->confirmed++;
     h->named = 0;
     for (int i = 0; i < s->n_daemons; i++)
-        if (strstr(text, (const char[]){'t', (char)('0' + i), '\0'}) ||
-            (s->store.on && s->quorum.k && !sim_etcd_has_member(s, i)))
+        if (is_named(text, i) || (s->store.on && s->quorum.k && !sim_etcd_has_member(s, i)))
             h->named |= BIT(i);
     h->work_at = h->on && prng_below(&h->prng, 2) ? in_ms(s, 0, 1000) : 0;
 }

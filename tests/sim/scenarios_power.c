@@ -192,6 +192,27 @@ static bool hold_names_the_member(struct sim *s)
     return hold_has_begun(s) && s->hold.named == BIT(s->script.member);
 }
 
+/* ---- After a cold boot, etcd still has the keys of the processes that have crashed. ---- */
+
+static bool start_all_daemons(struct sim *s)
+{
+    for (int i = 0; i < s->n_nodes; i++)
+        sim_node_repair_boot(s, i);
+    for (int i = 0; i < s->n_daemons; i++)
+        sim_push(s, SIM_MS, (struct sim_event){.kind = SIM_EV_RESTART, .daemon = i});
+    return true;
+}
+
+static bool begin_hold_at_once(struct sim *s)
+{
+    struct sim_daemon *leader = sim_operator_leader(s);
+    if (!leader)
+        return false;
+    s->hold.at = s->now + 20 * SIM_SEC;
+    sim_hold_ask(s, leader);
+    return true;
+}
+
 const struct sim_scenario sim_power_scenarios[] = {
     {.name = "cold-boot-after-a-failover",
      .nodes = 3,
@@ -250,5 +271,10 @@ const struct sim_scenario sim_power_scenarios[] = {
      .daemons = 2,
      .quorum = 1,
      .steps = {quorum_is_safe, cut_member_from_etcd, begin_hold, hold_names_the_member}},
+    {.name = "hold-during-a-cold-boot",
+     .nodes = 3,
+     .daemons = 3,
+     .quorum = 1,
+     .steps = {lose_all_power, start_all_daemons, begin_hold_at_once, hold_names_nobody}},
     {0},
 };

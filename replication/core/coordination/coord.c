@@ -214,6 +214,16 @@ bool coord_barrier(const struct coord *c, uint64_t generation, usec_t now, const
     return !awaited && !may_miss_a_lease(c, now) && c->state.generation >= generation;
 }
 
+static bool has_drained_namesake(const struct coord *c, const struct coord_member *m,
+                                 uint64_t generation)
+{
+    for (int i = 0; i < c->n_members; i++)
+        if (c->members[i].drained >= generation && c->members[i].drained != COORD_GONE &&
+            strcmp(c->members[i].name, m->name) == 0)
+            return true;
+    return strcmp(c->self.name, m->name) == 0;
+}
+
 bool coord_undrained_are_silent(const struct coord *c, uint64_t generation, usec_t now,
                                 struct strbuf *silent)
 {
@@ -223,7 +233,9 @@ bool coord_undrained_are_silent(const struct coord *c, uint64_t generation, usec
         if (m->drained >= generation)
             continue;
         all = all && now - m->changed_at >= c->policy.lease_ttl;
-        strbuf_addf(silent, "%s%s", silent->n ? ", " : "", m->name);
+        strbuf_addf(silent, "%s%s%s", silent->n ? ", " : "",
+                    has_drained_namesake(c, m, generation) ? "an earlier process of " : "",
+                    m->name);
     }
     return all;
 }

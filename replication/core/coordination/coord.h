@@ -312,7 +312,8 @@ bool coord_others_doubt(const struct coord *c, usec_t now);
  * has not, if its name is known. In quorum mode a silent member is awaited only briefly. */
 bool coord_barrier(const struct coord *c, uint64_t generation, usec_t now, const char **who);
 /* In quorum mode a member can write without etcd, and so after that barrier. Returns true if each one that has not drained has been
- * silent for a whole lease TTL. Their names are appended to `silent`, with commas between them. */
+ * silent for a whole lease TTL. Their names are appended to `silent`, with commas between them. The key that a member has left before
+ * its restart is listed as its earlier process, which may still serve clients after an online restart. */
 bool coord_undrained_are_silent(const struct coord *c, uint64_t generation, usec_t now,
                                 struct strbuf *silent);
 /* Returns when the primary last answered a client of another member. */
