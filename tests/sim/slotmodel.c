@@ -45,10 +45,12 @@ static bool synchronizes(const struct sim *s)
     return s->seed % 2 == 0;
 }
 
+/* A walsender ends with its server, although the receiver may notice that later. */
 static bool is_used(const struct sim *s, int i, int node)
 {
     const struct sim_node *r = &s->nodes[node];
-    return r->up && r->streaming && r->use_slot && r->upstream == i;
+    return r->up && r->streaming && r->use_slot && r->upstream == i &&
+           r->heard_at > s->nodes[i].down_at;
 }
 
 void sim_slots_init(struct sim *s)
