@@ -253,8 +253,11 @@ struct node_command *__wrap_node_command_start(uv_loop_t *loop,
               j->action == NODE_ACTION_START_PRIMARY ? " primary" : "", i);
     sim_found_check_order(s, &(struct failover_effect){.node = i, .to = j->primary});
     sim_sites_check_order(s, d, &(struct failover_effect){.node = i, .to = j->primary});
-    /* A rebuild goes on during a hold, up to the removal of the old data. */
-    if (!node_repair_rebuilding(&c->nodes[i]->repair) && j->action != NODE_ACTION_DISCARD)
+    /* A rebuild goes on during a hold, up to the removal of the old data. A member that does not lead may ask for the status at any time
+     * (doc/repair.md), which changes nothing. */
+    const bool only_asks = j->action == NODE_ACTION_STATUS && sim_leader(s) != d;
+    if (!node_repair_rebuilding(&c->nodes[i]->repair) && j->action != NODE_ACTION_DISCARD &&
+        !only_asks)
         sim_hold_check_change(s, d, i, node_report_action_name(j->action));
     if (j->action == NODE_ACTION_RESTART)
         sim_roll_check_restart(s, d, i);
