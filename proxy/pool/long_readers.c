@@ -8,8 +8,13 @@
 #include "server.h"
 
 static const usec_t LONG_AFTER = USEC_PER_SEC;
-/* Other pools and members give up their idle connections within this time, at no client's cost. */
+/* Other pools give up their idle connections within this time, at no client's cost. */
 static const usec_t SHORTAGE_AFTER = 300 * USEC_PER_MS;
+/* Another member needs longer: its connections count as used for a second, and both sides must
+ * then renew their claims (shares.h). */
+static const usec_t SHARE_GROWS_WITHIN = 3 * USEC_PER_SEC;
+/* If that was in vain, the pool's next shortages do not wait for it. */
+static const usec_t SHARE_FULL_FOR = 10 * USEC_PER_SEC;
 /* A backend that was asked for reaches its waiter within this time. */
 static const usec_t ASK_PAUSE = 20 * USEC_PER_MS;
 
@@ -112,6 +117,13 @@ static void on_search(void *owner, const void *copy)
         send_search(w, k.oldest_worker, on_found, &k);
 }
 
+/* Returns this process's share of the node if that is what stops the pool, or else 0. */
+static int share_in_the_way(const struct pool *p)
+{
+    const int share = atomic_load_explicit(&p->claim.at->share, memory_order_relaxed);
+    return share == limit_max(p->claim.at) ? share : 0;
+}
+
 bool long_readers_ask(struct pool *p, int wanted, usec_t now)
 {
     struct shortage *h = &p->shortage;
@@ -120,10 +132,15 @@ bool long_readers_ask(struct pool *p, int wanted, usec_t now)
         return false;
     if (now - pool_demand_since(p, now) < ASK_PAUSE)
         return true;
-    if (now - h->seen_at > LONG_AFTER)
+    const int share = share_in_the_way(p);
+    if (now - h->seen_at > LONG_AFTER || share > h->share) {
         h->since = now;
+        h->share = share;
+    }
     h->seen_at = now;
-    if (now - h->since < SHORTAGE_AFTER || now - h->asked_at < ASK_PAUSE)
+    const bool may_grow = share > 0 && (!h->asked_at || now - h->asked_at > SHARE_FULL_FOR);
+    const usec_t patience = may_grow ? SHARE_GROWS_WITHIN : SHORTAGE_AFTER;
+    if (now - h->since < patience || now - h->asked_at < ASK_PAUSE)
         return true;
     h->asked_at = now;
     begin_round(

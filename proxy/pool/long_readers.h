@@ -10,10 +10,12 @@
 
 struct pool;
 
-/* The part of a pool: when its present shortage of connections began and was last seen, and when it
+/* The part of a pool: when its present shortage of connections began or was last eased, when it was last seen, and when it
  * last asked for backends. */
 struct shortage {
     usec_t since, seen_at, asked_at;
+    /* The largest share of the node that this process has had during the shortage. */
+    int share;
 };
 
 /* Returns true if a transaction that began then is a long one. */
