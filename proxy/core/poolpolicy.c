@@ -22,7 +22,7 @@ enum poolpolicy_stuck poolpolicy_stuck(struct poolpolicy_use use,
                                        const struct poolpolicy_lock_wait *w, usec_t now)
 {
     if (use.kind == USE_LENDING)
-        return now - use.since < IDLE_STUCK_AFTER ? STUCK_NOT : STUCK_LENDING;
+        return now - use.since < IDLE_STUCK_AFTER && !use.held_up_queue ? STUCK_NOT : STUCK_LENDING;
     if (use.kind == USE_RUNNING) {
         const bool waits =
             w->blockers && w->first_seen >= use.since && now - w->last_seen < BLOCKERS_VALID_FOR;

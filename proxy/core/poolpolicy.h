@@ -44,7 +44,7 @@ enum poolpolicy_stuck {
     /* It waits for a lock whose queue does not move. More connections would lengthen a queue that
      * moves, such as that of a hot row. */
     STUCK_WAITER,
-    /* It has USE_LENDING, in a transaction that is no longer a short one. Unlike the others it needs
+    /* It has USE_LENDING, in a transaction that is no longer a short one or has held up the queue. Unlike the others it needs
      * no reserve. */
     STUCK_LENDING,
     STUCK_NR

@@ -13,6 +13,10 @@
 
 static const usec_t SLOW_AFTER = 100 * USEC_PER_MS;
 
+/* An idle READ ONLY transaction may wait for a write of its own program, which is in the queue. This is
+ * less than the time between two ticks, so one tick without a release suffices. */
+static const usec_t READERS_HOLD_UP_AFTER = 50 * USEC_PER_MS;
+
 static const usec_t PEAK_PERIOD = 5 * USEC_PER_SEC;
 
 static struct poolpolicy_use use_of(const struct server *s)
@@ -145,14 +149,17 @@ void stuck_tick(struct pool *p, usec_t now)
     if (p->released)
         atomic_store_explicit(&p->limit->released_at, now, memory_order_relaxed);
     p->released = false;
-    const bool stands_still = poolpolicy_stands_still(queue_of(p, pool_waits_since(p, now)), now);
+    struct poolpolicy_queue queue = queue_of(p, pool_waits_since(p, now));
+    const bool stands_still = poolpolicy_stands_still(queue, now);
+    queue.timeout = test_switches_stretch(READERS_HOLD_UP_AFTER);
+    const bool pauses = poolpolicy_stands_still(queue, now);
     LIST_FOR_EACH (n, &p->busy) {
         struct server *s = LIST_ENTRY(n, struct server, node);
         struct poolpolicy_use use = use_of(s);
         /* pool_take_back gets this connection without a login. */
         if (use.kind == USE_IDLE && !s->parked && s->lease->ops->spares(s->lease, now) >= 0)
             continue;
-        if (stands_still)
+        if (use.kind == USE_LENDING ? pauses && !s->parked : stands_still)
             s->held_up_link = s->links;
         use.held_up_queue = s->links > 0 && s->held_up_link == s->links;
         const enum poolpolicy_stuck kind = poolpolicy_stuck(use, &s->lock_wait, now);

@@ -60,6 +60,8 @@ static void test_standstill(void **state)
 
     struct poolpolicy_use use = {.kind = USE_IDLE_WRITER, .since = SEC, .held_up_queue = true};
     assert_int_equal(poolpolicy_stuck(use, &w, SEC), STUCK_IDLE);
+    use.kind = USE_LENDING;
+    assert_int_equal(poolpolicy_stuck(use, &w, SEC), STUCK_LENDING);
     use.kind = USE_RUNNING;
     assert_int_equal(poolpolicy_stuck(use, &w, 9 * SEC), STUCK_NOT);
 }
