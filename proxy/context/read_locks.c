@@ -64,31 +64,63 @@ static struct read_holders *holders_of(struct read_locks *l, uint32_t database)
     return &l->holders[database % READ_HOLDERS_NR];
 }
 
+static struct reader_count *reaching(struct read_locks *l, uint32_t database, unsigned slot)
+{
+    return &l->reaching[(database + slot) % READ_LOCKS_NR];
+}
+
+static void count_add(struct reader_count *c, int by)
+{
+    const int32_t left = atomic_fetch_add(&c->count, by) + by;
+    BUG_ON(left < 0);
+    if (load(&c->overdue) > left)
+        atomic_store_explicit(&c->overdue, left, memory_order_relaxed);
+}
+
+static bool count_is_awaited(struct reader_count *c)
+{
+    return atomic_load(&c->count) > load(&c->overdue);
+}
+
+static void count_give_up(struct reader_count *c)
+{
+    atomic_store_explicit(&c->overdue, load(&c->count), memory_order_relaxed);
+}
+
 void read_locks_take(struct read_locks *l, uint32_t database)
 {
-    atomic_fetch_add(&holders_of(l, database)->count, 1);
+    count_add(&holders_of(l, database)->transactions, 1);
 }
 
 void read_locks_release(struct read_locks *l, uint32_t database)
 {
-    struct read_holders *h = holders_of(l, database);
-    const int32_t left = atomic_fetch_sub(&h->count, 1) - 1;
-    BUG_ON(left < 0);
-    if (load(&h->overdue) > left)
-        atomic_store_explicit(&h->overdue, left, memory_order_relaxed);
+    count_add(&holders_of(l, database)->transactions, -1);
 }
 
-bool read_locks_want(struct read_locks *l, uint32_t database, usec_t until)
+void read_locks_reach(struct read_locks *l, uint32_t database, const struct slotset *tables, int by)
+{
+    SLOTSET_FOR_EACH (slot, tables)
+        count_add(reaching(l, database, slot), by);
+}
+
+/* A read that ends goes from the first counts to the last one, so this order cannot miss it. */
+bool read_locks_want(struct read_locks *l, uint32_t database, const struct slotset *tables,
+                     usec_t until)
 {
     struct read_holders *h = holders_of(l, database);
     atomic_store(&h->wanted_until, until);
-    return atomic_load(&h->count) > load(&h->overdue);
+    SLOTSET_FOR_EACH (slot, tables) {
+        if (count_is_awaited(reaching(l, database, slot)))
+            return true;
+    }
+    return count_is_awaited(&h->transactions);
 }
 
-void read_locks_give_up(struct read_locks *l, uint32_t database)
+void read_locks_give_up(struct read_locks *l, uint32_t database, const struct slotset *tables)
 {
-    struct read_holders *h = holders_of(l, database);
-    atomic_store_explicit(&h->overdue, load(&h->count), memory_order_relaxed);
+    SLOTSET_FOR_EACH (slot, tables)
+        count_give_up(reaching(l, database, slot));
+    count_give_up(&holders_of(l, database)->transactions);
 }
 
 bool read_locks_wanted(struct read_locks *l, uint32_t database, usec_t now)

@@ -20,16 +20,22 @@ struct exclusion {
     _Atomic usec_t queued_until;
 };
 
+struct reader_count {
+    _Atomic int32_t count;
+    /* This many of them were waited for in vain. */
+    _Atomic int32_t overdue;
+};
+
 /* All zero is an empty table. The atomics publish nothing else. */
 struct read_locks {
-    /* A reader raises `count` and reads wanted_until, and DDL does the reverse. Both are sequentially
+    /* A reader raises a count and reads wanted_until, and DDL does the reverse. Both are sequentially
      * consistent, so one of them sees the other. */
     struct read_holders {
-        _Atomic int32_t count;
-        /* The number of holders that were waited for in vain. */
-        _Atomic int32_t overdue;
+        struct reader_count transactions;
         _Atomic usec_t wanted_until;
     } holders[READ_HOLDERS_NR];
+    /* For each table, the running reads that may reach it through a function or as a partition. */
+    struct reader_count reaching[READ_LOCKS_NR];
     struct exclusion entries[READ_LOCKS_NR];
     /* The sum of all entries. */
     struct exclusion any;
@@ -57,12 +63,18 @@ bool read_locks_quiet(struct read_locks *l, usec_t since);
 void read_locks_take(struct read_locks *l, uint32_t database);
 void read_locks_release(struct read_locks *l, uint32_t database);
 
-/* Asks the holders for real locks, and new readers to use the primary until `until`. Returns true if
- * a holder is left that is not overdue. */
-bool read_locks_want(struct read_locks *l, uint32_t database, usec_t until);
+/* Counts a running read whose locks are not known yet for the tables that it may reach (by = 1), or its
+ * end (by = -1). Its transaction must be counted for those locks before that end. */
+void read_locks_reach(struct read_locks *l, uint32_t database, const struct slotset *tables,
+                      int by);
 
-/* Stops waiting for the present holders, so that the next statement of a migration does not wait for them again. */
-void read_locks_give_up(struct read_locks *l, uint32_t database);
+/* Asks the holders for real locks, and new readers to use the primary until `until`. Returns true if
+ * a holder is left that is not overdue, or such a read that may reach one of the tables. */
+bool read_locks_want(struct read_locks *l, uint32_t database, const struct slotset *tables,
+                     usec_t until);
+
+/* Stops waiting for all of those, so that the next statement of a migration does not wait for them again. */
+void read_locks_give_up(struct read_locks *l, uint32_t database, const struct slotset *tables);
 
 /* Returns true if that is asked at `now`. */
 bool read_locks_wanted(struct read_locks *l, uint32_t database, usec_t now);

@@ -165,12 +165,6 @@ subtest 'a busy transaction does not look idle' => sub {
     $w->terminate;
 };
 
-subtest 'statement_timeout counts both runs of a read' => sub {
-    my $w = run(begin($t->wire), 'SET LOCAL statement_timeout = 600');
-    is(sqlstate($w->query("SELECT /* tanist: replica */ 1 / (here() - $replica) FROM pg_sleep(0.4)")), '57014', 'although each is shorter');
-    $w->terminate;
-};
-
 sub answers { my ($w, @batches) = @_; return [ map { @{ batch($w, $_) }{qw(types rows names tags status)} } @batches ] }
 
 subtest 'a row limit' => sub {

@@ -124,7 +124,7 @@ subtest 'what does not end the lending' => sub {
     my $wide = sub { report("repeat('x', $_[0])") };
     lent_query($wide->(1));
     is($w->value($wide->(100000)), $primary, 'a large answer comes from the primary');
-    cmp_ok(loans($wide->(1), 'BEGIN'), '>', 0, 'and the next calls are lent again');
+    is(lent_query($wide->(1))->[1], 'x', 'and later calls are lent again');
 
     run($direct, 'BEGIN', 'UPDATE t SET v = 9');
     $c->sql('pg1', 'DO $$BEGIN FOR i IN 1..17000 LOOP SET LOCAL synchronous_commit = off; INSERT INTO part VALUES (i); COMMIT; END LOOP; END$$', 'app');

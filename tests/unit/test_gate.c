@@ -255,6 +255,46 @@ static void test_misses(void **state)
     assert_int_equal(h.skips, 1);
 }
 
+static void test_slow_export(void **state)
+{
+    (void)state;
+    struct gate_history h = {0};
+    (void)after_calls(&h, 1, GATE_SLOW_US - 1, true);
+    assert_int_equal(h.skips, 0);
+    (void)after_calls(&h, 100, GATE_SLOW_US, true);
+    assert_int_equal(h.skips, GATE_CALLS_KEPT);
+    assert_int_equal(after_calls(&h, GATE_CALLS_KEPT, GATE_SLOW_US, false), REFUSAL_NONE);
+    assert_int_equal(h.skips, 0);
+}
+
+static void test_cost_of_locks(void **state)
+{
+    (void)state;
+    static const struct {
+        struct lock_report report;
+        bool pays, is_declined;
+    } cases[] = {
+        {{GATE_RELATIONS_FREE, GATE_LOCKS_FREE, 0}, true, false},
+        {{301, 310, 2000}, false, true},
+        {{301, 310, USEC_PER_SEC}, true, false},
+        {{2, 12000, 200}, false, false},
+        {{2, 12000, 50000}, true, false},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        const struct lock_report *r = &cases[i].report;
+        struct gate_history h = {0};
+        gate_history_listed(&h, &quiet, r);
+        gate_history_lent(&h, USEC_PER_SEC, r->worked);
+        assert_int_equal(gate_locks_cost_more(r), cases[i].is_declined);
+        assert_int_equal(gate_pays_for_locks(&h, &quiet), cases[i].pays);
+        if (cases[i].pays)
+            continue;
+        assert_int_equal(after_calls(&h, 500, TRIP + r->worked, false), REFUSAL_LOCKS);
+        (void)after_calls(&h, 1000, TRIP + r->worked, false);
+        assert_true(gate_pays_for_locks(&h, &quiet));
+    }
+}
+
 static void test_patience(void **state)
 {
     (void)state;
@@ -436,12 +476,13 @@ static void test_model(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_long_writer), cmocka_unit_test(test_busy_machine),
-        cmocka_unit_test(test_snapshots),   cmocka_unit_test(test_long_snapshot),
-        cmocka_unit_test(test_commits),     cmocka_unit_test(test_horizon),
-        cmocka_unit_test(test_judge),       cmocka_unit_test(test_times),
-        cmocka_unit_test(test_last_added),  cmocka_unit_test(test_patience),
-        cmocka_unit_test(test_misses),      cmocka_unit_test(test_model),
+        cmocka_unit_test(test_long_writer),   cmocka_unit_test(test_busy_machine),
+        cmocka_unit_test(test_snapshots),     cmocka_unit_test(test_long_snapshot),
+        cmocka_unit_test(test_commits),       cmocka_unit_test(test_horizon),
+        cmocka_unit_test(test_judge),         cmocka_unit_test(test_times),
+        cmocka_unit_test(test_last_added),    cmocka_unit_test(test_slow_export),
+        cmocka_unit_test(test_cost_of_locks), cmocka_unit_test(test_patience),
+        cmocka_unit_test(test_misses),        cmocka_unit_test(test_model),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

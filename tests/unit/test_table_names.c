@@ -37,6 +37,14 @@ static void test_texts(void **state)
     }
 }
 
+static struct lock_report report;
+
+static bool add_list(struct locked_relations *l, const char *list)
+{
+    const struct slice row[] = {slice_of(list), slice_of("40"), slice_of("1500")};
+    return locked_relations_add(l, row, &report);
+}
+
 static void test_listed(void **state)
 {
     (void)state;
@@ -44,11 +52,12 @@ static void test_listed(void **state)
     struct locked_relations l = {0};
     char sql[TABLE_NAMES_SQL_MAX];
     struct strbuf out;
-    assert_true(locked_relations_add(&l, slice_of("{}")) &&
-                locked_relations_add(&l, slice_of("{7,8}")));
-    assert_true(locked_relations_add(&l, slice_of("{9,7}")));
+    assert_true(add_list(&l, "{}") && add_list(&l, "{7,8}"));
+    assert_true(add_list(&l, "{9,7}"));
+    assert_true(report.relations == 2 && report.all_locks == 40 && report.worked == 1500);
+    assert_false(locked_relations_add(&l, (struct slice[]){slice_of("{}"), {0}, {0}}, &report));
     for (size_t i = 0; i < ARRAY_LEN(malformed); i++)
-        assert_false(locked_relations_add(&l, slice_of(malformed[i])));
+        assert_false(add_list(&l, malformed[i]));
     strbuf_init(&out, sql, sizeof(sql));
     locked_relations_write(&l, &out);
     assert_string_equal(sql, "'{7,8,9}'::pg_catalog.oid[]");
@@ -56,7 +65,7 @@ static void test_listed(void **state)
     l.n = 0;
     for (unsigned i = 0; i <= LOCKED_RELATIONS_MAX; i++) {
         snprintf(sql, sizeof(sql), "{%u}", UINT32_MAX - i);
-        assert_int_equal(locked_relations_add(&l, slice_of(sql)), i < LOCKED_RELATIONS_MAX);
+        assert_int_equal(add_list(&l, sql), i < LOCKED_RELATIONS_MAX);
     }
     strbuf_init(&out, sql, sizeof(sql) - 2 * TABLE_NAMES_MAX);
     table_names_lock_sql(&(struct table_names){0}, 0, &l, 0, &out);

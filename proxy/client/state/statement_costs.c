@@ -121,7 +121,8 @@ static enum primary_context context_of(const struct client *c)
 static struct primary_call call_of(const struct client *c)
 {
     const enum primary_context context = context_of(c);
-    const bool may_lend = context == PRIMARY_TRANSACTION || context == PRIMARY_UNWRITTEN;
+    const bool may_lend = context == PRIMARY_TRANSACTION || context == PRIMARY_UNWRITTEN ||
+                          context == PRIMARY_READ_ONLY;
     return (struct primary_call){.route = c->route_reason,
                                  .context = (uint8_t)context,
                                  .pin = (uint8_t)c->session.pin,

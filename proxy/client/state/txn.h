@@ -61,8 +61,9 @@ struct txn {
 
 /* The tables of lent reads (table_locks.h). */
 struct txn_tables {
-    /* The node is in worker.transactions.holders while the transaction is counted. */
+    /* The node is in worker.transactions.holders while `counted` or awaits_list is true. */
     struct list_node node;
+    bool counted;
     struct client *client;
     uint32_t database;
     /* This changes when the lists are emptied, so that older marks of savepoints stand for their begin. */
@@ -73,8 +74,11 @@ struct txn_tables {
     /* What replicas have reported besides (owned, or NULL), and how many of those were sent and locked. */
     struct locked_relations *listed;
     uint16_t listed_sent, listed_locked;
-    /* The running read has not reported yet. */
+    /* The running read has not reported yet. Meanwhile it is counted for the tables that it may reach. */
     bool awaits_list;
+    struct slotset may_reach;
+    /* The report on the present read, of any kind of transaction. */
+    struct lock_report report;
 };
 
 struct txn_kept {

@@ -248,8 +248,14 @@ void gated_reads_on_answer(struct client *c, struct slice locks)
     if (g->answered_at)
         return;
     g->answered_at = worker_now();
-    if (g->lists_locks && !table_locks_add_row(&g->listed, (const uint8_t *)locks.p, locks.n))
+    if (!g->lists_locks)
+        return;
+    if (!table_locks_add_row(c, &g->listed, (const uint8_t *)locks.p, locks.n))
         g->step = GATED_FAILED;
+    if (gate_locks_cost_more(&c->txn.kept->tables.report)) {
+        g->step = GATED_FAILED;
+        g->refusal = REFUSAL_LOCKS;
+    }
 }
 
 usec_t gated_reads_worked(const struct client *c)

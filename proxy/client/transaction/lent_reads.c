@@ -14,6 +14,7 @@
 #include "proxy/client/state/client.h"
 #include "proxy/client/state/kept_request.h"
 #include "lent_portals.h"
+#include "loan_choice.h"
 #include "local_statements.h"
 #include "machine.h"
 #include "session_timeouts.h"
@@ -65,6 +66,8 @@ static bool needs_block(const struct client *c)
 bool lent_reads_begin(struct client *c)
 {
     BUG_ON(c->session.server || !c->session.deferred);
+    if (UNLIKELY(!loan_choice_pays_for_locks(c)) && txn_has_primary(c))
+        return false;
     if (!table_locks_take(c) && txn_has_primary(c))
         return false;
     session_set_loan(&c->session, needs_block(c) ? LOAN_BLOCK : LOAN_BARE);

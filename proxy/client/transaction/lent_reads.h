@@ -31,7 +31,7 @@ struct lendable;
  * *l then describes it. */
 bool lent_reads_possible(const struct client *c, size_t from, struct lendable *l);
 /* Sets session.loan for such a batch, which is as fresh as a read outside of a transaction. Returns
- * false instead if DDL waits for the transaction's locks, and the primary can take them. */
+ * false instead if the primary can run it, and its locks cost too much or DDL waits for them. */
 bool lent_reads_begin(struct client *c) MUST_CHECK;
 
 /* Returns the value of batch.lists_locks for a batch that has got its connection. */

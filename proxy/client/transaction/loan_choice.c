@@ -59,6 +59,12 @@ bool loan_choice_is_brief(const struct client *c)
     return h && gate_is_brief(h, baseline_of(c));
 }
 
+bool loan_choice_pays_for_locks(const struct client *c)
+{
+    const struct gate_history *h = batch_locks_more(c->batch) ? loan_choice_history(c) : NULL;
+    return LIKELY(!h) || gate_pays_for_locks(h, baseline_of(c));
+}
+
 void loan_choice_missed(struct client *c, enum loan_refusal why)
 {
     struct gate_history *h = loan_choice_history(c);
@@ -87,7 +93,11 @@ void loan_choice_explain(struct client *c)
 {
     struct batch *b = c->batch;
     BUG_ON(c->on_replica);
-    if (!(b->others & CLASS_READ) || !txn_is_kept(&c->txn) || txn_read_only(&c->txn))
+    if (!(b->others & CLASS_READ) || !txn_is_kept(&c->txn))
+        return;
+    if (txn_lending(c) == LENDS_FRESH && !loan_choice_pays_for_locks(c))
+        b->refusal = REFUSAL_LOCKS;
+    if (b->refusal || txn_read_only(&c->txn))
         return;
     b->refusal = (uint8_t)refusal_of(c);
     b->movable = b->refusal >= REFUSAL_CHEAP && !txn_lasts(&c->txn) &&
@@ -99,17 +109,28 @@ void loan_choice_learn(struct client *c)
 {
     const struct batch *b = c->batch;
     const bool lent = c->session.loan != LOAN_NONE;
-    if (b->error != BATCH_FINE || (lent ? !b->was_held : c->on_replica))
+    const struct lock_report report = table_locks_take_report(c);
+    if (b->error != BATCH_FINE || (lent ? !b->was_held && !report.all_locks : c->on_replica))
         return;
     const usec_t took = c->activity.ready_at - b->started;
+    /* Several reads share one list of locks, which counts for the last of them. */
+    const bool lists = batch_locks_more(b) && txn_lending(c) == LENDS_FRESH;
     const bool is_query =
-        b->others == CLASS_READ && b->n_statements == 1 && b->selects == b->completed;
+        b->others == CLASS_READ && (lists || (b->n_statements == 1 && b->selects == b->completed));
     struct gate_history *h = is_query ? loan_choice_history(c) : NULL;
     if (!lent)
         gate_baseline_add(baseline_of(c), took,
                           !(b->others & ~(unsigned)CLASS_TX) && txn_is_repeatable(&c->txn));
-    if (h && lent)
+    if (!h)
+        return;
+    /* A read that has run on the primary may have the report of a declined loan. */
+    if (report.all_locks && batch_locks_more(b))
+        gate_history_listed(h, baseline_of(c), &report);
+    if (!lent)
+        gate_history_ran(h, baseline_of(c), took,
+                         b->answer_bytes > ANSWER_MAX || b->completed < b->n_statements);
+    else if (report.all_locks)
+        gate_history_lent(h, took, report.worked);
+    else
         gate_history_lent(h, took, c->session.loan == LOAN_GATED ? gated_reads_worked(c) : 0);
-    else if (h)
-        gate_history_ran(h, baseline_of(c), took, b->answer_bytes > ANSWER_MAX);
 }

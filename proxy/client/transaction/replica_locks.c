@@ -22,6 +22,8 @@ struct lock_request {
     enum { LOCKS_NOTED = 1, LOCKS_WANTED, LOCKS_ASKED, LOCKS_RUNNING, LOCKS_SETTLED } state;
     /* The batch may lock tables that its text does not name. */
     bool by_code;
+    /* It reaches code that is known to do so. A plain ALTER or DROP has only by_code. */
+    bool code_locks;
     usec_t asked_at;
     uint32_t database;
     /* The tables that the transaction has announced (context/read_locks.h). */
@@ -94,6 +96,7 @@ void replica_locks_note(struct client *c, struct slice sql, const struct classif
     }
     c->tx.lock_request->state = LOCKS_NOTED;
     c->tx.lock_request->by_code |= by_code;
+    c->tx.lock_request->code_locks |= (k->footprint.facts & FOOTPRINT_EXCLUDES_READERS) != 0;
     (void)str_copy(c->tx.lock_request->reindexed, sizeof(reindexed),
                    names.truncated ? LOCK_COMMANDS_ALL : reindexed);
     announce_tables(c, sql, backslash);
@@ -124,6 +127,15 @@ static void ask_standins(struct client *c)
     r->state = standins_ask(c->group, &asker) ? LOCKS_ASKED : LOCKS_RUNNING;
 }
 
+/* Returns the tables that the batch may lock against their readers. */
+static struct slotset wanted_tables(const struct lock_request *r)
+{
+    struct slotset tables = r->tables;
+    if (r->code_locks)
+        slotset_add(&tables, SLOT_ANY_TABLE);
+    return tables;
+}
+
 bool replica_locks_admit(struct client *c)
 {
     struct lock_request *r = c->tx.lock_request;
@@ -132,9 +144,11 @@ bool replica_locks_admit(struct client *c)
         wait_end_if(&c->session.lease.wait, WAIT_STANDINS);
         r->state = LOCKS_WANTED;
     }
-    if (r->state == LOCKS_WANTED &&
-        !((r->by_code || !slotset_empty(&r->tables)) && table_locks_want(c)))
-        ask_standins(c);
+    if (r->state == LOCKS_WANTED) {
+        const struct slotset tables = wanted_tables(r);
+        if ((!r->by_code && slotset_empty(&tables)) || !table_locks_want(c, &tables))
+            ask_standins(c);
+    }
     const bool waits = r->state == LOCKS_WANTED || r->state == LOCKS_ASKED;
     if (waits)
         client_wait(c, WAIT_STANDINS, QUEUE_OTHER);
@@ -164,7 +178,8 @@ void replica_locks_expire(struct client *c, int error)
     (void)error;
     BUG_ON(!c->tx.lock_request);
     if (c->tx.lock_request->state == LOCKS_WANTED) {
-        read_locks_give_up(&c->w->proxy->read_locks, c->tx.lock_request->database);
+        const struct slotset tables = wanted_tables(c->tx.lock_request);
+        read_locks_give_up(&c->w->proxy->read_locks, c->tx.lock_request->database, &tables);
         ask_standins(c);
         client_wake(c);
         return;
@@ -181,7 +196,7 @@ void replica_locks_settle(struct client *c, bool transaction_ends)
     BUG_ON(!r);
     wait_end_if(&c->session.lease.wait, WAIT_STANDINS);
     r->state = LOCKS_SETTLED;
-    r->by_code = false;
+    r->by_code = r->code_locks = false;
     r->reindexed[0] = '\0';
     if (!transaction_ends)
         return;

@@ -1,6 +1,10 @@
 #include "session_timeouts.h"
 
+#include <sys/param.h>
+
 #include "replication/base/bug.h"
+#include "proxy/context/worker.h"
+#include "proxy/core/session/lendable.h"
 #include "proxy/pool/pool.h"
 #include "proxy/client/state/client.h"
 #include "local_statements.h"
@@ -17,16 +21,25 @@ struct txlimits session_timeouts_of(const struct client *c)
 
 usec_t session_timeouts_statement(const struct client *c)
 {
+    const struct batch *b = c->batch;
     if (c->tx.changed_settings && !txn_is_repeatable(&c->txn))
+        return 0;
+    /* The run has ended in time, or is being discarded. */
+    if (b->confirmation == BATCH_REFUTED || (b->held_whole && b->answer != ANSWER_INCOMPLETE))
         return 0;
     return local_timeout(c, session_timeouts_of(c).statement);
 }
 
 void session_timeouts_go_on(struct client *c)
 {
-    if (c->activity.waits_since || c->batch->n_statements != 1 || !session_timeouts_statement(c))
+    const usec_t since = c->activity.waits_since, started = c->batch->started;
+    if (c->on_replica && since && started)
+        client_waits_since(c, since + (worker_now() - MAX(since, started)));
+    else if (!c->on_replica && !since && c->batch->n_statements == 1 &&
+             session_timeouts_statement(c))
+        client_waits_since(c, started);
+    else
         return;
-    client_waits_since(c, c->batch->started);
     wait_check_soon(&c->session.lease.wait);
 }
 

@@ -44,29 +44,65 @@ static bool has_unsent(const struct txn_tables *t)
     return t->read > t->sent || n_listed(t) > t->listed_sent;
 }
 
-static void count(struct client *c, struct txn_tables *t)
+/* The worker's list has each transaction that DDL may wait for. */
+static void update_holders(struct client *c, struct txn_tables *t)
 {
-    if (list_linked(&t->node))
+    const bool holds = t->counted || t->awaits_list;
+    if (holds == list_linked(&t->node))
         return;
+    if (!holds) {
+        list_remove(&c->w->transactions.holders, &t->node);
+        return;
+    }
     t->client = c;
     t->database = database_of(c);
     list_push_back(&c->w->transactions.holders, &t->node);
-    read_locks_take(&c->w->proxy->read_locks, t->database);
+}
+
+static void set_counted(struct client *c, struct txn_tables *t, bool counted)
+{
+    if (t->counted == counted)
+        return;
+    t->counted = counted;
+    update_holders(c, t);
+    if (counted)
+        read_locks_take(&c->w->proxy->read_locks, t->database);
+    else
+        read_locks_release(&c->w->proxy->read_locks, t->database);
+}
+
+/* SLOT_ANY_TABLE is that of DDL which does not name all of its tables. */
+static void begin_awaiting_list(struct client *c, struct txn_tables *t)
+{
+    BUG_ON(t->awaits_list);
+    t->awaits_list = true;
+    update_holders(c, t);
+    t->may_reach = c->batch->footprint.reads;
+    slotset_add(&t->may_reach, SLOT_ANY_TABLE);
+    read_locks_reach(&c->w->proxy->read_locks, t->database, &t->may_reach, 1);
+}
+
+static void end_awaiting_list(struct client *c, struct txn_tables *t)
+{
+    if (LIKELY(!t->awaits_list))
+        return;
+    t->awaits_list = false;
+    update_holders(c, t);
+    read_locks_reach(&c->w->proxy->read_locks, t->database, &t->may_reach, -1);
 }
 
 void table_locks_uncount(struct client *c)
 {
-    struct txn_tables *t = c->txn.kept ? &c->txn.kept->tables : NULL;
-    if (!t || !list_linked(&t->node))
+    if (!c->txn.kept)
         return;
-    list_remove(&c->w->transactions.holders, &t->node);
-    read_locks_release(&c->w->proxy->read_locks, t->database);
+    set_counted(c, &c->txn.kept->tables, false);
+    end_awaiting_list(c, &c->txn.kept->tables);
 }
 
-static void uncount_if_locked(struct client *c, const struct txn_tables *t)
+static void uncount_if_locked(struct client *c, struct txn_tables *t)
 {
-    if (t->locked == t->read && t->listed_locked == n_listed(t) && !t->awaits_list)
-        table_locks_uncount(c);
+    if (t->locked == t->read && t->listed_locked == n_listed(t))
+        set_counted(c, t, false);
 }
 
 bool table_locks_wanted(const struct client *c)
@@ -92,43 +128,57 @@ bool table_locks_take(struct client *c)
         return false;
     if (t->names.len == t->locked && !lists)
         return true;
-    count(c, t);
+    if (t->names.len > t->locked)
+        set_counted(c, t, true);
+    if (lists && !t->awaits_list)
+        begin_awaiting_list(c, t);
     if (UNLIKELY(table_locks_wanted(c))) {
-        table_locks_settle(c);
+        end_awaiting_list(c, t);
         uncount_if_locked(c, t);
         return false;
     }
     t->read = t->names.len;
-    t->awaits_list = lists;
     return true;
 }
 
-bool table_locks_add_row(struct locked_relations **list, const uint8_t *body, size_t n)
+bool table_locks_add_row(struct client *c, struct locked_relations **list, const uint8_t *body,
+                         size_t n)
 {
     struct reader row = reader_of(body, n);
-    struct slice value;
+    struct slice values[LOCKED_RELATIONS_COLUMNS];
     if (!*list && (*list = malloc(sizeof(**list))) != NULL)
         (*list)->n = 0;
-    return *list && read_u16(&row) == 1 && decode_value_next(&row, &value) &&
-           locked_relations_add(*list, value);
+    if (!*list || read_u16(&row) != ARRAY_LEN(values))
+        return false;
+    for (size_t i = 0; i < ARRAY_LEN(values); i++)
+        if (!decode_value_next(&row, &values[i]))
+            return false;
+    return locked_relations_add(*list, values, &c->txn.kept->tables.report);
+}
+
+struct lock_report table_locks_take_report(struct client *c)
+{
+    struct txn_tables *t = &c->txn.kept->tables;
+    const struct lock_report report = t->report;
+    t->report = (struct lock_report){0};
+    return report;
 }
 
 void table_locks_on_list(struct server *s, const uint8_t *body, size_t n)
 {
     struct client *c = client_of(s->lease);
     struct txn_tables *t = &c->txn.kept->tables;
-    if (t->awaits_list && c->batch->error == BATCH_FINE &&
-        !table_locks_add_row(&t->listed, body, n))
+    if (!t->awaits_list || c->batch->error != BATCH_FINE)
+        return;
+    if (!table_locks_add_row(c, &t->listed, body, n))
         t->names.overflowed = true;
+    if (n_listed(t) > t->listed_locked)
+        set_counted(c, t, true);
 }
 
 void table_locks_settle(struct client *c)
 {
-    struct txn_tables *t = &c->txn.kept->tables;
-    if (LIKELY(!t->awaits_list))
-        return;
-    t->awaits_list = false;
-    uncount_if_locked(c, t);
+    end_awaiting_list(c, &c->txn.kept->tables);
 }
 
 void table_locks_on_restart(struct client *c)
@@ -137,17 +187,17 @@ void table_locks_on_restart(struct client *c)
     t->sent = t->locked = t->listed_sent = t->listed_locked = 0;
     t->read = t->names.len;
     if (has_unsent(t) && c->session.tx == TX_OPEN)
-        count(c, t);
+        set_counted(c, t, true);
 }
 
 void table_locks_release(struct client *c)
 {
     struct txn_tables *t = c->txn.kept ? &c->txn.kept->tables : NULL;
-    if (!t || (t->names.len == 0 && !t->listed && !t->awaits_list && !list_linked(&t->node)))
+    if (!t || (t->names.len == 0 && !t->listed && !list_linked(&t->node)))
         return;
     table_locks_uncount(c);
     t->names.len = t->read = t->sent = t->locked = t->listed_sent = t->listed_locked = 0;
-    t->names.overflowed = t->awaits_list = false;
+    t->names.overflowed = false;
     t->generation++;
     free(t->listed);
     t->listed = NULL;
@@ -286,12 +336,10 @@ static void lock_now(struct client *c)
 /* Nobody knows the locks of such a read before its end. If that is late, and the DDL may concern it, it takes them on the primary. */
 static void move_slow_read(struct client *c, const struct txn_tables *t)
 {
-    struct slotset tables = c->batch->footprint.reads;
     const usec_t now = worker_now();
-    slotset_add(&tables, SLOT_ANY_TABLE);
     if (c->session.server && c->batch->lists_locks && c->batch->confirmation == BATCH_CONFIRMED &&
         now - c->batch->started > c->w->conf->routing.table_lock_wait / 2 &&
-        read_locks_excluded(&c->w->proxy->read_locks, t->database, &tables, now))
+        read_locks_excluded(&c->w->proxy->read_locks, t->database, &t->may_reach, now))
         c->session.lease.ops->blocked(&c->session.lease);
 }
 
@@ -310,7 +358,7 @@ static void on_wanted(void *worker, const void *database)
     }
 }
 
-bool table_locks_want(struct client *c)
+bool table_locks_want(struct client *c, const struct slotset *tables)
 {
     struct proxy *p = c->w->proxy;
     const uint32_t database = database_of(c);
@@ -323,7 +371,7 @@ bool table_locks_want(struct client *c)
             gather_begin(&c->w->gather, &s->st);
         s->close_after |= !send_within(c, s, false);
     }
-    if (!read_locks_want(&p->read_locks, database, worker_now() + WANTED_FOR))
+    if (!read_locks_want(&p->read_locks, database, tables, worker_now() + WANTED_FOR))
         return false;
     for (int i = 0; i < p->n_workers; i++)
         (void)note_send(&p->workers[i]->loop, on_wanted, &database, sizeof(database));

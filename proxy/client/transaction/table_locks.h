@@ -4,7 +4,8 @@
  * statement that may take long, and when DDL asks for that. The DDL waits until all have done so. So
  * the waiting for their end, lock_timeout, NOWAIT and deadlocks are PostgreSQL's.
  *
- * The tables are those that the reads name. For a read through functions or partitions, its replica lists them. */
+ * The tables are those that the reads name. For a read through functions or partitions, its replica lists them.
+ * Until then only DDL waits for it that names a table which the read may reach. */
 #ifndef TANIST_CLIENT_TABLE_LOCKS_H
 #define TANIST_CLIENT_TABLE_LOCKS_H
 
@@ -13,10 +14,11 @@
 #include "replication/base/attrs.h"
 #include "replication/base/str.h"
 #include "proxy/core/session/local_log.h"
+#include "proxy/core/sql/locked_relations.h"
 
 struct client;
-struct locked_relations;
 struct server;
+struct slotset;
 
 /* Statements between the first two cannot fail the transaction, if the third one follows as a Query of its own. That undoes them after an
  * error, and else only the last savepoint. */
@@ -36,8 +38,11 @@ void table_locks_settle(struct client *c);
 bool table_locks_can_list(const struct client *c);
 /* Takes its row for the transaction. */
 void table_locks_on_list(struct server *s, const uint8_t *body, size_t n);
-/* Adds such a row to *list, which is made (owned; free) if it is NULL. Returns false if the list then lacks something. */
-bool table_locks_add_row(struct locked_relations **list, const uint8_t *body, size_t n) MUST_CHECK;
+/* Adds such a row to *list, which is made (owned; free) if it is NULL, and keeps its report. Returns false if the list then lacks something. */
+bool table_locks_add_row(struct client *c, struct locked_relations **list, const uint8_t *body,
+                         size_t n) MUST_CHECK;
+/* Returns that report, and forgets it. */
+struct lock_report table_locks_take_report(struct client *c);
 
 /* Collect the real locks that the batch needs: behind the BEGIN on a new connection, and on the
  * transaction's backend. False: no room. */
@@ -57,8 +62,8 @@ struct tables_mark table_locks_mark(const struct client *c);
 void table_locks_roll_back(struct client *c, struct tables_mark mark);
 
 /* Asks the transactions of the client's database for their real locks, its own too. Returns true if
- * one has yet to take them. The request holds for a moment only. */
-bool table_locks_want(struct client *c) MUST_CHECK;
+ * one has yet to take them, or runs a read that may reach `tables`. The request holds for a moment only. */
+bool table_locks_want(struct client *c, const struct slotset *tables) MUST_CHECK;
 /* Returns true while the client's transaction is asked for them. */
 bool table_locks_wanted(const struct client *c);
 

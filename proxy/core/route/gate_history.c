@@ -8,12 +8,11 @@
 static_assert((1 << GATE_MISSES_MAX) - 1 <= UINT8_MAX, "gate_history.skips holds it");
 static_assert(GATE_CALLS_KEPT == 16, "gate_history.large has a bit for each");
 
-enum { SAVED_MAX = 100 * USEC_PER_SEC, NOISE_TIMES = 3 };
+enum { SAVED_MAX = 100 * USEC_PER_SEC, NOISE_TIMES = 3, FADES_BY = 256 };
 
 /* An old best time fades. */
 static usec_t best_time(usec_t best, usec_t took)
 {
-    enum { FADES_BY = 256 };
     const usec_t faded = best + best / FADES_BY + 1;
     return best == 0 || took < faded ? took : faded;
 }
@@ -44,8 +43,13 @@ void gate_history_ran(struct gate_history *h, const struct gate_baseline *b, use
     add_call(h, took - b->round_trip, large);
     h->best = best_time(h->best, took);
     h->last = took;
+    h->lock_cost -= (h->lock_cost + FADES_BY - 1) / FADES_BY;
     if (h->skips > 0)
         h->skips--;
+    if (large && took >= GATE_SLOW_US && h->skips < GATE_CALLS_KEPT) {
+        h->skips = GATE_CALLS_KEPT;
+        h->missed = REFUSAL_LARGE;
+    }
 }
 
 /* A replica may be further away than the primary, so its times only lower the best one. */
@@ -55,6 +59,26 @@ void gate_history_lent(struct gate_history *h, usec_t took, usec_t worked)
     h->best = MIN(h->best, took);
     h->misses = 0;
     h->missed = REFUSAL_NONE;
+}
+
+static usec_t cost_on_primary(const struct lock_report *r)
+{
+    return MAX((usec_t)r->relations - GATE_RELATIONS_FREE, 0) * GATE_WORTH_US;
+}
+
+bool gate_locks_cost_more(const struct lock_report *r)
+{
+    return cost_on_primary(r) > r->worked;
+}
+
+/* A read of a READ ONLY transaction may never have run on the primary. */
+void gate_history_listed(struct gate_history *h, const struct gate_baseline *b,
+                         const struct lock_report *r)
+{
+    const usec_t on_replica = MAX((usec_t)r->all_locks - GATE_LOCKS_FREE, 0);
+    const usec_t took = r->worked + b->round_trip;
+    h->lock_cost = (uint32_t)MIN(cost_on_primary(r) + on_replica, SAVED_MAX);
+    h->best = h->best ? MIN(h->best, took) : took;
 }
 
 void gate_history_missed(struct gate_history *h, enum loan_refusal why)
@@ -82,6 +106,17 @@ static bool saves_on_average(const struct gate_history *h, usec_t least)
     return h->sum - slowest >= needed;
 }
 
+static bool saves(const struct gate_history *h, const struct gate_baseline *b, usec_t least)
+{
+    return h->best - b->round_trip >= least ||
+           (h->calls >= GATE_CALLS_MIN && saves_on_average(h, least + NOISE_TIMES * b->noise));
+}
+
+bool gate_pays_for_locks(const struct gate_history *h, const struct gate_baseline *b)
+{
+    return h->lock_cost == 0 || saves(h, b, h->lock_cost);
+}
+
 enum loan_refusal gate_history_judge(const struct gate_history *h, const struct gate_baseline *b,
                                      int trips)
 {
@@ -91,9 +126,9 @@ enum loan_refusal gate_history_judge(const struct gate_history *h, const struct 
         return REFUSAL_LARGE;
     if (h->calls < GATE_CALLS_MIN)
         return REFUSAL_NEW;
-    return h->best - b->round_trip >= worth || saves_on_average(h, worth + NOISE_TIMES * b->noise)
-               ? REFUSAL_NONE
-               : REFUSAL_CHEAP;
+    if (saves(h, b, worth + h->lock_cost))
+        return REFUSAL_NONE;
+    return h->lock_cost > 0 ? REFUSAL_LOCKS : REFUSAL_CHEAP;
 }
 
 usec_t gate_patience(const struct gate_history *h, usec_t at_least)

@@ -95,6 +95,10 @@ static const struct {
                                                    "has the same answer. " BEGIN_READ_ONLY)},
     [REFUSAL_NO_REPLICA] = {"no-replica",
                             "No replica was free. SHOW LAG says why one is not eligible.", NULL},
+    [REFUSAL_LOCKS] = {"many-locks",
+                       "Finding and taking the read's locks would cost more than the read. Run it "
+                       "outside of a transaction, or name the partition that it needs.",
+                       NULL},
 };
 
 static const struct {

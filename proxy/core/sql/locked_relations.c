@@ -8,10 +8,13 @@
 static_assert(LOCKED_RELATIONS_MAX == 2048, "the query's limit is one more");
 
 const char LOCKED_RELATIONS_SQL[] =
-    "SELECT ARRAY(SELECT relation FROM pg_catalog.pg_lock_status()"
-    " WHERE pid OPERATOR(pg_catalog.=) pg_catalog.pg_backend_pid()"
+    "SELECT coalesce((pg_catalog.array_agg(relation)"
+    " FILTER (WHERE pid OPERATOR(pg_catalog.=) pg_catalog.pg_backend_pid()"
     " AND relation OPERATOR(pg_catalog.>=) '16384'"
-    " AND pg_catalog.pg_index_has_property(relation, 'clusterable') IS NULL LIMIT 2049)";
+    " AND pg_catalog.pg_index_has_property(relation, 'clusterable') IS NULL))[:2049], '{}'),"
+    " pg_catalog.count(*), greatest(pg_catalog.date_part('epoch',"
+    " pg_catalog.statement_timestamp() OPERATOR(pg_catalog.-) pg_catalog.now())"
+    " OPERATOR(pg_catalog.*) '1e6', '0')::pg_catalog.int8 FROM pg_catalog.pg_lock_status()";
 
 static bool has_oid(const struct locked_relations *l, unsigned n, uint32_t oid)
 {
@@ -21,18 +24,26 @@ static bool has_oid(const struct locked_relations *l, unsigned n, uint32_t oid)
     return false;
 }
 
-bool locked_relations_add(struct locked_relations *l, struct slice value)
+bool locked_relations_add(struct locked_relations *l,
+                          const struct slice row[LOCKED_RELATIONS_COLUMNS],
+                          struct lock_report *report)
 {
     BUG_ON(l->n > LOCKED_RELATIONS_MAX);
     const unsigned before = l->n;
-    if (value.n < 2 || value.p[0] != '{' || value.p[value.n - 1] != '}')
+    const struct slice value = row[0];
+    uint64_t all_locks, worked;
+    if (value.n < 2 || value.p[0] != '{' || value.p[value.n - 1] != '}' ||
+        !slice_to_u64(row[1], &all_locks) || !slice_to_u64(row[2], &worked) ||
+        all_locks > UINT32_MAX || worked > INT64_MAX / 2)
         return false;
+    *report = (struct lock_report){.all_locks = (uint32_t)all_locks, .worked = (usec_t)worked};
     for (const char *p = value.p + 1, *end = value.p + value.n - 1, *next; p < end; p = next + 1) {
         uint64_t oid;
         next = memchr(p, ',', (size_t)(end - p));
         next = next ? next : end;
         if (!slice_to_u64((struct slice){p, (size_t)(next - p)}, &oid) || oid > UINT32_MAX)
             return false;
+        report->relations++;
         if (has_oid(l, before, (uint32_t)oid))
             continue;
         if (l->n == LOCKED_RELATIONS_MAX)

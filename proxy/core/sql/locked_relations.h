@@ -8,6 +8,7 @@
 #include <stdint.h>
 
 #include "replication/base/attrs.h"
+#include "replication/base/clock.h"
 #include "replication/base/str.h"
 
 enum { LOCKED_RELATIONS_MAX = 2048, LOCKED_RELATIONS_TEXT_MAX = 11 * LOCKED_RELATIONS_MAX + 32 };
@@ -18,11 +19,23 @@ struct locked_relations {
     uint32_t oids[LOCKED_RELATIONS_MAX];
 };
 
-/* This query lists the users' relations, without indexes, that its transaction has locked. It returns one value. */
-extern const char LOCKED_RELATIONS_SQL[];
+/* What a replica says of one read. With all_locks = 0 it has said nothing. */
+struct lock_report {
+    /* The relations of its list, and the locks of all sessions that it has gone through for that. */
+    uint32_t relations, all_locks;
+    /* The read's transaction had lasted this long before the list was made. */
+    usec_t worked;
+};
 
-/* Appends the relations of that value that the list lacks. Returns false if it is malformed, or if some find no room. */
-bool locked_relations_add(struct locked_relations *l, struct slice value) MUST_CHECK;
+/* This query lists the users' relations, without indexes, that its transaction has locked. It returns one row. */
+extern const char LOCKED_RELATIONS_SQL[];
+enum { LOCKED_RELATIONS_COLUMNS = 3 };
+
+/* Appends the relations of that row that the list lacks, and fills *report. Returns false if the row is malformed, or if some find no
+ * room. */
+bool locked_relations_add(struct locked_relations *l,
+                          const struct slice row[LOCKED_RELATIONS_COLUMNS],
+                          struct lock_report *report) MUST_CHECK;
 /* Writes the list as a constant of type oid[], in less than LOCKED_RELATIONS_TEXT_MAX bytes. l may be NULL. */
 void locked_relations_write(const struct locked_relations *l, struct strbuf *out);
 /* Writes a query that locks them all as a read does, or fails without waiting. It takes at most 512 bytes more. */
