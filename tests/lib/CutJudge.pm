@@ -113,14 +113,13 @@ sub _failed_runs
     # An error in front of ReadyForQuery withdraws the last statement, but no Parse.
     my $from = $seen == @sql && $sql[-1] ? $seen - 1 : $seen;
     for my $j ($from .. @sql) {
-        if ($code eq '08007') {
-            push @runs, $self->_run_with($i, $j, 'ROLLBACK', $fails);
-        }
+        push @runs, $self->_run_with($i, $j, 'ROLLBACK', $fails) if $code eq '08007';
         last if $code ne '08007' && $j > $from && $sql[ $j - 1 ] =~ /^COMMIT/;
         push @runs, $self->_run_with($i, $j, $fails) if $code eq '57014';
-        if ($j < @sql && $sql[$j] =~ $ends) {
+        my $next = (first {$_} @sql[ $j .. $#sql ]) // '';
+        if ($next =~ $ends) {
             # A COMMIT that fails ends its transaction, and a ROLLBACK does not fail.
-            push @runs, $self->_run_with($i, $j, 'ROLLBACK', $fails) if $sql[$j] !~ /^ROLLBACK/;
+            push @runs, $self->_run_with($i, $j, 'ROLLBACK', $fails) if $next !~ /^ROLLBACK/;
         } elsif ($j < @sql || $sql[-1] !~ $ends) {
             # A lost transaction fails as a whole, with its savepoints.
             push @runs, $self->_run_with($i, $j, $self->{saves} ? 'ROLLBACK AND CHAIN' : (), $fails);
@@ -150,7 +149,7 @@ sub _judge_end
     return (any { $_ eq $run->{rows} } @$stopped) ? () : 'the rows are not those of a session that has ended there';
 }
 
-# Returns what is wrong with a run that has met this kind of strike (CutRelay.pm), or nothing.
+# Returns what is wrong with a run that has met this kind of strike (CutRelay.pm) or none. Returns nothing for a right run.
 sub judge
 {
     my ($self, $run, $how) = @_;
@@ -158,8 +157,7 @@ sub judge
     my $i = first { text($got->[$_]) ne text($clean->[$_]) } 0 .. $#$got;
     return $run->{rows} eq $self->{clean}{rows} ? () : 'the rows differ, without an error' if !defined $i;
     my @codes = _errors($got->[$i]);
-    my $is_cut_short = $got->[$i]{status} eq 'closed' && !@codes;
-    return "request $i: " . ($is_cut_short ? 'the session ends without an error' : 'the answer differs, without an error') if !@codes;
+    return "request $i: the answer differs" . (@codes ? '' : ', without an error') if !@codes || !$how;
     my @before = @{ $got->[$i]{messages} };
     pop @before;
     return "request $i: the messages before the error differ" if "@before" ne join ' ', map { $_ // '' } @{ $clean->[$i]{messages} }[ 0 .. $#before ];

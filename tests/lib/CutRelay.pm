@@ -126,13 +126,22 @@ sub _hang_up
 
 sub _has_ended { my ($c) = @_; return !defined fileno $c->{from}{s2c} }
 
+sub _proc
+{
+    my ($c, $file) = @_;
+    open my $in, '<', "/proc/$c->{pid}/$file" or return '';
+    my $line = <$in>;
+    close $in;
+    return $line // '';
+}
+
 # True if the backend has done all that it was sent, and its answers were read.
 sub _is_idle
 {
     my ($c) = @_;
     return 1 if _has_ended($c);
-    open my $stat, '<', "/proc/$c->{pid}/stat" or return 1;
-    return (<$stat> // '') =~ /\) S / && !IO::Select->new($c->{from}{s2c})->can_read(0);
+    # A backend also sleeps while it waits for a lightweight lock.
+    return _proc($c, 'stat') =~ /^$|\) S / && _proc($c, 'wchan') !~ /futex|sem/ && !IO::Select->new($c->{from}{s2c})->can_read(0);
 }
 
 # Follows the server's answers, and returns true for one that ends a transaction in which more than a SELECT has run.

@@ -154,7 +154,7 @@ sub _play
     push @wrong, "the next client finds\n$found" if $found ne $self->{fresh};
     my $rows = $self->_take_rows;
     for my $answers (map { $_->{answers} } @clients) {
-        push @wrong, map { "$_\n" . CutJudge::text(@$answers) . "\nrows: $rows" } $judge->judge({ answers => $answers, rows => $rows }, $strike{how} // 'cancel');
+        push @wrong, map { "$_\n" . CutJudge::text(@$answers) . "\nrows: $rows" } $judge->judge({ answers => $answers, rows => $rows }, $seen->{struck} && $strike{how});
     }
     return ($seen, @wrong);
 }
@@ -171,7 +171,7 @@ sub _cut_script
         push @wrong, map {"without a strike: $_"} @faults;
         %usual = %$seen;
     }
-    for my $how (grep { $_ =~ ($ENV{CUT_HOWS} // '.') } @{ $o{hows} }) {
+    for my $how (@{ $o{hows} }) {
         for my $place (grep { !$o{node} || /^$o{node} / } sort keys %usual) {
             my ($node, $way) = split ' ', $place;
             # The connection that replaces a lost one needs more messages than the usual ones.
@@ -206,6 +206,8 @@ sub run
 {
     my ($self, %o) = @_;
     my @names = grep { $_ =~ ($ENV{CUT_SCRIPTS} // '.') } @{ $o{scripts} // [ CutScripts::names() ] };
+    $o{hows} = [ grep { $_ =~ ($ENV{CUT_HOWS} // '.') } @{ $o{hows} } ];
+    return {} if !@{ $o{hows} };
     my $dir = PostgreSQL::Test::Utils::tempdir();
     my (@players, %struck);
     for my $number (1 .. $self->{players}) {

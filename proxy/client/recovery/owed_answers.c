@@ -1,7 +1,10 @@
 #include "owed_answers.h"
 
 #include "replication/base/bug.h"
+#include "replication/base/str.h"
 #include "proxy/pool/server.h"
+#include "proxy/session/prepared/expect.h"
+#include "proxy/wire/decode.h"
 #include "proxy/wire/encode.h"
 #include "proxy/wire/msgtype.h"
 #include "proxy/client/state/client.h"
@@ -15,7 +18,9 @@ static const struct {
 } kinds[PL_NR] = {
     [PL_HIDDEN_QUERY] = {OWES_READY, 0},
     [PL_PARSE_HIDDEN] = {OWES_READY, 0},
+    [PL_PARSE_QUIET] = {OWES_READY, 0},
     [PL_BIND_HIDDEN] = {OWES_READY, 0},
+    [PL_DESCRIBE_HIDDEN] = {OWES_READY, 0},
     [PL_EXECUTE_HIDDEN] = {OWES_READY, 0},
     [PL_CLOSE_HIDDEN] = {OWES_READY, 0},
     [PL_SYNC_HIDDEN] = {OWES_READY, 0},
@@ -29,14 +34,36 @@ static const struct {
     [PL_CLOSE_FAKE] = {OWES_COMMAND, MSG_B_CLOSE_COMPLETE},
 };
 
+/* Returns false if it is not the first Parse, or cannot be kept. */
+static bool note_parse(const struct client *c, const struct pl_entry *e, struct doubt_owed *o)
+{
+    const struct pstmt *p = c->batch->parsed;
+    const struct named *n = e->ops == &expect_parsed || e->ops == &expect_probed ? e->ref : NULL;
+    if ((!n && e->ops != &expect_unnamed) || o->sql[0] || !p || p->n_types > 0 || p->sql_len == 0)
+        return false;
+    /* Comments can make the text of a COMMIT long. */
+    if (p->sql_len < sizeof(o->sql))
+        str_copy(o->sql, sizeof(o->sql), p->sql);
+    else if ((p->cls.bits == CLASS_TX_COMMIT || p->cls.bits == CLASS_TX_ROLLBACK) &&
+             !p->cls.tx.chain)
+        str_copy(o->sql, sizeof(o->sql), p->cls.bits == CLASS_TX_COMMIT ? "COMMIT" : "ROLLBACK");
+    else
+        return false;
+    str_copy(o->name, sizeof(o->name), n ? n->name : "");
+    return true;
+}
+
 void owed_answers_note(struct client *c, const struct server *s)
 {
     if (!batch_opened(c->batch))
         return;
     struct doubt_owed *o = &client_request(c)->owed;
     *o = (struct doubt_owed){.more = s->pl.n > sizeof(o->kinds)};
-    for (; o->n < s->pl.n && o->n < sizeof(o->kinds); o->n++)
-        o->kinds[o->n] = pipeline_at(&s->pl, o->n)->kind;
+    for (; o->n < s->pl.n && o->n < sizeof(o->kinds); o->n++) {
+        const struct pl_entry *e = pipeline_at(&s->pl, o->n);
+        o->kinds[o->n] = e->kind;
+        o->more |= e->kind == PL_PARSE && !note_parse(c, e, o);
+    }
 }
 
 enum loss_owes owed_answers_of(const struct doubt_owed *o)
@@ -62,6 +89,10 @@ void owed_answers_send(struct client *c, const struct doubt_owed *o, const char 
             encode_empty(&w, type);
     }
     BUG_ON(w.bad);
+    const struct msg_parse parse = {.name = slice_of(o->name), .sql = slice_of(o->sql)};
+    /* Without memory, the statement's next use gets an error. */
+    const bool kept = !o->sql[0] || session_parse_locally(&c->session, &parse);
+    (void)kept;
     if (w.n)
         stream_send(&c->st, out, w.n);
 }

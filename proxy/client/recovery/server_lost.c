@@ -55,6 +55,7 @@ static enum loss_verdict judge(const struct client *c, bool aborted)
     return loss_judge(&(struct loss){.batch = c->batch,
                                      .owes = owed_answers_of(&client_request(c)->owed),
                                      .tx = c->session.tx,
+                                     .implicit = c->tx.implicit,
                                      .runs = c->activity.lost_runs,
                                      .crashes = crashes_stop_read(&c->failed.crashes),
                                      .deferred = c->session.deferred,

@@ -148,7 +148,7 @@ struct client_tx {
     /* It has run more than reads and settings. */
     bool has_written;
     bool changed_settings;
-    /* Its backend has changes of the session that no rollback would undo: a PREPARE, or what was
+    /* Its backend has changes of the session that no rollback would undo: a PREPARE, say, or what was
      * committed without a moment outside of a block. */
     bool has_lasting_changes;
     /* The linked connection was sent its BEGIN, and has not reported a status since. */

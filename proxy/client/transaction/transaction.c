@@ -1,6 +1,7 @@
 #include "transaction.h"
 
 #include "replication/base/bug.h"
+#include "proxy/core/commit/loss.h"
 #include "proxy/pool/pool.h"
 #include "proxy/context/worker.h"
 #include "proxy/client/state/client.h"
@@ -48,10 +49,11 @@ static void note_control(struct client *c)
 static bool makes_lasting_changes(const struct client *c)
 {
     const struct batch *b = c->batch;
-    if ((b->bits & CLASS_TX_COMMIT) && c->session.tx != TX_FAILED && b->completed > 0)
-        return session_unread_changes(&c->session) & TOUCH_ANY;
-    return c->session.ran_prepare && (b->changes & TOUCH_PREPARED) &&
-           !(b->facts & FACT_DEALLOCATES) && b->completed > 0;
+    const bool commits = (b->bits & CLASS_TX_COMMIT) && c->session.tx != TX_FAILED;
+    const bool prepares =
+        c->session.ran_prepare && (b->changes & TOUCH_PREPARED) && !(b->facts & FACT_DEALLOCATES);
+    return b->completed > 0 && (prepares || (b->changes & LOSS_SURVIVES_ROLLBACK) ||
+                                (commits && (session_unread_changes(&c->session) & TOUCH_ANY)));
 }
 
 /* A replay makes the changes again. */
@@ -69,7 +71,7 @@ bool txn_is_undone(const struct client *c, enum tx_status status)
 
 void txn_note_batch(struct client *c, uint8_t status)
 {
-    if (status != TX_IDLE && (c->batch->bits & (CLASS_TX | CLASS_SESSION))) {
+    if (status != TX_IDLE && ((c->batch->bits & CLASS_TX) || c->batch->changes)) {
         note_control(c);
         c->tx.has_lasting_changes |= makes_lasting_changes(c);
     }

@@ -27,6 +27,8 @@ struct doubt_owed {
     uint8_t n;
     bool more; /* than fit */
     uint8_t kinds[16];
+    /* The statement of the one Parse among them, which the session must have if that succeeds. */
+    char name[64], sql[64];
 };
 
 struct doubt_case {

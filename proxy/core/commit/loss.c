@@ -50,7 +50,7 @@ static bool may_commit(const struct batch *b)
 static bool fails_in_block(const struct loss *l)
 {
     const struct batch *b = l->batch;
-    if (l->tx == 'I' && !(b->bits & CLASS_TX_BEGIN))
+    if ((l->tx == 'I' || l->implicit) && !(b->bits & CLASS_TX_BEGIN))
         return false;
     if (b->block == BLOCK_UNCHANGED)
         return true;
@@ -80,7 +80,7 @@ static bool lock_was_reported(const struct loss *l)
 static enum loss_verdict judge_lost_changes(const struct loss *l)
 {
     const bool survives_rollback =
-        took_lock(l) || l->prepared || (l->changes & (TOUCH_LOAD | TOUCH_SEED | TOUCH_FUNCTION));
+        took_lock(l) || l->prepared || (l->changes & LOSS_SURVIVES_ROLLBACK);
     const struct batch *b = l->batch;
     const bool failed = b->error != BATCH_FINE;
     const bool several = b->completed + failed > 1;

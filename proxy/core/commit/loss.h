@@ -5,10 +5,15 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "proxy/core/sql/classify.h"
+
 struct batch;
 
 /* A batch that was lost so often in a row may be what ends its servers. */
 enum { LOSS_RUNS_MAX = 3 };
+
+/* No rollback undoes these changes of a session. Nor does it undo a PREPARE or an advisory lock. */
+enum { LOSS_SURVIVES_ROLLBACK = TOUCH_LOAD | TOUCH_SEED | TOUCH_FUNCTION };
 
 /* What the client still lacks of its answer. Each value includes those before it. */
 enum loss_owes {
@@ -25,6 +30,7 @@ struct loss {
     enum loss_owes owes;
     uint8_t tx;    /* the status last sent to the client: I, T or E */
     uint8_t runs;  /* so often the batch has run again */
+    bool implicit; /* T without a BEGIN: the transaction ends with the next Sync */
     bool deferred; /* the transaction can begin again on another server */
     bool retained; /* the batch's bytes are still there */
     bool on_replica;
