@@ -10,7 +10,7 @@ package StubHost;
 
 use strict;
 use warnings;
-use TestEnv qw($top);
+use TestEnv qw($top poll_until);
 use Cwd qw(abs_path);
 use File::Basename qw(dirname);
 use File::Find ();
@@ -58,6 +58,8 @@ sub _wipe
 {
     my ($self) = @_;
     close $self->{life} if $self->{life};
+    # The pipe opens for writing as long as a server reads it.
+    poll_until(sub { !sysopen my $probe, "$self->{dir}/life", POSIX::O_WRONLY() | POSIX::O_NONBLOCK() });
     unlink "$self->{dir}/life";
     POSIX::mkfifo("$self->{dir}/life", 0600) or die "mkfifo: $!\n";
     open $self->{life}, '+<', "$self->{dir}/life" or die "life: $!\n";

@@ -151,7 +151,7 @@ story 'node: a rewind within the data directory', 'crashed', sub {
 
 story 'node: an interrupted rewind', 'crashed', sub {
     $host->add(diverged => '', 'DATA/lost+found/file' => "found\n");
-    interrupt('cp', 'copy_over settle_rewind', 'node', ACTION => 'rewind');
+    interrupt('chmod', 'settle_rewind', 'node', ACTION => 'rewind');
     unlink $host->path('diverged');
     node('rewind');
 };

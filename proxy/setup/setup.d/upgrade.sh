@@ -142,13 +142,15 @@ analyze_all() {
 
 # The new server writes to files that it shares with the old one, so there is no way back from here.
 upgrade_start_primary() {
+    local slots
     begin_step converted switched
     [[ -f $state/leads ]] || fail "$AGAIN" "${given[HOST]} is not the primary of the upgrade"
     set_stage switched
     switch_clusters
     use_new
     start_cluster
-    own_sql "SELECT pg_create_physical_replication_slot(name, true) FROM unnest('{$(paste -sd , "$state/slots")}'::name[]) name
+    slots=$(paste -sd , "$state/slots")
+    own_sql "SELECT pg_create_physical_replication_slot(name, true) FROM unnest('{$slots}'::name[]) name
         WHERE name NOT IN (SELECT slot_name FROM pg_replication_slots)" >/dev/null
     restore_subscriptions
     # Older versions keep no statistics, and would plan the first queries blindly.

@@ -93,8 +93,10 @@ follows_primary() {
 # A standby that accepts connections is redirected by tanist's SQL, which may be cutting it off for a failover at this moment.
 # That SQL sets only the address, and a node that has always been the primary has no login to go with it.
 needs_new_conninfo() {
+    local mine
     if follows_primary; then
-        ! query IDENTIFY_SYSTEM "$(setting primary_conninfo)" replication >/dev/null 2>&1 && follows_primary
+        mine=$(setting primary_conninfo) || true
+        ! query IDENTIFY_SYSTEM "$mine" replication >/dev/null 2>&1 && follows_primary
     else
         [[ ${pid_file[7]-} != ready* || ! ${option[host]-} ]]
     fi
