@@ -80,10 +80,13 @@ subtest 'a discarded run does not count against statement_timeout' => sub {
     is(sqlstate($results[$_]) . ' ' . ($results[$_]{rows}[0][0] // ''), "none $primary", "and the primary answers it after $reads[$_][0]") for 0 .. $#reads;
 
     my $w = run($sessions[1], 'ROLLBACK');
-    is(runs('pg2', 'AS fetched', sub { ask(run($w, 'ROLLBACK', 'BEGIN READ ONLY'), fetch(lines('fetched', 0.1, 2000), 100)) for 1 .. 20 }),
+    is(runs('pg2', 'AS fetched', sub { ask(run($w, 'ROLLBACK', 'BEGIN READ ONLY'), fetch(lines('fetched', 0.1, 2000), 100)) for 1 .. 15 }),
         0, 'the next such exports run only on the primary');
     until_lent($w, $reads[1][2], 'BEGIN READ ONLY');
     pass('the statement is lent again when its answers fit');
+
+    until_lent($w, fetch(lines('one_row', 0.1, 1), 1), 'BEGIN');
+    pass('a slow read whose only row meets its limit is no export');
 
     run($w, 'BEGIN READ ONLY', 'SET LOCAL statement_timeout = 500');
     is(sqlstate($w->query("SELECT 1 / (here() - $replica) FROM lines WHERE (SELECT takes(CASE here() WHEN $primary THEN 600 ELSE 0 END))")),

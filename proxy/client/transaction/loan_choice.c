@@ -105,6 +105,15 @@ void loan_choice_explain(struct client *c)
                  !(b->others & ~(unsigned)(CLASS_READ | CLASS_TX_BEGIN)) && !txn_will_write(c);
 }
 
+/* A portal is also suspended if its rows just fit the limit, which only a declined loan tells apart. */
+static bool was_too_large(const struct client *c, const struct gate_history *h)
+{
+    const struct batch *b = c->batch;
+    return b->answer_bytes > ANSWER_MAX ||
+           (b->completed < b->n_statements && c->txn.request == REQUEST_TRIED &&
+            h->missed == REFUSAL_LARGE);
+}
+
 void loan_choice_learn(struct client *c)
 {
     const struct batch *b = c->batch;
@@ -127,8 +136,7 @@ void loan_choice_learn(struct client *c)
     if (report.all_locks && batch_locks_more(b))
         gate_history_listed(h, baseline_of(c), &report);
     if (!lent)
-        gate_history_ran(h, baseline_of(c), took,
-                         b->answer_bytes > ANSWER_MAX || b->completed < b->n_statements);
+        gate_history_ran(h, baseline_of(c), took, was_too_large(c, h));
     else if (report.all_locks)
         gate_history_lent(h, took, report.worked);
     else
