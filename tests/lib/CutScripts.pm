@@ -1,7 +1,7 @@
 # The scripts of the cut tests (Cuts.pm).
 #
 # A string is a Query, whose statements are separated by "; ". A list is a pipeline of the extended protocol with its Sync.
-# The table `written` is empty at first, and refuses equal rows at COMMIT. Nobody writes to the other tables. Options:
+# The table `written` is empty at first, and refuses equal negative numbers at COMMIT. Nobody writes to the other tables. Options:
 #
 #   reads     The script commits no write, so no outcome can be unknown.
 #   may_end   Its session has state that cannot move to another server, so it may be disconnected.
@@ -55,7 +55,7 @@ my @scripts = (
     [ 'a gated read', { gated => 1 }, 'BEGIN', 'SELECT sum(a) AS total FROM costly', insert(1), 'COMMIT' ],
     [ 'an error of the gate', { gated => 1, reads => 1 }, 'BEGIN', 'SET LOCAL ROLE tenant', 'SELECT max(a) AS total FROM costly', 'ROLLBACK' ],
     [ 'a session on the replica', { reads => 1 }, 'SET tanist.route = replica', 'BEGIN READ ONLY', $read, 'ROLLBACK AND CHAIN', $read, "ROLLBACK; $read" ],
-    [ 'a COMMIT that fails', {}, 'BEGIN', insert(1), insert(1), 'COMMIT', [ insert(2), insert(2) ] ],
+    [ 'a COMMIT that fails', {}, 'BEGIN', insert(-1), insert(-1), 'COMMIT', [ insert(-2), insert(-2) ] ],
     [ 'ROLLBACK AND CHAIN', { reads => 1 }, 'BEGIN', insert(1), 'ROLLBACK AND CHAIN', insert(2), ['ROLLBACK AND CHAIN'], insert(3), 'ROLLBACK' ],
     [ 'COMMIT AND CHAIN', {}, 'BEGIN ISOLATION LEVEL SERIALIZABLE', insert(1), 'COMMIT AND CHAIN', insert(2), 'ROLLBACK AND CHAIN', $modes, 'ROLLBACK' ],
     [ 'ROLLBACK and more', {}, 'BEGIN', insert(1), 'ROLLBACK; BEGIN', insert(2), 'ROLLBACK; ' . insert(3) ],

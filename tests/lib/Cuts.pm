@@ -32,7 +32,7 @@ sub new
     my $c = $self->{cluster} = TanistCluster->new(replicas => 1, conf => 'restart_after_crash = on');
     $c->sql('pg1', $CutScripts::schema . join('', map { <<"SQL" } 1 .. $self->{players}), 'app');
 CREATE ROLE cut$_ LOGIN NOINHERIT PASSWORD 'cut$_-secret' IN ROLE tenant;
-CREATE TABLE written$_ (a int UNIQUE DEFERRABLE INITIALLY DEFERRED);
+CREATE TABLE written$_ (a int, EXCLUDE (a WITH =) WHERE (a < 0) DEFERRABLE INITIALLY DEFERRED);
 GRANT ALL ON written$_, costly TO cut$_;
 SQL
     $c->wait_catchup;
