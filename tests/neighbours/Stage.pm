@@ -7,7 +7,7 @@ package Stage;
 use strict;
 use warnings;
 use TestEnv qw($top);
-use Transactions qw(@BOOKS $ROWS chance one_of weighted);
+use Transactions qw($ROWS chance one_of weighted);
 use Digest::MD5 qw(md5);
 use IO::Select;
 use IPC::Open2 qw(open2);
@@ -90,7 +90,7 @@ sub _transaction_job
 {
     my ($self, $session) = @_;
     my $stage = $self->{stage};
-    my $job = Transactions::generate(%$session{qw(user own)}, session => $session->{row}, newest => $self->{judge}->newest, %$stage{qw(unusual short replica_reads)});
+    my $job = Transactions::generate(%$session{qw(user own)}, session => $session->{row}, newest => $self->{judge}->newest, %$stage{qw(unusual short replica_reads report_ms)});
     return { %$job, replica_reads => $stage->{replica_reads} };
 }
 
@@ -98,7 +98,7 @@ sub _transaction_job
 sub _write_job
 {
     my ($self, $writer) = @_;
-    my ($judge, $book) = ($self->{judge}, weighted(85 => 'busy', 13 => 'slow', 2 => 'calm'));
+    my ($judge, $book) = ($self->{judge}, weighted(83 => 'busy', 12 => 'slow', 2 => 'calm', 3 => 'wide'));
     my @steps = ({ pause => rand 0.05 });
     return { steps => \@steps } if grep { $_->{job} && ($_->{job}{book} // '') eq $book } values %{ $self->{neighbours} };
 
@@ -117,7 +117,7 @@ sub _write_job
     return { steps => \@steps, book => $book };
 }
 
-sub _some_table { return one_of(@BOOKS) . '_' . one_of(qw(debit credit)) }
+sub _some_table { return (chance(10) ? 'wide' : one_of(qw(busy slow calm))) . '_' . one_of(qw(debit credit)) }
 
 sub _vacuum_job
 {
@@ -135,7 +135,7 @@ sub _migration_job
         'DROP CONSTRAINT IF EXISTS known, ADD CONSTRAINT known CHECK (id >= 0)',
         'ALTER v SET DEFAULT ' . int rand 100);
     my $ddl = "ALTER TABLE $table $change";
-    $ddl = 'TRUNCATE ' . ($table = one_of(qw(banned slow_debit_old slow_credit_old))) if !$self->{stage}{short} && chance(40);
+    $ddl = 'TRUNCATE ' . ($table = one_of(qw(banned slow_debit_old slow_credit_old wide_debit_p200))) if !$self->{stage}{short} && chance(40);
     my $port = chance(30) ? $self->{primary_port} : one_of(@{ $self->{stage}{ports} });
     my $locked = sub { my ($step) = @_; $self->{judge}->table_locked($migration, $step, $table, @{ $self->{sessions} }) };
     return { steps => [
@@ -260,8 +260,8 @@ sub _cast
 
 # Runs at least that many transactions, and goes on until every actor has done a few jobs. Returns the number of transactions.
 #
-# Options: transactions; tanists (without any, everybody connects to the primary); user; migrations and lag (true adds these); unusual and
-# short (see Transactions.pm); replica_reads (the user has transaction_reads = replica); enough (a function that ends the stage early by
+# Options: transactions; tanists (without any, everybody connects to the primary); user; migrations and lag (true adds these); unusual,
+# short and report_ms (see Transactions.pm); replica_reads (the user has transaction_reads = replica); enough (a function that ends the stage early by
 # returning true); unequal (a replica has another time zone, and the defaults of the user change).
 sub run
 {

@@ -16,7 +16,7 @@ use List::Util qw(pairs sum0);
 
 our @EXPORT_OK = qw(@BOOKS $ROWS chance one_of weighted);
 
-our @BOOKS = qw(busy slow calm);
+our @BOOKS = qw(busy slow calm wide);
 our $ROWS  = 40;
 my $ITEMS_OF_A_ROW    = 150;
 my %HOUR_OF_THE_EPOCH = (UTC => 0, 'Asia/Tokyo' => 9, 'America/Lima' => 19);
@@ -93,13 +93,22 @@ sub _grouped_read
         sub { my ($n) = @_; map { "$_," . _sums($n, @{ $groups[$_] }) } grep { $groups[$_] } 0 .. 3 });
 }
 
+# Returns the partitions of the table that this form of read cannot prune.
+sub _partitions
+{
+    my ($table, $form) = @_;
+    return if $table !~ /slow|wide/;
+    return "${table}_new" if $form == \&_point_read;
+    return map {"${table}_$_"} 'new', $form == \&_list_read ? () : 'old', $table =~ /wide/ ? map {"p$_"} 100 .. 299 : ();
+}
+
 # Returns the statement with its parameters, and what the judge needs: the book, `rows_after` (the rows after commit n, without their last
 # two columns: now() or 0, and the server's port), and the traits by which reads on replicas are counted.
 sub _read
 {
     my ($self) = @_;
     my $state = $self->{state};
-    my ($book, $expensive, $now, $own) = (one_of(@BOOKS), chance(50), chance(12), chance($state->{wrote} ? 60 : 8));
+    my ($book, $expensive, $now, $own) = (chance(4) ? 'wide' : one_of(qw(busy slow calm)), chance(50), chance(12), chance($state->{wrote} ? 60 : 8));
     ($book, $expensive, $now, $own) = ('busy', 0, chance(20), 0) if $self->{short};
     my @ids = grep { $state->{role} ne 'other' || 't' . $_ % 3 eq $state->{'app.tenant'} } 0 .. $ROWS - 1;
     my $form = $expensive ? one_of(\&_total_read, \&_grouped_read, \&_function_read) : one_of(\&_point_read, \&_point_read, \&_list_read);
@@ -111,10 +120,15 @@ sub _read
     my $common = join ',', $own ? $state->{own} : 0, $state->{role} eq 'none' ? $self->{user} : $state->{role},
         @$state{qw(app.tenant app.request)}, $HOUR_OF_THE_EPOCH{ $state->{TimeZone} };
     $sql =~ s/@/$columns/;
-    $sql =~ s/ #/$now ? ' AND d.expires > CURRENT_TIMESTAMP' : ''/e;
-    my @hidden = $book eq 'slow' ? map { ("${_}_new", $expensive ? "${_}_old" : ()) } @$tables : $book eq 'calm' && $state->{role} eq 'other' ? 'banned' : ();
+
+    # A read through partitions or a policy's function is lent only if it takes longer than its locks.
+    my $ms = $expensive && $book =~ /slow|calm/ ? 5 : undef;
+    $ms = chance(1) ? $self->{report_ms} : $ms // 0 if $self->{report_ms};
+    push @$parameters, $ms // ();
+    $sql =~ s/ #/($now ? ' AND d.expires > CURRENT_TIMESTAMP' : '') . (defined $ms ? ' AND (SELECT takes(?))' : '')/e;
+    my @hidden = $book eq 'calm' && $state->{role} eq 'other' ? 'banned' : map { _partitions($_, $form) } @$tables;
     $state->{locks} = { %{ $state->{locks} }, map { $_ => 1 } @$tables, @hidden };
-    my $shape = $form == \&_function_read ? 'function' : @hidden ? { slow => 'partitions', calm => 'policy' }->{$book} : undef;
+    my $shape = $form == \&_function_read ? 'function' : @hidden ? { slow => 'partitions', wide => 'partitions', calm => 'policy' }->{$book} : undef;
     return ([ "SELECT $sql", $own ? $self->{session} : (), @$parameters ],
         { book => $book, shape => $shape, expensive => $expensive, has_settings => $state->{has_settings}, rows_after => sub { map { "$_,$common" } $rows->(@_) } });
 }
@@ -249,7 +263,8 @@ sub _add_short_reader
 }
 
 # Options: user, session (its row of the table `own`), own (the value there), newest (the last commit of each book), unusual (see
-# _add_unusual), short (see _add_short_reader), replica_reads. Returns a hash with steps, read_only, repeatable, and `own` as it is afterwards.
+# _add_unusual), short (see _add_short_reader), replica_reads, report_ms (one read in a hundred takes so long).
+# Returns a hash with steps, read_only, repeatable, and `own` as it is afterwards.
 sub generate
 {
     my (%o) = @_;

@@ -2,20 +2,23 @@
 -- The rows are wide, so that a few updates fill a page and the next visitor prunes it.
 -- The policy names both custom settings, because a read of one that no code of the database names stays on the primary.
 -- The tables of `slow` have an empty partition, and the policy of `calm` calls a function that reads an empty table.
+-- Those of `wide` have 200 empty partitions above their rows.
 SET ROLE app;
 CREATE TABLE banned (tenant text);
 CREATE FUNCTION my_tenant() RETURNS text STABLE SECURITY DEFINER LANGUAGE sql
     AS $$SELECT current_setting('app.tenant', true) EXCEPT SELECT tenant FROM banned$$;
 SELECT format('CREATE TABLE %I (id int PRIMARY KEY, v int, expires timestamptz, pad char(350))' ||
-              CASE WHEN name ~ 'slow' THEN ' PARTITION BY RANGE (id);
+              CASE WHEN name ~ 'slow|wide' THEN ' PARTITION BY RANGE (id);
                   CREATE TABLE %1$s_old PARTITION OF %1$I FOR VALUES FROM (MINVALUE) TO (0);
-                  CREATE TABLE %1$s_new PARTITION OF %1$I FOR VALUES FROM (0) TO (MAXVALUE)' ELSE '' END, name),
+                  CREATE TABLE %1$s_new PARTITION OF %1$I FOR VALUES FROM (0) TO (40)' ELSE '' END, name),
        format($$INSERT INTO %I SELECT n, n, 'infinity', '' FROM generate_series(0, 39) n$$, name),
        format('ALTER TABLE %I ENABLE ROW LEVEL SECURITY', name),
        format($$CREATE POLICY tenant ON %I USING ('t' || mod(id, 3) = %s
                                               AND current_setting('app.request', true) IS DISTINCT FROM 'refused')$$, name,
               CASE WHEN name ~ 'calm' THEN '(SELECT my_tenant())' ELSE $$current_setting('app.tenant', true)$$ END)
-FROM unnest('{busy_debit, busy_credit, slow_debit, slow_credit, calm_debit, calm_credit}'::text[]) name \gexec
+FROM unnest('{busy_debit, busy_credit, slow_debit, slow_credit, calm_debit, calm_credit, wide_debit, wide_credit}'::text[]) name \gexec
+SELECT format('CREATE TABLE %s_p%s PARTITION OF %1$I FOR VALUES FROM (%2$s) TO (%s)', name, n, n + 1)
+FROM unnest('{wide_debit, wide_credit}'::text[]) name, generate_series(100, 299) n \gexec
 
 -- Each session writes only its own row.
 CREATE TABLE own AS SELECT n AS id, 0 AS v, ''::char(350) AS pad FROM generate_series(0, 19) n;
@@ -30,10 +33,11 @@ BEGIN
     SELECT count(*), sum(d.v), 'infinity' INTO n, debit, expires FROM item JOIN %1$s_debit d USING (id) WHERE d.id <> left_out;
     SELECT sum(c.v) INTO credit FROM item JOIN %1$s_credit c USING (id) WHERE c.id <> left_out;
 END$$$f$, book)
-FROM unnest('{busy, slow, calm}'::text[]) book \gexec
+FROM unnest('{busy, slow, calm, wide}'::text[]) book \gexec
 
 -- A direct call would keep the read on the primary.
 CREATE FUNCTION here() RETURNS int STABLE LANGUAGE sql AS 'SELECT inet_server_port()';
+CREATE FUNCTION takes(milliseconds bigint) RETURNS boolean STABLE LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(milliseconds / 1000.0); RETURN true; END';
 CREATE FUNCTION set_tenant(tenant text) RETURNS text LANGUAGE sql AS $$SELECT set_config('app.tenant', tenant, true)$$;
 CREATE FUNCTION count_rows(name text) RETURNS int STABLE LANGUAGE plpgsql AS $$
 DECLARE

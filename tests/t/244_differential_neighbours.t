@@ -39,14 +39,23 @@ my @stages = (
     { name => 'statements that need the primary', user => 'unusual',   unusual       => 1 },
     { name => 'transaction_reads = replica',      user => 'deferring', replica_reads => 1 });
 
+# Every role has time limits that a direct run keeps. Some reads of the last stage need over half of theirs, which takes too long for CI.
+my $LIMIT_MS = 10_000 * $TestEnv::slow;
+push @stages, { name => 'reports near their statement_timeout', user => 'reporting', limit_ms => $LIMIT_MS / 2, report_ms => 0.26 * $LIMIT_MS }
+    if $ENV{NEIGHBOURS_TRANSACTIONS};
+
 # A long run repeats the stages, so that sessions and tanists also meet what the earlier ones left.
 my $rounds    = ceil($transactions / 2 / @stages / 1000);
 my $per_stage = ceil($transactions / 2 / @stages / $rounds);
 
 # A generic plan locks pruned partitions too.
-my $c = TanistCluster->new(replicas => 2, conf => "max_connections = 200\ntimezone = UTC\nplan_cache_mode = force_custom_plan");
+my $c = TanistCluster->new(replicas => 2, conf => "max_connections = 200\nmax_locks_per_transaction = 256\ntimezone = UTC\nplan_cache_mode = force_custom_plan");
 $c->sql('pg1', slurp_file("$top/tests/neighbours/schema.sql"), 'app');
 $c->sql('pg1', "CREATE ROLE $_ LOGIN PASSWORD '$_-secret' IN ROLE app, other") for map { $_->{user} } @stages;
+for my $role ({ user => 'app' }, @stages) {
+    my $limit = $role->{limit_ms} // $LIMIT_MS;
+    $c->sql('pg1', join ';', map {"ALTER ROLE $role->{user} SET $_ = $limit"} qw(statement_timeout lock_timeout idle_in_transaction_session_timeout));
+}
 $c->wait_catchup;
 
 my $judge = Judge->new(direct => $direct, primary_port => $c->node('pg1')->port);
@@ -116,7 +125,7 @@ sub run_stages
 
     # On a busy machine the replicas are seldom fresh, so a short run may need more transactions to see a read of each kind there.
     # The rarest kind comes once in 1,000 to 2,000 transactions.
-    for my $more ($direct ? () : ([ $stages[0], @kinds[ 0 .. 3 ] ], [ $stages[-1], $kinds[-1] ])) {
+    for my $more ($direct ? () : ([ $stages[0], @kinds[ 0 .. 3 ] ], [ (grep { $_->{replica_reads} } @stages), $kinds[-1] ])) {
         my ($options, @wanted) = @$more;
         my $enough = sub { !grep { never_on_replicas($_) } @wanted };
         $done += run_stage($name, \@tanists, %$options, transactions => 20_000, enough => $enough) unless $enough->();
