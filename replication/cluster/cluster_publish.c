@@ -293,7 +293,8 @@ void cluster_publish(struct cluster *c, int writer, bool holding, uint64_t epoch
             c->memory.step = c->failover.memory.step;
             c->memory.kind = c->failover.memory.kind;
         }
-        if (t->writer >= 0)
+        /* A run's next record would bring its own incarnation back, and so void the minimum LSN. */
+        if (t->writer >= 0 && !failover_running(&c->failover))
             c->memory.writer_start = c->view.nodes[t->writer].obs.postmaster_start;
         cluster_journal_now(c);
     }

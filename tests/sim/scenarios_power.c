@@ -125,6 +125,52 @@ static bool node_0_is_announced(struct sim *s)
     return primary_is_announced(s, 0);
 }
 
+/* ---- A failover is aborted because the primary has restarted. That fails again, and its only replica is a snapshot. ---- */
+
+static bool snapshot_node_1_in_quorum(struct sim *s)
+{
+    if (!quorum_is_safe(s))
+        return false;
+    sim_history_take_snapshot(s, 1);
+    return true;
+}
+
+static bool lose_primary_after_3_s(struct sim *s)
+{
+    return has_waited(s, 3 * SIM_SEC) && lose_primary(s);
+}
+
+static bool set_back_node_1_in_the_failover(struct sim *s)
+{
+    if (failover_state_of(&first_leader(s)->cluster->failover) != FAILOVER_CHOOSING)
+        return false;
+    sim_history_set_back(s, 1);
+    s->nodes[1].wal_rate = 0;
+    return true;
+}
+
+static bool start_primary_when_node_1_answers(struct sim *s)
+{
+    if (seen_by(first_leader(s), 1)->obs.postmaster_start != (int64_t)s->nodes[1].incarnation)
+        return false;
+    sim_pg_start(s, 0);
+    return true;
+}
+
+static bool lose_primary_after_the_abort(struct sim *s)
+{
+    return !failover_running(&first_leader(s)->cluster->failover) && lose_primary(s);
+}
+
+static bool start_primary_after_8_s(struct sim *s)
+{
+    if (!has_waited(s, 8 * SIM_SEC))
+        return false;
+    s->nodes[1].wal_rate = 1 << 20;
+    sim_pg_start(s, 0);
+    return true;
+}
+
 /* ---- holds ---- */
 
 static bool begin_hold(struct sim *s)
@@ -255,6 +301,13 @@ const struct sim_scenario sim_power_scenarios[] = {
      .steps = {take_replication_right, quorum_is_safe, switch_over_to_1, stop_stream_to_node_0,
                lose_primary_and_restart_node_2, finish_replay_when_node_2_looks_old,
                checkpoint_node_2_after_a_long_wait, node_0_is_announced}},
+    {.name = "minimum-lsn-outlasts-an-abort",
+     .nodes = 2,
+     .daemons = 2,
+     .quorum = 1,
+     .steps = {snapshot_node_1_in_quorum, lose_primary_after_3_s, set_back_node_1_in_the_failover,
+               start_primary_when_node_1_answers, lose_primary_after_the_abort,
+               start_primary_after_8_s}},
     {.name = "hold-after-an-aborted-switchover",
      .nodes = 3,
      .daemons = 1,
