@@ -701,6 +701,28 @@ static void replica_that_was_asked_later_tells_no_position(void **state)
     }
 }
 
+/* The copy has restarted, and its history file cannot be read. It may have what the primary has lost in a restart of its own. */
+static void copy_with_an_unknown_fork_is_protected(void **state)
+{
+    static struct view cluster;
+    struct decide_policy policy;
+    (void)state;
+    decide_policy_default(&policy);
+    for (int known = 0; known < 2; known++) {
+        struct decide_memory memory = coreview_memory();
+        coreview_make(&cluster, 3, 10 * USEC_PER_SEC);
+        coreview_primary(&cluster, 1, 2, 1000);
+        cluster.nodes[1].obs.promoted_lsn = known ? 900 : 0;
+        history_set_mark(&memory, "pg2", HISTORY_PROMOTED, cluster.nodes[1].obs.promoted_lsn);
+        history_mark_nodes(&cluster, &memory);
+        memory.writer_start = 1;
+        cluster.nodes[0].obs.postmaster_start = 2;
+        (void)history_judge(&memory, &cluster, &policy);
+        assert_int_equal(history_mark_of(&memory, "pg2")->history,
+                         known ? HISTORY_PROMOTED : HISTORY_DIVERGED);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -739,6 +761,7 @@ int main(void)
         cmocka_unit_test(copy_is_protected_after_a_restart),
         cmocka_unit_test(twin_of_the_primary_is_refused),
         cmocka_unit_test_setup(snapshot_is_marked_after_its_crash, setup),
+        cmocka_unit_test(copy_with_an_unknown_fork_is_protected),
     };
     return cmocka_run_group_tests_name("decide_history", tests, NULL, NULL);
 }

@@ -58,6 +58,15 @@ static bool is_compared(const struct trial *t, int i, const struct history_mark 
                                           history_replays_from(t->v, i, t->announced, UINT64_MAX));
 }
 
+/* Node i was promoted by hand. An unknown fork point may lie after `start`. */
+static bool may_fork_after(const struct trial *t, int i, const struct history_mark *promoted,
+                           lsn_t start)
+{
+    if (promoted->lsn)
+        return promoted->lsn > start;
+    return t->v->nodes[i].obs.role == ROLE_PRIMARY && !history_is_known(t->v, i, t->m->timeline);
+}
+
 /* Marks each node that may have other WAL of `timeline` after `start` than the announced primary has. A node that was last seen on an
  * earlier timeline may have been rewound or repointed since. */
 static bool mark_uncompared(const struct trial *t, uint32_t timeline, lsn_t start)
@@ -70,7 +79,7 @@ static bool mark_uncompared(const struct trial *t, uint32_t timeline, lsn_t star
             continue;
         const struct history_mark due = {
             .history = HISTORY_UNCOMPARED, .lsn = start, .timeline = timeline};
-        if (old && old->history == HISTORY_PROMOTED && old->lsn > start)
+        if (old && old->history == HISTORY_PROMOTED && may_fork_after(t, i, old, start))
             history_set_mark(t->m, n->name, HISTORY_DIVERGED, old->lsn);
         /* The earlier of two restarts counts. */
         else if (old && old->history == HISTORY_UNCOMPARED && old->timeline > timeline)
