@@ -11,8 +11,6 @@ use warnings;
 use TestEnv qw($top poll_until);
 use PostgreSQL::Test::Utils;
 
-our $libc = (split ' ', `getconf GNU_LIBC_VERSION`)[1];
-
 sub new
 {
     my ($class) = @_;
@@ -24,6 +22,14 @@ sub new
     system_or_bail(qw(localedef -i en_US -f UTF-8), "$dir/en_US.UTF-8");
     $ENV{LOCPATH} = "$dir:/usr/lib/locale";    ## no critic (RequireLocalizedPunctuationVars)
     return bless { dir => $dir }, $class;
+}
+
+# The version of libc that the primary reports. A server of another major version may have brought its own.
+sub libc
+{
+    my ($c) = @_;
+    return $c->sql($c->primary, q(BEGIN; CREATE COLLATION probe (locale = 'en_US.UTF-8'); SELECT collversion FROM pg_collation WHERE collname = 'probe'; ROLLBACK))
+      =~ /^(\d[\d.]*)$/m ? $1 : die "the server reports no version of libc\n";
 }
 
 sub make_shop

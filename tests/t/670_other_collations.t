@@ -12,9 +12,11 @@ use Test::More;
 
 my $libs = Collations->new;
 my $c = TanistCluster->new(replicas => 2, seed => 0, conf => 'log_connections = on');
+my $libc = Collations::libc($c);
 $libs->make_shop($c);
 $c->sql('pg1', "CREATE DATABASE $_ OWNER app ENCODING 'UTF8' TEMPLATE template0") for qw(crm unused);
-$c->sql('pg1', q(SET ROLE app; CREATE TABLE names (name text COLLATE "sv-x-icu" PRIMARY KEY)), 'crm');
+my $has_icu = $c->sql('pg1', q(SELECT count(*) FROM pg_collation WHERE collname = 'sv-x-icu'));
+$c->sql('pg1', q(SET ROLE app; CREATE TABLE names (name text COLLATE "sv-x-icu" PRIMARY KEY)), 'crm') if $has_icu;
 $c->sql('pg1', q(UPDATE pg_database SET datcollversion = '2.1' WHERE datname = 'shop')) if $c->version >= 15;
 $c->wait_catchup;
 my $t = Tanist->new(cluster => $c, settings => { failover => { synchronous => 'quorum', demote => 'sql' }, 'node pg2' => { priority => 10 } });
@@ -32,16 +34,19 @@ unlike(slurp_file($c->node('pg1')->logfile), qr/user=tanist database=unused/, 'n
 
 # ---- Another ICU ----
 
-$libs->start($c, 'pg3', 'icu');
-eventually_ok(sub { note_of('pg3') =~ /ICU 199\.1, and the primary by ICU [\d.]+, so it serves no reads of database crm\./ }, 'the collation of a column counts')
-  or diag note_of('pg3');
-eventually_ok(sub { reads_on('pg3', $_) }, "$_ does not use ICU, and reads there") for qw(shop app);
-is(reads_on('pg3', 'crm'), 0, 'crm does not');
-$t->safe_psql('app', 'CREATE TABLE late (name text); CREATE INDEX ON late (name COLLATE "und-x-icu")');
-eventually_ok(sub { note_of('pg3') =~ /databases app, crm\./ && !reads_on('pg3', 'app') }, 'nor does a database that has got such an index');
-$t->safe_psql('app', 'DROP TABLE late');
-$libs->start($c, 'pg3');
-eventually_ok(sub { !note_of('pg3') && reads_on('pg3', 'crm') }, 'with the same ICU, all is as before');
+SKIP: {
+    skip 'this server has no ICU', 6 if !$has_icu;
+    $libs->start($c, 'pg3', 'icu');
+    eventually_ok(sub { note_of('pg3') =~ /ICU 199\.1, and the primary by ICU [\d.]+, so it serves no reads of database crm\./ }, 'the collation of a column counts')
+      or diag note_of('pg3');
+    eventually_ok(sub { reads_on('pg3', $_) }, "$_ does not use ICU, and reads there") for qw(shop app);
+    is(reads_on('pg3', 'crm'), 0, 'crm does not');
+    $t->safe_psql('app', 'CREATE TABLE late (name text); CREATE INDEX ON late (name COLLATE "und-x-icu")');
+    eventually_ok(sub { note_of('pg3') =~ /databases app, crm\./ && !reads_on('pg3', 'app') }, 'nor does a database that has got such an index');
+    $t->safe_psql('app', 'DROP TABLE late');
+    $libs->start($c, 'pg3');
+    eventually_ok(sub { !note_of('pg3') && reads_on('pg3', 'crm') }, 'with the same ICU, all is as before');
+}
 
 # ---- Another libc ----
 
@@ -50,7 +55,7 @@ cmp_ok($libs->missing($c->node('pg2')), '>', 0, 'the replica cannot search the i
 is($libs->missing($t), 0, 'lookups through tanist find every row');
 eventually_ok(sub { reads_on('pg2', 'app') }, 'a database in the C locale reads there');
 is(reads_on('pg2', 'shop'), 0, 'the other one does not, even with a hint');
-like(($t->cli('status'))[1] =~ s/\s+/ /gr, qr/collation: sorts text by libc 2\.99, .* no reads of database shop\. .* equal_collation_versions = \Q$Collations::libc\E 2\.99/,
+like(($t->cli('status'))[1] =~ s/\s+/ /gr, qr/collation: sorts text by libc 2\.99, .* no reads of database shop\. .* equal_collation_versions = \Q$libc\E 2\.99/,
     'status names the replica and the remedy');
 ok($t->wait_for_event('collation.differs', 0, node => 'pg2'), 'and so does the log');
 like(($t->console('SHOW CLUSTERS'))[0]{quorum}, qr/pg2/, 'it stays in the quorum');
@@ -70,10 +75,10 @@ like($out, qr/^warning: pg1, pg3 would not serve reads of database shop/m, 'and 
 
 sub accept_versions { my ($value) = @_; $t->set('cluster prod', equal_collation_versions => $value); $t->write_conf; return $t->cli('reload') }
 like(join(' ', accept_versions('on')), qr/^[1-9] .*two or more versions/s, 'the setting takes only versions');
-accept_versions("$Collations::libc 2.99");
+accept_versions("$libc 2.99");
 eventually_ok(sub { !note_of('pg2') && reads_on('pg2', 'shop') }, 'an accepted version serves reads');
 like(($t->cli('switchover', '--dry-run'))[1], qr/would promote: pg2/, 'and may be promoted');
-accept_versions("$Collations::libc 2.98");
+accept_versions("$libc 2.98");
 eventually_ok(sub { note_of('pg2') && !reads_on('pg2', 'shop') }, 'another version does not');
 
 # ---- A failover after a restart of tanist, where only the replica that differs has the last commit ----

@@ -15,6 +15,7 @@ plan skip_all => EtcdCluster::missing() if EtcdCluster::missing();
 my $libs = Collations->new;
 my $etcd = EtcdCluster->new(members => 1);
 my $c    = TanistCluster->new(replicas => 1, seed => 0);
+my $libc = Collations::libc($c);
 my @t    = map { Tanist->new(cluster => $c, name => $_, settings => { coordination => { etcd => $etcd->urls, name => $_ } }) } qw(t1 t2 t3);
 my $late = pop @t;
 
@@ -38,7 +39,7 @@ sub reminds { my ($t, $versions) = @_; return Collations::reindex($t) =~ /from l
 # ---- A failover without an equal replica ----
 
 $c->kill9('pg1');
-my $upgrade = "\Q$Collations::libc\E to libc 2\\.99";
+my $upgrade = "\Q$libc\E to libc 2\\.99";
 eventually_ok(sub { reminds($_, $upgrade) }, "$_->{name} asks for a reindex after the failover") for @t;
 ok($t[0]->wait_for_event('collation.changed', 0), 'the log has it');
 like(($t[1]->cli('status'))[1] =~ s/\s+/ /gr, qr/reindex the indexes on text in database crm/, 'and status');
@@ -60,7 +61,7 @@ $late->stop;
 
 $_->safe_psql('crm', 'SELECT count(*) FROM names') for @t;
 $libs->start($c, 'pg2');
-eventually_ok(sub { reminds($_, "2\\.99 to libc \Q$Collations::libc\E") }, "$_->{name} sees that the primary has restarted with another libc") for @t;
+eventually_ok(sub { reminds($_, "2\\.99 to libc \Q$libc\E") }, "$_->{name} sees that the primary has restarted with another libc") for @t;
 $t[0]->cli('reindexed');
 poll_until(sub { !grep { Collations::reindex($_) } @t });
 

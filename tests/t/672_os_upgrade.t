@@ -13,6 +13,7 @@ use Test::More;
 
 my $libs = Collations->new;
 my $c    = TanistCluster->new(replicas => 2, seed => 0);
+my $libc = Collations::libc($c);
 $libs->make_shop($c);
 $c->sql('pg1', q(CREATE EXTENSION amcheck; CREATE COLLATION english (locale = 'en_US.UTF-8'); CREATE INDEX ON users (upper(email) COLLATE english);
     CREATE TABLE documents (body jsonb PRIMARY KEY); INSERT INTO documents SELECT to_jsonb(email) FROM users), 'shop');
@@ -42,7 +43,7 @@ sub recipe
 my $step = recipe('Upgrade the replicas');
 my ($line) = $page =~ /^    (collation: .*)/m;
 $line =~ s/2\.41/2.99/;
-$line =~ s/2\.36/$Collations::libc/;
+$line =~ s/2\.36/$libc/;
 like($step->run_block =~ s/\s+/ /gr, qr/\Q$line/, 'status has the line of the page');
 is($libs->missing($t), 0, 'lookups find their rows with one new replica');
 $step->run_block;
