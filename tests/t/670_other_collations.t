@@ -55,6 +55,7 @@ cmp_ok($libs->missing($c->node('pg2')), '>', 0, 'the replica cannot search the i
 is($libs->missing($t), 0, 'lookups through tanist find every row');
 eventually_ok(sub { reads_on('pg2', 'app') }, 'a database in the C locale reads there');
 is(reads_on('pg2', 'shop'), 0, 'the other one does not, even with a hint');
+poll_until(sub { note_of('pg2') =~ /of database shop\./ });
 like(($t->cli('status'))[1] =~ s/\s+/ /gr, qr/collation: sorts text by libc 2\.99, .* no reads of database shop\. .* equal_collation_versions = \Q$libc\E 2\.99/,
     'status names the replica and the remedy');
 ok($t->wait_for_event('collation.differs', 0, node => 'pg2'), 'and so does the log');
@@ -62,7 +63,7 @@ like(($t->console('SHOW CLUSTERS'))[0]{quorum}, qr/pg2/, 'it stays in the quorum
 
 $t->cli('drain', 'pg3');
 is($libs->missing($t), 0, 'without another replica, the primary serves the reads');
-ok((grep { $_->{reason} eq 'collation' } $t->console('SHOW PRIMARY_READS')), 'and the console says why');
+eventually_ok(sub { grep { $_->{reason} eq 'collation' } $t->console('SHOW PRIMARY_READS') }, 'and the console says why');
 my ($status, $out, $err) = $t->cli('switchover', '--yes');
 like("$status $out$err" =~ s/\s+/ /gr, qr/^[1-9] .*only a switchover that names it/, 'a switchover that names no node does not take it');
 $t->cli('undrain', 'pg3');

@@ -36,7 +36,8 @@ sub upgrade_host
 sub recipe
 {
     my ($title) = @_;
-    return Recipe->new($title, page => 'os-upgrade', tanist => $t, cluster => $c, replace => { '/tmp/reindex.sql' => $script },
+    return Recipe->new($title, page => 'os-upgrade', tanist => $t, cluster => $c,
+        replace => { '/tmp/reindex.sql' => $script, 'tanist reindexed' => 'tanist status | grep reindex && tanist reindexed' },
         on => { map { my $name = $_; ("# upgrade the system of $name, and reboot it" => sub { upgrade_host($name) }) } $c->names });
 }
 
@@ -55,8 +56,7 @@ $step = recipe('Switch over and reindex');
 like($step->run_block, qr/^warning: pg1 would not serve reads of database shop/m, 'the plan names the old primary');
 $step->run_block;
 $step->done;
-ok($t->find_event('collation.changed', 0), 'tanist has asked for the reindex');
-is(Collations::reindex($t) . $libs->missing($t), '0', 'and asks no more; lookups find their rows');
+is(Collations::reindex($t) . $libs->missing($t), '0', 'status asks for no reindex any more, and lookups find their rows');
 like(($t->psql('shop', q(INSERT INTO users SELECT email FROM users LIMIT 1)))[2], qr/duplicate key/, 'a duplicate is refused');
 eventually_ok(sub { Collations::note_of($t, 'pg1') && Collations::reads_on($t, $c, 'pg3', 'shop') }, 'now pg3 serves reads, and pg1 differs');
 
