@@ -192,7 +192,11 @@ void sim_layout_check_chosen(struct sim *s, const struct sim_daemon *d)
     for (int i = 0; i < s->n_nodes; i++) {
         const struct view_node *n = &d->cluster->view.nodes[i];
         const bool prompt = n->obs.replay_lsn >= n->obs.receive_lsn && !n->obs.replay_paused;
-        if (f->candidates.reason[i] == CANDIDATE_OK && prompt &&
+        const bool otherwise = d->cluster->view.nodes[f->candidate].sorts_otherwise;
+        if (f->candidates.reason[i] == CANDIDATE_OK && prompt && otherwise && !n->sorts_otherwise)
+            sim_check_fail(s, "a replica with the primary's collations is promoted first",
+                           "node %d before node %d", f->candidate, i);
+        if (f->candidates.reason[i] == CANDIDATE_OK && prompt && n->sorts_otherwise == otherwise &&
             n->slots_lacking <= d->cluster->view.nodes[f->candidate].slots_lacking &&
             s->names.nodes[i].priority > s->names.nodes[f->candidate].priority)
             sim_check_fail(s, "priority decides who is promoted", "node %d before node %d",

@@ -128,6 +128,10 @@ static void answer_probe(struct sim *s, struct probe *p, int node)
     if (r->obs.outcome != OBSERVE_OK)
         return;
     identify_replica(s, p, node);
+    if (s->other_libc)
+        collation_answer_take(
+            &p->collations, r->obs.postmaster_start,
+            (const char *[]){s->other_libc & BIT(node) ? "2.41" : "2.36", NULL, NULL, "t"});
     if (r->obs.timeline < s->nodes[node].timeline && !r->obs.streaming)
         s->excuses.shown_too_old[node] = r->obs.timeline;
     sim_cond_beat(s, node, p->beat, &r->obs);

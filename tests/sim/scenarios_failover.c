@@ -152,6 +152,34 @@ static bool lose_zone_while_node_1_is_preferred(struct sim *s)
     return true;
 }
 
+/* ---- Node 1 has the highest priority and the last WAL, but another libc. ---- */
+
+static void give_node_1_another_libc(struct sim *s)
+{
+    s->other_libc = BIT(1);
+}
+
+static bool lose_primary_while_node_1_is_ahead(struct sim *s)
+{
+    if (!has_waited(s, 2 * SIM_SEC))
+        return false;
+    s->nodes[1].flush = s->nodes[1].receive = ++s->nodes[0].flush;
+    return lose_primary_for_good(s);
+}
+
+static bool equal_replica_is_announced(struct sim *s)
+{
+    return primary_is_announced(s, 2);
+}
+
+static bool all_members_ask_for_a_reindex(struct sim *s)
+{
+    for (int i = 0; i < s->n_daemons; i++)
+        if (!collation_versions_known(&s->daemons[i].cluster->collations.record.former))
+            return false;
+    return primary_is_announced(s, 1);
+}
+
 /* ---- A found node is promoted before any primary is recorded. ---- */
 
 static bool promote_found_node_unwatched(struct sim *s)
@@ -566,6 +594,17 @@ const struct sim_scenario sim_failover_scenarios[] = {
      .quorum = 2,
      .configure = give_node_1_its_own_zone,
      .steps = {lose_zone_while_node_1_is_preferred, return_zone_when_due}},
+    {.name = "other-collations-with-the-last-wal",
+     .nodes = 3,
+     .daemons = 2,
+     .quorum = 1,
+     .configure = give_node_1_another_libc,
+     .steps = {lose_primary_while_node_1_is_ahead, equal_replica_is_announced}},
+    {.name = "other-collations-on-the-only-replica",
+     .nodes = 2,
+     .daemons = 2,
+     .configure = give_node_1_another_libc,
+     .steps = {lose_primary_while_node_1_is_ahead, all_members_ask_for_a_reindex}},
     {.name = "found-node-is-promoted-first",
      .nodes = 3,
      .daemons = 2,

@@ -439,6 +439,8 @@ struct sim {
     uint32_t roll_limit;
     bool store_only;  /* nothing goes wrong but in the store */
     bool clock_stood; /* a daemon was paused and did not notice: two may think that they decide */
+    /* Bit i: node i has another version of libc. 0: no node tells its version. */
+    uint64_t other_libc;
     uint64_t by_hand; /* bit i: somebody promoted node i behind our back */
     int still;        /* the writer when all nodes stood still, if it was well; -1: they did not */
     uint64_t still_inc;
