@@ -25,6 +25,8 @@ sub begun
 my $u = begun('writer.database = postgres', 'archive_mode = on', "archive_command = 'true'");
 poll_until(sub { $u->sql('SELECT count(*) FROM beat') > 1 });
 ok(($u->step('convert'))[0], 'a background worker runs in neither server, and hint bits and checkpoints do not count');
+unlink glob "$u->{dir}/new/pg_wal/0*";
+like(($u->step('back', 'held yes'))[1], qr/warning=.*a replica must take over/, "the way back does not trust the old files if the new server's WAL is unreadable");
 
 $u = begun("writer.hook = '/old'");
 my ($ok, $output) = $u->step('convert');

@@ -106,8 +106,13 @@ prove_tables_unchanged() {
 disable_changed_cluster() {
     [[ -f $old_data/global/pg_control.old ]] && grep -qs '^Setting next OID.* ok$' "$state/pg_upgrade.log" || return 0
     scan_new_wal
-    [[ $changed_file ]] || return 0
+    if [[ $first_lsn && ! $changed_file ]]; then
+        # The new cluster is removed next, so a repeated step must not read its WAL.
+        rm "$state/pg_upgrade.log"
+        sync "$state"
+        return 0
+    fi
     mv "$old_data"/global/pg_control.{old,unusable}
     sync "$old_data/global"
-    say warning "the new server has changed tables that it shares with the old one. So a replica must take over, and this node needs tanist rebuild"
+    say warning "the new server has changed tables that it shares with the old one, or its WAL is unreadable. So a replica must take over, and this node needs tanist rebuild"
 }
