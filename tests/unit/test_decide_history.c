@@ -723,6 +723,24 @@ static void copy_with_an_unknown_fork_is_protected(void **state)
     }
 }
 
+/* The primary was accepted from a snapshot. The replica may have got the lost WAL after its last answer. */
+static void silent_uncompared_replica_is_not_read(void **state)
+{
+    static struct view cluster;
+    static struct topology before, after;
+    const struct decide_memory memory = coreview_memory();
+    const struct decide_publish what = {.writer = 0, .now = 10 * USEC_PER_SEC};
+    (void)state;
+    coreview_make(&cluster, 2, what.now);
+    cluster.reused = reused_lsns_of(1, 1000, 2000);
+    cluster.nodes[1].health.verdict = HEALTH_SUSPECT;
+    (void)decide_topology(&cluster, &memory, &before, &what, &after);
+    assert_int_equal(after.nodes[1].unreadable, READ_OK);
+    cluster.nodes[1].history = HISTORY_UNCOMPARED;
+    (void)decide_topology(&cluster, &memory, &before, &what, &after);
+    assert_int_equal(after.nodes[1].unreadable, READ_TIMELINE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -762,6 +780,7 @@ int main(void)
         cmocka_unit_test(twin_of_the_primary_is_refused),
         cmocka_unit_test_setup(snapshot_is_marked_after_its_crash, setup),
         cmocka_unit_test(copy_with_an_unknown_fork_is_protected),
+        cmocka_unit_test(silent_uncompared_replica_is_not_read),
     };
     return cmocka_run_group_tests_name("decide_history", tests, NULL, NULL);
 }

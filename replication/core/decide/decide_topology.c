@@ -51,10 +51,13 @@ static bool is_level(const struct view *v, int i, int writer)
            view_position(v, i) == end;
 }
 
+/* A replica that does not answer may have gone on into the reused positions. */
 static bool may_have_lost_wal(const struct view *v, const struct view_node *n)
 {
+    const bool unseen = n->health.verdict != HEALTH_OK && n->timeline == v->reused.timeline &&
+                        n->obs.replay_lsn <= v->reused.to;
     return n->history == HISTORY_UNCOMPARED &&
-           reused_lsns_contain(&v->reused, n->timeline, n->obs.replay_lsn);
+           (unseen || reused_lsns_contain(&v->reused, n->timeline, n->obs.replay_lsn));
 }
 
 static enum topo_unreadable why_unreadable(const struct view *v, int i, const struct topology *t)
