@@ -747,6 +747,11 @@ static void slot_is_withheld_only_if_that_is_harmless(void **state)
     assert_true(renames());
     (void)str_copy(lists[0].server.standby_slots, TOPO_NAME_MAX, "tanist_pg2");
     assert_false(renames());
+    /* An aborted failover has created the slot again, just after it was renamed. */
+    miss_restart();
+    lists[0].slots[lists[0].n] = *slot(0, "tanist_pg2");
+    slots_withheld_name(&look, 1, END - 50, lists[0].slots[lists[0].n++].name);
+    assert_false(renames());
 }
 
 static void withheld_slot_returns_after_the_comparison(void **state)

@@ -88,7 +88,9 @@ static void withhold(const struct slots_look *l, int node, struct slots_plan *ou
         judge_replica(l, node, step.lsn) == NODE_SLOT_FREE)
         return;
     slots_withheld_name(l, node, step.lsn, step.new_name);
-    add_step(out, step, s->name);
+    /* A failover has created the slot anew. The rename would fail, and so keep the plan from dropping the old one. */
+    if (!observe_slots_find(list, step.new_name))
+        add_step(out, step, s->name);
 }
 
 /* A slot is renamed by a copy, which needs a free slot and a valid original. */
