@@ -61,6 +61,24 @@ static void primary(void **state)
     assert_string_equal(o.detail, "");
 }
 
+static void long_list_ends_with_a_whole_name(void **state)
+{
+    (void)state;
+    enum { PENDING_RESTART = WAL_END + 18 };
+#define FITS                                                                     \
+    "autovacuum_max_workers, autovacuum_freeze_max_age, max_files_per_process, " \
+    "max_pred_locks_per_transaction"
+    const char *row[OBSERVE_COLUMNS];
+    struct observation o = {0};
+    memcpy(row, primary_row, sizeof(row));
+    row[PENDING_RESTART] = FITS;
+    assert_int_equal(observe_parse(row, OBSERVE_COLUMNS, all, &o, NULL), 0);
+    assert_string_equal(o.pending_restart, FITS);
+    row[PENDING_RESTART] = FITS ", max_logical_replication_workers, port";
+    assert_int_equal(observe_parse(row, OBSERVE_COLUMNS, all, &o, NULL), 0);
+    assert_string_equal(o.pending_restart, FITS ", ...");
+}
+
 static void lineage(void **state)
 {
     (void)state;
@@ -296,11 +314,17 @@ static void a_record_is_split(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_record_is_split), cmocka_unit_test(shown_bounds),
-        cmocka_unit_test(primary),           cmocka_unit_test(lineage),
-        cmocka_unit_test(replica),           cmocka_unit_test(replica_without_receiver),
-        cmocka_unit_test(malformed),         cmocka_unit_test(long_text_is_cut),
-        cmocka_unit_test(parts_left_out),    cmocka_unit_test(peers),
+        cmocka_unit_test(a_record_is_split),
+        cmocka_unit_test(shown_bounds),
+        cmocka_unit_test(primary),
+        cmocka_unit_test(lineage),
+        cmocka_unit_test(long_list_ends_with_a_whole_name),
+        cmocka_unit_test(replica),
+        cmocka_unit_test(replica_without_receiver),
+        cmocka_unit_test(malformed),
+        cmocka_unit_test(long_text_is_cut),
+        cmocka_unit_test(parts_left_out),
+        cmocka_unit_test(peers),
         cmocka_unit_test(outcomes),
     };
     return cmocka_run_group_tests_name("observe", tests, NULL, NULL);

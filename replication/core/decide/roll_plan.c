@@ -54,13 +54,12 @@ static int below(const uint32_t *a, const uint32_t *b)
     return -1;
 }
 
-/* A list that fills its buffer may have been cut. */
 bool roll_plan_limit_is_pending(const struct observation *o)
 {
     for (int k = 0; k < OBSERVE_LIMITS; k++)
         if (strstr(o->pending_restart, limit_names[k]))
             return true;
-    return strlen(o->pending_restart) + 1 == sizeof(o->pending_restart);
+    return strstr(o->pending_restart, OBSERVE_LIST_CUT) != NULL;
 }
 
 static int check_node(const struct roll_facts *f, int i, struct err *e)

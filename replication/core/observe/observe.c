@@ -177,6 +177,19 @@ static void row_text(const struct row *r, int col, char *out, size_t cap)
     (void)str_copy(out, cap, r->f[col] ? r->f[col] : "");
 }
 
+/* The same for a list with commas. Items that do not fit are replaced by OBSERVE_LIST_CUT. */
+static void row_list(const struct row *r, int col, char *out, size_t cap)
+{
+    static const char cut[] = ", " OBSERVE_LIST_CUT;
+    row_text(r, col, out, cap);
+    if (!r->f[col] || strlen(r->f[col]) < cap)
+        return;
+    size_t end = cap - sizeof(cut);
+    while (end > 0 && out[end] != ',')
+        end--;
+    memcpy(out + end, cut, sizeof(cut));
+}
+
 /* The same for the result of encode(bytes, 'escape'): a backslash is followed by another one, or by three octal digits. */
 static void row_bytes(const struct row *r, int col, char *out, size_t cap)
 {
@@ -299,7 +312,7 @@ static void parse_settings(struct row *r, struct observation *o)
         o->limits[i] = (uint32_t)row_u64(r, COL_LIMITS + i, INT32_MAX);
     o->keepalive = keepalive_parse(r->f[COL_KEEPALIVE]);
     o->defaults_hash = (uint64_t)row_i64(r, COL_DEFAULTS_HASH);
-    row_text(r, COL_PENDING_RESTART, o->pending_restart, sizeof(o->pending_restart));
+    row_list(r, COL_PENDING_RESTART, o->pending_restart, sizeof(o->pending_restart));
     row_text(r, COL_LISTEN_PORT, o->listen_port, sizeof(o->listen_port));
 }
 

@@ -32,6 +32,7 @@ enum observe_outcome {
 };
 
 enum { OBSERVE_TEXT_MAX = 128 };
+#define OBSERVE_LIST_CUT "..."
 
 /* A replica replays only while each of these is at least the primary's: max_connections, max_worker_processes,
  * max_wal_senders, max_prepared_transactions, max_locks_per_transaction. */
@@ -116,7 +117,7 @@ struct observation {
     uint32_t limits[OBSERVE_LIMITS];
     /* The node's own values, without those of a role. It gives each setting that the version has. */
     struct keepalive keepalive;
-    /* Names of the settings that wait for a restart, with commas; cut if they do not fit. */
+    /* Names of the settings that wait for a restart, with commas. OBSERVE_LIST_CUT stands for those that do not fit. */
     char pending_restart[OBSERVE_TEXT_MAX];
     /* allow_alter_system is off. */
     bool no_alter_system;
