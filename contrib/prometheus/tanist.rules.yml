@@ -68,6 +68,15 @@ groups:
           action: Run `tanist topology`. Stop the node that tanist does not name as the primary, and make it a replica.
           runbook: /usr/share/doc/tanist/doc/runbook.md#tanisttwoprimaries
 
+      - alert: TanistNeedsReindex
+        expr: tanist_cluster_needs_reindex == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The primary of cluster {{ $labels.cluster }} has other collations now, so queries may miss rows
+          action: Run `tanist status`. It names the databases to reindex.
+          runbook: /usr/share/doc/tanist/doc/runbook.md#tanistneedsreindex
+
       - alert: TanistFailover
         expr: increase(tanist_failovers_total{kind="failover"}[15m]) > 0
         labels: {severity: warning}
