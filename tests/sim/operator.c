@@ -1,6 +1,7 @@
 /* The operator's commands. What is wanted is asked for as soon as the leader can take it. */
 #include "replication/base/str.h"
 #include "replication/cluster/cluster_resume.h"
+#include "replication/core/decide/advice.h"
 #include "sim.h"
 
 static void on_command_done(void *arg, const struct err *e, const char *text)
@@ -142,6 +143,23 @@ static void adopt_source_of_copy(struct sim *s, struct sim_daemon *leader)
     sim_operator_command(s, leader, MANAGER_ADOPT, s->nodes[i].upstream);
 }
 
+/* Status advises that if an interrupted failover has promoted a node which lacks too much, and the old primary stays down. */
+static void adopt_target(struct sim *s, struct sim_daemon *leader)
+{
+    const struct cluster *c = leader->cluster;
+    if (s->now < SIM_FAULTS_END + 20 * SIM_SEC || s->now % (5 * SIM_SEC) != 0 ||
+        failover_running(&c->failover))
+        return;
+    const struct advice a = advise(&(struct advice_facts){.view = &c->view,
+                                                          .memory = &c->memory,
+                                                          .decision = &c->decision,
+                                                          .mode = c->policy.decide.mode});
+    if (a.id != ADVICE_TARGET_BEHIND)
+        return;
+    sim_history_allow_time(s);
+    sim_operator_command(s, leader, MANAGER_ADOPT, a.other);
+}
+
 /* A move is interrupted after the demotion or during the promotion, and the old site has no node to promote. */
 static void finish_move(struct sim *s, struct sim_daemon *leader)
 {
@@ -178,6 +196,7 @@ void sim_operator_tick(struct sim *s)
     rebuild_protected(s, d);
     restart_demoted_primary(s, d->cluster);
     adopt_source_of_copy(s, d);
+    adopt_target(s, d);
     finish_move(s, d);
     sim_roll_tick(s, d);
 }

@@ -210,6 +210,14 @@ static void dead_alone(void)
     coreview_down(&v, 2, SEC);
 }
 
+static void dead_beside_its_target(void)
+{
+    dead();
+    coreview_primary(&v, 1, 2, 1100);
+    (void)str_copy(m.target, sizeof(m.target), "pg2");
+    m.writer_lsn = 1101 + p.failover_max_lag;
+}
+
 static void dead_manual_alone(void)
 {
     dead_alone();
@@ -368,6 +376,7 @@ static const struct row {
     {dead_follow, "down-manual", "follow", "pg1"},
     {dead_alone, "down-no-candidate", "no-candidate", "start it"},
     {dead_manual_alone, "down-manual", "no-candidate", "start it"},
+    {dead_beside_its_target, "down-no-candidate", "target-behind", "tanist adopt pg2"},
     {dead_quorum, "down-quorum", "quorum", "pg1"},
     {dead_beside_a_restart, "down-quorum", "timeline-unknown", "pg3 has not shown"},
     {dead_starting, "down-no-candidate", "node-command", "node_command starts it"},

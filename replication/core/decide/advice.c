@@ -143,6 +143,20 @@ static struct advice mixed(const struct view *v)
 
 /* ---- the primary is known ---- */
 
+/* Returns the node that an interrupted failover has promoted, if it answers and lacks too much WAL to succeed the primary; else -1. */
+static int target_behind(const struct advice_facts *f)
+{
+    const int i = view_find(f->view, f->memory->target);
+    if (i < 0)
+        return -1;
+    const struct view_node *n = &f->view->nodes[i];
+    return n->health.verdict == HEALTH_OK && view_of_cluster(n, f->memory->system_identifier) &&
+                   n->obs.role == ROLE_PRIMARY && n->timeline > f->memory->timeline &&
+                   n->obs.flush_lsn < f->memory->writer_lsn
+               ? i
+               : -1;
+}
+
 static struct advice down(const struct advice_facts *f, int w)
 {
     const struct view_node *n = &f->view->nodes[w];
@@ -157,6 +171,9 @@ static struct advice down(const struct advice_facts *f, int w)
         return about(f->planned == PLANNED_OVER ? ADVICE_RESUMED : ADVICE_PAUSED, w, -1);
     if (verdict == DECIDE_DOWN_MANUAL && f->mode == FAILOVER_FOLLOW)
         return about(ADVICE_FOLLOW, w, -1);
+    const int target = target_behind(f);
+    if (target >= 0)
+        return about(ADVICE_TARGET_BEHIND, w, target);
     for (int i = 0; i < f->view->n_nodes && verdict != DECIDE_DOWN_MANUAL; i++)
         if (f->decision->candidates.reason[i] == CANDIDATE_TIMELINE_UNKNOWN ||
             (f->view->nodes[i].health.verdict == HEALTH_OK && f->view->nodes[i].obs.unread_wal))
@@ -318,6 +335,9 @@ static const struct {
                          "$1 was restored to a new timeline: clients wait until its synchronous "
                          "replicas have caught up. If one of these needs a rewind or a new copy, "
                          "run tanist adopt $1 first"},
+    [ADVICE_TARGET_BEHIND] = {"target-behind",
+                              "$1 is down, and $2 was promoted but lacks more of its WAL than "
+                              "failover_max_lag: see what tanist adopt $2 --dry-run says"},
     [ADVICE_STALLED] = {"stalled", "$1 runs but cannot commit: check its storage"},
     [ADVICE_DAMAGED] = {"damaged",
                         "$1 runs but has lost database files: check its storage, or see what "
