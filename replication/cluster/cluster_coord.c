@@ -269,10 +269,9 @@ static void watch_lag(struct cluster *c)
 static void take_reported_lsn(struct cluster *c)
 {
     const int w = view_find(&c->view, c->memory.writer);
-    const lsn_t reported = coord_reported_lsn(c->coord, &c->memory);
     if (c->member_status.term && w >= 0 && c->view.nodes[w].health.verdict != HEALTH_OK &&
-        !failover_running(&c->failover) && reported > c->memory.writer_lsn)
-        c->memory.writer_lsn = reported;
+        !failover_running(&c->failover))
+        decide_raise_lsn(&c->memory, coord_reported_lsn(c->coord, &c->memory));
 }
 
 /* A leader in follow mode records the primary that the other manager has chosen. Beside members of a version that compares no

@@ -316,7 +316,7 @@ void cluster_history_announce(struct cluster *c, const struct decide_policy *pol
         if (c->view.acknowledged.state == ACKNOWLEDGED_CONFIRMED && primary == c->topo.writer &&
             !c->view.tilt && m->writer_start != n->obs.postmaster_start) {
             m->writer_start = n->obs.postmaster_start;
-            m->writer_lsn = c->view.acknowledged.lsn;
+            decide_set_lsn(m, c->view.acknowledged.lsn);
         }
         return;
     }

@@ -27,10 +27,13 @@ static void reserve_versions(struct cluster *c)
 static void add_position(const struct cluster *c, struct decide_memory *m)
 {
     const struct acknowledged *a = &c->view.acknowledged;
-    if (a->system_identifier == m->system_identifier && a->timeline == m->timeline &&
-        a->state == ACKNOWLEDGED_CONFIRMED && (c->coord || a->incarnation == m->writer_start) &&
-        a->lsn > m->writer_lsn)
-        m->writer_lsn = a->lsn;
+    if (a->system_identifier != m->system_identifier || a->timeline != m->timeline ||
+        a->state != ACKNOWLEDGED_CONFIRMED || a->lsn <= m->writer_lsn)
+        return;
+    if (a->incarnation == m->writer_start)
+        decide_set_lsn(m, a->lsn);
+    else if (c->coord)
+        decide_raise_lsn(m, a->lsn);
 }
 
 static int write_journal(struct cluster *c, const struct decide_memory *m, struct err *e)

@@ -48,6 +48,9 @@ int journal_encode(const struct journal_record *r, char *out, size_t cap, struct
     strbuf_addf(&b, "version %llu\n", (unsigned long long)r->version_reserved);
     strbuf_addf(&b, "system_identifier %llu\n", (unsigned long long)m->system_identifier);
     strbuf_addf(&b, "timeline %u\n", m->timeline);
+    /* Versions up to 0.5.0 refuse a key that they do not know, but take the last value of one that is repeated. */
+    if (m->admitted_lsn)
+        strbuf_addf(&b, "writer_lsn %llu\n", (unsigned long long)m->admitted_lsn);
     strbuf_addf(&b, "writer_lsn %llu\n", (unsigned long long)m->writer_lsn);
     strbuf_addf(&b, "writer %s\n", m->writer);
     strbuf_addf(&b, "target %s\n", m->target);
@@ -99,7 +102,7 @@ static bool set_number(struct journal_record *r, struct slice key, uint64_t n)
     else if (slice_eq(key, "timeline"))
         m->timeline = (uint32_t)n;
     else if (slice_eq(key, "writer_lsn"))
-        m->writer_lsn = n;
+        decide_raise_lsn(m, n);
     else if (slice_eq(key, "step") && n < 64)
         m->step = (int)n;
     else if (slice_eq(key, "kind") && n < 64)

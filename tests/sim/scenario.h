@@ -12,7 +12,7 @@ struct sim;
 /* Is called after every event of a daemon or a node, until it returns true. */
 typedef bool (*sim_step)(struct sim *s);
 
-enum { SIM_STEPS_MAX = 12 };
+enum { SIM_STEPS_MAX = 16 };
 
 struct sim_scenario {
     const char *name;

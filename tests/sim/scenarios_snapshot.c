@@ -245,6 +245,70 @@ static bool node_1_stays_protected(struct sim *s)
     return has_waited(s, 10 * SIM_SEC) && view_is_protected(seen_by(sim_leader(s), 1));
 }
 
+/* ---- The same, but the next leader has never seen the snapshot, and records the position that another member reports of it.
+ * The replica is then promoted by hand. ---- */
+
+static bool lose_snapshot_when_it_has_passed_node_1(struct sim *s)
+{
+    for (int i = 0; i < s->n_daemons; i++)
+        if (!s->daemons[i].alive || !s->history.snapshot_served ||
+            s->daemons[i].cluster->coord->position.lsn < s->nodes[1].flush + 2000)
+            return false;
+    power_off(s, 0);
+    return true;
+}
+
+static bool restart_the_only_candidate(struct sim *s)
+{
+    member(s)->cluster->member_status.may_decide = false;
+    sim_faults_crash(s, first_leader(s));
+    return true;
+}
+
+static bool candidate_runs(struct sim *s)
+{
+    return first_leader(s)->alive;
+}
+
+/* The command makes the leader write its record. */
+static bool record_position_of_the_snapshot(struct sim *s)
+{
+    s->operator.drained = BIT(1);
+    return s->store.record.writer_lsn > s->nodes[1].flush;
+}
+
+static bool crash_members_and_undrain(struct sim *s)
+{
+    for (int i = 0; i < s->n_daemons; i++)
+        sim_faults_crash(s, &s->daemons[i]);
+    s->operator.drained = 0;
+    return true;
+}
+
+static bool start_snapshot_for_the_next_leader(struct sim *s)
+{
+    if (!has_waited(s, SIM_SEC) || !sim_operator_leader(s))
+        return false;
+    s->cut[0][1] = 1;
+    sim_pg_start(s, 0);
+    return true;
+}
+
+static bool start_node_1_unseen_when_the_snapshot_serves(struct sim *s)
+{
+    if (sim_leader(s)->cluster->topo.writer != 0)
+        return false;
+    set_cut(s, sim_leader(s), 1, true);
+    sim_pg_start(s, 1);
+    return true;
+}
+
+static bool promoted_node_1_is_protected(struct sim *s)
+{
+    set_cut(s, sim_leader(s), 1, !is_primary(s, 1));
+    return seen_by(sim_leader(s), 1)->history == HISTORY_DIVERGED;
+}
+
 /* ---- All nodes stand still while the primary is refused, and the failover follows when they go on. ---- */
 
 static bool set_back_while_replica_is_drained(struct sim *s)
@@ -1219,6 +1283,16 @@ const struct sim_scenario sim_snapshot_scenarios[] = {
      .steps = {lose_etcd, snapshot_primary_without_leader, start_only_the_snapshot,
                restart_snapshot_and_replica, find_etcd_while_replica_cannot_stream,
                node_1_stays_protected}},
+    {.name = "members-report-the-position-of-a-snapshot",
+     .nodes = 2,
+     .daemons = 2,
+     .failsafe = true,
+     .steps = {lose_etcd, snapshot_primary_without_leader, start_only_the_snapshot,
+               lose_snapshot_when_it_has_passed_node_1, restart_the_only_candidate, candidate_runs,
+               find_etcd_when_primary_is_down, record_position_of_the_snapshot,
+               crash_members_and_undrain, start_snapshot_for_the_next_leader,
+               start_node_1_unseen_when_the_snapshot_serves, promote_node_1_by_hand,
+               promoted_node_1_is_protected}},
     {.name = "standstill-of-a-refused-primary",
      .nodes = 2,
      .daemons = 1,

@@ -23,6 +23,7 @@ static struct journal_record sample(void)
                    .system_identifier = UINT64_C(7710427563487147860),
                    .timeline = 3,
                    .writer_lsn = UINT64_C(0x16B374D848),
+                   .admitted_lsn = UINT64_C(0x16B3000000),
                    .step = 6,
                    .kind = 1},
         .version_reserved = UINT64_C(12000000),
@@ -60,6 +61,7 @@ static void assert_same(const struct journal_record *a, const struct journal_rec
     assert_int_equal(a->memory.system_identifier, b->memory.system_identifier);
     assert_int_equal(a->memory.timeline, b->memory.timeline);
     assert_int_equal(a->memory.writer_lsn, b->memory.writer_lsn);
+    assert_int_equal(a->memory.admitted_lsn, b->memory.admitted_lsn);
     assert_string_equal(a->memory.writer, b->memory.writer);
     assert_string_equal(a->memory.target, b->memory.target);
     assert_string_equal(a->memory.fenced, b->memory.fenced);
@@ -99,6 +101,22 @@ static void round_trip(void **state)
     assert_true(m > 0);
     assert_int_equal(journal_decode(text, (size_t)m, &out, &e), 0);
     assert_same(&none, &out);
+}
+
+/* Older versions take the last line of a key, and refuse a new key. */
+static void raised_position_comes_last(void **state)
+{
+    (void)state;
+    char text[JOURNAL_TEXT_MAX];
+    struct err e = {0};
+    struct journal_record in = {.cluster = "c", .memory.writer_lsn = 100};
+    decide_raise_lsn(&in.memory, 200);
+    decide_raise_lsn(&in.memory, 300);
+    assert_true(journal_encode(&in, text, sizeof(text), &e) > 0);
+    assert_non_null(strstr(text, "\ntimeline 0\nwriter_lsn 100\nwriter_lsn 300\nwriter \n"));
+    decide_set_lsn(&in.memory, 250);
+    assert_true(journal_encode(&in, text, sizeof(text), &e) > 0);
+    assert_non_null(strstr(text, "\ntimeline 0\nwriter_lsn 250\nwriter \n"));
 }
 
 static void full_record_fits(void **state)
@@ -284,6 +302,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(round_trip),
+        cmocka_unit_test(raised_position_comes_last),
         cmocka_unit_test(full_record_fits),
         cmocka_unit_test(damage_is_seen),
         cmocka_unit_test(another_format_is_refused),

@@ -74,8 +74,10 @@ struct history_mark {
 struct decide_memory {
     uint64_t epoch; /* highest ever journaled; every new epoch is above it */
     uint64_t system_identifier;
-    uint32_t timeline;          /* of the announced writer */
-    lsn_t writer_lsn;           /* last known flush position of it, for loss reports */
+    uint32_t timeline; /* of the announced writer */
+    lsn_t writer_lsn;  /* last known flush position of it, for loss reports */
+    /* What writer_lsn was before decide_raise_lsn() first raised it; 0 if that has not happened. */
+    lsn_t admitted_lsn;
     char writer[TOPO_NAME_MAX]; /* announced; stays while there is none. Empty: never one */
     char fenced[TOPO_NAME_MAX]; /* carries, or may carry, our soft fence; empty: none */
     char target[TOPO_NAME_MAX]; /* being promoted; empty: none */
@@ -172,6 +174,13 @@ void decide_remember(struct decide_memory *m, const struct topology *t);
 /* Makes `node` the primary of m, at this position, and ends the run that m records. */
 void decide_remember_primary(struct decide_memory *m, const char *node, uint32_t timeline,
                              lsn_t lsn);
+/* Sets writer_lsn to a position of an admitted incarnation of the primary. */
+void decide_set_lsn(struct decide_memory *m, lsn_t lsn);
+/* Raises writer_lsn to a position that may be of any incarnation, also of a snapshot. A failover measures its candidates against
+ * such a position, but no replica is compared with it. */
+void decide_raise_lsn(struct decide_memory *m, lsn_t lsn);
+/* Returns the last position that is known of an admitted incarnation. */
+lsn_t decide_admitted_lsn(const struct decide_memory *m);
 
 const char *decide_verdict_name(enum decide_verdict v);
 const char *decide_verdict_text(enum decide_verdict v);

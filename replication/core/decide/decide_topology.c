@@ -278,6 +278,25 @@ void decide_remember(struct decide_memory *m, const struct topology *t)
     decide_remember_primary(m, w->name, t->timeline, w->replay_lsn);
 }
 
+void decide_set_lsn(struct decide_memory *m, lsn_t lsn)
+{
+    m->writer_lsn = lsn;
+    m->admitted_lsn = 0;
+}
+
+void decide_raise_lsn(struct decide_memory *m, lsn_t lsn)
+{
+    if (lsn <= m->writer_lsn)
+        return;
+    m->admitted_lsn = decide_admitted_lsn(m);
+    m->writer_lsn = lsn;
+}
+
+lsn_t decide_admitted_lsn(const struct decide_memory *m)
+{
+    return m->admitted_lsn ? m->admitted_lsn : m->writer_lsn;
+}
+
 void decide_remember_primary(struct decide_memory *m, const char *node, uint32_t timeline,
                              lsn_t lsn)
 {
@@ -293,7 +312,7 @@ void decide_remember_primary(struct decide_memory *m, const char *node, uint32_t
     }
     (void)str_copy(m->writer, sizeof(m->writer), node);
     m->timeline = timeline;
-    m->writer_lsn = lsn;
+    decide_set_lsn(m, lsn);
     m->target[0] = '\0';
     m->step = 0;
     m->kind = 0;

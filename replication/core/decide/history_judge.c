@@ -107,8 +107,9 @@ static bool judge_restart(const struct trial *t)
      * A daemon that is alone has journaled each start that it served. */
     const bool missed =
         a->previous_start ? a->previous_start != t->m->writer_start : t->p->coordinated;
-    if (!start || (missed && t->m->writer_lsn < start))
-        start = t->m->writer_lsn;
+    const lsn_t admitted = decide_admitted_lsn(t->m);
+    if (!start || (missed && admitted < start))
+        start = admitted;
     return mark_uncompared(t, t->m->timeline, start);
 }
 
@@ -451,7 +452,7 @@ enum history_finding history_judge(struct decide_memory *m, const struct view *v
     if (own && own->history == HISTORY_DIVERGED && may_stay_set_back(&t, own->lsn)) {
         (void)mark_uncompared(&t, m->timeline, own->lsn);
         history_set_mark(m, a->name, HISTORY_SHARED, 0);
-        m->writer_lsn = a->obs.flush_lsn;
+        decide_set_lsn(m, a->obs.flush_lsn);
         return HISTORY_SET_BACK_ACCEPTED;
     }
     t.rightful = !own && view_of_cluster(a, m->system_identifier) && a->obs.role == ROLE_PRIMARY &&

@@ -182,7 +182,7 @@ static void record_choice(const struct view *v, int best, struct decide_memory *
     } else if (n->timeline != m->timeline && (promoted ? announced : site_takeover_is_pending(m))) {
         /* An unfinished takeover may have replaced the timeline of a site that keeps its primary. */
         m->timeline = n->timeline;
-        m->writer_lsn = view_position(v, best);
+        decide_set_lsn(m, view_position(v, best));
     }
     for (struct history_mark *mark = m->marks; mark < m->marks + m->n_marks; mark++) {
         if (mark->history != HISTORY_ABANDONED)

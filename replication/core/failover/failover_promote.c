@@ -543,7 +543,7 @@ bool failover_promote_announcing(const struct failover_ctx *c)
         f->announce_epoch = failover_run_next_epoch(c);
         f->memory.epoch = f->announce_epoch;
         f->memory.timeline = n->timeline;
-        f->memory.writer_lsn = view_position(c->in->view, f->candidate);
+        decide_set_lsn(&f->memory, view_position(c->in->view, f->candidate));
         f->memory.system_identifier = n->obs.system_identifier;
         if (!strcmp(f->memory.target, n->name))
             f->memory.quorum = f->memory.plan;
