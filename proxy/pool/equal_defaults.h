@@ -22,7 +22,7 @@ struct primary_defaults {
     /* Both are NULL until then. The connection's start-up packet had login_settings. */
     struct params_ref *values, *login_settings;
     uint64_t version;
-    /* This is like `version`, but stays at a reload that changes no default that the probes see. */
+    /* This is like `version`, but stays at a reload that has changed no default. */
     uint64_t content;
     /* The primary had no connection to give for a newer answer. This one counts until that time. */
     usec_t extended_until;

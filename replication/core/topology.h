@@ -113,7 +113,7 @@ struct topo_node {
     uint32_t timeline;
     /* This changes at each reload of its configuration. */
     uint64_t settings_version;
-    /* As in struct observation. It changes only together with settings_version. */
+    /* As in struct observation. */
     uint64_t defaults_hash;
     uint32_t connections_max; /* that ordinary roles may have there; 0: not known */
     /* As in struct observation. */

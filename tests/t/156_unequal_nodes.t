@@ -120,11 +120,13 @@ subtest 'a reload while the primary has no free connection' => sub {
     };
     $reload->(temp_file_limit => '777777');
     is(read_at($w, $HOUR), "$replica 0", 'reads go on if the reload has changed nothing for them');
-    $reload->(timezone => 'Asia/Tokyo');
-    $w->send_message('Q', Wire::cstr("SELECT here(), $HOUR"));
+    $c->node('pg1')->append_conf('postgresql.conf', 'app.region = east');
+    $reload->(temp_file_limit => '888888');
+    $w->send_message('Q', Wire::cstr('SELECT here(), name FROM region'));
     ok($w->silent_for(1), 'otherwise they wait for the primary');
     run($job, 'COMMIT');
-    is("@{ $w->result->{rows}[0] }", "$primary 9", 'and have the new value');
+    is("@{ $w->result->{rows}[0] }", "$primary east", 'and have the new value');
+    $c->node('pg1')->append_conf('postgresql.conf', q(app.region = ''));
     alter_system('pg1', 'RESET ALL');
     $t->set('tanist', max_user_connections => undef)->reload;
     becomes($w, $HOUR, "$replica 0", 'equal nodes serve again');

@@ -52,7 +52,7 @@ struct observation {
     bool no_positions;
     /* While this stays the same on a connection, so do the members that observe_settings.sql gives. */
     uint64_t settings_version;
-    /* A hash of the node's defaults for what statements mean and print, as far as the monitor sees them. */
+    /* A hash of the node's defaults for what statements mean and print. It changes at each reload if the monitor may not read the files. */
     uint64_t defaults_hash;
     uint64_t system_identifier;
     uint32_t

@@ -41,7 +41,13 @@ SELECT (pg_control_system()).system_identifier,
     p.pending, pg_size_bytes(current_setting('wal_segment_size')),
     current_setting('max_connections'), current_setting('max_worker_processes'),
     current_setting('max_wal_senders'), current_setting('max_prepared_transactions'),
-    current_setting('max_locks_per_transaction'), p.keepalive, p.defaults
+    current_setting('max_locks_per_transaction'), p.keepalive,
+    -- Only the files show custom settings, and those that this role overrides. Without them, each reload counts as a change.
+    hashtextextended(CASE WHEN has_function_privilege('pg_catalog.pg_show_all_file_settings()', 'execute')
+        THEN p.defaults || (SELECT word FROM ts_stat(format('SELECT array_to_tsvector(ARRAY[
+                hashtextextended(concat(string_agg(name || chr(61) || setting, chr(10) ORDER BY seqno)), 0)::text])
+            FROM pg_show_all_file_settings() WHERE strpos(name, chr(46)) > 0 OR lower(name) = ANY (%L)', p.names)))
+        ELSE pg_conf_load_time()::text END, 0)
 FROM (SELECT max(setting) FILTER (WHERE name = 'primary_conninfo') AS setting,
     -- PostgreSQL keeps the flag for a setting that was added to the files and taken out again.
     -- A primary ignores the recovery target that a restore has left, so no restart is due when that is removed.
@@ -63,8 +69,8 @@ FROM (SELECT max(setting) FILTER (WHERE name = 'primary_conninfo') AS setting,
         ELSE '0' END, ',')
         FILTER (WHERE starts_with(name, 'tcp_') OR name = 'client_connection_check_interval') AS keepalive,
     -- The groups' names are translated, so each is given by one of its settings.
-    hashtextextended(string_agg(name || '=' || reset_val, ',') FILTER (WHERE strpos(name, '.') > 0 OR category = ANY (of_answers)), 0)
-        AS defaults,
+    string_agg(name || '=' || reset_val, ',') FILTER (WHERE category = ANY (of_answers)) AS defaults,
+    array_agg(lower(name)) FILTER (WHERE category = ANY (of_answers)) AS names,
     max(of_server) FILTER (WHERE name = 'default_transaction_read_only') AS read_only,
     max(of_server) FILTER (WHERE name = 'synchronous_commit') AS commit_level
     FROM (SELECT *, CASE
