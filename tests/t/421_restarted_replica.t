@@ -4,15 +4,16 @@ use strict;
 use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/../lib";
+use Current;
 use NodeRepair;
 use PostgreSQL::Test::Utils;
 use TanistCluster;
 use Tanist;
-use TestEnv qw($top eventually_ok);
+use TestEnv qw($top eventually_ok poll_until);
 use Test::More;
 
-# A page that a replica writes out moves its control file too.
-my $c = TanistCluster->new(replicas => 2, slots => 0, conf => 'bgwriter_lru_maxpages = 0');
+# A page that a replica writes out moves its control file too. pg_rewind needs full_page_writes.
+my $c = TanistCluster->new(replicas => 2, slots => 0, fresh => ['full_page_writes'], conf => 'bgwriter_lru_maxpages = 0');
 my $r = NodeRepair->new($c);
 $c->sql('pg1', 'CREATE TABLE ledger (i int); GRANT ALL ON ledger TO app', 'app');
 # One change of the primary follows the other here.
@@ -29,7 +30,9 @@ sub crash_after_switchover
     is(($t->cli(qw(switchover --to pg2 --yes)))[0], 0, 'a switchover begins a timeline');
     $r->all_follow($t, 'pg2');
     $t->safe_psql('app', 'INSERT INTO ledger VALUES (0)');
-    $c->wait_catchup;
+    # tanist forgets a replica's timeline only if it restarts before a position that it has shown.
+    my $lsn = $c->sql('pg2', 'SELECT pg_current_wal_flush_lsn()');
+    poll_until(sub { !Current::samples($t, $lsn, { pg1 => 1, pg3 => 1 }) });
     my $sender = $c->sql('pg2', "SELECT active_pid FROM pg_replication_slots WHERE slot_name = 'tanist_pg1'");
     kill 'STOP', $sender;
     $t->safe_psql('app', 'INSERT INTO ledger VALUES (1)') for 1 .. 3;
