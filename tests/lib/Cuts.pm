@@ -126,12 +126,39 @@ sub _teach_gate
     return;
 }
 
+sub _shared_reads { my ($self) = @_; return sum0 map { $_->{total_shared_reads} } $self->{tanist}->console('SHOW STATS') }
+
+# A statement shares only after hundreds of good calls, and a failed one takes that credit away. So it runs until it shares.
+sub _teach_sharing
+{
+    my ($self, $judge) = @_;
+    my $t       = $self->{tanist};
+    my $read    = Wire::message('Q', Wire::cstr($judge->{requests}[0]{steps}[0]));
+    my @clients = map { $t->wire('app', user => $self->{role}) } 1 .. $judge->{clients};
+    poll_until(
+        sub {
+            my $before = $self->_shared_reads;
+            TestEnv::suspend($t->pid);
+            $_->send_raw($read) for @clients;
+            kill 'CONT', $t->pid;
+            $_->result for @clients;
+            return 1 if $self->_shared_reads > $before;
+            $clients[0]->send_raw($read x 600);
+            $clients[0]->result for 1 .. 600;
+            return 0;
+        });
+    $_->terminate for @clients;
+    return;
+}
+
 # Plays the script through tanist with this strike. Returns the relay's counts, and what is wrong.
 sub _play
 {
     my ($self, $judge, %strike) = @_;
     my ($t, $relay) = @$self{qw(tanist relay)};
-    $self->_teach_gate($judge) if $judge->{gated};
+    $self->_teach_gate($judge)    if $judge->{gated};
+    $self->_teach_sharing($judge) if $judge->{clients};
+    my $shared = $judge->{clients} && $self->_shared_reads;
     my @clients = map { +{ wire => $t->wire('app', user => $self->{role}), answers => [] } } 1 .. $judge->{clients} // 1;
     my $last = $clients[-1]{wire};
     my $seen;
@@ -145,6 +172,7 @@ sub _play
         CutJudge::read_answer($_->{wire}, $_->{answers}[-1]) for @open;
     }
     $self->_wait_for_restart if $seen->{struck} && $strike{how} eq 'crash';
+    $self->{struck_shared}++ if $judge->{clients} && $seen->{struck} && $self->_shared_reads > $shared;
     my @wrong;
     my @answers = @{ $clients[-1]{answers} };
     my $listens = $judge->{listens} && $answers[-1]{status} ne 'closed' && any { $_ eq 'D1' } @{ $answers[-2]{messages} };
@@ -183,6 +211,7 @@ sub _cut_script
             }
         }
     }
+    push @wrong, 'no strike has met shared reads' if $judge->{clients} && !delete $self->{struck_shared};
     return { struck => \%struck, wrong => \@wrong };
 }
 

@@ -4,14 +4,12 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use Cuts;
-use List::Util qw(sum0);
 use Test::More;
 
 my $cuts = Cuts->new(players => 8);
 my $struck = $cuts->run(hows => [qw(close fatal cancel)]);
 if (!$ENV{CUT_SCRIPTS}) {
     cmp_ok($struck->{$_}, '>', 200, "many strikes have met $_") for qw(pg1 pg2);
-    cmp_ok(sum0(map { $_->{total_shared_reads} } $cuts->tanist->console('SHOW STATS')), '>', 0, 'reads were shared');
 }
 
 note 'transactions that run again after a loss, and that begin with reads on a replica';
