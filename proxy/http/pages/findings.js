@@ -84,14 +84,13 @@ function ofData(s, c) {
     ['warn', 'last', c.last_primary_because],
     ['warn', 'archive', c.archive_backlog],
   ];
-  for (const n of s.nodes)
-    if (n.cluster === c.cluster && n.differs)
-      all.push(['warn', `differs ${n.node}`, `${n.node} differs from the primary in ${n.differs}`]);
-  for (const n of s.nodes)
-    if (n.cluster === c.cluster && n.collation) all.push(['warn', `collation ${n.node}`, `${n.node}: ${n.collation}`]);
-  for (const n of s.nodes)
-    if (n.cluster === c.cluster && n.node_command_error)
-      all.push(['warn', `command ${n.node}`, `${n.node} could not be started or repaired: ${n.node_command_error}`]);
+  for (const n of s.nodes.filter((n) => n.cluster === c.cluster))
+    for (const [key, words, text] of [
+      ['differs', ' differs from the primary in', n.differs],
+      ['collation', ':', n.collation],
+      ['command', ' could not be started or repaired:', n.node_command_error],
+    ])
+      all.push(['warn', `${key} ${n.node}`, text && `${n.node}${words} ${text}`]);
   const prefix = s.clusters.length > 1 ? `${c.cluster}: ` : '';
   return all.flatMap(([level, key, text]) =>
     text ? [{ level, key: `${key} ${c.cluster}`, text: prefix + sentence(text, names) }] : [],
