@@ -161,7 +161,8 @@ story 'node: an interrupted copy', 'crashed', sub {
     node('clone');
 };
 
-story 'node: a replica that has not diverged, over ssh', 'replica', sub { node('rewind', HOST => 'pg1') };
+# The second time, the replica follows the primary already.
+story 'node: a replica that has not diverged, over ssh', 'replica', sub { node('rewind', HOST => 'pg1') for 1, 2 };
 
 story 'node: a copy beside the data', 'crashed', sub {
     add_disks();
