@@ -27,7 +27,6 @@ SQL
 # Each script ends with this request, and the next client begins with it.
 our $state = q(SELECT current_user, current_setting('work_mem'), current_setting('TimeZone'), (SELECT count(*) FROM secrets));
 
-my $shared = 'SELECT count(*) AS shared FROM fixed';
 my $read = 'SELECT a FROM fixed WHERE a = 1';
 my $modes = q(SELECT current_setting('transaction_isolation'));
 my $tenant = q(SELECT set_config('role', 'tenant', true), set_config('app.tenant', 'a', true));
@@ -95,7 +94,7 @@ my @scripts = (
     [ 'COPY', {}, 'COPY written FROM STDIN' ],
     [ 'COPY in a transaction', {}, 'BEGIN', 'COPY written FROM STDIN', 'COMMIT' ],
     [ 'COPY TO', { reads => 1 }, 'COPY fixed TO STDOUT', 'BEGIN READ ONLY', 'COPY fixed TO STDOUT', 'COMMIT' ],
-    [ 'shared reads', { reads => 1, clients => 3 }, $shared, [$shared] ],
+    [ 'shared reads', { reads => 1, clients => 3 }, $read, [$read] ],
     [ 'LISTEN', { may_end => 1, listens => 1 }, 'LISTEN written', 'BEGIN', insert(1), 'COMMIT', 'SELECT count(*) FROM pg_listening_channels()' ],
     [ 'LISTEN in a transaction', { may_end => 1, listens => 1 }, 'BEGIN', 'LISTEN written', 'COMMIT', 'SELECT count(*) FROM pg_listening_channels()' ],
 );

@@ -38,9 +38,10 @@ SQL
     $c->wait_catchup;
     my $relay = $self->{relay} = CutRelay->new(map { $_ => $c->node($_)->port } $c->names);
     # The nodes keep their roles, and the replica its reads, however many connections fail and however busy the machine is.
-    # Only the clients of one worker share reads.
+    # Only the clients of one worker share reads. Each cut would take away the credit that a statement needs for that.
     $self->{tanist} = Tanist->new(
         cluster  => $c,
+        env      => { TANIST_SHARE_AT_ONCE => 1 },
         settings => {
             (map { ("node $_" => { port => $relay->port($_) }) } $c->names),
             tanist         => { workers => 1 },
@@ -128,36 +129,12 @@ sub _teach_gate
 
 sub _shared_reads { my ($self) = @_; return sum0 map { $_->{total_shared_reads} } $self->{tanist}->console('SHOW STATS') }
 
-# A statement shares only after hundreds of good calls, and a failed one takes that credit away. So it runs until it shares.
-sub _teach_sharing
-{
-    my ($self, $judge) = @_;
-    my $t       = $self->{tanist};
-    my $read    = Wire::message('Q', Wire::cstr($judge->{requests}[0]{steps}[0]));
-    my @clients = map { $t->wire('app', user => $self->{role}) } 1 .. $judge->{clients};
-    poll_until(
-        sub {
-            my $before = $self->_shared_reads;
-            TestEnv::suspend($t->pid);
-            $_->send_raw($read) for @clients;
-            kill 'CONT', $t->pid;
-            $_->result for @clients;
-            return 1 if $self->_shared_reads > $before;
-            $clients[0]->send_raw($read x 600);
-            $clients[0]->result for 1 .. 600;
-            return 0;
-        });
-    $_->terminate for @clients;
-    return;
-}
-
 # Plays the script through tanist with this strike. Returns the relay's counts, and what is wrong.
 sub _play
 {
     my ($self, $judge, %strike) = @_;
     my ($t, $relay) = @$self{qw(tanist relay)};
-    $self->_teach_gate($judge)    if $judge->{gated};
-    $self->_teach_sharing($judge) if $judge->{clients};
+    $self->_teach_gate($judge) if $judge->{gated};
     my $shared = $judge->{clients} && $self->_shared_reads;
     my @clients = map { +{ wire => $t->wire('app', user => $self->{role}), answers => [] } } 1 .. $judge->{clients} // 1;
     my $last = $clients[-1]{wire};
