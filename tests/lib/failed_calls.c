@@ -66,7 +66,7 @@ int open(const char *path, int flags, ...)
     va_start(rest, flags);
     const mode_t mode = flags & O_CREAT ? va_arg(rest, mode_t) : 0;
     va_end(rest);
-    if ((flags & O_ACCMODE) != O_WRONLY || strncmp(path, "/dev/null", 10) == 0 || !call_fails(">"))
+    if ((flags & O_ACCMODE) != O_WRONLY || strcmp(path, "/dev/null") == 0 || !call_fails(">"))
         return open_file(path, flags, mode);
     /* A full disk still lets a file be emptied. */
     const int fd = open_file(path, flags & ~O_CREAT, 0);
