@@ -321,9 +321,9 @@ check-regress: all ## PostgreSQL's own regression and isolation suites through t
 check-classify: $(B)/classify_oracle ## the classifier against PostgreSQL's grammar and catalog (ORACLE_ARGS="--mutants 1000 select")
 	@dir=$$(tests/regress/fetch $(REGRESS_CACHE)) && tests/oracle/run $$dir $(or $(ORACLE_ARGS),--mutants 1000000)
 
-bench: all $(B)/bench_network ## throughput, CPU and memory beside pgbouncer (ROUNDS=5 SECONDS=3 SCALE=20 ONLY=regexp TARGETS=direct,unshared,defaults PGBOUNCER=command OLD=binary WITH=section.setting=value)
+bench: all $(B)/bench_network ## throughput, CPU and memory beside pgbouncer (MEMBERS=3 SYNC=quorum|off ROUNDS=5 SECONDS=3 SCALE=20 ONLY=regexp TARGETS=direct,unshared,defaults PGBOUNCER=command OLD=binary WITH=section.setting=value)
 	BENCH_ROUNDS=$(ROUNDS) BENCH_SECONDS=$(SECONDS) BENCH_SCALE=$(SCALE) BENCH_ONLY='$(value ONLY)' BENCH_TARGETS='$(TARGETS)' \
-	  BENCH_PGBOUNCER='$(PGBOUNCER)' BENCH_OLD='$(abspath $(OLD))' BENCH_WITH='$(WITH)' TANIST_TEST_MAX=7200 \
+	  BENCH_MEMBERS=$(MEMBERS) BENCH_SYNC=$(SYNC) BENCH_PGBOUNCER='$(PGBOUNCER)' BENCH_OLD='$(abspath $(OLD))' BENCH_WITH='$(WITH)' TANIST_TEST_MAX=7200 \
 	  prove -I tests/lib --timer -v tests/bench/throughput.pl
 
 bench-failover: all ## how long writes stand still (RUNS=10 KINDS=kill,stop,switchover SYNC=off|quorum; MEMBERS=3: several tanists)
@@ -349,9 +349,10 @@ bench-applications: all ## wrong answers and reads on replicas of real programs 
 	BENCH_ONLY='$(ONLY)' BENCH_TANISTS=$(TANISTS) BENCH_LEVEL=$(LEVEL) BENCH_LAGS='$(LAGS)' BENCH_COUNT=$(COUNT) BENCH_ROUNDS=$(ROUNDS) BENCH_SECONDS=$(SECONDS) \
 	  TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/bench/applications.pl
 
-bench-pages: all $(B)/bench_network ## web pages through one and two tanists beside pgbouncer, and the WAL stream's cost (ONLY="network|selects|stream|nodes|transactions" ROUNDS=3 SECONDS=3 OLD=binary)
+bench-pages: all $(B)/bench_network ## web pages through tanist beside pgbouncer, and the WAL stream's cost (MEMBERS=3 SYNC=quorum|off ONLY="network|selects|stream|nodes|transactions" ROUNDS=3 SECONDS=3 OLD=binary)
 	BENCH_ONLY='$(ONLY)' BENCH_ROUNDS=$(ROUNDS) BENCH_SECONDS=$(SECONDS) BENCH_MEGABYTES=$(MEGABYTES) BENCH_PGBOUNCER='$(PGBOUNCER)' \
-	  BENCH_OLD='$(abspath $(OLD))' TANIST_TEST_MAX=7200 tests/bench/with-cpu-groups prove -I tests/lib --timer -v tests/bench/pages.pl
+	  BENCH_MEMBERS=$(MEMBERS) BENCH_SYNC=$(SYNC) BENCH_TARGETS='$(TARGETS)' BENCH_OLD='$(abspath $(OLD))' TANIST_TEST_MAX=7200 \
+	  tests/bench/with-cpu-groups prove -I tests/lib --timer -v tests/bench/pages.pl
 
 bench-cpu: ONLY = ^select, 16|extended|prepared|TPC-B
 bench-cpu: TARGETS = defaults

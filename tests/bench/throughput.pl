@@ -1,7 +1,10 @@
 #!/usr/bin/perl
 # Throughput, CPU and memory of tanist beside pgbouncer and a direct connection, as the Markdown table of doc/figures.md.
 #
-#   make bench ROUNDS=5 SECONDS=3 SCALE=20 ONLY=regexp TARGETS=direct,unshared,defaults PGBOUNCER=command OLD=path WITH='routing.wal_stream=off ...'
+#   make bench MEMBERS=3 SYNC=quorum ROUNDS=5 SECONDS=3 SCALE=20 ONLY=regexp TARGETS=direct,unshared,defaults PGBOUNCER=command OLD=path
+#              WITH='routing.wal_stream=off ...'
+#
+# Each target but `direct` has MEMBERS proxies, among which the clients are divided (tests/lib/BenchTarget.pm).
 #
 # A round runs the targets back to back, and the next round begins with another one. A ratio compares two runs of one round, so a machine
 # that gets slower meets both. Each cell is the geometric mean of the rounds with its 95 % interval, which many short rounds narrow best.
@@ -11,22 +14,21 @@
 #
 # Without TARGETS, a row leaves out the targets that say little about it, and the whole table takes about twenty minutes. The target
 # `unshared` has share_reads = off. Ratios are to pgbouncer. With OLD or WITH, only the defaults run, and ratios are to that older binary
-# or to those settings, of which each is in another section.
+# or to those settings.
 use strict;
 use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
-use Bench qw(pgbench cpu server_pids script median ratio_text pgbouncer_command start_pgbouncer);
-use Routes qw(wait_catalog);
-use TestEnv qw($build poll_until);
+use Bench qw(pgbench cpu server_pids script median ratio_text pgbouncer_command);
+use BenchTarget;
+use TestEnv ();
 use Digest::SHA qw(hmac_sha256 sha256);
-use IPC::Run ();
 use List::Util qw(any max min sum0);
 use MIME::Base64 qw(encode_base64);
 use POSIX ();
-use PostgreSQL::Test::Utils qw(append_to_file slurp_file);
+use PostgreSQL::Test::Utils qw(slurp_file);
 use Test::More;
 use Time::HiRes qw(clock_gettime sleep time);
 
@@ -106,7 +108,6 @@ my $c = TanistCluster->new(replicas => 2, conf => <<'CONF');
 max_connections = 200
 shared_buffers = 512MB
 huge_pages = off
-synchronous_commit = off
 full_page_writes = off
 wal_log_hints = off
 checkpoint_timeout = 1h
@@ -115,9 +116,9 @@ jit = off
 max_parallel_workers_per_gather = 0
 CONF
 
-# Bench.pm and the client functions of Tanist.pm need nothing of a target but its address.
-my %target = (direct => Tanist->new(name => 'direct', port => $c->node('pg1')->port), pgbouncer => Tanist->new(name => 'pgbouncer'));
-my $dir = $target{pgbouncer}->dir;
+# This one does not run. It has the scripts and logs of pgbench, and the address of the primary.
+my $primary = Tanist->new(name => 'primary', port => $c->node('pg1')->port);
+my $dir     = $primary->dir;
 
 # The checkpoint flushes what asynchronous commits have left, so the replicas are idle afterwards.
 sub settle_servers
@@ -133,9 +134,10 @@ my $salted = hmac_sha256('salt' . pack('N', 1), 'app-secret');
 $c->sql('pg1', sprintf q{ALTER ROLE app PASSWORD 'SCRAM-SHA-256$1:%s$%s:%s'},
     map { encode_base64($_, '') } 'salt', sha256(hmac_sha256('Client Key', $salted)), hmac_sha256('Server Key', $salted));
 
-pgbench($target{direct}, qw(-i -q -F 90 -s), $scale);
+$c->sql('pg1', 'ALTER DATABASE app SET synchronous_commit = off') unless BenchTarget::has_quorum();
+pgbench($primary, qw(-i -q -F 90 -s), $scale);
 $c->sql('pg1', $_, 'app') for 'GRANT app TO other', 'CREATE EXTENSION pg_prewarm', 'VACUUM (FREEZE, ANALYZE)';
-$c->sql('pg1', $_) for 'CREATE DATABASE shop OWNER app', 'ALTER DATABASE shop SET synchronous_commit = on';
+$c->sql('pg1', 'CREATE DATABASE shop OWNER app');
 $c->sql('pg1', <<'SQL', 'shop');
 SET ROLE app;
 CREATE TABLE visit (id serial PRIMARY KEY, seen timestamptz);
@@ -147,82 +149,38 @@ $c->sql($_, q{SELECT pg_prewarm('pgbench_accounts'), pg_prewarm('pgbench_account
 
 # ---- Proxies ----
 
-# The proxies reach the nodes at these ports.
-my %node_port = map { $_ => $c->node($_)->port } $c->names;
-
-# The file is written here because the settings of the test library are not the defaults.
-sub new_tanist
-{
-    my ($name, $more, @options) = @_;
-    my $state = PostgreSQL::Test::Utils::tempdir_short();
-    my $port  = PostgreSQL::Test::Cluster::get_free_port();
-    append_to_file("$state/pgpass", "*:*:*:tanist:tanist-secret\n");
-    chmod 0600, "$state/pgpass";
-    my $nodes = join '', map { "[node $_]\nhost = 127.0.0.1\nport = $node_port{$_}\n" } $c->names;
-    return Tanist->new(@options, cluster => $c, name => $name, port => $port, conf => <<"CONF" . $nodes . $more);
-[tanist]
-state_dir = $state
-log_format = logfmt
-[listen main]
-port = $port
-[cluster prod]
-monitor = 'user=tanist dbname=postgres passfile=$state/pgpass'
-[database *]
-cluster = prod
-CONF
+my %other_settings;
+for my $setting (split ' ', $ENV{BENCH_WITH} // '') {
+    my ($section, $name, $value) = $setting =~ /^(\w+)\.(\w+)=(.*)/ or die "WITH: $setting is not SECTION.SETTING=VALUE\n";
+    $other_settings{$section}{$name} = $value;
 }
 
-sub section_of { my ($setting) = @_; return $setting =~ /^(\w+)\.(\w+=.*)/ ? "[$1]\n$2\n" : die "WITH: $setting is not SECTION.SETTING=VALUE\n" }
+# The options of each target that is a tanist.
+my %tanist = (
+    defaults => {},
+    unshared => { settings => { 'pool *' => { share_reads => 'off' } } },
+    old      => { program  => $ENV{BENCH_OLD} },
+    other    => { settings => \%other_settings });
 
-my %variant = (
-    defaults => [''],
-    unshared => ["[pool *]\nshare_reads = off\n"],
-    old      => [ '', program => $ENV{BENCH_OLD} ],
-    other    => [ join '', map { section_of($_) } split ' ', $ENV{BENCH_WITH} // '' ]);
-
-my @pgbouncer = pgbouncer_command();
-my $pgbouncer_run;
-
-# The process of each proxy that runs.
-my %pid;
-
-sub start_proxy
+sub start_target
 {
-    my ($name, %options) = @_;
-    return if $name eq 'direct';
-    if ($name eq 'pgbouncer') {
-        $pgbouncer_run = start_pgbouncer($c, $target{$name}, $node_port{pg1}, %options);
-        $pid{$name} = 0 + slurp_file("$dir/pid");
-        return;
-    }
-    my $t = $target{$name} = new_tanist($name, @{ $variant{$name} });
-    $t->start;
-    wait_catalog($t, 'app');
-    my (undef, $route) = $t->cli('explain', '-d', 'app', $sleepy =~ s/:\w+/1/gr);
+    my ($name, $ports, %options) = @_;
+    return BenchTarget->$name($c, $ports, %options) unless $tanist{$name};
+    my $target = BenchTarget->tanist($c, $ports, %{ $tanist{$name} });
+    my (undef, $route) = ($target->proxies)[0]->cli('explain', '-d', 'app', $sleepy =~ s/:\w+/1/gr);
     $route =~ /^class\s+read/m or die "$name does not take the slow select for a read:\n$route\n";
-    $pid{$name} = $t->pid;
-    return;
-}
-
-# It makes no assertion, whose line would stand in the middle of the table.
-sub stop_proxy
-{
-    my ($name) = @_;
-    delete $pid{$name} or return;
-    return $pgbouncer_run->kill_kill if $name eq 'pgbouncer';
-    my $status = $target{$name}->stop(check => 0) // 'too early';
-    $status eq '0' or die "$name ended badly: $status\n";
-    return;
+    return $target;
 }
 
 # ---- Measuring ----
 
-# Seconds of CPU of all nodes. A backend that has ended counts among the children of its postmaster.
+# Seconds of CPU of some nodes. A backend that has ended counts among the children of its postmaster.
 sub server_cpu
 {
-    my @postmasters = map { (server_pids($_))[0] } $c->nodes;
+    my (@nodes) = @_;
+    my @postmasters = map { (server_pids($_))[0] } @nodes;
     my $ticks = sum0(map { (split ' ', slurp_file("/proc/$_/stat") =~ s/.*\) //sr)[ 13, 14 ] } @postmasters);
-    return $ticks / POSIX::sysconf(POSIX::_SC_CLK_TCK()) + sum0(map { eval { cpu($_) } // 0 } server_pids($c->nodes));
+    return $ticks / POSIX::sysconf(POSIX::_SC_CLK_TCK()) + sum0(map { eval { cpu($_) } // 0 } server_pids(@nodes));
 }
 
 # Seconds of CPU of a child, also of its threads that have ended. The number is what clock_getcpuclockid() returns on Linux.
@@ -230,8 +188,10 @@ sub child_cpu { my ($run) = @_; return clock_gettime(-8 * $run->{KIDS}[0]{PID} -
 
 sub sample_cpu
 {
-    my ($name, $pgbench) = @_;
-    return { at => time, client => child_cpu($pgbench), proxy => cpu($pid{$name} // ()), servers => server_cpu() };
+    my ($target, @runs) = @_;
+    my $of_primary = server_cpu($c->node('pg1'));
+    return { at => time, client => sum0(map { child_cpu($_->{harness}) } @runs), proxy => cpu($target->pids), primary => $of_primary,
+        servers => $of_primary + server_cpu(map { $c->node($_) } $c->replicas) };
 }
 
 # Milliseconds within which 99 % of the runs of the first script ended. It removes pgbench's logs.
@@ -243,23 +203,21 @@ sub p99_of_logs
     return $us[ 0.99 * @us ] / 1000;
 }
 
-# One run of pgbench: transactions a second, microseconds of CPU for each in the proxy and in the servers, and the p99 if the row has one.
+# One run of pgbench: transactions a second, microseconds of CPU for each in the proxies and in the servers, and the p99 if the row has one.
 sub run_pgbench
 {
-    my ($w, $name, $duration) = @_;
+    my ($w, $target, $duration) = @_;
     settle_servers() if $w->{writes};
-    my @command = ('pgbench', '-n', '-T', $duration, '-c', $w->{clients}, '-j', min(2, $w->{clients}), @{ $w->{options} });
-    push @command, '-l', "--log-prefix=$dir/latency" if $w->{p99};
-    my ($out, $began) = ('', time);
-    my $run = IPC::Run::start([ @command, $target{$name}->conninfo($w->{database} // 'app', user => $w->{user}, gssencmode => 'disable') ],
-        '<', \undef, '>&', \$out, IPC::Run::timeout($duration + $TestEnv::timeout));
+    my @options = ('-T', $duration, @{ $w->{options} }, $w->{p99} ? ('-l', "--log-prefix=$dir/latency") : ());
+    my $began   = time;
+    my @runs    = $target->start_pgbench(%$w{qw(clients database user)}, options => \@options, timeout => $duration + $TestEnv::timeout);
 
     # CPU is sampled in the middle of the run, which leaves out the logins.
-    my ($from, $to) = map { sleep max(0, $began + $_ * $duration - time); sample_cpu($name, $run) } 0.35, 0.95;
-    $run->finish or die "$w->{name}, $name: $out\n";
-    my ($rate) = $out =~ /^tps = ([\d.]+)/m or die "$w->{name}, $name: no transaction ended in $duration s: $out\n";
+    my ($from, $to) = map { sleep max(0, $began + $_ * $duration - time); sample_cpu($target, @runs) } 0.35, 0.95;
+    $_->{harness}->finish or die "$w->{name}: $_->{out}\n" for @runs;
+    my $rate = sum0(map { $_->{out} =~ /^tps = ([\d.]+)/m ? $1 : die "$w->{name}: no transaction ended in $duration s: $_->{out}\n" } @runs);
     my $transactions = $rate * ($to->{at} - $from->{at});
-    my %cpu = map { $_ => 1e6 * ($to->{$_} - $from->{$_}) / $transactions } qw(client proxy servers);
+    my %cpu = map { $_ => 1e6 * ($to->{$_} - $from->{$_}) / $transactions } qw(client proxy primary servers);
     return { %cpu, rate => $rate, p99 => $w->{p99} && p99_of_logs(), relative_cpu => ($cpu{proxy} + $cpu{servers}) / $cpu{client} };
 }
 
@@ -267,18 +225,20 @@ sub run_pgbench
 sub idle_kib
 {
     my ($name) = @_;
-    start_proxy($name);
+    my $target  = start_target($name, BenchTarget::direct_ports($c));
+    my ($proxy) = $target->proxies;
+    my ($pid)   = $target->pids;
     my $count = min(2000, POSIX::sysconf(POSIX::_SC_OPEN_MAX()) - 200);
     my (@clients, @kib);
     for my $more (100, $count) {
         for (1 .. $more) {
-            push @clients, $target{$name}->wire('app');
+            push @clients, $proxy->wire('app');
             $clients[-1]->query('SELECT 1')->{error} and die "$name refused the statement of an idle client\n";
         }
-        push @kib, slurp_file("/proc/$pid{$name}/status") =~ /^RssAnon:\s+(\d+)/m;
+        push @kib, slurp_file("/proc/$pid/status") =~ /^RssAnon:\s+(\d+)/m;
     }
     $_->terminate for @clients;
-    stop_proxy($name);
+    $target->stop;
     return ($kib[1] - $kib[0]) / $count;
 }
 
@@ -303,25 +263,28 @@ sub cpu_cell
     return $runs ? join '+', map { whole_number(median_of($runs, $_)) } qw(proxy servers) : '';
 }
 
-# Starts a relay that delays the packets of a node, and returns its harness.
-sub start_relay
-{
-    my ($node, $round_trip_us) = @_;
-    my $relay = IPC::Run::start([ qw(setpriv --pdeathsig KILL), "$build/bench_network", $round_trip_us / 2, $node_port{$node}, $c->node($node)->port ]);
-    poll_until(sub { ($target{direct}->psql('app', 'SELECT 1', port => $node_port{$node}))[0] == 0 });
-    return $relay;
-}
-
 # Each proxy runs alone: a tanist works differently when it sees another, and its WAL stream would slow the writes of other targets.
 # The warm-up fills the pools and the caches of the backends.
 sub run_alone
 {
-    my ($w, $name) = @_;
-    start_proxy($name, auth_query => $w->{auth_query});
-    run_pgbench($w, $name, min(2, $seconds)) if $pid{$name};
-    my $run = run_pgbench($w, $name, $seconds);
-    stop_proxy($name);
+    my ($w, $name, $ports) = @_;
+    my $target = start_target($name, $ports, auth_query => $w->{auth_query});
+    run_pgbench($w, $target, min(2, $seconds)) if $target->pids;
+    my $run = run_pgbench($w, $target, $seconds);
+    $target->stop;
     return $run;
+}
+
+# Returns the runs of each target, by its name.
+sub run_rounds
+{
+    my ($w, $ports, @names) = @_;
+    my %runs;
+    for (1 .. $rounds) {
+        push @{ $runs{$_} }, run_alone($w, $_, $ports) for @names;
+        push @names, shift @names;
+    }
+    return %runs;
 }
 
 sub measure_workload
@@ -329,33 +292,26 @@ sub measure_workload
     my ($w, @names) = @_;
     my $n = 0;
     for my $script (@{ $w->{scripts} }) {
-        my (undef, $file) = script($target{pgbouncer}, ($w->{name} =~ s/\W+/_/gr) . $n++, $script->[0]);
+        my (undef, $file) = script($primary, ($w->{name} =~ s/\W+/_/gr) . $n++, $script->[0]);
         push @{ $w->{options} }, '-f', "$file\@$script->[1]";
     }
 
-    my @distant = $w->{round_trip_us} ? $c->names : ();
-    local @node_port{@distant} = map { PostgreSQL::Test::Cluster::get_free_port() } @distant;
-    local $target{direct}{port} = $node_port{pg1};
-    my @relays = map { start_relay($_, $w->{round_trip_us}) } @distant;
-    my %runs;
-    for (1 .. $rounds) {
-        push @{ $runs{$_} }, run_alone($w, $_) for @names;
-        push @names, shift @names;
-    }
-    $_->kill_kill for @relays;
+    my %runs = BenchTarget::with_round_trip($c, $w->{round_trip_us}, sub { my ($ports) = @_; run_rounds($w, $ports, @names) });
     print_row($w->{name}, whole_number(median_of($runs{$base}, 'rate')) . '/s', (map { ratio_cell($runs{$_}, $runs{$base}, 'rate') } @compared),
-        (map { cpu_cell($runs{$_}) } @proxies), (map { ratio_cell($runs{defaults}, $runs{$base}, @$_) } [qw(proxy servers)], ['relative_cpu']));
+        (map { cpu_cell($runs{$_}) } @proxies), (map { ratio_cell($runs{defaults}, $runs{$base}, @$_) } ['primary'], [qw(proxy servers)], ['relative_cpu']));
     print_row('p99 of the other selects (less is better)', sprintf('%.1f ms', median_of($runs{$base}, 'p99')),
-        (map { ratio_cell($runs{$_}, $runs{$base}, 'p99') } @compared), ('') x (@proxies + 2)) if $w->{p99};
+        (map { ratio_cell($runs{$_}, $runs{$base}, 'p99') } @compared), ('') x (@proxies + 3)) if $w->{p99};
     return;
 }
 
 my @wanted = @chosen ? grep { my $name = $_; any { $_ eq $name } @chosen } @compared : @compared;
 my %is_proxy = map { $_ => $_ ne 'direct' } $base, @wanted;
 
-my ($version) = (PostgreSQL::Test::Utils::run_command([ @pgbouncer, '--version' ]))[0] =~ /^(.*)/;
-print_line("$version, PostgreSQL " . $c->node('pg1')->pg_version . ", scale $scale, $rounds rounds of $seconds s.\n");
-my @heads = ('workload', $base, @compared, (map { "CPU, $_" } @proxies), "CPU, defaults to $base", "the same in units of pgbench's CPU");
+BenchTarget::prepare($c);
+my ($version) = (PostgreSQL::Test::Utils::run_command([ pgbouncer_command(), '--version' ]))[0] =~ /^(.*)/;
+print_line("$version, PostgreSQL " . $c->node('pg1')->pg_version . ', ' . BenchTarget::description() . ", scale $scale, $rounds rounds of $seconds s.\n");
+my @heads = ('workload', $base, @compared, (map { "CPU, $_" } @proxies), "the primary's CPU, defaults to $base",
+    "all CPU, defaults to $base", "the same in units of pgbench's CPU");
 print_row(@heads);
 print_line('|---' x @heads . '|');
 for my $w (grep { $_->{name} =~ /$only/ } @workloads) {
@@ -363,7 +319,7 @@ for my $w (grep { $_->{name} =~ /$only/ } @workloads) {
     measure_workload($w, $base, grep { $_ ne 'direct' || $w->{clients} <= $direct_clients_max } @names);
 }
 my $idle = 'memory of an idle client';
-print_row($idle, (map { $is_proxy{$_} ? sprintf('%.1f KiB', idle_kib($_)) : '' } $base, @compared), ('') x (@proxies + 2)) if $idle =~ /$only/;
+print_row($idle, (map { $is_proxy{$_} ? sprintf('%.1f KiB', idle_kib($_)) : '' } $base, @compared), ('') x (@proxies + 3)) if $idle =~ /$only/;
 print_line('');
 
 pass('measured');

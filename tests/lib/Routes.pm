@@ -31,14 +31,17 @@ sub wait_catalog
 {
     my ($t, $db) = @_;
     $t->wait_ready(catalog => $db);
-    poll_until(
-        sub {
-            my @sessions = map { $t->wire($db) } 1 .. 4;
-            my $on_primary = grep { role_of($_, 'SELECT now()') ne 'replica' } @sessions;
-            $_->terminate for @sessions;
-            return !$on_primary;
-        });
+    poll_until(sub { new_sessions_read_on_replicas($t, $db) });
     return;
+}
+
+sub new_sessions_read_on_replicas
+{
+    my ($t, $db) = @_;
+    my @sessions = map { $t->wire($db) } 1 .. 4;
+    my $on_primary = grep { role_of($_, 'SELECT now()') ne 'replica' } @sessions;
+    $_->terminate for @sessions;
+    return !$on_primary;
 }
 
 # Waits until the manager has seen every replica replay all commits so far. EXPLAIN ROUTE judges by
