@@ -140,7 +140,7 @@ DEPS_TEST := $(DEPS_RUN) haproxy curl postgresql-server-dev-MAJOR libipc-run-per
 # The Debian package is built and installed by a test.
 DEPS_TEST += $(DEPS_DEB) lintian mmdebstrap systemd iproute2 e2fsprogs mount
 DEPS_TEST += openssh-client libwrap0 slapd
-DEPS_TEST += libio-socket-ssl-perl
+DEPS_TEST += libio-socket-ssl-perl libyaml-libyaml-perl
 DEPS_TEST += default-jdk-headless libpostgresql-jdbc-java python3-psycopg python3-asyncpg
 DEPS_TEST += check-postgres etcd-server etcd-client
 DEPS_TEST += patroni python3-etcd postgresql-MAJOR-repmgr pgbackrest

@@ -12,10 +12,11 @@ RUN make deb
 FROM debian:12-slim
 COPY --from=build /src/build/deb/tanist_*.deb /tmp/
 # The number of the user is fixed, so that volumes and Kubernetes can name it.
+# The certificate authorities verify managed services, and node_command needs ssh.
 RUN groupadd --system --gid 6432 tanist \
     && useradd --system --uid 6432 --gid 6432 --home-dir /var/lib/tanist --shell /usr/sbin/nologin tanist \
     && apt-get update \
-    && apt-get install -y --no-install-recommends systemd-standalone-sysusers /tmp/tanist_*.deb \
+    && apt-get install -y --no-install-recommends ca-certificates openssh-client systemd-standalone-sysusers /tmp/tanist_*.deb \
     && rm -rf /var/lib/apt/lists/* /tmp/tanist_*.deb \
     && install -d -o tanist -g tanist -m 700 /var/lib/tanist
 COPY contrib/container/tanist.conf /etc/tanist/tanist.conf
