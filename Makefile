@@ -34,7 +34,7 @@ HARDEN := -D_FORTIFY_SOURCE=2 -fstack-protector-strong $(call cc-option,-fstack-
 	$(call cc-option,-fcf-protection) -fPIE
 LDHARDEN := -pie -Wl,-z,relro,-z,now
 
-PKGS := libuv libpq openssl inih libmicrohttpd jansson libcurl libpcre2-8 libidn
+PKGS := libuv libpq openssl libmicrohttpd jansson libcurl libpcre2-8 libidn
 PKG_CFLAGS := $(shell pkg-config --cflags $(PKGS) 2>/dev/null)
 PKG_LIBS := $(shell pkg-config --libs $(PKGS) 2>/dev/null) -lunistring
 
@@ -128,7 +128,7 @@ $(B)/sysconfdir: have-tools
 
 # ---- Packages --------------------------------------------------------------------------------------------------
 
-DEPS_BUILD := gcc libc6-dev make pkgconf libuv1-dev libpq-dev libssl-dev libinih-dev libmicrohttpd-dev libjansson-dev libcurl4-openssl-dev libpcre2-dev libidn-dev libunistring-dev uthash-dev scdoc
+DEPS_BUILD := gcc libc6-dev make pkgconf libuv1-dev libpq-dev libssl-dev libmicrohttpd-dev libjansson-dev libcurl4-openssl-dev libpcre2-dev libidn-dev libunistring-dev uthash-dev scdoc
 DEPS_DEB := build-essential debhelper
 # MAJOR is the version of the PostgreSQL that is installed, else of the distribution's (tests/tools/deps).
 DEPS_SERVER := postgresql-MAJOR postgresql-client-MAJOR

@@ -3,7 +3,7 @@
  * A section kind ("routing", or "node NAME") has rows; each row says type, unit, range, default and doc, and where the
  * value goes in the caller's struct. The sample file, the man page, SHOW CONFIG and `config dump` are printed from the
  * same rows. Values follow PostgreSQL's rules: 500ms, 1min, 16MB, on/off/true/false/yes/no/1/0, quotes, '#' comments.
- * Files are lexed by inih behind ini.h: `include = FILE`, `include_dir = DIR`, ${VAR} and ${VAR:-default}.
+ * Files are lexed by ini.h: `include = FILE`, `include_dir = DIR`, ${VAR} and ${VAR:-default}.
  * Precedence: --set, environment (TANIST_<SECTION>_<NAME>, unnamed sections only), file, default.
  * All errors of a run are collected (file:line:column, "did you mean"), never only the first. */
 #ifndef TANIST_BASE_CONF_H

@@ -2,14 +2,12 @@
 
 #include <dirent.h>
 #include <errno.h>
-#include <ini.h>
 #include <stdarg.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "bug.h"
 #include "err.h"
 #include "ini_private.h"
 #include "str.h"
@@ -105,17 +103,14 @@ static void include(struct ini_source *s, bool folder, const char *path)
 
 /* ---- Lines ---- */
 
-/* inih's handler: it has split and trimmed the line. */
-static int on_pair(void *arg, const char *section, const char *name, const char *raw)
+static void on_pair(struct ini_source *s, const char *name, const char *raw)
 {
-    struct ini_source *s = arg;
     char text[INI_VALUE_BYTES_MAX + 1];
-    (void)section; /* was reported when its line was read */
     const bool good = ini_decode(s, raw, text, sizeof(text));
     if (strcmp(name, "include") == 0 || strcmp(name, "include_dir") == 0) {
         if (good)
             include(s, name[7] != '\0', text);
-        return 1;
+        return;
     }
     const struct ini_where at[2] = {
         {s->file, s->line, s->key_column},
@@ -123,7 +118,6 @@ static int on_pair(void *arg, const char *section, const char *name, const char 
     };
     s->sink->on_value(s->sink->arg, at, name, good ? text : NULL);
     explicit_bzero(text, sizeof(text));
-    return 1;
 }
 
 /* "[kind name] # comment": reports the section, or what is wrong. `line` has no leading blanks. */
@@ -156,26 +150,29 @@ static bool check_section(const struct ini_source *s, const char *line, int colu
     return true;
 }
 
-static bool check_pair(struct ini_source *s, const char *line, int column)
+/* Reports the setting, or what is wrong. Ends the name and the value within `line`. */
+static void check_pair(struct ini_source *s, char *line, int column)
 {
     const size_t at = strcspn(line, "=:");
     if (line[at] != '=') {
         ini_report(s, column, "expected \"name = value\" or \"[section]\"");
-        return false;
+        return;
     }
     const struct slice name = slice_trim((struct slice){line, at});
     if (name.n == 0 || name.n > INI_NAME_BYTES_MAX) {
         ini_report(s, column,
                    name.n ? "the name is longer than %d bytes" : "a name is missing before \"=\"",
                    INI_NAME_BYTES_MAX);
-        return false;
+        return;
     }
     size_t value = at + 1;
     while (str_is_space(line[value]))
         value++;
     s->key_column = column;
     s->value_column = column + (int)value;
-    return true;
+    line[value + slice_trim(slice_of(line + value)).n] = '\0';
+    line[name.n] = '\0';
+    on_pair(s, line, line + value);
 }
 
 /* No-break spaces (U+00A0), as copied from web pages, become blanks; not between quotes. Columns stay as they are. */
@@ -224,13 +221,9 @@ static bool next_line(struct ini_source *s, char *out)
     return true;
 }
 
-/* inih's reader, in the place of fgets: only lines that are sections or pairs, starting at their first character. */
-static char *on_line(char *str, int num, void *stream)
+static void read_lines(struct ini_source *s)
 {
-    struct ini_source *s = stream;
     char line[INI_LINE_BYTES_MAX + 1];
-    /* The line before may have held a password. */
-    explicit_bzero(str, (size_t)num);
     while (next_line(s, line)) {
         size_t i = 0;
         while (str_is_space(line[i]))
@@ -238,18 +231,13 @@ static char *on_line(char *str, int num, void *stream)
         if (line[i] == '\0' || line[i] == '#' || line[i] == ';')
             continue;
         const int column = (int)i + 1;
-        const bool section = line[i] == '[';
-        const bool good =
-            section ? check_section(s, line + i, column) : check_pair(s, line + i, column);
-        if (!good && section)
+        if (line[i] != '[')
+            check_pair(s, line + i, column);
+        else if (!check_section(s, line + i, column))
             s->sink->on_section(s->sink->arg, NULL, NULL);
-        if (good) {
-            BUG_ON(!str_copy(str, (size_t)num, line + i));
-            explicit_bzero(line, strlen(line));
-            return str;
-        }
     }
-    return NULL;
+    /* A line may have held a password. */
+    explicit_bzero(line, sizeof(line));
 }
 
 /* Text of two bytes a character: a byte-order mark, or a zero beside the first character. */
@@ -265,14 +253,7 @@ static void read_text(struct ini_source *s)
         ini_report(s, 0, "the file is in UTF-16: save it as UTF-8");
         return;
     }
-    /* inih's settings are globals of its library; nobody else uses it, and they are always the same. */
-    ini_allow_multiline = false;
-    ini_allow_inline_comments = false;
-    ini_use_stack = false;
-    ini_allow_realloc = false;
-    ini_max_line = ini_initial_alloc = INI_LINE_BYTES_MAX + 3;
-    if (ini_parse_stream(on_line, s, on_pair, s) < 0)
-        ini_report(s, 1, "out of memory");
+    read_lines(s);
 }
 
 void ini_read_string(const char *name, const char *text, size_t n, const struct ini_sink *sink)

@@ -1,10 +1,10 @@
 /* INI files as a stream of sections and values with exact positions. Not pure: reads files and the environment; one thread.
  *
- * inih splits the lines; this reader feeds it and adds what it lacks: columns, PostgreSQL's quotes ('it''s', backslashes; "..." is
+ * Beyond sections and `name = value`, it knows columns, PostgreSQL's quotes ('it''s', backslashes; "..." is
  * the same), files as editors save them (byte-order mark, any line end; UTF-16 is refused),
  * '#' comments (at the start, or after white space outside quotes), ${VAR} and ${VAR:-default} ($${ is a plain ${),
  * `include = FILE` and `include_dir = DIR` (*.conf by name, relative to the including file; an included file starts outside
- * any section), and errors where inih would cut or skip silently. All problems go to on_error and reading goes on. */
+ * any section), and errors for all that is too long or malformed. All problems go to on_error and reading goes on. */
 #ifndef TANIST_BASE_INI_H
 #define TANIST_BASE_INI_H
 
@@ -14,7 +14,7 @@
 enum {
     INI_LINE_BYTES_MAX = 8190,
     INI_VALUE_BYTES_MAX = 4095, /* after ${} */
-    INI_NAME_BYTES_MAX = 49,    /* inih cuts names and sections here, so longer ones are refused */
+    INI_NAME_BYTES_MAX = 49,    /* of a setting's name, and of a section */
     INI_FILE_BYTES_MAX = 1024 * 1024,
     INI_DEPTH_MAX = 8,
     INI_FILES_MAX = 256

@@ -11,7 +11,7 @@ struct ini_source {
     const char *file;
     const char *p, *end; /* what was not read yet */
     int line;
-    int key_column, value_column; /* of the line that inih was given */
+    int key_column, value_column; /* of the current line */
     int depth;
     int *files_left; /* shared by all includes; NULL: no includes */
 };
