@@ -30,13 +30,18 @@ WARN := -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wsign-conversion -Wstric
 	-Wdouble-promotion -fno-common -fno-omit-frame-pointer
 WARN += $(foreach w,-Wimplicit-fallthrough=5 -Wlogical-op -Wduplicated-cond -Wduplicated-branches \
 	-Wstringop-overflow=4 -Walloca -Wthread-safety -Wcomma -Wconditional-uninitialized,$(call cc-option,$(w)))
-HARDEN := -D_FORTIFY_SOURCE=2 -fstack-protector-strong $(call cc-option,-fstack-clash-protection) \
+# A distribution's flags may ask for a higher level.
+FORTIFY := $(if $(findstring _FORTIFY_SOURCE,$(CPPFLAGS) $(CFLAGS)),,-D_FORTIFY_SOURCE=2)
+HARDEN := $(FORTIFY) -fstack-protector-strong $(call cc-option,-fstack-clash-protection) \
 	$(call cc-option,-fcf-protection) -fPIE
 LDHARDEN := -pie -Wl,-z,relro,-z,now
 
-PKGS := libuv libpq openssl libmicrohttpd jansson libcurl libpcre2-8 libidn
-PKG_CFLAGS := $(shell pkg-config --cflags $(PKGS) 2>/dev/null)
-PKG_LIBS := $(shell pkg-config --libs $(PKGS) 2>/dev/null) -lunistring
+# The libraries, with the oldest versions that have all that the code calls. doc/install.md says what that is.
+LIBRARIES := libuv=1.43 libpq=14 openssl=3.0 libmicrohttpd=0.9.74 jansson=2.5 libcurl=7.59 libpcre2-8=10.30 libidn=1.17
+PKGS := $(foreach l,$(LIBRARIES),$(firstword $(subst =, ,$(l))))
+PKG_CONFIG ?= pkg-config
+PKG_CFLAGS := $(shell $(PKG_CONFIG) --cflags $(PKGS) 2>/dev/null)
+PKG_LIBS := $(shell $(PKG_CONFIG) --libs $(PKGS) 2>/dev/null) -lunistring
 
 ifeq ($(SAN),address)
 SANFLAGS := -fsanitize=address,undefined -fno-sanitize-recover=all
@@ -63,7 +68,7 @@ LTO := $(LTO)
 endif
 
 CFLAGS ?= -O2 -g
-ALL_CFLAGS := -std=c11 -D_GNU_SOURCE -iquote . $(CFLAGS) $(WARN) $(if $(WERROR),-Werror) $(HARDEN) $(SANFLAGS) $(PKG_CFLAGS) -pthread
+ALL_CFLAGS := -std=c11 -D_GNU_SOURCE -iquote . $(CPPFLAGS) $(CFLAGS) $(WARN) $(if $(WERROR),-Werror) $(HARDEN) $(SANFLAGS) $(PKG_CFLAGS) -pthread
 ALL_LDFLAGS := $(LDFLAGS) $(if $(LTO),-fno-lto) $(if $(SAN),,$(LDHARDEN)) $(SANFLAGS) -pthread
 
 # V=1 shows the commands.
@@ -100,10 +105,10 @@ $(B)/%.o: %.c | have-tools
 # With musl, this header is what makes stderr escape control characters.
 $(call obj,$(wildcard proxy/cli/*.c proxy/setup/*.c)): ALL_CFLAGS += -include proxy/cli/cli_text.h
 
-# Its assembler code takes in the files of the page, as they are and compressed.
+# Its assembler code takes in the files of the page, as they are and compressed. A link with -flto would not find them.
 PAGES := $(wildcard proxy/http/pages/*.* proxy/http/pages/vendor/*.*)
 $(B)/proxy/http/pages.o: $(PAGES) $(patsubst proxy/http/%,$(B)/%.gz,$(PAGES))
-$(B)/proxy/http/pages.o: ALL_CFLAGS += -Wa,-I$(B)/pages
+$(B)/proxy/http/pages.o: ALL_CFLAGS += -fno-lto -Wa,-I$(B)/pages
 $(B)/pages/%.gz: proxy/http/pages/%
 	@mkdir -p $(@D)
 	$(Q)gzip -9nc $< >$@
@@ -150,9 +155,11 @@ DEPS_SSHD = $$(LC_ALL=C apt-cache depends openssh-server 2>/dev/null | sed -n 's
 
 # Before the first file is compiled: a clear word instead of a compiler's.
 have-tools:
-	@printf '\043include <uthash.h>\n\043include <uninorm.h>\n' | $(CC) -E - >/dev/null 2>&1 && pkg-config --exists $(PKGS) 2>/dev/null || { \
+	@printf '\043include <uthash.h>\n\043include <uninorm.h>\n' | $(CC) -E - >/dev/null 2>&1 && $(PKG_CONFIG) --exists $(PKGS) 2>/dev/null || { \
 	  echo "The compiler ($(CC)) or a library is missing. On Debian, 'make deps-build' installs what the build needs:" >&2; \
 	  echo "  $(DEPS_BUILD)" >&2; echo "doc/install.md names the packages of other distributions." >&2; exit 1; }
+	@status=0; for l in $(LIBRARIES); do $(PKG_CONFIG) --atleast-version="$${l#*=}" "$${l%=*}" || { status=1; \
+	  echo "$${l%=*} $$($(PKG_CONFIG) --modversion "$${l%=*}") is too old. Install version $${l#*=} or later (doc/install.md)." >&2; }; done; exit $$status
 
 deps-build: ## install only what the build needs
 	@tests/tools/deps $(DEPS_BUILD)

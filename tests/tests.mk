@@ -159,6 +159,9 @@ check-upgrade: all ## the last release, built from git, is taken over by this on
 check-musl: ## the daemon compiles and links with musl
 	tests/release/check-musl
 
+check-arm64: ## the daemon is cross-built for arm64, and the unit tests pass under qemu
+	tests/release/check-arm64
+
 # PostgreSQL 13 to 16 need micromamba.
 check-release: deps deps-page deps-drivers ## package, browser, real pgbouncer and Patroni, other versions of PostgreSQL, drivers, long runs (hours)
 	@$(MAKE) --no-print-directory $(JOBS) all build-tests $(B)/classify_oracle
@@ -445,7 +448,7 @@ compdb: ## write compile_commands.json
 
 .PHONY: check-slow check-hosts check-tools which-checks e2e-quick e2e-slow e2e-hosts e2e-tools asan-quick asan-quick-unit asan-quick-e2e
 .PHONY: lint-quick lint-source
-.PHONY: check-upgrade check-musl check-all check-release e2e-ci asan-build asan-unit tsan-build tsan-unit fuzz-seeds-build
+.PHONY: check-upgrade check-musl check-arm64 check-all check-release e2e-ci asan-build asan-unit tsan-build tsan-unit fuzz-seeds-build
 .PHONY: check build-tests unit sim sim-fresh e2e schedule check-version diff diff-wrapped diff-shared diff-neighbours check-consistency soak chaos chaos-members chaos-power check-drivers asan tsan \
 	memcheck fuzz fuzz-build fuzz-run fuzz-seeds fuzz-seeds-run cov check-regress check-classify bench bench-failover bench-site bench-upgrade bench-steady \
 	bench-resolution bench-routing bench-applications bench-pages bench-cpu bench-rules bench-catalog bench-logins bench-bad-input bench-http bench-behind-slow bench-workers bench-classify lint lint-calls lint-includes lint-owners lint-shell lint-headers lint-size lint-format lint-new lint-conf \
