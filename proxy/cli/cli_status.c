@@ -136,6 +136,8 @@ static void print_nodes(const struct table *t, const struct cli_style *style, FI
         add_note(&b, "last error", table_value(t, row, "repair_error"));
         add_note(&b, "node_command fails", table_value(t, row, "node_command_error"));
         add_note(&b, "waits for a restart", table_value(t, row, "pending_restart"));
+        add_note(&b, "needs tanist roll, because an update has replaced",
+                 table_value(t, row, "replaced_files"));
         add_note(&b, "differs from the primary in", table_value(t, row, "differs"));
         add_note(&b, "collation", table_value(t, row, "collation"));
         add_note(&b, "Patroni", table_value(t, row, "patroni"));

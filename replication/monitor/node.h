@@ -103,6 +103,9 @@ struct node_command_check {
     usec_t due;
     bool running;
     char error[ERR_TEXT_MAX];
+    /* The postmaster's start when the last check began, and the replaced files that it has loaded. */
+    int64_t postmaster_start;
+    char replaced[ERR_TEXT_MAX];
 };
 
 struct node {

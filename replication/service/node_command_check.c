@@ -1,5 +1,6 @@
 #include "node_command_check.h"
 
+#include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
 #include "replication/cluster/cluster_node_command.h"
@@ -12,7 +13,6 @@ static const usec_t SOON = 90 * USEC_PER_SEC;
 static void on_checked(struct cluster *c, int node, const struct node_report *r,
                        const struct err *e)
 {
-    (void)r;
     if (node < 0)
         return;
     struct node_command_check *k = &c->nodes[node]->command_check;
@@ -22,6 +22,8 @@ static void on_checked(struct cluster *c, int node, const struct node_report *r,
                   LOG_KV({"cluster", c->conf.name}, {"node", name}), 2,
                   "this tanist could not start or repair %s: %s", name, e->text);
     str_copy(k->error, sizeof(k->error), e->code ? e->text : "");
+    if (!e->code)
+        str_copy(k->replaced, sizeof(k->replaced), r->replaced);
     k->running = false;
     if (k->due > clock_now(c->clock) && !e->code)
         k->due += INTERVAL - SOON;
@@ -45,11 +47,21 @@ void node_command_check_tick(struct cluster *c)
         if (!k->due)
             k->due = now + SOON;
         if (!used)
-            k->error[0] = '\0';
+            k->error[0] = k->replaced[0] = '\0';
         if (!used || k->running || now < k->due || n->found || n->health.verdict != HEALTH_OK ||
             c->maintenance || (c->coord && n->site != c->member_status.site))
             continue;
+        if (k->postmaster_start != n->obs.postmaster_start)
+            k->replaced[0] = '\0';
+        k->postmaster_start = n->obs.postmaster_start;
         k->due = now + SOON;
         k->running = cluster_node_command(c, &request, &ignored) == 0;
     }
+}
+
+const char *node_command_check_replaced(const struct cluster *c, int node)
+{
+    BUG_ON(node < 0 || node >= c->n_nodes);
+    const struct node_command_check *k = &c->nodes[node]->command_check;
+    return k->postmaster_start == c->view.nodes[node].obs.postmaster_start ? k->replaced : "";
 }

@@ -16,7 +16,7 @@ struct table *status_nodes(struct manager *m);
 struct table *status_spread(struct manager *m);
 /* cluster, node, repair, repair_percent, repair_note, repair_error: they follow in SHOW NODES */
 struct table *status_repairs(struct manager *m);
-/* cluster, node, differs, node_command_error, collation: they follow those */
+/* cluster, node, differs, node_command_error, collation, replaced_files: they follow those */
 struct table *status_differences(struct manager *m);
 
 /* cluster, node, eligible, reason, lag_ms, lag_bytes, max_lag_ms, max_lag_bytes, resume_ms, resume_bytes, received_lsn,

@@ -8,6 +8,7 @@
 #include "replication/core/decide/split_brain.h"
 #include "cold_start.h"
 #include "manager_private.h"
+#include "node_command_check.h"
 #include "status.h"
 
 static void add_barred_replicas(const struct cluster *c, struct strbuf *b)
@@ -198,8 +199,8 @@ void status_warnings_cells(struct table *t, const struct cluster *c)
 
 struct table *status_differences(struct manager *m)
 {
-    static const char *const columns[] = {"cluster", "node", "differs", "node_command_error",
-                                          "collation"};
+    static const char *const columns[] = {
+        "cluster", "node", "differs", "node_command_error", "collation", "replaced_files"};
     char text[TABLE_CELL_MAX];
     struct strbuf b;
     struct table *t = table_new(columns, (int)ARRAY_LEN(columns));
@@ -214,6 +215,8 @@ struct table *status_differences(struct manager *m)
             strbuf_adds(&b, c->nodes[j]->command_check.error);
             move_to_cell(t, &b);
             cluster_collations_node_text(c, j, &b);
+            move_to_cell(t, &b);
+            strbuf_adds(&b, node_command_check_replaced(c, j));
             move_to_cell(t, &b);
         }
     }

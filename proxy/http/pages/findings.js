@@ -88,6 +88,7 @@ function ofData(s, c) {
     for (const [key, words, text] of [
       ['differs', ' differs from the primary in', n.differs],
       ['collation', ':', n.collation],
+      ['replaced', ' needs tanist roll, because an update has replaced', n.replaced_files],
       ['command', ' could not be started or repaired:', n.node_command_error],
     ])
       all.push(['warn', `${key} ${n.node}`, text && `${n.node}${words} ${text}`]);

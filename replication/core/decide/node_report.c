@@ -51,6 +51,8 @@ bool node_report_take(struct node_report *r, const char *line)
         (void)str_copy(r->wal_kept, sizeof(r->wal_kept), value);
     else if (slice_eq(key, "old_data"))
         (void)str_copy(r->old_data, sizeof(r->old_data), value);
+    else if (slice_eq(key, "replaced"))
+        (void)str_copy(r->replaced, sizeof(r->replaced), value);
     else if (slice_eq(key, "error"))
         (void)str_copy(r->error, sizeof(r->error), value);
     else if (slice_eq(key, "warning") && r->n_warnings < NODE_REPORT_WARNINGS_MAX)

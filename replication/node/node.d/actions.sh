@@ -34,6 +34,8 @@ action_status() {
     say data_directory "$data"
     say manager "$manager"
     say_old_data
+    find_replaced_files
+    [[ ! $REPLY ]] || say replaced "$REPLY"
     [[ $state == running || $state == stopped ]] || return 0
     read_control
     if starts_as_primary || runs_as_primary; then role=primary; fi
@@ -61,9 +63,8 @@ action_check() {
     if under_systemd && [[ $manager == pg_ctlcluster ]]; then
         say warning "the server would run outside of its systemd unit. Add to sudoers: $(id -un) ALL = NOPASSWD: /usr/bin/systemctl start postgresql@${cluster/\//-}"
     fi
-    if runs_replaced_program; then
-        say warning "the server runs a program that has been replaced since its start. Restart it with tanist roll"
-    fi
+    find_replaced_files
+    [[ ! $REPLY ]] || say warning "the server runs a program that has been replaced since its start ($REPLY). Restart it with tanist roll"
     if [[ ${given[NEW_HOST]} ]]; then
         read_primary
         need_streaming

@@ -242,7 +242,18 @@ expect_package_settled() {
         fail "$AGAIN" "dpkg is replacing $package. The server is started when it has finished"
 }
 
-runs_replaced_program() { runs && [[ $(readlink "/proc/$pid/exe") == *' (deleted)' ]]; }
+# Sets REPLY to the names of the program and the libraries that were replaced since the server has loaded them. Its shared memory counts as
+# deleted too, but is not executable.
+find_replaced_files() {
+    local line lines=() name
+    if runs; then mapfile -t lines 2>/dev/null <"/proc/$pid/maps" || true; fi
+    REPLY=
+    for line in "${lines[@]}"; do
+        [[ $line == *' (deleted)' && $line =~ ^[^\ ]+\ ..x.\ .*/([^/]+)\ \(deleted\)$ && $line != *' /memfd:'* ]] || continue
+        name=${BASH_REMATCH[1]%.dpkg-new}
+        [[ ", $REPLY, " == *", $name, "* ]] || REPLY+=${REPLY:+, }$name
+    done
+}
 
 under_systemd() { [[ $cluster && -d /run/systemd/system && ! ${given[PG_CLUSTER_CONF_ROOT]-} ]]; }
 
