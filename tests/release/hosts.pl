@@ -30,6 +30,7 @@ my @loads = map { start_load($_, rate => 20) } qw(pg2 pg3);
 wait_commits(@loads);
 succeeds('pg1', "sudo tanist init @hosts --members");
 pre_vote_ok();
+is(as_root($_, 'ls /etc/needrestart/conf.d/tanist-* | wc -l'), 2, "$_ has both rules for needrestart") for @hosts;
 like(succeeds('pg2', "sudo tanist init @hosts --members"), qr/Nothing to do/, 'a second run has nothing to do');
 wait_well(@hosts);
 wait_commits(@loads);

@@ -146,7 +146,7 @@ ok(wait_commits(values %load), 'commits wait for no replica');
 is(sql('pg4', q(SELECT count(*) FROM pg_roles WHERE rolname = 'tanist'; SELECT count(*) FROM pg_replication_slots)), "0\n0", 'role and slots are gone');
 is(as_root($_, 'cat /etc/postgresql/*/main/pg_hba.conf'), $hba, "pg_hba.conf of $_ is as at the start") for @hosts;
 my $remains = <<'END';
-grep -rl tanist /etc/sudoers.d ~postgres/.ssh || true
+grep -rl tanist /etc/sudoers.d /etc/needrestart ~postgres/.ssh || true
 grep -rls 'PRIVATE KEY' /etc/etcd /etc/tanist ~tanist || true
 find /etc/tanist /var/lib/postgresql -name pgpass
 grep -sxE 'tanist|etcd' /proc/[0-9]*/comm || true

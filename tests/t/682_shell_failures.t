@@ -195,7 +195,9 @@ story 'setup: the server', 'primary', sub {
         'DATA/postgresql.auto.conf' => "synchronous_standby_names = 'ANY 1 (tanist_pg2)'\n");
     setup('sql', TEXT => 'ALTER SYSTEM SET wal_log_hints = on');
     setup('hba', @HBA);
-    setup($_, @PLACE) for qw(restart borrow key access reset slots);
+    setup($_, @PLACE) for qw(restart borrow key access);
+    unlink $host->path('etc/needrestart/conf.d/tanist-postgresql-15-main.conf') or die "unlink: $!\n";
+    setup($_, @PLACE) for qw(needrestart reset slots);
     setup('unhba', TEXT => 'host all tanist 10.0.0.12/32 md5');
     setup('revoke', @PLACE, ADDRESSES => '');
 };

@@ -57,7 +57,7 @@ static void debian(int n)
             .source = "10.0.0.1", .fate = INIT_FATE_JOINS, .texts[INIT_TEXT_NEW_RULES] = new_rule};
         snprintf(h->address, sizeof h->address, "10.0.0.%d", i + 1);
         assert_true(init_host_parse(h, h->address));
-        report(h, "installed=15 tanist=yes etcd=unused conf=packaged");
+        report(h, "installed=15 tanist=yes etcd=unused etcd_version=3.4.23 conf=packaged");
         report(h, i ? "running=yes major=15 system_id=2 data=unused" : DEFAULTS " here=yes");
     }
     report(&f.local, "service=yes");
@@ -105,12 +105,12 @@ static void look_ahead(void)
 static const char *plan(void)
 {
     static const char *const names[INIT_STEP_NR] = {
-        "password",    "role",         "hba",    "settings", "restart", "RESTART", "roll",
-        "certificate", "borrow",       "key",    "vacate",   "access",  "trust",   "found",
-        "authority",   "switchover",   "drain",  "purge",    "stop",    "reset",   "drop",
-        "halt",        "slots",        "unlist", "erase",    "revoke",  "unhba",   "list",
-        "site",        "forget",       "push",   "conf",     "start",   "reload",  "copy",
-        "etcd",        "coordination", "join",   "member",   "prevote", "PURGE"};
+        "password",    "role",         "hba",    "settings", "restart", "RESTART",     "roll",
+        "certificate", "borrow",       "key",    "vacate",   "access",  "trust",       "found",
+        "authority",   "switchover",   "drain",  "purge",    "stop",    "reset",       "drop",
+        "halt",        "slots",        "unlist", "erase",    "revoke",  "unhba",       "list",
+        "site",        "forget",       "push",   "conf",     "start",   "reload",      "copy",
+        "etcd",        "coordination", "join",   "member",   "prevote", "needrestart", "PURGE"};
     look_ahead();
     struct strbuf *b = empty_text();
     if (init_refusal(&f, b))
@@ -307,6 +307,16 @@ static void test_pre_vote(void **state)
     members_without_pre_vote(INIT_UNDO);
     assert_has(plan(), "erase123 revoke123 PURGE");
     assert_null(strstr(plan(), "prevote"));
+}
+
+static void test_needrestart(void **state)
+{
+    (void)state;
+    members(INIT_SET_UP, 3, 3);
+    report(&f.hosts[1], "lacks_needrestart_rule=yes");
+    assert_string_equal(plan(), "needrestart2");
+    f.command = INIT_UNDO;
+    assert_null(strstr(plan(), "needrestart"));
 }
 
 static void test_undo(void **state)
@@ -580,6 +590,12 @@ static void test_refusals(void **state)
         {2, "tanist=no", "tanist is not installed"},
         {2, "etcd=none", "etcd is not installed"},
         {2, "etcd=foreign", "in use already"},
+        {2, "etcd_version=3.3.25", "10.0.0.3 has etcd 3.3.25. Install version 3.4 or later"},
+        {2, "etcd_version=2.9.0", "Install version 3.4"},
+        {2, "etcd_version=3", "Install version 3.4"},
+        {2, "etcd_version=", "has etcd of an unknown version"},
+        {2, "etcd_version=3.10.0", "member23"},
+        {2, "etcd_version=4.0.0", "member23"},
         {2, "conf=other", "not written by init"},
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
@@ -638,6 +654,7 @@ int main(void)
         cmocka_unit_test(test_other_libraries),
         cmocka_unit_test(test_remove),
         cmocka_unit_test(test_pre_vote),
+        cmocka_unit_test(test_needrestart),
         cmocka_unit_test(test_undo),
         cmocka_unit_test(test_new_site),
         cmocka_unit_test(test_site_before_members),

@@ -51,8 +51,10 @@ struct init_machine {
     bool etcd_data;
     /* It runs with the unit of version 0.5.0 or earlier. */
     bool etcd_lacks_pre_vote;
-    /* etcd: none, unused, ours or foreign. */
-    char etcd[INIT_NAME_MAX];
+    /* needrestart may restart a server or an etcd that init has taken over, as before it had rules for that. */
+    bool lacks_needrestart_rule;
+    /* etcd: none, unused, ours or foreign; and the version of the installed program. */
+    char etcd[INIT_NAME_MAX], etcd_version[INIT_NAME_MAX];
     /* tanist.conf: none, packaged, member or other. */
     char conf[INIT_NAME_MAX];
     /* The actions of hooks/setup that have nothing left to do, separated by spaces. */

@@ -81,6 +81,11 @@ bool init_needs_vacating(const struct init_facts *f, const struct init_host *h)
     return init_needs_copy(f, h) && !prepared;
 }
 
+bool init_needs_needrestart_rule(const struct init_facts *f, const struct init_host *h)
+{
+    return h->machine.lacks_needrestart_rule && !init_facts_departs(f, h);
+}
+
 /* ---- The tanists ---- */
 
 bool init_needs_certificate(const struct init_facts *f, const struct init_host *h)

@@ -17,6 +17,7 @@ bool init_needs_roll(const struct init_facts *f, const struct init_host *h);
 bool init_needs_ssh(const struct init_facts *f, const struct init_host *h);
 bool init_needs_copy(const struct init_facts *f, const struct init_host *h);
 bool init_needs_vacating(const struct init_facts *f, const struct init_host *h);
+bool init_needs_needrestart_rule(const struct init_facts *f, const struct init_host *h);
 
 /* ---- The tanists ---- */
 

@@ -100,6 +100,8 @@ static const struct step_rule {
         "start a tanist with this configuration, password and keys"},
     [INIT_STEP_PRE_VOTE] = {1 << INIT_SET_UP, REACHED_HOSTS, init_needs_pre_vote, "prevote",
         "restart etcd with pre-vote, one member at a time"},
+    [INIT_STEP_NEEDRESTART] = {GROW, REACHED_HOSTS, init_needs_needrestart_rule, "needrestart",
+        "keep needrestart from restarting PostgreSQL and etcd"},
     [INIT_STEP_PURGE_HERE] = {LEAVE | UNDO, HERE, init_needs_purge_here, "purge",
         "remove tanist's password and keys"},
 };

@@ -59,6 +59,7 @@ enum init_step_kind {
     INIT_STEP_JOIN,
     INIT_STEP_MEMBER,
     INIT_STEP_PRE_VOTE,
+    INIT_STEP_NEEDRESTART,
     INIT_STEP_PURGE_HERE,
     INIT_STEP_NR
 };

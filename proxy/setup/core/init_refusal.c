@@ -1,6 +1,7 @@
 #include "init_refusal.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "replication/base/bug.h"
@@ -8,6 +9,8 @@
 #include "init_sites.h"
 
 enum { MAJOR_MIN = 13, MEMBERS_MIN = 3, MEMBERS_MAX = 9 };
+/* Older versions of etcd lack learners, and have their HTTP interface at another path. */
+enum { ETCD_MAJOR_MIN = 3, ETCD_MINOR_MIN = 4 };
 
 /* Each check appends at most one reason. All but check_first_host() and check_reached() rely on a
  * primary, unless the command needs none. */
@@ -200,6 +203,16 @@ static void check_member(const struct init_facts *f, const struct init_host *h, 
                     h->host);
 }
 
+/* Returns false also for a text that does not begin with MAJOR.MINOR. */
+static bool is_recent_etcd(const char *version)
+{
+    char *end = NULL;
+    const unsigned long major = strtoul(version, &end, 10);
+    return *end == '.' &&
+           (major > ETCD_MAJOR_MIN ||
+            (major == ETCD_MAJOR_MIN && strtoul(end + 1, NULL, 10) >= ETCD_MINOR_MIN));
+}
+
 static void check_etcd(const struct init_facts *f, const struct init_host *h, struct strbuf *why)
 {
     const struct init_machine *m = &h->machine;
@@ -218,6 +231,10 @@ static void check_etcd(const struct init_facts *f, const struct init_host *h, st
                     "etcd on %s is in use already. Name another host, or name that etcd in "
                     "[coordination] of %s (doc/members.md)",
                     h->host, f->path);
+    } else if (!is_recent_etcd(m->etcd_version)) {
+        strbuf_addf(why, "%s has etcd %s. Install version %d.%d or later there", h->host,
+                    *m->etcd_version ? m->etcd_version : "of an unknown version", ETCD_MAJOR_MIN,
+                    ETCD_MINOR_MIN);
     }
 }
 

@@ -79,6 +79,7 @@ runs_without_pre_vote() {
 look_at_etcd() {
     judge_etcd
     say etcd "$etcd"
+    [[ $etcd == none || ! $(etcd --version 2>/dev/null) =~ ^etcd\ Version:\ ([[:alnum:].+-]+) ]] || say etcd_version "${BASH_REMATCH[1]}"
     [[ $etcd == ours ]] || return 0
     [[ ! -d $ETCD_DATA/member/wal ]] || say etcd_data yes
     if runs_without_pre_vote; then say etcd_lacks_pre_vote yes; fi
@@ -107,6 +108,7 @@ start_etcd() {
         store_authority
         put_file "$ETCD_KEYS/ca.crt" root 644 "${given[ETCD_CA]}"
         put_file "$ETCD_KEYS/member.pem" etcd 600 "${given[ETCD_CERTIFICATE]}"$'\n'"${given[ETCD_KEY]}"
+        add_needrestart_rule etcd
         text=$(etcd_unit)
         put_file "$ETCD_UNIT" root 644 "$text"
         ;;

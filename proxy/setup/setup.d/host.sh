@@ -1,4 +1,4 @@
-# The work for a host's server that needs root: its unit and sudoers.
+# The work for a host's server that needs root: its unit, sudoers and needrestart.
 # shellcheck shell=bash
 
 look_at_host() {
@@ -20,14 +20,17 @@ look_at_host() {
     look_at_tanist
     look_at_member
     look_at_etcd
+    look_at_needrestart
 }
 
-# Sets `unit` if postgres needs a rule to start it. The cluster's name comes from a folder of postgres, so it is checked.
-lacks_sudo_rule() {
-    has_systemd && has_program sudo && [[ ! ${given[PG_CLUSTER_CONF_ROOT]} ]] || return 1
+# Sets `unit` if systemd has one for the cluster. The cluster's name comes from a folder of postgres, so it is checked.
+find_cluster_unit() {
     unit=postgresql@${fact[major]-}-${fact[cluster]-}
-    [[ $unit =~ ^postgresql@[0-9]+-[[:alnum:]._-]+$ ]] && ! (sudo -n -l -U postgres systemctl start "$unit" >/dev/null 2>&1)
+    has_systemd && [[ ! ${given[PG_CLUSTER_CONF_ROOT]} && $unit =~ ^postgresql@[0-9]+-[[:alnum:]._-]+$ ]]
 }
+
+# Sets `unit` if postgres needs a rule to start it.
+lacks_sudo_rule() { find_cluster_unit && has_program sudo && ! (sudo -n -l -U postgres systemctl start "$unit" >/dev/null 2>&1); }
 
 add_sudo_rule() {
     local file=/etc/sudoers.d/tanist-${unit//[^[:alnum:]]/-} rule="postgres ALL = (root) NOPASSWD: /usr/bin/systemctl start $unit"
@@ -44,6 +47,7 @@ grant_access() {
     ((${#keys[@]} > 0)) || fail "$REFUSED" "${given[HOST]} has no ssh server. Install openssh-server there"
     collect as_postgres look_at_server
     if lacks_sudo_rule; then add_sudo_rule; fi
+    if find_cluster_unit; then add_needrestart_rule "$unit"; fi
     as_postgres admit_tanist
     if has_systemd && ((EUID == 0)); then systemctl daemon-reload; fi
     awk '{print "host key:", $1, $2}' "${keys[@]}"

@@ -77,6 +77,7 @@ revoke_access() {
     collect as_postgres look_at_server
     unit=postgresql@${fact[major]-}-${fact[cluster]-}
     ((EUID != 0)) || rm -f "/etc/sudoers.d/tanist-${unit//[^[:alnum:]]/-}"
+    remove_needrestart_rule "$unit"
     as_postgres revoke_key
 }
 
@@ -88,6 +89,7 @@ erase_etcd() {
     expect_own_etcd
     systemctl stop etcd.service
     rm -rf "$ETCD_DATA" "$ETCD_KEYS"
+    remove_needrestart_rule etcd
     rm "$ETCD_UNIT"
     systemctl daemon-reload
 }

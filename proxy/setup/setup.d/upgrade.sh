@@ -283,15 +283,17 @@ upgrade_forget() {
     [[ $(words_of keep) ]] || rm -r "$state"
 }
 
-# upgrade_host STEP: runs as root, for the sudo rule.
+# upgrade_host STEP: runs as root, for the rules of sudo and needrestart.
 upgrade_host() {
     local unit
     if [[ $1 =~ ^(start_.*|empty|clean)$ ]]; then
         collect as_postgres upgrade_look
         fact[major]=$(words_of version)
         if lacks_sudo_rule; then add_sudo_rule; fi
+        if find_cluster_unit; then add_needrestart_rule "$unit"; fi
         unit=postgresql@${fact[old_major]-}-${fact[cluster]}
         [[ $1 != clean || $EUID != 0 ]] || rm -f "/etc/sudoers.d/tanist-${unit//[^[:alnum:]]/-}"
+        [[ $1 != clean ]] || remove_needrestart_rule "$unit"
     fi
     as_postgres "upgrade_$1"
 }
