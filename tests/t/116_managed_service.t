@@ -3,50 +3,15 @@ use strict;
 use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/../lib";
-use TanistCluster;
-use Tanist;
-use Hosts;
-use Relay;
-use TestEnv qw($top eventually_ok);
-use File::Copy qw(copy);
+use ManagedService;
+use TestEnv qw(eventually_ok);
 use JSON::PP qw(decode_json);
-use PostgreSQL::Test::Utils qw(slurp_file append_to_file system_or_bail);
 use Test::More;
 
-my $page = slurp_file("$top/doc/managed.md");
-my ($sql) = $page =~ /^```sql\n(.*?)^```$/ms;
-my ($ini) = $page =~ /^```ini\n(.*?)^```$/ms;
-
-# One self-signed certificate stands for the provider's CA, its servers and tanist.
-my $etc = PostgreSQL::Test::Utils::tempdir_short();
-system_or_bail(qw(openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 90 -subj /CN=test),
-    '-addext', 'subjectAltName=DNS:db-rw.example.com,DNS:db-ro.example.com', '-keyout', "$etc/server.key", '-out', "$etc/server.crt");
-copy("$etc/server.crt", "$etc/provider.crt") or die "copy: $!\n";
-append_to_file("$etc/pgpass", "*:*:*:tanist:secret\n");
-chmod 0600, "$etc/server.key", "$etc/pgpass";
-
-my $c = TanistCluster->new(replicas => 1, conf => "ssl = on\nssl_cert_file = '$etc/server.crt'\nssl_key_file = '$etc/server.key'");
-$c->sql('pg1', 'DROP ROLE tanist; CREATE ROLE admin LOGIN CREATEROLE CREATEDB; GRANT pg_monitor TO admin WITH ADMIN OPTION');
-$c->sql('pg1', "SET ROLE admin; $sql");
-$c->wait_catchup;
-
-my $port  = PostgreSQL::Test::Cluster::get_free_port();
-my $hosts = Hosts->new;
-my @relays;
-for ([qw(pg1 db-rw.example.com 127.0.0.2)], [qw(pg2 db-ro.example.com 127.0.0.3)]) {
-    my ($node, $name, $address) = @$_;
-    push @relays, Relay->new(listen_host => $address, listen_port => $port, port => $c->node($node)->port);
-    $hosts->set($name, $address);
-}
-
-my $t = Tanist->new(env => $hosts->env, conf => '');
-$ini =~ s{/etc/tanist}{$etc}g;
-$ini =~ s/^(host = .*)/$1\nport = $port/mg;
-$ini =~ s/^(\[listen main\])/$1\naddress = 127.0.0.1\nport = ${\ $t->port}/m;
-$t->{conf} = "[tanist]\nstate_dir = ${\ $t->dir}\nlog_format = logfmt\nstop_timeout = 0\n$ini";
-$t->write_conf;
+my $service = ManagedService->new(replicas => 1);
+my $t       = $service->tanist;
 {
-    local %ENV = (%ENV, %{ $hosts->env });
+    local %ENV = (%ENV, %{ $service->env });
     my ($rc, $out, $err) = $t->cli('check', '--live');
     is($rc, 0, 'check --live passes') or diag($out, $err);
     unlike($out . $err, qr/lacks|pg_authid|grant/i, 'and asks for no right');

@@ -171,6 +171,15 @@ void init_files_failover(const struct init_facts *f, struct strbuf *b)
     add_setting(b, "node_command", text);
 }
 
+static void add_follow_section(const struct init_facts *f, const char *manager, struct strbuf *b)
+{
+    strbuf_addf(b, "\n# Failovers are left to %s.\n[failover]\nmode = follow\n", manager);
+    if (!f->hosts[0].server.superuser)
+        strbuf_adds(
+            b, "# Writes wait so long for a primary. A service's failover can take two minutes.\n"
+               "client_hold = 3min\n");
+}
+
 void init_files_conf(const struct init_facts *f, struct strbuf *b)
 {
     const char *manager = init_facts_manager(f);
@@ -181,7 +190,7 @@ void init_files_conf(const struct init_facts *f, struct strbuf *b)
     for (int i = 0; i < f->n_servers; i++)
         init_files_node(f, &f->hosts[i], b);
     if (manager)
-        strbuf_addf(b, "\n# Failovers are left to %s.\n[failover]\nmode = follow\n", manager);
+        add_follow_section(f, manager, b);
     else if (f->n_servers > 1)
         init_files_failover(f, b);
 }
