@@ -97,8 +97,10 @@ void session_forget(struct session *ss);
 void session_note_set(struct session *ss, const struct plain_set *set);
 /* Returns true if the values of the settings in ss->sets are all that must be known after the batch. */
 bool session_only_sets(const struct session *ss);
-/* Runs the batch, which is this SET of a placeholder, without a server. Returns false, with nothing
- * changed, if there is no room. */
+/* Returns true if the SET resets a setting that has its default, and that every role may set. */
+bool session_resets_nothing(const struct session *ss, const struct plain_set *set);
+/* Runs the batch, which is such a reset or this SET of a placeholder, without a server. Returns
+ * false, with nothing changed, if there is no room. */
 bool session_run_set(struct session *ss, const struct plain_set *set) MUST_CHECK;
 
 /* -- login and settings ------------------------------------------------------------------------------------------------ */

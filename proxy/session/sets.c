@@ -8,13 +8,25 @@
 #include "proxy/pool/pool.h"
 #include "session_private.h"
 
+enum { FACTS_OF_RESET = FACT_ALL_SETTINGS | FACT_RESETS };
+
+static bool may_have(const struct params *p, struct slice name)
+{
+    char text[LEX_NAME_MAX + 1];
+    return !slice_copy(text, sizeof(text), name) || params_get(p, text);
+}
+
 void session_note_set(struct session *ss, const struct plain_set *set)
 {
+    const bool custom = memchr(set->name.p, '.', set->name.n) != NULL;
+    /* A custom setting is tracked by its value alone, so its reset is a SET like others. */
+    const bool resets = set->resets && (!custom || may_have(&ss->base->p, set->name));
     const struct classification one = {.touches = set->local ? TOUCH_LOCAL : TOUCH_SETTINGS,
+                                       .facts = resets ? FACTS_OF_RESET : 0U,
                                        .settings = {set->name},
                                        .n_settings = 1};
     /* Only a custom setting leaves a trace of its local value. */
-    if (!set->local || memchr(set->name.p, '.', set->name.n))
+    if (!set->local || custom)
         session_note_statement(ss, &one, true);
     if (set->local || ss->tx != TX_IDLE)
         return;
@@ -25,6 +37,7 @@ void session_note_set(struct session *ss, const struct plain_set *set)
         return;
     }
     ss->sets->may_learn = ss->sets->n++ == 0 && set->value.p;
+    ss->sets->n_resets += resets && !custom;
     ss->sets->form = set->form;
     look_name_add(&ss->sets->names, set->name);
 }
@@ -36,22 +49,37 @@ bool session_spells_anew(const struct session *ss)
 
 bool session_only_sets(const struct session *ss)
 {
-    return ss->sets && !ss->sets->names.full && ss->tx == TX_IDLE &&
-           ss->touches == TOUCH_SETTINGS && !ss->releases && !ss->refill &&
-           !(ss->facts & ~(unsigned)FACT_ALL_SETTINGS) && !session_is_bound(ss) &&
+    if (!ss->sets || ss->sets->names.full)
+        return false;
+    const bool only_resets = ss->sets->n_resets == ss->sets->n;
+    const unsigned harmless = only_resets ? FACTS_OF_RESET : FACT_ALL_SETTINGS;
+    return ss->tx == TX_IDLE && ss->touches == TOUCH_SETTINGS && !ss->releases &&
+           (only_resets || !ss->refill) && !(ss->facts & ~harmless) && !session_is_bound(ss) &&
            ss->subs.count == 0 && !session_spells_anew(ss);
 }
 
-bool session_run_set(struct session *ss, const struct plain_set *set)
+bool session_resets_nothing(const struct session *ss, const struct plain_set *set)
+{
+    return set->resets && !memchr(set->name.p, '.', set->name.n) &&
+           look_name_kind(set->name) == LOOK_NAME_PLAIN && !may_have(&ss->params->p, set->name);
+}
+
+static bool change_placeholder(struct session *ss, const struct plain_set *set)
 {
     char name[LEX_NAME_MAX + 1], value[PARAMS_BYTES_MAX / 4];
     struct params p;
     struct err e;
-    BUG_ON(ss->server || !set->value.p || set->local);
     params_copy(&p, &ss->params->p);
-    if (!slice_copy(name, sizeof(name), set->name) ||
-        !slice_copy(value, sizeof(value), set->value) || params_set(&p, name, value, &e) < 0 ||
-        !session_set_params(ss, &p))
+    return slice_copy(name, sizeof(name), set->name) &&
+           slice_copy(value, sizeof(value), set->value) && params_set(&p, name, value, &e) == 0 &&
+           session_set_params(ss, &p);
+}
+
+bool session_run_set(struct session *ss, const struct plain_set *set)
+{
+    BUG_ON(ss->server || set->local);
+    BUG_ON(!set->value.p && !session_resets_nothing(ss, set));
+    if (set->value.p && !change_placeholder(ss, set))
         return false;
     session_noticed_nothing(ss);
     return true;

@@ -245,6 +245,27 @@ static void on_early_read(struct server *s, const struct err *refused)
     on_state_read(s, NULL);
 }
 
+/* A reset that has succeeded leaves no value to ask for. adopt() restores a start-up parameter. */
+static void adopt_resets(struct session *ss)
+{
+    struct server *s = ss->server;
+    const struct batch *b = ss->batch;
+    BUG_ON(s->look != NULL);
+    ss->sets->query = EARLY_UNSENT;
+    if (b->error == BATCH_FINE && b->completed == b->n_sets)
+        s->look = malloc(sizeof(*s->look));
+    if (!s->look) {
+        query_state(ss);
+        return;
+    }
+    look_begin(s->look, &(struct look_ask){.base = &ss->base->p}, params_said(s->params));
+    uint16_t at = 0;
+    for (const char *name; look_name_next(&ss->sets->names, &at, &name);)
+        params_remove(&s->look->settings, name);
+    s->look->found = ss->pinned;
+    on_state_read(s, NULL);
+}
+
 void session_query_early(struct session *ss)
 {
     static const struct internal early = {.answer = {.row = on_early_row, .ended = on_early_ended}};
@@ -254,6 +275,10 @@ void session_query_early(struct session *ss)
     BUG_ON(!batch_only_sets(ss->batch) || s->look);
     if (!session_only_sets(ss))
         return;
+    if (ss->sets->n_resets > 0) {
+        ss->sets->query = EARLY_NEEDLESS;
+        return;
+    }
     const struct look_ask ask = {.names = &ss->sets->names, .base = &ss->base->p};
     strbuf_init(&b, sql, sizeof(sql));
     if (add_state_sql(ss, &ask, batch_sets_anywhere(ss->batch), &b) && ss->sets->may_learn)
@@ -279,6 +304,8 @@ void session_query_state(struct session *ss)
     ss->reads_state = true;
     if (ss->sets->query == EARLY_SENT)
         answer_await(ss->server, &awaited);
+    else if (ss->sets->query == EARLY_NEEDLESS)
+        adopt_resets(ss);
     else
         on_early_read(ss->server, NULL);
 }

@@ -114,6 +114,58 @@ subtest 'answers and values are those of a direct connection' => sub {
     }
 };
 
+subtest 'a reset of one setting' => sub {
+    $c->sql('pg1', <<'SQL', 'app');
+CREATE ROLE tuned LOGIN PASSWORD 'tuned-secret';
+GRANT ALL ON t TO tuned;
+ALTER ROLE tuned SET log_statement = 'all';
+ALTER ROLE tuned SET default_transaction_isolation = 'repeatable read';
+ALTER ROLE tuned SET app.region = 'north';
+ALTER ROLE tuned IN DATABASE app SET datestyle = german;
+SQL
+    $c->wait_catchup;
+    my @names = qw(default_transaction_isolation datestyle timezone work_mem enable_sort search_path);
+    my @all   = (@names, qw(app.region app.tenant));
+    my $shown = join q( || '|' || ), map { "current_setting('$_')" } @all;
+    my $setup = q(SET default_transaction_isolation = 'read committed'; SET datestyle = sql; SET TIME ZONE 'Asia/Tokyo'; SET work_mem = 77;)
+        . q(SET enable_sort = off; SET search_path = public; SET app.region = 'south'; SET app.tenant = 9);
+    my @unsearched = ((map { ("SET $_ TO DEFAULT", bound("RESET $_")) } @names), 'SET TIME ZONE LOCAL', 'RESET work_mem; RESET "DateStyle"', 'RESET app.region');
+    my @searched = ('RESET app.tenant', 'RESET work_mem; SET work_mem = 88', 'SET work_mem = 88; RESET work_mem', 'RESET work_mem; RESET log_statement',
+        'RESET work_mem; RESET nothing', 'RESET jit jit', 'SET jit DEFAULT', 'RESET log_statement',
+        'BEGIN; RESET work_mem; ROLLBACK', \(Wire::parse('', 'RESET work_mem') . Wire::bind('', '')),
+        \(${ bound('RESET work_mem') } . ${ bound('SELECT 1 / 0') }), \(${ bound('RESET work_mem') } . Wire::flush() . ${ bound('SET enable_sort = on') }));
+
+    for my $options ('', '-c work_mem=99 -c timezone=Europe/Oslo -c app.tenant=5', '-c sort_mem=99') {
+        my %login = (user => 'tuned', database => 'app', password => 'tuned-secret', parameters => { options => $options });
+        my ($w, $direct) = map { Wire->connect(%login, port => $_) } $t->port, $c->node('pg1')->port;
+        my $other = Wire->connect(%login, port => $t->port, parameters => {});
+        # The session writes on the connection that has run the reset, and again after another session has used that.
+        my $state = sub {
+            my ($s) = @_;
+            my $write = "UPDATE t SET id = 1 RETURNING $shown";
+            return [ @{ $s->{parameters} }{qw(DateStyle TimeZone)}, $s->value($write), $other->value('UPDATE t SET id = 1 RETURNING current_setting($$work_mem$$)'),
+                $s->value($write), $s->value("SELECT $shown") ];
+        };
+        my $searches = 0;
+        for my $request (@unsearched, @searched) {
+            $_->value($setup) for $w, $direct;
+            my $before = state_queries($c);
+            my @seen   = map { [ answer($_, $request), answer($_, $request) ] } $w, $direct;
+            $searches += state_queries($c) - $before if grep { $_ eq $request } @unsearched;
+            is_deeply([ $seen[0], $state->($w) ], [ $seen[1], $state->($direct) ], (ref $request ? $$request =~ s/[^ -~]+/ /gr : $request) . ", options '$options'");
+        }
+        is($searches, 0, 'needs no search');
+        $_->terminate for $w, $direct, $other;
+    }
+
+    my $w = $t->wire;
+    $w->value($_) for 'SET work_mem = 77', 'SET work_mem TO DEFAULT';
+    is(on_primary(sub { $w->value('SET search_path TO DEFAULT') }), 0, 'one that changes nothing needs no server');
+    $c->sql('pg1', $_) for 'ALTER SYSTEM SET work_mem = 555', 'SELECT pg_reload_conf()';
+    eventually_ok(sub { $w->value(q(UPDATE t SET id = 1 RETURNING current_setting('work_mem'))) eq '555kB' }, 'the setting follows a reload');
+    $c->sql('pg1', $_) for 'ALTER SYSTEM RESET work_mem', 'SELECT pg_reload_conf()';
+};
+
 subtest 'a module checks its settings every time' => sub {
     my $w = $t->wire;
     $w->value(q(SET plpgsql.extra_errors = 'none')) for 1, 2;

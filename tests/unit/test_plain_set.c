@@ -37,17 +37,53 @@ static void test_names_and_values(void **state)
     }
 }
 
+static void test_resets(void **state)
+{
+    static const struct {
+        const char *sql, *name;
+        bool resets;
+    } rows[] = {
+        {"SET a.b = DEFAULT", "a.b", true},
+        {"SET SESSION jit TO default;", "jit", true},
+        {"RESET \"jit\"", "jit", true},
+        {"RESET TIME ZONE", "timezone", true},
+        {"SET TIME ZONE LOCAL", "timezone", true},
+        {"SET search_path = \"default\"", "search_path", false},
+        {"SET search_path = 'default', b", "search_path", false},
+        {"SET timezone = local", "timezone", false},
+    };
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct plain_sets found;
+        assert_true(plain_sets_read(slice_of(rows[i].sql), false, NULL, &found));
+        assert_true(found.n == 1 && slice_eq(found.sets[0].name, rows[i].name));
+        assert_int_equal(found.sets[0].resets, rows[i].resets);
+        assert_null(found.sets[0].value.p);
+    }
+}
+
 static void test_others(void **state)
 {
     static const char *const texts[] = {
         ";",
-        "SET a.b = DEFAULT",
+        "SET LOCAL a.b = DEFAULT",
+        "SET ROLE TO DEFAULT",
+        "RESET",
+        "RESET ALL",
+        "RESET jit x",
+        "RESET NAMES",
+        "SET NAMES",
+        "SET jit DEFAULT",
+        "SET jit TO DEFAULT, x",
+        "RESET ROLE",
+        "RESET \"Role\"",
+        "RESET SESSION AUTHORIZATION",
+        "RESET TRANSACTION ISOLATION LEVEL",
+        "RESET tanist.route",
         "SET a.b FROM CURRENT",
         "SET a . b = 1",
         "SET a.b = 1 /*",
         "SET a.b = 1; SELECT 1",
-        "SET NAMES",
-        "SET TIME ZONE LOCAL",
         "SET TRANSACTION READ ONLY",
         "SET SESSION AUTHORIZATION r",
         "SET seed = 0",
@@ -82,6 +118,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_names_and_values),
+        cmocka_unit_test(test_resets),
         cmocka_unit_test(test_others),
         cmocka_unit_test(test_too_many),
     };

@@ -40,12 +40,16 @@ static const struct classification *note_sets(struct client *c, const struct pla
 {
     struct batch *b = c->batch;
     bool lasting = c->session.tx == TX_IDLE && !(b->each & CLASS_TX), custom = true;
+    /* A rollback may undo the reset of a transaction, and only pg_settings shows that. */
+    for (unsigned i = 0; i < found->n && !lasting; i++)
+        if (found->sets[i].resets)
+            return k;
     for (unsigned i = 0; i < found->n; i++) {
         const struct plain_set *set = &found->sets[i];
         session_note_set(&c->session, set);
         lasting = lasting && !set->local;
         custom = custom && look_name_is_custom(set->name);
-        b->sets_on_primary |= !plain_set_suits_replica(set->name);
+        b->sets_on_primary |= set->resets || !plain_set_suits_replica(set->name);
     }
     *copy = *k;
     copy->touches = copy->n_settings = 0;
@@ -174,10 +178,19 @@ static void send_set_answer(struct client *c, const struct lone_command *command
     }
     if (has_row)
         encode_data_row(&w, &set->value, 1);
-    encode_command_complete(&w, has_row ? "SELECT 1" : "SET");
+    encode_command_complete(&w, has_row                        ? "SELECT 1"
+                                : set->form == PLAIN_SET_RESET ? "RESET"
+                                                               : "SET");
     encode_ready(&w, TX_IDLE);
     BUG_ON(w.bad);
     stream_send(&c->st, out, w.n);
+}
+
+static bool needs_no_server(const struct client *c, const struct plain_set *set)
+{
+    return session_resets_nothing(&c->session, set) ||
+           (set->value.p && set->value.n <= LONE_BYTES_MAX &&
+            placeholders_have(c->group, set->name, set->form));
 }
 
 bool sets_answer(struct client *c, size_t end)
@@ -189,8 +202,7 @@ bool sets_answer(struct client *c, size_t end)
         return false;
     const bool simple = c->input.view[0] == MSG_F_QUERY;
     if (!(simple ? read_simple_set(c, end, &found) : read_bound_set(c, end, &command, &found)) ||
-        found.n != 1 || !set->value.p || set->value.n > LONE_BYTES_MAX ||
-        !placeholders_have(c->group, set->name, set->form) || !session_run_set(&c->session, set))
+        found.n != 1 || !needs_no_server(c, set) || !session_run_set(&c->session, set))
         return false;
 
     if (command.name.n == 0)

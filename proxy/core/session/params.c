@@ -129,8 +129,17 @@ void params_remove(struct params *p, const char *name)
         }
 }
 
+/* PostgreSQL still takes two old names: map_old_guc_names. */
+static const char *present_name(const char *name)
+{
+    return name_cmp(name, "sort_mem") == 0     ? "work_mem"
+           : name_cmp(name, "vacuum_mem") == 0 ? "maintenance_work_mem"
+                                               : name;
+}
+
 int params_set(struct params *p, const char *name, const char *value, struct err *e)
 {
+    name = present_name(name);
     const size_t nn = strlen(name) + 1, nv = strlen(value) + 1;
     uint32_t at = 0, prev = 0;
     const char *n, *v;

@@ -80,18 +80,31 @@ static struct slice constant_value(const struct set_value *v)
     return v->verbatim ? if_printable(text) : unknown;
 }
 
-static bool read_set_command(struct set_parser *p)
+/* p stands behind the name. No query shows whether the role was reset or set to NONE. */
+static bool is_plain_reset(const struct set_parser *p, const struct set_command *c,
+                           enum set_verb verb)
+{
+    if (c->local || slice_ieq(c->borrowed, "role") ||
+        (c->form == SET_FORM_KEYWORD && !slice_eq(c->borrowed, "timezone")))
+        return false;
+    return verb == SET_VERB_RESET ? lex_ends_statement(&p->at) : c->value.token.kind == LEX_IDENT;
+}
+
+static bool read_set_command(struct set_parser *p, enum set_verb verb)
 {
     struct set_command c;
-    set_parse_command(&p->lx, SET_VERB_SET, &c);
+    set_parse_command(&p->lx, verb, &c);
     p->at = lex_next(&p->lx);
-    if (c.form > SET_FORM_KEYWORD || !c.assigns || c.resets || lex_ends_statement(&p->at))
+    if (c.form > SET_FORM_KEYWORD ||
+        !(c.resets ? is_plain_reset(p, &c, verb) : c.assigns && !lex_ends_statement(&p->at)))
         return false;
     while (!lex_ends_statement(&p->at))
         p->at = lex_next(&p->lx);
-    const struct plain_set set = {.form =
-                                      c.form == SET_FORM_QUOTED ? PLAIN_SET_QUOTED : PLAIN_SET_BARE,
+    const struct plain_set set = {.form = verb == SET_VERB_RESET      ? PLAIN_SET_RESET
+                                          : c.form == SET_FORM_QUOTED ? PLAIN_SET_QUOTED
+                                                                      : PLAIN_SET_BARE,
                                   .local = c.local,
+                                  .resets = c.resets,
                                   .name = c.borrowed,
                                   .value = constant_value(&c.value)};
     return add_plain_set(p, &set);
@@ -132,7 +145,9 @@ static bool read_set_call(struct set_parser *p)
 static bool read_set_statement(struct set_parser *p)
 {
     if (lex_is_word(&p->at, "set"))
-        return read_set_command(p);
+        return read_set_command(p, SET_VERB_SET);
+    if (lex_is_word(&p->at, "reset"))
+        return read_set_command(p, SET_VERB_RESET);
     if (!skip_word(p, "select"))
         return false;
     do {

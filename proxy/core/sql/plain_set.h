@@ -1,9 +1,11 @@
-/* Plain SETs: SET of a named setting to constants, and SELECT set_config() with constants or
- * parameters. They run no code, read no table, and change only the settings that they name. Pure.
+/* Plain SETs: SET of a named setting to constants or to its default, RESET of one, and SELECT
+ * set_config() with constants or parameters. They run no code, read no table, and change only the
+ * settings that they name. Pure.
  *
  * Outside of a transaction, a SET or set_config() of search_path, TimeZone, a timeout or a
  * similar setting runs on a replica, without a wait for replay. The session-state query asks
- * only for those names, and goes in the same packet. */
+ * only for those names, and goes in the same packet. A reset that changes something runs on
+ * the primary, whose default it must report. That of a built-in setting needs no query. */
 #ifndef TANIST_CORE_PLAIN_SET_H
 #define TANIST_CORE_PLAIN_SET_H
 
@@ -19,13 +21,16 @@ enum plain_set_form {
     /* SET with an unquoted name, which is a syntax error if it has a reserved word. */
     PLAIN_SET_BARE = 1,
     PLAIN_SET_QUOTED,
-    PLAIN_SET_CALL
+    PLAIN_SET_CALL,
+    PLAIN_SET_RESET
 };
 
 /* The slices are borrowed from the text or its parameters. */
 struct plain_set {
     enum plain_set_form form;
     bool local;
+    /* The setting returns to its default, for the session. */
+    bool resets;
     struct slice name;
     /* The string that the server gets for the setting. p is NULL unless that is printable ASCII
      * which needs no decoding, and a call has no alias. */
@@ -41,7 +46,7 @@ struct plain_sets {
 
 /* Returns true, and fills *out, if the text has plain SETs and nothing else. values has its
  * parameters, which must be of string types; it is NULL for a Query. A syntax error can go unnoticed
- * in a bare name, and in a SET without `value`. */
+ * in a bare name, and in a SET with neither `value` nor `resets`. */
 bool plain_sets_read(struct slice sql, bool backslash, const struct msg_bind_rest *values,
                      struct plain_sets *out);
 

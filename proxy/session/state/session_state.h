@@ -71,12 +71,15 @@ struct session_ops {
     void (*missed)(struct session *ss, unsigned ms);
 };
 
-/* The state of a session-state query that was sent behind its batch. */
-enum early_query { EARLY_UNSENT = 0, EARLY_SENT, EARLY_ANSWERED, EARLY_FAILED };
+/* The state of a session-state query that was sent behind its batch. A batch that only resets
+ * built-in settings needs none. */
+enum early_query { EARLY_UNSENT = 0, EARLY_SENT, EARLY_ANSWERED, EARLY_FAILED, EARLY_NEEDLESS };
 
 /* The plain SETs of a batch outside of a transaction. */
 struct batch_sets {
     unsigned n;
+    /* This many of them reset a built-in setting. */
+    unsigned n_resets;
     /* The last one has this form. */
     enum plain_set_form form;
     /* The only one has a known value, and so could do without a server next time. */
