@@ -1,14 +1,18 @@
 /* Switches of tanist-test that the linker's --wrap puts in front of the product's functions:
  *
  *     TANIST_CURRENT_CATALOG      EXPLAIN ROUTE calls a catalog "not loaded" while a newer one is due
- *     TANIST_ENDLESS_REBALANCE    makes the wait for a rebalance last an hour instead of 5 ms */
+ *     TANIST_ENDLESS_REBALANCE    makes the wait for a rebalance last an hour instead of 5 ms
+ *     TANIST_UNTIMED              leaves out statements whose number depends on the machine's speed:
+ *                                 samples that nobody waits for, and gates of reads that seem slow */
 #include <stdlib.h>
 
 #include "proxy/client/route/choose_node.h"
 #include "proxy/client/state/client.h"
+#include "proxy/core/route/gate_history.h"
 #include "proxy/metadata/catalogs_private.h"
 #include "proxy/metadata/last_commits.h"
 #include "proxy/pool/pool.h"
+#include "replication/manager.h"
 
 #define WRAP(name) __typeof__(name) __real_##name, __wrap_##name
 
@@ -16,6 +20,8 @@
 WRAP(client_wait);
 WRAP(client_route_waits);
 WRAP(catalogs_peek);
+WRAP(manager_want_sample);
+WRAP(gate_history_judge);
 
 static bool is_endless(enum wait_reason reason)
 {
@@ -43,5 +49,17 @@ const struct catalog_ref *__wrap_catalogs_peek(struct proxy *p, int cluster, con
     const bool due = e->watch.changed || e->load->state != WATCH_IDLE ||
                      last_commits_map_state(ref) != MAP_CURRENT;
     return due ? NULL : ref;
+}
+
+void __wrap_manager_want_sample(struct manager *m, int cluster, enum sample_need need)
+{
+    if (need != SAMPLE_OF_USE || !getenv("TANIST_UNTIMED"))
+        __real_manager_want_sample(m, cluster, need);
+}
+
+enum loan_refusal __wrap_gate_history_judge(const struct gate_history *h,
+                                            const struct gate_baseline *b, int trips)
+{
+    return getenv("TANIST_UNTIMED") ? REFUSAL_CHEAP : __real_gate_history_judge(h, b, trips);
 }
 /* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
