@@ -46,6 +46,12 @@ The daemon\.
 *core_dumps* (on or off; default off)
 	Allow core dumps, up to the hard limit of the process\. They contain passwords and keys\.
 
+*auto_reload* (on or off; default off)
+	Reload within two seconds after a change of the configuration file, or of a file that it includes or names\. A file with an error changes nothing, and is reported once\. Certificates are renewed without this setting\.
+
+*group_readable_secrets* (on or off; default off)
+	Accept secret files that their group may read, as Kubernetes mounts them with fsGroup: token\_file, password\_file, and passfile and sslkey in monitor\. A file that the group may write, or to which others have access, is still refused\.
+
 *unix_socket_dir* (text)
 	Folder of Unix sockets for clients: one for each listener, named like PostgreSQL's after its port\. Empty: none\.
 
@@ -68,7 +74,7 @@ The daemon\.
 	How long transactions may take to end when tanist is stopped (tanist stop, SHUTDOWN, SIGTERM)\. Sessions between two transactions end at once (57P01), and new ones are refused (57P03), so that clients go on to the next host\. 0: everything ends at once, as with SIGINT\. After a restart, clients that cannot move to the new process have this time, and their open transactions 60 times as long\.
 
 *stop_delay* (duration, 0 \.\. 1h, or auto; default auto)
-	How long a stop fails the health checks of a load balancer (/readyz, HAProxy's pgsql-check) while it still accepts and serves clients\. stop\_timeout begins afterwards\. auto: 7s, or stop\_timeout if that is less, if \[coordination\] has other members and a check came within the last minute; else 0\.
+	How long a stop fails the health checks of a load balancer (/readyz, HAProxy's pgsql-check) while it still accepts and serves clients\. stop\_timeout begins afterwards\. auto: 7s, or stop\_timeout if that is less, if a check came within the last minute and there is another tanist: a member, or without etcd a peer on the primary\. Otherwise 0\.
 
 *max_db_connections* (number, 0 \.\. 100000; default 0)
 	Maximum number of server connections for each node and database, of all its users and all workers together\. Idle connections are closed for the client that has waited longest\. 0: no limit\. \[database NAME\] can override it\.
@@ -131,6 +137,9 @@ A primary and its replicas\.
 
 *monitor* (text; default dbname=postgres)
 	Connection string, without host and port, for the control connections to every node: user, dbname, passfile, sslmode and so on\. The role needs pg\_monitor; failover needs more (see the manual), or a superuser\.
+
+*password_file* (text)
+	File whose first line is the password of the role in monitor\. It takes precedence over all other passwords of that role\. A reload reads it again, and ends no connection\. If a node refuses the new password, tanist tries the previous one\. Only its owner may have access to the file, unless group\_readable\_secrets is on\.
 
 *check_interval* (duration, 10ms \.\. 1h; default 500ms)
 	Pause between two probes of a healthy node\. Errors on connections make a probe come at once\.
@@ -698,7 +707,7 @@ Status, health checks, metrics and commands by HTTP\.
 	TCP port, for example 8432\. 0: no HTTP\.
 
 *token_file* (text)
-	File whose first line is the token, 16 characters or more, that requests must send to change anything (Authorization: Bearer TOKEN)\. Only its owner may have access to it (mode 0600)\. A reload reads it again\. Empty: nothing can be changed by HTTP\.
+	File whose first line is the token, 16 characters or more, that requests must send to change anything (Authorization: Bearer TOKEN)\. Only its owner may have access to it (mode 0600), unless group\_readable\_secrets is on\. A reload reads it again\. Empty: nothing can be changed by HTTP\.
 
 *reading* (open \| token; default open)
 	Access to status, metrics and events\. open: any client that reaches the port\. token: only requests with the token\. Health checks need no token\.

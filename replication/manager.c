@@ -120,6 +120,7 @@ int manager_new(struct loop *loop, struct publish *publish, const struct repl_co
     m->clock = clock_real();
     m->publish = publish;
     m->conf = *conf;
+    repl_conf_use_secrets(conf);
     m->wake.msg.run = wake_run;
     m->wake.owner = m;
     list_init(&m->dry_runs);
@@ -263,11 +264,16 @@ static int check_reload(const struct manager *m, const struct repl_conf *conf, s
     return 0;
 }
 
-int manager_reload(struct manager *m, const struct repl_conf *conf, struct err *e)
+bool manager_fails_over(const struct manager *m)
 {
-    loop_assert_owner(m->loop);
-    if (check_reload(m, conf, e) != 0)
-        return e->code;
+    for (int i = 0; i < m->n_clusters; i++)
+        if (failover_running(&m->clusters[i]->failover))
+            return true;
+    return false;
+}
+
+static int add_clusters(struct manager *m, const struct repl_conf *conf, struct err *e)
+{
     const struct cluster_env env = env_of(m);
     for (int i = m->n_clusters; i < conf->n_clusters; i++) {
         m->clusters[i] = cluster_new(&env, conf, i, e);
@@ -277,8 +283,21 @@ int manager_reload(struct manager *m, const struct repl_conf *conf, struct err *
         m->n_clusters++;
         cluster_start(m->clusters[i]);
     }
-    if (etcd_set_configure(&m->etcds, &m->loop->uv, conf, e) != 0)
+    return 0;
+}
+
+int manager_reload(struct manager *m, const struct repl_conf *conf, struct err *e)
+{
+    loop_assert_owner(m->loop);
+    if (check_reload(m, conf, e) != 0)
         return e->code;
+    /* A new cluster logs in at once. */
+    repl_conf_use_secrets(conf);
+    if (add_clusters(m, conf, e) != 0 ||
+        etcd_set_configure(&m->etcds, &m->loop->uv, conf, e) != 0) {
+        repl_conf_use_secrets(&m->conf);
+        return e->code;
+    }
     for (int i = 0; i < m->n_clusters; i++)
         cluster_reload(m->clusters[i], conf);
     m->conf = *conf;

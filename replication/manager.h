@@ -28,6 +28,8 @@ void manager_free(struct manager *m);
 
 /* A reload: nodes and clusters may come and go, settings change. */
 int manager_reload(struct manager *m, const struct repl_conf *conf, struct err *e) MUST_CHECK;
+/* Returns true if a failover or switchover is under way, during which manager_reload refuses. */
+bool manager_fails_over(const struct manager *m);
 
 /* Any thread, cheap, coalesced: the data path saw an error of a node's connection; probe it now. It is a hint, never a
  * verdict. */

@@ -227,30 +227,57 @@ static int cli_conn_open_session(PGconn *pg, int timeout_s, struct cli_conn **ou
 }
 
 static PGconn *start_node_login(const struct repl_conf *repl, const struct node_conf *node,
-                                const char *replication)
+                                const char *replication, struct monitor_login *login)
 {
     char port_text[16];
     snprintf(port_text, sizeof port_text, "%d", (int)node->port);
     const int cluster = repl_conf_cluster_index(repl, node->cluster);
     const char *conninfo = cluster < 0 ? "" : repl->clusters[cluster].monitor;
+    repl_conf_use_secrets(repl);
+    monitor_login_init(login, conninfo, node->host, (uint16_t)node->port);
     /* A connection string as dbname is expanded; keys behind it win, and empty values are ignored. */
-    const char *const keys[] = {"dbname",           "host",        "hostaddr",        "port",
-                                "application_name", "replication", "client_encoding", NULL};
-    const char *const values[] = {conninfo,       node->host,  node->found_at, port_text,
-                                  "tanist check", replication, "UTF8",         NULL};
+    const char *const keys[] = {"dbname",
+                                "host",
+                                "hostaddr",
+                                "port",
+                                "application_name",
+                                "replication",
+                                "client_encoding",
+                                "password",
+                                "passfile",
+                                "sslkey",
+                                NULL};
+    const char *const values[] = {conninfo,
+                                  node->host,
+                                  node->found_at,
+                                  port_text,
+                                  "tanist check",
+                                  replication,
+                                  "UTF8",
+                                  login->password,
+                                  login->passfile.path,
+                                  login->sslkey.path,
+                                  NULL};
     return PQconnectStartParams(keys, values, 1);
 }
 
 int cli_conn_open_node(const struct repl_conf *repl, const struct node_conf *node, int timeout_s,
                        struct cli_conn **out, struct err *e)
 {
-    return cli_conn_open_session(start_node_login(repl, node, NULL), timeout_s, out, e);
+    struct monitor_login login;
+    const int rc =
+        cli_conn_open_session(start_node_login(repl, node, NULL, &login), timeout_s, out, e);
+    monitor_login_fini(&login);
+    return rc;
 }
 
 int cli_conn_open_walsender(const struct repl_conf *repl, const struct node_conf *node,
                             int timeout_s, struct cli_conn **out, struct err *e)
 {
-    return cli_conn_open(start_node_login(repl, node, "true"), timeout_s, out, e);
+    struct monitor_login login;
+    const int rc = cli_conn_open(start_node_login(repl, node, "true", &login), timeout_s, out, e);
+    monitor_login_fini(&login);
+    return rc;
 }
 
 /* libpq's message about a malformed string quotes it, password included. */

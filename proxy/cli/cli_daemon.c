@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "replication/base/embed_sql.h"
+#include "replication/base/file_stamps.h"
 #include "replication/base/log.h"
 #include "replication/base/networks.h"
 #include "replication/base/str.h"
@@ -147,7 +148,7 @@ static int meet_daemon(const struct cli *cli, const struct config *c, struct pro
     return rc;
 }
 
-int cli_serve(const struct cli *cli)
+static int serve(const struct cli *cli)
 {
     const char *conninfo = cli->n_args ? cli->args[0] : NULL;
     /* The configuration already holds secrets. */
@@ -179,6 +180,18 @@ int cli_serve(const struct cli *cli)
     takeover_free(h.takeover);
     free(h.sockets);
     config_unref(c);
+    return rc;
+}
+
+int cli_serve(const struct cli *cli)
+{
+    struct file_stamps read = {0}, checked = {0};
+    struct cli stamping = *cli;
+    stamping.src.read = &read;
+    stamping.src.checked = &checked;
+    const int rc = serve(&stamping);
+    file_stamps_clear(&read);
+    file_stamps_clear(&checked);
     return rc;
 }
 

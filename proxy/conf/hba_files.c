@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "replication/base/file_stamps.h"
 #include "proxy_conf.h"
 
 static const char section[] = "auth", rules_setting[] = "auth_hba_file",
@@ -35,7 +36,7 @@ static int read_exactly(int fd, size_t size, const char *path, struct hba_bytes 
 
 static int read_rules_file(void *arg, const char *path, struct hba_bytes *out, struct err *e)
 {
-    (void)arg;
+    file_stamps_add(arg, path);
     struct stat st;
     int rc;
     const int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
@@ -65,7 +66,7 @@ static int compare_names(const struct dirent **a, const struct dirent **b)
 
 static int list_rules_directory(void *arg, const char *path, struct hba_bytes *out, struct err *e)
 {
-    (void)arg;
+    file_stamps_add(arg, path);
     struct dirent **entries;
     size_t bytes = 1;
     const int n = scandir(path, &entries, is_included_name, compare_names);
@@ -92,7 +93,8 @@ static bool add_file(struct hba *h, enum hba_file_kind kind, const char *path,
                      struct conf_diags *diags)
 {
     struct err e = {0};
-    if (!*path || hba_add_file(h, kind, path, &hba_files_reader, &e) == 0)
+    const struct hba_reader reader = {read_rules_file, list_rules_directory, diags->src->read};
+    if (!*path || hba_add_file(h, kind, path, &reader, &e) == 0)
         return true;
     conf_diag_add(diags, false, section, kind == HBA_FILE_RULES ? rules_setting : maps_setting,
                   "%s", e.text);

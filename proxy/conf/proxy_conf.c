@@ -117,6 +117,15 @@ static const struct conf_setting tanist_rows[] = {
     {ROW(struct tanist_conf, core_dumps), .type = CONF_BOOL, .def = "off", .flags = CONF_RELOAD,
      .doc = "Allow core dumps, up to the hard limit of the process. They contain passwords and "
             "keys."},
+    {ROW(struct tanist_conf, auto_reload), .type = CONF_BOOL, .def = "off", .flags = CONF_RELOAD,
+     .doc = "Reload within two seconds after a change of the configuration file, or of a file that "
+            "it includes or names. A file with an error changes nothing, and is reported once. "
+            "Certificates are renewed without this setting."},
+    {ROW(struct tanist_conf, group_readable_secrets), .type = CONF_BOOL, .def = "off",
+     .flags = CONF_RELOAD,
+     .doc = "Accept secret files that their group may read, as Kubernetes mounts them with "
+            "fsGroup: token_file, password_file, and passfile and sslkey in monitor. A file that "
+            "the group may write, or to which others have access, is still refused."},
     {ROW(struct tanist_conf, unix_socket_dir), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc = "Folder of Unix sockets for clients: one for each listener, named like PostgreSQL's "
             "after its port. Empty: none."},
@@ -152,8 +161,9 @@ static const struct conf_setting tanist_rows[] = {
      .flags = CONF_RELOAD | CONF_AUTO, .min = 0, .max = 3600 * USEC_PER_SEC,
      .doc = "How long a stop fails the health checks of a load balancer (/readyz, HAProxy's "
             "pgsql-check) while it still accepts and serves clients. stop_timeout begins "
-            "afterwards. auto: 7s, or stop_timeout if that is less, if [coordination] has other "
-            "members and a check came within the last minute; else 0."},
+            "afterwards. auto: 7s, or stop_timeout if that is less, if a check came within the "
+            "last minute and there is another tanist: a member, or without etcd a peer on the "
+            "primary. Otherwise 0."},
     {ROW(struct tanist_conf, max_db_connections), .type = CONF_INT, .def = "0", .min = 0,
      .max = 100000, .flags = CONF_RELOAD,
      .doc = "Maximum number of server connections for each node and database, of all its users and "
@@ -597,7 +607,8 @@ static const struct conf_setting http_rows[] = {
     {ROW(struct http_conf, token_file), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc = "File whose first line is the token, 16 characters or more, that requests must send to "
             "change anything (Authorization: Bearer TOKEN). Only its owner may have access to it "
-            "(mode 0600). A reload reads it again. Empty: nothing can be changed by HTTP."},
+            "(mode 0600), unless group_readable_secrets is on. A reload reads it again. Empty: "
+            "nothing can be changed by HTTP."},
     {ROW(struct http_conf, reading), .type = CONF_ENUM, .def = "open", .values = http_readings,
      .flags = CONF_RELOAD,
      .doc = "Access to status, metrics and events. open: any client that reaches the port. token: "

@@ -69,6 +69,7 @@ struct tanist_conf { /* [tanist] */
     uint64_t max_prepared_memory;
     bool log_routes;
     bool core_dumps;
+    bool auto_reload, group_readable_secrets;
 };
 
 struct listen_conf { /* [listen NAME] */

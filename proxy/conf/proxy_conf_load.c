@@ -10,10 +10,12 @@
 #include <unistd.h>
 
 #include "replication/base/bug.h"
+#include "replication/base/file_stamps.h"
 #include "replication/base/ini.h"
 #include "replication/base/map.h"
 #include "proxy/core/sql/catalog_names.h"
 #include "replication/base/networks.h"
+#include "replication/base/secret_file.h"
 #include "replication/base/str.h"
 #include "replication/conf/repl_conf_discover.h"
 #include "auth_file.h"
@@ -89,6 +91,7 @@ static void config_fill_missing(struct config *c, struct conf_diags *diags)
     if (!*c->tanist.state_dir)
         config_default_state_dir(c->tanist.state_dir, sizeof c->tanist.state_dir);
     (void)str_copy(c->repl.state_dir, sizeof c->repl.state_dir, c->tanist.state_dir);
+    c->repl.group_readable_secrets = c->tanist.group_readable_secrets;
     (void)str_copy(c->repl.version, sizeof c->repl.version, TANIST_VERSION);
 }
 
@@ -104,6 +107,7 @@ static const char *config_section_label(char *out, size_t cap, const char *kind,
 static void config_check_file(struct conf_diags *diags, const char *section, const char *name,
                               const char *path)
 {
+    file_stamps_add(diags->src->checked, path);
     if (*path && access(path, R_OK) != 0)
         conf_diag_add(diags, false, section, name, "cannot read \"%.150s\": %s", path,
                       strerror(errno));
@@ -243,10 +247,12 @@ static void config_check_http(const struct config *c, struct conf_diags *diags)
     if (!*h->address)
         conf_diag_add(diags, false, "http", "address", "is empty; write an address, or * for all");
     config_check_file(diags, "http", "token_file", h->token_file);
-    if (*h->token_file && stat(h->token_file, &st) == 0 && (st.st_mode & (S_IRWXG | S_IRWXO)))
+    const char *advice = stat(h->token_file, &st) == 0
+                             ? secret_file_mode_advice(st.st_mode, c->tanist.group_readable_secrets)
+                             : NULL;
+    if (advice)
         conf_diag_add(diags, false, "http", "token_file",
-                      "others than its owner have access to \"%.150s\": run chmod 600",
-                      h->token_file);
+                      "others than its owner have access to \"%.150s\": %s", h->token_file, advice);
     if (h->port && h->reading == HTTP_READING_TOKEN && !*h->token_file)
         conf_diag_add(diags, false, "http", "token_file", "is needed because reading is token");
 }
@@ -356,6 +362,8 @@ static void config_free(struct config *c)
     hba_unref(c->hba);
     for (int i = 0; c->databases && i < c->n_databases; i++)
         explicit_bzero(c->databases[i].password, sizeof(c->databases[i].password));
+    for (int i = 0; i < c->repl.n_clusters; i++)
+        explicit_bzero(c->repl.clusters[i].password, sizeof(c->repl.clusters[i].password));
     free(c->databases);
     free(c->pools);
     free(c->users);
@@ -452,6 +460,18 @@ static struct config *config_new(struct conf_diags *diags)
     return NULL;
 }
 
+/* The files of rules add themselves, because they include others. */
+static void config_stamp_named_files(const struct config *c, struct file_stamps *read)
+{
+    const struct coordination_conf *etcd = &c->repl.coordination;
+    const char *const paths[] = {c->auth.auth_file, c->http.token_file, etcd->password_file,
+                                 etcd->ca_file,     etcd->cert_file,    etcd->key_file};
+    for (size_t i = 0; i < ARRAY_LEN(paths); i++)
+        file_stamps_add(read, paths[i]);
+    for (int i = 0; i < c->repl.n_clusters; i++)
+        file_stamps_add(read, c->repl.clusters[i].password_file);
+}
+
 static int config_load_all(const struct conf_source *src, const char *conninfo, bool nodes_later,
                            struct config **out, struct conf_diags *diags)
 {
@@ -462,6 +482,7 @@ static int config_load_all(const struct conf_source *src, const char *conninfo, 
     int rc = config_load_tables(c, src, conninfo && !src->file, diags);
     bool usable = config_take_nodes(c, conninfo, diags);
     config_fill_missing(c, diags);
+    config_stamp_named_files(c, src->read);
     bool none = c->repl.n_clusters == 0 && c->repl.n_nodes == 0;
     if (none && nodes_later && rc == 0 && src->file && ini_file_is_empty(src->file))
         conf_diag_add(diags, false, NULL, NULL, "%s is empty", src->file);

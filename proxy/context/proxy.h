@@ -107,6 +107,8 @@ struct proxy {
     usec_t started_at;
     usec_t reloaded_at; /* wall clock; when the configuration in force was loaded */
     bool reload_failed; /* the last one */
+    /* The stamp of the configuration's files at the last tick (daemon/reload.h). */
+    uint64_t files_seen;
 };
 
 /* Any thread. */

@@ -113,6 +113,7 @@ static void on_tick(uv_timer_t *t)
     manager_check_writes(p->manager);
     resources_measure(p);
     tls_renewal_tick(p);
+    reload_tick(p);
     test_switches_tick(p);
 }
 

@@ -11,7 +11,8 @@ struct proxy_inherited {
     char **successor; /* the command that takes over from this process (RESTART); lent */
 };
 
-/* Runs until a signal or the console stops it; the exit code of `serve`. Takes the caller's reference on c, and the inherited sockets. */
+/* Runs until a signal or the console stops it; the exit code of `serve`. Takes the caller's reference on c, and the inherited sockets.
+ * src must have the lists of the files from which c was loaded, which each reload replaces. */
 int proxy_run(struct config *c, const struct conf_source *src, const char *conninfo,
               const struct proxy_inherited *inherited);
 /* Lets clients in: behind that nothing can fail. */

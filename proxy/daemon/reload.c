@@ -4,6 +4,8 @@
 #include <string.h>
 
 #include "replication/base/bug.h"
+#include "replication/base/file_stamps.h"
+#include "replication/base/fnv.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
 #include "replication/base/table.h"
@@ -45,6 +47,8 @@ static int load(const struct proxy *p, struct config **out, struct err *e)
     struct conf_diags *diags = calloc(1, sizeof(*diags));
     if (!diags)
         return err_set(e, ERR_NOMEM, "no memory");
+    file_stamps_clear(p->src->read);
+    file_stamps_clear(p->src->checked);
     int rc = config_load(p->src, p->conninfo, out, diags);
     if (rc < 0)
         rc = refuse(diags, e);
@@ -204,6 +208,23 @@ void reload_by_signal(struct proxy *p)
         log_error("config.refused", "reload: %s", e.text);
     else
         http_move(p->http);
+}
+
+void reload_tick(struct proxy *p)
+{
+    const struct file_stamps *read = p->src->read, *checked = p->src->checked;
+    if (!p->conf->tanist.auto_reload || p->stop.phase > STOP_ANNOUNCED ||
+        successor_is_there(p->successor) || takeover_waits(p->takeover) ||
+        manager_fails_over(p->manager))
+        return;
+    /* A certificate is renewed without a reload, but the last one may have failed for want of it. */
+    const uint64_t now = fnv_add(file_stamps_now(read),
+                                 p->reload_failed ? file_stamps_now(checked) : checked->as_read);
+    /* A file that is being written may be valid and still lack a part. */
+    const bool stand_still = now == p->files_seen;
+    p->files_seen = now;
+    if (stand_still && now != fnv_add(read->as_read, checked->as_read))
+        reload_by_signal(p);
 }
 
 struct adoption {

@@ -10,5 +10,8 @@
 void reload_by_command(struct proxy *p, struct strbuf *restart, daemon_done done, void *arg);
 /* Reloads in the same way, but waits for no worker and reports only to the log. */
 void reload_by_signal(struct proxy *p);
+/* Does that if auto_reload is on, and a file has changed since the last attempt to load it, but
+ * none since the last call. It waits while a failover or a restart would refuse it. Call once a second. */
+void reload_tick(struct proxy *p);
 
 #endif

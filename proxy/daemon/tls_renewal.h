@@ -1,4 +1,4 @@
-/* Certificates, keys and CA files are read again when they change. The configuration file is not. Manager's thread. */
+/* Certificates, keys and CA files are read again when they change. Manager's thread. */
 #ifndef TANIST_PROXY_TLS_RENEWAL_H
 #define TANIST_PROXY_TLS_RENEWAL_H
 

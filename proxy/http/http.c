@@ -91,7 +91,8 @@ int http_prepare(struct http *h, const struct config *c, struct err *e)
     struct place place = {.port = c->http.port};
     (void)str_copy(place.address, sizeof(place.address), c->http.address);
     http_abort(h);
-    const int rc = token_read(c->http.token_file, &h->next.token, e);
+    const int rc =
+        token_read(c->http.token_file, c->tanist.group_readable_secrets, &h->next.token, e);
     if (rc < 0)
         return rc;
     h->next.place = place;

@@ -10,21 +10,24 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "replication/base/secret_file.h"
 #include "replication/base/str.h"
 #include "proxy/net/inherited.h"
 #include "proxy/wire/crypto.h"
 
 /* ---- The token ---------------------------------------------------------------------------------------------------- */
 
-static int token_take(const char *file, FILE *in, struct token *out, struct err *e)
+static int token_take(const char *file, bool group_readable, FILE *in, struct token *out,
+                      struct err *e)
 {
     struct stat st;
     if (fstat(fileno(in), &st) != 0)
         return err_errno(e, errno, "cannot read http.token_file %.120s", file);
-    if (st.st_mode & (S_IRWXG | S_IRWXO))
+    const char *advice = secret_file_mode_advice(st.st_mode, group_readable);
+    if (advice)
         return err_set(e, ERR_INVALID,
-                       "http.token_file %.120s: others than its owner have access: run chmod 600",
-                       file);
+                       "http.token_file %.120s: others than its owner have access: %s", file,
+                       advice);
     char line[TOKEN_MAX + 3] = "";
     if (!fgets(line, sizeof line, in))
         line[0] = '\0';
@@ -38,7 +41,7 @@ static int token_take(const char *file, FILE *in, struct token *out, struct err 
     return 0;
 }
 
-int token_read(const char *file, struct token *out, struct err *e)
+int token_read(const char *file, bool group_readable, struct token *out, struct err *e)
 {
     *out = (struct token){0};
     if (!*file)
@@ -48,7 +51,7 @@ int token_read(const char *file, struct token *out, struct err *e)
         return err_errno(e, errno, "cannot read http.token_file %.120s", file);
     /* A buffer of stdio would be freed without being wiped. */
     (void)setvbuf(in, NULL, _IONBF, 0);
-    const int rc = token_take(file, in, out, e);
+    const int rc = token_take(file, group_readable, in, out, e);
     fclose(in);
     return rc;
 }

@@ -14,7 +14,7 @@ struct token {
 };
 
 /* Of the file's first line. No file: an empty token. */
-int token_read(const char *file, struct token *out, struct err *e) MUST_CHECK;
+int token_read(const char *file, bool group_readable, struct token *out, struct err *e) MUST_CHECK;
 
 enum token_verdict { TOKEN_ABSENT = 0, TOKEN_WRONG, TOKEN_RIGHT };
 /* The value of an Authorization header, or NULL. Takes the same time wherever they differ. */

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "replication/base/bug.h"
+#include "replication/base/file_stamps.h"
 #include "replication/base/str.h"
 #include "replication/base/table.h"
 #include "replication/pg/pgconn.h"
@@ -47,7 +48,7 @@ static void take_file(struct pass *p, const char *setting, const char *path,
         (void)str_copy(c->section, sizeof(c->section), p->section);
         (void)str_copy(c->path, sizeof(c->path), path);
     }
-    const uint64_t stamp = tls_stamp_file(path);
+    const uint64_t stamp = file_stamp(path);
     /* Another authority of the file counts once this one has ended. */
     const bool outlived = kind == TLS_EXPIRY_AUTHORITIES && c->read_at < c->expiry.ends_at &&
                           c->expiry.ends_at <= p->wall;

@@ -38,8 +38,6 @@ bool tls_listen_lacks_lists(const struct listen_conf *conf);
 int tls_ctx_renew(struct tls_ctx *ctx, struct err *e) MUST_CHECK;
 /* Returns true if the files on disk are those in service. Only the thread that renews may call it. */
 bool tls_ctx_is_current(const struct tls_ctx *ctx);
-/* Returns a number that changes when the file is written, replaced or removed; 0 if it is missing. */
-uint64_t tls_stamp_file(const char *path);
 
 /* Borrows fd until tls_free. NULL when out of memory, or if ctx is NULL: a reload may turn TLS off after an SSLRequest was sent.
  * hostname is the node's host as configured:

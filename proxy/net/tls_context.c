@@ -2,9 +2,9 @@
 #include "tls_context.h"
 
 #include <stdatomic.h>
-#include <sys/stat.h>
 #include <uv.h>
 
+#include "replication/base/file_stamps.h"
 #include "replication/base/str.h"
 #include "proxy/conf/proxy_conf.h"
 #include "tls.h"
@@ -173,23 +173,12 @@ static SSL_CTX *tls_load(const struct tls_settings *set, struct err *e)
     return s;
 }
 
-/* stat() follows symbolic links, which certbot and Kubernetes swap. */
-uint64_t tls_stamp_file(const char *path)
-{
-    struct stat st;
-    if (!*path || stat(path, &st) != 0)
-        return 0;
-    const uint64_t facts[] = {st.st_dev, st.st_ino, (uint64_t)st.st_size,
-                              (uint64_t)st.st_ctim.tv_sec, (uint64_t)st.st_ctim.tv_nsec};
-    return slice_hash((struct slice){(const char *)facts, sizeof(facts)});
-}
-
 static uint64_t tls_stamp(const struct tls_settings *set)
 {
     uint64_t stamps[FILE_NR];
     for (int i = 0; i < FILE_NR; i++)
-        stamps[i] = i == FILE_CRL_DIR ? tls_revocation_stamp(set->files[i], tls_stamp_file)
-                                      : tls_stamp_file(set->files[i]);
+        stamps[i] = i == FILE_CRL_DIR ? tls_revocation_stamp(set->files[i], file_stamp)
+                                      : file_stamp(set->files[i]);
     return slice_hash((struct slice){(const char *)stamps, sizeof(stamps)});
 }
 

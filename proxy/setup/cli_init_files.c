@@ -138,7 +138,7 @@ bool cli_init_read_password(struct cli_init *in)
     if (st.st_uid != in->uid)
         return cli_init_fail("%s must belong to the daemon's user. Run chown %s on it", path,
                              in->owner);
-    if (passfile_problem(path, problem, sizeof problem))
+    if (passfile_problem(path, false, problem, sizeof problem))
         return cli_init_fail("%s", problem);
     if (!cli_init_read(path, text))
         return false;

@@ -78,6 +78,8 @@ static void set_all(struct environment *env, const struct node_command_spec *s)
     set_number(env, "SYSTEM_ID", s->system_identifier);
     set_number(env, "TIMELINE", s->timeline);
     set_text(env, "MONITOR", s->monitor);
+    if (s->password_file && *s->password_file)
+        set_text(env, "MONITOR_PASSWORD_FILE", s->password_file);
     set_text(env, "SLOT", s->slot);
     set_text(env, "REPLICATION_USER", s->replication_user);
     if (s->sources)

@@ -32,7 +32,7 @@ struct node_command_spec {
     struct node_command_place relay;
     uint64_t epoch, system_identifier;
     uint32_t timeline;
-    const char *monitor, *slot, *replication_user;
+    const char *monitor, *password_file, *slot, *replication_user;
     /* Of a check: the nodes that it may have to stream from, as HOST:PORT, one on each line. */
     const char *sources;
     /* Of the stop or restart of a primary: the answer of FX_STOP (actions.h). */

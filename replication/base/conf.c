@@ -380,7 +380,7 @@ static void load_file(struct load *l, const char *path)
     l->level = LEVEL_FILE;
     l->kind = NULL;
     l->refused = false;
-    ini_read_file(path, &sink);
+    ini_read_stamped(path, &sink, l->diags->src->read);
 }
 
 /* ---- Environment and --set ---- */

@@ -18,6 +18,8 @@
 #include "clock.h"
 #include "err.h"
 
+struct file_stamps;
+
 enum conf_type {
     CONF_BOOL = 1, /* bool */
     CONF_INT,      /* int64_t */
@@ -101,6 +103,8 @@ struct conf_source {
     /* Names that users know from other programs: says what to do instead of an unknown section (setting NULL) or setting.
      * False: it does not know the name either. NULL: nobody knows. */
     bool (*foreign)(const char *section, const char *setting, char *out, size_t cap);
+    /* A load adds the files whose content it takes, and those that it only checks. Each may be NULL. */
+    struct file_stamps *read, *checked;
 };
 
 struct conf_diags {

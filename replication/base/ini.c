@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "err.h"
+#include "file_stamps.h"
 #include "ini_private.h"
 #include "str.h"
 
@@ -61,6 +62,7 @@ static void include_dir(struct ini_source *s, const char *path)
 {
     const struct ini_where at = {s->file, s->line, s->value_column};
     char *names[INI_FILES_MAX];
+    file_stamps_add(s->read, path);
     DIR *dir = opendir(path);
     if (!dir) {
         ini_report(s, s->value_column, "cannot open folder \"%s\": %s", path, strerror(errno));
@@ -311,6 +313,7 @@ static void read_file(const struct ini_source *parent, struct ini_where at, cons
         return;
     }
     --*parent->files_left;
+    file_stamps_add(parent->read, path);
     char *whole = slurp(path, &n);
     if (!whole) {
         snprintf(text, sizeof(text), "cannot read \"%s\": %s", path, strerror(errno));
@@ -322,7 +325,8 @@ static void read_file(const struct ini_source *parent, struct ini_where at, cons
                            .p = whole,
                            .end = whole + n,
                            .depth = parent->depth + 1,
-                           .files_left = parent->files_left};
+                           .files_left = parent->files_left,
+                           .read = parent->read};
     if (s.depth > 1)
         s.sink->on_include(s.sink->arg, true);
     read_text(&s);
@@ -335,7 +339,13 @@ static void read_file(const struct ini_source *parent, struct ini_where at, cons
 
 void ini_read_file(const char *path, const struct ini_sink *sink)
 {
+    ini_read_stamped(path, sink, NULL);
+}
+
+void ini_read_stamped(const char *path, const struct ini_sink *sink, struct file_stamps *read)
+{
     int files_left = INI_FILES_MAX;
-    const struct ini_source root = {.sink = sink, .file = path, .files_left = &files_left};
+    const struct ini_source root = {
+        .sink = sink, .file = path, .files_left = &files_left, .read = read};
     read_file(&root, (struct ini_where){.file = path}, path);
 }

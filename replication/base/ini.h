@@ -11,6 +11,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+struct file_stamps;
+
 enum {
     INI_LINE_BYTES_MAX = 8190,
     INI_VALUE_BYTES_MAX = 4095, /* after ${} */
@@ -38,6 +40,8 @@ struct ini_sink {
 };
 
 void ini_read_file(const char *path, const struct ini_sink *sink);
+/* Does the same, and adds each file and folder that it opens, or fails to, to `read`. That may be NULL. */
+void ini_read_stamped(const char *path, const struct ini_sink *sink, struct file_stamps *read);
 
 /* Is it there, with nothing but white space in it? */
 bool ini_file_is_empty(const char *path);

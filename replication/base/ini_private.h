@@ -14,6 +14,7 @@ struct ini_source {
     int key_column, value_column; /* of the current line */
     int depth;
     int *files_left; /* shared by all includes; NULL: no includes */
+    struct file_stamps *read;
 };
 
 void ini_report(const struct ini_source *s, int column, const char *fmt, ...) PRINTF_LIKE(3, 4);

@@ -426,5 +426,6 @@ void cluster_free(struct cluster *c)
     free(c->location);
     free(c->forwarded_commands);
     memset(c->conf.monitor, 0, sizeof(c->conf.monitor)); /* may hold a password */
+    explicit_bzero(c->conf.password, sizeof(c->conf.password));
     free(c);
 }

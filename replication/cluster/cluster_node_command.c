@@ -130,6 +130,7 @@ int cluster_node_command(struct cluster *c, const struct cluster_node_request *r
         .system_identifier = c->memory.system_identifier,
         .timeline = r->timeline ? r->timeline : c->memory.timeline,
         .monitor = c->conf.monitor,
+        .password_file = c->conf.password_file,
         .slot = (c->repairs.slotless >> r->node) & 1 ? NULL : slot,
         .replication_user = c->conf.replication_user,
         .end_senders = r->end_senders,

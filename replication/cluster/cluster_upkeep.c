@@ -121,7 +121,7 @@ static void keep_password(struct cluster *c, const struct slots_look *l, int nod
     if (!c->failover_conf.node_command[0] || !password_copy_concerns(l, node) ||
         cluster_node_command_running(c, node) != NODE_ACTION_NONE ||
         !password_copy_next(&c->nodes[node]->password_copy, l, node,
-                            passfile_login_stamp(c->conf.monitor)))
+                            passfile_login_stamp(c->conf.monitor, c->conf.password_file)))
         return;
     if (cluster_node_command(c, &r, &e) != 0)
         end_password(c, node, NODE_RESULT_FAILED, e.text);

@@ -1,7 +1,9 @@
 #include "repl_conf.h"
 
+#include <assert.h>
 #include <stdio.h>
 
+#include "replication/base/secret_file.h"
 #include "replication/base/str.h"
 #include "replication/core/observe/collation_versions.h"
 #include "replication/pg/passfile.h"
@@ -33,6 +35,11 @@ static const struct conf_setting cluster_rows[] = {
             "user, dbname, passfile, "
             "sslmode and so on. The role needs pg_monitor; failover needs more (see the manual), "
             "or a superuser."},
+    {ROW(struct cluster_conf, password_file), .type = CONF_STRING, .flags = CONF_RELOAD,
+     .doc = "File whose first line is the password of the role in monitor. It takes precedence "
+            "over all other passwords of that role. A reload reads it again, and ends no "
+            "connection. If a node refuses the new password, tanist tries the previous one. Only "
+            "its owner may have access to the file, unless group_readable_secrets is on."},
     {ROW(struct cluster_conf, check_interval), .type = CONF_DURATION, .def = "500ms", .unit = "ms",
      .min = 10 * USEC_PER_MS, .max = 3600 * USEC_PER_SEC, .flags = CONF_RELOAD,
      .doc = "Pause between two probes of a healthy node. Errors on connections make a probe come "
@@ -444,7 +451,7 @@ static int check_monitor_keyword(void *arg, const char *keyword, const char *val
     return 0;
 }
 
-static void check_cluster(const struct repl_conf *c, const struct cluster_conf *cc,
+static void check_cluster(const struct repl_conf *c, struct cluster_conf *cc,
                           struct conf_diags *diags)
 {
     char section[TOPO_NAME_MAX + 16];
@@ -466,8 +473,12 @@ static void check_cluster(const struct repl_conf *c, const struct cluster_conf *
     char passfile[REPL_CONNINFO_MAX] = "", text[ERR_TEXT_MAX];
     if (pgconn_conninfo_each(cc->monitor, check_monitor_keyword, passfile, &e) != 0)
         conf_diag_add(diags, false, section, "monitor", "is wrong: %s", e.text);
-    else if (passfile[0] && passfile_problem(passfile, text, sizeof(text)))
+    else if (passfile[0] &&
+             passfile_problem(passfile, c->group_readable_secrets, text, sizeof(text)))
         conf_diag_add(diags, true, section, "monitor", "has a passfile of no use: %s", text);
+    if (cc->password_file[0] && secret_file_line(cc->password_file, c->group_readable_secrets,
+                                                 cc->password, sizeof(cc->password), &e) != 0)
+        conf_diag_add(diags, false, section, "password_file", "is of no use: %s", e.text);
 }
 
 static bool is_base_url(const char *url)
@@ -534,4 +545,22 @@ void repl_conf_check(struct repl_conf *c, struct conf_diags *diags)
     repl_conf_sites_check(c, diags);
     repl_conf_quorum_check(c, diags);
     check_coordination(c, diags);
+}
+
+void repl_conf_use_secrets(const struct repl_conf *c)
+{
+    static_assert((int)REPL_CLUSTERS_MAX <= (int)MONITOR_CLUSTERS_MAX, "each has a password");
+    struct monitor_node nodes[TOPO_NODES_MAX];
+    int n = 0;
+    for (int i = 0; i < c->n_nodes; i++) {
+        const struct node_conf *node = &c->nodes[i];
+        const int cluster = repl_conf_cluster_index(c, node->cluster);
+        if (cluster >= 0)
+            nodes[n++] = (struct monitor_node){.cluster = cluster,
+                                               .cluster_name = node->cluster,
+                                               .host = node->host,
+                                               .port = (uint16_t)node->port,
+                                               .password = c->clusters[cluster].password};
+    }
+    monitor_secrets_set(nodes, n, c->group_readable_secrets);
 }

@@ -11,6 +11,7 @@
 #include "replication/core/coordination/kv.h"
 #include "replication/core/decide/decide.h" /* enum failover_mode */
 #include "replication/core/topology.h"
+#include "replication/pg/monitor_secrets.h"
 
 enum { REPL_CLUSTERS_MAX = 16, REPL_CONNINFO_MAX = 1024, REPL_QUORUM = 2, REPL_DEMOTE_SQL = 2 };
 
@@ -56,6 +57,9 @@ struct cluster_conf {
         [TOPO_NAME_MAX]; /* for primary_conninfo when re-pointing; empty: keep what the replica has */
     char patroni_ca_file[REPL_CONNINFO_MAX];
     char equal_collation_versions[256];
+    char password_file[512];
+    /* No setting: repl_conf_check reads it from password_file. */
+    char password[MONITOR_PASSWORD_MAX];
 };
 
 struct failover_conf {
@@ -137,6 +141,8 @@ struct repl_conf {
     struct lag_conf lag; /* rows of section [routing] */
     struct coordination_conf coordination;
     struct site_conf sites[KV_ETCDS_MAX - 1];
+    /* The caller copies it from [tanist]. */
+    bool group_readable_secrets;
     char version[24]; /* of this program, for people; copied by the caller */
     char state_dir
         [512]; /* copied from [tanist] by the caller; journal and events; empty: nothing is kept */
@@ -147,6 +153,9 @@ struct repl_conf {
  * struct repl_conf. */
 extern const struct conf_section repl_conf_sections[];
 extern const int repl_conf_n_sections;
+
+/* Makes the secrets of a checked configuration those of this process (pg/monitor_secrets.h). */
+void repl_conf_use_secrets(const struct repl_conf *c);
 
 /* Returns the index of the cluster with that name, or -1. */
 int repl_conf_cluster_index(const struct repl_conf *c, const char *name);

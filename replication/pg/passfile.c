@@ -7,8 +7,9 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "replication/base/file_stamps.h"
+#include "replication/base/secret_file.h"
 #include "replication/base/str.h"
-#include "replication/core/conninfo.h"
 
 enum { PASSFILE_BYTES_MAX = 65536 };
 
@@ -58,10 +59,8 @@ static const char *text_problem(const char *text, size_t n, int *line)
     return NULL;
 }
 
-const char *passfile_problem(const char *path, char *out, size_t cap)
+const char *passfile_problem(const char *path, bool group_readable, char *out, size_t cap)
 {
-    static const char others[] =
-        "other users may read the file, so libpq does not use it: chmod 600";
     char text[PASSFILE_BYTES_MAX];
     struct stat st;
     FILE *f = fopen(path, "re");
@@ -74,9 +73,14 @@ const char *passfile_problem(const char *path, char *out, size_t cap)
     const size_t n = fread(text, 1, sizeof(text), f);
     fclose(f);
     int line = 0;
-    const char *why = S_ISREG(st.st_mode) && (st.st_mode & (S_IRWXG | S_IRWXO))
-                          ? others
-                          : text_problem(text, n, &line);
+    const char *advice = secret_file_mode_advice(st.st_mode, group_readable);
+    if (S_ISREG(st.st_mode) && advice) {
+        (void)snprintf(out, cap,
+                       "%.200s: other users may read the file, so libpq does not use it: %s", path,
+                       advice);
+        return out;
+    }
+    const char *why = text_problem(text, n, &line);
     if (!why)
         return NULL;
     if (line)
@@ -86,8 +90,7 @@ const char *passfile_problem(const char *path, char *out, size_t cap)
     return out;
 }
 
-/* As libpq chooses it. */
-static void find_passfile(const char *conninfo, char path[CONNINFO_TEXT_MAX])
+void passfile_find(const char *conninfo, char path[CONNINFO_TEXT_MAX])
 {
     const char *named = getenv("PGPASSFILE"), *home = getenv("HOME");
     if (conninfo_value(conninfo, "passfile", path))
@@ -98,14 +101,11 @@ static void find_passfile(const char *conninfo, char path[CONNINFO_TEXT_MAX])
         (void)snprintf(path, CONNINFO_TEXT_MAX, "%s/.pgpass", home ? home : "");
 }
 
-uint64_t passfile_login_stamp(const char *conninfo)
+uint64_t passfile_login_stamp(const char *conninfo, const char *password_file)
 {
     char path[CONNINFO_TEXT_MAX];
-    struct stat st;
-    find_passfile(conninfo, path);
-    if (stat(path, &st) != 0)
-        st = (struct stat){0};
-    const uint64_t parts[] = {slice_hash(slice_of(conninfo)), st.st_ino, (uint64_t)st.st_size,
-                              (uint64_t)st.st_ctim.tv_sec, (uint64_t)st.st_ctim.tv_nsec};
+    passfile_find(conninfo, path);
+    const uint64_t parts[] = {slice_hash(slice_of(conninfo)),
+                              file_stamp(*password_file ? password_file : path)};
     return slice_hash((struct slice){(const char *)parts, sizeof(parts)});
 }

@@ -3,14 +3,20 @@
 #ifndef TANIST_PASSFILE_H
 #define TANIST_PASSFILE_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
 #include "replication/base/attrs.h"
+#include "replication/core/conninfo.h"
 
 /* What is wrong with the file, and what to do; NULL: nothing. The text is in out. */
-const char *passfile_problem(const char *path, char *out, size_t cap) MUST_CHECK;
-/* Returns a number that changes when `conninfo` or its password file does. The file is not read. */
-uint64_t passfile_login_stamp(const char *conninfo);
+const char *passfile_problem(const char *path, bool group_readable, char *out, size_t cap)
+    MUST_CHECK;
+/* Writes the path of the password file that libpq uses with `conninfo`. */
+void passfile_find(const char *conninfo, char path[CONNINFO_TEXT_MAX]);
+/* Returns a number that changes when `conninfo` or the file with its password does. That file is
+ * password_file, unless that is empty. The file is not read. */
+uint64_t passfile_login_stamp(const char *conninfo, const char *password_file);
 
 #endif

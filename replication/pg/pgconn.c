@@ -45,6 +45,7 @@ struct pgconn {
     int handles; /* open uv handles, those of dropped polls included */
     uv_timer_t timer;
     bool unix_socket, walsender;
+    struct monitor_login login; /* while libpq connects */
     struct pgconn_peer peer;
     int64_t expected_server;
     bool failed_early; /* connect or query failed inside the call; told from the timer */
@@ -238,6 +239,7 @@ static void pgconn_fail_now(struct pgconn *c, const struct err *e, enum pgconn_f
     c->state = PGCONN_STATE_DEAD;
     uv_timer_stop(&c->timer);
     pq_drop(c);
+    monitor_login_fini(&c->login);
     if (was == PGCONN_STATE_CONNECTING)
         c->on_connect(c->connect_arg, e, fail);
     else if (was == PGCONN_STATE_QUERY || was == PGCONN_STATE_COPY)
@@ -279,6 +281,33 @@ static void on_identified(void *arg, const struct pgresult *r, const struct err 
     pgconn_fail_now(c, &why, fail);
 }
 
+/* Takes pq, a login that has been started, or NULL. */
+static void begin_login(struct pgconn *c, PGconn *pq)
+{
+    pq_drop(c);
+    c->pq = pq;
+    if (!c->pq || PQstatus(c->pq) == CONNECTION_BAD) {
+        fail_later(c);
+        return;
+    }
+    PQsetNoticeReceiver(c->pq, on_notice, c);
+    PQsetErrorVerbosity(c->pq, PQERRORS_VERBOSE); /* the SQLSTATE of a refusal: login_error.h */
+    if (poll_want(c, UV_WRITABLE) != 0)
+        fail_later(c);
+}
+
+static void login_failed(struct pgconn *c)
+{
+    struct err e = {0};
+    const enum pgconn_fail fail = pgconn_why(c->pq, c->unix_socket, &e);
+    const bool wrong_password = fail == PGCONN_AUTH && PQconnectionUsedPassword(c->pq);
+    const char *previous = wrong_password ? monitor_login_refused(&c->login) : NULL;
+    if (previous)
+        begin_login(c, pgconn_start_again(c->pq, previous));
+    else
+        pgconn_fail_now(c, &e, fail);
+}
+
 static void step_connect(struct pgconn *c)
 {
     /* libpq may close its socket and open another with the same number: never leave the old one in epoll. */
@@ -294,10 +323,11 @@ static void step_connect(struct pgconn *c)
     struct err e = {0};
     if (s != PGRES_POLLING_OK || PQsetnonblocking(c->pq, 1) != 0 ||
         poll_want(c, UV_READABLE) != 0) {
-        const enum pgconn_fail fail = pgconn_why(c->pq, c->unix_socket, &e);
-        pgconn_fail_now(c, &e, fail);
+        login_failed(c);
         return;
     }
+    monitor_login_accepted(&c->login);
+    monitor_login_fini(&c->login);
     PQsetErrorVerbosity(c->pq, PQERRORS_DEFAULT);
     c->state = PGCONN_STATE_IDLE;
     uv_timer_stop(&c->timer);
@@ -324,16 +354,9 @@ void pgconn_connect(struct pgconn *c, const struct pgconn_target *t, usec_t time
     c->expected_server = t->server;
     str_copy(c->peer.addr, sizeof(c->peer.addr), t->addr ? t->addr : "");
     c->state = PGCONN_STATE_CONNECTING;
-    c->pq = pgconn_start(t);
-    if (!c->pq || PQstatus(c->pq) == CONNECTION_BAD) {
-        fail_later(c);
-        return;
-    }
-    PQsetNoticeReceiver(c->pq, on_notice, c);
-    PQsetErrorVerbosity(c->pq, PQERRORS_VERBOSE); /* the SQLSTATE of a refusal: login_error.h */
+    monitor_login_init(&c->login, t->conninfo, t->host, t->port);
     timer_set(c, timeout);
-    if (poll_want(c, UV_WRITABLE) != 0)
-        fail_later(c);
+    begin_login(c, pgconn_start(t, &c->login));
 }
 
 /* ---- queries ---- */
@@ -654,6 +677,7 @@ void pgconn_close(struct pgconn *c)
     BUG_ON(c->state == PGCONN_STATE_CLOSING);
     c->state = PGCONN_STATE_CLOSING;
     pq_drop(c);
+    monitor_login_fini(&c->login);
     uv_timer_stop(&c->timer);
     uv_close((uv_handle_t *)&c->timer, on_timer_closed);
 }

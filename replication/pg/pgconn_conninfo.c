@@ -2,10 +2,12 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "replication/base/bug.h"
 #include "replication/base/str.h"
 #include "pgconn_private.h"
 
-enum { OPTIONS_MAX = 2048 };
+/* libpq 18 knows about 50 keywords. */
+enum { OPTIONS_MAX = 2048, KEYWORDS_MAX = 256 };
 
 static int copy_options(void *arg, const char *keyword, const char *value, struct err *e)
 {
@@ -27,7 +29,7 @@ static void join_options(const struct pgconn_target *t, char out[OPTIONS_MAX])
 }
 
 /* "dbname" with expansion carries the whole conninfo string; keywords behind it override it. */
-PGconn *pgconn_start(const struct pgconn_target *t)
+PGconn *pgconn_start(const struct pgconn_target *t, const struct monitor_login *login)
 {
     char port[8], options[OPTIONS_MAX] = "";
     const char *name = t->application_name ? t->application_name : "tanist";
@@ -41,10 +43,39 @@ PGconn *pgconn_start(const struct pgconn_target *t)
     /* libpq skips a keyword whose value is NULL or empty. */
     const char *const keys[] = {
         "dbname",          "host",   "hostaddr",    "port",    "application_name",
-        "client_encoding", "dbname", "replication", "options", NULL};
-    const char *const values[] = {t->conninfo, t->host,   t->addr,     port,    name,
-                                  "UTF8",      t->dbname, replication, options, NULL};
+        "client_encoding", "dbname", "replication", "options", "password",
+        "passfile",        "sslkey", NULL};
+    const char *const values[] = {t->conninfo,
+                                  t->host,
+                                  t->addr,
+                                  port,
+                                  name,
+                                  "UTF8",
+                                  t->dbname,
+                                  replication,
+                                  options,
+                                  login->password,
+                                  login->passfile.path,
+                                  login->sslkey.path,
+                                  NULL};
     return PQconnectStartParams(keys, values, has_conninfo);
+}
+
+PGconn *pgconn_start_again(PGconn *refused, const char *password)
+{
+    const char *keys[KEYWORDS_MAX + 2] = {"password"}, *values[KEYWORDS_MAX + 2] = {password};
+    int n = 1;
+    PQconninfoOption *options = PQconninfo(refused);
+    for (const PQconninfoOption *o = options; o && o->keyword; o++) {
+        if (!o->val || strcmp(o->keyword, "password") == 0)
+            continue;
+        BUG_ON(n > KEYWORDS_MAX);
+        keys[n] = o->keyword;
+        values[n++] = o->val;
+    }
+    PGconn *pq = options ? PQconnectStartParams(keys, values, 0) : NULL;
+    PQconninfoFree(options);
+    return pq;
 }
 
 int pgconn_conninfo_each(const char *conninfo, pgconn_keyword_cb cb, void *arg, struct err *e)

@@ -7,6 +7,7 @@
 
 #include "replication/base/err.h"
 #include "replication/core/control_session.h"
+#include "monitor_secrets.h"
 #include "pgconn.h"
 
 struct pgresult {
@@ -14,7 +15,9 @@ struct pgresult {
 };
 
 /* NULL for want of memory; see PQconnectStartParams. Ends with PQfinish. */
-PGconn *pgconn_start(const struct pgconn_target *t);
+PGconn *pgconn_start(const struct pgconn_target *t, const struct monitor_login *login);
+/* Likewise, with the settings of a login that was refused, but another password. */
+PGconn *pgconn_start_again(PGconn *refused, const char *password);
 
 /* libpq's messages end in a newline and may have several lines; a log line has one. Advice for interactive users ("Is the
  * server running...") stands behind a tab and is left out. */

@@ -142,6 +142,7 @@ static bool try_command(struct dry_run_check *k, int node)
         .system_identifier = c->memory.system_identifier,
         .timeline = c->memory.timeline,
         .monitor = c->conf.monitor,
+        .password_file = c->conf.password_file,
         .timeout = COMMAND_TIMEOUT};
     if (spec.command[0] && is_leader(k))
         k->command = node_command_start(&c->loop->uv, &spec, on_command, k, &k->refusal);

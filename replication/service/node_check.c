@@ -95,6 +95,7 @@ static bool check_one(uv_loop_t *loop, const struct repl_conf *conf, const struc
         if (strcmp(conf->clusters[i].name, n->cluster) != 0)
             continue;
         spec.monitor = conf->clusters[i].monitor;
+        spec.password_file = conf->clusters[i].password_file;
         spec.replication_user = conf->clusters[i].replication_user;
     }
     add_source(conf, nodes, &spec);

@@ -24,7 +24,7 @@ static const char *problem_of(const char *text, size_t n, mode_t mode)
     assert_int_equal(fwrite(text, 1, n, f), n);
     assert_int_equal(fclose(f), 0);
     assert_int_equal(chmod(path, mode), 0);
-    return passfile_problem(path, out, sizeof(out));
+    return passfile_problem(path, false, out, sizeof(out));
 }
 
 static void saved(void **state)
@@ -55,7 +55,7 @@ static void saved(void **state)
     assert_non_null(strstr(problem_of("", 0, 0640), "chmod 600"));
     assert_int_equal(unlink(path), 0);
     char out[512];
-    assert_non_null(strstr(passfile_problem(path, out, sizeof(out)), "No such file"));
+    assert_non_null(strstr(passfile_problem(path, false, out, sizeof(out)), "No such file"));
 }
 
 int main(void)
