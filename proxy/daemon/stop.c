@@ -4,6 +4,7 @@
 #include "replication/base/log.h"
 #include "listener.h"
 #include "proxy/client/request/members.h"
+#include "proxy/metadata/peers.h"
 #include "proxy/pool/limits.h"
 #include "proxy.h"
 #include "successor.h"
@@ -17,6 +18,14 @@ static const usec_t DELAY_AUTO = 7 * USEC_PER_SEC;
 static const usec_t CHECK_AGE_MAX = 60 * USEC_PER_SEC;
 static const usec_t LOGIN_TIME = 250 * USEC_PER_MS;
 
+static bool has_other_tanist(const struct proxy *p)
+{
+    for (int i = 0; !p->member && i < p->conf->repl.n_clusters; i++)
+        if (peers_count(p, i) > 0)
+            return true;
+    return members_have_other(p->members);
+}
+
 /* A delay helps only if a load balancer watches, and has another tanist to send clients to. */
 static usec_t delay_of(const struct proxy *p, usec_t now)
 {
@@ -26,7 +35,7 @@ static usec_t delay_of(const struct proxy *p, usec_t now)
     if (conf->stop_delay >= 0)
         return conf->stop_delay;
     const usec_t checked_at = atomic_load_explicit(&p->stop.checked_at, memory_order_relaxed);
-    if (!checked_at || now - checked_at > CHECK_AGE_MAX || !members_have_other(p->members))
+    if (!checked_at || now - checked_at > CHECK_AGE_MAX || !has_other_tanist(p))
         return 0;
     return conf->stop_timeout < DELAY_AUTO ? conf->stop_timeout : DELAY_AUTO;
 }

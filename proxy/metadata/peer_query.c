@@ -9,13 +9,14 @@
 #include "replication/manager.h"
 #include "replication/pg/pgcontrol.h"
 #include "proxy/context/worker.h"
+#include "proxy/core/peer_addresses.h"
 #include "proxy/core/peer_lease.h"
 #include "metadata.h"
 
 enum { TICK_MS = 100, ID_MAX = 24 };
 
 EMBED_SQL(peer_query_sql, SQL_FILE("peers"));
-enum { COL_PEERS = 0, COL_CLAIMS };
+enum { COL_PEERS = 0, COL_CLAIMS, COL_ADDRESSES };
 
 enum logged { LOGGED_NOTHING = 0, LOGGED_ALONE, LOGGED_FOUND, LOGGED_FAILED };
 
@@ -24,7 +25,9 @@ struct peer_session {
     int cluster;
     /* The id tells a peer from an earlier session of this process that the server has not ended. */
     char id[ID_MAX];
-    const char *params[2];
+    char port[sizeof("65535")];
+    const char *params[3];
+    struct peer_addresses addresses;
     struct pgcontrol control;
     struct peer_lease lease;
     /* The incarnation that was joined last, or is being joined; 0: the next primary must be joined. */
@@ -133,6 +136,21 @@ static int count_of(const struct pgresult *r, int col)
     return text && str_to_u64(text, &n) && n <= INT32_MAX ? (int)n : 1;
 }
 
+static void take_addresses(struct peer_session *s, const struct pgresult *r, usec_t now)
+{
+    const char *text = pgresult_rows(r) == 1 ? pgresult_text(r, 0, COL_ADDRESSES) : NULL;
+    peer_addresses_take(&s->addresses, text ? text : "", s->control.peer.addr, now);
+}
+
+/* A peer sends no PROXY header. */
+static int port_for_cancels(const struct config *c)
+{
+    for (int i = 0; i < c->n_listens; i++)
+        if (!*c->listens[i].proxy_protocol_from)
+            return (int)c->listens[i].port;
+    return (int)c->listens[0].port;
+}
+
 static void send_peer_query(void *arg);
 
 static void on_peer_answer(void *arg, const struct pgresult *r, const struct err *e,
@@ -151,6 +169,7 @@ static void on_peer_answer(void *arg, const struct pgresult *r, const struct err
     s->failing_since = 0;
     peer_lease_answer(&s->lease, c, now);
     atomic_store(&s->proxy->metadata->peers[s->cluster].count, c.peers);
+    take_addresses(s, r, now);
     sample_after_lease(s);
     publish_lease(s);
     log_presence(s);
@@ -163,6 +182,8 @@ static void send_peer_query(void *arg)
     struct peer_session *s = arg;
     s->params[0] = s->id;
     s->params[1] = peer_lease_send(&s->lease, worker_now()) ? "alone" : "shared";
+    snprintf(s->port, sizeof(s->port), "%u", (uint16_t)port_for_cancels(s->proxy->conf));
+    s->params[2] = s->port;
     const struct pgconn_query q = {.sql = peer_query_sql,
                                    .params = s->params,
                                    .n_params = (int)ARRAY_LEN(s->params),
@@ -252,6 +273,13 @@ struct peer_sessions *peer_query_new(struct proxy *p)
     uv_timer_start(&all->timer, on_tick, 0, TICK_MS);
     uv_prepare_start(&all->before_poll, on_before_poll);
     return all;
+}
+
+void peer_query_addresses(const struct peer_sessions *all, struct peer_addresses *out)
+{
+    out->n = 0;
+    for (int i = 0; i < all->proxy->conf->repl.n_clusters; i++)
+        peer_addresses_merge(out, &all->of[i].addresses);
 }
 
 void peer_query_close(struct peer_sessions *all)

@@ -34,10 +34,10 @@ sub cstr { return $_[0] . "\0" }
 
 sub open
 {
-    my ($class, $host, $port) = @_;
+    my ($class, $host, $port, $from) = @_;
     my $unix = $host =~ m{^/};
     my $s = $unix ? IO::Socket::UNIX->new(Peer => "$host/.s.PGSQL.$port")
-        : IO::Socket::INET->new(PeerAddr => $host, PeerPort => $port, Proto => 'tcp', Timeout => $timeout);
+        : IO::Socket::INET->new(PeerAddr => $host, PeerPort => $port, Proto => 'tcp', Timeout => $timeout, $from ? (LocalAddr => $from) : ());
     $s or die "connect $host:$port: $!\n";
     $s->blocking(0);
     setsockopt $s, IPPROTO_TCP, TCP_NODELAY, 1 unless $unix;
@@ -237,12 +237,12 @@ sub negotiate
     return $self->fill(1) ? $self->take(1) : undef;
 }
 
-# Options: host, port, user, database, password, version, parameters ({ application_name => .. }), fail_ok.
+# Options: host, port, from (the local address), user, database, password, version, parameters ({ application_name => .. }), fail_ok.
 # With fail_ok an object with {error} comes back where the login was refused.
 sub connect
 {
     my ($class, %o) = @_;
-    my $self = $class->open($o{host} // '127.0.0.1', $o{port});
+    my $self = $class->open($o{host} // '127.0.0.1', $o{port}, $o{from});
     $self->{user} = $o{user};
     $self->send_raw(startup_packet($o{version} // PROTOCOL_30, user => $o{user}, database => $o{database} // $o{user},
             %{ $o{parameters} // {} }));

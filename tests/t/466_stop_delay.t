@@ -34,12 +34,27 @@ subtest 'auto' => sub {
     is(scalar $t->events('daemon.stop.announced'), 0, 'a lone tanist stops without a delay');
 };
 
+subtest 'auto, beside a peer without etcd' => sub {
+    my $peer = Tanist->new(cluster => $c, settings => { failover => { mode => 'follow' } });
+    my $mark = $t->log_offset;
+    $peer->start;
+    $t->start;
+    $t->wait_for_event('peers.found', $mark);
+    is(HTTP::Tiny->new->get("http://127.0.0.1:$http/readyz?for=logins")->{status}, 200, "Kubernetes' probe passes");
+    $peer->wait_for_event('peers.found');
+    kill TERM => $t->pid;
+    like($t->wait_for_event('daemon.stop.announced', $mark)->{line}, qr/another 7000 ms/, 'the stop is delayed');
+    $peer->stop;
+    is(scalar $peer->events('daemon.stop.announced'), 0, 'but not that of a tanist which nothing checks');
+    $t->stop(signal => 'INT');
+};
+
 subtest 'a time' => sub {
     $t->set(tanist => stop_delay => '600s');
     $t->start;
-    my $idle = $t->wire;
+    my ($idle, $mark) = ($t->wire, $t->log_offset);
     kill TERM => $t->pid;
-    $t->wait_for_event('daemon.stop.announced');
+    $t->wait_for_event('daemon.stop.announced', $mark);
     is(readyz(),                                                    503,     '/readyz fails');
     is(login_check(),                                               '57P03', 'pgsql-check fails');
     is($t->safe_psql('app', 'CREATE TEMP TABLE t (); SELECT 1'), 1,       'a new client logs in and writes');

@@ -2,6 +2,9 @@
 
 #include <stdlib.h>
 
+#include "proxy/core/peer_addresses.h"
+#include "proxy/metadata/metadata.h"
+#include "proxy/metadata/peer_query.h"
 #include "proxy/pool/cancel.h"
 #include "proxy/pool/server.h"
 #include "proxy/context/console_ops.h"
@@ -99,10 +102,14 @@ static void go_back(void *arg)
 static void on_elsewhere(struct loop_msg *m, struct loop *on)
 {
     struct forward *f = CONTAINER_OF(m, struct forward, msg);
+    const struct proxy *p = f->from->proxy;
+    struct peer_addresses peers;
     (void)on;
-    members_cancel(f->from->proxy->members,
+    peer_query_addresses(p->metadata->peer_sessions, &peers);
+    members_cancel(p->members,
                    &(struct members_cancel){.passed_on = f->passed_on,
                                             .number = cancel_member(f->pid),
+                                            .peers = p->member ? NULL : &peers,
                                             .pid = f->pid,
                                             .key = f->key.bytes,
                                             .key_len = f->key.len},
@@ -125,7 +132,7 @@ static void deliver(struct loop_task *task)
         cancel_client(c);
     if (f->pid < KEY_PID_VIRTUAL && !c && f->worker + 1 < p->n_workers)
         next = &p->workers[++f->worker]->loop;
-    else if (!c && ((!f->passed_on && p->member) || p->takeover))
+    else if (!c && (!f->passed_on || p->takeover))
         f->msg.run = on_elsewhere;
     else
         next = NULL;

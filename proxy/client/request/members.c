@@ -1,5 +1,6 @@
 #include "members.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -13,12 +14,16 @@
 #include "replication/base/table.h"
 #include "replication/service/member_secrets.h"
 #include "proxy/core/cancel_key.h"
+#include "proxy/core/peer_addresses.h"
 #include "proxy/net/oneshot.h"
 #include "proxy/net/fdpass.h"
 #include "proxy/wire/crypto.h"
 #include "proxy/wire/startup.h"
 
 enum { SENDERS_MAX = 256, TIMEOUT_MS = 5000, ADDRESS_MAX = 256, SIGNED_KEY_MAX = 32 };
+
+/* Every peer is asked, so one that has vanished delays each request by this time. */
+enum { PEER_TIMEOUT_MS = 2000 };
 
 struct members {
     struct loop *loop;
@@ -131,6 +136,23 @@ static bool start_to_member(struct member *k)
            oneshot_start_by_name(&k->oneshot, k->m->loop, host, port, &e) == 0;
 }
 
+/* A numeric address needs no lookup, which could queue behind those of a silent name server. */
+static bool start_to_peer(struct member *k)
+{
+    const char *host, *port;
+    uint64_t number;
+    struct sockaddr_in v4;
+    struct sockaddr_in6 v6;
+    struct err e;
+    k->oneshot.timeout_ms = PEER_TIMEOUT_MS;
+    if (!split(k->host, &host, &port) || !str_to_u64(port, &number))
+        return false;
+    if (uv_ip4_addr(host, (int)number, &v4) == 0)
+        return oneshot_start(&k->oneshot, k->m->loop, (struct sockaddr *)&v4, sizeof(v4), &e) == 0;
+    return uv_ip6_addr(host, (int)number, &v6) == 0 &&
+           oneshot_start(&k->oneshot, k->m->loop, (struct sockaddr *)&v6, sizeof(v6), &e) == 0;
+}
+
 static bool start_to_old_process(struct member *k)
 {
     struct err e;
@@ -229,6 +251,15 @@ static struct request *request_new(const struct members *m, const struct members
     return r;
 }
 
+static void send_to_peers(struct members *m, const struct peer_addresses *peers, struct request *r)
+{
+    for (int i = 0; i < peers->n; i++) {
+        char address[ADDRESS_MAX];
+        snprintf(address, sizeof(address), "%s:%u", peers->of[i].host, peers->of[i].port);
+        send_to(m, address, r, start_to_peer);
+    }
+}
+
 void members_cancel(struct members *m, const struct members_cancel *k, void (*done)(void *arg),
                     void *arg)
 {
@@ -237,7 +268,9 @@ void members_cancel(struct members *m, const struct members_cancel *k, void (*do
         return;
     if (m->old_process >= 0)
         send_to(m, "the old process", r, start_to_old_process);
-    struct table *t = k->passed_on ? NULL : m->rows(m->arg);
+    if (k->peers && !k->passed_on)
+        send_to_peers(m, k->peers, r);
+    struct table *t = k->passed_on || k->peers ? NULL : m->rows(m->arg);
     for (int i = 0; t && i < table_n_rows(t); i++) {
         const char *address = table_value(t, i, "address");
         const bool may = !k->number || members_number(table_value(t, i, "member")) == k->number;

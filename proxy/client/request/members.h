@@ -1,5 +1,6 @@
 /* The other tanists in front of our clusters. A client's cancel request may come to any of them, so the key that a session receives names
- * the one that has it (core/cancel_key.h), and a tanist that cannot find the session passes the request on, once. Manager's thread. */
+ * the one that has it (core/cancel_key.h), and a tanist that cannot find the session passes the request on, once. Without etcd
+ * the key names nobody, and all peers get the request (core/peer_addresses.h). Manager's thread. */
 #ifndef TANIST_PROXY_MEMBERS_H
 #define TANIST_PROXY_MEMBERS_H
 
@@ -9,6 +10,7 @@
 struct loop;
 struct manager;
 struct members;
+struct peer_addresses;
 struct table;
 
 /* Numbers of members; 0: not known. */
@@ -44,6 +46,8 @@ struct members_cancel {
     /* It comes from another member, so only our own old process may get it. */
     bool passed_on;
     int number; /* of the member that has the session; 0: any may have it */
+    /* Unless this is NULL, they get it in place of the members. */
+    const struct peer_addresses *peers;
     uint32_t pid, key_len;
     const uint8_t *key;
     /* Answers are added here. It is NULL, or lent until the request is done. */
