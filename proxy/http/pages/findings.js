@@ -107,9 +107,9 @@ function ofPromotionAndLoss(s, events, c) {
   return [{ ...found[0], level: 'bad', key: `loss ${c.cluster}`, text }, ...found.slice(1)];
 }
 
-/** @param {Sample} s @param {string} cluster @returns {Finding[]} */
-function ofCluster(s, cluster) {
-  const c = /** @type {import('./state.js').Cluster} */ (s.clusters.find((o) => o.cluster === cluster));
+/** @param {Sample} s @param {Cluster} c @returns {Finding[]} */
+function ofCluster(s, c) {
+  const { cluster } = c;
   const f = s.failover.find((o) => o.cluster === cluster);
   const names = s.nodes.map((n) => n.node);
   const say = (/** @type {string} */ text, lower = names) =>
@@ -185,20 +185,12 @@ function ofNode(s, n) {
   const run = s.failover.find((f) => f.cluster === n.cluster && f.state !== 'steady');
   const name = s.clusters.length > 1 ? `${n.cluster}: ${n.node}` : n.node;
   const key = `node ${n.cluster} ${n.node}`;
+  /** @type {(text: string, advice?: string | null) => Finding} */
+  const warn = (text, advice) => ({ level: 'warn', key, text: `${name} ${text}.`, advice });
   if (n.repair === 'leader')
-    return {
-      level: 'warn',
-      key,
-      text: `${name} ${n.state === 'down' ? `is down: it ${n.reason}` : 'does not stream'}.`,
-      advice: `${n.node} ${n.repair_note}.`,
-    };
+    return warn(n.state === 'down' ? `is down: it ${n.reason}` : 'does not stream', `${n.node} ${n.repair_note}.`);
   if (n.repair && !(n.drained && n.repair === 'left-alone'))
-    return {
-      level: 'warn',
-      key,
-      text: `${name} ${n.repair_note}.`,
-      advice: n.repair_error && `Last error: ${n.repair_error}`,
-    };
+    return warn(`${n.repair_note}`, n.repair_error && `Last error: ${n.repair_error}`);
   if (n.drained)
     return {
       level: 'info',
@@ -216,16 +208,13 @@ function ofNode(s, n) {
   // Not seen since tanist started.
   const perhapsOld = n.role === 'unknown' && c?.writer && c.timeline > 1;
   if (n.state === 'down')
-    return {
-      level: 'warn',
-      key,
-      text: `${name} is down: it ${n.reason}.`,
-      advice:
-        (perhapsOld ? 'If it was the primary before, make it a replica first (pg_rewind, or a new copy). ' : '') +
+    return warn(
+      `is down: it ${n.reason}`,
+      (perhapsOld ? 'If it was the primary before, make it a replica first (pg_rewind, or a new copy). ' : '') +
         `Start PostgreSQL on ${n.host}, port ${n.port}. If it runs, check the network between it and tanist.`,
-    };
+    );
   if (n.readable || n.node === c?.writer || run) return null;
-  return { level: 'warn', key, text: `${name} gets no reads: it ${n.reason}.` };
+  return warn(`gets no reads: it ${n.reason}`);
 }
 
 /** The cluster of a database; the row "*" is for those that have none of their own. @param {Sample} s @param {string} database */
@@ -263,7 +252,7 @@ const ORDER = { bad: 0, warn: 1, info: 2 };
 export function findings(s, events) {
   /** @type {Finding[]} */
   const out = s.clusters.flatMap((c) =>
-    [...ofPromotionAndLoss(s, events, c), ...ofCluster(s, c.cluster), ...ofData(s, c)].map((f) => ({
+    [...ofPromotionAndLoss(s, events, c), ...ofCluster(s, c), ...ofData(s, c)].map((f) => ({
       ...f,
       cluster: c.cluster,
     })),
