@@ -314,11 +314,13 @@ void last_commits_apply(struct proxy *p, int cluster, const struct wal_commit *c
 {
     struct cluster_commits *k = commits_of(p, cluster);
     const uint32_t database = commit_effect_database(commit);
-    if (commit->n_changes == 0 && commit->gap == WAL_GAP_NONE)
-        return;
+    const bool has_gap = commit->gap != WAL_GAP_NONE;
     uv_mutex_lock(&k->mutex);
-    if (commit->end > atomic_load(&k->from)) {
+    const bool is_new = commit->end > atomic_load(&k->from);
+    /* A commit that lists nothing counts too: it may have changed a table that is not a heap. */
+    if (is_new && (commit->xid || has_gap))
         gate_commits_add(&k->by_xid, commit->xid, commit->end);
+    if (is_new && (commit->n_changes > 0 || has_gap)) {
         apply_to_cluster(k, commit);
         if (database != 0)
             apply_to_bucket(k, database, commit);

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
@@ -9,6 +10,8 @@
 #include "replication/pg/pgcontrol.h"
 #include "proxy/context/worker.h"
 #include "proxy/core/poolpolicy.h"
+#include "proxy/core/route/visible_commits.h"
+#include "proxy/metadata/last_commits.h"
 #include "limits.h"
 
 enum {
@@ -55,6 +58,7 @@ struct position_queries {
     uv_timer_t timer;
     struct node_query nodes[TOPO_NODES_MAX];
     struct positions known[TOPO_NODES_MAX];
+    struct visible_commits visible;
 };
 
 static struct position_queries *queries_of(const struct worker *w, int cluster)
@@ -189,6 +193,13 @@ static bool read_position(const struct pgresult *r, const struct position *last,
     return true;
 }
 
+/* The snapshot is the first word of SHOWN_SQL. */
+static struct slice snapshot_of(const struct pgresult *r)
+{
+    const char *shown = pgresult_text(r, 0, 2);
+    return (struct slice){shown, shown ? strcspn(shown, " ") : 0};
+}
+
 static void on_answer(void *arg, const struct pgresult *r, const struct err *e,
                       enum pgconn_fail fail)
 {
@@ -204,6 +215,8 @@ static void on_answer(void *arg, const struct pgresult *r, const struct err *e,
         want_sample(q);
     } else if (counts(q, worker_now())) {
         positions_add(&all->known[q->node], p);
+        if (q->node == topo_of(q)->writer && pgresult_cols(r) > 1)
+            visible_commits_take(&all->visible, snapshot_of(r), p.lsn);
     }
     if (q->due_at != USEC_NEVER)
         loop_schedule(&all->w->loop, &all->send);
@@ -318,6 +331,39 @@ const struct positions *position_query_known(const struct worker *w, int cluster
     return queries_of(w, cluster)->known;
 }
 
+/* Returns the stream's position, or 0 unless it counts in the WAL of this primary. */
+static lsn_t streamed(const struct worker *w, int cluster, const struct topology *t)
+{
+    const struct table_commits k =
+        last_commits_of(w->proxy, cluster, NULL, &(struct table_reads){0});
+    const bool is_current = t->writer != TOPO_NO_WRITER && k.timeline == t->timeline &&
+                            k.incarnation == t->nodes[t->writer].incarnation;
+    return is_current ? k.seen : 0;
+}
+
+lsn_t position_query_visible(const struct worker *w, int cluster)
+{
+    struct visible_commits *v = &queries_of(w, cluster)->visible;
+    const struct topology *t = worker_topo(w, cluster);
+    BUG_ON(!t);
+    const lsn_t known = MAX(v->upto, t->sample.visible_lsn), seen = streamed(w, cluster, t);
+    if (!visible_commits_may_rise(v, seen, known))
+        return known;
+    const lsn_t first_unseen = last_commits_first_unseen(w->proxy, cluster, &v->snapshot, known);
+    /* The stream of another primary may have begun since `seen` was read. */
+    visible_commits_raise(v, seen, streamed(w, cluster, t) >= seen ? first_unseen : 0);
+    return MAX(v->upto, known);
+}
+
+bool position_query_tells_visible(const struct worker *w, int cluster)
+{
+    const struct position_queries *all = queries_of(w, cluster);
+    const struct topology *t = worker_topo(w, cluster);
+    return t && t->writer != TOPO_NO_WRITER &&
+           all->nodes[t->writer].control.state >= PGCONTROL_IDLE &&
+           all->visible.state != SNAPSHOT_UNUSABLE;
+}
+
 void position_query_wake(struct worker *w, int cluster)
 {
     struct list *queues = w->waits.queues[cluster];
@@ -345,6 +391,12 @@ static bool is_same_life(const struct topo_node *a, const struct topo_node *b)
     return a->incarnation == b->incarnation && a->server == b->server &&
            a->timeline == b->timeline && a->role_since == b->role_since &&
            strcmp(a->name, b->name) == 0;
+}
+
+static bool is_same_primary(const struct topology *a, const struct topology *b)
+{
+    return a->writer == b->writer && a->timeline == b->timeline && a->writer != TOPO_NO_WRITER &&
+           is_same_life(&a->nodes[a->writer], &b->nodes[b->writer]);
 }
 
 static void begin_life(struct position_queries *all, int node, const struct topo_node *n)
@@ -379,6 +431,8 @@ void position_query_adopt(struct worker *w, int cluster, const struct topology *
     for (int i = t->n_nodes; i < all->n_nodes; i++)
         disconnect(&all->nodes[i]);
     all->n_nodes = t->n_nodes;
+    if (old && !is_same_primary(old, t))
+        all->visible = (struct visible_commits){0};
     for (int i = 0; i < t->n_nodes; i++) {
         const struct position sample = sample_of(t, i);
         if (!old || i >= old->n_nodes || !is_same_life(&old->nodes[i], &t->nodes[i]))

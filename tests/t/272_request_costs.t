@@ -71,7 +71,7 @@ shape                       | one tanist  | three members
 libpq: read                 |  0  0  0  0 |  1  1  0  1
 libpq: prepared read        |  0  0  0  0 |  1  1  0  1
 libpq: write                |  1  0  0  2 |  1  0  0  2
-libpq: write, read it       |  5  4  0  4 |  5  4  0  4
+libpq: write, read it       |  3  2  0  3 |  3  2  0  3
 libpq: tenant, read         | 12  1  0  7 | 13  2  0  8
 psycopg2: reads             |  0 -1  0  4 |  0 -1  0  4
 psycopg2: read, write       |  1 -1  0  5 |  1 -1  0  5
@@ -88,10 +88,10 @@ node-postgres: read         |  0  0  0  0 |  1  1  0  1
 node-postgres: write        |  1  0  0  2 |  1  0  0  2
 postgres.js: describe, read |  0  0  0  0 |  3  4  0  3
 PDO: read                   | -1 -1  0  0 |  1  1  0  2
-PDO: connect, write         |  5  4  0  5 |  6  5  0  5
+PDO: connect, write         |  5  4  0  5 |  4  3  0  5
 Npgsql: pool reset, read    |  9  3  0 10 |  9  3  0 10
 pgx: batch of reads         |  0  0  0  0 |  1  1  0  1
-Rails: ping, read, write    |  6  4  0  7 |  7  5  0  7
+Rails: ping, read, write    |  6  4  0  7 |  6  4  0  7
 PostgREST: read             | 10  0  0  9 | 11  1  0 10
 END
 

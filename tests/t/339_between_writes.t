@@ -1,4 +1,4 @@
-# A short read between two writes runs on a primary that is in use, because a wait for a replica would send more queries there.
+# A short read between two writes runs on the primary, because a wait for a replica would send more queries there.
 use strict;
 use warnings;
 use FindBin;
@@ -18,8 +18,8 @@ $c->wait_catchup;
 my $t = Tanist->new(cluster => $c, env => { TANIST_SHARE_AT_ONCE => 1 }, settings => { tanist => { workers => 1 } });
 $t->start;
 $t->wait_current;
-my ($session, $other) = map { $t->wire } 1, 2;
-my $stale = 0;
+my $session = $t->wire;
+my $stale   = 0;
 
 # Returns the node that has run the read.
 sub write_and_read
@@ -37,14 +37,9 @@ sub stays_on_primary_without_queries
     return $stays && $log !~ /AS SELECT pg_catalog[.]pg_(?:current_wal_flush|last_wal_replay)_lsn/;
 }
 
-# The default wait can be too short on a busy machine, and a sample can fall between a write and its read.
-write_and_read() for 1 .. 4;
-eventually_ok(sub { write_and_read() eq 'pg2' }, 'beside an idle primary, the read waits for the replica');
-
-$other->value($_) for 'BEGIN', 'SELECT txid_current()';
-eventually_ok(\&stays_on_primary_without_queries, 'a primary that is in use runs the reads, and no node is asked for its position');
+# A probe can fall between a write and its read.
+eventually_ok(\&stays_on_primary_without_queries, 'the primary runs the reads, and no node is asked for its position');
 eventually_ok(sub { $session->value('TABLE visit'); $session->value('SHOW tanist.node') eq 'pg2' }, 'a session that stops writing returns to the replica');
-$other->value('COMMIT');
 
 is($stale, 0, 'every read has seen its write');
 $t->stop;

@@ -283,6 +283,25 @@ static void a_stream_knows_the_commits_from_its_next_xid_on(void **state)
     assert_int_equal(first_unseen("21:21:"), 40);
 }
 
+static void each_commit_counts_for_snapshots(void **state)
+{
+    (void)state;
+    last_commits_apply(&proxy, 0, &(struct wal_commit){.end = 20, .xid = 20});
+    assert_int_equal(first_unseen("20:20:"), 20);
+}
+
+/* The stream has begun within a record, which may be the commit of transaction 9. */
+static void a_first_record_may_be_an_unseen_commit(void **state)
+{
+    struct gate_snapshot s;
+    (void)state;
+    assert_true(gate_snapshot_parse(slice_of("9:10:9"), &s));
+    assert_int_equal(last_commits_first_unseen(&proxy, 0, &s, 10), UINT64_MAX);
+    last_commits_apply(&proxy, 0, &(struct wal_commit){.end = 20, .gap = WAL_GAP_OLDER});
+    assert_int_equal(last_commits_first_unseen(&proxy, 0, &s, 10), 0);
+    assert_int_equal(last_commits_first_unseen(&proxy, 0, &s, 20), UINT64_MAX);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -294,6 +313,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_stream_wakes_workers_and_begins_anew, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_stream_knows_the_commits_from_its_next_xid_on, set_up,
                                         tear_down),
+        cmocka_unit_test_setup_teardown(each_commit_counts_for_snapshots, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_first_record_may_be_an_unseen_commit, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

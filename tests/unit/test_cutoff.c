@@ -73,7 +73,6 @@ static void test_decisions(void **state)
         struct read_cutoffs cutoffs;
         lsn_t last;
         usec_t delay_ms, wrote_at;
-        uint32_t on_primary, on_replica;
         bool busy, asks_first, unconfirmed, between_writes;
     } rows[] = {
         {REPLICA, RR_READ, FIT_SERVES, .cutoffs.peers_at = 15},
@@ -88,22 +87,17 @@ static void test_decisions(void **state)
         {WAITS, RR_RECENT, FIT_BEHIND, .cutoffs.peers_at = 15, .last = 60},
         {REPLICA, RR_READ, FIT_SERVES, .cutoffs.streamed = 50, .last = 60},
         {WAITS, RR_RECENT, FIT_UNWANTED, .cutoffs.streamed = 60, .last = 60, .delay_ms = 1},
-        {WAITS, RR_RECENT, FIT_UNWANTED, .cutoffs.streamed = 60, .last = 60, .on_replica = 5},
         {PRIMARY, RR_RECENT, FIT_UNWANTED, .cutoffs.streamed = 60, .last = 60, .delay_ms = 15},
         {WAITS, RR_RECENT, FIT_UNWANTED, .cutoffs.streamed = 60, .last = 60, .delay_ms = 15,
          .busy = true},
         {PRIMARY, RR_RECENT, FIT_UNWANTED, .cutoffs.streamed = 60, .last = 60, .delay_ms = 21,
          .busy = true},
-        {WAITS, RR_RECENT, FIT_PENDING, .cutoffs.tables.flushed_at = 25, .on_primary = 1},
-        {WAITS, RR_RECENT, FIT_PENDING, .cutoffs.tables.flushed_at = 25, .between_writes = true},
-        {PRIMARY, RR_RECENT, FIT_PENDING, .cutoffs.tables.flushed_at = 25, .between_writes = true,
-         .on_primary = 1},
-        {PRIMARY, RR_RECENT, FIT_BEHIND, .cutoffs.peers_at = 15, .last = 60, .between_writes = true,
-         .on_primary = 1},
-        {REPLICA, RR_READ, FIT_PENDING, .wrote_at = 25, .unconfirmed = true, .between_writes = true,
-         .on_primary = 1},
-        {WAITS, RR_DIRTY, FIT_PENDING, .wrote_at = 25, .asks_first = true, .between_writes = true,
-         .on_primary = 1},
+        {PRIMARY, RR_RECENT, FIT_PENDING, .cutoffs.tables.flushed_at = 25, .between_writes = true},
+        {PRIMARY, RR_RECENT, FIT_BEHIND, .cutoffs.peers_at = 15, .last = 60,
+         .between_writes = true},
+        {REPLICA, RR_READ, FIT_PENDING, .wrote_at = 25, .unconfirmed = true,
+         .between_writes = true},
+        {WAITS, RR_DIRTY, FIT_PENDING, .wrote_at = 25, .asks_first = true, .between_writes = true},
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct freshness session = {.dirty = rows[i].wrote_at != 0,
@@ -111,9 +105,7 @@ static void test_decisions(void **state)
         const struct demand d = {
             .follows_session = true, .session = &session, .cutoffs = rows[i].cutoffs};
         const struct replay_delay delays[2] = {[1].expected = rows[i].delay_ms * USEC_PER_MS};
-        const uint32_t in_flight[2] = {rows[i].on_primary, rows[i].on_replica};
         const struct replica_wait_facts facts = {.delays = delays,
-                                                 .in_flight = in_flight,
                                                  .primary_is_busy = rows[i].busy,
                                                  .between_writes = rows[i].between_writes};
         struct eligible_in in = {.topo = &t,

@@ -512,7 +512,8 @@ static bool needs_sample(const struct client *c, usec_t now)
     if (!f->read_at || level < CONSISTENCY_SESSION)
         return false;
     return consistency_bounds_age(level) || c->own.has_max_lag || (f->open && !f->incarnation) ||
-           (f->dirty_since && now - f->dirty_since < PRIMARY_USED_LATELY);
+           (f->dirty_since && now - f->dirty_since < PRIMARY_USED_LATELY &&
+            !fresh_reads_always_ask(c, now));
 }
 
 void client_route_stays(struct client *c)

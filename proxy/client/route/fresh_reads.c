@@ -24,6 +24,9 @@
 /* A worker reports reads that fall back at most once in this time. */
 static const usec_t FALLBACK_REPORT_GAP = 10 * USEC_PER_SEC;
 
+/* A wait that position queries serve also gets the manager's samples once it has lasted this long. */
+static const usec_t SAMPLES_AFTER = 50 * USEC_PER_MS;
+
 /* -- cutoffs --------------------------------------------------------------------------------- */
 
 static struct table_commits commits_to_seen(const void *client)
@@ -32,6 +35,12 @@ static struct table_commits commits_to_seen(const void *client)
     /* The tables of a session that came from another process are not known. */
     return c->reads.seen_tables.map_id ? track_writes_commits(c, &c->reads.seen_tables)
                                        : (struct table_commits){0};
+}
+
+static lsn_t visible_on_primary(const void *client)
+{
+    const struct client *c = client;
+    return position_query_visible(c->w, c->group->cluster);
 }
 
 /* Returns true if statements may follow on the batch's connection that are not checked in their
@@ -118,7 +127,6 @@ static enum replica_wait judge_wait(const struct demand *d, const struct eligibl
     const struct client *c = in->arg;
     const int cluster = c->group->cluster;
     const struct replica_wait_facts facts = {.delays = c->w->routing.fresh[cluster].delays,
-                                             .in_flight = c->w->pools.in_flight[cluster],
                                              .primary_is_busy = c->reads.primary_is_busy,
                                              .between_writes = is_between_writes(c)};
     return replica_wait_judge(&facts, d, in, node, lacks);
@@ -164,6 +172,7 @@ void fresh_reads_facts(struct client *c, struct eligible_in *in, bool is_read)
     if (f->dirty && in->wal.primary)
         freshness_bound(f, in->topo, in->wal.primary);
     in->commits_to_seen = commits_to_seen;
+    in->visible = visible_on_primary;
     if (!is_read)
         return;
     in->wal.commits = track_writes_commits(c, &c->reads.tables);
@@ -231,21 +240,47 @@ static void poll_replicas(struct client *c, uint64_t nodes)
     }
 }
 
+/* The samples have the wait checked even if the stream stands still. */
+static void request_late_sample(struct client *c, usec_t now, enum sample_need need)
+{
+    const usec_t at = c->reads.began + SAMPLES_AFTER;
+    if (now >= at)
+        request_sample(c, need);
+    else
+        wait_check_at(&c->session.lease.wait, at);
+}
+
+/* Only the manager can prove what the primary shows if the stream does not tell the commits of the
+ * snapshot's transactions. */
+static void await_primary(struct client *c, const struct eligible_in *in, const struct shortfall *s)
+{
+    const int cluster = c->group->cluster, primary = in->topo->writer;
+    if (s->needs_sample || !in->wal.primary) {
+        request_sample(c, SAMPLE_VISIBLE);
+        return;
+    }
+    position_query_after(c->w, cluster, primary, c->reads.began);
+    position_query_poll(c->w, cluster, primary, in->now - c->reads.began);
+    if (position_query_tells_visible(c->w, cluster))
+        request_late_sample(c, in->now, SAMPLE_VISIBLE);
+    else
+        request_sample(c, SAMPLE_VISIBLE);
+}
+
 void fresh_reads_await(struct client *c, const struct eligible_in *in, const struct eligible *e)
 {
     const bool for_primary = c->route_reason == RR_SHOWN;
     const struct shortfall *s = for_primary ? &e->primary_lacks : &e->replica_lacks;
     if (cutoff_is_pending(s->commits.state)) {
         fresh_reads_request(c, s);
-        /* The sample has the wait checked even if the stream stands still. */
-        request_sample(c, SAMPLE_OF_USE);
+        request_late_sample(c, in->now, SAMPLE_OF_USE);
     } else if (for_primary) {
-        request_sample(c, SAMPLE_VISIBLE);
+        await_primary(c, in, s);
     } else if (s->needs_sample || !e->behind || !in->wal.commits.seen) {
         request_sample(c, SAMPLE_AWAITED);
     } else {
         fresh_reads_request(c, s);
-        poll_replicas(c, e->behind);
+        poll_replicas(c, e->behind & e->by_query ? e->behind & e->by_query : e->behind);
     }
 }
 
@@ -294,7 +329,7 @@ void fresh_reads_routed(struct client *c, const struct eligible_in *in, const st
         r->proof = PROOF_DEFERRED;
         r->node = (int16_t)out->node;
         r->epoch = t->epoch;
-        r->progress = out->node == t->writer ? (struct progress){.lsn = t->sample.visible_lsn}
+        r->progress = out->node == t->writer ? (struct progress){.lsn = visible_on_primary(c)}
                                              : demand_progress(t, in->known, out->node);
     }
     if (e->replica_lacks.commits.state >= CUTOFF_BEHIND) {
@@ -303,6 +338,15 @@ void fresh_reads_routed(struct client *c, const struct eligible_in *in, const st
     }
     if (out->kind == ROUTE_WAIT && !out->rebalances)
         fresh_reads_await(c, in, e);
+}
+
+bool fresh_reads_always_ask(const struct client *c, usec_t now)
+{
+    const int cluster = c->group->cluster;
+    return client_route_level(c) == CONSISTENCY_ACKNOWLEDGED &&
+           c->w->conf->routing.consistency_scope == CONSISTENCY_SCOPE_CLUSTER &&
+           peers_committed_by(c->w->proxy, cluster, now) == now &&
+           last_commits_seen(c->w->proxy, cluster);
 }
 
 enum confirmation fresh_reads_confirm(struct client *c, usec_t now)

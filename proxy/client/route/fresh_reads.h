@@ -42,6 +42,10 @@ void fresh_reads_await(struct client *c, const struct eligible_in *in, const str
 /* Records a decision in c->reads, and requests what its wait needs. c->route_reason must be set. */
 void fresh_reads_routed(struct client *c, const struct eligible_in *in, const struct eligible *e,
                         const struct route_out *out);
+/* Returns true if each read of the session sends a position query, and the WAL stream runs. A sample
+ * in advance then spares it nothing. */
+bool fresh_reads_always_ask(const struct client *c, usec_t now);
+
 enum confirmation { CONFIRM_PENDING = 0, CONFIRM_YES, CONFIRM_NO };
 /* Checks an unconfirmed read again, by how far its node was at its routing, and requests what is
  * pending. CONFIRM_YES is final. */

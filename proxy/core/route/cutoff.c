@@ -7,7 +7,7 @@
 /* No read waits for a stream that lacks what the primary had flushed this long ago. */
 static const usec_t STREAM_LATE = 100 * USEC_PER_MS;
 
-static bool stream_keeps_up(const struct wal_facts *wal)
+bool cutoff_stream_keeps_up(const struct wal_facts *wal)
 {
     const struct positions *h = wal->primary;
     if (!wal->commits.seen || !h)
@@ -31,7 +31,7 @@ static struct cutoff_result check_position(lsn_t p, lsn_t reached, const struct 
         return (struct cutoff_result){.state = CUTOFF_MET};
     if (!wal->flushes_soon && cutoff_is_unflushed(p, wal))
         return (struct cutoff_result){.state = CUTOFF_UNFLUSHED, .node_at = p};
-    if (seen < p && reached >= last && stream_keeps_up(wal))
+    if (seen < p && reached >= last && cutoff_stream_keeps_up(wal))
         return (struct cutoff_result){.state = CUTOFF_LIKELY, .stream_at = p};
     return (struct cutoff_result){.state = CUTOFF_BEHIND, .node_at = needed};
 }

@@ -172,6 +172,22 @@ struct shortfall demand_of_replica(const struct demand *d, const struct topology
     return k.lacks;
 }
 
+/* The replica's position after the read bounds what the session has seen, and so does the primary's.
+ * The first is lower, but may lie within a record whose end `visible` is not known to cover. */
+static struct cutoff_result check_seen(const struct freshness *f, lsn_t visible,
+                                       const struct wal_facts *wal)
+{
+    const struct cutoff by_replica = {.lsn = f->seen_upto}, by_primary = {.moment = f->seen_at};
+    const struct progress at = {.lsn = visible};
+    if (!f->seen_upto)
+        return cutoff_check(by_primary, &at, wal);
+    if (visible < f->seen_upto || position_covers(visible, f->seen_upto))
+        return cutoff_check(by_replica, &at, wal);
+    const struct cutoff_result r =
+        cutoff_check(by_replica, &(struct progress){.lsn = f->seen_upto - 1}, wal);
+    return r.state < CUTOFF_BEHIND ? r : cutoff_check(by_primary, &at, wal);
+}
+
 struct shortfall demand_of_primary(const struct demand *d, lsn_t visible,
                                    const struct wal_facts *wal)
 {
@@ -184,13 +200,8 @@ struct shortfall demand_of_primary(const struct demand *d, lsn_t visible,
         need_sample(&s, RR_SHOWN);
         return s;
     }
-    const struct cutoff seen = {.lsn = f->seen_upto, .moment = f->seen_upto ? 0 : f->seen_at};
-    if (visible >= seen.lsn && !position_covers(visible, seen.lsn))
-        visible = seen.lsn - 1;
-    const struct cutoff_result r = cutoff_check(seen, &(struct progress){.lsn = visible}, wal);
-    if (r.state >= CUTOFF_BEHIND)
-        need_sample(&s, RR_SHOWN);
-    else
-        add_result(&s, r, RR_SHOWN);
+    const struct cutoff_result r = check_seen(f, visible, wal);
+    add_result(&s, r, RR_SHOWN);
+    s.needs_sample = r.state >= CUTOFF_BEHIND && !cutoff_stream_keeps_up(wal);
     return s;
 }

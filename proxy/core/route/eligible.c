@@ -11,6 +11,10 @@ struct replicas {
     enum route_reason differs;
     /* The replicas that are worth a wait, and two sets as in struct eligible. */
     uint64_t awaited, unconfirmed, behind;
+    /* The awaited replicas that need no sample, and the replicas that lack nothing but one. */
+    uint64_t by_query, by_sample;
+    /* The read would have used a replica that lacks something. */
+    bool wanted;
     struct shortfall least;
 };
 
@@ -47,11 +51,14 @@ static void add_replica(struct replicas *r, const struct demand *d, const struct
     BUG_ON(!in->judge_wait);
     const enum replica_wait wait = in->judge_wait(d, in, node, &s.commits);
     const bool pays = wait == REPLICA_AWAITED && !(in->avoid & bit);
-    const bool needs_sample = r->least.needs_sample || (s.needs_sample && !s.commits.node_at);
     if (!r->least.reason || (pays == (r->awaited != 0) ? is_less(&s, &r->least) : pays))
         r->least = s;
-    r->least.needs_sample = needs_sample;
     r->awaited |= pays ? bit : 0;
+    r->by_query |= pays && !s.needs_sample ? bit : 0;
+    r->by_sample |= s.needs_sample && !s.commits.node_at ? bit : 0;
+    /* A sample asks every node, so a replica that a position query can clear comes first. */
+    r->least.needs_sample = r->by_sample && !r->by_query;
+    r->wanted |= wait != REPLICA_UNWANTED;
     r->behind |= wait != REPLICA_UNWANTED && state == CUTOFF_BEHIND && s.commits.node_at ? bit : 0;
 }
 
@@ -130,7 +137,8 @@ static struct shortfall primary_shortfall(const struct demand *d, const struct e
     if (LIKELY(freshness_shown(d->session)) || !d->follows_session)
         return (struct shortfall){0};
     freshness_update(d->session, in->topo, in->now);
-    return eligible_primary_shortfall(d, in, in->topo->sample.visible_lsn);
+    return eligible_primary_shortfall(
+        d, in, in->visible ? in->visible(in->arg) : in->topo->sample.visible_lsn);
 }
 
 /* A write must also see what its session has read on a replica, or it would miss those rows. */
@@ -211,7 +219,8 @@ static void fall_back(struct eligible *e, const struct demand *d, const struct e
     e->reason = behind ? r->least.reason : r->differs ? r->differs : RR_NO_REPLICA;
     e->replica_lacks = r->least;
     e->behind = r->behind;
-    e->want_sample = behind;
+    e->by_query = r->by_query;
+    e->want_sample = behind && r->wanted;
     if (worth_waiting(r, in->avoid))
         e->kind = ROUTE_WAIT;
     else if (policy == NO_REPLICA_ERROR)

@@ -67,10 +67,13 @@ struct eligible_in {
     /* Returns the commits to the tables that the session has read on replicas. Only a batch for the
      * primary needs them, so they are not looked up in advance. It may be NULL. */
     struct table_commits (*commits_to_seen)(const void *arg);
+    /* Returns a position up to which the primary shows every commit. If it is NULL, the snapshot's
+     * position applies. */
+    lsn_t (*visible)(const void *arg);
     /* Is called for each replica that lacks something. It must be set if the batch may read. */
     enum replica_wait (*judge_wait)(const struct demand *d, const struct eligible_in *in, int node,
                                     const struct cutoff_result *lacks);
-    /* The argument of both functions. */
+    /* The argument of these functions. */
     const void *arg;
     /* The positions of each node, or NULL. */
     const struct positions *known;
@@ -99,6 +102,8 @@ struct eligible {
     uint64_t unconfirmed;
     /* The replicas that lack a flushed commit, and whose positions are worth asking for. */
     uint64_t behind;
+    /* The awaited replicas that need no sample of the manager to become eligible. */
+    uint64_t by_query;
     /* What the nearest replica lacks, if none is eligible, and what the primary does. */
     struct shortfall replica_lacks, primary_lacks;
 };

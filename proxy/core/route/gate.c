@@ -56,9 +56,9 @@ void gate_commits_reset(struct gate_commits *c, lsn_t from, uint32_t next_xid)
 
 void gate_commits_add(struct gate_commits *c, uint32_t xid, lsn_t end)
 {
-    if (xid == 0 || c->horizon == 0)
+    if (c->horizon == 0)
         return;
-    const bool is_old = precedes(xid, c->horizon);
+    const bool is_old = xid == 0 || precedes(xid, c->horizon);
     const lsn_t dropped = is_old ? end : c->ring[xid % GATE_COMMITS_MAX].end;
     c->forgotten = dropped > c->forgotten ? dropped : c->forgotten;
     if (is_old)

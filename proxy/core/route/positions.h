@@ -54,11 +54,12 @@ static inline bool position_is_in_record(lsn_t p)
 }
 
 /* Returns true if the WAL up to `upto` certainly has all that p stands for. WAL is flushed and sent
- * up to the end of a record or of a page, and a page can end within a record. */
+ * up to the end of a record or of a page. A page can end within a record, and so does a position
+ * that is not aligned. */
 static inline bool position_covers(lsn_t upto, lsn_t p)
 {
     enum { SMALLEST_PAGE = 1024 };
-    return upto >= p && (!position_is_in_record(p) || upto % SMALLEST_PAGE != 0);
+    return upto >= p && (!position_is_in_record(p) || (upto % SMALLEST_PAGE != 0 && upto % 8 == 0));
 }
 
 #endif

@@ -8,7 +8,7 @@ static const usec_t FLUSH_DELAY = 200 * USEC_PER_MS;
 
 /* A read between two writes sends the primary two queries in order to wait for a replica: one for
  * the position of the first write, and one for what the second will see. A short read costs less
- * than these. An idle primary has time for them. Benchmark row: write-read (26 % more). */
+ * than these. Benchmark row: write-read (26 % more). */
 static bool is_cheaper_on_primary(const struct replica_wait_facts *f, const struct demand *d,
                                   const struct eligible_in *in)
 {
@@ -16,8 +16,7 @@ static bool is_cheaper_on_primary(const struct replica_wait_facts *f, const stru
     if (!f->between_writes || d->replica_only || in->scope.n_groups || in->scope.only ||
         eligible_primary_obstacle(in) != RR_NONE)
         return false;
-    return f->in_flight && f->in_flight[primary] > 0 &&
-           !((in->full | in->avoid) & route_bit(primary));
+    return !((in->full | in->avoid) & route_bit(primary));
 }
 
 /* Returns true if the replica is likely to get what it lacks in time, and the wait is worth it. */

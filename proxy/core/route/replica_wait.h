@@ -33,9 +33,8 @@ bool replay_delay_is_due(const struct replay_delay *d, usec_t age);
 
 /* A zeroed one describes idle nodes. */
 struct replica_wait_facts {
-    /* These arrays are indexed by node. Each may be NULL. */
+    /* This array is indexed by node. It may be NULL. */
     const struct replay_delay *delays;
-    const uint32_t *in_flight;
     /* Reads queued on the primary when the batch arrived (route_primary_delay). */
     bool primary_is_busy;
     /* The batch is one short read, and its session writes at least as often as it reads. */
