@@ -42,11 +42,13 @@ static void carry_statement(struct writer *w, const char *name, const struct pst
     carried_write_statement(w, &s);
 }
 
-static void carry_names(struct writer *w, const struct named_map *map)
+/* The statement of batch `unproven` goes without its types, as after session_forget_types. */
+static void carry_names(struct writer *w, const struct named_map *map, uint64_t unproven)
 {
+    static const struct named unanalysed = {.own = true};
     const struct named *n, *tmp;
     HASH_ITER(hh, map->all, n, tmp)
-    carry_statement(w, n->name, n->stmt, n);
+    carry_statement(w, n->name, n->stmt, unproven && n->batch_no == unproven ? &unanalysed : n);
 }
 
 static void carry_min_lsn(const struct session *ss, struct carried *c)
@@ -77,8 +79,8 @@ void session_carry(const struct session *ss, struct carried *c, struct writer *w
     c->n_unnamed = ss->unnamed != NULL;
     c->n_channels = (uint32_t)ss->subs.count;
     carried_write(w, c);
-    carry_names(w, &ss->named);
-    carry_names(w, &ss->made);
+    carry_names(w, &ss->named, ss->unproven_batch);
+    carry_names(w, &ss->made, 0);
     if (ss->unnamed)
         carry_statement(w, "", ss->unnamed, NULL);
     while ((channel = listen_next(ss, &at)) != NULL)

@@ -87,7 +87,7 @@ JDBC: batch of writes       |  1  0  0  6 |  1  0  0  6
 node-postgres: read         |  0  0  0  0 |  1  1  0  1
 node-postgres: write        |  1  0  0  2 |  1  0  0  2
 postgres.js: describe, read |  0  0  0  0 |  3  4  0  3
-PDO: read                   | -1 -1  0  0 |  1  1  0  2
+PDO: read                   | -1 -1  0  0 |  0  0  0  1
 PDO: connect, write         |  5  4  0  5 |  4  3  0  5
 Npgsql: pool reset, read    |  9  3  0 10 |  9  3  0 10
 pgx: batch of reads         |  0  0  0  0 |  1  1  0  1

@@ -11,6 +11,7 @@
 #include "proxy/context/worker.h"
 #include "proxy/client/recovery/unconfirmed.h"
 #include "proxy/client/route/choose_node.h"
+#include "proxy/client/route/lone_parse.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/state/failed_runs.h"
 #include "proxy/client/own/forward.h"
@@ -153,6 +154,7 @@ enum step_stop client_batch_goes_on(struct client *c)
     BUG_ON(!c->session.server);
     if (UNLIKELY(!c->on_replica && worker_bars(c->w, c->group->cluster, now)))
         return STEP_AWAITS_WRITE_LEASE;
+    lone_parse_settle(c);
     client_batch_starts(c, now, c->session.tx == TX_IDLE);
     c->batch->facts |= c->tx.implicit ? BATCH_COMMITS : 0U;
     client_aim(c);
@@ -282,6 +284,7 @@ static enum step_stop route(struct client *c, struct scanned scanned)
     const bool gated = c->session.loan == LOAN_GATED;
     const struct route_out r = client_route(c, gated || !unconfirmed_allows(c, scanned));
     const struct topology *t = worker_topo(c->w, c->group->cluster);
+    lone_parse_routed(c, scanned.end);
     const bool to_primary = r.kind == ROUTE_TO_NODE && t && r.node == t->writer;
     if (UNLIKELY(gated) && (r.kind != ROUTE_TO_NODE || to_primary)) {
         loan_choice_missed(c, REFUSAL_NO_REPLICA);

@@ -19,6 +19,7 @@
 #include "proxy/client/state/rules.h"
 #include "proxy/client/state/server_lease.h"
 #include "fresh_reads.h"
+#include "lone_parse.h"
 
 /* A session that used the primary within this time is likely to use it again. */
 static const usec_t PRIMARY_USED_LATELY = 10 * USEC_PER_SEC;
@@ -468,6 +469,8 @@ static enum defaults_verdict judge_defaults(const struct client *c, const struct
 
 bool client_route_enter(struct client *c, const struct server *s)
 {
+    if (c->reads.proof != PROOF_DEFERRED)
+        lone_parse_settle(c);
     return enter_node(c, s) && judge_defaults(c, s) == DEFAULTS_EQUAL;
 }
 

@@ -349,6 +349,41 @@ bool fresh_reads_always_ask(const struct client *c, usec_t now)
            last_commits_seen(c->w->proxy, cluster);
 }
 
+/* Returns what the node of an unconfirmed read lacked of these cutoffs when the read was routed. */
+static struct shortfall lacks_of_sent(struct client *c, struct eligible_in *in, usec_t peers_at)
+{
+    struct reads *r = &c->reads;
+    in->barred = worker_bars(c->w, c->group->cluster, in->now);
+    r->cutoffs.streamed = 0;
+    fresh_reads_facts(c, in, true);
+    struct demand d = {
+        .follows_session = true, .session = &c->session.floor, .cutoffs = r->cutoffs};
+    d.cutoffs.peers_at = peers_at;
+    return r->node == in->topo->writer
+               ? eligible_primary_shortfall(&d, in, r->progress.lsn)
+               : demand_of_replica(&d, in->topo, r->node, &r->progress, &in->wal);
+}
+
+bool fresh_reads_lack_only_peers(struct client *c, usec_t now)
+{
+    struct eligible_in in = {.topo = worker_topo(c->w, c->group->cluster), .now = now};
+    BUG_ON(c->reads.proof != PROOF_DEFERRED || !in.topo);
+    return c->reads.cutoffs.peers_at && c->reads.node != in.topo->writer &&
+           lacks_of_sent(c, &in, 0).commits.state == CUTOFF_MET && in.wal.primary &&
+           in.wal.commits.seen;
+}
+
+const struct positions *fresh_reads_primary(const struct client *c, usec_t now)
+{
+    const int cluster = c->group->cluster;
+    const struct eligible_in in = {.topo = worker_topo(c->w, cluster),
+                                   .barred = worker_bars(c->w, cluster, now)};
+    BUG_ON(!in.topo);
+    return is_out_of_reach(eligible_primary_obstacle(&in))
+               ? NULL
+               : &position_query_known(c->w, cluster)[in.topo->writer];
+}
+
 enum confirmation fresh_reads_confirm(struct client *c, usec_t now)
 {
     struct reads *r = &c->reads;
@@ -359,15 +394,8 @@ enum confirmation fresh_reads_confirm(struct client *c, usec_t now)
     BUG_ON(!t);
     if (t->epoch != r->epoch)
         return CONFIRM_NO;
-    struct eligible_in in = {
-        .topo = t, .now = now, .barred = worker_bars(c->w, c->group->cluster, now)};
-    r->cutoffs.streamed = 0;
-    fresh_reads_facts(c, &in, true);
-    const struct demand d = {
-        .follows_session = true, .session = &c->session.floor, .cutoffs = r->cutoffs};
-    const struct shortfall lacks = r->node == t->writer
-                                       ? eligible_primary_shortfall(&d, &in, r->progress.lsn)
-                                       : demand_of_replica(&d, t, r->node, &r->progress, &in.wal);
+    struct eligible_in in = {.topo = t, .now = now};
+    const struct shortfall lacks = lacks_of_sent(c, &in, r->cutoffs.peers_at);
     if (cutoff_is_pending(lacks.commits.state)) {
         fresh_reads_request(c, &lacks);
         return CONFIRM_PENDING;

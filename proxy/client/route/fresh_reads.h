@@ -51,6 +51,12 @@ enum confirmation { CONFIRM_PENDING = 0, CONFIRM_YES, CONFIRM_NO };
  * pending. CONFIRM_YES is final. */
 enum confirmation fresh_reads_confirm(struct client *c, usec_t now);
 
+/* Returns true if an unconfirmed read on a replica lacks nothing but the position for the commits of
+ * other tanists, and the WAL stream runs. */
+bool fresh_reads_lack_only_peers(struct client *c, usec_t now);
+/* Returns the primary's positions, or NULL while none may be used. The worker must have a topology. */
+const struct positions *fresh_reads_primary(const struct client *c, usec_t now);
+
 /* Warns the client if routing has found a part of its past lost. If the batch goes to the primary,
  * this also ends the duty to wait until that shows what the session has read on replicas. */
 void fresh_reads_record_past(struct client *c, const struct eligible_in *in,

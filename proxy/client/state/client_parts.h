@@ -195,6 +195,15 @@ enum read_proof {
     PROOF_FAILED
 };
 
+/* A lone Parse whose position has not been asked for (route/lone_parse.h). */
+struct unproven_parse {
+    /* Its cutoff for the commits of other tanists, and how far its replica was. */
+    usec_t peers_at;
+    lsn_t replayed;
+    /* The epoch and the table map at its routing. */
+    uint64_t epoch, map_id;
+};
+
 /* The state of the session's routing, for choose_node.c. */
 struct reads {
     usec_t began;        /* The routing of the batch began then. */
@@ -229,6 +238,10 @@ struct reads {
     enum read_proof proof;
     /* The waits of PROOF_AWAITED and PROOF_DEFERRED end then. */
     usec_t confirm_by;
+    /* The unconfirmed batch is a lone Parse, and its answer has not begun. */
+    bool is_lone_parse;
+    /* This is valid while the session has an unproven_batch. */
+    struct unproven_parse unproven;
 };
 
 struct client_requests {

@@ -1,5 +1,7 @@
 #include "names.h"
 
+#include <stdlib.h>
+
 #include "replication/base/bug.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
@@ -121,6 +123,38 @@ void session_names_reset(struct session *ss)
     named_clear(&b->seen);
     sqlname_fini(&b->seen_on_server);
     *b = (struct batch_names){0};
+}
+
+/* -- unproven types --------------------------------------------------------------------------------------------------- */
+
+void session_doubt_types(struct session *ss)
+{
+    BUG_ON(ss->unproven_batch || ss->batch_no == 0);
+    ss->unproven_batch = ss->batch_no;
+}
+
+void session_trust_types(struct session *ss)
+{
+    ss->unproven_batch = 0;
+}
+
+void session_forget_types(struct session *ss)
+{
+    struct named *n, *tmp;
+    BUG_ON(!ss->unproven_batch);
+    HASH_ITER(hh, ss->named.all, n, tmp)
+    {
+        if (n->batch_no != ss->unproven_batch)
+            continue;
+        free(n->takes);
+        n->takes = NULL;
+        n->sig = 0;
+        n->changed = false;
+        /* The session's settings may differ by then from those in n->settings. */
+        n->own = true;
+        n->sid = session_fresh_sid(ss->w);
+    }
+    ss->unproven_batch = 0;
 }
 
 /* -- without a linked connection -------------------------------------------------------------------------------------- */

@@ -108,6 +108,15 @@ bool session_deallocates(struct session *ss, struct slice sql);
 /* Drops a name that Parse made, if there is one. */
 void session_close_locally(struct session *ss, struct slice name);
 
+/* -- a statement whose types are unproven (client/route/lone_parse.h) -------------------------------------------------- */
+
+/* Marks the statement that the present batch parses. No other may be marked. */
+void session_doubt_types(struct session *ss);
+/* Removes the mark. */
+void session_trust_types(struct session *ss);
+/* Removes the mark, and has the statement analysed again at its first use. */
+void session_forget_types(struct session *ss);
+
 /* -- running requests again -------------------------------------------------------------------------------------------- */
 
 /* Remembers what session_undo_batch needs. Call it before the first message of a batch that may run again. */

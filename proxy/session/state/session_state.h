@@ -155,6 +155,8 @@ struct session {
     uint8_t loan;
     uint64_t batch_no;          /* of the last batch that got a server */
     struct pstmt *unnamed_done; /* as far as answers tell */
+    /* The batch whose statement may have been analysed by an outdated catalog (names.h), or 0. */
+    uint64_t unproven_batch;
     /* This continues the batch after listen_sync. It is NULL unless the batch waits for that. */
     void (*synced)(struct session *ss);
     /* The batch is answered, and its ReadyForQuery waits for the session-state query. */
