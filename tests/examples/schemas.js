@@ -47,7 +47,7 @@ function checkCompose(file) {
         (key, value) => ['id', '$schema'].includes(key) && typeof value === 'string' ? undefined : value);
     ajv.addFormat('ports', true).addFormat('expose', true).addFormat('duration', /^([0-9.]+(us|ms|s|m|h))+$/);
     const validate = ajv.compile(JSON.parse(schema));
-    if (!validate(yaml.parse(fs.readFileSync(file, 'utf8'))))
+    if (!validate(yaml.parse(fs.readFileSync(file, 'utf8'), { merge: true })))
         for (const e of validate.errors) complain(`${file}: ${e.instancePath} ${e.message}`);
 }
 
