@@ -91,8 +91,8 @@ from the servers, and failover is manual. A file (see *tanist.conf*(5)) says eve
 	Stops waiting for a member that is gone. It is refused while that member may still write.
 
 *serve*
-	The daemon. Logs to stderr. With *--takeover* it takes over from the one that runs: clients notice nothing.
-	See *RESTART*.
+	The daemon. Logs to stderr. With *--takeover* it takes over from the one that runs.
+	*RESTART* says which clients stay connected.
 
 *check*
 	Reads the configuration and prints every error as file:line:column. With *--live* it also connects to every node and
@@ -298,8 +298,8 @@ SIGHUP reloads. SIGTERM fails health checks for _stop_delay_, lets transactions 
 
 *tanist restart* starts a new process, such as a new version, that takes over from the one that runs; *tanist serve --takeover* is one. Both accept clients for a
 moment, so no client is refused. Clients that are connected go on to the new process, with their sessions, as soon as they are between two
-transactions, and notice nothing. Those with TLS, those that are bound to a server and replication connections stay with the old process until they
-end, or until _stop_timeout_ is over. If the new process fails before it can serve, the old one goes on. If it dies later, the old one ends
+transactions, and notice nothing. Those with TLS, those that are bound to a server and replication connections stay with the old process for
+_stop_timeout_. Then each is disconnected between two transactions, and must connect again. If the new process fails before it can serve, the old one goes on. If it dies later, the old one ends
 with code 1.
 
 # SEE ALSO

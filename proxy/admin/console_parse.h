@@ -130,7 +130,7 @@ enum console_args_kind {
       "close one client (id of SHOW CLIENTS) and its server")                                      \
     X(SHUTDOWN, "SHUTDOWN", "", CHANGE, NONE, "stop the daemon")                                   \
     X(RESTART, "RESTART", "", CHANGE, NONE,                                                        \
-      "start a new process that takes over from this one; clients notice nothing")                 \
+      "start a new process that takes over; TLS and pinned clients must connect again")            \
     X(TAKEOVER, "TAKEOVER", "", CHANGE, NONE,                                                      \
       "hand over to a new process; sent by tanist serve --takeover")                               \
     X(SELECT_VERSION, "SELECT VERSION", "", NOISE, ANY, NULL)                                      \

@@ -212,8 +212,8 @@ static const struct command commands[] = {
      "while on, nothing is promoted by itself"},
     {"reload", "", 0, 0, OPT_DAEMON, cli_reload, "let the daemon read its configuration again"},
     {"restart", "", 0, 0, OPT_DAEMON, cli_restart,
-     "start a new process, such as a new version, that takes over from the daemon; clients notice "
-     "nothing"},
+     "start a new process, such as a new version, that takes over from the daemon. Clients stay "
+     "connected, except those with TLS, a pinned session, session pooling or replication"},
     {"stop", "", 0, 0, OPT_DAEMON | OPT_YES, cli_stop, "stop the daemon and wait until it is gone"},
     {"import", "PROGRAM FILE", 2, 2, OPT_OUTPUT, cli_import,
      "convert the configuration of another program: pgbouncer, pgpool or haproxy. Comments say "
