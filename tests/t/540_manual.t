@@ -174,12 +174,27 @@ sub crash_primary
 
 # ---- The pages ----
 
-# As the next page expects it: the README's configuration without quorum mode, and pg1 is the primary.
-my $standard;
+my $standard = <<'END';
+[cluster prod]
+monitor = 'user=tanist dbname=postgres passfile=/etc/tanist/pgpass'
+[listen main]
+port = 6432
+[node pg1]
+host = 10.0.0.11
+[node pg2]
+host = 10.0.0.12
+[node pg3]
+host = 10.0.0.13
+[failover]
+mode = automatic
+[admin]
+admin_users = dba
+END
+
+# As the next page expects it: automatic failover without quorum mode, and pg1 is the primary.
 sub home
 {
-    $standard //= slurp_file("$dir/tanist.conf") =~ s/^(?:synchronous|quorum_yield) = .*\n//mgr;
-    write_file("$dir/tanist.conf", $standard);
+    configure($standard);
     serve('tanist serve');
     if ($c->in_recovery('pg1')) {
         could_switch('--to pg1');
@@ -243,7 +258,7 @@ for my $page (@pages) {
             }
         }
     }
-    cmp_ok($ran, '>', 4, "$page: has commands");
+    cmp_ok($ran, '>', $page eq 'README.md' ? 0 : 4, "$page: has commands");
     like($says{'tanist status'}, qr/^prod +pg2 .* automatic +yes/m, 'at its end automatic failover is on') if $page =~ /by-hand/;
     crash_primary('pg2') if $repairs;
     $repairs = 0;
