@@ -82,7 +82,11 @@ mount_volumes() {
     mapfile -t mounts < <(printf '%s\n' "${mounts[@]}" | LC_ALL=C sort -s -t : -k 1,1)
     for entry in "${mounts[@]}"; do
         IFS=: read -r target kind source mode <<<"$entry"
-        if [ "$kind" = tmpfs ]; then mount -t tmpfs tmpfs "$(make_folder "$target")"; else "$kind" "$source" "$target" "$mode"; fi
+        if [ "$kind" = tmpfs ]; then
+            mount -t tmpfs -o noexec,nosuid,nodev tmpfs "$(make_folder "$target")"
+        else
+            "$kind" "$source" "$target" "$mode"
+        fi
     done
 }
 
