@@ -44,7 +44,7 @@ for my $name (@ARGV ? @ARGV : sort keys %FLAGS) {
     my $root = tempdir('tanist-flags-XXXXXX', DIR => '/var/tmp', CLEANUP => 1);
     system('dpkg-deb', '-x', $_, $root) == 0 or die "dpkg-deb: $?\n" for glob "$build-$name/deb/*.deb";
     chmod 0755, $root;
-    like(output("readelf --debug-dump=str $root/usr/lib/debug/.build-id/*/*.debug | grep 'GNU C'"),
+    like(output("readelf --decompress --string-dump=.debug_str $root/usr/lib/debug/.build-id/*/*.debug | grep 'GNU C'"),
         qr/-mno-omit-leaf-frame-pointer/, "$name: the flags have reached the compiler");
 
     local $ENV{TANIST_BUILD} = "$root/usr/bin";
