@@ -22,10 +22,12 @@ bool peer_lease_holds(const struct peer_lease *l)
     return l->join == PEER_JOIN_ANNOUNCING || l->join == PEER_JOIN_WAITING;
 }
 
-void peer_lease_join(struct peer_lease *l, usec_t now)
+void peer_lease_join(struct peer_lease *l, uint32_t timeline, usec_t now)
 {
     const bool known = !peer_lease_holds(l) && now + RETURN_TIME < l->known_until;
-    l->join = known ? PEER_JOIN_RETURNING : PEER_JOIN_ANNOUNCING;
+    l->awaited_peers = timeline == l->timeline ? l->most_peers : 0;
+    l->timeline = timeline;
+    l->join = known && l->awaited_peers == 0 ? PEER_JOIN_RETURNING : PEER_JOIN_ANNOUNCING;
     l->join_until = now + PEER_TIMEOUT;
     restart_grace(l);
 }
@@ -91,7 +93,12 @@ void peer_lease_answer(struct peer_lease *l, struct peer_answer c, usec_t now)
     } else {
         saw_nobody(l, now);
     }
-    if (!c.claimed) {
+    if (c.peers >= l->most_peers ||
+        (l->join == PEER_JOIN_OVER && now - l->most_peers_at >= PEER_GRACE)) {
+        l->most_peers = c.peers;
+        l->most_peers_at = now;
+    }
+    if (!c.claimed && c.peers >= l->awaited_peers) {
         l->join = PEER_JOIN_OVER;
     } else if (l->join == PEER_JOIN_RETURNING || l->join == PEER_JOIN_ANNOUNCING) {
         l->join = PEER_JOIN_WAITING;

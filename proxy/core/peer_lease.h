@@ -20,12 +20,17 @@
  * a loss, so B then waits only if it sees a claim. After a long one it waits for one query, since
  * processes that know of each other do not claim.
  *
+ * A process without a primary reads by the replicas' positions (received.h). Those show a promotion,
+ * but not that the primary runs again on its old timeline. So a process that joins such a primary also
+ * waits until it sees as many peers as before, but no longer than for a claim.
+ *
  * Exception: a process without a session goes on writing, and keeps its lease. So does one whose
  * join gets no answer. It is unknown to a peer that has not seen it yet, and to all after PEER_GRACE. */
 #ifndef TANIST_CORE_PEER_LEASE_H
 #define TANIST_CORE_PEER_LEASE_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 #include "replication/base/clock.h"
 
@@ -42,7 +47,7 @@ enum peer_join {
     PEER_JOIN_OVER = 0,
     PEER_JOIN_RETURNING,  /* As the next, but the peers still count on this process. */
     PEER_JOIN_ANNOUNCING, /* No query has been answered yet. */
-    PEER_JOIN_WAITING     /* A peer may have a lease. */
+    PEER_JOIN_WAITING     /* A peer may have a lease, or may not know that the primary is back. */
 };
 
 enum peer_presence {
@@ -65,6 +70,12 @@ struct peer_lease {
     usec_t known_until;
     enum peer_presence presence;
     usec_t missing_since;
+    /* The most peers of the last PEER_GRACE with answers, because a shutdown ends their sessions one by one. */
+    int most_peers;
+    usec_t most_peers_at;
+    /* The timeline of the last join, and how many peers that join must see. */
+    uint32_t timeline;
+    int awaited_peers;
     /* When the last query was sent, and whether it claimed. */
     usec_t sent_at;
     bool claims;
@@ -72,8 +83,8 @@ struct peer_lease {
     usec_t alone_since, alone_until;
 };
 
-/* Begins to join a primary. */
-void peer_lease_join(struct peer_lease *l, usec_t now);
+/* Begins to join a primary of that timeline. */
+void peer_lease_join(struct peer_lease *l, uint32_t timeline, usec_t now);
 /* Returns true while no commit may be acknowledged. */
 bool peer_lease_holds(const struct peer_lease *l);
 /* Ends a join whose time is over. */

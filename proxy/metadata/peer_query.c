@@ -199,7 +199,7 @@ static void follow_primary(struct peer_session *s, const struct topology *t, use
         s->primary = peers_primary(t);
         s->failing_since = 0;
         pgcontrol_close(&s->control);
-        peer_lease_join(&s->lease, now);
+        peer_lease_join(&s->lease, t->timeline, now);
         publish_lease(s);
     }
     (void)pgcontrol_ensure(&s->control, &to);

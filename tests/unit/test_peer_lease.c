@@ -22,13 +22,13 @@ static void test_first_census_makes_alone(void **state)
 {
     (void)state;
     struct peer_lease l = {0};
-    peer_lease_join(&l, START);
+    peer_lease_join(&l, 1, START);
     census(&l, NOBODY, START);
     assert_int_equal(l.join, PEER_JOIN_OVER);
     assert_int_equal(l.alone_until, START + PEER_LEASE);
 
     peer_lease_lost(&l);
-    peer_lease_join(&l, START + PEER_TIMEOUT);
+    peer_lease_join(&l, 1, START + PEER_TIMEOUT);
     assert_false(peer_lease_holds(&l));
     census(&l, NOBODY, START + PEER_TIMEOUT);
     assert_int_equal(l.join, PEER_JOIN_OVER);
@@ -43,15 +43,15 @@ static void test_every_join_ends(void **state)
 {
     (void)state;
     struct peer_lease l = {0};
-    peer_lease_join(&l, START);
+    peer_lease_join(&l, 1, START);
     peer_lease_lost(&l);
     assert_int_equal(l.join, PEER_JOIN_OVER);
 
-    peer_lease_join(&l, START);
+    peer_lease_join(&l, 1, START);
     peer_lease_tick(&l, START + PEER_TIMEOUT);
     assert_int_equal(l.join, PEER_JOIN_OVER);
 
-    peer_lease_join(&l, START);
+    peer_lease_join(&l, 1, START);
     census(&l, CLAIMANT, START);
     peer_lease_lost(&l);
     census(&l, CLAIMANT, START + PEER_LEASE);
@@ -59,6 +59,59 @@ static void test_every_join_ends(void **state)
     assert_int_equal(l.join, PEER_JOIN_WAITING);
     peer_lease_tick(&l, START + PEER_LEASE + PEER_INTERVAL);
     assert_int_equal(l.join, PEER_JOIN_OVER);
+}
+
+/* The process has had two peers, and the primary's shutdown has ended the session of one. */
+static struct peer_lease after_shutdown(void)
+{
+    struct peer_lease l = {0};
+    peer_lease_join(&l, 1, START);
+    census(&l, (struct peer_answer){.peers = 2}, START);
+    census(&l, (struct peer_answer){.peers = 1}, START + PEER_INTERVAL);
+    peer_lease_lost(&l);
+    return l;
+}
+
+static void test_restarted_primary_awaits_the_peers(void **state)
+{
+    (void)state;
+    for (usec_t back = START + USEC_PER_SEC; back < 100 * USEC_PER_SEC; back *= 8) {
+        struct peer_lease l = after_shutdown();
+        peer_lease_join(&l, 1, back);
+        assert_true(peer_lease_holds(&l));
+        census(&l, NOBODY, back);
+        peer_lease_lost(&l);
+        peer_lease_join(&l, 1, back + 10);
+        census(&l, (struct peer_answer){.peers = 1}, back + 10);
+        assert_true(peer_lease_holds(&l));
+        census(&l, (struct peer_answer){.peers = 2}, back + 20);
+        assert_false(peer_lease_holds(&l));
+    }
+}
+
+static void test_missing_peer_is_awaited_once(void **state)
+{
+    (void)state;
+    const usec_t back = START + USEC_PER_SEC, late = back + PEER_LEASE + PEER_INTERVAL;
+    struct peer_lease l = after_shutdown();
+    peer_lease_join(&l, 1, back);
+    census(&l, NOBODY, back);
+    peer_lease_tick(&l, late);
+    assert_false(peer_lease_holds(&l));
+    census(&l, NOBODY, late);
+    assert_false(peer_lease_holds(&l));
+    peer_lease_join(&l, 1, late);
+    assert_false(peer_lease_holds(&l));
+}
+
+static void test_promoted_primary_awaits_no_peer(void **state)
+{
+    (void)state;
+    struct peer_lease l = after_shutdown();
+    peer_lease_join(&l, 2, START + USEC_PER_SEC);
+    assert_false(peer_lease_holds(&l));
+    census(&l, NOBODY, START + USEC_PER_SEC);
+    assert_false(peer_lease_holds(&l));
 }
 
 /* ---- the model ---- */
@@ -81,12 +134,13 @@ struct model {
     struct prng random;
     enum planted planted;
     usec_t now;
+    uint32_t timeline;
     struct process all[PROCESSES];
     /* When a process other than this one last acknowledged a commit. */
     usec_t foreign_commit[PROCESSES];
     /* A session was lost, and not all processes are announced again. */
     bool disturbed;
-    /* All notice the new primary soon after their last census, so none may have to wait. */
+    /* All notice a promoted primary soon after their last census, so none may have to wait. */
     bool prompt;
     int stale, leases, waits, losses, primaries;
 };
@@ -142,7 +196,7 @@ static void advance(struct model *m, struct process *p)
         take_answer(m, p, now);
         p->phase = IDLE;
     } else if (runs && p->phase == NO_PRIMARY) {
-        peer_lease_join(&p->lease, now);
+        peer_lease_join(&p->lease, m->timeline, now);
         p->phase = CONNECTING;
     } else if (runs && (p->phase == CONNECTING || peer_lease_is_due(&p->lease, now))) {
         (void)peer_lease_send(&p->lease, now);
@@ -185,6 +239,7 @@ static void change_primary(struct model *m)
         m->prompt &= p->phase == STOPPED ||
                      clock_of(p, m->now + PEER_TIMEOUT + PEER_INTERVAL) < p->lease.known_until;
     m->primaries++;
+    m->timeline += m->prompt || prng_below(&m->random, 2);
     for (int i = 0; i < PROCESSES; i++)
         lose_session(m, &m->all[i], NO_PRIMARY, m->prompt ? 2000 : 20000);
 }
@@ -276,6 +331,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_first_census_makes_alone),
         cmocka_unit_test(test_every_join_ends),
+        cmocka_unit_test(test_restarted_primary_awaits_the_peers),
+        cmocka_unit_test(test_missing_peer_is_awaited_once),
+        cmocka_unit_test(test_promoted_primary_awaits_no_peer),
         cmocka_unit_test(test_no_commit_during_a_lease),
         cmocka_unit_test(test_model_finds_planted_faults),
     };
