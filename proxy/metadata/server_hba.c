@@ -7,6 +7,7 @@
 #include "replication/service/status.h"
 #include "proxy/context/worker.h"
 #include "proxy/core/hba/hba.h"
+#include "proxy/core/hba/hba_rows.h"
 #include "metadata.h"
 
 /* Logins wait FIRST_SEC for the first answer, which is asked for every FIRST_PERIOD_MS. */
@@ -268,11 +269,13 @@ static watch_parser parse_files;
 static enum watch_step read_files(struct watch *k, bool with_maps)
 {
     struct server_hba *s = hba_of(k);
-    char sql[SERVER_HBA_SQL_MAX];
+    const bool maps = with_maps && s->state.version >= HBA_VERSION_WITH_MAPS;
+    char *sql = k->proxy->metadata->hba_files_sql[s->state.superuser][maps];
     s->with_maps = with_maps;
     s->read_at = worker_now();
-    server_hba_files_sql(&s->state, with_maps, sql);
-    return watch_follow(k, (struct query_spec){.sql = sql}, parse_files);
+    if (!sql[0])
+        server_hba_files_sql(&s->state, maps, sql);
+    return watch_follow(k, (struct query_spec){.sql = sql, .repeated = true}, parse_files);
 }
 
 static enum watch_step parse_files(struct watch *k, const struct query_result *r, struct err *e)

@@ -10,14 +10,15 @@ use Test::More;
 
 my $c = TanistCluster->new(replicas => 1, conf => "shared_preload_libraries = pg_stat_statements\npg_stat_statements.track_planning = on");
 $c->sql('pg1', 'CREATE EXTENSION pg_stat_statements; GRANT pg_monitor TO tanist; GRANT SELECT ON pg_authid, pg_shadow TO tanist');
+$c->sql('pg1', 'GRANT EXECUTE ON FUNCTION pg_hba_file_rules, pg_ident_file_mappings TO tanist');
 $c->wait_catchup;
-my $t = Tanist->new(cluster => $c);
+my $t = Tanist->new(cluster => $c, settings => { auth => { auth_hba => 'server' } });
 $t->start;
 my @clients = map { $t->wire } 1 .. 6;
 
 sub column { my ($name) = @_; return join ' ', map { $_->{$name} // '' } $t->console('SHOW NODES') }
 
-# Returns the plans and the searches of pg_settings until the probe, the configuration, the roles and the code have each been queried twice.
+# Returns the plans and the searches of pg_settings until the probe, the configuration, the roles, the code and pg_hba.conf have each been queried twice.
 sub avoidable_work
 {
     my $own = q(FROM pg_stat_statements WHERE userid = 'tanist'::regrole);
@@ -25,7 +26,7 @@ sub avoidable_work
     poll_until(
         sub {
             $_->value('SELECT 1') for @clients;
-            $c->sql('pg1', "SELECT count(*) $own AND calls >= 2 AND query ~ 'pg_stat_wal_receiver|files_version|fingerprint|pg_event_trigger'") >= 4;
+            $c->sql('pg1', "SELECT count(*) $own AND calls >= 2 AND query ~ 'pg_stat_wal_receiver|files_version|fingerprint|pg_event_trigger|before_16'") >= 5;
         });
     return $c->sql('pg1', "SELECT sum(plans) + count(*) FILTER (WHERE query ~ 'pg_settings') $own AND query !~ 'tanist-peer|tanist-wal'");
 }
