@@ -1,4 +1,5 @@
-/* Less traffic on the link between sites, which is narrow and paid for. Manager's loop only.
+/* Fewer statements while nothing changes, above all on the link between sites, which is narrow and paid for.
+ * Manager's loop only.
  *
  * A cluster is quiet when its primary serves, and for some seconds no node has changed and no order has left. Then this tanist
  *
@@ -6,7 +7,8 @@
  *   - probes their replicas right after the primary, so that no sample is needed besides;
  *   - at a standby site, takes the other members' renewals from the watch, and does not read etcd for each.
  *
- * Nodes of its own site are observed as ever, and so is everything in a cluster of one site. */
+ * In a quiet cluster, a tanist that leaves all changes to a leader or to another manager is passive. It probes every node
+ * as often as ever, but leaves out the details that have not changed (core/observe/details.h). */
 #ifndef TANIST_CLUSTER_LINK_H
 #define TANIST_CLUSTER_LINK_H
 

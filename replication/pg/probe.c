@@ -154,10 +154,17 @@ static void take_files(struct probe *p, const struct err *e, enum pgconn_fail fa
         end_config(p, e, fail);
 }
 
+static bool keeps_detail(const struct probe *p, enum detail which)
+{
+    return p->passive && details_are_current(&p->details, which, &p->result.obs);
+}
+
 static void on_hba(void *arg, const struct pgresult *r, const struct err *e, enum pgconn_fail fail)
 {
     struct probe *p = arg;
     const char *hash = r && pgresult_rows(r) == 1 ? pgresult_text(r, 0, 0) : NULL;
+    if (r)
+        details_record(&p->details, DETAIL_HBA, &p->result.obs);
     if (is_answer(fail))
         str_copy(p->config.hba, sizeof(p->config.hba), hash ? hash : "");
     take_files(p, e, fail);
@@ -169,7 +176,8 @@ static void on_config(void *arg, const struct pgresult *r, const struct err *e,
     struct probe *p = arg;
     const char *fields[OBSERVE_CONFIG_COLUMNS];
     const int n = r && pgresult_rows(r) == 1 ? row_of(r, 0, fields, OBSERVE_CONFIG_COLUMNS) : 0;
-    if (observe_config_parse(fields, n, &p->config) && p->config.may_read_hba)
+    if (observe_config_parse(fields, n, &p->config) && p->config.may_read_hba &&
+        !(p->config.hba[0] && keeps_detail(p, DETAIL_HBA)))
         probe_ask(p, OBSERVE_HBA_SQL, PROBE_CONFIG, on_hba);
     else
         take_files(p, e, fail);
@@ -359,6 +367,8 @@ static void on_slots(void *arg, const struct pgresult *r, const struct err *e,
         probe_fail(p, e, outcome_of(fail, e, false));
         return;
     }
+    if (r)
+        details_record(&p->details, DETAIL_SLOTS, &p->result.obs);
     for (int i = 0; r && i < pgresult_rows(r); i++) {
         const int n = row_of(r, i, fields, OBSERVE_SLOTS_COLUMNS);
         if (observe_slots_add(&p->result.slots, fields, n, &pe) != 0) {
@@ -375,6 +385,7 @@ static bool skips_details(const struct probe *p)
            p->result.obs.settings_version == p->details_version;
 }
 
+/* An unchanged list is delivered again, because its age counts in decisions. */
 static void ask_slots(struct probe *p)
 {
     if (p->result.obs.no_positions) {
@@ -387,6 +398,12 @@ static void ask_slots(struct probe *p)
     }
     p->details_version = p->result.obs.settings_version;
     p->slots_at = p->result.slots.asked_at = clock_now(p->clock);
+    if (p->result.has_peers && keeps_detail(p, DETAIL_SLOTS)) {
+        take_history(p);
+        return;
+    }
+    details_forget(&p->details, DETAIL_SLOTS);
+    observe_slots_clear(&p->result.slots, p->slots_at);
     probe_ask(p, observe_slots_sql(p->result.obs.server_version_num), PROBE_SLOTS, on_slots);
 }
 
@@ -400,12 +417,28 @@ static void on_peers(void *arg, const struct pgresult *r, const struct err *e,
         probe_fail(p, e, outcome_of(fail, e, false));
         return;
     }
+    if (r)
+        details_record(&p->details, DETAIL_SENDERS, &p->result.obs);
     for (int i = 0; r && i < pgresult_rows(r); i++) {
         const int n = row_of(r, i, fields, OBSERVE_PEERS_COLUMNS);
         if (observe_peers_add(&p->result.peers, fields, n, &pe) != 0)
             break;
     }
     ask_slots(p);
+}
+
+/* The result keeps the walsenders of an earlier probe until they are asked for again. */
+static void ask_peers(struct probe *p)
+{
+    struct observe_peers *peers = &p->result.peers;
+    if (keeps_detail(p, DETAIL_SENDERS) && details_senders_rest(peers, &p->result.obs)) {
+        ask_slots(p);
+        return;
+    }
+    details_forget(&p->details, DETAIL_SENDERS);
+    peers->n = 0;
+    peers->more = false;
+    probe_ask(p, OBSERVE_PEERS_SQL, PROBE_PEERS, on_peers);
 }
 
 /* A heartbeat that the server refuses is no sign of death; one that it does not answer is. */
@@ -423,7 +456,7 @@ static void on_beat(void *arg, const struct pgresult *r, const struct err *e, en
         return;
     }
     p->result.obs.flush_due |= r != NULL;
-    probe_ask(p, OBSERVE_PEERS_SQL, PROBE_PEERS, on_peers);
+    ask_peers(p);
 }
 
 static struct observe_parts parts_of(const struct probe *p)
@@ -546,7 +579,7 @@ static void on_observed(void *arg, const struct pgresult *r, const struct err *e
     if (p->beat)
         probe_ask(p, OBSERVE_BEAT_SQL, PROBE_BEATING, on_beat);
     else
-        probe_ask(p, OBSERVE_PEERS_SQL, PROBE_PEERS, on_peers);
+        ask_peers(p);
 }
 
 static void probe_ask(struct probe *p, const char *sql, enum probe_state state, pgconn_query_cb cb)
@@ -615,6 +648,7 @@ static void probe_connect(struct probe *p)
     p->config.postmaster = POSTMASTER_UNREAD;
     p->pid_file_failed = false;
     p->shutdown = (struct probe_shutdown){0};
+    p->details = (struct details){0};
     p->history_of = 0;
     p->identify_at = 0;
     p->wal = PROBE_WAL_ALLOWED;
@@ -635,11 +669,10 @@ void probe_run(struct probe *p, usec_t timeout)
     const usec_t now = clock_now(p->clock);
     p->deadline = now + timeout;
     p->result.obs = (struct observation){.sent_at = now};
-    p->result.has_peers = p->result.peers.more = false;
-    p->result.peers.n = 0;
+    p->result.has_peers = false;
     err_clear(&p->result.history_error);
     err_clear(&p->result.identify_error);
-    observe_slots_clear(&p->result.slots, 0);
+    p->result.slots.asked_at = 0;
     p->tries = 0;
     if (p->control.state == PGCONTROL_IDLE)
         probe_observe(p);

@@ -10,6 +10,7 @@
 #include <uv.h>
 
 #include "replication/core/observe/collation_versions.h"
+#include "replication/core/observe/details.h"
 #include "replication/core/observe/observe.h"
 #include "replication/core/observe/observe_config.h"
 #include "replication/core/observe/observe_slots.h"
@@ -106,6 +107,9 @@ struct probe {
     bool beat; /* set by the owner: a primary gets a heartbeat with every probe */
     /* Set by the owner: the slots and the configuration are read only every PROBE_BRIEF_EVERY. */
     bool brief;
+    /* Set by the owner: details that have not changed are left out. */
+    bool passive;
+    struct details details;
     /* Lent by the owner: the view that takes the results, and the node's index in it. With NULL, IDENTIFY_SYSTEM is never sent. */
     const struct view *view;
     const int *index;

@@ -11,7 +11,7 @@
 #include "replication/core/observe/observe.h"
 
 static const struct observe_parts all = {.wal = true, .settings = true};
-enum { BASE_END = 9, WAL_END = 28 };
+enum { BASE_END = 9, WAL_END = 30 };
 
 /* Rows as PostgreSQL 15 gave them. */
 static const char *const primary_row[OBSERVE_COLUMNS] = {
@@ -19,7 +19,7 @@ static const char *const primary_row[OBSERVE_COLUMNS] = {
     "f", "1795222503540976", "1795222504000000", NULL, NULL, NULL, NULL, NULL, NULL,
     /* observe_wal.sql */
     "1", "f", "0/3040590", "0/3040600", NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL,
-    "1:726", NULL, NULL, NULL, "7:9:7 committed", NULL,
+    "1:726", NULL, NULL, NULL, "7:9:7 committed", NULL, "-3", "4",
     /* observe_settings.sql */
     "7710421939135605028", "150020", "t", "off", "100", "", NULL, NULL, "f", "25510", "60000000",
     NULL, "\t\ton\nw\\374\\\\101\t\toff\n", "f", "f", "f"};
@@ -28,7 +28,7 @@ static const char *const replica_row[OBSERVE_COLUMNS] = {
     "t", "1795222503946935", NULL, NULL, NULL, NULL, NULL, NULL, NULL,
     /* observe_wal.sql */
     "2", "t", NULL, NULL, "0/3040590", "0/3040580", "f", "streaming", "127.0.0.1", "25510", "s1",
-    "0/3040590", "348458", NULL, NULL, NULL, NULL, NULL, "1",
+    "0/3040590", "348458", NULL, NULL, NULL, NULL, NULL, "1", NULL, "4",
     /* observe_settings.sql */
     "7710421939135605028", "150020", "f", "on", "100", "ANY 1 (*)", "127.0.0.1", NULL, "t", "25511",
     "2000000", "Patroni", "\t\ton\n", "t", "f", "t"};
@@ -54,6 +54,7 @@ static void primary(void **state)
     assert_false(o.read_only);
     assert_int_equal(o.server_version_num, 150020);
     assert_int_equal(o.max_connections, 100);
+    assert_true(o.senders_version == (uint64_t)-3 && o.slots_version == 4);
     assert_true(o.shown.xmax == 9 && o.shown.n_running == 1);
     assert_true(o.postmaster_start == INT64_C(1795222503540976));
     assert_true(o.clock == INT64_C(1795222504000000));
@@ -152,8 +153,8 @@ static void malformed(void **state)
 {
     (void)state;
     /* Each typed column in turn gets text that is not of its type: an error, and the old content stays. */
-    static const int typed[] = {0,  1,  9,  10, 13, 14, 15, 18, 20,
-                                21, 27, 28, 29, 30, 31, 32, 35, 36};
+    static const int typed[] = {0,  1,  9,  10, 13, 14, 15, 18, 20, 21,
+                                27, 28, 29, 30, 31, 32, 33, 34, 37, 38};
     for (size_t i = 0; i < ARRAY_LEN(typed); i++) {
         const char *row[OBSERVE_COLUMNS];
         memcpy(row, replica_row, sizeof(row));
@@ -165,7 +166,7 @@ static void malformed(void **state)
         assert_int_equal(o.timeline, 77);
         assert_int_equal(o.outcome, OBSERVE_NONE);
     }
-    static const int required[] = {0, 28, 14};
+    static const int required[] = {0, WAL_END, 14};
     for (size_t i = 0; i < ARRAY_LEN(required); i++) {
         const char *row[OBSERVE_COLUMNS];
         memcpy(row, replica_row, sizeof(row));
@@ -194,7 +195,7 @@ static void long_text_is_cut(void **state)
     big[sizeof(big) - 1] = '\0';
     const char *row[OBSERVE_COLUMNS];
     memcpy(row, replica_row, sizeof(row));
-    row[17] = row[19] = row[33] = row[34] = row[37] = big;
+    row[17] = row[19] = row[35] = row[36] = row[39] = big;
     struct observation o = {0};
     assert_int_equal(observe_parse(row, OBSERVE_COLUMNS, all, &o, NULL), 0);
     assert_int_equal(strlen(o.sender_host), TOPO_HOST_MAX - 1);

@@ -79,6 +79,8 @@ enum wal_column {
     COL_UNREAD_WAL,
     COL_SHOWN,
     COL_CONTROL_TIMELINE,
+    COL_SENDERS_VERSION,
+    COL_SLOTS_VERSION,
     WAL_COLUMNS
 };
 enum settings_column {
@@ -279,6 +281,8 @@ static void parse_wal(struct row *r, struct observation *o)
     o->promoted_lsn = o->role == ROLE_PRIMARY && received ? o->recovered_lsn : 0;
     o->unread_wal = row_bool(r, COL_UNREAD_WAL);
     o->shown = shown_parse(r->f[COL_SHOWN]);
+    o->senders_version = (uint64_t)row_i64(r, COL_SENDERS_VERSION);
+    o->slots_version = (uint64_t)row_i64(r, COL_SLOTS_VERSION);
     parse_receiver(r, o);
     /* The first timeline has no ancestors; those of others stand in a file. */
     o->lineage.timeline = o->role == ROLE_PRIMARY && o->timeline == 1 ? 1 : 0;

@@ -52,6 +52,8 @@ struct observation {
     bool no_positions;
     /* While this stays the same on a connection, so do the members that observe_settings.sql gives. */
     uint64_t settings_version;
+    /* These change when a primary's walsender or slot comes, goes or gets another state. */
+    uint64_t senders_version, slots_version;
     /* A hash of the node's defaults for what statements mean and print. It changes at each reload if the monitor may not read the files. */
     uint64_t defaults_hash;
     uint64_t system_identifier;
@@ -142,7 +144,7 @@ static inline lsn_t observe_position(const struct observation *o)
 struct observe_parts {
     bool wal, settings;
 };
-enum { OBSERVE_COLUMNS = 55 };
+enum { OBSERVE_COLUMNS = 57 };
 
 /* Returns the constant query for a row with these parts. Every member of pg_monitor may run it. A role that may not call one of
  * its functions gets no row, even where a CASE skips the call. */
