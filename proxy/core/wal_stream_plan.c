@@ -1,8 +1,9 @@
 #include "wal_stream_plan.h"
 
 #include "replication/base/bug.h"
+#include "replication/base/fnv.h"
 
-static const usec_t CHECK_INTERVAL = USEC_PER_SEC;
+static const usec_t CHECK_INTERVAL = USEC_PER_SEC, CHECK_INTERVAL_STREAMING = 10 * USEC_PER_SEC;
 /* The end of a stream that has run for so long is no repeated failure. */
 static const usec_t STEADY_AFTER = USEC_PER_SEC;
 
@@ -59,8 +60,30 @@ enum wal_stream_state wal_stream_need(const struct topology *t)
 
 static void schedule_check(struct wal_stream_plan *p, usec_t now)
 {
-    const usec_t regular = now + CHECK_INTERVAL;
+    const usec_t regular =
+        now + (p->state == WAL_STREAM_STREAMING ? CHECK_INTERVAL_STREAMING : CHECK_INTERVAL);
     p->check_at = p->retry_at > now && p->retry_at < regular ? p->retry_at : regular;
+}
+
+void wal_stream_observed(struct wal_stream_plan *p, const struct topology *t)
+{
+    BUG_ON(t->writer < 0);
+    const uint64_t version = fnv_add(t->nodes[t->writer].senders_version, t->n_nodes);
+    if (p->state != WAL_STREAM_STREAMING || version == p->senders_version)
+        return;
+    p->senders_version = version;
+    p->senders_changed = true;
+}
+
+bool wal_stream_check_is_due(const struct wal_stream_plan *p, usec_t now)
+{
+    return p->state >= WAL_STREAM_STARTING && (p->senders_changed || now >= p->check_at);
+}
+
+void wal_stream_check_begins(struct wal_stream_plan *p)
+{
+    p->senders_changed = false;
+    p->check_at = 0;
 }
 
 /* Every stream that sees a shortage ends, and applies for a place again. */
@@ -76,7 +99,7 @@ bool wal_stream_checked(struct wal_stream_plan *p, const struct wal_senders *sen
     if (!senders->may_replicate || senders->spare < (p->active ? 0 : 1)) {
         *p = (struct wal_stream_plan){.state = senders->may_replicate ? WAL_STREAM_NO_PLACE
                                                                       : WAL_STREAM_NO_PRIVILEGE,
-                                      .check_at = p->check_at};
+                                      .check_at = now + CHECK_INTERVAL};
         return false;
     }
     if (p->active || (now < p->retry_at && senders->configuration == p->configuration))

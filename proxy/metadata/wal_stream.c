@@ -147,6 +147,8 @@ const struct wal_stream *wal_stream_current(const struct proxy *p, int cluster)
         explain_state(p, cluster, was,
                       is_replaced ? "the primary or its settings have changed" : "");
     }
+    if (need == WAL_STREAM_STARTING)
+        wal_stream_observed(&s->plan, publish_current(p->publish, cluster));
     stop_unwanted_receiver(p, cluster);
     return s;
 }
@@ -177,8 +179,7 @@ void wal_streams_close(struct proxy *p)
 
 bool wal_stream_wanted(const struct watch *k, usec_t now)
 {
-    const struct wal_stream_plan *plan = &stream_of(k->proxy, k->cluster)->plan;
-    return plan->state >= WAL_STREAM_STARTING && now >= plan->check_at;
+    return wal_stream_check_is_due(&stream_of(k->proxy, k->cluster)->plan, now);
 }
 
 bool wal_stream_prepare(struct watch *k, struct query_spec *spec)
@@ -188,6 +189,7 @@ bool wal_stream_prepare(struct watch *k, struct query_spec *spec)
              publish_current(k->proxy->publish, k->cluster)->n_nodes - 1);
     spec->params[spec->n_params++] = all->parameter;
     spec->repeated = true;
+    wal_stream_check_begins(&stream_of(k->proxy, k->cluster)->plan);
     return true;
 }
 

@@ -15,8 +15,8 @@
  *   last two have found, so that statements are classified by a current catalog.
  * - "locks" runs while a full pool, or one on a replica, has slow requests, so that connections
  *   that wait for locks do not starve other clients.
- * - "walsenders" runs every second while a WAL stream is wanted, so that the stream starts when
- *   it may, and leaves room for replicas and backups.
+ * - "walsenders" runs every second while a WAL stream is missing, and beside a stream when they
+ *   change, so that the stream starts when it may, and leaves room for replicas and backups.
  *
  * Three checks in replication/service are not watches: the archive's backlog, a full disk or
  * read-only default, and refused logins. Their results are inputs of the control plane, which

@@ -180,7 +180,7 @@ static bool same_numbers(const struct topology *a, const struct topology *b)
             x->well != y->well || x->covers_at != y->covers_at ||
             x->settings_version != y->settings_version || x->shutdown != y->shutdown ||
             x->no_logins != y->no_logins || x->other_collations != y->other_collations ||
-            x->sorts_otherwise != y->sorts_otherwise ||
+            x->sorts_otherwise != y->sorts_otherwise || x->senders_version != y->senders_version ||
             !keepalive_equal(&x->keepalive, &y->keepalive))
             return false;
     }

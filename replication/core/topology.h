@@ -114,7 +114,7 @@ struct topo_node {
     /* This changes at each reload of its configuration. */
     uint64_t settings_version;
     /* As in struct observation. */
-    uint64_t defaults_hash;
+    uint64_t defaults_hash, senders_version;
     uint32_t connections_max; /* that ordinary roles may have there; 0: not known */
     /* As in struct observation. */
     struct keepalive keepalive;

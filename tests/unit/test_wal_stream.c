@@ -120,6 +120,39 @@ static void places(void **state)
     assert_int_equal(p.state, WAL_STREAM_NO_PLACE);
 }
 
+static void a_stream_is_checked_after_a_change(void **state)
+{
+    static struct topology t = {.n_nodes = 2};
+    struct wal_stream_plan p = {.state = WAL_STREAM_STARTING};
+    (void)state;
+    assert_true(wal_stream_checked(&p, &one_place, SEC));
+    wal_stream_reported(&p, WAL_STREAM_STREAMING, SEC, 0);
+    for (int change = 0; change < 3; change++) {
+        t.nodes[0].senders_version += change == 1;
+        t.n_nodes = change == 2 ? 3 : 2;
+        wal_stream_observed(&p, &t);
+        assert_true(wal_stream_check_is_due(&p, SEC));
+        wal_stream_check_begins(&p);
+        assert_true(wal_stream_check_is_due(&p, SEC));
+        assert_false(wal_stream_checked(&p, &one_place, SEC));
+        wal_stream_observed(&p, &t);
+        assert_false(wal_stream_check_is_due(&p, 10 * SEC));
+        assert_true(wal_stream_check_is_due(&p, 11 * SEC));
+    }
+
+    /* The result of a check may be older than a change that was seen meanwhile. */
+    wal_stream_check_begins(&p);
+    t.nodes[0].senders_version++;
+    wal_stream_observed(&p, &t);
+    assert_false(wal_stream_checked(&p, &one_place, 11 * SEC));
+    assert_true(wal_stream_check_is_due(&p, 11 * SEC));
+
+    wal_stream_check_begins(&p);
+    assert_false(wal_stream_checked(&p, &(struct wal_senders){.spare = -1, .may_replicate = true},
+                                    12 * SEC));
+    assert_true(wal_stream_check_is_due(&p, 13 * SEC));
+}
+
 static int attempts_in_half_an_hour(struct wal_stream_plan *p, enum wal_stream_state outcome)
 {
     int n = 0;
@@ -164,6 +197,7 @@ int main(void)
                                        cmocka_unit_test(repeated_requests_show_a_shutdown),
                                        cmocka_unit_test(need),
                                        cmocka_unit_test(places),
+                                       cmocka_unit_test(a_stream_is_checked_after_a_change),
                                        cmocka_unit_test(pauses),
                                        cmocka_unit_test(unknown_version_is_not_tried)};
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -167,6 +167,7 @@ static void fill_node(const struct view *v, int i, const struct topology *prev, 
     t->complete_at = n->complete_at;
     t->settings_version = n->obs.settings_version;
     t->defaults_hash = n->obs.defaults_hash;
+    t->senders_version = n->obs.senders_version;
     t->keepalive = n->obs.keepalive;
     t->incarnation = n->seen ? n->obs.postmaster_start : 0;
     t->connections_max = n->obs.max_connections > 0 ? (uint32_t)n->obs.max_connections : 0;
