@@ -21,6 +21,8 @@ static const struct {
         {.name = "no-positions",
          .text = "the servers report no WAL positions, so all reads use the primary"},
     [WAL_STREAM_REMOTE] = {.name = "remote", .text = "the primary is at another site"},
+    [WAL_STREAM_NO_CLIENTS] = {.name = "no-clients",
+                               .text = "this tanist has had no clients for ten minutes"},
     [WAL_STREAM_STARTING] = {.name = "starting", .text = "the stream is starting"},
     [WAL_STREAM_STREAMING] = {"streaming", NULL, 50 * USEC_PER_MS, 5 * USEC_PER_SEC},
     [WAL_STREAM_UNSUPPORTED] = {.name = "unsupported",

@@ -58,6 +58,7 @@ static void entry_free(struct catalogs *c, struct catalog_entry *e)
 {
     /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): it does not see through uthash */
     HASH_DEL(c->all, e);
+    c->n_databases[e->cluster]--;
     watch_free(e->load);
     watch_free(e->code_check);
     if (e->current)
@@ -86,6 +87,7 @@ static struct catalog_entry *entry_get(struct proxy *p, int cluster, const char 
     str_copy(e->dbname, sizeof(e->dbname), dbname);
     snprintf(e->key, sizeof(e->key), "%d/%s", cluster, dbname);
     HASH_ADD_STR(c->all, key, e);
+    c->n_databases[cluster]++;
     const struct watch about = {.cluster = cluster, .dbname = e->dbname, .data = e};
     e->load = watch_new(metadata_watches(p, WATCH_CATALOG), about);
     e->code_check = watch_new(metadata_watches(p, WATCH_CODE), about);

@@ -20,6 +20,8 @@ struct worker;
 
 struct catalogs {
     struct catalog_entry *all;
+    /* Each cluster has this many entries. */
+    int n_databases[REPL_CLUSTERS_MAX];
     /* The checks of code keep this many connections. */
     int n_kept[REPL_CLUSTERS_MAX];
     /* Each cluster has the last result of catalog_watch_charge(). */

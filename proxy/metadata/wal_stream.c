@@ -8,7 +8,9 @@
 #include "replication/conf/repl_conf_sites.h"
 #include "replication/core/wal/wal_reader.h"
 #include "replication/publish/publish.h"
+#include "proxy/core/sql/catalog_watch.h"
 #include "metadata.h"
+#include "peers.h"
 #include "wal_receiver.h"
 
 static struct wal_stream *stream_of(const struct proxy *p, int cluster)
@@ -105,6 +107,15 @@ static bool is_remote(const struct repl_conf *conf, const struct topology *t)
                repl_conf_site(&conf->failover, conf->coordination.zone);
 }
 
+/* Beside peers, the position query shows the next client's reads all that the stream has missed.
+ * A catalog outlasts its last client for some time, and the start counts as such a client. */
+static bool lacks_clients(const struct proxy *p, int cluster)
+{
+    const struct catalog_watch start = {.used_at = p->started_at};
+    return peers_count(p, cluster) > 0 && p->metadata->catalogs.n_databases[cluster] == 0 &&
+           catalog_watch_is_over(&start, clock_now(clock_real()));
+}
+
 static enum wal_stream_state need_of(const struct proxy *p, int cluster)
 {
     if (cluster >= p->conf->repl.n_clusters)
@@ -116,7 +127,9 @@ static enum wal_stream_state need_of(const struct proxy *p, int cluster)
         return WAL_STREAM_OFF;
     if (is_remote(&p->conf->repl, t))
         return WAL_STREAM_REMOTE;
-    return p->conf->routing.read_write_split ? wal_stream_need(t) : WAL_STREAM_UNUSED;
+    const enum wal_stream_state need =
+        p->conf->routing.read_write_split ? wal_stream_need(t) : WAL_STREAM_UNUSED;
+    return need == WAL_STREAM_STARTING && lacks_clients(p, cluster) ? WAL_STREAM_NO_CLIENTS : need;
 }
 
 static uint64_t target_of(const struct proxy *p, int cluster)

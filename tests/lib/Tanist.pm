@@ -138,7 +138,7 @@ sub _command
         if defined $self->{conninfo};
     # Only tanist-test obeys the switches of tests/switches.
     my %env = (%ENV, %{ $self->{env} // {} });
-    my $switches = grep { $env{"TANIST_$_"} } qw(CHECK_LABELS CURRENT_CATALOG NO_WRITE_LEASE SHARE_AT_ONCE STRETCH UNTIMED);
+    my $switches = grep { $env{"TANIST_$_"} } qw(BRIEF_CATALOGS CHECK_LABELS CURRENT_CATALOG NO_WRITE_LEASE SHARE_AT_ONCE STRETCH UNTIMED);
     my $program = $self->{program} // ($switches ? "$build/tanist-test" : $binary);
     die "$program is missing or stale: run 'make build-tests'\n" if $program =~ m{^\Q$build\E/} && !TestEnv::is_current($program);
     # The daemon must not outlive a test that was killed.

@@ -2,6 +2,7 @@
  *
  *     TANIST_CURRENT_CATALOG      EXPLAIN ROUTE calls a catalog "not loaded" while a newer one is due
  *     TANIST_ENDLESS_REBALANCE    makes the wait for a rebalance last an hour instead of 5 ms
+ *     TANIST_BRIEF_CATALOGS       an unused catalog is forgotten after 3 s instead of ten minutes
  *     TANIST_UNTIMED              leaves out statements whose number depends on the machine's speed:
  *                                 samples that nobody waits for, and gates of reads that seem slow */
 #include <stdlib.h>
@@ -22,6 +23,7 @@ WRAP(client_route_waits);
 WRAP(catalogs_peek);
 WRAP(manager_want_sample);
 WRAP(gate_history_judge);
+WRAP(catalog_watch_is_over);
 
 static bool is_endless(enum wait_reason reason)
 {
@@ -61,5 +63,11 @@ enum loan_refusal __wrap_gate_history_judge(const struct gate_history *h,
                                             const struct gate_baseline *b, int trips)
 {
     return getenv("TANIST_UNTIMED") ? REFUSAL_CHEAP : __real_gate_history_judge(h, b, trips);
+}
+
+bool __wrap_catalog_watch_is_over(const struct catalog_watch *w, usec_t now)
+{
+    return getenv("TANIST_BRIEF_CATALOGS") ? now - w->used_at > 3 * USEC_PER_SEC
+                                           : __real_catalog_watch_is_over(w, now);
 }
 /* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
