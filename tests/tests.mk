@@ -329,6 +329,10 @@ bench: all $(B)/bench_network ## throughput, CPU and memory beside pgbouncer (ME
 	  BENCH_MEMBERS=$(MEMBERS) BENCH_SYNC=$(SYNC) BENCH_PGBOUNCER='$(PGBOUNCER)' BENCH_OLD='$(abspath $(OLD))' BENCH_WITH='$(WITH)' TANIST_TEST_MAX=7200 \
 	  prove -I tests/lib --timer -v tests/bench/throughput.pl
 
+bench-idle: all ## statements and the primary's CPU while tanists are idle (MEMBERS=3 SYNC=quorum|off MODE=follow ROUNDS=3 SECONDS=20 OLD=binary)
+	BENCH_ROUNDS=$(ROUNDS) BENCH_SECONDS=$(SECONDS) BENCH_MEMBERS=$(MEMBERS) BENCH_SYNC=$(SYNC) BENCH_OLD='$(abspath $(OLD))' \
+	  BENCH_MODE=$(MODE) TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/bench/idle.pl
+
 bench-failover: all ## how long writes stand still (RUNS=10 KINDS=kill,stop,switchover SYNC=off|quorum; MEMBERS=3: several tanists)
 	BENCH_MEMBERS=$(MEMBERS) BENCH_RUNS=$(RUNS) BENCH_KINDS=$(KINDS) BENCH_SYNC=$(SYNC) TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/bench/failover.pl
 
@@ -450,6 +454,6 @@ compdb: ## write compile_commands.json
 .PHONY: lint-quick lint-source
 .PHONY: check-upgrade check-musl check-arm64 check-all check-release e2e-ci asan-build asan-unit tsan-build tsan-unit fuzz-seeds-build
 .PHONY: check build-tests unit sim sim-fresh e2e schedule check-version diff diff-wrapped diff-shared diff-neighbours check-consistency soak chaos chaos-members chaos-power check-drivers asan tsan \
-	memcheck fuzz fuzz-build fuzz-run fuzz-seeds fuzz-seeds-run cov check-regress check-classify bench bench-failover bench-site bench-upgrade bench-steady \
+	memcheck fuzz fuzz-build fuzz-run fuzz-seeds fuzz-seeds-run cov check-regress check-classify bench bench-idle bench-failover bench-site bench-upgrade bench-steady \
 	bench-resolution bench-routing bench-applications bench-pages bench-cpu bench-rules bench-catalog bench-logins bench-bad-input bench-http bench-behind-slow bench-workers bench-classify lint lint-calls lint-includes lint-owners lint-shell lint-headers lint-size lint-format lint-new lint-conf \
 	lint-reference lint-tokens lint-runbook lint-schedule lint-page format check-install compdb

@@ -86,16 +86,17 @@ sub pgbouncer
     return bless { proxies => \@proxies, runs => \@runs, pids => [ map { 0 + slurp_file($_->dir . '/pid') } @proxies ] }, $class;
 }
 
-# Options: program, settings (as for Tanist->new). Returns when each tanist sees the others, and sends reads to the replicas.
+# Options: program, settings (as for Tanist->new), mode (manual; follow needs no etcd). Returns when each tanist sees the others, and sends reads to the replicas.
 sub tanist
 {
     my ($class, $c, $ports, %o) = @_;
-    my $etcd    = $members > 1 ? EtcdCluster->new(members => 1) : undef;
+    my $mode    = $o{mode} || 'manual';
+    my $etcd    = $members > 1 && $mode ne 'follow' ? EtcdCluster->new(members => 1) : undef;
     my @tanists = map { Tanist->new(cluster => $c, name => "t$_", program => $o{program}, settings => $o{settings}) } 1 .. $members;
     for my $t (@tanists) {
         # The tests' own settings are not the defaults. A node that is short of CPU must not be replaced.
         $t->set(tanist       => workers => undef,    log_level => 'info');
-        $t->set(failover     => mode    => 'manual', synchronous => $sync);
+        $t->set(failover     => mode    => $mode,    synchronous => $mode eq 'follow' ? 'off' : $sync);
         $t->set("node $_",      port    => $ports->{$_}) for $c->names;
         $t->set(coordination => etcd    => $etcd->urls, name => $t->{name}, address => $t->host . ':' . $t->port) if $etcd;
         $t->start(wait => 0);
@@ -104,7 +105,7 @@ sub tanist
     wait_catalog($etcd ? poll_until(sub { first { $_->decides } @tanists }) : $tanists[0], 'app');
     for my $t (@tanists) {
         poll_until(sub { ($t->console('SHOW CLUSTERS'))[0]{peers} == $members - 1 });
-        poll_until(sub { $t->find_event($etcd ? 'peers.found' : 'peers.alone', 0) }) unless $o{settings}{routing}{consistency};
+        poll_until(sub { $t->find_event($members > 1 ? 'peers.found' : 'peers.alone', 0) }) unless $o{settings}{routing}{consistency};
         poll_until(sub { Routes::new_sessions_read_on_replicas($t, 'app') });
     }
     return bless { proxies => \@tanists, tanists => \@tanists, etcd => $etcd, pids => [ map { $_->pid } @tanists ] }, $class;
