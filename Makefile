@@ -147,7 +147,7 @@ DEPS_TEST += $(DEPS_DEB) lintian mmdebstrap systemd iproute2 e2fsprogs mount
 DEPS_TEST += openssh-client libwrap0 slapd
 DEPS_TEST += libio-socket-ssl-perl libyaml-libyaml-perl
 DEPS_TEST += default-jdk-headless libpostgresql-jdbc-java python3-psycopg python3-asyncpg
-DEPS_TEST += check-postgres etcd-server etcd-client
+DEPS_TEST += check-postgres etcd-server etcd-client nftables dnsmasq-base
 DEPS_TEST += patroni python3-etcd postgresql-MAJOR-repmgr pgbackrest
 DEPS_TEST += postgresql-MAJOR-hypopg postgresql-MAJOR-set-user postgresql-MAJOR-postgis-3 postgresql-MAJOR-postgis-3-scripts
 # The tests run sshd without installing its package, whose libraries differ between releases. This needs apt's lists.
