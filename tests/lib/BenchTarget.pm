@@ -102,7 +102,7 @@ sub tanist
         $t->start(wait => 0);
     }
     $_->wait_topology(0) or die "$_->{name} does not serve; see $_->{log}\n" for @tanists;
-    wait_catalog($etcd ? poll_until(sub { first { $_->decides } @tanists }) : $tanists[0], 'app');
+    wait_catalog($etcd ? poll_until(sub { first { $_->decides } @tanists }) : $tanists[0], 'app') unless $mode eq 'follow';
     for my $t (@tanists) {
         poll_until(sub { ($t->console('SHOW CLUSTERS'))[0]{peers} == $members - 1 });
         poll_until(sub { $t->find_event($members > 1 ? 'peers.found' : 'peers.alone', 0) }) unless $o{settings}{routing}{consistency};
