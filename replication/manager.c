@@ -291,7 +291,7 @@ int manager_reload(struct manager *m, const struct repl_conf *conf, struct err *
     loop_assert_owner(m->loop);
     if (check_reload(m, conf, e) != 0)
         return e->code;
-    /* A new cluster logs in at once. */
+    /* The passwords are installed first, because a new cluster logs in at once. */
     repl_conf_use_secrets(conf);
     if (add_clusters(m, conf, e) != 0 ||
         etcd_set_configure(&m->etcds, &m->loop->uv, conf, e) != 0) {

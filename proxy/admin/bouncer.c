@@ -108,7 +108,8 @@ struct table *bouncer_stats_sums(const struct averages *a, const struct table *s
 
 /* ---- SHOW CONFIG -------------------------------------------------------------------------------------------------- */
 
-/* As pgbouncer writes it: in its unit, and 0 and 1. */
+/* Adds a setting's value in pgbouncer's format: durations in pgbouncer's unit, booleans as 0 and
+ * 1. */
 static void config_cell(struct table *t, const struct foreign_name *b, const struct conf_setting *s,
                         const void *instance)
 {

@@ -65,7 +65,8 @@ static enum topo_unreadable unreadable(const struct plan *p, int i)
     return lag.max_lag && n->lag > lag.max_lag ? READ_LAG_TIME : READ_LAG_BYTES;
 }
 
-/* Returns which commits replica i lacks for the statement, or RR_COLLATION, or RR_NONE. */
+/* Returns why replica i cannot serve the statement: the commits that it lacks, or RR_COLLATION.
+ * Returns RR_NONE if it can. */
 static enum route_reason replica_lacks(const struct plan *p, int i)
 {
     if (p->other_collations & route_bit(i))

@@ -75,7 +75,8 @@ static int change_cluster(const struct cli *cli, const char *words, const char *
     return change(cli, sql);
 }
 
-/* The command itself reports whatever goes wrong here. */
+/* Returns true if SHOW NODES reports a collation problem for the node. Errors are ignored, because
+ * the command that follows reports them. */
 static bool has_other_collations(const struct cli *cli, const char *node)
 {
     struct cli quiet = *cli;

@@ -22,7 +22,7 @@ static struct keepalive configured(const struct tanist_conf *conf)
     return k;
 }
 
-/* Any node that was probed stands in for a missing primary. */
+/* Returns the primary's keepalive settings or, without a primary, those of any probed node. */
 static struct keepalive of_cluster(const struct topology *t)
 {
     if (t && t->writer >= 0)

@@ -460,7 +460,8 @@ static struct config *config_new(struct conf_diags *diags)
     return NULL;
 }
 
-/* The files of rules add themselves, because they include others. */
+/* Adds the files that settings name to `read`. Rule files are added where they are parsed, because
+ * they may include other files. */
 static void config_stamp_named_files(const struct config *c, struct file_stamps *read)
 {
     const struct coordination_conf *etcd = &c->repl.coordination;

@@ -92,7 +92,8 @@ struct proxy {
         [REPL_CLUSTERS_MAX]; /* relaxed; sessions that may commit without waiting for the flush */
     _Atomic int64_t given_up
         [REPL_CLUSTERS_MAX]; /* relaxed; reads waited in vain to see on the primary what replicas showed then */
-    /* Both are relaxed. See client/state/failed_runs.h. */
+    /* Per cluster: the reads that are running again after a crash, and when each node last crashed.
+     * Both are relaxed. See client/state/failed_runs.h. */
     _Atomic int32_t second_runs[REPL_CLUSTERS_MAX];
     _Atomic int64_t crashed_at[REPL_CLUSTERS_MAX][TOPO_NODES_MAX];
     uv_signal_t signals[4];

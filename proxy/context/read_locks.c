@@ -103,7 +103,8 @@ void read_locks_reach(struct read_locks *l, uint32_t database, const struct slot
         count_add(reaching(l, database, slot), by);
 }
 
-/* A read that ends goes from the first counts to the last one, so this order cannot miss it. */
+/* A read that ends is added to `transactions` before it is removed from `reaching`. So checking
+ * `reaching` first cannot miss it. */
 bool read_locks_want(struct read_locks *l, uint32_t database, const struct slotset *tables,
                      usec_t until)
 {

@@ -22,7 +22,7 @@ struct exclusion {
 
 struct reader_count {
     _Atomic int32_t count;
-    /* This many of them were waited for in vain. */
+    /* DDL has given up waiting for this many of them. */
     _Atomic int32_t overdue;
 };
 
@@ -34,7 +34,8 @@ struct read_locks {
         struct reader_count transactions;
         _Atomic usec_t wanted_until;
     } holders[READ_HOLDERS_NR];
-    /* For each table, the running reads that may reach it through a function or as a partition. */
+    /* For each table, the number of running reads that may reach it through a function or as a
+     * partition. */
     struct reader_count reaching[READ_LOCKS_NR];
     struct exclusion entries[READ_LOCKS_NR];
     /* The sum of all entries. */
@@ -63,17 +64,20 @@ bool read_locks_quiet(struct read_locks *l, usec_t since);
 void read_locks_take(struct read_locks *l, uint32_t database);
 void read_locks_release(struct read_locks *l, uint32_t database);
 
-/* Counts a running read whose locks are not known yet for the tables that it may reach (by = 1), or its
- * end (by = -1). Its transaction must be counted for those locks before that end. */
+/* Counts a running read whose locks are not known yet, for each table that it may reach: by = 1 at
+ * its start, and by = -1 at its end. Its transaction must be counted as a holder before that
+ * end. */
 void read_locks_reach(struct read_locks *l, uint32_t database, const struct slotset *tables,
                       int by);
 
-/* Asks the holders for real locks, and new readers to use the primary until `until`. Returns true if
- * a holder is left that is not overdue, or such a read that may reach one of the tables. */
+/* Asks the holders to take real locks, and new readers to use the primary until `until`. Returns
+ * true if DDL must still wait: for a holder that is not overdue, or for a running read that may
+ * reach one of the tables. */
 bool read_locks_want(struct read_locks *l, uint32_t database, const struct slotset *tables,
                      usec_t until);
 
-/* Stops waiting for all of those, so that the next statement of a migration does not wait for them again. */
+/* Marks the present holders and running reads as overdue, so that the next statement of a migration does not wait for
+ * them again. */
 void read_locks_give_up(struct read_locks *l, uint32_t database, const struct slotset *tables);
 
 /* Returns true if that is asked at `now`. */

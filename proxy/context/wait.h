@@ -38,7 +38,7 @@ enum wait_reason {
     WAIT_COMMIT,      /* The outcome of a commit is in doubt. */
     WAIT_TERMINATION, /* A backend was terminated, by an operator or by a shutdown. */
     WAIT_CATALOG,     /* A read was answered, its server is lost, and the catalog is outdated. */
-    WAIT_SECOND_RUN,  /* The read has met a crash, and others that have met one are running. */
+    WAIT_SECOND_RUN,  /* After a crash, the read waits for its turn to run again. */
 
     /* In the following waits the client keeps its server connection. They end if it loses that. */
     WAIT_OWN_REPLICA,     /* The transaction's replica lacks what the batch must see. */

@@ -30,13 +30,15 @@ static bool parse_address(struct slice entry, const char *primary, struct peer_a
     *space = '\0';
     if (!str_to_u64(text, &port) || port < 1 || port > UINT16_MAX)
         return false;
-    /* A local session comes from the primary's host, which need not be ours. */
+    /* A peer with a local address runs on the primary's host, so it is reached at the primary's
+     * address. */
     const char *host = is_local(space + 1) && !is_local(primary) ? primary : space + 1;
     *out = (struct peer_address){.port = (uint16_t)port};
     return str_copy(out->host, sizeof(out->host), *host ? host : "127.0.0.1");
 }
 
-/* Those that are missing give way, so that they keep no present peer out of the list. */
+/* Peers that are missing from the answer are added last, so that they cannot keep a present peer
+ * out of a full list. */
 void peer_addresses_take(struct peer_addresses *list, const char *announced, const char *primary,
                          usec_t now)
 {

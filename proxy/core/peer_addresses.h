@@ -1,8 +1,10 @@
-/* Where the peers (peer_lease.h) take cancel requests. Pure.
+/* The addresses at which other tanist processes, the peers (peer_lease.h), accept cancel requests.
+ * Pure.
  *
  * A peer announces only a port. Its address is the one from which the primary sees its session, so
- * no peer can direct a request to another host. A peer stays for PEER_GRACE after an answer has
- * first lacked it, in which it connects again or finds a new primary. Without answers, all stay. */
+ * no peer can direct a request to another host. A peer that is missing from the primary's answers
+ * stays listed for PEER_GRACE, which gives it time to reconnect or find a new primary. While the
+ * primary does not answer, all peers stay listed. */
 #ifndef TANIST_CORE_PEER_ADDRESSES_H
 #define TANIST_CORE_PEER_ADDRESSES_H
 
@@ -16,7 +18,7 @@ struct peer_address {
     /* A numeric address. */
     char host[PEER_HOST_MAX];
     uint16_t port;
-    /* 0: the last answer had it. */
+    /* When an answer of the primary first lacked this peer; 0: the last answer had it. */
     usec_t missing_since;
 };
 
@@ -26,9 +28,10 @@ struct peer_addresses {
     struct peer_address of[PEER_ADDRESSES_MAX];
 };
 
-/* Takes an answer of the primary at `primary`, a numeric address or empty for a Unix socket.
- * `announced` has entries "PORT ADDRESS", separated by commas; ADDRESS is empty for a Unix socket.
- * An entry that is malformed or finds no room is left out. `now` must be positive. */
+/* Updates the list from an answer of the primary. `primary` is the primary's numeric address, or
+ * empty for a Unix socket. `announced` has entries "PORT ADDRESS", separated by commas; ADDRESS is
+ * empty for a Unix socket. An entry that is malformed or finds no room is left out. `now` must be
+ * positive. */
 void peer_addresses_take(struct peer_addresses *list, const char *announced, const char *primary,
                          usec_t now);
 /* Adds those entries of `more` that the list lacks, as far as it has room. */

@@ -12,20 +12,23 @@
  *
  * Proof that B acknowledges no commit while A has a lease. The query that gave the lease missed B,
  * so it was sent, and its claim was visible, before B was announced. That claim stays until A has
- * ended the lease. So either B saw it go, or B has waited for longer than the lease lasts. A frozen
- * process keeps its announcement, and its lease runs out. Only the rates of the clocks must agree.
+ * ended the lease. So either B saw the claim end, or B has waited for longer than the lease lasts.
+ * A frozen process keeps its announcement, and its lease runs out. Only the rates of the clocks
+ * must agree.
  *
- * The proof needs both sessions. If B loses its session, rule 2 keeps every process that has seen B
- * from a lease for PEER_GRACE, in which B connects again. A short change of the primary is such
- * a loss, so B then waits only if it sees a claim. After a long one it waits for one query, since
- * processes that know of each other do not claim.
+ * The proof needs both sessions. If B loses its session, rule 2 leaves every process that has seen
+ * B without a lease for PEER_GRACE, which gives B time to reconnect. A short change of the primary
+ * counts as such a loss, so B then waits only if it sees a claim. After a long change B waits for
+ * one query, since processes that know of each other do not claim.
  *
- * A process without a primary reads by the replicas' positions (received.h). Those show a promotion,
- * but not that the primary runs again on its old timeline. So a process that joins such a primary also
- * waits until it sees as many peers as before, but no longer than for a claim.
+ * A process without a primary reads by the replicas' positions (received.h). Those show a
+ * promotion, but not that the primary runs again on its old timeline. So a process that joins such
+ * a primary also waits until it sees as many peers as before, but no longer than it would wait for
+ * a claim.
  *
- * Exception: a process without a session goes on writing, and keeps its lease. So does one whose
- * join gets no answer. It is unknown to a peer that has not seen it yet, and to all after PEER_GRACE. */
+ * Exception: a process without a session goes on writing, and keeps its lease. So does a process
+ * whose join gets no answer. A peer that has not seen such a process yet does not know of it, and
+ * after PEER_GRACE no peer does. */
 #ifndef TANIST_CORE_PEER_LEASE_H
 #define TANIST_CORE_PEER_LEASE_H
 
@@ -70,7 +73,8 @@ struct peer_lease {
     usec_t known_until;
     enum peer_presence presence;
     usec_t missing_since;
-    /* The most peers of the last PEER_GRACE with answers, because a shutdown ends their sessions one by one. */
+    /* The highest number of peers that answers showed in the last PEER_GRACE. The latest count would be too low,
+     * because a shutdown ends the peers' sessions one by one. */
     int most_peers;
     usec_t most_peers_at;
     /* The timeline of the last join, and how many peers that join must see. */

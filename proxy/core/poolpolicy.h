@@ -44,8 +44,8 @@ enum poolpolicy_stuck {
     /* It waits for a lock whose queue does not move. More connections would lengthen a queue that
      * moves, such as that of a hot row. */
     STUCK_WAITER,
-    /* It has USE_LENDING, in a transaction that is no longer a short one or has held up the queue. Unlike the others it needs
-     * no reserve. */
+    /* Its READ ONLY transaction runs its reads elsewhere (USE_LENDING), and has lasted long or has held up the queue. Unlike
+     * the other kinds, it needs no reserve connection. */
     STUCK_LENDING,
     STUCK_NR
 };

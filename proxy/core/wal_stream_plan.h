@@ -1,8 +1,8 @@
 /* When a tanist connects to its primary's WAL stream, and why it has no stream. Pure.
  *
- * The primary's walsenders are checked once a second. A running stream needs that only after a probe
- * has shown a change of them, and otherwise every ten seconds. Each check may start or stop the
- * receiver, which reports what became of it. */
+ * The primary's walsenders are checked once a second. While the stream runs, they are checked only
+ * every ten seconds, and when a probe shows that they have changed. Each check may start or stop
+ * the receiver, which reports its outcome. */
 #ifndef TANIST_CORE_WAL_STREAM_PLAN_H
 #define TANIST_CORE_WAL_STREAM_PLAN_H
 
@@ -45,7 +45,8 @@ struct wal_stream_plan {
     bool active;
     usec_t check_at, retry_at, pause, streams_since;
     uint64_t configuration;
-    /* The walsenders and nodes of the last snapshot, and whether no check has begun since they changed. */
+    /* A version of the walsenders and nodes in the last topology. senders_changed: it has changed since the last check
+     * began. */
     uint64_t senders_version;
     bool senders_changed;
 };
@@ -53,11 +54,11 @@ struct wal_stream_plan {
 /* Returns WAL_STREAM_STARTING if the cluster has use for a stream, or else why not. t may be NULL. */
 enum wal_stream_state wal_stream_need(const struct topology *t);
 
-/* Takes a snapshot that has a primary. */
+/* Records whether the walsenders or nodes have changed in t, which must have a primary. */
 void wal_stream_observed(struct wal_stream_plan *p, const struct topology *t);
 /* Returns true if the walsenders should be checked. */
 bool wal_stream_check_is_due(const struct wal_stream_plan *p, usec_t now);
-/* Records that a check is about to be sent. Another stays due until it has a result. */
+/* Records that a check is about to be sent. A check stays due until this one has a result. */
 void wal_stream_check_begins(struct wal_stream_plan *p);
 /* Takes the result of a check, while a stream is wanted. Returns true if the receiver must start. */
 bool wal_stream_checked(struct wal_stream_plan *p, const struct wal_senders *senders, usec_t now);

@@ -12,7 +12,7 @@ struct proxy_inherited {
 };
 
 /* Runs until a signal or the console stops it; the exit code of `serve`. Takes the caller's reference on c, and the inherited sockets.
- * src must have the lists of the files from which c was loaded, which each reload replaces. */
+ * src must list the files from which c was loaded; each reload replaces those lists. */
 int proxy_run(struct config *c, const struct conf_source *src, const char *conninfo,
               const struct proxy_inherited *inherited);
 /* Lets clients in: behind that nothing can fail. */

@@ -217,10 +217,12 @@ void reload_tick(struct proxy *p)
         successor_is_there(p->successor) || takeover_waits(p->takeover) ||
         manager_fails_over(p->manager))
         return;
-    /* A certificate is renewed without a reload, but the last one may have failed for want of it. */
+    /* Files that are only checked, such as certificates, need no reload when they change. They
+     * count only if the last reload failed, perhaps because of one of them. */
     const uint64_t now = fnv_add(file_stamps_now(read),
                                  p->reload_failed ? file_stamps_now(checked) : checked->as_read);
-    /* A file that is being written may be valid and still lack a part. */
+    /* The files must be unchanged for one tick, because a half-written file may be valid and still
+     * incomplete. */
     const bool stand_still = now == p->files_seen;
     p->files_seen = now;
     if (stand_still && now != fnv_add(read->as_read, checked->as_read))

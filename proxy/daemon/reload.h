@@ -10,8 +10,8 @@
 void reload_by_command(struct proxy *p, struct strbuf *restart, daemon_done done, void *arg);
 /* Reloads in the same way, but waits for no worker and reports only to the log. */
 void reload_by_signal(struct proxy *p);
-/* Does that if auto_reload is on, and a file has changed since the last attempt to load it, but
- * none since the last call. It waits while a failover or a restart would refuse it. Call once a second. */
+/* Reloads if auto_reload is on, a file has changed since the last attempt to load, and no file has changed since the
+ * previous call. The reload is postponed during a failover or a restart. Call once a second. */
 void reload_tick(struct proxy *p);
 
 #endif

@@ -9,8 +9,9 @@ extern const char catalog_sql_graph[];
 /* The parameter is graph_settings(). Each row has a name for graph_setting_is_portable(). */
 extern const char catalog_sql_settings[];
 
-/* The one row has a number that changes when the graph may have, the primary's position or NULL,
- * what catalog_sql_moved and catalog_sql_code say of this database, and has_libc of collation_check_hint(). */
+/* The one row has: a number that changes when the graph may have changed; the primary's position or NULL; this
+ * database's results of catalog_sql_moved and catalog_sql_code; and the argument has_libc for
+ * collation_check_hint(). */
 extern const char catalog_sql_version[];
 
 /* The one row has a text of less than CATALOG_CODE_MAX bytes that changes with the commit that

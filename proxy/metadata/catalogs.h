@@ -20,7 +20,7 @@ struct worker;
 
 struct catalogs {
     struct catalog_entry *all;
-    /* Each cluster has this many entries. */
+    /* The number of entries of each cluster. */
     int n_databases[REPL_CLUSTERS_MAX];
     /* The checks of code keep this many connections. */
     int n_kept[REPL_CLUSTERS_MAX];

@@ -317,7 +317,8 @@ void last_commits_apply(struct proxy *p, int cluster, const struct wal_commit *c
     const bool has_gap = commit->gap != WAL_GAP_NONE;
     uv_mutex_lock(&k->mutex);
     const bool is_new = commit->end > atomic_load(&k->from);
-    /* A commit that lists nothing counts too: it may have changed a table that is not a heap. */
+    /* A commit without listed changes is recorded too: it may have changed a table that is not a
+     * heap. */
     if (is_new && (commit->xid || has_gap))
         gate_commits_add(&k->by_xid, commit->xid, commit->end);
     if (is_new && (commit->n_changes > 0 || has_gap)) {

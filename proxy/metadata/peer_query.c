@@ -142,7 +142,8 @@ static void take_addresses(struct peer_session *s, const struct pgresult *r, use
     peer_addresses_take(&s->addresses, text ? text : "", s->control.peer.addr, now);
 }
 
-/* A peer sends no PROXY header. */
+/* Returns the port to which peers send cancel requests. They send no PROXY header, so a listener
+ * that expects none is preferred. */
 static int port_for_cancels(const struct config *c)
 {
     for (int i = 0; i < c->n_listens; i++)

@@ -14,7 +14,7 @@ struct proxy;
 
 /* Returns the owned service, or NULL without memory. It begins when p->loop runs. */
 struct peer_sessions *peer_query_new(struct proxy *p) MUST_CHECK;
-/* Writes where the peers of all clusters take cancel requests. */
+/* Writes the addresses at which the peers of all clusters accept cancel requests. */
 void peer_query_addresses(const struct peer_sessions *all, struct peer_addresses *out);
 /* Ends the sessions. The owner calls free() when the loop has ended. */
 void peer_query_close(struct peer_sessions *all);

@@ -107,8 +107,9 @@ static bool is_remote(const struct repl_conf *conf, const struct topology *t)
                repl_conf_site(&conf->failover, conf->coordination.zone);
 }
 
-/* Beside peers, the position query shows the next client's reads all that the stream has missed.
- * A catalog outlasts its last client for some time, and the start counts as such a client. */
+/* Returns true if the stream can pause because the cluster has no clients. That needs peers: reads
+ * then send position queries, which cover all that the stream has missed. A catalog is kept for
+ * some time after its last client, and the same time applies after the start of the process. */
 static bool lacks_clients(const struct proxy *p, int cluster)
 {
     const struct catalog_watch start = {.used_at = p->started_at};

@@ -11,11 +11,11 @@
  * - "code" runs every second in the busiest databases, so that server connections change
  *   sessions without a reset.
  * - "databases" runs every 30 s, so that databases that have not changed are not queried.
- * - "catalog" runs after DDL, the start of a WAL stream, an unknown name, or a change that the
- *   last two have found, so that statements are classified by a current catalog.
+ * - "catalog" runs after DDL, the start of a WAL stream, an unknown name, or a change that "code"
+ *   or "databases" has found, so that statements are classified by a current catalog.
  * - "locks" runs while a full pool, or one on a replica, has slow requests, so that connections
  *   that wait for locks do not starve other clients.
- * - "walsenders" runs every second while a WAL stream is missing, and beside a stream when they
+ * - "walsenders" runs every second while a WAL stream is missing, and otherwise when the walsenders
  *   change, so that the stream starts when it may, and leaves room for replicas and backups.
  *
  * Three checks in replication/service are not watches: the archive's backlog, a full disk or

@@ -18,7 +18,7 @@ struct certificate {
     char section[sizeof("cluster ") + CONF_NAME_MAX];
     const char *setting;
     char path[CONF_PATH_MAX];
-    /* When the file was read, by the wall clock, and its file_stamp() then. */
+    /* When the file was read, by the wall clock, and its file_stamp() at that time. */
     usec_t read_at;
     uint64_t stamp;
     struct tls_expiry expiry;

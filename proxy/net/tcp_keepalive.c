@@ -10,7 +10,8 @@ static const int options[KEEPALIVE_CHECK] = {[KEEPALIVE_IDLE] = TCP_KEEPIDLE,
                                              [KEEPALIVE_COUNT] = TCP_KEEPCNT,
                                              [KEEPALIVE_USER_TIMEOUT] = TCP_USER_TIMEOUT};
 
-/* No value restores the system's default, but a new socket shows it. */
+/* Returns the system's default of an option. setsockopt has no value for "default", so it is read
+ * from a new socket. */
 static int default_of(int option)
 {
     int value = 0;

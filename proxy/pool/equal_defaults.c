@@ -10,7 +10,8 @@
 /* Reads wait this long for the primary's answer, and avoid a replica that differs for this long. */
 static const usec_t ANSWER_AWAITED = 250 * USEC_PER_MS, DIFFERENCE_HOLDS = 250 * USEC_PER_MS;
 
-/* After this time without a free connection to the primary, a read waits for one again. */
+/* While the primary has no free connection, its outdated answer stays in use for this time. Then
+ * reads wait for a new answer again. */
 static const usec_t EXTENSION = 5 * USEC_PER_SEC;
 
 /* The probes show every reload. proxy.defaults shows one by a client of this process sooner. */

@@ -1,11 +1,12 @@
 /* The rule for settings. Worker's thread.
  *
- *   A replica's connection serves a request only if the request cannot tell its defaults
- *   (server_defaults.h) from those that its session has on the primary.
+ *   A replica's connection serves a request only if its default settings (server_defaults.h) have
+ *   the same effect on the request as those that the session has on the primary.
  *
  * Those are the defaults of a new connection to the primary, and also of the session's own backend
- * there if it has one. While the primary cannot be asked, its last answer counts. A primary without
- * a free connection counts as such only if the probes show that its reload has changed no default. */
+ * there if it has one. While the primary cannot be asked, its last answer counts. If it merely has
+ * no free connection, the last answer counts only if the probes show that no reload has changed a
+ * default. */
 #ifndef TANIST_POOL_EQUAL_DEFAULTS_H
 #define TANIST_POOL_EQUAL_DEFAULTS_H
 
@@ -22,9 +23,10 @@ struct primary_defaults {
     /* Both are NULL until then. The connection's start-up packet had login_settings. */
     struct params_ref *values, *login_settings;
     uint64_t version;
-    /* This is like `version`, but stays at a reload that has changed no default. */
+    /* Like `version`, but a reload that changes no default leaves it the same. */
     uint64_t content;
-    /* The primary had no connection to give for a newer answer. This one counts until that time. */
+    /* This outdated answer stays in use until this time, because the primary had no free connection
+     * for a newer one. */
     usec_t extended_until;
     /* The connection was opened, and was asked, at these times. */
     usec_t connected_at, asked_at;
@@ -67,8 +69,9 @@ uint64_t equal_defaults_unfit_nodes(struct pool_group *g, const struct defaults_
 bool equal_defaults_on_release(struct server *s);
 /* Renews an outdated answer while the primary is still there, or drops that of an unused group. */
 void equal_defaults_tick(struct pool_group *g);
-/* Takes in how long the pool's clients have waited at a limit. Returns true if an outdated answer
- * counts from now on, so that they must be routed again. */
+/* Keeps the primary's outdated answer in use if the pool's clients have waited too long (`waited`)
+ * at a connection limit. Returns true if that begins now; the waiting clients must then be routed
+ * again. */
 bool equal_defaults_extend(const struct pool *p, usec_t waited);
 /* Makes *to a copy of *from, unless it is newer. */
 void equal_defaults_adopt(struct primary_defaults *to, const struct primary_defaults *from);

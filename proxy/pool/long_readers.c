@@ -8,12 +8,12 @@
 #include "server.h"
 
 static const usec_t LONG_AFTER = USEC_PER_SEC;
-/* Other pools give up their idle connections within this time, at no client's cost. */
+/* Other pools give up their idle connections within this time, which delays no client. */
 static const usec_t SHORTAGE_AFTER = 300 * USEC_PER_MS;
-/* Another member needs longer: its connections count as used for a second, and both sides must
- * then renew their claims (shares.h). */
+/* Another tanist needs longer to give up connections: they count as used for a second, and both
+ * processes must then renew their claims (shares.h). */
 static const usec_t SHARE_GROWS_WITHIN = 3 * USEC_PER_SEC;
-/* If that was in vain, the pool's next shortages do not wait for it. */
+/* If the share has not grown, the pool's shortages do not wait for it again during this time. */
 static const usec_t SHARE_FULL_FOR = 10 * USEC_PER_SEC;
 /* A backend that was asked for reaches its waiter within this time. */
 static const usec_t ASK_PAUSE = 20 * USEC_PER_MS;
@@ -117,7 +117,8 @@ static void on_search(void *owner, const void *copy)
         send_search(w, k.oldest_worker, on_found, &k);
 }
 
-/* Returns this process's share of the node if that is what stops the pool, or else 0. */
+/* Returns this process's share of the node's connections if that is the limit which the pool has
+ * reached, or else 0. */
 static int share_in_the_way(const struct pool *p)
 {
     const int share = atomic_load_explicit(&p->claim.at->share, memory_order_relaxed);

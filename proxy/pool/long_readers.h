@@ -10,11 +10,11 @@
 
 struct pool;
 
-/* The part of a pool: when its present shortage of connections began or was last eased, when it was last seen, and when it
- * last asked for backends. */
+/* A pool's present shortage of connections: when it began or was last eased, when it was last seen, and when the pool last
+ * asked for backends. */
 struct shortage {
     usec_t since, seen_at, asked_at;
-    /* The largest share of the node that this process has had during the shortage. */
+    /* The largest share of the node's connections that this process has had during the shortage. */
     int share;
 };
 

@@ -38,7 +38,7 @@ enum { POOL_KEY_MAX = 256 };
 
 /* Settings, shared. */
 struct params_ref {
-    /* The keepalive settings among them. */
+    /* The keepalive settings among them, parsed. */
     struct keepalive keepalive;
 
     _Atomic uint32_t refs;   /* servers that move take theirs along */
@@ -108,7 +108,8 @@ struct pool {
     usec_t retry_at;  /* no new logins before, after one failed */
     /* Logins before this time do not prefer channel binding, because the node has refused it. */
     usec_t unbound_until;
-    /* The node has refused these settings, as bits (server_keepalive.h). They are left out until then. */
+    /* The keepalive settings that the node has refused, as bits (server_keepalive.h). Logins leave them out until
+     * keepalive_refused_until. */
     uint32_t keepalive_refused;
     usec_t keepalive_refused_until;
     struct key_test key_test;
@@ -262,7 +263,8 @@ struct server *pool_find(const struct list *l, server_test test, usec_t now);
 /* Closes each idle server connection that passes. */
 void pool_close_idle(struct pool *p, server_test test, usec_t now, const char *why);
 
-/* Nodes whose logins have failed just now or keep failing, and that this worker has no server of: bits by index. */
+/* Returns the nodes to avoid, as bits by index: their logins have just failed or keep failing, and the group has no
+ * connection to them. */
 uint64_t pool_avoid_now(struct pool_group *g);
 static inline uint64_t pool_avoid(struct pool_group *g)
 {

@@ -19,7 +19,7 @@
 
 enum { ROOMS_MAX = 16 /* searches for room in a tick */ };
 
-/* A login that takes longer makes the manager try one. */
+/* If a login takes longer than this, the manager tests the node with a login of its own. */
 static const usec_t LOGIN_SLOW = 2 * USEC_PER_SEC;
 
 struct server *pool_find(const struct list *l, server_test test, usec_t now)
@@ -109,7 +109,8 @@ static void expire_servers(struct pool *p, usec_t now)
         server_close(s, "could not be cleaned in time");
 }
 
-/* The loss may change the list in any way, so the next one waits for the next tick. */
+/* Closes one busy connection whose server has vanished. That may change the list in any way, so any
+ * further one waits for the next tick. */
 static void break_vanished(struct pool *p, usec_t now)
 {
     LIST_FOR_EACH (n, &p->busy) {
@@ -117,7 +118,8 @@ static void break_vanished(struct pool *p, usec_t now)
         struct err e;
         if (LIKELY(!server_keepalive_vanished(s, now)))
             continue;
-        /* The request must not arrive after its client has received the error. */
+        /* The unsent request is discarded, so that it cannot reach the server after the client has
+         * received the error. */
         (void)recall_unconfirmed(s->st.fd);
         err_set(&e, ERR_IO, "server has not acknowledged the request");
         server_broken(s, &e, false);
@@ -154,7 +156,8 @@ static void tend_key(struct pool *p, usec_t now)
     role_servers_tick(p, now);
 }
 
-/* A pool that has connections left goes on with them. */
+/* Routes reads away from a replica that accepts no logins. A pool that still has connections to it
+ * keeps using them. */
 static void avoid_replica(struct pool *p)
 {
     const uint64_t node = BIT(p->node), before = p->group->avoid;
@@ -164,7 +167,8 @@ static void avoid_replica(struct pool *p)
         pool_reroute(p);
 }
 
-/* Only a pool's own login shows that its TLS works again, and a balancer may send no client until then. */
+/* After a TLS failure the pool retries a login by itself. Only that shows that TLS works again, and a load balancer may
+ * send no client until then. */
 static void watch_logins(struct pool *p, usec_t now)
 {
     const struct worker *w = p->group->w;

@@ -17,7 +17,8 @@ bool pool_shutdown_waits(const struct pool *p)
     return shutdown_of_node(p) == SHUTDOWN_WAITING;
 }
 
-/* A client may keep its connection for hours, and the node would stay up for it. */
+/* Reports the backends that the pool could close soon. A connection that a client has held for long
+ * is left out: the client may keep it for hours, and the node would stay up for it. */
 static void report_backends(const struct list *servers, usec_t now)
 {
     LIST_FOR_EACH (n, servers) {

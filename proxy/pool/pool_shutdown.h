@@ -9,10 +9,11 @@
 
 struct pool;
 
-/* Returns true if the node still serves, but no connection to it can be replaced. */
+/* Returns true if the node's shutdown is waiting: its connections still work, but no new one can be
+ * opened. */
 bool pool_shutdown_waits(const struct pool *p);
-/* Reports the pool's backends while the node waits. Once it drains, marks the busy connections to be
- * closed, and returns true: the caller closes the idle ones. */
+/* While the shutdown waits, reports the pool's backends to the manager. Once the node drains, marks
+ * the busy connections for closing and returns true; the caller then closes the idle ones. */
 bool pool_shutdown_tick(struct pool *p, usec_t now);
 
 #endif

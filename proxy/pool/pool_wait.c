@@ -467,7 +467,8 @@ void pool_refuse_all(struct list *queue, const struct err *e)
     wait_end_all(queue, refuse, e);
 }
 
-/* A login to such a replica may hang for server_connect_timeout, and a read with it. */
+/* A login to a replica that accepts no new connections may hang for server_connect_timeout, and the
+ * read would wait as long. */
 static bool takes_no_logins(const struct pool *p)
 {
     const struct topo_node *n = worker_node(p->group->w, p->group->cluster, p->node);

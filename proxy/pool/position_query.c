@@ -331,7 +331,8 @@ const struct positions *position_query_known(const struct worker *w, int cluster
     return queries_of(w, cluster)->known;
 }
 
-/* Returns the stream's position, or 0 unless it counts in the WAL of this primary. */
+/* Returns the WAL stream's position, or 0 unless the stream is from the present primary and
+ * timeline. */
 static lsn_t streamed(const struct worker *w, int cluster, const struct topology *t)
 {
     const struct table_commits k =

@@ -9,7 +9,8 @@
  * round trip and not for two. A replica that lacks a read's commit is asked every millisecond,
  * or less often if it is usually slow.
  *
- * The primary's answer has its snapshot too, which tells what it shows (core/route/visible_commits.h).
+ * The primary's answer also has its snapshot, which tells which commits are visible there
+ * (core/route/visible_commits.h).
  *
  * Answers and the manager's samples enter one history for each node (core/route/positions.h),
  * which a new postmaster incarnation, timeline or role empties. The primary's positions count
@@ -30,14 +31,16 @@ const struct positions *position_query_known(const struct worker *w, int cluster
  * way. The answer has the waits for positions checked. The moment must not lie in the future. */
 void position_query_after(struct worker *w, int cluster, int node, usec_t moment);
 
-/* Requests one more position of a node that does not show a commit, after a pause. `delay` is how
- * long that node usually takes for a commit. */
+/* Requests one more position of a node on which a commit is not visible yet, after a pause. `delay`
+ * is how long that node usually takes for a commit. */
 void position_query_poll(struct worker *w, int cluster, int node, usec_t delay);
 
-/* Returns a position up to which the primary shows every commit, by the queries or the manager's
- * samples, or 0. After a new answer, the call takes the lock of the WAL stream. */
+/* Returns a position up to which every commit is visible on the primary, as proven by position
+ * queries or the manager's samples, or 0. After a new answer, the call takes the lock of the WAL
+ * stream. */
 lsn_t position_query_visible(const struct worker *w, int cluster);
-/* Returns true if a further query to the primary can raise that position, given the WAL stream. */
+/* Returns true if a further query to the primary, together with the WAL stream, can raise the
+ * result of position_query_visible. */
 bool position_query_tells_visible(const struct worker *w, int cluster);
 
 /* Has all waits for positions of the cluster checked, when the present event is over. */

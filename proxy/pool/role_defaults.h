@@ -15,13 +15,13 @@ struct role_defaults {
     usec_t as_of;
     struct txlimits limits;
     enum classify_isolation isolation;
-    /* Those that ALTER ROLE or ALTER DATABASE has set. */
+    /* The keepalive settings that ALTER ROLE or ALTER DATABASE has set. */
     struct keepalive keepalive;
 };
 
 /* Takes a row of TXLIMITS_SQL from a connection that logs in. Other names are ignored. */
 void role_defaults_take(const struct server *s, struct slice name, struct slice value);
-/* Takes the keepalive settings from a connection whose login has shown them all. */
+/* Copies the role's keepalive settings from a connection whose login has read all of them. */
 void role_defaults_take_keepalive(const struct server *s);
 /* Takes the defaults of the same group on another worker, if they are newer. */
 void role_defaults_adopt(struct pool_group *g, const struct role_defaults *other);

@@ -13,12 +13,13 @@
 EMBED_SQL(server_keepalive_sql, SQL_FILE("keepalive"));
 
 static const usec_t REFUSED_TIME = 600 * USEC_PER_SEC;
-/* The kernel retransmits for the seventh time after 25.4 s. */
+/* This allows for seven retransmissions: the kernel sends the seventh after 25.4 s. */
 static const usec_t UNACKNOWLEDGED_MAX = 26 * USEC_PER_SEC;
 
 void server_keepalive_tune(const struct server *s)
 {
-    /* One more probe than the backend's lets that end first. */
+    /* tanist sends one more keepalive probe than the backend, so that the backend gives up
+     * first. */
     static const struct keepalive none,
         own = {.values = {[KEEPALIVE_IDLE] = KEEPALIVE_IDLE_S,
                           [KEEPALIVE_INTERVAL] = KEEPALIVE_INTERVAL_S,
@@ -26,7 +27,8 @@ void server_keepalive_tune(const struct server *s)
     tcp_keepalive_apply(s->st.fd, &none, &own);
 }
 
-/* Gives nothing while the node's own settings are not known. */
+/* Returns the keepalive settings for the backend, or none while the node's own settings are not
+ * known. */
 static struct keepalive wanted_settings(const struct server *s)
 {
     const struct topo_node *n = worker_node(s->w, s->pool->group->cluster, s->pool->node);
@@ -57,7 +59,8 @@ size_t server_keepalive_startup(struct server *s, struct server_keepalive_texts 
     return n;
 }
 
-/* A pooler in front of the node may refuse them all, and PostgreSQL on Windows refuses the check. */
+/* A pooler in front of the node may refuse all keepalive settings. PostgreSQL on Windows refuses
+ * only client_connection_check_interval. */
 bool server_keepalive_refused(struct server *s, const struct err *e)
 {
     struct pool *p = s->pool;
@@ -89,7 +92,8 @@ bool server_keepalive_outdated(const struct server *s)
     return false;
 }
 
-/* The kernel sends no keepalive probes while data is unacknowledged. */
+/* Keepalive cannot detect this case, because the kernel sends no probes while data is
+ * unacknowledged. */
 bool server_keepalive_vanished(struct server *s, usec_t now)
 {
     struct server_keepalive *k = &s->keepalive;
@@ -105,7 +109,8 @@ bool server_keepalive_vanished(struct server *s, usec_t now)
         return false;
     if (tcp_keepalive_unacknowledged(s->st.fd, UNACKNOWLEDGED_MAX))
         return true;
-    /* The statement only takes long, and is looked at again in a few seconds. */
+    /* The server has acknowledged the request, so the statement is merely slow. Check again in a
+     * few seconds. */
     k->silent_since += KEEPALIVE_INTERVAL_S * USEC_PER_SEC;
     return false;
 }

@@ -139,7 +139,8 @@ static bool try_without_keepalive(struct server *s, const struct err *e)
     return server_keepalive_refused(s, e) && server_open_again(s, &again) == 0;
 }
 
-/* A certificate that is refused gives ERR_AUTH. A login that fails later has passed the handshake. */
+/* Tells the manager of a failed login. A refused certificate gives ERR_AUTH, which counts as a TLS
+ * failure. A login that fails after the handshake shows that TLS works. */
 static void hint_outage(const struct server *s, const struct err *e)
 {
     struct pool *p = s->pool;
@@ -323,7 +324,8 @@ static void on_other_server(struct server *s)
     fail(s, ERR_STATE, "08001", TOPO_OTHER_SERVER);
 }
 
-/* The role or the database has keepalive settings that the start-up packet did not allow for. */
+/* Logs in again, because the role or the database has keepalive settings that call for another
+ * start-up packet. */
 static void repeat_for_keepalive(struct server *s)
 {
     struct err e = {0};

@@ -166,7 +166,7 @@ static void add_oids(const struct standins_primary *p, enum standin_state state,
     strbuf_adds(s, "}';");
 }
 
-/* The locks must not outlast this host. */
+/* The transaction sets keepalive, so that its locks are released soon if tanist's host vanishes. */
 static void add_begin(const struct standins_primary *p, struct strbuf *s)
 {
     const struct topology *t = publish_current(p->proxy->publish, p->cluster);

@@ -13,8 +13,9 @@
 
 static const usec_t SLOW_AFTER = 100 * USEC_PER_MS;
 
-/* An idle READ ONLY transaction may wait for a write of its own program, which is in the queue. This is
- * less than the time between two ticks, so one tick without a release suffices. */
+/* Idle READ ONLY transactions count as holding up the queue after this time: one may be waiting for
+ * a queued write of its own application. The time is shorter than a tick, so one tick without a
+ * released connection suffices. */
 static const usec_t READERS_HOLD_UP_AFTER = 50 * USEC_PER_MS;
 
 static const usec_t PEAK_PERIOD = 5 * USEC_PER_SEC;

@@ -42,7 +42,8 @@ static void carry_statement(struct writer *w, const char *name, const struct pst
     carried_write_statement(w, &s);
 }
 
-/* The statement of batch `unproven` goes without its types, as after session_forget_types. */
+/* The statement that batch number `unproven` has parsed is written without its types, as after
+ * session_forget_types. */
 static void carry_names(struct writer *w, const struct named_map *map, uint64_t unproven)
 {
     static const struct named unanalysed = {.own = true};

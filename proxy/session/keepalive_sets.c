@@ -43,7 +43,8 @@ void keepalive_sets_settle(struct session *ss)
     sets->session = (struct keepalive){0};
 }
 
-/* A backend on a Unix socket shows that a setting is set, but always with the value 0. */
+/* On a Unix socket the backend shows each keepalive setting as 0. The value then comes from the
+ * session's start-up parameters and SETs. */
 static void override_by_settings(const struct session *ss, struct keepalive *k)
 {
     const struct keepalive *shown = &ss->params->keepalive;

@@ -45,7 +45,8 @@ static inline bool session_awaits(const struct session *ss)
 }
 /* Records that the client has received the settings that the linked connection has reported. */
 void session_reports_sent(struct session *ss);
-/* Records that it has received those from before its transaction again. */
+/* Records that the client has again received the values that its settings had before the
+ * transaction. */
 void session_undo_reports(struct session *ss);
 
 /* -- transactions and batches (transaction.c) -------------------------------------------------------------------------- */
@@ -97,9 +98,10 @@ void session_forget(struct session *ss);
 void session_note_set(struct session *ss, const struct plain_set *set);
 /* Returns true if the values of the settings in ss->sets are all that must be known after the batch. */
 bool session_only_sets(const struct session *ss);
-/* Returns true if the SET resets a setting that has its default, and that every role may set. */
+/* Returns true if the SET resets a setting that is at its default already, and that every role may
+ * set. */
 bool session_resets_nothing(const struct session *ss, const struct plain_set *set);
-/* Runs the batch, which is such a reset or this SET of a placeholder, without a server. Returns
+/* Runs the batch without a server. It must be one such reset, or one SET of a placeholder. Returns
  * false, with nothing changed, if there is no room. */
 bool session_run_set(struct session *ss, const struct plain_set *set) MUST_CHECK;
 

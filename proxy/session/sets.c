@@ -19,7 +19,7 @@ static bool may_have(const struct params *p, struct slice name)
 void session_note_set(struct session *ss, const struct plain_set *set)
 {
     const bool custom = memchr(set->name.p, '.', set->name.n) != NULL;
-    /* A custom setting is tracked by its value alone, so its reset is a SET like others. */
+    /* A custom setting is tracked by its value alone, so its reset counts as an ordinary SET. */
     const bool resets = set->resets && (!custom || may_have(&ss->base->p, set->name));
     const struct classification one = {.touches = set->local ? TOUCH_LOCAL : TOUCH_SETTINGS,
                                        .facts = resets ? FACTS_OF_RESET : 0U,

@@ -245,7 +245,8 @@ static void on_early_read(struct server *s, const struct err *refused)
     on_state_read(s, NULL);
 }
 
-/* A reset that has succeeded leaves no value to ask for. adopt() restores a start-up parameter. */
+/* Updates the session's settings after successful resets, without a query: the reset names are
+ * simply removed. adopt() restores those that are start-up parameters. */
 static void adopt_resets(struct session *ss)
 {
     struct server *s = ss->server;

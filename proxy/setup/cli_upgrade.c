@@ -217,7 +217,7 @@ static bool apply_step(struct upgrade *u, struct upgrade_step step)
     return step.hosts || apply_at(u, step.kind, NULL);
 }
 
-/* Returns the row of the step that has failed, or NULL. */
+/* Runs the plan's steps. Returns the rule of the step that has failed, or NULL. */
 static const struct upgrade_step_rule *apply_steps(struct upgrade *u, struct strbuf *b)
 {
     for (int i = 0; i < u->plan.n; i++) {

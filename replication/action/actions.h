@@ -46,7 +46,7 @@ struct action {
     char application_name[QUORUM_NAME_MAX]; /* likewise */
     char names[QUORUM_TEXT_MAX];            /* SET_SYNC; PROMOTE, */
     bool counted;                           /* ... if this is set: they come first */
-    usec_t receiver_timeout;                /* WITNESS; RESET_WITNESS: the value to take back */
+    usec_t receiver_timeout;                /* WITNESS; RESET_WITNESS: the value to undo */
     bool archive;                           /* STOP_RECEIVER: cut off the archive as well */
     char command[ACTION_CONNINFO_MAX];      /* hooks: the operator's command */
     char result[16]; /* NOTIFY: how the run ended; REJOIN: is a rewind needed */
@@ -56,8 +56,9 @@ struct action {
     usec_t timeout;
     /* PROMOTE: filled as soon as the server has taken the request. Lent until the callback; may be NULL. */
     struct term_fork *fork;
-    /* STATEMENT: its text, and ACTION_ANSWER_MAX bytes for its first value. Both are lent until the callback.
-     * STOP answers with the value of TANIST_END_SENDERS for node_command, and END_READERS with the pids that it has ended. */
+    /* STATEMENT: the statement's text, and a buffer of ACTION_ANSWER_MAX bytes for its first value. Both are lent until the
+     * callback. STOP answers with the value of TANIST_END_SENDERS for node_command, and END_READERS with the pids that it has
+     * ended. */
     const char *statement;
     char *answer;
     /* SLOTS: bit i is set when step i has been taken, and bit slots.n for the setting. Lent until the callback. */

@@ -8,8 +8,8 @@
 /* The consumers of logical slots at the stop of a primary. The shutdown checkpoint is written only when each has confirmed all WAL,
  * and writers wait meanwhile. Source: WalSndWaitStopping in walsender.c.
  *
- * SQL can end their walsenders only before the shutdown, when they may still connect again. So the program that stops the server
- * ends those that are left, and is told here when to do so and which walsenders to spare. */
+ * SQL can end their walsenders only before the shutdown, and a consumer can then still reconnect. So the program that stops the
+ * server ends the remaining walsenders. This file decides when it does so, and which walsenders it spares. */
 
 EMBED_SQL(actions_sql_consumers, SQL_FILE("consumers"));
 
@@ -19,7 +19,8 @@ enum { COL_UNRECEIVED = 0, COL_UNCONFIRMED, COL_PHYSICAL };
 static const usec_t CATCH_UP = 200 * USEC_PER_MS;
 static const usec_t GIVE_UP = 2 * USEC_PER_SEC;
 
-/* A slot may not survive the switchover, so a consumer that may lack changes gets most of the time that the stop has. */
+/* Decides how long the shutdown waits for consumers. One that may lack changes gets two thirds of the remaining time,
+ * because its slot may not survive the switchover. */
 static void plan_shutdown(struct actions_run *r, const struct pgresult *res, usec_t now)
 {
     struct actions_consumers *c = &r->consumers;
@@ -51,8 +52,8 @@ enum actions_verdict actions_await_consumers(struct actions_run *r, const struct
     return STEP_DONE;
 }
 
-/* The late consumers are ended here as well, because the operator's own node_command may not do it. A walsender whose socket is
- * full blocks in saying that it ends, until it is told again. */
+/* Late consumers are also ended here by SQL, because an operator's own node_command may not end them. A walsender whose socket
+ * is full blocks while it sends its FATAL message, so the termination is repeated. */
 enum actions_verdict actions_before_stop_step(struct actions_run *r, const struct pgresult *prev)
 {
     const struct actions_consumers *c = &r->consumers;

@@ -59,8 +59,8 @@ static const char KEEP_UNARCHIVED[] =
     "if test $how = mv; then rm \"$r\"; else mv \"$r\" \"$f.done\"; fi; "
     "echo \"tanist: $f is not archived, and is kept in pg_wal/unarchived\"; done) || exit; ";
 
-/* Stops the server, and after $2 hundredths of a second ends its walsenders but for those in $3 (actions_consumers.c). Only children
- * of the stopping postmaster are signaled. */
+/* Stops the server, and after $2 hundredths of a second ends its walsenders except for the pids in $3 (actions_consumers.c). Only
+ * children of the stopping postmaster are signaled. */
 static const char END_CONSUMERS[] =
     "now() { read -r t x </proc/uptime && t=${t%.*}${t#*.}; }; now && due=$((t + $2)) && "
     "read -r pm <\"$1/postmaster.pid\" && kill -INT $pm && while sleep 0.1; now && "
@@ -126,7 +126,7 @@ enum actions_verdict actions_demote_step(struct actions_run *r, const struct pgr
         if (v != STEP_DONE)
             return v;
     }
-    /* This comes before the fence is taken out of the files. */
+    /* The wait for consumers must come before the fence is removed from the configuration files. */
     if (r->at == 3) {
         const enum actions_verdict v = actions_await_consumers(r, prev);
         if (v != STEP_DONE)

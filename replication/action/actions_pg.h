@@ -12,14 +12,14 @@ struct actions *actions_pg_new(uv_loop_t *loop, const struct clock *clock);
 
 struct actions_restart {
     const char *bindir, *datadir;
-    /* With archive_mode = on, the server keeps the WAL that waits for the archive. */
+    /* archive_mode is on, so WAL that is not archived yet must be kept. */
     bool archives;
     /* After this time the shutdown ends the walsenders whose pids are not in `physical`; 0: never. */
     usec_t consumer_wait;
     const char *physical;
 };
 
-/* The statement that makes a server restart itself as a replica; 0 or ERR_LIMIT. */
+/* Writes the statement that makes a server restart itself as a replica. Returns 0 or ERR_LIMIT. */
 int actions_demote_sql(const struct actions_restart *how, char *out, size_t cap) MUST_CHECK;
 
 #endif

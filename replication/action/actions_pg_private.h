@@ -45,7 +45,8 @@ enum actions_stage {
 struct actions_consumers {
     int steps;
     usec_t began_at;
-    /* As in struct actions_restart. An answer has room for both. */
+    /* As consumer_wait and physical in struct actions_restart. Both together fit into
+     * ACTION_ANSWER_MAX. */
     usec_t wait;
     char physical[ACTION_ANSWER_MAX - 16];
     /* The pids of the logical walsenders that would hold up the shutdown, with commas. */

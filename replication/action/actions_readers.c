@@ -5,12 +5,14 @@
 #include "replication/base/embed_sql.h"
 #include "replication/base/str.h"
 
-/* FX_END_READERS (core/decide/blocked_replay.h). A lower max_standby_streaming_delay would not help: the startup process reads no
- * settings while it waits for a reader. Source: ResolveRecoveryConflictWithVirtualXIDs in standby.c. */
+/* FX_END_READERS ends the sessions that block a replica's replay (core/decide/blocked_replay.h). A lower
+ * max_standby_streaming_delay would not help: the startup process reads no settings while it waits for a reader. Source:
+ * ResolveRecoveryConflictWithVirtualXIDs in standby.c. */
 
 EMBED_SQL(actions_sql_end_readers, SQL_FILE("end_readers"));
 
-/* A session whose client reads nothing blocks in saying that it ends, until it is told again. */
+/* Terminates the sessions a second time. A backend whose client reads nothing blocks while it sends
+ * its FATAL message, until it gets another signal. */
 static enum actions_verdict end_again(struct actions_run *r)
 {
     snprintf(r->sql, sizeof(r->sql),
@@ -35,7 +37,8 @@ enum actions_verdict actions_end_readers_step(struct actions_run *r, const struc
             r->at = 2;
             return STEP_WAIT;
         }
-        /* The startup process sleeps for up to a second between two checks, and would seem to wait for yet another reader. */
+        /* The reload wakes the startup process. It would otherwise sleep for up to a second, and seem to be waiting for yet
+         * another reader. */
         str_copy(r->sql, sizeof(r->sql), "SELECT pg_catalog.pg_reload_conf()");
         return STEP_SQL;
     default:

@@ -322,8 +322,8 @@ static enum actions_verdict step_witness(struct actions_run *r, const struct pgr
     }
 }
 
-/* step_witness() writes a number without a unit, which tells its value from the operator's. A role that may not read the files
- * sees only which of them has the value. */
+/* step_witness() writes a number without a unit, which distinguishes tanist's value from an operator's. For a role that may
+ * not read pg_file_settings, pg_settings shows the value in force and its file. */
 static const char WITNESS_IN_FILE[] =
     "SELECT pg_catalog.count(*) > 0 FROM pg_catalog.pg_file_settings WHERE name = "
     "'wal_receiver_timeout' AND sourcefile ~ 'postgresql[.]auto[.]conf$' AND setting = ";

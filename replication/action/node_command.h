@@ -35,7 +35,8 @@ struct node_command_spec {
     const char *monitor, *password_file, *slot, *replication_user;
     /* Of a check: the nodes that it may have to stream from, as HOST:PORT, one on each line. */
     const char *sources;
-    /* Of the stop or restart of a primary: the answer of FX_STOP (actions.h). */
+    /* For the stop or restart of a primary: the value of TANIST_END_SENDERS, which FX_STOP has
+     * returned (actions.h). */
     const char *end_senders;
     usec_t timeout; /* of a rewind and a clone: since their last line of output */
 };

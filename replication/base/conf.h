@@ -103,7 +103,8 @@ struct conf_source {
     /* Names that users know from other programs: says what to do instead of an unknown section (setting NULL) or setting.
      * False: it does not know the name either. NULL: nobody knows. */
     bool (*foreign)(const char *section, const char *setting, char *out, size_t cap);
-    /* A load adds the files whose content it takes, and those that it only checks. Each may be NULL. */
+    /* Loading adds the files whose content it uses to `read`, and those that it only validates to
+     * `checked`. Each may be NULL. */
     struct file_stamps *read, *checked;
 };
 

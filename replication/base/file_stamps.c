@@ -18,7 +18,7 @@ uint64_t file_stamp(const char *path)
     return slice_hash((struct slice){(const char *)facts, sizeof(facts)});
 }
 
-/* The readers limit how many files they open, and so the length of the list. */
+/* The list needs no limit of its own, because the callers limit how many files they open. */
 void file_stamps_add(struct file_stamps *list, const char *path)
 {
     if (!list || !*path)

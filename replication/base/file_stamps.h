@@ -1,4 +1,4 @@
-/* Whether files have changed since they were read, by stat() alone. Symbolic links are followed,
+/* Detects by stat() whether files have changed since they were read. Symbolic links are followed,
  * because certbot and Kubernetes replace a file by swapping one. A list belongs to one thread. */
 #ifndef TANIST_BASE_FILE_STAMPS_H
 #define TANIST_BASE_FILE_STAMPS_H
@@ -15,7 +15,7 @@ struct file_stamps {
 };
 
 /* Returns a number that changes when the file is written, replaced or removed; 0 if it is missing.
- * That of a directory changes with its entries. */
+ * A directory's number changes when an entry is added or removed. */
 uint64_t file_stamp(const char *path);
 
 /* Adds a file, which need not exist. Call it before the file is read, so that no change is missed.

@@ -152,7 +152,8 @@ static bool check_section(const struct ini_source *s, const char *line, int colu
     return true;
 }
 
-/* Reports the setting, or what is wrong. Ends the name and the value within `line`. */
+/* Reports a "name = value" line to the sink, or its error. Writes NUL bytes into `line` after the
+ * name and the value. */
 static void check_pair(struct ini_source *s, char *line, int column)
 {
     const size_t at = strcspn(line, "=:");

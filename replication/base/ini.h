@@ -1,10 +1,10 @@
 /* INI files as a stream of sections and values with exact positions. Not pure: reads files and the environment; one thread.
  *
- * Beyond sections and `name = value`, it knows columns, PostgreSQL's quotes ('it''s', backslashes; "..." is
- * the same), files as editors save them (byte-order mark, any line end; UTF-16 is refused),
- * '#' comments (at the start, or after white space outside quotes), ${VAR} and ${VAR:-default} ($${ is a plain ${),
- * `include = FILE` and `include_dir = DIR` (*.conf by name, relative to the including file; an included file starts outside
- * any section), and errors for all that is too long or malformed. All problems go to on_error and reading goes on. */
+ * Beyond sections and `name = value`, it supports PostgreSQL's quotes ('it''s', backslashes; "..." is the same), files as
+ * editors save them (byte-order mark, any line end; UTF-16 is refused), '#' comments (at the start, or after white space
+ * outside quotes), ${VAR} and ${VAR:-default} ($${ is a plain ${), `include = FILE` and `include_dir = DIR` (*.conf by
+ * name, relative to the including file; an included file starts outside any section), and reports all that is too long or
+ * malformed. Each problem goes to on_error with its line and column, and reading goes on. */
 #ifndef TANIST_BASE_INI_H
 #define TANIST_BASE_INI_H
 
@@ -40,7 +40,7 @@ struct ini_sink {
 };
 
 void ini_read_file(const char *path, const struct ini_sink *sink);
-/* Does the same, and adds each file and folder that it opens, or fails to, to `read`. That may be NULL. */
+/* Like ini_read_file, but adds each file and folder that it tries to open to `read`, which may be NULL. */
 void ini_read_stamped(const char *path, const struct ini_sink *sink, struct file_stamps *read);
 
 /* Is it there, with nothing but white space in it? */

@@ -10,16 +10,17 @@
 #include "attrs.h"
 #include "err.h"
 
-/* Returns NULL if a secret may have this mode, or else what to do. Pure. */
+/* Returns NULL if a secret file may have this mode, or else advice for the operator. Pure. */
 const char *secret_file_mode_advice(mode_t mode, bool group_readable);
 
-/* Reads the first line without its end. Fails if the mode is not allowed, or if the line is empty,
- * does not fit or is no text. The error names the file, and never quotes it. */
+/* Reads the file's first line, without the newline. Fails if the mode is not allowed, or if the
+ * line is empty, does not fit or is no text. The error names the file, but never quotes its
+ * content. */
 int secret_file_line(const char *path, bool group_readable, char *out, size_t cap, struct err *e)
     MUST_CHECK;
 
-/* Returns an owned descriptor of a copy in memory with mode 0600, if only group_readable makes the
- * file's mode allowed. Returns -1 for any other file, and on errors. */
+/* If the file's mode is allowed only because of group_readable, returns an owned descriptor of an
+ * in-memory copy with mode 0600. Returns -1 for any other file, and on errors. */
 int secret_file_private_copy(const char *path) MUST_CHECK;
 
 #endif

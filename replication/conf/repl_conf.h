@@ -58,7 +58,7 @@ struct cluster_conf {
     char patroni_ca_file[REPL_CONNINFO_MAX];
     char equal_collation_versions[256];
     char password_file[512];
-    /* No setting: repl_conf_check reads it from password_file. */
+    /* This is not a setting: repl_conf_check reads it from password_file. */
     char password[MONITOR_PASSWORD_MAX];
 };
 
@@ -141,7 +141,7 @@ struct repl_conf {
     struct lag_conf lag; /* rows of section [routing] */
     struct coordination_conf coordination;
     struct site_conf sites[KV_ETCDS_MAX - 1];
-    /* The caller copies it from [tanist]. */
+    /* The caller copies this setting from section [tanist]. */
     bool group_readable_secrets;
     char version[24]; /* of this program, for people; copied by the caller */
     char state_dir
@@ -154,7 +154,8 @@ struct repl_conf {
 extern const struct conf_section repl_conf_sections[];
 extern const int repl_conf_n_sections;
 
-/* Makes the secrets of a checked configuration those of this process (pg/monitor_secrets.h). */
+/* Installs the passwords of a checked configuration for all logins of this process
+ * (pg/monitor_secrets.h). */
 void repl_conf_use_secrets(const struct repl_conf *c);
 
 /* Returns the index of the cluster with that name, or -1. */

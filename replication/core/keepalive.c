@@ -8,7 +8,7 @@
 
 static const struct {
     const char *name;
-    /* The unit of a bare number; 0: the setting is no time. */
+    /* The unit of a bare number, in milliseconds; 0: the setting is not a time. */
     double unit_ms;
 } settings[KEEPALIVE_NR] = {
     [KEEPALIVE_IDLE] = {"tcp_keepalives_idle", 1e3},
@@ -101,7 +101,7 @@ void keepalive_override(struct keepalive *k, const struct keepalive *over)
             keepalive_give(k, i, over->values[i]);
 }
 
-/* The defaults of the operating system count as longer than any value. */
+/* Returns the shorter value. 0, the operating system's default, counts as longer than any other. */
 static int32_t shorter(int32_t a, int32_t b)
 {
     return a == 0 || (b > 0 && b < a) ? b : a;
@@ -119,7 +119,8 @@ bool keepalive_equal(const struct keepalive *a, const struct keepalive *b)
     return a->given == b->given && memcmp(a->values, b->values, sizeof(a->values)) == 0;
 }
 
-/* Few probes are spread over the whole time, so that a short cut does not take them all. */
+/* If the node allows only few probes, they are spread over the whole time, so that a short network
+ * outage does not lose them all. */
 struct keepalive keepalive_for_backend(const struct keepalive *own)
 {
     enum { PROBING_S = KEEPALIVE_INTERVAL_S * KEEPALIVE_PROBES };
@@ -129,7 +130,8 @@ struct keepalive keepalive_for_backend(const struct keepalive *own)
     struct keepalive k = {0};
     keepalive_give(&k, KEEPALIVE_IDLE, shorter(v[KEEPALIVE_IDLE], KEEPALIVE_IDLE_S));
     keepalive_give(&k, KEEPALIVE_INTERVAL, shorter(v[KEEPALIVE_INTERVAL], PROBING_S / count));
-    /* The count that the system has by default must not rise. */
+    /* If the node uses the system's default count, the count given here must not exceed that
+     * default. */
     keepalive_give(&k, KEEPALIVE_COUNT, v[KEEPALIVE_COUNT] ? count : KEEPALIVE_PROBES);
     if (keepalive_gives(own, KEEPALIVE_CHECK))
         keepalive_give(&k, KEEPALIVE_CHECK, shorter(v[KEEPALIVE_CHECK], KEEPALIVE_CHECK_MS));

@@ -2,7 +2,8 @@
  * Pure.
  *
  * A backend that serves tanist gets values that end it soon after tanist's host has vanished
- * (keepalive_for_backend). A client's socket gets those that a direct connection would have. */
+ * (keepalive_for_backend). A client's socket gets the values that a direct connection would
+ * have. */
 #ifndef TANIST_CORE_KEEPALIVE_H
 #define TANIST_CORE_KEEPALIVE_H
 
@@ -11,18 +12,19 @@
 
 #include "replication/base/str.h"
 
-/* The first two are in seconds, and the last two in milliseconds. */
+/* IDLE and INTERVAL are in seconds, USER_TIMEOUT and CHECK in milliseconds. */
 enum keepalive_setting {
     KEEPALIVE_IDLE = 0,
     KEEPALIVE_INTERVAL,
     KEEPALIVE_COUNT,
     KEEPALIVE_USER_TIMEOUT,
-    /* client_connection_check_interval is the only one that is no option of the socket. */
+    /* client_connection_check_interval, the only one of these that is not a socket option. */
     KEEPALIVE_CHECK,
     KEEPALIVE_NR
 };
 
-/* An idle backend ends 23 s after the last packet, and survives any cut of less than 16 s. */
+/* With these values an idle backend ends 23 s after the last packet, and survives any network
+ * outage of less than 16 s. */
 enum {
     KEEPALIVE_IDLE_S = 5,
     KEEPALIVE_INTERVAL_S = 2,
@@ -30,7 +32,7 @@ enum {
     KEEPALIVE_CHECK_MS = 2000
 };
 
-/* All zero gives no setting. */
+/* A set of keepalive settings. A zeroed one is empty. */
 struct keepalive {
     /* Bit 1 << enum keepalive_setting: that setting is given. */
     uint32_t given;
@@ -46,25 +48,26 @@ static inline bool keepalive_gives(const struct keepalive *k, enum keepalive_set
     return k->given >> setting & 1;
 }
 
-/* Gives a setting. value must not be negative. */
+/* Sets one setting in k, and marks it as given. value must not be negative. */
 void keepalive_give(struct keepalive *k, enum keepalive_setting setting, int32_t value);
-/* Takes a setting, in any spelling that PostgreSQL accepts. Other names are ignored, and so is a
- * value that cannot be read. */
+/* Parses one setting into k, in any spelling that PostgreSQL accepts. Other names and unreadable
+ * values are ignored. */
 void keepalive_take(struct keepalive *k, struct slice name, struct slice value);
 /* Returns the settings of a text such as "name=value,name=value". text may be NULL. */
 struct keepalive keepalive_parse(const char *text);
-/* Takes a setting back. An empty name stands for all. */
+/* Removes the named setting from k. An empty name removes all. */
 void keepalive_forget(struct keepalive *k, struct slice name);
 
 /* Replaces the settings of k by those that `over` gives. */
 void keepalive_override(struct keepalive *k, const struct keepalive *over);
-/* Does the same, but only where `other` has a value that ends a connection sooner. */
+/* Like keepalive_override, but takes only those values of `other` that end a connection sooner. */
 void keepalive_shorten(struct keepalive *k, const struct keepalive *other);
 bool keepalive_equal(const struct keepalive *a, const struct keepalive *b);
 
-/* Returns the settings for a backend that would have `own` otherwise. None is longer than its own.
- * The check is given only if `own` gives it, because PostgreSQL 13 lacks it. A user timeout is never
- * given: it would also end a backend whose reader only pauses. */
+/* Returns the settings to send to a backend that would otherwise have `own`. No value is longer
+ * than in `own`. KEEPALIVE_CHECK is given only if `own` has it, because PostgreSQL 13 lacks that
+ * setting. tcp_user_timeout is never given: it would also end a backend whose client merely pauses
+ * reading. */
 struct keepalive keepalive_for_backend(const struct keepalive *own);
 
 #endif

@@ -88,9 +88,11 @@ struct topo_node {
     /* Its last probe succeeded and found no fence (a primary with default_transaction_read_only). */
     bool well;
     enum topo_shutdown shutdown;
-    /* A replica that takes no new connections. Only the pools that have some can use it. */
+    /* The node is a replica that accepts no new connections. Only pools that already have
+     * connections can use it. */
     bool no_logins;
-    /* As in struct view_node. */
+    /* The collation libraries whose versions may differ from the primary's, and whether a database
+     * may use one (struct view_node). */
     uint8_t other_collations;
     bool sorts_otherwise;
     bool lag_known;
@@ -113,10 +115,11 @@ struct topo_node {
     uint32_t timeline;
     /* This changes at each reload of its configuration. */
     uint64_t settings_version;
-    /* As in struct observation. */
+    /* These change with the node's default settings, and with its walsenders (struct
+     * observation). */
     uint64_t defaults_hash, senders_version;
     uint32_t connections_max; /* that ordinary roles may have there; 0: not known */
-    /* As in struct observation. */
+    /* The node's own keepalive settings (struct observation). */
     struct keepalive keepalive;
 };
 
@@ -176,7 +179,7 @@ struct topology {
     usec_t held_until;
     /* A node refuses the WAL functions, so no replica can be shown to have a commit. */
     bool no_positions;
-    /* Some node has other_collations. */
+    /* Some node's collation versions may differ from the primary's. */
     bool other_collations;
     uint16_t n_nodes, n_databases;
     struct topo_sample sample;
@@ -219,7 +222,7 @@ int topology_diff(const struct topology *old, const struct topology *new,
  * once). */
 unsigned topo_share(const struct topo_node *n, usec_t slow_start, usec_t now);
 
-/* Returns the nodes that may sort the text of a database otherwise than the primary: bit i is node i. */
+/* Returns the nodes that may sort a database's text differently from the primary: bit i is node i. */
 uint64_t topology_other_collations(const struct topology *t, const char *dbname);
 
 /* What a transaction id means by now (term.h). */

@@ -65,13 +65,14 @@ struct node_logins {
     char database[TOPO_NAME_MAX], error[ERR_TEXT_MAX];
 };
 
-/* Whether the node takes new connections at all (service/outage_check.c). */
+/* Whether the node accepts new connections at all (service/outage_check.c). */
 struct node_outage {
     struct login_outage seen;
-    /* What was logged last. */
+    /* The kind of outage that was logged last. */
     enum login_outage_kind kind;
     bool running;
-    /* The last login got 57P03, while the probe had the connection of this number. 0: it did not. */
+    /* If the last test login got 57P03: the number of the probe's connection at that time.
+     * Otherwise 0. */
     uint64_t refused_beside;
     char error[ERR_TEXT_MAX];
 };
@@ -87,13 +88,13 @@ struct node_access {
     char error[ERR_TEXT_MAX];
 };
 
-/* service/collation_check.h. Zeroed at first. */
+/* The node's state in service/collation_check.h. Zeroed at first. */
 struct node_collation_check {
     bool running;
     /* The incarnation that was last asked for its versions, and when. */
     int64_t incarnation;
     usec_t asked_at;
-    /* The libraries whose difference was logged. */
+    /* The collation libraries whose difference from the primary has been logged. */
     unsigned logged;
 };
 
@@ -103,7 +104,8 @@ struct node_command_check {
     usec_t due;
     bool running;
     char error[ERR_TEXT_MAX];
-    /* The postmaster's start when the last check began, and the replaced files that it has loaded. */
+    /* The postmaster's start time when the last check began, and the files that were replaced since
+     * it loaded them. */
     int64_t postmaster_start;
     char replaced[ERR_TEXT_MAX];
 };

@@ -1,6 +1,6 @@
-/* One IDENTIFY_SYSTEM, over a connection that is opened for it (core/observe/replica_timeline.h). A probe owns it; manager's loop only.
+/* Runs one IDENTIFY_SYSTEM over a connection of its own (core/observe/replica_timeline.h). A probe owns it; manager's loop only.
  *
- * The connection has replication=database. So the role needs REPLICATION, but no other line in pg_hba.conf than the probe. */
+ * The connection has replication=database. So the role needs REPLICATION, but the probe's line in pg_hba.conf suffices. */
 #ifndef TANIST_IDENTIFY_H
 #define TANIST_IDENTIFY_H
 
@@ -20,9 +20,10 @@ struct identify {
 
 void identify_init(struct identify *q, uv_loop_t *loop, const struct clock *clock,
                    identify_cb on_done, void *arg);
-/* Asks the server that `to` names. None may be under way. The callback comes once, never from within the call. */
+/* Sends IDENTIFY_SYSTEM to the server that `to` names. No earlier request may be under way. The callback comes once,
+ * never from within the call. */
 void identify_start(struct identify *q, const struct pgconn_target *to, usec_t timeout);
-/* Gives up what is under way. No callback follows. */
+/* Cancels the running request, if any. No callback follows. */
 void identify_cancel(struct identify *q);
 
 #endif

@@ -17,9 +17,9 @@
 struct passwords {
     char cluster[TOPO_NAME_MAX];
     char present[MONITOR_PASSWORD_MAX], previous[MONITOR_PASSWORD_MAX];
-    /* Some node has accepted the present one. */
+    /* Some node has accepted the present password. */
     bool accepted;
-    /* The use of the previous one is in the log. */
+    /* A login with the previous password has been logged. */
     bool logged;
 };
 

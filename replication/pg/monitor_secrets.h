@@ -1,9 +1,10 @@
 /* The secrets of the monitoring role that libpq does not read itself: the password from
  * password_file, and a passfile or sslkey that its group may read.
  *
- * They are not part of the connection string, because a new string ends the open sessions, and
- * those must last while a password has changed in only one of its two places. Like a passfile, this
- * is one table for the process, in which a login finds its entry by host and port. Any thread. */
+ * They are not part of the connection string, because a new string ends the open sessions. Those
+ * must survive while the password has been changed in the file but not on the server, or the
+ * reverse. Like a passfile, this is one table for the process, in which a login finds its entry by
+ * host and port. Any thread. */
 #ifndef TANIST_PG_MONITOR_SECRETS_H
 #define TANIST_PG_MONITOR_SECRETS_H
 
@@ -20,18 +21,18 @@ struct monitor_node {
     uint16_t port;
 };
 
-/* Replaces the table with a copy of these n nodes. A cluster whose password changes keeps the last
- * one that a node has accepted. */
+/* Replaces the table with a copy of these n nodes. If a cluster's password changes, the last
+ * accepted password is kept as a fallback. */
 void monitor_secrets_set(const struct monitor_node *nodes, int n, bool group_readable);
 
-/* A file for libpq in place of one whose mode it would refuse. The path is empty if there is none. */
+/* A private copy of a file whose mode libpq would refuse. The path is empty if there is no copy. */
 struct monitor_file {
     int fd;
     char path[32];
 };
 
-/* What one login gives to libpq after the connection string. An empty text overrides nothing.
- * Zeroed: nothing. */
+/* The options that one login passes to libpq after the connection string. An empty text overrides
+ * nothing, so a zeroed struct is valid. */
 struct monitor_login {
     int cluster;
     char password[MONITOR_PASSWORD_MAX], previous[MONITOR_PASSWORD_MAX];
@@ -43,7 +44,8 @@ struct monitor_login {
  * the login has ended. */
 void monitor_login_init(struct monitor_login *l, const char *conninfo, const char *host,
                         uint16_t port);
-/* Returns the password to try after the node has refused one, borrowed from l, or NULL. */
+/* Call this after the node has refused a password. Returns the next password to try, borrowed from
+ * l, or NULL. */
 const char *monitor_login_refused(struct monitor_login *l);
 /* Records that the node has accepted the password that was tried last. */
 void monitor_login_accepted(const struct monitor_login *l);

@@ -15,8 +15,8 @@ const char *passfile_problem(const char *path, bool group_readable, char *out, s
     MUST_CHECK;
 /* Writes the path of the password file that libpq uses with `conninfo`. */
 void passfile_find(const char *conninfo, char path[CONNINFO_TEXT_MAX]);
-/* Returns a number that changes when `conninfo` or the file with its password does. That file is
- * password_file, unless that is empty. The file is not read. */
+/* Returns a number that changes when `conninfo` or its password file changes. That file is
+ * password_file or, if that is empty, libpq's passfile. The file is not read. */
 uint64_t passfile_login_stamp(const char *conninfo, const char *password_file);
 
 #endif

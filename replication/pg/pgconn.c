@@ -45,7 +45,7 @@ struct pgconn {
     int handles; /* open uv handles, those of dropped polls included */
     uv_timer_t timer;
     bool unix_socket, walsender;
-    struct monitor_login login; /* while libpq connects */
+    struct monitor_login login; /* kept while libpq connects */
     struct pgconn_peer peer;
     int64_t expected_server;
     bool failed_early; /* connect or query failed inside the call; told from the timer */
@@ -281,7 +281,7 @@ static void on_identified(void *arg, const struct pgresult *r, const struct err 
     pgconn_fail_now(c, &why, fail);
 }
 
-/* Takes pq, a login that has been started, or NULL. */
+/* Takes ownership of pq, a connection that libpq has begun. With NULL, the login fails. */
 static void begin_login(struct pgconn *c, PGconn *pq)
 {
     pq_drop(c);

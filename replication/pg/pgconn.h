@@ -41,7 +41,7 @@ struct pgconn_target {
     /* Unless this is NULL, the connection is one for physical replication, with these options behind
      * those of conninfo. It takes no SQL, so its owner must verify the server. */
     const char *walsender_options;
-    /* The connection takes replication commands beside SQL (replication=database). */
+    /* The connection accepts replication commands as well as SQL (replication=database). */
     bool replication_commands;
 };
 

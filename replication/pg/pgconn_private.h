@@ -16,7 +16,7 @@ struct pgresult {
 
 /* NULL for want of memory; see PQconnectStartParams. Ends with PQfinish. */
 PGconn *pgconn_start(const struct pgconn_target *t, const struct monitor_login *login);
-/* Likewise, with the settings of a login that was refused, but another password. */
+/* Like pgconn_start, with the options of a refused login and another password. */
 PGconn *pgconn_start_again(PGconn *refused, const char *password);
 
 /* libpq's messages end in a newline and may have several lines; a log line has one. Advice for interactive users ("Is the

@@ -194,7 +194,8 @@ static void on_config_with_postmaster(void *arg, const struct pgresult *r, const
         on_config(p, r, e, fail);
 }
 
-/* The node has answered the probe already, so a failure does not count against it. */
+/* Delivers the probe's result after an optional query. The node has answered the probe already, so
+ * a failure of that query does not count against it. */
 static void end_extra_query(struct probe *p)
 {
     p->again = p->control.state == PGCONTROL_CLOSED;
@@ -233,7 +234,8 @@ static void on_sessions_ended(void *arg, const struct pgresult *r, const struct 
     end_extra_query(p);
 }
 
-/* A timeout would cost the connection, and no other can be made. So the query has a whole probe's time. */
+/* The query gets a whole probe's timeout, because a timeout closes the connection, and no new one can be opened during
+ * a shutdown. */
 static void run_shutdown_task(struct probe *p)
 {
     const bool ends = p->shutdown.task == PROBE_END_SESSIONS;
@@ -270,8 +272,9 @@ static void on_collations(void *arg, const struct pgresult *r, const struct err 
         take_config(p);
 }
 
-/* The probe's result waits for the versions, so that a restarted node serves no read before they are
- * compared. The query has a whole probe's time, because a login may have used most of this one's. */
+/* The probe's result waits for the collation versions, so that a restarted node serves no read
+ * before they are compared. The query gets a full timeout of its own, because a login may have used
+ * most of the probe's. */
 static void ask_collations(struct probe *p)
 {
     const struct pgconn_query q = {.sql = collation_versions_sql(p->result.obs.server_version_num),
@@ -385,7 +388,8 @@ static bool skips_details(const struct probe *p)
            p->result.obs.settings_version == p->details_version;
 }
 
-/* An unchanged list is delivered again, because its age counts in decisions. */
+/* An unchanged list of slots is delivered again with a new time, because decisions depend on its
+ * age. */
 static void ask_slots(struct probe *p)
 {
     if (p->result.obs.no_positions) {
@@ -427,7 +431,8 @@ static void on_peers(void *arg, const struct pgresult *r, const struct err *e,
     ask_slots(p);
 }
 
-/* The result keeps the walsenders of an earlier probe until they are asked for again. */
+/* If the walsenders cannot have changed, the query is skipped, and the result keeps those of the
+ * earlier probe. */
 static void ask_peers(struct probe *p)
 {
     struct observe_peers *peers = &p->result.peers;

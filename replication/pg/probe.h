@@ -89,8 +89,8 @@ enum probe_state {
  * only if the probe fails with them, succeeds without them, and fails with them again. */
 enum probe_wal { PROBE_WAL_ALLOWED = 0, PROBE_WAL_FAILED, PROBE_WAL_RETRIED, PROBE_WAL_REFUSED };
 
-/* What a probe does in a smart shutdown, where no other connection can be made. Each connection
- * begins with it zeroed. */
+/* The probe's task during a smart shutdown, when no other connection can be opened. It is zeroed
+ * for each new connection. */
 struct probe_shutdown {
     /* Set by the owner for one probe. PROBE_END_SESSIONS also ends the probe's own connection. */
     enum { PROBE_NO_TASK = 0, PROBE_COUNT_SESSIONS, PROBE_END_SESSIONS } task;
@@ -107,7 +107,7 @@ struct probe {
     bool beat; /* set by the owner: a primary gets a heartbeat with every probe */
     /* Set by the owner: the slots and the configuration are read only every PROBE_BRIEF_EVERY. */
     bool brief;
-    /* Set by the owner: details that have not changed are left out. */
+    /* Set by the owner: the queries for details that have not changed are skipped (details.h). */
     bool passive;
     struct details details;
     /* Lent by the owner: the view that takes the results, and the node's index in it. With NULL, IDENTIFY_SYSTEM is never sent. */
@@ -115,7 +115,8 @@ struct probe {
     const int *index;
     struct pgcontrol control;
     struct identify identify;
-    /* IDENTIFY_SYSTEM has not ended a doubt, and is not tried again before then. */
+    /* After an IDENTIFY_SYSTEM that left the timeline uncertain, the next one is not sent before
+     * this time. */
     usec_t identify_at;
     uint32_t
         history_of; /* the timeline whose history was asked for over this connection; 0: none */
@@ -130,13 +131,14 @@ struct probe {
     uint64_t details_version;
     /* The last answers on the node's configuration, however old. */
     struct observe_config config;
-    /* A probe asks for these once in each incarnation, unless config_at is USEC_NEVER. */
+    /* A probe reads the collation versions once for each postmaster incarnation, unless config_at
+     * is USEC_NEVER. */
     struct collation_answer collations;
     /* The last query for the configuration failed on a missing or damaged file. */
     bool config_damaged;
     /* The query that reads postmaster.pid has failed on this connection. */
     bool pid_file_failed;
-    /* The number of attempts to connect, which identifies the connection. */
+    /* The number of connection attempts so far. It identifies the present connection. */
     uint64_t connects;
     struct probe_shutdown shutdown;
     /* When a probe asks for it next. The owner may set USEC_NEVER. */

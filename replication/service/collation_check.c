@@ -12,7 +12,8 @@
 static const usec_t TIMEOUT = 10 * USEC_PER_SEC, AFTER_FAILURE = USEC_PER_SEC;
 /* The time between two rounds grows with the number of databases. */
 static const usec_t ROUND = 60 * USEC_PER_SEC, ROUND_PER_DATABASE = USEC_PER_SEC;
-/* A node that serves no reads for lack of a version is asked more often than others. */
+/* A node that serves no reads because a collation version is unknown is asked more often than
+ * others. */
 static const usec_t ASK_URGENTLY = 2 * USEC_PER_SEC, ASK_SELDOM = 60 * USEC_PER_SEC;
 
 static const char DATABASES_SQL[] =
@@ -22,7 +23,8 @@ static const unsigned LIBC = 1U << COLLATION_LIBC;
 
 /* ---- the versions of a node ---- */
 
-/* It has the node's name, because a reload may move the nodes. */
+/* A running query for a node's versions. The node is stored by name, because a reload may change
+ * its index. */
 struct attempt {
     struct cluster *c;
     char node[TOPO_NAME_MAX];
@@ -108,7 +110,7 @@ static void take_libc_database(struct cluster *c, const char *name)
 
 static void survey_step(struct manager *m, struct cluster *c);
 
-/* Returns the manager of the query that has ended. */
+/* Marks the survey's query as ended, and returns the manager that ran it. */
 static struct manager *end_query(struct cluster *c, bool retry)
 {
     struct manager *m = c->checks.collations.manager;
@@ -136,13 +138,14 @@ static void on_databases(void *arg, const struct query_result *r, const struct e
     collation_survey_sort(&next);
     free(s->survey.databases);
     s->survey = next;
-    /* A hint may have asked for another list meanwhile. */
+    /* list_at is 0 if a hint has asked for a new list of databases meanwhile. */
     if (s->list_at)
         s->list_at = clock_now(c->clock) + ROUND + next.n * ROUND_PER_DATABASE;
     survey_step(m, c);
 }
 
-/* The classes are those of connections, of resources, and of shutdowns and cancellations. */
+/* Returns true if the error may be temporary. The SQLSTATE classes are connection exceptions,
+ * insufficient resources, and shutdowns or cancellations. */
 static bool may_pass(const struct err *e)
 {
     static const char *const classes[] = {"08", "53", "57"};
@@ -228,7 +231,8 @@ static void log_reindex(struct cluster *c)
         log_event(LOG_ERROR, "collation.changed", LOG_KV({"cluster", c->conf.name}), 1, "%s", text);
 }
 
-/* Every database has been read since the record last changed. */
+/* Ends a round of the survey. By now, every database has been read since the record of versions
+ * last changed. */
 static void conclude_round(struct cluster *c)
 {
     const struct collation_check *s = &c->checks.collations;
@@ -277,7 +281,7 @@ static void survey_step(struct manager *m, struct cluster *c)
     s->manager = d->due ? NULL : m;
 }
 
-/* A version that is merely not known yet calls for no survey before the node was asked again. */
+/* An unknown version starts the survey only after the node has been asked for it again. */
 static bool needs_survey(const struct cluster *c)
 {
     bool needed = collation_versions_known(&c->collations.record.former) != 0;

@@ -13,7 +13,7 @@ static const usec_t TIMEOUT = 5 * USEC_PER_SEC;
 static const char POOL_TLS_TEXT[] = "TLS with the settings of [server_tls] fails. Check the node's "
                                     "certificate, and the event server.login.failed";
 
-/* It has the node's name, because a reload may move the nodes. */
+/* A running test login. The node is stored by name, because a reload may change its index. */
 struct test_login {
     struct cluster *c;
     char node[TOPO_NAME_MAX];
@@ -59,7 +59,8 @@ static void on_test_login(void *arg, const struct query_result *r, const struct 
         return;
     struct node *n = c->nodes[i];
     n->outage.running = false;
-    /* The probes judge a node that has lost its old connections, too. */
+    /* If the node has lost its old connections too, the probes judge it, and this result is
+     * ignored. */
     if (c->view.nodes[i].health.verdict != HEALTH_OK || n->probe.connects != login.probe_connection)
         return;
     /* ERR_STATE says that the address leads to another server, which node_address.h handles. */
@@ -76,7 +77,8 @@ static void on_test_login(void *arg, const struct query_result *r, const struct 
 
 static void start_test_login(struct manager *m, struct cluster *c, struct node *n)
 {
-    /* A session with a dbname ends with its query, and an empty one is the monitor's. */
+    /* Setting dbname makes the query use a new connection, which ends with it. An empty name means
+     * the monitor's database. */
     const struct query_spec spec = {.cluster = c->index,
                                     .node = n->conf.name,
                                     .dbname = "",
@@ -102,7 +104,8 @@ void outage_check_tick(struct manager *m, struct cluster *c)
     for (int i = 0; i < c->n_nodes; i++) {
         struct node *n = c->nodes[i];
         struct node_outage *o = &n->outage;
-        /* The probe's next connection is a login, too. */
+        /* A node that fails its probes needs no test login, because the probe's next connection is
+         * a login. */
         if (c->view.nodes[i].health.verdict != HEALTH_OK) {
             *o = (struct node_outage){.seen.checked_at = now, .running = o->running};
             if (c->view.nodes[i].no_logins)

@@ -1,12 +1,12 @@
-/* Finds out whether a node that answers its probes takes new connections at all
- * (core/observe/login_outage.h). A login costs a process, so it needs a hint, or a minute since the last. */
+/* Finds out whether a node that answers its probes accepts new connections at all (core/observe/login_outage.h). A test
+ * login costs the server a process, so it runs only after a hint, or once a minute. */
 #ifndef TANIST_OUTAGE_CHECK_H
 #define TANIST_OUTAGE_CHECK_H
 
 struct cluster;
 struct manager;
 
-/* What a pool's login has met. */
+/* The outcome of a pool's login. */
 enum outage_hint {
     OUTAGE_HINT_TROUBLE = 0,
     OUTAGE_HINT_TLS,

@@ -23,8 +23,9 @@ void shutdown_check_report(struct manager *m, int cluster, uint32_t pid)
     }
 }
 
-/* Replaces the node's list by the reports since the last call. A draining primary keeps its last
- * list, because other members may still need the marks. */
+/* Replaces the node's list of backends by the pids reported since the last call. A draining primary
+ * keeps its last list, because other tanists may still need the advisory locks that mark those
+ * backends. */
 static void take_reports(struct manager *m, const struct cluster *c, struct node *n)
 {
     struct strbuf b;
@@ -43,8 +44,9 @@ static void take_reports(struct manager *m, const struct cluster *c, struct node
     n->probe.shutdown.backends = n->shutdown_backends;
 }
 
-/* A server that starts or recovers has no old sessions, so 57P03 beside one means a shutdown. But
- * postmaster.pid knows better: the login may have reached another server behind the same address. */
+/* Returns true if the node is shutting down. A server that starts or recovers has no old sessions,
+ * so 57P03 while the probe's session lives means a shutdown. postmaster.pid takes precedence,
+ * because the login may have reached another server at the same address. */
 static bool node_stops(const struct node *n)
 {
     const struct probe *p = &n->probe;

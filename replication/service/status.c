@@ -42,8 +42,8 @@ static void spread_cells(struct table *t, const struct cluster *c, int i)
 
 /* ---- nodes ---- */
 
-/* Every primary is fenced until one is announced, as after a cold boot. It is an old one only if
- * something shows a later one. */
+/* Every primary counts as fenced until one is announced, as after a cold boot. It is described as
+ * an old primary only if there is evidence of a later one. */
 static const char *unreadable_text(const struct cluster *c, int i, enum topo_unreadable why)
 {
     const int last = cluster_last_primary(c);
@@ -54,7 +54,7 @@ static const char *unreadable_text(const struct cluster *c, int i, enum topo_unr
                                              : topo_unreadable_text(why);
 }
 
-/* A node that is down counts as it was last seen. */
+/* A node that is down is judged by its last observation. */
 static bool awaits_major_upgrade(const struct cluster *c, const struct view_node *n)
 {
     if (c->topo.writer < 0 || !n->seen || n->found)

@@ -2,7 +2,8 @@
 #include "manager_private.h"
 #include "status.h"
 
-/* Whether the indexes of each cluster must be rebuilt. */
+/* Returns a row for each cluster. Its cell says what must be reindexed, and is NULL if nothing
+ * must. */
 
 struct table *status_reindex(struct manager *m)
 {

@@ -37,8 +37,9 @@ static const char DISK_SQL[] =
 
 EMBED_SQL(write_check_sql_read_only, SQL_FILE("read_only"));
 
-/* PostgreSQL ignores the error of making the directory for temporary files, and then reports the
- * missing directory. Where that is an internal error, only the system's words tell the cause. */
+/* PostgreSQL ignores a failure to create the directory for temporary files, and then reports the
+ * directory as missing. If the SQLSTATE is XX000, only the text of the system's error tells the
+ * cause. */
 static bool lacks_room_for_file(const struct err *e)
 {
     const bool by_text = strcmp(e->sqlstate, "XX000") == 0 &&
@@ -46,7 +47,8 @@ static bool lacks_room_for_file(const struct err *e)
     return strstr(e->text, "pgsql_tmp") && (by_text || strcmp(e->sqlstate, "58P01") == 0);
 }
 
-/* The directory cannot be made either if the files of the databases are gone. */
+/* A missing directory for temporary files means a full disk only if the databases' own files still
+ * exist. */
 static bool says_disk_full(const struct cluster *c, int node, const struct err *e)
 {
     const struct probe *p = node >= 0 && node < c->n_nodes ? &c->nodes[node]->probe : NULL;

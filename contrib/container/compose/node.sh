@@ -1,7 +1,8 @@
 #!/bin/bash
 # Process 1 of a node of compose.yaml. Its first start copies PRIMARY_HOST, or makes a new cluster if that is not set.
 #
-# The server is not process 1, because tanist stops and starts it in a switchover or a repair. It does that through this container's sshd.
+# The server is not process 1, because tanist stops and starts it in a switchover or a repair. tanist does that through this container's
+# sshd.
 set -euo pipefail
 umask 077
 secrets=/secrets/node log=$HOME/server.log
@@ -30,7 +31,7 @@ copy_primary() {
     done
 }
 
-# The data is made in a folder of its own, so that a start that is interrupted leaves no half-made cluster.
+# The cluster is made in a temporary folder, so that an interrupted start leaves no half-made cluster.
 fill_data_directory() {
     chmod 700 "$PGDATA"
     if [ -z "$(find "$PGDATA" -mindepth 1 -maxdepth 1 ! -name '.first-start*' ! -name lost+found)" ] && [ ! -d "$new-done" ]; then
@@ -43,7 +44,7 @@ fill_data_directory() {
     rmdir "$new-done"
 }
 
-# The lock of node_command keeps tanist from starting the server again, and lets a rewind end first.
+# Stops the server. Taking node_command's lock lets a running rewind finish first, and keeps tanist from starting the server again.
 stop() {
     mkdir -p "$PGDATA.tanist"
     exec 9>"$PGDATA.tanist/lock"

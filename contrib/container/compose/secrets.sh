@@ -6,7 +6,7 @@
 set -euo pipefail
 umask 077
 
-# store FILE OWNER TEXT: replaces the file at once, because running containers may read it.
+# store FILE OWNER TEXT: replaces the file atomically, because running containers may read it.
 store() {
     printf '%s\n' "$3" >"$1.new"
     chown "$2:$2" "$1.new"
@@ -14,7 +14,7 @@ store() {
     mv "$1.new" "$1"
 }
 
-# keep_password NAME VALUE: a value replaces the stored password. Without one, the first start makes a random password.
+# keep_password NAME VALUE: stores VALUE as the password. If VALUE is empty, the first start makes a random password.
 keep_password() {
     local file=node/$1-password random
     if [ "$2" ]; then
@@ -25,14 +25,14 @@ keep_password() {
     fi
 }
 
-# store_passfile FILE OWNER ROLE NAME
+# store_passfile FILE OWNER ROLE NAME: writes a passfile for ROLE with the stored password NAME.
 store_passfile() {
     local password
     password=$(sed 's/[\\:]/\\&/g' "node/$4-password")
     store "$1" "$2" "*:*:*:$3:$password"
 }
 
-# keep_key FILE OWNER
+# keep_key FILE OWNER: makes an ssh key pair unless FILE exists.
 keep_key() {
     [ ! -s "$1" ] || return 0
     rm -f /tmp/key

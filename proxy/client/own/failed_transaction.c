@@ -17,7 +17,7 @@ enum exit {
     EXIT_NONE = 0,
     EXIT_ROLLBACK = 1,
     EXIT_COMMIT = 2,
-    /* With one of the two: AND CHAIN. */
+    /* AND CHAIN; it is combined with EXIT_ROLLBACK or EXIT_COMMIT. */
     EXIT_CHAIN = 4,
     EXIT_TO_SAVEPOINT = 8,
     /* Further statements follow in the same Query. */
@@ -89,17 +89,18 @@ bool client_end_lost(struct client *c, bool chains)
     return true;
 }
 
-/* Returns false, and has sent an error, unless the statement ends the transaction successfully. */
+/* Returns true if the statement may end the lost transaction. Otherwise sends an error. */
 static bool may_end(struct client *c, unsigned kind)
 {
-    /* The savepoint is lost too. A framework replaces the first error by this one. */
+    /* The savepoint is lost too. Frameworks report this error in place of the first one, so it must
+     * name the loss again. */
     if (kind == EXIT_TO_SAVEPOINT) {
         (void)txn_report_loss(c);
         client_say(c, &client_lost_transaction);
         return false;
     }
-    /* PostgreSQL answers ROLLBACK to the COMMIT of a failed transaction, because its client has had
-     * an error. One that has had none would take the transaction for committed. */
+    /* PostgreSQL answers the COMMIT of a failed transaction with the tag ROLLBACK. A client that
+     * has received no error yet would mistake that for success, so its COMMIT fails. */
     const bool commit_fails = (kind & EXIT_COMMIT) && c->tx.end == TX_LOST;
     if (kind != EXIT_NONE && !commit_fails)
         return true;
@@ -115,7 +116,8 @@ static void end_transaction(struct client *c, unsigned kind)
     (void)client_end_lost(c, kind & EXIT_CHAIN);
 }
 
-/* Returns false if the Query is left to a server, where the transaction begins and fails anew. */
+/* Answers a Query in a lost transaction. Returns false if a server must run it instead; the
+ * transaction is then begun and failed again on that server. */
 static bool on_query(struct client *c, const uint8_t *body, size_t n)
 {
     struct slice sql;

@@ -14,8 +14,8 @@ struct frame;
 /* Answers or drops f, the message at the head of the view. For PHASE_LOST, and while client.answers.skip is set. */
 struct step client_lost_request(struct client *c, const struct frame *f);
 
-/* Ends the lost transaction, and begins the next one if it chains. Returns false if the client was
- * closed for lack of memory. */
+/* Ends the lost transaction, and begins the next one if `chains` is set. Returns false if the
+ * client was closed for lack of memory. */
 bool client_end_lost(struct client *c, bool chains);
 
 #endif

@@ -130,7 +130,8 @@ void client_breaks_protocol(struct client *c, const char *what)
     client_fatal(c, ERRRESP_PROTOCOL_VIOLATION, what, NULL);
 }
 
-/* After an error, drops the client's messages up to the Sync that it has not sent yet. */
+/* Finishes the batch. If it has failed before its Sync arrived, the client's messages up to that
+ * Sync are dropped. */
 static void answer_and_skip(struct client *c, bool failed)
 {
     track_writes_finish(c, TX_IDLE);

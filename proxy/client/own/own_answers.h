@@ -28,8 +28,8 @@ static inline void client_skip_to_sync(struct client *c)
 
 /* BackendKeyData: what cancels the client's statements. */
 void client_write_key(const struct client *c, struct writer *w);
-/* Writes ParameterStatus for the settings that the session's transaction has changed, because that
- * is undone. w needs REPORTS_ROOM. */
+/* Writes a ParameterStatus with the old value of each setting that the rolled-back transaction had
+ * changed. w needs REPORTS_ROOM bytes. */
 void client_write_undone(struct client *c, struct writer *w);
 void client_say_undone(struct client *c);
 /* ReadyForQuery with the state that the client believes in. */
@@ -57,8 +57,9 @@ COLD void client_disconnect_lost(struct client *c);
 extern const struct errresp client_lost_transaction;
 /* An ErrorResponse, and nothing else. */
 void client_say_error(struct client *c, int code, const char *message, const char *hint);
-/* Ends a batch whose lost server's answers tanist has given, and wakes the client. If its Sync is
- * still to come, the messages up to that are skipped after an error, and otherwise routed anew. */
+/* Ends a batch that tanist has answered in place of a lost server, and wakes the client. If the
+ * batch's Sync is still to come, the messages up to it are skipped if `failed`, and otherwise
+ * routed anew. */
 void client_answered(struct client *c, bool failed);
 
 #endif

@@ -24,7 +24,7 @@ static const char *node_name(const struct client *c, int node)
     return t && node < t->n_nodes ? t->nodes[node].name : "?";
 }
 
-/* Returns the text that a message runs or prepares, or an empty slice. */
+/* Returns the text that a message runs or prepares; for any other message, an empty slice. */
 static struct slice text_of(struct client *c, const struct frame *f, const uint8_t *body)
 {
     struct slice sql;
@@ -49,7 +49,8 @@ static void add_id(char ids[IDS_MAX * ID_SIZE], uint64_t id)
         snprintf(ids + n, ID_SIZE + 1, "%s%s", n ? "," : "", text);
 }
 
-/* The answers of a pipeline stay in the server's buffer, so any of its statements may have run last. */
+/* The server buffers the answers of a pipeline, so any of its statements may have caused the crash.
+ * All of them are logged. */
 void crashed_read_log(struct client *c)
 {
     const struct inbuf *kept = &client_request(c)->retained;

@@ -1,4 +1,5 @@
-/* The end of a read that has lost two servers (core/commit/crashes.h). Worker's thread. */
+/* The log event and the error for a read under which two servers have crashed
+ * (core/commit/crashes.h). Worker's thread. */
 #ifndef TANIST_CLIENT_CRASHED_READ_H
 #define TANIST_CLIENT_CRASHED_READ_H
 
@@ -6,7 +7,7 @@ struct client;
 
 /* Logs the ids of the batch's statements. The session must still have the batch's prepared statements. */
 void crashed_read_log(struct client *c);
-/* Sends the error. Its SQLSTATE is none that drivers retry. */
+/* Sends the error to the client, with an SQLSTATE that drivers do not retry. */
 void crashed_read_say(struct client *c);
 
 #endif

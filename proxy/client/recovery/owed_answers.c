@@ -10,10 +10,11 @@
 #include "proxy/client/state/client.h"
 #include "proxy/client/state/kept_request.h"
 
-/* A kind without a row is OWES_MORE. */
+/* What the client is owed for each kind of unanswered message. A kind without a row counts as
+ * OWES_MORE. */
 static const struct {
     enum loss_owes owes;
-    /* The type of its answer, or 0. */
+    /* The message type of the answer, or 0. */
     uint8_t answer;
 } kinds[PL_NR] = {
     [PL_HIDDEN_QUERY] = {OWES_READY, 0},
@@ -34,14 +35,16 @@ static const struct {
     [PL_CLOSE_FAKE] = {OWES_COMMAND, MSG_B_CLOSE_COMPLETE},
 };
 
-/* Returns false if it is not the first Parse, or cannot be kept. */
+/* Records the statement of an unanswered Parse in o. Returns false if o has one already, or if the
+ * statement cannot be stored. */
 static bool note_parse(const struct client *c, const struct pl_entry *e, struct doubt_owed *o)
 {
     const struct pstmt *p = c->batch->parsed;
     const struct named *n = e->ops == &expect_parsed || e->ops == &expect_probed ? e->ref : NULL;
     if ((!n && e->ops != &expect_unnamed) || o->sql[0] || !p || p->n_types > 0 || p->sql_len == 0)
         return false;
-    /* Comments can make the text of a COMMIT long. */
+    /* A COMMIT or ROLLBACK that is too long to store, because of comments, is stored as the bare
+     * keyword. */
     if (p->sql_len < sizeof(o->sql))
         str_copy(o->sql, sizeof(o->sql), p->sql);
     else if ((p->cls.bits == CLASS_TX_COMMIT || p->cls.bits == CLASS_TX_ROLLBACK) &&
@@ -90,7 +93,7 @@ void owed_answers_send(struct client *c, const struct doubt_owed *o, const char 
     }
     BUG_ON(w.bad);
     const struct msg_parse parse = {.name = slice_of(o->name), .sql = slice_of(o->sql)};
-    /* Without memory, the statement's next use gets an error. */
+    /* If memory is short, the statement is not stored, and its next use gets an error. */
     const bool kept = !o->sql[0] || session_parse_locally(&c->session, &parse);
     (void)kept;
     if (w.n)

@@ -10,8 +10,8 @@ struct client;
  * A refuted read (unconfirmed.h) is routed anew, whatever on_primary says. */
 void client_run_again(struct client *c, bool on_primary);
 
-/* Gives back the replica that has refused the batch, and runs the batch again on the primary.
- * After a full disk, the batch goes to another replica instead. */
+/* Releases the replica that has refused the batch, and runs the batch again on the primary. After a
+ * full disk, the batch goes to another replica instead. */
 void client_retry(struct client *c);
 
 #endif

@@ -41,7 +41,8 @@ static unsigned lost_changes(const struct client *c)
     return ends_without_effect(c) ? 0 : session_unread_changes(&c->session);
 }
 
-/* A batch can write behind the end of a READ ONLY transaction. */
+/* Statements that follow the COMMIT or ROLLBACK of a READ ONLY transaction in the same batch can
+ * write. */
 static bool cannot_write(const struct client *c)
 {
     const struct batch *b = c->batch;
@@ -84,7 +85,7 @@ static void disconnect_writer(struct client *c)
     client_disconnect_lost(c);
 }
 
-/* The client gets one error for a request, as from PostgreSQL. */
+/* Fails the transaction. As with PostgreSQL, the client gets only one error for a request. */
 static void lose_transaction(struct client *c)
 {
     const bool opened = batch_opened(c->batch), reported = loss_is_reported(c->batch);
@@ -157,7 +158,8 @@ static void go_on(struct client *c, enum loss_verdict a, bool plain, bool wrote)
     client_answered(c, true);
 }
 
-/* lost_transaction = disconnect does not apply, because its programs would repeat the read. */
+/* Fails a read that crashes its servers. lost_transaction = disconnect does not apply, because
+ * applications that rely on it would repeat the read. */
 static void stop_crashing_read(struct client *c, enum loss_verdict a)
 {
     c->group->stats.lost++;
@@ -285,7 +287,7 @@ void client_on_server_lost(struct client *c, bool aborted, const char *why)
         return;
     if (a != LOSS_NOTHING && a != LOSS_AGAIN)
         txn_forget(c);
-    if (txn_binds_session(c)) /* The replay was its last chance. */
+    if (txn_binds_session(c)) /* No replay can restore the session now. */
         lose_session(c, a, why);
     else if (answered_read)
         client_wait(c, WAIT_CATALOG, QUEUE_OTHER);

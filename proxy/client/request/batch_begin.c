@@ -246,7 +246,7 @@ static enum step_stop refuse(struct client *c, enum route_reason reason)
     return STEP_RESTART;
 }
 
-/* A statement that has filled a replica's disk could fill the primary's too. */
+/* The statement fails instead of moving to the primary, whose disk it could fill too. */
 static enum step_stop refuse_full_disk(struct client *c)
 {
     wait_end(&c->session.lease.wait);

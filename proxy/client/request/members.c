@@ -136,7 +136,8 @@ static bool start_to_member(struct member *k)
            oneshot_start_by_name(&k->oneshot, k->m->loop, host, port, &e) == 0;
 }
 
-/* A numeric address needs no lookup, which could queue behind those of a silent name server. */
+/* Connects to a peer without a name lookup, which could queue behind lookups at a silent name
+ * server. A peer's address is always numeric. */
 static bool start_to_peer(struct member *k)
 {
     const char *host, *port;

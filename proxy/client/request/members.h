@@ -1,6 +1,6 @@
-/* The other tanists in front of our clusters. A client's cancel request may come to any of them, so the key that a session receives names
- * the one that has it (core/cancel_key.h), and a tanist that cannot find the session passes the request on, once. Without etcd
- * the key names nobody, and all peers get the request (core/peer_addresses.h). Manager's thread. */
+/* The other tanists in front of our clusters. A client's cancel request may reach any of them. So a session's cancel key names the tanist
+ * that has the session (core/cancel_key.h), and a tanist that cannot find the session forwards the request, once. Without etcd the key
+ * names no tanist, and all peers get the request (core/peer_addresses.h). Manager's thread. */
 #ifndef TANIST_PROXY_MEMBERS_H
 #define TANIST_PROXY_MEMBERS_H
 
@@ -46,7 +46,7 @@ struct members_cancel {
     /* It comes from another member, so only our own old process may get it. */
     bool passed_on;
     int number; /* of the member that has the session; 0: any may have it */
-    /* Unless this is NULL, they get it in place of the members. */
+    /* If this is not NULL, the request goes to these peers instead of the members. */
     const struct peer_addresses *peers;
     uint32_t pid, key_len;
     const uint8_t *key;

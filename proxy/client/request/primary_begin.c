@@ -85,7 +85,7 @@ enum step_stop primary_begin_step(struct client *c)
     }
     if (c->session.server)
         return send_setup(c);
-    /* The batch may still have the setup of a backend that was lost. */
+    /* The batch may still carry setup state from a backend that was lost. */
     client_batch_reset(c, c->batch->retry);
     if (UNLIKELY(awaits_switchover(c))) {
         client_route_hold(c, RR_NO_WRITER);

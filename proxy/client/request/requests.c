@@ -213,7 +213,8 @@ static enum step_stop open_batch(struct client *c)
     return STEP_GOES_ON;
 }
 
-/* Only a bug leads here. The statement would be committed by itself, and survive a ROLLBACK. */
+/* Only a bug leads here: the server connection is not in the client's transaction. The statement
+ * must fail, or it would be committed by itself and survive a ROLLBACK. */
 static COLD struct step fail_outside_block(struct client *c)
 {
     log_error("client.inconsistent", "the server connection of client %s is not in its transaction",

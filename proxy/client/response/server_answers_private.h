@@ -71,8 +71,8 @@ void reply_out_of_step(struct chunk *k, uint8_t type);
 
 /* An ErrorResponse of which `have` bytes are there: all, or at least REPLY_ERROR_HEAD. Sets s->rest. */
 void reply_error_on(struct chunk *k, const struct frame *f, const uint8_t *msg, size_t have);
-/* Returns true if the notice announces the end of a backend under a read that can run again. The
- * server is then gone, and so may be the client (k->dead). */
+/* Returns true if the notice warns of a server crash during a read that can run again. The server
+ * connection is then closed, and the client may be too (k->dead). */
 bool reply_crash_warning(struct chunk *k, const uint8_t *body, size_t n);
 /* Nothing of a read's answer has been seen yet, and there is the primary to ask. */
 bool reply_error_may_move(const struct chunk *k);

@@ -64,8 +64,9 @@ static void lose_server(struct chunk *k, const struct err *e, bool aborted)
     const bool only_ends = (b->bits == CLASS_TX_COMMIT || b->bits == CLASS_TX_ROLLBACK) &&
                            client_request(k->c)->retained.n == 0;
     const bool failed = b->error == BATCH_FAILED || b->error == BATCH_MUTED;
-    /* The client may learn of its success, or of its error; or of rows, if it turns out one. tanist
-     * adds to the answers of a COMMIT or ROLLBACK only those that are still owed. */
+    /* The collected answers are sent if they tell the client the batch's success or error, or have
+     * rows of a commit that may have succeeded. For a COMMIT or ROLLBACK, tanist later adds only
+     * the missing answers. */
     if (loss_batch_done(b, k->c->session.tx) || b->xid || only_ends ||
         ((b->delivered || k->g->sent) && failed))
         gather_flush(k->g);
@@ -81,7 +82,8 @@ static bool is_bound(const struct client *c)
     return session_is_bound(&c->session) || c->group->conf.pool_mode == POOL_SESSION;
 }
 
-/* Source: quickdie in postgres.c. The read could not run again once its client had the warning. */
+/* Source: quickdie in postgres.c. The warning is withheld, because a read cannot run again once its
+ * client has received a part of the answer. */
 bool reply_crash_warning(struct chunk *k, const uint8_t *body, size_t n)
 {
     const struct client *c = k->c;
@@ -220,7 +222,8 @@ static void learn_of_node(const struct chunk *k, const struct msg_error *m)
 {
     struct pool *p = k->s->pool;
     const unsigned meaning = error_meaning_of(m);
-    /* A file or directory that could not be made may be reported as missing. */
+    /* On a full disk, PostgreSQL may report a file or directory that it could not create as
+     * missing. */
     if (slice_eq(m->sqlstate, "53100") || slice_eq(m->routine, "OpenTemporaryFileInTablespace") ||
         (slice_eq(m->sqlstate, "58P01") && !k->c->on_replica))
         manager_hint_disk_full(k->s->w->proxy->manager, p->group->cluster);
@@ -243,7 +246,8 @@ static bool other_node_may_answer(const struct client *c, const struct msg_error
            (c->session.parked && !slice_eq(m->sqlstate, "57014") && !failed_runs_met_full_disk(c));
 }
 
-/* Discards the answer if the read is to run elsewhere. It may have been refuted already. */
+/* Discards the answer if the read must run on another node. That may have been decided before this
+ * error. */
 static void move_read(struct chunk *k, const struct msg_error *m)
 {
     struct client *c = k->c;
@@ -336,7 +340,8 @@ void reply_out_of_step(struct chunk *k, uint8_t type)
         gather_flush(k->g);
     gather_drop(k->g);
     k->dead = true;
-    /* Whatever was dropped, the batch is not done. The client has no error for that yet. */
+    /* Answers were dropped, so the batch must not count as complete, although the client has
+     * received no error yet. */
     if (k->c->batch->error != BATCH_MOVES)
         k->c->batch->error = BATCH_BROKEN;
     server_broken(k->s, &e, false);

@@ -399,7 +399,8 @@ struct route_out client_route(struct client *c, bool asks_first)
     if (!nodes.topo)
         return conclude(
             c, (struct route_out){.kind = ROUTE_HOLD, .reason = RR_NO_WRITER, .node = -1}, false);
-    /* A run that is discarded could crash a further server, and nobody would count that. */
+    /* After a crash the read is not sent ahead of its freshness proof: if a discarded run crashed a
+     * further server, that crash would not be counted. */
     if (asks_first || c->reads.proof == PROOF_FAILED || c->failed.crashes.last ||
         route_wait_is_strict(c->group->rules.freshness_wait))
         nodes.time.for_confirmation = false;

@@ -24,7 +24,7 @@
 /* A worker reports reads that fall back at most once in this time. */
 static const usec_t FALLBACK_REPORT_GAP = 10 * USEC_PER_SEC;
 
-/* A wait that position queries serve also gets the manager's samples once it has lasted this long. */
+/* A read that has waited this long for position queries also requests the manager's samples. */
 static const usec_t SAMPLES_AFTER = 50 * USEC_PER_MS;
 
 /* -- cutoffs --------------------------------------------------------------------------------- */
@@ -240,7 +240,8 @@ static void poll_replicas(struct client *c, uint64_t nodes)
     }
 }
 
-/* The samples have the wait checked even if the stream stands still. */
+/* Requests a sample once the read has waited for SAMPLES_AFTER. Samples wake the read even if the
+ * WAL stream stands still. */
 static void request_late_sample(struct client *c, usec_t now, enum sample_need need)
 {
     const usec_t at = c->reads.began + SAMPLES_AFTER;
@@ -250,8 +251,8 @@ static void request_late_sample(struct client *c, usec_t now, enum sample_need n
         wait_check_at(&c->session.lease.wait, at);
 }
 
-/* Only the manager can prove what the primary shows if the stream does not tell the commits of the
- * snapshot's transactions. */
+/* Requests proof that the commits which the read needs are visible on the primary. That takes a
+ * sample of the manager if a position query and the WAL stream cannot prove it. */
 static void await_primary(struct client *c, const struct eligible_in *in, const struct shortfall *s)
 {
     const int cluster = c->group->cluster, primary = in->topo->writer;
@@ -349,7 +350,8 @@ bool fresh_reads_always_ask(const struct client *c, usec_t now)
            last_commits_seen(c->w->proxy, cluster);
 }
 
-/* Returns what the node of an unconfirmed read lacked of these cutoffs when the read was routed. */
+/* Returns which commits the node of an unconfirmed read lacked when the read was routed. peers_at
+ * replaces the read's cutoff for the commits of other tanists. */
 static struct shortfall lacks_of_sent(struct client *c, struct eligible_in *in, usec_t peers_at)
 {
     struct reads *r = &c->reads;

@@ -42,8 +42,8 @@ void fresh_reads_await(struct client *c, const struct eligible_in *in, const str
 /* Records a decision in c->reads, and requests what its wait needs. c->route_reason must be set. */
 void fresh_reads_routed(struct client *c, const struct eligible_in *in, const struct eligible *e,
                         const struct route_out *out);
-/* Returns true if each read of the session sends a position query, and the WAL stream runs. A sample
- * in advance then spares it nothing. */
+/* Returns true if each read of the session sends a position query, and the WAL stream runs.
+ * Requesting a sample in advance then saves no query. */
 bool fresh_reads_always_ask(const struct client *c, usec_t now);
 
 enum confirmation { CONFIRM_PENDING = 0, CONFIRM_YES, CONFIRM_NO };
@@ -51,8 +51,8 @@ enum confirmation { CONFIRM_PENDING = 0, CONFIRM_YES, CONFIRM_NO };
  * pending. CONFIRM_YES is final. */
 enum confirmation fresh_reads_confirm(struct client *c, usec_t now);
 
-/* Returns true if an unconfirmed read on a replica lacks nothing but the position for the commits of
- * other tanists, and the WAL stream runs. */
+/* Returns true if the WAL stream runs, and an unconfirmed read on a replica waits only for the
+ * primary's position, which covers the commits of other tanists. */
 bool fresh_reads_lack_only_peers(struct client *c, usec_t now);
 /* Returns the primary's positions, or NULL while none may be used. The worker must have a topology. */
 const struct positions *fresh_reads_primary(const struct client *c, usec_t now);

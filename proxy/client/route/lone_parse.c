@@ -35,7 +35,8 @@ bool lone_parse_passes(struct client *c, const uint8_t *p, size_t n)
     return true;
 }
 
-/* Returns the DDL that the replica may have lacked. DDL raises the position of a read without tables. */
+/* Returns the commits that the replica of the unproven Parse may have lacked. The check is that of a read without
+ * tables, which waits only for DDL. */
 static struct shortfall missing_ddl(struct client *c, usec_t now)
 {
     const struct unproven_parse *u = &c->reads.unproven;
@@ -51,7 +52,8 @@ static struct shortfall missing_ddl(struct client *c, usec_t now)
         .commits = cutoff_check(peers, &(struct progress){.lsn = u->replayed}, &wal)};
 }
 
-/* A slow Parse gets its position query after all, or it would be refuted at its deadline. */
+/* Returns true while a lone Parse may wait for its answer without a position query. A slow one gets
+ * the query after all, or its answer would be discarded at the deadline. */
 static bool awaits_answer(struct client *c, usec_t now)
 {
     struct reads *r = &c->reads;

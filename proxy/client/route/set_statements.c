@@ -40,7 +40,8 @@ static const struct classification *note_sets(struct client *c, const struct pla
 {
     struct batch *b = c->batch;
     bool lasting = c->session.tx == TX_IDLE && !(b->each & CLASS_TX), custom = true;
-    /* A rollback may undo the reset of a transaction, and only pg_settings shows that. */
+    /* A rollback may undo a RESET within a transaction, and only pg_settings shows whether it
+     * did. */
     for (unsigned i = 0; i < found->n && !lasting; i++)
         if (found->sets[i].resets)
             return k;

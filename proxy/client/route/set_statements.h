@@ -23,7 +23,8 @@ const struct classification *sets_note_bind(struct client *c, const struct pstmt
 
 /* Returns true if the batch has only SETs that any node may run. */
 bool sets_run_anywhere(const struct client *c, size_t end);
-/* Returns true if the batch was one SET of a placeholder or one reset without effect, and is answered. */
+/* Answers the batch without a server if it is one SET of a placeholder, or one RESET without effect. Returns true if it
+ * did. */
 bool sets_answer(struct client *c, size_t end);
 
 #endif

@@ -43,7 +43,7 @@ struct termination {
     enum termination_loss loss;
 };
 
-/* How far a read has come after an error about a replica's host. */
+/* The state of a read after an error that may be the fault of a replica's host. */
 enum host_fault {
     HOST_FAULT_NONE = 0,
     /* The error is the host's fault only if the primary answers the read. */
@@ -54,20 +54,20 @@ enum host_fault {
     HOST_FAULT_DISK_LEFT
 };
 
-/* What the earlier runs of the present request have met (failed_runs.h). */
+/* What has gone wrong in the earlier runs of the present request (failed_runs.h). */
 struct failed_runs {
     struct crashes crashes;
-    /* The read waits for its turn or has waited, since this time. Otherwise it is 0. */
+    /* When the read began to wait for its turn to run again after a crash; 0: it has not waited. */
     usec_t turn_since;
-    /* The message of the host's error is owned, and may be NULL. */
+    /* The message of the error behind `fault`. It is owned, and may be NULL. */
     char *message;
-    /* These are an enum host_fault and the index of its node. */
+    /* An enum host_fault, and the index of the node that gave the error. */
     uint8_t fault, fault_node;
-    /* This is the enum crash_sign of the server connection that is being lost or was lost last. */
+    /* The enum crash_sign of the server connection that is being lost, or was lost last. */
     uint8_t sign;
     /* The read is counted in proxy.second_runs. */
     bool counted;
-    /* Any other member may be set. */
+    /* True if any other member may be nonzero. */
     bool any;
 };
 
@@ -115,7 +115,7 @@ struct client_links {
     uint32_t slot;
     /* The length of client.in when the sweep of timeouts.h last came by. */
     uint32_t stands_at;
-    /* The options that its socket has got: client_keepalive.h. */
+    /* The keepalive options that are set on the client's socket (client_keepalive.h). */
     struct keepalive keepalive;
 };
 
@@ -148,15 +148,17 @@ struct client_tx {
     /* It has run more than reads and settings. */
     bool has_written;
     bool changed_settings;
-    /* Its backend has changes of the session that no rollback would undo: a PREPARE, say, or what was
-     * committed without a moment outside of a block. */
+    /* The transaction's backend has session changes that no rollback would undo: a PREPARE, for
+     * example, or changes that were committed in a batch which also began the next transaction. */
     bool has_lasting_changes;
-    /* The linked connection was sent its BEGIN, and has not reported a status since. */
+    /* The transaction's BEGIN was sent to the linked connection, which has not reported a
+     * transaction status since. */
     bool begin_sent;
-    /* It has had a savepoint or comes from a chain. An error then need not undo all its settings,
-     * and a chain passes its modes on even if it has failed. */
+    /* The transaction has had a savepoint, or was begun by AND CHAIN. An error then may not undo
+     * all its settings. AND CHAIN passes the modes on even from a failed transaction. */
     bool is_nested;
-    /* Its modes, as far as statements have named them: enum classify_isolation and classify_access. */
+    /* The transaction's modes, as far as statements have named them: enum classify_isolation and
+     * classify_access. */
     uint8_t isolation, access;
     /* enum client_tx_end */
     uint8_t end;
@@ -195,12 +197,13 @@ enum read_proof {
     PROOF_FAILED
 };
 
-/* A lone Parse whose position has not been asked for (route/lone_parse.h). */
+/* A Parse that was answered without a position query (route/lone_parse.h). */
 struct unproven_parse {
-    /* Its cutoff for the commits of other tanists, and how far its replica was. */
+    /* The moment up to which it must see the commits of other tanists, and its replica's replay
+     * position. */
     usec_t peers_at;
     lsn_t replayed;
-    /* The epoch and the table map at its routing. */
+    /* The topology's epoch and the id of the table map when it was routed. */
     uint64_t epoch, map_id;
 };
 
@@ -240,7 +243,7 @@ struct reads {
     usec_t confirm_by;
     /* The unconfirmed batch is a lone Parse, and its answer has not begun. */
     bool is_lone_parse;
-    /* This is valid while the session has an unproven_batch. */
+    /* Valid only while session.unproven_batch is set. */
     struct unproven_parse unproven;
 };
 

@@ -11,7 +11,8 @@
 #include "proxy/pool/server.h"
 #include "shared_queue.h"
 
-/* Another worker gets this time to notice the same crash, and to count its culprit. */
+/* A read waits this long before its second run, so that another worker can notice the same crash
+ * and start the second run of the read that caused it. */
 static const usec_t NOTICE_WAIT = 50 * USEC_PER_MS;
 
 /* -- crashes ----------------------------------------------------------------------------------- */
@@ -41,7 +42,8 @@ static bool runs_read(const struct client *c)
            (c->on_replica || b->read || (b->bits & ~(unsigned)CLASS_TX_BEGIN) == CLASS_READ);
 }
 
-/* tanist itself ends connections for lack of a write lease, or to drain a node that is well. */
+/* Returns true if tanist itself has ended the connection: for lack of a write lease, or to drain a
+ * healthy node. */
 static bool is_ended_on_purpose(const struct server *s, const struct err *e)
 {
     const struct topology *t = worker_topo(s->w, s->pool->group->cluster);
@@ -72,7 +74,9 @@ void failed_runs_on_lost(struct client *c, const struct server *s, const struct 
                           memory_order_relaxed);
     end_turn(c);
     add_crash(c, crash);
-    /* The followers have not begun, unless the head's answer was there and had to wait. */
+    /* The crash counts for the reads that are pipelined behind this one only if they may have
+     * begun. That is so if this read's answer had arrived, and reading from the server was
+     * paused. */
     if (!c->shared || c->shared->state < SHARED_SENT || !s->st.paused)
         return;
     const struct list *followers = &c->shared->followers;
@@ -116,7 +120,8 @@ void failed_runs_begin_turn(struct client *c)
     c->failed.counted = true;
 }
 
-/* The snapshot may not show yet that the culprit has crashed a further node during the wait. */
+/* The topology may not show yet that a further node has crashed while the read waited for its turn,
+ * so such nodes are added here. */
 uint64_t failed_runs_crashed_nodes(const struct client *c)
 {
     const struct failed_runs *f = &c->failed;

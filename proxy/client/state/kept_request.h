@@ -12,7 +12,7 @@ enum { RETAINED_MAX = 64 * 1024 };
 struct kept_request {
     struct inbuf retained; /* the batch as it came, while it may run again */
     struct batch_names sql;
-    struct doubt_owed owed; /* by the server that was lost under the batch */
+    struct doubt_owed owed; /* the answers that a lost server still owed */
     struct batch batch;
 };
 

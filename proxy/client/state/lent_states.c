@@ -6,13 +6,13 @@
 enum lent_state {
     /* The batch is no lent read, and runs on the session's own connection. */
     LENT_NOT = 0,
-    /* The gate runs on the primary in place of the read. */
+    /* The gate, a query that takes the read's snapshot, runs on the primary. */
     LENT_AT_GATE,
     /* The connection to the primary is parked, and the batch is not routed yet. */
     LENT_PARKED,
     /* The read is lent, and waits for a replica, a connection or its setup. */
     LENT_WAITING,
-    /* A replica has the read, in each of the forms of enum session_loan. */
+    /* The read was sent to a replica. There is one state for each form of enum session_loan. */
     LENT_SENT_BARE,
     LENT_SENT_BLOCK,
     LENT_SENT_GATED,
@@ -45,8 +45,9 @@ static const char *const field_names[] = {"session.server",
                                           "batch.was_held",
                                           "batch.lists_locks"};
 
-/* A condition in neither column may have both values. A loan needs no parked connection, because a
- * transaction goes on without its backend. */
+/* The conditions that are always true, and never true, in each state. Any other condition may have
+ * either value. A lent read needs no parked connection, because its transaction may go on without a
+ * backend. */
 /* clang-format off */
 static const struct {
     const char *name;

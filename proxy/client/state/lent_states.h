@@ -9,14 +9,14 @@
 
 struct client;
 
-/* The names are static: the client's state, and a field that contradicts it. */
+/* The name of the client's state, and of a field that contradicts it. Both are static strings. */
 struct lent_violation {
     const char *state, *field;
     bool is_set;
 };
 
-/* Returns true, and fills *out, if the client's fields fit no row of the table. The client must be
- * between two events. */
+/* Returns true, and fills *out, if the client's fields fit no row of the table. Call it only
+ * between two events of the client. */
 bool lent_states_violated(const struct client *c, struct lent_violation *out);
 
 #endif

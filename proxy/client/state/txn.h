@@ -74,10 +74,12 @@ struct txn_tables {
     /* What replicas have reported besides (owned, or NULL), and how many of those were sent and locked. */
     struct locked_relations *listed;
     uint16_t listed_sent, listed_locked;
-    /* The running read has not reported yet. Meanwhile it is counted for the tables that it may reach. */
+    /* The replica has not listed the locks of the running read yet. Until it does, the read is counted for all tables
+     * in may_reach. */
     bool awaits_list;
     struct slotset may_reach;
-    /* The report on the present read, of any kind of transaction. */
+    /* The replica's report on the locks of the present read. It is kept for every kind of
+     * transaction. */
     struct lock_report report;
 };
 

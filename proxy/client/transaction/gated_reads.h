@@ -31,8 +31,9 @@ bool gated_reads_send_gate(struct client *c) MUST_CHECK;
 bool gated_reads_open(struct client *c) MUST_CHECK;
 /* Collects the BEGIN and the position queries for the linked replica. False: no room. */
 bool gated_reads_send_begin(struct client *c) MUST_CHECK;
-/* Forgets what a replica has said of a read that has failed there, so that the same gate can judge
- * another replica. Returns false if the read has had a whole answer, which ends the gate's use. */
+/* Forgets the results from a replica on which the read has failed, so that the same gate can be
+ * used with another replica. Returns false if the read was answered in full, after which the gate
+ * cannot be used again. */
 bool gated_reads_change_replica(struct client *c) MUST_CHECK;
 /* Returns true if LOCKED_RELATIONS_SQL must follow the read. */
 bool gated_reads_lists_locks(const struct client *c);

@@ -105,7 +105,9 @@ void loan_choice_explain(struct client *c)
                  !(b->others & ~(unsigned)(CLASS_READ | CLASS_TX_BEGIN)) && !txn_will_write(c);
 }
 
-/* A portal is also suspended if its rows just fit the limit, which only a declined loan tells apart. */
+/* Returns true if the answer was too large for a lent read. A suspended portal does not prove that,
+ * because its rows may just fit the row limit. So it counts only if lending this read has failed
+ * for its size. */
 static bool was_too_large(const struct client *c, const struct gate_history *h)
 {
     const struct batch *b = c->batch;
@@ -122,7 +124,7 @@ void loan_choice_learn(struct client *c)
     if (b->error != BATCH_FINE || (lent ? !b->was_held && !report.all_locks : c->on_replica))
         return;
     const usec_t took = c->activity.ready_at - b->started;
-    /* Several reads share one list of locks, which counts for the last of them. */
+    /* Several reads in a batch share one list of locks, which is attributed to the last read. */
     const bool lists = batch_locks_more(b) && txn_lending(c) == LENDS_FRESH;
     const bool is_query =
         b->others == CLASS_READ && (lists || (b->n_statements == 1 && b->selects == b->completed));
@@ -132,7 +134,8 @@ void loan_choice_learn(struct client *c)
                           !(b->others & ~(unsigned)CLASS_TX) && txn_is_repeatable(&c->txn));
     if (!h)
         return;
-    /* A read that has run on the primary may have the report of a declined loan. */
+    /* A read that has run on the primary may still have a lock report, from a failed attempt to
+     * lend it. */
     if (report.all_locks && batch_locks_more(b))
         gate_history_listed(h, baseline_of(c), &report);
     if (!lent)

@@ -11,7 +11,8 @@ struct client;
 struct gate_history *loan_choice_history(const struct client *c);
 /* Returns true if the inspected batch is one read that is worth a gate, and that the rule covers. */
 bool loan_choice_pays(const struct client *c);
-/* Returns false if its last loan has shown that its locks cost more than the read. This holds for every kind of transaction. */
+/* Returns false if the statement's locks cost more than the read itself when it was last lent. This applies to every kind of
+ * transaction. */
 bool loan_choice_pays_for_locks(const struct client *c);
 /* Returns true if its statement is known to end soon. */
 bool loan_choice_is_brief(const struct client *c);

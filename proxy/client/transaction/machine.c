@@ -256,7 +256,8 @@ bool txn_defer_modes(struct client *c, struct slice sql)
     return true;
 }
 
-/* An abort resets the modes that a BEGIN has set, but not those that a chain has passed on. */
+/* An abort resets the transaction modes that BEGIN has set, but not those that AND CHAIN has passed
+ * on. */
 bool txn_defer_lost(struct client *c)
 {
     char sql[BEGIN_TEXT_MAX];
@@ -452,7 +453,7 @@ void txn_on_server_gone(struct client *c)
     if (!c->session.deferred && txn_can_restart(c))
         txn_begin_again(c);
     else if (c->session.deferred && !c->session.parked && !c->session.loan && c->txn.kept)
-        table_locks_on_restart(c); /* The setup may have locked them on that backend. */
+        table_locks_on_restart(c); /* The lost backend may have held the locks. */
 }
 
 void txn_on_parked_lost(struct client *c, const char *why)

@@ -42,8 +42,8 @@ struct txnode_in txn_describe(const struct client *c);
  * has run nothing. False: a server must answer it. */
 bool txn_defer(struct client *c, struct slice sql) MUST_CHECK;
 bool txn_defer_modes(struct client *c, struct slice sql) MUST_CHECK;
-/* Gives a lost transaction a BEGIN again, with the modes that a chain would inherit from it. Its
- * next batch then goes to a server. Returns false if there is no memory. */
+/* Gives a lost transaction a deferred BEGIN again, with the modes that AND CHAIN would inherit from
+ * it. Its next batch then goes to a server. Returns false if there is no memory. */
 bool txn_defer_lost(struct client *c) MUST_CHECK;
 /* Takes in a BEGIN that the batch binds. */
 void txn_note_begin(struct client *c, struct slice sql, const struct classification *k);

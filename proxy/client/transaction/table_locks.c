@@ -44,7 +44,8 @@ static bool has_unsent(const struct txn_tables *t)
     return t->read > t->sent || n_listed(t) > t->listed_sent;
 }
 
-/* The worker's list has each transaction that DDL may wait for. */
+/* Keeps the transaction in the worker's list of holders exactly while DDL may have to wait for
+ * it. */
 static void update_holders(struct client *c, struct txn_tables *t)
 {
     const bool holds = t->counted || t->awaits_list;
@@ -71,7 +72,8 @@ static void set_counted(struct client *c, struct txn_tables *t, bool counted)
         read_locks_release(&c->w->proxy->read_locks, t->database);
 }
 
-/* SLOT_ANY_TABLE is that of DDL which does not name all of its tables. */
+/* Counts the running read for the tables that it may lock. SLOT_ANY_TABLE is included, so that DDL
+ * which does not name all of its tables waits too. */
 static void begin_awaiting_list(struct client *c, struct txn_tables *t)
 {
     BUG_ON(t->awaits_list);

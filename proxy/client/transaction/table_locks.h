@@ -1,11 +1,11 @@
 /* A transaction holds the tables of its lent reads as it would on one server. Worker's thread.
  *
- * At first it is only counted (context/read_locks.h). It takes real locks on the primary ahead of a
- * statement that may take long, and when DDL asks for that. The DDL waits until all have done so. So
- * the waiting for their end, lock_timeout, NOWAIT and deadlocks are PostgreSQL's.
+ * At first the transaction takes no locks, and is only counted (context/read_locks.h). It takes real locks on the
+ * primary ahead of a statement that may take long, and when DDL asks for that. The DDL waits until all have done so. So
+ * PostgreSQL itself handles the wait for their end, lock_timeout, NOWAIT and deadlocks.
  *
- * The tables are those that the reads name. For a read through functions or partitions, its replica lists them.
- * Until then only DDL waits for it that names a table which the read may reach. */
+ * The tables are those that the reads name. For a read through functions or partitions, the replica lists the locked
+ * tables. Until that list arrives, DDL waits for the read only if it names a table that the read may reach. */
 #ifndef TANIST_CLIENT_TABLE_LOCKS_H
 #define TANIST_CLIENT_TABLE_LOCKS_H
 
@@ -38,10 +38,11 @@ void table_locks_settle(struct client *c);
 bool table_locks_can_list(const struct client *c);
 /* Takes its row for the transaction. */
 void table_locks_on_list(struct server *s, const uint8_t *body, size_t n);
-/* Adds such a row to *list, which is made (owned; free) if it is NULL, and keeps its report. Returns false if the list then lacks something. */
+/* Adds the relations of such a row to *list, and stores the row's lock report. If *list is NULL, it is allocated, and the caller frees it.
+ * Returns false if the list is incomplete afterwards. */
 bool table_locks_add_row(struct client *c, struct locked_relations **list, const uint8_t *body,
                          size_t n) MUST_CHECK;
-/* Returns that report, and forgets it. */
+/* Returns the stored lock report, and clears it. */
 struct lock_report table_locks_take_report(struct client *c);
 
 /* Collect the real locks that the batch needs: behind the BEGIN on a new connection, and on the
@@ -61,8 +62,8 @@ struct tables_mark table_locks_mark(const struct client *c);
 /* Forgets the tables behind the mark, after a lent ROLLBACK TO. */
 void table_locks_roll_back(struct client *c, struct tables_mark mark);
 
-/* Asks the transactions of the client's database for their real locks, its own too. Returns true if
- * one has yet to take them, or runs a read that may reach `tables`. The request holds for a moment only. */
+/* Asks all transactions of the client's database, its own included, to take their real locks. Returns true if one has
+ * yet to take them, or runs a read that may reach `tables`. The request expires after a moment. */
 bool table_locks_want(struct client *c, const struct slotset *tables) MUST_CHECK;
 /* Returns true while the client's transaction is asked for them. */
 bool table_locks_wanted(const struct client *c);

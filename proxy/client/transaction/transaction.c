@@ -32,7 +32,7 @@ void txn_note_modes(struct client *c, const struct classify_tx *modes)
         c->tx.access = (uint8_t)modes->access;
 }
 
-/* Takes in the transaction control of a batch that leaves a block open. */
+/* Records the modes, savepoints and chains of a batch that leaves a transaction block open. */
 static void note_control(struct client *c)
 {
     const struct batch *b = c->batch;
@@ -56,7 +56,8 @@ static bool makes_lasting_changes(const struct client *c)
                                 (commits && (session_unread_changes(&c->session) & TOUCH_ANY)));
 }
 
-/* A replay makes the changes again. */
+/* Lasting changes do not bind the session if the transaction can be replayed, because the replay
+ * makes them again. */
 bool txn_binds_session(const struct client *c)
 {
     return session_is_bound(&c->session) || (c->tx.has_lasting_changes && !c->tx.replay);

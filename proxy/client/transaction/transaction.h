@@ -19,14 +19,15 @@ bool txn_binds_session(const struct client *c);
 /* Returns true if all that the transaction has set is undone when it has this status. */
 bool txn_is_undone(const struct client *c, enum tx_status status);
 
-/* The guard of transaction blocks. Returns true if a statement that is sent now would run outside of
- * the client's open block. It asks the linked connection, and not the transaction machine. */
+/* Returns true if a statement that is sent now would run outside of the client's open block. As a
+ * safety check, it uses the linked connection's status and not the transaction's state machine. */
 static inline bool txn_misses_block(const struct client *c)
 {
     return c->session.tx != TX_IDLE && c->session.server->tx == TX_IDLE && !c->tx.begin_sent &&
            !c->session.loan;
 }
-/* Takes in that the linked connection's status is current: it is new, or has answered all setup. */
+/* Records that the linked connection's transaction status is current: the connection is new, or has
+ * answered all setup statements. */
 static inline void txn_trust_status(struct client *c)
 {
     c->tx.begin_sent = false;
@@ -52,7 +53,8 @@ bool txn_report_loss(struct client *c);
 
 /* Leaves PHASE_LOST: the client has ended that transaction. */
 void txn_end_lost(struct client *c);
-/* Takes in that it has done so with AND CHAIN. Call it after txn_defer_lost. */
+/* Records that the client has ended the lost transaction with AND CHAIN. Call it after
+ * txn_defer_lost. */
 void txn_chain_lost(struct client *c);
 
 /* Gives up TXN_STARTING, which has no server connection, and wakes the client. */

@@ -183,7 +183,8 @@ bool client_replay_on_ready(struct client *c, uint8_t status)
         txsum_batch(&r->told);
         r->at_batch = r->told;
         r->done = r->log.n;
-        /* A chain leaves a block open too, and what it has committed must not run again. */
+        /* After AND CHAIN the status is "open" too, but the committed statements must not be
+         * replayed. */
         if (status != TX_OPEN || (c->batch->bits & (CLASS_TX_COMMIT | CLASS_TX_ROLLBACK)))
             client_replay_free(c);
         return true;

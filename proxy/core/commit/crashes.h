@@ -1,8 +1,9 @@
-/* Whether a read may be what crashes its servers. Pure.
+/* Decides whether a read may be the cause of its servers' crashes. Pure.
  *
  * One lost server says nothing about the read. Two different ones in a short time do, so the read
- * gets no third. PostgreSQL warns the other sessions of a crashed server (57P02), but that warning
- * never acquits a read: the culprit gets it too if its parallel worker was killed. */
+ * is not sent to a third. PostgreSQL warns the other sessions of a crashed server (57P02), but that
+ * warning proves nothing: the read that caused the crash gets it too if its parallel worker was
+ * killed. */
 #ifndef TANIST_CORE_CRASHES_H
 #define TANIST_CORE_CRASHES_H
 
@@ -11,16 +12,17 @@
 
 #include "replication/base/clock.h"
 
-/* A second run may last this long, and twice as long as the first, and still count as a crash. */
+/* A second crash counts against the read only if it comes within this time plus twice the duration
+ * of the first run. */
 enum { CRASHES_WITHIN = 20 * USEC_PER_SEC };
 
 /* How a server connection has ended under a read. */
 enum crash_sign {
-    /* Nothing tells who has caused it. */
+    /* The cause is not known. */
     CRASH_UNEXPLAINED = 0,
     /* The server has warned of the crash of another process. */
     CRASH_WARNED,
-    /* The backend or tanist has ended it on purpose, so there was no crash. */
+    /* The backend or tanist has ended the connection on purpose, so there was no crash. */
     CRASH_NONE
 };
 
@@ -35,7 +37,7 @@ struct crash {
 struct crashes {
     /* The read had run for this time at its last crash. */
     usec_t ran;
-    /* These are the index + 1 of the node of the last crash, and of the one before it, or 0. */
+    /* The nodes of the last crash and of the one before it, each as index + 1; 0: none. */
     uint8_t last, before;
 };
 

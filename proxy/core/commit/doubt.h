@@ -27,7 +27,8 @@ struct doubt_owed {
     uint8_t n;
     bool more; /* than fit */
     uint8_t kinds[16];
-    /* The statement of the one Parse among them, which the session must have if that succeeds. */
+    /* The name and text of the Parse among those messages, if there is one. The session gets that
+     * statement if the batch has succeeded. */
     char name[64], sql[64];
 };
 

@@ -23,14 +23,16 @@ bool loss_batch_done(const struct batch *b, uint8_t tx)
            (b->form != BATCH_EXTENDED && only(b, CLASS_READ | CLASS_WRITE | CLASS_UNKNOWN));
 }
 
-/* A gate's error is the answer to a batch that was not sent. */
+/* An error of the setup statements counts too: the client got it as the answer to the batch, which
+ * was never sent. */
 bool loss_is_reported(const struct batch *b)
 {
     return b->setup == BATCH_SETUP_FAILED ||
            (b->delivered && (b->error == BATCH_FAILED || b->error == BATCH_MUTED));
 }
 
-/* PostgreSQL answers ROLLBACK to the COMMIT of a failed transaction too. */
+/* Returns true if the batch only rolls back. That includes the COMMIT of a failed transaction,
+ * which PostgreSQL answers with ROLLBACK. */
 static bool only_rolls_back(const struct loss *l)
 {
     const struct batch *b = l->batch;
@@ -114,7 +116,8 @@ enum loss_verdict loss_judge(const struct loss *l)
         return may_repeat ? LOSS_AGAIN : LOSS_TRANSACTION;
     if (only_rolls_back(l))
         return LOSS_ROLLED_BACK;
-    /* The rest of a pipeline could not use a portal that was only bound. */
+    /* Every statement must have completed: a portal that was only bound is lost, and the rest of
+     * the pipeline could not use it. */
     if (loss_batch_done(b, l->tx) && l->owes <= OWES_QUERY && b->completed >= b->n_statements)
         return l->changes ? judge_lost_changes(l) : LOSS_DONE;
     if (loss_is_reported(b) && !fails_in_block(l))

@@ -15,12 +15,13 @@ enum { LOSS_RUNS_MAX = 3 };
 /* No rollback undoes these changes of a session. Nor does it undo a PREPARE or an advisory lock. */
 enum { LOSS_SURVIVES_ROLLBACK = TOUCH_LOAD | TOUCH_SEED | TOUCH_FUNCTION };
 
-/* What the client still lacks of its answer. Each value includes those before it. */
+/* Which answers the client has not received yet. Each value includes those before it. */
 enum loss_owes {
     OWES_READY = 1,
-    /* A Query has not ended. It may have all its CommandComplete messages. */
+    /* The end of a Query's answer. All its CommandComplete messages may have arrived. */
     OWES_QUERY,
-    /* Extended messages lack answers that tanist can give for a command without rows. */
+    /* Answers to extended-protocol messages that tanist can synthesize for a command without
+     * rows. */
     OWES_COMMAND,
     OWES_MORE
 };
@@ -34,7 +35,7 @@ struct loss {
     bool deferred; /* the transaction can begin again on another server */
     bool retained; /* the batch's bytes are still there */
     bool on_replica;
-    /* The batch may be what crashes its servers (crashes.h). */
+    /* The batch may be the cause of its servers' crashes (crashes.h). */
     bool crashes;
     /* The server had answered everything; only ReadyForQuery was kept back. */
     bool answered;
@@ -55,7 +56,8 @@ enum loss_verdict {
     LOSS_IN_DOUBT,    /* it may be committed (doubt.h) */
     /* The client may rely on session state that is gone, and must be disconnected. */
     LOSS_SESSION,
-    /* The batch only rolls back, which the loss has done too. tanist gives its answers. */
+    /* The batch only rolls back, and the loss of the server has had that effect. tanist synthesizes
+     * its answers. */
     LOSS_ROLLED_BACK
 };
 

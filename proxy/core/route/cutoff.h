@@ -67,7 +67,7 @@ struct cutoff_result {
 /* Applies the rule. Only CUTOFF_MET is a promise; the other states are estimates. */
 struct cutoff_result cutoff_check(struct cutoff c, const struct progress *node,
                                   const struct wal_facts *wal);
-/* Returns true if there is a stream, and it is worth waiting for. */
+/* Returns true if a WAL stream runs, and is close enough to the primary to be worth waiting for. */
 bool cutoff_stream_keeps_up(const struct wal_facts *wal);
 /* Returns true if the primary has inserted p, and is not known to have flushed it. */
 bool cutoff_is_unflushed(lsn_t p, const struct wal_facts *wal);

@@ -172,8 +172,9 @@ struct shortfall demand_of_replica(const struct demand *d, const struct topology
     return k.lacks;
 }
 
-/* The replica's position after the read bounds what the session has seen, and so does the primary's.
- * The first is lower, but may lie within a record whose end `visible` is not known to cover. */
+/* Checks that the primary shows all that the session has read on replicas. Two positions bound
+ * that: the replica's after the read, and the primary's at that moment. The replica's is lower, but
+ * may lie within a record whose end `visible` is not known to cover. */
 static struct cutoff_result check_seen(const struct freshness *f, lsn_t visible,
                                        const struct wal_facts *wal)
 {

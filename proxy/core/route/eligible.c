@@ -7,13 +7,15 @@ struct replicas {
     uint64_t readable, fresh;
     /* A readable replica lags so little that the read has the time to wait for it. */
     bool near;
-    /* Only its settings or collations keep a further replica from being readable; else RR_NONE. */
+    /* The reason if only its settings or collations keep some replica from being readable; else
+     * RR_NONE. */
     enum route_reason differs;
     /* The replicas that are worth a wait, and two sets as in struct eligible. */
     uint64_t awaited, unconfirmed, behind;
-    /* The awaited replicas that need no sample, and the replicas that lack nothing but one. */
+    /* by_query: the awaited replicas that need no sample of the manager. by_sample: the replicas
+     * that lack only such a sample. */
     uint64_t by_query, by_sample;
-    /* The read would have used a replica that lacks something. */
+    /* The read would have used some replica if that had been fresh enough. */
     bool wanted;
     struct shortfall least;
 };
@@ -56,7 +58,8 @@ static void add_replica(struct replicas *r, const struct demand *d, const struct
     r->awaited |= pays ? bit : 0;
     r->by_query |= pays && !s.needs_sample ? bit : 0;
     r->by_sample |= s.needs_sample && !s.commits.node_at ? bit : 0;
-    /* A sample asks every node, so a replica that a position query can clear comes first. */
+    /* A sample queries every node, so it is requested only if no position query can make a replica
+     * eligible. */
     r->least.needs_sample = r->by_sample && !r->by_query;
     r->wanted |= wait != REPLICA_UNWANTED;
     r->behind |= wait != REPLICA_UNWANTED && state == CUTOFF_BEHIND && s.commits.node_at ? bit : 0;

@@ -56,7 +56,8 @@ struct eligible_in {
     struct route_time time;
     /* The nodes to which logins have just failed, and the nodes that are at max_in_flight. */
     uint64_t avoid, full;
-    /* The replicas whose settings, and those whose collations, would change the answer. */
+    /* The replicas that would give another answer: because of their settings, and because of their
+     * collations. */
     uint64_t differing, other_collations;
     /* This tanist has no write lease, so it may not use the primary. */
     bool barred;
@@ -67,13 +68,13 @@ struct eligible_in {
     /* Returns the commits to the tables that the session has read on replicas. Only a batch for the
      * primary needs them, so they are not looked up in advance. It may be NULL. */
     struct table_commits (*commits_to_seen)(const void *arg);
-    /* Returns a position up to which the primary shows every commit. If it is NULL, the snapshot's
-     * position applies. */
+    /* Returns a position up to which every commit is visible on the primary. If this pointer is
+     * NULL, the position in the topology applies. */
     lsn_t (*visible)(const void *arg);
     /* Is called for each replica that lacks something. It must be set if the batch may read. */
     enum replica_wait (*judge_wait)(const struct demand *d, const struct eligible_in *in, int node,
                                     const struct cutoff_result *lacks);
-    /* The argument of these functions. */
+    /* The argument of the callbacks above. */
     const void *arg;
     /* The positions of each node, or NULL. */
     const struct positions *known;
@@ -102,7 +103,8 @@ struct eligible {
     uint64_t unconfirmed;
     /* The replicas that lack a flushed commit, and whose positions are worth asking for. */
     uint64_t behind;
-    /* The awaited replicas that need no sample of the manager to become eligible. */
+    /* The replicas that are worth waiting for, and can become eligible without a sample of the
+     * manager. */
     uint64_t by_query;
     /* What the nearest replica lacks, if none is eligible, and what the primary does. */
     struct shortfall replica_lacks, primary_lacks;

@@ -56,8 +56,8 @@ static const struct {
     {"", "internal_load_library", OF_HOST},
     {"", "incompatible_module_error", OF_HOST},
     {"", "report_newlocale_failure", OF_HOST},
-    /* A missing time zone and a misspelled one give the same error. The last two are those of
-     * PostgreSQL 16 and later. */
+    /* A time zone that the host lacks gives the same error as a misspelled one. The last two
+     * routines are those of PostgreSQL 16 and later. */
     {"22023", "timestamp_zone", OF_TIME_ZONE},
     {"22023", "timestamptz_zone", OF_TIME_ZONE},
     {"22023", "timetz_zone", OF_TIME_ZONE},

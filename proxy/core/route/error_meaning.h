@@ -13,9 +13,11 @@ enum error_meaning {
     MEANS_SERVER_GOES = 1 << 3, /* as FATAL: not the session's fault, so it may go on elsewhere */
     MEANS_SERIALIZABLE = 1 << 4, /* of a replica: the session's default isolation allows no query */
     MEANS_HOST = 1 << 5,         /* the fault is in the files of that machine */
-    /* The fault is in those files if the primary answers, and else in the statement. */
+    /* The fault is in the machine's files if the primary can answer the statement. Otherwise it is
+     * in the statement. */
     MEANS_MAYBE_HOST = 1 << 6,
-    /* Another replica may answer, but the statement may be what has filled the disk. */
+    /* The disk is full. Another replica may answer, but the statement itself may have filled the
+     * disk. */
     MEANS_DISK_FULL = 1 << 7,
     /* The whole server has ended without a shutdown. */
     MEANS_CRASH = 1 << 8

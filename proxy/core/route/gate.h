@@ -44,7 +44,8 @@ struct gate_commits {
 
 /* Empties the table for a stream that brings all commits that end above `from`, and so all of the ids from next_xid on. */
 void gate_commits_reset(struct gate_commits *c, lsn_t from, uint32_t next_xid);
-/* Records a commit. The id 0 stands for an unknown one below the horizon. */
+/* Records a commit. xid is 0 if the transaction's id is not known; it then counts as older than the
+ * table's ids. */
 void gate_commits_add(struct gate_commits *c, uint32_t xid, lsn_t end);
 /* Returns the end of the first streamed commit that the snapshot does not see. Returns UINT64_MAX if
  * there is none, and 0 if the snapshot is older than the table. The snapshot sees each commit up to `shown`, which clears a

@@ -71,7 +71,8 @@ bool gate_locks_cost_more(const struct lock_report *r)
     return cost_on_primary(r) > r->worked;
 }
 
-/* A read of a READ ONLY transaction may never have run on the primary. */
+/* h->best is estimated from the report, because a read of a READ ONLY transaction may never have
+ * run on the primary. */
 void gate_history_listed(struct gate_history *h, const struct gate_baseline *b,
                          const struct lock_report *r)
 {

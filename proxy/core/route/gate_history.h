@@ -24,12 +24,14 @@ enum {
     /* After n declined loans in a row, the next 2^n - 1 calls stay on the primary. */
     GATE_MISSES_MAX = 8,
     GATE_PATIENCE_MAX = 500 * USEC_PER_MS,
-    /* After a call of this length whose answer could not be held, the next GATE_CALLS_KEPT calls stay on the primary. */
+    /* If a call lasts this long and its answer is too large to hold, the next GATE_CALLS_KEPT calls stay on the
+     * primary. */
     GATE_SLOW_US = 100 * USEC_PER_MS,
-    /* The primary locks so many relations of a replica's list within one round trip. Each further
-     * one costs it 200 us with 20 columns, and counts as GATE_WORTH_US. */
+    /* The primary can lock this many of the relations that a replica lists within one round trip.
+     * Each further relation takes 200 us if it has 20 columns, and is counted as GATE_WORTH_US. */
     GATE_RELATIONS_FREE = 4,
-    /* For that list the replica reads the locks of all its sessions, at about 1 us for each beyond these. */
+    /* To make that list, the replica reads the locks of all its sessions. Each lock beyond this number takes about 1
+     * us. */
     GATE_LOCKS_FREE = 1000
 };
 
@@ -45,7 +47,8 @@ enum loan_refusal {
     /* The WAL stream does not show what it reads, or its messages do not allow a gate. */
     REFUSAL_UNPROVEN,
     REFUSAL_NO_REPLICA,
-    /* Finding and taking its locks would cost more than the read. This applies to READ ONLY too. */
+    /* Listing and taking the read's locks would cost more than the read. This applies to READ ONLY
+     * transactions too. */
     REFUSAL_LOCKS,
     REFUSAL_NR
 };
@@ -62,7 +65,8 @@ struct gate_history {
     usec_t best, last;
     /* What a loan of each of the last calls has saved, or would have; the sum of these; bit 0: the newest answer was too large. */
     uint32_t saved[GATE_CALLS_KEPT], sum;
-    /* What the locks of its last loan have cost beyond the usual, in microseconds. It fades with each call on the primary. */
+    /* The extra time that the locks took when the statement was last lent, in microseconds. It shrinks with each call on the
+     * primary. */
     uint32_t lock_cost;
     uint16_t large;
     uint8_t calls, next, misses, skips;
@@ -78,7 +82,7 @@ void gate_history_ran(struct gate_history *h, const struct gate_baseline *b, use
                       bool large);
 /* Adds a call that a replica has answered after `took`, of which it has `worked` for so long. */
 void gate_history_lent(struct gate_history *h, usec_t took, usec_t worked);
-/* Records what the locks of a loan cost, by its replica's report. */
+/* Records the cost of a lent read's locks, from its replica's report. */
 void gate_history_listed(struct gate_history *h, const struct gate_baseline *b,
                          const struct lock_report *r);
 /* Adds a loan that was in vain. The call then runs on the primary. */
@@ -87,9 +91,10 @@ void gate_history_missed(struct gate_history *h, enum loan_refusal why);
 /* Returns REFUSAL_NONE if the statement is worth `trips` round trips to the primary, else REFUSAL_NEW, REFUSAL_CHEAP, REFUSAL_LARGE or REFUSAL_LOCKS. */
 enum loan_refusal gate_history_judge(const struct gate_history *h, const struct gate_baseline *b,
                                      int trips);
-/* Returns true if the statement takes longer than the locks of its loan would. */
+/* Returns true if the statement takes longer than its locks would if it were lent. */
 bool gate_pays_for_locks(const struct gate_history *h, const struct gate_baseline *b);
-/* Returns true if the primary would run the reported read sooner than take its locks. */
+/* Returns true if the primary would need longer to lock the reported relations than to run the
+ * read. */
 bool gate_locks_cost_more(const struct lock_report *r);
 /* Returns how long a verdict is worth waiting for: about as long as the primary would take. */
 usec_t gate_patience(const struct gate_history *h, usec_t at_least);

@@ -53,9 +53,9 @@ static inline bool position_is_in_record(lsn_t p)
     return p % 8 == 1;
 }
 
-/* Returns true if the WAL up to `upto` certainly has all that p stands for. WAL is flushed and sent
- * up to the end of a record or of a page. A page can end within a record, and so does a position
- * that is not aligned. */
+/* Returns true if the WAL up to `upto` certainly contains the whole record at position p. WAL is
+ * flushed and sent up to the end of a record or of a page. So a position at the end of a page may
+ * lie within a record, and an unaligned position always does. */
 static inline bool position_covers(lsn_t upto, lsn_t p)
 {
     enum { SMALLEST_PAGE = 1024 };

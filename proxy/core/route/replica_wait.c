@@ -6,9 +6,9 @@
  * Benchmark row: the time of a page over a network, with asynchronous commits (14 % less). */
 static const usec_t FLUSH_DELAY = 200 * USEC_PER_MS;
 
-/* A read between two writes sends the primary two queries in order to wait for a replica: one for
- * the position of the first write, and one for what the second will see. A short read costs less
- * than these. Benchmark row: write-read (26 % more). */
+/* A read between two writes costs the primary two queries if it uses a replica: one for the
+ * position of the first write, and one to prove that the second write sees all that the read saw.
+ * Running a short read on the primary costs less. Benchmark row: write-read (26 % more). */
 static bool is_cheaper_on_primary(const struct replica_wait_facts *f, const struct demand *d,
                                   const struct eligible_in *in)
 {

@@ -33,7 +33,7 @@ bool replay_delay_is_due(const struct replay_delay *d, usec_t age);
 
 /* A zeroed one describes idle nodes. */
 struct replica_wait_facts {
-    /* This array is indexed by node. It may be NULL. */
+    /* The replay delay of each node, by index. It may be NULL. */
     const struct replay_delay *delays;
     /* Reads queued on the primary when the batch arrived (route_primary_delay). */
     bool primary_is_busy;

@@ -1,4 +1,5 @@
-/* The messages of a lone Parse and of its answer (client/route/lone_parse.h). Pure. */
+/* Recognizes a lone Parse, which is a request of only a Parse and a Sync, and its answer
+ * (client/route/lone_parse.h). Pure. */
 #ifndef TANIST_CORE_LONE_PARSE_SHAPE_H
 #define TANIST_CORE_LONE_PARSE_SHAPE_H
 

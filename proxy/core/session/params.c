@@ -129,7 +129,7 @@ void params_remove(struct params *p, const char *name)
         }
 }
 
-/* PostgreSQL still takes two old names: map_old_guc_names. */
+/* PostgreSQL still accepts two old names of settings. Source: map_old_guc_names in guc.c. */
 static const char *present_name(const char *name)
 {
     return name_cmp(name, "sort_mem") == 0     ? "work_mem"

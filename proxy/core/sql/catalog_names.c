@@ -17,8 +17,9 @@ enum {
 /* The formatter would move the items of such lists at every run. */
 /* clang-format off */
 
-/* Functions that answer for the node or the session they run in, or act on them, though pg_proc may call them stable.
- * A new slot may be temporary, and so may the copy of one. tests/t/685_backend_state.t notices a function that a new version adds. */
+/* Functions that report on or change the node or session in which they run, even if pg_proc calls them stable. The functions that
+ * create or copy a slot are listed because the slot may be temporary. tests/t/685_backend_state.t notices a function that a new
+ * version adds. */
 static const struct {
     const char *name;
     unsigned effects;

@@ -135,16 +135,17 @@ struct classify_tx {
     bool chain; /* COMMIT or ROLLBACK AND CHAIN: a new transaction follows at once */
 };
 
-/* Where statements leave a transaction block, if they all succeed. */
+/* The state of the transaction block after some statements, if they all succeed. */
 enum classify_block {
     BLOCK_UNCHANGED = 0,
     BLOCK_OPEN,
     BLOCK_ENDED,
-    /* Statements follow the end, and are committed as a transaction of their own. */
+    /* Further statements follow the end of the block, and are committed as a transaction of their
+     * own. */
     BLOCK_LEFT
 };
 
-/* Returns where they leave it together with further statements, which by themselves give `next`. */
+/* Returns the state after two runs of statements, which by themselves give `before` and `next`. */
 static inline enum classify_block classify_block_after(enum classify_block before,
                                                        enum classify_block next)
 {

@@ -19,20 +19,21 @@ struct locked_relations {
     uint32_t oids[LOCKED_RELATIONS_MAX];
 };
 
-/* What a replica says of one read. With all_locks = 0 it has said nothing. */
+/* A replica's report on the locks of one read. all_locks = 0 means that there is no report. */
 struct lock_report {
-    /* The relations of its list, and the locks of all sessions that it has gone through for that. */
+    /* The number of relations that the read has locked, and the number of locks of all sessions
+     * that the query had to scan. */
     uint32_t relations, all_locks;
     /* The read's transaction had lasted this long before the list was made. */
     usec_t worked;
 };
 
-/* This query lists the users' relations, without indexes, that its transaction has locked. It returns one row. */
+/* This query lists the user relations, without indexes, that the present transaction has locked. It returns one row. */
 extern const char LOCKED_RELATIONS_SQL[];
 enum { LOCKED_RELATIONS_COLUMNS = 3 };
 
-/* Appends the relations of that row that the list lacks, and fills *report. Returns false if the row is malformed, or if some find no
- * room. */
+/* Appends the relations in a row of that query to the list, without duplicates, and fills *report. Returns false if the row is
+ * malformed or the list is full. */
 bool locked_relations_add(struct locked_relations *l,
                           const struct slice row[LOCKED_RELATIONS_COLUMNS],
                           struct lock_report *report) MUST_CHECK;

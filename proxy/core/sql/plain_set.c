@@ -80,7 +80,8 @@ static struct slice constant_value(const struct set_value *v)
     return v->verbatim ? if_printable(text) : unknown;
 }
 
-/* p stands behind the name. No query shows whether the role was reset or set to NONE. */
+/* p is positioned after the setting's name. `role` is excluded, because no query shows whether it
+ * was reset or set to NONE. */
 static bool is_plain_reset(const struct set_parser *p, const struct set_command *c,
                            enum set_verb verb)
 {

@@ -2,10 +2,11 @@
  * set_config() with constants or parameters. They run no code, read no table, and change only the
  * settings that they name. Pure.
  *
- * Outside of a transaction, a SET or set_config() of search_path, TimeZone, a timeout or a
- * similar setting runs on a replica, without a wait for replay. The session-state query asks
- * only for those names, and goes in the same packet. A reset that changes something runs on
- * the primary, whose default it must report. That of a built-in setting needs no query. */
+ * Outside of a transaction, a SET or set_config() of search_path, TimeZone, a timeout or a similar
+ * setting runs on a replica, without a wait for replay. The session-state query asks only for those
+ * names, and goes in the same packet. A reset that changes something runs on the primary, because
+ * it must report the primary's default. The reset of a built-in setting needs no session-state
+ * query. */
 #ifndef TANIST_CORE_PLAIN_SET_H
 #define TANIST_CORE_PLAIN_SET_H
 

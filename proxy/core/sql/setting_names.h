@@ -24,7 +24,7 @@ struct setting_step {
     enum setting_action action;
     /* An empty name stands for all settings if the step is certain, and otherwise for any. */
     struct slice name;
-    /* The constant that it sets; empty if that is not known. */
+    /* The constant to which the setting is set; empty if that is not known. */
     struct slice value;
     bool local;
     /* It takes place if its statement succeeds. That is not known of code. */

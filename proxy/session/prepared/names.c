@@ -150,7 +150,8 @@ void session_forget_types(struct session *ss)
         n->takes = NULL;
         n->sig = 0;
         n->changed = false;
-        /* The session's settings may differ by then from those in n->settings. */
+        /* The statement is not shared any more, because the session's settings may differ from
+         * n->settings when it is analysed again. */
         n->own = true;
         n->sid = session_fresh_sid(ss->w);
     }

@@ -110,9 +110,10 @@ void session_close_locally(struct session *ss, struct slice name);
 
 /* -- a statement whose types are unproven (client/route/lone_parse.h) -------------------------------------------------- */
 
-/* Marks the statement that the present batch parses. No other may be marked. */
+/* Marks the types of the statement that the present batch parses as unproven. No other statement
+ * may be marked. */
 void session_doubt_types(struct session *ss);
-/* Removes the mark. */
+/* Removes the mark, because the types are proven. */
 void session_trust_types(struct session *ss);
 /* Removes the mark, and has the statement analysed again at its first use. */
 void session_forget_types(struct session *ss);

@@ -71,14 +71,14 @@ struct session_ops {
     void (*missed)(struct session *ss, unsigned ms);
 };
 
-/* The state of a session-state query that was sent behind its batch. A batch that only resets
- * built-in settings needs none. */
+/* The state of a session-state query that is sent right after its batch, without waiting for the
+ * answer. A batch that only resets built-in settings needs no such query. */
 enum early_query { EARLY_UNSENT = 0, EARLY_SENT, EARLY_ANSWERED, EARLY_FAILED, EARLY_NEEDLESS };
 
 /* The plain SETs of a batch outside of a transaction. */
 struct batch_sets {
     unsigned n;
-    /* This many of them reset a built-in setting. */
+    /* The number of those SETs that reset a built-in setting. */
     unsigned n_resets;
     /* The last one has this form. */
     enum plain_set_form form;
@@ -136,7 +136,7 @@ struct session {
     bool wrote; /* at all, so that some server may have its currval() */
 
     /* The rest ties it to a transaction or a server, and means nothing while it rests (session_is_idle). */
-    /* `reported` as it was before the transaction changed it, or NULL. */
+    /* The value of `reported` before the transaction changed it, or NULL. */
     struct params_ref *reported_before;
     uint8_t tx;        /* enum tx_status, as sent to the client */
     bool deferred;     /* its BEGIN was answered; a server gets it with the next batch */
@@ -155,7 +155,8 @@ struct session {
     uint8_t loan;
     uint64_t batch_no;          /* of the last batch that got a server */
     struct pstmt *unnamed_done; /* as far as answers tell */
-    /* The batch whose statement may have been analysed by an outdated catalog (names.h), or 0. */
+    /* The number of the batch whose prepared statement may have been analysed with an outdated
+     * catalog (names.h), or 0. */
     uint64_t unproven_batch;
     /* This continues the batch after listen_sync. It is NULL unless the batch waits for that. */
     void (*synced)(struct session *ss);
@@ -168,7 +169,7 @@ struct session {
     struct look_names *modules;
     /* This is NULL unless the batch has such SETs. */
     struct batch_sets *sets;
-    /* See keepalive_sets.h. May be NULL. */
+    /* The keepalive values of the session's SETs (keepalive_sets.h). May be NULL. */
     struct keepalive_sets *keepalive_sets;
     struct discards discards;
     struct temp_buffers temp_buffers;

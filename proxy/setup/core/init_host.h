@@ -49,9 +49,10 @@ struct init_machine {
     bool knows_authority, knows_hosts;
     /* init's etcd has data there. */
     bool etcd_data;
-    /* It runs with the unit of version 0.5.0 or earlier. */
+    /* That etcd runs without pre-vote, as the systemd unit of tanist 0.5.0 and earlier starts
+     * it. */
     bool etcd_lacks_pre_vote;
-    /* needrestart may restart a server or an etcd that init has taken over, as before it had rules for that. */
+    /* needrestart has no rule yet that keeps it from restarting a server or an etcd that init manages. */
     bool lacks_needrestart_rule;
     /* etcd: none, unused, ours or foreign; and the version of the installed program. */
     char etcd[INIT_NAME_MAX], etcd_version[INIT_NAME_MAX];
@@ -63,13 +64,16 @@ struct init_machine {
     char stage[INIT_NAME_MAX];
     bool leads;
     char checkpoint[INIT_NAME_MAX];
-    /* What the rehearsal has measured: its seconds for the schema, and the time that all large objects would take. */
+    /* Measured by the rehearsal: the seconds for the schema, the number of large objects, and the time that those would
+     * take. */
     uint64_t rehearsal_s, large_objects, large_objects_ms;
-    /* The files of all relations, the size of pg_xact and pg_multixact, the tables, and how much a rough ANALYZE reads of those. */
+    /* The number of relation files, the size of pg_xact and pg_multixact, the number of tables, and the size that a rough ANALYZE
+     * reads. */
     uint64_t files, status_kb, tables, sampled_kb;
     /* Its server has a recovery_min_apply_delay. */
     bool delayed;
-    /* Its version of a library and the primary's, as text, if they differ. */
+    /* For libc and for ICU: a text with the host's version and the primary's. It is empty if they
+     * are equal. */
     char other_libc[INIT_VALUE_MAX], other_icu[INIT_VALUE_MAX];
 };
 
@@ -95,7 +99,8 @@ struct init_server {
     bool encrypted;
     bool ssl;
     char listen_addresses[INIT_PATH_MAX];
-    /* The columns of collation_versions_sql(). They are read only where init logs in to no machine. */
+    /* The columns of collation_versions_sql(). They are read only if init has no shell access to
+     * the hosts. */
     char libc[INIT_NAME_MAX], icu[INIT_NAME_MAX], icu_tailored[INIT_NAME_MAX];
     uint64_t wal_senders, slots;
     bool minimal_wal, rewindable, hot_standby, feedback, slots_limited, other_slots, synchronous;

@@ -195,7 +195,8 @@ bool init_needs_authority(const struct init_facts *f, const struct init_host *h)
            (!h->machine.knows_authority || init_needs_new_authority(f, h));
 }
 
-/* A restart beside a member that is down could cost etcd its majority. */
+/* Turning pre-vote on restarts the member. That waits until all members are up, or etcd could lose
+ * its majority. */
 bool init_needs_pre_vote(const struct init_facts *f, const struct init_host *h)
 {
     for (const struct init_host *m = f->hosts; m < f->hosts + f->n_hosts; m++)

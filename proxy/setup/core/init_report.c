@@ -214,7 +214,8 @@ static void add_library_warning(const struct init_host *h, const char *versions,
             h->node, versions);
 }
 
-/* Appends nothing if the versions are equal, or if one is not known. */
+/* Appends a library's version on this host and on the primary. Appends nothing if they are equal,
+ * or if one is unknown. */
 static void add_versions(const char *library, const char *own, const char *of_primary,
                          struct strbuf *b)
 {

@@ -9,9 +9,11 @@ enum {
     VERSION_MIN = 15,
     /* The stops, starts and logins of a hold take about this long. */
     HOLD_BASE_S = 8,
-    /* pg_upgrade carries the statistics from this version on. For an older one, the hold includes an ANALYZE. */
+    /* pg_upgrade keeps the planner's statistics from this version on. For an older one, writes are also held during an
+     * ANALYZE. */
     VERSION_WITH_STATISTICS = 18,
-    /* Assumed rates of modest disks and networks: to link and sync files, to copy or read, and to analyze. */
+    /* Assumed rates of modest disks and networks: files linked and synced, kilobytes copied or read, and tables
+     * analyzed. */
     FILES_PER_S = 10000,
     KB_PER_S = 50000,
     TABLES_PER_S = 300
@@ -213,7 +215,8 @@ void upgrade_plan_title(const struct init_facts *f, struct upgrade_step step, st
     strbuf_addf(b, "%s: %s", step.hosts ? "" : "all members", steps[step.kind].title);
 }
 
-/* pg_upgrade handles each file and copies the transactions' status. rsync repeats both for each linked replica, and sends the new catalog. */
+/* Estimates how long writes are held. pg_upgrade links each file, and copies pg_xact and pg_multixact. rsync repeats both for each linked
+ * replica, and sends the new catalog. */
 static uint64_t estimate_hold_s(const struct init_host *primary, const struct upgrade_plan *p)
 {
     const struct init_machine *m = &primary->machine;

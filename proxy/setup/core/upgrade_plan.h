@@ -3,7 +3,7 @@
  * pg_upgrade --link converts the primary, and rsync makes the same links on as many replicas as the
  * quorum needs. One more replica keeps the old version, and the others get new copies.
  *
- * Each host records its stage, from which a second command knows what an interrupted one has left:
+ * Each host records its stage, so that a later command knows where an interrupted one has stopped:
  *
  *   none <-> prepared -> begun <-> stopped <-> converted -> switched -> none     the primary, which `leads`
  *   none <-> prepared -> begun <-> stopped ---------------> switched -> none     a linked replica
@@ -59,16 +59,17 @@ enum upgrade_step_kind {
 
 /* What Ctrl-C does during a step. */
 enum upgrade_interrupt {
-    /* The command notes it, and goes back before the next step. */
+    /* The command rolls the upgrade back before the next step. */
     UPGRADE_INTERRUPT_GOES_BACK = 1,
-    /* The step leads to the end of the hold. */
+    /* Ctrl-C is ignored, because stopping here would leave writes held. */
     UPGRADE_INTERRUPT_IGNORED,
     UPGRADE_INTERRUPT_ENDS
 };
 
 /* What the command does if a step fails. */
 enum upgrade_failure {
-    /* A new upgrade goes back, unless the primary is switched. Otherwise the writes may still wait. */
+    /* An upgrade that this command began is rolled back, unless the primary is switched. Otherwise
+     * writes may stay held. */
     UPGRADE_FAILURE_GOES_BACK = 1,
     UPGRADE_FAILURE_KEEPS_HOLD,
     UPGRADE_FAILURE_ENDS
@@ -76,7 +77,7 @@ enum upgrade_failure {
 
 /* One row of the table of steps. */
 struct upgrade_step_rule {
-    /* The step of the script `setup` that does it; NULL: the daemon does. */
+    /* The step of the script `setup` that does the work; NULL: the daemon does it. */
     const char *action;
     enum upgrade_interrupt interrupt;
     enum upgrade_failure failure;
@@ -113,7 +114,7 @@ struct upgrade_plan {
 /* Makes the plan from the servers of f. Returns false after it has appended a line for each obstacle. */
 bool upgrade_plan_make(const struct init_facts *f, const struct upgrade_request *r,
                        struct upgrade_plan *p, struct strbuf *why) MUST_CHECK;
-/* Returns the row of that step (borrowed). */
+/* Returns the rule of a step (borrowed). */
 const struct upgrade_step_rule *upgrade_plan_rule(enum upgrade_step_kind kind);
 /* Appends where the step runs and what it does, as a part of one line. */
 void upgrade_plan_title(const struct init_facts *f, struct upgrade_step step, struct strbuf *b);

@@ -4,7 +4,7 @@
 readonly ETCD_UNIT=/etc/systemd/system/etcd.service.d/tanist.conf ETCD_KEYS=/etc/etcd/tanist ETCD_DATA=/var/lib/etcd/tanist
 # At the level of warnings, etcd logs every request that comes by HTTP with a certificate.
 readonly ETCD_LOGGING='Environment=ETCD_LOGGER=zap ETCD_LOG_LEVEL=error'
-# Without pre-vote, a member that returns from a cut forces an election. It is the default only from etcd 3.5 on.
+# Without pre-vote, a member that returns from a network partition forces an election. Pre-vote is the default only from etcd 3.5 on.
 readonly PRE_VOTE_LINE='Environment=ETCD_PRE_VOTE=true'
 
 # etcd_url ADDRESS PORT
@@ -69,7 +69,7 @@ judge_etcd() {
 has_same_members() { grep -qxF "$(etcd_members)" "$ETCD_UNIT"; }
 etcd_has_started() { [[ -d $ETCD_DATA/member/wal ]] && etcd_listens; }
 
-# The process tells, because the unit has the line already before the restart.
+# Reads the environment of the running process, because the unit file has the line already before the restart.
 runs_without_pre_vote() {
     local environment
     environment=/proc/$(systemctl show -p MainPID --value etcd.service)/environ
@@ -124,7 +124,7 @@ start_etcd() {
     done
 }
 
-# The restart ends when the member has joined the others again, so the next one can follow.
+# The restart returns only when the member has rejoined the cluster, so the next member can be restarted right afterwards.
 turn_on_pre_vote() {
     local text
     [[ -f $ETCD_UNIT ]] && runs_without_pre_vote || return 0

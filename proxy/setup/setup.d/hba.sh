@@ -9,8 +9,8 @@ find_hba() {
     [[ -r $hba ]] || fail "$REFUSED" "pg_hba.conf on ${given[HOST]} cannot be read. Check hba_file in $config"
 }
 
-# Fails if the running server would not load the file; REPLY then says why. A hostssl line without TLS has an error, but is loaded.
-# A server that does not let its owner in cannot be asked. One that has answered before a change must also answer after it.
+# Fails if the running server would not load the file; REPLY then says why. A hostssl line on a server without TLS shows an error, but does
+# not prevent loading. If the server does not let its owner in, the check passes, unless an earlier check was answered.
 hba_loads() {
     runs || return 0
     if REPLY=$(own_sql "SELECT 'line ' || line_number || coalesce(': ' || error, '') FROM pg_hba_file_rules WHERE type IS NULL LIMIT 1"); then

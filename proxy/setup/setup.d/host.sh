@@ -29,7 +29,7 @@ find_cluster_unit() {
     has_systemd && [[ ! ${given[PG_CLUSTER_CONF_ROOT]} && $unit =~ ^postgresql@[0-9]+-[[:alnum:]._-]+$ ]]
 }
 
-# Sets `unit` if postgres needs a rule to start it.
+# Succeeds if postgres needs a sudo rule to start the cluster's unit. Sets `unit`.
 lacks_sudo_rule() { find_cluster_unit && has_program sudo && ! (sudo -n -l -U postgres systemctl start "$unit" >/dev/null 2>&1); }
 
 add_sudo_rule() {

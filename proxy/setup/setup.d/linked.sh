@@ -1,11 +1,11 @@
-# The proof from the WAL that no program has changed a table while pg_upgrade ran.
+# Proves from the WAL that no program has changed a table while pg_upgrade ran.
 #
 # The replicas stop at the primary's shutdown checkpoint, and rsync compares only sizes. So a later change of a file that pg_upgrade links
 # would never reach them. pg_upgrade runs the old server after that checkpoint, and the new one once more after it has made the links.
 # shellcheck shell=bash
 
 # The input has the paths of the linked files, and then pg_waldump's records. The output is the first and the last LSN, the LSN before the
-# first, and the first record that changes such a file: its DATABASE/FILENODE and description. Hint bits are no change.
+# first, and the DATABASE/FILENODE and description of the first record that changes a linked file. Hint bits do not count as a change.
 # shellcheck disable=SC2016 # a program of awk
 readonly WAL_SCAN='
 function relation(path,   part, n) {
@@ -37,7 +37,7 @@ SET client_encoding = SQL_ASCII;
 SELECT format('%s/%s %s in the database %I', d.oid, pg_relation_filenode(c.oid), c.oid::regclass, datname) FROM pg_class c, pg_database d
     WHERE datname = current_database() AND (c.oid >= 16384 OR relname ~ '^pg_largeobject') AND pg_relation_filenode(c.oid) IS NOT NULL"
 
-# The WAL has only numbers, and no server runs when it is read.
+# Saves the relations' names for error messages. The WAL has only file numbers, and no server runs when it is read.
 record_names() {
     local database names
     names="libraries $(own_sql 'SHOW shared_preload_libraries')"
@@ -46,7 +46,8 @@ record_names() {
     write_file "$state/names" <<<"$names"
 }
 
-# scan_wal TIMELINE LSN: reads the WAL of the current cluster from that number on. Sets the variables of WAL_SCAN's output.
+# scan_wal TIMELINE LSN: reads the WAL of the current cluster from LSN on, which is given as a number. Sets the variables of WAL_SCAN's
+# output.
 scan_wal() {
     local linked start found
     printf -v start %X/%X $(($2 >> 32)) $(($2 & 0xFFFFFFFF))
@@ -66,7 +67,7 @@ scan_new_wal() {
     scan_wal 1 $((16#${name:8:8} << 32 | 16#${name:16:8} * size))
 }
 
-# expect_no_change old|new: judges the last scan, which must have reached the checkpoint in `control`.
+# expect_no_change old|new: fails if the last scan found a change, or did not reach the checkpoint in `control`.
 expect_no_change() {
     local name='' libraries=''
     if [[ $changed_file ]]; then
@@ -101,8 +102,9 @@ prove_tables_unchanged() {
     [[ $lsn_before == 0/00000000 ]] || lack_proof new
 }
 
-# Rows that the new server has written into the shared files are corrupt for the old one. Without a control file, that one cannot start, and
-# the daemon fails over. Before the line of the log, the WAL is that of files which were not linked yet.
+# Keeps the old cluster from starting if the new server may have written to the linked files, because such rows are corrupt for the old
+# version. Without its control file the old server cannot start, and the daemon fails over. Until pg_upgrade logs "Setting next OID", the
+# new WAL concerns no linked file.
 disable_changed_cluster() {
     [[ -f $old_data/global/pg_control.old ]] && grep -qs '^Setting next OID.* ok$' "$state/pg_upgrade.log" || return 0
     scan_new_wal

@@ -1,11 +1,11 @@
-# Rules that keep needrestart from restarting a unit after an update of a library, as it does on Ubuntu without a question. That would stop
-# a primary without a switchover, and perhaps several members of etcd at once. The rules are written also where needrestart may come later.
+# Rules that keep needrestart from restarting a unit after an update of a library, as it does on Ubuntu without asking. That would stop a
+# primary without a switchover, and perhaps several members of etcd at once. The rules are written even if needrestart is not installed yet.
 # shellcheck shell=bash
 
 # find_needrestart_rule UNIT: sets REPLY to the file of its rule.
 find_needrestart_rule() { REPLY=/etc/needrestart/conf.d/tanist-${1//[^[:alnum:]]/-}.conf; }
 
-# lacks_needrestart_rule UNIT. The operator may have emptied the file, so its text does not count.
+# lacks_needrestart_rule UNIT. The operator may have emptied the file, so only its existence counts.
 lacks_needrestart_rule() { find_needrestart_rule "$1" && ((EUID == 0)) && [[ ! -e $REPLY ]]; }
 
 # add_needrestart_rule UNIT. The file is Perl, and the key a regular expression.
@@ -21,7 +21,7 @@ remove_needrestart_rule() {
     ((EUID != 0)) || rm -f "$REPLY"
 }
 
-# Sets `units`: those that init has taken over. It relies on the facts of look_at_server.
+# Sets `units` to the systemd units that init manages. It relies on the facts of look_at_server.
 find_managed_units() {
     local unit
     units=()
@@ -37,7 +37,7 @@ look_at_needrestart() {
     done
 }
 
-# For a host that an earlier version has set up.
+# Adds the missing rules on a host that an earlier version of tanist has set up.
 add_needrestart_rules() {
     local unit units
     if has_postgres; then collect as_postgres look_at_server; fi

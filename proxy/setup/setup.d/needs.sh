@@ -81,7 +81,7 @@ server_needs_tls() {
     is_on_node "$1" || lacks "a certificate, but pg_hba.conf demands TLS. Put one at the primary's paths, with its key in $1"
 }
 
-# compare_library FACT OWN PRIMARY: the plan warns of the fact.
+# compare_library FACT OWN PRIMARY: reports FACT if this host's version differs from the primary's. The plan then warns of it.
 compare_library() { [[ ! $2 || $2 == "$3" ]] || say "$1" "$2, and the primary $3"; }
 server_needs_libc() { compare_library other_libc "$(libc_version)" "$1"; }
 server_needs_icu() { compare_library other_icu "$(icu_version "${bin:-/usr/lib/postgresql/${given[MAJOR]}/bin}/postgres")" "$1"; }

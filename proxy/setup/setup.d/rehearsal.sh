@@ -13,7 +13,8 @@ UNION ALL SELECT 'WAL archiving, until you run stanza-upgrade of pgBackRest afte
 UNION ALL SELECT 'the WAL of the slot ' || slot_name || '; its consumer needs a new base backup' FROM pg_replication_slots
     WHERE slot_type = 'physical' AND NOT temporary AND slot_name !~ '^tanist_'"
 
-# Large objects, the statements that pg_upgrade needs for them, and the tables with the kilobytes that a rough ANALYZE reads.
+# Returns the number of large objects, of the statements that pg_upgrade needs for them, and of tables, and the kilobytes that a rough
+# ANALYZE reads.
 readonly DATABASE_SIZES="
 SELECT concat_ws(' ', objects, statements + comments + labels, tables, sampled_kb) FROM
     (SELECT count(*) objects, 2 * count(*) + coalesce(sum(cardinality(lomacl)), 0) statements FROM pg_largeobject_metadata) o,
@@ -32,7 +33,8 @@ store_settings() {
     write_file "$state/settings" <<<"${text%$'\n'}"
 }
 
-# A drop-in may name the old version's programs, so only the operator can copy it.
+# Reports each systemd file of the old cluster's unit that the new unit lacks. Such a file may name the old version's programs, so the
+# operator must copy it.
 check_unit() {
     local old_unit=postgresql@$old_major-$cluster_name new_unit=postgresql@$new_major-$cluster_name old_files new_files file copy
     under_systemd || return 0
@@ -165,7 +167,7 @@ check_ways_to_replicas() {
     done
 }
 
-# Reports what the time of the hold grows with, apart from the schema. Sets `object_statements`.
+# Reports the counts and sizes that determine how long writes are held, apart from the schema. Sets `object_statements`.
 survey_databases() {
     local database text line n objects=0 tables=0 sampled_kb=0 files copied_kb
     object_statements=0
@@ -190,7 +192,8 @@ survey_databases() {
     say sampled_kb "$sampled_kb"
 }
 
-# A dump of the schema lacks the large objects, and pg_upgrade makes each by statements of its own. A sample gives their time on this host.
+# Estimates pg_upgrade's time for the large objects by creating a sample. The rehearsal's schema dump lacks them, and pg_upgrade creates
+# each with its own statements.
 time_large_objects() {
     local began ended
     ((object_statements > 0)) || return 0

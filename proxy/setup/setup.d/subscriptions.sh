@@ -1,5 +1,6 @@
-# Subscriptions in a major upgrade. Before version 17, pg_upgrade forgets their tables and positions, and disables them. A subscription
-# that is enabled without its tables discards all changes, and reports no error. So the upgrade carries both, as later versions do.
+# Subscriptions in a major upgrade. Before version 17, pg_upgrade forgets their tables and positions, and disables them. A subscription that
+# is enabled without its tables discards all changes, and reports no error. So the upgrade saves and restores tables and positions, as later
+# versions of pg_upgrade do.
 # shellcheck shell=bash
 
 readonly UNFINISHED_COPIES="
@@ -9,8 +10,8 @@ SELECT format('the subscription %I in the database %I is still copying %s. Wait 
 readonly OWN_SUBSCRIPTIONS='pg_subscription s WHERE subdbid = (SELECT oid FROM pg_database WHERE datname = current_database())'
 readonly WITHOUT_TABLES='NOT EXISTS (SELECT FROM pg_subscription_rel WHERE srsubid = s.oid)'
 
-# Prints the statements for the new server, which can be repeated. Tables keep their OIDs, and subscriptions do not. ALTER SUBSCRIPTION
-# REFRESH cannot replace the INSERT: it needs an enabled subscription, whose worker would be first.
+# Prints idempotent statements that restore the subscriptions on the new server. Tables keep their OIDs, and subscriptions do not. ALTER
+# SUBSCRIPTION REFRESH cannot replace the INSERT: it needs an enabled subscription, whose worker would discard changes before the refresh.
 readonly SUBSCRIPTION_STATES="
 SELECT format(\$\$SELECT pg_replication_origin_advance('pg_' || oid, %2\$L) FROM $OWN_SUBSCRIPTIONS AND subname = %1\$L AND NOT subenabled AND $WITHOUT_TABLES;
     INSERT INTO pg_subscription_rel (srsubid, srrelid, srsubstate)
@@ -22,7 +23,7 @@ readonly DISABLED_SUBSCRIPTIONS="
 SELECT format(CASE WHEN $WITHOUT_TABLES THEN 'DO NOT ENABLE the subscription %I, which has no tables and would discard all changes. Create it anew'
     ELSE 'ALTER SUBSCRIPTION %I ENABLE; -- unless you had disabled it' END, subname) FROM $OWN_SUBSCRIPTIONS AND NOT subenabled"
 
-# The positions are final only after the stop, so the old server runs once more, without workers.
+# The subscriptions' positions are final only after the stop, so the old server is started once more, without workers, to read them.
 save_subscriptions() {
     local database text
     old_server_options
@@ -38,7 +39,7 @@ save_subscriptions() {
     halt INT
 }
 
-# Databases keep their OIDs.
+# The saved files are found by the database's OID, which pg_upgrade preserves.
 restore_subscriptions() {
     local database text
     list_databases

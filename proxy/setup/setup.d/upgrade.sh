@@ -44,19 +44,20 @@ expect_same_tablespaces() {
         fail "$AGAIN" "the tablespaces have changed since the rehearsal"
 }
 
-# TANIST_END_SENDERS of hooks/node. A consumer that may lack changes gets a minute.
+# Returns the value of TANIST_END_SENDERS (see hooks/node). A logical consumer that may lack changes gets a minute to receive them.
 readonly END_OF_SENDERS="
 SELECT concat_ws(' ', CASE WHEN bool_or(datid IS NOT NULL AND coalesce(greatest(write_lsn, flush_lsn), '0/0') < pg_current_wal_flush_lsn())
     THEN 60000 ELSE 1000 END, string_agg(pid::text, ' ') FILTER (WHERE datid IS NULL))
 FROM pg_stat_replication JOIN pg_stat_activity USING (pid) HAVING EXISTS (SELECT FROM pg_replication_slots WHERE slot_type = 'logical')"
 
-# From version 17 on, pg_upgrade keeps the logical slots, and needs each consumer's confirmation for that.
+# From version 17 on, pg_upgrade keeps the logical slots, but only if each consumer has confirmed all WAL. So no walsender is ended early
+# there.
 stop_primary() {
     ((major >= 17)) || given[END_SENDERS]=$(own_sql "$END_OF_SENDERS")
     halt INT
 }
 
-# A server that is `alone` needs no proof, and has no replica to take over.
+# Stops the primary, and runs pg_upgrade. A server without replicas (`alone`) needs no proof that its tables have stayed unchanged.
 upgrade_convert() {
     local slots stopped_at subscriptions=0
     begin_step begun
@@ -184,7 +185,7 @@ upgrade_start_replica() {
 readonly OUTDATED_EXTENSIONS="
 SELECT string_agg(format('ALTER EXTENSION %I UPDATE;', name), ' ') FROM pg_available_extensions WHERE installed_version <> default_version"
 
-# Archiving gets 10 s to show that it works. pgBackRest refuses the WAL of a cluster that it does not know.
+# Archiving gets 10 s to show that it works. pgBackRest is not tried, because it refuses the new cluster's WAL until a stanza-upgrade.
 try_archive() {
     local command result='' stanza=STANZA end=$((SECONDS + 10))
     command=$(own_sql "SELECT concat(current_setting('archive_command'), current_setting('archive_library', true)) WHERE current_setting('archive_mode') <> 'off'")
@@ -283,7 +284,7 @@ upgrade_forget() {
     [[ $(words_of keep) ]] || rm -r "$state"
 }
 
-# upgrade_host STEP: runs as root, for the rules of sudo and needrestart.
+# upgrade_host STEP: updates the rules of sudo and needrestart as root, and then runs the step as postgres.
 upgrade_host() {
     local unit
     if [[ $1 =~ ^(start_.*|empty|clean)$ ]]; then

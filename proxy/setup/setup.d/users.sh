@@ -2,7 +2,7 @@
 # a link there could lead to any file.
 # shellcheck shell=bash
 
-# A program that has not arrived whole would do nothing, and succeed.
+# Runs the program on the standard input only if its end marker has arrived. A truncated program would do nothing, and succeed.
 # shellcheck disable=SC2016 # the called shell expands it
 readonly READ_PROGRAM='REPLY=$(cat) && [[ $REPLY == *"# end" ]] || exit 126; eval "$REPLY"'
 declare -A fact=()

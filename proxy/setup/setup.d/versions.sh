@@ -7,7 +7,7 @@
 # words_of KIND: prints the rest of each line of TEXT that begins with that word.
 words_of() { sed -n "s/^$1 //p" <<<"${given[TEXT]}"; }
 
-# say_whole KEY TEXT: `say` cuts a long text off, so this gives it several lines.
+# say_whole KEY TEXT: reports a long text in several lines, because `say` would truncate it.
 say_whole() {
     local line lines
     lines=$(fold -s -w 400 <<<"${2//$'\n'/ }")
@@ -40,7 +40,7 @@ begin_step() {
     [[ " $* " == *" $stage "* ]] || fail "$AGAIN" "another command has changed the upgrade on ${given[HOST]}"
 }
 
-# use_cluster MAJOR DATA CONFIGURATION
+# use_cluster MAJOR DATA CONFIGURATION: points the global variables at that cluster.
 use_cluster() {
     major=$1 data=$2 cluster=$1/$cluster_name bin=/usr/lib/postgresql/$1/bin server_options=()
     config=${3:-$(debian_root)/$cluster}/postgresql.conf
@@ -79,7 +79,7 @@ choose_places() {
     done
     if [[ -f $new_conf/postgresql.conf ]]; then
         say problem "${given[HOST]} has a cluster $new_major/$cluster_name already. If it is unused, run there: pg_dropcluster --stop $new_major $cluster_name"
-        # The problem prevents the upgrade. The rehearsal goes on beside that cluster, and finds the other obstacles.
+        # That problem prevents the upgrade. The rehearsal goes on in other folders, so that it finds the remaining obstacles too.
         new_conf+=.tanist-rehearsal new_data+=.tanist-rehearsal
     fi
     list_new_places
@@ -212,8 +212,8 @@ switch_clusters() {
 
 # ---- Servers ----
 
-# private_options SETTING...: the options of a server that only the upgrade can reach, as a part of a shell command.
-# It runs no subscription, because no replica would get those rows.
+# private_options SETTING...: the options of a server that only the upgrade can reach, as a part of a shell command. That server runs no
+# subscription, because no replica would get the applied rows.
 private_options() {
     local word
     REPLY=
@@ -224,8 +224,8 @@ private_options() {
     done
 }
 
-# linked_options MAJOR SETTING...: private_options for a server whose tables must stay as the linked replicas have them. No background worker
-# and no login trigger may run in it. linked.sh needs its WAL.
+# linked_options MAJOR SETTING...: private_options for a server whose tables must stay as the linked replicas have them. No background
+# worker and no login trigger may run in it. linked.sh reads that server's WAL afterwards.
 linked_options() {
     local triggers=()
     (($1 < 17)) || triggers=(event_triggers=off)
@@ -234,7 +234,7 @@ linked_options() {
 
 old_server_options() { linked_options "$old_major" wal_keep_size=1TB; }
 
-# Sets `databases`, each as its OID and name.
+# Sets the array `databases`. Each element is an OID, a space and a name.
 list_databases() {
     local text
     text=$(own_sql "SELECT oid || ' ' || datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2")

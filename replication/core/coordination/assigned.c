@@ -23,7 +23,8 @@ void assigned_publish(const struct assigned *a, struct decide_publish *what)
     what->writer = primary_of(a);
     what->holding = what->writer < 0 && (s->holding || !s->generation || s->primary[0]);
     what->epoch_min = granted ? a->epoch_min : 0;
-    /* A follower may have missed the drain. One that began now would read from a replaced primary. */
+    /* A follower may have missed the old primary's drain. Draining it now would let open
+     * transactions read from a replaced primary, so it is deposed at once. */
     what->announced = !a->decides && s->primary[0];
     /* Our workers always have no primary between two primaries, even if we have missed that state. */
     const int was =

@@ -194,7 +194,8 @@ struct coord {
     struct lost_commits lost;   /* the last loss that it knows of; likewise */
     struct minimum_lsn minimum; /* likewise */
     struct reused_lsns reused;  /* likewise */
-    /* The newest record that this member or a leader has had. */
+    /* The newest record of collation versions that this member has had, or has received from a
+     * leader. */
     struct collation_record collations;
     usec_t leader_changed_at, leader_since;
     int n_members; /* without ourselves */
@@ -311,9 +312,9 @@ bool coord_others_doubt(const struct coord *c, usec_t now);
 /* Returns true if all other members have drained the primaries before this generation. Otherwise *who (may be NULL) is one that
  * has not, if its name is known. In quorum mode a silent member is awaited only briefly. */
 bool coord_barrier(const struct coord *c, uint64_t generation, usec_t now, const char **who);
-/* In quorum mode a member can write without etcd, and so after that barrier. Returns true if each one that has not drained has been
- * silent for a whole lease TTL. Their names are appended to `silent`, with commas between them. The key that a member has left before
- * its restart is listed as its earlier process, which may still serve clients after an online restart. */
+/* Returns true if each member that has not drained has been silent for a whole lease TTL. That matters in quorum mode, where a member
+ * can write without etcd even after coord_barrier. Their names are appended to `silent`, with commas between them. A key from before
+ * a member's restart is listed as that member's earlier process, which may still serve clients after an online restart. */
 bool coord_undrained_are_silent(const struct coord *c, uint64_t generation, usec_t now,
                                 struct strbuf *silent);
 /* Returns when the primary last answered a client of another member. */

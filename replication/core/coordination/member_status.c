@@ -167,8 +167,9 @@ static long long seconds(usec_t t)
     return (long long)((t + USEC_PER_SEC - 1) / USEC_PER_SEC);
 }
 
-/* Each start of a member has its own key, and after a cold boot all keys look new for a while.
- * Returns true if the k-th member is the first living one of its name. -1 is this member. */
+/* Returns true if member k is the first live member with its name; index -1 is this member. Names
+ * can repeat, because each start of a member has its own key, and after a cold boot all keys look
+ * live for a while. */
 static bool is_first_of_name(const struct coord *c, int k, usec_t now)
 {
     for (int before = -1; before < k; before++) {

@@ -67,7 +67,7 @@ unsigned collation_versions_known(const struct collation_versions *v)
     return known;
 }
 
-/* Takes the first word from a group that begins with no space. */
+/* Removes the first word from *group, and returns it. The group must not begin with a space. */
 static struct slice next_word(struct slice *group)
 {
     struct slice word = {group->p, 0};

@@ -35,7 +35,8 @@ enum collation_gap {
     COLLATION_QUERY_FAILED
 };
 
-/* What one incarnation of a node has answered. Zeroed: none has. */
+/* The collation versions that one postmaster incarnation of a node has reported. Zeroed: there is
+ * no answer yet. */
 struct collation_answer {
     int64_t incarnation;
     struct collation_versions versions;
@@ -48,8 +49,8 @@ const char *collation_versions_sql(int server_version_num);
  * which its indexes depend. */
 const char *collation_use_sql(int server_version_num);
 
-/* Adds a row of collation_versions_sql(), or with NULL its failure. The versions that the same
- * incarnation has given before stay known. */
+/* Adds a row of collation_versions_sql(); `fields` is NULL if the query has failed. Versions that
+ * the same incarnation has reported before stay known. */
 void collation_answer_take(struct collation_answer *a, int64_t incarnation,
                            const char *const *fields);
 
@@ -61,7 +62,8 @@ unsigned collation_versions_known(const struct collation_versions *v);
  * equal_collation_versions: two versions in one of its groups do not differ. */
 unsigned collation_versions_differ(const struct collation_versions *a,
                                    const struct collation_versions *b, const char *equal);
-/* Returns true if that setting is well-formed: commas separate groups of two or more versions. */
+/* Returns true if a value of equal_collation_versions is well-formed: commas separate groups of two
+ * or more versions. */
 bool collation_groups_valid(const char *equal);
 
 /* Appends these libraries with their versions, as in "libc 2.36 and ICU 153.120". */

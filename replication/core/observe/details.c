@@ -3,7 +3,8 @@
 #include "replication/base/bug.h"
 #include "replication/base/fnv.h"
 
-/* The version of the settings covers a reload and the node's role. */
+/* Returns a number that changes with the detail. It includes settings_version, which changes at a
+ * reload and with the node's role. */
 static uint64_t detail_version(enum detail which, const struct observation *o)
 {
     const uint64_t own[DETAIL_NR] = {

@@ -1,8 +1,10 @@
-/* When a probe can leave out a further query, because its first row shows no change. Pure.
+/* Decides when a probe can skip the query for a detail, because the probe's first row shows that
+ * the detail has not changed. Pure.
  *
  * The details are a primary's walsenders and slots, and any node's pg_hba.conf. A tanist that acts
- * on them always reads them. A passive one (cluster_link.h) reads each when its version in the first
- * row has changed, and otherwise every DETAIL_EVERY, for what no version covers. */
+ * on them always reads them. A passive tanist (cluster_link.h) reads a detail when its version
+ * number in the first row has changed. It also reads it every DETAIL_EVERY, to catch changes that
+ * no version number shows. */
 #ifndef TANIST_CORE_DETAILS_H
 #define TANIST_CORE_DETAILS_H
 
@@ -12,7 +14,7 @@ enum { DETAIL_EVERY = 10 * USEC_PER_SEC };
 
 enum detail { DETAIL_SENDERS = 0, DETAIL_SLOTS, DETAIL_HBA, DETAIL_NR };
 
-/* The probes that last got each detail of a node. Zeroed: none has. */
+/* For each detail of a node, the probe that last read it. Zeroed: none was read. */
 struct details {
     struct {
         usec_t sent_at;
@@ -20,14 +22,15 @@ struct details {
     } read[DETAIL_NR];
 };
 
-/* Records that the probe with the answer o has got a detail. */
+/* Records that a detail was read by the probe whose answer is o. */
 void details_record(struct details *d, enum detail which, const struct observation *o);
-/* Records that the caller no longer has a detail. */
+/* Records that the caller has dropped a detail, so that it must be read again. */
 void details_forget(struct details *d, enum detail which);
-/* Returns true if the recorded detail still holds for the later answer o. The senders' version has
- * no positions, so they need details_senders_rest() too. */
+/* Returns true if the recorded detail still holds for the later answer o. The walsenders' version
+ * number does not cover their positions, so check details_senders_rest() for them too. */
 bool details_are_current(const struct details *d, enum detail which, const struct observation *o);
-/* Returns true if these walsenders of the primary o cannot have advanced, because they had replayed all its WAL. */
+/* Returns true if the walsenders' positions cannot have advanced, because their replicas had replayed all WAL of the
+ * primary o. */
 bool details_senders_rest(const struct observe_peers *senders, const struct observation *o);
 
 #endif

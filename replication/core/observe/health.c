@@ -214,7 +214,7 @@ usec_t health_probe_timeout(const struct health *h, const struct health_policy *
     return h->verdict == HEALTH_SUSPECT && h->misses > 0 ? p->check_timeout / 2 : p->check_timeout;
 }
 
-/* A probe and its second opinion on a new connection (monitor/node.h) end together, and count as two misses. */
+/* A probe and its retry on a new connection (monitor/node.h) time out together, and count as two misses. */
 usec_t health_detection_time(const struct health_policy *p)
 {
     const int later_probes = p->misses > 1 ? (p->misses - 1) / 2 : 0;

@@ -2,12 +2,13 @@
 
 #include <string.h>
 
-/* One failure may be that of a server that is just ending. */
+/* A single failed login is no outage: the server may just be stopping. */
 enum { FAILURES_MIN = 2 };
 static const usec_t AFTER_FAILURE = 900 * USEC_PER_MS;
 static const usec_t AFTER_HINT = 5 * USEC_PER_SEC;
 static const usec_t PERIOD = 60 * USEC_PER_SEC;
-/* A pool repeats a failed handshake by itself, so a longer silence means that the pool is gone. */
+/* A TLS failure is forgotten after this time. A pool retries a failed handshake by itself, so a
+ * longer silence means that the pool is gone. */
 static const usec_t TLS_REMEMBERED = 60 * USEC_PER_SEC;
 
 bool login_outage_counts(const char *sqlstate)

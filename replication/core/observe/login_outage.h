@@ -1,5 +1,5 @@
-/* A node that answers its probes, while new connections hang or fail before PostgreSQL has judged
- * them: a postmaster that hangs, a certificate that has expired, a shutdown. Pure.
+/* Detects a node that answers its probes, while new connections hang or fail before authentication.
+ * Causes are a hung postmaster, an expired certificate or a shutdown. Pure.
  *
  * An outage is only reported. It never changes the node's health, so it starts no failover.
  * login_refusal.h has the errors that name a fault of the node's files. */
@@ -10,15 +10,17 @@
 
 #include "replication/base/clock.h"
 
-/* Zeroed: nothing is known against the node. */
+/* Zeroed: no failure is known. */
 struct login_outage {
-    /* The monitoring role's logins that have failed in a row, and the end of its last login. */
+    /* How many logins of the monitoring role have failed in a row, and when its last login
+     * ended. */
     int failures;
     usec_t checked_at;
-    /* Something suggests a login before the usual time. */
+    /* A sign of trouble calls for a test login before the usual time. */
     bool hinted;
-    /* The pools have TLS settings of their own. These are the ticks with a failed handshake since
-     * their last login, and the last such tick. */
+    /* The number of ticks in which a pool's TLS handshake has failed since the pools' last
+     * successful login, and the time of the last such tick. They are counted apart, because the
+     * pools have their own TLS settings. */
     int tls_failures;
     usec_t tls_failed_at;
 };
@@ -28,9 +30,9 @@ enum login_outage_kind { LOGIN_OUTAGE_NONE = 0, LOGIN_OUTAGE_OF_LOGINS, LOGIN_OU
 /* Returns true if a login that has failed with this SQLSTATE, or with none, tells of an outage. */
 bool login_outage_counts(const char *sqlstate);
 
-/* Takes a finished login of the monitoring role. */
+/* Records the result of a login of the monitoring role. */
 void login_outage_take(struct login_outage *o, bool failed, usec_t now);
-/* Takes what the pools have met since the last tick. */
+/* Records the results of the pools' logins since the last tick. */
 void login_outage_take_pools(struct login_outage *o, bool tls_failed, bool connected, usec_t now);
 
 /* Returns true if the monitoring role shall log in now. Without `periodic`, that needs a hint. */

@@ -179,7 +179,8 @@ static void row_text(const struct row *r, int col, char *out, size_t cap)
     (void)str_copy(out, cap, r->f[col] ? r->f[col] : "");
 }
 
-/* The same for a list with commas. Items that do not fit are replaced by OBSERVE_LIST_CUT. */
+/* Like row_text, for a comma-separated list. Items that do not fit are replaced by
+ * OBSERVE_LIST_CUT. */
 static void row_list(const struct row *r, int col, char *out, size_t cap)
 {
     static const char cut[] = ", " OBSERVE_LIST_CUT;

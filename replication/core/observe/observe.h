@@ -54,7 +54,8 @@ struct observation {
     uint64_t settings_version;
     /* These change when a primary's walsender or slot comes, goes or gets another state. */
     uint64_t senders_version, slots_version;
-    /* A hash of the node's defaults for what statements mean and print. It changes at each reload if the monitor may not read the files. */
+    /* A hash of the node's default settings that affect the meaning or output of statements. If the monitoring role may not read the
+     * configuration files, it changes at each reload. */
     uint64_t defaults_hash;
     uint64_t system_identifier;
     uint32_t
@@ -117,7 +118,8 @@ struct observation {
     bool flush_due;
     usec_t wal_writer_delay;
     uint32_t limits[OBSERVE_LIMITS];
-    /* The node's own values, without those of a role. It gives each setting that the version has. */
+    /* The node's own keepalive settings, without those of a role. Every setting that its PostgreSQL
+     * version has is given. */
     struct keepalive keepalive;
     /* Names of the settings that wait for a restart, with commas. OBSERVE_LIST_CUT stands for those that do not fit. */
     char pending_restart[OBSERVE_TEXT_MAX];

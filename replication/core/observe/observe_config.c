@@ -61,7 +61,8 @@ enum {
     SQL_TEXT(") "                                                \
              "c")
 EMBED_SQL(OBSERVE_CONFIG_SQL, CONFIG_WITH("NULL"));
-/* The status is the file's last line, and is padded to eight characters (pidfile.h). */
+/* The postmaster's status is the last line of postmaster.pid, and is padded to eight characters
+ * (pidfile.h). */
 EMBED_SQL(OBSERVE_CONFIG_POSTMASTER_SQL,
           CONFIG_WITH("pg_read_file('postmaster.pid', -9, 8, true) = 'stopping'"));
 _Static_assert(OBSERVE_CONFIG_DATABASES == 8, "the LIMIT of OBSERVE_CONFIG_SQL");

@@ -4,7 +4,8 @@
 
 #include "replication/base/bug.h"
 
-/* The recorded primary counts too, because it may have failed before this process could ask it. */
+/* Returns the cluster's newest known timeline. That includes the recorded primary's, because it may
+ * have failed before this process could probe it. */
 static uint32_t newest_timeline(const struct view *v, uint64_t system_identifier)
 {
     uint32_t newest =
@@ -15,7 +16,7 @@ static uint32_t newest_timeline(const struct view *v, uint64_t system_identifier
     return newest;
 }
 
-/* Returns true if a known history of `later` leaves `timeline` at `lsn` or after it. */
+/* Returns true if a known history of timeline `later` forks from `timeline` at or after `lsn`. */
 static bool ends_before_fork(const struct view *v, uint32_t timeline, lsn_t lsn, uint32_t later)
 {
     const struct timeline_history *h = &v->lineage;
@@ -31,14 +32,16 @@ bool replica_timeline_is_in_doubt(const struct view *v, int i, const struct obse
     if (o->role != ROLE_REPLICA || o->no_positions || o->timeline_received || o->unread_wal)
         return false;
     const bool restarted = n->obs.postmaster_start != o->postmaster_start;
-    /* The replica may be the only node that knows of a promotion. */
+    /* A restarted or newly seen replica is always asked, because it may be the only node that knows
+     * of a promotion. */
     if (restarted || (!n->replayed[0].timeline && !n->identified_lsn))
         return true;
     if (n->identified_lsn == observe_position(o))
         return false;
     const uint32_t shown = MAX(o->timeline, n->shown_timeline);
     const uint32_t newest = newest_timeline(v, o->system_identifier);
-    /* A replica that has moved unseen may have followed another promotion, which the known history lacks. */
+    /* A replica whose position has advanced between probes may have followed another promotion, which the known history
+     * lacks. */
     const bool stands = !n->obs.unread_wal && n->probed_lsn == observe_position(o);
     const int source = view_at(v, o->primary_conninfo_host, o->primary_conninfo_port, i);
     const bool unwatched = o->sent_at - n->obs.sent_at > VIEW_GAP;

@@ -2,8 +2,9 @@
 
 #include "replication/base/embed_sql.h"
 
-/* A session that had its connection when the shutdown began shows as another one by then. The
- * workers' report may be a second old. */
+/* After this time, a connection that a client has held since the shutdown began counts as an
+ * "other" session (shutdown.h). The margin allows for the workers' report, which may be a second
+ * old. */
 static const usec_t WAITING_MIN = SHUTDOWN_HELD_MAX + 2 * USEC_PER_SEC;
 
 EMBED_SQL(SHUTDOWN_SESSIONS_SQL, SQL_FILE("shutdown_backends") SQL_FILE("shutdown_sessions"));

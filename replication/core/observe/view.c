@@ -163,7 +163,8 @@ static void watch(struct view_node *n, const struct observation *o)
     n->watched_to = o->sent_at;
 }
 
-/* a has come back: did the other node fall silent with it? Perhaps nobody has noticed yet, and its last answer was under way then. */
+/* Returns true if `other` fell silent together with the node of health a, which has come back. `other` may not be suspect yet; it
+ * then counts if it has answered no probe that was sent after a became suspect. */
 static bool together(const struct health *a, const struct view_node *other,
                      const struct health_policy *p)
 {

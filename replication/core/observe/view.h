@@ -82,9 +82,10 @@ struct view_node {
     bool seen;              /* obs is valid */
     struct observation obs; /* the last good one, however old (see health) */
     uint32_t timeline;      /* best knowledge: a stopped wal receiver does not make us forget */
-    /* The newest timeline that its present incarnation has shown. `timeline` may rest on an earlier one. */
+    /* The newest timeline that the node's present postmaster has shown. `timeline` may come from an earlier
+     * postmaster. */
     uint32_t shown_timeline;
-    /* Its position when IDENTIFY_SYSTEM last named the timeline of all its WAL; 0: never in this incarnation. */
+    /* The node's position when IDENTIFY_SYSTEM last confirmed its timeline; 0: never under the present postmaster. */
     lsn_t identified_lsn;
     /* Its timeline is known to be from no takeover if it is this one (decide/sites.h). */
     uint32_t noted_timeline;
@@ -103,12 +104,12 @@ struct view_node {
     usec_t visible_at;
     struct outlier outlier;
     struct stall stall;
-    /* Set by the manager (shutdown.h). */
+    /* Set by the manager: the state of the node's smart shutdown (shutdown.h). */
     enum topo_shutdown shutdown;
-    /* Set by the manager: it takes no new connections (login_outage.h). */
+    /* Set by the manager: the node accepts no new connections (login_outage.h). */
     bool no_logins;
-    /* Set by the manager: the libraries (collation_versions.h) whose versions are not known to be the
-     * primary's, and whether some database may use one of them. */
+    /* Set by the manager. other_collations: the libraries (collation_versions.h) whose versions are
+     * not known to equal the primary's. sorts_otherwise: some database may use one of them. */
     uint8_t other_collations;
     bool sorts_otherwise;
     /* A replica: since its start, a primary had higher limits than it has (OBSERVE_LIMITS). */
@@ -123,7 +124,8 @@ struct view_node {
     usec_t watched_from, watched_to;
     /* When a replica last showed WAL from this node that it had got while the node seemed to be down. */
     usec_t ran_unseen_at;
-    /* A replica has received WAL after this moment. A running receiver does not show that, because its request may yet be refused. */
+    /* The replica is known to have received WAL after this moment. A running WAL receiver is no proof, because its request may still
+     * be refused. */
     usec_t streamed_at;
     usec_t clock_asked;   /* when the probe was sent that brought obs.clock; samples bring none */
     usec_t primary_since; /* first observed as a primary on this timeline; 0: it is none */

@@ -117,7 +117,7 @@ archive_kept() {
     ((${#waiting[@]} > 0)) && runs || return 0
     read_control
     name_kept
-    # That archiver tries again after each failure, so no failure ends it.
+    # The background archiver that is written here retries after each failure, so its programs run without `guarded`.
     program=$(
         echo 'shopt -s nullglob; guarded() { "${@:2}"; }'
         declare -p data work kept bin config server_options ARCHIVE_PAUSE_MAX ARCHIVE_FAILURES_MAX

@@ -26,7 +26,7 @@ fail() {
     exit "$1"
 }
 
-# pass_on STATUS: ends with the status of another shell. That has reported its error, unless it could not start or was killed.
+# pass_on STATUS: exits with the status of a child shell. The child has reported its own error, unless it could not start or was killed.
 pass_on() {
     (($1 > 125)) || reported=yes
     exit "$1"
@@ -77,20 +77,21 @@ fail_to_write() {
 # write_file FILE: the standard input, all of it or nothing, durably.
 write_file() { cat >"$1.tmp" && sync "$1.tmp" && mv -f "$1.tmp" "$1" && sync "${1%/*}" || fail_to_write "$1" "$1.tmp"; }
 
-# ---- Programs whose failure would pass for an answer ----
+# ---- Programs whose failure could be mistaken for a result ----
 
-# bash ignores the status of a program in a condition, in $(...) as an argument, and in <(...). An empty output would then be taken for the
-# answer. So these programs run through `guarded`, which ends the whole script by a signal. `command NAME` runs one without that guard.
+# bash ignores the status of a program in a condition, in $(...) as an argument, and in <(...). An empty output would then be mistaken for
+# the result. So these programs run through `guarded`, which ends the whole script by a signal. `command NAME` runs one without that guard.
 trap 'fail 1 "${given[ACTION]-} has stopped${given[HOST]:+ on ${given[HOST]}}, because a program failed; the log has its messages"' USR1
 
-# end_script PROGRAM STATUS: works also in a subshell.
+# end_script PROGRAM STATUS: reports the program's failure and ends the whole script, even from a subshell.
 end_script() {
     echo "$1 failed with status $2" >&2 || true
     kill -USR1 $$
     exit 1
 }
 
-# guarded MAX COMMAND...: a status above MAX is a failure. SIGPIPE is none, and with a MAX of 125 neither is a program that is not installed.
+# guarded MAX COMMAND...: runs the command, and ends the script if its status is above MAX. SIGPIPE is allowed. With a MAX of 125, so is a
+# program that is not installed.
 guarded() {
     local status=0
     command "${@:2}" || status=$?
@@ -98,7 +99,7 @@ guarded() {
     return "$status"
 }
 
-# guard MAX PROGRAM...
+# guard MAX PROGRAM...: defines a function for each program that runs it through `guarded`.
 guard() {
     local name
     for name in "${@:2}"; do eval "$name() { guarded $1 $name \"\$@\"; }"; done
@@ -108,7 +109,7 @@ guard 0 base64 cksum cut date df dirname fold nproc paste realpath sed sort stat
 guard 1 awk
 guard 125 cmp getent id mountpoint openssl sudo systemctl timeout
 
-# The status 2 is an answer only where a file is missing, or is not for this user.
+# grep's status 2 is allowed only if a file is missing or unreadable. Otherwise it ends the script.
 grep() {
     local word status=0
     guarded 2 grep "$@" || status=$?

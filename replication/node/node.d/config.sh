@@ -20,7 +20,7 @@ active_lines() { awk '{ sub(/#.*/, "") } NF { $1 = $1; print }'; }
 
 can_edit() { [[ (! -e $1 || -O $1) && -w $(dirname "$(realpath -m "$1")") ]]; }
 
-# copy_file FILE COPY: all of it or nothing, with its owner and mode.
+# copy_file FILE COPY: copies atomically, and keeps the owner and mode.
 copy_file() { cp -p "$1" "$2.tmp" && sync "$2.tmp" && mv -f "$2.tmp" "$2" || fail_to_write "$2" "$2.tmp"; }
 
 # edit_file FILE TEXT: all of it or nothing. The file keeps its mode, and its first text stays in FILE.before-tanist.

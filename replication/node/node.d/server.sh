@@ -140,8 +140,9 @@ signal_standby() {
     sync "$data/standby.signal" "$data"
 }
 
-# Call this while the server shuts down, which it does only when each logical consumer has confirmed all WAL. The caller declares
-# `senders_due`, empty at first. A walsender whose socket is full needs a second signal.
+# Ends the logical walsenders once the time in END_SENDERS has passed. Call it repeatedly during the shutdown, which waits until each
+# logical consumer has confirmed all WAL. The caller declares `senders_due`, empty at first. A walsender whose socket is full needs a second
+# signal.
 end_late_senders() {
     local wait physical now process title
     [[ ${given[END_SENDERS]-} =~ ^([0-9]+)([0-9\ ]*)$ ]] || return 0
@@ -242,8 +243,8 @@ expect_package_settled() {
         fail "$AGAIN" "dpkg is replacing $package. The server is started when it has finished"
 }
 
-# Sets REPLY to the names of the program and the libraries that were replaced since the server has loaded them. Its shared memory counts as
-# deleted too, but is not executable.
+# Sets REPLY to the names of the program and the libraries that were replaced since the server has loaded them. Only executable mappings
+# count, because shared memory shows as deleted too.
 find_replaced_files() {
     local line lines=() name
     if runs; then mapfile -t lines 2>/dev/null <"/proc/$pid/maps" || true; fi
