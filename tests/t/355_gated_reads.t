@@ -31,8 +31,9 @@ ALTER TABLE tenants ENABLE ROW LEVEL SECURITY;
 CREATE POLICY own ON tenants USING (column1 = current_setting('app.tenant', true));
 GRANT ALL ON ALL TABLES IN SCHEMA public TO PUBLIC;
 SQL
-# With one worker, a statement has one history. The test pauses replay, for however long the machine needs.
-my $t = Tanist->new(cluster => $c, settings => { tanist => { workers => 1 }, routing => { max_lag => 'off' } });
+# With one worker, a statement has one history. The test pauses replay and the WAL writer, for however long the machine needs.
+my $t = Tanist->new(cluster => $c,
+    settings => { tanist => { workers => 1 }, routing => { max_lag => 'off' }, failover => { stall_timeout => 0 } });
 $t->start;
 $t->wait_current;
 my ($primary, $replica) = map { $c->node($_)->port } qw(pg1 pg2);
@@ -64,6 +65,31 @@ sub loans
     my ($sql, @begin) = @_;
     return scalar grep { run($w, 'ROLLBACK', @begin)->value($sql) == $replica } 1 .. 20;
 }
+
+my $wal_writer = $c->sql('pg1', q(SELECT pid FROM pg_stat_activity WHERE backend_type = 'walwriter'));
+END { kill 'CONT', $wal_writer if $wal_writer }
+
+# This comes first, because the snapshot of any earlier gate would do instead of the probes'.
+subtest 'WAL that nobody flushes' => sub {
+    my $unflushed = q(SELECT pg_logical_emit_message(false, 'test', ''));
+    # The first read sets hint bits. The WAL writer must hold no lock when it stops.
+    run($direct, $REPORT, 'INSERT INTO part VALUES (1)');
+    $t->wait_current;
+    poll_until(sub {
+        kill 'CONT', $wal_writer;
+        TestEnv::suspend($wal_writer);
+        $direct->value("SELECT count(*) FROM pg_stat_activity WHERE pid = $wal_writer AND wait_event = 'WalWriterMain'");
+    }) or die "the WAL writer does not sleep\n";
+    my $is_lent = sub { run($direct, $unflushed); run($w, 'ROLLBACK', 'BEGIN')->value($REPORT) == $replica };
+    eventually_ok($is_lent, 'does not keep a read on the primary');
+    run($direct, 'BEGIN', 'INSERT INTO part VALUES (1)', 'ROLLBACK');
+    eventually_ok($is_lent, 'nor does a rollback');
+    run($direct, 'BEGIN', 'SET LOCAL synchronous_commit = off', 'UPDATE t SET v = 5', 'COMMIT');
+    is($w->query($REPORT)->{rows}[0][1], 5, 'but the read sees a commit in it');
+    kill 'CONT', $wal_writer;
+    run($direct, 'UPDATE t SET v = 1');
+    $wal_writer = undef;
+};
 
 subtest 'which reads' => sub {
     is(lent_query($REPORT, $_)->[1], 1, $_) for 'BEGIN', 'BEGIN ISOLATION LEVEL REPEATABLE READ';

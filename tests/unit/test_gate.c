@@ -103,7 +103,7 @@ static void test_horizon(void **state)
             const uint32_t xid = starts[i] + n,
                            age = n < GATE_COMMITS_MAX ? n : GATE_COMMITS_MAX - 1;
             const uint32_t oldest = xid - age;
-            struct gate_snapshot s = {oldest, xid + 1, 1, {oldest}};
+            struct gate_snapshot s = {oldest, xid + 1, 1, {oldest}, false};
             /* PostgreSQL leaves out the ids below 3. */
             if (xid < 3)
                 continue;
@@ -137,6 +137,46 @@ static void test_last_added(void **state)
     /* 11 has rolled back, or its commit has not been streamed. */
     assert_int_equal(last_added("10:13:10,11", "14:14:"), NONE);
     assert_int_equal(last_added("14:14:", "9000:9000:"), NONE);
+}
+
+static void test_last_aborted(void **state)
+{
+    const struct gate_snapshot before = snapshot_of("10:10:");
+    struct gate_snapshot one = snapshot_of("12:12:"), two = snapshot_of("13:13:");
+    (void)state;
+    gate_commits_reset(&commits, 1, 10);
+    gate_commits_add(&commits, 10, 100);
+    assert_int_equal(gate_last_added(&commits, &before, &one), NONE);
+    one.last_aborted = two.last_aborted = true;
+    assert_int_equal(gate_last_added(&commits, &before, &one), 100);
+    assert_int_equal(gate_last_added(&commits, &before, &two), NONE);
+}
+
+static void test_samples(void **state)
+{
+    const uint64_t epoch = UINT64_C(7) << 32;
+    const struct positions primary = {.n = 3,
+                                      .all = {{.shown = {100, epoch + 20, 1, false}},
+                                              {.shown = {200, epoch + 25, 0, false}},
+                                              {.shown = {.upto = 150}}}};
+    static const struct {
+        const char *snapshot;
+        bool last_aborted;
+        lsn_t bound;
+    } rows[] = {
+        {"15:20:15", false, 100}, {"15:21:15", true, 100},    {"15:21:15", false, NONE},
+        {"20:20:", false, NONE},  {"20:20:", true, NONE},     {"15:22:15", true, NONE},
+        {"21:21:", true, NONE},   {"15:22:15,20", true, 100}, {"15:22:15,20", false, NONE},
+    };
+    (void)state;
+    assert_null(gate_streamed_sample(&primary, 99));
+    assert_ptr_equal(gate_streamed_sample(&primary, 199), &primary.all[0].shown);
+    assert_ptr_equal(gate_streamed_sample(&primary, 200), &primary.all[1].shown);
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct gate_snapshot s = snapshot_of(rows[i].snapshot);
+        s.last_aborted = rows[i].last_aborted;
+        assert_int_equal(gate_bound_by_sample(&primary.all[0].shown, &s), rows[i].bound);
+    }
 }
 
 static void test_judge(void **state)
@@ -227,7 +267,7 @@ static void test_long_writer(void **state)
 {
     (void)state;
     enum { LAST = 20 + 2 * GATE_COMMITS_MAX, END = 1000 + LAST };
-    const struct gate_snapshot s = {10, LAST + 1, 1, {10}}, old = {10, 20, 1, {10}};
+    const struct gate_snapshot s = {10, LAST + 1, 1, {10}, false}, old = {10, 20, 1, {10}, false};
     gate_commits_reset(&commits, 1000, 10);
     for (uint32_t xid = 11; xid <= LAST; xid++)
         gate_commits_add(&commits, xid, 1000 + xid);
@@ -483,6 +523,7 @@ int main(void)
         cmocka_unit_test(test_last_added),    cmocka_unit_test(test_slow_export),
         cmocka_unit_test(test_cost_of_locks), cmocka_unit_test(test_patience),
         cmocka_unit_test(test_misses),        cmocka_unit_test(test_model),
+        cmocka_unit_test(test_last_aborted),  cmocka_unit_test(test_samples),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

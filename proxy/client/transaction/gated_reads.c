@@ -1,6 +1,7 @@
 #include "gated_reads.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "replication/base/bug.h"
 #include "proxy/context/worker.h"
@@ -20,8 +21,9 @@
 
 /* The first row is missing if the transaction has written, or turns out to be SERIALIZABLE. */
 static const char GATE_SQL[] =
-    "SELECT "
-    "pg_catalog.pg_current_snapshot(),pg_catalog.pg_current_wal_insert_lsn()," SERVER_LOAD_TIME_SQL
+    "SELECT pg_catalog.pg_current_snapshot(),pg_catalog.txid_status("
+    "pg_catalog.txid_snapshot_xmax(pg_catalog.txid_current_snapshot()) OPERATOR(pg_catalog.-) 1),"
+    "pg_catalog.pg_current_wal_insert_lsn()," SERVER_LOAD_TIME_SQL
     " WHERE pg_catalog.pg_current_xact_id_if_assigned() IS NULL AND"
     " pg_catalog.current_setting('transaction_isolation') OPERATOR(pg_catalog.<>) 'serializable'";
 
@@ -113,10 +115,12 @@ static void on_gate_row(struct server *s, const uint8_t *body, size_t n)
 {
     struct gated_read *g = client_of(s->lease)->txn.kept->gated;
     struct reader row = reader_of(body, n);
-    struct slice snapshot;
-    if (read_u16(&row) == 3 && decode_value_next(&row, &snapshot) &&
-        gate_snapshot_parse(snapshot, &g->snapshot))
-        g->facts.inserted = next_lsn_unless_reloaded(s, &row);
+    struct slice snapshot, last_status;
+    if (read_u16(&row) != 4 || !decode_value_next(&row, &snapshot) ||
+        !decode_value_next(&row, &last_status) || !gate_snapshot_parse(snapshot, &g->snapshot))
+        return;
+    g->snapshot.last_aborted = last_status.p && slice_eq(last_status, "aborted");
+    g->facts.inserted = next_lsn_unless_reloaded(s, &row);
 }
 
 /* Parse, and Describe of a prepared statement, take the locks that the read would take. */
@@ -308,15 +312,40 @@ static bool send_listed_locks(struct client *c, struct gated_read *g)
 
 /* -- the verdict ------------------------------------------------------------------------------- */
 
-/* A snapshot mostly adds a few commits to one whose commits the stream has brought. */
+/* The stream has brought all commits that `before` sees. */
+static void lower_by_snapshot(const struct client *c, struct gated_read *g,
+                              const struct gate_snapshot *before)
+{
+    const lsn_t end = last_commits_last_added(c->w->proxy, c->group->cluster, before, &g->snapshot);
+    g->facts.bound = MIN(end, g->facts.bound);
+}
+
+/* A sample has only the number of running ids, so it is a whole snapshot if there are none. */
+static void lower_by_sample(const struct client *c, struct gated_read *g)
+{
+    const int primary = topology_of(c)->writer;
+    const struct positions *known = position_query_known(c->w, c->group->cluster);
+    const struct shown *sample =
+        primary < 0 ? NULL : gate_streamed_sample(&known[primary], g->facts.commits.seen);
+    if (!sample)
+        return;
+    const lsn_t bound = gate_bound_by_sample(sample, &g->snapshot);
+    const uint32_t xmax = (uint32_t)sample->xmax;
+    g->facts.bound = MIN(bound, g->facts.bound);
+    if (bound == UINT64_MAX && sample->n_running == 0)
+        lower_by_snapshot(c, g, &(struct gate_snapshot){.xmin = xmax, .xmax = xmax});
+}
+
+/* On a quiet primary nobody flushes the WAL of hint bits and heartbeats, so the stream stays below P.
+ * But a snapshot mostly adds a few commits to one whose commits the stream has brought: that of an
+ * earlier gate, or of a sample. */
 static void lower_bound(const struct client *c, struct gated_read *g)
 {
     struct gate_snapshot *streamed = &gates_of(c)->streamed;
-    if (g->facts.commits.seen < g->facts.bound && streamed->xmax != 0) {
-        const lsn_t end =
-            last_commits_last_added(c->w->proxy, c->group->cluster, streamed, &g->snapshot);
-        g->facts.bound = end < g->facts.bound ? end : g->facts.bound;
-    }
+    if (g->facts.commits.seen < g->facts.bound && streamed->xmax != 0)
+        lower_by_snapshot(c, g, streamed);
+    if (g->facts.commits.seen < g->facts.bound)
+        lower_by_sample(c, g);
     if (g->facts.commits.seen >= g->facts.bound && g->facts.commits.seen != 0)
         *streamed = g->snapshot;
 }

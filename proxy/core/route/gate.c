@@ -22,6 +22,7 @@ static bool take_xid(struct slice *text, char separator, uint32_t *out)
 bool gate_snapshot_parse(struct slice text, struct gate_snapshot *out)
 {
     out->n_running = 0;
+    out->last_aborted = false;
     if (!text.p || !take_xid(&text, ':', &out->xmin) || !take_xid(&text, ':', &out->xmax))
         return false;
     while (text.n > 0)
@@ -103,7 +104,8 @@ static bool is_running(const struct gate_snapshot *s, uint32_t xid)
 static lsn_t raise_to_commit(const struct gate_commits *c, const struct gate_snapshot *s,
                              uint32_t xid, lsn_t last)
 {
-    const lsn_t end = is_running(s, xid) ? 0 : lower_to_commit(c, xid, UINT64_MAX);
+    const bool is_unseen = is_running(s, xid) || (s->last_aborted && xid == s->xmax - 1);
+    const lsn_t end = is_unseen ? 0 : lower_to_commit(c, xid, UINT64_MAX);
     return end > last ? end : last;
 }
 
@@ -118,6 +120,26 @@ lsn_t gate_last_added(const struct gate_commits *c, const struct gate_snapshot *
     for (uint32_t i = 0; i < n_new && last != UINT64_MAX; i++)
         last = raise_to_commit(c, s, before->xmax + i, last);
     return last;
+}
+
+const struct shown *gate_streamed_sample(const struct positions *primary, lsn_t seen)
+{
+    BUG_ON(primary->n > POSITIONS_MAX);
+    for (uint32_t i = primary->n; i-- > 0;)
+        if (primary->all[i].shown.xmax && primary->all[i].shown.upto <= seen)
+            return &primary->all[i].shown;
+    return NULL;
+}
+
+lsn_t gate_bound_by_sample(const struct shown *sample, const struct gate_snapshot *s)
+{
+    BUG_ON(sample->xmax == 0);
+    /* The sample supplies the epoch of the ids. */
+    const int64_t ahead = (int32_t)(s->xmax - (uint32_t)sample->xmax);
+    const struct shown now = {.xmax = sample->xmax + (uint64_t)ahead,
+                              .n_running = s->n_running,
+                              .last_aborted = s->last_aborted};
+    return shown_next(*sample, now, UINT64_MAX).upto;
 }
 
 /* -- the rule ---------------------------------------------------------------------------------- */

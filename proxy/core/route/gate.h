@@ -15,6 +15,7 @@
 #define TANIST_CORE_GATE_H
 
 #include "replication/base/str.h"
+#include "positions.h"
 #include "table_commits.h"
 
 enum { GATE_RUNNING_MAX = 256, GATE_COMMITS_MAX = 16384 };
@@ -23,6 +24,8 @@ enum { GATE_RUNNING_MAX = 256, GATE_COMMITS_MAX = 16384 };
 struct gate_snapshot {
     uint32_t xmin, xmax, n_running;
     uint32_t running[GATE_RUNNING_MAX];
+    /* The id below xmax is known to have rolled back, as that of a heartbeat does. */
+    bool last_aborted;
 };
 
 /* Reads the text of pg_current_snapshot(). Returns false if it is malformed or has too many ids. */
@@ -56,6 +59,12 @@ lsn_t gate_first_unseen(const struct gate_commits *c, const struct gate_snapshot
  * the table lacks one of the ids that have ended in between, which may have rolled back. */
 lsn_t gate_last_added(const struct gate_commits *c, const struct gate_snapshot *before,
                       const struct gate_snapshot *s);
+
+/* Returns the newest of the primary's samples whose commits all end at or below `seen`, or NULL. The
+ * result is borrowed from the history. */
+const struct shown *gate_streamed_sample(const struct positions *primary, lsn_t seen);
+/* Returns the sample's bound if s sees no commit besides the sample's, and else UINT64_MAX. */
+lsn_t gate_bound_by_sample(const struct shown *sample, const struct gate_snapshot *s);
 
 /* Returns P for an insert position, which stands behind the header of a page that is still empty.
  * The longer header of a segment stays: the size of segments varies, and P must never be too low. */
