@@ -17,7 +17,7 @@ static bool is(const struct table *t, int row, const char *column, const char *v
     return text && strcmp(text, value) == 0;
 }
 
-/* A primary that rejects the probes rejects auth_query too, and new clients cannot log in without it. */
+/* Returns true if the primary rejects both the probes and auth_query. New clients then cannot log in. */
 static bool lacks_passwords(const struct cli_status *s, int cluster)
 {
     const struct table *t = s->failed_checks;

@@ -145,7 +145,7 @@ static inline const struct topology *worker_topo(const struct worker *w, int clu
     return w->topo[cluster] ? &w->topo[cluster]->topo : NULL;
 }
 
-/* Returns a node of that topology, or NULL before the first one and after a reload has removed the node. */
+/* Returns a node of that topology, or NULL before the first topology and after a reload has removed the node. */
 static inline const struct topo_node *worker_node(const struct worker *w, int cluster, int node)
 {
     const struct topology *t = worker_topo(w, cluster);

@@ -351,7 +351,8 @@ lsn_t position_query_visible(const struct worker *w, int cluster)
     if (!visible_commits_may_rise(v, seen, known))
         return known;
     const lsn_t first_unseen = last_commits_first_unseen(w->proxy, cluster, &v->snapshot, known);
-    /* The stream of another primary may have begun since `seen` was read. */
+    /* The result is used only if the stream is still the same: that of another primary may have
+     * begun since `seen` was read. */
     visible_commits_raise(v, seen, streamed(w, cluster, t) >= seen ? first_unseen : 0);
     return MAX(v->upto, known);
 }

@@ -15,7 +15,8 @@ EMBED_SQL(actions_sql_consumers, SQL_FILE("consumers"));
 
 enum { COL_UNRECEIVED = 0, COL_UNCONFIRMED, COL_PHYSICAL };
 
-/* Consumers get this time to catch up before the shutdown, and once more within it. */
+/* Consumers get this time to catch up before the shutdown begins, and the same time again during
+ * it. */
 static const usec_t CATCH_UP = 200 * USEC_PER_MS;
 static const usec_t GIVE_UP = 2 * USEC_PER_SEC;
 

@@ -49,7 +49,7 @@ struct actions_consumers {
      * ACTION_ANSWER_MAX. */
     usec_t wait;
     char physical[ACTION_ANSWER_MAX - 16];
-    /* The pids of the logical walsenders that would hold up the shutdown, with commas. */
+    /* The comma-separated pids of the logical walsenders that would hold up the shutdown. */
     char unconfirmed[SQL_MAX / 2];
 };
 

@@ -11,7 +11,7 @@ struct ini_source {
     const char *file;
     const char *p, *end; /* what was not read yet */
     int line;
-    int key_column, value_column; /* of the current line */
+    int key_column, value_column; /* positions in the current line */
     int depth;
     int *files_left; /* shared by all includes; NULL: no includes */
     struct file_stamps *read;

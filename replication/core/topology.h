@@ -58,12 +58,12 @@ enum topo_unreadable {
     READ_NR
 };
 
-/* What the pools do during a node's smart shutdown (observe/shutdown.h). */
+/* The state of a node's smart shutdown, as the pools see it (observe/shutdown.h). */
 enum topo_shutdown {
     SHUTDOWN_NONE = 0,
-    /* They keep their connections, which cannot be replaced. */
+    /* The pools keep their connections, because no new ones can be opened. */
     SHUTDOWN_WAITING,
-    /* They close each connection as it becomes idle. */
+    /* The pools close each connection when it becomes idle. */
     SHUTDOWN_DRAINING
 };
 

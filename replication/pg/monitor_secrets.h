@@ -15,7 +15,7 @@ enum { MONITOR_PASSWORD_MAX = 1024, MONITOR_CLUSTERS_MAX = 16 };
 
 /* A [node] section. The password is empty without password_file. */
 struct monitor_node {
-    /* The index of its cluster, which no reload changes. */
+    /* The index of the node's cluster, which no reload changes. */
     int cluster;
     const char *cluster_name, *host, *password;
     uint16_t port;

@@ -520,7 +520,7 @@ static void on_identified(void *arg, const struct replica_identity *answer, cons
     if (!answer || !replica_timeline_identify(&p->result.obs, answer))
         p->identify_at =
             clock_now(p->clock) + (refused ? CONFIG_AFTER_FAILURE : PROBE_IDENTIFY_AGAIN);
-    /* The probe's own connection may have ended meanwhile. */
+    /* The probe's own connection may have been closed while IDENTIFY_SYSTEM ran. */
     p->again = p->control.state == PGCONTROL_CLOSED;
     p->again_timeout = p->deadline - p->result.obs.sent_at;
     if (p->again)

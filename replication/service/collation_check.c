@@ -10,7 +10,7 @@
 #include "replication/cluster/cluster_collations_text.h"
 
 static const usec_t TIMEOUT = 10 * USEC_PER_SEC, AFTER_FAILURE = USEC_PER_SEC;
-/* The time between two rounds grows with the number of databases. */
+/* The time between two rounds of the survey grows with the number of databases. */
 static const usec_t ROUND = 60 * USEC_PER_SEC, ROUND_PER_DATABASE = USEC_PER_SEC;
 /* A node that serves no reads because a collation version is unknown is asked more often than
  * others. */
@@ -251,7 +251,7 @@ static void conclude_round(struct cluster *c)
         log_node(c, i);
 }
 
-/* One database at a time, so that the survey takes no connections from clients. */
+/* The survey reads one database at a time, so that it takes no connection slots from clients. */
 static void survey_step(struct manager *m, struct cluster *c)
 {
     struct collation_check *s = &c->checks.collations;

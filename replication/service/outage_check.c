@@ -118,7 +118,7 @@ void outage_check_tick(struct manager *m, struct cluster *c)
         login_outage_take_pools(&o->seen, hints[OUTAGE_HINT_TLS] & BIT(i),
                                 hints[OUTAGE_HINT_CONNECTED] & BIT(i), now);
         report_outage(c, n);
-        /* Without postmaster.pid, only a login shows that a replica is shutting down. */
+        /* If postmaster.pid cannot be read, only a login shows that a replica is shutting down. */
         const enum observe_postmaster postmaster = n->probe.config.postmaster;
         const bool periodic = i == c->topo.writer || postmaster == POSTMASTER_UNREAD;
         if (!o->running && postmaster != POSTMASTER_STOPS &&

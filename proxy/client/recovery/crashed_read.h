@@ -5,7 +5,7 @@
 
 struct client;
 
-/* Logs the ids of the batch's statements. The session must still have the batch's prepared statements. */
+/* Logs the ids of the batch's statements. Call it before the session drops the batch's prepared statements. */
 void crashed_read_log(struct client *c);
 /* Sends the error to the client, with an SQLSTATE that drivers do not retry. */
 void crashed_read_say(struct client *c);

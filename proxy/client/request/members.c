@@ -22,7 +22,8 @@
 
 enum { SENDERS_MAX = 256, TIMEOUT_MS = 5000, ADDRESS_MAX = 256, SIGNED_KEY_MAX = 32 };
 
-/* Every peer is asked, so one that has vanished delays each request by this time. */
+/* A cancel request goes to every peer, so a peer that has vanished delays each request by this
+ * time. */
 enum { PEER_TIMEOUT_MS = 2000 };
 
 struct members {

@@ -50,7 +50,7 @@ enum host_fault {
     HOST_FAULT_SUSPECTED,
     /* The replica's disk is full, and the rest of its answer is being read. */
     HOST_FAULT_DISK_FULL,
-    /* The read has left that replica, and must not use the primary. */
+    /* The read has left the replica with the full disk, and must not use the primary. */
     HOST_FAULT_DISK_LEFT
 };
 

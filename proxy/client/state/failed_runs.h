@@ -21,7 +21,8 @@ void failed_runs_note_sign(struct client *c, enum crash_sign sign);
  * after its own. */
 void failed_runs_on_lost(struct client *c, const struct server *s, const struct err *e);
 
-/* Call it when a batch is about to run again after a loss. Returns true if it must wait for its turn. */
+/* Call this when a batch is about to run again after its server was lost. Returns true if the batch must wait for its
+ * turn. */
 bool failed_runs_must_wait(struct client *c);
 /* Returns true while a read in WAIT_SECOND_RUN must go on waiting for its turn. */
 bool failed_runs_awaits_turn(struct client *c, usec_t now);

@@ -4,13 +4,14 @@
 #include "client.h"
 
 enum lent_state {
-    /* The batch is no lent read, and runs on the session's own connection. */
+    /* The batch is not a lent read, and runs on the session's own connection. */
     LENT_NOT = 0,
     /* The gate, a query that takes the read's snapshot, runs on the primary. */
     LENT_AT_GATE,
     /* The connection to the primary is parked, and the batch is not routed yet. */
     LENT_PARKED,
-    /* The read is lent, and waits for a replica, a connection or its setup. */
+    /* The read is lent, and waits for a replica, for a connection to it, or for that connection's
+     * setup. */
     LENT_WAITING,
     /* The read was sent to a replica. There is one state for each form of enum session_loan. */
     LENT_SENT_BARE,

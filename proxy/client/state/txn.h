@@ -61,7 +61,8 @@ struct txn {
 
 /* The tables of lent reads (table_locks.h). */
 struct txn_tables {
-    /* The node is in worker.transactions.holders while `counted` or awaits_list is true. */
+    /* The transaction is linked into worker.transactions.holders while `counted` or awaits_list is
+     * true. */
     struct list_node node;
     bool counted;
     struct client *client;

@@ -16,7 +16,7 @@ void txn_note_modes(struct client *c, const struct classify_tx *modes);
 /* Returns true if the session cannot go on without its server connection. */
 bool txn_binds_session(const struct client *c);
 
-/* Returns true if all that the transaction has set is undone when it has this status. */
+/* Returns true if this status means that all settings of the transaction have been rolled back. */
 bool txn_is_undone(const struct client *c, enum tx_status status);
 
 /* Returns true if a statement that is sent now would run outside of the client's open block. As a

@@ -7,7 +7,8 @@ void crashes_add(struct crashes *all, struct crash crash)
     BUG_ON(crash.node < 0 || crash.node >= UINT8_MAX);
     if (crash.sign == CRASH_NONE)
         return;
-    /* A statement that needs minutes to exhaust one server needs about as long for the next. */
+    /* The allowed time grows with the first run: a statement that needs minutes to exhaust one
+     * server needs about as long for the next. */
     const bool soon = crash.ran <= CRASHES_WITHIN + 2 * all->ran;
     if (all->last != crash.node + 1 && soon)
         all->before = all->last;

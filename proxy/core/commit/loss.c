@@ -47,8 +47,8 @@ static bool may_commit(const struct batch *b)
            (b->block == BLOCK_LEFT && (b->each & (CLASS_WRITE | CLASS_UNKNOWN | CLASS_SESSION)));
 }
 
-/* Returns false if PostgreSQL is in no transaction block after an error in this batch. A ROLLBACK
- * does not fail, and a COMMIT that fails ends its block. */
+/* Returns true if PostgreSQL would still be in a transaction block after an error in this batch. A
+ * ROLLBACK cannot fail, and a failed COMMIT ends its block. */
 static bool fails_in_block(const struct loss *l)
 {
     const struct batch *b = l->batch;

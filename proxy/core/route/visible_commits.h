@@ -22,7 +22,7 @@ enum visible_snapshot {
     SNAPSHOT_NONE = 0,
     /* V rises when the stream advances. */
     SNAPSHOT_CURRENT,
-    /* Only a newer snapshot can raise V. */
+    /* V has reached this snapshot's limit. Only a newer snapshot can raise it. */
     SNAPSHOT_PASSED,
     /* The snapshot has too many transaction ids, or some that are older than the stream's record of
      * ids. */

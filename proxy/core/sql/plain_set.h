@@ -45,9 +45,9 @@ struct plain_sets {
     struct plain_set sets[PLAIN_SETS_MAX];
 };
 
-/* Returns true, and fills *out, if the text has plain SETs and nothing else. values has its
- * parameters, which must be of string types; it is NULL for a Query. A syntax error can go unnoticed
- * in a bare name, and in a SET with neither `value` nor `resets`. */
+/* Returns true, and fills *out, if the text has plain SETs and nothing else. `values` has the
+ * text's parameters, which must be of string types; it is NULL for a Query. A syntax error can go
+ * unnoticed in a bare name, and in a SET with neither `value` nor `resets`. */
 bool plain_sets_read(struct slice sql, bool backslash, const struct msg_bind_rest *values,
                      struct plain_sets *out);
 

@@ -54,7 +54,8 @@ struct init_machine {
     bool etcd_lacks_pre_vote;
     /* needrestart has no rule yet that keeps it from restarting a server or an etcd that init manages. */
     bool lacks_needrestart_rule;
-    /* etcd: none, unused, ours or foreign; and the version of the installed program. */
+    /* `etcd` is none, unused, ours or foreign. etcd_version is the version of the installed
+     * program. */
     char etcd[INIT_NAME_MAX], etcd_version[INIT_NAME_MAX];
     /* tanist.conf: none, packaged, member or other. */
     char conf[INIT_NAME_MAX];

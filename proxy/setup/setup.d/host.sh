@@ -1,4 +1,4 @@
-# The work for a host's server that needs root: its unit, sudoers and needrestart.
+# The steps that need root on a server's host: the systemd unit, sudoers and needrestart.
 # shellcheck shell=bash
 
 look_at_host() {
@@ -23,7 +23,8 @@ look_at_host() {
     look_at_needrestart
 }
 
-# Sets `unit` if systemd has one for the cluster. The cluster's name comes from a folder of postgres, so it is checked.
+# Sets `unit`, and succeeds if systemd manages the cluster. The name is validated, because it comes from a folder that the user postgres
+# controls.
 find_cluster_unit() {
     unit=postgresql@${fact[major]-}-${fact[cluster]-}
     has_systemd && [[ ! ${given[PG_CLUSTER_CONF_ROOT]} && $unit =~ ^postgresql@[0-9]+-[[:alnum:]._-]+$ ]]

@@ -57,7 +57,7 @@ scan_wal() {
     read -r first_lsn last_lsn lsn_before changed_file changing_record <<<"$found"
 }
 
-# pg_upgrade runs pg_resetwal after it has made the links, so the new cluster has only the WAL since then.
+# Scans all WAL of the new cluster. That WAL is from after the links were made, because pg_upgrade runs pg_resetwal then.
 scan_new_wal() {
     local segments size name
     use_new

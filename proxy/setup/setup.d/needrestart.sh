@@ -8,7 +8,7 @@ find_needrestart_rule() { REPLY=/etc/needrestart/conf.d/tanist-${1//[^[:alnum:]]
 # lacks_needrestart_rule UNIT. The operator may have emptied the file, so only its existence counts.
 lacks_needrestart_rule() { find_needrestart_rule "$1" && ((EUID == 0)) && [[ ! -e $REPLY ]]; }
 
-# add_needrestart_rule UNIT. The file is Perl, and the key a regular expression.
+# add_needrestart_rule UNIT: writes the rule if it is missing. The file is Perl, and the key is a regular expression.
 add_needrestart_rule() {
     lacks_needrestart_rule "$1" || return 0
     put_file "$REPLY" root 644 "# Written by tanist init. needrestart lists this service, but does not restart it by itself.

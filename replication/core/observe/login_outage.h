@@ -27,7 +27,7 @@ struct login_outage {
 
 enum login_outage_kind { LOGIN_OUTAGE_NONE = 0, LOGIN_OUTAGE_OF_LOGINS, LOGIN_OUTAGE_OF_POOL_TLS };
 
-/* Returns true if a login that has failed with this SQLSTATE, or with none, tells of an outage. */
+/* Returns true if a login that has failed with this SQLSTATE, or with none, indicates an outage. */
 bool login_outage_counts(const char *sqlstate);
 
 /* Records the result of a login of the monitoring role. */
@@ -35,7 +35,8 @@ void login_outage_take(struct login_outage *o, bool failed, usec_t now);
 /* Records the results of the pools' logins since the last tick. */
 void login_outage_take_pools(struct login_outage *o, bool tls_failed, bool connected, usec_t now);
 
-/* Returns true if the monitoring role shall log in now. Without `periodic`, that needs a hint. */
+/* Returns true if a test login of the monitoring role is due. Unless `periodic` is set, one is due
+ * only after a hint or a failure. */
 bool login_outage_is_due(const struct login_outage *o, bool periodic, usec_t now);
 enum login_outage_kind login_outage_of(const struct login_outage *o);
 

@@ -134,7 +134,8 @@ struct observation {
         lineage; /* primary: of its timeline; timeline 0: not known (we may not read the file) */
 };
 
-/* Returns the end of the node's WAL: a primary's flush position, or the later of a replica's two. */
+/* Returns the end of the node's WAL: a primary's flush position, or the later of a replica's
+ * receive and replay positions. */
 static inline lsn_t observe_position(const struct observation *o)
 {
     if (o->role == ROLE_PRIMARY)

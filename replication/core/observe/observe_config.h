@@ -59,7 +59,7 @@ struct observe_config {
     /* The monitoring role may call pg_read_file(). */
     bool may_read_files;
     enum observe_postmaster postmaster;
-    /* The oldest transaction id is so old that a primary assigns no further one. */
+    /* The oldest transaction id is so near wraparound that a primary assigns no new ones. */
     bool xid_limit;
     /* Some databases that take connections, those with sessions first. */
     int n_databases;
@@ -68,7 +68,7 @@ struct observe_config {
 
 /* One row, for every member of pg_monitor on PostgreSQL 13 and later. */
 extern const char OBSERVE_CONFIG_SQL[];
-/* The same row with observe_config.postmaster; only if may_read_files. */
+/* The same row, plus observe_config.postmaster. Use it only if may_read_files. */
 extern const char OBSERVE_CONFIG_POSTMASTER_SQL[];
 /* One value for observe_config.hba; only if may_read_hba. */
 extern const char OBSERVE_HBA_SQL[];

@@ -21,7 +21,7 @@ enum { SHUTDOWN_HELD_MAX = 2 * USEC_PER_SEC };
 /* The most sessions that are named. It must equal the LIMIT of shutdown_sessions.sql. */
 enum { SHUTDOWN_NAMES_MAX = 3 };
 
-/* The node's sessions besides the control sessions. Zeroed: not known. */
+/* Counts of the node's sessions, without the control sessions. Zeroed: not known. */
 struct shutdown_sessions {
     /* When the query was sent. */
     usec_t asked_at;

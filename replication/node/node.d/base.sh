@@ -67,8 +67,8 @@ long_step() {
 # logged FILE COMMAND...
 logged() { LC_ALL=C "${@:2}" >"$1" 2>&1; }
 
-# fail_to_write FILE TEMPORARY. bash ignores `set -e` within a function that is a condition or stands left of && or ||. So the functions that
-# write files check each command, and end the step themselves.
+# fail_to_write FILE TEMPORARY: removes TEMPORARY, and fails. bash ignores `set -e` within a function that is a condition or stands left of
+# && or ||. So the functions that write files check each command, and end the step themselves.
 fail_to_write() {
     rm -f "$2" || true
     fail 1 "$1 cannot be written${given[HOST]:+ on ${given[HOST]}}. Check the free space and the rights there"
