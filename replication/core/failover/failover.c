@@ -79,12 +79,26 @@ uint64_t failover_awaited_replicas(const struct failover *f)
     return chooses && f->kind == FAILOVER_UNPLANNED ? ~f->remote : 0;
 }
 
+static const enum failover_state state_of_phase[PHASE_NR] = {
+    [PHASE_HOLD_JOURNAL] = FAILOVER_HOLDING,        [PHASE_HOLD_DRAIN] = FAILOVER_HOLDING,
+    [PHASE_REVOKE_ANSWERS] = FAILOVER_REVOKING,     [PHASE_CHOOSE_PROBES] = FAILOVER_CHOOSING,
+    [PHASE_FETCH_REPOINT] = FAILOVER_CATCHUP,       [PHASE_FETCH_RECEIVE] = FAILOVER_CATCHUP,
+    [PHASE_FETCH_DETACH] = FAILOVER_CATCHUP,        [PHASE_SWITCH_REPLAY] = FAILOVER_CATCHUP,
+    [PHASE_SWITCH_JOURNAL] = FAILOVER_CATCHUP,      [PHASE_SWITCH_STEP_DOWN] = FAILOVER_CATCHUP,
+    [PHASE_SWITCH_DETACH] = FAILOVER_CATCHUP,       [PHASE_PROMOTE_JOURNAL] = FAILOVER_PROMOTING,
+    [PHASE_PROMOTE_TIMELINE] = FAILOVER_PROMOTING,  [PHASE_ANNOUNCE_JOURNAL] = FAILOVER_ANNOUNCING,
+    [PHASE_REPOINT_REPLICAS] = FAILOVER_REPOINTING, [PHASE_REPOINT_JOURNAL] = FAILOVER_REPOINTING,
+    [PHASE_ABORT_JOURNAL] = FAILOVER_ABORTING,      [PHASE_ABORT_UNFENCE] = FAILOVER_ABORTING,
+    [PHASE_ABORT_REPOINT] = FAILOVER_ABORTING,      [PHASE_ABORT_LAST_JOURNAL] = FAILOVER_ABORTING,
+};
+
 void failover_check(const struct failover *f)
 {
     enum failover_state s = failover_state_of(f);
     BUG_ON(s <= 0 || s >= FAILOVER_STATE_NR);
     if (s == FAILOVER_STEADY)
         return;
+    BUG_ON(f->phase != PHASE_BEGIN && state_of_phase[f->phase] != s);
     BUG_ON(f->hold_epoch == 0);
     BUG_ON(f->deadline == 0 || f->deadline == USEC_NEVER);
     BUG_ON(f->memory.epoch < f->hold_epoch);

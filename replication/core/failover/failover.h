@@ -131,6 +131,36 @@ enum failover_stop {
     STOP_NOT_STARTED,
 };
 
+/* Progress within a state. Each state starts with PHASE_BEGIN, and goes through its own phases in this order. A phase is named for what
+ * it awaits. */
+enum failover_phase {
+    PHASE_BEGIN = 0,
+    PHASE_HOLD_JOURNAL,
+    PHASE_HOLD_DRAIN,
+    PHASE_REVOKE_ANSWERS,
+    PHASE_CHOOSE_PROBES,
+    /* CATCHUP, when the candidate fetches WAL from another replica. */
+    PHASE_FETCH_REPOINT,
+    PHASE_FETCH_RECEIVE,
+    PHASE_FETCH_DETACH,
+    /* CATCHUP of a switchover. Only STEP_DOWN_SQL and STEP_DOWN_STOP have the second and third phase, and only quorum mode the last. */
+    PHASE_SWITCH_REPLAY,
+    PHASE_SWITCH_JOURNAL,
+    PHASE_SWITCH_STEP_DOWN,
+    PHASE_SWITCH_DETACH,
+    PHASE_PROMOTE_JOURNAL,
+    PHASE_PROMOTE_TIMELINE,
+    PHASE_ANNOUNCE_JOURNAL,
+    PHASE_REPOINT_REPLICAS,
+    PHASE_REPOINT_JOURNAL,
+    /* ABORTING has only the last of these if the old primary is gone. */
+    PHASE_ABORT_JOURNAL,
+    PHASE_ABORT_UNFENCE,
+    PHASE_ABORT_REPOINT,
+    PHASE_ABORT_LAST_JOURNAL,
+    PHASE_NR
+};
+
 struct failover_policy {
     usec_t drain_timeout; /* switchover: transactions in flight may finish for so long */
     usec_t hold_timeout;  /* barrier: workers must confirm within (after drain_timeout) */
@@ -205,7 +235,7 @@ struct failover {
     struct failover_move moves[FAILOVER_MOVES_MAX]; /* newest last */
 
     /* Private: progress inside the state. */
-    int phase;
+    enum failover_phase phase;
     uint64_t only; /* CHOOSING: revoked and asked since; 0 no restriction */
     bool cancel;
     int journal_step;

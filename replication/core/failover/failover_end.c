@@ -84,19 +84,19 @@ static void shut_out_absent(const struct failover_ctx *c)
 bool failover_end_repointing(const struct failover_ctx *c)
 {
     struct failover *f = c->f;
-    if (f->phase == 0) {
+    if (f->phase == PHASE_BEGIN) {
         failover_end_point(c, failover_end_followers(c, f->candidate_lsn), f->candidate);
         shut_out_absent(c);
         f->result = FAILOVER_PROMOTED;
-        f->phase = 1;
+        f->phase = PHASE_REPOINT_REPLICAS;
     }
-    if (f->phase == 1) {
+    if (f->phase == PHASE_REPOINT_REPLICAS) {
         const bool announced = f->drained_epoch >= f->announce_epoch || f->drain_failed;
         if (!failover_end_pointed(c, f->candidate) || (!announced && !failover_run_late(c)))
             return false;
         failover_run_journal(c, 0);
         f->deadline = c->in->now + c->in->policy->hold_timeout;
-        f->phase = 2;
+        f->phase = PHASE_REPOINT_JOURNAL;
     }
     if (f->journaling && !failover_run_late(c))
         return false;
@@ -154,14 +154,6 @@ static void unfence(const struct failover_ctx *c)
     c->f->asked_at = c->in->now;
 }
 
-enum abort_phase {
-    ABORT_DECIDING = 0,
-    ABORT_JOURNALING,
-    ABORT_UNFENCING,
-    ABORT_REPOINTING,
-    ABORT_ENDING
-};
-
 static void begin_abort(const struct failover_ctx *c)
 {
     struct failover *f = c->f;
@@ -176,7 +168,7 @@ static void begin_abort(const struct failover_ctx *c)
                             : f->attempted    ? FAILOVER_PROMOTING
                             : f->stepped_down ? FAILOVER_CATCHUP
                                               : 0);
-    f->phase = keep ? ABORT_JOURNALING : ABORT_ENDING;
+    f->phase = keep ? PHASE_ABORT_JOURNAL : PHASE_ABORT_LAST_JOURNAL;
 }
 
 /* Back to the old writer if it is there; else the run ends without a writer and decide() goes on from the view. A node
@@ -184,13 +176,13 @@ static void begin_abort(const struct failover_ctx *c)
 bool failover_end_aborting(const struct failover_ctx *c)
 {
     struct failover *f = c->f;
-    if (f->phase == ABORT_DECIDING) {
+    if (f->phase == PHASE_BEGIN) {
         if (!failover_stop_undo(c))
             return false;
         begin_abort(c);
     }
     /* The old writer may fail, or come back from a snapshot, at any time before its announcement. */
-    if (f->phase < ABORT_REPOINTING) {
+    if (f->phase == PHASE_ABORT_JOURNAL || f->phase == PHASE_ABORT_UNFENCE) {
         const bool fits = failover_run_old_fits(c);
         const bool waits = f->journaling || (fits && proof_is_pending(c->in->view, f->old_writer));
         if (waits && !failover_run_late(c))
@@ -200,12 +192,12 @@ bool failover_end_aborting(const struct failover_ctx *c)
             return finish(c);
         }
     }
-    if (f->phase == ABORT_JOURNALING) {
+    if (f->phase == PHASE_ABORT_JOURNAL) {
         if (f->fenced)
             unfence(c);
-        f->phase = ABORT_UNFENCING;
+        f->phase = PHASE_ABORT_UNFENCE;
     }
-    if (f->phase == ABORT_UNFENCING) {
+    if (f->phase == PHASE_ABORT_UNFENCE) {
         if (f->fence_failed && !failover_run_late(c) &&
             c->in->now - f->asked_at >= FAILOVER_RUN_ASK_WAITING)
             unfence(c);
@@ -216,14 +208,14 @@ bool failover_end_aborting(const struct failover_ctx *c)
         failover_promote_announce(c, f->old_writer);
         failover_end_point(c, f->stopped, f->old_writer);
         f->deadline = c->in->now + c->in->policy->repoint_timeout;
-        f->phase = ABORT_REPOINTING;
+        f->phase = PHASE_ABORT_REPOINT;
     }
-    if (f->phase == ABORT_REPOINTING) {
+    if (f->phase == PHASE_ABORT_REPOINT) {
         if (!failover_end_pointed(c, f->old_writer))
             return false;
         failover_run_journal(c, 0);
         f->deadline = c->in->now + c->in->policy->hold_timeout;
-        f->phase = ABORT_ENDING;
+        f->phase = PHASE_ABORT_LAST_JOURNAL;
     }
     if (f->journaling && !failover_run_late(c))
         return false;

@@ -8,9 +8,6 @@
 #include "replication/base/bug.h"
 #include "replication/core/decide/history.h"
 
-/* Phases of CATCHUP with a source. */
-enum { FETCH_BEGIN = 0, FETCH_POINT, FETCH_RECEIVE, FETCH_DETACH };
-
 /* A detached replica that may not be promoted can have commits that no candidate has. */
 static int furthest_detached(const struct failover_ctx *c, int best)
 {
@@ -136,19 +133,19 @@ bool failover_fetch_step(const struct failover_ctx *c)
     BUG_ON(f->source < 0);
     if (end_failed_fetch(c))
         return true;
-    if (f->phase == FETCH_BEGIN && !f->journaling) {
+    if (f->phase == PHASE_BEGIN && !f->journaling) {
         f->stopped |= bit;
         failover_end_point(c, bit, f->source);
-        f->phase = FETCH_POINT;
+        f->phase = PHASE_FETCH_REPOINT;
     }
-    if (f->phase == FETCH_POINT && failover_end_pointed(c, f->source))
-        f->phase = FETCH_RECEIVE;
-    if (f->phase == FETCH_RECEIVE && has_fetched(c)) {
+    if (f->phase == PHASE_FETCH_REPOINT && failover_end_pointed(c, f->source))
+        f->phase = PHASE_FETCH_RECEIVE;
+    if (f->phase == PHASE_FETCH_RECEIVE && has_fetched(c)) {
         failover_run_emit(c, FX_STOP_RECEIVER, f->candidate);
         f->pending |= bit;
-        f->phase = FETCH_DETACH;
+        f->phase = PHASE_FETCH_DETACH;
     }
-    if (f->phase == FETCH_DETACH && !f->pending) {
+    if (f->phase == PHASE_FETCH_DETACH && !f->pending) {
         failover_run_move(c, FAILOVER_CHOOSING, c->in->policy->revoke_timeout,
                           f->named >= 0 ? "the named node has the same"
                                         : "the preferred node has the same");

@@ -21,9 +21,6 @@ enum {
 /* The relay of a standby site is awaited for so long. After that it may need a rewind. */
 #define RELAY_STOP_MAX USEC_PER_SEC
 
-/* Phases of a switchover's CATCHUP. */
-enum { PLAN_BEGIN = 0, PLAN_FOLLOW, PLAN_JOURNAL, PLAN_STEP_DOWN, PLAN_REVOKE };
-
 /* The old primary may send to a replica that does not answer us. */
 static bool feeds_absent(const struct failover_ctx *c)
 {
@@ -127,7 +124,7 @@ static bool follow_up(const struct failover_ctx *c)
         return true;
     }
     failover_run_stop(c, -1);
-    c->f->phase = PLAN_REVOKE;
+    c->f->phase = PHASE_SWITCH_DETACH;
     return false;
 }
 
@@ -147,7 +144,7 @@ static bool step_down(const struct failover_ctx *c)
 {
     struct failover *f = c->f;
     const struct observation *o = &failover_run_node(c, f->old_writer)->obs;
-    if (f->phase == PLAN_JOURNAL) {
+    if (f->phase == PHASE_SWITCH_JOURNAL) {
         if (f->journaling)
             return false;
         if (f->journal_failed) {
@@ -160,7 +157,7 @@ static bool step_down(const struct failover_ctx *c)
             failover_stop_send(c);
         else
             failover_run_emit(c, FX_STEP_DOWN, f->old_writer)->to = f->candidate;
-        f->phase = PLAN_STEP_DOWN;
+        f->phase = PHASE_SWITCH_STEP_DOWN;
     }
     /* A replay position is the end of a record. */
     if (f->stop == STOP_CLEAN && replayed(c, f->stop_lsn + 1))
@@ -188,9 +185,9 @@ static bool step_down(const struct failover_ctx *c)
 static bool step_catchup_planned(const struct failover_ctx *c)
 {
     struct failover *f = c->f;
-    if (f->phase == PLAN_JOURNAL || f->phase == PLAN_STEP_DOWN)
+    if (f->phase == PHASE_SWITCH_JOURNAL || f->phase == PHASE_SWITCH_STEP_DOWN)
         return step_down(c);
-    if (f->cancel || failover_run_late(c) || (f->phase == PLAN_BEGIN && f->stepped_down)) {
+    if (f->cancel || failover_run_late(c) || (f->phase == PHASE_BEGIN && f->stepped_down)) {
         failover_run_abort(c, f->cancel         ? "canceled"
                               : f->stepped_down ? "the candidate is gone"
                                                 : "the candidate did not catch up in time");
@@ -203,20 +200,21 @@ static bool step_catchup_planned(const struct failover_ctx *c)
                           "the old primary went down");
         return true;
     }
-    if (f->phase == PLAN_BEGIN) {
+    if (f->phase == PHASE_BEGIN) {
         f->goal_lsn = 0;
         failover_run_stop(c, f->candidate);
         if (needs_checkpoint(&failover_run_node(c, f->old_writer)->obs))
             failover_run_emit(c, FX_CHECKPOINT, f->old_writer);
         failover_run_ask(c, -1);
-        f->phase = PLAN_FOLLOW;
+        f->phase = PHASE_SWITCH_REPLAY;
     }
-    if (f->phase == PLAN_FOLLOW && f->pending && c->in->now - f->since > RECEIVER_STOP_MAX) {
+    if (f->phase == PHASE_SWITCH_REPLAY && f->pending &&
+        c->in->now - f->since > RECEIVER_STOP_MAX) {
         failover_run_abort(c, "a replica could not be cut off from the old primary");
         return true;
     }
     repeat_failed_stops(c);
-    if (f->phase == PLAN_REVOKE)
+    if (f->phase == PHASE_SWITCH_DETACH)
         return catchup_revoked(c);
     isolate_candidate(c);
     learn_goal(c);
@@ -225,7 +223,7 @@ static bool step_catchup_planned(const struct failover_ctx *c)
         (void)str_copy(f->memory.demoted, sizeof(f->memory.demoted),
                        failover_run_node(c, f->old_writer)->name);
         failover_run_journal(c, FAILOVER_CATCHUP);
-        f->phase = PLAN_JOURNAL;
+        f->phase = PHASE_SWITCH_JOURNAL;
         return false;
     }
     if (level && !c->in->policy->step_down)
@@ -396,7 +394,7 @@ static void set_target(const struct failover_ctx *c)
 bool failover_promote_promoting(const struct failover_ctx *c)
 {
     struct failover *f = c->f;
-    if (f->phase == 0 && c->in->policy->has_veto && !f->vetted) {
+    if (f->phase == PHASE_BEGIN && c->in->policy->has_veto && !f->vetted) {
         failover_run_hook(c, FX_VETO, f->candidate);
         f->vetted = true;
     }
@@ -406,15 +404,15 @@ bool failover_promote_promoting(const struct failover_ctx *c)
         failover_run_abort(c, f->cancel ? "canceled" : "pre_promote_command refused");
         return true;
     }
-    if (f->phase == 0) {
+    if (f->phase == PHASE_BEGIN) {
         if (c->in->policy->quorum.k > 0)
             make_plan(c);
         set_target(c);
         protect_old_site(c);
         failover_run_journal(c, FAILOVER_PROMOTING);
-        f->phase = 1;
+        f->phase = PHASE_PROMOTE_JOURNAL;
     }
-    if (f->phase == 1) {
+    if (f->phase == PHASE_PROMOTE_JOURNAL) {
         if (f->journal_failed || f->cancel) {
             f->memory.target[0] = '\0';
             failover_run_abort(c, f->cancel ? "canceled" : "the journal cannot be written");
@@ -435,7 +433,7 @@ bool failover_promote_promoting(const struct failover_ctx *c)
             failover_end_slots(c,
                                failover_end_followers(c, view_position(c->in->view, f->candidate)),
                                f->candidate);
-        f->phase = 2;
+        f->phase = PHASE_PROMOTE_TIMELINE;
         /* Somebody else has just promoted it. The action needs the plan, which the announcement takes away. */
         if (failover_run_node(c, f->candidate)->obs.role == ROLE_PRIMARY)
             return false;
@@ -532,14 +530,14 @@ bool failover_promote_announcing(const struct failover_ctx *c)
     struct failover *f = c->f;
     const struct view_node *n = failover_run_node(c, f->candidate);
     /* The loss is reported first, because this leader may not live to announce the node. */
-    if (f->phase == 0) {
+    if (f->phase == PHASE_BEGIN) {
         report_loss(c);
         mark_twins(c);
         mark_lost_targets(c);
     }
     /* There is no way back behind a promotion: the journal is tried until it can be written. */
-    if (f->phase == 0 ||
-        (f->phase == 1 && f->journal_failed && c->in->now - f->asked_at >= JOURNAL_RETRY)) {
+    if (f->phase == PHASE_BEGIN || (f->phase == PHASE_ANNOUNCE_JOURNAL && f->journal_failed &&
+                                    c->in->now - f->asked_at >= JOURNAL_RETRY)) {
         f->announce_epoch = failover_run_next_epoch(c);
         f->memory.epoch = f->announce_epoch;
         f->memory.timeline = n->timeline;
@@ -547,7 +545,7 @@ bool failover_promote_announcing(const struct failover_ctx *c)
         f->memory.system_identifier = n->obs.system_identifier;
         if (!strcmp(f->memory.target, n->name))
             f->memory.quorum = f->memory.plan;
-        else if (f->phase == 0)
+        else if (f->phase == PHASE_BEGIN)
             f->memory.quorum.n = 0;
         f->memory.plan.n = 0;
         f->memory.writer_start = n->obs.postmaster_start;
@@ -557,7 +555,7 @@ bool failover_promote_announcing(const struct failover_ctx *c)
             (void)str_copy(f->memory.fenced, sizeof(f->memory.fenced), n->name);
         failover_run_journal(c, FAILOVER_ANNOUNCING);
         f->asked_at = c->in->now;
-        f->phase = 1;
+        f->phase = PHASE_ANNOUNCE_JOURNAL;
     }
     if (f->journaling || f->journal_failed)
         return false;

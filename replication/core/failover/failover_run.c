@@ -44,7 +44,7 @@ void failover_run_move(const struct failover_ctx *c, enum failover_state to, use
     struct failover_move *m = &f->moves[f->n_moves++];
     *m = (struct failover_move){.at = c->in->now, .from = failover_state_of(f), .to = to};
     (void)str_copy(m->reason, sizeof(m->reason), reason);
-    f->phase = 0;
+    f->phase = PHASE_BEGIN;
     f->pending = f->repoint_sent = f->stop_failed = 0;
     f->hook_pending = f->hook_failed = f->vetted = false;
     f->fence_pending = f->fence_failed = f->drain_failed = f->promote_failed = false;
@@ -238,29 +238,29 @@ static bool step_holding(const struct failover_ctx *c)
         failover_run_abort(c, "the primary answers again");
         return true;
     }
-    if (f->phase == 0) {
+    if (f->phase == PHASE_BEGIN) {
         /* Written before it is done: a fence that nobody remembers would never be taken off. */
         if (f->old_writer >= 0)
             (void)str_copy(f->memory.fenced, sizeof(f->memory.fenced),
                            failover_run_node(c, f->old_writer)->name);
         failover_run_journal(c, FAILOVER_HOLDING);
-        f->phase = 1;
+        f->phase = PHASE_HOLD_JOURNAL;
     }
     if (f->journal_failed || failover_run_late(c) || f->drain_failed) {
         failover_run_abort(c, f->journal_failed ? "the journal cannot be written"
                                                 : "the workers did not drain in time");
         return true;
     }
-    if (f->phase == 1 && !f->journaling) {
+    if (f->phase == PHASE_HOLD_JOURNAL && !f->journaling) {
         struct failover_effect *e = failover_run_emit(c, FX_HOLD, -1);
         e->epoch = f->hold_epoch;
         e->grace = grace;
         e = failover_run_emit(c, FX_DRAIN, -1);
         e->epoch = f->hold_epoch;
         e->grace = grace;
-        f->phase = 2;
+        f->phase = PHASE_HOLD_DRAIN;
     }
-    if (f->phase < 2 || f->drained_epoch < f->hold_epoch)
+    if (f->phase != PHASE_HOLD_DRAIN || f->drained_epoch < f->hold_epoch)
         return false;
     /* Nobody is in a hurry to take a healthy writer's sessions from it, and giving up on it would be for nothing. */
     failover_run_move(c, FAILOVER_REVOKING,
@@ -351,7 +351,7 @@ static bool step_revoking(const struct failover_ctx *c)
         failover_run_abort(c, "canceled");
         return true;
     }
-    if (f->phase == 0) {
+    if (f->phase == PHASE_BEGIN) {
         if (failover_run_old_fits(c)) {
             failover_run_emit(c, FX_FENCE, f->old_writer);
             f->fence_pending = f->fenced = true;
@@ -367,7 +367,7 @@ static bool step_revoking(const struct failover_ctx *c)
             if (!failover_run_strict(c))
                 f->deadline += c->in->policy->hook_timeout;
         }
-        f->phase = 1;
+        f->phase = PHASE_REVOKE_ANSWERS;
     }
     if (f->kind == FAILOVER_UNPLANNED && failover_run_strict(c))
         return revoking_counted(c);
@@ -508,9 +508,9 @@ static bool step_choosing(const struct failover_ctx *c)
         failover_run_abort(c, "canceled");
         return true;
     }
-    if (f->phase == 0) {
+    if (f->phase == PHASE_BEGIN) {
         failover_run_ask(c, -1);
-        f->phase = 1;
+        f->phase = PHASE_CHOOSE_PROBES;
     }
     if ((!failover_run_all_asked(c, f->since) || any_position_grows(c)) && !failover_run_late(c)) {
         failover_run_ask_again(c, -1);
