@@ -105,13 +105,6 @@ static void look_at_work(struct cluster *c)
         (void)cluster_journal(c, &c->memory, &e);
 }
 
-/* A run that ended with its decider left the writer read-only. Clients wait until that is undone (cluster_repair): no error. */
-static bool is_left_fenced(const struct cluster *c, const struct decision *d)
-{
-    return d->writer >= 0 && c->topo.writer < 0 && c->interrupted && !c->maintenance &&
-           c->view.nodes[d->writer].obs.read_only;
-}
-
 /* Returns false if repairs must wait, because the decision to keep a primary is not recorded yet. */
 static bool decide_steady(struct cluster *c)
 {
@@ -123,18 +116,14 @@ static bool decide_steady(struct cluster *c)
         policy.mode = FAILOVER_MANUAL;
     policy.unconfirmed = cluster_unconfirmed(c);
     cluster_history_judge(c, &policy);
+    policy.too_soon = too_soon(c);
+    policy.starting = cluster_node_repair_may_run(c, FAILOVER_UNPLANNED, NULL) != 0;
+    policy.roll_holds = cluster_roll_holds(c);
+    policy.unfencing = c->interrupted && !c->maintenance;
     c->view.drained =
         publish_all_drained(c->publish, c->index, c->topo.epoch) && cluster_others_drained(c);
     c->view.heard_at = cluster_answered_at(c);
     decide(&c->view, &c->memory, &policy, cluster_authority(c), &c->topo, clock_now(c->clock), d);
-    if (d->start && too_soon(c)) {
-        d->start = false;
-        d->verdict = DECIDE_DOWN_TOO_SOON;
-    }
-    if (d->start && cluster_node_repair_may_run(c, FAILOVER_UNPLANNED, NULL) != 0) {
-        d->start = false;
-        d->verdict = DECIDE_DOWN_STARTING;
-    }
     log_verdict(c, d);
     if (d->start) {
         cluster_failover_start(c);
@@ -150,9 +139,7 @@ static bool decide_steady(struct cluster *c)
     if (!abandon(c, d))
         return false;
     cluster_history_announce(c, &policy, d->writer);
-    const bool wait =
-        is_left_fenced(c, d) || cluster_roll_holds(c) || (c->maintenance & MAINTENANCE_HOLD);
-    cluster_assign(c, wait ? TOPO_NO_WRITER : d->writer, wait || d->holding, 0);
+    cluster_assign(c, d->paused ? TOPO_NO_WRITER : d->writer, d->paused || d->holding, 0);
     if (!cluster_recorded(c, &c->memory))
         return d->kept < 0;
     cluster_history_detach(c);

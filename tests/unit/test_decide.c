@@ -57,6 +57,33 @@ static void steady(void **state)
     assert_true(d.fenced == 4);
 }
 
+static bool is_paused(enum authority a)
+{
+    decide(&v, &m, &p, a, &prev, 10 * SEC, &d);
+    return d.paused;
+}
+
+static void writes_pause_under_the_same_primary(void **state)
+{
+    (void)state;
+    bool *const reasons[] = {&p.on_hold, &p.roll_holds};
+    for (int k = 0; k < 2; k++) {
+        world(3);
+        assert_false(is_paused(AUTHORITY_HELD));
+        *reasons[k] = true;
+        assert_false(is_paused(AUTHORITY_LOST));
+        assert_true(is_paused(AUTHORITY_HELD));
+        assert_int_equal(d.kept, 0);
+    }
+    world(3);
+    p.unfencing = v.nodes[0].obs.read_only = true;
+    assert_false(is_paused(AUTHORITY_HELD));
+    prev.writer = TOPO_NO_WRITER;
+    assert_true(is_paused(AUTHORITY_HELD));
+    v.nodes[0].obs.read_only = false;
+    assert_false(is_paused(AUTHORITY_HELD));
+}
+
 static void failover(void **state)
 {
     (void)state;
@@ -67,6 +94,12 @@ static void failover(void **state)
     expect(DECIDE_FAILOVER, TOPO_NO_WRITER, true);
     assert_true(d.holding);
     assert_int_equal(d.candidates.n, 2);
+    p.starting = true;
+    expect(DECIDE_DOWN_STARTING, TOPO_NO_WRITER, false);
+    p.too_soon = true;
+    expect(DECIDE_DOWN_TOO_SOON, TOPO_NO_WRITER, false);
+    assert_true(d.holding);
+    p.starting = p.too_soon = false;
     p.planned = true; /* its restart is no failure */
     expect(DECIDE_DOWN_PLANNED, TOPO_NO_WRITER, false);
     assert_true(d.holding);
@@ -753,6 +786,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(steady),
+        cmocka_unit_test(writes_pause_under_the_same_primary),
         cmocka_unit_test(failover),
         cmocka_unit_test(veto),
         cmocka_unit_test(veto_for_one_never_seen),

@@ -331,10 +331,10 @@ static void respect_promotion(const struct scene *s, int published, struct decis
         answer(d, DECIDE_NONE, TOPO_NO_WRITER, true);
 }
 
-void decide(const struct view *v, const struct decide_memory *m, const struct decide_policy *p,
-            enum authority a, const struct topology *prev, usec_t now, struct decision *out)
+static void find_verdict(const struct view *v, const struct decide_memory *m,
+                         const struct decide_policy *p, enum authority a,
+                         const struct topology *prev, usec_t now, struct decision *out)
 {
-    BUG_ON(prev->version && prev->writer >= (int)v->n_nodes);
     struct scene s = decide_scene(v, m, p);
     out->vetoed_by = out->kept = -1;
     out->fenced = 0;
@@ -389,4 +389,28 @@ void decide(const struct view *v, const struct decide_memory *m, const struct de
     respect_patroni(v, published, out);
     respect_takeover(&s, p, out);
     out->kept = out->verdict == DECIDE_REFILLING ? s.announced : out->writer;
+}
+
+/* A member that does not lead, or knows too little yet, publishes what it has. A primary that was left read-only would give clients
+ * errors, so they wait until its fence is removed. */
+static bool pauses_writes(const struct view *v, const struct decide_policy *p,
+                          const struct topology *prev, const struct decision *d)
+{
+    if (d->verdict == DECIDE_NO_AUTHORITY || (p->coordinated && d->verdict == DECIDE_NONE))
+        return false;
+    const bool left_fenced =
+        p->unfencing && d->writer >= 0 && prev->writer < 0 && v->nodes[d->writer].obs.read_only;
+    return left_fenced || p->roll_holds || p->on_hold;
+}
+
+void decide(const struct view *v, const struct decide_memory *m, const struct decide_policy *p,
+            enum authority a, const struct topology *prev, usec_t now, struct decision *out)
+{
+    BUG_ON(prev->version && prev->writer >= (int)v->n_nodes);
+    find_verdict(v, m, p, a, prev, now, out);
+    if (out->start && (p->too_soon || p->starting)) {
+        out->start = false;
+        out->verdict = p->too_soon ? DECIDE_DOWN_TOO_SOON : DECIDE_DOWN_STARTING;
+    }
+    out->paused = pauses_writes(v, p, prev, out);
 }

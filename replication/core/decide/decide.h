@@ -46,6 +46,14 @@ struct decide_policy {
     bool deliberate; /* the operator works on the nodes, and may restore the writer (history.h) */
     /* The cluster is on hold, so not even the end of an interrupted switchover promotes a node. */
     bool on_hold;
+    /* The last failover has ended only just, so none starts by itself. */
+    bool too_soon;
+    /* node_command is starting the primary, so no failover starts by itself. */
+    bool starting;
+    /* A roll makes writes wait. */
+    bool roll_holds;
+    /* An interrupted run may have left the primary read-only, and the repairs will undo that. */
+    bool unfencing;
     /* There are members, which may serve the primary while none of them leads. */
     bool coordinated;
     /* The nodes whose site may have taken over, because its etcd is silent. */
@@ -105,8 +113,8 @@ enum decide_verdict {
     DECIDE_DOWN_MANUAL, /* down, and mode is manual or follow: hold, wait for an operator, the writer or a successor */
     DECIDE_DOWN_PLANNED, /* down during planned work: no failover by itself */
     DECIDE_DOWN_QUORUM,  /* down, and too few members can be revoked: promoting could lose writes */
-    DECIDE_DOWN_TOO_SOON, /* down, but the last failover ended only just (the shell's anti-flap) */
-    DECIDE_DOWN_STARTING, /* down, but node_command is starting it (node_repair.h; the shell's) */
+    DECIDE_DOWN_TOO_SOON, /* down, but the last failover ended only just */
+    DECIDE_DOWN_STARTING, /* down, but node_command is starting it (node_repair.h) */
     DECIDE_REFILLING,     /* the writer restarted: clients wait until its quorum has its position */
     DECIDE_DOWN_NO_CANDIDATE, /* down, nobody is eligible (see candidates) */
     DECIDE_DEMOTED,           /* the announced writer is a replica now and nobody succeeded it */
@@ -126,6 +134,8 @@ struct decision {
     enum decide_verdict verdict;
     int writer;   /* to publish; TOPO_NO_WRITER */
     bool holding; /* clients wait for a writer (false: fail them at once) */
+    /* Clients wait although `writer` may be a node: for a hold, a roll or the end of a fence. The published snapshot has no primary. */
+    bool paused;
     int kept; /* whom replicas shall follow: the writer, or the one that is refilling; -1 nobody */
     bool start;                       /* start failover_start(..., FAILOVER kind) */
     int vetoed_by;                    /* node, or -1 */
@@ -133,8 +143,8 @@ struct decision {
     struct candidate_list candidates; /* filled when the writer is down */
 };
 
-/* Not to be called while a failover runs (the machine decides then). prev: the snapshot published last; its writer is kept
- * in TILT and without authority. */
+/* Fills *out with the final verdict, which the caller only applies. Not to be called while a failover runs (the machine decides then).
+ * prev: the snapshot published last; its writer is kept in TILT and without authority. */
 void decide(const struct view *v, const struct decide_memory *m, const struct decide_policy *p,
             enum authority a, const struct topology *prev, usec_t now, struct decision *out);
 
