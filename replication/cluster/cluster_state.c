@@ -92,7 +92,8 @@ int cluster_rank(const struct cluster *c, const struct failover_request *r,
         .named = r->named,
         /* The quorum proves what the candidate has, as in the failover itself. */
         .max_lag = c->policy.quorum.k ? UINT64_MAX : c->policy.failover.failover_max_lag,
-        .minimum_lsn = c->policy.quorum.k && !serves ? minimum_lsn_unmet(&c->view, &c->memory) : 0,
+        .below_minimum =
+            c->policy.quorum.k && !serves ? minimum_lsn_unmet(&c->view, &c->memory) : 0,
         .accept_loss = r->accept_loss,
         .will_catch_up = r->kind == FAILOVER_SWITCHOVER,
     };

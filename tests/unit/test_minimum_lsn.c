@@ -72,7 +72,9 @@ static void one_replica_must_have_it(void **state)
     v.nodes[2].drained = true;
     assert_int_equal(minimum_lsn_unmet(&v, &m), 0);
     coreview_down(&v, 2, USEC_PER_SEC);
-    assert_int_equal(minimum_lsn_unmet(&v, &m), 900);
+    assert_int_equal(minimum_lsn_unmet(&v, &m), BIT(1));
+    assert_false(minimum_lsn_is_met(&v, &m, 1));
+    assert_true(minimum_lsn_is_met(&v, &m, 2));
     coreview_replica(&v, 1, 0, 900, 100);
     assert_int_equal(minimum_lsn_unmet(&v, &m), 0);
 }

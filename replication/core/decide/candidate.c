@@ -110,7 +110,7 @@ static enum candidate_reason judge(const struct view *v, const struct candidate_
         return unable;
     if (r->only && !(r->only & (UINT64_C(1) << i)))
         return CANDIDATE_NOT_REVOKED;
-    if (!r->will_catch_up && !r->accept_loss && view_position(v, i) < r->minimum_lsn)
+    if (!r->will_catch_up && !r->accept_loss && (r->below_minimum & BIT(i)))
         return CANDIDATE_BELOW_MINIMUM;
     if (!r->will_catch_up && !r->accept_loss && missing_bytes(v, i, r->writer_lsn) > r->max_lag)
         return CANDIDATE_LAG;

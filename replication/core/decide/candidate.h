@@ -64,7 +64,7 @@ struct candidate_rules {
     /* A node that would have to fetch WAL from another one is not preferred. */
     bool no_fetch;
     /* The result of minimum_lsn_unmet(). It applies where max_lag does. */
-    lsn_t minimum_lsn;
+    uint64_t below_minimum;
 };
 
 struct candidate_list {

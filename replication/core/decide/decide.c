@@ -167,7 +167,7 @@ static void rank_for_failover(const struct scene *s, const struct decide_policy 
         .named = -1,
         /* WAL that the quorum has not confirmed was never acknowledged. */
         .max_lag = p->quorum.k ? UINT64_MAX : p->failover_max_lag,
-        .minimum_lsn = p->quorum.k ? minimum_lsn_unmet(s->v, s->m) : 0,
+        .below_minimum = p->quorum.k ? minimum_lsn_unmet(s->v, s->m) : 0,
     };
     lsn_t seen = view_position(s->v, s->announced);
     if (view_of_cluster(&s->v->nodes[s->announced], s->system_identifier) &&

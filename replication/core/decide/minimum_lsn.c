@@ -42,19 +42,28 @@ void minimum_lsn_update(struct view *v, const struct decide_memory *m,
     raise_minimum(v, m, MIN(standbys.confirmed, o->flush_lsn));
 }
 
-lsn_t minimum_lsn_unmet(const struct view *v, const struct decide_memory *m)
+bool minimum_lsn_is_met(const struct view *v, const struct decide_memory *m, int node)
 {
-    const lsn_t minimum = minimum_lsn_of(&v->minimum, m);
+    BUG_ON(node < 0 || node >= v->n_nodes);
+    return view_position(v, node) >= minimum_lsn_of(&v->minimum, m);
+}
+
+uint64_t minimum_lsn_unmet(const struct view *v, const struct decide_memory *m)
+{
     const int primary = view_find(v, m->writer);
     uint64_t sources = ~view_remote(v, primary);
     for (int k = 0; k < m->quorum.n; k++)
         sources |= quorum_members(&m->quorum.c[k], v);
     sources &= view_ready(v, primary);
-    for (int i = 0; i < v->n_nodes; i++)
-        if ((sources & BIT(i)) && view_of_cluster(&v->nodes[i], m->system_identifier) &&
-            v->nodes[i].timeline >= m->timeline && view_position(v, i) >= minimum)
+    uint64_t lacking = 0;
+    for (int i = 0; i < v->n_nodes; i++) {
+        if (!minimum_lsn_is_met(v, m, i))
+            lacking |= BIT(i);
+        else if ((sources & BIT(i)) && view_of_cluster(&v->nodes[i], m->system_identifier) &&
+                 v->nodes[i].timeline >= m->timeline)
             return 0;
-    return minimum;
+    }
+    return lacking;
 }
 
 void minimum_lsn_encode(const struct minimum_lsn *known, char out[MINIMUM_LSN_TEXT_MAX])

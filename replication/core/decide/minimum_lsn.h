@@ -20,8 +20,10 @@ lsn_t minimum_lsn_of(const struct minimum_lsn *known, const struct decide_memory
 /* Raises v->minimum by the last probe of the primary of m, and by `reported`, which is another member's and may be NULL. */
 void minimum_lsn_update(struct view *v, const struct decide_memory *m,
                         const struct minimum_lsn *reported);
-/* Returns the minimum LSN if no replica that takes part in a failover has it, else 0. A candidate can fetch it from such a replica. */
-lsn_t minimum_lsn_unmet(const struct view *v, const struct decide_memory *m);
+/* Returns true if the node has the minimum LSN of m's primary, or none is known. Every check before a promotion compares by this. */
+bool minimum_lsn_is_met(const struct view *v, const struct decide_memory *m, int node);
+/* Returns the nodes that lack the minimum LSN and cannot fetch it. There are none if a replica that takes part in a failover has it. */
+uint64_t minimum_lsn_unmet(const struct view *v, const struct decide_memory *m);
 
 /* Writes the form for a file and for etcd: one line without its end. */
 void minimum_lsn_encode(const struct minimum_lsn *known, char out[MINIMUM_LSN_TEXT_MAX]);

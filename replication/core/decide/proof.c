@@ -113,7 +113,7 @@ static enum proof_reason check_promote(const struct proof_facts *f, const struct
     if (view_is_refused(n))
         return PROOF_OTHER_HISTORY;
     const bool suffices = f->policy->quorum.k
-                              ? has >= minimum_lsn_of(&f->view->minimum, f->stored)
+                              ? minimum_lsn_is_met(f->view, f->stored, r->node)
                               : history_is_within(has, r->old_lsn, f->policy->failover_max_lag);
     return suffices || r->accept_loss ? PROOF_OK : PROOF_LACKS_WAL;
 }

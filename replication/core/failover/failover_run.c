@@ -410,7 +410,7 @@ static int rank_for(const struct failover_ctx *c, int named)
         .remote = f->named < 0 ? 0 : ~view_remote(c->in->view, f->named),
         .excluded = f->excluded,
         .max_lag = failover_run_strict(c) ? UINT64_MAX : c->in->policy->failover_max_lag,
-        .minimum_lsn = failover_run_strict(c) ? minimum_lsn_unmet(c->in->view, &f->memory) : 0,
+        .below_minimum = failover_run_strict(c) ? minimum_lsn_unmet(c->in->view, &f->memory) : 0,
         .only = f->only,
         .stopped = f->stopped,
         .level = f->kind == FAILOVER_SWITCHOVER ? f->level : 0,
@@ -456,8 +456,7 @@ bool failover_run_proven(const struct failover_ctx *c, uint64_t known)
 {
     const struct failover *f = c->f;
     const struct view *v = c->in->view;
-    if (f->candidate < 0 ||
-        view_position(v, f->candidate) < minimum_lsn_of(&v->minimum, &f->memory))
+    if (f->candidate < 0 || !minimum_lsn_is_met(v, &f->memory, f->candidate))
         return false;
     const struct view_node *best = failover_run_node(c, f->candidate);
     known &= ~failover_run_outsiders(f, v, f->candidate);
