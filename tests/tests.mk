@@ -395,7 +395,7 @@ bench-classify: ## nanoseconds per statement of the classifier
 lint: lint-new lint-quick lint-source ## all lints
 
 # `make check` has lint-quick. The other lints need further programs, but no build.
-lint-quick: lint-calls lint-includes lint-owners lint-shell lint-size lint-tokens lint-runbook lint-schedule lint-conf lint-reference
+lint-quick: lint-calls lint-includes lint-owners lint-marks lint-shell lint-size lint-tokens lint-runbook lint-schedule lint-conf lint-reference
 lint-source: lint-headers lint-format lint-page
 
 lint-calls: $(B)/objects ## calls go down the folders of tests/folders, and circles are small
@@ -406,6 +406,9 @@ lint-includes: ## pure folders, adapters of libraries, spelling and direction of
 
 lint-owners: ## one folder writes each part of a client, a worker and a cluster
 	@tests/tools/lint-owners
+
+lint-marks: ## planners ask the table of marks, and test no mark themselves
+	@tests/tools/lint-marks
 
 lint-shell: ## no script hides the failure of a command that a change depends on
 	@tests/tools/lint-shell
@@ -455,5 +458,5 @@ compdb: ## write compile_commands.json
 .PHONY: check-upgrade check-musl check-arm64 check-all check-release e2e-ci asan-build asan-unit tsan-build tsan-unit fuzz-seeds-build
 .PHONY: check build-tests unit sim sim-fresh e2e schedule check-version diff diff-wrapped diff-shared diff-neighbours check-consistency soak chaos chaos-members chaos-power check-drivers asan tsan \
 	memcheck fuzz fuzz-build fuzz-run fuzz-seeds fuzz-seeds-run cov check-regress check-classify bench bench-idle bench-failover bench-site bench-upgrade bench-steady \
-	bench-resolution bench-routing bench-applications bench-pages bench-cpu bench-rules bench-catalog bench-logins bench-bad-input bench-http bench-behind-slow bench-workers bench-classify lint lint-calls lint-includes lint-owners lint-shell lint-headers lint-size lint-format lint-new lint-conf \
+	bench-resolution bench-routing bench-applications bench-pages bench-cpu bench-rules bench-catalog bench-logins bench-bad-input bench-http bench-behind-slow bench-workers bench-classify lint lint-calls lint-includes lint-owners lint-marks lint-shell lint-headers lint-size lint-format lint-new lint-conf \
 	lint-reference lint-tokens lint-runbook lint-schedule lint-page format check-install compdb

@@ -108,7 +108,7 @@ static void add_names(const struct cluster *c, struct action *a, int node, bool 
     if (a->kind == FX_STEP_DOWN) /* what it takes over is the candidate's */
         str_copy(a->application_name, sizeof(a->application_name), c->view.nodes[node].name);
     a->archive = c->policy.quorum.k > 0;
-    const bool astray = view_is_refused(&c->view.nodes[node]) ||
+    const bool astray = !view_may(&c->view.nodes[node], MARK_QUORUM) ||
                         (repair && rejoin_need(&c->view, node) == REJOIN_REWIND);
     if (a->kind == FX_REPOINT && c->policy.quorum.k > 0 && m->quorum.secret && !astray)
         quorum_name(m->quorum.secret, c->view.nodes[node].name, a->application_name);

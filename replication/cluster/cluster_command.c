@@ -428,20 +428,11 @@ static void report_new_cluster(const struct cluster *c, const struct decide_memo
                 next->writer);
 }
 
-/* Returns the position up to which the node has the announced primary's WAL. */
-static lsn_t kept_by(const struct cluster *c, int node)
-{
-    const struct history_mark *own = history_mark_of(&c->memory, cluster_node_name(c, node));
-    return own && own->history == HISTORY_DIVERGED
-               ? own->lsn
-               : history_shared(&c->view, node, c->memory.timeline);
-}
-
 /* The operator chooses one of the histories of the same cluster. */
 static void report_choice(const struct cluster *c, const struct decide_memory *next, int node,
                           struct strbuf *b)
 {
-    const lsn_t kept = kept_by(c, node);
+    const lsn_t kept = history_kept_by(&c->view, &c->memory, node);
     const lsn_t acknowledged = history_acknowledged(&c->view, &c->memory);
     char from[24], to[24];
     strbuf_addf(b, "primary: %s, timeline %u\n", next->writer, next->timeline);
@@ -454,7 +445,7 @@ static void report_choice(const struct cluster *c, const struct decide_memory *n
         strbuf_addf(b, "given up: the commits of timeline %u from %s to %s\n", c->memory.timeline,
                     lsn_text(kept, from), lsn_text(acknowledged, to));
     for (int k = 0; k < next->n_marks; k++)
-        if (next->marks[k].history == HISTORY_DIVERGED)
+        if (mark_row(next->marks[k].history)->end == MARK_END_COPY)
             strbuf_addf(b, "%s: serves nothing until it is a new copy of the primary\n",
                         next->marks[k].node);
 }
@@ -503,7 +494,8 @@ static void adopt_node(struct cluster *c, const struct manager_cmd *cmd, int nod
                 next.writer);
     if (e.code == 0 && !cmd->dry_run && cluster_journal(c, &next, &e) == 0) {
         if (same)
-            cluster_history_reuse(c, reused_lsns_of(next.timeline, kept_by(c, node),
+            cluster_history_reuse(c, reused_lsns_of(next.timeline,
+                                                    history_kept_by(&c->view, &c->memory, node),
                                                     history_acknowledged(&c->view, &c->memory)));
         log_event(LOG_NOTICE, "cluster.adopted",
                   LOG_KV({"cluster", c->conf.name}, {"node", next.writer}), 2,

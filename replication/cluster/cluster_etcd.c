@@ -5,6 +5,7 @@
 
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
+#include "replication/core/decide/history.h"
 #include "replication/etcd/etcd.h"
 
 static void send_txn(struct cluster *c, const struct kv_txn *t, etcd_answer_cb done)
@@ -70,9 +71,8 @@ static void record_text(const struct cluster *c, const struct decide_memory *m, 
     r->version_reserved = 0;
     r->n_followers = 0;
     /* An older member refuses a record with unknown keys: marks came with 0.3, and their timelines with 0.4. */
-    for (int i = 0; i < m->n_marks && !cluster_members_are_at_least(c, "0.4"); i++)
-        if (m->marks[i].history != HISTORY_ABANDONED)
-            r->memory.marks[i].timeline = 0;
+    if (!cluster_members_are_at_least(c, "0.4"))
+        history_strip_timelines(&r->memory);
     if (!cluster_members_are_at_least(c, "0.3") || journal_encode(r, out, cap, &e) < 0) {
         r->memory.n_marks = 0;
         BUG_ON(journal_encode(r, out, cap, &e) < 0); /* names are bounded, so the rest fits */

@@ -157,7 +157,7 @@ void cluster_history_watch(struct cluster *c)
     const lsn_t reported = c->coord ? coord_reported_lsn(c->coord, m) : 0;
     const lsn_t minimum = minimum_lsn_of(&c->view.minimum, m);
     /* The mark of a refused primary carries the finding. */
-    if (primary >= 0 && view_is_refused(&c->view.nodes[primary]))
+    if (primary >= 0 && !view_may(&c->view.nodes[primary], MARK_TESTIFY))
         *a = (struct acknowledged){0};
     else if (primary >= 0)
         acknowledged_watch(a, &c->view, primary, MAX(reported, minimum), now);
@@ -223,32 +223,25 @@ static void log_unknown_loss(const struct cluster *c, int primary, lsn_t to, con
 
 static void log_mark(const struct cluster *c, int i)
 {
-    static const char *const texts[HISTORY_NR] = {
-        [HISTORY_PROMOTED] =
-            "is on a timeline that was begun outside of tanist and is not accepted",
-        [HISTORY_DIVERGED] = "lacks WAL that it had, or has WAL that the primary has given up",
-        [HISTORY_UNVERIFIED] = "may have commits that the primary lacks, so it is not rewound",
-        [HISTORY_ABANDONED] = "is at a site that was given up, and may have commits of its own",
-    };
     const struct view_node *n = &c->view.nodes[i];
+    const bool serves = view_may(n, MARK_SERVE);
     log_event(
-        n->history == HISTORY_UNVERIFIED ? LOG_INFO : LOG_WARNING, "history.marked",
+        serves ? LOG_INFO : LOG_WARNING, "history.marked",
         LOG_KV({"cluster", c->conf.name}, {"node", n->name}, {"history", history_name(n->history)}),
-        3, "%s %s", n->name, texts[n->history]);
+        3, "%s %s", n->name, history_text(n->history));
 }
 
 static void show_marks(struct cluster *c)
 {
-    enum node_history was[TOPO_NODES_MAX];
-    for (int i = 0; i < c->view.n_nodes; i++)
-        was[i] = c->view.nodes[i].history;
-    history_mark_nodes(&c->view, &c->memory);
+    const uint64_t changed = history_mark_nodes(&c->view, &c->memory);
     for (int i = 0; i < c->view.n_nodes; i++) {
-        const enum node_history is = c->view.nodes[i].history;
-        /* Every restart of the primary sets this mark, and the next answer mostly ends it. */
-        if (is != was[i] && is == HISTORY_UNCOMPARED)
+        if (!(changed & BIT(i)))
+            continue;
+        const enum mark_end end = view_mark(&c->view.nodes[i])->end;
+        /* Every restart of the primary makes comparisons due, and the next answer mostly ends them. */
+        if (end == MARK_END_COMPARISON)
             node_probe(c->nodes[i], c->policy.health.check_timeout);
-        else if (is != was[i] && is != HISTORY_SHARED)
+        else if (end != MARK_END_NONE)
             log_mark(c, i);
     }
 }
@@ -266,8 +259,7 @@ void cluster_history_judge(struct cluster *c, const struct decide_policy *policy
     struct err e = {0};
     if (cluster_authority(c) != AUTHORITY_HELD || successor_is_proposed(c))
         return;
-    const struct history_mark *own = history_mark_of(&c->memory, c->memory.writer);
-    const lsn_t kept = own ? own->lsn : c->view.acknowledged.kept;
+    const lsn_t kept = history_set_back_to(&c->view, &c->memory);
     const lsn_t acknowledged = history_acknowledged(&c->view, &c->memory);
     const enum history_finding finding = history_judge(&c->memory, &c->view, policy);
     if (finding == HISTORY_UNCHANGED)

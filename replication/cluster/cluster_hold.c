@@ -53,7 +53,7 @@ int cluster_hold_measured_primary(const struct cluster *c)
     const int i = view_find(&c->view, c->memory.writer);
     const struct view_node *n = i < 0 ? NULL : &c->view.nodes[i];
     return n && n->health.verdict == HEALTH_OK && view_of_cluster(n, c->memory.system_identifier) &&
-                   n->timeline == c->memory.timeline && !view_is_refused(n)
+                   n->timeline == c->memory.timeline && view_may(n, MARK_SERVE)
                ? i
                : -1;
 }

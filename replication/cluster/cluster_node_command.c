@@ -75,11 +75,10 @@ static bool may_have_lost_timeline(const struct cluster *c, const struct cluster
 {
     const struct view_node *n = &c->view.nodes[r->node];
     if (r->copy)
-        return n->history == HISTORY_ABANDONED ||
-               (r->data == PROOF_DATA_GIVEN_UP &&
-                sites_has_own_history(&c->view, r->primary, r->node));
+        return view_mark(n)->site_lost || (r->data == PROOF_DATA_GIVEN_UP &&
+                                           sites_has_own_history(&c->view, r->primary, r->node));
     return r->action == NODE_ACTION_START_REPLICA &&
-           (r->for_takeover || site_takeover_is_pending(&c->memory)) && !view_is_refused(n);
+           (r->for_takeover || site_takeover_is_pending(&c->memory)) && view_may(n, MARK_PROMOTE);
 }
 
 static int check_proof(const struct cluster *c, const struct cluster_node_request *r, struct err *e)

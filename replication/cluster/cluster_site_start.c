@@ -28,7 +28,7 @@ static uint64_t leaderless_replicas(const struct cluster *c, const char *site)
     for (int i = 0; i < c->view.n_nodes; i++) {
         const struct view_node *n = &c->view.nodes[i];
         if (!view_is_remote(&c->view, first, i) && !n->found && !n->drained &&
-            !view_is_refused(n) && n->obs.role != ROLE_PRIMARY)
+            view_may(n, MARK_PROMOTE) && n->obs.role != ROLE_PRIMARY)
             nodes |= BIT(i);
     }
     return nodes;

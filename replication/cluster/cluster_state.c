@@ -85,7 +85,7 @@ int cluster_rank(const struct cluster *c, const struct failover_request *r,
     const struct candidate_rules rules = {
         .system_identifier = c->memory.system_identifier,
         .timeline = c->memory.timeline,
-        .writer_lsn = primary >= 0 && !view_is_refused(&c->view.nodes[primary])
+        .writer_lsn = primary >= 0 && view_may(&c->view.nodes[primary], MARK_TESTIFY)
                           ? view_position(&c->view, primary)
                           : c->memory.writer_lsn,
         .writer = primary,
@@ -169,7 +169,7 @@ uint64_t cluster_unconfirmed(const struct cluster *c)
     uint64_t nodes = 0;
     for (int i = 0; i < c->view.n_nodes; i++) {
         const int etcd = cluster_etcd_of(c, i);
-        if (etcd != active && c->view.nodes[i].history != HISTORY_ABANDONED &&
+        if (etcd != active && !view_mark(&c->view.nodes[i])->site_lost &&
             !locator_answers(l, etcd, clock_now(c->clock)))
             nodes |= BIT(i);
     }
@@ -220,14 +220,6 @@ int cluster_check_site(const struct cluster *c, int node, struct err *e)
                    cluster_node_name(c, node), sites_name(&c->view, node));
 }
 
-/* A failover to another site marks the primary that it leaves behind, whose replicas may still follow it. */
-static bool is_former_primary(const struct cluster *c, int i)
-{
-    const struct view_node *n = &c->view.nodes[i];
-    return (n->history == HISTORY_UNVERIFIED && n->timeline < c->memory.timeline) ||
-           history_may_precede(&c->view, &c->memory, i);
-}
-
 bool cluster_suspects_takeover(const struct cluster *c)
 {
     const uint64_t nodes = cluster_unconfirmed(c);
@@ -236,7 +228,7 @@ bool cluster_suspects_takeover(const struct cluster *c)
         if ((nodes & BIT(i)) && view_is_remote(&c->view, cluster_last_primary(c), i) &&
             view_of_cluster(n, c->memory.system_identifier) && n->health.verdict == HEALTH_OK &&
             n->obs.role == ROLE_PRIMARY && !n->obs.read_only &&
-            strcmp(n->name, c->memory.target) != 0 && !is_former_primary(c, i))
+            strcmp(n->name, c->memory.target) != 0 && !history_may_precede(&c->view, &c->memory, i))
             return true;
     }
     return false;

@@ -178,7 +178,7 @@ static bool set_mark(struct decide_memory *m, struct slice key, const char *valu
         m->n_marks++;
     else
         return false;
-    return mark->history != HISTORY_SHARED;
+    return mark_row(mark->history)->end != MARK_END_NONE;
 }
 
 /* Unknown keys are an error: a newer program wrote them, and to forget what it meant could be unsafe. */

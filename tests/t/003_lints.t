@@ -127,6 +127,23 @@ unlink 'proxy/writer.c';
 put('proxy/client/state/client.h', "struct client {\n    int stray;\n$client};\n");
 is(lint('owners'), "1 proxy/client/state/client.h: client.stray has no owner\n", 'a member without an owner');
 
+# ---- lint-marks ----
+
+put('replication/core/observe/mark.h', "enum node_history {\n    HISTORY_SHARED = 0,\n    HISTORY_DIVERGED\n};\n");
+put("replication/$_.c", "bool b = n->history == HISTORY_DIVERGED;\n") for qw(core/decide/history_judge service/status);
+put('replication/planner.c', <<'END');
+bool b = view_may(n, MARK_READ) && mark_row(m->marks[i].history)->site_lost; /* HISTORY_DIVERGED */
+lag_fresh_at(&c->view.history, c->history.saved_lsn + HISTORY_MAX);
+to->history = from->history;
+END
+is(lint('marks'), '0 ', 'questions to the table, its own files, texts and other histories pass');
+
+for my $line ('if (mark == HISTORY_DIVERGED)', 'if (ok && v->nodes[i].history)', 'b = x->history == y->history;', 'switch (n->history) {',
+    'if (!view_is_refused(n))', 'if (history_mark_of(m, name))', 'enum node_history h = n->history;') {
+    put('replication/planner.c', "/* two\n * lines */\n$line\n");
+    like(lint('marks'), qr{\A1 replication/planner\.c:3: tests a mark.*\n\z}, $line);
+}
+
 # ---- lint-schedule ----
 
 # 009_targets.t tests its rules for queues and subjects.

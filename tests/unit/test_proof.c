@@ -53,11 +53,47 @@ static void each_mark_forbids_its_verbs(void **state)
         assert_int_equal(!CHECK(PROOF_PROMOTE, 1, .accept_loss = true), rows[h].leads);
         assert_int_equal(!CHECK(PROOF_FOLLOW, 2, .source = 1), rows[h].leads);
         assert_int_equal(!CHECK(PROOF_FOLLOW, 1), rows[h].follows);
+        assert_int_equal(proof_may_read(&v, 1), rows[h].leads);
+        assert_int_equal(view_may(&v.nodes[1], MARK_QUORUM), rows[h].leads);
         assert_int_equal(!CHECK(PROOF_OVERWRITE, 1), rows[h].overwritten);
         assert_int_equal(!CHECK(PROOF_OVERWRITE, 1, .data = PROOF_DATA_UNUSABLE),
                          rows[h].if_unusable);
         assert_int_equal(CHECK(PROOF_OVERWRITE, 1, .data = PROOF_DATA_GIVEN_UP), PROOF_OK);
     }
+}
+
+static void the_table_of_marks_is_consistent(void **state)
+{
+    (void)state;
+    /* The first verb of a pair is never permitted without the second. */
+    static const enum mark_verb implies[][2] = {
+        {MARK_PROMOTE, MARK_SERVE}, {MARK_PROMOTE, MARK_QUORUM},   {MARK_SERVE, MARK_SEND},
+        {MARK_SEND, MARK_TESTIFY},  {MARK_READ, MARK_TESTIFY},     {MARK_QUORUM, MARK_TESTIFY},
+        {MARK_RELAY, MARK_SEND},    {MARK_CATCH_UP, MARK_PROMOTE}, {MARK_REPOINT, MARK_FOLLOW},
+    };
+    for (int h = 0; h < HISTORY_NR; h++) {
+        const struct mark_row *row = mark_row((enum node_history)h);
+        assert_int_equal(row->end == MARK_END_NONE, h == HISTORY_SHARED);
+        for (size_t k = 0; k < ARRAY_LEN(implies); k++)
+            assert_true(row->may[implies[k][0]] == MARK_NO || row->may[implies[k][1]] == MARK_YES);
+    }
+    for (int verb = 0; verb < MARK_VERB_NR; verb++)
+        assert_int_equal(mark_row(HISTORY_SHARED)->may[verb], MARK_YES);
+}
+
+static void an_uncompared_replica_is_not_read_at_a_reused_position(void **state)
+{
+    (void)state;
+    const lsn_t at = v.nodes[1].obs.replay_lsn;
+    v.reused = (struct reused_lsns){.timeline = 1, .from = at - 1, .to = at + 1};
+    assert_true(proof_may_read(&v, 1));
+    v.nodes[1].history = HISTORY_UNCOMPARED;
+    assert_false(proof_may_read(&v, 1));
+    v.reused.from = at + 1;
+    v.reused.to = at + 2;
+    assert_true(proof_may_read(&v, 1));
+    v.nodes[1].health.verdict = HEALTH_SUSPECT;
+    assert_false(proof_may_read(&v, 1));
 }
 
 static void a_restarted_primary_is_compared_first(void **state)
@@ -130,6 +166,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(each_mark_forbids_its_verbs, start),
+        cmocka_unit_test(the_table_of_marks_is_consistent),
+        cmocka_unit_test_setup(an_uncompared_replica_is_not_read_at_a_reused_position, start),
         cmocka_unit_test_setup(a_restarted_primary_is_compared_first, start),
         cmocka_unit_test_setup(a_restore_serves_when_it_is_recorded, start),
         cmocka_unit_test_setup(a_failover_with_a_full_disk_waives_nothing, start),

@@ -72,7 +72,7 @@ bool coord_sees_later_timeline(const struct view *v, const struct decide_memory 
 {
     for (int i = 0; i < v->n_nodes; i++)
         if (view_of_cluster(&v->nodes[i], m->system_identifier) &&
-            v->nodes[i].timeline > m->timeline && v->nodes[i].history != HISTORY_ABANDONED)
+            v->nodes[i].timeline > m->timeline && !view_must_not(&v->nodes[i], MARK_SUCCEED))
             return true;
     return false;
 }

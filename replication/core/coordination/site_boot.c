@@ -41,7 +41,7 @@ uint64_t site_boot_awaited(const struct site_boot *b, const struct site_boot_fac
         return 0;
     uint64_t nodes = f->unconfirmed;
     for (int i = 0; i < f->view->n_nodes; i++)
-        if (f->view->nodes[i].found || view_is_refused(&f->view->nodes[i]))
+        if (f->view->nodes[i].found || !view_may(&f->view->nodes[i], MARK_TESTIFY))
             nodes &= ~BIT(i);
     return nodes;
 }

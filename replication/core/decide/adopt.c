@@ -1,6 +1,6 @@
 #include "adopt.h"
 
-#include "history.h"
+#include "history_change.h"
 #include "replication/base/str.h"
 
 static int refuse(const struct view *v, int primary, int node, const struct decide_memory *m,
@@ -39,33 +39,6 @@ static int refuse(const struct view *v, int primary, int node, const struct deci
     return 0;
 }
 
-/* Marks the nodes that have more of the chosen primary's timeline, or a newer one, which a failover would prefer. A node that was not
- * seen is taken to have all of the former primary. A replica with another timeline of that number is marked whatever its position is. */
-static void mark_those_ahead(struct decide_memory *next, const struct view *v,
-                             const struct decide_memory *m, int node)
-{
-    const struct view_node *w = &v->nodes[node];
-    const struct history_mark *own = history_mark_of(m, w->name);
-    const bool set_back = own && own->history == HISTORY_DIVERGED;
-    const lsn_t kept = set_back ? own->lsn : w->obs.flush_lsn;
-    for (int i = 0; i < v->n_nodes; i++) {
-        const struct view_node *n = &v->nodes[i];
-        const struct history_mark *old = history_mark_of(m, n->name);
-        if (i == node || (n->seen && n->obs.system_identifier != w->obs.system_identifier))
-            continue;
-        const lsn_t at = set_back ? view_position(v, i) : view_position_against(v, i, node);
-        const lsn_t has = n->seen ? at : m->writer_lsn;
-        if (old && (old->history == HISTORY_DIVERGED || old->history == HISTORY_ABANDONED))
-            history_set_mark(next, n->name, old->history, old->lsn);
-        else if (history_follows_twin(v, i, node) ||
-                 (has > kept && (set_back || (n->timeline == w->timeline &&
-                                              n->obs.role == ROLE_REPLICA && !n->obs.streaming))))
-            history_set_mark(next, n->name, HISTORY_DIVERGED, has);
-        else if ((n->seen ? n->timeline : m->timeline) > w->timeline)
-            history_set_mark(next, n->name, HISTORY_PROMOTED, 0);
-    }
-}
-
 int adopt(const struct view *v, int primary, int node, struct decide_memory *m, struct err *e)
 {
     const int rc = refuse(v, primary, node, m, e);
@@ -78,7 +51,7 @@ int adopt(const struct view *v, int primary, int node, struct decide_memory *m, 
                                  .writer_lsn = o->flush_lsn};
     (void)str_copy(next.writer, sizeof(next.writer), v->nodes[node].name);
     if (!m->system_identifier || m->system_identifier == next.system_identifier)
-        mark_those_ahead(&next, v, m, node);
+        history_mark_ahead(&next, v, m, node);
     *m = next;
     return 0;
 }

@@ -23,7 +23,8 @@ bool blocked_replay_due(struct blocked_replay *b, const struct view_node *n, boo
 {
     if (b->state == BLOCKED_REPLAY_ASKED)
         return false;
-    if (!awaited || !n->seen || n->obs.role != ROLE_REPLICA || n->found || view_is_refused(n)) {
+    if (!awaited || !n->seen || n->obs.role != ROLE_REPLICA || n->found ||
+        !view_may(n, MARK_QUORUM)) {
         b->state = BLOCKED_REPLAY_NOT_AWAITED;
         return false;
     }

@@ -63,8 +63,9 @@ static bool is_left_behind(const struct view *v, const struct candidate_rules *r
     if (r->writer < 0 || r->accept_loss || (r->stopped & (UINT64_C(1) << i)))
         return false;
     const struct view_node *w = &v->nodes[r->writer];
-    return w->health.verdict == HEALTH_OK && w->obs.role == ROLE_PRIMARY && !view_is_refused(w) &&
-           !v->nodes[i].obs.streaming && missing_bytes(v, i, r->writer_lsn) > 0;
+    return w->health.verdict == HEALTH_OK && w->obs.role == ROLE_PRIMARY &&
+           view_may(w, MARK_SERVE) && !v->nodes[i].obs.streaming &&
+           missing_bytes(v, i, r->writer_lsn) > 0;
 }
 
 /* The first reason that applies, from what cannot be helped to what the operator decided. */
@@ -86,10 +87,11 @@ static enum candidate_reason judge(const struct view *v, const struct candidate_
         return CANDIDATE_NOT_REPLICA;
     if (r->system_identifier && n->obs.system_identifier != r->system_identifier)
         return CANDIDATE_FOREIGN;
-    if (n->timeline < newest && !view_is_refused(n) && !replica_timeline_precedes(v, i, newest))
+    if (n->timeline < newest && view_may(n, MARK_PROMOTE) &&
+        !replica_timeline_precedes(v, i, newest))
         return CANDIDATE_TIMELINE_UNKNOWN;
     /* One that is still on an older timeline, and could follow, would give its next one a number that is taken. */
-    if ((newest && n->timeline != newest) || view_is_refused(n))
+    if ((newest && n->timeline != newest) || !view_may(n, MARK_PROMOTE))
         return CANDIDATE_TIMELINE;
     if (has_forked(v, r, i))
         return CANDIDATE_FORKED;
@@ -173,7 +175,7 @@ static uint32_t newest_timeline(const struct view *v, const struct candidate_rul
     for (int i = 0; i < v->n_nodes; i++) {
         const struct view_node *n = &v->nodes[i];
         if (view_of_cluster(n, r->system_identifier) && n->timeline > newest &&
-            !view_is_refused(n) && (!r->timeline || n->obs.role == ROLE_REPLICA))
+            view_may(n, MARK_TESTIFY) && (!r->timeline || n->obs.role == ROLE_REPLICA))
             newest = n->timeline;
     }
     return newest;
@@ -242,7 +244,7 @@ int candidate_rank(const struct view *v, const struct candidate_rules *r,
     }
     BUG_ON(out->n > v->n_nodes);
     out->preferred = preferred_of(v, r, out);
-    if (r->writer >= 0 && v->nodes[r->writer].history == HISTORY_DIVERGED)
+    if (r->writer >= 0 && view_mark(&v->nodes[r->writer])->other_wal)
         prefer_replayed(v, out);
     return out->n ? out->order[0] : -1;
 }

@@ -81,7 +81,7 @@ static void discover(const struct scene *s, const struct decide_policy *p, struc
         answer(d, DECIDE_NONE, TOPO_NO_WRITER, true);
         return;
     }
-    if (view_is_refused(n) || replica_has_more(s, p, w)) {
+    if (!view_may(n, MARK_SERVE) || replica_has_more(s, p, w)) {
         answer(d, DECIDE_CONFLICT, TOPO_NO_WRITER, true);
         return;
     }
@@ -171,7 +171,7 @@ static void rank_for_failover(const struct scene *s, const struct decide_policy 
     };
     lsn_t seen = view_position(s->v, s->announced);
     if (view_of_cluster(&s->v->nodes[s->announced], s->system_identifier) &&
-        !view_is_refused(&s->v->nodes[s->announced]) && seen > rules.writer_lsn)
+        view_may(&s->v->nodes[s->announced], MARK_TESTIFY) && seen > rules.writer_lsn)
         rules.writer_lsn = seen;
     (void)candidate_rank(s->v, &rules, &d->candidates);
 }
@@ -315,8 +315,8 @@ static bool target_not_asked(const struct scene *s)
 static int keep_if_primary(const struct scene *s)
 {
     const struct view_node *a = &s->v->nodes[s->announced];
-    return a->seen && a->obs.role == ROLE_PRIMARY && !view_is_refused(a) ? s->announced
-                                                                         : TOPO_NO_WRITER;
+    return a->seen && a->obs.role == ROLE_PRIMARY && view_may(a, MARK_SERVE) ? s->announced
+                                                                             : TOPO_NO_WRITER;
 }
 
 /* Follow mode. The other manager will rewind a primary that it has replaced, so such a primary takes no write, even if its
@@ -365,7 +365,7 @@ static void find_verdict(const struct view *v, const struct decide_memory *m,
         answer(out, DECIDE_FENCED, TOPO_NO_WRITER, false);
     else if (renamed >= 0)
         answer(out, DECIDE_SUCCEEDED, renamed, false);
-    else if ((s.claims & BIT(s.announced)) && view_is_refused(w))
+    else if ((s.claims & BIT(s.announced)) && !view_may(w, MARK_SERVE))
         announced_refused(&s, p, now, out);
     else if (s.claims & BIT(s.announced))
         announced_claims(&s, p, published, out);

@@ -27,7 +27,7 @@ int decide_newest_claim(const struct scene *s, uint64_t claims, uint32_t above)
 /* Quorum mode: only a node that tanist has promoted is known to have every acknowledged commit. */
 static bool titled(const struct scene *s, const struct decide_policy *p, int i)
 {
-    if (s->v->nodes[i].history == HISTORY_ABANDONED)
+    if (view_must_not(&s->v->nodes[i], MARK_SUCCEED))
         return false;
     /* tanist sets up no quorum where it has found another manager. */
     if (p->mode == FAILOVER_FOLLOW && !s->m->quorum.n)
@@ -45,15 +45,6 @@ static bool has_every_replica(const struct scene *s, int w)
     return true;
 }
 
-/* A node that was refused for its promotion has its fork point in its mark. Any other, such as one that the operator has given up, may
- * have forked from other WAL with the primary's timeline number. Its history file and its replicas prove nothing then. */
-static bool may_have_other_parent(const struct scene *s, int w)
-{
-    const struct history_mark *mark = history_mark_of(s->m, s->v->nodes[w].name);
-    return view_is_refused(&s->v->nodes[w]) && mark && !mark->timeline &&
-           (!mark->lsn || mark->lsn != history_shared(s->v, w, s->m->timeline));
-}
-
 int decide_successor_beside(const struct scene *s, const struct decide_policy *p, uint32_t than)
 {
     uint64_t claims = s->claims & ~BIT(s->announced);
@@ -68,8 +59,10 @@ int decide_successor_beside(const struct scene *s, const struct decide_policy *p
     const struct view_node *n = &s->v->nodes[w];
     if (manager_is_service(n->obs.manager) && p->mode == FAILOVER_FOLLOW)
         return -1;
-    if (((n->drained || may_have_other_parent(s, w)) && p->mode != FAILOVER_FOLLOW) ||
-        (view_is_refused(n) && !has_every_replica(s, w)) || !history_suffices(s->v, s->m, p, w))
+    if (((n->drained || history_may_have_other_parent(s->v, s->m, w)) &&
+         p->mode != FAILOVER_FOLLOW) ||
+        (!view_may(n, MARK_SUCCEED) && !has_every_replica(s, w)) ||
+        !history_suffices(s->v, s->m, p, w))
         return -1;
     if (view_followers(s->v, s->announced) > 0 && p->mode != FAILOVER_FOLLOW)
         return -1;
@@ -85,7 +78,7 @@ int decide_successor_beside(const struct scene *s, const struct decide_policy *p
 static bool forked_off(const struct scene *s, const struct decide_policy *p, int i)
 {
     const struct view_node *n = &s->v->nodes[i], *a = &s->v->nodes[s->announced];
-    if (view_is_refused(n) && !decide_is_target(s->m, &s->v->nodes[i]))
+    if (!view_may(n, MARK_SUCCEED) && !decide_is_target(s->m, &s->v->nodes[i]))
         return true;
     if (p->mode == FAILOVER_FOLLOW)
         return false;

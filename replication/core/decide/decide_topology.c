@@ -4,6 +4,7 @@
 #include <stddef.h>
 #include <string.h>
 
+#include "proof.h"
 #include "replication/base/bug.h"
 #include "replication/base/fnv.h"
 #include "replication/base/str.h"
@@ -51,15 +52,6 @@ static bool is_level(const struct view *v, int i, int writer)
            view_position(v, i) == end;
 }
 
-/* A replica that does not answer may have gone on into the reused positions. */
-static bool may_have_lost_wal(const struct view *v, const struct view_node *n)
-{
-    const bool unseen = n->health.verdict != HEALTH_OK && n->timeline == v->reused.timeline &&
-                        n->obs.replay_lsn <= v->reused.to;
-    return n->history == HISTORY_UNCOMPARED &&
-           (unseen || reused_lsns_contain(&v->reused, n->timeline, n->obs.replay_lsn));
-}
-
 static enum topo_unreadable why_unreadable(const struct view *v, int i, const struct topology *t)
 {
     const struct view_node *n = &v->nodes[i];
@@ -83,8 +75,8 @@ static enum topo_unreadable why_unreadable(const struct view *v, int i, const st
         return READ_STARTING;
     if (t->no_positions)
         return READ_NO_POSITIONS;
-    if ((t->timeline && n->timeline != t->timeline) || view_is_refused(n) ||
-        may_have_lost_wal(v, n) || may_follow_another(v, i, t->writer))
+    if ((t->timeline && n->timeline != t->timeline) || !proof_may_read(v, i) ||
+        may_follow_another(v, i, t->writer))
         return READ_TIMELINE;
     if (n->drained)
         return READ_DRAINED;

@@ -69,6 +69,8 @@ bool history_may_precede(const struct view *v, const struct decide_memory *m, in
 {
     BUG_ON(i < 0 || i >= v->n_nodes);
     const struct view_node *n = &v->nodes[i];
+    if (n->history == HISTORY_UNVERIFIED && n->timeline < m->timeline)
+        return true;
     if (n->timeline >= m->timeline || view_followers(v, i) > 0)
         return false;
     if (v->lineage.timeline != m->timeline || n->obs.lineage.timeline != n->timeline)
@@ -99,6 +101,40 @@ const struct history_mark *history_mark_of(const struct decide_memory *m, const 
     return NULL;
 }
 
+bool history_is_recorded(const struct decide_memory *m, const char *node)
+{
+    return history_mark_of(m, node) != NULL;
+}
+
+lsn_t history_kept_by(const struct view *v, const struct decide_memory *m, int i)
+{
+    BUG_ON(i < 0 || i >= v->n_nodes);
+    const struct history_mark *own = history_mark_of(m, v->nodes[i].name);
+    return own && own->history == HISTORY_DIVERGED ? own->lsn : history_shared(v, i, m->timeline);
+}
+
+lsn_t history_set_back_to(const struct view *v, const struct decide_memory *m)
+{
+    const struct history_mark *own = history_mark_of(m, m->writer);
+    return own ? own->lsn : v->acknowledged.kept;
+}
+
+/* Only a node that was refused for its promotion has its fork point in its mark. One that the operator has given up has none. */
+bool history_may_have_other_parent(const struct view *v, const struct decide_memory *m, int i)
+{
+    BUG_ON(i < 0 || i >= v->n_nodes);
+    const struct history_mark *mark = history_mark_of(m, v->nodes[i].name);
+    return view_is_refused(&v->nodes[i]) && mark && !mark->timeline &&
+           (!mark->lsn || mark->lsn != history_shared(v, i, m->timeline));
+}
+
+void history_strip_timelines(struct decide_memory *m)
+{
+    for (int k = 0; k < m->n_marks; k++)
+        if (m->marks[k].history != HISTORY_ABANDONED)
+            m->marks[k].timeline = 0;
+}
+
 void history_put_mark(struct decide_memory *m, const char *node, struct history_mark mark)
 {
     (void)str_copy(mark.node, sizeof(mark.node), node);
@@ -116,12 +152,6 @@ void history_set_mark(struct decide_memory *m, const char *node, enum node_histo
                       lsn_t lsn)
 {
     history_put_mark(m, node, (struct history_mark){.history = history, .lsn = lsn});
-}
-
-void history_mark_lost_target(struct decide_memory *m, const char *node)
-{
-    history_put_mark(m, node,
-                     (struct history_mark){.history = HISTORY_PROMOTED, .timeline = m->timeline});
 }
 
 void history_mark_uncompared(struct decide_memory *m, const char *node, uint32_t timeline,
@@ -210,16 +240,21 @@ bool history_has_followed_snapshot(const struct view *v, const struct decide_mem
            (source < 0 ? n->followed_primary : source == primary);
 }
 
-void history_mark_nodes(struct view *v, const struct decide_memory *m)
+uint64_t history_mark_nodes(struct view *v, const struct decide_memory *m)
 {
+    uint64_t changed = 0;
     for (int i = 0; i < v->n_nodes; i++) {
+        const enum node_history was = v->nodes[i].history;
         const struct history_mark *mark = history_mark_of(m, v->nodes[i].name);
         v->nodes[i].history = mark ? mark->history : HISTORY_SHARED;
         if (history_abandoned_source(v, m, i))
             v->nodes[i].history = HISTORY_ABANDONED;
         else if (history_has_followed_snapshot(v, m, i) && !history_is_judged(m, v->nodes[i].name))
             v->nodes[i].history = HISTORY_DIVERGED;
+        if (v->nodes[i].history != was)
+            changed |= BIT(i);
     }
+    return changed;
 }
 
 bool history_answers_as_primary(const struct view_node *n, const struct decide_memory *m)

@@ -17,8 +17,8 @@ bool history_is_known(const struct view *v, int i, uint32_t timeline);
 /* Returns the position up to which node i, a primary, is proven to have the WAL of `timeline`. That is 0 if it descends from another
  * one, or if its history is not known. */
 lsn_t history_shared(const struct view *v, int i, uint32_t timeline);
-/* Returns true if node i, a primary, may be one that the announced primary has replaced: no replica follows it, and its timeline is not
- * known to lie outside of the announced one's past. */
+/* Returns true if node i, a primary, may be one that the announced primary has replaced. Either a failover to another site has marked
+ * it, or no replica follows it and its timeline is not known to lie outside of the announced one's past. */
 bool history_may_precede(const struct view *v, const struct decide_memory *m, int i);
 /* The rule. Returns true if the history of node i, a primary, contains enough of what was acknowledged. */
 bool history_suffices(const struct view *v, const struct decide_memory *m,
@@ -36,13 +36,22 @@ enum history_finding {
  * it returns HISTORY_UNCHANGED, m has changed: journal it, and call history_mark_nodes(). */
 enum history_finding history_judge(struct decide_memory *m, const struct view *v,
                                    const struct decide_policy *p);
-/* Copies the marks of m into the view's nodes. A replica of an abandoned node gets that mark at once. */
-void history_mark_nodes(struct view *v, const struct decide_memory *m);
+/* Copies the marks of m into the view's nodes. A replica of an abandoned node gets that mark at once. Returns the nodes whose
+ * mark has changed. */
+uint64_t history_mark_nodes(struct view *v, const struct decide_memory *m);
 /* Returns the mark of a node (borrowed), or NULL. */
 const struct history_mark *history_mark_of(const struct decide_memory *m, const char *node);
-/* Marks a node that was told to promote and has not been seen since, as HISTORY_PROMOTED. The mark also ends if the node answers as a
- * replica of m->timeline before a new primary is announced. */
-void history_mark_lost_target(struct decide_memory *m, const char *node);
+/* Returns true if m records a mark for the node. history_mark_nodes() gives some nodes a mark before that. */
+bool history_is_recorded(const struct decide_memory *m, const char *node);
+/* Returns the position up to which node i, a primary, has the announced primary's WAL. */
+lsn_t history_kept_by(const struct view *v, const struct decide_memory *m, int i);
+/* Returns the position to which the announced primary has gone back, if it has. */
+lsn_t history_set_back_to(const struct view *v, const struct decide_memory *m);
+/* Returns true if node i, a refused primary, may have forked from other WAL with the announced timeline's number. Its history file and
+ * its replicas prove nothing then. */
+bool history_may_have_other_parent(const struct view *v, const struct decide_memory *m, int i);
+/* Removes from the marks of m what a member older than 0.4 cannot read. */
+void history_strip_timelines(struct decide_memory *m);
 /* Marks a node as HISTORY_UNCOMPARED with a primary that has restarted at this position. */
 void history_mark_uncompared(struct decide_memory *m, const char *node, uint32_t timeline,
                              lsn_t start);
@@ -83,6 +92,8 @@ int history_rival(const struct view *v, const struct decide_memory *m, const str
 void history_describe(const struct view *v, const struct decide_memory *m, int rival,
                       struct strbuf *b);
 
+/* Returns a sentence (static) about a node that has got this mark, without its subject. HISTORY_SHARED and HISTORY_UNCOMPARED have none. */
+const char *history_text(enum node_history h);
 /* Return the token of a mark in the journal and in events, and the mark of a token (HISTORY_SHARED: unknown). */
 const char *history_name(enum node_history h);
 enum node_history history_of_name(const char *name);

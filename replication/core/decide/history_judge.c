@@ -174,14 +174,15 @@ static bool has_ended(const struct trial *t, const struct history_mark *mark)
     if (i < 0)
         return !t->v->looking && t->m->n_marks > TOPO_NODES_MAX - t->v->n_nodes;
     const struct view_node *n = &t->v->nodes[i];
-    if (mark->history == HISTORY_ABANDONED)
+    const enum mark_end end = mark_row(mark->history)->end;
+    if (end == MARK_END_REJOIN)
         return view_upstream(t->v, i) >= 0 && has_rejoined(t, i);
     if (i == t->announced)
-        return mark->history != HISTORY_DIVERGED && history_answers_as_primary(n, t->m) &&
+        return end != MARK_END_COPY && history_answers_as_primary(n, t->m) &&
                n->timeline == t->m->timeline;
-    if (mark->history == HISTORY_UNCOMPARED)
+    if (end == MARK_END_COMPARISON)
         return is_compared(t, i, mark);
-    if (mark->history == HISTORY_UNVERIFIED)
+    if (end == MARK_END_VERIFICATION)
         return t->rightful && is_verified(t, i);
     /* Neither a lost target nor its substitute was promoted, so the node is a candidate again. */
     if (mark->timeline && mark->timeline == t->m->timeline && n->timeline == mark->timeline &&

@@ -19,6 +19,19 @@ const char *history_name(enum node_history h)
     return names[h];
 }
 
+const char *history_text(enum node_history h)
+{
+    static const char *const texts[HISTORY_NR] = {
+        [HISTORY_PROMOTED] =
+            "is on a timeline that was begun outside of tanist and is not accepted",
+        [HISTORY_DIVERGED] = "lacks WAL that it had, or has WAL that the primary has given up",
+        [HISTORY_UNVERIFIED] = "may have commits that the primary lacks, so it is not rewound",
+        [HISTORY_ABANDONED] = "is at a site that was given up, and may have commits of its own",
+    };
+    BUG_ON((unsigned)h >= HISTORY_NR || !texts[h]);
+    return texts[h];
+}
+
 enum node_history history_of_name(const char *name)
 {
     for (int h = 0; h < HISTORY_NR; h++)

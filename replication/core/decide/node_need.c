@@ -157,7 +157,7 @@ static bool lacks_fence(const struct node_need_scene *s)
     const uint32_t timeline = s->f->memory->timeline;
     return has_bit(s->f->decision->fenced, s) && s->n->obs.role == ROLE_PRIMARY &&
            !s->n->obs.read_only &&
-           (s->n->timeline < timeline || s->n->history == HISTORY_ABANDONED ||
+           (s->n->timeline < timeline || view_mark(s->n)->site_lost ||
             (s->n->timeline == timeline && s->f->has_node_command));
 }
 
@@ -364,7 +364,7 @@ static bool promotion_may_have_begun(const struct node_need_scene *s)
     for (int i = 0; i < s->f->view->n_nodes; i++) {
         const struct view_node *n = &s->f->view->nodes[i];
         if (view_of_cluster(n, m->system_identifier) && n->timeline > m->timeline &&
-            !view_is_refused(n))
+            view_may(n, MARK_TESTIFY))
             return true;
     }
     return m->target[0] != '\0';
@@ -377,8 +377,8 @@ static enum node_need need_of_announced(const struct node_need_scene *s)
     if (!is_down(s) || !node_need_refuses(s->n) || !no_failover_follows(s))
         return NODE_NEED_TIME;
     /* Replicas would stream from a refused primary, and overwrite the better WAL. */
-    return promotion_may_have_begun(s) || view_is_refused(s->n) ? NODE_NEED_PRIMARY
-                                                                : NODE_NEED_START_PRIMARY;
+    return promotion_may_have_begun(s) || !view_may(s->n, MARK_SEND) ? NODE_NEED_PRIMARY
+                                                                     : NODE_NEED_START_PRIMARY;
 }
 
 /* A failover or the primary's quorum needs the replicas. A node that an interrupted failover has
@@ -388,7 +388,7 @@ static enum node_need need_without_primary(const struct node_repair *r,
 {
     const struct view_node *a = &s->f->view->nodes[s->announced];
     if (a->health.verdict != HEALTH_DOWN && a->obs.role != ROLE_REPLICA &&
-        a->history != HISTORY_ABANDONED && s->f->decision->verdict != DECIDE_REFILLING)
+        !view_mark(a)->site_lost && s->f->decision->verdict != DECIDE_REFILLING)
         return NODE_NEED_TIME;
     const bool refused = r->result == NODE_RESULT_REFUSED;
     const bool promoted = r->action == NODE_ACTION_START_REPLICA   ? refused
@@ -446,13 +446,14 @@ static enum node_need need_of_other(const struct node_repair *r, const struct no
 static enum node_need need_of_unverified(const struct node_repair *r,
                                          const struct node_need_scene *s)
 {
-    const bool uncompared = s->n->history == HISTORY_UNCOMPARED && is_down(s);
+    const enum mark_end end = view_mark(s->n)->end;
+    const bool uncompared = end == MARK_END_COMPARISON && is_down(s);
     const bool disk_is_read =
         r->result != NODE_RESULT_AGAIN &&
         (r->action == NODE_ACTION_STATUS || r->action == NODE_ACTION_START_REPLICA);
     if (uncompared && !disk_is_read)
         return NODE_NEED_STATUS;
-    const bool stopped = uncompared || (s->n->history != HISTORY_UNVERIFIED &&
+    const bool stopped = uncompared || (end != MARK_END_VERIFICATION &&
                                         s->n->obs.role == ROLE_REPLICA && is_down(s));
     /* A server that was started may have failed again before its comparison, and nothing else ends that mark. */
     const bool may_help = start_may_help(r, s) || (uncompared && r->result == NODE_RESULT_DONE);
@@ -466,16 +467,16 @@ enum node_need node_need_of(const struct node_repair *r, const struct node_need_
     if (s->node == s->announced)
         return need_of_announced(s);
     /* A mark outlasts a new copy until that is seen to replay. Only then has the node returned. */
-    if (node_need_data(r) == PROOF_DATA_NEW_COPY && streams && view_is_refused(s->n))
+    if (node_need_data(r) == PROOF_DATA_NEW_COPY && streams && !view_may(s->n, MARK_TESTIFY))
         return NODE_NEED_TIME;
     const bool protected = !node_need_may(s, PROOF_OVERWRITE, node_need_data(r));
-    if (protected && s->n->history == HISTORY_DIVERGED)
+    const enum mark_end end = view_mark(s->n)->end;
+    if (protected && end == MARK_END_COPY)
         return NODE_NEED_COPY;
-    if (protected && s->n->history == HISTORY_ABANDONED && s->primary >= 0)
+    if (protected && end == MARK_END_REJOIN && s->primary >= 0)
         return need_of_unverified(r, s);
     /* A mark that is not recorded comes from the last probe, and a start may disprove it. */
-    if (protected && s->n->history == HISTORY_ABANDONED &&
-        history_mark_of(s->f->memory, s->n->name))
+    if (protected && end == MARK_END_REJOIN && history_is_recorded(s->f->memory, s->n->name))
         return NODE_NEED_TIME;
     const enum node_need need = streams ? NODE_NEED_NOTHING : need_of_other(r, s);
     return need == NODE_NEED_REWIND && protected ? need_of_unverified(r, s) : need;

@@ -24,7 +24,7 @@ bool password_copy_next(struct password_copy *p, const struct slots_look *l, int
 {
     const struct view_node *n = &l->view->nodes[node];
     /* A replica with another history streams for a moment at each of its retries. */
-    if (n->obs.streaming && n->health.reason != HEALTH_AUTH && !view_is_refused(n))
+    if (n->obs.streaming && n->health.reason != HEALTH_AUTH && view_may(n, MARK_TESTIFY))
         p->silent_since = 0;
     else if (!p->silent_since)
         p->silent_since = l->now;

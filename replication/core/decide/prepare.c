@@ -22,7 +22,7 @@ enum prepare_verdict prepare_step(struct prepare *p, const struct view *v, int p
         const struct observation *o = &v->nodes[i].obs;
         candidates |= UINT64_C(1) << i;
         /* Until it is compared, its position may belong to WAL that the primary has lost. */
-        if (v->nodes[i].history == HISTORY_UNCOMPARED)
+        if (!view_may(&v->nodes[i], MARK_CATCH_UP))
             continue;
         if (!over && p->goal && o->position_at >= p->round_at && o->replay_lsn >= p->goal)
             p->level |= UINT64_C(1) << i;

@@ -30,6 +30,22 @@ bool proof_is_pending(const struct view *v, int primary)
            check_incarnation(v, primary) == PROOF_UNCHECKED;
 }
 
+/* A replica that does not answer may have gone on into the reused positions. */
+static bool may_be_at_reused_position(const struct view *v, const struct view_node *n)
+{
+    const bool unseen = n->health.verdict != HEALTH_OK && n->timeline == v->reused.timeline &&
+                        n->obs.replay_lsn <= v->reused.to;
+    return unseen || reused_lsns_contain(&v->reused, n->timeline, n->obs.replay_lsn);
+}
+
+bool proof_may_read(const struct view *v, int replica)
+{
+    BUG_ON(replica < 0 || replica >= v->n_nodes);
+    const struct view_node *n = &v->nodes[replica];
+    return view_may(n, MARK_READ) ||
+           (!view_must_not(n, MARK_READ) && !may_be_at_reused_position(v, n));
+}
+
 /* Maintenance and a takeover admit a primary that lacks commits. Without a record of that, the next process would replace the node,
  * whatever clients have committed there. */
 static bool awaits_record(const struct proof_facts *f, int node)
@@ -52,7 +68,7 @@ static enum proof_reason check_serve(const struct proof_facts *f, const struct p
         return PROOF_OK;
     if (awaits_record(f, r->node))
         return PROOF_UNRECORDED;
-    if (view_is_refused(n))
+    if (!view_may(n, MARK_SERVE))
         return PROOF_OTHER_HISTORY;
     /* The decision for a successor has compared its history. */
     if (r->decided && !is_primary_of(m, n))
@@ -76,20 +92,29 @@ static bool is_unproven_source(const struct proof_facts *f, int source)
     const bool restarted = is_primary_of(f->memory, n) && n->obs.role == ROLE_PRIMARY &&
                            f->memory->writer_start &&
                            n->obs.postmaster_start != f->memory->writer_start;
-    return view_is_refused(n) || (restarted && check_incarnation(f->view, source) != PROOF_OK);
+    return !view_may(n, MARK_SEND) || (restarted && check_incarnation(f->view, source) != PROOF_OK);
+}
+
+/* A site that was given up may have used the number of any timeline that the primary went on with. */
+static bool has_gone_on_at_lost_site(const struct decide_memory *m, const struct view_node *n)
+{
+    const struct history_mark *mark = history_mark_of(m, n->name);
+    return mark && mark_row(mark->history)->site_lost &&
+           (n->timeline > mark->timeline || n->timeline >= m->timeline);
+}
+
+static bool must_be_compared_first(const struct view_node *n)
+{
+    return view_mark(n)->end == MARK_END_COMPARISON && n->slot != NODE_SLOT_FREE;
 }
 
 static enum proof_reason check_follow(const struct proof_facts *f, const struct proof_request *r)
 {
     const struct view_node *n = &f->view->nodes[r->node];
-    const struct history_mark *mark = history_mark_of(f->memory, n->name);
-    /* A site that was given up may have used the number of any timeline that the primary went on with. */
-    const bool has_gone_on = mark && mark->history == HISTORY_ABANDONED &&
-                             (n->timeline > mark->timeline || n->timeline >= f->memory->timeline);
-    if (n->obs.role == ROLE_REPLICA && (n->history == HISTORY_DIVERGED || has_gone_on))
+    if (n->obs.role == ROLE_REPLICA &&
+        (view_must_not(n, MARK_FOLLOW) || has_gone_on_at_lost_site(f->memory, n)))
         return PROOF_OTHER_HISTORY;
-    if (n->obs.role == ROLE_REPLICA && n->history == HISTORY_UNCOMPARED &&
-        n->slot != NODE_SLOT_FREE)
+    if (n->obs.role == ROLE_REPLICA && must_be_compared_first(n))
         return PROOF_UNCHECKED;
     return is_unproven_source(f, r->source) ? PROOF_SOURCE_UNPROVEN : PROOF_OK;
 }
@@ -110,7 +135,7 @@ static enum proof_reason check_promote(const struct proof_facts *f, const struct
     const lsn_t has = view_position(f->view, r->node);
     if (strcmp(f->stored->target, n->name) != 0 && proof_needs_record(f->memory, f->policy))
         return PROOF_UNRECORDED;
-    if (view_is_refused(n))
+    if (!view_may(n, MARK_PROMOTE))
         return PROOF_OTHER_HISTORY;
     const bool suffices = f->policy->quorum.k
                               ? minimum_lsn_is_met(f->view, f->stored, r->node)
@@ -121,9 +146,11 @@ static enum proof_reason check_promote(const struct proof_facts *f, const struct
 /* Data on which no server starts cannot be compared. It stays only if it was seen to have WAL of its own. */
 static bool protects(enum node_history mark, const struct view_node *n, enum proof_data data)
 {
-    if (mark == HISTORY_SHARED || mark == HISTORY_PROMOTED || data == PROOF_DATA_NEW_COPY)
+    const struct mark_row *row = mark_row(mark);
+    if (row->may[MARK_OVERWRITE] == MARK_YES || data == PROOF_DATA_NEW_COPY)
         return false;
-    const bool unread = mark == HISTORY_UNCOMPARED || (mark == HISTORY_UNVERIFIED && !n->seen);
+    const bool unread =
+        row->may[MARK_OVERWRITE] == MARK_IF && (row->end == MARK_END_COMPARISON || !n->seen);
     return !(unread && data == PROOF_DATA_UNUSABLE);
 }
 

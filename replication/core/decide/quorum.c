@@ -156,7 +156,7 @@ bool quorum_covered(const struct quorum_record *r, const struct view *v, int wri
 
 static bool suitable(const struct view_node *n)
 {
-    return n->promotable && !n->found && !n->drained && !n->obs.delayed && !view_is_refused(n);
+    return n->promotable && !n->found && !n->drained && !n->obs.delayed && view_may(n, MARK_QUORUM);
 }
 
 static void add_members(struct quorum_config *c, const struct view *v, uint64_t bits)

@@ -22,7 +22,7 @@ struct bound {
 
 static bool is_of_cluster(const struct view_node *n, const struct topology *t)
 {
-    return view_of_cluster(n, t->system_identifier) && !view_is_refused(n);
+    return view_of_cluster(n, t->system_identifier) && view_may(n, MARK_TESTIFY);
 }
 
 static uint32_t newest_timeline(const struct view *v, const struct topology *t)

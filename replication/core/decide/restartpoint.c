@@ -4,10 +4,10 @@
 
 static const usec_t AGAIN_AFTER = 30 * USEC_PER_SEC;
 
-static bool any_has_diverged(const struct view *v)
+static bool any_needs_copy(const struct view *v)
 {
     for (int i = 0; i < v->n_nodes; i++)
-        if (v->nodes[i].history == HISTORY_DIVERGED)
+        if (view_mark(&v->nodes[i])->end == MARK_END_COPY)
             return true;
     return false;
 }
@@ -26,7 +26,7 @@ bool restartpoint_due(struct restartpoint *r, const struct slots_look *l, int no
     BUG_ON(node < 0 || node >= l->view->n_nodes);
     const struct view *v = l->view;
     const uint32_t timeline = v->nodes[l->primary].timeline;
-    if (r->timeline != timeline && timeline > 1 && any_has_diverged(v))
+    if (r->timeline != timeline && timeline > 1 && any_needs_copy(v))
         *r = (struct restartpoint){.goal = timeline_begin(v, l->primary), .timeline = timeline};
     if (v->nodes[node].found || !slots_known(l, l->primary) || !slots_known(l, node) ||
         !slots_follows(l, node) || l->of[node]->server.redo_lsn >= r->goal ||

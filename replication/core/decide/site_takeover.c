@@ -3,24 +3,24 @@
 #include <string.h>
 
 #include "history.h"
+#include "history_change.h"
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
 #include "sites.h"
 
 bool site_takeover_is_pending(const struct decide_memory *m)
 {
-    const struct history_mark *mark = history_mark_of(m, m->writer);
-    return mark && mark->history == HISTORY_ABANDONED;
+    return history_of_abandoned_primary(m) != NULL;
 }
 
 bool site_takeover_keeps_promise(const struct view *v, const struct decide_memory *m, int candidate)
 {
     BUG_ON(!site_takeover_is_pending(m));
-    const lsn_t promised = history_mark_of(m, m->writer)->lsn;
+    const lsn_t promised = history_of_abandoned_primary(m)->lsn;
     for (int i = 0; i < v->n_nodes; i++) {
         const struct view_node *n = &v->nodes[i];
-        if (!view_is_refused(n) && (n->health.verdict != HEALTH_OK || n->obs.unread_wal ||
-                                    view_position(v, i) >= promised))
+        if (view_may(n, MARK_TESTIFY) && (n->health.verdict != HEALTH_OK || n->obs.unread_wal ||
+                                          view_position(v, i) >= promised))
             return view_position(v, candidate) >= promised;
     }
     return true;
@@ -30,7 +30,7 @@ bool site_takeover_keeps_promise(const struct view *v, const struct decide_memor
 static int active_node(const struct view *v, const struct decide_memory *m)
 {
     for (int i = 0; i < v->n_nodes && site_takeover_is_pending(m); i++)
-        if (!view_is_refused(&v->nodes[i]) && !v->nodes[i].found)
+        if (view_may(&v->nodes[i], MARK_TESTIFY) && !v->nodes[i].found)
             return i;
     return view_find(v, m->writer);
 }
@@ -39,7 +39,7 @@ static int active_node(const struct view *v, const struct decide_memory *m)
 static bool is_working(const struct view *v, int active, int i, bool may_promote)
 {
     const struct view_node *n = &v->nodes[i];
-    if (n->found || view_is_refused(n))
+    if (n->found || !view_may(n, MARK_TESTIFY))
         return false;
     if (n->health.verdict == HEALTH_DOWN)
         return false;
@@ -106,7 +106,7 @@ static int choose(const struct site_takeover *t, const struct view *v,
         if (view_is_remote(v, t->node, i))
             continue;
         if ((i == announced && n->health.verdict == HEALTH_OK && n->obs.role == ROLE_PRIMARY) ||
-            (list.reason[i] == CANDIDATE_NOT_REPLICA && !view_is_refused(n) &&
+            (list.reason[i] == CANDIDATE_NOT_REPLICA && view_may(n, MARK_SERVE) &&
              view_of_cluster(n, m->system_identifier) && n->timeline > m->timeline))
             return i;
         strbuf_addf(&why, "; %s %s", n->name, candidate_reason_text(list.reason[i]));
@@ -117,53 +117,6 @@ static int choose(const struct site_takeover *t, const struct view *v,
                 "starts stopped ones",
                 sites_name(v, t->node), text);
     return best;
-}
-
-/* Returns true if node i is the announced primary or a later one, and its site has failed over since. */
-static bool is_replaced(const struct view *v, const struct decide_memory *m, int i)
-{
-    const struct view_node *n = &v->nodes[i];
-    const bool served = strcmp(n->name, m->writer) == 0 ||
-                        (n->obs.role == ROLE_PRIMARY && n->timeline > m->timeline);
-    for (int k = 0; k < v->n_nodes && served; k++)
-        if (k != i && !view_is_remote(v, i, k) &&
-            (!view_is_refused(&v->nodes[k]) || n->history == HISTORY_ABANDONED) &&
-            view_of_cluster(&v->nodes[k], m->system_identifier) &&
-            v->nodes[k].timeline > n->timeline && v->nodes[k].timeline > m->timeline)
-            return true;
-    return false;
-}
-
-/* A takeover that has not finished has given this site nothing to follow, so its marks are void.
- * The record may be older than failovers at this site, whose old primaries must not serve again. */
-static void abandon_others(const struct site_takeover *t, struct view *v, struct decide_memory *m)
-{
-    const bool pending = site_takeover_is_pending(m);
-    for (int i = 0; i < v->n_nodes; i++) {
-        const struct view_node *n = &v->nodes[i];
-        const bool lost = view_is_remote(v, t->node, i) || is_replaced(v, m, i);
-        if (lost && !n->found && (n->history != HISTORY_DIVERGED || !strcmp(n->name, m->writer)))
-            history_set_mark(m, n->name, HISTORY_ABANDONED, 0);
-        else if (!lost && pending && n->history == HISTORY_ABANDONED)
-            history_set_mark(m, n->name, HISTORY_SHARED, 0);
-    }
-    history_mark_nodes(v, m);
-}
-
-/* The promotion of `best` will reuse the number of a timeline that its site may have received.
- * If the site keeps its primary, a node that is away may have succeeded that since the record. */
-static void abandon_newer(const struct view *v, int best, struct decide_memory *m)
-{
-    const uint32_t kept = v->nodes[best].timeline;
-    for (int i = 0; i < v->n_nodes; i++) {
-        const struct view_node *n = &v->nodes[i];
-        if (n->found || (n->health.verdict == HEALTH_OK && n->timeline <= kept))
-            continue;
-        if (kept < m->timeline && n->history != HISTORY_DIVERGED)
-            history_set_mark(m, n->name, HISTORY_ABANDONED, 0);
-        else if (n->history == HISTORY_SHARED && strcmp(v->nodes[best].name, m->writer) == 0)
-            history_set_mark(m, n->name, HISTORY_UNCOMPARED, 0);
-    }
 }
 
 static void record_choice(const struct view *v, int best, struct decide_memory *m)
@@ -184,13 +137,8 @@ static void record_choice(const struct view *v, int best, struct decide_memory *
         m->timeline = n->timeline;
         decide_set_lsn(m, view_position(v, best));
     }
-    for (struct history_mark *mark = m->marks; mark < m->marks + m->n_marks; mark++) {
-        if (mark->history != HISTORY_ABANDONED)
-            continue;
-        mark->timeline = m->timeline;
-        mark->lsn = promoted ? history_shared(v, best, m->timeline)
-                             : view_position_within(v, best, m->timeline);
-    }
+    history_record_kept(m, promoted ? history_shared(v, best, m->timeline)
+                                    : view_position_within(v, best, m->timeline));
 }
 
 int site_takeover_plan(const struct site_takeover *t, struct view *v, struct decide_memory *m,
@@ -201,11 +149,11 @@ int site_takeover_plan(const struct site_takeover *t, struct view *v, struct dec
     if (!t->assumes_loss && refuse_beside(t, v, m, e) != 0)
         return -1;
     m->writer_lsn = history_acknowledged(v, m);
-    abandon_others(t, v, m);
+    history_abandon_others(m, v, t->node);
     const int best = choose(t, v, m, e);
     if (best < 0 || sites_check_quorum(v, &t->policy->quorum, best, true, e) != 0)
         return -1;
-    abandon_newer(v, best, m);
+    history_abandon_newer(m, v, best);
     record_choice(v, best, m);
     return best;
 }

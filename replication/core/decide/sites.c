@@ -47,7 +47,7 @@ int sites_check_quorum(const struct view *v, const struct quorum_policy *p, int 
 bool sites_has_own_history(const struct view *v, int primary, int node)
 {
     BUG_ON(node < 0);
-    return view_is_remote(v, primary, node) && v->nodes[node].history == HISTORY_DIVERGED;
+    return view_is_remote(v, primary, node) && view_mark(&v->nodes[node])->other_wal;
 }
 
 /* A takeover may use the number of any timeline of the active site. */
@@ -71,7 +71,7 @@ uint64_t sites_without_takeover(const struct view *v, const char *detached_host)
         if (n->obs.role != ROLE_REPLICA || n->timeline != n->noted_timeline ||
             strcmp(n->obs.primary_conninfo_host, detached_host) == 0)
             suspected |= ~view_remote(v, i);
-        else if (n->health.verdict == HEALTH_OK && n->timeline && n->history == HISTORY_SHARED)
+        else if (n->health.verdict == HEALTH_OK && n->timeline && view_may(n, MARK_REPOINT))
             replicas |= BIT(i);
     }
     return replicas & ~suspected;
@@ -81,7 +81,7 @@ static bool is_replica_of(const struct view *v, int primary, int i)
 {
     const struct view_node *n = &v->nodes[i], *p = &v->nodes[primary];
     return view_of_cluster(n, p->obs.system_identifier) && n->obs.role == ROLE_REPLICA &&
-           !n->found && !n->obs.delayed && !view_is_refused(n);
+           !n->found && !n->obs.delayed && view_may(n, MARK_TESTIFY);
 }
 
 /* A replica passes on a new timeline only when it has replayed up to it. */
@@ -89,7 +89,7 @@ static bool may_relay(const struct view *v, int primary, int i)
 {
     const struct view_node *n = &v->nodes[i];
     return is_replica_of(v, primary, i) && n->health.verdict != HEALTH_DOWN &&
-           n->history == HISTORY_SHARED && !n->obs.replay_paused &&
+           view_may(n, MARK_RELAY) && !n->obs.replay_paused &&
            n->timeline <= v->nodes[primary].timeline && rejoin_need(v, i) != REJOIN_REWIND;
 }
 

@@ -45,7 +45,7 @@ static enum node_slot judge_replica(const struct slots_look *l, int node, lsn_t 
 {
     const struct view_node *n = &l->view->nodes[node];
     const bool answers = n->health.verdict == HEALTH_OK;
-    const bool marked = n->history == HISTORY_UNCOMPARED || n->history == HISTORY_DIVERGED;
+    const bool marked = !view_may(n, MARK_USE_SLOT);
     if ((!marked && !l->policy.leaderless) || (l->copying & BIT(node)) ||
         (answers && !depends_on_slot(l, node)))
         return NODE_SLOT_FREE;
@@ -54,7 +54,7 @@ static enum node_slot judge_replica(const struct slots_look *l, int node, lsn_t 
     const bool starts_long = n->health.starting_at && l->now - n->health.starting_at > STARTING_MAX;
     if (answers ? !n->obs.unread_wal : starts_long)
         return NODE_SLOT_FREE;
-    return n->history != HISTORY_DIVERGED && commits_wait(l) ? NODE_SLOT_FREE : NODE_SLOT_WITHHELD;
+    return !view_must_not(n, MARK_FOLLOW) && commits_wait(l) ? NODE_SLOT_FREE : NODE_SLOT_WITHHELD;
 }
 
 enum node_slot slots_withheld_state(const struct slots_look *l, int node)
@@ -76,7 +76,7 @@ static void add_step(struct slots_plan *out, struct slots_step step, const char 
 static void withhold(const struct slots_look *l, int node, struct slots_plan *out)
 {
     const struct view_node *n = &l->view->nodes[node], *primary = &l->view->nodes[l->primary];
-    if (n->history != HISTORY_UNCOMPARED || n->health.verdict == HEALTH_OK ||
+    if (view_mark(n)->end != MARK_END_COMPARISON || n->health.verdict == HEALTH_OK ||
         n->obs.sent_at > primary->incarnation_since || !primary->obs.start_checkpoint)
         return;
     const struct observe_slots *list = l->of[l->primary];

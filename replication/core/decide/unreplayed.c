@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "history.h"
-#include "history_private.h"
+#include "history_change.h"
 #include "replication/base/bug.h"
 
 enum { WAL_PAGE = 8192, WAL_PAGE_HEADER_MAX = 40 };
@@ -20,8 +20,8 @@ lsn_t unreplayed_protect(struct decide_memory *m, const struct view *v, int prom
         const struct view_node *n = &v->nodes[i];
         const bool has_more = strcmp(n->name, m->writer) == 0 ||
                               (n->timeline == m->timeline && n->obs.replay_lsn > fork);
-        if (i != promoted && has_more && !n->found && !history_is_judged(m, n->name))
-            history_set_mark(m, n->name, HISTORY_DIVERGED, view_position(v, i));
+        if (i != promoted && has_more && !n->found)
+            history_mark_diverged(m, n->name, view_position(v, i));
     }
     return fork;
 }

@@ -251,7 +251,7 @@ static int refuse(const struct failover *f, const struct failover_request *r,
                        "the replica you choose, and it is adopted");
     const struct view_node *w = &in->view->nodes[writer];
     if (w->health.verdict == HEALTH_OK && w->seen && w->obs.role == ROLE_PRIMARY &&
-        !view_is_refused(w) && !r->accept_loss)
+        view_may(w, MARK_SERVE) && !r->accept_loss)
         return err_set(e, ERR_REFUSED,
                        "the primary %s answers (use switchover, or accept data loss)", w->name);
     return 0;

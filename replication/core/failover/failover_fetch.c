@@ -3,10 +3,8 @@
  * meanwhile, because nothing that it tells another replica confirms a commit. */
 #include "failover_run.h"
 
-#include <sys/param.h>
-
 #include "replication/base/bug.h"
-#include "replication/core/decide/history.h"
+#include "replication/core/decide/history_change.h"
 
 /* A detached replica that may not be promoted can have commits that no candidate has. */
 static int furthest_detached(const struct failover_ctx *c, int best)
@@ -41,23 +39,6 @@ void failover_fetch_choose(const struct failover_ctx *c)
     f->source = lacks ? best : -1;
 }
 
-/* The source may have WAL that a restarted primary lacks. Its mark goes with that WAL, and is recorded first. */
-static void inherit_mark(const struct failover_ctx *c)
-{
-    struct decide_memory *m = &c->f->memory;
-    const char *name = failover_run_node(c, c->f->candidate)->name;
-    const struct history_mark *of = history_mark_of(m, failover_run_node(c, c->f->source)->name);
-    const struct history_mark *own = history_mark_of(m, name);
-    if (!of || of->history != HISTORY_UNCOMPARED)
-        return;
-    if (!own || own->history != HISTORY_UNCOMPARED)
-        own = of;
-    else if (own->lsn <= of->lsn && own->timeline <= of->timeline)
-        return;
-    history_mark_uncompared(m, name, MIN(own->timeline, of->timeline), MIN(own->lsn, of->lsn));
-    failover_run_journal(c, FAILOVER_CATCHUP);
-}
-
 void failover_fetch_begin(const struct failover_ctx *c)
 {
     struct failover *f = c->f;
@@ -70,7 +51,10 @@ void failover_fetch_begin(const struct failover_ctx *c)
     else
         failover_run_move(c, FAILOVER_CATCHUP, timeout / 2,
                           "the preferred node lacks what another one has");
-    inherit_mark(c);
+    /* The mark is recorded before the WAL that it stands for is fetched. */
+    if (history_inherit_mark(&f->memory, failover_run_node(c, f->candidate)->name,
+                             failover_run_node(c, f->source)->name))
+        failover_run_journal(c, FAILOVER_CATCHUP);
 }
 
 static bool is_gone(const struct failover_ctx *c, int i)

@@ -6,6 +6,7 @@
 #include "replication/base/str.h"
 #include "replication/core/decide/alias.h"
 #include "replication/core/decide/history.h"
+#include "replication/core/decide/history_change.h"
 #include "replication/core/decide/unreplayed.h"
 
 enum {
@@ -348,12 +349,8 @@ static void protect_old_site(const struct failover_ctx *c)
 {
     struct failover *f = c->f;
     const struct view *v = c->in->view;
-    if (f->kind != FAILOVER_UNPLANNED || !view_is_remote(v, f->old_writer, f->candidate))
-        return;
-    for (int i = 0; i < v->n_nodes; i++)
-        if (view_is_remote(v, f->candidate, i) && !v->nodes[i].found &&
-            !history_mark_of(&f->memory, v->nodes[i].name))
-            history_set_mark(&f->memory, v->nodes[i].name, HISTORY_UNVERIFIED, 0);
+    if (f->kind == FAILOVER_UNPLANNED && view_is_remote(v, f->old_writer, f->candidate))
+        history_protect_other_sites(&f->memory, v, f->candidate);
 }
 
 /* An earlier target may have been promoted unseen, to the timeline number that the candidate gets. Once it runs as a replica,
@@ -363,8 +360,7 @@ static void mark_lost_targets(const struct failover_ctx *c)
     struct failover *f = c->f;
     for (int i = 0; i < c->in->view->n_nodes; i++) {
         const char *name = failover_run_node(c, i)->name;
-        if ((f->superseded & BIT(i)) && i != f->candidate && !failover_run_ready(c, i) &&
-            !history_mark_of(&f->memory, name))
+        if ((f->superseded & BIT(i)) && i != f->candidate && !failover_run_ready(c, i))
             history_mark_lost_target(&f->memory, name);
     }
 }
@@ -373,7 +369,6 @@ static void set_target(const struct failover_ctx *c)
 {
     struct failover *f = c->f;
     const struct view_node *n = failover_run_node(c, f->candidate);
-    const struct history_mark *mark = history_mark_of(&f->memory, n->name);
     const int earlier = view_find(c->in->view, f->memory.target);
     if (earlier >= 0)
         f->superseded |= BIT(earlier);
@@ -382,13 +377,10 @@ static void set_target(const struct failover_ctx *c)
     (void)str_copy(f->memory.target, sizeof(f->memory.target), n->name);
     /* A site that takes over may have followed the old one to a later timeline meanwhile. node_command
      * starts no node beyond the recorded one, except a target on the next. */
-    if (failover_run_node(c, f->old_writer)->history == HISTORY_ABANDONED &&
-        n->obs.role == ROLE_REPLICA && n->timeline > f->memory.timeline)
+    if (view_mark(failover_run_node(c, f->old_writer))->site_lost && n->obs.role == ROLE_REPLICA &&
+        n->timeline > f->memory.timeline)
         f->memory.timeline = n->timeline;
-    /* The primary has restarted, and the candidate does not replay what it has received. So that primary may be a snapshot, and
-     * nothing tells where the two histories part. The promotion passes this mark on to the other nodes. */
-    if (mark && mark->history == HISTORY_UNCOMPARED && n->obs.replay_lsn < n->obs.receive_lsn)
-        history_mark_uncompared(&f->memory, n->name, mark->timeline, 0);
+    history_doubt_target(&f->memory, n);
 }
 
 bool failover_promote_promoting(const struct failover_ctx *c)
@@ -504,25 +496,13 @@ static bool is_twin(const struct failover_ctx *c, int i)
            !alias_of(v, i, c->f->candidate);
 }
 
-/* Once a twin runs as a replica, nothing but a mark tells it from a replica of the candidate. Its own replicas need one too. */
 static void mark_twins(const struct failover_ctx *c)
 {
-    struct failover *f = c->f;
-    for (int i = 0; i < c->in->view->n_nodes; i++) {
-        const char *name = failover_run_node(c, i)->name;
-        const struct history_mark *mark = history_mark_of(&f->memory, name);
-        /* The promotion of an earlier target has been seen after all. */
-        if (i == f->candidate && mark && mark->history == HISTORY_PROMOTED)
-            history_set_mark(&f->memory, name, HISTORY_SHARED, 0);
-        if (i == f->candidate || mark)
-            continue;
-        /* A far twin may have commits of its own, if its site has a leader too. */
-        if (history_twin_behind(c->in->view, i, f->candidate) >= 0 ||
-            (is_twin(c, i) && view_is_remote(c->in->view, f->candidate, i)))
-            history_set_mark(&f->memory, name, HISTORY_DIVERGED, view_position(c->in->view, i));
-        else if (is_twin(c, i))
-            history_set_mark(&f->memory, name, HISTORY_PROMOTED, 0);
-    }
+    uint64_t twins = 0;
+    for (int i = 0; i < c->in->view->n_nodes; i++)
+        if (i != c->f->candidate && is_twin(c, i))
+            twins |= BIT(i);
+    history_mark_twins(&c->f->memory, c->in->view, c->f->candidate, twins);
 }
 
 bool failover_promote_announcing(const struct failover_ctx *c)

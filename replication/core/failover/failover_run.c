@@ -121,7 +121,7 @@ bool failover_run_ready(const struct failover_ctx *c, int i)
 {
     const struct view_node *n = failover_run_node(c, i);
     return failover_run_ours(c, i) && n->health.verdict == HEALTH_OK &&
-           n->obs.role == ROLE_REPLICA && !n->found && !view_is_refused(n) &&
+           n->obs.role == ROLE_REPLICA && !n->found && view_may(n, MARK_QUORUM) &&
            !(c->f->remote & BIT(i));
 }
 
@@ -168,7 +168,7 @@ bool failover_run_old_back(const struct failover_ctx *c, usec_t after)
     const struct view_node *n = failover_run_node(c, f->old_writer);
     return failover_run_ours(c, f->old_writer) && n->health.verdict == HEALTH_OK &&
            n->obs.role == ROLE_PRIMARY && n->timeline == f->old_timeline &&
-           n->obs.sent_at >= after && !view_is_refused(n) &&
+           n->obs.sent_at >= after && view_may(n, MARK_SERVE) &&
            c->in->view->acknowledged.state != ACKNOWLEDGED_SET_BACK;
 }
 
@@ -181,7 +181,7 @@ static void learn_old_lsn(const struct failover_ctx *c)
 {
     struct failover *f = c->f;
     if (f->old_writer < 0 || !failover_run_ours(c, f->old_writer) ||
-        view_is_refused(failover_run_node(c, f->old_writer)))
+        !view_may(failover_run_node(c, f->old_writer), MARK_TESTIFY))
         return;
     /* This also holds if an aborted switchover has left the old writer a replica. */
     if (c->in->view->acknowledged.timeline == f->old_timeline &&
@@ -361,7 +361,7 @@ static bool step_revoking(const struct failover_ctx *c)
         detach_relays(c);
         /* The operator has fenced a lost site, which no command could reach. */
         if (c->in->policy->has_fence && f->kind == FAILOVER_UNPLANNED && f->old_writer >= 0 &&
-            failover_run_node(c, f->old_writer)->history != HISTORY_ABANDONED) {
+            !view_mark(failover_run_node(c, f->old_writer))->site_lost) {
             failover_run_hook(c, FX_FENCE_HOOK, f->old_writer);
             /* Asynchronous mode has no other fence that holds; quorum mode does not depend on it. */
             if (!failover_run_strict(c))

@@ -31,7 +31,7 @@ lsn_t acknowledged_on_replicas(const struct view *v, int primary, uint64_t syste
         const struct view_node *n = &v->nodes[i];
         const bool counts = i != primary && view_of_cluster(n, system_identifier) &&
                             n->obs.role == ROLE_REPLICA && n->timeline == timeline &&
-                            !view_is_refused(n) && !follows_another(v, i, primary);
+                            view_may(n, MARK_TESTIFY) && !follows_another(v, i, primary);
         if (counts && view_position_on_timeline(v, i) > highest)
             highest = view_position_on_timeline(v, i);
     }

@@ -91,7 +91,7 @@ void term_follow(const struct topology *prev, const struct term_known *k, struct
     const struct topo_term *last = prev->n_terms ? &prev->terms[prev->n_terms - 1] : NULL;
     /* The next writer does not descend from a server that was set back, so its first id proves nothing. */
     const int of = last ? view_find(k->view, last->node) : -1;
-    if (of >= 0 && (view_is_refused(&k->view->nodes[of]) ||
+    if (of >= 0 && (!view_may(&k->view->nodes[of], MARK_TESTIFY) ||
                     k->view->acknowledged.state == ACKNOWLEDGED_SET_BACK))
         out->terms[out->n_terms - 1].frontier = 0;
     /* Without a writer the last one may be watched as it comes back; it is not the writer before its term has begun. */

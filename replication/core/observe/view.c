@@ -454,7 +454,7 @@ uint64_t view_ready(const struct view *v, int but)
     for (int i = 0; i < v->n_nodes; i++) {
         const struct view_node *n = &v->nodes[i];
         if (i != but && n->seen && n->health.verdict == HEALTH_OK && n->obs.role == ROLE_REPLICA &&
-            !n->obs.no_alter_system && !view_is_refused(n))
+            !n->obs.no_alter_system && view_may(n, MARK_QUORUM))
             bits |= UINT64_C(1) << i;
     }
     return bits & ~view_found(v);

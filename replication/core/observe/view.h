@@ -9,6 +9,7 @@
 #include "acknowledged.h"
 #include "health.h"
 #include "lag.h"
+#include "mark.h"
 #include "observe.h"
 #include "outlier.h"
 #include "patroni.h"
@@ -19,22 +20,6 @@
 
 /* No server is crashed, recovered, used and crashed again within that. */
 #define VIEW_GAP USEC_PER_SEC
-
-/* What is known about a node's WAL, compared with the cluster's (core/decide/history.h). */
-enum node_history {
-    HISTORY_SHARED = 0,
-    /* The node was promoted outside of tanist, and refused. A rewind makes it a replica again. */
-    HISTORY_PROMOTED,
-    /* The node has other WAL under the same timeline number. pg_rewind cannot see that, so only a new copy helps. */
-    HISTORY_DIVERGED,
-    /* The node may have acknowledged commits that the primary lacks. Only an operator may discard them. */
-    HISTORY_UNVERIFIED,
-    /* The primary has restarted, perhaps from a snapshot, and the replica may have WAL that the primary lost by that. */
-    HISTORY_UNCOMPARED,
-    /* Another site has taken over (site_takeover.h). The node may have gone on with any history. */
-    HISTORY_ABANDONED,
-    HISTORY_NR
-};
 
 /* A replica's slot on the primary (core/decide/slots_withheld.h). */
 enum node_slot {
@@ -173,17 +158,34 @@ struct view {
     struct view_node nodes[TOPO_NODES_MAX];
 };
 
-/* Returns true if the node's WAL is known not to be the cluster's, so that the node may serve nothing. */
-static inline bool view_is_refused(const struct view_node *n)
+/* Returns the row of the node's mark in the table of marks (static). */
+static inline const struct mark_row *view_mark(const struct view_node *n)
 {
-    return n->history == HISTORY_PROMOTED || n->history == HISTORY_DIVERGED ||
-           n->history == HISTORY_ABANDONED;
+    return mark_row(n->history);
 }
 
-/* Returns true if the node may have the last copy of a commit, so that only an operator may discard its WAL. */
+/* Returns true if the node's mark permits this without a further condition. */
+static inline bool view_may(const struct view_node *n, enum mark_verb verb)
+{
+    return view_mark(n)->may[verb] == MARK_YES;
+}
+
+/* Returns true if the node's mark forbids this under any condition. */
+static inline bool view_must_not(const struct view_node *n, enum mark_verb verb)
+{
+    return view_mark(n)->may[verb] == MARK_NO;
+}
+
+/* Returns true if the node's WAL is known not to be the cluster's. This is for the code that sets marks or describes them. */
+static inline bool view_is_refused(const struct view_node *n)
+{
+    return !view_may(n, MARK_TESTIFY);
+}
+
+/* Returns true if the node may have the last copy of a commit. This is for the same code. */
 static inline bool view_is_protected(const struct view_node *n)
 {
-    return n->history != HISTORY_SHARED && n->history != HISTORY_PROMOTED;
+    return !view_may(n, MARK_OVERWRITE);
 }
 
 void view_init(struct view *v, const char *cluster);
