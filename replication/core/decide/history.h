@@ -2,8 +2,8 @@
  * acknowledged, less the loss that the mode allows. Pure.
  *
  * Fork points are compared, not present positions, because a copy writes WAL of its own. What the rule has found is kept in
- * memory.marks, and so in the journal and in etcd: the evidence may be gone after a restart. A mark ends when its node replays the
- * primary's WAL again, or with `tanist adopt`. */
+ * memory.marks, and so in the journal and in etcd: the evidence may be gone after a restart. observe/mark.c says what each mark permits
+ * and what ends it. history_change.h has the marks that a change of the primary sets. */
 #ifndef TANIST_CORE_HISTORY_H
 #define TANIST_CORE_HISTORY_H
 

@@ -1,34 +1,53 @@
-/* The one check: may a node serve, follow another one, be promoted or be overwritten? Pure.
+/* The rules that keep acknowledged commits safe, and the last check of an effect against them. Pure.
  *
- * The evidence puts a node into one of three classes:
+ * A node is a PostgreSQL server. Its history is all the WAL that it has. One tanist process, the leader, changes the nodes. It is alone,
+ * or elected in etcd by several processes, the members. In quorum mode a commit waits for synchronous replicas, and a failover may lose
+ * no acknowledged commit. In asynchronous mode it may lose failover_max_lag bytes of WAL.
  *
- *   within    Its WAL is a part of the primary's history.
- *   waived    It has WAL beyond that, which a recorded failover or the operator has given up. A restart waives nothing.
- *   unproven  It has a mark (history.h). Or it is the primary, and its postmaster has not been compared yet (acknowledged.h).
- *             A replica at a position that two histories have used (reused_lsns.h) has a mark until it replays the primary's WAL.
+ * What must never happen, unless the operator orders it:
  *
- * The rule:
+ *   1. A node becomes or stays the primary although it lacks more acknowledged commits than the mode allows.
+ *   2. A replica of another history answers reads, counts for the quorum, or receives the primary's WAL on top of its own.
+ *   3. A rewind or a new copy destroys commits that the primary lacks and that no failover has given up.
  *
- *   serve      The primary is within. Members serve only the timeline that etcd records. A daemon that is alone first journals a
- *              primary that lacks commits by the operator's will.
- *   follow     A WAL receiver overwrites the replica's last segment. So the source is not refused or unchecked, and the replica has
- *              no other WAL under the source's timeline number. One that missed the primary's restart is compared first
- *              (slots_withheld.h).
- *   promote    The node is not refused, and is the recorded target. It has the minimum LSN (minimum_lsn.h), or in asynchronous mode
- *              lacks at most failover_max_lag.
- *   overwrite  The source is the recorded primary, and the node is within or waived. A mark protects it from the moment of its
- *              finding until its end is recorded.
+ * In Raft, equal term and index imply equal logs. PostgreSQL's timeline and LSN imply no such thing. Two promotions can choose the same
+ * timeline number, and a server that is started from a disk snapshot writes other WAL at positions that it has used before. So tanist
+ * records what it has seen:
  *
- * The exceptions:
+ *   - The record (struct decide_memory) is in a local file, the journal, and with members also in etcd. It names the primary, its
+ *     timeline, the start time of its postmaster and a position that it has flushed. During a failover it also names the target, which
+ *     is the node that is to be promoted.
+ *   - A mark in the record says that a node's history differs from the primary's, or may differ. It stays after the evidence is gone.
+ *   - The minimum LSN (minimum_lsn.h) is the newest position that the quorum was seen to replay.
+ *
+ * Why that suffices: a history can only fork when a node is promoted, or when a postmaster starts on older data.
+ *
+ *   - tanist's own promotion takes only the recorded target. That must have the minimum LSN, and all WAL of enough detached replicas to
+ *     overlap every quorum (quorum.h). In asynchronous mode it must be within failover_max_lag. The failover gives up the rest.
+ *   - Any other promotion shows as a timeline or a primary that the record does not name. The node serves only if its fork point is late
+ *     enough (history.h). Otherwise it is marked.
+ *   - A start shows as a new start time. The primary serves again once its WAL is compared with what tanist and the replicas know
+ *     (acknowledged.h). A replica that cannot be compared then is marked until it is. A restart gives up nothing.
+ *
+ * So a node of another history has a mark, or only WAL that a failover has given up. The table in observe/mark.c says what a node with
+ * each mark may do, and what ends the mark. A mark applies as soon as it is found. One that forbids overwriting applies until its end is
+ * recorded.
+ *
+ * An example in asynchronous mode. Primary A and replica B have WAL up to 900 MB, and both stop. A is started from a snapshot that ends
+ * at 500 MB. The record has 900 MB, so A is marked as diverged and serves nothing, even when it has written past 900 MB again. B returns
+ * and is promoted. A keeps its data until the operator orders a new copy. If the record had only 500 MB, A would serve, and the absent B
+ * would be marked as uncompared. B has WAL that A lacks, so its return would not end that mark, and no repair would erase its commits.
+ *
+ * The argument needs a witness of the lost WAL; doc/guarantees.md lists the cases that have none. These exceptions are deliberate:
  *
  *   - Members serve a restarted primary without etcd, once they have compared it themselves.
- *   - An asynchronous failover goes on with a full disk. It waives nothing until it is recorded.
- *   - A replica that is only uncompared is read and promoted, and streams unless its slot is withheld. Its promotion protects the
- *     other nodes. It is not read at a position that two histories have used.
- *   - In follow mode, the other manager answers for the history.
+ *   - A lone leader in asynchronous mode fails over although its journal cannot be written. It overwrites no node until it can.
+ *   - An uncompared replica is read, except at a position that two histories have used (reused_lsns.h). It receives WAL unless tanist
+ *     withholds its slot (slots_withheld.h). It can be promoted, and the other nodes are then marked instead.
+ *   - With failover.mode = follow, another program promotes nodes, and answers for their histories.
  *
- * cluster_publish(), cluster_action() and cluster_node_command() ask before an effect leaves. The planners ask too, so that they
- * order nothing in vain. action/action_order.h keeps the effects in their order. */
+ * The code that plans a failover or a repair asks the table, so that it orders nothing in vain. proof_check() asks it again, and checks
+ * the stored record, just before an effect leaves cluster_publish(), cluster_action() or cluster_node_command(). */
 #ifndef TANIST_CORE_PROOF_H
 #define TANIST_CORE_PROOF_H
 
