@@ -355,6 +355,19 @@ static void only_replicas_that_confirm_commits_can_stand_in(void **state)
     assert_int_equal(node_repair_rebuild(&r, &f, NODE, &e), 0);
 }
 
+/* A diverged replica streams, but never replays what it gets. */
+static void the_quorum_neither_counts_nor_needs_a_diverged_replica(void **state)
+{
+    (void)state;
+    struct err e = {0};
+    m.quorum = (struct quorum_record){.n = 1, .c = {{.k = 1}}};
+    v.nodes[REPLICA].history = HISTORY_DIVERGED;
+    assert_int_equal(node_repair_rebuild(&r, &f, NODE, &e), ERR_REFUSED);
+    assert_non_null(strstr(e.text, "the quorum needs pg2"));
+    v.nodes[NODE].history = HISTORY_DIVERGED;
+    assert_int_equal(node_repair_rebuild(&r, &f, NODE, &e), 0);
+}
+
 static void a_new_leader_discards_what_the_last_one_may_have_left(void **state)
 {
     (void)state;
@@ -622,6 +635,7 @@ int main(void)
         TEST(a_rebuild_is_refused_or_ends_with_its_primary),
         TEST(only_the_copy_that_was_ordered_so_is_in_place),
         TEST(only_replicas_that_confirm_commits_can_stand_in),
+        TEST(the_quorum_neither_counts_nor_needs_a_diverged_replica),
         TEST(a_new_leader_discards_what_the_last_one_may_have_left),
         TEST(a_rewind_that_keeps_failing_gives_way_to_a_copy),
         TEST(a_mark_may_outlast_the_new_copy),

@@ -491,9 +491,9 @@ bool node_need_in_quorum(const struct node_need_scene *s)
     for (int i = 0; i < v->n_nodes; i++) {
         const struct view_node *n = &v->nodes[i];
         others += i != s->node && ((allowed >> i) & 1) && n->health.verdict == HEALTH_OK &&
-                  n->promotable && !n->drained && !n->obs.delayed &&
+                  n->promotable && !n->drained && !n->obs.delayed && view_may(n, MARK_QUORUM) &&
                   view_upstream(v, i) == s->primary;
     }
     return q && others < q->k && !is_remote(s) && s->n->health.verdict == HEALTH_OK &&
-           s->n->obs.streaming;
+           s->n->obs.streaming && view_may(s->n, MARK_QUORUM);
 }
