@@ -402,7 +402,7 @@ static void ask_slots(struct probe *p)
     }
     p->details_version = p->result.obs.settings_version;
     p->slots_at = p->result.slots.asked_at = clock_now(p->clock);
-    if (p->result.has_peers && keeps_detail(p, DETAIL_SLOTS)) {
+    if (keeps_detail(p, DETAIL_SLOTS)) {
         take_history(p);
         return;
     }

@@ -25,7 +25,7 @@ my @STATEMENTS = (
     [ heartbeat   => qr/pg_logical_emit_message/,    [ 0.5, 0 ],   [ 0,   0 ],   [ 0,   0 ] ],
     [ sample      => qr/pg_last_wal_replay_lsn/,     [ 10,  0.1 ], [ 10,  0.1 ], [ 10,  10 ] ],
     [ replication => qr/pg_stat_replication/,        [ 0.5, 0 ],   [ 0.5, 0 ],   [ 10,  0 ] ],
-    [ slots       => qr/pg_replication_slots/,       [ 0.5, 0.9 ], [ 10,  0.9 ], [ 10,  0.9 ] ],
+    [ slots       => qr/pg_replication_slots/,       [ 0.5, 0.9 ], [ 10,  0.9 ], [ 10,  10 ] ],
     [ config      => qr/files_version/,              [ 1.9, 1.9 ], [ 1.9, 1.9 ], [ 1.9, 1.9 ] ],
     [ hba         => qr/pg_hba_file_rules/,          [ 1.9, 1.9 ], [ 10,  10 ],  [ 10,  10 ] ],
     [ roles       => qr/fingerprint/,                [ 0.5, 0 ],   [ 0.5, 0 ],   [ 0.5, 0 ] ],
@@ -134,6 +134,12 @@ subtest 'follow mode' => sub {
     $c->sql('pg1', q(SELECT pg_drop_replication_slot('backup')));
     $after_probes->();
     is($has_slot->(), 0, 'and that it was dropped');
+
+    # A replica's slots are read with every second probe, and its probes do not keep step with the primary's.
+    $c->sql('pg2', q(SELECT pg_create_physical_replication_slot('backup')));
+    $after_probes->() for 1, 2;
+    is($has_slot->(), 1, "a replica's new slot shows too");
+    $c->sql('pg2', q(SELECT pg_drop_replication_slot('backup')));
     stop_all(@all);
 };
 

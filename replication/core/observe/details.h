@@ -1,7 +1,7 @@
 /* Decides when a probe can skip the query for a detail, because the probe's first row shows that
  * the detail has not changed. Pure.
  *
- * The details are a primary's walsenders and slots, and any node's pg_hba.conf. A tanist that acts
+ * The details are a primary's walsenders, and any node's slots and pg_hba.conf. A tanist that acts
  * on them always reads them. A passive tanist (cluster_link.h) reads a detail when its version
  * number in the first row has changed. It also reads it every DETAIL_EVERY, to catch changes that
  * no version number shows. */

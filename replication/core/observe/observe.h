@@ -52,7 +52,7 @@ struct observation {
     bool no_positions;
     /* While this stays the same on a connection, so do the members that observe_settings.sql gives. */
     uint64_t settings_version;
-    /* These change when a primary's walsender or slot comes, goes or gets another state. */
+    /* These change when a primary's walsender, or any node's slot, comes, goes or gets another state. */
     uint64_t senders_version, slots_version;
     /* A hash of the node's default settings that affect the meaning or output of statements. If the monitoring role may not read the
      * configuration files, it changes at each reload. */

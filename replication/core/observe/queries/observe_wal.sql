@@ -32,11 +32,11 @@ SELECT
         FROM pg_catalog.pg_stat_get_wal_senders())::text, 0) END,
     -- An active physical slot moves all the time, so its position counts by segment, as in
     -- the decisions. Of other slots, every column counts.
-    CASE WHEN NOT s.rec THEN hashtextextended(concat(c.checkpoint_lsn, ARRAY(
+    hashtextextended(concat(c.checkpoint_lsn, ARRAY(
         SELECT CASE WHEN NOT l.active OR l.plugin IS NOT NULL THEN l::text
             ELSE concat(l.slot_name, l.active_pid, l.temporary, l.wal_status, coalesce(l.xmin, l.catalog_xmin) IS NULL,
                 div(l.restart_lsn - '0/0', pg_size_bytes(current_setting('wal_segment_size')))) END
-        FROM pg_catalog.pg_get_replication_slots() l)), 0) END
+        FROM pg_catalog.pg_get_replication_slots() l)), 0)
 -- The replay position is read before the received one, which is then never less.
 FROM (SELECT pg_last_wal_receive_lsn() IS NULL AS unasked, pg_last_wal_replay_lsn() AS lsn OFFSET 0) y
 CROSS JOIN pg_control_checkpoint() c
