@@ -59,6 +59,8 @@ struct worker {
     /* Owner: proxy/context. */
     uint64_t serial; /* of the last client or server; see worker_serial */
     uint32_t barred; /* bit i: a client waits for the write lease of cluster i */
+    /* The time at which a client first found the write lease of each cluster missing. */
+    usec_t barred_at[REPL_CLUSTERS_MAX];
     struct worker_learned learned;
     struct waits waits;
 
@@ -129,6 +131,8 @@ static inline bool worker_bars(struct worker *w, int cluster, usec_t now)
 {
     if (worker_has_write_lease(w, cluster, now))
         return false;
+    if (!(w->barred & 1U << cluster))
+        w->barred_at[cluster] = now;
     worker_resume_later(w, cluster);
     return true;
 }

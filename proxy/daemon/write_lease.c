@@ -1,5 +1,7 @@
 #include "write_lease.h"
 
+#include <sys/param.h>
+
 #include "replication/core/decide/readiness.h"
 #include "proxy/client/own/own_answers.h"
 #include "proxy/client/state/client.h"
@@ -49,6 +51,13 @@ static void each_client(struct worker *w, int cluster, void (*f)(struct client *
     }
 }
 
+/* The write lease may have ended long before any client needed it, as while this process was frozen. */
+static usec_t waits_since(const struct worker *w, int cluster)
+{
+    const usec_t ended = publish_write_lease_until(w->proxy->publish, cluster);
+    return MAX(ended, w->barred_at[cluster]);
+}
+
 void write_lease_tick(struct worker *w, int cluster, usec_t now)
 {
     const uint32_t bit = 1U << cluster;
@@ -59,8 +68,7 @@ void write_lease_tick(struct worker *w, int cluster, usec_t now)
     if (worker_unbars(w, cluster, now)) {
         each_client(w, cluster, go_on);
         drain_look_again(w, cluster);
-    } else if (now - publish_write_lease_until(w->proxy->publish, cluster) >=
-               w->conf->repl.failover.client_hold) {
+    } else if (now - waits_since(w, cluster) >= w->conf->repl.failover.client_hold) {
         each_client(w, cluster, give_up);
     }
 }
