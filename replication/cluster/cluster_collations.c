@@ -24,7 +24,7 @@ struct collation_comparison cluster_collations_compare(const struct cluster *c, 
     const unsigned there = collation_versions_known(&s->record.primary);
     const unsigned needed =
         here | there | (c->checks.collations.libc_database[0] ? 1U << COLLATION_LIBC : 0);
-    /* After a first start without a primary, nothing says which versions are the right ones. */
+    /* After a first start without a primary, there are no versions to compare with. */
     const bool has_primary = s->record.serial || c->topo.writer >= 0;
     if (!has_primary || !view_of_cluster(&c->view.nodes[node], c->memory.system_identifier))
         return (struct collation_comparison){0};
@@ -52,7 +52,8 @@ static void load_record(struct cluster *c)
     c->collations.loaded = true;
 }
 
-/* Every member follows the primary by itself, because the leader may be of a version that does not. */
+/* Every tanist process updates the record from the primary by itself, because the leader may run an
+ * older version of tanist that keeps no such record. */
 static void update_record(struct cluster *c, int primary)
 {
     struct cluster_collations *s = &c->collations;

@@ -87,7 +87,8 @@ void cluster_collations_reindex_text(const struct cluster *c, struct strbuf *out
     add_reindex(c, libraries, out);
 }
 
-/* Returns the libraries in use in which node i would differ from a primary with these versions. */
+/* Returns the collation libraries that some database uses and whose version on node i differs from
+ * that in `next`, the versions of a new primary. */
 static unsigned would_differ(const struct cluster *c, int i, const struct collation_versions *next)
 {
     const struct collation_answer *a = cluster_collations_answer(c, i);

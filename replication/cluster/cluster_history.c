@@ -238,7 +238,9 @@ static void show_marks(struct cluster *c)
         if (!(changed & BIT(i)))
             continue;
         const enum mark_end end = view_mark(&c->view.nodes[i])->end;
-        /* Every restart of the primary makes comparisons due, and the next answer mostly ends them. */
+        /* After every restart of the primary, the replicas' WAL must be compared with the
+         * primary's. The next probe usually settles that, so the node is probed at once and nothing
+         * is logged. */
         if (end == MARK_END_COMPARISON)
             node_probe(c->nodes[i], c->policy.health.check_timeout);
         else if (end != MARK_END_NONE)
@@ -246,7 +248,8 @@ static void show_marks(struct cluster *c)
     }
 }
 
-/* The other members may serve that node before etcd's answer arrives here, so it is too late to refuse it. */
+/* Returns true if another node has been proposed to etcd as the primary. Other tanist processes may
+ * use that node before etcd's answer arrives here, so it is too late to refuse the node. */
 static bool successor_is_proposed(const struct cluster *c)
 {
     const struct coord *k = c->coord;

@@ -11,7 +11,8 @@ static bool is_quiet(const struct cluster *c)
     return clock_now(c->clock) - c->ticks.changed_at >= QUIET_AFTER;
 }
 
-/* The leader is among those who keep the slots. */
+/* Returns true if this process leaves all changes of the nodes to the leader or to another failover
+ * manager. That is read from who manages the replication slots, since the leader always does. */
 static bool only_observes(const struct cluster *c)
 {
     struct slots_look l;

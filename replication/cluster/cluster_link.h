@@ -1,14 +1,17 @@
-/* Fewer statements while nothing changes, above all on the link between sites, which is narrow and paid for.
- * Manager's loop only.
+/* Reduces the monitoring traffic while nothing changes, above all between sites, where bandwidth is
+ * scarce and costs money. Only the manager thread may call these functions.
  *
- * A cluster is quiet when its primary serves, and for some seconds no node has changed and no order has left. Then this tanist
+ * A cluster is quiet when its primary is healthy, and for some seconds no node has changed and no
+ * action was started on one. Then this tanist process
  *
- *   - reads the slots and the configuration of the other sites' nodes seldom;
- *   - probes their replicas right after the primary, so that no sample is needed besides;
- *   - at a standby site, takes the other members' renewals from the watch, and does not read etcd for each.
+ * - reads the slots and the configuration of the other sites' nodes less often;
+ * - probes their replicas right after the primary, so that their lag needs no further query;
+ * - at a standby site, learns of the other processes' lease renewals from its etcd watch, and does
+ *   not read etcd for each.
  *
- * In a quiet cluster, a tanist that leaves all changes to a leader or to another manager is passive. It probes every node
- * as often as ever, but leaves out the details that have not changed (core/observe/details.h). */
+ * In a quiet cluster, a process that leaves all changes to the leader or to another failover
+ * manager is passive. It probes every node as often as ever, but leaves out the details that have
+ * not changed (core/observe/details.h). */
 #ifndef TANIST_CLUSTER_LINK_H
 #define TANIST_CLUSTER_LINK_H
 

@@ -18,7 +18,8 @@ struct cluster_node_request {
     usec_t timeout;    /* of a rewind and a clone: since their last line of output */
     enum node_copy copy;
     enum proof_data data;
-    /* As in struct node_command_spec. */
+    /* For the stop or restart of a primary: the value of the environment variable
+     * TANIST_END_SENDERS for node_command (action/node_command.h). */
     const char *end_senders;
     /* A replica is started before a takeover, when there can be no leader. */
     bool for_takeover;

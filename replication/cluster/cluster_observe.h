@@ -20,9 +20,10 @@ void cluster_want_sample(struct cluster *c, enum sample_need need);
  * the clock until they are asked again, and the next probe may be further away than max_lag. */
 void cluster_sample_lagging(struct cluster *c);
 
-/* Puts the state of a node's smart shutdown into the view, and so into the next snapshot. */
+/* Records the state of a node's smart shutdown in c->view, so that the next published topology has
+ * it. */
 void cluster_observe_shutdown(struct cluster *c, int node, enum topo_shutdown state);
-/* Does the same with the finding that a node takes no new connections, or takes them again. */
+/* Records in c->view whether new connections to a node fail. */
 void cluster_observe_logins(struct cluster *c, int node, bool fail);
 
 #endif

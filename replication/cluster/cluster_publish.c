@@ -296,7 +296,9 @@ void cluster_publish(struct cluster *c, int writer, bool holding, uint64_t epoch
             c->memory.step = c->failover.memory.step;
             c->memory.kind = c->failover.memory.kind;
         }
-        /* A run's next record would bring its own incarnation back, and so void the minimum LSN. */
+        /* The primary's postmaster start time is not updated during a failover. The failover's next
+         * journal entry would restore the old value, and so invalidate the minimum LSN for a
+         * promotion, which is valid for one start time only. */
         if (t->writer >= 0 && !failover_running(&c->failover))
             c->memory.writer_start = c->view.nodes[t->writer].obs.postmaster_start;
         cluster_journal_now(c);

@@ -8,7 +8,9 @@
 
 static const usec_t END_TIMEOUT = 3 * USEC_PER_SEC;
 
-/* A switchover that has found no replica level in its first round would hold writes for this one. */
+/* Returns the bit of the preferred candidate if a switchover is being prepared and no replica has
+ * caught up within PREPARE_ROUND; else 0. The switchover would make writes wait for that
+ * replica. */
 static uint64_t awaited_candidate(const struct cluster *c, usec_t now)
 {
     const struct cluster_preparing *p = &c->preparing;

@@ -48,7 +48,8 @@ struct cluster_roll {
     usec_t started_at, probed_at;
     /* Since when writes are held for the primary's restart (0: they are not), and for how long they were. */
     usec_t held_at, held;
-    /* The answer of FX_STOP, for the restart of the primary. */
+    /* The value of TANIST_END_SENDERS that the action FX_STOP has returned. It is passed to
+     * node_command when the primary is restarted. */
     char end_senders[ACTION_ANSWER_MAX];
     char plan[CLUSTER_REPORT_MAX / 2];
 };
@@ -248,7 +249,8 @@ static void start_switchover(struct cluster *c)
                                        .named = c->roll->steps.plan.target};
     const struct cluster_command command = {
         .active = true, .kind = MANAGER_SWITCHOVER, .done = on_switchover, .arg = c};
-    /* The restart of the target may have loaded a newer library. */
+    /* The target of the switchover has been restarted, and may have loaded a newer collation
+     * library. */
     if (c->view.nodes[r.named].sorts_otherwise && cluster_collations_compare(c, r.named).differ)
         err_set(&e, ERR_REFUSED, "%s now has other collations than the primary: see tanist status",
                 cluster_node_name(c, r.named));

@@ -143,7 +143,8 @@ static struct advice mixed(const struct view *v)
 
 /* ---- the primary is known ---- */
 
-/* Returns the node that an interrupted failover has promoted, if it answers and lacks too much WAL to succeed the primary; else -1. */
+/* Returns the node that an interrupted failover has promoted, if it answers but lacks some of the
+ * old primary's WAL; else -1. */
 static int target_behind(const struct advice_facts *f)
 {
     const int i = view_find(f->view, f->memory->target);
@@ -194,7 +195,10 @@ static struct advice suspect(const struct view *v, int w)
     return about(id == ADVICE_SILENT ? ADVICE_NONE : id, w, -1);
 }
 
-/* Only a recorded timeline is the source of a repair, and a new one is recorded when the quorum has caught up. */
+/* Returns the advice while clients wait for the synchronous replicas to catch up with the restarted
+ * primary w. A primary that was restored to a new timeline gets other advice: tanist records that
+ * timeline only after the replicas have caught up, and cannot rewind or copy them from it
+ * before. */
 static struct advice refilling_advice(const struct advice_facts *f, int w)
 {
     const bool restored = w >= 0 && f->view->nodes[w].timeline > f->memory->timeline;

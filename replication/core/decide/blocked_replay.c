@@ -3,7 +3,8 @@
 #include "quorum.h"
 #include "replication/base/bug.h"
 
-/* Replay must have had the time to go on before another reader is blamed. */
+/* The pause after blocking sessions were terminated. Replay needs this time to go on, or further
+ * sessions would be terminated needlessly. */
 static const usec_t AFTER_READERS = 150 * USEC_PER_MS;
 static const usec_t AFTER_FAILURE = 3 * USEC_PER_SEC;
 

@@ -1,7 +1,9 @@
-/* Writes come before readers: while writes wait for a replica, the sessions that block its replay are ended. Pure.
+/* Decides when to terminate the sessions that block a replica's WAL replay, which is done only
+ * while writes wait for that replica. This module does no I/O.
  *
- * A replica whose replay waits for a reader is not promoted, neither stops nor starts its WAL receiver, and follows no new timeline.
- * No setting is changed, so nothing is left to take back. */
+ * A replica whose replay waits for a reading session does not finish a promotion, neither stops nor
+ * starts its WAL receiver, and follows no new timeline. No server setting is changed, so nothing
+ * has to be undone afterwards. */
 #ifndef TANIST_CORE_BLOCKED_REPLAY_H
 #define TANIST_CORE_BLOCKED_REPLAY_H
 
@@ -9,10 +11,11 @@
 
 struct quorum_record;
 
-/* A replica is asked only when it has been awaited for so long, which is more than an ordinary failover needs for a step. */
+/* Sessions are terminated only after writes have waited this long for the replica. A step of an
+ * ordinary failover takes less time. */
 #define BLOCKED_REPLAY_GRACE (500 * USEC_PER_MS)
 
-/* Of one node. Zeroed at first. */
+/* The state of one node. Zeroed at first. */
 struct blocked_replay {
     enum { BLOCKED_REPLAY_NOT_AWAITED = 0, BLOCKED_REPLAY_AWAITED, BLOCKED_REPLAY_ASKED } state;
     usec_t not_before;
@@ -24,13 +27,16 @@ enum blocked_replay_result {
     BLOCKED_REPLAY_FAILED,
 };
 
-/* Returns the members of the newest quorum that do not stream from `primary`. Commits wait for them while the quorum is short. */
+/* Returns, as a bit mask, the synchronous replicas of the newest configuration in r that do not
+ * stream from `primary`. Commits wait for them while too few others stream. */
 uint64_t blocked_replay_missing_members(const struct quorum_record *r, const struct view *v,
                                         int primary);
-/* Call at every decision. `awaited` says that writes wait for the node. Returns true if its blocking readers shall be ended now. */
+/* Returns true if the sessions that block the replay of node n are to be terminated now. `awaited`
+ * says that writes wait for the node. Call it on every tick. */
 bool blocked_replay_due(struct blocked_replay *b, const struct view_node *n, bool awaited,
                         usec_t now);
-/* Takes the result of that. */
+/* Records the result of the attempt to terminate sessions that blocked_replay_due() has asked
+ * for. */
 void blocked_replay_ended(struct blocked_replay *b, enum blocked_replay_result result, usec_t now);
 
 #endif

@@ -189,7 +189,8 @@ static bool can_draw_level(const struct view *v, const struct candidate_rules *r
     const bool eligible =
         list->reason[i] == CANDIDATE_OK || (list->reason[i] == CANDIDATE_LAG && r->named < 0);
     const struct view_node *first = &v->nodes[list->order[0]];
-    /* Indexes that give wrong answers are worse than a longer wait. */
+    /* A node with the primary's collation versions is worth a longer wait, because other versions
+     * can make indexes give wrong answers. */
     const bool worth_waiting = first->sorts_otherwise && !n->sorts_otherwise;
     if (!eligible || n->timeline != first->timeline || (replays_late(n) && !worth_waiting))
         return false;

@@ -1,5 +1,9 @@
-/* Who may be promoted, and in which order. Pure. Total order: lineage, then position, then prompt replay, then equal collations, ready
- * slots, priority, weight, name. A node that is better by collations, slots or priority is preferred to the first of that order if it can fetch what it lacks. */
+/* Decides which replicas may be promoted, and ranks them. This module does no I/O.
+ *
+ * The ranking is by timeline history, then WAL position, undelayed replay, collations equal to the
+ * primary's, ready logical slots, priority, weight and name. A replica that is better by
+ * collations, slots or priority is preferred to the first in rank if it can fetch the WAL that it
+ * lacks. */
 #ifndef TANIST_CORE_CANDIDATE_H
 #define TANIST_CORE_CANDIDATE_H
 
@@ -35,9 +39,10 @@ enum candidate_reason {
     CANDIDATE_FORKED,        /* on a later timeline, and may lack too much of the primary's */
     CANDIDATE_REMOTE,        /* at a standby site, and not named */
     CANDIDATE_BELOW_MINIMUM, /* lacks WAL that the quorum had replayed */
-    /* It shows an older timeline, and may be on the newest (replica_timeline.h). */
+    /* The replica reports an older timeline, but may be on the newest (replica_timeline.h). */
     CANDIDATE_TIMELINE_UNKNOWN,
-    /* A switchover that names no node: the replica sorts text otherwise. */
+    /* The replica's collation versions differ from the primary's. This excludes it only from a
+     * switchover in which the operator has named no target. */
     CANDIDATE_COLLATION,
     CANDIDATE_NR
 };

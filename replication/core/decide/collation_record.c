@@ -10,7 +10,8 @@ void collation_record_follow(struct collation_record *r, const struct collation_
     for (int k = 0; k < COLLATION_NR; k++) {
         if (!primary->of[k][0] || strcmp(primary->of[k], r->primary.of[k]) == 0)
             continue;
-        /* A return to the former version is a change too: rows were indexed in the other order. */
+        /* A return to the former version counts as a change too, because rows were indexed in the
+         * other sort order meanwhile. */
         if (changed >> k & 1)
             memcpy(r->former.of[k], r->primary.of[k], COLLATION_VERSION_MAX);
         memcpy(r->primary.of[k], primary->of[k], COLLATION_VERSION_MAX);

@@ -1,6 +1,7 @@
-/* Which collation libraries each database uses. The survey runs only while versions differ or
- * indexes must be rebuilt (service/collation_check.h). What it has not read counts as using every
- * library. Pure; the shell owns the array. */
+/* The survey: a list of the collation libraries that each database uses. It is taken only while
+ * versions differ between nodes or indexes must be rebuilt (service/collation_check.h). A database
+ * that has not been queried counts as using every library. This module does no I/O, and the caller
+ * owns the array. */
 #ifndef TANIST_CORE_COLLATION_SURVEY_H
 #define TANIST_CORE_COLLATION_SURVEY_H
 
@@ -9,15 +10,17 @@
 
 struct collation_database {
     char name[TOPO_NAME_MAX];
-    /* The two sets of collation_use_sql(). */
+    /* Bit masks of collation libraries: those that the database uses, and those on which its
+     * indexes depend. */
     uint8_t used, indexed;
-    /* The query for this database is to be sent. */
+    /* This database is yet to be queried for its libraries. */
     bool due;
-    /* No answer has come since its catalog last changed. */
+    /* `used` and `indexed` may be out of date: the database has not been queried since its catalog
+     * last changed. */
     bool stale;
 };
 
-/* Zeroed: the databases have not been listed. */
+/* A zeroed survey means that the databases have not been listed yet. */
 struct collation_survey {
     /* Sorted by name. */
     struct collation_database *databases;
@@ -25,10 +28,11 @@ struct collation_survey {
     bool listed;
 };
 
-/* Fills in the entry of a database for a new round, with what `before` knows of it. */
+/* Initializes the entry of database `name` for a new survey, with the result of the previous survey
+ * `before` if that has one. */
 void collation_survey_carry(const struct collation_survey *before, const char *name,
                             struct collation_database *out);
-/* Sorts a new list. */
+/* Sorts the databases by name, as collation_survey_find() requires. */
 void collation_survey_sort(struct collation_survey *s);
 /* Returns the entry of a database, or NULL. */
 struct collation_database *collation_survey_find(const struct collation_survey *s,
@@ -36,12 +40,14 @@ struct collation_database *collation_survey_find(const struct collation_survey *
 
 enum collation_set { COLLATIONS_USED = 1, COLLATIONS_INDEXED };
 
-/* Returns the union of one set over all databases. */
+/* Returns the libraries that any database uses, or on which any index depends, as `set` selects. */
 unsigned collation_survey_union(const struct collation_survey *s, enum collation_set set);
-/* Appends the databases whose set has one of these libraries, as in "databases crm, shop". */
+/* Appends the names of the databases that have one of `libraries` in the mask that `set` selects,
+ * as in "databases crm, shop". */
 void collation_survey_names(const struct collation_survey *s, enum collation_set set,
                             unsigned libraries, struct strbuf *out);
-/* Lists in t the databases that some of its nodes with other collations may still serve. */
+/* Lists in t the databases that a replica with other collation versions than the primary's may
+ * still serve, because they do not use all the libraries that differ. */
 void collation_survey_publish(const struct collation_survey *s, struct topology *t);
 
 #endif

@@ -391,8 +391,10 @@ static void find_verdict(const struct view *v, const struct decide_memory *m,
     out->kept = out->verdict == DECIDE_REFILLING ? s.announced : out->writer;
 }
 
-/* A member that does not lead, or knows too little yet, publishes what it has. A primary that was left read-only would give clients
- * errors, so they wait until its fence is removed. */
+/* Returns true if writes must wait although there may be a primary: during a hold, a rolling
+ * restart, or until the read-only setting that an interrupted failover left on the primary is
+ * removed. A process that is not the leader, or has seen no primary yet, leaves that decision to
+ * the leader. */
 static bool pauses_writes(const struct view *v, const struct decide_policy *p,
                           const struct topology *prev, const struct decision *d)
 {

@@ -44,15 +44,18 @@ struct decide_policy {
     struct quorum_policy quorum;
     bool planned;    /* work on the writer is under way (planned.h): its silence is no failure */
     bool deliberate; /* the operator works on the nodes, and may restore the writer (history.h) */
-    /* The cluster is on hold, so not even the end of an interrupted switchover promotes a node. */
+    /* The operator has paused writes (tanist hold). No node is promoted then, not even to finish an
+     * interrupted switchover. */
     bool on_hold;
-    /* The last failover has ended only just, so none starts by itself. */
+    /* The last failover ended so recently that no automatic failover may start. */
     bool too_soon;
-    /* node_command is starting the primary, so no failover starts by itself. */
+    /* The script in the setting node_command is starting the primary, so no automatic failover may
+     * start. */
     bool starting;
-    /* A roll makes writes wait. */
+    /* A rolling restart makes writes wait at present. */
     bool roll_holds;
-    /* An interrupted run may have left the primary read-only, and the repairs will undo that. */
+    /* An interrupted failover or switchover may have left the primary read-only, and tanist is
+     * going to make it writable again. */
     bool unfencing;
     /* There are members, which may serve the primary while none of them leads. */
     bool coordinated;
@@ -71,10 +74,12 @@ struct history_mark {
     enum node_history history;
     /* HISTORY_DIVERGED: where the WAL that it had then ends. HISTORY_PROMOTED: where it has left the primary's timeline, or 0. */
     lsn_t lsn;
-    /* HISTORY_ABANDONED: the site that took over had this timeline up to `lsn`.
-     * HISTORY_PROMOTED: a lost target was told to leave this timeline.
-     * HISTORY_UNCOMPARED: the primary has restarted on this timeline; 0: that is not recorded.
-     * It is 0 for any other node. */
+    /* The meaning depends on `history`, and the value is 0 for the kinds that are not listed:
+     * - HISTORY_ABANDONED: the site that took over had this timeline up to `lsn`.
+     * - HISTORY_PROMOTED: the node was on this timeline when a failover told it to promote, and
+     *   then became unreachable.
+     * - HISTORY_UNCOMPARED: the primary has restarted on this timeline; 0 if that is not
+     *   recorded. */
     uint32_t timeline;
 };
 
@@ -84,7 +89,7 @@ struct decide_memory {
     uint64_t system_identifier;
     uint32_t timeline; /* of the announced writer */
     lsn_t writer_lsn;  /* last known flush position of it, for loss reports */
-    /* What writer_lsn was before decide_raise_lsn() first raised it; 0 if that has not happened. */
+    /* The value of writer_lsn before decide_raise_lsn() first raised it; 0 if it was not raised. */
     lsn_t admitted_lsn;
     char writer[TOPO_NAME_MAX]; /* announced; stays while there is none. Empty: never one */
     char fenced[TOPO_NAME_MAX]; /* carries, or may carry, our soft fence; empty: none */
@@ -95,7 +100,9 @@ struct decide_memory {
     int kind;            /* enum failover_kind of the run under way; 0 none */
     int64_t
         writer_start; /* start of the writer's postmaster when it was last admitted; 0 unknown */
-    /* A later start of it, for which `marks` has every node that was not compared. The journal lacks it, so a new leader judges anew. */
+    /* The start time of a later postmaster of the primary, for which `marks` already lists every
+     * node whose WAL is yet to be compared with the primary's. This field is not journaled, so a
+     * new leader examines that restart again. */
     int64_t judged_start;
     struct quorum_record quorum; /* of the announced writer */
     struct quorum_record plan;   /* of `target`, in force there before it is promoted */
@@ -113,8 +120,8 @@ enum decide_verdict {
     DECIDE_DOWN_MANUAL, /* down, and mode is manual or follow: hold, wait for an operator, the writer or a successor */
     DECIDE_DOWN_PLANNED, /* down during planned work: no failover by itself */
     DECIDE_DOWN_QUORUM,  /* down, and too few members can be revoked: promoting could lose writes */
-    DECIDE_DOWN_TOO_SOON, /* down, but the last failover ended only just */
-    DECIDE_DOWN_STARTING, /* down, but node_command is starting it (node_repair.h) */
+    DECIDE_DOWN_TOO_SOON, /* the primary is down, but the last failover is too recent for another */
+    DECIDE_DOWN_STARTING, /* the primary is down, but the node_command script is starting it */
     DECIDE_REFILLING,     /* the writer restarted: clients wait until its quorum has its position */
     DECIDE_DOWN_NO_CANDIDATE, /* down, nobody is eligible (see candidates) */
     DECIDE_DEMOTED,           /* the announced writer is a replica now and nobody succeeded it */
@@ -134,7 +141,9 @@ struct decision {
     enum decide_verdict verdict;
     int writer;   /* to publish; TOPO_NO_WRITER */
     bool holding; /* clients wait for a writer (false: fail them at once) */
-    /* Clients wait although `writer` may be a node: for a hold, a roll or the end of a fence. The published snapshot has no primary. */
+    /* Writes wait, and the published topology has no primary, even if `writer` names a node. The
+     * cause is a hold by the operator, a rolling restart, or a primary that is still read-only
+     * after an interrupted failover. */
     bool paused;
     int kept; /* whom replicas shall follow: the writer, or the one that is refilling; -1 nobody */
     bool start;                       /* start failover_start(..., FAILOVER kind) */
@@ -143,8 +152,10 @@ struct decision {
     struct candidate_list candidates; /* filled when the writer is down */
 };
 
-/* Fills *out with the final verdict, which the caller only applies. Not to be called while a failover runs (the machine decides then).
- * prev: the snapshot published last; its writer is kept in TILT and without authority. */
+/* Decides which node is the primary and whether a failover starts. The caller applies *out as it
+ * is. Do not call this while a failover runs, because the failover's state machine decides then.
+ * `prev` is the topology that was published last. Its primary is kept after a clock jump
+ * (DECIDE_TILT) and while this process may not decide (DECIDE_NO_AUTHORITY). */
 void decide(const struct view *v, const struct decide_memory *m, const struct decide_policy *p,
             enum authority a, const struct topology *prev, usec_t now, struct decision *out);
 
@@ -153,7 +164,8 @@ void decide(const struct view *v, const struct decide_memory *m, const struct de
 struct decide_publish {
     int writer; /* TOPO_NO_WRITER */
     bool holding;
-    /* Another member has announced the primary of the memory's timeline. Earlier primaries are deposed. */
+    /* Another tanist process has announced a primary on the timeline in decide_memory. Primaries on
+     * earlier timelines are then published as deposed, which ends their transactions. */
     bool announced;
     uint64_t epoch_min; /* the epoch is at least this: it moves if it must; 0: no wish */
     usec_t now;
@@ -184,12 +196,15 @@ void decide_remember(struct decide_memory *m, const struct topology *t);
 /* Makes `node` the primary of m, at this position, and ends the run that m records. */
 void decide_remember_primary(struct decide_memory *m, const char *node, uint32_t timeline,
                              lsn_t lsn);
-/* Sets writer_lsn to a position of an admitted incarnation of the primary. */
+/* Sets writer_lsn to a position that the primary had under a postmaster which tanist has checked
+ * for lost WAL and admitted for writes. */
 void decide_set_lsn(struct decide_memory *m, lsn_t lsn);
-/* Raises writer_lsn to a position that may be of any incarnation, also of a snapshot. A failover measures its candidates against
- * such a position, but no replica is compared with it. */
+/* Raises writer_lsn to a position that may come from an unchecked postmaster of the primary, even
+ * one that was started from a disk snapshot. A failover measures its candidates against that
+ * position, but the check for diverged replicas does not use it. */
 void decide_raise_lsn(struct decide_memory *m, lsn_t lsn);
-/* Returns the last position that is known of an admitted incarnation. */
+/* Returns the primary's last known position under a postmaster that tanist has admitted for writes,
+ * without the effect of decide_raise_lsn(). */
 lsn_t decide_admitted_lsn(const struct decide_memory *m);
 
 const char *decide_verdict_name(enum decide_verdict v);

@@ -84,7 +84,9 @@ static enum topo_unreadable why_unreadable(const struct view *v, int i, const st
         return READ_LEAVING;
     if (outlier_ejected(&n->outlier))
         return READ_EJECTED;
-    /* While the writer is gone nobody can stream: then only the lag decides, unless the replica's own WAL may lead to a later timeline. */
+    /* While the primary is down no replica can stream, so only the lag decides. The exception is a
+     * replica that has not yet replayed the WAL on its own disk, which may lead to a later
+     * timeline. */
     bool writer_ok = t->writer >= 0 && v->nodes[t->writer].health.verdict == HEALTH_OK;
     if (writer_ok ? !n->obs.streaming && !is_level(v, i, t->writer) : n->obs.unread_wal)
         return READ_NOT_STREAMING;
@@ -111,7 +113,8 @@ static bool is_deposed(const struct view *v, int i, const struct topology *t)
            (patroni_ends_transactions(n->patroni) || (v->follows && decide_superseder(v, i) >= 0));
 }
 
-/* Transactions are left on such a node only until its successor is published. */
+/* Returns true if n is a former primary whose successor is not published in t yet. Once the
+ * successor is published, the transactions on n are ended anyway. */
 static bool is_replaced(const struct topo_node *n, const struct decide_memory *m,
                         const struct topology *t)
 {
@@ -140,7 +143,8 @@ static void fill_node(const struct view *v, int i, const struct topology *prev, 
     t->deposed = is_deposed(v, i, out);
     t->well = n->seen && n->health.verdict == HEALTH_OK &&
               !(n->obs.role == ROLE_PRIMARY && n->obs.read_only);
-    /* A replica that refuses the probe's new connection may still have those of the pools. */
+    /* A replica that refuses the probe's new connection may be shutting down and waiting for the
+     * pooled connections, so the pools are told to close them. */
     t->shutdown =
         t->role == ROLE_REPLICA && t->unreadable == READ_STARTING ? SHUTDOWN_DRAINING : n->shutdown;
     t->no_logins = t->role == ROLE_REPLICA && n->no_logins;

@@ -119,7 +119,8 @@ lsn_t history_set_back_to(const struct view *v, const struct decide_memory *m)
     return own ? own->lsn : v->acknowledged.kept;
 }
 
-/* Only a node that was refused for its promotion has its fork point in its mark. One that the operator has given up has none. */
+/* Only a node that was refused as primary because of its promotion has its fork point in mark->lsn.
+ * For a node whose history the operator has discarded, mark->lsn is 0. */
 bool history_may_have_other_parent(const struct view *v, const struct decide_memory *m, int i)
 {
     BUG_ON(i < 0 || i >= v->n_nodes);
@@ -175,7 +176,8 @@ bool history_is_waived(const struct view *v, int i, int primary, const struct hi
     lsn_t fork = 0;
     if (due->timeline)
         return replica_timeline_precedes(v, i, due->timeline);
-    /* Most marks of 0.5.0 have only the position of the restart. */
+    /* Most marks that tanist 0.5.0 wrote have only the LSN of the primary's restart, and no
+     * timeline. */
     return primary >= 0 && replica_timeline_precedes(v, i, v->nodes[primary].timeline) &&
            timeline_fork_point(&v->nodes[primary].obs.lineage, v->nodes[i].timeline, &fork) &&
            fork < due->lsn;

@@ -1,9 +1,12 @@
-/* The evidence for proof.h: which nodes have left the cluster's history. A primary must contain what is known to have been
- * acknowledged, less the loss that the mode allows. Pure.
+/* Finds the nodes whose WAL has diverged from the cluster's; proof.h acts on the findings. The
+ * rule: a primary must have all WAL that is known to have been acknowledged, less the loss that the
+ * failover mode allows. This module does no I/O.
  *
- * Fork points are compared, not present positions, because a copy writes WAL of its own. What the rule has found is kept in
- * memory.marks, and so in the journal and in etcd: the evidence may be gone after a restart. observe/mark.c says what each mark permits
- * and what ends it. history_change.h has the marks that a change of the primary sets. */
+ * Fork points are compared, not present positions, because a diverged node writes WAL of its own. A
+ * finding about a node is called a mark. Marks are kept in decide_memory.marks, and so in the
+ * journal and in etcd, because the evidence may be gone after a restart. observe/mark.c says what
+ * each mark permits and what ends it. history_change.h sets the marks for a change of the
+ * primary. */
 #ifndef TANIST_CORE_HISTORY_H
 #define TANIST_CORE_HISTORY_H
 
@@ -17,8 +20,9 @@ bool history_is_known(const struct view *v, int i, uint32_t timeline);
 /* Returns the position up to which node i, a primary, is proven to have the WAL of `timeline`. That is 0 if it descends from another
  * one, or if its history is not known. */
 lsn_t history_shared(const struct view *v, int i, uint32_t timeline);
-/* Returns true if node i, a primary, may be one that the announced primary has replaced. Either a failover to another site has marked
- * it, or no replica follows it and its timeline is not known to lie outside of the announced one's past. */
+/* Returns true if node i, which runs as a primary, may be a predecessor of the announced primary.
+ * Its timeline must be older. Besides, either a failover to another site has marked the node, or no
+ * replica follows it and its timeline may be an ancestor of the announced one. */
 bool history_may_precede(const struct view *v, const struct decide_memory *m, int i);
 /* The rule. Returns true if the history of node i, a primary, contains enough of what was acknowledged. */
 bool history_suffices(const struct view *v, const struct decide_memory *m,
@@ -36,27 +40,35 @@ enum history_finding {
  * it returns HISTORY_UNCHANGED, m has changed: journal it, and call history_mark_nodes(). */
 enum history_finding history_judge(struct decide_memory *m, const struct view *v,
                                    const struct decide_policy *p);
-/* Copies the marks of m into the view's nodes. A replica of an abandoned node gets that mark at once. Returns the nodes whose
- * mark has changed. */
+/* Copies the marks of m into the nodes of v. A replica of a node that is marked HISTORY_ABANDONED
+ * gets that mark too, even if m lacks it. Returns the nodes whose mark has changed, as a bit
+ * mask. */
 uint64_t history_mark_nodes(struct view *v, const struct decide_memory *m);
 /* Returns the mark of a node (borrowed), or NULL. */
 const struct history_mark *history_mark_of(const struct decide_memory *m, const char *node);
-/* Returns true if m records a mark for the node. history_mark_nodes() gives some nodes a mark before that. */
+/* Returns true if m has a mark for the node. The view may show a mark earlier, because
+ * history_mark_nodes() derives some marks that m does not have yet. */
 bool history_is_recorded(const struct decide_memory *m, const char *node);
 /* Returns the position up to which node i, a primary, has the announced primary's WAL. */
 lsn_t history_kept_by(const struct view *v, const struct decide_memory *m, int i);
-/* Returns the position to which the announced primary has gone back, if it has. */
+/* Returns the LSN to which the announced primary has fallen back, if it has lost WAL (as after a
+ * restore from a disk snapshot). */
 lsn_t history_set_back_to(const struct view *v, const struct decide_memory *m);
-/* Returns true if node i, a refused primary, may have forked from other WAL with the announced timeline's number. Its history file and
- * its replicas prove nothing then. */
+/* Returns true if node i, a primary that tanist refuses to use, may have forked from a different
+ * timeline with the same number as the announced one. Neither its history file nor its replicas
+ * show then how much WAL it shares with the cluster. */
 bool history_may_have_other_parent(const struct view *v, const struct decide_memory *m, int i);
-/* Removes from the marks of m what a member older than 0.4 cannot read. */
+/* Clears the timelines in the marks of m, except for HISTORY_ABANDONED, because tanist before 0.4
+ * cannot read them. */
 void history_strip_timelines(struct decide_memory *m);
-/* Marks a node as HISTORY_UNCOMPARED with a primary that has restarted at this position. */
+/* Marks a node as HISTORY_UNCOMPARED: its WAL is yet to be compared with that of the primary, which
+ * has restarted at LSN `start` of `timeline`. */
 void history_mark_uncompared(struct decide_memory *m, const char *node, uint32_t timeline,
                              lsn_t start);
-/* Returns true if the restart behind `due`, the HISTORY_UNCOMPARED mark of replica i, cannot concern it: all its WAL is known to be of
- * timelines that had ended before. What ended them has given up the rest, or has left a mark of its own. `primary` may be -1. */
+/* Returns true if replica i need not be compared with the restarted primary, although it has the
+ * HISTORY_UNCOMPARED mark `due`. That is so if all its WAL is on timelines that had ended before
+ * the restart. The promotion that ended them has either discarded their later WAL or left its own
+ * mark. `primary` may be -1. */
 bool history_is_waived(const struct view *v, int i, int primary, const struct history_mark *due);
 /* Sets the mark of a node. HISTORY_SHARED removes it. */
 void history_set_mark(struct decide_memory *m, const char *node, enum node_history history,
@@ -71,7 +83,9 @@ void history_refuse_newer(struct decide_memory *m, const struct view *v, int pri
 /* A twin is another primary whose timeline has the same number as that of `primary`. Returns the twin from which replica i has that
  * timeline, also by way of other replicas, or -1. */
 int history_twin_behind(const struct view *v, int i, int primary);
-/* Returns true if there is such a twin, and its timeline is known to be another one. A disk that has only moved to `primary` is none. */
+/* Returns true if history_twin_behind() finds a twin for replica i, and the twin's timeline is
+ * known to differ from that of `primary`. A node whose disk has merely been moved to `primary` does
+ * not count. */
 bool history_follows_twin(const struct view *v, int i, int primary);
 /* Call this when another node becomes the primary under the announced timeline's number. It marks the replicas that are known to have
  * other WAL of that number. */
@@ -92,7 +106,8 @@ int history_rival(const struct view *v, const struct decide_memory *m, const str
 void history_describe(const struct view *v, const struct decide_memory *m, int rival,
                       struct strbuf *b);
 
-/* Returns a sentence (static) about a node that has got this mark, without its subject. HISTORY_SHARED and HISTORY_UNCOMPARED have none. */
+/* Returns a static sentence, without its subject, that describes a node with mark h. There is none
+ * for HISTORY_SHARED and HISTORY_UNCOMPARED. */
 const char *history_text(enum node_history h);
 /* Return the token of a mark in the journal and in events, and the mark of a token (HISTORY_SHARED: unknown). */
 const char *history_name(enum node_history h);

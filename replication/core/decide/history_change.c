@@ -6,7 +6,7 @@
 #include "history_private.h"
 #include "replication/base/bug.h"
 
-/* ---- a failover ---- */
+/* ---- marks that a failover sets ---- */
 
 bool history_inherit_mark(struct decide_memory *m, const char *candidate, const char *source)
 {
@@ -72,7 +72,7 @@ void history_mark_diverged(struct decide_memory *m, const char *node, lsn_t end)
         history_set_mark(m, node, HISTORY_DIVERGED, end);
 }
 
-/* ---- a takeover ---- */
+/* ---- marks that are set when a standby site takes over ---- */
 
 const struct history_mark *history_of_abandoned_primary(const struct decide_memory *m)
 {
@@ -137,7 +137,7 @@ void history_record_kept(struct decide_memory *m, lsn_t kept)
     }
 }
 
-/* ---- tanist adopt ---- */
+/* ---- marks that the command "tanist adopt" sets ---- */
 
 void history_mark_ahead(struct decide_memory *next, const struct view *v,
                         const struct decide_memory *m, int node)

@@ -36,7 +36,8 @@ static bool was_replaced_before(const struct trial *t, uint32_t timeline,
 static bool is_compared(const struct trial *t, int i, const struct history_mark *due)
 {
     const struct view_node *n = &t->v->nodes[i], *a = &t->v->nodes[t->announced];
-    /* The postmaster of a promoted replica may be older than the restart, and so may an answer from its time as a replica. */
+    /* A probe counts only if it was sent after the primary's start and after its promotion. The
+     * start alone is not enough, because a promoted replica keeps its old postmaster. */
     if (!n->seen || n->obs.sent_at < MAX(a->incarnation_since, a->primary_since))
         return n->disk_timeline && n->disk_read_at >= a->incarnation_since &&
                was_replaced_before(t, n->disk_timeline, due);
@@ -58,7 +59,8 @@ static bool is_compared(const struct trial *t, int i, const struct history_mark 
                                           history_replays_from(t->v, i, t->announced, UINT64_MAX));
 }
 
-/* Node i was promoted by hand. An unknown fork point may lie after `start`. */
+/* Returns true if node i, which was promoted outside of tanist, may have forked after LSN `start`.
+ * An unknown fork point counts as later. */
 static bool may_fork_after(const struct trial *t, int i, const struct history_mark *promoted,
                            lsn_t start)
 {
@@ -81,7 +83,7 @@ static bool mark_uncompared(const struct trial *t, uint32_t timeline, lsn_t star
             .history = HISTORY_UNCOMPARED, .lsn = start, .timeline = timeline};
         if (old && old->history == HISTORY_PROMOTED && may_fork_after(t, i, old, start))
             history_set_mark(t->m, n->name, HISTORY_DIVERGED, old->lsn);
-        /* The earlier of two restarts counts. */
+        /* If the primary has restarted twice, the mark keeps the earlier timeline and LSN. */
         else if (old && old->history == HISTORY_UNCOMPARED && old->timeline > timeline)
             history_mark_uncompared(t->m, n->name, timeline, MIN(old->lsn, start));
         else if (!old && !is_compared(t, i, &due))
@@ -93,8 +95,10 @@ static bool mark_uncompared(const struct trial *t, uint32_t timeline, lsn_t star
     return marked;
 }
 
-/* A snapshot looks like any restart if only the nodes that are away know better.
- * A hold or a short quorum delays the admission of the restart. A replica that was compared meanwhile stays so, as it does afterwards. */
+/* After a restart of the primary, marks the nodes whose WAL cannot be compared with its WAL yet.
+ * The primary may have started from a disk snapshot, and only unreachable nodes may have the WAL
+ * that would show it. Each restart is handled once (judged_start), even if writes resume much
+ * later, so that a replica which was compared meanwhile is not marked again. */
 static bool judge_restart(const struct trial *t)
 {
     const struct view_node *a = &t->v->nodes[t->announced];

@@ -20,9 +20,12 @@ lsn_t minimum_lsn_of(const struct minimum_lsn *known, const struct decide_memory
 /* Raises v->minimum by the last probe of the primary of m, and by `reported`, which is another member's and may be NULL. */
 void minimum_lsn_update(struct view *v, const struct decide_memory *m,
                         const struct minimum_lsn *reported);
-/* Returns true if the node has the minimum LSN of m's primary, or none is known. Every check before a promotion compares by this. */
+/* Returns true if the node has reached the minimum LSN of m's primary, or if no minimum is known.
+ * Every check before a promotion uses this function. */
 bool minimum_lsn_is_met(const struct view *v, const struct decide_memory *m, int node);
-/* Returns the nodes that lack the minimum LSN and cannot fetch it. There are none if a replica that takes part in a failover has it. */
+/* Returns, as a bit mask, the nodes that are below the minimum LSN and cannot fetch the missing
+ * WAL. The result is 0 if a replica that takes part in a failover has reached the minimum, because
+ * the others can fetch from it. */
 uint64_t minimum_lsn_unmet(const struct view *v, const struct decide_memory *m);
 
 /* Writes the form for a file and for etcd: one line without its end. */

@@ -22,7 +22,8 @@ static const usec_t SQL_PAUSE = 5 * USEC_PER_SEC, LONG_PAUSE = 60 * USEC_PER_SEC
 /* The next probe of a new primary brings its history. */
 static const usec_t HISTORY_WAIT = 2 * USEC_PER_SEC;
 
-/* The default of receiver_timeout, which a node may have got before the operator changed that setting. */
+/* The default of tanist's setting receiver_timeout. A node may still have this value as its
+ * wal_receiver_timeout from before the operator changed the setting. */
 static const usec_t USUAL_RECEIVER_TIMEOUT = 2 * USEC_PER_SEC;
 
 /* ---- what both fixes and needs look at ---- */
@@ -238,7 +239,9 @@ static enum node_fix begin_sql(struct node_repair *r, const struct node_need_sce
     return fix;
 }
 
-/* On a primary, wal_receiver_timeout applies to subscriptions, whose publisher may be silent for longer. */
+/* Returns true if the primary may still have the low wal_receiver_timeout that tanist sets on
+ * replicas. On a primary that timeout applies to subscriptions, whose publisher may be silent for
+ * longer. */
 static bool may_have_witness_timeout(const struct node_need_scene *s)
 {
     const usec_t has = s->n->obs.receiver_timeout;
@@ -252,7 +255,8 @@ static enum node_fix fix_of_primary(struct node_repair *r, const struct node_nee
         return begin_sql(r, s, NODE_FIX_UNFENCE);
     if (!may_have_witness_timeout(s) || s->f->now < r->reset_not_before)
         return NODE_FIX_NONE;
-    /* The node may change its role at any moment. */
+    /* The primary may become a replica at any moment, and must then get the low
+     * wal_receiver_timeout again without delay. */
     r->witness_not_before = 0;
     r->reset_not_before = s->f->now + LONG_PAUSE;
     return NODE_FIX_RESET_WITNESS;
@@ -322,8 +326,9 @@ void node_need_reload(struct node_repair *r)
 
 /* ---- needs ---- */
 
-/* A receiver says "streaming" for a moment before it learns that its WAL is gone, so only the
- * position shows that it works. On another timeline, a position beyond the primary's does not. */
+/* A WAL receiver reports "streaming" for a moment before it learns that the WAL it needs is gone.
+ * So a replica counts as working only if its position moves, or if it streams on the primary's
+ * timeline and has caught up. */
 bool node_need_watch(struct node_repair *r, const struct node_need_scene *s)
 {
     const struct view *v = s->f->view;
@@ -455,7 +460,8 @@ static enum node_need need_of_unverified(const struct node_repair *r,
         return NODE_NEED_STATUS;
     const bool stopped = uncompared || (end != MARK_END_VERIFICATION &&
                                         s->n->obs.role == ROLE_REPLICA && is_down(s));
-    /* A server that was started may have failed again before its comparison, and nothing else ends that mark. */
+    /* The start is repeated even after a success: the server may have failed again before its WAL
+     * was compared with the primary's, and only that comparison ends HISTORY_UNCOMPARED. */
     const bool may_help = start_may_help(r, s) || (uncompared && r->result == NODE_RESULT_DONE);
     return (!s->n->seen || stopped) && may_help ? NODE_NEED_START_REPLICA : NODE_NEED_OPERATOR;
 }

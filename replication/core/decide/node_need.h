@@ -14,7 +14,7 @@ enum node_fix {
     NODE_FIX_REJOIN,        /* rejoin_command runs; without one, the log has the commands */
     NODE_FIX_REPOINT,       /* a replica gets its slot, and is pointed at node_need_upstream() */
     NODE_FIX_WITNESS,       /* a replica's wal_receiver_timeout is lowered */
-    NODE_FIX_RESET_WITNESS, /* that is taken back on the primary */
+    NODE_FIX_RESET_WITNESS, /* a new primary's lowered wal_receiver_timeout is reset */
     NODE_FIX_NR
 };
 

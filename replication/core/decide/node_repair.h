@@ -96,7 +96,8 @@ struct node_repair_facts {
     uint64_t misconfigured;
     const char *detached_host; /* in the primary_conninfo of a replica that tanist has detached */
     usec_t receiver_timeout;   /* the longest that a replica may have; 0: any */
-    /* The setting receiver_timeout, whatever the mode is. */
+    /* The configured value of tanist's setting receiver_timeout, even in a failover mode in which
+     * the field above is 0. */
     usec_t configured_receiver_timeout;
 
     usec_t now;

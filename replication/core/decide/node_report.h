@@ -39,7 +39,8 @@ struct node_report {
     lsn_t checkpoint;  /* the start of the shutdown checkpoint; 0: not said */
     uint64_t done_kb, total_kb;
     char wal_kept[NODE_REPORT_TEXT_MAX], old_data[NODE_REPORT_TEXT_MAX];
-    /* The program and the libraries that were replaced since the server has loaded them. */
+    /* The names of the server's executable and libraries that were replaced on disk after the
+     * running server loaded them. */
     char replaced[NODE_REPORT_TEXT_MAX];
     char error[NODE_REPORT_TEXT_MAX];
     int n_warnings;

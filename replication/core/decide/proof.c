@@ -30,7 +30,9 @@ bool proof_is_pending(const struct view *v, int primary)
            check_incarnation(v, primary) == PROOF_UNCHECKED;
 }
 
-/* A replica that does not answer may have gone on into the reused positions. */
+/* Returns true if the replica may be within v->reused, the range of LSNs that the primary has
+ * written twice with different WAL. An unreachable replica may have replayed into that range since
+ * it was last seen. */
 static bool may_be_at_reused_position(const struct view *v, const struct view_node *n)
 {
     const bool unseen = n->health.verdict != HEALTH_OK && n->timeline == v->reused.timeline &&

@@ -101,7 +101,8 @@ struct proof_request {
 
 /* Returns PROOF_OK, or why the effect must not happen now. The nodes of the request must be in the view. */
 enum proof_reason proof_check(const struct proof_facts *f, const struct proof_request *r);
-/* Returns true if the history of the replica lets it answer reads. Its health and its lag are checked elsewhere. */
+/* Returns true if the replica may serve reads as far as divergence of its WAL is concerned. Its
+ * health and its lag are checked elsewhere. */
 bool proof_may_read(const struct view *v, int replica);
 /* Returns true while the postmaster of the announced primary awaits its comparison. Planners wait for that, and do not give it up. */
 bool proof_is_pending(const struct view *v, int primary);

@@ -31,8 +31,8 @@ enum readiness_primary {
     PRIMARY_REJECTS_PROBE,
     /* It runs, but its WAL does not reach the disk (stall.h). */
     PRIMARY_STALLED,
-    /* It runs, but a fault of its own lets no new session begin (login_refusal.h, login_outage.h),
-     * or it is shutting down. */
+    /* The primary runs, but refuses new sessions because of a fault on the server (login_refusal.h,
+     * login_outage.h) or because it is shutting down. */
     PRIMARY_REFUSES_SESSIONS,
     PRIMARY_SUSPECT,
     PRIMARY_DOWN,
@@ -81,7 +81,7 @@ struct readiness_facts {
     /* Workers send writes to it. */
     bool published;
     bool disk_full;
-    /* It assigns no transaction ids, to prevent a wraparound. */
+    /* The primary refuses to assign transaction IDs, to prevent a wraparound. */
     bool xid_limit;
     /* default_transaction_read_only is on for every role. */
     bool read_only;

@@ -31,8 +31,10 @@ static bool commits_wait(const struct slots_look *l)
     return s.needed > 0 && (l->view->peers_of != l->primary || s.present < s.needed);
 }
 
-/* Only a later list shows that the slot was still withheld at the replica's answer, and only a later answer whether a receiver gets WAL.
- * The position must be that answer's own. A sample may have moved it since, with WAL that came by a slot which is being given back. */
+/* Returns true if the replica is certain to have WAL beyond `start` that did not come from the
+ * restarted primary. The primary's list of slots must be newer than the replica's probe, to show
+ * that the slot was still withheld then. The position must be that probe's own: a later one may
+ * include WAL that came through a slot which is being given back. */
 static bool is_beyond_doubt(const struct slots_look *l, int node, lsn_t start)
 {
     const struct view_node *n = &l->view->nodes[node];
@@ -88,7 +90,8 @@ static void withhold(const struct slots_look *l, int node, struct slots_plan *ou
         judge_replica(l, node, step.lsn) == NODE_SLOT_FREE)
         return;
     slots_withheld_name(l, node, step.lsn, step.new_name);
-    /* A failover has created the slot anew. The rename would fail, and so keep the plan from dropping the old one. */
+    /* If a failover has created the slot anew, a slot with the new name exists already. The rename
+     * would then fail, and keep the plan from dropping the old slot. */
     if (!observe_slots_find(list, step.new_name))
         add_step(out, step, s->name);
 }

@@ -74,7 +74,8 @@ uint64_t failover_awaited_replicas(const struct failover *f)
     const enum failover_state s = failover_state_of(f);
     if (s == FAILOVER_CATCHUP || s == FAILOVER_PROMOTING)
         return BIT(f->candidate) | f->pending;
-    /* Until a failover has its candidate, any replica may be the one that it lacks. */
+    /* Until an unplanned failover has chosen its candidate, it may be waiting for any replica of
+     * the local site. */
     const bool chooses = s == FAILOVER_REVOKING || s == FAILOVER_CHOOSING || s == FAILOVER_WAITING;
     return chooses && f->kind == FAILOVER_UNPLANNED ? ~f->remote : 0;
 }

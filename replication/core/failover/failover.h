@@ -60,8 +60,12 @@ enum failover_effect_kind {
     FX_SHUT_OUT, /*   after a switchover: replica `to`, which is away, shall not stream from node again */
     FX_STATEMENT,    /*   one statement of the shell, outside of runs */
     FX_CLEAR_TARGET, /*   take a left-over recovery target out of the files of node, likewise */
-    FX_END_READERS, /*   end sessions that block the replay of node (decide/blocked_replay.h), by the shell only */
-    FX_RESET_WITNESS, /*   take FX_WITNESS back on the primary, by the shell's repairs only */
+    /* Terminates the sessions that block the replay of `node` (decide/blocked_replay.h). The
+     * failover's state machine never emits this effect; only its caller does. */
+    FX_END_READERS,
+    /* Resets the wal_receiver_timeout that FX_WITNESS has lowered, once the node is the primary.
+     * Only the repairs between failovers use this effect. */
+    FX_RESET_WITNESS,
     FX_NR
 };
 
@@ -131,19 +135,20 @@ enum failover_stop {
     STOP_NOT_STARTED,
 };
 
-/* Progress within a state. Each state starts with PHASE_BEGIN, and goes through its own phases in this order. A phase is named for what
- * it awaits. */
+/* The steps within a state of the failover. Each state starts with PHASE_BEGIN, and goes through
+ * its own phases in the order below. A phase is named after the event that it waits for. */
 enum failover_phase {
     PHASE_BEGIN = 0,
     PHASE_HOLD_JOURNAL,
     PHASE_HOLD_DRAIN,
     PHASE_REVOKE_ANSWERS,
     PHASE_CHOOSE_PROBES,
-    /* CATCHUP, when the candidate fetches WAL from another replica. */
+    /* The phases of FAILOVER_CATCHUP when the candidate fetches WAL from another replica. */
     PHASE_FETCH_REPOINT,
     PHASE_FETCH_RECEIVE,
     PHASE_FETCH_DETACH,
-    /* CATCHUP of a switchover. Only STEP_DOWN_SQL and STEP_DOWN_STOP have the second and third phase, and only quorum mode the last. */
+    /* The phases of FAILOVER_CATCHUP in a switchover. The second and third occur only with
+     * STEP_DOWN_SQL or STEP_DOWN_STOP, and the fourth only in quorum mode. */
     PHASE_SWITCH_REPLAY,
     PHASE_SWITCH_JOURNAL,
     PHASE_SWITCH_STEP_DOWN,
@@ -153,7 +158,7 @@ enum failover_phase {
     PHASE_ANNOUNCE_JOURNAL,
     PHASE_REPOINT_REPLICAS,
     PHASE_REPOINT_JOURNAL,
-    /* ABORTING has only the last of these if the old primary is gone. */
+    /* The phases of FAILOVER_ABORTING. If the old primary is gone, only the last one occurs. */
     PHASE_ABORT_JOURNAL,
     PHASE_ABORT_UNFENCE,
     PHASE_ABORT_REPOINT,
@@ -290,7 +295,8 @@ void failover_step(struct failover *f, const struct failover_event *ev,
                    const struct failover_input *in, struct failover_effects *fx);
 
 bool failover_running(const struct failover *f);
-/* Returns the nodes whose replay the held writes may be waiting for. Some of them may be no replicas. */
+/* Returns, as a bit mask, the nodes whose WAL replay the failover, and with it all writes, may be
+ * waiting for. The mask may include nodes that are not replicas. */
 uint64_t failover_awaited_replicas(const struct failover *f);
 enum failover_state failover_state_of(const struct failover *f);
 const char *failover_state_name(enum failover_state s);

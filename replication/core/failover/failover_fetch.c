@@ -51,7 +51,8 @@ void failover_fetch_begin(const struct failover_ctx *c)
     else
         failover_run_move(c, FAILOVER_CATCHUP, timeout / 2,
                           "the preferred node lacks what another one has");
-    /* The mark is recorded before the WAL that it stands for is fetched. */
+    /* If the source's WAL may have diverged from the primary's, the candidate is marked likewise.
+     * The mark is journaled before any of that WAL is fetched. */
     if (history_inherit_mark(&f->memory, failover_run_node(c, f->candidate)->name,
                              failover_run_node(c, f->source)->name))
         failover_run_journal(c, FAILOVER_CATCHUP);
@@ -62,8 +63,10 @@ static bool is_gone(const struct failover_ctx *c, int i)
     return !failover_run_ready(c, i) && failover_run_node(c, i)->health.verdict != HEALTH_SUSPECT;
 }
 
-/* The source was proven when it was chosen. A new choice would need an answer of the node that has just failed, so it is made only
- * if the source is gone or has restarted, perhaps from a snapshot. */
+/* The candidate could not fetch its missing WAL, so the failover falls back to the fetch's source,
+ * which was checked when it was chosen. A new election would need an answer from the candidate that
+ * has just failed. So one is held only if the source is gone or has restarted, perhaps from a disk
+ * snapshot. */
 static void fall_back(const struct failover_ctx *c)
 {
     struct failover *f = c->f;

@@ -323,7 +323,9 @@ static void send_promote(const struct failover_ctx *c)
     f->has_every_commit = failover_run_strict(c) &&
                           quorum_revoked(&f->memory.quorum, c->in->view, covered_by_candidate(c));
     f->attempted |= BIT(f->candidate);
-    /* A former primary may still have its fence, and a promotion that is seen only after the run ends without an announcement here. */
+    /* A candidate that was the primary before may still be read-only. That is undone now, because
+     * the later step that does so is skipped if the promotion completes only after this failover
+     * has ended. */
     if (failover_run_node(c, f->candidate)->obs.read_only)
         failover_run_emit(c, FX_UNFENCE_NEW, f->candidate);
     failover_run_emit(c, FX_PROMOTE, f->candidate);
@@ -480,7 +482,8 @@ static void report_loss(const struct failover_ctx *c)
         f->has_every_commit = false;
     }
     e->lsn_to = f->old_lsn > e->lsn_from ? f->old_lsn : e->lsn_from;
-    /* The promotion has dropped a record that was received in part. A restarted primary may have written commits in its place. */
+    /* The promotion may have dropped a partly received WAL record, and a restarted primary may have
+     * written commits at that position. So the lost range begins at the fork point. */
     const lsn_t shared = history_shared(c->in->view, f->candidate, f->memory.timeline);
     if (e->lsn_to > e->lsn_from && shared && shared < e->lsn_from)
         e->lsn_from = shared;
