@@ -381,7 +381,7 @@ static void check_plain_listeners(const struct config *c)
                 "not: set tls in [listen] for clients with sslmode=require\n");
 }
 
-/* a and b are values of server_version. */
+/* Returns true if two values of server_version differ in their major version. */
 static bool has_other_major(const char *a, const char *b)
 {
     return strtol(a, NULL, 10) != strtol(b, NULL, 10);

@@ -22,7 +22,7 @@ struct exclusion {
 
 struct reader_count {
     _Atomic int32_t count;
-    /* DDL has given up waiting for this many of them. */
+    /* The number of readers within `count` for which DDL has given up waiting. */
     _Atomic int32_t overdue;
 };
 

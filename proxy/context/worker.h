@@ -59,7 +59,7 @@ struct worker {
     /* Owner: proxy/context. */
     uint64_t serial; /* of the last client or server; see worker_serial */
     uint32_t barred; /* bit i: a client waits for the write lease of cluster i */
-    /* The time at which a client first found the write lease of each cluster missing. */
+    /* For each cluster, the time at which a client began to wait for its write lease. */
     usec_t barred_at[REPL_CLUSTERS_MAX];
     struct worker_learned learned;
     struct waits waits;
@@ -149,7 +149,8 @@ static inline const struct topology *worker_topo(const struct worker *w, int clu
     return w->topo[cluster] ? &w->topo[cluster]->topo : NULL;
 }
 
-/* Returns a node of that topology, or NULL before the first topology and after a reload has removed the node. */
+/* Returns a node of the worker's topology of that cluster. Returns NULL before the first topology,
+ * and after a reload has removed the node. */
 static inline const struct topo_node *worker_node(const struct worker *w, int cluster, int node)
 {
     const struct topology *t = worker_topo(w, cluster);

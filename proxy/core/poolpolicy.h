@@ -44,8 +44,9 @@ enum poolpolicy_stuck {
     /* It waits for a lock whose queue does not move. More connections would lengthen a queue that
      * moves, such as that of a hot row. */
     STUCK_WAITER,
-    /* Its READ ONLY transaction runs its reads elsewhere (USE_LENDING), and has lasted long or has held up the queue. Unlike
-     * the other kinds, it needs no reserve connection. */
+    /* The connection's READ ONLY transaction runs its reads on replicas (USE_LENDING), and has
+     * lasted long or has kept other clients waiting. Unlike the other kinds, this one needs no
+     * reserve connection. */
     STUCK_LENDING,
     STUCK_NR
 };

@@ -45,8 +45,8 @@ struct wal_stream_plan {
     bool active;
     usec_t check_at, retry_at, pause, streams_since;
     uint64_t configuration;
-    /* A version of the walsenders and nodes in the last topology. senders_changed: it has changed since the last check
-     * began. */
+    /* A number that changes with the walsenders and the nodes of the last topology, and whether it
+     * has changed since the last check began. */
     uint64_t senders_version;
     bool senders_changed;
 };

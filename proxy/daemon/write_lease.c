@@ -51,7 +51,9 @@ static void each_client(struct worker *w, int cluster, void (*f)(struct client *
     }
 }
 
-/* The write lease may have ended long before any client needed it, as while this process was frozen. */
+/* Returns the time from which a wait for the write lease counts: the end of the lease, or the
+ * moment at which a client first needed it if that is later. The lease may have ended long before,
+ * for example while this process was frozen. */
 static usec_t waits_since(const struct worker *w, int cluster)
 {
     const usec_t ended = publish_write_lease_until(w->proxy->publish, cluster);

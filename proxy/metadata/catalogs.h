@@ -20,7 +20,7 @@ struct worker;
 
 struct catalogs {
     struct catalog_entry *all;
-    /* The number of entries of each cluster. */
+    /* For each cluster, the number of its databases in `all`. */
     int n_databases[REPL_CLUSTERS_MAX];
     /* The checks of code keep this many connections. */
     int n_kept[REPL_CLUSTERS_MAX];

@@ -25,8 +25,8 @@ struct primary_defaults {
     uint64_t version;
     /* Like `version`, but a reload that changes no default leaves it the same. */
     uint64_t content;
-    /* This outdated answer stays in use until this time, because the primary had no free connection
-     * for a newer one. */
+    /* Until this time, `values` stays in use although it is outdated, because the primary had no
+     * free connection to read the defaults again. */
     usec_t extended_until;
     /* The connection was opened, and was asked, at these times. */
     usec_t connected_at, asked_at;

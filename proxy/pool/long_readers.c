@@ -8,12 +8,14 @@
 #include "server.h"
 
 static const usec_t LONG_AFTER = USEC_PER_SEC;
-/* Other pools give up their idle connections within this time, which delays no client. */
+/* A lack of connections counts as a shortage only after this time, within which other pools give up
+ * their idle connections. */
 static const usec_t SHORTAGE_AFTER = 300 * USEC_PER_MS;
-/* Another tanist needs longer to give up connections: they count as used for a second, and both
- * processes must then renew their claims (shares.h). */
+/* The time within which this process's share of a node's connections can grow. Another tanist
+ * process counts its connections as used for a second, and both processes must then renew their
+ * claims (shares.h). */
 static const usec_t SHARE_GROWS_WITHIN = 3 * USEC_PER_SEC;
-/* If the share has not grown, the pool's shortages do not wait for it again during this time. */
+/* If the share has not grown in time, the pool does not wait for it to grow again for this long. */
 static const usec_t SHARE_FULL_FOR = 10 * USEC_PER_SEC;
 /* A backend that was asked for reaches its waiter within this time. */
 static const usec_t ASK_PAUSE = 20 * USEC_PER_MS;

@@ -38,7 +38,7 @@ enum { POOL_KEY_MAX = 256 };
 
 /* Settings, shared. */
 struct params_ref {
-    /* The keepalive settings among them, parsed. */
+    /* The TCP keepalive settings of this set, in parsed form. */
     struct keepalive keepalive;
 
     _Atomic uint32_t refs;   /* servers that move take theirs along */

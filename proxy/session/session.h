@@ -101,8 +101,9 @@ bool session_only_sets(const struct session *ss);
 /* Returns true if the SET resets a setting that is at its default already, and that every role may
  * set. */
 bool session_resets_nothing(const struct session *ss, const struct plain_set *set);
-/* Runs the batch without a server. It must be one such reset, or one SET of a placeholder. Returns
- * false, with nothing changed, if there is no room. */
+/* Runs the batch without a server. The batch must be one SET of a placeholder, or one reset for
+ * which session_resets_nothing() is true. Returns false, with nothing changed, if there is no
+ * room. */
 bool session_run_set(struct session *ss, const struct plain_set *set) MUST_CHECK;
 
 /* -- login and settings ------------------------------------------------------------------------------------------------ */

@@ -45,8 +45,8 @@ enum actions_stage {
 struct actions_consumers {
     int steps;
     usec_t began_at;
-    /* As consumer_wait and physical in struct actions_restart. Both together fit into
-     * ACTION_ANSWER_MAX. */
+    /* The time after which the shutdown ends the logical walsenders, and the pids of the physical
+     * ones, which it spares. As text, both together must fit into ACTION_ANSWER_MAX. */
     usec_t wait;
     char physical[ACTION_ANSWER_MAX - 16];
     /* The comma-separated pids of the logical walsenders that would hold up the shutdown. */

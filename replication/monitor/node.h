@@ -71,8 +71,8 @@ struct node_outage {
     /* The kind of outage that was logged last. */
     enum login_outage_kind kind;
     bool running;
-    /* If the last test login got 57P03: the number of the probe's connection at that time.
-     * Otherwise 0. */
+    /* If the last test login was refused with 57P03 (cannot_connect_now), this identifies the
+     * connection that the probe had open at that time. Otherwise it is 0. */
     uint64_t refused_beside;
     char error[ERR_TEXT_MAX];
 };

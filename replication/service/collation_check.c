@@ -138,7 +138,8 @@ static void on_databases(void *arg, const struct query_result *r, const struct e
     collation_survey_sort(&next);
     free(s->survey.databases);
     s->survey = next;
-    /* list_at is 0 if a hint has asked for a new list of databases meanwhile. */
+    /* The next listing of the databases is scheduled, unless collation_check_hint() has meanwhile
+     * asked for one at once by setting list_at to 0. */
     if (s->list_at)
         s->list_at = clock_now(c->clock) + ROUND + next.n * ROUND_PER_DATABASE;
     survey_step(m, c);

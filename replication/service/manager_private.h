@@ -43,8 +43,8 @@ struct manager {
     _Atomic uint64_t disk_hints;
     /* Bit i: node i has refused a server connection (login_check.h). Likewise. */
     _Atomic uint64_t login_hints[REPL_CLUSTERS_MAX];
-    /* For each kind of hint (outage_check.h), bit i says that a pool's login to node i gave it. The
-     * memory order is as above. */
+    /* For each cluster and kind of outcome (outage_check.h), bit i says that a pool's login to node
+     * i has had that outcome. The memory order is as above. */
     _Atomic uint64_t outage_hints[REPL_CLUSTERS_MAX][OUTAGE_HINT_NR];
     /* A hash set of pids (shutdown_check.h). Relaxed: filled by any thread, emptied by the manager. */
     _Atomic uint32_t shutdown_backends[REPL_CLUSTERS_MAX][SHUTDOWN_BACKENDS_MAX];

@@ -59,8 +59,8 @@ static void on_test_login(void *arg, const struct query_result *r, const struct 
         return;
     struct node *n = c->nodes[i];
     n->outage.running = false;
-    /* If the node has lost its old connections too, the probes judge it, and this result is
-     * ignored. */
+    /* If the node has lost its existing connections too, the regular probes decide about its
+     * health, and the result of the test login is ignored. */
     if (c->view.nodes[i].health.verdict != HEALTH_OK || n->probe.connects != login.probe_connection)
         return;
     /* ERR_STATE says that the address leads to another server, which node_address.h handles. */

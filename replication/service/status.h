@@ -16,8 +16,8 @@ struct table *status_nodes(struct manager *m);
 struct table *status_spread(struct manager *m);
 /* cluster, node, repair, repair_percent, repair_note, repair_error: they follow in SHOW NODES */
 struct table *status_repairs(struct manager *m);
-/* cluster, node, differs, node_command_error, collation, replaced_files: further columns of SHOW
- * NODES */
+/* Returns further columns of SHOW NODES: cluster, node, differs, node_command_error, collation and
+ * replaced_files. */
 struct table *status_differences(struct manager *m);
 
 /* cluster, node, eligible, reason, lag_ms, lag_bytes, max_lag_ms, max_lag_bytes, resume_ms, resume_bytes, received_lsn,
@@ -61,7 +61,7 @@ bool status_maintenance(const struct manager *m, int cluster);
 struct table *status_clusters(struct manager *m, bool stopping);
 /* survives_host_loss, host_loss_reason, host_loss_because: one row for each cluster, in the same order. */
 struct table *status_host_loss(struct manager *m);
-/* The column reindex: one row for each cluster, in the same order. */
+/* Returns the column reindex, with one row for each cluster in the order of status_clusters(). */
 struct table *status_reindex(struct manager *m);
 /* Gives later assessments a fact that only the proxy has. Bit i: a background query of cluster i
  * fails although its primary runs. */

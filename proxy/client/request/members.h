@@ -46,7 +46,8 @@ struct members_cancel {
     /* It comes from another member, so only our own old process may get it. */
     bool passed_on;
     int number; /* of the member that has the session; 0: any may have it */
-    /* If this is not NULL, the request goes to these peers instead of the members. */
+    /* If this is not NULL, the cancel request goes to these addresses, and not to the tanist
+     * processes that are registered in etcd. */
     const struct peer_addresses *peers;
     uint32_t pid, key_len;
     const uint8_t *key;

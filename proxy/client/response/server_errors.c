@@ -64,9 +64,9 @@ static void lose_server(struct chunk *k, const struct err *e, bool aborted)
     const bool only_ends = (b->bits == CLASS_TX_COMMIT || b->bits == CLASS_TX_ROLLBACK) &&
                            client_request(k->c)->retained.n == 0;
     const bool failed = b->error == BATCH_FAILED || b->error == BATCH_MUTED;
-    /* The collected answers are sent if they tell the client the batch's success or error, or have
-     * rows of a commit that may have succeeded. For a COMMIT or ROLLBACK, tanist later adds only
-     * the missing answers. */
+    /* The buffered answers are sent to the client if they show whether the batch has succeeded, or
+     * contain rows of a commit that may have succeeded. They are also sent for a bare COMMIT or
+     * ROLLBACK, whose missing answers tanist adds later. */
     if (loss_batch_done(b, k->c->session.tx) || b->xid || only_ends ||
         ((b->delivered || k->g->sent) && failed))
         gather_flush(k->g);
@@ -246,8 +246,8 @@ static bool other_node_may_answer(const struct client *c, const struct msg_error
            (c->session.parked && !slice_eq(m->sqlstate, "57014") && !failed_runs_met_full_disk(c));
 }
 
-/* Discards the answer if the read must run on another node. That may have been decided before this
- * error. */
+/* Discards the server's answer if the read must be repeated on another node, because of error m or
+ * of an earlier decision. */
 static void move_read(struct chunk *k, const struct msg_error *m)
 {
     struct client *c = k->c;

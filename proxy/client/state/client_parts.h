@@ -177,7 +177,7 @@ struct client_answers {
     struct inbuf notes;
     /* The client may have missed notifications, and is disconnected when it is next idle. */
     bool missed_notifications;
-    /* enum client_skip */
+    /* An enum client_skip, stored in one byte. */
     uint8_t skip;
     /* The kind of statement that was last bound in a lost transaction (own/failed_transaction.c). */
     uint8_t bound;
@@ -199,11 +199,11 @@ enum read_proof {
 
 /* A Parse that was answered without a position query (route/lone_parse.h). */
 struct unproven_parse {
-    /* The moment up to which it must see the commits of other tanists, and its replica's replay
-     * position. */
+    /* The time up to which the Parse must see the commits of other tanist processes, and the replay
+     * position of its replica. */
     usec_t peers_at;
     lsn_t replayed;
-    /* The topology's epoch and the id of the table map when it was routed. */
+    /* The topology's epoch and the id of the table map at the time when the Parse was routed. */
     uint64_t epoch, map_id;
 };
 

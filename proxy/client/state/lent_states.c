@@ -76,7 +76,8 @@ static enum lent_state state_of(const struct client *c)
                                     : LENT_SENT_GATED;
 }
 
-/* The batch's fields are set when it gets a connection, and mean nothing without one. */
+/* Returns the conditions that hold for the client, as bits. The batch's fields count only while it
+ * has a server connection, because they are set when it gets one. */
 static unsigned conditions_of(const struct client *c)
 {
     const struct batch *b = c->batch;

@@ -30,9 +30,10 @@ struct lendable;
 /* Returns true if the form of the inspected batch allows a loan. It begins at `from` in the view.
  * *l then describes it. */
 bool lent_reads_possible(const struct client *c, size_t from, struct lendable *l);
-/* Sets session.loan for such a batch, which then is as fresh as a read outside of a transaction.
- * Returns false, and lends nothing, if the primary can run the batch and either its locks cost too
- * much or DDL waits for them. */
+/* Lends a batch that lent_reads_possible() has accepted to a replica, by setting session.loan. The
+ * batch then sees data as fresh as a read outside of a transaction does. Returns false, and lends
+ * nothing, if the primary can run the batch and either its locks cost too much or DDL waits for
+ * them. */
 bool lent_reads_begin(struct client *c) MUST_CHECK;
 
 /* Returns the value of batch.lists_locks for a batch that has got its connection. */

@@ -105,9 +105,9 @@ void loan_choice_explain(struct client *c)
                  !(b->others & ~(unsigned)(CLASS_READ | CLASS_TX_BEGIN)) && !txn_will_write(c);
 }
 
-/* Returns true if the answer was too large for a lent read. A suspended portal does not prove that,
- * because its rows may just fit the row limit. So it counts only if lending this read has failed
- * for its size. */
+/* Returns true if the answer was too large for the read to be lent to a replica. A suspended portal
+ * alone does not prove that, because its rows may just fit the row limit. It counts only if an
+ * attempt to lend this read has failed because of the answer's size. */
 static bool was_too_large(const struct client *c, const struct gate_history *h)
 {
     const struct batch *b = c->batch;

@@ -22,8 +22,8 @@ struct lock_request {
     enum { LOCKS_NOTED = 1, LOCKS_WANTED, LOCKS_ASKED, LOCKS_RUNNING, LOCKS_SETTLED } state;
     /* The batch may lock tables that its text does not name. */
     bool by_code;
-    /* The batch runs code that is known to lock such tables. A plain ALTER or DROP sets only
-     * by_code. */
+    /* The batch runs code that is known to lock tables which its text does not name. A plain ALTER
+     * or DROP sets only by_code. */
     bool code_locks;
     usec_t asked_at;
     uint32_t database;

@@ -24,7 +24,8 @@ usec_t session_timeouts_statement(const struct client *c)
     const struct batch *b = c->batch;
     if (c->tx.changed_settings && !txn_is_repeatable(&c->txn))
         return 0;
-    /* No timeout applies to a run that has ended in time, or whose answer is being discarded. */
+    /* No timeout applies if the server has answered completely, or if its answer is being
+     * discarded. */
     if (b->confirmation == BATCH_REFUTED || (b->held_whole && b->answer != ANSWER_INCOMPLETE))
         return 0;
     return local_timeout(c, session_timeouts_of(c).statement);

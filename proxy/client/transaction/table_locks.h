@@ -38,8 +38,9 @@ void table_locks_settle(struct client *c);
 bool table_locks_can_list(const struct client *c);
 /* Takes its row for the transaction. */
 void table_locks_on_list(struct server *s, const uint8_t *body, size_t n);
-/* Adds the relations of such a row to *list, and stores the row's lock report. If *list is NULL, it is allocated, and the caller frees it.
- * Returns false if the list is incomplete afterwards. */
+/* Adds the relations in a row of LOCKED_RELATIONS_SQL to *list, and stores the row's lock report.
+ * If *list is NULL, it is allocated, and the caller frees it. Returns false if the list is
+ * incomplete afterwards. */
 bool table_locks_add_row(struct client *c, struct locked_relations **list, const uint8_t *body,
                          size_t n) MUST_CHECK;
 /* Returns the stored lock report, and clears it. */

@@ -56,8 +56,8 @@ static bool makes_lasting_changes(const struct client *c)
                                 (commits && (session_unread_changes(&c->session) & TOUCH_ANY)));
 }
 
-/* Lasting changes do not bind the session if the transaction can be replayed, because the replay
- * makes them again. */
+/* Session changes that survive a rollback tie the session to its server connection, unless the
+ * transaction can be replayed on another one, which makes the changes again. */
 bool txn_binds_session(const struct client *c)
 {
     return session_is_bound(&c->session) || (c->tx.has_lasting_changes && !c->tx.replay);

@@ -109,7 +109,8 @@ enum loss_verdict loss_judge(const struct loss *l)
         return LOSS_SESSION;
     if (b->commit == BATCH_UNSYNCED) /* the next primary may lack it */
         return LOSS_IN_DOUBT;
-    /* A transaction whose client has got an error must not begin again. */
+    /* A transaction must not be restarted on another server once its client has received an
+     * error. */
     if (!batch_opened(b))
         return in_tx && (!l->deferred || loss_is_reported(b)) ? LOSS_TRANSACTION : LOSS_NOTHING;
     if (l->deferred && unseen && (!commits || l->on_replica))

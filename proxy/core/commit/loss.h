@@ -31,7 +31,7 @@ struct loss {
     enum loss_owes owes;
     uint8_t tx;    /* the status last sent to the client: I, T or E */
     uint8_t runs;  /* so often the batch has run again */
-    bool implicit; /* T without a BEGIN: the transaction ends with the next Sync */
+    bool implicit; /* tx is T without a BEGIN, so the transaction ends with the next Sync */
     bool deferred; /* the transaction can begin again on another server */
     bool retained; /* the batch's bytes are still there */
     bool on_replica;

@@ -60,7 +60,7 @@ enum batch_setup {
 enum batch_error {
     BATCH_FINE = 0,
     BATCH_FAILED,
-    BATCH_BROKEN, /* no error came, but the server is out of step */
+    BATCH_BROKEN, /* answers of the server were dropped, though the client got no error */
     BATCH_MUTED,  /* that was sent; the rest of its answer is not */
     BATCH_MOVES   /* nothing of its answer is sent: it runs again elsewhere */
 };

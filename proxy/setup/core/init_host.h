@@ -49,8 +49,8 @@ struct init_machine {
     bool knows_authority, knows_hosts;
     /* init's etcd has data there. */
     bool etcd_data;
-    /* That etcd runs without pre-vote, as the systemd unit of tanist 0.5.0 and earlier starts
-     * it. */
+    /* The etcd that init has set up runs without pre-vote, as it does under the systemd unit that
+     * tanist 0.5.0 and earlier wrote. */
     bool etcd_lacks_pre_vote;
     /* needrestart has no rule yet that keeps it from restarting a server or an etcd that init manages. */
     bool lacks_needrestart_rule;

@@ -203,7 +203,8 @@ static void check_member(const struct init_facts *f, const struct init_host *h, 
                     h->host);
 }
 
-/* Returns false also for a text that does not begin with MAJOR.MINOR. */
+/* Returns true if etcd has at least the minimum version. Returns false for a text that does not
+ * begin with MAJOR.MINOR. */
 static bool is_recent_etcd(const char *version)
 {
     char *end = NULL;

@@ -23,8 +23,9 @@ void assigned_publish(const struct assigned *a, struct decide_publish *what)
     what->writer = primary_of(a);
     what->holding = what->writer < 0 && (s->holding || !s->generation || s->primary[0]);
     what->epoch_min = granted ? a->epoch_min : 0;
-    /* A follower may have missed the old primary's drain. Draining it now would let open
-     * transactions read from a replaced primary, so it is deposed at once. */
+    /* A tanist process that is not the leader may have missed the end of the old primary's
+     * transactions. Letting them finish now would let them read from a replaced primary, so they
+     * are ended at once. */
     what->announced = !a->decides && s->primary[0];
     /* Our workers always have no primary between two primaries, even if we have missed that state. */
     const int was =

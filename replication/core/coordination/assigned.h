@@ -14,7 +14,7 @@ struct assigned {
     const char *wanted; /* the primary that we proposed as the leader, */
     uint64_t epoch_min; /* ... and the epoch that it shall have */
 };
-/* Sets the members writer, holding, announced and epoch_min of *what. */
+/* Sets the fields writer, holding, announced and epoch_min of *what. */
 void assigned_publish(const struct assigned *a, struct decide_publish *what);
 
 /* Returns true if the state names another primary than the failover knows, which began while that assignment was on its way to

@@ -176,13 +176,15 @@ static inline bool view_must_not(const struct view_node *n, enum mark_verb verb)
     return view_mark(n)->may[verb] == MARK_NO;
 }
 
-/* Returns true if the node's WAL is known not to be the cluster's. This is for the code that sets marks or describes them. */
+/* Returns true if the node's WAL is known to have diverged from the cluster's. Only code that sets
+ * or describes marks should call this; other code calls view_may(). */
 static inline bool view_is_refused(const struct view_node *n)
 {
     return !view_may(n, MARK_TESTIFY);
 }
 
-/* Returns true if the node may have the last copy of a commit. This is for the same code. */
+/* Returns true if the node may have the last copy of a commit. Only code that sets or describes
+ * marks should call this. */
 static inline bool view_is_protected(const struct view_node *n)
 {
     return !view_may(n, MARK_OVERWRITE);

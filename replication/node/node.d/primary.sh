@@ -90,8 +90,10 @@ follows_primary() {
     [[ ${option[host]-} == "${given[NEW_HOST]}" && ${option[port]:-5432} == "${given[NEW_PORT]}" ]]
 }
 
-# A standby that accepts connections is redirected by tanist's SQL, which may be cutting it off for a failover at this moment. That SQL sets
-# only the address, so a node that has never been a standby still needs a whole primary_conninfo from here.
+# Succeeds if this script must write the node's primary_conninfo. tanist itself redirects a standby
+# that accepts connections, by SQL, and may be detaching it for a failover right now. But that SQL
+# sets only the address, so a node that has never been a standby needs a whole primary_conninfo from
+# here.
 needs_new_conninfo() {
     local mine
     if follows_primary; then
