@@ -312,7 +312,8 @@ static bool send_listed_locks(struct client *c, struct gated_read *g)
 
 /* -- the verdict ------------------------------------------------------------------------------- */
 
-/* The stream has brought all commits that `before` sees. */
+/* Lowers the bound to the end of the last commit that the read's snapshot sees and `before` does
+ * not. The WAL stream must have delivered all commits that `before` sees. */
 static void lower_by_snapshot(const struct client *c, struct gated_read *g,
                               const struct gate_snapshot *before)
 {
@@ -320,7 +321,8 @@ static void lower_by_snapshot(const struct client *c, struct gated_read *g,
     g->facts.bound = MIN(end, g->facts.bound);
 }
 
-/* A sample has only the number of running ids, so it is a whole snapshot if there are none. */
+/* Lowers the bound with a snapshot that the monitor took on the primary (a sample). A sample has
+ * only the number of running transactions, so it equals a full snapshot only if that number is 0. */
 static void lower_by_sample(const struct client *c, struct gated_read *g)
 {
     const int primary = topology_of(c)->writer;
@@ -336,9 +338,10 @@ static void lower_by_sample(const struct client *c, struct gated_read *g)
         lower_by_snapshot(c, g, &(struct gate_snapshot){.xmin = xmax, .xmax = xmax});
 }
 
-/* On a quiet primary nobody flushes the WAL of hint bits and heartbeats, so the stream stays below P.
- * But a snapshot mostly adds a few commits to one whose commits the stream has brought: that of an
- * earlier gate, or of a sample. */
+/* Lowers the LSN that the WAL stream must reach before the read's answer can be judged. That bound
+ * begins as the primary's insert position. On a quiet primary the stream never gets there, because
+ * nobody flushes the WAL of hint bits and heartbeats. It suffices that the stream has delivered all
+ * commits of an earlier snapshot, and the few that the read's snapshot sees besides. */
 static void lower_bound(const struct client *c, struct gated_read *g)
 {
     struct gate_snapshot *streamed = &gates_of(c)->streamed;

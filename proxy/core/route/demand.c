@@ -172,9 +172,10 @@ struct shortfall demand_of_replica(const struct demand *d, const struct topology
     return k.lacks;
 }
 
-/* Checks that the primary shows all that the session has read on replicas. Two positions bound
- * that: the replica's after the read, and the primary's at that moment. The replica's is lower, but
- * may lie within a record whose end `visible` is not known to cover. */
+/* Checks that all commits which the session has read on replicas are visible on the primary, where
+ * they are visible up to the LSN `visible`. The session has read no further than the replica's
+ * position after the read, nor than the primary's at that moment. The first is the lower one, but
+ * may lie inside a WAL record. If `visible` may not cover that record, the second one decides. */
 static struct cutoff_result check_seen(const struct freshness *f, lsn_t visible,
                                        const struct wal_facts *wal)
 {

@@ -134,7 +134,7 @@ const struct shown *gate_streamed_sample(const struct positions *primary, lsn_t 
 lsn_t gate_bound_by_sample(const struct shown *sample, const struct gate_snapshot *s)
 {
     BUG_ON(sample->xmax == 0);
-    /* The sample supplies the epoch of the ids. */
+    /* s has 32-bit transaction ids, so its xmax is widened with the help of the sample's. */
     const int64_t ahead = (int32_t)(s->xmax - (uint32_t)sample->xmax);
     const struct shown now = {.xmax = sample->xmax + (uint64_t)ahead,
                               .n_running = s->n_running,

@@ -24,7 +24,7 @@ enum { GATE_RUNNING_MAX = 256, GATE_COMMITS_MAX = 16384 };
 struct gate_snapshot {
     uint32_t xmin, xmax, n_running;
     uint32_t running[GATE_RUNNING_MAX];
-    /* The id below xmax is known to have rolled back, as that of a heartbeat does. */
+    /* Transaction xmax - 1 is known to have rolled back, as tanist's heartbeats do. */
     bool last_aborted;
 };
 
@@ -63,7 +63,8 @@ lsn_t gate_last_added(const struct gate_commits *c, const struct gate_snapshot *
 /* Returns the newest of the primary's samples whose commits all end at or below `seen`, or NULL. The
  * result is borrowed from the history. */
 const struct shown *gate_streamed_sample(const struct positions *primary, lsn_t seen);
-/* Returns the sample's bound if s sees no commit besides the sample's, and else UINT64_MAX. */
+/* Returns an LSN at or below which all commits that s sees end. The sample, an earlier snapshot of
+ * the primary, gives that LSN if s sees no further commit. Otherwise returns UINT64_MAX. */
 lsn_t gate_bound_by_sample(const struct shown *sample, const struct gate_snapshot *s);
 
 /* Returns P for an insert position, which stands behind the header of a page that is still empty.
