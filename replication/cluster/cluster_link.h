@@ -10,8 +10,8 @@
  *   not read etcd for each.
  *
  * In a quiet cluster, a process that leaves all changes to the leader or to another failover
- * manager is passive. It probes every node as often as ever, but leaves out the details that have
- * not changed (core/observe/details.h). */
+ * manager is passive. It probes every node as often as ever, and all replicas right after the
+ * primary. It leaves out the details that have not changed (core/observe/details.h). */
 #ifndef TANIST_CLUSTER_LINK_H
 #define TANIST_CLUSTER_LINK_H
 

@@ -87,7 +87,8 @@ static bool sample(struct cluster *c, int i, bool details)
 static bool is_probed_after_primary(const struct cluster *c, int i)
 {
     const struct view_node *n = &c->view.nodes[i];
-    return c->nodes[i]->probe.brief && n->health.verdict == HEALTH_OK &&
+    const struct probe *p = &c->nodes[i]->probe;
+    return (p->brief || p->passive) && n->health.verdict == HEALTH_OK &&
            n->obs.role == ROLE_REPLICA;
 }
 

@@ -402,7 +402,8 @@ static void ask_slots(struct probe *p)
     }
     p->details_version = p->result.obs.settings_version;
     p->slots_at = p->result.slots.asked_at = clock_now(p->clock);
-    if (keeps_detail(p, DETAIL_SLOTS)) {
+    if (keeps_detail(p, DETAIL_SLOTS) &&
+        details_slots_are_recent(&p->details, &p->result.slots, &p->result.obs)) {
         take_history(p);
         return;
     }

@@ -24,10 +24,10 @@ my @STATEMENTS = (
     [ probe       => qr/pg_stat_wal_receiver/,       [ 0.5, 0.5 ], [ 0.5, 0.5 ], [ 0.5, 0.5 ] ],
     [ heartbeat   => qr/pg_logical_emit_message/,    [ 0.5, 0 ],   [ 0,   0 ],   [ 0,   0 ] ],
     [ sample      => qr/pg_last_wal_replay_lsn/,     [ 10,  0.1 ], [ 10,  0.1 ], [ 10,  10 ] ],
-    [ replication => qr/pg_stat_replication/,        [ 0.5, 0 ],   [ 0.5, 0 ],   [ 10,  0 ] ],
-    [ slots       => qr/pg_replication_slots/,       [ 0.5, 0.9 ], [ 10,  0.9 ], [ 10,  10 ] ],
+    [ replication => qr/pg_stat_replication/,        [ 0.5, 0 ],   [ 0.5, 0 ],   [ 60,  0 ] ],
+    [ slots       => qr/pg_replication_slots/,       [ 0.5, 0.9 ], [ 10,  0.9 ], [ 60,  60 ] ],
     [ config      => qr/files_version/,              [ 1.9, 1.9 ], [ 1.9, 1.9 ], [ 1.9, 1.9 ] ],
-    [ hba         => qr/pg_hba_file_rules/,          [ 1.9, 1.9 ], [ 10,  10 ],  [ 10,  10 ] ],
+    [ hba         => qr/pg_hba_file_rules/,          [ 1.9, 1.9 ], [ 60,  60 ],  [ 60,  60 ] ],
     [ roles       => qr/fingerprint/,                [ 0.5, 0 ],   [ 0.5, 0 ],   [ 0.5, 0 ] ],
     [ walsenders  => qr/pg_stat_get_wal_senders/,    [ 10,  0 ],   [ 10,  0 ],   [ 10,  0 ] ],
     [ claims      => qr/state_change/,               [ 0.5, 0.5 ], [ 0.5, 0.5 ], [ 0,   0 ] ],
@@ -135,11 +135,20 @@ subtest 'follow mode' => sub {
     $after_probes->();
     is($has_slot->(), 0, 'and that it was dropped');
 
-    # A replica's slots are read with every second probe, and its probes do not keep step with the primary's.
+    # A replica's slots are read with every second probe.
     $c->sql('pg2', q(SELECT pg_create_physical_replication_slot('backup')));
     $after_probes->() for 1, 2;
     is($has_slot->(), 1, "a replica's new slot shows too");
     $c->sql('pg2', q(SELECT pg_drop_replication_slot('backup')));
+
+    # Writes move the walsenders, so each probe of the primary reads them. The replica needs no sample besides its probe.
+    local (first { $_->[0] eq 'replication' } @STATEMENTS)->[ $COLUMN{follows} ] = [ 0.5, 0 ];
+    my $loop   = 'DO $$BEGIN LOOP INSERT INTO moves DEFAULT VALUES; COMMIT; PERFORM pg_sleep(0.05); END LOOP; END$$';
+    my $writer = $c->background_sql('pg1', $loop);
+    $c->poll_sql('pg1', 'SELECT count(*) > 1 FROM moves') or die "nothing is written\n";
+    steady_ok('three tanists beside writes', $all[0], ('follows') x 3);
+    is($c->sql('pg1', q(SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE query LIKE 'DO %')), 't', 'which went on all the time');
+    waitpid $writer, 0;
     stop_all(@all);
 };
 

@@ -57,9 +57,31 @@ static void senders_rest_only_at_the_end_of_the_wal(void **state)
     }
 }
 
+static void slot_positions_expire_sooner(void **state)
+{
+    static const struct observation first = {.sent_at = 1};
+    static const struct {
+        int slots;
+        usec_t later_by;
+        bool recent;
+    } rows[] = {{1, DETAIL_SLOT_POSITIONS_EVERY - 1, true},
+                {1, DETAIL_SLOT_POSITIONS_EVERY, false},
+                {0, DETAIL_SLOT_POSITIONS_EVERY, true}};
+    static struct observe_slots slots;
+    struct details d = {0};
+    (void)state;
+    details_record(&d, DETAIL_SLOTS, &first);
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        const struct observation later = {.sent_at = first.sent_at + rows[i].later_by};
+        slots.n = rows[i].slots;
+        assert_int_equal(details_slots_are_recent(&d, &slots, &later), rows[i].recent);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(each_change_outdates_its_details),
-                                       cmocka_unit_test(senders_rest_only_at_the_end_of_the_wal)};
+                                       cmocka_unit_test(senders_rest_only_at_the_end_of_the_wal),
+                                       cmocka_unit_test(slot_positions_expire_sooner)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -43,3 +43,11 @@ bool details_senders_rest(const struct observe_peers *senders, const struct obse
             return false;
     return !senders->more;
 }
+
+bool details_slots_are_recent(const struct details *d, const struct observe_slots *slots,
+                              const struct observation *o)
+{
+    BUG_ON(slots->n < 0 || slots->n > OBSERVE_SLOTS_MAX);
+    return slots->n == 0 ||
+           o->sent_at - d->read[DETAIL_SLOTS].sent_at < DETAIL_SLOT_POSITIONS_EVERY;
+}
