@@ -12,7 +12,7 @@ static bool is_quiet(const struct cluster *c)
 }
 
 /* Returns true if this process leaves all changes of the nodes to the leader or to another failover
- * manager. That is read from who manages the replication slots, since the leader always does. */
+ * manager. The leader always manages the replication slots, so their manager shows that. */
 static bool only_observes(const struct cluster *c)
 {
     struct slots_look l;

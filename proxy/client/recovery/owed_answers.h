@@ -9,8 +9,9 @@ struct client;
 struct doubt_owed;
 struct server;
 
-/* Records in the client's kept request which messages s has not answered. Does so only if s has
- * received a part of the batch. */
+/* Records which messages of the client's present request the server s has not answered. The record
+ * goes with the copy of the request that is kept for recovery. Does nothing if s has received no
+ * part of the request. */
 void owed_answers_note(struct client *c, const struct server *s);
 
 /* Returns which of the recorded answers the client is waiting for. */

@@ -197,7 +197,8 @@ enum read_proof {
     PROOF_FAILED
 };
 
-/* A Parse that was answered without a position query (route/lone_parse.h). */
+/* A Parse that a replica has answered before the primary was asked for its WAL position. The replica
+ * may have lacked recent DDL (route/lone_parse.h). */
 struct unproven_parse {
     /* The time up to which the Parse must see the commits of other tanist processes, and the replay
      * position of its replica. */

@@ -24,8 +24,8 @@ enum {
     /* After n declined loans in a row, the next 2^n - 1 calls stay on the primary. */
     GATE_MISSES_MAX = 8,
     GATE_PATIENCE_MAX = 500 * USEC_PER_MS,
-    /* If a call lasts this long and its answer is too large to hold, the next GATE_CALLS_KEPT calls stay on the
-     * primary. */
+    /* A replica's answer is buffered until it is verified, so a read with a large answer must run
+     * again on the primary. If such a call lasts this long, the next GATE_CALLS_KEPT calls start there. */
     GATE_SLOW_US = 100 * USEC_PER_MS,
     /* The primary can lock this many of the relations that a replica lists within one round trip.
      * Each further relation takes 200 us if it has 20 columns, and is counted as GATE_WORTH_US. */

@@ -110,10 +110,10 @@ void session_close_locally(struct session *ss, struct slice name);
 
 /* -- a statement whose types are unproven (client/route/lone_parse.h) -------------------------------------------------- */
 
-/* Marks the types of the statement that the present batch parses as unproven. No other statement
- * may be marked. */
+/* Marks the statement that the client is parsing: its parameter and result types come from a replica
+ * that may lack recent DDL. The session must have no other marked statement. */
 void session_doubt_types(struct session *ss);
-/* Removes the mark, because the types are proven. */
+/* Removes the mark, because the replica is now known to have been up to date. */
 void session_trust_types(struct session *ss);
 /* Removes the mark, and has the statement analysed again at its first use. */
 void session_forget_types(struct session *ss);

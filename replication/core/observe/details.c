@@ -3,8 +3,8 @@
 #include "replication/base/bug.h"
 #include "replication/base/fnv.h"
 
-/* Returns a number that changes with the detail. It includes settings_version, which changes at a
- * reload and with the node's role. */
+/* Returns a number that changes with a node's walsenders, slots or pg_hba.conf, as `which` says. It
+ * includes settings_version, which changes at a reload and with the node's role. */
 static uint64_t detail_version(enum detail which, const struct observation *o)
 {
     const uint64_t own[DETAIL_NR] = {

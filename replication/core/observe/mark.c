@@ -6,6 +6,8 @@
 #define IF  MARK_IF
 #define YES MARK_YES
 
+/* A row is a mark, which says how a node's WAL may differ from the primary's. A column is an action
+ * that the node may take, in the order of enum mark_verb; mark.h defines each of them. */
 /* clang-format off */
 static const struct mark_row rows[HISTORY_NR] = {
     /*                        serve read quorum follow promote overwrite testify send relay succeed catch up use slot repoint */
