@@ -97,8 +97,10 @@ subtest 'the monitoring role may not read the rules' => sub {
     $t->cli('hold', 'on');
     eventually_ok(sub { readyz() eq "503 hold-no-rules\n" && ($t->cli('status'))[0] == 6 }, 'also during a hold');
     $t->cli('hold', 'off');
-    my ($grant) = status() =~ /check hba fails.*?run (GRANT .*? TO\s+watcher).*logins are refused/s;
-    ok($grant, 'status still works, and gives the command') or return;
+    # A check that ran during the hold found no primary, so its next run brings the cause back.
+    my $grant;
+    eventually_ok(sub { ($grant) = status() =~ /check hba fails.*?run (GRANT .*? TO\s+watcher).*logins are refused/s },
+        'status still works, and gives the command') or return;
     $c->sql('pg1', $grant);
     eventually_ok(sub { login('192.0.2.1') eq 'ok' }, 'that command is enough');
     unlike(status(), qr/check hba/, 'status has recovered');
