@@ -26,7 +26,7 @@ struct init_settings init_settings_missing(const struct init_facts *f, const str
     const struct init_server *s = &h->server;
     const bool replicated = f->n_servers > 1;
     const bool unreachable = !f->sql_only && !h->admits && !init_settings_listens_at(h, h->address);
-    /* doc/operations.md explains both numbers. Each host may come to run a tanist. */
+    /* doc/servers.md explains both numbers. Each host may come to run a tanist. */
     const unsigned senders = (unsigned)f->n_servers + count_staying(f) + 2;
     const unsigned slots = (unsigned)f->n_servers + 3;
     const struct {
