@@ -22,11 +22,11 @@ bool peer_lease_holds(const struct peer_lease *l)
     return l->join == PEER_JOIN_ANNOUNCING || l->join == PEER_JOIN_WAITING;
 }
 
-void peer_lease_join(struct peer_lease *l, uint32_t timeline, usec_t now)
+void peer_lease_join(struct peer_lease *l, struct peer_primary primary, usec_t now)
 {
     const bool known = !peer_lease_holds(l) && now + RETURN_TIME < l->known_until;
-    l->awaited_peers = timeline == l->timeline ? l->most_peers : 0;
-    l->timeline = timeline;
+    l->awaited_peers = primary.timeline == l->timeline && !primary.has_quorum ? l->most_peers : 0;
+    l->timeline = primary.timeline;
     l->join = known && l->awaited_peers == 0 ? PEER_JOIN_RETURNING : PEER_JOIN_ANNOUNCING;
     l->join_until = now + PEER_TIMEOUT;
     restart_grace(l);

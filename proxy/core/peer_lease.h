@@ -24,7 +24,8 @@
  * A process without a primary reads by the replicas' positions (received.h). Those show a
  * promotion, but not that the primary runs again on its old timeline. So a process that joins such
  * a primary also waits until it sees as many peers as before, but no longer than it would wait for
- * a claim.
+ * a claim. In quorum mode it need not, because the replicas have each commit before its client
+ * learns of it.
  *
  * Exception: a process without a session goes on writing, and keeps its lease. So does a process
  * whose join gets no answer. A peer that has not seen such a process yet does not know of it, and
@@ -65,6 +66,13 @@ struct peer_answer {
     bool claimed;
 };
 
+/* The primary that a process joins. */
+struct peer_primary {
+    uint32_t timeline;
+    /* Its commits wait for a quorum of replicas. */
+    bool has_quorum;
+};
+
 /* The state of one process for one cluster. It begins zeroed. */
 struct peer_lease {
     enum peer_join join;
@@ -87,8 +95,8 @@ struct peer_lease {
     usec_t alone_since, alone_until;
 };
 
-/* Begins to join a primary of that timeline. */
-void peer_lease_join(struct peer_lease *l, uint32_t timeline, usec_t now);
+/* Begins to join a primary. */
+void peer_lease_join(struct peer_lease *l, struct peer_primary primary, usec_t now);
 /* Returns true while no commit may be acknowledged. */
 bool peer_lease_holds(const struct peer_lease *l);
 /* Ends a join whose time is over. */

@@ -200,7 +200,7 @@ static void follow_primary(struct peer_session *s, const struct topology *t, use
         s->primary = peers_primary(t);
         s->failing_since = 0;
         pgcontrol_close(&s->control);
-        peer_lease_join(&s->lease, t->timeline, now);
+        peer_lease_join(&s->lease, (struct peer_primary){t->timeline, t->sample.has_quorum}, now);
         publish_lease(s);
     }
     (void)pgcontrol_ensure(&s->control, &to);

@@ -11,6 +11,7 @@
 enum { PROCESSES = 4, SEEDS = 300, STEPS = 20000, STEP = 20 * USEC_PER_MS, START = USEC_PER_SEC };
 
 static const struct peer_answer NOBODY = {0}, CLAIMANT = {.peers = 1, .claimed = true};
+static const struct peer_primary FIRST = {.timeline = 1}, PROMOTED = {.timeline = 2};
 
 static void census(struct peer_lease *l, struct peer_answer c, usec_t at)
 {
@@ -22,13 +23,13 @@ static void test_first_census_makes_alone(void **state)
 {
     (void)state;
     struct peer_lease l = {0};
-    peer_lease_join(&l, 1, START);
+    peer_lease_join(&l, FIRST, START);
     census(&l, NOBODY, START);
     assert_int_equal(l.join, PEER_JOIN_OVER);
     assert_int_equal(l.alone_until, START + PEER_LEASE);
 
     peer_lease_lost(&l);
-    peer_lease_join(&l, 1, START + PEER_TIMEOUT);
+    peer_lease_join(&l, FIRST, START + PEER_TIMEOUT);
     assert_false(peer_lease_holds(&l));
     census(&l, NOBODY, START + PEER_TIMEOUT);
     assert_int_equal(l.join, PEER_JOIN_OVER);
@@ -43,15 +44,15 @@ static void test_every_join_ends(void **state)
 {
     (void)state;
     struct peer_lease l = {0};
-    peer_lease_join(&l, 1, START);
+    peer_lease_join(&l, FIRST, START);
     peer_lease_lost(&l);
     assert_int_equal(l.join, PEER_JOIN_OVER);
 
-    peer_lease_join(&l, 1, START);
+    peer_lease_join(&l, FIRST, START);
     peer_lease_tick(&l, START + PEER_TIMEOUT);
     assert_int_equal(l.join, PEER_JOIN_OVER);
 
-    peer_lease_join(&l, 1, START);
+    peer_lease_join(&l, FIRST, START);
     census(&l, CLAIMANT, START);
     peer_lease_lost(&l);
     census(&l, CLAIMANT, START + PEER_LEASE);
@@ -65,7 +66,7 @@ static void test_every_join_ends(void **state)
 static struct peer_lease after_shutdown(void)
 {
     struct peer_lease l = {0};
-    peer_lease_join(&l, 1, START);
+    peer_lease_join(&l, FIRST, START);
     census(&l, (struct peer_answer){.peers = 2}, START);
     census(&l, (struct peer_answer){.peers = 1}, START + PEER_INTERVAL);
     peer_lease_lost(&l);
@@ -77,11 +78,11 @@ static void test_restarted_primary_awaits_the_peers(void **state)
     (void)state;
     for (usec_t back = START + USEC_PER_SEC; back < 100 * USEC_PER_SEC; back *= 8) {
         struct peer_lease l = after_shutdown();
-        peer_lease_join(&l, 1, back);
+        peer_lease_join(&l, FIRST, back);
         assert_true(peer_lease_holds(&l));
         census(&l, NOBODY, back);
         peer_lease_lost(&l);
-        peer_lease_join(&l, 1, back + 10);
+        peer_lease_join(&l, FIRST, back + 10);
         census(&l, (struct peer_answer){.peers = 1}, back + 10);
         assert_true(peer_lease_holds(&l));
         census(&l, (struct peer_answer){.peers = 2}, back + 20);
@@ -94,13 +95,13 @@ static void test_missing_peer_is_awaited_once(void **state)
     (void)state;
     const usec_t back = START + USEC_PER_SEC, late = back + PEER_LEASE + PEER_INTERVAL;
     struct peer_lease l = after_shutdown();
-    peer_lease_join(&l, 1, back);
+    peer_lease_join(&l, FIRST, back);
     census(&l, NOBODY, back);
     peer_lease_tick(&l, late);
     assert_false(peer_lease_holds(&l));
     census(&l, NOBODY, late);
     assert_false(peer_lease_holds(&l));
-    peer_lease_join(&l, 1, late);
+    peer_lease_join(&l, FIRST, late);
     assert_false(peer_lease_holds(&l));
 }
 
@@ -108,9 +109,20 @@ static void test_promoted_primary_awaits_no_peer(void **state)
 {
     (void)state;
     struct peer_lease l = after_shutdown();
-    peer_lease_join(&l, 2, START + USEC_PER_SEC);
+    peer_lease_join(&l, PROMOTED, START + USEC_PER_SEC);
     assert_false(peer_lease_holds(&l));
     census(&l, NOBODY, START + USEC_PER_SEC);
+    assert_false(peer_lease_holds(&l));
+}
+
+static void test_primary_with_a_quorum_awaits_no_peer(void **state)
+{
+    (void)state;
+    const usec_t back = START + 2 * PEER_GRACE;
+    struct peer_lease l = after_shutdown();
+    peer_lease_join(&l, (struct peer_primary){.timeline = 1, .has_quorum = true}, back);
+    assert_true(peer_lease_holds(&l));
+    census(&l, NOBODY, back);
     assert_false(peer_lease_holds(&l));
 }
 
@@ -196,7 +208,7 @@ static void advance(struct model *m, struct process *p)
         take_answer(m, p, now);
         p->phase = IDLE;
     } else if (runs && p->phase == NO_PRIMARY) {
-        peer_lease_join(&p->lease, m->timeline, now);
+        peer_lease_join(&p->lease, (struct peer_primary){.timeline = m->timeline}, now);
         p->phase = CONNECTING;
     } else if (runs && (p->phase == CONNECTING || peer_lease_is_due(&p->lease, now))) {
         (void)peer_lease_send(&p->lease, now);
@@ -334,6 +346,7 @@ int main(void)
         cmocka_unit_test(test_restarted_primary_awaits_the_peers),
         cmocka_unit_test(test_missing_peer_is_awaited_once),
         cmocka_unit_test(test_promoted_primary_awaits_no_peer),
+        cmocka_unit_test(test_primary_with_a_quorum_awaits_no_peer),
         cmocka_unit_test(test_no_commit_during_a_lease),
         cmocka_unit_test(test_model_finds_planted_faults),
     };
