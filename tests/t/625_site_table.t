@@ -10,8 +10,12 @@ use TestEnv qw($top eventually_ok poll_until);
 use TwoSites;
 use IPC::Run ();
 use Test::More;
+use Time::HiRes qw(CLOCK_MONOTONIC clock_gettime);
 
 plan skip_all => EtcdCluster::missing() if EtcdCluster::missing();
+
+# tanist counts on an etcd for so many seconds after its last answer.
+my $ANSWER_HOLDS = 2.5;
 
 # Returns the ways to give these states to so many hosts, whose order does not count.
 sub rows
@@ -63,6 +67,7 @@ sub run_row
     my @alive = map {@$_} @hosts{qw(rebooted up)};
     $s->off(@alive ? 'main' : (), map {@$_} @hosts{qw(dead rebooted)});
     return expect_obstacle($s, 'main', qr/Start or repair one/) if !@alive;
+    my $lost_at = clock_gettime(CLOCK_MONOTONIC);
     $s->on(@{ $hosts{rebooted} });
 
     my $host = $alive[0];
@@ -72,7 +77,9 @@ sub run_row
         $s->restart_etcd($host, PostgreSQL::Test::Utils::slurp_file("$top/doc/sites.md") =~ /^echo (ETCD_\w+)=(\w+)/m);
     }
     if (@{ $hosts{up} }) {
-        eventually_ok(sub { $s->site($host, 'west')->{can_take_over} }, 'status says that the site can take over');
+        # A lost host may have led the site's etcd. Only an answer from after the loss shows that the election is over.
+        eventually_ok(sub { clock_gettime(CLOCK_MONOTONIC) > $lost_at + $ANSWER_HOLDS && $s->site($host, 'west')->{can_take_over} },
+            'status says that the site can take over');
     }
     else {
         expect_obstacle($s, $host, qr/takeover starts stopped ones/);
