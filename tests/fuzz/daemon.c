@@ -130,11 +130,12 @@ void daemon_reset(void)
 
 void daemon_run(struct config *conf, void (*drive)(struct proxy *p))
 {
+    static const struct conf_source no_files;
     const struct proxy_inherited heritage = {.sockets = calloc(1, sizeof(struct inherited))};
     BUG_ON(!heritage.sockets);
     driver = drive;
     config_ref(conf);
-    BUG_ON(proxy_run(conf, NULL, NULL, &heritage) != 0);
+    BUG_ON(proxy_run(conf, &no_files, NULL, &heritage) != 0);
 }
 
 static void fire_if_due(uv_handle_t *h, void *fired)
