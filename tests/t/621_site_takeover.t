@@ -82,7 +82,7 @@ eventually_ok(sub { rows($other) eq '1 2 2' }, 'which its other node follows');
 $r->calls;
 $r->add($_, $c->node($_)->data_dir) for qw(pg1 pg2);
 $c->thaw($_) for qw(pg1 pg2);
-eventually_ok(sub { $c->sql('pg2', 'SHOW default_transaction_read_only') eq 'on' }, 'its primary is fenced');
+ok($c->poll_sql('pg2', 'SHOW default_transaction_read_only', 'on'), 'its primary is fenced');
 $etcd{main}->thaw('m1');
 kill 'CONT', $main->pid;
 eventually_ok(sub { primary($main) eq $promoted }, 'its member turns to the new primary');
