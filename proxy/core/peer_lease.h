@@ -24,8 +24,8 @@
  * A process without a primary reads by the replicas' positions (received.h). Those show a
  * promotion, but not that the primary runs again on its old timeline. So a process that joins such
  * a primary also waits until it sees as many peers as before, but no longer than it would wait for
- * a claim. In quorum mode it need not, because the replicas have each commit before its client
- * learns of it.
+ * a claim. In quorum mode it does not wait, because the replicas have each commit before its client
+ * learns of it. A commit with synchronous_commit below on is the exception, and can be missed.
  *
  * Exception: a process without a session goes on writing, and keeps its lease. So does a process
  * whose join gets no answer. A peer that has not seen such a process yet does not know of it, and
