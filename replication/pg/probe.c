@@ -376,6 +376,7 @@ static void on_slots(void *arg, const struct pgresult *r, const struct err *e,
         const int n = row_of(r, i, fields, OBSERVE_SLOTS_COLUMNS);
         if (observe_slots_add(&p->result.slots, fields, n, &pe) != 0) {
             observe_slots_clear(&p->result.slots, p->slots_at);
+            details_forget(&p->details, DETAIL_SLOTS);
             break;
         }
     }
@@ -426,8 +427,10 @@ static void on_peers(void *arg, const struct pgresult *r, const struct err *e,
         details_record(&p->details, DETAIL_SENDERS, &p->result.obs);
     for (int i = 0; r && i < pgresult_rows(r); i++) {
         const int n = row_of(r, i, fields, OBSERVE_PEERS_COLUMNS);
-        if (observe_peers_add(&p->result.peers, fields, n, &pe) != 0)
+        if (observe_peers_add(&p->result.peers, fields, n, &pe) != 0) {
+            details_forget(&p->details, DETAIL_SENDERS);
             break;
+        }
     }
     ask_slots(p);
 }
