@@ -25,7 +25,8 @@ bool peer_lease_holds(const struct peer_lease *l)
 void peer_lease_join(struct peer_lease *l, struct peer_primary primary, usec_t now)
 {
     const bool known = !peer_lease_holds(l) && now + RETURN_TIME < l->known_until;
-    l->awaited_peers = primary.timeline == l->timeline && !primary.has_quorum ? l->most_peers : 0;
+    const bool restarted = primary.timeline == l->timeline;
+    l->awaited_peers = restarted && !primary.quorum_commits ? l->most_peers : 0;
     l->timeline = primary.timeline;
     l->join = known && l->awaited_peers == 0 ? PEER_JOIN_RETURNING : PEER_JOIN_ANNOUNCING;
     l->join_until = now + PEER_TIMEOUT;

@@ -24,8 +24,8 @@
  * A process without a primary reads by the replicas' positions (received.h). Those show a
  * promotion, but not that the primary runs again on its old timeline. So a process that joins such
  * a primary also waits until it sees as many peers as before, but no longer than it would wait for
- * a claim. In quorum mode it does not wait, because the replicas have each commit before its client
- * learns of it. A commit with synchronous_commit below on is the exception, and can be missed.
+ * a claim. In quorum mode the replicas have each commit before its client learns of it, unless
+ * synchronous_commit is below on. So a process waits there only if it has counted such a commit.
  *
  * Exception: a process without a session goes on writing, and keeps its lease. So does a process
  * whose join gets no answer. A peer that has not seen such a process yet does not know of it, and
@@ -69,8 +69,8 @@ struct peer_answer {
 /* The primary that a process joins. */
 struct peer_primary {
     uint32_t timeline;
-    /* Its commits wait for a quorum of replicas. */
-    bool has_quorum;
+    /* This process's commits wait for a quorum of replicas, as far as it knows. */
+    bool quorum_commits;
 };
 
 /* The state of one process for one cluster. It begins zeroed. */

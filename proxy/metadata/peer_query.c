@@ -8,6 +8,7 @@
 #include "replication/base/str.h"
 #include "replication/manager.h"
 #include "replication/pg/pgcontrol.h"
+#include "replication/publish/publish.h"
 #include "proxy/context/worker.h"
 #include "proxy/core/peer_addresses.h"
 #include "proxy/core/peer_lease.h"
@@ -193,6 +194,13 @@ static void send_peer_query(void *arg)
     pgcontrol_query(&s->control, &q, on_peer_answer);
 }
 
+static struct peer_primary primary_to_join(const struct peer_session *s, const struct topology *t)
+{
+    usec_t last;
+    const uint64_t weak = publish_weak_count(s->proxy->publish, s->cluster, &last);
+    return (struct peer_primary){t->timeline, t->sample.has_quorum && weak == 0};
+}
+
 static void follow_primary(struct peer_session *s, const struct topology *t, usec_t now)
 {
     const struct pgconn_target to = pgcontrol_target(&t->nodes[t->writer], conf_of(s)->monitor);
@@ -200,7 +208,7 @@ static void follow_primary(struct peer_session *s, const struct topology *t, use
         s->primary = peers_primary(t);
         s->failing_since = 0;
         pgcontrol_close(&s->control);
-        peer_lease_join(&s->lease, (struct peer_primary){t->timeline, t->sample.has_quorum}, now);
+        peer_lease_join(&s->lease, primary_to_join(s, t), now);
         publish_lease(s);
     }
     (void)pgcontrol_ensure(&s->control, &to);

@@ -62,7 +62,7 @@ void publish_heard(struct publish *p, int worker, int cluster, usec_t at);
 usec_t publish_heard_at(const struct publish *p, int cluster);
 /* Worker thread: a client was told of a commit that only the writer need have. */
 void publish_weak(struct publish *p, int worker, int cluster, usec_t at);
-/* Manager thread: how many there were, and when the last one was. */
+/* Any thread: returns the number of those commits, and sets *last to the time of the last. */
 uint64_t publish_weak_count(const struct publish *p, int cluster, usec_t *last);
 /* Worker thread: a client has waited so long for a primary or a server connection. */
 void publish_waited(struct publish *p, int worker, int cluster, usec_t waited);

@@ -60,5 +60,21 @@ subtest 'one tanist stays without the primary' => sub {
     is($reading->value('TABLE t'), 3, 'and it sees them when it is back');
 };
 
+subtest 'a quorum does not cover weak commits' => sub {
+    $early->stop;
+    $early->set('failover', mode => 'manual', synchronous => 'quorum', quorum => 1);
+    $early->start;
+    poll_until(sub { ($early->console('SHOW CLUSTERS'))[0]{failover_safe} eq 't' });
+    $writing = $early->wire;
+    $writing->query($_) for 'SET synchronous_commit = local', 'UPDATE t SET i = 4';
+    restart_for_one();
+    $writing->send_message('Q', Wire::cstr('UPDATE t SET i = 5'));
+    poll_until(sub { $c->sql('pg1', 'TABLE t', 'app') == 5 });
+    ok($writing->silent_for(0.3), 'so a tanist that has had one waits for the other tanist');
+    $relay->set(mode => 'pass');
+    is($writing->result->{tags}[0], 'UPDATE 1', 'until that is back');
+    is($reading->value('TABLE t'), 5, 'which then sees the commit');
+};
+
 $_->stop for $late, $early;
 done_testing();

@@ -120,7 +120,7 @@ static void test_primary_with_a_quorum_awaits_no_peer(void **state)
     (void)state;
     const usec_t back = START + 2 * PEER_GRACE;
     struct peer_lease l = after_shutdown();
-    peer_lease_join(&l, (struct peer_primary){.timeline = 1, .has_quorum = true}, back);
+    peer_lease_join(&l, (struct peer_primary){.timeline = 1, .quorum_commits = true}, back);
     assert_true(peer_lease_holds(&l));
     census(&l, NOBODY, back);
     assert_false(peer_lease_holds(&l));
