@@ -119,8 +119,10 @@ from the servers, and failover is manual. A file (see *tanist.conf*(5)) says eve
 *switchover* [*--to* _node_] [*--at* _time_]
 	Planned change of the primary: transactions may end within _drain_timeout_, nothing is lost.
 
-*failover* [*--to* _node_] [*--accept-data-loss*]
-	Promotes a replica because the primary is down.
+*failover* [*--to* _node_] [*--accept-data-loss* [*--force*]]
+	Promotes a replica because the primary is down. Without proof that the replica has every acknowledged commit, and without
+	_synchronous = off_, it needs *--accept-data-loss*. *--force* also overrides a living primary, _failover_max_lag_ and a more
+	advanced replica.
 
 *roll*
 	Restarts all nodes in turn by _node_command_. Ctrl-C cancels it.

@@ -181,8 +181,15 @@ void commands_manager(struct console_call *call)
         .cluster = *cluster ? repl_conf_cluster_index(&call->proxy->conf->repl, cluster) : -1,
         .dry_run = call->parsed.dry_run,
         .accept_data_loss = call->parsed.accept_data_loss,
+        .force = call->parsed.force,
         .in_place = call->parsed.in_place,
     };
+    if (cmd.force && !cmd.accept_data_loss) {
+        console_answer_error(call, ERRRESP_INVALID_PARAMETER_VALUE,
+                             "a forced failover can lose acknowledged commits",
+                             "Add --accept-data-loss, or ACCEPT DATA LOSS on the console.");
+        return;
+    }
     if (cmd.cluster < 0 && *cluster) {
         char message[128];
         snprintf(message, sizeof message, "there is no cluster \"%s\"", cluster);

@@ -214,6 +214,8 @@ static int parse_change_args(const char **p, struct console_parsed *out, struct 
         else if (!out->accept_data_loss && out->id == CONSOLE_FAILOVER &&
                  accept_words(p, "ACCEPT DATA LOSS"))
             out->accept_data_loss = true;
+        else if (!out->force && out->id == CONSOLE_FAILOVER && accept(p, "FORCE"))
+            out->force = true;
         else
             return 0;
         if (rc != 0)

@@ -19,10 +19,10 @@ enum console_access {
 
 enum console_args_kind {
     CONSOLE_ARGS_NONE = 1,
-    CONSOLE_ARGS_ANY,       /* not looked at */
-    CONSOLE_ARGS_NODE,      /* node [CLUSTER name]; ADOPT: [DRY RUN]; REBUILD: [IN PLACE] [WAIT] */
-    CONSOLE_ARGS_CLUSTER,   /* [CLUSTER name] */
-    CONSOLE_ARGS_CHANGE,    /* [TO node] [CLUSTER name] [AT time] [DRY RUN] [ACCEPT DATA LOSS] */
+    CONSOLE_ARGS_ANY,     /* not looked at */
+    CONSOLE_ARGS_NODE,    /* node [CLUSTER name]; ADOPT: [DRY RUN]; REBUILD: [IN PLACE] [WAIT] */
+    CONSOLE_ARGS_CLUSTER, /* [CLUSTER name] */
+    CONSOLE_ARGS_CHANGE, /* [TO node] [CLUSTER name] [AT time] [DRY RUN] [ACCEPT DATA LOSS [FORCE]] */
     CONSOLE_ARGS_ON_OFF,    /* ON|OFF [CLUSTER name] */
     CONSOLE_ARGS_ROUTE,     /* [(DATABASE name [, USER name])] sql */
     CONSOLE_ARGS_LOGIN,     /* (USER name [, DATABASE name] ...) */
@@ -90,8 +90,8 @@ enum console_args_kind {
     X(RELOAD, "RELOAD", "", CHANGE, NONE, "read the configuration again")                          \
     X(SWITCHOVER, "SWITCHOVER", "[CLUSTER name] [TO node] [AT time] [DRY RUN]", CHANGE, CHANGE,    \
       "make another node the primary, planned")                                                    \
-    X(FAILOVER, "FAILOVER", "[CLUSTER name] [TO node] [ACCEPT DATA LOSS] [DRY RUN]", CHANGE,       \
-      CHANGE, "promote a replica although the primary is gone")                                    \
+    X(FAILOVER, "FAILOVER", "[CLUSTER name] [TO node] [ACCEPT DATA LOSS [FORCE]] [DRY RUN]",       \
+      CHANGE, CHANGE, "promote a replica although the primary is gone")                            \
     X(ROLL, "ROLL", "[CLUSTER name] [DRY RUN]", CHANGE, CHANGE, "restart all nodes in turn")       \
     X(CANCEL, "CANCEL", "[CLUSTER name]", CHANGE, CLUSTER,                                         \
       "cancel a planned switchover, one that has not promoted yet, a roll or a rebuild")           \
@@ -174,7 +174,7 @@ struct console_parsed {
     char application[CONSOLE_NAME_MAX], address[CONSOLE_NAME_MAX], listener[CONSOLE_NAME_MAX];
     char floor[CONSOLE_NAME_MAX];      /* of EXPLAIN ROUTE */
     char literal[CONSOLE_LITERAL_MAX]; /* of SELECT; time of AT */
-    bool dry_run, accept_data_loss, on, wait, in_place;
+    bool dry_run, accept_data_loss, force, on, wait, in_place;
     bool tls, replication; /* of EXPLAIN LOGIN */
     uint64_t client;       /* of KILL_CLIENT */
     const char *sql; /* of EXPLAIN ROUTE; what follows SET and other commands with any arguments */

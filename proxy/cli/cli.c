@@ -44,6 +44,7 @@ enum option_id {
     OPT_MEMBERS = 1 << 26,
     OPT_WITNESS = 1 << 27,
     OPT_SITE = 1 << 28,
+    OPT_FORCE = 1 << 29,
     OPT_PLAN = OPT_CONFIG | OPT_DRY_RUN | OPT_YES,
     OPT_DAEMON = OPT_CONFIG | OPT_SET | OPT_TIMEOUT, /* of every command that talks to the daemon */
     OPT_LOOK = OPT_DAEMON | OPT_FORMAT | OPT_WIDE | OPT_WATCH,
@@ -91,6 +92,9 @@ static const struct option options[] = {
     {"dry-run", 'n', NULL, OPT_DRY_RUN, AT(dry_run), "only print what would be done"},
     {"accept-data-loss", 0, NULL, OPT_ACCEPT, AT(accept_data_loss),
      "promote although commits may be lost"},
+    {"force", 0, NULL, OPT_FORCE, AT(force),
+     "with --accept-data-loss: despite a living primary, failover_max_lag or a more advanced "
+     "replica"},
     {"in-place", 0, NULL, OPT_IN_PLACE, AT(in_place),
      "remove the old data first, where two copies do not fit"},
     {"clients", 0, "NETWORK", OPT_CLIENTS, AT(clients),
@@ -179,7 +183,8 @@ static const struct command commands[] = {
      "upgrade the last replica"},
     {"cancel", "", 0, 0, OPT_DAEMON | OPT_CLUSTER, cli_cancel,
      "cancel a planned switchover, one that has not promoted yet, a roll or a rebuild"},
-    {"failover", "", 0, 0, OPT_DAEMON | OPT_TO | OPT_CLUSTER | OPT_DRY_RUN | OPT_ACCEPT | OPT_YES,
+    {"failover", "", 0, 0,
+     OPT_DAEMON | OPT_TO | OPT_CLUSTER | OPT_DRY_RUN | OPT_ACCEPT | OPT_FORCE | OPT_YES,
      cli_failover, "promote a replica although the primary is gone"},
     {"site move", "SITE", 1, 1, OPT_DAEMON | OPT_CLUSTER | OPT_DRY_RUN | OPT_YES, cli_site_move,
      "make a standby site the active one, planned, without losing anything"},

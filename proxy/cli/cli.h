@@ -40,7 +40,7 @@ struct cli {
     const char *application, *address, *listener;
     bool tls, replication;
     int timeout_s; /* --timeout SECONDS; 0: the command's own */
-    bool dry_run, accept_data_loss, in_place, yes, live, takeover, members;
+    bool dry_run, accept_data_loss, force, in_place, yes, live, takeover, members;
     struct cli_style style; /* of stdout */
     int watch_s;            /* --watch: again after so many seconds; 0: once */
     bool wide, follow;

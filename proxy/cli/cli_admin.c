@@ -105,6 +105,8 @@ static int promote(const struct cli *cli, const char *word)
     }
     if (cli->accept_data_loss)
         strbuf_adds(&b, " ACCEPT DATA LOSS");
+    if (cli->force)
+        strbuf_adds(&b, " FORCE");
     const bool asks = !cli->yes && isatty(STDIN_FILENO);
     if (!cli->dry_run && (asks || (cli->to && has_other_collations(cli, cli->to))))
         cli_slots_warn_of_loss(cli, sql);

@@ -159,7 +159,8 @@ static int check_proof(const struct cluster *c, enum failover_effect_kind kind, 
                                     .source = to,
                                     .old_lsn =
                                         f->kind == FAILOVER_SWITCHOVER ? f->goal_lsn : f->old_lsn,
-                                    .accept_loss = f->accept_loss};
+                                    .accept_loss = f->accept_loss,
+                                    .force = f->force};
     return r.verb ? cluster_check_proof(c, &r, e) : 0;
 }
 

@@ -77,6 +77,7 @@ static void command_run(struct cluster *c, const struct manager_cmd *cmd, int na
         .kind = cmd->kind == MANAGER_SWITCHOVER ? FAILOVER_SWITCHOVER : FAILOVER_UNPLANNED,
         .named = named,
         .accept_loss = cmd->accept_data_loss,
+        .force = cmd->force,
     };
     strbuf_init(&b, text, sizeof(text));
     struct cluster_dry_run dry_run = candidates_text(c, &r, &b);

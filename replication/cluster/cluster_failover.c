@@ -592,11 +592,11 @@ static int run_start(struct cluster *c, const struct failover_request *r, struct
 
 static int check_command(struct cluster *c, const struct failover_request *r, struct err *e)
 {
-    if (r->named >= 0 && !r->accept_loss && site_takeover_is_pending(&c->memory) &&
+    if (r->named >= 0 && !r->force && site_takeover_is_pending(&c->memory) &&
         !site_takeover_keeps_promise(&c->view, &c->memory, r->named))
         return err_set(e, ERR_REFUSED,
                        "%s lacks WAL that the site's takeover was to keep: wait for the node that "
-                       "has it, or accept data loss",
+                       "has it, or use --accept-data-loss --force",
                        cluster_node_name(c, r->named));
     return cluster_node_repair_may_run(c, r->kind, e);
 }
@@ -631,7 +631,8 @@ void cluster_failover_start(struct cluster *c)
     const bool takeover = site_takeover_is_pending(&c->memory);
     const struct failover_request r = {.kind = FAILOVER_UNPLANNED,
                                        .named = takeover ? c->decision.candidates.order[0] : -1,
-                                       .accept_loss = takeover};
+                                       .accept_loss = takeover,
+                                       .force = takeover};
     if (run_start(c, &r, &e) == 0)
         return;
     log_event(LOG_WARNING, "failover.refused", LOG_KV(RUN_KV(c)), 1, "%s", e.text);

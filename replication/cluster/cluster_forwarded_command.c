@@ -41,6 +41,9 @@ static const struct {
              {"maintenance-on", .kind = MANAGER_MAINTENANCE_ON},
              {"maintenance-off", .kind = MANAGER_MAINTENANCE_OFF}};
 
+/* The second word of a command. A leader that does not know a word takes it for no flag. */
+static const char LOSS_FORCED[] = "1", LOSS_ACCEPTED[] = "2";
+
 static void write_command(const struct manager_cmd *cmd, char out[FORWARDED_COMMAND_WHAT_MAX])
 {
     struct strbuf b;
@@ -50,7 +53,10 @@ static void write_command(const struct manager_cmd *cmd, char out[FORWARDED_COMM
         if (kinds[i].kind == cmd->kind && kinds[i].dry_run == cmd->dry_run &&
             kinds[i].in_place == in_place && kinds[i].repeats == (cmd->repeats_on != 0))
             strbuf_adds(&b, kinds[i].name);
-    strbuf_addf(&b, " %d %lld %s", cmd->accept_data_loss,
+    strbuf_addf(&b, " %s %lld %s",
+                cmd->force              ? LOSS_FORCED
+                : cmd->accept_data_loss ? LOSS_ACCEPTED
+                                        : "0",
                 (long long)(cmd->repeats_on ? cmd->repeats_on : cmd->delay), cmd->node);
 }
 
@@ -73,7 +79,8 @@ static bool read_command(const char *p, struct manager_cmd *out)
         !take_word(&p, delay, sizeof(delay)) || !str_to_u64(delay, &us) || us > INT64_MAX / 2 ||
         !str_copy(out->node, sizeof(out->node), p))
         return false;
-    out->accept_data_loss = strcmp(loss, "1") == 0;
+    out->force = strcmp(loss, LOSS_FORCED) == 0;
+    out->accept_data_loss = out->force || strcmp(loss, LOSS_ACCEPTED) == 0;
     for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
         if (strcmp(kinds[i].name, kind) != 0)
             continue;

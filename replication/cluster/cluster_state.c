@@ -91,10 +91,12 @@ int cluster_rank(const struct cluster *c, const struct failover_request *r,
         .writer = primary,
         .named = r->named,
         /* The quorum proves what the candidate has, as in the failover itself. */
-        .max_lag = c->policy.quorum.k ? UINT64_MAX : c->policy.failover.failover_max_lag,
+        .max_lag = c->policy.quorum.k && !r->accept_loss ? UINT64_MAX
+                                                         : c->policy.failover.failover_max_lag,
         .below_minimum =
             c->policy.quorum.k && !serves ? minimum_lsn_unmet(&c->view, &c->memory) : 0,
         .accept_loss = r->accept_loss,
+        .force = r->force,
         .will_catch_up = r->kind == FAILOVER_SWITCHOVER,
     };
     (void)candidate_rank(&c->view, &rules, list);

@@ -38,6 +38,7 @@ struct manager_cmd {
     char node[TOPO_NAME_MAX]; /* target; empty: choose */
     bool dry_run;
     bool accept_data_loss;
+    bool force;    /* FAILOVER, only with accept_data_loss (struct failover_request) */
     bool in_place; /* REBUILD: remove the old data before the copy */
     usec_t delay;  /* SWITCHOVER: begin so much later; the command ends at once */
     /* Not 0: it repeats a SWITCHOVER, FAILOVER or ROLL that was given on this timeline, and runs on no other one. A refusal that may

@@ -41,6 +41,7 @@ static void give_command(struct sim *s, struct sim_daemon *d, enum command which
     const int node = (int)sim_below(s, (uint32_t)s->n_nodes);
     const usec_t time = (1 + (usec_t)sim_below(s, 4000)) * SIM_MS;
     struct manager_cmd cmd = {.accept_data_loss = which == COMMAND_ACCEPT_LOSS,
+                              .force = which == COMMAND_ACCEPT_LOSS,
                               .delay = which == COMMAND_PLANNED_SWITCHOVER ? time : 0};
     if (which == COMMAND_ADOPT || sim_chance(s, 50))
         (void)str_copy(cmd.node, sizeof(cmd.node), s->names.nodes[node].name);
@@ -80,7 +81,7 @@ static void repeat_forced_failover(struct sim *s, struct sim_daemon *leader)
     if (!stuck || target < 0 || !(s->aimed.commands & (1u << COMMAND_ACCEPT_LOSS)) || !s->healed ||
         s->now % (10 * SIM_SEC) != 0)
         return;
-    struct manager_cmd cmd = {.kind = MANAGER_FAILOVER, .accept_data_loss = true};
+    struct manager_cmd cmd = {.kind = MANAGER_FAILOVER, .accept_data_loss = true, .force = true};
     /* A node of another site is promoted only by its name. */
     if (c->decision.candidates.reason[target] == CANDIDATE_REMOTE)
         (void)str_copy(cmd.node, sizeof(cmd.node), s->names.nodes[target].name);

@@ -45,7 +45,8 @@ static bool fail_over_on_member(struct sim *s)
 {
     return first_leader(s)->cluster->decision.verdict == DECIDE_DOWN_MANUAL &&
            give(s, member(s),
-                (struct manager_cmd){.kind = MANAGER_FAILOVER, .accept_data_loss = true});
+                (struct manager_cmd){
+                    .kind = MANAGER_FAILOVER, .accept_data_loss = true, .force = true});
 }
 
 /* As a member does that has not read the last record. */

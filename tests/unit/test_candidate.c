@@ -107,8 +107,10 @@ static void lag_bound(void **state)
     expect(&r, 1, CANDIDATE_LAG);
     assert_int_equal(candidate_rank(&v, &r, &list), -1);
     r.accept_loss = true;
+    expect(&r, 1, CANDIDATE_LAG);
+    r.force = true;
     expect(&r, 1, CANDIDATE_OK);
-    r.accept_loss = false;
+    r.accept_loss = r.force = false;
     r.will_catch_up = true;
     expect(&r, 1, CANDIDATE_OK);
     r.will_catch_up = false;
@@ -133,9 +135,11 @@ static void lineage(void **state)
     v.nodes[2].replayed[1] = (struct view_replayed){.timeline = 1, .lsn = 899};
     expect(&r, 2, CANDIDATE_FORKED);
     r.accept_loss = true;
+    expect(&r, 2, CANDIDATE_FORKED);
+    r.force = true;
     expect(&r, 2, CANDIDATE_OK);
     assert_int_equal(list.missing[2], 101);
-    r.accept_loss = false;
+    r.accept_loss = r.force = false;
     v.nodes[2].replayed[1].lsn = 900;
     expect(&r, 2, CANDIDATE_OK);
     r.will_catch_up = true;

@@ -108,6 +108,9 @@ static void test_change(void **state)
     assert_int_equal(parse("FAILOVER TO \"to\" ACCEPT DATA LOSS"), 0);
     assert_string_equal(parsed.node, "to");
     assert_true(parsed.accept_data_loss);
+    assert_false(parsed.force);
+    assert_int_equal(parse("FAILOVER ACCEPT DATA LOSS FORCE"), 0);
+    assert_true(parsed.accept_data_loss && parsed.force);
     assert_int_equal(parse("DRAIN pg1"), 0);
     assert_int_equal(parsed.id, CONSOLE_DRAIN);
     assert_string_equal(parsed.node, "pg1");

@@ -188,7 +188,8 @@ static void event(enum failover_event_kind kind, enum failover_effect_kind effec
 static int start(enum failover_kind kind, int named, bool accept_loss)
 {
     static struct failover_effects fx;
-    struct failover_request r = {.kind = kind, .named = named, .accept_loss = accept_loss};
+    struct failover_request r = {
+        .kind = kind, .named = named, .accept_loss = accept_loss, .force = accept_loss};
     struct failover_input in = input();
     struct err e = {0};
     int rc = failover_start(&f, &r, &in, &fx, &e);
@@ -955,7 +956,8 @@ static void refusals(void **state)
     v.nodes[0].obs.flush_lsn = UINT64_C(1) << 40;
     assert_int_equal(start(FAILOVER_UNPLANNED, 2, false), ERR_REFUSED); /* too far behind */
     /* A dry run changes nothing. */
-    struct failover_request r = {.kind = FAILOVER_UNPLANNED, .named = 2, .accept_loss = true};
+    struct failover_request r = {
+        .kind = FAILOVER_UNPLANNED, .named = 2, .accept_loss = true, .force = true};
     struct failover_input in = input();
     assert_int_equal(failover_start(&f, &r, &in, NULL, NULL), 0);
     assert_false(failover_running(&f));

@@ -19,7 +19,8 @@ static enum candidate_reason reason_of(int i, bool accept_loss)
                                       .writer_lsn = view.nodes[0].obs.flush_lsn,
                                       .named = -1,
                                       .max_lag = 1 << 20,
-                                      .accept_loss = accept_loss};
+                                      .accept_loss = accept_loss,
+                                      .force = accept_loss};
     (void)candidate_rank(&view, &r, &list);
     return list.reason[i];
 }

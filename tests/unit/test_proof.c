@@ -152,6 +152,10 @@ static void a_promotion_needs_the_wal_of_its_mode(void **state)
     policy.failover_max_lag = 100;
     assert_int_equal(CHECK(PROOF_PROMOTE, 1, .old_lsn = 1100), PROOF_OK);
     assert_int_equal(CHECK(PROOF_PROMOTE, 1, .old_lsn = 1101), PROOF_LACKS_WAL);
+    assert_int_equal(CHECK(PROOF_PROMOTE, 1, .old_lsn = 1101, .accept_loss = true),
+                     PROOF_LACKS_WAL);
+    assert_int_equal(CHECK(PROOF_PROMOTE, 1, .old_lsn = 1101, .accept_loss = true, .force = true),
+                     PROOF_OK);
     policy.quorum.k = stored.quorum.n = 1;
     assert_int_equal(CHECK(PROOF_PROMOTE, 1), PROOF_UNRECORDED);
     str_copy(stored.target, sizeof(stored.target), "pg2");

@@ -26,7 +26,7 @@ static bool has_forked(const struct view *v, const struct candidate_rules *r, in
 {
     if (!r->timeline || v->nodes[i].timeline <= r->timeline)
         return false;
-    return r->will_catch_up || (!r->accept_loss && loss_with(v, r, i) > r->max_lag);
+    return r->will_catch_up || (!r->force && loss_with(v, r, i) > r->max_lag);
 }
 
 /* A receiver that goes over to a new timeline begins with the start of a segment, in a new file. A promotion reads the last
@@ -60,7 +60,7 @@ static enum candidate_reason judge_promotion(const struct view *v, const struct 
 /* Such a replica is within max_lag only for the moment, and a switchover would wait for it in vain. */
 static bool is_left_behind(const struct view *v, const struct candidate_rules *r, int i)
 {
-    if (r->writer < 0 || r->accept_loss || (r->stopped & (UINT64_C(1) << i)))
+    if (r->writer < 0 || r->force || (r->stopped & (UINT64_C(1) << i)))
         return false;
     const struct view_node *w = &v->nodes[r->writer];
     return w->health.verdict == HEALTH_OK && w->obs.role == ROLE_PRIMARY &&
@@ -114,7 +114,7 @@ static enum candidate_reason judge(const struct view *v, const struct candidate_
         return CANDIDATE_NOT_REVOKED;
     if (!r->will_catch_up && !r->accept_loss && (r->below_minimum & BIT(i)))
         return CANDIDATE_BELOW_MINIMUM;
-    if (!r->will_catch_up && !r->accept_loss && missing_bytes(v, i, r->writer_lsn) > r->max_lag)
+    if (!r->will_catch_up && !r->force && missing_bytes(v, i, r->writer_lsn) > r->max_lag)
         return CANDIDATE_LAG;
     if (r->named >= 0 && r->named != i)
         return CANDIDATE_NOT_NAMED;

@@ -61,14 +61,15 @@ struct candidate_rules {
     uint64_t stopped;           /* bit i: the run has stopped the WAL receiver of node i */
     uint64_t level;             /* switchover, bit i: node i keeps up (prepare.h); 0: not known */
     uint64_t max_lag;           /* failover_max_lag in bytes */
-    bool accept_loss;           /* the operator said so: max_lag does not apply */
+    bool accept_loss;           /* the operator needs no proof that every commit is there */
+    bool force;                 /* nor do max_lag and a living primary count */
     bool
         will_catch_up; /* switchover: the writer lives and the candidate will get the rest; max_lag does not apply */
     /* These remote nodes may be chosen, besides the named one. */
     uint64_t remote;
     /* A node that would have to fetch WAL from another one is not preferred. */
     bool no_fetch;
-    /* The result of minimum_lsn_unmet(). It applies where max_lag does. */
+    /* The result of minimum_lsn_unmet(). It does not apply to a switchover, or with accept_loss. */
     uint64_t below_minimum;
 };
 

@@ -261,7 +261,8 @@ static void announced_abandoned(const struct scene *s, struct decision *d)
                                           .writer = s->announced,
                                           .named = -1,
                                           .remote = UINT64_MAX,
-                                          .accept_loss = true};
+                                          .accept_loss = true,
+                                          .force = true};
     d->fenced = s->claims;
     if (target >= 0 && (s->claims & BIT(target))) {
         d->fenced &= ~BIT(target);

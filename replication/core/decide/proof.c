@@ -140,9 +140,9 @@ static enum proof_reason check_promote(const struct proof_facts *f, const struct
     if (!view_may(n, MARK_PROMOTE))
         return PROOF_OTHER_HISTORY;
     const bool suffices = f->policy->quorum.k
-                              ? minimum_lsn_is_met(f->view, f->stored, r->node)
+                              ? r->accept_loss || minimum_lsn_is_met(f->view, f->stored, r->node)
                               : history_is_within(has, r->old_lsn, f->policy->failover_max_lag);
-    return suffices || r->accept_loss ? PROOF_OK : PROOF_LACKS_WAL;
+    return suffices || r->force ? PROOF_OK : PROOF_LACKS_WAL;
 }
 
 /* Data on which no server starts cannot be compared. It stays only if it was seen to have WAL of its own. */

@@ -94,9 +94,9 @@ struct proof_request {
     enum proof_data data;
     /* SERVE: the node serves already; this process has chosen it; its failover has done so. */
     bool published, decided, by_failover;
-    /* PROMOTE: the old primary's last known position; the operator accepts any loss. */
+    /* PROMOTE: the old primary's last known position; the flags of struct failover_request. */
     lsn_t old_lsn;
-    bool accept_loss;
+    bool accept_loss, force;
 };
 
 /* Returns PROOF_OK, or why the effect must not happen now. The nodes of the request must be in the view. */

@@ -98,7 +98,8 @@ static int choose(const struct site_takeover *t, const struct view *v,
     const struct candidate_rules rules = {.system_identifier = m->system_identifier,
                                           .writer = announced,
                                           .named = -1,
-                                          .accept_loss = true};
+                                          .accept_loss = true,
+                                          .force = true};
     const int best = candidate_rank(v, &rules, &list);
     strbuf_init(&why, text, sizeof(text));
     for (int i = 0; i < v->n_nodes; i++) {

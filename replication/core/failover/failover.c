@@ -252,9 +252,10 @@ static int refuse(const struct failover *f, const struct failover_request *r,
                        "the replica you choose, and it is adopted");
     const struct view_node *w = &in->view->nodes[writer];
     if (w->health.verdict == HEALTH_OK && w->seen && w->obs.role == ROLE_PRIMARY &&
-        view_may(w, MARK_SERVE) && !r->accept_loss)
+        view_may(w, MARK_SERVE) && !r->force)
         return err_set(e, ERR_REFUSED,
-                       "the primary %s answers (use switchover, or accept data loss)", w->name);
+                       "the primary %s answers (use switchover, or --accept-data-loss --force)",
+                       w->name);
     return 0;
 }
 
@@ -266,12 +267,16 @@ static int refuse_candidates(const struct failover *f, const struct failover_req
     int best = failover_run_rank(&c);
     if (best >= 0 || failover_run_ahead(&c) >= 0)
         return 0;
-    if (r->named >= 0) {
-        enum candidate_reason why = trial.candidates.reason[r->named];
-        return err_set(e, ERR_REFUSED, "%s %s", in->view->nodes[r->named].name,
-                       candidate_reason_text(why));
-    }
-    return err_set(e, ERR_REFUSED, "no node may be promoted");
+    const enum candidate_reason why =
+        r->named < 0 ? CANDIDATE_OK : trial.candidates.reason[r->named];
+    trial.accept_loss = trial.force = true;
+    const char *way = r->kind == FAILOVER_UNPLANNED && failover_run_rank(&c) >= 0
+                          ? " (--accept-data-loss --force overrides that)"
+                          : "";
+    if (r->named >= 0)
+        return err_set(e, ERR_REFUSED, "%s %s%s", in->view->nodes[r->named].name,
+                       candidate_reason_text(why), way);
+    return err_set(e, ERR_REFUSED, "no node may be promoted%s", way);
 }
 
 static int refuse_quorum(const struct failover *f, const struct failover_input *in, struct err *e)
@@ -312,6 +317,7 @@ static void begin(struct failover *f, const struct failover_request *r,
     f->named = r->named;
     f->level = r->level;
     f->accept_loss = r->accept_loss;
+    f->force = r->force;
     f->old_timeline = m.timeline;
     f->old_lsn = m.writer_lsn;
     /* The target of an earlier run stays recorded until it is replaced, because its promotion may still succeed. */

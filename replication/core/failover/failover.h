@@ -212,12 +212,12 @@ struct failover {
     int candidate;                      /* -1 none yet */
     int named;                          /* operator's wish; -1 any */
     int source;                         /* it gives the candidate what that lacks; -1 nobody */
-    bool accept_loss;
-    enum failover_result result; /* of this or the last run */
-    lsn_t old_lsn;               /* last known flush position of the old writer */
-    lsn_t goal_lsn;              /* CATCHUP: candidate's replay must reach it; 0 not known yet */
-    lsn_t candidate_lsn;         /* what the candidate had when it was promoted */
-    lsn_t shared_lsn;            /* the part of that which is known to be the old primary's WAL */
+    bool accept_loss, force;            /* of the request */
+    enum failover_result result;        /* of this or the last run */
+    lsn_t old_lsn;                      /* last known flush position of the old writer */
+    lsn_t goal_lsn;      /* CATCHUP: candidate's replay must reach it; 0 not known yet */
+    lsn_t candidate_lsn; /* what the candidate had when it was promoted */
+    lsn_t shared_lsn;    /* the part of that which is known to be the old primary's WAL */
     /* The quorum of the promotion needed no replica that may have come back from a snapshot. */
     bool has_every_commit;
     uint32_t old_timeline;
@@ -282,7 +282,11 @@ struct failover_request {
     enum failover_kind kind;
     int named;      /* -1 any */
     uint64_t level; /* switchover: the candidates that keep up (prepare.h); 0: any */
+    /* The failover needs no proof that the candidate has every acknowledged commit. */
     bool accept_loss;
+    /* Only with accept_loss: it also passes over a living primary, failover_max_lag and a more
+     * advanced replica. */
+    bool force;
 };
 /* Starts a run. ERR_REFUSED with the reason when it cannot (one runs already, no authority, TILT, no writer for a
  * switchover, named node not eligible: dry run with fx NULL asks only). */

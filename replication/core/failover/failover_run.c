@@ -233,8 +233,7 @@ static bool step_holding(const struct failover_ctx *c)
         failover_run_abort(c, "canceled");
         return true;
     }
-    if (f->kind == FAILOVER_UNPLANNED && !f->accept_loss &&
-        failover_run_old_back(c, f->since + 1)) {
+    if (f->kind == FAILOVER_UNPLANNED && !f->force && failover_run_old_back(c, f->since + 1)) {
         failover_run_abort(c, "the primary answers again");
         return true;
     }
@@ -415,6 +414,7 @@ static int rank_for(const struct failover_ctx *c, int named)
         .stopped = f->stopped,
         .level = f->kind == FAILOVER_SWITCHOVER ? f->level : 0,
         .accept_loss = f->accept_loss,
+        .force = f->force,
         .will_catch_up = f->kind == FAILOVER_SWITCHOVER,
         .no_fetch = f->fetch != FETCH_NOT_TRIED,
     };
@@ -430,7 +430,7 @@ int failover_run_ahead(const struct failover_ctx *c)
 {
     struct failover *f = c->f;
     const int named = f->named;
-    if (named < 0 || f->kind == FAILOVER_SWITCHOVER || f->accept_loss)
+    if (named < 0 || f->kind == FAILOVER_SWITCHOVER || f->force)
         return -1;
     const int best = rank_for(c, -1);
     const enum candidate_reason why = f->candidates.reason[named];
