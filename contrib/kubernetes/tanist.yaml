@@ -76,7 +76,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: tanist
-          image: tanist:0.6.0
+          image: tanist:0.7.0
           args: ["serve", "-c", "/etc/tanist/tanist.conf"]
           env:
             - name: PGPASSWORD # of the role tanist

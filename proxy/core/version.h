@@ -4,6 +4,6 @@
 #ifndef TANIST_PROXY_VERSION_H
 #define TANIST_PROXY_VERSION_H
 
-#define TANIST_VERSION "0.6.0"
+#define TANIST_VERSION "0.7.0"
 
 #endif

@@ -1,9 +1,7 @@
 # The public surface of the binary under test, as a list of facts, one a line:
 #
 #   setting pool.pool_size default 20
-#   column SHOW POOLS 3 cl_active
-#
-# A column's line has its position, so a column that moves is a line that is gone, and a column at the end is only a new line.
+#   column SHOW POOLS cl_active
 package Surface;
 
 use strict;
@@ -66,12 +64,6 @@ sub events
     return map { "event $_" } grep { index($code, "$_\0") >= 0 } slurp_file("$top/doc/events.md") =~ /^\| *`([a-z][a-z0-9_.]*)` *\|/mg;
 }
 
-sub positions
-{
-    my ($what, @names) = @_;
-    return map { "$what " . ($_ + 1) . " $names[$_]" } 0 .. $#names;
-}
-
 # The path of every key: .nodes[].role
 sub json_keys
 {
@@ -90,7 +82,7 @@ sub console
     for my $sql ((grep { /^SHOW / } @commands), 'EXPLAIN ROUTE SELECT 1', 'SWITCHOVER DRY RUN') {
         my $r = $w->query($sql);
         die "$sql: $r->{error}{M}\n" if $r->{error};
-        push @facts, positions("column $sql", @{ $r->{names} });
+        push @facts, map { "column $sql $_" } @{ $r->{names} };
         push @facts, map { "row $sql $_->[0]" } @{ $r->{rows} } if grep { $_ eq $sql } @keyed;
     }
     $w->terminate;
@@ -116,7 +108,7 @@ sub command_output
         my $json = ($t->cli(@$look, '--format', 'json'))[1];
         push @facts, map { "json tanist $look->[0] $_" } json_keys(JSON::PP::decode_json($json), '');
         my @tables = split /\n\n/, ($t->cli(@$look, '--format', 'tsv'))[1];
-        push @facts, map { positions("tsv tanist $look->[0] table " . ($_ + 1) . ' column', split /\t/, $tables[$_] =~ s/\n.*//sr) } 0 .. $#tables;
+        push @facts, map { "tsv tanist $look->[0] column $_" } map { split /\t/, s/\n.*//sr } @tables;
     }
     return @facts;
 }
@@ -198,9 +190,17 @@ sub observe
     $pinned->terminate;
 
     my %seen = map { $_ => 1 } @facts, exit_codes($t);
-    my %key = map { $_ => s/ (\d+) /sprintf ' %04d ', $1/ger } keys %seen;
-    my @sorted = sort { $key{$a} cmp $key{$b} } keys %seen;
+    my @sorted = sort keys %seen;
     return @sorted;
+}
+
+# Returns the facts that the manual shows to users. A column, a row or a key is shown if the manual has its name.
+sub shown
+{
+    my @facts = @_;
+    my @pages = grep { !m{/(?:architecture|chaos|contributing|regress|testing)\.md$} } "$top/README.md", glob "$top/doc/*.{md,scd}";
+    my %words = map { $_ => 1 } map { slurp_file($_) =~ /([[:alnum:]]\w*)/g } @pages;
+    return grep { !/^(?:column|row|json|tsv) / || $words{ (/(\w+)\W*$/)[0] } } @facts;
 }
 
 1;

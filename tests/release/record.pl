@@ -53,7 +53,7 @@ sub write_keys
 }
 
 my %record = (
-    surface => sub { append_to_file("$out/surface.txt", join '', map { "$_\n" } Surface::observe()) },
+    surface => sub { append_to_file("$out/surface.txt", join '', map { "$_\n" } Surface::shown(Surface::observe())) },
     steady  => sub {
         my $t = after_switchover();
         $t->stop;
@@ -128,7 +128,7 @@ my %record = (
         poll_until(sub { $c->sql('pg1', sprintf q(SELECT '%s'::pg_lsn >= '%s'), ($t->console('SHOW LAG'))[0]{writer_lsn}, $end) eq 't' });
         $c->stop('pg1', 'immediate');
         $c->start('pg2');
-        my @failover = qw(failover --accept-data-loss);
+        my @failover = qw(failover --accept-data-loss --force);
         poll_until(sub { ($t->console('SHOW CLUSTERS'))[0]{verdict} eq 'down-manual' && ($t->cli(@failover, '--dry-run'))[1] =~ /would promote/ });
         run($t, @failover, '--yes');
         poll_until(sub { -s $t->dir . '/prod.loss' });

@@ -1,4 +1,4 @@
-# Nothing that the last release offered is removed, renamed or moved: every line of tests/release/surface.txt is still true of this
+# Nothing that the last release offered is removed or renamed: every line of tests/release/surface.txt is still true of this
 # binary. What is added needs no line until `tests/release/record` writes the list anew, at the next release.
 use strict;
 use warnings;

@@ -118,7 +118,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: tanist
-          image: tanist:0.6.0
+          image: tanist:0.7.0
           args: ["serve", "-c", "/etc/tanist/tanist.conf"]
           ports:
             - name: postgres
