@@ -125,9 +125,10 @@ static bool meant(const struct control_req *r, const struct pool_group *g)
 static void kill_client(struct client *c)
 {
     if (c->relay)
-        cancel_server(c->relay);
+        cancel_server(c->relay, CANCEL_MAY_COMMIT);
+    /* Otherwise the node would go on with the request by itself. */
     if (c->session.server && batch_opened(c->batch))
-        cancel_server(c->session.server); /* or the node would go on with it by itself */
+        cancel_server(c->session.server, CANCEL_MAY_COMMIT);
     if (c->session.server)
         c->session.server->close_after = true;
     if (c->session.parked)

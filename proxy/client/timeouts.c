@@ -1,5 +1,7 @@
 #include "timeouts.h"
 
+#include <sys/param.h>
+
 #include "replication/base/log.h"
 #include "proxy/core/poolpolicy.h"
 #include "proxy/pool/pool.h"
@@ -35,6 +37,9 @@ static enum poolpolicy_over judge(const struct client *c, usec_t now)
                                           .client_idle = f->client_idle_timeout,
                                           .cancel_grace = CANCEL_GRACE_S * USEC_PER_SEC};
     const bool running = c->session.server && (batch_opened(c->batch) || await_setup_waits(c));
+    /* The grace of a cancel request does not run while a commit defers that request. */
+    const usec_t deferred_at =
+        running && c->batch->canceled_at ? c->session.server->commit_seen_at : 0;
     const struct poolpolicy_client v = {
         .waiting = c->session.lease.wait.reason != WAIT_NONE,
         .running = running,
@@ -44,7 +49,7 @@ static enum poolpolicy_over judge(const struct client *c, usec_t now)
         .transaction_since = c->tx.since ? c->tx.since
                              : running   ? c->batch->started
                                          : 0,
-        .canceled_at = c->batch->canceled_at,
+        .canceled_at = MAX(c->batch->canceled_at, deferred_at),
         .cancel_sent_at = running ? c->session.server->cancel_sent_at : 0,
         .ready_at = c->activity.ready_at,
     };

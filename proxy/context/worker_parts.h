@@ -140,6 +140,8 @@ struct worker_pools {
     uint32_t in_flight[REPL_CLUSTERS_MAX][POOL_SLOTS];
     /* These cancel requests are under way to nodes (cancel.h). */
     struct list cancels;
+    /* The number of the last lookup before a cancel request. */
+    uint64_t cancel_lookups;
     /* See position_query.h. An entry is NULL until the first snapshot of its cluster. */
     struct position_queries *positions[REPL_CLUSTERS_MAX];
 };

@@ -22,6 +22,7 @@ enum watch_kind {
     WATCH_DATABASES,
     WATCH_CATALOG,
     WATCH_LOCKS,
+    WATCH_COMMIT_WAITS,
     WATCH_WAL_SENDERS,
     WATCH_NR
 };

@@ -15,6 +15,8 @@
  *   or "databases" has found, so that statements are classified by a current catalog.
  * - "locks" runs while a full pool, or one on a replica, has slow requests, so that connections
  *   that wait for locks do not starve other clients.
+ * - "commit waits" runs before a cancel request for a write, if the primary has synchronous
+ *   standbys, so that the request ends no wait for them.
  * - "walsenders" runs every second while a WAL stream is missing, and otherwise when the walsenders
  *   change, so that the stream starts when it may, and leaves room for replicas and backups.
  *
@@ -24,6 +26,7 @@
  * hint, and the last opens sessions instead of running a query. */
 #include "replication/base/embed_sql.h"
 #include "catalogs_private.h"
+#include "commit_waits.h"
 #include "lock_waits.h"
 #include "metadata.h"
 
@@ -39,6 +42,7 @@ EMBED_SQL(roles_sql_fingerprint, SQL_FILE("roles_fingerprint"));
 EMBED_SQL(roles_sql_fingerprint_public, PUBLIC(SQL_FILE("roles_fingerprint")));
 EMBED_SQL(password_settings_sql, SQL_FILE("password_settings"));
 EMBED_SQL(lock_waits_sql, SQL_FILE("blockers"));
+EMBED_SQL(commit_waits_sql, SQL_FILE("commit_waits"));
 
 const struct watch_row watch_table[WATCH_NR] = {
     [WATCH_ROLES] = {
@@ -117,6 +121,13 @@ const struct watch_row watch_table[WATCH_NR] = {
         .done = lock_waits_done,
         .check = {.name = "locks",
                   .effect = "a pool whose connections all wait for locks does not use its reserve"}},
+    [WATCH_COMMIT_WAITS] = {
+        .sql = commit_waits_sql,
+        .timeout = USEC_PER_SEC,
+        .prepare = commit_waits_prepare,
+        .parse = commit_waits_parse,
+        .done = commit_waits_done,
+        .check = {.name = "commits", .effect = "tanist cancels a write only if its client asks for that"}},
     /* The stream's plan sets the pauses. A missing stream is no failed check. */
     [WATCH_WAL_SENDERS] = {
         .sql = wal_senders_sql,

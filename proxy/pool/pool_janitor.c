@@ -80,7 +80,8 @@ static bool login_is_slow(const struct server *s, usec_t now)
 
 static bool cleaning_is_over(const struct server *s, usec_t now)
 {
-    return s->state == SERVER_CLEANING && s->deadline && now > s->deadline;
+    return s->state == SERVER_CLEANING && s->deadline && now > s->deadline &&
+           now > s->commit_seen_at + SERVER_CLEAN_TIMEOUT;
 }
 
 static bool cancel_is_due(const struct server *s, usec_t now)
@@ -103,7 +104,7 @@ static void expire_servers(struct pool *p, usec_t now)
     while ((s = pool_find(&p->busy, cancel_is_due, now)) != NULL) {
         s->cancel_at = now + SERVER_CANCEL_AGAIN;
         if (s->cancels == 0)
-            cancel_server(s);
+            cancel_server(s, s->left_running);
     }
     while ((s = pool_find(&p->busy, cleaning_is_over, now)) != NULL)
         server_close(s, "could not be cleaned in time");
@@ -293,6 +294,7 @@ static int count_demand(const struct pool *p, usec_t now)
 void pool_groups_tick(struct worker *w, usec_t now)
 {
     int rooms = 0;
+    cancel_tick(w, now);
     GROUPS_FOR_EACH (g, w) {
         pool_want_welcome(g);
         keep_group_warm(g, now);

@@ -6,6 +6,7 @@
 #include <stdint.h>
 
 #include "replication/base/list.h"
+#include "cancel.h"
 #include "holds.h"
 #include "proxy/core/session/backend_caches.h"
 #include "internal.h"
@@ -59,6 +60,8 @@ enum { KNEW_ALL = UINT16_MAX };
 
 /* A cancel request ends one statement, and more may be queued behind it. */
 #define SERVER_CANCEL_AGAIN (150 * USEC_PER_MS)
+/* The time for all steps of a cleaning. */
+#define SERVER_CLEAN_TIMEOUT (10 * USEC_PER_SEC)
 
 struct server {
     struct list_node node;   /* in one of the pool's lists */
@@ -159,6 +162,10 @@ struct server {
     usec_t cancel_at;            /* and what it still does is cancelled then; 0: that has ended */
     /* When the last cancel request for it was begun, with or without success. */
     usec_t cancel_sent_at;
+    /* When a cancel request was last deferred because the backend was within a commit. */
+    usec_t commit_seen_at;
+    /* What the cancel requests of its cleaning may hit. */
+    enum cancel_target left_running;
     struct poolpolicy_lock_wait lock_wait;
     /* The value of `links` when its pool's queue last stood still. */
     uint64_t held_up_link;
@@ -212,6 +219,7 @@ struct server_left {
     bool discard;  /* there may be more of the session than a rollback undoes */
     bool unsynced; /* its batch has not come to a Sync, which would commit what was done so far */
     bool worth;    /* what runs may have an effect, so it gets a moment to finish */
+    enum cancel_target running;
 };
 /* Nobody's any more: it is cleaned and kept, or closed. */
 void server_give_back(struct server *s, const struct server_left *left, usec_t now);

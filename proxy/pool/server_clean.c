@@ -1,6 +1,7 @@
 /* A server whose client has left goes back to the pool only when its state is known: whatever still runs ends or is
  * cancelled, the transaction is rolled back, the session's state is discarded if there may be any, and each step is proved
- * by ReadyForQuery. Within a bounded time, or it is closed. */
+ * by ReadyForQuery. Within a bounded time, or it is closed. Only a commit that waits for replicas may take longer: it keeps its place
+ * in the pool, so that clients which give up and retry cannot fill the node with waiting backends. */
 #include <stdlib.h>
 
 #include "replication/base/bug.h"
@@ -11,7 +12,6 @@
 #include "proxy/context/worker.h"
 
 enum {
-    CLEAN_S = 10, /* for all of it */
     FINISH_MS =
         1000 /* a write outside of a transaction may finish, as it would on a direct connection */
 };
@@ -135,8 +135,9 @@ void server_clean(struct server *s, const struct server_left *left)
     const bool running = !pipeline_empty(&s->pl);
     s->state = SERVER_CLEANING;
     stream_expect_any(&s->st);
-    s->deadline = now + CLEAN_S * USEC_PER_SEC;
+    s->deadline = now + SERVER_CLEAN_TIMEOUT;
     s->discard = left->discard;
+    s->left_running = left->running;
     s->clean = CLEAN_ENDS;
     err_clear(&s->refused);
     free(s->look);
@@ -146,7 +147,7 @@ void server_clean(struct server *s, const struct server_left *left)
     if (left->unsynced && !end_batch(s))
         return;
     if (running && !left->worth && s->cancels == 0)
-        cancel_server(s);
+        cancel_server(s, s->left_running);
     if (s->held.n == 0) {
         server_clean_step(s);
         return;

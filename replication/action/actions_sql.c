@@ -57,7 +57,8 @@ static enum actions_verdict step_fence(struct actions_run *r, const struct pgres
         sql(r, "SELECT pg_catalog.count(pg_catalog.pg_terminate_backend(a.pid)) FROM "
                "pg_catalog.pg_stat_activity a "
                "WHERE a.backend_type = 'client backend' AND a.application_name <> 'tanist' "
-               "AND a.pid <> pg_catalog.pg_backend_pid()");
+               "AND a.pid <> pg_catalog.pg_backend_pid() "
+               "AND a.wait_event IS DISTINCT FROM 'SyncRep'");
         return STEP_OPTIONAL;
     default:
         return STEP_DONE;

@@ -179,6 +179,8 @@ struct topology {
     usec_t held_until;
     /* A node refuses the WAL functions, so no replica can be shown to have a commit. */
     bool no_positions;
+    /* The primary, or the last one, has synchronous_standby_names. */
+    bool synchronous;
     /* Some node's collation versions may differ from the primary's. */
     bool other_collations;
     uint16_t n_nodes, n_databases;

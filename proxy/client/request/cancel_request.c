@@ -11,6 +11,7 @@
 #include "proxy/context/worker.h"
 #include "proxy/client/recovery/await_setup.h"
 #include "proxy/client/state/client.h"
+#include "proxy/client/state/server_lease.h"
 #include "proxy/client/transaction/commit_xid.h"
 #include "members.h"
 #include "wait_reasons.h"
@@ -55,7 +56,7 @@ static struct client *find(const struct worker *w, uint32_t pid, const struct ca
     return NULL;
 }
 
-void cancel_batch(struct client *c)
+static void cancel_running(struct client *c, enum cancel_target if_it_may_commit)
 {
     struct server *s = c->session.server;
     if (pipeline_empty(&s->pl) || client_xid_commits(c))
@@ -64,20 +65,25 @@ void cancel_batch(struct client *c)
     if (c->shared)
         shared_release_all(c->shared);
     c->batch->cancel_sent = true;
-    cancel_server(s);
+    cancel_server(s, client_may_commit(c) ? if_it_may_commit : CANCEL_NO_COMMIT);
+}
+
+void cancel_batch(struct client *c)
+{
+    cancel_running(c, CANCEL_MAY_COMMIT);
 }
 
 void cancel_client(struct client *c)
 {
     if (c->state == CLIENT_RELAY)
-        cancel_server(c->relay);
+        cancel_server(c->relay, CANCEL_NO_COMMIT);
     if (c->state == CLIENT_CONSOLE)
         c->w->proxy->console_ops->cancel(c);
     if (c->state != CLIENT_READY || wait_reasons_cancel(c))
         return;
     /* Only a query that runs: a server that is idle within a transaction would keep the signal for the next statement. */
     if (c->session.server && (batch_opened(c->batch) || await_setup_waits(c)))
-        cancel_batch(c);
+        cancel_running(c, CANCEL_MAY_COMMIT_FOR_CLIENT);
 }
 
 /* Back on the worker that took the request: only now may the canceller believe that it was delivered. */

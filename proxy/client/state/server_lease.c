@@ -31,6 +31,18 @@ static bool leaves_state(const struct client *c)
                                 (b->bits & (CLASS_SESSION | CLASS_UNKNOWN))));
 }
 
+static bool batch_has_effect(const struct client *c)
+{
+    const struct batch *b = c->batch;
+    return c->session.tx == TX_IDLE ? b->bits & ~(unsigned)CLASS_READ : b->facts & BATCH_COMMITS;
+}
+
+/* The question about a commit in doubt ends with a commit of its own. In a Query, a write may follow a ROLLBACK. */
+bool client_may_commit(const struct client *c)
+{
+    return c->doubt || batch_has_effect(c) || c->batch->block == BLOCK_LEFT;
+}
+
 void client_release_server_at(struct client *c, usec_t now)
 {
     struct server *s = c->session.server;
@@ -42,9 +54,8 @@ void client_release_server_at(struct client *c, usec_t now)
             s->tx != TX_IDLE || !pipeline_empty(&s->pl) || s->forward_left > 0 || batch_opened(b);
         left.discard = leaves_state(c);
         left.unsynced = (batch_opened(b) || s->setups > 0) && s->pl.turns == 0;
-        left.worth =
-            b->sent == BATCH_WHOLE &&
-            (c->session.tx == TX_IDLE ? b->bits & ~(unsigned)CLASS_READ : b->facts & BATCH_COMMITS);
+        left.worth = b->sent == BATCH_WHOLE && batch_has_effect(c);
+        left.running = left.dirty && client_may_commit(c) ? CANCEL_MAY_COMMIT : CANCEL_NO_COMMIT;
     }
     /* A lent read leaves nothing, and mostly has ended but for its COMMIT. A refuted one ends soon. */
     if (c->session.loan) {

@@ -11,6 +11,9 @@
 bool client_lends(const struct client *c, usec_t now);
 void client_lend(struct lease *l);
 
+/* Returns true if what the client runs on its server may commit a write. */
+bool client_may_commit(const struct client *c);
+
 /* The client is done with its server. The second for who knows the time. */
 void client_release_server(struct client *c);
 void client_release_server_at(struct client *c, usec_t now);

@@ -241,9 +241,11 @@ bool decide_topology(const struct view *v, const struct decide_memory *m,
         fill_confirmed(v, m, out);
         memcpy(out->commit_defaults, w->obs.commit_defaults, sizeof(out->commit_defaults));
         out->commit_hash = commit_hash(out->commit_defaults);
+        out->synchronous = w->obs.synchronous_standby_names[0] != '\0';
     } else {
         memcpy(out->commit_defaults, prev->commit_defaults, sizeof(out->commit_defaults));
         out->commit_hash = prev->commit_hash;
+        out->synchronous = prev->synchronous;
     }
     fill_lineage(v, prev, out);
     for (int i = 0; i < v->n_nodes; i++)
