@@ -11,12 +11,12 @@
 #include "replication/core/observe/observe.h"
 
 static const struct observe_parts all = {.wal = true, .settings = true};
-enum { BASE_END = 9, WAL_END = 30 };
+enum { BASE_END = 11, WAL_END = 32 };
 
 /* Rows as PostgreSQL 15 gave them. */
 static const char *const primary_row[OBSERVE_COLUMNS] = {
     /* observe.sql */
-    "f", "1795222503540976", "1795222504000000", NULL, NULL, NULL, NULL, NULL, NULL,
+    "f", "1795222503540976", "1795222504000000", NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL,
     /* observe_wal.sql */
     "1", "f", "0/3040590", "0/3040600", NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL,
     "1:726", NULL, NULL, NULL, "7:9:7 committed", NULL, "-3", "4",
@@ -25,7 +25,7 @@ static const char *const primary_row[OBSERVE_COLUMNS] = {
     NULL, "\t\ton\nw\\374\\\\101\t\toff\n", "f", "f", "f"};
 static const char *const replica_row[OBSERVE_COLUMNS] = {
     /* observe.sql */
-    "t", "1795222503946935", NULL, NULL, NULL, NULL, NULL, NULL, NULL,
+    "t", "1795222503946935", NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL,
     /* observe_wal.sql */
     "2", "t", NULL, NULL, "0/3040590", "0/3040580", "f", "streaming", "127.0.0.1", "25510", "s1",
     "0/3040590", "348458", NULL, NULL, NULL, NULL, NULL, "1", NULL, "4",
@@ -89,14 +89,14 @@ static void lineage(void **state)
     assert_int_equal(observe_parse(primary_row, OBSERVE_COLUMNS, all, &o, &e), 0);
     assert_int_equal(o.lineage.timeline, 1); /* the first one has no ancestors */
     memcpy(row, primary_row, sizeof(row));
-    row[9] = "3";
+    row[11] = "3";
     assert_int_equal(observe_parse(row, OBSERVE_COLUMNS, all, &o, &e), 0);
     assert_int_equal(o.lineage.timeline, 0); /* in a file of its own */
     /* Crash recovery leaves a replay position too, but no received one. */
-    row[24] = "0/3000000";
+    row[26] = "0/3000000";
     assert_int_equal(observe_parse(row, OBSERVE_COLUMNS, all, &o, &e), 0);
     assert_true(o.recovered_lsn == 0x3000000 && o.promoted_lsn == 0);
-    row[13] = "0/3000000";
+    row[15] = "0/3000000";
     assert_int_equal(observe_parse(row, OBSERVE_COLUMNS, all, &o, &e), 0);
     assert_true(o.promoted_lsn == 0x3000000 && o.receive_lsn == 0);
     assert_int_equal(observe_parse(replica_row, OBSERVE_COLUMNS, all, &o, &e), 0);
@@ -133,17 +133,17 @@ static void replica_without_receiver(void **state)
     (void)state;
     const char *row[OBSERVE_COLUMNS];
     memcpy(row, replica_row, sizeof(row));
-    for (int i = 16; i <= 21; i++)
+    for (int i = 18; i <= 23; i++)
         row[i] = NULL;
-    row[10] = "f";
-    row[13] = NULL; /* never streamed since its start */
+    row[12] = "f";
+    row[15] = NULL; /* never streamed since its start */
     struct observation o = {0};
     struct err e = {0};
     assert_int_equal(observe_parse(row, OBSERVE_COLUMNS, all, &o, &e), 0);
     assert_false(o.receiver || o.streaming || o.message_age_known);
     assert_true(o.receive_lsn == 0);
-    row[16] = "waiting";
-    row[21] = "-5"; /* the node's clock was set back */
+    row[18] = "waiting";
+    row[23] = "-5"; /* the node's clock was set back */
     assert_int_equal(observe_parse(row, OBSERVE_COLUMNS, all, &o, &e), 0);
     assert_true(o.receiver && !o.streaming);
     assert_true(o.message_age == 0);
@@ -153,8 +153,8 @@ static void malformed(void **state)
 {
     (void)state;
     /* Each typed column in turn gets text that is not of its type: an error, and the old content stays. */
-    static const int typed[] = {0,  1,  9,  10, 13, 14, 15, 18, 20, 21,
-                                27, 28, 29, 30, 31, 32, 33, 34, 37, 38};
+    static const int typed[] = {0,  1,  11, 12, 15, 16, 17, 20, 22, 23,
+                                29, 30, 31, 32, 33, 34, 35, 36, 39, 40};
     for (size_t i = 0; i < ARRAY_LEN(typed); i++) {
         const char *row[OBSERVE_COLUMNS];
         memcpy(row, replica_row, sizeof(row));
@@ -166,7 +166,7 @@ static void malformed(void **state)
         assert_int_equal(o.timeline, 77);
         assert_int_equal(o.outcome, OBSERVE_NONE);
     }
-    static const int required[] = {0, WAL_END, 14};
+    static const int required[] = {0, WAL_END, 16};
     for (size_t i = 0; i < ARRAY_LEN(required); i++) {
         const char *row[OBSERVE_COLUMNS];
         memcpy(row, replica_row, sizeof(row));
@@ -178,12 +178,12 @@ static void malformed(void **state)
     assert_int_equal(observe_parse(replica_row, OBSERVE_COLUMNS - 1, all, &o, NULL), ERR_PROTO);
     const char *row[OBSERVE_COLUMNS];
     memcpy(row, replica_row, sizeof(row));
-    row[9] = NULL;
+    row[11] = NULL;
     assert_int_equal(observe_parse(row, OBSERVE_COLUMNS, all, &o, NULL), 0);
     assert_int_equal(o.timeline, 1);
-    row[27] = NULL;
+    row[29] = NULL;
     assert_int_equal(observe_parse(row, OBSERVE_COLUMNS, all, &o, NULL), ERR_PROTO);
-    row[9] = "4294967296";
+    row[11] = "4294967296";
     assert_int_equal(observe_parse(row, OBSERVE_COLUMNS, all, &o, NULL), ERR_PROTO);
 }
 
@@ -195,7 +195,7 @@ static void long_text_is_cut(void **state)
     big[sizeof(big) - 1] = '\0';
     const char *row[OBSERVE_COLUMNS];
     memcpy(row, replica_row, sizeof(row));
-    row[17] = row[19] = row[35] = row[36] = row[39] = big;
+    row[19] = row[21] = row[37] = row[38] = row[41] = big;
     struct observation o = {0};
     assert_int_equal(observe_parse(row, OBSERVE_COLUMNS, all, &o, NULL), 0);
     assert_int_equal(strlen(o.sender_host), TOPO_HOST_MAX - 1);

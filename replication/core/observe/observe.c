@@ -57,6 +57,8 @@ enum base_column {
     COL_NO_SUPERUSER,
     COL_SIGN,
     COL_SETTINGS_VERSION,
+    COL_LEADER,
+    COL_LEADER_RECORD,
     BASE_COLUMNS
 };
 enum wal_column {
@@ -259,6 +261,8 @@ static void parse_base(struct row *r, struct observation *o)
     o->flush_due = row_bool(r, COL_WRITING) && !o->no_positions;
     o->no_promote = row_bool(r, COL_NO_PROMOTE);
     o->no_superuser = row_bool(r, COL_NO_SUPERUSER);
+    o->leader = leader_info_parse(r->f[COL_LEADER]);
+    o->leader_record = leader_info_parse_record(r->f[COL_LEADER_RECORD]);
     o->settings_version = fnv_add(fnv_add(fnv64(slice_of(r->f[COL_SIGN])), o->role),
                                   (uint64_t)row_i64(r, COL_SETTINGS_VERSION));
 }

@@ -12,6 +12,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "leader_info.h"
 #include "timeline.h"
 #include "replication/core/topology.h"
 #include "replication/core/shown.h"
@@ -129,6 +130,9 @@ struct observation {
     bool no_promote;
     /* The monitoring role is no superuser. */
     bool no_superuser;
+    /* Without etcd: the oldest leader's session of the highest term, and the claim in the leader record (0: there is none). */
+    struct leader_info leader;
+    uint64_t leader_record;
     char listen_port[8]; /* the port setting, for diagnostics */
     struct timeline_history
         lineage; /* primary: of its timeline; timeline 0: not known (we may not read the file) */
@@ -147,7 +151,7 @@ static inline lsn_t observe_position(const struct observation *o)
 struct observe_parts {
     bool wal, settings;
 };
-enum { OBSERVE_COLUMNS = 57 };
+enum { OBSERVE_COLUMNS = 59 };
 
 /* Returns the constant query for a row with these parts. Every member of pg_monitor may run it. A role that may not call one of
  * its functions gets no row, even where a CASE skips the call. */

@@ -28,5 +28,13 @@ SELECT pg_is_in_recovery() AS rec,
         ARRAY(SELECT concat(d.xmin, (SELECT rolname FROM pg_catalog.pg_roles WHERE oid = d.setrole), '/',
                 (SELECT datname FROM pg_catalog.pg_database WHERE oid = d.setdatabase))
             FROM pg_catalog.pg_db_role_setting d
-            WHERE d.setconfig::text LIKE '%synchronous_commit=%')), 0) AS version
+            WHERE d.setconfig::text LIKE '%synchronous_commit=%')), 0) AS version,
+    -- The leader's session and the leader record (leader_info.h). Those of an ordinary role do not count.
+    (array_agg(concat_ws(' ', a.application_name, host(a.client_addr))
+            ORDER BY substr(a.application_name, 15, 6) COLLATE "C" DESC, a.backend_start)
+        FILTER (WHERE starts_with(a.application_name, 'tanist-leader ')
+            AND (pg_get_userbyid(a.usesysid) = session_user OR pg_has_role(a.usesysid, 'pg_read_all_stats', 'member'))))[1],
+    (SELECT max(substr(x, 18) COLLATE "C") FROM pg_catalog.pg_db_role_setting d, unnest(d.setconfig) x
+        WHERE starts_with(x, 'application_name=tanist-leader ')
+            AND (pg_get_userbyid(d.setrole) = session_user OR pg_has_role(d.setrole, 'pg_read_all_stats', 'member')))
 FROM pg_catalog.pg_stat_get_activity(NULL) a
