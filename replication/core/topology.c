@@ -138,6 +138,7 @@ enum topo_term_says topology_term_of(const struct topology *t, uint64_t xid, use
     for (int i = 0; i < t->n_terms; i++)
         if (t->terms[i].by > learned && (!t->terms[i].frontier || !xid))
             return TOPO_TERM_UNKNOWN;
+    enum topo_term_says same = TOPO_TERM_SAME;
     for (int i = 0; i < t->n_terms; i++) {
         const struct topo_term *m = &t->terms[i];
         if (m->by <= learned)
@@ -146,9 +147,9 @@ enum topo_term_says topology_term_of(const struct topology *t, uint64_t xid, use
             return m->exact && m->after >= learned ? TOPO_TERM_OTHER : TOPO_TERM_UNKNOWN;
         /* A life that nobody has seen may have assigned it anew. */
         if (m->watched == 0 || m->watched > learned)
-            return TOPO_TERM_UNKNOWN;
+            same = TOPO_TERM_SAME_IF_FLUSHED;
     }
-    return TOPO_TERM_SAME;
+    return same;
 }
 
 int topology_find(const struct topology *t, const char *name)

@@ -231,6 +231,8 @@ uint64_t topology_other_collations(const struct topology *t, const char *dbname)
 enum topo_term_says {
     TOPO_TERM_SAME = 1, /* the id means the same transaction as at the moment `learned` */
     TOPO_TERM_OTHER,    /* it certainly means another one, which is younger */
+    /* The same one if the WAL of that transaction was flushed. Otherwise an unseen postmaster may have assigned the id again. */
+    TOPO_TERM_SAME_IF_FLUSHED,
     TOPO_TERM_UNKNOWN
 };
 enum topo_term_says topology_term_of(const struct topology *t, uint64_t xid, usec_t learned);

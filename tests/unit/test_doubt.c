@@ -72,33 +72,21 @@ static void terms_of_one_writer(void **state)
     b.n_terms = 0;
     term_follow(&a, &k, &b);
     assert_int_equal(b.n_terms, 2);
-    assert_int_equal(topology_term_of(&b, 49, 1500), TOPO_TERM_SAME);
+    assert_int_equal(topology_term_of(&b, 49, 1500), TOPO_TERM_SAME_IF_FLUSHED);
     assert_int_equal(topology_term_of(&b, 50, 1500), TOPO_TERM_OTHER);
-    assert_int_equal(topology_term_of(&b, 49, 2500), TOPO_TERM_SAME);
+    assert_int_equal(topology_term_of(&b, 49, 2500), TOPO_TERM_SAME_IF_FLUSHED);
     assert_int_equal(topology_term_of(&b, 50, 2500),
                      TOPO_TERM_UNKNOWN); /* perhaps of after the start */
     assert_int_equal(topology_term_of(&b, 50, 3000), TOPO_TERM_SAME);
     assert_int_equal(topology_term_of(&b, 0, 1500), TOPO_TERM_UNKNOWN);
     assert_int_equal(topology_term_of(&b, 0, 3000), TOPO_TERM_SAME);
 
-    /* Two restarts between two snapshots: no term tells of the life in between. */
-    v->nodes[0].restarts = 2;
-    term_follow(&a, &k, &b);
-    assert_int_equal(topology_term_of(&b, 49, 1500), TOPO_TERM_UNKNOWN);
-    v->nodes[0].restarts = 1;
-
-    /* The probe that shows the restart was under way for long. */
-    k.now = 4000 + VIEW_GAP + 1;
-    term_follow(&a, &k, &b);
-    assert_int_equal(topology_term_of(&b, 49, 1500), TOPO_TERM_UNKNOWN);
-    k.now = 3000;
-
-    /* Nobody looked for a while: another life may have come between. */
-    v->nodes[0].watched_from = 1600;
-    term_follow(&a, &k, &b);
-    assert_int_equal(topology_term_of(&b, 49, 1500), TOPO_TERM_UNKNOWN);
-    assert_int_equal(topology_term_of(&b, 50, 1500), TOPO_TERM_OTHER);
-    assert_int_equal(topology_term_of(&b, 49, 1700), TOPO_TERM_SAME);
+    /* An unseen life may have committed the id, unless the commit was flushed before. */
+    struct doubt_case d = {.xid = 49, .learned = 1500, .status = DOUBT_COMMITTED};
+    b.nodes[0].replay_at = 1;
+    assert_int_equal(doubt_judge(&d, &b), DOUBT_IS_UNKNOWN);
+    d.flushed = true;
+    assert_int_equal(doubt_judge(&d, &b), DOUBT_IS_COMMITTED);
 
     /* Not known any more. */
     v->nodes[0].obs.start_xid = 0;
@@ -174,22 +162,22 @@ static void terms_of_a_failover(void **state)
     /* The promotion came at any time after f.at, and the old primary was not heard of since. */
     k.now = 4000 + VIEW_GAP + 1;
     term_follow(&a, &k, &t);
-    assert_int_equal(topology_term_of(&t, 699, 3000), TOPO_TERM_UNKNOWN);
+    assert_int_equal(topology_term_of(&t, 699, 3000), TOPO_TERM_SAME_IF_FLUSHED);
     k.now = 4500;
     v->nodes[0].restarts = 1; /* it had one more life, which no term tells of */
     term_follow(&a, &k, &t);
-    assert_int_equal(topology_term_of(&t, 699, 3000), TOPO_TERM_UNKNOWN);
+    assert_int_equal(topology_term_of(&t, 699, 3000), TOPO_TERM_SAME_IF_FLUSHED);
     v->nodes[0].restarts = 0;
     v->nodes[0].ran_unseen_at = 3900;
     term_follow(&a, &k, &t);
-    assert_int_equal(topology_term_of(&t, 699, 3000), TOPO_TERM_UNKNOWN);
+    assert_int_equal(topology_term_of(&t, 699, 3000), TOPO_TERM_SAME_IF_FLUSHED);
     v->nodes[0].ran_unseen_at = 0;
     t.lineage_known = true; /* it comes from another one, whose time we have not seen */
     t.n_forks = 2;
     t.forks[1] = (struct topo_fork){2, 0x3000};
     t.n_terms = 0;
     term_follow(&a, &k, &t);
-    assert_int_equal(topology_term_of(&t, 699, 3000), TOPO_TERM_UNKNOWN);
+    assert_int_equal(topology_term_of(&t, 699, 3000), TOPO_TERM_SAME_IF_FLUSHED);
     t.lineage_known = false;
     (void)str_copy(f.node, sizeof(f.node), "a"); /* of another promotion */
     term_follow(&a, &k, &t);
@@ -213,7 +201,7 @@ static void terms_are_forgotten_carefully(void **state)
     }
     assert_int_equal(t.n_terms, TOPO_TERMS_MAX);
     assert_int_equal(topology_term_of(&t, 5, 150), TOPO_TERM_UNKNOWN);
-    assert_int_equal(topology_term_of(&t, 5, t.terms[0].by), TOPO_TERM_SAME);
+    assert_int_equal(topology_term_of(&t, 5, t.terms[0].by), TOPO_TERM_SAME_IF_FLUSHED);
     free(v);
 }
 
@@ -279,7 +267,7 @@ static void answers(void **state)
 
 /* -- a random history --------------------------------------------------------------------------------------------------- */
 
-/* One primary that crashes now and then, but not twice before the manager looks. What it had assigned but not written to disk is assigned again. A transaction
+/* One primary that crashes now and then, also twice before the manager looks. What it had assigned but not written to disk is assigned again. A transaction
  * commits or not; the manager looks only sometimes; afterwards a proof must be the truth. */
 enum { IDS = 400 };
 
@@ -320,7 +308,6 @@ static void random_history(void **state)
             bool committed;
         } tx[40];
         int n = 0;
-        int64_t looked = 1;
         usec_t now = 100;
         for (int step = 0; step < 60; step++) {
             now += 10;
@@ -342,8 +329,7 @@ static void random_history(void **state)
                 n++;
                 break;
             case 2:
-                if (s.incarnation == looked)
-                    crash(&s);
+                crash(&s);
                 break;
             default: { /* the manager looks */
                 struct term_known k = {.fork = &none, .view = v, .now = now + 5};
@@ -354,7 +340,6 @@ static void random_history(void **state)
                 term_follow(&t, &k, &next);
                 t = next;
                 now += 10;
-                looked = s.incarnation;
             }
             }
         }

@@ -120,6 +120,22 @@ static void standstill_during_an_answer(void **state)
     assert_int_equal(v.nodes[0].health.verdict, HEALTH_SUSPECT);
 }
 
+static void a_start_ends_the_watch(void **state)
+{
+    static const enum observe_outcome outcomes[] = {OBSERVE_REFUSED, OBSERVE_STARTING};
+    struct health_policy p;
+    (void)state;
+    health_policy_default(&p);
+    coreview_make(&v, 2, 1000);
+    const usec_t from = v.nodes[0].watched_from;
+    for (int i = 0; i < 2; i++) {
+        const struct observation o = {
+            .outcome = outcomes[i], .sent_at = 2000 + i, .received_at = 2000 + i};
+        (void)view_observe(&v, 0, &p, &o);
+        assert_int_equal(v.nodes[0].watched_from, i == 0 ? from : o.sent_at);
+    }
+}
+
 /* Our machine was paused, and its clocks with it: only the node's clock tells that something may have come and gone there. */
 static void paused(void **state)
 {
@@ -311,6 +327,7 @@ int main(void)
         cmocka_unit_test(standstill),
         cmocka_unit_test(standstill_during_an_answer),
         cmocka_unit_test(paused),
+        cmocka_unit_test(a_start_ends_the_watch),
         cmocka_unit_test(since_when_a_primary),
         cmocka_unit_test(only_new_wal_shows_a_stream),
         cmocka_unit_test(timeline_is_not_forgotten),

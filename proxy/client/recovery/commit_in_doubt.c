@@ -106,7 +106,8 @@ static bool make(struct client *c)
     if (!d)
         return false;
     const struct batch *b = c->batch;
-    d->fact = (struct doubt_case){.xid = b->xid, .learned = b->learned, .node = -1};
+    d->fact = (struct doubt_case){
+        .xid = b->xid, .learned = b->learned, .flushed = b->commit == BATCH_UNSYNCED, .node = -1};
     if (!b->xid) /* then all that is known is that its connection was there */
         d->fact.learned = b->started;
     d->deadline = worker_now() + c->w->conf->repl.failover.client_hold;

@@ -17,6 +17,8 @@ enum doubt_verdict doubt_judge(const struct doubt_case *d, const struct topology
     switch (topology_term_of(t, d->xid, d->learned)) {
     case TOPO_TERM_SAME:
         return DOUBT_IS_COMMITTED;
+    case TOPO_TERM_SAME_IF_FLUSHED:
+        return d->flushed ? DOUBT_IS_COMMITTED : DOUBT_IS_UNKNOWN;
     case TOPO_TERM_OTHER:
         return DOUBT_IS_LOST;
     case TOPO_TERM_UNKNOWN:

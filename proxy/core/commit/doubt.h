@@ -36,6 +36,8 @@ struct doubt_case {
     uint64_t
         xid; /* 0: not known; then its server said that it had committed, but not for its replicas */
     usec_t learned; /* the request that it was told with was sent */
+    /* Its server has warned that the wait for replicas was ended, so the commit was flushed there. */
+    bool flushed;
     enum doubt_status status;
     usec_t answered_at; /* of status */
     uint64_t asked_of;  /* role_since of the node that was asked */

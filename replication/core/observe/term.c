@@ -33,16 +33,16 @@ static bool skips(const struct topology *t, const struct topo_term *last, uint32
 
 /* Returns since when the node of the last term has been watched, or 0. The watch must last until now, because the new term may have
  * begun at any time before. */
-static usec_t watched(const struct term_known *k, const struct topo_term *last, bool again)
+static usec_t watched(const struct term_known *k, const struct topo_term *last)
 {
     const int i = view_find(k->view, last->node);
     if (i < 0 || k->now - k->view->nodes[i].watched_to > VIEW_GAP)
         return 0;
     /* A life that began and ended between two snapshots was seen, but has no term. */
-    if (k->view->nodes[i].restarts - last->restarts > (again ? 1U : 0U))
+    if (k->view->nodes[i].restarts != last->restarts)
         return 0;
     /* Only its replicas have seen its last life. */
-    if (!again && k->view->nodes[i].ran_unseen_at > k->view->nodes[i].health.last_ok)
+    if (k->view->nodes[i].ran_unseen_at > k->view->nodes[i].health.last_ok)
         return 0;
     return k->view->nodes[i].watched_from;
 }
@@ -68,7 +68,7 @@ static void begin(const struct topology *prev, const struct term_known *k, struc
     t->incarnation = n->incarnation;
     t->restarts = k->view->nodes[node].restarts;
     t->by = k->now;
-    t->watched = last && (again || !skips(out, last, n->timeline)) ? watched(k, last, again) : 0;
+    t->watched = last && !again && !skips(out, last, n->timeline) ? watched(k, last) : 0;
     if (again) {
         /* The earlier life answered a question that was sent then; this one began later. */
         if (was >= 0 && prev->nodes[was].incarnation == last->incarnation)

@@ -4,9 +4,9 @@
  * one after a crash: what was assigned but never written to disk is assigned again. So "committed" is an answer about the
  * transaction that was meant only if no term began since, or if the id lies below the frontier of each that did: the first
  * id that may have been assigned anew. And if no life came between that nobody has seen: it may have assigned the id, and its
- * WAL be on the next writer. So the frontier counts only if the writer was heard of all the time, be it that it refused; a life
- * within VIEW_GAP is seen only if a replica's stream resumes. Source: GetNewTransactionId in
- * varsup.c, pg_xact_status in xid8funcs.c. */
+ * WAL be on the next writer. A server that recovers can serve and crash again within milliseconds. So the frontier of a restart
+ * never rules that out, and that of a promotion only if the old primary has answered or refused all the time, was not seen to
+ * start, and no replica's stream has resumed. Source: GetNewTransactionId in varsup.c, pg_xact_status in xid8funcs.c. */
 #ifndef TANIST_CORE_TERM_H
 #define TANIST_CORE_TERM_H
 

@@ -153,12 +153,13 @@ static bool overslept(const struct view_node *n, const struct observation *o)
            o->clock - n->obs.clock > o->received_at - n->clock_asked + DRIFT;
 }
 
-/* A time-out tells nothing of what is there. */
+/* A time-out tells nothing of what is there. A server that is starting may have served until a moment ago, or may do so next. */
 static void watch(struct view_node *n, const struct observation *o)
 {
     if (o->outcome != OBSERVE_OK && o->outcome != OBSERVE_REFUSED && o->outcome != OBSERVE_STARTING)
         return;
-    if (n->watched_to == 0 || o->sent_at - n->watched_to > VIEW_GAP || overslept(n, o))
+    if (n->watched_to == 0 || o->sent_at - n->watched_to > VIEW_GAP || overslept(n, o) ||
+        o->outcome == OBSERVE_STARTING)
         n->watched_from = o->sent_at;
     n->watched_to = o->sent_at;
 }

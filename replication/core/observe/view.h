@@ -18,7 +18,7 @@
 #include "visible.h"
 #include "replication/core/reused_lsns.h"
 
-/* No server is crashed, recovered, used and crashed again within that. */
+/* No postmaster is started, recovers, commits, streams to a replica and ends within that. */
 #define VIEW_GAP USEC_PER_SEC
 
 /* A replica's slot on the primary (core/decide/slots_withheld.h). */
