@@ -78,7 +78,7 @@ from the servers, and failover is manual. A file (see *tanist.conf*(5)) says eve
 	Puts an empty host in the place of a dead one. Without _new_, the empty host has the old address.
 	With *--site*, name all hosts that a lost site has from now on. They get a new etcd.
 
-*host remove* _host_...
+*host remove* _host_... [*--accept-data-loss*]
 	Takes living or dead hosts out of the cluster, after a switchover if one has the primary. Their data stays.
 
 *undo*
@@ -116,8 +116,9 @@ from the servers, and failover is manual. A file (see *tanist.conf*(5)) says eve
 *cancel*
 	Cancels a scheduled switchover, a roll, a rebuild, or an attempt that has not sent a promotion yet.
 
-*switchover* [*--to* _node_] [*--at* _time_]
-	Planned change of the primary: transactions may end within _drain_timeout_, nothing is lost.
+*switchover* [*--to* _node_] [*--at* _time_] [*--accept-data-loss*]
+	Planned change of the primary: transactions may end within _drain_timeout_, and no commit is lost. It needs
+	*--accept-data-loss* if it would lose a logical slot or the rows of an unlogged table.
 
 *failover* [*--to* _node_] [*--accept-data-loss* [*--force*]]
 	Promotes a replica because the primary is down. Without proof that the replica has every acknowledged commit, and without
@@ -143,7 +144,7 @@ from the servers, and failover is manual. A file (see *tanist.conf*(5)) says eve
 	Upgrades a cluster of *init* to a new major version, while clients stay connected. It rehearses, prints a plan and
 	asks. The settings apply to the new version. A second run goes on after an interruption, or upgrades the last replica.
 
-*site move* _site_
+*site move* _site_ [*--accept-data-loss*]
 	Makes a standby site the active one, by a switchover.
 
 *site takeover* _site_

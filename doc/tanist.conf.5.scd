@@ -560,6 +560,9 @@ What happens when the primary is down\.
 *slot_keep_size* (size, 0 \.\. 9223372036854775807B; default 2GB)
 	How much WAL a slot of tanist keeps for a node that is away\. 0: no limit\.
 
+*disposable_tables* (text; may be repeated)
+	Unlogged tables that a switchover or a roll may empty, with commas: \[\[DATABASE\.\]SCHEMA\.\]TABLE, without quotes\. \* stands for any characters of a name\.
+
 *stall_timeout* (duration, 0 \.\. 1h; default 15s)
 	A primary that has WAL to flush and flushes none for this long has failed, although it answers: its storage hangs\. Without the heartbeat this shows only while clients commit\. 0: never\.
 

@@ -14,6 +14,7 @@
 #include "replication/conf/repl_conf_discover.h"
 #include "replication/service/manager_private.h"
 #include "replication/service/dry_run_check.h"
+#include "replication/service/preflight.h"
 #include "replication/conf/repl_conf_sites.h"
 
 static struct cluster_env env_of(struct manager *m)
@@ -139,6 +140,7 @@ int manager_new(struct loop *loop, struct publish *publish, const struct repl_co
             return e->code;
         }
         dry_run_check_attach(m, m->clusters[i]);
+        preflight_attach(m, m->clusters[i]);
         m->n_clusters++;
     }
     publish_on_ack(publish, on_ack, m);
@@ -280,6 +282,7 @@ static int add_clusters(struct manager *m, const struct repl_conf *conf, struct 
         if (!m->clusters[i])
             return e->code;
         dry_run_check_attach(m, m->clusters[i]);
+        preflight_attach(m, m->clusters[i]);
         m->n_clusters++;
         cluster_start(m->clusters[i]);
     }

@@ -211,7 +211,7 @@ static int parse_change_args(const char **p, struct console_parsed *out, struct 
             rc = parse_time(p, out, e);
         else if (!out->dry_run && accept_words(p, "DRY RUN"))
             out->dry_run = true;
-        else if (!out->accept_data_loss && out->id == CONSOLE_FAILOVER &&
+        else if (!out->accept_data_loss && out->id != CONSOLE_ROLL &&
                  accept_words(p, "ACCEPT DATA LOSS"))
             out->accept_data_loss = true;
         else if (!out->force && out->id == CONSOLE_FAILOVER && accept(p, "FORCE"))

@@ -88,8 +88,8 @@ enum console_args_kind {
       "[, REPLICATION])",                                                                          \
       INSPECT, LOGIN, "which rule decides about a login")                                          \
     X(RELOAD, "RELOAD", "", CHANGE, NONE, "read the configuration again")                          \
-    X(SWITCHOVER, "SWITCHOVER", "[CLUSTER name] [TO node] [AT time] [DRY RUN]", CHANGE, CHANGE,    \
-      "make another node the primary, planned")                                                    \
+    X(SWITCHOVER, "SWITCHOVER", "[CLUSTER name] [TO node] [AT time] [ACCEPT DATA LOSS] [DRY RUN]", \
+      CHANGE, CHANGE, "make another node the primary, planned")                                    \
     X(FAILOVER, "FAILOVER", "[CLUSTER name] [TO node] [ACCEPT DATA LOSS [FORCE]] [DRY RUN]",       \
       CHANGE, CHANGE, "promote a replica although the primary is gone")                            \
     X(ROLL, "ROLL", "[CLUSTER name] [DRY RUN]", CHANGE, CHANGE, "restart all nodes in turn")       \

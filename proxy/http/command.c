@@ -81,6 +81,8 @@ static const struct argument arguments[] = {
     {CONSOLE_ARGS_CHANGE, "dry_run", ARGUMENT_FLAG, AT(dry_run), false, CONSOLE_EMPTY},
     {CONSOLE_ARGS_CHANGE, "accept_data_loss", ARGUMENT_FLAG, AT(accept_data_loss), false,
      CONSOLE_FAILOVER},
+    {CONSOLE_ARGS_CHANGE, "accept_data_loss", ARGUMENT_FLAG, AT(accept_data_loss), false,
+     CONSOLE_SWITCHOVER},
     {CONSOLE_ARGS_CHANGE, "force", ARGUMENT_FLAG, AT(force), false, CONSOLE_FAILOVER},
     {CONSOLE_ARGS_ON_OFF, "on", ARGUMENT_FLAG, AT(on), true, CONSOLE_EMPTY},
     {CONSOLE_ARGS_ON_OFF, "cluster", ARGUMENT_NAME, AT(cluster), false, CONSOLE_EMPTY},

@@ -125,6 +125,9 @@ static int plan_and_apply(struct cli_init *in, struct strbuf *b)
     init_report_plan(&in->facts, &plan, b);
     cli_text_printf(stdout, "%s", b->p);
     strbuf_reset(b);
+    for (int i = 0; i < plan.n; i++)
+        if (plan.steps[i].kind == INIT_STEP_SWITCHOVER && !cli_init_switch_over(in, true))
+            return change_nothing(CLI_REFUSED);
     init_report_remaining(&in->facts, &plan, b);
     if (in->cli.dry_run) {
         cli_text_printf(stdout, "%s", b->p);

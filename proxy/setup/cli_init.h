@@ -122,6 +122,8 @@ bool cli_init_look_again(struct cli_init *in) MUST_CHECK;
 
 /* ---- cli_init_steps.c ---- */
 
+/* Has the daemon make a node that stays the primary, or only asks whether it would. Prints a refusal. */
+bool cli_init_switch_over(const struct cli_init *in, bool dry_run) MUST_CHECK;
 /* Prints the title of a step of the plan, and applies it. */
 bool cli_init_apply(struct cli_init *in, const struct init_plan *p, int index) MUST_CHECK;
 /* Checks that the plan has had its effect. */

@@ -77,16 +77,25 @@ static bool roll_servers(const struct cli_init *in)
 }
 
 /* The daemon chooses the best node, unless it could choose one that leaves too. */
-static bool switch_over(const struct cli_init *in)
+static const char *successor(const struct init_facts *f)
 {
-    const struct init_facts *f = &in->facts;
     int leaving = 0;
     for (int i = f->n_servers; i < f->n_hosts; i++)
         leaving += f->hosts[i].server.running;
     for (const struct init_host *h = f->hosts; leaving > 1 && h < f->hosts + f->n_servers; h++)
         if (h->server.running && init_facts_in_cluster(f, h) && init_sites_is_active(f, h))
-            return cli_init_daemon_command(in, "SWITCHOVER TO", h->node);
-    return cli_init_daemon_command(in, "SWITCHOVER", NULL);
+            return h->node;
+    return NULL;
+}
+
+bool cli_init_switch_over(const struct cli_init *in, bool dry_run)
+{
+    char command[64];
+    const char *to = successor(&in->facts);
+    (void)snprintf(command, sizeof command, "SWITCHOVER%s%s%s",
+                   in->cli.accept_data_loss ? " ACCEPT DATA LOSS" : "", dry_run ? " DRY RUN" : "",
+                   to ? " TO" : "");
+    return cli_init_daemon_command(in, command, to);
 }
 
 static bool forget_member(struct cli_init *in, const struct init_host *gone)
@@ -124,7 +133,7 @@ static bool apply_at(struct cli_init *in, enum init_step_kind kind, struct init_
     case INIT_STEP_ROLL:
         return roll_servers(in);
     case INIT_STEP_SWITCHOVER:
-        return switch_over(in);
+        return cli_init_switch_over(in, false);
     case INIT_STEP_DRAIN:
         return cli_init_daemon_command(in, "DRAIN", h->node);
     case INIT_STEP_DROP_ROLE:

@@ -5,8 +5,8 @@
 #include "replication/base/embed_sql.h"
 #include "replication/base/str.h"
 
-/* The consumers of logical slots at the stop of a primary. The shutdown checkpoint is written only when each has confirmed all WAL,
- * and writers wait meanwhile. Source: WalSndWaitStopping in walsender.c.
+/* The consumers of logical slots at the stop of a node. The shutdown goes on only when each has confirmed all WAL,
+ * and a primary's writers wait meanwhile. Source: WalSndWaitStopping in walsender.c.
  *
  * SQL can end their walsenders only before the shutdown, and a consumer can then still reconnect. So the program that stops the
  * server ends the remaining walsenders. This file decides when it does so, and which walsenders it spares. */

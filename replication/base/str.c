@@ -145,6 +145,16 @@ void strbuf_vaddf(struct strbuf *b, const char *fmt, va_list ap)
     }
 }
 
+void strbuf_vadd_line(struct strbuf *b, const char *fmt, va_list ap)
+{
+    const size_t start = b->n;
+    strbuf_vaddf(b, fmt, ap);
+    for (size_t i = start; i < b->n; i++)
+        if (b->p[i] == '\n')
+            b->p[i] = ' ';
+    strbuf_addc(b, '\n');
+}
+
 void strbuf_addf(struct strbuf *b, const char *fmt, ...)
 {
     va_list ap;

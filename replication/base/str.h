@@ -68,6 +68,8 @@ void strbuf_addc(struct strbuf *b, char c);
 void strbuf_adds(struct strbuf *b, const char *cstr);
 void strbuf_addf(struct strbuf *b, const char *fmt, ...) PRINTF_LIKE(2, 3);
 void strbuf_vaddf(struct strbuf *b, const char *fmt, va_list ap) PRINTF_LIKE(2, 0);
+/* Appends one line and its newline. A newline within the text becomes a blank, so that an argument cannot begin a line. */
+void strbuf_vadd_line(struct strbuf *b, const char *fmt, va_list ap) PRINTF_LIKE(2, 0);
 
 /* SQL quoting, as PostgreSQL's quote_literal does it (a backslash gives the E'' form, right with either setting of
  * standard_conforming_strings); identifiers are always quoted, which needs no list of keywords. A JSON string with

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "cluster_action.h"
+#include "cluster_clean_stop.h"
 #include "cluster_command.h"
 #include "cluster_configure.h"
 #include "cluster_coord.h"
@@ -124,6 +125,12 @@ static bool decide_steady(struct cluster *c)
         publish_all_drained(c->publish, c->index, c->topo.epoch) && cluster_others_drained(c);
     c->view.heard_at = cluster_answered_at(c);
     decide(&c->view, &c->memory, &policy, cluster_authority(c), &c->topo, clock_now(c->clock), d);
+    cluster_clean_stop_watch(c);
+    if (d->start && cluster_clean_stop_defers(c, d->candidates.preferred)) {
+        policy.starting = true;
+        decide(&c->view, &c->memory, &policy, cluster_authority(c), &c->topo, clock_now(c->clock),
+               d);
+    }
     log_verdict(c, d);
     if (d->start) {
         cluster_failover_start(c);

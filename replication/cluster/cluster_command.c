@@ -1,6 +1,7 @@
 #include "cluster_command.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "cluster_collations_text.h"
@@ -19,6 +20,7 @@
 #include "cluster_site_start.h"
 #include "cluster_takeover.h"
 #include "cluster_warnings.h"
+#include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
 #include "replication/core/decide/adopt.h"
@@ -76,8 +78,9 @@ static void command_run(struct cluster *c, const struct manager_cmd *cmd, int na
     const struct failover_request r = {
         .kind = cmd->kind == MANAGER_SWITCHOVER ? FAILOVER_SWITCHOVER : FAILOVER_UNPLANNED,
         .named = named,
-        .accept_loss = cmd->accept_data_loss,
-        .force = cmd->force,
+        /* A switchover never gives up a commit. */
+        .accept_loss = cmd->accept_data_loss && cmd->kind == MANAGER_FAILOVER,
+        .force = cmd->force && cmd->kind == MANAGER_FAILOVER,
     };
     strbuf_init(&b, text, sizeof(text));
     struct cluster_dry_run dry_run = candidates_text(c, &r, &b);
@@ -89,6 +92,7 @@ static void command_run(struct cluster *c, const struct manager_cmd *cmd, int na
         strbuf_reset(&b);
     } else if (cmd->dry_run) {
         if (cluster_run_check(c, &r, &e) == 0) {
+            dry_run.accept_data_loss = cmd->accept_data_loss;
             dry_run.text = text;
             dry_run.done = done;
             dry_run.arg = arg;
@@ -96,8 +100,11 @@ static void command_run(struct cluster *c, const struct manager_cmd *cmd, int na
             return;
         }
     } else {
-        const struct cluster_command command = {
-            .active = true, .kind = cmd->kind, .done = done, .arg = arg};
+        const struct cluster_command command = {.active = true,
+                                                .kind = cmd->kind,
+                                                .accept_data_loss = cmd->accept_data_loss,
+                                                .done = done,
+                                                .arg = arg};
         const int rc = r.kind == FAILOVER_SWITCHOVER ? cluster_prepare_start(c, &r, &command, &e)
                                                      : cluster_run_command(c, &r, &command, &e);
         if (rc == 0)
@@ -180,9 +187,10 @@ static bool wait_for_workers(struct cluster *c, const struct manager_cmd *cmd, m
     return true;
 }
 
-static void set_plan(struct cluster *c, const char *node, usec_t delay)
+static void set_plan(struct cluster *c, const char *node, usec_t delay, bool accept_data_loss)
 {
-    c->scheduled.cmd = (struct manager_cmd){.kind = MANAGER_SWITCHOVER, .cluster = c->index};
+    c->scheduled.cmd = (struct manager_cmd){
+        .kind = MANAGER_SWITCHOVER, .cluster = c->index, .accept_data_loss = accept_data_loss};
     str_copy(c->scheduled.cmd.node, sizeof(c->scheduled.cmd.node), node);
     c->scheduled.at = clock_now(c->clock) + delay;
     c->scheduled.wall = clock_wall() + delay;
@@ -219,7 +227,7 @@ void cluster_plan_take(struct cluster *c, const struct journal_record *r)
 {
     if (!r->switchover_at)
         return;
-    set_plan(c, r->switchover_to, r->switchover_at - clock_wall());
+    set_plan(c, r->switchover_to, r->switchover_at - clock_wall(), r->switchover_accepts_loss);
     c->scheduled.wall = r->switchover_at;
     if (c->scheduled.wall + PLAN_LATE < clock_wall())
         miss_plan(c);
@@ -227,30 +235,63 @@ void cluster_plan_take(struct cluster *c, const struct journal_record *r)
         log_plan(c);
 }
 
-static void plan(struct cluster *c, const struct manager_cmd *cmd, int named, manager_done_cb done,
-                 void *arg)
+/* A switchover for a later time, while its preflight runs. */
+struct plan_request {
+    struct manager_cmd cmd;
+    usec_t given_at;
+    manager_done_cb done;
+    void *arg;
+};
+
+static void on_plan_preflight(const struct preflight_request *q,
+                              const struct preflight_result *found)
 {
-    char text[CLUSTER_REPORT_MAX], seconds[24];
+    struct cluster *c = q->c;
+    const struct plan_request p = *(struct plan_request *)q->arg;
+    char text[CLUSTER_REPORT_MAX];
     struct strbuf b;
     struct err e = {0};
-    const struct failover_request r = {.kind = FAILOVER_SWITCHOVER, .named = named};
+    free(q->arg);
+    if (c->close.pending || c->member_status.parting || c->retired ||
+        cluster_authority(c) != AUTHORITY_HELD) {
+        err_set(&e, ERR_STATE, "the leader has changed: run the command again");
+        p.done(p.arg, &e, "");
+        return;
+    }
+    const struct failover_request r = {
+        .kind = FAILOVER_SWITCHOVER, .named = p.cmd.node[0] ? view_find(&c->view, p.cmd.node) : -1};
     strbuf_init(&b, text, sizeof(text));
-    snprintf(seconds, sizeof(seconds), "%lld", (long long)(cmd->delay / USEC_PER_SEC));
-    strbuf_addf(&b, "planned: the switchover begins in %s s (CANCEL cancels it)\n", seconds);
-    (void)candidates_text(c, &r, &b);
+    strbuf_addf(&b, "planned: the switchover begins in %lld s (CANCEL cancels it)\n",
+                (long long)(p.cmd.delay / USEC_PER_SEC));
+    const int next = candidates_text(c, &r, &b).next;
+    strbuf_adds(&b, found->report);
     if (c->policy.decide.mode == FAILOVER_FOLLOW) {
         err_set(&e, ERR_REFUSED, "failover.mode is follow: another manager changes this cluster");
     } else if (c->scheduled.at) {
         err_set(&e, ERR_REFUSED, "a switchover is planned already, in %lld s; run CANCEL first",
                 (long long)((c->scheduled.at - clock_now(c->clock)) / USEC_PER_SEC));
-    } else {
-        set_plan(c, cmd->node, cmd->delay);
+    } else if (cluster_preflight_judge(c, next >= 0 ? next : r.named, found, p.cmd.accept_data_loss,
+                                       &e) == 0) {
+        set_plan(c, p.cmd.node, p.given_at + p.cmd.delay - clock_now(c->clock),
+                 p.cmd.accept_data_loss);
         if (cluster_journal(c, &c->memory, &e) != 0)
             c->scheduled.at = 0;
         else
             log_plan(c);
     }
-    done(arg, &e, e.code ? "" : text);
+    p.done(p.arg, &e, e.code ? "" : text);
+}
+
+/* Nobody may be there to accept a loss at that time, so the operator learns of it now. */
+static void plan(struct cluster *c, const struct manager_cmd *cmd, manager_done_cb done, void *arg)
+{
+    struct plan_request *p = malloc(sizeof(*p));
+    BUG_ON(!p);
+    *p = (struct plan_request){
+        .cmd = *cmd, .given_at = clock_now(c->clock), .done = done, .arg = arg};
+    cluster_preflight(
+        c, c->topo.writer,
+        (struct preflight_request){.switchover = true, .arg = p, .done = on_plan_preflight});
 }
 
 static void planned_done(void *arg, const struct err *e, const char *text)
@@ -534,7 +575,7 @@ void cluster_command(struct cluster *c, const struct manager_cmd *cmd, manager_d
     case MANAGER_SWITCHOVER:
     case MANAGER_FAILOVER:
         if (cmd->kind == MANAGER_SWITCHOVER && cmd->delay > 0 && !cmd->dry_run)
-            plan(c, cmd, node, done, arg);
+            plan(c, cmd, done, arg);
         else
             command_run(c, cmd, node, done, arg);
         return;

@@ -10,7 +10,7 @@ struct strbuf;
 
 /* A dry run that nothing has refused so far. */
 struct cluster_dry_run {
-    bool switchover;
+    bool switchover, accept_data_loss;
     /* The present or last primary, and the node to promote; -1: none. */
     int primary, next;
     /* The report until now, lent for the call. */

@@ -44,8 +44,32 @@ static void report_effect(struct cluster *c, const struct failover_effect *fx, c
     queue_event(c, &ev);
 }
 
+static void on_searched_behind_fence(const struct preflight_request *r,
+                                     const struct preflight_result *found)
+{
+    struct cluster *c = r->c;
+    const struct failover_effect fence = {
+        .kind = FX_FENCE, .node = c->failover.old_writer, .to = -1};
+    if (c->close.pending || c->failover.hold_epoch != r->serial ||
+        failover_state_of(&c->failover) != FAILOVER_REVOKING)
+        return;
+    if (cluster_preflight_judge(c, -1, found, false, &c->preparing.objection) != 0)
+        (void)cluster_failover_cancel(c);
+    report_effect(c, &fence, &(struct err){0});
+    pump(c);
+}
+
 void cluster_action_ended(struct cluster *c, const struct failover_effect *fx, const struct err *e)
 {
+    /* An unlogged table that was empty before the switchover may have got rows until the fence. */
+    if (fx->kind == FX_FENCE && !e->code && c->failover.kind == FAILOVER_SWITCHOVER &&
+        c->preparing.watched.n > 0) {
+        cluster_preflight(c, fx->node,
+                          (struct preflight_request){.only = c->preparing.watched,
+                                                     .serial = c->failover.hold_epoch,
+                                                     .done = on_searched_behind_fence});
+        return;
+    }
     report_effect(c, fx, e);
     pump(c);
 }
@@ -213,19 +237,22 @@ static void end_command(struct cluster *c, const struct err *e, const char *text
     c->command.done(c->command.arg, e, text);
 }
 
-/* What ended the run: the reason of the move into ABORTING. */
-static const char *abort_reason(const struct failover *f)
+static bool is_planned(const struct cluster *c)
 {
+    return c->command.active && c->command.kind == MANAGER_SWITCHOVER;
+}
+
+/* What ended the run: the reason of the move into ABORTING. */
+static const char *abort_reason(const struct cluster *c)
+{
+    const struct failover *f = &c->failover;
+    if (is_planned(c) && c->preparing.objection.code)
+        return c->preparing.objection.text;
     for (int i = f->n_moves - 1; i >= 0; i--) {
         if (f->moves[i].to == FAILOVER_ABORTING)
             return f->moves[i].reason;
     }
     return "no reason was kept";
-}
-
-static bool is_planned(const struct cluster *c)
-{
-    return c->command.active && c->command.kind == MANAGER_SWITCHOVER;
 }
 
 /* Logs and counts the end of a run. */
@@ -251,7 +278,7 @@ static void note_result(struct cluster *c, enum failover_result result)
         log_event(LOG_ERROR, planned ? "switchover.aborted" : "failover.aborted", kv, n, "%s: %s",
                   unseen_target(c) < 0 ? "nothing was promoted"
                                        : "the outcome of the promotion is unknown",
-                  abort_reason(&c->failover));
+                  abort_reason(c));
     struct cluster_runs *runs = &c->past.runs[planned][good];
     runs->n++;
     if (c->run.held_at)
@@ -281,7 +308,7 @@ static void do_notify(struct cluster *c, const struct failover_effect *fx)
         (void)cluster_action(c, FX_NOTIFY, good ? c->run.to : c->run.from, good ? c->run.to : -1,
                              c->policy.failover.hook_timeout, true);
     if (!good)
-        err_set(&e, ERR_REFUSED, "aborted: %s", abort_reason(&c->failover));
+        err_set(&e, ERR_REFUSED, "aborted: %s", abort_reason(c));
     end_command(c, &e, text);
 }
 

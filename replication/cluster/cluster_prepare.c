@@ -12,6 +12,8 @@
 
 /* Between two extra probes of all nodes. */
 static const usec_t PROBE_GAP = 20 * USEC_PER_MS;
+/* An older preflight is repeated. */
+static const usec_t PREFLIGHT_FRESH = 2 * USEC_PER_SEC;
 static const usec_t CHECKPOINT_TIMEOUT = 600 * USEC_PER_SEC;
 static const usec_t STATUS_TIMEOUT = 30 * USEC_PER_SEC;
 
@@ -90,6 +92,8 @@ static void wait_for_replica(struct cluster *c)
     cluster_probe_all(c);
 }
 
+static void preflight(struct cluster *c, int primary);
+
 static void end_for_node_command(struct cluster *c, const char *trouble)
 {
     struct err e = {0};
@@ -100,13 +104,14 @@ static void end_for_node_command(struct cluster *c, const char *trouble)
 
 static void on_status(struct cluster *c, int node, const struct node_report *r, const struct err *e)
 {
-    (void)node;
     if (!c->preparing.command.active || c->preparing.stage != PREPARING_STATUS)
         return;
     if (e->code)
         end_for_node_command(c, e->text);
     else if (!node_report_runs_as_primary(r))
         end_for_node_command(c, "it finds no running primary there");
+    else if (clock_now(c->clock) - c->preparing.preflight_at > PREFLIGHT_FRESH)
+        preflight(c, node);
     else
         wait_for_replica(c);
 }
@@ -142,35 +147,6 @@ static void checkpoint(struct cluster *c)
                                          .done = on_checkpoint});
 }
 
-int cluster_prepare_start(struct cluster *c, const struct failover_request *r,
-                          const struct cluster_command *command, struct err *e)
-{
-    BUG_ON(r->kind != FAILOVER_SWITCHOVER);
-    struct cluster_preparing *p = &c->preparing;
-    if (p->command.active)
-        return err_set(e, ERR_REFUSED, "a switchover is under way (waiting for a replica)");
-    const int rc = cluster_run_check(c, r, e);
-    if (rc != 0)
-        return rc;
-    *p = (struct cluster_preparing){
-        .command = *command, .accept_loss = r->accept_loss, .serial = p->serial + 1};
-    str_copy(p->primary, sizeof(p->primary), cluster_node_name(c, c->topo.writer));
-    str_copy(p->named, sizeof(p->named), r->named < 0 ? "" : cluster_node_name(c, r->named));
-    log_event(LOG_NOTICE, "switchover.preparing",
-              LOG_KV({"cluster", c->conf.name}, {"node", p->named[0] ? p->named : NULL}), 2,
-              "waiting for %s to replay what %s has; writes go on",
-              p->named[0] ? p->named : "a replica", p->primary);
-    if (restart_keeps_wal(c))
-        log_event(LOG_WARNING, "node.warning",
-                  LOG_KV({"cluster", c->conf.name}, {"node", p->primary}, {"action", "restart"}), 3,
-                  "%s", KEPT_WAL);
-    if (c->policy.failover.step_down == STEP_DOWN_STOP)
-        checkpoint(c);
-    else
-        wait_for_replica(c);
-    return 0;
-}
-
 /* Why the wait has no meaning any more; NULL if it has. */
 static const char *overtaken(const struct cluster *c)
 {
@@ -183,6 +159,104 @@ static const char *overtaken(const struct cluster *c)
         view_find(&c->view, p->primary) != c->topo.writer)
         return "the primary was lost meanwhile";
     return p->named[0] && view_find(&c->view, p->named) < 0 ? "the named node was removed" : NULL;
+}
+
+static struct failover_request request_of(const struct cluster *c)
+{
+    const char *named = c->preparing.named;
+    return (struct failover_request){.kind = FAILOVER_SWITCHOVER,
+                                     .named = named[0] ? view_find(&c->view, named) : -1};
+}
+
+static void begin_preparing(struct cluster *c)
+{
+    const struct cluster_preparing *p = &c->preparing;
+    log_event(LOG_NOTICE, "switchover.preparing",
+              LOG_KV({"cluster", c->conf.name}, {"node", p->named[0] ? p->named : NULL}), 2,
+              "waiting for %s to replay what %s has; writes go on",
+              p->named[0] ? p->named : "a replica", p->primary);
+    if (restart_keeps_wal(c))
+        log_event(LOG_WARNING, "node.warning",
+                  LOG_KV({"cluster", c->conf.name}, {"node", p->primary}, {"action", "restart"}), 3,
+                  "%s", KEPT_WAL);
+    if (c->policy.failover.step_down == STEP_DOWN_STOP)
+        checkpoint(c);
+    else
+        wait_for_replica(c);
+}
+
+static void on_preflight(const struct preflight_request *r, const struct preflight_result *found)
+{
+    struct cluster *c = r->c;
+    struct cluster_preparing *p = &c->preparing;
+    struct candidate_list list;
+    if (!p->command.active || p->serial != r->serial)
+        return;
+    if (overtaken(c)) {
+        cluster_prepare_end(c, overtaken(c));
+        return;
+    }
+    const struct failover_request request = request_of(c);
+    (void)cluster_rank(c, &request, &list);
+    const bool objects = cluster_preflight_judge(c, list.preferred, found,
+                                                 p->command.accept_data_loss, &p->objection) != 0;
+    p->preflight_at = clock_now(c->clock);
+    p->watched = found->watched;
+    if (p->stage == PREPARING_PREFLIGHT && objects) {
+        /* Nothing has begun, so this is a refusal and no abort. */
+        const struct err refusal = p->objection;
+        p->command.active = false;
+        p->command.done(p->command.arg, &refusal, found->report);
+    } else if (p->stage == PREPARING_PREFLIGHT) {
+        begin_preparing(c);
+    } else if (objects) {
+        cluster_prepare_end(c, p->objection.text);
+    } else {
+        wait_for_replica(c);
+    }
+}
+
+static void preflight(struct cluster *c, int primary)
+{
+    struct cluster_preparing *p = &c->preparing;
+    p->stage = p->stage == PREPARING_STATUS ? PREPARING_PREFLIGHT_AGAIN : PREPARING_PREFLIGHT;
+    cluster_preflight(c, primary,
+                      (struct preflight_request){.switchover = true,
+                                                 .skips_tables = p->command.accept_data_loss,
+                                                 .serial = p->serial,
+                                                 .done = on_preflight});
+}
+
+int cluster_prepare_start(struct cluster *c, const struct failover_request *r,
+                          const struct cluster_command *command, struct err *e)
+{
+    BUG_ON(r->kind != FAILOVER_SWITCHOVER);
+    struct cluster_preparing *p = &c->preparing;
+    if (p->command.active)
+        return err_set(e, ERR_REFUSED, "a switchover is under way (waiting for a replica)");
+    const int rc = cluster_run_check(c, r, e);
+    if (rc != 0)
+        return rc;
+    *p = (struct cluster_preparing){.command = *command, .serial = p->serial + 1};
+    str_copy(p->primary, sizeof(p->primary), cluster_node_name(c, c->topo.writer));
+    str_copy(p->named, sizeof(p->named), r->named < 0 ? "" : cluster_node_name(c, r->named));
+    preflight(c, c->topo.writer);
+    return 0;
+}
+
+/* Returns those of the level replicas that would keep the logical slots. If none would, that is the objection. */
+static uint64_t keep_slots(struct cluster *c, uint64_t level)
+{
+    static const struct preflight_result no_tables;
+    struct cluster_preparing *p = &c->preparing;
+    struct err e = {0};
+    for (int i = 0; i < c->view.n_nodes; i++)
+        if ((level & BIT(i)) &&
+            cluster_preflight_judge(c, i, &no_tables, p->command.accept_data_loss, &e) != 0)
+            level &= ~BIT(i);
+    if (!level)
+        p->objection = e;
+    return level;
 }
 
 /* The switchover detaches the relay, so a remote candidate needs a stream of its own. Returns true
@@ -215,9 +289,7 @@ void cluster_prepare_tick(struct cluster *c)
     if (p->stage != PREPARING_REPLICA || c->view.tilt)
         return;
     const usec_t now = clock_now(c->clock);
-    struct failover_request r = {.kind = FAILOVER_SWITCHOVER,
-                                 .named = p->named[0] ? view_find(&c->view, p->named) : -1,
-                                 .accept_loss = p->accept_loss};
+    struct failover_request r = request_of(c);
     struct candidate_list list;
     struct err e = {0};
     const int primary = cluster_rank(c, &r, &list);
@@ -225,8 +297,10 @@ void cluster_prepare_tick(struct cluster *c)
         list.n = 0;
     switch (prepare_step(&p->wait, &c->view, primary, &list, now)) {
     case PREPARE_READY:
-        r.level = p->wait.level;
-        if (cluster_run_command(c, &r, &p->command, &e) == 0)
+        r.level = keep_slots(c, p->wait.level);
+        if (!r.level)
+            e = p->objection;
+        else if (cluster_run_command(c, &r, &p->command, &e) == 0)
             p->command.active = false;
         break;
     case PREPARE_LATE:

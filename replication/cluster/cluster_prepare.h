@@ -1,4 +1,4 @@
-/* The shell of core/decide/prepare.h: a switchover by command waits here for a replica, while
+/* The shell of core/decide/prepare.h: a switchover by command waits here for its preflight and a replica, while
  * decisions and repairs go on as usual. Manager's loop only. */
 #ifndef TANIST_CLUSTER_PREPARE_H
 #define TANIST_CLUSTER_PREPARE_H

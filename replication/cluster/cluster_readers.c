@@ -19,8 +19,7 @@ static uint64_t awaited_candidate(const struct cluster *c, usec_t now)
         now - began < PREPARE_ROUND)
         return 0;
     const struct failover_request r = {.kind = FAILOVER_SWITCHOVER,
-                                       .named = p->named[0] ? view_find(&c->view, p->named) : -1,
-                                       .accept_loss = p->accept_loss};
+                                       .named = p->named[0] ? view_find(&c->view, p->named) : -1};
     struct candidate_list list;
     (void)cluster_rank(c, &r, &list);
     return list.n > 0 ? BIT(list.preferred) : 0;

@@ -6,6 +6,7 @@
 #include "cluster_collations.h"
 #include "cluster_dry_run.h"
 #include "cluster_loss.h"
+#include "cluster_preflight.h"
 #include "replication/core/coordination/cut_off.h"
 #include "replication/core/decide/readiness.h"
 #include "replication/core/decide/sync_standbys.h"
@@ -58,6 +59,7 @@ struct cluster_checks {
     struct archive_check archive;
     struct collation_check collations;
     struct cluster_dry_run_check dry_run;
+    struct cluster_preflight_service preflight;
 };
 
 /* What is remembered between assessments. Part of struct cluster; zeroed at first. */

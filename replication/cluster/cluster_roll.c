@@ -41,15 +41,16 @@ struct cluster_roll {
     /* The configured nodes at the start, because a reload may move them. */
     int n_names;
     char names[TOPO_NODES_MAX][TOPO_NAME_MAX];
-    /* The number of nodes that have not reported their limits. The plan is made when it is 0. */
+    /* The number of answers that the plan waits for: the limits of each node, and the primary's preflight. */
     int reading;
     struct roll_limits limits[TOPO_NODES_MAX];
+    struct preflight_result preflight;
     struct roll steps;
     usec_t started_at, probed_at;
     /* Since when writes are held for the primary's restart (0: they are not), and for how long they were. */
     usec_t held_at, held;
     /* The value of TANIST_END_SENDERS that the action FX_STOP has returned. It is passed to
-     * node_command when the primary is restarted. */
+     * node_command with the restart that follows. */
     char end_senders[ACTION_ANSWER_MAX];
     char plan[CLUSTER_REPORT_MAX / 2];
 };
@@ -208,6 +209,11 @@ static void on_switchover(void *arg, const struct err *e, const char *text)
         return;
     if (c->run.held_at > c->roll->steps.since && c->run.announced_at)
         c->roll->held = c->run.announced_at - c->run.held_at;
+    if (e->code == ERR_REFUSED && c->preparing.objection.code) {
+        roll_keep_primary(&c->roll->steps, clock_now(c->clock));
+        cluster_mark_dirty(c);
+        return;
+    }
     c->roll->interrupted =
         !c->roll->steps.why.code && (e->code == ERR_STATE || e->code == ERR_CANCELED);
     task_ended(c, e);
@@ -227,14 +233,14 @@ static void start_sql(struct cluster *c, enum failover_effect_kind kind, const c
 static void start_node_command(struct cluster *c, enum node_action action, usec_t timeout)
 {
     struct err e = {0};
-    const bool primary = c->roll->steps.state == ROLL_RESTARTING_PRIMARY;
+    const bool restarts = action == NODE_ACTION_RESTART;
     const struct cluster_node_request q = {.action = action,
-                                           .end_senders = primary ? c->roll->end_senders : NULL,
+                                           .end_senders = restarts ? c->roll->end_senders : NULL,
                                            .node = roll_node(&c->roll->steps),
                                            .primary = -1,
                                            .timeout = timeout,
                                            .done = on_node_command};
-    if (action == NODE_ACTION_RESTART)
+    if (restarts)
         log_event(LOG_NOTICE, "roll.restarting",
                   LOG_KV({"cluster", c->conf.name}, {"node", cluster_node_name(c, q.node)}), 2,
                   "restarting %s", cluster_node_name(c, q.node));
@@ -384,14 +390,23 @@ void cluster_roll_tick(struct cluster *c)
 
 /* ---- the plan ---- */
 
+/* Returns true if the preflight forbids a switchover to `target`; `why` has the reason then. */
+static bool objects_to_switchover(const struct cluster *c, int target, struct strbuf *why)
+{
+    const struct preflight_result *found = &c->roll->preflight;
+    strbuf_adds(why, found->unfenceable.code ? found->unfenceable.text : "it would lose ");
+    return found->unfenceable.code || cluster_preflight_loss(c, target, &found->tables, why);
+}
+
 static int make_plan(struct cluster *c, struct roll_plan *plan, struct err *e)
 {
     struct cluster_roll *r = c->roll;
     struct strbuf b;
-    const struct roll_facts facts = {.view = &c->view,
-                                     .primary = c->topo.writer,
-                                     .quorum = &c->policy.quorum,
-                                     .limits = r->limits};
+    char objection[2 * ERR_TEXT_MAX];
+    struct roll_facts facts = {.view = &c->view,
+                               .primary = c->topo.writer,
+                               .quorum = &c->policy.quorum,
+                               .limits = r->limits};
     if (!same_nodes(c))
         return err_set(e, ERR_REFUSED, "a reload has changed the nodes: run the roll again");
     if (c->topo.writer < 0 || failover_running(&c->failover) || c->preparing.command.active)
@@ -399,6 +414,12 @@ static int make_plan(struct cluster *c, struct roll_plan *plan, struct err *e)
                        "there is no primary, or it is being changed: see tanist status");
     if (roll_plan_make(&facts, plan, e) != 0)
         return e->code;
+    strbuf_init(&b, objection, sizeof(objection));
+    if (plan->order == ROLL_SWITCHOVER && objects_to_switchover(c, plan->target, &b)) {
+        facts.no_switchover = objection;
+        if (roll_plan_make(&facts, plan, e) != 0)
+            return e->code;
+    }
     strbuf_init(&b, r->plan, sizeof(r->plan));
     roll_plan_text(&facts, plan, &b);
     if (plan->order == ROLL_SWITCHOVER)
@@ -449,6 +470,15 @@ static void on_limits(struct cluster *c, const struct cluster_sql *q, const stru
     limits_read(c);
 }
 
+static void on_preflight(const struct preflight_request *q, const struct preflight_result *found)
+{
+    struct cluster *c = q->c;
+    if (!c->roll || c->roll->serial != q->serial)
+        return;
+    c->roll->preflight = *found;
+    limits_read(c);
+}
+
 void cluster_roll_start(struct cluster *c, const struct manager_cmd *cmd, manager_done_cb done,
                         void *arg)
 {
@@ -483,5 +513,9 @@ void cluster_roll_start(struct cluster *c, const struct manager_cmd *cmd, manage
                                              .serial = r->serial,
                                              .done = on_limits});
     }
+    r->reading++;
+    cluster_preflight(
+        c, c->topo.writer,
+        (struct preflight_request){.switchover = true, .serial = r->serial, .done = on_preflight});
     limits_read(c);
 }

@@ -327,6 +327,7 @@ void cluster_fill_record(const struct cluster *c, const struct decide_memory *m,
     r->planned = (int)c->planned.state;
     if (c->scheduled.at) {
         r->switchover_at = c->scheduled.wall;
+        r->switchover_accepts_loss = c->scheduled.cmd.accept_data_loss;
         str_copy(r->switchover_to, sizeof(r->switchover_to), c->scheduled.cmd.node);
     }
     for (int i = 0; i < c->view.n_nodes; i++) {

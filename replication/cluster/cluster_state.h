@@ -9,6 +9,7 @@
 #include <uv.h>
 
 #include "cluster_agree.h"
+#include "cluster_clean_stop.h"
 #include "cluster_collations.h"
 #include "cluster_failsafe.h"
 #include "cluster_forget.h"
@@ -47,6 +48,8 @@ struct cluster;
 struct cluster_command {
     bool active;
     enum manager_cmd_kind kind;
+    /* A switchover may lose what core/decide/unreplicated.h names. */
+    bool accept_data_loss;
     manager_done_cb done;
     void *arg;
 };
@@ -56,9 +59,19 @@ struct cluster_preparing {
     struct cluster_command command;
     /* Names, because a reload may move the nodes. `named` is empty for any replica. */
     char primary[TOPO_NAME_MAX], named[TOPO_NAME_MAX];
-    bool accept_loss;
-    /* With node_command: a CHECKPOINT and a status come before the wait for a replica. */
-    enum { PREPARING_REPLICA = 0, PREPARING_CHECKPOINT, PREPARING_STATUS } stage;
+    /* Only with node_command are there a CHECKPOINT and a status, and after slow ones another preflight. */
+    enum {
+        PREPARING_REPLICA = 0,
+        PREPARING_PREFLIGHT,
+        PREPARING_CHECKPOINT,
+        PREPARING_STATUS,
+        PREPARING_PREFLIGHT_AGAIN
+    } stage;
+    /* The end of the last preflight, and what it found. This outlasts the wait. */
+    usec_t preflight_at;
+    struct preflight_watched watched;
+    /* Why a preflight has ended the switchover, perhaps during its run; code 0: none has. */
+    struct err objection;
     uint64_t serial;
     /* The named node, a remote one, was told to stream from the primary. */
     bool repointed;
@@ -380,6 +393,7 @@ struct cluster {
     struct cluster_command command;
     struct cluster_preparing preparing;
     struct cluster_scheduled scheduled;
+    struct cluster_clean_stop clean_stop;
     struct cluster_takeover takeover;
     struct cluster_site_start site_start;
     struct cluster_roll *roll;   /* owned; NULL: none (cluster_roll.c) */

@@ -77,6 +77,9 @@ int journal_encode(const struct journal_record *r, char *out, size_t cap, struct
     location_write(&r->location, &b);
     if (r->planned)
         strbuf_addf(&b, "planned %d\n", r->planned);
+    /* As above, a repeated key takes the place of a new one. */
+    if (r->switchover_at && r->switchover_accepts_loss)
+        strbuf_addf(&b, "switchover_at %llu\n", (unsigned long long)r->switchover_at);
     if (r->switchover_at)
         strbuf_addf(&b, "switchover_at %llu\nswitchover_to %s\n",
                     (unsigned long long)r->switchover_at, r->switchover_to);
@@ -89,6 +92,12 @@ int journal_encode(const struct journal_record *r, char *out, size_t cap, struct
     if (b.truncated)
         return err_set(e, ERR_LIMIT, "journal record of cluster %s is too long", r->cluster);
     return (int)b.n;
+}
+
+static void set_switchover_time(struct journal_record *r, uint64_t at)
+{
+    r->switchover_accepts_loss = r->switchover_at != 0;
+    r->switchover_at = (int64_t)at;
 }
 
 static bool set_number(struct journal_record *r, struct slice key, uint64_t n)
@@ -117,7 +126,7 @@ static bool set_number(struct journal_record *r, struct slice key, uint64_t n)
     else if (slice_eq(key, "marked_timeline") && m->n_marks < TOPO_NODES_MAX)
         m->marks[m->n_marks].timeline = (uint32_t)n;
     else if (slice_eq(key, "switchover_at"))
-        r->switchover_at = (int64_t)n;
+        set_switchover_time(r, n);
     else if (slice_eq(key, "planned") && n < PLANNED_NR)
         r->planned = (int)n;
     else if (slice_eq(key, "reign"))

@@ -28,6 +28,7 @@ struct journal_record {
     /* A planned switchover: when, in microseconds since 1970 (0: none), and to whom (empty: choose then). */
     int64_t switchover_at;
     char switchover_to[TOPO_NAME_MAX];
+    bool switchover_accepts_loss;
     int planned; /* enum planned_state */
     int n_drained;
     char drained[TOPO_NODES_MAX][TOPO_NAME_MAX];

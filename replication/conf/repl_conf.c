@@ -203,6 +203,10 @@ static const struct conf_setting failover_rows[] = {
     {ROW(struct failover_conf, slot_keep_size), .type = CONF_BYTES, .def = "2GB", .min = 0,
      .max = INT64_MAX, .flags = CONF_RELOAD,
      .doc = "How much WAL a slot of tanist keeps for a node that is away. 0: no limit."},
+    {ROW(struct failover_conf, disposable_tables), .type = CONF_STRING,
+     .flags = CONF_RELOAD | CONF_REPEAT,
+     .doc = "Unlogged tables that a switchover or a roll may empty, with commas: "
+            "[[DATABASE.]SCHEMA.]TABLE, without quotes. * stands for any characters of a name."},
     {ROW(struct failover_conf, stall_timeout), .type = CONF_DURATION, .def = "15s", .unit = "s",
      .min = 0, .max = 3600 * USEC_PER_SEC, .flags = CONF_RELOAD,
      .doc = "A primary that has WAL to flush and flushes none for this long has failed, although "

@@ -85,6 +85,7 @@ struct failover_conf {
     bool heartbeat;
     bool manage_slots;
     uint64_t slot_keep_size; /* bytes; 0: no limit */
+    char disposable_tables[REPL_CONNINFO_MAX];
     usec_t stall_timeout;
     bool ignore_manager;     /* act though somebody else manages the cluster */
     usec_t receiver_timeout; /* 0: leave wal_receiver_timeout of the replicas alone */

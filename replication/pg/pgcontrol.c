@@ -36,9 +36,18 @@ void pgcontrol_fail(struct pgcontrol *c)
 
 /* ---- the session ---- */
 
+/* The death of the postmaster has the same SQLSTATE, and names it. An immediate shutdown sends only a warning. Source:
+ * ProcessInterrupts and quickdie in postgres.c, secure_read in be-secure.c. */
+static void note_termination(struct pgcontrol *c, const struct err *e)
+{
+    if (strcmp(e->sqlstate, "57P01") == 0 && !strcasestr(e->text, "postmaster"))
+        c->terminated_at = clock_now(c->clock);
+}
+
 static void on_session_lost(void *arg, const struct err *e)
 {
     struct pgcontrol *c = arg;
+    note_termination(c, e);
     pgcontrol_close(c);
     if (c->kind->on_lost)
         c->kind->on_lost(c->arg, e);
@@ -76,6 +85,8 @@ static void on_query_done(void *arg, const struct pgresult *r, const struct err 
         c->state = PGCONTROL_IDLE;
     if (r)
         c->pause = 0;
+    else
+        note_termination(c, e);
     if (!pgconn_usable(c->conn))
         end_session(c);
     c->on_answer(c->arg, r, e, fail);

@@ -55,6 +55,8 @@ struct pgcontrol {
     struct pgconn_peer peer;
     /* The number of unanswered runs of the query. It is 0 unless the state is BUSY. */
     int unanswered;
+    /* When the server last ended a session on purpose, as a fast shutdown does and no crash; 0: never. */
+    usec_t terminated_at;
 
     struct pgconn *conn;
     pgconn_query_cb on_answer;

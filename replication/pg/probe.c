@@ -229,8 +229,11 @@ static void on_sessions_ended(void *arg, const struct pgresult *r, const struct 
     struct probe *p = arg;
     (void)e;
     (void)fail;
-    if (r)
+    if (r) {
         pgcontrol_close(&p->control);
+        /* A smart shutdown leaves the end of the sessions to their clients. */
+        p->control.terminated_at = clock_now(p->clock);
+    }
     end_extra_query(p);
 }
 

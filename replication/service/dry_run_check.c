@@ -12,14 +12,10 @@
 
 static const usec_t QUERY_TIMEOUT = 10 * USEC_PER_SEC;
 static const usec_t COMMAND_TIMEOUT = 30 * USEC_PER_SEC;
-/* No further database is searched after so long, or after so many have got a line. */
-static const usec_t SEARCH_MAX = 20 * USEC_PER_SEC;
-enum { DATABASE_LINES_MAX = 10, CHECKS_MAX = 16 };
+enum { CHECKS_MAX = 16 };
 
 EMBED_SQL(dry_run_check_sql_primary, SQL_FILE("dry_run_primary"));
 EMBED_SQL(dry_run_check_sql_archiver, SQL_FILE("dry_run_archiver"));
-EMBED_SQL(dry_run_check_sql_databases, SQL_FILE("dry_run_databases"));
-EMBED_SQL(dry_run_check_sql_unlogged, SQL_FILE("dry_run_unlogged"));
 
 enum side { OLD_PRIMARY = 0, CANDIDATE, SIDES };
 
@@ -27,7 +23,7 @@ struct dry_run_check {
     struct list_node link;
     struct manager *m;
     struct cluster *c;
-    bool switchover;
+    bool switchover, accept_data_loss;
     /* Names, because a reload may move the nodes. */
     char nodes[SIDES][TOPO_NAME_MAX];
     /* The next row of `steps`, and the node of the one under way. */
@@ -35,10 +31,6 @@ struct dry_run_check {
     const char *node;
     struct node_command *command;
     void (*closed)(void *arg);
-
-    char (*databases)[TOPO_NAME_MAX];
-    int n_databases, searched, database_lines;
-    usec_t search_until;
 
     /* Why the command itself would fail. */
     struct err refusal;
@@ -50,19 +42,13 @@ struct dry_run_check {
 
 static void take_steps(struct dry_run_check *k);
 
-/* Names and messages come from the nodes, and must not begin a line of their own. */
 static void add_line(struct dry_run_check *k, const char *fmt, ...) PRINTF_LIKE(2, 3);
 static void add_line(struct dry_run_check *k, const char *fmt, ...)
 {
-    const size_t start = k->report.n;
     va_list ap;
     va_start(ap, fmt);
-    strbuf_vaddf(&k->report, fmt, ap);
+    strbuf_vadd_line(&k->report, fmt, ap);
     va_end(ap);
-    for (size_t i = start; i < k->report.n; i++)
-        if (k->text[i] == '\n')
-            k->text[i] = ' ';
-    strbuf_addc(&k->report, '\n');
 }
 
 /* Returns true if the callback will come. */
@@ -199,66 +185,22 @@ static bool ask_work(struct dry_run_check *k, int node)
         on_work);
 }
 
-static void on_databases(void *arg, const struct query_result *r, const struct err *e)
+static void on_preflight(const struct preflight_request *r, const struct preflight_result *found)
 {
-    struct dry_run_check *k = arg;
-    if (!r)
-        add_line(k, "warning: no database was searched for unlogged tables: %s", e->text);
-    k->n_databases = r ? query_n_rows(r) : 0;
-    k->databases = calloc((size_t)k->n_databases + 1, sizeof(*k->databases));
-    BUG_ON(!k->databases);
-    for (int i = 0; i < k->n_databases; i++)
-        (void)str_copy(k->databases[i], sizeof(k->databases[i]), query_text(r, i, 0));
-    k->search_until = clock_now(k->c->clock) + SEARCH_MAX;
+    struct dry_run_check *k = r->arg;
+    strbuf_adds(&k->report, found->report);
+    if (k->switchover)
+        (void)cluster_preflight_judge(k->c, view_find(&k->c->view, k->nodes[CANDIDATE]), found,
+                                      k->accept_data_loss, &k->refusal);
     take_steps(k);
 }
 
-static bool list_databases(struct dry_run_check *k, int node)
+static bool ask_preflight(struct dry_run_check *k, int node)
 {
-    (void)node;
-    return ask_node(k, (struct query_spec){.sql = dry_run_check_sql_databases}, on_databases);
-}
-
-static void report_database(struct dry_run_check *k, const char *name, const struct query_result *r)
-{
-    const char *unlogged = query_text(r, 0, 0), *sessions = query_text(r, 0, 2);
-    if (strcmp(unlogged, "0") != 0)
-        add_line(k,
-                 "warning: unlogged tables and sequences of database %s that would be emptied: %s, "
-                 "such as %s",
-                 name, unlogged, query_text(r, 0, 1));
-    if (k->switchover && strcmp(sessions, "0") != 0)
-        add_line(k, "warning: sessions of database %s that would lose their temporary tables: %s",
-                 name, sessions);
-}
-
-static void on_database(void *arg, const struct query_result *r, const struct err *e)
-{
-    struct dry_run_check *k = arg;
-    const char *name = k->databases[k->searched++];
-    const size_t before = k->report.n;
-    if (r)
-        report_database(k, name, r);
-    else
-        add_line(k, "database %s was not searched for unlogged tables: %s", name, e->text);
-    k->database_lines += k->report.n > before;
-    k->next--;
-    take_steps(k);
-}
-
-/* One database at a time, so that the check takes no connections from clients. */
-static bool search_database(struct dry_run_check *k, int node)
-{
-    const struct query_spec spec = {.dbname = k->databases[k->searched],
-                                    .sql = dry_run_check_sql_unlogged};
-    (void)node;
-    if (k->searched == k->n_databases)
-        return false;
-    if (k->database_lines < DATABASE_LINES_MAX && clock_now(k->c->clock) < k->search_until)
-        return ask_node(k, spec, on_database);
-    add_line(k, "warning: further databases that were not searched for unlogged tables: %d",
-             k->n_databases - k->searched);
-    return false;
+    cluster_preflight(
+        k->c, node,
+        (struct preflight_request){.switchover = k->switchover, .arg = k, .done = on_preflight});
+    return true;
 }
 
 /* ---- the steps ---- */
@@ -272,11 +214,10 @@ static const struct {
     enum side side;
     unsigned when;
 } steps[] = {
-    {try_access, OLD_PRIMARY, IN_SWITCHOVER},     {try_access, CANDIDATE, IN_BOTH},
-    {try_command, OLD_PRIMARY, IN_SWITCHOVER},    {try_command, CANDIDATE, IN_BOTH},
-    {ask_archiver, CANDIDATE, IN_BOTH},           {ask_work, OLD_PRIMARY, IN_SWITCHOVER},
-    {list_databases, OLD_PRIMARY, IN_SWITCHOVER}, {search_database, OLD_PRIMARY, IN_SWITCHOVER},
-    {list_databases, CANDIDATE, IN_FAILOVER},     {search_database, CANDIDATE, IN_FAILOVER},
+    {try_access, OLD_PRIMARY, IN_SWITCHOVER},    {try_access, CANDIDATE, IN_BOTH},
+    {try_command, OLD_PRIMARY, IN_SWITCHOVER},   {try_command, CANDIDATE, IN_BOTH},
+    {ask_archiver, CANDIDATE, IN_BOTH},          {ask_work, OLD_PRIMARY, IN_SWITCHOVER},
+    {ask_preflight, OLD_PRIMARY, IN_SWITCHOVER}, {ask_preflight, CANDIDATE, IN_FAILOVER},
 };
 
 static void take_steps(struct dry_run_check *k)
@@ -296,7 +237,6 @@ static void take_steps(struct dry_run_check *k)
     }
     list_remove(&k->m->dry_runs, &k->link);
     k->done(k->arg, &k->refusal, k->text);
-    free(k->databases);
     free(k);
 }
 
@@ -308,6 +248,7 @@ static void start_check(void *arg, struct cluster *c, const struct cluster_dry_r
     k->m = m;
     k->c = c;
     k->switchover = plan->switchover;
+    k->accept_data_loss = plan->accept_data_loss;
     k->done = plan->done;
     k->arg = plan->arg;
     (void)str_copy(k->nodes[OLD_PRIMARY], TOPO_NAME_MAX, cluster_node_name(c, plan->primary));

@@ -22,7 +22,8 @@ void sim_operator_give(struct sim *s, struct sim_daemon *d, const struct manager
 
 void sim_operator_command(struct sim *s, struct sim_daemon *d, enum manager_cmd_kind kind, int node)
 {
-    struct manager_cmd cmd = {.kind = kind};
+    /* A switchover may then lose the model's logical slot, but still no commit. */
+    struct manager_cmd cmd = {.kind = kind, .accept_data_loss = kind == MANAGER_SWITCHOVER};
     if (node >= 0)
         (void)str_copy(cmd.node, sizeof(cmd.node), s->names.nodes[node].name);
     sim_operator_give(s, d, &cmd);

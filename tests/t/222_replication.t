@@ -189,7 +189,7 @@ isnt($old, $port{pg1}, 'which is another node');
 # A switchover: the connection to the old primary ends, and does not hold it up.
 my ($to) = grep { $port{$_} != $old && $_ ne 'pg1' } $c->names;
 $t->wait_ready(replicas => [$to]);
-my @said = $t->cli('switchover', '--to', $to, '--yes');
+my @said = $t->cli('switchover', '--to', $to, '--yes', '--accept-data-loss');
 is($said[0], 0, "switchover to $to") or diag "@said";
 ok($new->closed_in($TestEnv::timeout), 'a switchover ends them');
 

@@ -91,7 +91,7 @@ like($warnings, qr/pg2 .*set max_slot_wal_keep_size/, 'also of slots without a l
 unlike($warnings, qr/pg3 .*max_slot_wal_keep_size/, 'but not where there is one');
 {
     my ($answer, $screen) = ("n\n", '');
-    IPC::Run::run([ $binary, 'switchover', '-c', $t->conf_file ], '<pty<', \$answer, '>pty>', \$screen, IPC::Run::timeout($TestEnv::timeout));
+    IPC::Run::run([ $binary, 'switchover', '--accept-data-loss', '-c', $t->conf_file ], '<pty<', \$answer, '>pty>', \$screen, IPC::Run::timeout($TestEnv::timeout));
     is($? >> 8, 4, 'a switchover that would lose it is refused by a no');
     like($screen, qr/slot pgoutput would stay behind.*are you sure/s, 'the question names the slot');
     unlike($screen, qr/slot backup/, 'but not the one that has its copy');

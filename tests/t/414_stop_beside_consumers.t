@@ -1,4 +1,4 @@
-# A primary's shutdown waits until each logical consumer has confirmed all WAL. No way of stopping one waits for a consumer that has
+# A node's shutdown waits until each logical consumer has confirmed all WAL. No way of stopping one waits for a consumer that has
 # received everything, and one that is still receiving gets its time.
 use strict;
 use warnings;
@@ -49,7 +49,15 @@ sub consumer
 {
     my ($name, %o) = @_;
     my $slot = 'slot' . ++$slots;
-    $c->sql($name, "SELECT pg_create_logical_replication_slot('$slot', 'test_decoding')", 'app');
+    my $create = "SELECT pg_create_logical_replication_slot('$slot', 'test_decoding')";
+    if ($o{primary}) {
+        # A replica's slot needs a snapshot that the primary logs later.
+        my $psql = IPC::Run::start([ 'psql', '-Xqc', $create, $c->node($name)->connstr('app') ], '>', \my $row);
+        poll_until(sub { $c->sql($o{primary}, 'SELECT pg_log_standby_snapshot()'); $psql->pump_nb if $psql->pumpable; $row });
+        $psql->finish;
+    } else {
+        $c->sql($name, $create, 'app');
+    }
     append_to_file("$dir/$slot", '');
     my $pid = fork() // die "fork: $!\n";
     if ($pid == 0) {
@@ -96,26 +104,25 @@ sub stop_beside
 }
 
 write_rows('pg1', consumer('pg1'), consumer('pg1', flush => 0), consumer('pg1', port => $t->port));
-stop_beside('node_command', 'pg2', qw(switchover --to pg2));
+stop_beside('node_command', 'pg2', qw(switchover --to pg2 --accept-data-loss));
 
-# A lower limit makes the roll restart the primary in its place.
-$c->sql($_, 'ALTER SYSTEM SET max_connections = 90; SELECT pg_reload_conf()') for $c->names;
+# A roll restarts such a primary in its place. Since PostgreSQL 16, a replica can have consumers too.
 $nodes->calls;
-write_rows('pg2', consumer('pg2'));
+write_rows('pg2', consumer('pg2'), $c->version >= 16 ? consumer('pg1', primary => 'pg2') : ());
 stop_beside('roll', 'pg2', 'roll');
 like($nodes->calls, qr/restart pg2/, 'roll: the primary was restarted');
 
 $t->set(failover => node_command => undef, demote => 'sql');
 $t->reload;
 write_rows('pg2', consumer('pg2'), consumer('pg2', flush => 0));
-stop_beside('demote = sql', 'pg1', qw(switchover --to pg1));
+stop_beside('demote = sql', 'pg1', qw(switchover --to pg1 --accept-data-loss));
 
 # A consumer that never reports all WAL as received costs two thirds of this time.
 $t->set(failover => catchup_timeout => '15s');
 $t->reload;
 my $slow = consumer('pg1', flush => 0, seconds_a_row => 0.15);
 write_rows('pg1', consumer('pg1', write => 1));
-stop_beside('demote = sql, consumers that lag', 'pg2', qw(switchover --to pg2));
+stop_beside('demote = sql, consumers that lag', 'pg2', qw(switchover --to pg2 --accept-data-loss));
 is(rows_of($slow), 20, 'a slow consumer has got every change');
 $t->stop;
 

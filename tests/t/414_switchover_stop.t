@@ -24,11 +24,11 @@ sub writer { my ($row) = $t->console('SHOW CLUSTERS'); return $row->{writer} // 
 # Runs a switchover under load, which ends with $primary.
 sub switchover
 {
-    my ($how, $to, $primary, $calls) = @_;
+    my ($how, $to, $primary, $calls, @options) = @_;
     my $load = Load->new(tanist => $t, writers => 2, readers => 1, txns => 1);
     $load->wait_acks(3);
     $nodes->calls;
-    my ($rc, $out, $err) = $t->cli('switchover', '--to', $to, '--yes');
+    my ($rc, $out, $err) = $t->cli('switchover', '--to', $to, '--yes', @options);
     is($rc, $to eq $primary ? 0 : 4, "$how: exit code") or diag("$out$err");
     note "$out$err";
     ok($load->wait_acks(3), "$how: every client goes on");
@@ -50,7 +50,7 @@ is($c->sql('pg1', 'SHOW default_transaction_read_only'), 'off', 'the old primary
     my $receiver = IPC::Run::start([ qw(pg_recvlogical --no-loop --start -S frozen -f /dev/null -d), $c->node('pg2')->connstr('postgres') ]);
     $c->poll_sql('pg2', q(SELECT active FROM pg_replication_slots WHERE slot_name = 'frozen'));
     TestEnv::suspend($receiver->{KIDS}[0]{PID});
-    switchover('frozen receiver', 'pg1', 'pg1', 'stop pg2, start pg2');
+    switchover('frozen receiver', 'pg1', 'pg1', 'stop pg2, start pg2', '--accept-data-loss');
     $receiver->kill_kill(grace => 0);
 }
 

@@ -43,7 +43,7 @@ eventually_ok(sub { (node_row('pg5')->{readable} // '') eq 't' }, 'the cascade s
 
 # Every node counts as soon as it has answered, so the first plans may name another one.
 my ($rc, $out, $err);
-eventually_ok(sub { ($rc, $out, $err) = $t->cli('switchover', '--cluster', 'prod', '--dry-run'); return $out =~ /would promote: pg2/ && $out !~ /slot backup/ },
+eventually_ok(sub { ($rc, $out, $err) = $t->cli('switchover', '--cluster', 'prod', '--dry-run', '--accept-data-loss'); return $out =~ /would promote: pg2/ && $out !~ /slot backup/ },
     'pg2 would be promoted, and has a copy of the physical slot') or diag("$out$err");
 is($rc, 0, 'a dry run ends with 0');
 like($out, qr/pg3 .*recovery_min_apply_delay/, 'not the delayed one, and why');
@@ -51,7 +51,7 @@ like($out, qr/pg4 .*promotable = off/, 'nor the one that shall stay a replica');
 like($out, qr/slot feed would stay behind.*subscriber/, 'a logical slot would stay behind');
 unlike($out, qr/slot pg\d/, 'those of the replicas are none of these');
 for my $name (qw(pg3 pg4)) {
-    ($rc, $out, $err) = $t->cli('switchover', '--cluster', 'prod', '--to', $name, '--yes');
+    ($rc, $out, $err) = $t->cli('switchover', '--cluster', 'prod', '--to', $name, '--yes', '--accept-data-loss');
     is($rc, 4, "$name is refused by name, too");
 }
 

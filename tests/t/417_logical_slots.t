@@ -28,7 +28,7 @@ my $rows = 0;
 sub insert { $rows++; return $t->safe_psql('postgres', "INSERT INTO t VALUES ($rows)", user => 'tanist') }
 sub arrived { my ($what) = @_; return eventually_ok(sub { $subscriber->sql('pg1', 'SELECT count(*) FROM t') == $rows }, $what) }
 sub feed { my ($node) = @_; return (grep { $_->{node} eq $node && $_->{slot} eq 'feed' } $t->console('SHOW SLOTS'))[0] // {} }
-sub dry_run { my (@options) = @_; return ($t->cli('switchover', '--dry-run', @options))[1] }
+sub dry_run { my (@options) = @_; return ($t->cli('switchover', '--dry-run', '--accept-data-loss', @options))[1] }
 
 sub waits_for
 {

@@ -32,7 +32,7 @@ CREATE TABLE item (id int PRIMARY KEY, name text) TABLESPACE space;
 INSERT INTO item SELECT i, md5(i::text) FROM generate_series(1, 20000) i;
 CREATE INDEX ON item USING gin (name gin_trgm_ops);
 CREATE STATISTICS both_columns ON id, name FROM item;
-CREATE UNLOGGED TABLE basket AS SELECT generate_series(1, 1000) AS id;
+CREATE UNLOGGED TABLE basket (id int);
 SELECT lo_from_bytea(4242, 'a large object');
 END
 my $old = set_up();

@@ -31,6 +31,7 @@ static struct journal_record sample(void)
         .planned = 1,
         .mark = {7, 1234},
         .switchover_at = 1795200000123456,
+        .switchover_accepts_loss = true,
         .n_drained = 2,
         .n_followers = 2,
         .followers = {{500, "pg 2"}, {UINT64_C(0x16B374D848), "pg3"}},
@@ -57,6 +58,7 @@ static void assert_same(const struct journal_record *a, const struct journal_rec
     assert_string_equal(a->cluster, b->cluster);
     assert_int_equal(a->memory.epoch, b->memory.epoch);
     assert_true(a->switchover_at == b->switchover_at);
+    assert_true(a->switchover_accepts_loss == b->switchover_accepts_loss);
     assert_string_equal(a->switchover_to, b->switchover_to);
     assert_int_equal(a->memory.system_identifier, b->memory.system_identifier);
     assert_int_equal(a->memory.timeline, b->memory.timeline);

@@ -204,6 +204,7 @@ static void restart_replica(int i)
     assert_int_equal(step(), ROLL_TASK_NONE);
     assert_int_equal(roll_drained_node(&r), i);
     succeeds(ROLL_TASK_QUIET);
+    succeeds(ROLL_TASK_END_SENDERS);
     succeeds(ROLL_TASK_RESTART);
     assert_int_equal(step(), ROLL_TASK_NONE);
     assert_int_equal(r.state, ROLL_RETURNING);
@@ -234,6 +235,19 @@ static void whole_roll(void **state)
     comes_back(0);
     (void)step();
     assert_true(r.state == ROLL_OVER && !r.why.code && r.at == 3);
+}
+
+static void refused_switchover_becomes_a_restart(void **state)
+{
+    (void)state;
+    cluster_of(2);
+    start();
+    restart_replica(1);
+    comes_back(1);
+    assert_int_equal(step(), ROLL_TASK_SWITCHOVER);
+    roll_keep_primary(&r, in.now);
+    succeeds(ROLL_TASK_CHECKPOINT);
+    assert_true(roll_node(&r) == 0 && !r.why.code);
 }
 
 static void replica_that_stays_away_stops_the_roll(void **state)
@@ -364,6 +378,7 @@ int main(void)
         cmocka_unit_test(commits_keep_their_replicas),
         cmocka_unit_test(limits_are_parsed),
         cmocka_unit_test(whole_roll),
+        cmocka_unit_test(refused_switchover_becomes_a_restart),
         cmocka_unit_test(replica_that_stays_away_stops_the_roll),
         cmocka_unit_test(replica_leaves_the_quorum_first),
         cmocka_unit_test(primary_restarts_behind_the_barrier),

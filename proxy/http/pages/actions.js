@@ -214,7 +214,7 @@ export async function openSwitchover(cluster) {
           h('fieldset', { disabled: d.busy }, h('legend', null, 'New primary'), d.candidates.map(option)),
         d.error && h('p', { class: 'mark bad', role: 'alert' }, d.error),
         d.rest.map((line, i) => h('p', { key: `plan ${i}` }, sentence(line))),
-        command === 'switchover'
+        command === 'switchover' && !d.loss && !d.error.includes('--accept-data-loss')
           ? h('p', null, 'Nothing is lost: writes wait until the new primary has all of the old one.')
           : h(
               'label',
@@ -227,7 +227,7 @@ export async function openSwitchover(cluster) {
                   plan(d.to);
                 },
               }),
-              ' Accept that writes which only the old primary has are lost',
+              ` Accept that ${command === 'switchover' ? 'slots and unlogged rows' : 'writes'} which only the old primary has are lost`,
             ),
         d.to &&
           h(

@@ -26,8 +26,8 @@ static const struct {
     [DECIDE_DOWN_TOO_SOON] =
         {"down-too-soon",
          "the primary is down so soon after the last failover that min_interval is waited for"},
-    [DECIDE_DOWN_STARTING] = {"down-starting",
-                              "the primary is being started: a failover waits for the result"},
+    [DECIDE_DOWN_STARTING] =
+        {"down-starting", "the primary is being started, or may be restarting: a failover waits"},
     [DECIDE_REFILLING] =
         {"refilling",
          "the primary was restarted; clients wait until its synchronous replicas have caught up"},

@@ -26,7 +26,8 @@ static const struct {
 } states[ROLL_STATE_NR] = {
     [ROLL_SETTLING] = {ROLL_OVER, ROLL_TASK_NONE, 60, 0},
     [ROLL_DRAINING] = {ROLL_QUIETING, ROLL_TASK_NONE, 60, DRAINS},
-    [ROLL_QUIETING] = {ROLL_RESTARTING, ROLL_TASK_QUIET, 0, DRAINS | OPTIONAL},
+    [ROLL_QUIETING] = {ROLL_ENDING_CONSUMERS, ROLL_TASK_QUIET, 0, DRAINS | OPTIONAL},
+    [ROLL_ENDING_CONSUMERS] = {ROLL_RESTARTING, ROLL_TASK_END_SENDERS, 0, DRAINS},
     [ROLL_RESTARTING] = {ROLL_RETURNING, ROLL_TASK_RESTART, 0, DRAINS | FINISHES},
     [ROLL_RETURNING] = {ROLL_SETTLING, ROLL_TASK_NONE, 300, DRAINS},
     [ROLL_SWITCHING] = {ROLL_REJOINING, ROLL_TASK_SWITCHOVER, 0, FINISHES},
@@ -98,6 +99,14 @@ void roll_task_ended(struct roll *r, const struct view *v, const struct err *e)
                 r->state == ROLL_SWITCHING ? "no switchover from" : "no restart of",
                 v->nodes[node].name, e->text);
     r->state = ROLL_OVER;
+}
+
+void roll_keep_primary(struct roll *r, usec_t now)
+{
+    BUG_ON(r->state != ROLL_SWITCHING);
+    r->plan.order = ROLL_PRIMARY_LAST;
+    r->plan.target = -1;
+    enter(r, ROLL_SETTLING, now);
 }
 
 /* ---- what each state waits for: a sentence about *node, or NULL ---- */

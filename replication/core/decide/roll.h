@@ -1,6 +1,6 @@
 /* The steps of `tanist roll`, by a plan of roll_plan.h. Pure; not journaled: an interrupted roll is simply over.
  *
- *   a replica:             SETTLING -> DRAINING -> QUIETING -> RESTARTING -> RETURNING -> SETTLING
+ *   a replica:             SETTLING -> DRAINING -> QUIETING -> ENDING_CONSUMERS -> RESTARTING -> RETURNING -> SETTLING
  *   a switchover:          SETTLING -> SWITCHING -> REJOINING -> SETTLING
  *   the primary in place:  SETTLING -> CHECKPOINTING -> ASKING -> HOLDING -> ENDING_SENDERS -> RESTARTING_PRIMARY -> RESUMING -> SETTLING
  *
@@ -15,6 +15,7 @@ enum roll_state {
     ROLL_SETTLING,
     ROLL_DRAINING,
     ROLL_QUIETING,
+    ROLL_ENDING_CONSUMERS,
     ROLL_RESTARTING,
     ROLL_RETURNING,
     ROLL_SWITCHING,
@@ -80,6 +81,8 @@ void roll_start(struct roll *r, const struct roll_plan *plan, usec_t now);
 enum roll_task roll_step(struct roll *r, const struct roll_input *in);
 /* Takes the result of the task that runs. */
 void roll_task_ended(struct roll *r, const struct view *v, const struct err *e);
+/* Takes the place of roll_task_ended() for a switchover that was refused for what it would lose. The primary restarts in place. */
+void roll_keep_primary(struct roll *r, usec_t now);
 /* Asks for the end of the roll. The first reason stays. */
 void roll_cancel(struct roll *r, const char *why);
 

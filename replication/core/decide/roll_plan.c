@@ -161,7 +161,7 @@ static int choose_target(const struct roll_facts *f, uint64_t replicas)
 static void choose_order(const struct roll_facts *f, uint64_t replicas, struct roll_plan *p)
 {
     const struct view *v = f->view;
-    p->target = choose_target(f, replicas);
+    p->target = f->no_switchover ? -1 : choose_target(f, replicas);
     p->order = p->target >= 0 ? ROLL_SWITCHOVER : ROLL_PRIMARY_LAST;
     for (int i = 0; i < v->n_nodes; i++)
         if ((replicas & BIT(i)) && below(next_of(f, i), now_of(f, f->primary)) >= 0)
@@ -276,6 +276,8 @@ void roll_plan_text(const struct roll_facts *f, const struct roll_plan *p, struc
     if (p->order == ROLL_PRIMARY_FIRST)
         strbuf_adds(b, "no switchover: a replica can start with a lower limit only after the "
                        "primary has\n");
+    else if (f->no_switchover)
+        strbuf_addf(b, "no switchover: %s\n", f->no_switchover);
     else if (p->order == ROLL_PRIMARY_LAST && p->n > 1)
         strbuf_adds(b,
                     "no switchover: no replica may take over with its new limits and a quorum\n");

@@ -31,6 +31,8 @@ struct roll_facts {
     const struct quorum_policy *quorum;
     /* One for each node of the view. */
     const struct roll_limits *limits;
+    /* Why the primary must not be switched over; NULL: it may be. */
+    const char *no_switchover;
 };
 
 enum roll_order {
