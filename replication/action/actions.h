@@ -47,6 +47,7 @@ struct action {
     char names[QUORUM_TEXT_MAX];            /* SET_SYNC; PROMOTE, */
     bool counted;                           /* ... if this is set: they come first */
     usec_t receiver_timeout;                /* WITNESS; RESET_WITNESS: the value to undo */
+    bool blocks_commits;                    /* FENCE: with core/decide/fence_list.h */
     bool archive;                           /* STOP_RECEIVER: cut off the archive as well */
     char command[ACTION_CONNINFO_MAX];      /* hooks: the operator's command */
     char result[16]; /* NOTIFY: how the run ended; REJOIN: is a rewind needed */

@@ -77,6 +77,7 @@ struct actions_run {
     int target_queries;
     char target_plan[ACTIONS_TARGET_PLAN_MAX];
     struct actions_consumers consumers;
+    int busy_polls; /* FENCE: how often the checkpointer was seen at work */
     enum { ORDER_LOCK_NONE = 0, ORDER_LOCK_TRIED, ORDER_LOCK_AWAITED, ORDER_LOCK_HELD } order_lock;
     enum actions_stage stage;
     int closing;
@@ -84,6 +85,8 @@ struct actions_run {
 
 /* The machine of an action by SQL; NULL if it is none. */
 actions_step_fn actions_sql_step(enum failover_effect_kind kind);
+enum actions_verdict actions_fence_step(struct actions_run *r, const struct pgresult *prev);
+enum actions_verdict actions_unfence_step(struct actions_run *r, const struct pgresult *prev);
 enum actions_verdict actions_demote_step(struct actions_run *r, const struct pgresult *prev);
 enum actions_verdict actions_before_stop_step(struct actions_run *r, const struct pgresult *prev);
 enum actions_verdict actions_statement_step(struct actions_run *r, const struct pgresult *prev);

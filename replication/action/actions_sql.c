@@ -15,7 +15,6 @@ static enum actions_verdict sql(struct actions_run *r, const char *text)
     return STEP_SQL;
 }
 
-EMBED_SQL(actions_sql_end_clients, SQL_FILE("end_clients"));
 EMBED_SQL(actions_sql_quiet, SQL_FILE("quiet"));
 
 static bool is_true(const struct pgresult *res)
@@ -39,43 +38,6 @@ static void take_replayed(struct actions_run *r, const struct pgresult *res)
     const char *lsn = pgresult_cols(res) == 3 ? pgresult_text(res, 0, 1) : NULL;
     if (!lsn || !lsn_parse(lsn, &r->fork.replayed))
         r->fork.replayed = 0;
-}
-
-/* New sessions are read-only by default and the present ones end. A role without superuser rights may not end
- * superusers' sessions, so those are tried apart. Walsenders stay: replicas shall get the last WAL. */
-static enum actions_verdict step_fence(struct actions_run *r, const struct pgresult *prev)
-{
-    (void)prev;
-    switch (r->at++) {
-    case 0:
-        return sql(r, "ALTER SYSTEM SET default_transaction_read_only = on");
-    case 1:
-        return sql(r, "SELECT pg_catalog.pg_reload_conf()");
-    case 2:
-        return sql(r, actions_sql_end_clients);
-    case 3:
-        sql(r, "SELECT pg_catalog.count(pg_catalog.pg_terminate_backend(a.pid)) FROM "
-               "pg_catalog.pg_stat_activity a "
-               "WHERE a.backend_type = 'client backend' AND a.application_name <> 'tanist' "
-               "AND a.pid <> pg_catalog.pg_backend_pid() "
-               "AND a.wait_event IS DISTINCT FROM 'SyncRep'");
-        return STEP_OPTIONAL;
-    default:
-        return STEP_DONE;
-    }
-}
-
-static enum actions_verdict step_unfence(struct actions_run *r, const struct pgresult *prev)
-{
-    (void)prev;
-    switch (r->at++) {
-    case 0:
-        return sql(r, "ALTER SYSTEM RESET default_transaction_read_only");
-    case 1:
-        return sql(r, "SELECT pg_catalog.pg_reload_conf()");
-    default:
-        return STEP_DONE;
-    }
 }
 
 /* The archive feeds a replica as well. It is cut off for the time of a revocation (14 and later can do that without a
@@ -359,10 +321,10 @@ actions_step_fn actions_sql_step(enum failover_effect_kind kind)
     case FX_PROMOTE:
         return step_promote;
     case FX_FENCE:
-        return step_fence;
+        return actions_fence_step;
     case FX_UNFENCE:
     case FX_UNFENCE_NEW:
-        return step_unfence;
+        return actions_unfence_step;
     case FX_STOP_RECEIVER:
         return step_stop_receiver;
     case FX_CREATE_SLOT:

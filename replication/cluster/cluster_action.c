@@ -186,6 +186,9 @@ int cluster_action(struct cluster *c, enum failover_effect_kind kind, int node, 
     if (to >= 0)
         cluster_place(c, to, &a->to);
     add_names(c, a, node, repair);
+    /* The clean stop of an old primary gives the candidate all its commits. */
+    a->blocks_commits = !repair && c->failover.kind == FAILOVER_SWITCHOVER &&
+                        c->policy.failover.step_down == STEP_DOWN_OFF;
     if (kind == FX_CREATE_SLOT || (kind == FX_REPOINT && !(c->repairs.slotless & BIT(node))))
         cluster_slots_choose(c, node, to, a);
     if (kind == FX_END_SENDERS || kind == FX_SHUT_OUT)

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "fence_list.h"
 #include "rejoin.h"
 #include "history.h"
 #include "replication/base/bug.h"
@@ -149,6 +150,8 @@ static bool is_left_fenced(const struct node_need_scene *s)
 {
     const bool stays = s->f->published == s->node || s->f->decision->verdict == DECIDE_REFILLING;
     const bool recorded = stays && strcmp(s->n->name, s->f->memory->fenced) == 0;
+    if (stays && fence_list_is(s->n->obs.synchronous_standby_names))
+        return true;
     return s->n->obs.read_only && (recorded || s->f->interrupted);
 }
 
