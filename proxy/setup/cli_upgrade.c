@@ -12,6 +12,8 @@
 #include "proxy/setup/core/init_files.h"
 #include "proxy/setup/core/setting_change.h"
 
+enum { ANSWER_LINE_MAX = 1024 };
+
 struct upgrade {
     struct cli_init *in;
     struct upgrade_request request;
@@ -114,10 +116,28 @@ static bool make_plan(struct upgrade *u, struct strbuf *b)
     return seen && (upgrade_plan_make(f, &u->request, &u->plan, b) || has_no_obstacle(b->p));
 }
 
+/* A rehearsal answers with losses, and the primary's also with limits that the replicas must reach. */
+static void take_answer(struct upgrade *u)
+{
+    for (const char *p = u->in->answer; *p; p += strspn(p, "\n")) {
+        const int n = (int)strcspn(p, "\n");
+        char line[ANSWER_LINE_MAX];
+        (void)snprintf(line, sizeof line, "%.*s\n", n, p);
+        const size_t used = strlen(u->losses);
+        if (slice_starts(slice_of(line), "limit "))
+            cli_init_append(primary_of(u), INIT_TEXT_NEEDS, line);
+        else
+            (void)str_copy(u->losses + used, sizeof u->losses - used, line);
+        p += n;
+    }
+}
+
 /* An earlier rehearsal may have been interrupted. */
 static bool rehearse_at(struct upgrade *u, struct init_host *h, const char *facts)
 {
     const bool ended = run_step(u, h, "forget", "keep yes\n") && run_step(u, h, "rehearse", facts);
+    if (ended)
+        take_answer(u);
     return has_no_obstacle(init_host_text(h, INIT_TEXT_PROBLEMS)) && ended;
 }
 
@@ -135,7 +155,6 @@ static bool rehearse(struct upgrade *u, struct strbuf *b)
         if (u->plan.linked >> i & 1)
             strbuf_addf(b, "replica %s\n", f->hosts[i].host);
     bool passed = rehearse_at(u, primary, b->p);
-    (void)str_copy(u->losses, sizeof u->losses, u->in->answer);
     for (int i = 0; i < f->n_servers && !interrupted; i++) {
         strbuf_reset(b);
         strbuf_addf(b, "%sroom %llu\n%s", init_host_text(primary, INIT_TEXT_NEEDS),

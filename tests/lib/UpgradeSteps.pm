@@ -38,7 +38,7 @@ sub new
     append_to_file($_, join "\n", @settings, '') for "$dir/etc/$major/main/postgresql.conf", "$dir/conf/postgresql.conf.tanist-hidden";
     system_or_bail('pg_ctlcluster', $major, qw(main start));
     my %files = (stage => 'prepared', superuser => $user, trust => 'local all all trust',
-        places => "old_major=$major new_major=$major old_data=$dir/old new_data=$dir/new new_conf=$dir/conf cluster_name=main spaces=()");
+        places => "old_major=$major new_major=$major old_data=$dir/old new_data=$dir/new new_conf=$dir/conf new_wal= cluster_name=main spaces=()");
     append_to_file("$state/$_", "$files{$_}\n") for keys %files;
     return bless { dir => $dir, port => $port, state => $state }, $class;
 }

@@ -9,7 +9,7 @@ use Test::More;
 
 my $old = set_up();
 install_writer($old);
-as_root($_, "echo 'shared_preload_libraries = writer\nwriter.database = app' >/etc/postgresql/$old/main/conf.d/writer.conf") for @hosts;
+as_root($_, "echo 'shared_preload_libraries = writer\nwriter.database = app\nmax_replication_slots = 30' >/etc/postgresql/$old/main/conf.d/writer.conf") for @hosts;
 succeeds('pg1', 'sudo tanist roll');
 
 sub at_source { return as_root('pg3', 'runuser -u postgres -- psql -XAtq -v ON_ERROR_STOP=1 -p 5440', $_[0]) }
@@ -70,6 +70,7 @@ amcheck_ok($primary);
 my $rows = 'SELECT (SELECT count(*) FROM beat), count(*) FROM price';
 my ($linked) = grep { $_ ne $primary && sql($_, 'SHOW server_version') =~ /^18/ } @hosts;
 is(sql($linked, $rows, 'app'), sql($primary, $rows, 'app'), "the linked replica has the primary's rows");
+is(sql($_, 'SHOW max_active_replication_origins'), 30, "$_ has room for as many subscriptions as before") for $primary, $linked;
 
 my ($enable) = $screen =~ /in the database app: (ALTER SUBSCRIPTION .*)/;
 sql($primary, $enable, 'app');

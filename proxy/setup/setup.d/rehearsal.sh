@@ -2,6 +2,8 @@
 # shellcheck shell=bash
 
 readonly UPGRADE_ROOM_KB=131072 SCHEMA_ERRORS_MAX=20 SAMPLE_OBJECTS=2000
+# A replica does not start if it has less of one of these than its primary.
+readonly STANDBY_LIMITS='max_connections max_worker_processes max_wal_senders max_prepared_transactions max_locks_per_transaction'
 
 readonly UPGRADE_LOSSES="
 SELECT 'the logical slot ' || slot_name || '; its consumer must copy the data again' FROM pg_replication_slots
@@ -12,6 +14,11 @@ UNION ALL SELECT 'WAL archiving, until you run stanza-upgrade of pgBackRest afte
     WHERE current_setting('archive_mode') <> 'off' AND current_setting('archive_command') ~ 'pgbackrest'
 UNION ALL SELECT 'the WAL of the slot ' || slot_name || '; its consumer needs a new base backup' FROM pg_replication_slots
     WHERE slot_type = 'physical' AND NOT temporary AND slot_name !~ '^tanist_'"
+
+# No version of pg_upgrade keeps a replica's slots. Those that it synchronizes come back from the primary.
+readonly LOST_SLOTS_OF_REPLICA="
+SELECT slot_name FROM pg_replication_slots s
+    WHERE slot_type = 'logical' AND NOT temporary AND to_jsonb(s) ->> 'synced' IS DISTINCT FROM 'true'"
 
 # Returns the number of large objects, of the statements that pg_upgrade needs for them, and of tables, and the kilobytes that a rough
 # ANALYZE reads.
@@ -135,7 +142,15 @@ read_initdb_choices() {
     if [[ ${control[Data page checksum version]} != 0 ]]; then choices+=(--data-checksums); elif ((new_major >= 18)); then choices+=(--no-data-checksums); fi
 }
 
-# pg_upgrade --check does not load the schema, which is where most upgrades fail.
+# The scratch server's tables have other OIDs, which does not matter to subscriptions that never run.
+try_completion() {
+    local why limits=max_replication_slots=N
+    ((new_major < 18)) || limits+=' or max_active_replication_origins=N'
+    why=$(PGUSER=$(<"$state/superuser") complete_primary 2>&1) ||
+        say_whole problem "version $new_major on ${given[HOST]} cannot take over the slots and subscriptions: ${why#*ERROR:  }. If a limit is too low, add $limits to the command"
+}
+
+# pg_upgrade --check does not load the schema, which is where most upgrades fail. The dump's subscriptions connect to no publisher.
 try_schema() {
     local socket=$1 options line contents=(--schema-only)
     ((new_major < 18)) || contents=(--no-data --statistics)
@@ -143,9 +158,10 @@ try_schema() {
     options="$REPLY -c default_transaction_read_only=off"
     start_scratch "hba_file=$state/trust" || fail 1 "the scratch server on ${given[HOST]} does not start: $(tail -n 3 "$state/scratch.log")"
     PGOPTIONS=$options "$bin/pg_dumpall" -w -h "$socket" -p "${given[PORT]}" "${contents[@]}" --quote-all-identifiers --lock-wait-timeout=60s \
-        --no-{tablespaces,subscriptions,role-passwords} 2>"$state/dump.log" |
+        --no-{tablespaces,role-passwords} 2>"$state/dump.log" |
         PGOPTIONS=$options LC_ALL=C "$bin/psql" -Xqb -v VERBOSITY=terse -h "$state" -p "${given[PORT]}" -U "$(<"$state/superuser")" postgres \
             >/dev/null 2>"$state/schema.log" || say problem "the schema cannot be copied: $(tail -qn 2 "$state"/{dump,schema}.log)"
+    try_completion
     halt INT
     while IFS= read -r line; do
         if [[ $line == *'"pg_attver"' ]]; then
@@ -155,7 +171,7 @@ try_schema() {
         fi
     done < <(awk -v most="$SCHEMA_ERRORS_MAX" 'sub(/^ERROR: +/, "") { sub(/ at character [0-9]+$/, ""); error = $0 }
         sub(/^STATEMENT: +/, "") && error !~ /^role .* already exists/ && !(n && /OWNER TO|^(GRANT|REVOKE|COMMENT)/) && !seen[error]++ && n++ < most {
-            sub(/( AS|;| \()$/, ""); print substr($0, 1, 150) ": " error }' "$state/schema.log")
+            sub(/( AS|;| \(| CONNECTION .*)$/, ""); print substr($0, 1, 150) ": " error }' "$state/schema.log")
 }
 
 check_ways_to_replicas() {
@@ -208,8 +224,10 @@ time_large_objects() {
 }
 
 rehearse_primary() {
-    local socket=${pid_file[4]:-localhost} began failing size works=yes
+    local socket=${pid_file[4]:-localhost} began failing size name works=yes
     survey_databases
+    save_slots
+    ((major >= 17)) || read_subscriptions 2>/dev/null || say problem "the subscriptions on ${given[HOST]} cannot be read. Read the server's log"
     own_sql "$UPGRADE_LOSSES" | sed 's/^/tanist: text=/'
     failing=$(own_sql "SELECT last_failed_time > coalesce(last_archived_time, '-infinity') FROM pg_stat_archiver")
     [[ $failing != t || $(setting archive_mode) == off ]] ||
@@ -219,6 +237,7 @@ rehearse_primary() {
     echo 'local all all trust' >"$state/trust"
     new_data_directory "${choices[@]}"
     try_configuration || { works=''; : >"$config"; : >"$data/postgresql.auto.conf"; }
+    for name in ${works:+$STANDBY_LIMITS}; do say text "limit $name $(setting "$name")"; done
     time_large_objects
     began=$SECONDS
     try_schema "$socket"
@@ -228,6 +247,26 @@ rehearse_primary() {
     [[ $works ]] || : >"$data/postgresql.auto.conf"
     run_pg_upgrade --check -p "${given[PORT]}" || say_whole problem "pg_upgrade --check fails: $(pg_upgrade_error)"
     say rehearsal_s $((SECONDS - began))
+}
+
+# ---- A replica ----
+
+# The primary's files may have a value that has waited for a restart.
+check_standby_limits() {
+    local name least
+    while read -r name least; do
+        (($(setting "$name") >= least)) ||
+            say problem "version $new_major would not start on ${given[HOST]}, whose $name is below the primary's. Add $name=$least to the command"
+    done < <(words_of limit)
+}
+
+rehearse_replica() {
+    local slots name
+    slots=$(own_sql "$LOST_SLOTS_OF_REPLICA")
+    for name in $slots; do say text "the logical slot $name on ${given[HOST]}; its consumer must copy the data again"; done
+    new_data_directory --no-locale
+    if try_configuration; then check_standby_limits; fi
+    empty_folders "$new_data" ${new_wal:+"$new_wal"}
 }
 
 upgrade_rehearse() {
@@ -243,11 +282,5 @@ upgrade_rehearse() {
     check_unit
     check_host_for_upgrade
     copy_configuration
-    if runs_as_primary; then
-        rehearse_primary
-    else
-        new_data_directory --no-locale
-        try_configuration || true
-        empty_folders "$new_data" ${new_wal:+"$new_wal"}
-    fi
+    if runs_as_primary; then rehearse_primary; else rehearse_replica; fi
 }

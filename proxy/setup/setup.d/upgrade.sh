@@ -57,16 +57,37 @@ stop_primary() {
     halt INT
 }
 
+# A replica's shutdown also waits for its consumers. Their slots end with the old cluster, so they get only a second.
+stop_replica() {
+    given[END_SENDERS]=1000
+    halt INT
+}
+
+save_slots() {
+    local slots
+    slots=$(own_sql "SELECT slot_name FROM pg_replication_slots WHERE slot_type = 'physical' AND NOT temporary")
+    write_file "$state/slots" <<<"$slots"
+}
+
+# Gives the new primary, which has `databases`, what pg_upgrade has left out. That happens after the point of no return, so the
+# rehearsal runs it too.
+complete_primary() {
+    local slots
+    slots=$(paste -sd , "$state/slots")
+    own_sql "SELECT pg_create_physical_replication_slot(name, true) FROM unnest('{$slots}'::name[]) name
+        WHERE name NOT IN (SELECT slot_name FROM pg_replication_slots)" >/dev/null || return
+    restore_subscriptions
+}
+
 # Stops the primary, and runs pg_upgrade. A server without replicas (`alone`) needs no proof that its tables have stayed unchanged.
 upgrade_convert() {
-    local slots stopped_at subscriptions=0
+    local stopped_at subscriptions=0
     begin_step begun
     use_old
     read_control
     runs_as_primary && ! is_fenced || fail "$AGAIN" "${given[HOST]} is no longer the primary"
     expect_same_tablespaces
-    slots=$(own_sql "SELECT slot_name FROM pg_replication_slots WHERE slot_type = 'physical' AND NOT temporary")
-    write_file "$state/slots" <<<"$slots"
+    save_slots
     ((major >= 17)) || subscriptions=$(own_sql 'SELECT count(*) FROM pg_subscription')
     rm -f "$state"/subscriptions-*
     set_stage stopped
@@ -92,7 +113,7 @@ upgrade_stop() {
     await_sql "SELECT pg_last_wal_replay_lsn() > '$wanted'" "lacks the primary's last WAL"
     expect_same_tablespaces
     set_stage stopped
-    halt INT
+    stop_replica
     read_control
     [[ ${control[Latest checkpoint location]} == "$wanted" && ${control[Database cluster state]} == 'shut down in recovery' ]] ||
         fail 1 "${given[HOST]} has not stopped at the primary's last checkpoint"
@@ -143,17 +164,14 @@ analyze_all() {
 
 # The new server writes to files that it shares with the old one, so there is no way back from here.
 upgrade_start_primary() {
-    local slots
     begin_step converted switched
     [[ -f $state/leads ]] || fail "$AGAIN" "${given[HOST]} is not the primary of the upgrade"
     set_stage switched
     switch_clusters
     use_new
     start_cluster
-    slots=$(paste -sd , "$state/slots")
-    own_sql "SELECT pg_create_physical_replication_slot(name, true) FROM unnest('{$slots}'::name[]) name
-        WHERE name NOT IN (SELECT slot_name FROM pg_replication_slots)" >/dev/null
-    restore_subscriptions
+    list_databases
+    complete_primary
     # Older versions keep no statistics, and would plan the first queries blindly.
     ((major >= 18)) || analyze_all '-c default_statistics_target=1'
     read_control
@@ -223,7 +241,7 @@ upgrade_empty() {
     if [[ $stage == prepared ]]; then
         use_old
         ! starts_as_primary || fail "$REFUSED" "${given[HOST]} has been promoted, and may have commits of its own. Remove its cluster yourself"
-        halt INT
+        stop_replica
         write_file "$new_data/PG_VERSION" <<<"$new_major"
         [[ ! $new_wal ]] || ln -sfn "$new_wal" "$new_data/pg_wal"
         set_stage emptied

@@ -161,9 +161,10 @@ copy_configuration() {
         cp -pL "$file" "$file.tmp"
         write_file "$file" <<<"$text"
     done
+    text=$(origins_setting)
     # A failover resets this one in postgresql.auto.conf.
-    text=$(grep -i '^restore_command ' "$state/settings") || return 0
-    printf '%s\n' "$text" >>"$new_conf/postgresql.conf.tanist-hidden"
+    text+=$'\n'$(grep -i '^restore_command ' "$state/settings" || true)
+    [[ $text == $'\n' ]] || printf '\n%s\n' "$text" >>"$new_conf/postgresql.conf.tanist-hidden"
 }
 
 # Sets `own`. The old directory will be removed, so that includes what only looks like a folder of PostgreSQL.
