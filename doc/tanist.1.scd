@@ -202,7 +202,7 @@ from the servers, and failover is manual. A file (see *tanist.conf*(5)) says eve
 
 *init* looks at the hosts, prints a plan and asks. Then it creates the role tanist and its password file, adds lines to
 pg_hba.conf, changes the settings that replicas need, makes a certificate and an ssh key, writes tanist.conf and starts the
-daemon. Empty hosts become replicas. With two or more hosts the cluster runs in quorum mode. The last step is *check --live*.
+daemon. Empty hosts become replicas. The last step is *check --live*.
 
 	sudo tanist init 10.0.0.11 10.0.0.12 10.0.0.13 --clients 10.0.0.0/24
 

@@ -13,6 +13,7 @@
 #include "replication/base/log.h"
 #include "replication/base/networks.h"
 #include "replication/base/str.h"
+#include "replication/conf/repl_conf_quorum.h"
 #include "replication/base/table.h"
 #include "replication/conf/repl_conf_discover.h"
 #include "replication/pg/resolver.h"
@@ -268,7 +269,7 @@ static int ask_node(const struct config *c, const struct node_conf *n, int timeo
     int rc = cli_conn_open_node(&c->repl, n, timeout_s, &conn, e);
     if (rc == 0)
         rc = cli_conn_query(conn, cli_sql_node_facts, timeout_s, facts, e);
-    const char *quorum = c->repl.failover.synchronous == REPL_QUORUM ? "t" : "f";
+    const char *quorum = repl_conf_quorum(&c->repl, n->cluster) > 0 ? "t" : "f";
     if (rc == 0 && strcmp(table_get(*facts, 0, 3), "t") == 0)
         rc = cli_conn_query_with(conn, cli_sql_lacks_15, quorum, timeout_s, &lacks, e);
     else if (rc == 0)

@@ -8,6 +8,7 @@
 #include "replication/base/bug.h"
 #include "replication/base/clock.h"
 #include "replication/base/table.h"
+#include "replication/conf/repl_conf_quorum.h"
 #include "replication/service/etcd_check.h"
 #include "proxy/conf/proxy_conf.h"
 #include "proxy/setup/core/init_roster.h"
@@ -184,11 +185,14 @@ static const char *lacks_agreement(const struct daemon_view *v)
 static const char *lacks_safety(const struct daemon_view *v)
 {
     const struct init_facts *f = v->facts;
-    const struct failover_conf *failover = &v->conf->repl.failover;
     int members = 0;
-    if (lacks_agreement(v) || !init_facts_grows(f) || failover->synchronous != REPL_QUORUM ||
+    if (lacks_agreement(v) || !init_facts_grows(f) || !repl_conf_any_quorum(&v->conf->repl) ||
         init_facts_manager(f))
         return lacks_agreement(v);
+    /* The plan has said that this may happen, and the status that follows says what to do. */
+    if (strcmp(table_text(v->clusters, 0, "safe_because"), quorum_reason_text(QUORUM_OWN_LIST)) ==
+        0)
+        return NULL;
     for (const struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++) {
         members += h->runs_tanist && h->fate != INIT_FATE_LEAVES;
         if (h->port && h->fate == INIT_FATE_JOINS && !init_facts_in_cluster(f, h) && !h->listed &&

@@ -6,6 +6,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "replication/conf/repl_conf_quorum.h"
 #include "replication/conf/repl_conf_sites.h"
 #include "replication/pg/resolver.h"
 #include "proxy/conf/proxy_conf.h"
@@ -167,7 +168,7 @@ static bool take_own_conf(struct cli_init *in)
         return cli_init_fail("%s has another cluster. Name a new file with -c", f->path);
     (void)str_copy(f->cluster, sizeof f->cluster, repl->clusters[0].name);
     (void)str_copy(f->standby_zones, sizeof f->standby_zones, repl->failover.standby_zones);
-    f->quorum = repl->failover.synchronous == REPL_QUORUM ? (int)repl->failover.quorum : 0;
+    f->quorum = repl_conf_quorum(repl, f->cluster);
     for (int i = 0; i < repl->n_nodes; i++)
         if (!take_node(in, &repl->nodes[i]))
             return false;

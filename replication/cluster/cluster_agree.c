@@ -3,11 +3,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "cluster_etcd.h"
 #include "cluster_state.h"
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/core/coordination/coord_forget.h"
 #include "replication/etcd/etcd.h"
+#include "replication/conf/repl_conf_quorum.h"
 #include "replication/conf/repl_conf_sites.h"
 
 /* Between two lookups of the system identifier: after a failure, while it belongs to another name, and while it is ours. */
@@ -25,18 +27,20 @@ static const char *set_or_empty(const char *command)
 
 /* Versions that lack a setting do not compare its line. So these two extend a value that all versions compare, unless they have
  * their defaults: a member that would ignore them then differs, and does not lead. */
-static void add_quorum(struct strbuf *b, const struct failover_conf *f)
+static void add_quorum(struct strbuf *b, const struct failover_conf *f, int quorum)
 {
-    strbuf_addf(b, "failover.quorum %lld", (long long)f->quorum);
+    strbuf_addf(b, "failover.quorum %d", quorum);
     if (f->quorum_zone == REPL_ZONE_OTHER)
         strbuf_adds(b, " quorum_zone=other");
-    if (f->quorum_yield)
+    if (f->quorum_yield > 0)
         strbuf_addf(b, " quorum_yield=%lldms", (long long)(f->quorum_yield / USEC_PER_MS));
     strbuf_addc(b, '\n');
+    if (f->quorum_yield <= 0)
+        strbuf_addf(b, "failover.quorum_yield %s\n", f->quorum_yield ? "auto" : "off");
 }
 
 /* The settings that decide whether, and to which node, a failover happens, and what it may lose. */
-static void add_failover(struct strbuf *b, const struct failover_conf *f)
+static void add_failover(struct strbuf *b, const struct failover_conf *f, int quorum)
 {
     static const char *const modes[] = {[FAILOVER_AUTOMATIC] = "automatic",
                                         [FAILOVER_MANUAL] = "manual",
@@ -46,8 +50,8 @@ static void add_failover(struct strbuf *b, const struct failover_conf *f)
     BUG_ON(f->mode < FAILOVER_AUTOMATIC || f->mode > FAILOVER_FOLLOW);
     BUG_ON(f->weak_commits < REPL_WEAK_MARK || f->weak_commits > REPL_WEAK_ALLOW);
     strbuf_addf(b, "failover.mode %s\n", modes[f->mode]);
-    if (f->synchronous == REPL_QUORUM) {
-        add_quorum(b, f);
+    if (quorum > 0) {
+        add_quorum(b, f, quorum);
         strbuf_addf(b, "failover.weak_commits %s\n", weak[f->weak_commits]);
     } else {
         strbuf_addf(b, "failover.failover_max_lag %lluB\n",
@@ -60,13 +64,13 @@ static void add_failover(struct strbuf *b, const struct failover_conf *f)
 }
 
 /* The zone is shortened so that 64 nodes fit COORD_SETTINGS_MAX. */
-static void add_node(struct strbuf *b, const struct node_conf *n, const struct repl_conf *conf)
+static void add_node(struct strbuf *b, const struct node_conf *n, const struct repl_conf *conf,
+                     int quorum)
 {
     const struct failover_conf *f = &conf->failover;
     char values[128], address[TOPO_HOST_MAX + 24];
     const bool standby = repl_conf_site(f, n->zone) != 0;
-    const bool zoned =
-        standby || (f->synchronous == REPL_QUORUM && f->quorum_zone == REPL_ZONE_OTHER);
+    const bool zoned = standby || (quorum > 0 && f->quorum_zone == REPL_ZONE_OTHER);
     const char *label = repl_conf_site_section(conf, n->zone) ? " etcd="
                         : standby                             ? " site="
                                                               : " zone=";
@@ -80,30 +84,66 @@ static void add_node(struct strbuf *b, const struct node_conf *n, const struct r
     coord_settings_add_node(b, n->name, values, address);
 }
 
-char *cluster_shared_settings(const struct repl_conf *conf, const char *cluster)
+static char *settings_text(const struct repl_conf *conf, const char *cluster, int quorum)
 {
     struct strbuf b;
     char *text = malloc(COORD_SETTINGS_MAX);
     BUG_ON(!text);
     strbuf_init(&b, text, COORD_SETTINGS_MAX);
-    coord_settings_add_lease(
-        &b, (struct coord_lease_rules){.quorum_mode = conf->failover.synchronous == REPL_QUORUM,
-                                       .lease_ttl = conf->coordination.patience});
-    add_failover(&b, &conf->failover);
+    coord_settings_add_lease(&b,
+                             (struct coord_lease_rules){.quorum_mode = quorum > 0,
+                                                        .lease_ttl = conf->coordination.patience});
+    add_failover(&b, &conf->failover, quorum);
     for (int i = 0; i < conf->n_nodes; i++)
         if (strcmp(conf->nodes[i].cluster, cluster) == 0)
-            add_node(&b, &conf->nodes[i], conf);
+            add_node(&b, &conf->nodes[i], conf, quorum);
     BUG_ON(b.truncated);
     return text;
+}
+
+char *cluster_shared_settings(const struct repl_conf *conf, const char *cluster)
+{
+    return settings_text(conf, cluster, repl_conf_quorum(conf, cluster));
+}
+
+/* For a member of 0.6.0, a file without `synchronous` means off. Such a member, or one that is away, would never agree to quorum mode,
+ * and no member that wants it could lead. */
+static bool must_stay_asynchronous(const struct cluster *c)
+{
+    const struct coord *k = c->coord;
+    const struct coord_settings_pair texts = {.own = c->member_status.agree.asynchronous,
+                                              .recorded = k->agreement.recorded};
+    if (!texts.own || !k->agreement.revision || k->agreement.lease.quorum_mode)
+        return false;
+    bool held_up = !cluster_members_are_at_least(c, "0.7.0");
+    for (int i = 0; i < k->n_members; i++)
+        held_up |= coord_member_is_awaited(k, &k->members[i]);
+    char why[COORD_DIFFERENCE_MAX];
+    struct strbuf b;
+    strbuf_init(&b, why, sizeof(why));
+    return held_up && coord_settings_compare(texts, &b) == COORD_EQUAL;
+}
+
+static void choose_settings(struct cluster *c)
+{
+    struct cluster_agree *a = &c->member_status.agree;
+    a->stays_asynchronous = must_stay_asynchronous(c);
+    const char *text = a->stays_asynchronous ? a->asynchronous : a->wanted;
+    if (strcmp(text, c->coord->agreement.own) != 0)
+        coord_set_settings(c->coord, text);
 }
 
 void cluster_agree_configure(struct cluster *c, const struct repl_conf *conf)
 {
     struct cluster_agree *a = &c->member_status.agree;
-    char *text = cluster_shared_settings(conf, c->conf.name);
+    const bool derived = conf->failover.synchronous == REPL_SYNCHRONOUS_AUTO &&
+                         repl_conf_quorum(conf, c->conf.name) > 0;
     BUG_ON(!c->coord);
-    coord_set_settings(c->coord, text);
-    free(text);
+    free(a->wanted);
+    free(a->asynchronous);
+    a->wanted = cluster_shared_settings(conf, c->conf.name);
+    a->asynchronous = derived ? settings_text(conf, c->conf.name, 0) : NULL;
+    choose_settings(c);
     if (!a->identifier)
         coord_set_claim(c->coord, COORD_CLAIM_PENDING, "");
     str_copy(a->prefix, sizeof(a->prefix), conf->coordination.prefix);
@@ -245,5 +285,7 @@ void cluster_agree_tick(struct cluster *c)
     BUG_ON(!c->coord);
     if (!c->close.pending && !c->member_status.parting)
         claim_identifier(c);
+    if (!failover_running(&c->failover))
+        choose_settings(c);
     log_difference(c);
 }

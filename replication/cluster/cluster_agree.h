@@ -20,6 +20,10 @@ struct cluster_agree {
     int n_siblings;
     char siblings[REPL_CLUSTERS_MAX][TOPO_NAME_MAX];
     char prefix[sizeof(((struct coordination_conf *)0)->prefix)];
+    /* Owned: the shared settings of the file. With synchronous = auto also those that it has without quorum mode, else NULL. */
+    char *wanted, *asynchronous;
+    /* etcd has the latter, and this member keeps to them until all members can make the change. */
+    bool stays_asynchronous;
     /* The difference that was logged last. */
     char logged[COORD_DIFFERENCE_MAX];
 };

@@ -90,6 +90,11 @@ static void command_run(struct cluster *c, const struct manager_cmd *cmd, int na
         err_set(&e, ERR_REFUSED, "the cluster is on hold: run tanist hold off first");
     } else if (cluster_check_site(c, named, &e) != 0) {
         strbuf_reset(&b);
+    } else if (r.kind == FAILOVER_UNPLANNED && c->policy.lacks_proof && !r.accept_loss) {
+        if (cluster_run_check(c, &r, &e) == 0)
+            err_set(&e, ERR_REFUSED,
+                    "without quorum mode, the replicas may lack acknowledged commits: start the "
+                    "primary, or use --accept-data-loss");
     } else if (cmd->dry_run) {
         if (cluster_run_check(c, &r, &e) == 0) {
             dry_run.accept_data_loss = cmd->accept_data_loss;

@@ -9,7 +9,10 @@
 #include "replication/base/str.h"
 #include "replication/core/decide/node_need.h"
 #include "replication/monitor/name_watch.h"
+#include "replication/conf/repl_conf_quorum.h"
 #include "replication/conf/repl_conf_sites.h"
+
+static const usec_t DEFAULT_YIELD = 5 * USEC_PER_SEC;
 
 void cluster_set_policies(struct cluster *c, const struct repl_conf *conf)
 {
@@ -45,9 +48,11 @@ void cluster_set_policies(struct cluster *c, const struct repl_conf *conf)
         c->policy.decide.veto_fresh *= 3;
     }
     quorum_policy_default(&c->policy.quorum);
-    c->policy.quorum.k = conf->failover.synchronous == REPL_QUORUM ? (int)conf->failover.quorum : 0;
+    c->policy.quorum.k = c->synchronous.configured = repl_conf_quorum(conf, cc->name);
     c->policy.quorum.other_zone = conf->failover.quorum_zone == REPL_ZONE_OTHER;
-    c->policy.quorum.yield_after = conf->failover.quorum_yield;
+    c->policy.quorum.spare_forbids_yield = conf->failover.quorum_yield < 0;
+    c->policy.quorum.yield_after =
+        conf->failover.quorum_yield < 0 ? DEFAULT_YIELD : conf->failover.quorum_yield;
     c->policy.decide.quorum = c->policy.failover.quorum = c->policy.quorum;
     const bool stops = conf->failover.node_command[0] && !conf->failover.demote_command[0];
     c->policy.failover.step_down = conf->failover.demote == REPL_DEMOTE_SQL ? STEP_DOWN_SQL
@@ -263,6 +268,7 @@ void cluster_reload(struct cluster *c, const struct repl_conf *conf)
         node_reconfigure(c->nodes[i], &confs[i], c->conf.monitor);
     free(confs);
     free(old);
+    cluster_synchronous_update(c);
     cluster_claim_nodes(c);
     cluster_publish(c, primary, primary < 0, 0);
     cluster_probe_all(c);

@@ -379,8 +379,6 @@ static void set_policy(struct cluster *c, const struct repl_conf *conf)
     p->counted = c->policy.quorum.k > 0;
     p->lease_ttl = conf->coordination.patience;
     p->failsafe = failsafe;
-    if (!p->counted) /* a silent member is waited for until its write lease has run out */
-        c->policy.failover.hold_timeout = p->lease_ttl + 2 * USEC_PER_SEC;
 }
 
 void cluster_coord_configure(struct cluster *c, const struct repl_conf *conf)

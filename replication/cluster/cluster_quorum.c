@@ -21,6 +21,7 @@ static struct quorum_look look(const struct cluster *c)
                                 .writer = c->decision.kept,
                                 .policy = &c->policy.quorum,
                                 .term = cluster_term(c),
+                                .maintenance = c->maintenance != 0,
                                 .now = clock_now(c->clock)};
 }
 
@@ -68,6 +69,8 @@ static void cover_weak(struct cluster *c)
 
 enum quorum_reason cluster_quorum_safe(const struct cluster *c)
 {
+    if (c->synchronous.obstacle != QUORUM_OK)
+        return c->synchronous.obstacle;
     if (c->coord && c->policy.quorum.k && cluster_authority(c) != AUTHORITY_HELD)
         return c->coord->safe; /* only who decides watches the quorum */
     const struct quorum_look l = look(c);
@@ -92,6 +95,8 @@ static void log_record(const struct cluster *c, enum quorum_reason why)
     struct strbuf b;
     const struct quorum_record *r = &c->memory.quorum;
     const struct quorum_config *newest = quorum_newest(r);
+    if (!newest)
+        return;
     strbuf_init(&b, text, sizeof(text));
     strbuf_addf(&b, "any %d of", newest->k);
     for (int i = 0; i < newest->n; i++)
@@ -101,6 +106,8 @@ static void log_record(const struct cluster *c, enum quorum_reason why)
                                 {"step", r->n > 1 ? "changing" : "settled"}};
     if (why == QUORUM_FOREIGN)
         log_event(LOG_WARNING, "quorum.foreign", kv, 3, "%s", quorum_reason_text(why));
+    else if (why == QUORUM_NAMESAKE)
+        log_event(LOG_WARNING, "quorum.namesake", kv, 3, "%s", quorum_reason_text(why));
     else if (newest->k)
         log_event(LOG_NOTICE, r->n > 1 ? "quorum.changing" : "quorum.settled", kv, 3,
                   r->n > 1 ? "commits shall wait for %s" : "commits wait for %s", text);
@@ -117,7 +124,7 @@ static bool take(struct cluster *c, const struct quorum_step *s)
         return false;
     }
     log_record(c, s->reason);
-    if (quorum_yielded(&was) && !quorum_yielded(&s->record))
+    if (quorum_yielded(&was) && s->record.n && !quorum_yielded(&s->record))
         log_event(LOG_NOTICE, "quorum.restored", LOG_KV({"cluster", c->conf.name}), 1,
                   "the quorum has every commit again, and commits wait for it");
     return cluster_recorded(c, &c->memory); /* nothing is done before it is, and it stays */
@@ -188,7 +195,9 @@ void cluster_quorum(struct cluster *c)
     struct quorum_step *s = &c->quorum.step;
     const bool off = !c->policy.quorum.k && !c->memory.quorum.n;
     s->unnamed = 0;
-    if (off || c->policy.decide.mode == FAILOVER_FOLLOW || c->view.tilt || c->maintenance)
+    /* Under another manager, tanist only takes its own list back. */
+    const bool follows = c->policy.quorum.k && c->policy.decide.mode == FAILOVER_FOLLOW;
+    if (off || follows || c->view.tilt || (c->maintenance & MAINTENANCE_HOLD))
         return;
     for (int i = 0; i < STEPS_MAX; i++) {
         struct quorum_look l = look(c);

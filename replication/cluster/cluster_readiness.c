@@ -131,6 +131,7 @@ static struct readiness_facts gather_facts(struct cluster *c, usec_t now)
     const struct etcd_usage etcd = c->etcd ? etcd_usage(c->etcd) : (struct etcd_usage){0};
     return (struct readiness_facts){
         .check_fails = c->checks.check_fails,
+        .quorum_blocked = cluster_synchronous_is_blocked(c),
         .paused = c->planned.state == PLANNED_PAUSED,
         .on_hold = c->maintenance & MAINTENANCE_HOLD,
         .mode = c->policy.decide.mode,

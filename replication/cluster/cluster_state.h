@@ -14,6 +14,7 @@
 #include "cluster_failsafe.h"
 #include "cluster_forget.h"
 #include "cluster_readiness.h"
+#include "cluster_synchronous.h"
 #include "journal.h"
 #include "replication/action/actions.h"
 #include "replication/base/list.h"
@@ -247,6 +248,8 @@ struct cluster_policy {
     struct decide_policy decide;
     struct failover_policy failover;
     struct quorum_policy quorum;
+    /* No quorum proves what a candidate has, and the file does not accept that (cluster_synchronous.h). */
+    bool lacks_proof;
     usec_t slow_start;
 };
 
@@ -410,6 +413,7 @@ struct cluster {
     struct cluster_repairs repairs;
     struct cluster_slots slots;
     struct cluster_quorum quorum;
+    struct cluster_synchronous synchronous;
     struct cluster_samples samples;
     struct cluster_close close;
 

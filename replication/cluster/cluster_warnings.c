@@ -63,6 +63,8 @@ const char *cluster_warnings_by_command(const struct cluster *c)
         return "maintenance";
     if (c->policy.decide.mode != FAILOVER_AUTOMATIC)
         return "failover.mode";
+    if (c->policy.lacks_proof)
+        return "no quorum";
     return c->planned.state == PLANNED_PAUSED && cluster_authority(c) == AUTHORITY_HELD ? "pause"
                                                                                         : NULL;
 }

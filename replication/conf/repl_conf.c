@@ -21,7 +21,7 @@ static const char *const profile_values[] = {"fast", "conservative", NULL};
 static const char *const demote_values[] = {"off", "sql", NULL};
 static const char *const rebuild_values[] = {"manual", "automatic", NULL};
 static const char *const zone_values[] = {"any", "other", NULL};
-static const char *const sync_values[] = {"off", "quorum", NULL};
+static const char *const sync_values[] = {"off", "quorum", "auto", NULL};
 static const char *const missed_values[] = {"warn", "disconnect", NULL};
 static const char *const lost_values[] = {"error", "disconnect", NULL};
 static const char *const resolution_values[] = {"off", "transactions", "on", NULL};
@@ -114,28 +114,29 @@ static const struct conf_setting failover_rows[] = {
      .doc = "automatic: promote a replica when the primary is down. manual: only by command. "
             "follow: never change anything, "
             "another manager does it."},
-    {ROW(struct failover_conf, synchronous), .type = CONF_ENUM, .def = "off", .values = sync_values,
-     .flags = CONF_RELOAD,
-     .doc = "off: asynchronous replication, the loss of a failover is bounded by failover_max_lag. "
-            "quorum: tanist manages synchronous_standby_names of the primary, a commit waits for "
-            "`quorum` replicas, and a "
-            "failover loses no acknowledged write."},
+    {ROW(struct failover_conf, synchronous), .type = CONF_ENUM, .def = "auto",
+     .values = sync_values, .flags = CONF_RELOAD,
+     .doc = "quorum: tanist manages synchronous_standby_names of the primary, a commit waits for "
+            "`quorum` replicas, and a failover loses no acknowledged commit. auto: quorum wherever "
+            "tanist promotes by itself; elsewhere a failover needs --accept-data-loss. off: "
+            "asynchronous replication, and a failover may lose up to failover_max_lag."},
     {ROW(struct failover_conf, quorum), .type = CONF_INT, .def = "1", .min = 1, .max = 15,
      .flags = CONF_RELOAD,
-     .doc = "With synchronous = quorum: how many replicas must have a commit before it is "
+     .doc = "In quorum mode: how many replicas must have a commit before it is "
             "acknowledged. A failover needs all but (quorum - 1) of the synchronous replicas to "
             "answer; with fewer than `quorum` replicas commits wait."},
     {ROW(struct failover_conf, quorum_zone), .type = CONF_ENUM, .def = "any", .values = zone_values,
      .flags = CONF_RELOAD,
-     .doc = "With synchronous = quorum. other: only replicas outside of the primary's zone "
+     .doc = "In quorum mode. other: only replicas outside of the primary's zone "
             "confirm commits. Every node needs a zone."},
-    {ROW(struct failover_conf, quorum_yield), .type = CONF_DURATION, .def = "off", .unit = "s",
-     .min = 0, .max = 3600 * USEC_PER_SEC, .flags = CONF_RELOAD | CONF_NEVER,
-     .doc = "With synchronous = quorum: commits stop waiting for missing replicas after this "
-            "time. No automatic failover happens until replicas have caught up."},
+    {ROW(struct failover_conf, quorum_yield), .type = CONF_DURATION, .def = "auto", .unit = "s",
+     .min = 0, .max = 3600 * USEC_PER_SEC, .flags = CONF_RELOAD | CONF_NEVER | CONF_AUTO,
+     .doc = "In quorum mode: commits stop waiting for missing replicas after this "
+            "time. No automatic failover happens until replicas have caught up. auto: 5s if no "
+            "replica is spare, as with two nodes; otherwise off."},
     {ROW(struct failover_conf, weak_commits), .type = CONF_ENUM, .def = "mark",
      .values = weak_values, .flags = CONF_RELOAD,
-     .doc = "With synchronous = quorum: how to treat clients with synchronous_commit below on. "
+     .doc = "In quorum mode: how to treat clients with synchronous_commit below on. "
             "mark: their commits are counted, and a failover does not count as safe until the "
             "quorum has them. refuse: lowering it, and writes of sessions that begin with less, "
             "get an error. allow: nothing; the promise of quorum mode is not for them."},
@@ -157,12 +158,13 @@ static const struct conf_setting failover_rows[] = {
             "server is lost during the commit, the client then receives the outcome instead of "
             "08007. transactions: only in transaction blocks, which costs next to nothing; on: for "
             "writes outside of a transaction, too."},
-    {ROW(struct failover_conf, lost_transaction), .type = CONF_ENUM, .def = "error",
+    {ROW(struct failover_conf, lost_transaction), .type = CONF_ENUM, .def = "disconnect",
      .values = lost_values, .flags = CONF_RELOAD,
      .doc = "What a session gets if its write or its transaction is lost with the server, or if "
-            "the outcome of its commit is unknown. error: 40001 or 08007, and the session goes on. "
-            "disconnect: the session is closed, for programs that retry only after a lost "
-            "connection. Idle sessions, reads and READ ONLY transactions stay."},
+            "the outcome of its commit is unknown. disconnect: the session is closed, as after a "
+            "crash "
+            "of PostgreSQL. Idle sessions, reads and READ ONLY transactions stay. error: 40001 or "
+            "08007, and the session goes on; for programs that retry after these errors."},
     {ROW(struct failover_conf, transaction_replay), .type = CONF_BOOL, .def = "off",
      .flags = CONF_RELOAD,
      .doc = "Whether a transaction whose server is lost before its COMMIT runs again on the next "

@@ -13,7 +13,9 @@
 #include "replication/core/topology.h"
 #include "replication/pg/monitor_secrets.h"
 
-enum { REPL_CLUSTERS_MAX = 16, REPL_CONNINFO_MAX = 1024, REPL_QUORUM = 2, REPL_DEMOTE_SQL = 2 };
+enum { REPL_CLUSTERS_MAX = 16, REPL_CONNINFO_MAX = 1024, REPL_DEMOTE_SQL = 2 };
+
+enum repl_synchronous { REPL_SYNCHRONOUS_OFF = 1, REPL_QUORUM, REPL_SYNCHRONOUS_AUTO };
 
 /* What becomes of commits with synchronous_commit below `on` in quorum mode. */
 enum repl_weak { REPL_WEAK_MARK = 1, REPL_WEAK_REFUSE, REPL_WEAK_ALLOW };
@@ -64,10 +66,10 @@ struct cluster_conf {
 
 struct failover_conf {
     int mode;                  /* enum failover_mode */
-    int synchronous;           /* 1 off, 2 quorum */
-    int64_t quorum;            /* replicas that must confirm a commit, when synchronous is quorum */
+    int synchronous;           /* enum repl_synchronous; ask repl_conf_quorum() */
+    int64_t quorum;            /* replicas that must confirm a commit in quorum mode */
     int quorum_zone;           /* enum repl_zone */
-    usec_t quorum_yield;       /* 0: off */
+    usec_t quorum_yield;       /* 0: off; -1: auto */
     int weak_commits;          /* enum repl_weak */
     uint64_t failover_max_lag; /* bytes */
     char standby_zones[256];

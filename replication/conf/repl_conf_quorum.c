@@ -13,6 +13,41 @@ static bool is_node_of(const struct repl_conf *c, const struct node_conf *n, con
            repl_conf_site(&c->failover, n->zone) == 0;
 }
 
+/* Returns the replicas that the largest site of the cluster has beside a primary. */
+static int most_replicas(const struct repl_conf *c, const char *cluster)
+{
+    int most = 0;
+    for (const struct node_conf *a = c->nodes; a < c->nodes + c->n_nodes; a++) {
+        const int site = repl_conf_site(&c->failover, a->zone);
+        int others = 0;
+        for (const struct node_conf *b = c->nodes; b < a; b++)
+            others += !b->discover && strcmp(b->cluster, cluster) == 0 &&
+                      repl_conf_site(&c->failover, b->zone) == site;
+        if (!a->discover && strcmp(a->cluster, cluster) == 0 && others > most)
+            most = others;
+    }
+    return most;
+}
+
+int repl_conf_quorum(const struct repl_conf *c, const char *cluster)
+{
+    const struct failover_conf *f = &c->failover;
+    if (f->synchronous == REPL_QUORUM)
+        return (int)f->quorum;
+    if (f->synchronous != REPL_SYNCHRONOUS_AUTO || f->mode != FAILOVER_AUTOMATIC)
+        return 0;
+    const int replicas = most_replicas(c, cluster);
+    return replicas < f->quorum ? replicas : (int)f->quorum;
+}
+
+bool repl_conf_any_quorum(const struct repl_conf *c)
+{
+    for (int i = 0; i < c->n_clusters; i++)
+        if (repl_conf_quorum(c, c->clusters[i].name) > 0)
+            return true;
+    return false;
+}
+
 static void check_size(const struct repl_conf *c, const char *cluster, struct conf_diags *diags)
 {
     const int quorum = (int)c->failover.quorum;
@@ -66,18 +101,19 @@ static void check_zones(const struct repl_conf *c, const char *cluster, struct c
 
 void repl_conf_quorum_check(const struct repl_conf *c, struct conf_diags *diags)
 {
-    static const char NO_EFFECT[] = "has no effect: set synchronous = quorum";
+    static const char NO_EFFECT[] = "has no effect outside of quorum mode";
     const struct failover_conf *f = &c->failover;
-    if (f->synchronous != REPL_QUORUM) {
+    if (!repl_conf_any_quorum(c)) {
         if (f->quorum_zone == REPL_ZONE_OTHER)
             conf_diag_add(diags, true, "failover", "quorum_zone", "%s", NO_EFFECT);
-        if (f->quorum_yield)
+        if (f->quorum_yield > 0)
             conf_diag_add(diags, true, "failover", "quorum_yield", "%s", NO_EFFECT);
         return;
     }
     for (int i = 0; i < c->n_clusters; i++) {
-        check_size(c, c->clusters[i].name, diags);
-        if (f->quorum_zone == REPL_ZONE_OTHER)
+        if (f->synchronous == REPL_QUORUM)
+            check_size(c, c->clusters[i].name, diags);
+        if (f->quorum_zone == REPL_ZONE_OTHER && repl_conf_quorum(c, c->clusters[i].name) > 0)
             check_zones(c, c->clusters[i].name, diags);
     }
     if (f->mode == FAILOVER_FOLLOW)

@@ -11,7 +11,9 @@ static const usec_t INTERVAL = 10 * USEC_PER_SEC;
 static const usec_t INTERVAL_AFTER_FAILURE = 2 * USEC_PER_SEC;
 
 EMBED_SQL(access_check_sql, SQL_FILE("access"));
-static const char SUPERUSER_SQL[] = "SELECT pg_catalog.current_setting('is_superuser')::bool";
+static const char SUPERUSER_SQL[] =
+    "SELECT s, CASE WHEN NOT s THEN pg_catalog.format('ALTER ROLE %I SUPERUSER', current_user) END"
+    " FROM CAST(pg_catalog.current_setting('is_superuser') AS bool) s";
 
 /* It has the node's name, because a reload may move the nodes. */
 struct attempt {
@@ -47,6 +49,10 @@ static void on_attempt(void *arg, const struct query_result *r, const struct err
     if (i < 0)
         return;
     struct node_access *a = &c->nodes[i]->access;
+    if (r && query_n_rows(r) == 1) {
+        const char *grants = query_text(r, 0, 1);
+        (void)str_copy(c->synchronous.grants, sizeof(c->synchronous.grants), grants ? grants : "");
+    }
     /* An asynchronous failover promotes a replica that it could not detach. */
     const bool works = r && (access_check_has_rights(r) || !c->policy.quorum.k);
     a->running = false;

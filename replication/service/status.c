@@ -295,7 +295,7 @@ static bool starts_primary(const struct cluster *c)
 }
 
 /* What is wrong, and what to do. While a run is under way it is being mended. */
-static void advice_cells(struct table *t, const struct cluster *c, const char *hint)
+static void advice_cells(struct table *t, const struct cluster *c, const struct readiness *r)
 {
     char text[512] = "";
     const struct advice_facts facts = {.view = &c->view,
@@ -306,17 +306,19 @@ static void advice_cells(struct table *t, const struct cluster *c, const char *h
                                        .starts_primary = starts_primary(c)};
     const bool running = failover_running(&c->failover);
     const int rival = c->topo.writer < 0 ? history_rival(&c->view, &c->memory, &c->decision) : -1;
+    struct strbuf b;
+    strbuf_init(&b, text, sizeof(text));
     if (!running && rival >= 0) {
-        struct strbuf b;
-        strbuf_init(&b, text, sizeof(text));
         history_describe(&c->view, &c->memory, rival, &b);
     } else if (!running) {
         const struct advice a = advise(&facts);
         advice_text(&c->view, &a, text, sizeof(text));
         status_sites_advise(c, text, sizeof(text));
+        if (!text[0])
+            cluster_synchronous_advise(c, r, &b);
     }
     table_cell(t, running ? "failover" : decide_verdict_name(c->decision.verdict));
-    table_cell(t, text[0] && !(c->maintenance & MAINTENANCE_HOLD) ? text : hint);
+    table_cell(t, text[0] && !(c->maintenance & MAINTENANCE_HOLD) ? text : r->hint);
 }
 
 static void readiness_cells(struct table *t, const struct readiness *r)
@@ -346,7 +348,7 @@ static void cluster_row(struct table *t, struct cluster *c, bool stopping)
     table_cellf(t, "%" PRIu64, c->topo.system_identifier);
     table_cell_i64(t, c->n_nodes);
     status_quorum_cells(t, c, &r);
-    advice_cells(t, c, r.hint);
+    advice_cells(t, c, &r);
     readiness_cells(t, &r);
     status_protection_cells(t, c, &r);
     status_warnings_cells(t, c);

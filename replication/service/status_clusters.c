@@ -64,7 +64,7 @@ static void describe_replication(const struct cluster *c, struct strbuf *b)
     if (*names)
         strbuf_addf(b, "the primary has synchronous standbys, but %s",
                     follows ? "it is up to the cluster's manager to promote one of them"
-                            : "only with synchronous = quorum does a failover make sure of their "
+                            : "only in quorum mode does a failover make sure of their "
                               "commits");
     else if (!follows)
         strbuf_adds(b, quorum_reason_text(QUORUM_OFF));

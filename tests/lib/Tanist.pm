@@ -31,6 +31,15 @@ our $ready_event = 'daemon.ready';
 
 my @all;
 my $count = 0;
+my %of_file;
+
+# Gives each later daemon of this test file these settings (section => { name => value }), below its own. Say why beside the call.
+sub always
+{
+    my ($class, %settings) = @_;
+    $of_file{$_} = { %{ $of_file{$_} // {} }, %{ $settings{$_} } } for keys %settings;
+    return;
+}
 
 # Options: cluster (a TanistCluster; its nodes are configured), settings (section => { name => value }, over the
 # base settings below; undef as value takes a line out), conf (the whole file as text, instead), conninfo (no file at all),
@@ -55,6 +64,7 @@ sub new
         _write($pass, "*:*:*:tanist:tanist-secret\n", 0600);
         $self->{sets} = $self->_base_settings($pass);
     }
+    $self->set($_, %{ $of_file{$_} }) for keys %of_file;
     $self->set($_, %{ $o{settings}{$_} }) for keys %{ $o{settings} // {} };
     $self->write_conf;
     push @all, $self;
@@ -155,6 +165,9 @@ sub start
     $self->write_conf unless defined $self->{conninfo};
     my $mark = $self->log_offset;
     my @command = $self->_command;
+    # A replica stops streaming for a moment when it gets its quorum name.
+    my $c = ($o{topology} // 1) && ($o{wait} // 1) && $self->{cluster};
+    my %sources = map { $_ => $c->replays_from($_) } $c && $c->names > 1 ? $c->names : ();
     my $pid = fork() // die "fork: $!\n";
     if ($pid == 0) {
         TestEnv::own_session();
@@ -172,7 +185,7 @@ sub start
     my $topology = $self->{cluster} && ($o{topology} // 1);
     $e &&= $self->wait_topology($mark) if $topology && $self->_runs;
     if ($e && $self->alive) {
-        $self->wait_ready(at_start => 1) if $topology && grep { $self->{cluster}->running($_) } $self->{cluster}->names;
+        $self->wait_ready(at_start => \%sources) if $topology && grep { $self->{cluster}->running($_) } $self->{cluster}->names;
         return 1;
     }
     my $text = $self->log_text($mark);
@@ -202,7 +215,7 @@ sub wait_topology
 #
 # Options: writer (any node); replicas (all other nodes that run and are configured); catalog (a database whose reads must be known as
 # reads). at_start leaves out what a test may have prevented on purpose: replicas that do not replay the writer's WAL or are drained,
-# promotion, and a quorum that depends on other members.
+# and promotion. Its value may name the port from which each node replayed before the start.
 sub wait_ready
 {
     my ($self, %o) = @_;
@@ -231,13 +244,13 @@ sub _not_ready
 
     my %wanted = map { $_ => 1 } @{ $o{replicas} // [ grep { $c->running($_) } $c->names ] };
     my @replicas = grep { $wanted{ $_->{node} } && $_->{node} ne $writer } @nodes;
-    @replicas = grep { $_->{drained} eq 'f' && $ours{$writer} && $c->replays($_->{node}, $writer) } @replicas if $o{at_start};
+    my $replays = sub { (ref $o{at_start} && $o{at_start}{ $_[0] } || 0) == $c->node($writer)->port || $c->replays($_[0], $writer) };
+    @replicas = grep { $_->{drained} eq 'f' && $ours{$writer} && $replays->($_->{node}) } @replicas if $o{at_start};
     return "$_->{node} $_->{reason}" for grep { !$_->{readable} } @replicas;
     return 'the WAL stream is starting' if ($cluster->{wal_stream} // '') eq 'starting';
 
-    my $quorum = (($self->{sets}{failover} // {})->{synchronous} // '') eq 'quorum' && @replicas >= 2 && !($o{at_start} && $self->{sets}{coordination});
-    return $cluster->{safe_because} if $quorum && !$cluster->{failover_safe};
-    return "$_ is not in the quorum" for $quorum ? $self->_not_in_quorum($cluster, map { $_->{node} } @replicas) : ();
+    my $lack = $self->_quorum_lacks($cluster, @replicas);
+    return $lack if $lack;
     return if $o{at_start};
 
     for my $name (map { $_->{node} } @replicas) {
@@ -249,18 +262,29 @@ sub _not_ready
     return ($self->cli('explain', '-d', $o{catalog}, 'SELECT now()'))[1] =~ /^class\s+read/m ? undef : 'the catalog is not loaded';
 }
 
-# Those of these replicas that the quorum of the writer still lacks. When quorum mode begins they reconnect one after the other, and a
-# failover is safe before the last one has.
-sub _not_in_quorum
+# What the quorum still lacks of these replicas (rows of status), or nothing. When quorum mode begins they reconnect one after the other,
+# and a failover is safe before the last one has.
+sub _quorum_lacks
+{
+    my ($self, $cluster, @replicas) = @_;
+    my @names = $self->_may_confirm($cluster, map { $_->{node} } grep { $_->{drained} eq 'f' } @replicas);
+    my $forms = $cluster->{safe_because} !~ /asynchronous|has synchronous standbys|operator's own|lacks rights|has not reported/
+        && ($cluster->{because} // '') !~ /by command only: maintenance/;
+    return if !$forms || @names < (($self->{sets}{failover} // {})->{quorum} // 1);
+    my %members = map { $_ => 1 } split /[ ,]+/, $cluster->{quorum} // '';
+    return "$_ is not in the quorum" for grep { !$members{$_} } @names;
+    return $cluster->{failover_safe} || $cluster->{safe_because} =~ /synchronous_commit below on/ ? undef : $cluster->{safe_because};
+}
+
+sub _may_confirm
 {
     my ($self, $cluster, @names) = @_;
     my ($sets, $writer) = ($self->{sets}, $cluster->{writer});
-    my %members = map { $_ => 1 } split /[ ,]+/, $cluster->{quorum} // '';
-    my @missing = grep { !$members{$_} && $sets->{"node $_"} } @names;
-    @missing = grep { $sets->{"node $_"}{zone} ne $sets->{"node $writer"}{zone} } @missing if ($sets->{failover}{quorum_zone} // '') eq 'other';
+    my @may = grep { $sets->{"node $_"} && ($sets->{"node $_"}{promotable} // 'on') eq 'on' } @names;
+    @may = grep { $sets->{"node $_"}{zone} ne $sets->{"node $writer"}{zone} } @may if ($sets->{failover}{quorum_zone} // '') eq 'other';
     my %standby = map { $_ => $_ } split /[ ,]+/, $sets->{failover}{standby_zones} // '';
     my $site = sub { $standby{ ($sets->{"node $_[0]"} // {})->{zone} // '' } // '' };
-    return grep { $site->($_) eq $site->($writer) } @missing;
+    return grep { $site->($_) eq $site->($writer) } @may;
 }
 
 # Waits until tanist's background work has caught up with all that was committed before the call (Current.pm). Dies with what is missing.

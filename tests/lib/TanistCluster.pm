@@ -265,13 +265,20 @@ sub poll_sql
 sub replays
 {
     my ($self, $name, $primary) = @_;
-    return 0 if grep { !$self->running($_) || $frozen{ $self->node($_)->{_pid} } } $name, $primary;
-    my $port = $self->node($primary)->port;
-    my $out = eval {
-        $self->sql($name, "SELECT NOT pg_is_wal_replay_paused() AND current_setting('recovery_min_apply_delay') = '0' "
-            . "FROM pg_stat_wal_receiver WHERE status = 'streaming' AND sender_port = $port");
-    };
-    return ($out // '') eq 't';
+    return $self->_answers($primary) && $self->replays_from($name) == $self->node($primary)->port;
+}
+
+sub _answers { my ($self, $name) = @_; return $self->running($name) && !$frozen{ $self->node($name)->{_pid} } }
+
+# The port from which the node receives WAL that it replays at once, or 0.
+sub replays_from
+{
+    my ($self, $name) = @_;
+    return 0 if !$self->_answers($name);
+    return eval {
+        $self->sql($name, "SELECT sender_port FROM pg_stat_wal_receiver WHERE status = 'streaming' "
+            . "AND NOT pg_is_wal_replay_paused() AND current_setting('recovery_min_apply_delay') = '0'");
+    } || 0;
 }
 
 sub wait_streaming

@@ -47,7 +47,10 @@ static void set_nodes(const struct sim *s, struct repl_conf *conf)
 static void set_failover(const struct sim *s, enum sim_file file, struct failover_conf *f)
 {
     f->mode = (int)s->mode;
-    if ((s->quorum.k > 0) != (file == FILE_OTHER_MODE))
+    /* The default is taken where it means quorum mode. */
+    if ((s->quorum.k > 0) == (file == FILE_OTHER_MODE))
+        f->synchronous = REPL_SYNCHRONOUS_OFF;
+    else if (s->mode != FAILOVER_AUTOMATIC || s->sites.n)
         f->synchronous = REPL_QUORUM;
     if (s->quorum.k)
         f->quorum = s->quorum.k;

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "replication/base/str.h"
-#include "replication/core/decide/quorum.h"
+#include "replication/core/decide/quorum_obstacle.h"
 
 #define SEC USEC_PER_SEC
 
@@ -18,7 +18,8 @@ static struct quorum_record record;
 static struct quorum_watch watch;
 static struct quorum_step step;
 static usec_t now;
-static uint64_t term;
+static uint64_t term, random_bits;
+static bool maintenance;
 static usec_t waited; /* how long the question waited for its answer */
 
 static void set_up(int nodes, int k)
@@ -43,6 +44,8 @@ static void set_up(int nodes, int k)
     memset(&watch, 0, sizeof(watch));
     now = 100 * SEC;
     waited = 0;
+    random_bits = 0xabc;
+    maintenance = false;
 }
 
 /* The replica streams under its name and has flushed so far; lsn 0: it does not stream. */
@@ -66,8 +69,13 @@ static enum quorum_do ask(usec_t later)
     now += later;
     v.nodes[0].obs.sent_at = v.nodes[0].clock_asked = now - waited;
     v.nodes[0].obs.received_at = now;
-    const struct quorum_look l = {
-        .view = &v, .writer = 0, .policy = &policy, .random = 0xabc, .term = term, .now = now};
+    const struct quorum_look l = {.view = &v,
+                                  .writer = 0,
+                                  .policy = &policy,
+                                  .random = random_bits++,
+                                  .maintenance = maintenance,
+                                  .term = term,
+                                  .now = now};
     quorum_next(&record, &watch, &l, &step);
     if (step.what == QUORUM_JOURNAL)
         record = step.record;
@@ -535,6 +543,195 @@ static void a_new_term_confirms_anew(void **state)
     assert_int_equal(ask(SEC), QUORUM_CONFIRM);
 }
 
+/* For that many seconds the primary writes, and the replicas of the mask flush all of it. */
+static void write_for(int seconds, uint64_t replicas)
+{
+    for (int s = 0; s < seconds; s++) {
+        v.nodes[0].obs.flush_lsn += 100;
+        for (int i = 1; i < v.n_nodes; i++)
+            if (replicas & BIT(i))
+                peer(i, v.nodes[0].obs.flush_lsn);
+        enum quorum_do what = look(SEC);
+        for (int steps = 0; what == QUORUM_JOURNAL && steps < 4; steps++)
+            what = look(0);
+        if (what == QUORUM_APPLY)
+            apply();
+    }
+}
+
+static void formed_at_defaults(int nodes)
+{
+    formed(nodes, 1);
+    policy.yield_after = 5 * SEC;
+    policy.spare_forbids_yield = true;
+}
+
+static void a_spare_replica_forbids_the_yield_until_it_is_drained(void **state)
+{
+    (void)state;
+    formed_at_defaults(3);
+    write_for(60, 0);
+    assert_false(quorum_yielded(&record));
+    v.nodes[2].drained = v.nodes[2].rolling = true;
+    write_for(60, 0);
+    assert_false(quorum_yielded(&record));
+    v.nodes[2].rolling = false;
+    write_for(8, 0);
+    assert_true(quorum_yielded(&record));
+    assert_string_equal(v.nodes[0].obs.synchronous_standby_names, "");
+}
+
+static void only_possible_standbys_are_spare(void **state)
+{
+    (void)state;
+    formed_at_defaults(3);
+    assert_int_equal(quorum_yield_after(&v, &policy, 0), 0);
+    v.nodes[2].obs.delayed = true;
+    assert_int_equal(quorum_yield_after(&v, &policy, 0), 5 * SEC);
+    v.nodes[2].obs.delayed = v.nodes[2].promotable = false;
+    assert_int_equal(quorum_yield_after(&v, &policy, 0), 5 * SEC);
+    formed_at_defaults(5);
+    v.nodes[3].site = v.nodes[4].site = 1;
+    assert_int_equal(quorum_yield_after(&v, &policy, 0), 0);
+    assert_int_equal(quorum_yield_after(&v, &policy, 3), 5 * SEC);
+}
+
+static void maintenance_lets_the_quorum_only_yield_and_return(void **state)
+{
+    (void)state;
+    formed_at_defaults(3);
+    maintenance = true;
+    write_for(60, BIT(1));
+    assert_int_equal(members(&record), BIT(1) | BIT(2));
+    formed_at_defaults(2);
+    maintenance = true;
+    write_for(8, 0);
+    assert_true(quorum_yielded(&record));
+    assert_string_equal(v.nodes[0].obs.synchronous_standby_names, "");
+    write_for(6, BIT(1));
+    assert_int_equal(safe(), QUORUM_OK);
+}
+
+static void a_silent_replica_leaves_although_its_walsender_stays(void **state)
+{
+    (void)state;
+    formed(3, 1);
+    write_for(2, BIT(1));
+    write_for(1, BIT(1) | BIT(2));
+    assert_int_equal(record.n, 1);
+    assert_int_equal(members(&record), BIT(1) | BIT(2));
+    write_for(6, BIT(1));
+    assert_true(quorum_revoked(&record, &v, BIT(1)));
+    /* The next leader does not take it back either. */
+    term++;
+    for (int s = 0; s < 6; s++) {
+        write_for(1, BIT(1));
+        assert_int_equal(members(&record), BIT(1));
+    }
+    write_for(4, BIT(1) | BIT(2));
+    assert_int_equal(members(&record), BIT(1) | BIT(2));
+    /* A pause of all of them changes nothing. */
+    write_for(9, 0);
+    assert_int_equal(record.n, 1);
+    assert_int_equal(members(&record), BIT(1) | BIT(2));
+}
+
+static void a_namesake_ends_the_proof_and_the_names(void **state)
+{
+    (void)state;
+    formed(3, 1);
+    const uint64_t secret = record.secret;
+    struct observe_peer *other = &v.peers.peers[v.peers.n++];
+    *other = v.peers.peers[0];
+    /* The walsender of an earlier connection confirms nothing. */
+    write_for(9, BIT(1) | BIT(2));
+    assert_int_equal(record.secret, secret);
+    other->flush_lsn += 100;
+    assert_int_equal(look(SEC), QUORUM_JOURNAL);
+    assert_int_equal(step.reason, QUORUM_NAMESAKE);
+    assert_int_not_equal(record.secret, secret);
+    assert_false(quorum_revoked(&record, &v, ~UINT64_C(0)));
+    assert_int_equal(look(0), QUORUM_APPLY);
+    assert_int_equal(step.unnamed, BIT(1) | BIT(2));
+    write_for(5, BIT(1) | BIT(2));
+    assert_int_equal(safe(), QUORUM_OK);
+}
+
+static void a_namesake_of_a_stopped_replica_is_found(void **state)
+{
+    (void)state;
+    formed(3, 1);
+    const uint64_t secret = record.secret;
+    v.nodes[2].health = (struct health){.verdict = HEALTH_DOWN, .reason = HEALTH_SILENT};
+    write_for(9, BIT(1) | BIT(2));
+    v.nodes[2].health.reason = HEALTH_REFUSED;
+    write_for(2, BIT(1) | BIT(2));
+    assert_int_equal(record.secret, secret);
+    write_for(2, BIT(1) | BIT(2));
+    assert_int_not_equal(record.secret, secret);
+    write_for(9, BIT(1));
+    assert_int_equal(members(&record), BIT(1));
+    assert_int_equal(safe(), QUORUM_OK);
+}
+
+static void an_operators_list_is_never_weakened(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *names;
+        int nodes, k;
+        bool is_explicit;
+        int needed;
+    } rows[] = {
+        {"", 2, 1, false, 0},
+        {"ANY 1 (*)", 3, 1, false, 0},
+        {"*", 3, 1, false, 0},
+        {"ANY 1 (n2, \"N3\")", 3, 1, false, 0},
+        {"ANY 2 (*)", 4, 2, false, 0},
+        {"ANY 1 (*)", 2, 1, true, 1},
+        {"ANY 2 (*)", 4, 1, true, 2},
+        {"ANY 2 (*)", 3, 2, true, 2},
+        {"ANY 1 (n2, far)", 3, 1, false, 1},
+        {"FIRST 1 (n2, n3)", 3, 1, false, 1},
+        {"far, *", 3, 1, false, 1},
+        {"FIRST 1 (far)", 3, 1, true, 0},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        set_up(rows[i].nodes, rows[i].k);
+        policy.yield_after = 5 * SEC;
+        policy.spare_forbids_yield = true;
+        struct observation *o = &v.nodes[0].obs;
+        str_copy(o->synchronous_standby_names, sizeof(o->synchronous_standby_names), rows[i].names);
+        const struct quorum_obstacle_facts facts = {
+            .view = &v, .policy = &policy, .record = &record, .is_explicit = rows[i].is_explicit};
+        int needed = -1;
+        assert_int_equal(quorum_obstacle_find(&facts, &needed),
+                         rows[i].needed ? QUORUM_OWN_LIST : QUORUM_OK);
+        assert_int_equal(needed, rows[i].needed);
+    }
+    /* Without a quorum, the record ends and the list stays. */
+    formed(3, 1);
+    policy.k = 0;
+    str_copy(v.nodes[0].obs.synchronous_standby_names, 16, "ANY 2 (*)");
+    assert_int_equal(look(0), QUORUM_JOURNAL);
+    assert_int_equal(record.n, 0);
+    assert_int_equal(look(0), QUORUM_NOTHING);
+}
+
+static void missing_rights_end_no_quorum_that_is_in_force(void **state)
+{
+    (void)state;
+    const struct quorum_obstacle_facts facts = {
+        .view = &v, .policy = &policy, .record = &record, .lacks_rights = true};
+    int needed;
+    set_up(3, 1);
+    assert_int_equal(quorum_obstacle_find(&facts, &needed), QUORUM_RIGHTS);
+    formed(3, 1);
+    assert_int_equal(quorum_obstacle_find(&facts, &needed), QUORUM_OK);
+    v.nodes[0].seen = false;
+    assert_int_equal(quorum_obstacle_find(&facts, &needed), QUORUM_OK);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -560,6 +757,14 @@ int main(void)
         cmocka_unit_test(yields_after_a_promotion),
         cmocka_unit_test(a_new_term_confirms_anew),
         cmocka_unit_test(an_operators_list_is_not_ours),
+        cmocka_unit_test(a_spare_replica_forbids_the_yield_until_it_is_drained),
+        cmocka_unit_test(only_possible_standbys_are_spare),
+        cmocka_unit_test(maintenance_lets_the_quorum_only_yield_and_return),
+        cmocka_unit_test(a_silent_replica_leaves_although_its_walsender_stays),
+        cmocka_unit_test(a_namesake_ends_the_proof_and_the_names),
+        cmocka_unit_test(a_namesake_of_a_stopped_replica_is_found),
+        cmocka_unit_test(an_operators_list_is_never_weakened),
+        cmocka_unit_test(missing_rights_end_no_quorum_that_is_in_force),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

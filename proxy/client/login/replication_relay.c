@@ -4,6 +4,7 @@
 
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
+#include "replication/conf/repl_conf_quorum.h"
 #include "proxy/core/route/route.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/reports.h"
@@ -135,8 +136,7 @@ static void readable(struct lease *l, struct server *s)
         return;
     }
     /* The lease of quorum mode protects no commit, and a short gap in it must not end a backup. */
-    if (UNLIKELY(!server_has_write_lease(s)) &&
-        s->w->conf->repl.failover.synchronous != REPL_QUORUM) {
+    if (UNLIKELY(!server_has_write_lease(s)) && !repl_conf_any_quorum(&s->w->conf->repl)) {
         server_close(s, route_reason_text(RR_NO_WRITE_LEASE));
         return;
     }

@@ -1,6 +1,7 @@
 #include "weak_commits.h"
 
 #include "replication/base/log.h"
+#include "replication/conf/repl_conf_quorum.h"
 #include "replication/publish/publish.h"
 #include "proxy/core/commit/weak.h"
 #include "proxy/pool/pool.h"
@@ -13,10 +14,8 @@
 int client_weak_policy(const struct config *conf)
 {
     const struct failover_conf *f = &conf->repl.failover;
-    return f->synchronous == REPL_QUORUM && f->mode != FAILOVER_FOLLOW &&
-                   f->weak_commits != REPL_WEAK_ALLOW
-               ? f->weak_commits
-               : 0;
+    return repl_conf_any_quorum(&conf->repl) && f->weak_commits != REPL_WEAK_ALLOW ? f->weak_commits
+                                                                                   : 0;
 }
 
 /* Servers that logged in before others were the defaults go on with the old ones: they are not used again. That is known here

@@ -178,7 +178,7 @@ static void add_new_sections(const struct init_facts *f, const char *text, struc
             !has_section(text, "node", h->node))
             init_files_node(f, h, b);
     }
-    /* A quorum needs a replica, so the section comes with the second node. */
+    /* A failover needs a replica, so the section comes with the second node. */
     if (!init_facts_manager(f) && listed <= 1 && f->n_servers > 1)
         init_files_failover(f, b);
 }

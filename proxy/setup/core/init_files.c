@@ -155,13 +155,7 @@ void init_files_failover(const struct init_facts *f, struct strbuf *b)
     char text[VALUE_BYTES];
     struct strbuf command;
     strbuf_adds(b, "\n[failover]\n"
-                   "mode = automatic\n"
-                   "# A commit is acknowledged when a replica has it, so a failover loses none.\n"
-                   "synchronous = quorum\n"
-                   "# Without any replica, commits go on after this time, and failovers wait.\n"
-                   "quorum_yield = 5s\n"
-                   "# A session whose write is lost is closed, as after a crash of PostgreSQL.\n"
-                   "lost_transaction = disconnect\n");
+                   "mode = automatic\n");
     if (f->sql_only)
         return;
     strbuf_init(&command, text, sizeof text);

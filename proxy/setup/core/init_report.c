@@ -160,7 +160,10 @@ static void add_findings(const struct init_facts *f, struct strbuf *b)
         strbuf_adds(b,
                     "tanist will do the failovers. No other program may promote these servers.\n");
     if (!manager && f->n_servers > 1 && !f->hosts[1].listed && primary->server.synchronous)
-        strbuf_adds(b, "tanist will replace the primary's synchronous_standby_names.\n");
+        strbuf_adds(
+            b, "tanist will replace the primary's synchronous_standby_names only by a list as "
+               "strict.\n"
+               "Otherwise it starts no failover, and tanist status says which lines to write.\n");
 }
 
 static void add_logins(const struct init_facts *f, struct strbuf *b)
@@ -188,8 +191,8 @@ static void add_site_warnings(const struct init_facts *f, const char *site, stru
         return;
     if (nodes <= f->quorum)
         strbuf_addf(b,
-                    "Warning: site %s needs %d nodes for its quorum. With %d, a move or takeover "
-                    "is refused.\n",
+                    "Warning: site %s needs %d nodes for its quorum. With %d, a move is refused, "
+                    "and a takeover leaves its commits unprotected.\n",
                     name, f->quorum + 1, nodes);
     if (members > 0 && members < ETCD_SAFE)
         strbuf_addf(

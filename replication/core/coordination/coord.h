@@ -255,6 +255,8 @@ void coord_set_claim(struct coord *c, enum coord_claim claim, const char *owner)
 /* Returns how this member's configuration differs from the cluster's (borrowed), or NULL if it does not. A member whose settings
  * differ from the recorded ones has no authority. */
 const char *coord_difference(const struct coord *c);
+/* Returns true if the member has left or is silent, and so delays a change of the shared settings. */
+bool coord_member_is_awaited(const struct coord *c, const struct coord_member *m);
 /* Returns true if the difference leaves this member without a trustworthy primary. It then has no write lease in any mode. */
 bool coord_writes_refused(const struct coord *c);
 /* Returns the name of a member that has not announced the same new settings as this one, or NULL; one that runs comes first.

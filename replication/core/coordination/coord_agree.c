@@ -101,6 +101,11 @@ static bool has_later_process(const struct coord *c, const struct coord_member *
     return later;
 }
 
+bool coord_member_is_awaited(const struct coord *c, const struct coord_member *m)
+{
+    return coord_member_absent(c, m) && !has_later_process(c, m);
+}
+
 /* The process has ended or is silent, and a later one has its name. */
 static bool is_superseded(const struct coord *c, const struct coord_member *m, usec_t now)
 {

@@ -90,6 +90,30 @@ uint64_t quorum_allowed(const struct view *v, const struct quorum_policy *p, int
     return bits;
 }
 
+static bool may_confirm(const struct view_node *n)
+{
+    return n->promotable && !n->found && !n->drained && !n->obs.delayed;
+}
+
+uint64_t quorum_eligible(const struct view *v, const struct quorum_policy *p, int primary)
+{
+    uint64_t bits = quorum_allowed(v, p, primary);
+    for (int i = 0; i < v->n_nodes; i++)
+        if (!may_confirm(&v->nodes[i]))
+            bits &= ~BIT(i);
+    return bits;
+}
+
+usec_t quorum_yield_after(const struct view *v, const struct quorum_policy *p, int primary)
+{
+    uint64_t replicas = quorum_eligible(v, p, primary);
+    /* A roll drains a replica only for its restart. */
+    for (int i = 0; i < v->n_nodes; i++)
+        if (v->nodes[i].rolling && v->nodes[i].promotable && !v->nodes[i].obs.delayed)
+            replicas |= BIT(i) & quorum_allowed(v, p, primary);
+    return count(replicas) > p->k && p->spare_forbids_yield ? 0 : p->yield_after;
+}
+
 uint64_t quorum_members(const struct quorum_config *c, const struct view *v)
 {
     uint64_t bits = 0;
@@ -125,12 +149,7 @@ static const struct observe_peer *peer_of(const struct quorum_record *r, const s
     if (writer < 0 || v->peers_of != writer || rejoin_need(v, i) == REJOIN_REWIND)
         return NULL;
     quorum_name(r->secret, v->nodes[i].name, name);
-    for (int p = 0; p < v->peers.n; p++) {
-        const struct observe_peer *w = &v->peers.peers[p];
-        if (w->state == PEER_STREAMING && !strcmp(w->application_name, name))
-            return w;
-    }
-    return NULL;
+    return quorum_senders_find(&v->peers, name);
 }
 
 static int flushed(const struct quorum_record *r, const struct quorum_look *l,
@@ -156,7 +175,7 @@ bool quorum_covered(const struct quorum_record *r, const struct view *v, int wri
 
 static bool suitable(const struct view_node *n)
 {
-    return n->promotable && !n->found && !n->drained && !n->obs.delayed && view_may(n, MARK_QUORUM);
+    return may_confirm(n) && view_may(n, MARK_QUORUM);
 }
 
 static void add_members(struct quorum_config *c, const struct view *v, uint64_t bits)
@@ -221,9 +240,10 @@ static void desire(const struct quorum_record *r, struct quorum_watch *w,
     const uint64_t allowed = quorum_allowed(v, l->policy, l->writer);
     const uint64_t good = allowed & suitable_nodes(v);
     /* The members of a quorum that has yielded are awaited again if yielding is switched off. */
-    const bool awaited = c->k || !l->policy->yield_after;
+    const bool yields = quorum_yield_after(v, l->policy, l->writer) != 0;
+    const bool awaited = c->k || !yields;
     const uint64_t old = awaited ? quorum_members(c, v) & ~BIT(l->writer) : 0;
-    uint64_t members = 0;
+    uint64_t members = 0, silent = 0;
     for (int i = 0; i < v->n_nodes; i++) {
         const struct observe_peer *p = i == l->writer ? NULL : peer_of(r, v, l->writer, i);
         if (p)
@@ -232,18 +252,27 @@ static void desire(const struct quorum_record *r, struct quorum_watch *w,
             w->away_since[i] = l->now;
         if (!(good & BIT(i)))
             continue;
+        if (quorum_senders_are_silent(&w->senders[i], &v->nodes[l->writer],
+                                      l->policy->away_after)) {
+            silent |= BIT(i);
+            continue;
+        }
         const bool stays =
             (old & BIT(i)) && (p || l->now - w->away_since[i] < l->policy->away_after);
-        /* A replica that hangs keeps its walsender for long: after a yield it must show progress. */
-        const bool joins =
-            p && p->flush_lsn + l->policy->max_lag >= at && p->flush_lsn >= w->yielded_lsn;
+        /* A replica that hangs keeps its walsender for long, so it must show progress. */
+        const bool joins = p && w->senders[i].responsive &&
+                           p->flush_lsn + l->policy->max_lag >= at &&
+                           p->flush_lsn >= w->yielded_lsn;
         if (stays || joins)
             members |= BIT(i);
     }
+    /* If the primary itself has paused, any of the silent members may be the first to go on. */
+    if (count(members) < k)
+        members |= old & silent;
     members = fill_members(members, k, old & allowed);
     /* Commits wait for names of tanist's that the record lacks, and only a recorded quorum can yield. */
-    const bool unrecorded = !c->n && l->policy->yield_after &&
-                            quorum_text_is_ours(v->nodes[l->writer].obs.synchronous_standby_names);
+    const bool unrecorded =
+        !c->n && yields && quorum_text_is_ours(v->nodes[l->writer].obs.synchronous_standby_names);
     if ((old & ~allowed) || unrecorded)
         members = fill_members(fill_members(members, k, good), k, allowed);
     *out = (struct quorum_config){.k = k};
@@ -365,7 +394,8 @@ static bool yield_is_due(const struct quorum_record *r, struct quorum_watch *w,
     const struct view_node *n = &l->view->nodes[l->writer];
     const struct quorum_config *c = quorum_newest(r);
     BUG_ON(!c);
-    const bool wanted = c->k && l->policy->yield_after;
+    const usec_t after = quorum_yield_after(l->view, l->policy, l->writer);
+    const bool wanted = c->k && after;
     const lsn_t confirmed = wanted ? confirmed_lsn(r, l, c) : 0;
     if (!wanted || (confirmed && confirmed >= n->obs.flush_lsn)) {
         w->waiting_since = 0;
@@ -377,7 +407,7 @@ static bool yield_is_due(const struct quorum_record *r, struct quorum_watch *w,
     }
     w->waiting_seen = l->now;
     /* Only full probes bring the walsenders. */
-    return n->clock_asked - w->waiting_since >= l->policy->yield_after;
+    return n->clock_asked - w->waiting_since >= after;
 }
 
 static void add_config(const struct quorum_record *r, const struct quorum_config *c,
@@ -411,6 +441,12 @@ static void update_watch(const struct quorum_record *r, struct quorum_watch *w,
         w->in_force_since = w->waiting_since = 0;
         w->yielded_lsn = 0;
         w->sure = false;
+        memset(w->senders, 0, sizeof(w->senders));
+    }
+    for (int i = 0; i < l->view->n_nodes; i++) {
+        char name[QUORUM_NAME_MAX];
+        quorum_name(r->secret, l->view->nodes[i].name, name);
+        quorum_senders_update(&w->senders[i], l->view, l->writer, i, name);
     }
     if (!is_yielded(quorum_newest(r)))
         w->yielded_lsn = 0;
@@ -418,8 +454,41 @@ static void update_watch(const struct quorum_record *r, struct quorum_watch *w,
         w->yielded_lsn = l->view->nodes[l->writer].obs.flush_lsn;
 }
 
-void quorum_next(const struct quorum_record *r, struct quorum_watch *w, const struct quorum_look *l,
-                 struct quorum_step *out)
+static bool has_namesake(const struct quorum_watch *w, const struct view *v)
+{
+    for (int i = 0; i < v->n_nodes; i++)
+        if (w->senders[i].has_namesake)
+            return true;
+    return false;
+}
+
+/* No configuration so far proves anything, and only the replicas that tanist reaches get the new names. Commits wait for those names
+ * at once, unless too few replicas could take them. */
+static void rename_members(const struct quorum_record *r, const struct quorum_look *l,
+                           struct quorum_step *out)
+{
+    const struct quorum_config *newest = &r->c[r->n - 1];
+    const uint64_t reached = quorum_members(newest, l->view) & view_ready(l->view, l->writer);
+    change(out, r, QUORUM_NAMESAKE);
+    out->record.secret = l->random & SECRET_MASK;
+    out->record.c[0] = quorum_yielded(r) ? r->c[0] : (struct quorum_config){0};
+    out->record.c[1] = *newest;
+    out->record.n = newest->k && count(reached) >= newest->k ? 2 : 1;
+}
+
+/* The operator's own list stays as it is. */
+static void end_quorum_mode(const struct quorum_record *r, const char *names,
+                            struct quorum_step *out)
+{
+    out->what = QUORUM_CLEAR;
+    if (!*names || quorum_text_is_ours(names))
+        return;
+    change(out, r, QUORUM_OFF);
+    out->record = (struct quorum_record){0};
+}
+
+static void next_step(const struct quorum_record *r, struct quorum_watch *w,
+                      const struct quorum_look *l, struct quorum_step *out)
 {
     out->what = QUORUM_NOTHING;
     out->unnamed = 0;
@@ -431,7 +500,7 @@ void quorum_next(const struct quorum_record *r, struct quorum_watch *w, const st
     const struct observation *o = &l->view->nodes[l->writer].obs;
     if (!l->policy->k) {
         if (r->n)
-            out->what = QUORUM_CLEAR;
+            end_quorum_mode(r, o->synchronous_standby_names, out);
         return;
     }
     if (!r->n) {
@@ -444,6 +513,10 @@ void quorum_next(const struct quorum_record *r, struct quorum_watch *w, const st
     const struct quorum_config *newest = quorum_newest(r);
     BUG_ON(!newest);
     update_watch(r, w, l);
+    if (has_namesake(w, l->view)) {
+        rename_members(r, l, out);
+        return;
+    }
     out->unnamed = unnamed(r, l);
     struct quorum_config wish;
     desire(r, w, l, &wish);
@@ -469,7 +542,7 @@ void quorum_next(const struct quorum_record *r, struct quorum_watch *w, const st
     }
     if (newest->k)
         settle(r, w, l, out);
-    const bool changes = wish.k && !same(&wish, newest);
+    const bool changes = wish.k && !same(&wish, newest) && (!l->maintenance || quorum_yielded(r));
     if (out->what == QUORUM_JOURNAL || (!changes && !yields))
         return;
     if (changes)
@@ -478,6 +551,20 @@ void quorum_next(const struct quorum_record *r, struct quorum_watch *w, const st
         record_yield(r, out);
     w->in_force_since = 0;
     w->sure = false;
+}
+
+void quorum_next(const struct quorum_record *r, struct quorum_watch *w, const struct quorum_look *l,
+                 struct quorum_step *out)
+{
+    next_step(r, w, l, out);
+    /* A namesake ends the proof in maintenance too, but its replicas get their names only afterwards. */
+    if (l->maintenance && out->reason == QUORUM_NAMESAKE) {
+        out->record.n = 1;
+        return;
+    }
+    const bool yields = out->what == QUORUM_JOURNAL && out->reason == QUORUM_YIELDED;
+    if (l->maintenance && !yields && !(l->policy->k && quorum_yielded(r)))
+        out->what = QUORUM_NOTHING;
 }
 
 enum quorum_reason quorum_safe(const struct quorum_record *r, const struct quorum_watch *w,

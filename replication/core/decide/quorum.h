@@ -17,7 +17,7 @@
 #ifndef TANIST_CORE_QUORUM_H
 #define TANIST_CORE_QUORUM_H
 
-#include "replication/core/observe/view.h"
+#include "quorum_senders.h"
 
 enum {
     QUORUM_MEMBERS_MAX = 16,
@@ -41,13 +41,15 @@ struct quorum_record {
 
 struct quorum_policy {
     int k;             /* wanted; 0: quorum mode is off */
-    usec_t away_after; /* a member that does not stream for so long leaves the cohort */
+    usec_t away_after; /* a member that confirms nothing for so long leaves the cohort */
     usec_t settle;     /* names must be seen in force for so long before older ones are dropped */
     uint64_t max_lag;  /* bytes: a replica joins when it is at most so far behind */
     /* Members lie outside of the primary's zone. */
     bool other_zone;
     /* The quorum yields when it has confirmed nothing for so long; 0: never. */
     usec_t yield_after;
+    /* It does not yield while a replica is spare. Ask quorum_yield_after(). */
+    bool spare_forbids_yield;
 };
 
 void quorum_policy_default(struct quorum_policy *p); /* off, 2s, 500ms, 16MB */
@@ -58,6 +60,7 @@ struct quorum_watch {
     usec_t in_force_since; /* 0: the newest names are not in force */
     bool sure;             /* a checkpoint that began since then has ended (QUORUM_CONFIRM) */
     usec_t away_since[TOPO_NODES_MAX];
+    struct quorum_senders senders[TOPO_NODES_MAX];
     /* The leader term of all this: another leader may have changed the names in between. */
     uint64_t term;
     /* The position that covers all commits of older configurations, and the in_force_since that it belongs to. */
@@ -90,6 +93,10 @@ const struct quorum_config *quorum_newest(const struct quorum_record *r); /* NUL
 bool quorum_yielded(const struct quorum_record *r);
 /* Returns the nodes that the policy allows as members of the quorum of `primary`, a node of the view. */
 uint64_t quorum_allowed(const struct view *v, const struct quorum_policy *p, int primary);
+/* Returns those of them that can be synchronous standbys, whether they run or not: promotable, undrained and not delayed. */
+uint64_t quorum_eligible(const struct view *v, const struct quorum_policy *p, int primary);
+/* Returns the time after which the quorum of `primary` yields; 0: never. */
+usec_t quorum_yield_after(const struct view *v, const struct quorum_policy *p, int primary);
 
 /* The record of `node` once it is promoted: commits of the old epoch may be nowhere else yet, so it begins with an open
  * configuration. ready: replicas that can follow it. */
@@ -121,6 +128,11 @@ enum quorum_reason {
     QUORUM_YIELDED,
     /* A member is in the primary's zone, against the policy. */
     QUORUM_ZONE,
+    /* A server that is no node has confirmed commits under a member's name. */
+    QUORUM_NAMESAKE,
+    /* The obstacles of quorum_obstacle.h. */
+    QUORUM_OWN_LIST,
+    QUORUM_RIGHTS,
     QUORUM_REASON_NR
 };
 struct quorum_step {
@@ -133,7 +145,9 @@ struct quorum_look {
     const struct view *view;
     int writer; /* TOPO_NO_WRITER: none */
     const struct quorum_policy *policy;
-    uint64_t random; /* for a first secret */
+    uint64_t random; /* for a new secret */
+    /* The operator works on the nodes: the quorum only yields, and is restored after that. */
+    bool maintenance;
     /* The leader term; 0 without etcd. */
     uint64_t term;
     usec_t now;

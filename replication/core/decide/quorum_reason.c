@@ -24,6 +24,12 @@ static const struct {
                         "commits are unprotected because the quorum has yielded (quorum_yield): "
                         "no automatic failover until replicas have caught up"},
     [QUORUM_ZONE] = {"zone", "a member of the quorum is still in the primary's zone (quorum_zone)"},
+    [QUORUM_NAMESAKE] = {"namesake",
+                         "another server streams under the application name of a replica, "
+                         "as a copy does: the replicas get new names"},
+    [QUORUM_OWN_LIST] = {"own-list", "synchronous_standby_names is the operator's own, so tanist "
+                                     "cannot tell which replica has every commit"},
+    [QUORUM_RIGHTS] = {"rights", "the role of monitor lacks rights that quorum mode needs"},
 };
 
 const char *quorum_reason_name(enum quorum_reason r)

@@ -261,7 +261,7 @@ struct readiness readiness_assess(const struct readiness_facts *f)
               (effect == EFFECT_HELD && f->unwritable_for < f->client_hold);
     r.accepts_logins = effect != EFFECT_REFUSED;
     r.healthy = r.write == WRITE_OK && steady && !f->changing && !f->differs && !f->check_fails &&
-                !f->refuses_some && !f->has_rival;
+                !f->refuses_some && !f->has_rival && !f->quorum_blocked;
     r.hint = hint_for(f, r.write);
     return r;
 }

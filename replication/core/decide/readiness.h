@@ -99,6 +99,8 @@ struct readiness_facts {
     bool quorum_unreachable;
     /* The quorum has yielded, and is not in force again (quorum.h). */
     bool quorum_yielded;
+    /* Quorum mode is configured, but needs the operator (quorum_obstacle.h). */
+    bool quorum_blocked;
     /* The journal cannot be written, and no etcd records the quorum in its place. */
     bool lacks_journal;
 };

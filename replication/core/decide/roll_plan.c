@@ -119,7 +119,7 @@ static int check_quorum(const struct roll_facts *f, uint64_t replicas, struct ro
         p->needed = replicas & quorum_allowed(f->view, f->quorum, f->primary);
     else if (n == f->quorum->k)
         p->needed = members;
-    if (!p->needed || f->quorum->yield_after)
+    if (!p->needed || quorum_yield_after(f->view, f->quorum, f->primary))
         return 0;
     return err_set(e, ERR_REFUSED,
                    "commits would wait while %s restarts, because the quorum has no replica to "

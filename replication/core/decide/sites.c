@@ -41,7 +41,7 @@ int sites_check_quorum(const struct view *v, const struct quorum_policy *p, int 
     return err_set(e, ERR_REFUSED,
                    "the site of %s has too few nodes to confirm its commits: add a node there, "
                    "%slower quorum, or set synchronous = off",
-                   v->nodes[node].name, emergency ? "set quorum_yield, " : "");
+                   v->nodes[node].name, emergency ? "let quorum_yield be auto, " : "");
 }
 
 bool sites_has_own_history(const struct view *v, int primary, int node)

@@ -97,6 +97,22 @@ void sync_standbys_of(const char *names, const struct observe_peers *peers, bool
         *out = (struct sync_standbys){0};
 }
 
+bool sync_standbys_admits(const char *names, const char *application_name)
+{
+    char name[TOPO_NAME_MAX];
+    bool any = false;
+    int needed = 0;
+    const char *p = read_method(skip_space(names), &any, &needed);
+    while ((p = read_name(p, name)) != NULL) {
+        if (strcmp(name, "*") == 0 || (any && slice_ieq(slice_of(name), application_name)))
+            return true;
+        if (!any || *p != ',')
+            break;
+        p = skip_space(p + 1);
+    }
+    return false;
+}
+
 /* Returns the nodes that the walsender may serve: one if it has a node's name. */
 static uint64_t nodes_of_peer(const struct view *v, const struct observe_peer *p, uint64_t secret)
 {

@@ -33,6 +33,9 @@ struct sync_standbys {
 void sync_standbys_of(const char *names, const struct observe_peers *peers, bool apply,
                       struct sync_standbys *out);
 
+/* Returns true if the setting has `*`, or is an ANY list with this application name. */
+bool sync_standbys_admits(const char *names, const char *application_name);
+
 /* Bit i: node i of the view. A node is in none of them if it cannot be told from another. */
 struct sync_nodes {
     uint64_t sync, quorum, async;

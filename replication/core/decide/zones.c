@@ -45,7 +45,7 @@ static bool lacks_quorum(const struct zones_facts *f, int primary, uint64_t lost
     const uint64_t left = view_ready(v, primary) & streaming_nodes(v) & ~lost;
     const struct quorum_config *now = quorum_newest(f->record);
     struct quorum_record next;
-    if (!f->policy->k || f->policy->yield_after || !now || !now->k)
+    if (!f->policy->k || quorum_yield_after(v, f->policy, primary) || !now || !now->k)
         return false;
     quorum_after(v, f->policy, primary, left, &next);
     return __builtin_popcountll(quorum_members(quorum_newest(&next), v) & left) < f->policy->k;
