@@ -105,8 +105,11 @@ static void watch_minimum(struct cluster *c, usec_t now)
         c->coord->minimum = *known;
     /* The last position before an outage is the one that counts. No failover waits for its fsync. */
     const bool is_last = c->topo.writer < 0 && now - c->publishing.no_primary_since >= USEC_PER_SEC;
-    const bool due = now - c->history.minimum_saved_at >= SAVE_INTERVAL &&
-                     (is_last || known->lsn >= saved->lsn + SAVE_MINIMUM_BYTES);
+    /* No replica could tell a later process of an exposed commit. */
+    const bool is_exposed = c->view.exposed.lacked > saved->lsn;
+    const bool due =
+        now - c->history.minimum_saved_at >= (is_exposed ? USEC_PER_SEC : SAVE_INTERVAL) &&
+        (is_last || is_exposed || known->lsn >= saved->lsn + SAVE_MINIMUM_BYTES);
     if ((due || known->incarnation != saved->incarnation) && !failover_running(&c->failover))
         save_minimum(c);
 }
@@ -178,6 +181,7 @@ void cluster_history_forget(struct cluster *c)
     memset(&c->view.lineage, 0, sizeof(c->view.lineage));
     c->repairs.slotless = 0;
     c->view.minimum = (struct minimum_lsn){0};
+    exposed_follow(&c->view.exposed, "", 0);
     if (c->coord)
         c->coord->minimum = c->view.minimum;
     start_anew(c, primary < 0 ? 0 : c->view.nodes[primary].obs.postmaster_start);

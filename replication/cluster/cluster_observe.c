@@ -161,6 +161,10 @@ static void on_result(void *arg, struct node *node, const struct probe_result *r
         c->view.peers_of = i;
         c->view.peers = r->peers;
     }
+    if (good && r->exposed_reply.list_at)
+        n->exposed = r->exposed_reply;
+    if (good && r->has_peers && view_shows_exposed(&c->view, i, &n->obs))
+        exposed_take(&c->view.exposed, &n->obs, &r->exposed, c->policy.health.check_interval);
     if (good && r->slots.asked_at)
         cluster_slots_take(c, i, &r->slots);
     log_health(c, i, &was, r);
@@ -182,8 +186,8 @@ static void on_result(void *arg, struct node *node, const struct probe_result *r
         cluster_probe_all(c);
     if (i == c->topo.writer && good)
         sample_replicas(c, n->obs.flush_lsn);
-    if (changed || failover_running(&c->failover) || c->preparing.command.active ||
-        i == c->topo.writer)
+    if (changed || c->view.exposed.list.at || failover_running(&c->failover) ||
+        c->preparing.command.active || i == c->topo.writer)
         cluster_mark_dirty(c);
 }
 

@@ -8,6 +8,7 @@
 #include "replication/base/embed_sql.h"
 #include "replication/base/str.h"
 #include "replication/core/observe/login_refusal.h"
+#include "probe_exposed.h"
 
 /* clang-format off */
 #define SHOWN_OF_SAMPLE SQL_TEXT("CASE WHEN NOT r THEN " SHOWN_SQL " END FROM (") SQL_FILE("sample") SQL_TEXT(") s")
@@ -416,6 +417,38 @@ static void ask_slots(struct probe *p)
     probe_ask(p, observe_slots_sql(p->result.obs.server_version_num), PROBE_SLOTS, on_slots);
 }
 
+static void ask_replica_slots(struct probe *p);
+
+static void on_exposed(void *arg, const struct pgresult *r, const struct err *e,
+                       enum pgconn_fail fail)
+{
+    struct probe *p = arg;
+    if (!r && fail != PGCONN_SERVER) {
+        probe_fail(p, e, outcome_of(fail, e, false));
+        return;
+    }
+    probe_exposed_take(p, r);
+    if (p->result.obs.role == ROLE_PRIMARY)
+        ask_slots(p);
+    else
+        ask_replica_slots(p);
+}
+
+static void ask_exposed(struct probe *p)
+{
+    const char *param = NULL, *sql = probe_exposed_query(p, &param);
+    const struct pgconn_query q = {
+        .sql = sql, .params = &param, .n_params = 1, .timeout = time_left(p)};
+    if (sql) {
+        p->state = PROBE_EXPOSED;
+        pgcontrol_query(&p->control, &q, on_exposed);
+    } else if (p->result.obs.role == ROLE_PRIMARY) {
+        ask_slots(p);
+    } else {
+        ask_replica_slots(p);
+    }
+}
+
 static void on_peers(void *arg, const struct pgresult *r, const struct err *e,
                      enum pgconn_fail fail)
 {
@@ -435,7 +468,7 @@ static void on_peers(void *arg, const struct pgresult *r, const struct err *e,
             break;
         }
     }
-    ask_slots(p);
+    ask_exposed(p);
 }
 
 /* If the walsenders cannot have changed, the query is skipped, and the result keeps those of the
@@ -444,7 +477,7 @@ static void ask_peers(struct probe *p)
 {
     struct observe_peers *peers = &p->result.peers;
     if (keeps_detail(p, DETAIL_SENDERS) && details_senders_rest(peers, &p->result.obs)) {
-        ask_slots(p);
+        ask_exposed(p);
         return;
     }
     details_forget(&p->details, DETAIL_SENDERS);
@@ -496,13 +529,16 @@ static bool judge_wal_functions(struct probe *p, const struct err *e)
     return p->wal > was;
 }
 
-static int parse_observation(const struct pgresult *r, struct observe_parts parts,
-                             struct observation *o, struct err *e)
+static int parse_observation(struct probe *p, const struct pgresult *r, struct observation *o,
+                             struct err *e)
 {
+    const struct observe_parts parts = parts_of(p);
     const char *fields[OBSERVE_COLUMNS], *text = pgresult_text(r, 0, 0);
     char *record = strdup(text ? text : "");
     BUG_ON(!record);
     const int rc = observe_parse(fields, observe_split(record, fields), parts, o, e);
+    if (rc == 0)
+        exposed_copy_snapshot(observe_snapshot(fields, parts), p->result.exposed.snapshot);
     free(record);
     return rc;
 }
@@ -533,14 +569,14 @@ static void on_identified(void *arg, const struct replica_identity *answer, cons
     if (p->again)
         probe_finish(p);
     else
-        ask_replica_slots(p);
+        ask_exposed(p);
 }
 
 static void take_replica(struct probe *p)
 {
     if (!p->view || clock_now(p->clock) < p->identify_at ||
         !replica_timeline_is_in_doubt(p->view, *p->index, &p->result.obs)) {
-        ask_replica_slots(p);
+        ask_exposed(p);
         return;
     }
     struct pgconn_target to = probe_place(p->target, "");
@@ -570,7 +606,7 @@ static void on_observed(void *arg, const struct pgresult *r, const struct err *e
         probe_fail(p, &pe, OBSERVE_PROTOCOL);
         return;
     }
-    if (parse_observation(r, parts, &o, &pe) != 0) {
+    if (parse_observation(p, r, &o, &pe) != 0) {
         probe_fail(p, &pe, OBSERVE_PROTOCOL);
         return;
     }
@@ -685,6 +721,7 @@ void probe_run(struct probe *p, usec_t timeout)
     err_clear(&p->result.history_error);
     err_clear(&p->result.identify_error);
     p->result.slots.asked_at = 0;
+    p->result.exposed_reply = (struct exposed_reply){0};
     p->tries = 0;
     if (p->control.state == PGCONTROL_IDLE)
         probe_observe(p);

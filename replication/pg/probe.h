@@ -11,6 +11,7 @@
 
 #include "replication/core/observe/collation_versions.h"
 #include "replication/core/observe/details.h"
+#include "replication/core/observe/exposed.h"
 #include "replication/core/observe/observe.h"
 #include "replication/core/observe/observe_config.h"
 #include "replication/core/observe/observe_slots.h"
@@ -38,6 +39,9 @@ struct probe_result {
     struct observation obs;
     bool has_peers; /* a primary; peers are set */
     struct observe_peers peers;
+    /* A primary gives the first, and a replica the second. */
+    struct exposed_sample exposed;
+    struct exposed_reply exposed_reply;
     /* asked_at is 0 if this probe did not ask for them. */
     struct observe_slots slots;
     /* Why obs.lineage is not known. Only the first such result of a timeline has it. */
@@ -77,6 +81,7 @@ enum probe_state {
     PROBE_IDENTIFYING,
     PROBE_BEATING,
     PROBE_PEERS,
+    PROBE_EXPOSED,
     PROBE_SLOTS,
     PROBE_HISTORY,
     PROBE_HISTORY_BYTES,

@@ -44,7 +44,7 @@ sub is_refused
     my ($name) = @_;
     $snapshot->restore;
     poll_until(sub { cluster()->{verdict} =~ /^(?:down-no-candidate|steady)$/ && $r->row($t, 'pg2')->{state} eq 'ok' });
-    like(join('', $t->cli(qw(failover --dry-run))), qr/pg2 +lacks commits that the quorum had replayed/, "$name: the snapshot is no candidate");
+    like(join('', $t->cli(qw(failover --dry-run))), qr/pg2 +lacks commits that clients may have seen/, "$name: the snapshot is no candidate");
     $r->power_on($_) for qw(pg1 pg2);
     $r->whole($t, "$name: both nodes come back");
     is($t->safe_psql('app', 'SELECT count(*) FROM ledger'), $rows, "$name: with all rows");

@@ -294,7 +294,7 @@ static const char *const reasons[CANDIDATE_NR] = {
     [CANDIDATE_NOT_STREAMING] = "receives no WAL from the primary: see its log",
     [CANDIDATE_BEHIND] = "is behind in replay",
     [CANDIDATE_REMOTE] = "is at a standby site: only a command that names it promotes it",
-    [CANDIDATE_BELOW_MINIMUM] = "lacks commits that the quorum had replayed",
+    [CANDIDATE_BELOW_MINIMUM] = "lacks commits that clients may have seen",
     [CANDIDATE_BARRED] = "refuses what a failover needs",
     [CANDIDATE_TIMELINE_UNKNOWN] =
         "has not shown its timeline: it still replays its own WAL, or refuses IDENTIFY_SYSTEM",

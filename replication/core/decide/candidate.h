@@ -38,7 +38,7 @@ enum candidate_reason {
     CANDIDATE_BARRED,        /* tanist cannot log in anew, or lacks rights (candidate_bar) */
     CANDIDATE_FORKED,        /* on a later timeline, and may lack too much of the primary's */
     CANDIDATE_REMOTE,        /* at a standby site, and not named */
-    CANDIDATE_BELOW_MINIMUM, /* lacks WAL that the quorum had replayed */
+    CANDIDATE_BELOW_MINIMUM, /* minimum_lsn.h */
     /* The replica reports an older timeline, but may be on the newest (replica_timeline.h). */
     CANDIDATE_TIMELINE_UNKNOWN,
     /* The replica's collation versions differ from the primary's. This excludes it only from a

@@ -18,7 +18,7 @@
  *     timeline, the start time of its postmaster and a position that it has flushed. During a failover it also names the target, which
  *     is the node that is to be promoted.
  *   - A mark in the record says that a node's history differs from the primary's, or may differ. It stays after the evidence is gone.
- *   - The minimum LSN (minimum_lsn.h) is the newest position that the quorum was seen to replay.
+ *   - The minimum LSN (minimum_lsn.h) covers what the quorum was seen to replay, and commits that did not wait for it.
  *
  * Why that suffices: a history can only fork when a node is promoted, or when a postmaster starts on older data.
  *

@@ -346,6 +346,11 @@ int observe_split(char *record, const char *fields[OBSERVE_COLUMNS])
     return separator == ')' ? n : 0;
 }
 
+const char *observe_snapshot(const char *const *fields, struct observe_parts parts)
+{
+    return parts.wal ? fields[BASE_COLUMNS + COL_SHOWN] : NULL;
+}
+
 int observe_parse(const char *const *fields, int n, struct observe_parts parts,
                   struct observation *out, struct err *e)
 {

@@ -165,6 +165,9 @@ int observe_split(char *record, const char *fields[OBSERVE_COLUMNS]);
 int observe_parse(const char *const *fields, int n, struct observe_parts parts,
                   struct observation *out, struct err *e) MUST_CHECK;
 
+/* Returns the field of such a row that begins with a primary's snapshot, or NULL. */
+const char *observe_snapshot(const char *const *fields, struct observe_parts parts);
+
 /* Returns a replica's replay position in a form that can be compared with this primary's flush position. The replay of a WAL switch
  * goes to the end of the segment at once, while the primary may still be flushing the unused rest. The result is then the flush
  * position. Source: XLogDecodeNextRecord in xlogreader.c. */

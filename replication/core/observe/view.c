@@ -306,6 +306,15 @@ bool view_observe(struct view *v, int i, const struct health_policy *p, const st
     return was.reason != HEALTH_STALLED;
 }
 
+bool view_shows_exposed(const struct view *v, int i, const struct observation *o)
+{
+    BUG_ON(i < 0 || i >= v->n_nodes);
+    return o->role == ROLE_PRIMARY && o->timeline == v->exposed.timeline &&
+           strcmp(v->nodes[i].name, v->exposed.primary) == 0 &&
+           v->acknowledged.state == ACKNOWLEDGED_CONFIRMED &&
+           v->acknowledged.incarnation == o->postmaster_start;
+}
+
 bool view_limits_below(const struct view *v, int i, int primary)
 {
     BUG_ON(i < 0 || i >= v->n_nodes || primary >= v->n_nodes);

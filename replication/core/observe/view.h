@@ -7,6 +7,7 @@
 #include <stdbool.h>
 
 #include "acknowledged.h"
+#include "exposed.h"
 #include "health.h"
 #include "lag.h"
 #include "mark.h"
@@ -87,6 +88,7 @@ struct view_node {
     usec_t received_until;
     /* As in struct topo_node. */
     usec_t visible_at;
+    struct exposed_reply exposed;
     struct outlier outlier;
     struct stall stall;
     /* Set by the manager: the state of the node's smart shutdown (shutdown.h). */
@@ -154,6 +156,7 @@ struct view {
     int peers_of;                     /* node that peers belong to; -1 none */
     struct observe_peers peers;
     struct minimum_lsn minimum;
+    struct exposed exposed;
     struct reused_lsns reused;
     struct view_node nodes[TOPO_NODES_MAX];
 };
@@ -232,6 +235,9 @@ lsn_t view_position_on_timeline(const struct view *v, int i);
 lsn_t view_position_against(const struct view *v, int i, int primary);
 /* The same without the WAL of timelines after `timeline`. A node that has left it counts with what it was seen to replay there, or 0. */
 lsn_t view_position_within(const struct view *v, int i, uint32_t timeline);
+/* Returns true if `o`, an observation of node i, is of the primary that v->exposed watches. A postmaster counts only once it is known
+ * to have all its WAL, because a disk snapshot shows commits of another history. */
+bool view_shows_exposed(const struct view *v, int i, const struct observation *o);
 /* Whether one of replica i's limits is below that of `primary`, as last seen. False if `primary` is -1 or no primary. */
 bool view_limits_below(const struct view *v, int i, int primary);
 /* Returns the nodes that were found by a name: bit i is node i. */
