@@ -31,15 +31,33 @@ groups:
           action: Run `tanist events` there. Usually it does not reach etcd.
           runbook: /usr/share/doc/tanist/doc/runbook.md#tanistnowritepermit
 
+      - alert: TanistCommitsWait
+        expr: max by (instance, job, cluster) (tanist_cluster_state_info{write_reason="no-quorum"})
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: Commits of cluster {{ $labels.cluster }} wait for a replica
+          action: Run `tanist status`. Start a replica, or drain those that are lost.
+          runbook: /usr/share/doc/tanist/doc/runbook.md#tanistcommitswait
+
       - alert: TanistCannotWrite
-        # The two alerts above have their own reasons. A pause and a short failover count as ready.
-        expr: tanist_cluster_ready == 0 and tanist_cluster_primary_known == 1 unless tanist_cluster_write_permit == 0
+        # The three alerts above have their own reasons. A pause and a short failover count as ready.
+        expr: tanist_cluster_ready == 0 and tanist_cluster_primary_known == 1 unless tanist_cluster_write_permit == 0 unless on (instance, job, cluster) tanist_cluster_state_info{write_reason="no-quorum"}
         for: 30s
         labels: {severity: critical}
         annotations:
           summary: Clients of tanist on {{ $labels.instance }} cannot write to cluster {{ $labels.cluster }}
           action: Run `tanist status` there. It says why, and what to do.
           runbook: /usr/share/doc/tanist/doc/runbook.md#tanistcannotwrite
+
+      - alert: TanistCommitsLost
+        # The metric stays 1 for a day, and every member has it.
+        expr: max by (job, cluster) (tanist_cluster_commits_lost) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: A failover of cluster {{ $labels.cluster }} has lost acknowledged commits, or may have
+          action: Run `tanist status`, and save the old primary's data before it is rewound.
+          runbook: /usr/share/doc/tanist/doc/runbook.md#tanistcommitslost
 
       - alert: TanistNobodyDecides
         expr: sum by (job, cluster) (tanist_cluster_decides) == 0

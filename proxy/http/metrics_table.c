@@ -82,7 +82,7 @@ const struct metric metrics[] = {
     GAUGE("tanist_cluster_quorum_yielded", CLUSTERS, "cluster", .column = "quorum_yielded",
           .help = "1 while commits are unprotected because the quorum has yielded."),
     GAUGE("tanist_cluster_commits_lost", CLUSTERS, "cluster", .column = "lost_commits", .is = "",
-          .help = "1 for a day after a failover that is known to have lost commits."),
+          .help = "1 for a day after a failover that has lost commits, or may have."),
     GAUGE("tanist_cluster_needs_reindex", CLUSTERS, "cluster", .column = "reindex", .is = "",
           .help = "1 from a change of the primary's collations until tanist reindexed."),
     GAUGE("tanist_cluster_archive_waiting_segments", CLUSTERS, "cluster",

@@ -339,9 +339,11 @@ void cluster_history_announce(struct cluster *c, const struct decide_policy *pol
         else
             log_unknown_loss(c, primary, to, "its history file cannot be read");
         /* A switchover loses no commit, and neither does a promotion that the quorum has proven. */
-        if (from && from < to && !policy->deliberate && !m->quorum.n &&
-            m->kind != FAILOVER_SWITCHOVER)
-            cluster_loss_record(c, from, to);
+        const bool proven =
+            m->kind == FAILOVER_SWITCHOVER || (m->quorum.n && strcmp(n->name, m->target) == 0);
+        /* In quorum mode, the WAL that the node lacks may never have been acknowledged. */
+        if (!proven && !policy->deliberate)
+            cluster_loss_record(c, from, from && from < to && !m->quorum.n ? to : from);
         history_refuse_newer(m, &c->view, primary);
     } else if (m->writer[0] && policy->mode != FAILOVER_FOLLOW) {
         const int former = view_find(&c->view, m->writer);

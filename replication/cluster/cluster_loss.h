@@ -1,4 +1,4 @@
-/* Remembers the last failover that lost commits (core/decide/lost_commits.h): over restarts in a
+/* Remembers the last failover that lost commits, or may have (core/decide/lost_commits.h): over restarts in a
  * file beside the journal, and among members in the leader lease. Older releases read neither.
  * Manager's loop only. */
 #ifndef TANIST_CLUSTER_LOSS_H
@@ -16,7 +16,7 @@ struct cluster_loss {
     usec_t run;
 };
 
-/* Records that a new primary lacks the WAL between two positions, which must not be empty. */
+/* Records that a new primary lacks the WAL between two positions. If they are equal, it may lack commits after them. */
 void cluster_loss_record(struct cluster *c, lsn_t from, lsn_t to);
 /* Takes the loss of a failover that has just promoted, or a newer one from the leader. Call it after
  * each decision. */

@@ -60,7 +60,35 @@ tests:
               summary: tanist on a has 950 clients, over 90 % of max_client_conn
               action: Raise max_client_conn and restart tanist, or close connections that are not needed.
               runbook: /usr/share/doc/tanist/doc/runbook.md#tanistmanyclients
-  # Commits of prod wait for a quorum. Cluster other is paused, and Patroni manages it.
+  # Commits wait for a replica, while the reason against a failover changes. Later two members report a loss.
+  - interval: 15s
+    input_series:
+      - {series: 'tanist_cluster_primary_known{job="tanist", instance="a", cluster="prod"}', values: '1x80'}
+      - {series: 'tanist_cluster_ready{job="tanist", instance="a", cluster="prod"}', values: '0x80'}
+      - {series: 'tanist_cluster_state_info{job="tanist", instance="a", cluster="prod", write_reason="no-quorum", failover_reason="ok"}', values: '1 1 stale'}
+      - {series: 'tanist_cluster_state_info{job="tanist", instance="a", cluster="prod", write_reason="no-quorum", failover_reason="no-quorum"}', values: '_ _ 1x78'}
+      - {series: 'tanist_cluster_commits_lost{job="tanist", instance="a", cluster="prod"}', values: '0x39 1x40'}
+      - {series: 'tanist_cluster_commits_lost{job="tanist", instance="b", cluster="prod"}', values: '0x39 1x40'}
+    alert_rule_test:
+      - {alertname: TanistCannotWrite, eval_time: 5m}
+      - {alertname: TanistCommitsLost, eval_time: 9m}
+      - alertname: TanistCommitsWait
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: tanist, instance: a, cluster: prod}
+            exp_annotations:
+              summary: Commits of cluster prod wait for a replica
+              action: Run `tanist status`. Start a replica, or drain those that are lost.
+              runbook: /usr/share/doc/tanist/doc/runbook.md#tanistcommitswait
+      - alertname: TanistCommitsLost
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: tanist, cluster: prod}
+            exp_annotations:
+              summary: A failover of cluster prod has lost acknowledged commits, or may have
+              action: Run `tanist status`, and save the old primary's data before it is rewound.
+              runbook: /usr/share/doc/tanist/doc/runbook.md#tanistcommitslost
+  # Clients of prod cannot write. Cluster other is paused, and Patroni manages it.
   - interval: 15s
     input_series:
       - {series: 'tanist_cluster_primary_known{job="tanist", instance="a", cluster="prod"}', values: '1x80'}

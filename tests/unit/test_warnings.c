@@ -120,7 +120,7 @@ static void data_directories_name_it(void **state)
 
 static void a_loss_is_kept_for_a_day(void **state)
 {
-    static const char *const malformed[] = {"", "1 2", "1 x 3", "1 3 3", "-1 2 3"};
+    static const char *const malformed[] = {"", "1 2", "1 x 3", "1 4 3", "-1 2 3"};
     const struct lost_commits loss = {
         .at = INT64_MAX / 2, .from = UINT64_MAX - 9, .to = UINT64_MAX};
     char text[LOST_COMMITS_TEXT_MAX];
@@ -134,6 +134,42 @@ static void a_loss_is_kept_for_a_day(void **state)
         const struct lost_commits none = lost_commits_decode(malformed[i]);
         assert_false(lost_commits_recent(&none, SEC));
     }
+}
+
+static void a_loss_is_possible_unless_it_is_ruled_out(void **state)
+{
+    static const struct observation strong = {.sent_at = 10 * SEC,
+                                              .wal_writer_delay = SEC,
+                                              .commit_flushes = true,
+                                              .commit_defaults = "\t\ton\nlocal\t\ton\n"},
+                                    off = {.commit_defaults = "\t\toff\n"},
+                                    local = {.commit_flushes = true,
+                                             .commit_defaults = "\t\ton\napp\t\tlocal\n"};
+#define PROVEN .by_quorum = true, .has_every_commit = true, .check_interval = SEC
+    static const struct {
+        struct lost_evidence evidence;
+        enum lost_verdict verdict;
+    } rows[] = {
+        {{.old = &strong, .lacks_wal = true}, LOST_CERTAINLY},
+        {{.old = &strong}, LOST_POSSIBLY},
+        {{.old = &strong, .by_quorum = true}, LOST_POSSIBLY},
+        {{PROVEN, .old = &strong, .lacks_wal = true}, LOST_NOTHING},
+        {{PROVEN, .old = &strong, .weak_at = 5 * SEC - 1}, LOST_NOTHING},
+        {{PROVEN, .old = &strong, .weak_at = 5 * SEC}, LOST_POSSIBLY},
+        {{PROVEN, .old = &off}, LOST_POSSIBLY},
+        {{PROVEN, .old = &local}, LOST_POSSIBLY},
+    };
+#undef PROVEN
+    char text[200];
+    struct strbuf b;
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+        assert_int_equal(lost_commits_judge(&rows[i].evidence), rows[i].verdict);
+    const struct lost_commits possible = lost_commits_decode("1 16 16");
+    strbuf_init(&b, text, sizeof(text));
+    lost_commits_text(&possible, 2, &b);
+    assert_string_equal(text, "a failover may have lost commits just now: it is not known what the "
+                              "old primary acknowledged after 0/10");
 }
 
 static void a_backlog_is_late_or_failing(void **state)
@@ -224,6 +260,7 @@ int main(void)
         cmocka_unit_test(replicas_name_the_last_primary),
         cmocka_unit_test(data_directories_name_it),
         cmocka_unit_test(a_loss_is_kept_for_a_day),
+        cmocka_unit_test(a_loss_is_possible_unless_it_is_ruled_out),
         cmocka_unit_test(a_backlog_is_late_or_failing),
         cmocka_unit_test(only_what_is_known_differs),
         cmocka_unit_test(shared_settings_of_the_files_differ),
