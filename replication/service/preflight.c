@@ -126,7 +126,7 @@ static void on_tables(void *arg, const struct query_result *r, const struct err 
     const bool was_dropped = !r && strcmp(e->sqlstate, "3D000") == 0;
     if (r) {
         take_tables(p, database, r);
-    } else if (!was_dropped && !is_disposable(p, database, NULL, NULL)) {
+    } else if (!was_dropped) {
         unreplicated_add_name(&p->found.tables.unsearched, database);
         add_line(p, "database %s was not searched for unlogged tables: %s", database, e->text);
     }
@@ -149,8 +149,7 @@ static void search_next(struct preflight *p)
         return;
     }
     for (int i = p->searched; i < p->n_databases; i++)
-        if (!is_disposable(p, p->databases[i], NULL, NULL))
-            unreplicated_add_name(&p->found.tables.unsearched, p->databases[i]);
+        unreplicated_add_name(&p->found.tables.unsearched, p->databases[i]);
     if (left > 0)
         strbuf_addf(&p->report,
                     "warning: further databases that were not searched for unlogged tables: %d\n",
@@ -158,8 +157,11 @@ static void search_next(struct preflight *p)
     finish_preflight(p);
 }
 
-static bool is_wanted(const struct preflight_watched *only, const char *database)
+static bool is_wanted(const struct preflight *p, const char *database)
 {
+    const struct preflight_watched *only = &p->request.only;
+    if (is_disposable(p, database, NULL, NULL))
+        return false;
     if (only->n == 0 || only->n > PREFLIGHT_WATCHED_MAX)
         return true;
     for (int i = 0; i < only->n; i++)
@@ -179,7 +181,7 @@ static void on_databases(void *arg, const struct query_result *r, const struct e
     p->databases = calloc((size_t)n + 1, sizeof(*p->databases));
     BUG_ON(!p->databases);
     for (int i = 0; i < n; i++)
-        if (is_wanted(&p->request.only, query_text(r, i, 0)))
+        if (is_wanted(p, query_text(r, i, 0)))
             (void)str_copy(p->databases[p->n_databases++], TOPO_NAME_MAX, query_text(r, i, 0));
     p->search_until = clock_now(p->m->clock) + SEARCH_MAX;
     search_next(p);

@@ -136,7 +136,8 @@ subtest 'missed_notifications = disconnect' => sub {
 };
 
 subtest 'a LISTEN connection that hangs' => sub {
-    # The prepared transaction keeps new connections out of this database on every node.
+    # The prepared transaction keeps new connections out of this database on every node, so it cannot be searched for unlogged tables.
+    $t->set(failover => disposable_tables => 'second.*.*')->reload;
     $c->sql($primary, q(BEGIN; LOCK pg_class; PREPARE TRANSACTION 'no logins'), 'second');
     my $mark = $t->log_offset;
     start_switchover($replica);
