@@ -500,20 +500,20 @@ What happens when the primary is down\.
 *mode* (automatic \| manual \| follow; default automatic)
 	automatic: promote a replica when the primary is down\. manual: only by command\. follow: never change anything, another manager does it\.
 
-*synchronous* (off \| quorum; default off)
-	off: asynchronous replication, the loss of a failover is bounded by failover\_max\_lag\. quorum: tanist manages synchronous\_standby\_names of the primary, a commit waits for \`quorum\` replicas, and a failover loses no acknowledged write\.
+*synchronous* (off \| quorum \| auto; default auto)
+	quorum: tanist manages synchronous\_standby\_names of the primary, a commit waits for \`quorum\` replicas, and a failover loses no acknowledged commit\. auto: quorum wherever tanist promotes by itself; elsewhere a failover needs --accept-data-loss\. off: asynchronous replication, and a failover may lose up to failover\_max\_lag\.
 
 *quorum* (number, 1 \.\. 15; default 1)
-	With synchronous = quorum: how many replicas must have a commit before it is acknowledged\. A failover needs all but (quorum - 1) of the synchronous replicas to answer; with fewer than \`quorum\` replicas commits wait\.
+	In quorum mode: how many replicas must have a commit before it is acknowledged\. A failover needs all but (quorum - 1) of the synchronous replicas to answer; with fewer than \`quorum\` replicas commits wait\.
 
 *quorum_zone* (any \| other; default any)
-	With synchronous = quorum\. other: only replicas outside of the primary's zone confirm commits\. Every node needs a zone\.
+	In quorum mode\. other: only replicas outside of the primary's zone confirm commits\. Every node needs a zone\.
 
-*quorum_yield* (duration, at most 1h, or off; default off)
-	With synchronous = quorum: commits stop waiting for missing replicas after this time\. No automatic failover happens until replicas have caught up\.
+*quorum_yield* (duration, at most 1h, or auto, or off; default auto)
+	In quorum mode: commits stop waiting for missing replicas after this time\. No automatic failover happens until replicas have caught up\. auto: 5s if no replica is spare, as with two nodes; otherwise off\.
 
 *weak_commits* (mark \| refuse \| allow; default mark)
-	With synchronous = quorum: how to treat clients with synchronous\_commit below on\. mark: their commits are counted, and a failover does not count as safe until the quorum has them\. refuse: lowering it, and writes of sessions that begin with less, get an error\. allow: nothing; the promise of quorum mode is not for them\.
+	In quorum mode: how to treat clients with synchronous\_commit below on\. mark: their commits are counted, and a failover does not count as safe until the quorum has them\. refuse: lowering it, and writes of sessions that begin with less, get an error\. allow: nothing; the promise of quorum mode is not for them\.
 
 *failover_max_lag* (size, 0 \.\. 9223372036854775807B; default 1MB)
 	A replica that lacks more than this of the last known position of the primary is not promoted automatically\.
@@ -527,8 +527,8 @@ What happens when the primary is down\.
 *commit_resolution* (off \| transactions \| on; default on)
 	Whether tanist reads the transaction id of each write before it commits\. If the server is lost during the commit, the client then receives the outcome instead of 08007\. transactions: only in transaction blocks, which costs next to nothing; on: for writes outside of a transaction, too\.
 
-*lost_transaction* (error \| disconnect; default error)
-	What a session gets if its write or its transaction is lost with the server, or if the outcome of its commit is unknown\. error: 40001 or 08007, and the session goes on\. disconnect: the session is closed, for programs that retry only after a lost connection\. Idle sessions, reads and READ ONLY transactions stay\.
+*lost_transaction* (error \| disconnect; default disconnect)
+	What a session gets if its write or its transaction is lost with the server, or if the outcome of its commit is unknown\. disconnect: the session is closed, as after a crash of PostgreSQL\. Idle sessions, reads and READ ONLY transactions stay\. error: 40001 or 08007, and the session goes on; for programs that retry after these errors\.
 
 *transaction_replay* (on or off; default off)
 	Whether a transaction whose server is lost before its COMMIT runs again on the next primary\. Its client continues without an error if every result is the same, and gets 40001 if not\. Statements with effects that no rollback undoes (sequences, functions that reach out of the database) have them twice\.
