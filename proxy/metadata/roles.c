@@ -4,9 +4,22 @@
 #include <string.h>
 
 #include "replication/base/bug.h"
+#include "replication/base/embed_sql.h"
 #include "replication/base/log.h"
 #include "proxy/context/worker.h"
 #include "metadata.h"
+
+/* clang-format off */
+#define ROLES SQL_TEXT("WITH seen AS (") SQL_FILE("roles_fingerprint") SQL_TEXT(")") SQL_FILE("roles")
+#define PUBLIC(query)                                                         \
+    SQL_TEXT("WITH pg_authid AS NOT MATERIALIZED (") SQL_FILE("public_roles") \
+    SQL_TEXT(") SELECT * FROM (") query                                       \
+    SQL_TEXT(") r WHERE NOT has_table_privilege('pg_authid', 'SELECT')")
+EMBED_SQL(roles_sql, ROLES);
+EMBED_SQL(roles_sql_public, PUBLIC(ROLES));
+EMBED_SQL(roles_sql_fingerprint, SQL_FILE("roles_fingerprint"));
+EMBED_SQL(roles_sql_fingerprint_public, PUBLIC(SQL_FILE("roles_fingerprint")));
+/* clang-format on */
 
 /* While the query is broken, server connections are replaced this often. */
 static const usec_t DISTRUST_EVERY = 5 * USEC_PER_SEC;

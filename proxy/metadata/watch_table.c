@@ -31,15 +31,6 @@
 #include "metadata.h"
 
 /* clang-format off */
-#define ROLES SQL_TEXT("WITH seen AS (") SQL_FILE("roles_fingerprint") SQL_TEXT(")") SQL_FILE("roles")
-#define PUBLIC(query)                                                         \
-    SQL_TEXT("WITH pg_authid AS NOT MATERIALIZED (") SQL_FILE("public_roles") \
-    SQL_TEXT(") SELECT * FROM (") query                                       \
-    SQL_TEXT(") r WHERE NOT has_table_privilege('pg_authid', 'SELECT')")
-EMBED_SQL(roles_sql, ROLES);
-EMBED_SQL(roles_sql_public, PUBLIC(ROLES));
-EMBED_SQL(roles_sql_fingerprint, SQL_FILE("roles_fingerprint"));
-EMBED_SQL(roles_sql_fingerprint_public, PUBLIC(SQL_FILE("roles_fingerprint")));
 EMBED_SQL(password_settings_sql, SQL_FILE("password_settings"));
 EMBED_SQL(lock_waits_sql, SQL_FILE("blockers"));
 EMBED_SQL(commit_waits_sql, SQL_FILE("commit_waits"));
