@@ -162,9 +162,8 @@ static const struct conf_setting failover_rows[] = {
      .values = lost_values, .flags = CONF_RELOAD,
      .doc = "What a session gets if its write or its transaction is lost with the server, or if "
             "the outcome of its commit is unknown. disconnect: the session is closed, as after a "
-            "crash "
-            "of PostgreSQL. Idle sessions, reads and READ ONLY transactions stay. error: 40001 or "
-            "08007, and the session goes on; for programs that retry after these errors."},
+            "crash of PostgreSQL. Idle sessions, reads and READ ONLY transactions stay. error: "
+            "40001 or 08007, and the session goes on; for programs that retry after these errors."},
     {ROW(struct failover_conf, transaction_replay), .type = CONF_BOOL, .def = "off",
      .flags = CONF_RELOAD,
      .doc = "Whether a transaction whose server is lost before its COMMIT runs again on the next "

@@ -151,9 +151,7 @@ static void test_new_cluster(void **state)
                                 "access123 conf start copy23");
     for (int n = 2; n <= INIT_HOSTS_MAX; n++) {
         debian(n);
-        assert_has(printed(),
-                   "synchronous = quorum\n      quorum_yield = 5s\n"
-                   "      lost_transaction = disconnect\n      node_command = /hooks/node\n");
+        assert_has(printed(), "mode = automatic\n      node_command = /hooks/node\n");
         assert_int_equal(strstr(text, "max_wal_senders") != NULL, n > 4);
     }
     debian(2);
@@ -172,7 +170,7 @@ static void test_cluster_grows(void **state)
     debian(2);
     finish(1);
     assert_string_equal(plan(), "vacate2 access2 conf reload copy2");
-    assert_has(printed(), "synchronous = quorum");
+    assert_has(printed(), "[failover] mode = automatic");
     debian(3);
     finish(2);
     look_ahead();

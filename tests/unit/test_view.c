@@ -122,17 +122,17 @@ static void standstill_during_an_answer(void **state)
 
 static void a_start_ends_the_watch(void **state)
 {
-    static const enum observe_outcome outcomes[] = {OBSERVE_REFUSED, OBSERVE_STARTING};
+    static const enum observe_outcome outcomes[] = {OBSERVE_REFUSED, OBSERVE_REFUSED,
+                                                    OBSERVE_STARTING};
     struct health_policy p;
     (void)state;
     health_policy_default(&p);
     coreview_make(&v, 2, 1000);
-    const usec_t from = v.nodes[0].watched_from;
-    for (int i = 0; i < 2; i++) {
+    for (int i = 0; i < 3; i++) {
         const struct observation o = {
             .outcome = outcomes[i], .sent_at = 2000 + i, .received_at = 2000 + i};
         (void)view_observe(&v, 0, &p, &o);
-        assert_int_equal(v.nodes[0].watched_from, i == 0 ? from : o.sent_at);
+        assert_int_equal(v.nodes[0].watched_from, i < 2 ? 2000 : o.sent_at);
     }
 }
 
