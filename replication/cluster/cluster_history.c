@@ -63,10 +63,10 @@ static void save_minimum(struct cluster *c)
     const struct minimum_lsn *known = &c->view.minimum, *saved = &c->history.saved_minimum;
     if (known->lsn == saved->lsn && known->incarnation == saved->incarnation)
         return;
-    c->history.saved_minimum = *known;
     c->history.minimum_saved_at = clock_now(c->clock);
     minimum_lsn_encode(known, text);
-    cluster_write_note(c, "minimum", slice_of(text));
+    if (cluster_write_note(c, "minimum", slice_of(text)))
+        c->history.saved_minimum = *known;
 }
 
 void cluster_history_load(struct cluster *c)
@@ -107,10 +107,12 @@ static void watch_minimum(struct cluster *c, usec_t now)
     const bool is_last = c->topo.writer < 0 && now - c->publishing.no_primary_since >= USEC_PER_SEC;
     /* No replica could tell a later process of an exposed commit. */
     const bool is_exposed = c->view.exposed.lacked > saved->lsn;
+    const bool failed = c->journal.note_failed;
     const bool due =
         now - c->history.minimum_saved_at >= (is_exposed ? USEC_PER_SEC : SAVE_INTERVAL) &&
-        (is_last || is_exposed || known->lsn >= saved->lsn + SAVE_MINIMUM_BYTES);
-    if ((due || known->incarnation != saved->incarnation) && !failover_running(&c->failover))
+        (is_last || is_exposed || failed || known->lsn >= saved->lsn + SAVE_MINIMUM_BYTES);
+    const bool is_new = known->incarnation != saved->incarnation && !failed;
+    if ((due || is_new) && !failover_running(&c->failover))
         save_minimum(c);
 }
 

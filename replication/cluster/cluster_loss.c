@@ -11,7 +11,7 @@ static struct lost_commits load_loss(const struct cluster *c)
     return lost_commits_decode(text);
 }
 
-static void store_loss(const struct cluster *c, const struct lost_commits *loss)
+static void store_loss(struct cluster *c, const struct lost_commits *loss)
 {
     char text[LOST_COMMITS_TEXT_MAX];
     lost_commits_encode(loss, text);

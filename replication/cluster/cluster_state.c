@@ -7,6 +7,7 @@
 
 #include "replication/base/bug.h"
 #include "replication/base/statefile.h"
+#include "replication/base/log.h"
 #include "replication/base/str.h"
 #include "replication/core/decide/roll.h"
 #include "replication/core/decide/history.h"
@@ -256,14 +257,21 @@ void cluster_read_note(const struct cluster *c, const char *suffix, char *out, s
         fclose(f);
 }
 
-void cluster_write_note(const struct cluster *c, const char *suffix, struct slice text)
+bool cluster_write_note(struct cluster *c, const char *suffix, struct slice text)
 {
     char path[NOTE_PATH_MAX];
-    struct err ignored = {0};
+    struct err e = {0};
+    if (!c->journal.dir[0] || c->retired)
+        return true;
     note_path(c, suffix, path);
-    if (c->journal.dir[0] && !c->retired &&
-        statefile_replace(c->journal.dir, path, text, &ignored) != 0)
-        err_clear(&ignored);
+    const bool failed = statefile_replace(c->journal.dir, path, text, &e) != 0;
+    if (failed && !c->journal.note_failed)
+        LOG_AT(LOG_ERROR, "journal.note_failed", LOG_KV({"cluster", c->conf.name}),
+               "%s cannot be written, so a restart of tanist would forget its content: %s. Repair "
+               "state_dir",
+               path, e.text);
+    c->journal.note_failed = failed;
+    return !failed;
 }
 
 /* ---- decisions ---- */

@@ -271,6 +271,8 @@ struct cluster_journal {
     char dir[512]; /* empty: nothing is kept */
     int lock;      /* keeps other processes from our files there; -1: none */
     bool broken;   /* the last write has failed */
+    /* The last note could not be written. */
+    bool note_failed;
     uint64_t version_reserved;
     usec_t tried_at;
     uint64_t followers; /* bit i: node i is there as a replica on the primary's timeline */
@@ -471,8 +473,8 @@ bool cluster_suspects_takeover(const struct cluster *c);
 
 /* A note is a file beside the journal, for a fact that older releases would refuse in it. Reads one; a missing note is empty. */
 void cluster_read_note(const struct cluster *c, const char *suffix, char *out, size_t cap);
-/* Replaces a note. A disk that fails is reported by the journal. */
-void cluster_write_note(const struct cluster *c, const char *suffix, struct slice text);
+/* Replaces a note. Returns false if that fails; the first failure of a series is logged. */
+bool cluster_write_note(struct cluster *c, const char *suffix, struct slice text);
 
 /* Returns the configured policy, with `deliberate` and `coordinated` as they are now. */
 struct decide_policy cluster_policy(const struct cluster *c);
