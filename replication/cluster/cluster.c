@@ -29,6 +29,7 @@
 #include "cluster_roll.h"
 #include "cluster_slots.h"
 #include "cluster_site_start.h"
+#include "cluster_synchronous.h"
 #include "cluster_takeover.h"
 #include "cluster_upkeep.h"
 #include "replication/base/bug.h"
@@ -113,7 +114,7 @@ static bool decide_steady(struct cluster *c)
     struct decide_policy policy = cluster_policy(c);
     look_at_work(c);
     policy.planned = c->planned.state != PLANNED_NONE || cluster_roll_restarts_primary(c);
-    if (c->maintenance && policy.mode == FAILOVER_AUTOMATIC)
+    if ((c->maintenance || c->policy.lacks_proof) && policy.mode == FAILOVER_AUTOMATIC)
         policy.mode = FAILOVER_MANUAL;
     policy.unconfirmed = cluster_unconfirmed(c);
     cluster_history_judge(c, &policy);
@@ -186,6 +187,7 @@ static void cluster_decide(struct cluster *c)
     watch_tilt(c);
     cluster_link_tick(c);
     cluster_coord_tick(c);
+    cluster_synchronous_update(c);
     cluster_discover(c);
     cluster_outliers(c);
     cluster_judge_patroni(c);
@@ -338,6 +340,7 @@ struct cluster *cluster_new(const struct cluster_env *env, const struct repl_con
     str_copy(c->topo.cluster, sizeof(c->topo.cluster), c->conf.name);
     failover_init(&c->failover, &c->memory);
     cluster_coord_configure(c, conf);
+    cluster_synchronous_update(c);
     return c;
 }
 
