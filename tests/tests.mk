@@ -345,6 +345,9 @@ bench-site: all ## reads and writes of a tanist that is 30 ms from the primary
 bench-steady: all ## no false failover under load at defaults (SECONDS=3600 CLIENTS=16 RATE=200)
 	BENCH_SECONDS=$(SECONDS) BENCH_CLIENTS=$(CLIENTS) BENCH_RATE=$(RATE) TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/bench/steady.pl
 
+bench-quorum: all $(B)/bench_network ## what a quorum commit costs, with fsync and a round trip (ROUNDS=3 SECONDS=2)
+	BENCH_ROUNDS=$(ROUNDS) BENCH_SECONDS=$(SECONDS) TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/bench/quorum.pl
+
 bench-resolution: all ## what commit_resolution costs (ROUNDS=3 SECONDS=3 ONLY=regexp)
 	BENCH_ROUNDS=$(ROUNDS) BENCH_SECONDS=$(SECONDS) BENCH_ONLY='$(ONLY)' TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/bench/resolution.pl
 
@@ -458,5 +461,5 @@ compdb: ## write compile_commands.json
 .PHONY: check-upgrade check-musl check-arm64 check-all check-release e2e-ci asan-build asan-unit tsan-build tsan-unit fuzz-seeds-build
 .PHONY: check build-tests unit sim sim-fresh e2e schedule check-version diff diff-wrapped diff-shared diff-neighbours check-consistency soak chaos chaos-members chaos-power check-drivers asan tsan \
 	memcheck fuzz fuzz-build fuzz-run fuzz-seeds fuzz-seeds-run cov check-regress check-classify bench bench-idle bench-failover bench-site bench-upgrade bench-steady \
-	bench-resolution bench-routing bench-applications bench-pages bench-cpu bench-rules bench-catalog bench-logins bench-bad-input bench-http bench-behind-slow bench-workers bench-classify lint lint-calls lint-includes lint-owners lint-marks lint-shell lint-headers lint-size lint-format lint-new lint-conf \
+	bench-quorum bench-resolution bench-routing bench-applications bench-pages bench-cpu bench-rules bench-catalog bench-logins bench-bad-input bench-http bench-behind-slow bench-workers bench-classify lint lint-calls lint-includes lint-owners lint-marks lint-shell lint-headers lint-size lint-format lint-new lint-conf \
 	lint-reference lint-tokens lint-runbook lint-schedule lint-page format check-install compdb

@@ -64,7 +64,7 @@ sub add_tanist
         settings => {
             tanist => { log_connections => 'on' },
             # The judge also checks what clients are told of a commit in doubt.
-            failover => { synchronous => $self->{quorum} ? 'quorum' : 'off', commit_resolution => 'on', %$hooks },
+            failover => { ($self->{quorum} ? () : (synchronous => 'off')), commit_resolution => 'on', %$hooks },
             map { ("node $_" => { host => $c->node($_)->{host} }) } $c->names,
         });
     $t->set($_, %{ $settings->{$_} }) for keys %$settings;

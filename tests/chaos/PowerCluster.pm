@@ -1,7 +1,7 @@
 # Three hosts with PostgreSQL, etcd and tanist, configured as by `tanist init --members`, but without TLS.
 #
 #   PowerCluster::install_programs($binary);    # once
-#   my $c = PowerCluster->new($log_folder);     # returns when the cluster is redundant
+#   my $c = PowerCluster->new($log_folder, 3);  # returns when the cluster is redundant; with 2 nodes, the third host is a witness
 #   $c->power_off(@hosts);  $host->boot;  $c->start_services($host);
 #   $c->sql($host, 'SELECT 1');  $c->tanist($host, 'hold on');
 #   $c->is_redundant or print $c->because;
@@ -39,12 +39,12 @@ sub install_programs
 
 sub new
 {
-    my ($class, $folder) = @_;
+    my ($class, $folder, $nodes) = @_;
     make_path($folder);
     run('chown', $user, $folder);
     run(qw(mount --bind), $folder, $logs);
-    my $self = bless { folder => $folder, hosts => [ map { PowerHost->new($_) } 1 .. 3 ], because => '' }, $class;
-    my ($primary, @replicas) = $self->hosts;
+    my $self = bless { folder => $folder, hosts => [ map { PowerHost->new($_) } 1 .. 3 ], nodes => $nodes, because => '' }, $class;
+    my ($primary, @replicas) = $self->servers;
     $_->boot for $self->hosts;
     $self->_create_primary($primary);
     $self->_create_replica($_, $primary) for @replicas;
@@ -64,6 +64,7 @@ sub remove
 }
 
 sub hosts { my ($self) = @_; return @{ $self->{hosts} } }
+sub servers { my ($self) = @_; return ($self->hosts)[ 0 .. $self->{nodes} - 1 ] }
 sub running { my ($self) = @_; return grep { $_->is_on } $self->hosts }
 sub folder { my ($self) = @_; return $self->{folder} }
 sub because { my ($self) = @_; return $self->{because} }
@@ -126,7 +127,7 @@ sub _tanist_conf
 {
     my ($self, $host) = @_;
     my ($name, $address) = ($host->name, $host->address);
-    my $nodes = join '', map { sprintf "[node %s]\nhost = %s\n", $_->name, $_->address } $self->hosts;
+    my $nodes = join '', map { sprintf "[node %s]\nhost = %s\n", $_->name, $_->address } $self->servers;
     my $etcd = join ',', map { 'http://' . $_->address . ':2379' } $self->hosts;
     return <<"END";
 [tanist]
@@ -141,9 +142,6 @@ monitor = 'user=tanist dbname=postgres passfile=$home/pgpass'
 $nodes
 [failover]
 mode = automatic
-synchronous = quorum
-quorum_yield = 5s
-lost_transaction = disconnect
 node_command = '$world/bin/node $world/node.conf'
 [coordination]
 name = $name
@@ -232,13 +230,13 @@ sub repair_error
 sub primary
 {
     my ($self) = @_;
-    my @primaries = grep { ($self->sql($_, 'SELECT pg_is_in_recovery()') // '') eq 'f' } $self->running;
+    my @primaries = grep { $_->is_on && ($self->sql($_, 'SELECT pg_is_in_recovery()') // '') eq 'f' } $self->servers;
     return @primaries == 1 ? $primaries[0] : undef;
 }
 
 sub _not_yet { my ($self, $text) = @_; $self->{because} = $text; return 0 }
 
-# Full redundancy: both replicas are in the quorum and have caught up, and every tanist says that a failover is possible and safe.
+# Full redundancy: all replicas are in the quorum and have caught up, and every tanist says that a failover is possible and safe.
 # The servers are asked first, because that starts no process.
 sub is_redundant
 {
@@ -246,7 +244,7 @@ sub is_redundant
     my $primary = $self->primary or return $self->_not_yet('there is no single primary');
     my $replicas = $self->sql($primary, "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming' AND sync_state = 'quorum'"
             . " AND pg_current_wal_lsn() - replay_lsn < $LAG_BYTES") // 0;
-    return $self->_not_yet("the quorum of ${\ $primary->name} has $replicas of 2 replicas") if $replicas != 2;
+    return $self->_not_yet("the quorum of ${\ $primary->name} has $replicas replicas") if $replicas != $self->{nodes} - 1;
     for my $host ($self->hosts) {
         my ($name, $status) = ($host->name, $self->_status($host));
         my $cluster = $status->{clusters}[0] or return $self->_not_yet("tanist on $name does not answer");

@@ -43,7 +43,7 @@ sub _checkpoint
 {
     my ($cluster, $primary) = @_;
     my $lsn = $cluster->must_sql($primary, 'CHECKPOINT; SELECT pg_current_wal_lsn()');
-    for my $replica (grep { $_ != $primary } $cluster->hosts) {
+    for my $replica (grep { $_ != $primary } $cluster->servers) {
         within(60, sub { $cluster->must_sql($replica, "SELECT pg_last_wal_replay_lsn() >= '$lsn'") eq 't' }) or die $replica->name . " does not replay\n";
         $cluster->must_sql($replica, 'CHECKPOINT');
     }
@@ -152,7 +152,7 @@ sub commit_times
 sub _rows_are_equal
 {
     my ($cluster) = @_;
-    my @digests = uniq map { $cluster->sql($_, $digest) // 'no answer from ' . $_->name } $cluster->hosts;
+    my @digests = uniq map { $cluster->sql($_, $digest) // 'no answer from ' . $_->name } $cluster->servers;
     return @digests == 1;
 }
 

@@ -28,6 +28,9 @@ use warnings;
 # cannot rely on the timeline that it saw before.
 our $AIMED = 'aimed: busy; switchover B; backlog; await redundancy; freeze C; stall A; off B C; on C; await writes; on B';
 
+# With two nodes, a replica that falls behind lets the quorum yield, and the primary is then not replaced.
+my $has_spare;
+
 sub _one_of { my (@choices) = @_; return $choices[ rand @choices ] }
 
 sub _shuffled
@@ -66,7 +69,7 @@ sub _outage_with_one_late
     # Only a power loss ends these steps.
     my %is_lost = map { $_ => 1 } @hosts;
     my @stall = ($is_lost{$ahead} && _one_of(0, 1) ? "freeze $ahead" : (), "stall $behind");
-    my @lag = $is_lost{$primary} ? @{ _one_of([], ['diverge'], \@stall, \@stall) } : ();
+    my @lag = $is_lost{$primary} && $has_spare ? @{ _one_of([], ['diverge'], \@stall, \@stall) } : ();
     return (@lag, "off @hosts", @early ? (_absence(), _boot(@early)) : (), 'await writes', _absence(), "on $late");
 }
 
@@ -91,10 +94,13 @@ sub _after_failover
     my @failover = (_one_of(0, 1) ? 'diverge' : (), 'off A', 'await failover', _gap());
     return (@failover, 'on A', _gap(), _outage(_some_hosts())) if _one_of(0, 0, 1);
     my @hosts = split ' ', _one_of('B', 'C', 'B C', 'B C');
-    return (@failover, "off @hosts", _absence(), _boot('A', @hosts)) if _one_of(0, 1);
+    return (@failover, "off @hosts", _absence(), _boot('A', @hosts)) if _one_of(0, 1) || !$has_spare;
     my ($late, @early) = _shuffled('A', @hosts);
     return (@failover, 'await safety', "off @hosts", _absence(), _boot(@early), 'await writes', _absence(), "on $late");
 }
+
+# An operator reboots each host, and does not wait until the last one has recovered.
+sub _reboots { return map { ("off $_", _wait(1, 3, 3), "on $_", _gap()) } _shuffled(qw(A B C)) }
 
 my @menu = (
     [ primary    => sub { _any_outage('A', 'A') } ],
@@ -105,6 +111,7 @@ my @menu = (
     [ switchover => \&_after_switchover ],
     [ failover   => \&_after_failover ],
     [ hold       => sub { ('hold on', _outage(_some_hosts()), 'await leader', _gap(), 'hold off') } ],
+    [ reboots    => \&_reboots ],
 );
 our @KINDS = map { $_->[0] } @menu;
 my %steps_of = map { @$_ } @menu;
@@ -112,11 +119,12 @@ my %steps_of = map { @$_ } @menu;
 # Returns the line of a story of that kind.
 sub draw
 {
-    my ($seed, $number, $kind) = @_;
+    my ($seed, $number, $kind, $nodes) = @_;
+    $has_spare = $nodes > 2;
     srand($seed * 1_000_003 + $number);
     rand for 1 .. 5;
     my @steps = ($steps_of{$kind} // die "the kinds are: @KINDS\n")->();
-    my $load = grep({ /^(?:stall|diverge)/ } @steps) ? 'busy' : _one_of(qw(idle busy busy));
+    my $load = $kind eq 'reboots' || grep({ /^(?:stall|diverge)/ } @steps) ? 'busy' : _one_of(qw(idle busy busy));
     # A host that boots resets its old connections, which frees their locks. So the last host sometimes stays off until they are free.
     splice @steps, -1, 0, 'await locks' if grep({ $_ eq 'await writes' } @steps) && _one_of(0, 0, 1);
     return "$kind: " . join '; ', $load, @steps;

@@ -5,8 +5,9 @@
 #   ...
 #   my $s = $l->stop;                # { errors => [ { kind, client, state, text } ], closed => [..], acked => {..}, .. }
 #
-# Each client is a process with one connection; it never connects again. A writer inserts one row by one statement, with
-# a key of its own; a `txn` inserts two in a block; a reader counts. pace is the pause between two statements.
+# Each client is a process with one connection. It connects again only after a write or transaction was lost with its session (08006,
+# 08007), which counts as an error. A writer inserts one row by one statement, with a key of its own;
+# a `txn` inserts two in a block; a reader counts. pace is the pause between two statements.
 # Without it, the pause is 5 ms during wait_acks and for a second after it, when tests cause their faults, and else 50 ms.
 # The table load.rows has (client, seq), and each insert has its key only once.
 package Load;
@@ -93,6 +94,10 @@ sub _run
         my ($error, $lsn);
         for my $sql (@sql) {
             my $r = $w->query($sql);
+            if ($r->{closed} && $kind ne 'reader' && ($r->{error}{C} // '') =~ /^0800[67]$/) {
+                ($error, $w) = ($r->{error}, $self->{tanist}->wire);
+                last;
+            }
             if ($r->{closed}) {
                 $note->('closed', $t0, "$r->{error}{C} $r->{error}{M}");
                 return;

@@ -281,6 +281,14 @@ sub replays_from
     } || 0;
 }
 
+# Returns true when the node streams from the other one. Its application_name would not tell, because quorum mode sets that.
+sub wait_follows
+{
+    my ($self, $name, $upstream) = @_;
+    return $self->poll_sql($name,
+        "SELECT count(*) = 1 FROM pg_stat_wal_receiver WHERE status = 'streaming' AND sender_port = " . $self->node($upstream)->port);
+}
+
 sub wait_streaming
 {
     my ($self, $n) = @_;

@@ -450,7 +450,8 @@ static int followers_of(const struct sim *s, int w)
 bool sim_check_hopeless(struct sim *s)
 {
     const int writer = view_find(&s->names, sim_record(s)->writer);
-    const bool yields = s->quorum.yield_after && writer >= 0 && !s->nodes[writer].recovery;
+    const bool yields = s->quorum.yield_after && writer >= 0 && !s->nodes[writer].recovery &&
+                        (!s->quorum.spare_forbids_yield || s->n_nodes - 1 <= s->quorum.k);
     return s->quorum.k && !yields && followers_of(s, writer) < s->quorum.k;
 }
 

@@ -46,9 +46,13 @@ void sim_layout_init(struct sim *s)
         place_in_zones(s);
     if (s->quorum.k && yields)
         s->quorum.yield_after = (100 + (usec_t)prng_below(&s->layout.prng, 2500)) * SIM_MS;
+    if (s->quorum.k && !yields && !b && s->seed % 3 != 0) {
+        s->quorum.yield_after = 5 * SIM_SEC;
+        s->quorum.spare_forbids_yield = true;
+    }
     for (int i = 0; priorities && i < s->n_nodes; i++)
         s->names.nodes[i].priority = (int)prng_below(&s->layout.prng, 3);
-    if ((priorities || s->quorum.yield_after) && !s->layout.zones_only)
+    if ((priorities || (s->quorum.k && yields)) && !s->layout.zones_only)
         s->layout.behind_at = 5 * SIM_SEC;
 }
 

@@ -56,7 +56,8 @@ static void set_failover(const struct sim *s, enum sim_file file, struct failove
         f->quorum = s->quorum.k;
     if (s->quorum.other_zone)
         f->quorum_zone = REPL_ZONE_OTHER;
-    f->quorum_yield = s->quorum.yield_after;
+    if (!s->quorum.spare_forbids_yield)
+        f->quorum_yield = s->quorum.yield_after;
     if (s->step_down == STEP_DOWN_SQL)
         f->demote = REPL_DEMOTE_SQL;
     /* A whole run writes less than the default. */

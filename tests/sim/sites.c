@@ -59,8 +59,10 @@ void sim_sites_init(struct sim *s)
     y->move_at = (3 + draw(s, draw(s, 2) ? 3 : 30)) * SIM_SEC;
     y->takeover_at = (4 + draw(s, 30)) * SIM_SEC;
     /* A site of one node can take over only with a quorum that yields. */
-    if (s->quorum.k && !s->bug && draw(s, 2))
+    if (s->quorum.k && !s->bug && draw(s, 2)) {
         s->quorum.yield_after = (500 + draw(s, 4500)) * SIM_MS;
+        s->quorum.spare_forbids_yield = false;
+    }
 }
 
 const char *sim_sites_etcd_name(const struct sim *s, int site)

@@ -97,9 +97,8 @@ eventually_ok(sub { grep { $_->{node} eq 'pg3' && $_->{timeline} == $c->first_ti
 my $status;
 eventually_ok(sub { ($status) = $t->console('SHOW CLUSTERS'); $status->{failover_possible} eq 't' }, 'and can take over from it');
 is($status->{because}, 'pg3 can take over (1 candidate)', 'the console names the candidate');
-# Replication is asynchronous: a row that has not arrived would be lost.
-my $lsn = $c->sql('pg2', 'SELECT pg_current_wal_flush_lsn()');
-$c->poll_sql('pg3', "SELECT pg_last_wal_replay_lsn() >= '$lsn'");
+# Nothing repairs the old primaries here. Without a spare replica, the quorum of the last node yields.
+is(($t->cli('drain', 'pg1'))[0], 0, 'the old primary is drained');
 $mark = $t->log_offset;
 $c->kill9('pg2');
 my $e = $t->wait_for_event('failover.done', $mark);

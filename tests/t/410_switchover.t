@@ -187,8 +187,7 @@ sub switchover
     is($load->halves($c->node($to)), '0', "$how: no half transaction");
     note "longest good statement $s->{longest} s";
     for my $other (grep { $_ ne $from && $_ ne $to } $c->names) {
-        ok($c->poll_sql($to, "SELECT count(*) = 1 FROM pg_stat_replication WHERE application_name = '$other' AND state = 'streaming'"),
-            "$how: $other follows $to");
+        ok($c->wait_follows($other, $to), "$how: $other follows $to");
         eventually_ok(sub { node_row($other)->{readable} eq 't' }, "$how: and serves reads");
     }
 }
@@ -255,8 +254,7 @@ sub back_as_replica
 {
     my ($name, $of) = @_;
     $c->node($name)->_update_pid(1);
-    ok($c->poll_sql($of, "SELECT count(*) = 1 FROM pg_stat_replication WHERE application_name = '$name' AND state = 'streaming'"),
-        "$name streams from $of");
+    ok($c->wait_follows($name, $of), "$name streams from $of");
     eventually_ok(sub { node_row($name)->{readable} eq 't' }, "$name serves reads") or diag(explain(node_row($name)));
     $t->wait_ready(writer => $of, replicas => [$name]);
 }

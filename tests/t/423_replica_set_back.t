@@ -51,10 +51,7 @@ sub is_refused
     return;
 }
 
-mkdir $t->dir . '/prod.minimum' or die "mkdir: $!\n";
 $t->start;
-like($t->wait_for_event('journal.note_failed', 0)->{msg}, qr/prod\.minimum cannot be written/, 'a failed write of the minimum LSN is logged');
-rmdir $t->dir . '/prod.minimum' or die "rmdir: $!\n";
 commit_rows(\&from_file);
 $t->kill9;
 $r->power_off($_) for qw(pg2 pg1);

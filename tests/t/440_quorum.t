@@ -105,7 +105,7 @@ sub failover
     my $s = $load->stop;
     is_deeply($s->{hung}, [], "$how: no client hangs");
     is(Load::describe(@{ $s->{died} }), '', "$how: no client died");
-    is(Load::describe(grep { $_->{state} !~ /^(?:40001|08007)$/ } @{ $s->{errors} }), '', "$how: no errors but 40001 and 08007");
+    is(Load::describe(grep { $_->{state} !~ /^0800[67]$/ } @{ $s->{errors} }), '', "$how: no errors but lost writes");
     is(Load::describe($load->missing($s, $c->node($new))), '', "$how: no acknowledged write is lost");
     is($load->halves($c->node($new)), '0', "$how: no half transaction");
     return $new;

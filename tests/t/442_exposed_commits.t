@@ -23,6 +23,8 @@ sub has { return $c->sql($_[0], "SELECT count(*) FROM t WHERE k = '$_[1]'") }
 sub waiter { return $c->sql('pg1', "SELECT pid FROM pg_stat_activity WHERE wait_event = 'SyncRep'") }
 sub note_file { return $t->dir . '/' . cluster()->{cluster} . '.minimum' }
 
+sub stored_minimum { return -e note_file() ? PostgreSQL::Test::Utils::slurp_file(note_file()) : '' }
+
 sub stall
 {
     poll_until(sub { cluster()->{failover_safe} eq 't' && cluster()->{can_write} eq 't' });
@@ -75,12 +77,13 @@ subtest 'a weak commit, and a crash of tanist' => sub {
     my $mark = $t->log_offset;
     stall();
     $c->sql('pg1', q(BEGIN; SET LOCAL synchronous_commit = off; INSERT INTO t VALUES ('weak'); COMMIT));
-    ok($t->wait_for_event('state_file.failed', $mark, file => note_file()), 'a failed write of the minimum LSN is logged');
+    ok($t->wait_for_event('journal.note_failed', $mark), 'a failed write of the minimum LSN is logged');
     await_probes();
     crash();
     is_refused('weak');
+    my $stored = stored_minimum();
     rmdir $blocker or die "$blocker: $!";
-    ok($t->wait_for_event('state_file.written', $mark), 'and is repeated');
+    eventually_ok(sub { stored_minimum() ne $stored }, 'and is repeated');
     $t->kill9;
     $t->start;
     is_refused('after the restart of tanist');

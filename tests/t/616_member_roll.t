@@ -14,6 +14,8 @@ use Test::More;
 
 plan skip_all => EtcdCluster::missing() if EtcdCluster::missing();
 
+# In quorum mode, a roll of two nodes has no switchover.
+Tanist->always(failover => { synchronous => 'off' });
 my $etcd = EtcdCluster->new(members => 1);
 my $c = TanistCluster->new(replicas => 1);
 Load->prepare($c);
