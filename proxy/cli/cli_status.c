@@ -132,6 +132,7 @@ static void print_nodes(const struct table *t, const struct cli_style *style, FI
         struct strbuf b;
         strbuf_init(&b, text, sizeof text);
         add_note(&b, "", fine ? NULL : table_value(t, row, "reason"));
+        add_note(&b, "", table_value(t, row, "warning"));
         add_note(&b, "", table_value(t, row, "repair_note"));
         add_note(&b, "last error", table_value(t, row, "repair_error"));
         add_note(&b, "node_command fails", table_value(t, row, "node_command_error"));

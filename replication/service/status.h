@@ -16,8 +16,8 @@ struct table *status_nodes(struct manager *m);
 struct table *status_spread(struct manager *m);
 /* cluster, node, repair, repair_percent, repair_note, repair_error: they follow in SHOW NODES */
 struct table *status_repairs(struct manager *m);
-/* Returns further columns of SHOW NODES: cluster, node, differs, node_command_error, collation and
- * replaced_files. */
+/* Returns further columns of SHOW NODES: cluster, node, differs, node_command_error, collation,
+ * replaced_files and warning. */
 struct table *status_differences(struct manager *m);
 
 /* cluster, node, eligible, reason, lag_ms, lag_bytes, max_lag_ms, max_lag_bytes, resume_ms, resume_bytes, received_lsn,

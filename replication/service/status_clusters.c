@@ -5,6 +5,7 @@
 #include "replication/cluster/cluster_collations_text.h"
 #include "replication/cluster/cluster_quorum.h"
 #include "replication/cluster/cluster_warnings.h"
+#include "replication/core/decide/objection.h"
 #include "replication/core/decide/split_brain.h"
 #include "cold_start.h"
 #include "manager_private.h"
@@ -200,7 +201,8 @@ void status_warnings_cells(struct table *t, const struct cluster *c)
 struct table *status_differences(struct manager *m)
 {
     static const char *const columns[] = {
-        "cluster", "node", "differs", "node_command_error", "collation", "replaced_files"};
+        "cluster",   "node",           "differs", "node_command_error",
+        "collation", "replaced_files", "warning"};
     char text[TABLE_CELL_MAX];
     struct strbuf b;
     struct table *t = table_new(columns, (int)ARRAY_LEN(columns));
@@ -217,6 +219,8 @@ struct table *status_differences(struct manager *m)
             cluster_collations_node_text(c, j, &b);
             move_to_cell(t, &b);
             strbuf_adds(&b, node_command_check_replaced(c, j));
+            move_to_cell(t, &b);
+            objection_text(&c->view, j, cluster_last_primary(c), &b);
             move_to_cell(t, &b);
         }
     }

@@ -15,7 +15,7 @@ import { clusterOf } from './findings.js';
  *   timeline: number | null, lag_ms: number | null, lag_bytes: number | null, zone: string, server_version: string | null, reads: number,
  *   writes: number, in_flight: number, servers: number, share: string, drained: boolean, repair: string | null,
  *   repair_percent: number | null, repair_note: string | null, repair_error: string | null, differs: string | null,
- *   node_command_error: string | null, collation: string | null, replaced_files: string | null}} Node_
+ *   node_command_error: string | null, collation: string | null, replaced_files: string | null, warning: string | null}} Node_
  * @typedef {{database: string, state: string, since: string, since_ms: number}} Pause
  * @typedef {{cluster: string, state: string, since_ms: number | null, deadline_ms: number | null, writer: string | null,
  *   candidate: string | null, reason: string, planned_in_ms: number | null}} Failover

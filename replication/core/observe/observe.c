@@ -366,6 +366,7 @@ int observe_parse(const char *const *fields, int n, struct observe_parts parts,
     o.no_positions = !parts.wal;
     parse_base(&r, &o);
     const bool awaits_wal = row_bool(&r, COL_IDLE);
+    o.in_restore_command = fields[COL_IDLE] && !awaits_wal;
     r.f = parts.wal ? fields + BASE_COLUMNS : no_wal;
     parse_wal(&r, &o);
     /* A primary divides a record only at the end of a page, whose size is a multiple of 1 kB. */

@@ -77,6 +77,7 @@ struct observation {
     /* wal_segment_size; 0: not known. */
     uint32_t segment_size;
     bool replay_paused;
+    bool in_restore_command;         /* replica: its replay waits for a call of restore_command */
     bool receiver;                   /* replica: there is a wal receiver process */
     bool streaming;                  /* ... and its status is streaming */
     char sender_host[TOPO_HOST_MAX]; /* ... from there, as in primary_conninfo */

@@ -243,6 +243,18 @@ static void watch_timeline(struct view_node *n, const struct observation *o)
     n->replayed[0] = (struct view_replayed){.timeline = o->timeline, .lsn = o->replay_lsn};
 }
 
+/* Call this before o is stored. */
+static void watch_recovery(struct view_node *n, const struct observation *o)
+{
+    const bool restarted = n->obs.postmaster_start != o->postmaster_start;
+    if (restarted || o->role != ROLE_REPLICA)
+        n->promotion_orders = 0;
+    if (!o->in_restore_command)
+        n->restoring_since = 0;
+    else if (!n->restoring_since || restarted || o->replay_lsn != n->obs.replay_lsn)
+        n->restoring_since = o->sent_at;
+}
+
 static bool take_probe(struct view *v, int i, const struct health_policy *p,
                        const struct observation *o)
 {
@@ -275,6 +287,7 @@ static bool take_probe(struct view *v, int i, const struct health_policy *p,
         memset(n->replayed, 0, sizeof(n->replayed));
     }
     watch_replay(n, o);
+    watch_recovery(n, o);
     watch_timeline(n, o);
     watch_source(v, i, o);
     bool new_primary = !n->seen || n->obs.role != ROLE_PRIMARY || n->timeline != timeline;

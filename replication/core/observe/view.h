@@ -21,6 +21,8 @@
 
 /* No postmaster is started, recovers, commits, streams to a replica and ends within that. */
 #define VIEW_GAP USEC_PER_SEC
+/* An archive that works delivers a segment, or says that it has none, within this time. */
+#define VIEW_RESTORE_HANGS (5 * USEC_PER_SEC)
 
 /* A replica's slot on the primary (core/decide/slots_withheld.h). */
 enum node_slot {
@@ -99,8 +101,17 @@ struct view_node {
      * not known to equal the primary's. sorts_otherwise: some database may use one of them. */
     uint8_t other_collations;
     bool sorts_otherwise;
+    /* Likewise: for a library in use, the primary's version is known, and this node has not shown an equal one. */
+    bool needs_reindex;
+    /* Set by the manager: bits of enum node_fault (core/decide/objection.h). */
+    uint8_t faults;
     /* A replica: since its start, a primary had higher limits than it has (OBSERVE_LIMITS). */
     bool outgrown;
+    /* Since when each probe has found it in restore_command, at the same replay position; else 0. */
+    usec_t restoring_since;
+    /* See core/decide/promotion_order.h. counted_as_target: the count covers the recorded promotion. */
+    int promotion_orders;
+    bool counted_as_target;
     /* Slots of other programs on the primary that this node could not continue. */
     int slots_lacking;
     enum node_slot slot;
@@ -191,6 +202,13 @@ static inline bool view_is_refused(const struct view_node *n)
 static inline bool view_is_protected(const struct view_node *n)
 {
     return !view_may(n, MARK_OVERWRITE);
+}
+
+/* Returns true if the node is a replica that answers, and whose restore_command has brought no WAL for VIEW_RESTORE_HANGS. */
+static inline bool view_restore_hangs(const struct view_node *n)
+{
+    return n->health.verdict == HEALTH_OK && n->restoring_since &&
+           n->obs.sent_at - n->restoring_since >= VIEW_RESTORE_HANGS;
 }
 
 void view_init(struct view *v, const char *cluster);

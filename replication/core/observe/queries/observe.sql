@@ -6,7 +6,9 @@ SELECT pg_is_in_recovery() AS rec,
         max(backend_start) FILTER (WHERE backend_type = 'checkpointer'))) * 1000000)::bigint,
     (extract(epoch FROM clock_timestamp()) * 1000000)::bigint,
     bool_or(lower(wait_event) IN ('walwrite', 'walsync')) AS writing,
-    bool_or(wait_event IN ('RecoveryRetrieveRetryInterval', 'RecoveryWalStream')) AS idle,
+    -- True: replay waits for WAL. False: it waits for the restore_command, which shows since PostgreSQL 15.
+    bool_or(wait_event <> 'RestoreCommand') FILTER (WHERE wait_event IN
+        ('RecoveryRetrieveRetryInterval', 'RecoveryWalStream', 'RestoreCommand')) AS idle,
     NOT has_function_privilege('pg_catalog.pg_promote(boolean, integer)'::regprocedure, 'execute'),
     (SELECT NOT rolsuper FROM pg_catalog.pg_roles WHERE rolname = session_user),
     -- A sign of another manager switches our failovers off. So an ordinary role must not be able to
