@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "cluster_etcd.h"
 #include "cluster_state.h"
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
@@ -36,7 +35,7 @@ static void add_quorum(struct strbuf *b, const struct failover_conf *f, int quor
         strbuf_addf(b, " quorum_yield=%lldms", (long long)(f->quorum_yield / USEC_PER_MS));
     strbuf_addc(b, '\n');
     if (f->quorum_yield <= 0)
-        strbuf_addf(b, "failover.quorum_yield %s\n", f->quorum_yield ? "auto" : "off");
+        strbuf_addf(b, "%s %s\n", COORD_SETTINGS_YIELD, f->quorum_yield ? "auto" : "off");
 }
 
 /* The settings that decide whether, and to which node, a failover happens, and what it may lose. */
@@ -106,28 +105,19 @@ char *cluster_shared_settings(const struct repl_conf *conf, const char *cluster)
     return settings_text(conf, cluster, repl_conf_quorum(conf, cluster));
 }
 
-/* For a member of 0.6.0, a file without `synchronous` means off. Such a member, or one that is away, would never agree to quorum mode,
- * and no member that wants it could lead. */
-static bool must_stay_asynchronous(const struct cluster *c)
+char *cluster_asynchronous_settings(const struct repl_conf *conf, const char *cluster)
 {
-    const struct coord *k = c->coord;
-    const struct coord_settings_pair texts = {.own = c->member_status.agree.asynchronous,
-                                              .recorded = k->agreement.recorded};
-    if (!texts.own || !k->agreement.revision || k->agreement.lease.quorum_mode)
-        return false;
-    bool held_up = !cluster_members_are_at_least(c, "0.7.0");
-    for (int i = 0; i < k->n_members; i++)
-        held_up |= coord_member_is_awaited(k, &k->members[i]);
-    char why[COORD_DIFFERENCE_MAX];
-    struct strbuf b;
-    strbuf_init(&b, why, sizeof(why));
-    return held_up && coord_settings_compare(texts, &b) == COORD_EQUAL;
+    const bool derived =
+        conf->failover.synchronous == REPL_SYNCHRONOUS_AUTO && repl_conf_quorum(conf, cluster) > 0;
+    return derived ? settings_text(conf, cluster, 0) : NULL;
 }
 
 static void choose_settings(struct cluster *c)
 {
     struct cluster_agree *a = &c->member_status.agree;
-    a->stays_asynchronous = must_stay_asynchronous(c);
+    const struct coord_settings_choice texts = {.quorum = a->wanted,
+                                                .asynchronous = a->asynchronous};
+    a->stays_asynchronous = a->asynchronous && coord_stays_asynchronous(c->coord, texts);
     const char *text = a->stays_asynchronous ? a->asynchronous : a->wanted;
     if (strcmp(text, c->coord->agreement.own) != 0)
         coord_set_settings(c->coord, text);
@@ -136,13 +126,11 @@ static void choose_settings(struct cluster *c)
 void cluster_agree_configure(struct cluster *c, const struct repl_conf *conf)
 {
     struct cluster_agree *a = &c->member_status.agree;
-    const bool derived = conf->failover.synchronous == REPL_SYNCHRONOUS_AUTO &&
-                         repl_conf_quorum(conf, c->conf.name) > 0;
     BUG_ON(!c->coord);
     free(a->wanted);
     free(a->asynchronous);
     a->wanted = cluster_shared_settings(conf, c->conf.name);
-    a->asynchronous = derived ? settings_text(conf, c->conf.name, 0) : NULL;
+    a->asynchronous = cluster_asynchronous_settings(conf, c->conf.name);
     choose_settings(c);
     if (!a->identifier)
         coord_set_claim(c->coord, COORD_CLAIM_PENDING, "");

@@ -20,9 +20,9 @@ struct cluster_agree {
     int n_siblings;
     char siblings[REPL_CLUSTERS_MAX][TOPO_NAME_MAX];
     char prefix[sizeof(((struct coordination_conf *)0)->prefix)];
-    /* Owned: the shared settings of the file. With synchronous = auto also those that it has without quorum mode, else NULL. */
+    /* Owned: the results of cluster_shared_settings() and cluster_asynchronous_settings(). */
     char *wanted, *asynchronous;
-    /* etcd has the latter, and this member keeps to them until all members can make the change. */
+    /* This member announces `asynchronous`. */
     bool stays_asynchronous;
     /* The difference that was logged last. */
     char logged[COORD_DIFFERENCE_MAX];
@@ -30,6 +30,9 @@ struct cluster_agree {
 
 /* Returns owned (free): the shared settings of one cluster of conf, which has passed repl_conf_check(). */
 char *cluster_shared_settings(const struct repl_conf *conf, const char *cluster);
+/* Returns owned (free): those that the member keeps to until all members can change to quorum mode (coord_stays_asynchronous()).
+ * NULL unless synchronous = auto means quorum mode for this cluster. */
+char *cluster_asynchronous_settings(const struct repl_conf *conf, const char *cluster);
 
 /* Gives the coordination the shared settings of conf, at the start and at a reload. The cluster must have a coordination. */
 void cluster_agree_configure(struct cluster *c, const struct repl_conf *conf);

@@ -101,4 +101,7 @@ void cluster_synchronous_advise(const struct cluster *c, const struct readiness 
                "ones (tanist drain NODE) releases the commits, which then have no protection");
     else if (r->write == WRITE_OK && cluster_synchronous_is_blocked(c))
         add_remedy(c, b);
+    else if (r->write == WRITE_OK && c->member_status.agree.stays_asynchronous)
+        strbuf_adds(b, "a failover can lose commits until all members run this version with the "
+                       "same settings: upgrade or start the others, and quorum mode begins");
 }

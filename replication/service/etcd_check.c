@@ -71,21 +71,32 @@ static void try_write(struct check *k, struct etcd *s, const char *place, uint64
     }
 }
 
+/* Frees `own`. Returns true if it is not NULL, and differs in nothing from etcd's settings. */
+static bool is_recorded(const struct check *k, char *own, char why[COORD_DIFFERENCE_MAX])
+{
+    struct strbuf b;
+    const struct coord_settings_pair texts = {.own = own, .recorded = k->result.settings};
+    strbuf_init(&b, why, COORD_DIFFERENCE_MAX);
+    const bool equal = own && coord_settings_compare(texts, &b) == COORD_EQUAL;
+    free(own);
+    return equal;
+}
+
 static void warn_of_difference(const struct check *k, const char *cluster)
 {
     char why[COORD_DIFFERENCE_MAX];
-    struct strbuf b;
     if (!k->result.settings[0])
         return;
-    char *own = cluster_shared_settings(k->conf, cluster);
-    const struct coord_settings_pair texts = {.own = own, .recorded = k->result.settings};
-    strbuf_init(&b, why, sizeof(why));
-    if (coord_settings_compare(texts, &b) != COORD_EQUAL)
+    if (is_recorded(k, cluster_asynchronous_settings(k->conf, cluster), why))
+        fprintf(k->out,
+                "cluster %s: changes to quorum mode when all members run this version with the "
+                "same settings\n",
+                cluster);
+    else if (!is_recorded(k, cluster_shared_settings(k->conf, cluster), why))
         fprintf(k->out,
                 "warning: cluster %s: this tanist cannot be the leader until every member has the "
                 "same settings: %s\n",
                 cluster, why);
-    free(own);
 }
 
 static void warn_of_quota(struct check *k, struct etcd *s, const char *url)

@@ -625,6 +625,106 @@ static void test_differing_member_keeps_recorded_lease(void **state)
     assert_int_equal(coord_write_lease(&w->c[1]), w->now + 5 * SEC);
 }
 
+#define ASYNC_TEXT  "failover.synchronous off\nnode.pg1 on\n"
+#define QUORUM_TEXT "failover.synchronous quorum\nnode.pg1 on\n"
+
+/* Members of 0.6.0 that have a file without `synchronous`. */
+static struct world *make_previous_release(void)
+{
+    struct world *w = make(false);
+    for (int i = 0; i < MEMBERS; i++) {
+        str_copy(w->c[i].self.version, COORD_VERSION_MAX, "0.6.0");
+        coord_set_settings(&w->c[i], ASYNC_TEXT);
+    }
+    pass(w, SEC, 7);
+    record(w, 0, "pg1");
+    pass(w, 2 * SEC, 7);
+    return w;
+}
+
+/* Five seconds in which the `running` members that have a choice follow it, as cluster_agree.c does. Returns the leaders. */
+static int choose_for_a_while(struct world *w, unsigned running,
+                              const struct coord_settings_choice choices[MEMBERS])
+{
+    for (const usec_t end = w->now + 5 * SEC; w->now < end; pass(w, 100 * MS, running))
+        for (int i = 0; i < MEMBERS; i++) {
+            if (!choices[i].quorum)
+                continue;
+            str_copy(w->c[i].self.version, COORD_VERSION_MAX, "0.7.0");
+            coord_set_settings(&w->c[i], coord_stays_asynchronous(&w->c[i], choices[i])
+                                             ? choices[i].asynchronous
+                                             : choices[i].quorum);
+        }
+    return decides(w, 0) + decides(w, 1) + decides(w, 2);
+}
+
+static const char *recorded_settings(const struct world *w)
+{
+    return w->rows[find(w, "settings")].value;
+}
+
+static const struct coord_settings_choice UPGRADED = {QUORUM_TEXT, ASYNC_TEXT};
+
+static void test_quorum_mode_begins_after_the_last_upgrade(void **state)
+{
+    (void)state;
+    struct world *w = make_previous_release();
+    struct coord_settings_choice choices[MEMBERS] = {0};
+    for (int i = 0; i < MEMBERS; i++) {
+        assert_string_equal(recorded_settings(w), ASYNC_TEXT);
+        struct coord_self self = w->c[i].self;
+        const struct coord_policy policy = w->c[i].policy;
+        coord_leave(&w->c[i]);
+        settle(w, i);
+        self.boot += MEMBERS;
+        coord_init(&w->c[i], &self, &policy);
+        choices[i] = UPGRADED;
+        assert_int_equal(choose_for_a_while(w, 7, choices), 1);
+        assert_null(coord_difference(&w->c[i]));
+    }
+    /* The keys of the old processes are still there. */
+    assert_string_equal(recorded_settings(w), QUORUM_TEXT);
+}
+
+static void test_dissenters_leave_the_cluster_a_leader(void **state)
+{
+    (void)state;
+    static const struct coord_settings_choice other = {QUORUM_TEXT "node.pg2 on\n",
+                                                       ASYNC_TEXT "node.pg2 on\n"};
+    /* One member is away. */
+    struct world *w = make_previous_release();
+    coord_leave(&w->c[0]);
+    settle(w, 0);
+    struct coord_settings_choice choices[MEMBERS] = {{0}, UPGRADED, UPGRADED};
+    assert_int_equal(choose_for_a_while(w, 6, choices), 1);
+    assert_string_equal(recorded_settings(w), ASYNC_TEXT);
+
+    /* One has another file. */
+    w = make_previous_release();
+    coord_set_settings(&w->c[0], other.asynchronous);
+    assert_int_equal(choose_for_a_while(w, 7, choices), 1);
+    choices[0] = other;
+    assert_int_equal(choose_for_a_while(w, 7, choices), 1);
+    assert_string_equal(recorded_settings(w), ASYNC_TEXT);
+
+    /* All get a new file while one is not upgraded. */
+    w = make_previous_release();
+    coord_set_settings(&w->c[0], other.asynchronous);
+    assert_int_equal(choose_for_a_while(w, 7, (struct coord_settings_choice[]){{0}, other, other}),
+                     1);
+    assert_string_equal(recorded_settings(w), other.asynchronous);
+}
+
+static void test_start_without_etcd_keeps_the_mode(void **state)
+{
+    (void)state;
+    struct coord *c = &make(false)->c[0];
+    c->failsafe.record.settings = coord_settings_digest(ASYNC_TEXT);
+    assert_true(coord_stays_asynchronous(c, UPGRADED));
+    c->failsafe.record.settings = coord_settings_digest(QUORUM_TEXT);
+    assert_false(coord_stays_asynchronous(c, UPGRADED));
+}
+
 static void test_claim(void **state)
 {
     (void)state;
@@ -694,6 +794,8 @@ static void test_compare(void **state)
     }
     assert_int_equal(coord_settings_digest("a.x 1\na.y 2\naddress.n 1\n"),
                      coord_settings_digest("a.y 2\na.x 1\naddress.n 2\n"));
+    assert_int_equal(coord_settings_digest("a.x 1\n"),
+                     coord_settings_digest("a.x 1\n" COORD_SETTINGS_YIELD " auto\n"));
     assert_int_not_equal(coord_settings_digest("a.x 1\na.y 2\n"),
                          coord_settings_digest("a.x 2\na.y 1\n"));
 }
@@ -1111,6 +1213,9 @@ int main(void)
         cmocka_unit_test(test_leader_that_differs_hands_over),
         cmocka_unit_test(test_unanimous_change),
         cmocka_unit_test(test_differing_member_keeps_recorded_lease),
+        cmocka_unit_test(test_quorum_mode_begins_after_the_last_upgrade),
+        cmocka_unit_test(test_dissenters_leave_the_cluster_a_leader),
+        cmocka_unit_test(test_start_without_etcd_keeps_the_mode),
         cmocka_unit_test(test_claim),
         cmocka_unit_test(test_forget_by_command),
         cmocka_unit_test(test_nodes_change_without_gone_member),

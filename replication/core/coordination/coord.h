@@ -255,14 +255,19 @@ void coord_set_claim(struct coord *c, enum coord_claim claim, const char *owner)
 /* Returns how this member's configuration differs from the cluster's (borrowed), or NULL if it does not. A member whose settings
  * differ from the recorded ones has no authority. */
 const char *coord_difference(const struct coord *c);
-/* Returns true if the member has left or is silent, and so delays a change of the shared settings. */
-bool coord_member_is_awaited(const struct coord *c, const struct coord_member *m);
 /* Returns true if the difference leaves this member without a trustworthy primary. It then has no write lease in any mode. */
 bool coord_writes_refused(const struct coord *c);
 /* Returns the name of a member that has not announced the same new settings as this one, or NULL; one that runs comes first.
  * Stopped and silent members count for as long as their keys exist: a planned stop must not change a setting. Only a change that
  * adds or removes a node goes on without them, because hosts leave together with their members. */
 const char *coord_dissenter(const struct coord *c, usec_t now);
+/* The shared settings of a file with synchronous = auto, in quorum mode and without it. */
+struct coord_settings_choice {
+    const char *quorum, *asynchronous;
+};
+/* Returns true if the cluster is asynchronous, and this member must keep to that for now: another member would not agree to quorum
+ * mode, so none that asks for it could lead. */
+bool coord_stays_asynchronous(const struct coord *c, struct coord_settings_choice texts);
 /* Return policy.counted and policy.lease_ttl, or the recorded values where those are stricter. */
 bool coord_counted(const struct coord *c);
 usec_t coord_lease_ttl(const struct coord *c);

@@ -4,6 +4,9 @@
 #include "replication/base/bug.h"
 #include "coord_private.h"
 
+/* For earlier versions, a file without `synchronous` means off. */
+static const char QUORUM_IS_DEFAULT_SINCE[] = "0.7.0";
+
 static void compare_with_record(struct coord *c, struct strbuf *why)
 {
     struct coord_agreement *a = &c->agreement;
@@ -101,11 +104,6 @@ static bool has_later_process(const struct coord *c, const struct coord_member *
     return later;
 }
 
-bool coord_member_is_awaited(const struct coord *c, const struct coord_member *m)
-{
-    return coord_member_absent(c, m) && !has_later_process(c, m);
-}
-
 /* The process has ended or is silent, and a later one has its name. */
 static bool is_superseded(const struct coord *c, const struct coord_member *m, usec_t now)
 {
@@ -158,6 +156,39 @@ const char *coord_dissenter(const struct coord *c, usec_t now)
             absent = m->name;
     }
     return absent;
+}
+
+/* Returns true if the member announces settings that are neither of ours. */
+static bool wants_neither(const struct coord_member *m, struct coord_settings_choice texts)
+{
+    return m->settings != coord_settings_digest(texts.quorum) &&
+           m->settings != coord_settings_digest(texts.asynchronous);
+}
+
+bool coord_stays_asynchronous(const struct coord *c, struct coord_settings_choice texts)
+{
+    const struct coord_agreement *a = &c->agreement;
+    /* Failsafe mode works only with the settings that it has recorded. */
+    if (!c->etcd_id)
+        return c->failsafe.record.settings == coord_settings_digest(texts.asynchronous);
+    if (!a->revision || a->lease.quorum_mode)
+        return false;
+    /* A member that has asked for quorum mode does not go back for one that differs. Two that differ only in quorum mode would
+     * otherwise change back and forth. */
+    const bool has_stayed = strcmp(a->own, texts.asynchronous) == 0;
+    bool is_held_up = false;
+    for (const struct coord_member *m = c->members; m < c->members + c->n_members; m++) {
+        if (coord_member_absent(c, m))
+            is_held_up |= !has_later_process(c, m);
+        else if (strverscmp(m->version, QUORUM_IS_DEFAULT_SINCE) < 0)
+            return true;
+        else
+            is_held_up |= has_stayed && wants_neither(m, texts);
+    }
+    /* A file with further changes waits for that member in either mode. */
+    const struct coord_change change = coord_settings_change(
+        (struct coord_settings_pair){.own = texts.asynchronous, .recorded = a->recorded});
+    return is_held_up && !change.nodes && !change.values;
 }
 
 bool coord_may_lead(const struct coord *c, usec_t now)

@@ -89,7 +89,7 @@ uint64_t coord_settings_digest(const char *text)
     struct line l;
     uint64_t sum = 0;
     for (struct slice rest = slice_of(text); line_next(&rest, &l);)
-        if (!has_prefix(&l, ADDRESS))
+        if (!has_prefix(&l, ADDRESS) && strcmp(l.key, COORD_SETTINGS_YIELD) != 0)
             sum += (fnv64(slice_of(l.key)) | 1) * fnv64(slice_of(l.value));
     return sum ? sum : 1;
 }

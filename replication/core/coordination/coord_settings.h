@@ -17,6 +17,9 @@ enum { COORD_SETTINGS_MAX = 16384 };
  * not lead. */
 #define COORD_SETTINGS_GUARD "node.(failsafe) on\n"
 
+/* Version 0.6.0 lacks this line. It is compared, but is no part of the digest, so that both versions can agree to a new file. */
+#define COORD_SETTINGS_YIELD "failover.quorum_yield"
+
 /* What a lease on writes depends on. */
 struct coord_lease_rules {
     bool quorum_mode;
@@ -37,7 +40,7 @@ bool coord_settings_cut_guard(char *text);
 /* Returns true if text has a node of this name. */
 bool coord_settings_has_node(const char *text, const char *name);
 
-/* Returns a hash of everything but the addresses, independent of the order of lines; never 0. */
+/* Returns a hash of everything but the addresses and COORD_SETTINGS_YIELD, independent of the order of lines; never 0. */
 uint64_t coord_settings_digest(const char *text);
 
 enum coord_difference {
