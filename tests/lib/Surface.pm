@@ -177,7 +177,7 @@ sub observe
     my $port = PostgreSQL::Test::Cluster::get_free_port();
     # The output is compared with a record, so a stall of the machine must not change any state.
     my $t    = Tanist->new(cluster => $c, settings => { http => { port => $port }, coordination => { etcd => $etcd->urls, name => 't1', patience => '60s' },
-            routing => { max_lag => '1h' }, 'cluster prod' => { check_timeout => '30s' } });
+            failover => { synchronous => 'off' }, routing => { max_lag => '1h' }, 'cluster prod' => { check_timeout => '30s' } });
     $t->start;
     $t->wait_candidates('pg2');
 

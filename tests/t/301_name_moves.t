@@ -65,7 +65,7 @@ subtest 'the only name gets the address of a promoted replica' => sub {
     is("$moved->{from} $moved->{to}", "$address{pg1} $address{pg2}", 'the move is logged');
     eventually_ok(sub { writer($single) eq 'db' && node_row($single, 'db')->{timeline} == 2 }, 'the node is the new primary');
     is(servers_written($single), 'pg2', 'all writes go to the new server');
-    is($open->query('COMMIT')->{error}{C}, '40001', 'a transaction that was open on the old server does not commit');
+    is($open->query('COMMIT')->{error}{C}, '08006', 'a transaction that was open on the old server does not commit');
     is($c->sql('pg1', 'SELECT count(*) FROM load.rows', 'app'), 0, 'the old server lacks its row');
 
     $c->sql('pg2', q(CREATE ROLE late LOGIN PASSWORD 'late-secret'));

@@ -10,6 +10,9 @@ use Wire;
 use TestEnv qw(eventually_ok);
 use Test::More;
 
+# 440_quorum.t has the same faults at the defaults.
+Tanist->always(failover => { synchronous => 'off', lost_transaction => 'error' });
+
 my $c = TanistCluster->new(replicas => 2);
 Load->prepare($c);
 $c->sql('pg1', "CREATE ROLE late_$_ LOGIN PASSWORD 'late-secret'") for qw(kill freeze);
@@ -101,8 +104,7 @@ sub failover
 
     # The other replica follows.
     my ($other) = grep { $_ ne $new } @others;
-    ok($c->poll_sql($new, "SELECT count(*) = 1 FROM pg_stat_replication WHERE state = 'streaming' AND application_name = '$other'"),
-        "$how: $other streams from $new");
+    ok($c->wait_follows($other, $new), "$how: $other streams from $new");
     # A walsender releases its slot between two timelines.
     ok($c->poll_sql($new, "SELECT count(*) FROM pg_replication_slots WHERE active AND slot_type = 'physical'", '1'), "$how: by a slot");
     eventually_ok(sub { (node_row($other) // {})->{readable} eq 't' }, "$how: $other is readable");

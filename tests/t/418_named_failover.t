@@ -8,6 +8,9 @@ use Tanist;
 use TestEnv qw(eventually_ok);
 use Test::More;
 
+# Without a quorum, a failover by command needs no flag only with this setting.
+Tanist->always(failover => { synchronous => 'off' });
+
 my $c = TanistCluster->new(replicas => 2);
 $c->sql('pg1', 'CREATE TABLE t(i int PRIMARY KEY, fill text); ALTER TABLE t OWNER TO app', 'app');
 my $t = Tanist->new(cluster => $c, settings => { failover => { mode => 'manual' } });

@@ -10,6 +10,9 @@ use TestEnv qw(eventually_ok poll_until);
 use Wire;
 use Test::More;
 
+# The write lease protects asynchronous commits, and the sessions go on after a lost transaction.
+Tanist->always(failover => { synchronous => 'off', lost_transaction => 'error' });
+
 my $c = TanistCluster->new(replicas => 1);
 $c->sql('pg1', 'CREATE TABLE kv (k text PRIMARY KEY); CREATE TABLE gate AS SELECT 1 AS i; GRANT ALL ON kv, gate TO app', 'app');
 $c->wait_catchup;

@@ -11,7 +11,7 @@ use Test::More;
 my $c = TanistCluster->new(replicas => 2);
 $c->sql('pg2', q{ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (tanist_035e8fc08c3c_22469d8b)'; SELECT pg_reload_conf()});
 $c->node('pg2')->poll_query_until('postgres', q{SELECT current_setting('synchronous_standby_names') <> ''}) or die "pg2 has not reloaded\n";
-my $t = Tanist->new(cluster => $c);
+my $t = Tanist->new(cluster => $c, settings => { failover => { synchronous => 'off' } });
 $t->start;
 $t->wait_ready;
 

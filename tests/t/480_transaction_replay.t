@@ -10,6 +10,9 @@ use Wire;
 use TestEnv qw(eventually_ok);
 use Test::More;
 
+# The sessions go on after a lost transaction.
+Tanist->always(failover => { lost_transaction => 'error' });
+
 my $c = TanistCluster->new(replicas => 1);
 $c->sql('pg1', 'CREATE TABLE t (k text PRIMARY KEY, n int DEFAULT 0); GRANT ALL ON t TO app', 'app');
 my $t = Tanist->new(cluster => $c, settings => { failover => { mode => 'automatic', transaction_replay => 'on', commit_resolution => 'on', transaction_replay_bytes => '2kB' } });

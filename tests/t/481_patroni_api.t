@@ -126,7 +126,7 @@ subtest 'another node becomes the leader' => sub {
     eventually_ok(sub { writer() eq '' }, 'writes are held before the promotion, although the old leader has not noticed');
     $c->promote('pg2');
     eventually_ok(sub { writer() eq 'pg2' }, 'the new leader is the writer without a wait for the open transaction');
-    is($open->query('COMMIT')->{error}{C}, '40001', 'the transaction on the old primary does not commit');
+    is($open->query('COMMIT')->{error}{C}, '08006', 'the transaction on the old primary does not commit');
 };
 
 $t->stop;

@@ -10,6 +10,9 @@ use NodeRepair;
 use Tanist;
 use Test::More;
 
+# A quorum would need the only replica.
+Tanist->always(failover => { synchronous => 'off' });
+
 my $etcd = EtcdCluster::missing() ? undef : EtcdCluster->new(members => 1);
 my $c = TanistCluster->new(replicas => 1, slots => 0);
 my $r = NodeRepair->new($c);

@@ -106,7 +106,7 @@ subtest 'refusals and a dry run' => sub {
     unlink "$etc/tanist.conf";
 
     my $before = everything();
-    like(init_ok('a dry run', $superuser, $replica, '--dry-run'), qr/create the role tanist.*quorum_yield/s, 'it prints the plan');
+    like(init_ok('a dry run', $superuser, $replica, '--dry-run'), qr/create the role tanist.*mode = automatic/s, 'it prints the plan');
     is(everything(), $before, 'and changes nothing');
 };
 
@@ -146,7 +146,7 @@ subtest 'a primary, and later its replica' => sub {
     my $edited = slurp_file("$etc/tanist.conf");
     $c->wait_catchup;
     init_ok('both servers', $superuser, $replica);
-    like(slurp_file("$etc/tanist.conf"), qr/\A\Q$edited\E\n.*^synchronous = quorum$/ms, 'the edited file is only extended');
+    like(slurp_file("$etc/tanist.conf"), qr/\A\Q$edited\E\n.*^mode = automatic$/ms, 'the edited file is only extended');
     $c->poll_sql($_, 'SHOW hot_standby_feedback', 'on') for $c->names;
     serve($superuser, $replica);
     like($c->sql('pg1', 'SHOW synchronous_standby_names'), qr/^ANY 1/, 'commits wait for the replica');

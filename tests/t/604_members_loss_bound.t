@@ -32,7 +32,7 @@ sub member
 {
     my ($name, $url, @relayed) = @_;
     my $t = Tanist->new(cluster => $c, name => $name,
-        settings => { failover => { failover_max_lag => $MAX_LAG }, coordination => { etcd => $url, name => $name, decide => $name eq 'leader' ? 'on' : 'off' } });
+        settings => { failover => { synchronous => 'off', failover_max_lag => $MAX_LAG }, coordination => { etcd => $url, name => $name, decide => $name eq 'leader' ? 'on' : 'off' } });
     $t->set("node $_", port => $to{$_}->port) for @relayed;
     $t->start;
     return $t;
