@@ -2,6 +2,7 @@
 
 #include <sys/param.h>
 
+#include "cluster_quorum.h"
 #include "cluster_state.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
@@ -87,6 +88,31 @@ bool cluster_synchronous_is_blocked(const struct cluster *c)
     return c->synchronous.obstacle != QUORUM_OK || (c->policy.quorum.k && c->synchronous.grants[0]);
 }
 
+/* Returns a replica that could join the quorum if tanist knew the server that it streams from; else -1. */
+static int find_stray_replica(const struct cluster *c, int primary)
+{
+    const uint64_t eligible = quorum_eligible(&c->view, &c->policy.quorum, primary);
+    for (int i = 0; i < c->view.n_nodes; i++) {
+        const struct view_node *n = &c->view.nodes[i];
+        if ((eligible & BIT(i)) && n->health.verdict == HEALTH_OK && n->obs.streaming &&
+            view_upstream(&c->view, i) < 0)
+            return i;
+    }
+    return -1;
+}
+
+static void advise_stray_replica(const struct cluster *c, int primary, struct strbuf *b)
+{
+    const int stray = find_stray_replica(c, primary);
+    if (stray < 0)
+        return;
+    const struct view_node *n = &c->view.nodes[stray], *p = &c->view.nodes[primary];
+    strbuf_addf(b,
+                "%s streams from %s port %u, which is no node's address, so it cannot join the "
+                "quorum: give [node %s] and the replicas' primary_conninfo the same host and port",
+                n->name, n->obs.sender_host, (unsigned)n->obs.sender_port, p->name);
+}
+
 void cluster_synchronous_advise(const struct cluster *c, const struct readiness *r,
                                 struct strbuf *b)
 {
@@ -101,6 +127,8 @@ void cluster_synchronous_advise(const struct cluster *c, const struct readiness 
                "ones (tanist drain NODE) releases the commits, which then have no protection");
     else if (r->write == WRITE_OK && cluster_synchronous_is_blocked(c))
         add_remedy(c, b);
+    else if (primary >= 0 && quorum->k && cluster_quorum_safe(c) == QUORUM_FEW)
+        advise_stray_replica(c, primary, b);
     else if (r->write == WRITE_OK && c->member_status.agree.stays_asynchronous)
         strbuf_adds(b, "a failover can lose commits until all members run this version with the "
                        "same settings: upgrade or start the others, and quorum mode begins");

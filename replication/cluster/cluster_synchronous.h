@@ -26,7 +26,7 @@ void cluster_synchronous_update(struct cluster *c);
 /* Returns true if quorum mode is configured, but needs the operator before it can protect a failover. */
 bool cluster_synchronous_is_blocked(const struct cluster *c);
 
-/* Appends what the operator can do about that, about members that delay quorum mode, or about commits that wait for the quorum;
+/* Appends what the operator can do about that, about a quorum that does not begin, or about commits that wait for one;
  * else nothing. */
 void cluster_synchronous_advise(const struct cluster *c, const struct readiness *r,
                                 struct strbuf *b);

@@ -46,7 +46,8 @@ SQL
             (map { ("node $_" => { port => $relay->port($_) }) } $c->names),
             tanist         => { workers => 1 },
             'cluster prod' => { check_timeout => '30s' },
-            'pool *'       => { pool_size => 1 },
+            # The judge follows each session beyond its lost transaction.
+            'pool *'       => { pool_size => 1, lost_transaction => 'error' },
             routing        => { max_lag => 'off', eject_after => 'off', freshness_wait => '10s' },
             failover       => { mode => 'manual' } });
     $self->{tanist}->start;

@@ -9,6 +9,9 @@ use Wire;
 use TestEnv qw(eventually_ok poll_until);
 use Test::More;
 
+# The sessions go on after a lost transaction.
+Tanist->always(failover => { lost_transaction => 'error' });
+
 my $c = TanistCluster->new(replicas => 1);
 $c->sql('pg1', 'CREATE TABLE t (a int); INSERT INTO t VALUES (0); GRANT ALL ON t TO app', 'app');
 $c->sql('pg1', q(CREATE FUNCTION here() RETURNS int LANGUAGE sql STABLE AS 'SELECT inet_server_port()'), 'app');

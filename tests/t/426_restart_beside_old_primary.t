@@ -8,6 +8,9 @@ use TanistCluster;
 use Tanist;
 use Test::More;
 
+# The primary writes while its only replica is away.
+Tanist->always(failover => { synchronous => 'off' });
+
 my $c = TanistCluster->new(replicas => 1);
 my $r = NodeRepair->new($c);
 my $t = Tanist->new(cluster => $c, settings => { failover => { node_command => $r->command } });
@@ -26,7 +29,7 @@ my $mark = $t->log_offset;
 $t->start(topology => 0);
 $t->wait_for_event('node.up', $mark, node => 'pg2');
 $t->wait_for_event('node.down', $mark, node => 'pg1');
-cli_ok(qw(failover --to pg2 --accept-data-loss --yes));
+cli_ok(qw(failover --to pg2 --accept-data-loss --force --yes));
 
 $t->stop;
 $c->stop('pg2');

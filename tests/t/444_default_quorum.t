@@ -11,7 +11,7 @@ use Test::More;
 
 my $c = TanistCluster->new(replicas => 2, conf => 'wal_retrieve_retry_interval = 200ms');
 $c->sql('pg1', 'CREATE TABLE t (a int); GRANT ALL ON t TO app', 'app');
-my $t = Tanist->new(cluster => $c);
+my $t = Tanist->new(cluster => $c, settings => { 'node pg1' => { host => "'" . $c->node('pg1')->host . "'" } });
 $t->start;
 
 sub cluster { return ($t->console('SHOW CLUSTERS'))[0] }
@@ -26,6 +26,9 @@ sub set_names
     return;
 }
 
+advises(qr/pg2 streams from 127\.0\.0\.1 port \d+, which is no node's address/, 'status names a replica whose source it does not know');
+$t->stop;
+$t->set('node pg1', host => '127.0.0.1')->start;
 ok(protected_by('pg2, pg3'), 'quorum mode is the default');
 
 subtest 'with a spare replica, commits wait until a drain' => sub {

@@ -111,7 +111,7 @@ eventually_ok(sub { $client->value('SELECT 1') for 1 .. 50; page($top) =~ /^[1-9
 syswrite $top->{pty}, 'c';
 eventually_ok(sub { page($top) =~ /somebody|^\s*\d+\s+app\s+app/m }, 'c: the clients');
 syswrite $top->{pty}, 'e';
-eventually_ok(sub { page($top) =~ /daemon\.ready/ }, 'e: the events');
+eventually_ok(sub { page($top) =~ /quorum\.safe/ }, 'e: the events');
 is(join("\n", grep { length > 80 } split /\n/, page($top)), '', 'in 80 columns');
 $client->query(qq{SELECT 1 AS "a\e]2;title\ab"});
 syswrite $top->{pty}, 's';
