@@ -9,6 +9,9 @@ use Wire;
 use TestEnv qw(poll_until);
 use Test::More;
 
+# The sessions go on after a lost transaction.
+Tanist->always(failover => { lost_transaction => 'error' });
+
 my $c = TanistCluster->new(replicas => 1);
 $c->sql('pg1', 'CREATE TABLE t (a int); CREATE TABLE u (a int); GRANT ALL ON t, u TO app', 'app');
 $c->wait_catchup;

@@ -10,6 +10,9 @@ use Wire;
 use TestEnv qw(poll_until);
 use Test::More;
 
+# The sessions go on after a lost transaction.
+Tanist->always(failover => { lost_transaction => 'error' });
+
 my $c = TanistCluster->new(replicas => 1);
 $c->sql('pg1', <<'SQL', 'app');
 CREATE TABLE t (a serial);

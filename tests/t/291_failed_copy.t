@@ -9,6 +9,9 @@ use Tanist;
 use Wire;
 use Test::More;
 
+# The sessions go on after a lost transaction.
+Tanist->always(failover => { lost_transaction => 'error' });
+
 # The data is in UTF-8.
 my $c = TanistCluster->new(replicas => 0, fresh => ['encoding']);
 $c->sql('pg1', 'CREATE TABLE t (a int, b text); GRANT ALL ON t TO app', 'app');

@@ -18,7 +18,7 @@ my $open = $t->wire;
 $open->query($_) for 'BEGIN', q(INSERT INTO load.rows VALUES ('open', 1));
 $c->promote('pg2');
 ok(poll_until(sub { (($t->console('SHOW CLUSTERS'))[0]{writer} // '') eq 'pg2' }), 'the new primary is the writer before drain_timeout');
-is($open->query('COMMIT')->{error}{C}, '40001', 'the transaction does not commit');
+is($open->query('COMMIT')->{error}{C}, '08006', 'the transaction does not commit');
 is($c->sql('pg1', 'SELECT count(*) FROM load.rows', 'app'), 0, 'the old primary lacks its row');
 
 $t->stop;

@@ -9,7 +9,8 @@ use TestEnv qw(true_within);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 2);
-my $t = Readiness::daemon(cluster => $c, settings => { 'node pg1' => { tags => 'dc=east' }, 'node pg2' => { tags => 'dc = east, tier=1' } });
+my $t = Readiness::daemon(cluster => $c, settings => { failover => { synchronous => 'off' },
+    'node pg1' => { tags => 'dc=east' }, 'node pg2' => { tags => 'dc = east, tier=1' } });
 $t->start;
 my $h = $t->{http};
 

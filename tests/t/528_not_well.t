@@ -35,7 +35,8 @@ subtest 'a failover loses commits' => sub {
     $c->start('pg2');
     is(Readiness::cluster($t)->{lost_commits}, undef, 'nothing is lost yet');
     poll_until(sub { my $row = Readiness::cluster($t); $row->{verdict} eq 'down-manual' && $row->{failover_possible} });
-    is(($t->cli('failover', '--yes'))[0], 0, 'failover');
+    is(($t->cli('failover', '--yes'))[0], 4, 'a failover without a quorum is refused');
+    is(($t->cli('failover', '--accept-data-loss', '--yes'))[0], 0, 'unless the loss is accepted');
     my $loss = qr/a failover lost commits .*: the promoted node lacked at least [1-9]\d* bytes of WAL/;
     like(Readiness::text($t), $loss, 'status says so');
     is(Readiness::metric($t, 'tanist_cluster_commits_lost'), 1, 'the metric');
