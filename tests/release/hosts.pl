@@ -1,4 +1,4 @@
-# hosts.pl OLD-TREE, run by check-upgrade: init of the previous release makes a cluster. After the upgrade, init turns on etcd's pre-vote.
+# hosts.pl OLD-TREE, run by check-upgrade: init of the previous release makes a cluster. The upgrade removes quorum_yield from its files.
 # Then the host on which it ran dies for good and is replaced, and an undo leaves the server's rules as they were.
 use strict;
 use warnings;
@@ -7,13 +7,6 @@ use lib "$FindBin::RealBin/../lib";
 use Machines qw(@hosts as_root machine power sql succeeds wait_well);
 use MachineLoad qw(acknowledged missing start_load stop_loads wait_commits);
 use Test::More;
-
-sub pre_vote_ok
-{
-    my $environment = q(tr '\0' '\n' </proc/$(systemctl show -p MainPID --value etcd)/environ);
-    like(as_root($_, $environment), qr/^ETCD_PRE_VOTE=true$/m, "the etcd of $_ runs with pre-vote") for @hosts;
-    return;
-}
 
 my $hba = as_root('pg1', 'cat /etc/postgresql/*/main/pg_hba.conf');
 sql('pg1', 'SET ROLE app; CREATE TABLE written (id bigint PRIMARY KEY)', 'app');
@@ -28,10 +21,11 @@ succeeds('pg1', 'sudo tanist check --live');
 
 my @loads = map { start_load($_, rate => 20) } qw(pg2 pg3);
 wait_commits(@loads);
-succeeds('pg1', "sudo tanist init @hosts --members");
-pre_vote_ok();
-is(as_root($_, 'ls /etc/needrestart/conf.d/tanist-* | wc -l'), 2, "$_ has both rules for needrestart") for @hosts;
-like(succeeds('pg2', "sudo tanist init @hosts --members"), qr/Nothing to do/, 'a second run has nothing to do');
+as_root('pg1', 'sed -i /^quorum_yield/d /etc/tanist/tanist.conf');
+succeeds('pg1', 'sudo tanist config push');
+unlike(as_root($_, 'cat /etc/tanist/tanist.conf'), qr/^quorum_yield/m, "$_ has the new file") for @hosts;
+wait_well(@hosts);
+like(succeeds('pg2', "sudo tanist init @hosts --members"), qr/Nothing to do/, 'init accepts what the previous release has made');
 wait_well(@hosts);
 wait_commits(@loads);
 power(off => shift @hosts);
@@ -39,7 +33,8 @@ machine(create => 'pg4');
 wait_well(@hosts);
 succeeds('pg2', 'sudo tanist host replace pg1 pg4');
 push @hosts, 'pg4';
-pre_vote_ok();
+my $environment = q(tr '\0' '\n' </proc/$(systemctl show -p MainPID --value etcd)/environ);
+like(as_root($_, $environment), qr/^ETCD_PRE_VOTE=true$/m, "the etcd of $_ runs with pre-vote") for @hosts;
 succeeds('pg4', 'sudo tanist postgres set work_mem 32MB');
 succeeds('pg3', 'sudo tanist config push');
 my $primary = wait_well(@hosts);
