@@ -190,6 +190,7 @@ static void cluster_decide(struct cluster *c)
     cluster_synchronous_update(c);
     cluster_discover(c);
     cluster_outliers(c);
+    cluster_election_tick(c);
     cluster_judge_patroni(c);
     cluster_history_watch(c);
     cluster_collations_update(c, c->topo.writer);
@@ -199,6 +200,10 @@ static void cluster_decide(struct cluster *c)
         cluster_failover_tick(c);
         if (failover_running(&c->failover))
             cluster_publish(c, c->topo.writer, c->topo.holding, 0);
+    } else if (cluster_election_follows(&c->election)) {
+        cluster_journal_retry(c);
+        cluster_election_follow(c);
+        cluster_node_repair_tick(c, true);
     } else {
         cluster_journal_retry(c);
         const bool recorded = decide_steady(c);
@@ -210,6 +215,7 @@ static void cluster_decide(struct cluster *c)
     cluster_site_start_tick(c);
     cluster_takeover_tick(c);
     cluster_resume_tick(c);
+    cluster_election_announce(c);
     set_beats(c);
     (void)cluster_readiness(c, false);
     cluster_rebuild_answer(c, NULL);
@@ -340,6 +346,7 @@ struct cluster *cluster_new(const struct cluster_env *env, const struct repl_con
     str_copy(c->topo.cluster, sizeof(c->topo.cluster), c->conf.name);
     failover_init(&c->failover, &c->memory);
     cluster_coord_configure(c, conf);
+    cluster_election_load(c);
     cluster_synchronous_update(c);
     return c;
 }
@@ -372,6 +379,7 @@ static void on_handle_closed(uv_handle_t *h)
 static void close_all(struct cluster *c)
 {
     cluster_drop_names(c);
+    leader_session_close(&c->election.session);
     c->close.pending = 3 + c->n_nodes + c->close.dropping;
     c->close.pending += cluster_node_command_close(c, cluster_closed_one);
     uv_close((uv_handle_t *)&c->ticks.timer, on_handle_closed);

@@ -565,7 +565,12 @@ void cluster_command(struct cluster *c, const struct manager_cmd *cmd, manager_d
         done(arg, &e, "");
         return;
     }
-    if (cluster_authority(c) != AUTHORITY_HELD && needs_leader(cmd)) {
+    if (cluster_election_follows(&c->election) && needs_leader(cmd) &&
+        cluster_election_admit(c, cmd, &e) != 0) {
+        done(arg, &e, "");
+        return;
+    }
+    if (c->coord && cluster_authority(c) != AUTHORITY_HELD && needs_leader(cmd)) {
         cluster_send_command(c, cmd, done, arg);
         return;
     }

@@ -70,7 +70,7 @@ void cluster_judge_patroni(struct cluster *c)
 {
     struct patroni_node known[TOPO_NODES_MAX];
     const usec_t now = clock_now(c->clock);
-    c->view.follows = follows(c);
+    c->view.follows = follows(c) || cluster_election_follows(&c->election);
     for (int i = 0; i < c->n_nodes; i++)
         known[i] = c->nodes[i]->patroni.known;
     for (int i = 0; i < c->n_nodes; i++) {

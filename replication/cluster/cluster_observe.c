@@ -186,6 +186,9 @@ static void on_result(void *arg, struct node *node, const struct probe_result *r
         cluster_probe_all(c);
     if (i == c->topo.writer && good)
         sample_replicas(c, n->obs.flush_lsn);
+    /* The end of an action may move the failover before the next decision. */
+    if (failover_running(&c->failover))
+        cluster_election_tick(c);
     if (changed || c->view.exposed.list.at || failover_running(&c->failover) ||
         c->preparing.command.active || i == c->topo.writer)
         cluster_mark_dirty(c);

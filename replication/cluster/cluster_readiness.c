@@ -6,6 +6,7 @@
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/core/coordination/member_status.h"
+#include "replication/core/decide/quorum_in_force.h"
 #include "replication/core/decide/split_brain.h"
 #include "replication/etcd/etcd.h"
 
@@ -54,7 +55,8 @@ static bool has_leader(const struct cluster *c, usec_t now)
     const struct coord *k = c->coord;
     if (cluster_authority(c) == AUTHORITY_HELD)
         return true;
-    BUG_ON(!k);
+    if (!k)
+        return cluster_election_sees_leader(&c->election);
     return k->leader[0] && k->leader_boot != k->self.boot &&
            now - k->leader_changed_at < k->policy.vacancy;
 }
@@ -117,8 +119,22 @@ static enum readiness_primary primary_state(const struct cluster *c, int primary
 /* Other members see a run in the leader's record, and only while no primary is assigned. */
 static bool is_changing(const struct cluster *c)
 {
+    if (cluster_election_sees_leader(&c->election))
+        return c->election.core.leader.activity == LEADER_CHANGES;
     return failover_running(&c->failover) ||
            (cluster_authority(c) != AUTHORITY_HELD && c->memory.kind != 0 && c->topo.writer < 0);
+}
+
+/* A follower without etcd has no record of the quorum, so it judges the list in force. */
+static bool may_revoke(const struct cluster *c, int primary, uint64_t nodes)
+{
+    if (!cluster_election_follows(&c->election) || primary < 0)
+        return quorum_revoked(&c->memory.quorum, &c->view, nodes);
+    struct quorum_record in_force;
+    quorum_in_force(c->view.nodes[primary].obs.synchronous_standby_names, &c->view, &in_force);
+    const struct quorum_config *list = quorum_newest(&in_force);
+    return list &&
+           __builtin_popcountll(quorum_members(list, &c->view) & nodes) >= quorum_needed(list);
 }
 
 static struct readiness_facts gather_facts(struct cluster *c, usec_t now)
@@ -162,8 +178,7 @@ static struct readiness_facts gather_facts(struct cluster *c, usec_t now)
         .quorum_yielded = quorum_yielded(&c->memory.quorum),
         .n_candidates = s->candidates.n,
         .quorum_unreachable =
-            c->policy.quorum.k &&
-            !quorum_revoked(&c->memory.quorum, &c->view, view_ready(&c->view, primary) & ~barred),
+            c->policy.quorum.k && !may_revoke(c, primary, view_ready(&c->view, primary) & ~barred),
         .lacks_journal = c->journal.broken && c->policy.quorum.k && !c->coord,
     };
 }

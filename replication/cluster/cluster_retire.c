@@ -21,6 +21,7 @@ int cluster_retire(struct cluster *c, struct err *e)
         return err_set(e, ERR_AGAIN, "a node of cluster %s is being changed", c->conf.name);
     c->retired = true;
     c->policy.decide.mode = FAILOVER_FOLLOW;
+    leader_session_close(&c->election.session);
     if (c->journal.lock >= 0)
         close(c->journal.lock);
     c->journal.lock = -1;

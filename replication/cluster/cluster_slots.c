@@ -244,12 +244,13 @@ static void start_plan(struct cluster *c, int node, const struct slots_plan *pla
 enum slots_keeper cluster_slots_keeper(const struct cluster *c, const struct slots_look *l)
 {
     const struct coord *k = c->coord;
-    const struct slots_member m = {
-        .follow_mode = c->policy.decide.mode == FAILOVER_FOLLOW,
-        .leads = cluster_authority(c) == AUTHORITY_HELD,
-        .may_lead = k && c->member_status.may_decide && !coord_difference(k),
-        .primary = c->topo.writer,
-        .leader_seen_at = k && k->leader_changed_at ? k->leader_changed_at : c->ticks.began};
+    const usec_t led_at = !k ? l->now : k->leader_changed_at;
+    const struct slots_member m = {.follow_mode = c->policy.decide.mode == FAILOVER_FOLLOW,
+                                   .leads = cluster_authority(c) == AUTHORITY_HELD,
+                                   .may_lead =
+                                       k && c->member_status.may_decide && !coord_difference(k),
+                                   .primary = c->topo.writer,
+                                   .leader_seen_at = led_at ? led_at : c->ticks.began};
     return slots_keeper(l, &m);
 }
 

@@ -114,7 +114,9 @@ void cluster_probe_all(struct cluster *c)
 
 enum authority cluster_authority(const struct cluster *c)
 {
-    return c->coord ? coord_authority(c->coord, clock_now(c->clock)) : AUTHORITY_HELD;
+    if (c->coord)
+        return coord_authority(c->coord, clock_now(c->clock));
+    return cluster_election_follows(&c->election) ? AUTHORITY_LOST : AUTHORITY_HELD;
 }
 
 uint32_t cluster_term(const struct cluster *c)

@@ -11,6 +11,7 @@
 #include "cluster_agree.h"
 #include "cluster_clean_stop.h"
 #include "cluster_collations.h"
+#include "cluster_election.h"
 #include "cluster_failsafe.h"
 #include "cluster_forget.h"
 #include "cluster_readiness.h"
@@ -388,6 +389,8 @@ struct cluster {
     struct coord *coord;
     struct cluster_member_status member_status;
     struct cluster_forwarded_commands *forwarded_commands;
+    /* Coordination without etcd. */
+    struct cluster_election election;
 
     /* Failovers and the operator's commands. */
     struct failover failover;
@@ -441,7 +444,7 @@ int cluster_rank(const struct cluster *c, const struct failover_request *r,
 /* Probes every node now. The results come later. */
 void cluster_probe_all(struct cluster *c);
 
-/* Returns whether this member is the leader now. A daemon without etcd always is. */
+/* Returns whether this member is the leader now. A daemon that is alone always is. */
 enum authority cluster_authority(const struct cluster *c);
 /* Returns the leader term that actions on nodes carry; 0 without etcd, or if another member leads. */
 uint32_t cluster_term(const struct cluster *c);

@@ -308,7 +308,9 @@ static void advice_cells(struct table *t, const struct cluster *c, const struct 
     const int rival = c->topo.writer < 0 ? history_rival(&c->view, &c->memory, &c->decision) : -1;
     struct strbuf b;
     strbuf_init(&b, text, sizeof(text));
-    if (!running && rival >= 0) {
+    if (cluster_election_follows(&c->election) && !cluster_election_sees_leader(&c->election)) {
+        cluster_election_describe(c, &b);
+    } else if (!running && rival >= 0) {
         history_describe(&c->view, &c->memory, rival, &b);
     } else if (!running) {
         const struct advice a = advise(&facts);
@@ -316,6 +318,8 @@ static void advice_cells(struct table *t, const struct cluster *c, const struct 
         status_sites_advise(c, text, sizeof(text));
         if (!text[0])
             cluster_synchronous_advise(c, r, &b);
+        if (!text[0] && !r->hint && cluster_election_follows(&c->election))
+            cluster_election_describe(c, &b);
     }
     table_cell(t, running ? "failover" : decide_verdict_name(c->decision.verdict));
     table_cell(t, text[0] && !(c->maintenance & MAINTENANCE_HOLD) ? text : r->hint);

@@ -239,6 +239,7 @@ sub _not_ready
     my $writer = $cluster->{writer} // return 'no writer';
     return "the writer is $writer" if $o{writer} && $writer ne $o{writer};
     return 'a failover runs' if $cluster->{verdict} eq 'failover';
+    return 'it has not taken over yet' if ($cluster->{advice} // '') =~ /is about to take over/;
     my $log = $self->log_text(0);
     return 'it is still joining its peers' if rindex($log, 'event=peers.joining') > rindex($log, 'event=peers.joined');
 
@@ -253,6 +254,8 @@ sub _not_ready
     return $lack if $lack;
     return if $o{at_start};
 
+    # A follower without etcd refuses the dry run.
+    @replicas = () if ($cluster->{advice} // '') =~ /is the leader, and only it changes/;
     for my $name (map { $_->{node} } @replicas) {
         my ($rc, $out, $why) = $self->cli('switchover', '--cluster', $cluster->{cluster}, '--to', $name, '--dry-run');
         return "$name is no candidate: $out$why" if $rc != 0;

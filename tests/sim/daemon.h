@@ -25,7 +25,7 @@ enum {
     SIM_PROBES_MAX = 2 * SIM_NODES_MAX,
     SIM_TIMERS_MAX = 16 + SIM_NODES_MAX,
     SIM_CLOSES_MAX = 64,
-    SIM_FILES_MAX = 5,
+    SIM_FILES_MAX = 6,
     /* Node i listens on this port + i. */
     SIM_PORT = 1000,
 };

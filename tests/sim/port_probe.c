@@ -364,3 +364,16 @@ void __wrap_fencing_lock_claim(struct fencing_lock *o, uint32_t term)
     o->term = term;
     __wrap_fencing_lock_keep(o);
 }
+
+/* ---- the leader's session ---- */
+
+/* A daemon without etcd is alone here, so nobody would see its session. */
+WRAP(leader_session_keep);
+void __wrap_leader_session_keep(struct leader_session *s, const struct pgconn_target *to,
+                                const struct view_node *n, const struct leader_info *self)
+{
+    (void)s;
+    (void)to;
+    (void)n;
+    (void)self;
+}

@@ -189,6 +189,18 @@ void history_admit(struct decide_memory *m, const char *node)
         history_set_mark(m, node, HISTORY_SHARED, 0);
 }
 
+bool history_overrule(struct decide_memory *m, const struct view *v, int primary)
+{
+    BUG_ON(primary < 0 || primary >= v->n_nodes);
+    const int before = m->n_marks;
+    for (int k = before - 1; k >= 0; k--) {
+        const int i = view_find(v, m->marks[k].node);
+        if (i == primary || (i >= 0 && history_replays_from(v, i, primary, UINT64_MAX)))
+            history_set_mark(m, m->marks[k].node, HISTORY_SHARED, 0);
+    }
+    return m->n_marks != before;
+}
+
 void history_refuse_newer(struct decide_memory *m, const struct view *v, int primary)
 {
     BUG_ON(primary < 0 || primary >= v->n_nodes);

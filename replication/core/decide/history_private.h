@@ -29,5 +29,8 @@ bool history_answers_as_primary(const struct view_node *n, const struct decide_m
 bool history_replays_from(const struct view *v, int i, int primary, lsn_t end);
 /* Returns true if node i is known to have no more than `allowed` bytes of WAL that the primary lacks. */
 bool history_is_expendable(const struct view *v, int i, int primary, uint64_t allowed);
+/* Removes the marks of `primary`, which another tanist has admitted, and of the replicas that replay its WAL. Returns true if there
+ * were any. */
+bool history_overrule(struct decide_memory *m, const struct view *v, int primary);
 
 #endif

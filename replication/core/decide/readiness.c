@@ -215,7 +215,7 @@ static enum failover_reason why_failover(const struct readiness_facts *f)
         return FAILOVER_OTHER_MANAGER;
     if (lacks_etcd(f))
         return FAILOVER_NO_ETCD;
-    if (f->etcd == ETCD_CONNECTED && !f->has_leader)
+    if (!f->has_leader)
         return FAILOVER_NO_LEADER;
     if (f->primary == PRIMARY_NONE || f->primary == PRIMARY_NOT_CONFIGURED)
         return FAILOVER_NO_PRIMARY;

@@ -44,9 +44,17 @@ void leader_info_record_sql(uint64_t claim, char out[LEADER_RECORD_SQL_MAX])
 {
     char record[LEADER_NAME_MAX];
     leader_info_record(claim, record);
-    snprintf(out, LEADER_RECORD_SQL_MAX,
-             "ALTER ROLE SESSION_USER IN DATABASE template0 SET application_name = '%s'; SELECT 1",
-             record);
+    const int n =
+        snprintf(out, LEADER_RECORD_SQL_MAX,
+                 "DO $$ BEGIN "
+                 "IF NOT EXISTS (SELECT FROM pg_db_role_setting d, unnest(d.setconfig) x "
+                 "WHERE pg_get_userbyid(d.setrole) = session_user "
+                 "AND starts_with(x, 'application_name=" PREFIX "') "
+                 "AND substr(x, 18) COLLATE \"C\" >= '%.*s') THEN "
+                 "ALTER ROLE SESSION_USER IN DATABASE template0 SET application_name = '%s'; "
+                 "END IF; END $$; SELECT 1",
+                 CLAIM_END - CLAIM_DIGITS / 2, record, record);
+    BUG_ON(n < 0 || n >= LEADER_RECORD_SQL_MAX);
 }
 
 uint64_t leader_info_parse_record(const char *text)

@@ -15,7 +15,7 @@ enum {
     /* The size of an application_name. */
     LEADER_NAME_MAX = 64,
     LEADER_HOST_MAX = 26,
-    LEADER_RECORD_SQL_MAX = 160
+    LEADER_RECORD_SQL_MAX = 512
 };
 
 /* What the leader does with the writes of its own clients. */
@@ -56,7 +56,7 @@ struct leader_info leader_info_parse(const char *text);
 
 /* Writes the leader record's text. */
 void leader_info_record(uint64_t claim, char out[LEADER_NAME_MAX]);
-/* Writes SQL that stores the leader record, and gives one row. */
+/* Writes SQL that stores the leader record unless it has that term or a later one, and gives one row. */
 void leader_info_record_sql(uint64_t claim, char out[LEADER_RECORD_SQL_MAX]);
 /* Returns the claim of a leader record; 0 if `text` is NULL or malformed. */
 uint64_t leader_info_parse_record(const char *text);
