@@ -257,7 +257,7 @@ sub _not_ready
     # A follower without etcd refuses the dry run.
     @replicas = () if ($cluster->{advice} // '') =~ /is the leader, and only it changes/;
     for my $name (map { $_->{node} } @replicas) {
-        my ($rc, $out, $why) = $self->cli('switchover', '--cluster', $cluster->{cluster}, '--to', $name, '--dry-run');
+        my ($rc, $out, $why) = $self->cli('switchover', '--cluster', $cluster->{cluster}, '--to', $name, '--dry-run', '--accept-data-loss');
         return "$name is no candidate: $out$why" if $rc != 0;
     }
     return unless $o{catalog};
@@ -283,6 +283,9 @@ sub _may_confirm
 {
     my ($self, $cluster, @names) = @_;
     my ($sets, $writer) = ($self->{sets}, $cluster->{writer});
+    # The replicas stream from the primary's real address, and tanist must know that one.
+    my $primary = $sets->{"node $writer"} // return;
+    return if $primary->{host} =~ m{/} || ($primary->{port} // 0) != $self->{cluster}->node($writer)->port;
     my @may = grep { $sets->{"node $_"} && ($sets->{"node $_"}{promotable} // 'on') eq 'on' } @names;
     @may = grep { $sets->{"node $_"}{zone} ne $sets->{"node $writer"}{zone} } @may if ($sets->{failover}{quorum_zone} // '') eq 'other';
     my %standby = map { $_ => $_ } split /[ ,]+/, $sets->{failover}{standby_zones} // '';
@@ -304,7 +307,7 @@ sub wait_candidates
     my ($self, @names) = @_;
     for my $name (@names) {
         my @said;
-        true_within(sub { @said = $self->cli('switchover', '--to', $name, '--dry-run'); $said[0] == 0 }) or die "$name is no candidate: @said\n";
+        true_within(sub { @said = $self->cli('switchover', '--to', $name, '--dry-run', '--accept-data-loss'); $said[0] == 0 }) or die "$name is no candidate: @said\n";
     }
 }
 
