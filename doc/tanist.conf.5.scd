@@ -546,7 +546,7 @@ What happens when the primary is down\.
 	In a switchover, how long transactions in flight may take to end before they are ended\.
 
 *promote_timeout* (duration, 1s \.\. 1h; default 30s)
-	How long a promotion may take before another candidate is tried\.
+	How long a promotion may take before it is ordered again\. Another candidate is tried only if the node has refused the order, has restarted, or is down\.
 
 *catchup_timeout* (duration, 1s \.\. 1d; default 30s)
 	How long the chosen replica may take to replay what it has received\. A switchover also waits this long for a replica that keeps up, before it holds any write\.

@@ -48,14 +48,15 @@ struct action {
     bool counted;                           /* ... if this is set: they come first */
     usec_t receiver_timeout;                /* WITNESS; RESET_WITNESS: the value to undo */
     bool blocks_commits;                    /* FENCE: with core/decide/fence_list.h */
-    bool archive;                           /* STOP_RECEIVER: cut off the archive as well */
-    char command[ACTION_CONNINFO_MAX];      /* hooks: the operator's command */
-    char result[16]; /* NOTIFY: how the run ended; REJOIN: is a rewind needed */
+    bool archive; /* STOP_RECEIVER: cut off the archive as well; REPOINT: leave it cut off */
+    char command[ACTION_CONNINFO_MAX]; /* hooks: the operator's command */
+    char result[16];                   /* NOTIFY: how the run ended; REJOIN: is a rewind needed */
     uint64_t epoch;
     uint32_t
         term; /* of the decider, where several tanists may decide; 0: this one is alone (fencing_lock.h) */
     usec_t timeout;
-    /* PROMOTE: filled as soon as the server has taken the request. Lent until the callback; may be NULL. */
+    /* PROMOTE: filled as soon as the server has taken the request. Lent until the callback; may be NULL. The action fails with
+     * ERR_REFUSED only if it has not called pg_promote(). */
     struct term_fork *fork;
     /* STATEMENT: the statement's text, and a buffer of ACTION_ANSWER_MAX bytes for its first value. Both are lent until the
      * callback. STOP answers with the value of TANIST_END_SENDERS for node_command, and END_READERS with the pids that it has

@@ -68,6 +68,9 @@ static void run_fail(struct actions_run *r, const struct err *e)
     if (r->stage == RUN_WORKING) {
         r->err = *e;
         r->err.code = e->code ? e->code : ERR_SERVER;
+        /* fork.at is set just before the call of pg_promote(), which checks the right first. */
+        if (r->what.kind == FX_PROMOTE && (!r->fork.at || strcmp(e->sqlstate, "42501") == 0))
+            r->err.code = ERR_REFUSED;
     }
     run_end(r);
 }

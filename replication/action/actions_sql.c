@@ -75,7 +75,12 @@ static enum actions_verdict step_checkpoint(struct actions_run *r, const struct 
         sql(r, LEFT_RESTORE);
         return STEP_OPTIONAL;
     case 5:
-        sql(r, is_true(prev) ? "ALTER SYSTEM RESET restore_command" : "SELECT 1");
+        if (!is_true(prev))
+            return STEP_DONE;
+        sql(r, "ALTER SYSTEM RESET restore_command");
+        return STEP_OPTIONAL;
+    case 6:
+        sql(r, "SELECT pg_catalog.pg_reload_conf()");
         return STEP_OPTIONAL;
     default:
         return STEP_DONE;
@@ -126,7 +131,7 @@ static enum actions_verdict step_repoint(struct actions_run *r, const struct pgr
     case 0:
         return actions_step_quiet(r);
     case 1:
-        sql(r, LEFT_RESTORE);
+        sql(r, r->what.archive ? "SELECT false" : LEFT_RESTORE);
         return STEP_OPTIONAL;
     case 2:
         sql(r, is_true(prev) ? "ALTER SYSTEM RESET restore_command" : "SELECT 1");

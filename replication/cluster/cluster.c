@@ -25,6 +25,7 @@
 #include "cluster_readers.h"
 #include "cluster_readiness.h"
 #include "cluster_rebuild.h"
+#include "cluster_restore.h"
 #include "cluster_resume.h"
 #include "cluster_roll.h"
 #include "cluster_slots.h"
@@ -36,6 +37,7 @@
 #include "replication/base/log.h"
 #include "replication/base/str.h"
 #include "replication/core/decide/history.h"
+#include "replication/core/decide/promotion_order.h"
 #include "replication/core/decide/site_takeover.h"
 #include "cluster_link.h"
 
@@ -179,6 +181,17 @@ static void watch_tilt(struct cluster *c)
                   c->view.tilt ? "time jumped: observing only for a while" : "deciding again");
 }
 
+static void watch_promotions(struct cluster *c)
+{
+    const struct failover *f = &c->failover;
+    const bool is_own = failover_state_of(f) == FAILOVER_PROMOTING && f->phase != PHASE_BEGIN;
+    const struct promotion_order_facts facts = {.target = view_find(&c->view, c->memory.target),
+                                                .is_own = is_own,
+                                                .runs = failover_running(f),
+                                                .leads = cluster_authority(c) == AUTHORITY_HELD};
+    promotion_order_watch(&c->view, facts);
+}
+
 static void cluster_decide(struct cluster *c)
 {
     c->ticks.dirty = false;
@@ -193,6 +206,7 @@ static void cluster_decide(struct cluster *c)
     cluster_election_tick(c);
     cluster_judge_patroni(c);
     cluster_history_watch(c);
+    watch_promotions(c);
     cluster_collations_update(c, c->topo.writer);
     view_refresh(&c->view, cluster_hold_measured_primary(c), &c->policy.lag, clock_now(c->clock));
     if (failover_running(&c->failover)) {
@@ -211,6 +225,7 @@ static void cluster_decide(struct cluster *c)
     }
     cluster_prepare_tick(c);
     cluster_readers_tick(c);
+    cluster_restore_tick(c);
     cluster_roll_tick(c);
     cluster_site_start_tick(c);
     cluster_takeover_tick(c);

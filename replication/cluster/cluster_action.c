@@ -7,11 +7,13 @@
 #include "cluster_node_repair.h"
 #include "cluster_publish.h"
 #include "cluster_quorum.h"
+#include "cluster_restore.h"
 #include "cluster_slots.h"
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
 #include "replication/core/decide/node_need.h"
+#include "replication/core/decide/promotion_order.h"
 
 static const usec_t REJOIN_TIMEOUT = 3600 * USEC_PER_SEC;
 static const usec_t REPAIR_TIMEOUT = 10 * USEC_PER_SEC;
@@ -27,6 +29,8 @@ struct pending {
     usec_t started_at;
     uint64_t run; /* the run's no-writer epoch: an answer to an older run's question is no answer */
     bool repair;  /* not part of a run */
+    /* As in struct action. */
+    bool archive;
     /* The node was seen on this timeline when the action was ordered. */
     uint32_t timeline;
 };
@@ -79,6 +83,10 @@ static void on_action(void *arg, const struct err *e)
     log_action(c, p, e);
     if (e->code && node >= 0)
         node_suspect(c->nodes[node]);
+    if (p->kind == FX_PROMOTE && e->code == ERR_REFUSED && node >= 0)
+        promotion_order_unsend(&c->view.nodes[node]);
+    if (p->kind == FX_REPOINT && !e->code && !p->archive && node >= 0)
+        c->nodes[node]->restore.emptied = false;
     if (p->kind == FX_CREATE_SLOT && node >= 0) {
         /* No right to make slots, or no free one: a follower without a slot is better than none. */
         const bool slotless =
@@ -107,7 +115,6 @@ static void add_names(const struct cluster *c, struct action *a, int node, bool 
     const struct decide_memory *m = repair ? &c->memory : &c->failover.memory;
     if (a->kind == FX_STEP_DOWN) /* what it takes over is the candidate's */
         str_copy(a->application_name, sizeof(a->application_name), c->view.nodes[node].name);
-    a->archive = c->policy.quorum.k > 0;
     const bool astray = !view_may(&c->view.nodes[node], MARK_QUORUM) ||
                         (repair && rejoin_need(&c->view, node) == REJOIN_REWIND);
     if (a->kind == FX_REPOINT && c->policy.quorum.k > 0 && m->quorum.secret && !astray)
@@ -186,6 +193,7 @@ int cluster_action(struct cluster *c, enum failover_effect_kind kind, int node, 
     if (to >= 0)
         cluster_place(c, to, &a->to);
     add_names(c, a, node, repair);
+    a->archive = cluster_restore_cuts_off(c, kind, node, to);
     /* The clean stop of an old primary gives the candidate all its commits. */
     a->blocks_commits = !repair && c->failover.kind == FAILOVER_SWITCHOVER &&
                         c->policy.failover.step_down == STEP_DOWN_OFF;
@@ -198,6 +206,7 @@ int cluster_action(struct cluster *c, enum failover_effect_kind kind, int node, 
                           .started_at = clock_now(c->clock),
                           .run = c->failover.hold_epoch,
                           .timeline = node < 0 ? 0 : c->view.nodes[node].timeline,
+                          .archive = a->archive,
                           .repair = repair};
     str_copy(p->node, sizeof(p->node), cluster_node_name(c, node));
     str_copy(p->to, sizeof(p->to), cluster_node_name(c, to));
@@ -206,6 +215,8 @@ int cluster_action(struct cluster *c, enum failover_effect_kind kind, int node, 
     if (rc != 0) {
         log_action(c, p, &e);
         free(p);
+    } else if (kind == FX_PROMOTE) {
+        promotion_order_send(&c->view.nodes[node]);
     }
     return rc;
 }
@@ -302,7 +313,7 @@ void cluster_repair(struct cluster *c)
     struct node_repair_facts f = cluster_node_repair_facts(c);
     f.published = c->topo.writer;
     f.interrupted = c->interrupted;
-    f.misconfigured = c->quorum.step.unnamed | cluster_slots_unattached(c);
+    f.misconfigured = c->quorum.step.unnamed | cluster_slots_unattached(c) | cluster_restore_due(c);
     f.detached_host = ACTIONS_NOWHERE;
     f.configured_receiver_timeout = c->failover_conf.receiver_timeout;
     if (c->policy.decide.mode == FAILOVER_AUTOMATIC)

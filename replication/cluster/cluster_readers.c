@@ -25,7 +25,7 @@ static uint64_t awaited_candidate(const struct cluster *c, usec_t now)
     return list.n > 0 ? BIT(list.preferred) : 0;
 }
 
-static uint64_t awaited_nodes(struct cluster *c, usec_t now)
+uint64_t cluster_readers_awaited(struct cluster *c, usec_t now)
 {
     if (c->policy.decide.mode == FAILOVER_FOLLOW || cluster_authority(c) != AUTHORITY_HELD ||
         c->view.tilt)
@@ -61,7 +61,7 @@ static void on_ended(struct cluster *c, const struct cluster_sql *q, const struc
 void cluster_readers_tick(struct cluster *c)
 {
     const usec_t now = clock_now(c->clock);
-    const uint64_t awaited = awaited_nodes(c, now);
+    const uint64_t awaited = cluster_readers_awaited(c, now);
     for (int i = 0; i < c->view.n_nodes; i++)
         if (blocked_replay_due(&c->nodes[i]->blocked_replay, &c->view.nodes[i], awaited & BIT(i),
                                now))

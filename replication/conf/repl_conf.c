@@ -188,7 +188,8 @@ static const struct conf_setting failover_rows[] = {
          "In a switchover, how long transactions in flight may take to end before they are ended."},
     {ROW(struct failover_conf, promote_timeout), .type = CONF_DURATION, .def = "30s", .unit = "s",
      .min = USEC_PER_SEC, .max = 3600 * USEC_PER_SEC, .flags = CONF_RELOAD,
-     .doc = "How long a promotion may take before another candidate is tried."},
+     .doc = "How long a promotion may take before it is ordered again. Another candidate is tried "
+            "only if the node has refused the order, has restarted, or is down."},
     {ROW(struct failover_conf, catchup_timeout), .type = CONF_DURATION, .def = "30s", .unit = "s",
      .min = USEC_PER_SEC, .max = 24 * 3600 * USEC_PER_SEC, .flags = CONF_RELOAD,
      .doc = "How long the chosen replica may take to replay what it has received. A switchover "

@@ -9,6 +9,7 @@
 
 #include "replication/base/clock.h"
 #include "replication/base/err.h"
+#include "replication/core/decide/hung_restore.h"
 #include "replication/core/decide/last_primary.h"
 #include "replication/core/decide/node_repair.h"
 #include "replication/core/decide/password_copy.h"
@@ -148,6 +149,7 @@ struct node {
     struct password_copy password_copy;
     struct restartpoint restartpoint;
     struct blocked_replay blocked_replay;
+    struct hung_restore restore;
     struct probe_target target;
     struct node_address address;
     /* What on_addr reported last. */

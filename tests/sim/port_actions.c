@@ -239,7 +239,7 @@ static void action_arrives(struct sim *s, struct sim_daemon *d, struct sim_actio
         return;
     }
     if (!run_sql(s, a))
-        err_set(&a->err, ERR_SERVER, "the node refuses");
+        err_set(&a->err, a->fx.kind == FX_PROMOTE ? ERR_REFUSED : ERR_SERVER, "the node refuses");
     if (!sim_chance(s, (uint32_t)s->reply_loss_percent) &&
         sim_send(s, a->target, sim_manager_end(d->index), &delay))
         push_action(s, d, a, SIM_EV_ACTION_BACK, delay);

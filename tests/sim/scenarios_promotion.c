@@ -521,7 +521,50 @@ static bool node_1_serves_and_was_never_refused(struct sim *s)
     return first_leader(s)->cluster->topo.writer == 1;
 }
 
+/* ---- Node 1 takes the order to promote, and does not carry it out for longer than promote_timeout. ---- */
+
+static bool stall_promotion(struct sim *s)
+{
+    s->nodes[1].promoting = false;
+    if (s->nodes[2].promoting)
+        sim_check_fail(s, "no second promotion is ordered while the first node answers", "node 2");
+    return has_waited(s, 10 * SIM_SEC);
+}
+
+static bool node_1_is_told_to_promote(struct sim *s)
+{
+    return s->nodes[1].promoting;
+}
+
+/* The next leader knows of the order only by the record, and would prefer node 2. */
+static bool crash_leader_and_prefer_node_2(struct sim *s)
+{
+    s->names.nodes[2].priority = 1;
+    for (int i = 0; i < s->n_daemons; i++)
+        s->daemons[i].cluster->view.nodes[2].priority = 1;
+    sim_faults_crash(s, first_leader(s));
+    return true;
+}
+
+static bool lose_node_1(struct sim *s)
+{
+    power_off(s, 1);
+    return true;
+}
+
 const struct sim_scenario sim_promotion_scenarios[] = {
+    {.name = "promotion-outlasts-its-timeout",
+     .nodes = 3,
+     .daemons = 1,
+     .quorum = 1,
+     .steps = {lose_primary_when_that_is_safe, node_1_is_told_to_promote, stall_promotion,
+               node_1_is_announced}},
+    {.name = "promotion-outlasts-its-leader",
+     .nodes = 3,
+     .daemons = 2,
+     .configure = do_without_node_command,
+     .steps = {lose_primary, node_1_is_told_to_promote, crash_leader_and_prefer_node_2,
+               stall_promotion, lose_node_1, node_2_is_announced}},
     {.name = "drain-during-an-announcement",
      .nodes = 3,
      .daemons = 2,

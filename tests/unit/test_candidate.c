@@ -9,6 +9,7 @@
 
 #include "replication/base/attrs.h"
 #include "replication/base/prng.h"
+#include "replication/core/decide/promotion_order.h"
 #include "coreview.h"
 
 static struct view v;
@@ -257,6 +258,47 @@ static void best_has_most_of_the_lineage(void **state)
     }
 }
 
+static void no_second_promotion(void **state)
+{
+    (void)state;
+    const struct promotion_order_facts inherited = {.target = 2, .runs = true, .leads = true};
+    struct candidate_rules r = rules();
+    r.accept_loss = r.force = true;
+    coreview_make(&v, 3, 10);
+    coreview_replica(&v, 2, 0, 900, 900);
+    promotion_order_watch(&v, inherited);
+    expect(&r, 1, CANDIDATE_SECOND);
+    /* The other node still gives its WAL. */
+    assert_int_equal(candidate_rank(&v, &r, &list), 1);
+    assert_int_equal(list.preferred, 2);
+    /* A repeated order that fails takes nothing back. */
+    promotion_order_send(&v.nodes[2]);
+    promotion_order_unsend(&v.nodes[2]);
+    v.nodes[2].health.verdict = HEALTH_SUSPECT;
+    expect(&r, 1, CANDIDATE_SECOND);
+    coreview_down(&v, 2, 10);
+    expect(&r, 1, CANDIDATE_OK);
+    /* The order outlasts the record of it, until the node streams on. */
+    coreview_ok(&v, 2, 10);
+    v.nodes[2].obs.streaming = false;
+    promotion_order_watch(&v, (struct promotion_order_facts){.target = -1, .leads = true});
+    expect(&r, 1, CANDIDATE_SECOND);
+    v.nodes[2].obs.streaming = true;
+    promotion_order_watch(&v, (struct promotion_order_facts){.target = -1, .leads = true});
+    expect(&r, 1, CANDIDATE_OK);
+    /* Without a run, that holds for the recorded target too. */
+    promotion_order_send(&v.nodes[2]);
+    promotion_order_watch(&v, inherited);
+    expect(&r, 1, CANDIDATE_SECOND);
+    promotion_order_watch(&v, (struct promotion_order_facts){.target = 2, .leads = true});
+    expect(&r, 1, CANDIDATE_OK);
+    /* A first order that was refused binds nobody, although the record names the node. */
+    promotion_order_send(&v.nodes[2]);
+    promotion_order_unsend(&v.nodes[2]);
+    promotion_order_watch(&v, inherited);
+    expect(&r, 1, CANDIDATE_OK);
+}
+
 /* pg2 has the most WAL and the highest priority, but sorts otherwise. */
 static void other_collations(void **state)
 {
@@ -311,6 +353,7 @@ int main(void)
         cmocka_unit_test(preference),
         cmocka_unit_test(is_a_total_order),
         cmocka_unit_test(best_has_most_of_the_lineage),
+        cmocka_unit_test(no_second_promotion),
         cmocka_unit_test(other_collations),
         cmocka_unit_test(sixty_four),
     };

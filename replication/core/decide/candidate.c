@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "objection.h"
+#include "promotion_order.h"
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
 #include "replication/core/observe/replica_timeline.h"
@@ -68,6 +70,13 @@ static bool is_left_behind(const struct view *v, const struct candidate_rules *r
            missing_bytes(v, i, r->writer_lsn) > 0;
 }
 
+/* Returns the reason, if any, for which a node is not promoted although a candidate may fetch its WAL. */
+static enum candidate_reason judge_source(const struct view *v, int i)
+{
+    const uint64_t ordered = promotion_order_pending(v);
+    return ordered && !(ordered & BIT(i)) ? CANDIDATE_SECOND : CANDIDATE_OK;
+}
+
 /* The first reason that applies, from what cannot be helped to what the operator decided. */
 static enum candidate_reason judge(const struct view *v, const struct candidate_rules *r,
                                    uint32_t newest, int i)
@@ -124,7 +133,7 @@ static enum candidate_reason judge(const struct view *v, const struct candidate_
         return CANDIDATE_NOT_STREAMING;
     if (r->level && !(r->level & (UINT64_C(1) << i)))
         return CANDIDATE_BEHIND;
-    return CANDIDATE_OK;
+    return judge_source(v, i);
 }
 
 /* Descending by an unsigned key: negative when a comes first. */
@@ -139,10 +148,19 @@ static bool replays_late(const struct view_node *n)
     return n->lag.known && n->lag.time > USEC_PER_SEC && n->obs.replay_lsn < n->obs.receive_lsn;
 }
 
-int candidate_compare_merit(const struct view_node *x, const struct view_node *y)
+/* Compares how well two nodes would work as the primary: negative when x is better. */
+static int compare_fitness(const struct view_node *x, const struct view_node *y)
 {
     if (x->sorts_otherwise != y->sorts_otherwise)
         return x->sorts_otherwise ? 1 : -1;
+    return by_key(objection_weight(y), objection_weight(x));
+}
+
+int candidate_compare_merit(const struct view_node *x, const struct view_node *y)
+{
+    const int fitness = compare_fitness(x, y);
+    if (fitness)
+        return fitness;
     if (x->slots_lacking != y->slots_lacking)
         return x->slots_lacking < y->slots_lacking ? -1 : 1;
     return x->priority > y->priority ? -1 : x->priority < y->priority ? 1 : 0;
@@ -181,36 +199,51 @@ static uint32_t newest_timeline(const struct view *v, const struct candidate_rul
     return newest;
 }
 
-/* Node i could soon have all that the most advanced candidate has. A replica changes its source only when replay needs more WAL. */
+/* Node i could soon have all that `source` has. A replica changes its source only when replay needs more WAL. */
 static bool can_draw_level(const struct view *v, const struct candidate_rules *r,
-                           const struct candidate_list *list, int i)
+                           const struct candidate_list *list, int source, int i)
 {
-    const struct view_node *n = &v->nodes[i];
+    const struct view_node *n = &v->nodes[i], *first = &v->nodes[source];
     const bool eligible =
-        list->reason[i] == CANDIDATE_OK || (list->reason[i] == CANDIDATE_LAG && r->named < 0);
-    const struct view_node *first = &v->nodes[list->order[0]];
-    /* A node with the primary's collation versions is worth a longer wait, because other versions
-     * can make indexes give wrong answers. */
-    const bool worth_waiting = first->sorts_otherwise && !n->sorts_otherwise;
+        list->reason[i] == CANDIDATE_OK ||
+        (list->reason[i] == CANDIDATE_LAG && r->named < 0 && judge_source(v, i) == CANDIDATE_OK);
+    /* A primary that works is worth a longer wait. */
+    const bool worth_waiting =
+        list->reason[source] != CANDIDATE_OK || compare_fitness(n, first) < 0;
     if (!eligible || n->timeline != first->timeline || (replays_late(n) && !worth_waiting))
         return false;
-    const uint64_t lacks = missing_bytes(v, i, view_position(v, list->order[0]));
+    const uint64_t lacks = missing_bytes(v, i, view_position(v, source));
     return lacks == 0 || (!r->no_fetch && !n->obs.replay_paused &&
                           (lacks <= CANDIDATE_FETCH_MAX || worth_waiting));
 }
 
+/* Returns the best node that has, or can fetch, all WAL of `source`; -1 if there is none. */
 static int preferred_of(const struct view *v, const struct candidate_rules *r,
-                        const struct candidate_list *list)
+                        const struct candidate_list *list, int source)
 {
-    int best = list->n ? list->order[0] : -1;
-    for (int i = 0; best >= 0 && i < v->n_nodes; i++) {
-        if (!can_draw_level(v, r, list, i))
+    int best = source >= 0 && list->reason[source] == CANDIDATE_OK ? source : -1;
+    for (int i = 0; source >= 0 && i < v->n_nodes; i++) {
+        if (!can_draw_level(v, r, list, source, i))
             continue;
-        const int merit = candidate_compare_merit(&v->nodes[i], &v->nodes[best]);
+        const int merit = best < 0 ? -1 : candidate_compare_merit(&v->nodes[i], &v->nodes[best]);
         if (merit < 0 || (merit == 0 && candidate_compare(v, i, best) < 0))
             best = i;
     }
     return best;
+}
+
+/* Returns the most advanced node that only judge_source() excludes, if it has more WAL than every candidate; else -1. */
+static int source_ahead(const struct view *v, const struct candidate_list *list)
+{
+    int source = -1;
+    lsn_t most = list->n ? view_position(v, list->order[0]) : 0;
+    for (int i = 0; i < v->n_nodes; i++) {
+        if (list->reason[i] == CANDIDATE_SECOND && view_position(v, i) > most) {
+            source = i;
+            most = view_position(v, i);
+        }
+    }
+    return source;
 }
 
 /* A replica that was behind a snapshot may have followed the primary into its other WAL. It then receives what it is sent, and never
@@ -244,10 +277,19 @@ int candidate_rank(const struct view *v, const struct candidate_rules *r,
         out->order[at] = i;
     }
     BUG_ON(out->n > v->n_nodes);
-    out->preferred = preferred_of(v, r, out);
-    if (r->writer >= 0 && view_mark(&v->nodes[r->writer])->other_wal)
+    if (r->writer >= 0 && view_mark(&v->nodes[r->writer])->other_wal) {
         prefer_replayed(v, out);
-    return out->n ? out->order[0] : -1;
+        return out->preferred;
+    }
+    int source = r->will_catch_up ? -1 : source_ahead(v, out);
+    out->preferred = preferred_of(v, r, out, source);
+    if (out->preferred < 0) {
+        source = out->n ? out->order[0] : -1;
+        out->preferred = preferred_of(v, r, out, source);
+    } else if (out->n == 0) {
+        out->order[out->n++] = out->preferred;
+    }
+    return source;
 }
 
 void candidate_bar(struct candidate_list *list, uint64_t nodes)
@@ -300,6 +342,8 @@ static const char *const reasons[CANDIDATE_NR] = {
         "has not shown its timeline: it still replays its own WAL, or refuses IDENTIFY_SYSTEM",
     [CANDIDATE_COLLATION] =
         "may have other collations than the primary: only a switchover that names it promotes it",
+    [CANDIDATE_SECOND] = "must wait, because another node was told to promote and may still do "
+                         "so: stop or restart that node to withdraw the order",
     [CANDIDATE_FORKED] = "has followed another promoted node, and may lack commits of the primary",
 };
 

@@ -1,9 +1,9 @@
 /* Decides which replicas may be promoted, and ranks them. This module does no I/O.
  *
- * The ranking is by timeline history, then WAL position, undelayed replay, collations equal to the
- * primary's, ready logical slots, priority, weight and name. A replica that is better by
- * collations, slots or priority is preferred to the first in rank if it can fetch the WAL that it
- * lacks. */
+ * The ranking is by timeline history, then WAL position, undelayed replay, merit, weight and name.
+ * Merit is collations equal to the primary's, no objections (objection.h), ready logical slots and
+ * priority. A replica with more merit is preferred to the first in rank if it can fetch the WAL that
+ * it lacks. */
 #ifndef TANIST_CORE_CANDIDATE_H
 #define TANIST_CORE_CANDIDATE_H
 
@@ -44,6 +44,8 @@ enum candidate_reason {
     /* The replica's collation versions differ from the primary's. This excludes it only from a
      * switchover in which the operator has named no target. */
     CANDIDATE_COLLATION,
+    /* Another node may still carry out an order to promote (promotion_order.h). */
+    CANDIDATE_SECOND,
     CANDIDATE_NR
 };
 
@@ -82,7 +84,7 @@ struct candidate_list {
     int preferred;
 };
 
-/* Fills *out, and returns the most advanced candidate or -1. */
+/* Fills *out. Returns the most advanced node whose WAL the preferred one is to have, or -1 if there is no candidate. */
 int candidate_rank(const struct view *v, const struct candidate_rules *r,
                    struct candidate_list *out);
 /* Takes these nodes out of a ranking. A failover finds that out by trying, so only status needs it. */

@@ -225,6 +225,7 @@ struct failover {
     uint64_t announce_epoch; /* epoch of the new (or kept) writer */
     uint64_t drained_epoch;  /* barrier seen for this epoch */
     uint64_t excluded;       /* candidates whose promotion failed */
+    uint64_t hung;           /* candidates that were given up once for their restore_command */
     uint64_t level;          /* of the request */
     uint64_t attempted;      /* nodes that were told to promote */
     uint64_t superseded;     /* targets, also of an earlier run, that another one has replaced */

@@ -7,6 +7,7 @@
 #include "replication/core/decide/alias.h"
 #include "replication/core/decide/history.h"
 #include "replication/core/decide/history_change.h"
+#include "replication/core/decide/promotion_order.h"
 #include "replication/core/decide/unreplayed.h"
 
 enum {
@@ -275,7 +276,15 @@ bool failover_promote_catchup(const struct failover_ctx *c)
         return true;
     }
     f->goal_lsn = view_position(c->in->view, f->candidate);
-    if (replayed_all(c) || failover_run_late(c)) {
+    const struct view_node *n = failover_run_node(c, f->candidate);
+    if (view_restore_hangs(n) && !(f->hung & BIT(f->candidate))) {
+        f->hung |= BIT(f->candidate);
+        failover_run_move(c, FAILOVER_CHOOSING, c->in->policy->revoke_timeout,
+                          "the candidate's restore_command hangs");
+        return true;
+    }
+    /* A promotion would wait for the restore_command too, and then rule out every other node. */
+    if ((replayed_all(c) && !n->obs.in_restore_command) || failover_run_late(c)) {
         failover_run_move(c, FAILOVER_PROMOTING, c->in->policy->promote_timeout,
                           failover_run_late(c) ? "replay not finished, promotion will finish it"
                                                : "received WAL is replayed");
@@ -299,13 +308,15 @@ static uint64_t covered_by_candidate(const struct failover_ctx *c)
     return nodes & f->revoked;
 }
 
-/* What was seen of a node holds only for that postmaster. */
+/* What was seen of a node holds only for that postmaster. A node with an earlier order may have come back meanwhile. */
 static bool choice_holds(const struct failover_ctx *c)
 {
     const struct failover *f = c->f;
     BUG_ON(f->n_moves < 2);
     const struct failover_move *chosen = &f->moves[f->n_moves - 2];
+    const uint64_t ordered = promotion_order_pending(c->in->view);
     return failover_run_node(c, f->candidate)->incarnation_since <= chosen->at &&
+           (!ordered || (ordered & BIT(f->candidate))) &&
            (!failover_run_strict(c) || quorum_revoked(&f->memory.quorum, c->in->view, f->revoked));
 }
 
@@ -385,6 +396,31 @@ static void set_target(const struct failover_ctx *c)
     history_doubt_target(&f->memory, n);
 }
 
+/* Returns true if the run has stopped waiting for the promotion, and has moved. */
+static bool end_failed_promotion(const struct failover_ctx *c)
+{
+    struct failover *f = c->f;
+    const struct view_node *n = failover_run_node(c, f->candidate);
+    /* A failed call may still have signaled the server: look for some time before another one is chosen. */
+    if (f->promote_failed && !f->failed_at)
+        f->failed_at = c->in->now;
+    if (!failover_run_late(c) && !(f->failed_at && c->in->now - f->failed_at > PROMOTE_LOOK)) {
+        if (n->incarnation_since <= f->since || n->obs.role != ROLE_REPLICA)
+            return false;
+        failover_run_move(c, FAILOVER_CHOOSING, c->in->policy->revoke_timeout,
+                          "the candidate has restarted");
+        return true;
+    }
+    /* While the order may be pending, the only choices are to repeat it and to return to the old primary. */
+    const bool repeats = (promotion_order_pending(c->in->view) & BIT(f->candidate)) &&
+                         f->kind == FAILOVER_UNPLANNED && !failover_run_old_fits(c);
+    if (!repeats)
+        f->excluded |= BIT(f->candidate);
+    failover_run_move(c, FAILOVER_CHOOSING, c->in->policy->revoke_timeout,
+                      repeats ? "the promotion has not finished" : "promotion failed");
+    return true;
+}
+
 bool failover_promote_promoting(const struct failover_ctx *c)
 {
     struct failover *f = c->f;
@@ -418,7 +454,7 @@ bool failover_promote_promoting(const struct failover_ctx *c)
             return true;
         if (!choice_holds(c)) {
             failover_run_move(c, FAILOVER_CHOOSING, c->in->policy->revoke_timeout,
-                              "a replica has restarted");
+                              "a replica has restarted or returned");
             return true;
         }
         send_promote(c);
@@ -432,16 +468,8 @@ bool failover_promote_promoting(const struct failover_ctx *c)
         if (failover_run_node(c, f->candidate)->obs.role == ROLE_PRIMARY)
             return false;
     }
-    if (failover_run_adopt(c, "promotion seen"))
+    if (failover_run_adopt(c, "promotion seen") || end_failed_promotion(c))
         return true;
-    /* A failed call may still have signaled the server: look for some time before another one is chosen. */
-    if (f->promote_failed && !f->failed_at)
-        f->failed_at = c->in->now;
-    if (failover_run_late(c) || (f->failed_at && c->in->now - f->failed_at > PROMOTE_LOOK)) {
-        f->excluded |= BIT(f->candidate);
-        failover_run_move(c, FAILOVER_CHOOSING, c->in->policy->revoke_timeout, "promotion failed");
-        return true;
-    }
     failover_run_ask_again(c, f->candidate);
     return false;
 }
