@@ -79,8 +79,13 @@ void cluster_collations_update(struct cluster *c, int primary)
         c->view.nodes[i].other_collations = i == primary ? 0 : (uint8_t)(k.differ | k.unknown);
     }
     const unsigned used = collation_survey_union(&c->checks.collations.survey, COLLATIONS_USED);
-    for (int i = 0; i < c->n_nodes; i++)
-        c->view.nodes[i].sorts_otherwise = (c->view.nodes[i].other_collations & used) != 0;
+    /* Where the primary shows no version, as with musl, no replica could ever prove itself equal. */
+    const unsigned comparable = collation_versions_known(&c->collations.record.primary);
+    for (int i = 0; i < c->n_nodes; i++) {
+        struct view_node *n = &c->view.nodes[i];
+        n->sorts_otherwise = (n->other_collations & used) != 0;
+        n->needs_reindex = (n->other_collations & used & comparable) != 0;
+    }
 }
 
 void cluster_collations_reindexed(struct cluster *c)

@@ -172,6 +172,16 @@ static bool equal_replica_is_announced(struct sim *s)
     return primary_is_announced(s, 2);
 }
 
+static bool fail_over_to_node_1_by_command(struct sim *s)
+{
+    if (primary_is_announced(s, 1))
+        sim_check_fail(s, "only an operator promotes a node with other collations", "node 1");
+    if (!has_waited(s, 10 * SIM_SEC))
+        return false;
+    sim_operator_command(s, first_leader(s), MANAGER_FAILOVER, 1);
+    return true;
+}
+
 static bool all_members_ask_for_a_reindex(struct sim *s)
 {
     for (int i = 0; i < s->n_daemons; i++)
@@ -604,7 +614,8 @@ const struct sim_scenario sim_failover_scenarios[] = {
      .nodes = 2,
      .daemons = 2,
      .configure = give_node_1_another_libc,
-     .steps = {lose_primary_while_node_1_is_ahead, all_members_ask_for_a_reindex}},
+     .steps = {lose_primary_while_node_1_is_ahead, fail_over_to_node_1_by_command,
+               all_members_ask_for_a_reindex}},
     {.name = "found-node-is-promoted-first",
      .nodes = 3,
      .daemons = 2,

@@ -65,7 +65,7 @@ $t->cli('drain', 'pg3');
 is($libs->missing($t), 0, 'without another replica, the primary serves the reads');
 eventually_ok(sub { grep { $_->{reason} eq 'collation' } $t->console('SHOW PRIMARY_READS') }, 'and the console says why');
 my ($status, $out, $err) = $t->cli('switchover', '--yes');
-like("$status $out$err" =~ s/\s+/ /gr, qr/^[1-9] .*only a switchover that names it/, 'a switchover that names no node does not take it');
+like("$status $out$err" =~ s/\s+/ /gr, qr/^[1-9] .*only a command with --to/, 'a switchover that names no node does not take it');
 $t->cli('undrain', 'pg3');
 like(($t->cli('switchover', '--dry-run'))[1], qr/would promote: pg3/, 'but an equal replica, despite the priority');
 $out = ($t->cli('switchover', '--to', 'pg2', '--dry-run'))[1];

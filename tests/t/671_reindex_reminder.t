@@ -39,6 +39,9 @@ sub reminds { my ($t, $versions) = @_; return Collations::reindex($t) =~ /from l
 # ---- A failover without an equal replica ----
 
 $c->kill9('pg1');
+eventually_ok(sub { grep { $_->{verdict} eq 'down-no-candidate' } map { $_->console('SHOW CLUSTERS') } @t }, 'no failover starts by itself');
+like(($t[0]->cli('status'))[1] =~ s/\s+/ /gr, qr/pg2 may have other collations .* --to/, 'status says why');
+is(($t[0]->cli('failover', '--to', 'pg2', '--yes'))[0], 0, 'an operator promotes the replica');
 my $upgrade = "\Q$libc\E to libc 2\\.99";
 eventually_ok(sub { reminds($_, $upgrade) }, "$_->{name} asks for a reindex after the failover") for @t;
 ok($t[0]->wait_for_event('collation.changed', 0), 'the log has it');

@@ -329,6 +329,24 @@ static void other_collations(void **state)
     expect(&r, 1, CANDIDATE_OK);
 }
 
+static void only_an_operator_promotes_other_collations(void **state)
+{
+    (void)state;
+    struct candidate_rules r = rules();
+    coreview_make(&v, 3, 10);
+    coreview_replica(&v, 2, 0, 900, 900);
+    v.nodes[1].sorts_otherwise = v.nodes[1].needs_reindex = true;
+    expect(&r, 1, CANDIDATE_COLLATION);
+    assert_int_equal(list.source, 1);
+    assert_int_equal(list.preferred, 2);
+    coreview_down(&v, 2, 10);
+    assert_int_equal(candidate_rank(&v, &r, &list), -1);
+    r.accept_loss = true;
+    expect(&r, 1, CANDIDATE_COLLATION);
+    r.named = 1;
+    expect(&r, 1, CANDIDATE_OK);
+}
+
 static void sixty_four(void **state)
 {
     (void)state;
@@ -355,6 +373,7 @@ int main(void)
         cmocka_unit_test(best_has_most_of_the_lineage),
         cmocka_unit_test(no_second_promotion),
         cmocka_unit_test(other_collations),
+        cmocka_unit_test(only_an_operator_promotes_other_collations),
         cmocka_unit_test(sixty_four),
     };
     return cmocka_run_group_tests_name("candidate", tests, NULL, NULL);

@@ -71,10 +71,14 @@ static bool is_left_behind(const struct view *v, const struct candidate_rules *r
 }
 
 /* Returns the reason, if any, for which a node is not promoted although a candidate may fetch its WAL. */
-static enum candidate_reason judge_source(const struct view *v, int i)
+static enum candidate_reason judge_source(const struct view *v, const struct candidate_rules *r,
+                                          int i)
 {
     const uint64_t ordered = promotion_order_pending(v);
-    return ordered && !(ordered & BIT(i)) ? CANDIDATE_SECOND : CANDIDATE_OK;
+    if (ordered && !(ordered & BIT(i)))
+        return CANDIDATE_SECOND;
+    const bool by_operator = r->named >= 0 || r->has_named || r->force;
+    return v->nodes[i].needs_reindex && !by_operator ? CANDIDATE_COLLATION : CANDIDATE_OK;
 }
 
 /* The first reason that applies, from what cannot be helped to what the operator decided. */
@@ -133,7 +137,7 @@ static enum candidate_reason judge(const struct view *v, const struct candidate_
         return CANDIDATE_NOT_STREAMING;
     if (r->level && !(r->level & (UINT64_C(1) << i)))
         return CANDIDATE_BEHIND;
-    return judge_source(v, i);
+    return judge_source(v, r, i);
 }
 
 /* Descending by an unsigned key: negative when a comes first. */
@@ -206,7 +210,7 @@ static bool can_draw_level(const struct view *v, const struct candidate_rules *r
     const struct view_node *n = &v->nodes[i], *first = &v->nodes[source];
     const bool eligible =
         list->reason[i] == CANDIDATE_OK ||
-        (list->reason[i] == CANDIDATE_LAG && r->named < 0 && judge_source(v, i) == CANDIDATE_OK);
+        (list->reason[i] == CANDIDATE_LAG && r->named < 0 && judge_source(v, r, i) == CANDIDATE_OK);
     /* A primary that works is worth a longer wait. */
     const bool worth_waiting =
         list->reason[source] != CANDIDATE_OK || compare_fitness(n, first) < 0;
@@ -238,7 +242,8 @@ static int source_ahead(const struct view *v, const struct candidate_list *list)
     int source = -1;
     lsn_t most = list->n ? view_position(v, list->order[0]) : 0;
     for (int i = 0; i < v->n_nodes; i++) {
-        if (list->reason[i] == CANDIDATE_SECOND && view_position(v, i) > most) {
+        const enum candidate_reason why = list->reason[i];
+        if ((why == CANDIDATE_SECOND || why == CANDIDATE_COLLATION) && view_position(v, i) > most) {
             source = i;
             most = view_position(v, i);
         }
@@ -279,7 +284,8 @@ int candidate_rank(const struct view *v, const struct candidate_rules *r,
     BUG_ON(out->n > v->n_nodes);
     if (r->writer >= 0 && view_mark(&v->nodes[r->writer])->other_wal) {
         prefer_replayed(v, out);
-        return out->preferred;
+        out->source = out->preferred;
+        return out->source;
     }
     int source = r->will_catch_up ? -1 : source_ahead(v, out);
     out->preferred = preferred_of(v, r, out, source);
@@ -289,6 +295,7 @@ int candidate_rank(const struct view *v, const struct candidate_rules *r,
     } else if (out->n == 0) {
         out->order[out->n++] = out->preferred;
     }
+    out->source = source;
     return source;
 }
 
@@ -341,7 +348,7 @@ static const char *const reasons[CANDIDATE_NR] = {
     [CANDIDATE_TIMELINE_UNKNOWN] =
         "has not shown its timeline: it still replays its own WAL, or refuses IDENTIFY_SYSTEM",
     [CANDIDATE_COLLATION] =
-        "may have other collations than the primary: only a switchover that names it promotes it",
+        "may have other collations than the primary: only a command with --to promotes it",
     [CANDIDATE_SECOND] = "must wait, because another node was told to promote and may still do "
                          "so: stop or restart that node to withdraw the order",
     [CANDIDATE_FORKED] = "has followed another promoted node, and may lack commits of the primary",

@@ -41,8 +41,7 @@ enum candidate_reason {
     CANDIDATE_BELOW_MINIMUM, /* minimum_lsn.h */
     /* The replica reports an older timeline, but may be on the newest (replica_timeline.h). */
     CANDIDATE_TIMELINE_UNKNOWN,
-    /* The replica's collation versions differ from the primary's. This excludes it only from a
-     * switchover in which the operator has named no target. */
+    /* The replica's collation versions differ from the primary's, and the operator has not named it. */
     CANDIDATE_COLLATION,
     /* Another node may still carry out an order to promote (promotion_order.h). */
     CANDIDATE_SECOND,
@@ -67,6 +66,8 @@ struct candidate_rules {
     bool force;                 /* nor do max_lag and a living primary count */
     bool
         will_catch_up; /* switchover: the writer lives and the candidate will get the rest; max_lag does not apply */
+    /* The operator has named a node, although this ranking is of all. */
+    bool has_named;
     /* These remote nodes may be chosen, besides the named one. */
     uint64_t remote;
     /* A node that would have to fetch WAL from another one is not preferred. */
@@ -80,11 +81,13 @@ struct candidate_list {
     int order[TOPO_NODES_MAX];                    /* best first */
     enum candidate_reason reason[TOPO_NODES_MAX]; /* for each node of the view */
     uint64_t missing[TOPO_NODES_MAX];             /* bytes behind writer_lsn */
-    /* The node to promote, once it has all that order[0] has; -1 if n is 0. Its reason may be CANDIDATE_LAG. */
+    /* The node to promote, once it has all WAL of `source`; -1 if n is 0. Its reason may be CANDIDATE_LAG. */
     int preferred;
+    /* The most advanced node that is a candidate, or that is barred only from its own promotion. */
+    int source;
 };
 
-/* Fills *out. Returns the most advanced node whose WAL the preferred one is to have, or -1 if there is no candidate. */
+/* Fills *out. Returns out->source, which is -1 if there is no candidate. */
 int candidate_rank(const struct view *v, const struct candidate_rules *r,
                    struct candidate_list *out);
 /* Takes these nodes out of a ranking. A failover finds that out by trying, so only status needs it. */

@@ -406,6 +406,7 @@ static int rank_for(const struct failover_ctx *c, int named)
         .writer_lsn = f->old_lsn,
         .writer = f->old_writer,
         .named = named,
+        .has_named = f->named >= 0,
         .remote = f->named < 0 ? 0 : ~view_remote(c->in->view, f->named),
         .excluded = f->excluded,
         .max_lag = failover_run_strict(c) ? UINT64_MAX : c->in->policy->failover_max_lag,
