@@ -1,7 +1,10 @@
 #include "replica_faults.h"
 
+#include <string.h>
+
 #include "proxy/context/worker.h"
 #include "proxy/metadata/failed_checks.h"
+#include "replication/service/fault_check.h"
 #include "pool.h"
 
 static const usec_t REPORT_PAUSE = 200 * USEC_PER_MS;
@@ -63,4 +66,47 @@ void replica_faults_disk(struct pool *p, struct slice message)
 void replica_faults_logins(struct pool *p)
 {
     report_error(p, &logins, slice_of("it takes no new connections"));
+}
+
+void replica_faults_unfit(struct pool *p)
+{
+    if (p->node < TOPO_NODES_MAX)
+        fault_check_hint_file(p->group->w->proxy->manager, p->group->cluster, p->node);
+}
+
+static void on_login_outcome(void *owner, const void *copy)
+{
+    const struct proxy *proxy = owner;
+    if (proxy->manager)
+        fault_check_login(proxy->manager, copy);
+}
+
+static void send_login_outcome(const struct pool *p, bool refused)
+{
+    const struct pool_group *g = p->group;
+    struct fault_login outcome = {.cluster = g->cluster,
+                                  .login = slice_hash(slice_of(g->dbname)) * 31 +
+                                           slice_hash(slice_of(g->user)),
+                                  .refused = refused};
+    str_copy(outcome.node, sizeof(outcome.node), p->name);
+    note_send(&g->w->proxy->loop, on_login_outcome, &outcome, sizeof(outcome));
+}
+
+void replica_faults_hba_refused(struct pool *p)
+{
+    const struct pool_group *g = p->group;
+    const struct topology *t = worker_topo(g->w, g->cluster);
+    if (!t || t->writer < 0 || t->writer == p->node || !g->welcome)
+        return;
+    /* A welcome shows that some node has accepted this login. */
+    const struct pool *primary = g->pools[t->writer];
+    if (!primary || strncmp(primary->last_error.sqlstate, "28", 2) != 0)
+        send_login_outcome(p, true);
+}
+
+void replica_faults_hba_accepted(struct pool *p)
+{
+    /* The refusal may have met an earlier pool, or another worker's. */
+    if (p->last_error.code || (list_empty(&p->idle) && list_empty(&p->busy)))
+        send_login_outcome(p, false);
 }

@@ -1,5 +1,5 @@
-/* Reports to SHOW FAILED_CHECKS why a replica has not served a read that the primary serves.
- * Worker's thread. */
+/* Reports to SHOW FAILED_CHECKS why a replica has not served a read that the primary serves, and to the manager
+ * what speaks against its promotion (service/fault_check.h). Worker's thread. */
 #ifndef TANIST_POOL_REPLICA_FAULTS_H
 #define TANIST_POOL_REPLICA_FAULTS_H
 
@@ -15,5 +15,11 @@ void replica_faults_file(struct pool *p, struct slice message);
 void replica_faults_disk(struct pool *p, struct slice message);
 /* The pool's node answers its probes, but takes no new connections. */
 void replica_faults_logins(struct pool *p);
+/* The pool's node has damaged data, or lacks a file that the primary has. */
+void replica_faults_unfit(struct pool *p);
+/* The pg_hba.conf of the pool's node has refused a login. That counts only if the primary accepts the same login. */
+void replica_faults_hba_refused(struct pool *p);
+/* A login of the pool has succeeded, and is not yet among its connections. */
+void replica_faults_hba_accepted(struct pool *p);
 
 #endif

@@ -12,6 +12,7 @@
 #include "lease.h"
 #include "node_auth.h"
 #include "pool.h"
+#include "replica_faults.h"
 #include "reports.h"
 #include "role_servers.h"
 #include "server.h"
@@ -172,6 +173,10 @@ void server_login_fail(struct server *s, const struct err *e)
         strcmp(copy.sqlstate, "58P01") == 0)
         manager_hint_disk_full(w->proxy->manager, p->group->cluster);
     hint_outage(s, &copy);
+    /* The other refusals of class 28 concern the role or its password, which a replica may only be late to replay. */
+    if (copy.code == ERR_SERVER && strcmp(copy.sqlstate, "28000") == 0 &&
+        p->refused_limit == LIMIT_NODE)
+        replica_faults_hba_refused(p);
     role_key_failed(s, &copy);
     if (copy.code == ERR_AUTH && strcmp(copy.sqlstate, "28P01") == 0) {
         /* As PostgreSQL says it; an expired password looks to us as if the role had another one. */
@@ -277,6 +282,7 @@ static void on_login_done(struct server *s)
 {
     struct pool *p = s->pool;
     p->tls_failed = false;
+    replica_faults_hba_accepted(p);
     outage_check_hint(s->w->proxy->manager, p->group->cluster, p->node, OUTAGE_HINT_CONNECTED);
     s->deadline = 0;
     s->last_used = s->ready_at = worker_now();

@@ -45,8 +45,8 @@ static struct cluster_dry_run candidates_text(struct cluster *c, const struct fa
     strbuf_addf(b, "writer now: %s\n", cluster_node_name(c, writer));
     if (best >= 0)
         strbuf_addf(b, "would promote: %s\n", cluster_node_name(c, best));
-    if (best >= 0 && r->kind == FAILOVER_UNPLANNED && best != list.order[0])
-        strbuf_addf(b, "it would first fetch what %s has\n", cluster_node_name(c, list.order[0]));
+    if (best >= 0 && r->kind == FAILOVER_UNPLANNED && best != list.source)
+        strbuf_addf(b, "it would first fetch what %s has\n", cluster_node_name(c, list.source));
     if (r->kind == FAILOVER_SWITCHOVER)
         cluster_prepare_plan(c, writer, best, b);
     cluster_dry_run_warn(c, r, best, b);

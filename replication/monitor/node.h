@@ -89,6 +89,18 @@ struct node_access {
     char error[ERR_TEXT_MAX];
 };
 
+/* What clients have met on the replica (service/fault_check.h). Zeroed: nothing. */
+struct node_faults {
+    /* When a read last failed for one of its files, and under which postmaster; 0: none did. */
+    usec_t file_at;
+    int64_t file_incarnation;
+    /* When its pg_hba.conf last refused a login, and which one; 0: it refuses none. */
+    usec_t hba_at;
+    uint64_t hba_login;
+    /* The bits of enum node_fault that other members announce. */
+    unsigned of_members;
+};
+
 /* The node's state in service/collation_check.h. Zeroed at first. */
 struct node_collation_check {
     bool running;
@@ -140,6 +152,7 @@ struct node {
     /* Owned: what probe.shutdown.backends points to; NULL before the first shutdown. */
     char *shutdown_backends;
     struct node_access access;
+    struct node_faults faults;
     struct node_collation_check collation_check;
     struct node_command_check command_check;
     /* What node_command said after a cold start, and when to ask again (service/cold_start.c). */

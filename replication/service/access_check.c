@@ -4,6 +4,7 @@
 
 #include "replication/base/bug.h"
 #include "replication/base/embed_sql.h"
+#include "replication/cluster/cluster_faults.h"
 #include "manager_private.h"
 
 static const usec_t TIMEOUT = 10 * USEC_PER_SEC;
@@ -61,6 +62,7 @@ static void on_attempt(void *arg, const struct query_result *r, const struct err
     a->ask_at = clock_now(c->clock) + (works ? INTERVAL : INTERVAL_AFTER_FAILURE);
     (void)str_copy(a->error, sizeof(a->error),
                    r ? "the role of monitor lacks rights: see tanist check --live" : e->text);
+    cluster_faults_update(c);
 }
 
 static void start_attempt(struct manager *m, struct cluster *c, int node)

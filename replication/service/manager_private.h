@@ -43,6 +43,8 @@ struct manager {
     _Atomic uint64_t disk_hints;
     /* Bit i: node i has refused a server connection (login_check.h). Likewise. */
     _Atomic uint64_t login_hints[REPL_CLUSTERS_MAX];
+    /* Bit i: a read has failed for a file of node i (fault_check.h). Likewise. */
+    _Atomic uint64_t file_hints[REPL_CLUSTERS_MAX];
     /* For each cluster and kind of outcome (outage_check.h), bit i says that a pool's login to node
      * i has had that outcome. The memory order is as above. */
     _Atomic uint64_t outage_hints[REPL_CLUSTERS_MAX][OUTAGE_HINT_NR];

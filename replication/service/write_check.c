@@ -12,6 +12,7 @@
 #include "archive_check.h"
 #include "collation_check.h"
 #include "cold_start.h"
+#include "fault_check.h"
 #include "node_command_check.h"
 #include "login_check.h"
 #include "replication/base/bug.h"
@@ -109,6 +110,7 @@ void manager_check_writes(struct manager *m)
         outage_check_tick(m, c);
         shutdown_check_tick(m, c);
         access_check_tick(m, c);
+        fault_check_tick(m, c);
         archive_check_tick(m, c);
         collation_check_tick(m, c);
         cold_start_tick(c);

@@ -9,6 +9,8 @@
 
 #include "replication/base/attrs.h"
 #include "replication/base/prng.h"
+#include "replication/base/str.h"
+#include "replication/core/decide/objection.h"
 #include "replication/core/decide/promotion_order.h"
 #include "coreview.h"
 
@@ -347,6 +349,46 @@ static void only_an_operator_promotes_other_collations(void **state)
     expect(&r, 1, CANDIDATE_OK);
 }
 
+/* pg2 has the most WAL and the highest priority. */
+static void objections_outweigh_priority(void **state)
+{
+    (void)state;
+    const struct candidate_rules r = rules();
+    coreview_make(&v, 3, 10);
+    coreview_replica(&v, 2, 0, 900, 900);
+    v.nodes[1].priority = 10;
+    v.nodes[1].faults = NODE_FAULT_FILES;
+    assert_int_equal(candidate_rank(&v, &r, &list), 1);
+    assert_int_equal(list.preferred, 2);
+    v.nodes[2].faults = NODE_FAULT_HBA;
+    v.nodes[2].obs.read_only = true;
+    (void)candidate_rank(&v, &r, &list);
+    assert_int_equal(list.preferred, 2);
+    v.nodes[1].faults = 0;
+    (void)candidate_rank(&v, &r, &list);
+    assert_int_equal(list.preferred, 1);
+    /* An objection excludes nobody. */
+    coreview_down(&v, 1, 10);
+    expect(&r, 2, CANDIDATE_OK);
+}
+
+static void faults_travel_as_text(void **state)
+{
+    (void)state;
+    char text[16];
+    struct strbuf b;
+    strbuf_init(&b, text, sizeof(text));
+    objection_encode("pg1", 0, &b);
+    objection_encode("pg22", NODE_FAULT_FILES, &b);
+    objection_encode("too_long", NODE_FAULT_FILES, &b);
+    objection_encode("pg2", NODE_FAULT_HBA, &b);
+    assert_string_equal(text, ",pg22=1,pg2=2");
+    assert_int_equal(objection_decode(text, "pg2"), NODE_FAULT_HBA);
+    assert_int_equal(objection_decode(text, "g2"), 0);
+    /* A later version may know more faults. */
+    assert_int_equal(objection_decode(",pg2=25", "pg2"), NODE_FAULT_FILES);
+}
+
 static void sixty_four(void **state)
 {
     (void)state;
@@ -374,6 +416,8 @@ int main(void)
         cmocka_unit_test(no_second_promotion),
         cmocka_unit_test(other_collations),
         cmocka_unit_test(only_an_operator_promotes_other_collations),
+        cmocka_unit_test(objections_outweigh_priority),
+        cmocka_unit_test(faults_travel_as_text),
         cmocka_unit_test(sixty_four),
     };
     return cmocka_run_group_tests_name("candidate", tests, NULL, NULL);

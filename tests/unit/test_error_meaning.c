@@ -20,6 +20,8 @@ static void test_errors(void **state)
         {"a cancel", "ERROR", "57014", "ProcessInterrupts", 0},
         {"a missing library", "ERROR", "58P01", "internal_load_library",
          TRY | MEANS_RECOVERY | MEANS_HOST},
+        {"a missing table file", "ERROR", "58P01", "mdopenfork",
+         TRY | MEANS_RECOVERY | MEANS_HOST | MEANS_DAMAGE},
         {"a missing dictionary", "ERROR", "F0000", "readstoplist",
          TRY | MEANS_RECOVERY | MEANS_HOST},
         {"the same by RAISE", "ERROR", "F0000", "exec_stmt_raise", 0},

@@ -231,6 +231,8 @@ static void learn_of_node(const struct chunk *k, const struct msg_error *m)
         p->group->role.serializable_until = worker_now() + SERIALIZABLE_FOR;
     if ((meaning & MEANS_HOST) && k->c->on_replica)
         replica_faults_file(p, m->message);
+    if ((meaning & MEANS_DAMAGE) && k->c->on_replica)
+        replica_faults_unfit(p);
     if ((meaning & MEANS_DISK_FULL) && k->c->on_replica)
         replica_faults_disk(p, m->message);
 }
@@ -258,7 +260,8 @@ static void move_read(struct chunk *k, const struct msg_error *m)
         if (meaning & MEANS_NO_READ)
             client_learn(c);
     }
-    if (reply_moves(k) && c->on_replica && (meaning & (MEANS_DISK_FULL | MEANS_MAYBE_HOST)))
+    if (reply_moves(k) && c->on_replica &&
+        (meaning & (MEANS_DISK_FULL | MEANS_MAYBE_HOST | MEANS_HOST)))
         failed_runs_on_fault(
             c, meaning & MEANS_DISK_FULL ? HOST_FAULT_DISK_FULL : HOST_FAULT_SUSPECTED, m->message);
 }

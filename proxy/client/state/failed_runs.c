@@ -162,8 +162,10 @@ void failed_runs_on_answer(struct client *c)
 {
     const struct failed_runs *f = &c->failed;
     if (f->fault == HOST_FAULT_SUSPECTED && f->message && !c->on_replica &&
-        c->batch->error == BATCH_FINE && c->group->pools[f->fault_node])
+        c->batch->error == BATCH_FINE && c->group->pools[f->fault_node]) {
         replica_faults_file(c->group->pools[f->fault_node], slice_of(f->message));
+        replica_faults_unfit(c->group->pools[f->fault_node]);
+    }
     failed_runs_forget(c);
 }
 

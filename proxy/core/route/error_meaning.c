@@ -23,10 +23,9 @@ static const struct {
     /* A replica gives out no ids, which PostgreSQL notices that late for large objects, say. */
     {"", "GetNewTransactionId", IN_RECOVERY},
     {"", "GetNewObjectId", IN_RECOVERY},
-    /* It lacks the data of unlogged tables; some versions notice by the missing file. */
+    /* It lacks the data of unlogged tables. */
     {"0A000", "get_relation_info", IN_RECOVERY},
     {"0A000", "BeginCopyTo", IN_RECOVERY},
-    {"58P01", "mdopenfork", IN_RECOVERY},
     {"0A000", "GetSerializableTransactionSnapshot", MEANS_TRY_PRIMARY | MEANS_SERIALIZABLE},
     /* It may not have replayed another session's DDL yet. */
     {"0A000", "RevalidateCachedQuery", MEANS_TRY_PRIMARY},
@@ -48,11 +47,14 @@ static const struct {
     {"08", NULL, MEANS_SERVER_GOES},
     /* Code may raise any SQLSTATE. */
     {"", "exec_stmt_raise", 0},
-    /* A library, dictionary or locale is missing or unfit, or a file is damaged. */
+    /* The file of a table or index is missing or damaged. An unlogged table has none on a replica, but the catalog sends its
+     * readers to the primary. */
+    {"58", "mdopenfork", OF_HOST | MEANS_DAMAGE},
+    {"XX001", NULL, OF_HOST | MEANS_DAMAGE},
+    {"XX002", NULL, OF_HOST | MEANS_DAMAGE},
+    /* A library, dictionary or locale is missing or unfit, or another file cannot be read. */
     {"58", NULL, OF_HOST},
     {"F0", NULL, OF_HOST},
-    {"XX001", NULL, OF_HOST},
-    {"XX002", NULL, OF_HOST},
     {"", "internal_load_library", OF_HOST},
     {"", "incompatible_module_error", OF_HOST},
     {"", "report_newlocale_failure", OF_HOST},

@@ -20,7 +20,9 @@ enum error_meaning {
      * disk. */
     MEANS_DISK_FULL = 1 << 7,
     /* The whole server has ended without a shutdown. */
-    MEANS_CRASH = 1 << 8
+    MEANS_CRASH = 1 << 8,
+    /* Only with MEANS_HOST: the node's own copy of the data is damaged. */
+    MEANS_DAMAGE = 1 << 9
 };
 
 struct msg_error;

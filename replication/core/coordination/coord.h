@@ -40,6 +40,7 @@ enum {
     COORD_ADDRESS_MAX = 128,
     COORD_VERSION_MAX = 24,
     COORD_DIFFERENCE_MAX = 256,
+    COORD_FAULTS_MAX = 256,
     COORD_RECORD_MAX = 16384
 };
 
@@ -105,6 +106,8 @@ struct coord_member {
     bool outlived;
     /* See service/member_secrets.h. It is empty if the member announces none. */
     char secret[COORD_SECRET_MAX];
+    /* What its clients have met on replicas, as objection_encode() writes it; may be empty. */
+    char faults[COORD_FAULTS_MAX];
     /* How far it has seen the primary write. */
     struct coord_position position;
     int64_t revision;
@@ -219,6 +222,8 @@ struct coord {
     uint64_t sent, said;      /* `drained` in the key that is under way, and in etcd */
     usec_t answered_at;       /* to one of our clients */
     bool doubts, said_doubts; /* the primary seems unhealthy to us */
+    /* As in struct coord_member. The next renewal announces it. */
+    char faults[COORD_FAULTS_MAX];
 
     /* What is under way, and what comes next. */
     enum coord_ask asked;

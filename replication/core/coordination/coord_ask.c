@@ -73,6 +73,7 @@ static void put_member(struct coord *c, struct kv_txn *t, usec_t now)
     (void)str_copy(m.address, sizeof(m.address), c->self.address);
     (void)str_copy(m.version, sizeof(m.version), c->self.version);
     (void)str_copy(m.secret, sizeof(m.secret), c->self.secret);
+    (void)str_copy(m.faults, sizeof(m.faults), c->faults);
     c->position_sent = m.position;
     c->failsafe.sent = m.withdrawn_from;
     c->sent = m.drained;

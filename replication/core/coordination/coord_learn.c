@@ -89,7 +89,7 @@ static bool take_member_renewal(struct coord *c, const char *text, usec_t now)
         return m.boot == c->self.boot;
     old->changed_at = now;
     return !m.doubts && m.drained == old->drained && m.settings == old->settings &&
-           m.withdrawn_from == old->withdrawn_from;
+           m.withdrawn_from == old->withdrawn_from && strcmp(m.faults, old->faults) == 0;
 }
 
 bool coord_take_renewals(struct coord *c, const struct kv_answer *written, usec_t now)

@@ -133,6 +133,8 @@ void coord_write_member(const struct coord_member *m, usec_t now, struct strbuf 
         strbuf_addf(b, "note.roster %llu\n", (unsigned long long)m->roster);
     if (m->secret[0])
         strbuf_addf(b, "note.secret %s\n", m->secret);
+    if (m->faults[0])
+        strbuf_addf(b, "note.faults %s\n", m->faults);
     if (m->remote)
         strbuf_adds(b, "note.remote 1\n");
     if (m->retired)
@@ -152,6 +154,7 @@ static bool read_member_note(const struct line *l, struct coord_member *out)
            line_u64(l, "note.settings", &out->settings) || line_u64(l, "note.id", &out->id) ||
            line_u64(l, "note.withdrawn", &out->withdrawn_from) ||
            line_text(l, "note.secret", out->secret, sizeof(out->secret)) ||
+           line_text(l, "note.faults", out->faults, sizeof(out->faults)) ||
            flag(l, "note.retired", &out->retired) || flag(l, "note.remote", &out->remote) ||
            line_text(l, "note.differs", out->difference, sizeof(out->difference)) ||
            flag(l, "note.barred", &out->writes_refused) || line_is_note(l);

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "candidate.h"
 #include "replication/base/bug.h"
 #include "replication/base/embed_sql.h"
 #include "replication/base/str.h"
@@ -138,12 +139,6 @@ static bool may_take_over(const struct roll_facts *f, uint64_t replicas, int i)
            __builtin_popcountll(members_of(f, replicas, i)) >= f->quorum->k;
 }
 
-static bool is_better(const struct view_node *a, const struct view_node *b)
-{
-    return a->slots_lacking != b->slots_lacking ? a->slots_lacking < b->slots_lacking
-                                                : a->priority > b->priority;
-}
-
 static int choose_target(const struct roll_facts *f, uint64_t replicas)
 {
     const struct view_node *nodes = f->view->nodes;
@@ -153,7 +148,7 @@ static int choose_target(const struct roll_facts *f, uint64_t replicas)
         return -1;
     for (int i = 0; i < f->view->n_nodes; i++)
         if ((replicas & BIT(i)) && may_take_over(f, replicas, i) &&
-            (best < 0 || is_better(&nodes[i], &nodes[best])))
+            (best < 0 || candidate_compare_merit(&nodes[i], &nodes[best]) < 0))
             best = i;
     return best;
 }
