@@ -6,6 +6,7 @@
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/core/coordination/member_status.h"
+#include "replication/core/decide/forecast.h"
 #include "replication/core/decide/quorum_in_force.h"
 #include "replication/core/decide/split_brain.h"
 #include "replication/etcd/etcd.h"
@@ -126,10 +127,11 @@ static bool is_changing(const struct cluster *c)
 }
 
 /* A follower without etcd has no record of the quorum, so it judges the list in force. */
-static bool may_revoke(const struct cluster *c, int primary, uint64_t nodes)
+static bool may_revoke(const struct cluster *c, int primary, enum forecast outcome)
 {
     if (!cluster_election_follows(&c->election) || primary < 0)
-        return quorum_revoked(&c->memory.quorum, &c->view, nodes);
+        return outcome != FORECAST_NO_QUORUM;
+    const uint64_t nodes = view_ready(&c->view, primary) & ~cluster_warnings_barred(c);
     struct quorum_record in_force;
     quorum_in_force(c->view.nodes[primary].obs.synchronous_standby_names, &c->view, &in_force);
     const struct quorum_config *list = quorum_newest(&in_force);
@@ -140,10 +142,9 @@ static bool may_revoke(const struct cluster *c, int primary, uint64_t nodes)
 static struct readiness_facts gather_facts(struct cluster *c, usec_t now)
 {
     struct cluster_readiness *s = &c->readiness;
-    const struct failover_request unplanned = {.kind = FAILOVER_UNPLANNED, .named = -1};
-    const int primary = cluster_rank(c, &unplanned, &s->candidates);
-    const uint64_t barred = cluster_warnings_barred(c);
-    candidate_bar(&s->candidates, barred);
+    const int primary = cluster_last_primary(c);
+    const enum forecast outcome =
+        forecast_failover(&c->view, &c->memory, &c->policy.decide, primary, &s->candidates);
     const struct etcd_usage etcd = c->etcd ? etcd_usage(c->etcd) : (struct etcd_usage){0};
     return (struct readiness_facts){
         .check_fails = c->checks.check_fails,
@@ -177,8 +178,7 @@ static struct readiness_facts gather_facts(struct cluster *c, usec_t now)
         .n_nodes = c->n_nodes,
         .quorum_yielded = quorum_yielded(&c->memory.quorum),
         .n_candidates = s->candidates.n,
-        .quorum_unreachable =
-            c->policy.quorum.k && !may_revoke(c, primary, view_ready(&c->view, primary) & ~barred),
+        .quorum_unreachable = c->policy.quorum.k && !may_revoke(c, primary, outcome),
         .lacks_journal = c->journal.broken && c->policy.quorum.k && !c->coord,
     };
 }

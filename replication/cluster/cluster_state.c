@@ -11,7 +11,7 @@
 #include "replication/base/str.h"
 #include "replication/core/decide/roll.h"
 #include "replication/core/decide/history.h"
-#include "replication/core/decide/minimum_lsn.h"
+#include "replication/core/decide/forecast.h"
 #include "replication/core/decide/sites.h"
 
 /* ---- nodes ---- */
@@ -81,25 +81,15 @@ int cluster_rank(const struct cluster *c, const struct failover_request *r,
                  struct candidate_list *list)
 {
     const int primary = cluster_last_primary(c);
-    /* The primary may report a position of a replica before that replica is probed. */
-    const bool serves = c->topo.writer >= 0;
-    const struct candidate_rules rules = {
-        .system_identifier = c->memory.system_identifier,
-        .timeline = c->memory.timeline,
-        .writer_lsn = primary >= 0 && view_may(&c->view.nodes[primary], MARK_TESTIFY)
-                          ? view_position(&c->view, primary)
-                          : c->memory.writer_lsn,
-        .writer = primary,
-        .named = r->named,
-        /* The quorum proves what the candidate has, as in the failover itself. */
-        .max_lag = c->policy.quorum.k && !r->accept_loss ? UINT64_MAX
-                                                         : c->policy.failover.failover_max_lag,
-        .below_minimum =
-            c->policy.quorum.k && !serves ? minimum_lsn_unmet(&c->view, &c->memory) : 0,
-        .accept_loss = r->accept_loss,
-        .force = r->force,
-        .will_catch_up = r->kind == FAILOVER_SWITCHOVER,
-    };
+    struct candidate_rules rules = forecast_rules(&c->view, &c->memory, &c->policy.decide, primary);
+    rules.named = r->named;
+    rules.accept_loss = r->accept_loss;
+    rules.force = r->force;
+    rules.will_catch_up = r->kind == FAILOVER_SWITCHOVER;
+    rules.as_if_down = !rules.will_catch_up;
+    /* Without the quorum's proof, the bound of asynchronous mode applies. */
+    if (r->accept_loss)
+        rules.max_lag = c->policy.failover.failover_max_lag;
     (void)candidate_rank(&c->view, &rules, list);
     return primary;
 }

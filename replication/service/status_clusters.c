@@ -38,6 +38,11 @@ void status_because_cell(struct table *t, const struct cluster *c, const struct 
         strbuf_adds(&b, decide_verdict_text(c->decision.verdict));
     else
         strbuf_adds(&b, failover_reason_text(r->failover));
+    if (r->failover == FAILOVER_WOULD_WORK && !c->policy.quorum.k && c->topo.writer >= 0 &&
+        !c->view.nodes[list->source].obs.streaming && list->missing[list->source] > 0)
+        strbuf_addf(&b, "; %s receives no WAL, so %llu bytes of it would be lost",
+                    cluster_node_name(c, list->source),
+                    (unsigned long long)list->missing[list->source]);
     add_barred_replicas(c, &b);
     table_cell(t, why);
 }

@@ -552,7 +552,26 @@ static bool lose_node_1(struct sim *s)
     return true;
 }
 
+/* ---- Asynchronous mode: the only replica receives no WAL, but is within failover_max_lag. ---- */
+
+static bool cut_node_1_from_the_primary(struct sim *s)
+{
+    s->cut[0][1] = s->cut[1][0] = true;
+    s->nodes[1].streaming = false;
+    return true;
+}
+
+static bool lose_primary_when_node_1_is_left_behind(struct sim *s)
+{
+    return !seen_by(first_leader(s), 1)->obs.streaming && lose_primary(s);
+}
+
 const struct sim_scenario sim_promotion_scenarios[] = {
+    {.name = "forecast-for-a-replica-that-is-left-behind",
+     .nodes = 2,
+     .daemons = 1,
+     .steps = {cut_node_1_from_the_primary, lose_primary_when_node_1_is_left_behind,
+               node_1_is_announced}},
     {.name = "promotion-outlasts-its-timeout",
      .nodes = 3,
      .daemons = 1,

@@ -1,5 +1,6 @@
 /* Between the cluster and the pure core: the checks see what is asked and answered here, and some
  * planted bugs change it. */
+#include "check_forecast.h"
 #include "sim.h"
 
 /* ---- observations, decisions and snapshots ---- */
@@ -15,6 +16,8 @@ bool __wrap_view_observe(struct view *v, int i, const struct health_policy *p,
     const bool forgets = s->bug == SIM_BUG_NO_SECOND_CHANCE;
     if (o->outcome == OBSERVE_OK)
         d->process.notes.limit_seen[i] = o->limits[0];
+    else
+        sim_check_forecast(s, d, i);
     if (s->bug) {
         spoiled = *o;
         sim_bugs_seen(s, d->cluster, i, &spoiled);

@@ -62,7 +62,7 @@ static enum candidate_reason judge_promotion(const struct view *v, const struct 
 /* Such a replica is within max_lag only for the moment, and a switchover would wait for it in vain. */
 static bool is_left_behind(const struct view *v, const struct candidate_rules *r, int i)
 {
-    if (r->writer < 0 || r->force || (r->stopped & (UINT64_C(1) << i)))
+    if (r->writer < 0 || r->force || r->as_if_down || (r->stopped & (UINT64_C(1) << i)))
         return false;
     const struct view_node *w = &v->nodes[r->writer];
     return w->health.verdict == HEALTH_OK && w->obs.role == ROLE_PRIMARY &&

@@ -66,6 +66,8 @@ struct candidate_rules {
     bool force;                 /* nor do max_lag and a living primary count */
     bool
         will_catch_up; /* switchover: the writer lives and the candidate will get the rest; max_lag does not apply */
+    /* The ranking is for the case that the primary is down, even if it answers now. */
+    bool as_if_down;
     /* The operator has named a node, although this ranking is of all. */
     bool has_named;
     /* These remote nodes may be chosen, besides the named one. */
@@ -90,7 +92,7 @@ struct candidate_list {
 /* Fills *out. Returns out->source, which is -1 if there is no candidate. */
 int candidate_rank(const struct view *v, const struct candidate_rules *r,
                    struct candidate_list *out);
-/* Takes these nodes out of a ranking. A failover finds that out by trying, so only status needs it. */
+/* Takes these nodes out of a ranking. A failover that runs already finds that out by trying. */
 void candidate_bar(struct candidate_list *list, uint64_t nodes);
 /* Compares what speaks for two nodes apart from their WAL: negative when x is better. */
 int candidate_compare_merit(const struct view_node *x, const struct view_node *y);

@@ -5,10 +5,9 @@
 #include "replication/base/bug.h"
 #include "alias.h"
 #include "decide_private.h"
+#include "forecast.h"
 #include "history.h"
-#include "minimum_lsn.h"
 #include "proof.h"
-#include "replication/core/observe/replica_timeline.h"
 #include "site_takeover.h"
 
 void decide_policy_default(struct decide_policy *p)
@@ -156,26 +155,6 @@ static bool stepped_down(const struct decide_memory *m)
     return m->demoted[0] && !strcmp(m->demoted, m->writer);
 }
 
-static void rank_for_failover(const struct scene *s, const struct decide_policy *p,
-                              struct decision *d)
-{
-    struct candidate_rules rules = {
-        .system_identifier = s->system_identifier,
-        .timeline = s->m->timeline,
-        .writer_lsn = s->m->writer_lsn,
-        .writer = s->announced,
-        .named = -1,
-        /* WAL that the quorum has not confirmed was never acknowledged. */
-        .max_lag = p->quorum.k ? UINT64_MAX : p->failover_max_lag,
-        .below_minimum = p->quorum.k ? minimum_lsn_unmet(s->v, s->m) : 0,
-    };
-    lsn_t seen = view_position(s->v, s->announced);
-    if (view_of_cluster(&s->v->nodes[s->announced], s->system_identifier) &&
-        view_may(&s->v->nodes[s->announced], MARK_TESTIFY) && seen > rules.writer_lsn)
-        rules.writer_lsn = seen;
-    (void)candidate_rank(s->v, &rules, &d->candidates);
-}
-
 /* The announced writer does not serve (down, or a replica, or replaced by another cluster's node). */
 static void announced_gone(const struct scene *s, const struct decide_policy *p, usec_t now,
                            struct decision *d)
@@ -207,7 +186,7 @@ static void announced_gone(const struct scene *s, const struct decide_policy *p,
         answer(d, DECIDE_DEMOTED, TOPO_NO_WRITER, true);
         return;
     }
-    rank_for_failover(s, p, d);
+    const enum forecast outcome = forecast_failover(s->v, s->m, p, s->announced, &d->candidates);
     d->vetoed_by = decide_veto(s->v, s->announced, p, now);
     if (d->vetoed_by >= 0) {
         answer(d, DECIDE_DOWN_VETOED, s->announced, false);
@@ -225,13 +204,11 @@ static void announced_gone(const struct scene *s, const struct decide_policy *p,
         answer(d, DECIDE_DOWN_PLANNED, TOPO_NO_WRITER, true);
         return;
     }
-    const uint64_t members =
-        replica_timeline_comparable(s->v, view_ready(s->v, s->announced), s->m->timeline);
-    if (p->quorum.k && !quorum_revoked(&s->m->quorum, s->v, members)) {
+    if (outcome == FORECAST_NO_QUORUM) {
         answer(d, DECIDE_DOWN_QUORUM, TOPO_NO_WRITER, true);
         return;
     }
-    if (d->candidates.n == 0) {
+    if (outcome == FORECAST_NO_CANDIDATE) {
         answer(d, DECIDE_DOWN_NO_CANDIDATE, TOPO_NO_WRITER, true);
         return;
     }
