@@ -270,7 +270,7 @@ my %cases  = (
         shown    => qr/^doubt \w/, limit => [ failover => 'client_hold' ], late => '08007' },
     TERMINATION => {
         client => sub { session('BEGIN', $WRITE) }, obstacle => \&stop_samples, cancel => 'ignored',
-        enter  => 'SELECT pg_terminate_backend(pg_backend_pid())', shown => qr/^waiting/, seconds => 5, late => '40001' },
+        enter  => 'SELECT pg_terminate_backend(pg_backend_pid())', shown => qr/^waiting/, seconds => 5, late => '08006' },
     CATALOG => {
         settings => { $c->relayed }, obstacle => \&outdate_catalog, enter => \&lose_answered_read, cancel => 'ignored',
         shown    => qr/^waiting/, limit => [ failover => 'client_hold' ], late => '08007' },

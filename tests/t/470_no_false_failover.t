@@ -164,7 +164,7 @@ steady('full stop');
 kept($mark, 'full stop');
 $s = $load->stop;
 is(Load::describe(map { @$_ } @$s{qw(closed died)}), '', 'full stop: no client was thrown out');
-is(Load::describe(grep { $_->{kind} eq 'reader' || $_->{state} !~ /^(?:40001|08007)$/ } @{ $s->{errors} }), '', 'full stop: a write that was under way may be in doubt, nothing else');
+is(Load::describe(grep { $_->{kind} eq 'reader' || $_->{state} !~ /^0800[67]$/ } @{ $s->{errors} }), '', 'full stop: a write that was under way may be in doubt, nothing else');
 
 # ---- One replica answers nobody, or only its network to tanist is cut ----
 
