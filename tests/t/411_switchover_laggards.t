@@ -9,6 +9,9 @@ use TestEnv qw(eventually_ok);
 use PostgreSQL::Test::Utils;
 use Test::More;
 
+# After the switchover no replica could confirm a commit.
+Tanist->always(failover => { synchronous => 'off' });
+
 for my $slots (1, 0) {
     subtest $slots ? 'with slots' : 'without slots' => sub {
         # pg2 is preferred and lags, pg3 is level, pg4 is delayed, pg5 is stopped.

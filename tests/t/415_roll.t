@@ -71,7 +71,7 @@ change('max_connections = 120', $first, $second);
 is(roll_under_pgbench('raised'), "restart $first, restart $second, stop $primary, start $primary", 'raised: the replicas first');
 is(of_nodes('pending_restart'), '- - -', 'raised: nothing is pending');
 
-configure(synchronous => 'quorum');
+configure(synchronous => 'quorum', quorum_yield => 'off');
 $t->wait_ready;
 ($primary, $first, $second) = (writer(), replicas());
 change($_, $c->names) for 'max_connections = 80', 'max_locks_per_transaction = 200';

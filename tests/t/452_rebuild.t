@@ -11,6 +11,9 @@ use TestEnv qw(eventually_ok);
 use PostgreSQL::Test::Cluster;
 use Test::More;
 
+# A quorum would need the only replica.
+Tanist->always(failover => { synchronous => 'off' });
+
 my $etcd = EtcdCluster::missing() ? undef : EtcdCluster->new(members => 1);
 my $c = TanistCluster->new(replicas => 1, slots => 0, conf => "wal_keep_size = 0\nmax_slot_wal_keep_size = 1MB");
 my $r = NodeRepair->new($c);

@@ -1,4 +1,4 @@
-# Asynchronous mode at defaults: without etcd, members write for as long as all of them confirm the primary, also across a restart.
+# Asynchronous mode: without etcd, members write for as long as all of them confirm the primary, also across a restart.
 # OUTAGE_SECONDS is the length of the first outage in seconds. Its longest write is printed as a note.
 use strict;
 use warnings;
@@ -26,7 +26,8 @@ $c->sql('pg1', "CREATE ROLE heir LOGIN SUPERUSER PASSWORD 'secret'");
 sub member
 {
     my ($name, $url) = @_;
-    return Readiness::daemon(cluster => $c, name => $name, settings => { coordination => { etcd => $url, name => $name } });
+    return Readiness::daemon(cluster => $c, name => $name,
+        settings => { failover => { synchronous => 'off' }, coordination => { etcd => $url, name => $name } });
 }
 sub own { my ($t) = @_; return ($t->console('SHOW MEMBERS'))[0] }
 sub insert { my ($wire) = @_; return $wire->query('INSERT INTO t VALUES (1)', 30 * $TestEnv::slow)->{error} }
