@@ -8,6 +8,7 @@
 #include "cluster_failover.h"
 #include "cluster_history.h"
 #include "cluster_publish.h"
+#include "cluster_quorum.h"
 #include "cluster_sql.h"
 #include "cluster_state.h"
 #include "replication/action/advisory_lock.h"
@@ -248,6 +249,7 @@ void cluster_election_announce(struct cluster *c)
                             : failover_running(&c->failover) ? LEADER_CHANGES
                                                              : LEADER_HOLDS;
     s->core.self.maintenance = c->maintenance;
+    s->core.self.safe = cluster_quorum_safe(c) == QUORUM_OK;
     const struct pgconn_target to = node_target(c->nodes[primary]);
     leader_session_keep(&s->session, &to, &c->view.nodes[primary], &s->core.self);
     if (serves && c->view.nodes[primary].health.verdict == HEALTH_OK)

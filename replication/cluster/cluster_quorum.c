@@ -72,8 +72,11 @@ enum quorum_reason cluster_quorum_safe(const struct cluster *c)
     if (c->synchronous.obstacle != QUORUM_OK)
         return c->synchronous.obstacle;
     /* Only the leader watches the quorum. */
-    if (c->policy.quorum.k && cluster_authority(c) != AUTHORITY_HELD)
-        return c->coord ? c->coord->safe : QUORUM_UNTOLD;
+    if (c->policy.quorum.k && cluster_authority(c) != AUTHORITY_HELD) {
+        const bool told =
+            cluster_election_sees_leader(&c->election) && c->election.core.leader.safe;
+        return c->coord ? c->coord->safe : told ? QUORUM_OK : QUORUM_UNTOLD;
+    }
     const struct quorum_look l = look(c);
     const enum quorum_reason why = quorum_safe(&c->memory.quorum, &c->quorum.watch, &l);
     return why == QUORUM_OK && cluster_quorum_weak(c) > 0 ? QUORUM_WEAK : why;

@@ -318,7 +318,7 @@ static void advice_cells(struct table *t, const struct cluster *c, const struct 
         status_sites_advise(c, text, sizeof(text));
         if (!text[0])
             cluster_synchronous_advise(c, r, &b);
-        if (!text[0] && !r->hint && cluster_election_follows(&c->election))
+        if (!text[0] && !r->hint && !r->can_fail_over && cluster_election_follows(&c->election))
             cluster_election_describe(c, &b);
     }
     table_cell(t, running ? "failover" : decide_verdict_name(c->decision.verdict));
@@ -336,6 +336,20 @@ static void readiness_cells(struct table *t, const struct readiness *r)
     table_cell_bool(t, r->healthy);
 }
 
+/* A follower without etcd does not know which replica the leader would choose. */
+static void because_cell(struct table *t, const struct cluster *c, const struct readiness *r)
+{
+    if (!r->can_fail_over || !cluster_election_follows(&c->election)) {
+        status_because_cell(t, c, r);
+        return;
+    }
+    char text[ERR_TEXT_MAX];
+    struct strbuf b;
+    strbuf_init(&b, text, sizeof(text));
+    cluster_election_describe(c, &b);
+    table_cell(t, text);
+}
+
 static void cluster_row(struct table *t, struct cluster *c, bool stopping)
 {
     const struct readiness r = cluster_readiness(c, stopping);
@@ -347,7 +361,7 @@ static void cluster_row(struct table *t, struct cluster *c, bool stopping)
     table_cell(t, c->maintenance ? "maintenance" : mode_name(c->policy.decide.mode));
     table_cell(t, cluster_authority(c) == AUTHORITY_HELD ? "held" : "not held");
     table_cell_bool(t, r.can_fail_over);
-    status_because_cell(t, c, &r);
+    because_cell(t, c, &r);
     /* An identifier is no quantity, and programs that take it for one round it. */
     table_cellf(t, "%" PRIu64, c->topo.system_identifier);
     table_cell_i64(t, c->n_nodes);

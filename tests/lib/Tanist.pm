@@ -250,12 +250,12 @@ sub _not_ready
     return "$_->{node} $_->{reason}" for grep { !$_->{readable} } @replicas;
     return 'the WAL stream is starting' if ($cluster->{wal_stream} // '') eq 'starting';
 
+    # A follower without etcd neither knows the quorum nor runs a dry run.
+    @replicas = () if grep { ($_ // '') =~ /is the leader, and only it changes/ } @$cluster{qw(because advice)};
     my $lack = $self->_quorum_lacks($cluster, @replicas);
     return $lack if $lack;
     return if $o{at_start};
 
-    # A follower without etcd refuses the dry run.
-    @replicas = () if ($cluster->{advice} // '') =~ /is the leader, and only it changes/;
     for my $name (map { $_->{node} } @replicas) {
         my ($rc, $out, $why) = $self->cli('switchover', '--cluster', $cluster->{cluster}, '--to', $name, '--dry-run', '--accept-data-loss');
         return "$name is no candidate: $out$why" if $rc != 0;

@@ -23,7 +23,7 @@ sub names { return $c->sql($_[0], 'SHOW synchronous_standby_names') }
 sub names_leader
 {
     my ($follower, $leader) = @_;
-    return (cluster($follower)->{advice} // '') =~ /pid ${\ $leader->pid}\) is the leader/;
+    return scalar grep { ($_ // '') =~ /pid ${\ $leader->pid}\) is the leader/ } @{ cluster($follower) }{qw(because advice)};
 }
 
 my $rows = 0;
@@ -56,6 +56,7 @@ $_->start(topology => 0) for @others;
 eventually_ok(sub { names_leader($_, $first) }, 'the status of a follower names the leader') for @others;
 insert($_, 'a follower serves writes') for @others;
 is(($others[0]->cli('status'))[0], 0, 'and is healthy');
+is(cluster($others[0])->{failover_safe}, 't', 'it knows that a failover is safe');
 my ($rc, undef, $why) = $others[0]->cli('switchover', '--yes');
 is($rc, 4, 'it refuses a switchover');
 like($why, qr/is the leader.*run commands there/, 'and says where to go');

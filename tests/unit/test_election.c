@@ -67,12 +67,13 @@ static void texts(void **state)
     struct leader_info l = {.claim = leader_info_claim(3, UINT64_MAX),
                             .activity = LEADER_CHANGES,
                             .maintenance = 3,
+                            .safe = true,
                             .pid = 4194304};
     leader_info_set_host(&l, "a-host-with-a-name-that-does-not-fit.example.org");
     leader_info_name(&l, name);
     const struct leader_info read = leader_info_parse(name);
     assert_true(read.claim == l.claim && leader_info_same_process(&read, &l));
-    assert_true(read.activity == LEADER_CHANGES && read.maintenance == 3);
+    assert_true(read.activity == LEADER_CHANGES && read.maintenance == 3 && read.safe);
     assert_int_equal(leader_info_term(read.claim), 3);
     assert_string_equal(leader_info_parse("tanist-leader 000001000002 s0 7 db1 ::1").addr, "::1");
     leader_info_set_host(&l, "db 1");

@@ -10,6 +10,8 @@
 /* observe.sql and leader_session.sql know this layout: six hexadecimal digits for the term, and six for the random number. */
 #define PREFIX "tanist-leader "
 enum { HALF_BITS = 24, HALF_MASK = (1 << HALF_BITS) - 1, CLAIM_DIGITS = 12 };
+/* One digit of the name has this bit, and the maintenance below it. */
+enum { SAFE_BIT = 4 };
 enum { CLAIM_END = sizeof(PREFIX) - 1 + CLAIM_DIGITS };
 
 uint64_t leader_info_claim(uint32_t term, uint64_t random)
@@ -48,7 +50,7 @@ void leader_info_record_sql(uint64_t claim, char out[LEADER_RECORD_SQL_MAX])
         snprintf(out, LEADER_RECORD_SQL_MAX,
                  "DO $$ BEGIN "
                  "IF NOT EXISTS (SELECT FROM pg_db_role_setting d, unnest(d.setconfig) x "
-                 "WHERE pg_get_userbyid(d.setrole) = session_user "
+                 "WHERE d.setrole = to_regrole(quote_ident(session_user)) "
                  "AND starts_with(x, 'application_name=" PREFIX "') "
                  "AND substr(x, 18) COLLATE \"C\" >= '%.*s') THEN "
                  "ALTER ROLE SESSION_USER IN DATABASE template0 SET application_name = '%s'; "
@@ -68,21 +70,24 @@ uint64_t leader_info_parse_record(const char *text)
 void leader_info_name(const struct leader_info *l, char out[LEADER_NAME_MAX])
 {
     leader_info_record(l->claim, out);
-    const int n = snprintf(out + CLAIM_END, LEADER_NAME_MAX - CLAIM_END, " %c%u %u %s",
-                           (char)l->activity, l->maintenance, (unsigned)l->pid, l->host);
+    const int n =
+        snprintf(out + CLAIM_END, LEADER_NAME_MAX - CLAIM_END, " %c%u %u %s", (char)l->activity,
+                 l->maintenance | (l->safe ? SAFE_BIT : 0), (unsigned)l->pid, l->host);
     BUG_ON(n < 0 || n >= LEADER_NAME_MAX - CLAIM_END);
 }
 
 struct leader_info leader_info_parse(const char *text)
 {
     struct leader_info l = {.claim = leader_info_parse_record(text)};
-    char activity[2], maintenance[2], pid[8];
+    char activity[2], digit[2], pid[8];
     _Static_assert(sizeof(l.host) == 26 && sizeof(l.addr) == 48, "the widths in the format");
-    if (!l.claim || sscanf(text + CLAIM_END, " %1[shc]%1[0-9] %7[0-9] %25s %47s", activity,
-                           maintenance, pid, l.host, l.addr) < 4)
+    if (!l.claim || sscanf(text + CLAIM_END, " %1[shc]%1[0-9] %7[0-9] %25s %47s", activity, digit,
+                           pid, l.host, l.addr) < 4)
         return (struct leader_info){0};
     l.activity = (enum leader_activity)activity[0];
-    l.maintenance = (unsigned)(maintenance[0] - '0');
+    const unsigned flags = (unsigned)(digit[0] - '0');
+    l.maintenance = flags % SAFE_BIT;
+    l.safe = flags & SAFE_BIT;
     l.pid = (uint32_t)strtoul(pid, NULL, 10);
     return l;
 }

@@ -32,6 +32,8 @@ struct leader_info {
     enum leader_activity activity;
     /* The leader's enum maintenance. */
     unsigned maintenance;
+    /* A failover would lose nothing. */
+    bool safe;
     /* The process. Its host name may be cut. */
     uint32_t pid;
     char host[LEADER_HOST_MAX];

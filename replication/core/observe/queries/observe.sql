@@ -35,8 +35,8 @@ SELECT pg_is_in_recovery() AS rec,
     (array_agg(concat_ws(' ', a.application_name, host(a.client_addr))
             ORDER BY substr(a.application_name, 15, 6) COLLATE "C" DESC, a.backend_start)
         FILTER (WHERE starts_with(a.application_name, 'tanist-leader ')
-            AND (pg_get_userbyid(a.usesysid) = session_user OR pg_has_role(a.usesysid, 'pg_read_all_stats', 'member'))))[1],
+            AND (a.usesysid = to_regrole(quote_ident(session_user)) OR pg_has_role(a.usesysid, 'pg_read_all_stats', 'member'))))[1],
     (SELECT max(substr(x, 18) COLLATE "C") FROM pg_catalog.pg_db_role_setting d, unnest(d.setconfig) x
         WHERE starts_with(x, 'application_name=tanist-leader ')
-            AND (pg_get_userbyid(d.setrole) = session_user OR pg_has_role(d.setrole, 'pg_read_all_stats', 'member')))
+            AND (d.setrole = to_regrole(quote_ident(session_user)) OR pg_has_role(d.setrole, 'pg_read_all_stats', 'member')))
 FROM pg_catalog.pg_stat_get_activity(NULL) a
