@@ -201,7 +201,7 @@ void cluster_quorum(struct cluster *c)
     s->unnamed = 0;
     /* Under another manager, tanist only takes its own list back. */
     const bool follows = c->policy.quorum.k && c->policy.decide.mode == FAILOVER_FOLLOW;
-    if (off || follows || c->view.tilt || (c->maintenance & MAINTENANCE_HOLD))
+    if (off || follows || c->retired || c->view.tilt || (c->maintenance & MAINTENANCE_HOLD))
         return;
     for (int i = 0; i < STEPS_MAX; i++) {
         struct quorum_look l = look(c);

@@ -55,7 +55,8 @@ void cluster_synchronous_update(struct cluster *c)
 {
     struct cluster_synchronous *s = &c->synchronous;
     struct quorum_policy *quorum = &c->policy.quorum;
-    if (failover_running(&c->failover))
+    /* A retired process is in follow mode, but the quorum goes on under its successor. */
+    if (failover_running(&c->failover) || c->retired)
         return;
     const int primary = cluster_last_primary(c);
     quorum->k = wanted_quorum(c, primary);

@@ -67,6 +67,7 @@ ok(leads($first), 'the leader still leads after a crash');
 my $old = $first->takeover;
 eventually_ok(sub { names_leader($others[0], $first) }, 'and after a restart');
 poll_until(sub { defined $first->ended($old) });
+ok(!$first->find_event('quorum.cleared', 0), 'the old process has left the quorum alone');
 ok(!$_->find_event('office.taken', 0), 'nobody has taken over meanwhile') for @others;
 
 # ---- one takes over from a leader that has stopped ----
