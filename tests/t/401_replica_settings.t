@@ -25,7 +25,7 @@ $c->wait_streaming;
 # An earlier release has left this on the node that it promoted.
 set_on('pg1', 'wal_receiver_timeout = 2000');
 
-my $t = Tanist->new(cluster => $c, settings => { 'node pg2' => { priority => 1 } });
+my $t = Tanist->new(cluster => $c, settings => { failover => { synchronous => 'off' }, 'node pg2' => { priority => 1 } });
 $t->start;
 sub cluster { my ($row) = $t->console('SHOW CLUSTERS'); return $row }
 sub streams { my ($name, $from) = @_; return $c->sql($from, "SELECT state FROM pg_stat_replication WHERE application_name = '$name'") eq 'streaming' }

@@ -13,7 +13,7 @@ use Test::More;
 my $dir   = PostgreSQL::Test::Utils::tempdir_short();
 my $c     = TanistCluster->new(replicas => 2, conf => "archive_mode = on\narchive_command = 'test ! -f $dir/%f && cp %p $dir/%f'");
 my $nodes = NodeRepair->new($c);
-my $t     = Readiness::daemon(cluster => $c, settings => { failover => { node_command => $nodes->command }, 'node pg2' => { priority => 200 } });
+my $t     = Readiness::daemon(cluster => $c, settings => { failover => { synchronous => 'off', node_command => $nodes->command }, 'node pg2' => { priority => 200 } });
 $t->start;
 $t->wait_candidates('pg2');
 
@@ -72,7 +72,7 @@ subtest 'a password file that names only the present primary' => sub {
 subtest 'synchronous standbys that tanist has not set' => sub {
     Readiness::prints($t, qr/failover_safe: replication is asynchronous/, 'none at first');
     alter(pg1 => synchronous_standby_names => 'pg2');
-    Readiness::prints($t, qr/failover_safe: the primary has synchronous standbys, but only with synchronous = quorum/, "an operator's");
+    Readiness::prints($t, qr/failover_safe: the primary has synchronous standbys, but only in quorum mode/, "an operator's");
     $t->set(failover => mode => 'follow')->reload;
     Readiness::prints($t, qr/failover_safe: the primary has synchronous standbys, but it is up to the cluster's manager/, "another manager's");
     is(Readiness::metric($t, 'tanist_cluster_survives_host_loss'), 'none', 'of whose failovers tanist promises nothing');
