@@ -442,6 +442,8 @@ void cluster_free(struct cluster *c)
         return;
     BUG_ON(c->close.pending != -1);
     free(c->checks.collations.survey.databases);
+    free(c->member_status.agree.wanted);
+    free(c->member_status.agree.asynchronous);
     free(c->coord);
     free(c->location);
     free(c->forwarded_commands);

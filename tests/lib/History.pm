@@ -41,6 +41,8 @@ sub new_tanist
 {
     my ($c, %settings) = @_;
     my $t = Tanist->new(cluster => $c, program => "$build/tanist-test", settings => \%settings);
+    # The checker tells a lost transaction from a failed read by its 40001.
+    $t->set(failover => lost_transaction => 'error');
     return $t->set(tanist => log_level => 'info')->set(routing => max_lag => 0, max_lag_bytes => 0);
 }
 

@@ -34,7 +34,7 @@ $t->start;
 
 sub cluster_row { my ($name) = @_; my ($row) = grep { $_->{cluster} eq $name } $t->console('SHOW CLUSTERS'); return $row // {} }
 sub node_row { my ($name) = @_; my ($row) = grep { $_->{node} eq $name } $t->console('SHOW NODES'); return $row // {} }
-sub follows { my ($name, $of, $c) = @_; return $c->poll_sql($of, "SELECT count(*) = 1 FROM pg_stat_replication WHERE state = 'streaming' AND application_name = '$name'") }
+sub follows { my ($name, $of, $c) = @_; return $c->wait_follows($name, $of) }
 
 eventually_ok(sub { (cluster_row($_)->{writer} // '') ne '' }, "$_ has a writer") for qw(prod second);
 eventually_ok(sub { (node_row('pg5')->{readable} // '') eq 't' }, 'the cascade serves reads') or diag(explain(node_row('pg5')));

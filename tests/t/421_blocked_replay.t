@@ -9,6 +9,9 @@ use Wire;
 use TestEnv qw(poll_until);
 use Test::More;
 
+# Only the cases that name quorum mode have it.
+Tanist->always(failover => { synchronous => 'off' });
+
 my ($c, $t, $clusters);
 
 sub start

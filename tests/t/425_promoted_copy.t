@@ -12,6 +12,9 @@ use Tanist;
 use TestEnv qw(eventually_ok);
 use Test::More;
 
+# The test promotes a replica by hand right after its drain, before a quorum could let it go.
+Tanist->always(failover => { synchronous => 'off' });
+
 # The console's login by password needs a node that serves.
 sub cluster { my ($t) = @_; return decode_json(($t->cli('status', '--format', 'json'))[1])->{clusters}[0] }
 sub writer_is { my ($t, $node, $name) = @_; return eventually_ok(sub { (cluster($t)->{writer} // '') eq $node }, $name) }

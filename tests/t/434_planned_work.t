@@ -12,7 +12,7 @@ use IPC::Run ();
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 2);
-my $t = Tanist->new(cluster => $c);
+my $t = Tanist->new(cluster => $c, settings => { failover => { synchronous => 'off' } });
 $t->start;
 $t->safe_psql('app', 'CREATE TABLE t (a int)');
 
@@ -135,7 +135,7 @@ is($t->safe_psql('app', 'SELECT count(*) FROM t'), '2', 'that has everything');
 
 # ---- pg_upgrade: the same data, another system identifier ----
 
-$t->set(failover => synchronous => undef);
+$t->set(failover => synchronous => 'off');
 is(($t->reload)[0], 0, 'quorum mode ends');
 my $writer = writer();
 my ($replica) = grep { $_ ne $writer && $c->running($_) } $c->names;

@@ -13,7 +13,7 @@ my $c = TanistCluster->new(replicas => 2);
 $c->sql('pg1', 'CREATE TABLE t (k text)');
 $c->wait_catchup;
 # Without receiver_timeout = 0, a replica would leave the walsender that this test stops.
-my $t = Tanist->new(cluster => $c, settings => { failover => { synchronous => 'quorum', receiver_timeout => 0 } });
+my $t = Tanist->new(cluster => $c, settings => { failover => { receiver_timeout => 0 } });
 $t->start;
 $t->wait_ready;
 
@@ -85,7 +85,7 @@ subtest 'a weak commit, and a crash of tanist' => sub {
     rmdir $blocker or die "$blocker: $!";
     eventually_ok(sub { stored_minimum() ne $stored }, 'and is repeated');
     $t->kill9;
-    $t->start;
+    $t->start(topology => 0);
     is_refused('after the restart of tanist');
     start_primary('weak');
 };

@@ -9,6 +9,9 @@ use Tanist;
 use TestEnv qw(eventually_ok poll_until);
 use Test::More;
 
+# The successor must lack a commit that the standby site has.
+Tanist->always(failover => { synchronous => 'off' });
+
 my $c = TanistCluster->new(replicas => 3);
 my $r = NodeRepair->new($c);
 $c->sql('pg1', 'CREATE TABLE t (a int); GRANT ALL ON t TO app', 'app');

@@ -9,6 +9,9 @@ use TanistCluster;
 use TestEnv qw(eventually_ok);
 use Test::More;
 
+# A quorum could not begin on a primary that refuses sessions.
+Tanist->always(failover => { synchronous => 'off' });
+
 # No checkpoint may meet the missing files: it would end the server.
 my $c = TanistCluster->new(replicas => 2, conf => "checkpoint_timeout = 1h\nbgwriter_lru_maxpages = 0");
 $c->sql('pg1', 'CREATE TABLE t (a int); GRANT ALL ON t TO app; INSERT INTO t VALUES (1)', 'app');

@@ -97,7 +97,8 @@ sub serve
 # Replicas reconnect when quorum mode begins. Waits until both are in the quorum, or until the quorum of an earlier page is gone.
 sub quorum_as_configured
 {
-    my $wanted = slurp_file("$dir/tanist.conf") =~ /^synchronous = quorum/m;
+    my $conf   = slurp_file("$dir/tanist.conf");
+    my $wanted = $conf =~ /^\[node pg3\]/m && $conf !~ /^(?:mode = (?:manual|follow)|synchronous = off)/m;
     return poll_until(sub {
         my $cluster = eval { decode_json((run('tanist status --format json'))[1])->{clusters}[0] } or return 0;
         return $cluster->{failover_safe} && $cluster->{quorum} =~ /pg\d.*pg\d/ if $wanted;
@@ -191,7 +192,7 @@ mode = automatic
 admin_users = dba
 END
 
-# As the next page expects it: automatic failover without quorum mode, and pg1 is the primary.
+# As the next page expects it: automatic failover, and pg1 is the primary.
 sub home
 {
     configure($standard);
@@ -224,6 +225,7 @@ sub command
     my ($rc, $out) = run($real);
     is($rc, 0, "$page: $line") or diag($out);
     $c->wait_catchup if $line =~ /CREATE ROLE/;
+    quorum_as_configured() if $page =~ /by-hand/ && $line eq 'tanist reload';
     # The page's last status needs a replica that tanist has seen on the new timeline.
     could_switch('--to pg3') if $page =~ /by-hand/ && $line eq 'tanist switchover --to pg2';
     return $out;
