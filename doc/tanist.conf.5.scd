@@ -610,7 +610,7 @@ What happens when the primary is down\.
 Several tanists in front of one cluster, which agree by etcd\.
 
 *etcd* (text)
-	URLs of the members of an etcd cluster, separated by commas: http://10\.0\.0\.1:2379,http://10\.0\.0\.2:2379,http://10\.0\.0\.3:2379\. Several tanists with the same cluster and the same etcd elect a leader, which runs the failovers, and agree on the primary\. Empty: this tanist is alone\. Needs etcd 3\.4 or later\. A reload applies another list, but a change from or to an empty one needs a restart\.
+	URLs of the members of an etcd cluster, separated by commas: http://10\.0\.0\.1:2379,http://10\.0\.0\.2:2379,http://10\.0\.0\.3:2379\. Several tanists with the same cluster and the same etcd elect a leader, which runs the failovers, and agree on the primary\. Empty: they elect it through the primary\. Needs etcd 3\.4 or later\. A reload applies another list, but a change from or to an empty one needs a restart\.
 
 *name* (text; change needs a restart)
 	Name of this tanist among the others\. Empty: the host name, with the port if it is not 6432\.
