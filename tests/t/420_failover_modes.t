@@ -11,6 +11,9 @@ use Relay;
 use TestEnv qw(eventually_ok poll_until);
 use Test::More;
 
+# These modes are about asynchronous replication and its limit on lag.
+Tanist->always(failover => { synchronous => 'off' });
+
 my $c = TanistCluster->new(replicas => 2);
 Load->prepare($c);
 # tanist reaches the first primary through a relay; the replicas reach it directly.

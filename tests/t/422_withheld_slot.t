@@ -10,6 +10,9 @@ use Tanist;
 use TestEnv qw(eventually_ok);
 use Test::More;
 
+# In quorum mode, a restarted primary would wait for its replicas.
+Tanist->always(failover => { synchronous => 'off' });
+
 my $c = TanistCluster->new(replicas => 2, slots => 0);
 my $r = NodeRepair->new($c);
 my $t = Tanist->new(cluster => $c, settings => { failover => { mode => 'automatic', rebuild => 'automatic', node_command => $r->command } });

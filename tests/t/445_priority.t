@@ -8,6 +8,9 @@ use Tanist;
 use TestEnv qw(poll_until);
 use Test::More;
 
+# Only the cases that name quorum mode have it.
+Tanist->always(failover => { synchronous => 'off' });
+
 # pg3 has the priority and lacks 5000 rows, more than failover_max_lag, when the primary dies. Returns the new primary.
 sub fail_over
 {

@@ -9,6 +9,9 @@ use Wire;
 use TestEnv qw(eventually_ok);
 use Test::More;
 
+# The sessions go on after a lost transaction.
+Tanist->always(failover => { lost_transaction => 'error' });
+
 my $c = TanistCluster->new(replicas => 2);
 $c->sql('pg1', 'CREATE TABLE t (k text PRIMARY KEY, n int DEFAULT 0); GRANT ALL ON t TO app', 'app');
 $c->wait_catchup;

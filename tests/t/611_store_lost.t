@@ -37,7 +37,7 @@ sub insert
 }
 
 for my $mode ('asynchronous', 'quorum') {
-    my @t = members($mode eq 'quorum' ? (synchronous => 'quorum', client_hold => '60s') : (client_hold => '60s'));
+    my @t = members($mode eq 'quorum' ? (synchronous => 'quorum', client_hold => '60s') : (synchronous => 'off', client_hold => '60s'));
     my @wires = map { $_->wire } @t;
     eventually_ok(sub { ($t[0]->console('SHOW CLUSTERS'))[0]{writer} eq 'pg1' }, "$mode: pg1 is the primary");
     ok(insert($_), "$mode: a write") for @wires;

@@ -13,6 +13,9 @@ use Test::More;
 
 plan skip_all => EtcdCluster::missing() if EtcdCluster::missing();
 
+# A quorum would need the only replica.
+Tanist->always(failover => { synchronous => 'off' });
+
 my $etcd = EtcdCluster->new(members => 1);
 my $c = TanistCluster->new(replicas => 1);
 my $r = NodeRepair->new($c);
