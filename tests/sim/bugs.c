@@ -133,8 +133,18 @@ WRAP(prepare_step);
 enum prepare_verdict __wrap_prepare_step(struct prepare *p, const struct view *v, int primary,
                                          const struct candidate_list *list, usec_t now)
 {
-    return sim_world->bug == SIM_BUG_NO_PREPARE ? PREPARE_READY
-                                                : __real_prepare_step(p, v, primary, list, now);
+    if (sim_world->bug != SIM_BUG_NO_PREPARE)
+        return __real_prepare_step(p, v, primary, list, now);
+    p->level = (UINT64_C(1) << v->n_nodes) - 1;
+    return PREPARE_READY;
+}
+
+/* The daemon derives its quorum policies anew at each decision. */
+WRAP(cluster_synchronous_update);
+void __wrap_cluster_synchronous_update(struct cluster *c)
+{
+    __real_cluster_synchronous_update(c);
+    sim_bugs_policies(sim_world, c);
 }
 
 WRAP(node_repair_starts_primary);
