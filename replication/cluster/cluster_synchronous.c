@@ -119,9 +119,10 @@ void cluster_synchronous_advise(const struct cluster *c, const struct readiness 
 {
     const struct quorum_policy *quorum = &c->policy.quorum;
     const int primary = cluster_last_primary(c);
-    const bool drain_releases = r->write == WRITE_NO_QUORUM && primary >= 0 && quorum->k &&
-                                quorum->yield_after &&
-                                !quorum_yield_after(&c->view, quorum, primary);
+    const struct quorum_config *recorded = quorum_newest(&c->memory.quorum);
+    const bool drain_releases =
+        r->write == WRITE_NO_QUORUM && primary >= 0 && quorum->k && quorum->yield_after &&
+        (!quorum_yield_after(&c->view, quorum, primary) || !recorded || !recorded->n);
     if (drain_releases)
         strbuf_adds(
             b, "start the synchronous replicas, or repair their replication. Draining the dead "

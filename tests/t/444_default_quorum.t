@@ -109,4 +109,22 @@ subtest 'a silent replica blocks no failover' => sub {
 };
 
 $t->stop;
+
+subtest 'a new tanist does not yield for a replica that another one may have promoted' => sub {
+    $c = TanistCluster->new(name => 'two', replicas => 1);
+    $t = Tanist->new(cluster => $c);
+    $t->start;
+    $t->stop;
+    $c->stop('pg2');
+    $t = Tanist->new(cluster => $c);
+    $t->start(topology => 0);
+    my $w = $t->wire;
+    $w->send_message('Q', Wire::cstr(q(SELECT pg_logical_emit_message(true, 'test', ''))));
+    $c->poll_sql('pg1', q(SELECT count(*) = 1 FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND now() - query_start > '8 s'));
+    advises(qr/tanist drain NODE\) releases the commits/, 'status names the drain');
+    is(($t->cli(qw(drain pg2)))[0], 0, 'the replica is drained');
+    is($w->result->{error}, undef, 'the commit is released');
+    $t->stop;
+};
+
 done_testing();

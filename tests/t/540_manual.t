@@ -20,6 +20,7 @@ my %not = (
     'tanist adopt pg1 --dry-run'              => 'needs a cluster made by pg_upgrade: 434_planned_work',
     'tanist adopt pg1'                        => 'the same',
     'tanist failover --to pg2'                => 'needs a dead primary: 420_failover_modes',
+    'tanist failover --accept-data-loss'      => 'the same',
     'tanist roll --dry-run'                   => 'needs node_command, which that page does not set: 415_roll',
     'tanist roll'                             => 'the same',
     'tanist stop'                             => 'runs at the end of this test',

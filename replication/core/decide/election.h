@@ -2,7 +2,8 @@
  *
  * Only the leader changes the cluster. It stays the leader, also over a restart or while the primary is away, until a node shows that
  * it was replaced. A tanist with a new state_dir leads unless a node shows a leader's session. A tanist that is alone therefore never
- * waits for anything here. observe/leader_info.h has what the nodes show.
+ * waits for anything here, but its quorum does not yield for a replica that it has never reached (quorum.c).
+ * observe/leader_info.h has what the nodes show.
  *
  *     FOLLOWER -> CANDIDATE    The primary answers, and has had no leader's session for a while. The candidate writes the leader record.
  *     CANDIDATE -> LEADER      The primary and k of its synchronous standbys, which still stream, show that record.

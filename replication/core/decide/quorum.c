@@ -227,6 +227,14 @@ static bool same(const struct quorum_config *a, const struct quorum_config *b)
     return true;
 }
 
+static uint64_t unseen_nodes(const struct view *v)
+{
+    uint64_t bits = 0;
+    for (int i = 0; i < v->n_nodes; i++)
+        bits |= v->nodes[i].seen ? 0 : BIT(i);
+    return bits;
+}
+
 /* Members that stay and replicas that may join; fewer than k: the old members stay, and if there were none, nothing is
  * formed (k = 0). A member that the policy forbids is replaced even by a node that is away. */
 static void desire(const struct quorum_record *r, struct quorum_watch *w,
@@ -270,9 +278,11 @@ static void desire(const struct quorum_record *r, struct quorum_watch *w,
     if (count(members) < k)
         members |= old & silent;
     members = fill_members(members, k, old & allowed);
-    /* Commits wait for names of tanist's that the record lacks, and only a recorded quorum can yield. */
+    /* Commits wait for names of tanist's that the record lacks, and only a recorded quorum can yield. Without etcd, they may be those
+     * of another tanist, which has promoted a replica that this one has never reached. */
     const bool unrecorded =
-        !c->n && yields && quorum_text_is_ours(v->nodes[l->writer].obs.synchronous_standby_names);
+        !c->n && yields && (l->term || !(good & unseen_nodes(v))) &&
+        quorum_text_is_ours(v->nodes[l->writer].obs.synchronous_standby_names);
     if ((old & ~allowed) || unrecorded)
         members = fill_members(fill_members(members, k, good), k, allowed);
     *out = (struct quorum_config){.k = k};
