@@ -11,6 +11,9 @@ use Relay;
 use TestEnv qw(eventually_ok poll_until);
 use Test::More;
 
+# The replica does not stream through the relays, so it could not join a quorum.
+Tanist->always(failover => { synchronous => 'off' });
+
 my $c = TanistCluster->new(replicas => 1);
 Load->prepare($c);
 my $port = PostgreSQL::Test::Cluster::get_free_port();

@@ -11,6 +11,9 @@ use TestEnv qw($binary poll_until);
 use PostgreSQL::Test::Utils;
 use Test::More;
 
+# The replica does not stream through the relay, so it could not join a quorum.
+Tanist->always(failover => { synchronous => 'off' });
+
 my $FENCE = 'ALTER SYSTEM SET default_transaction_read_only';
 my $c = TanistCluster->new(replicas => 1);
 $c->sql('pg1', 'CREATE TABLE ledger (i int); GRANT ALL ON ledger TO app', 'app');

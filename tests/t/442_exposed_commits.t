@@ -4,6 +4,7 @@ use strict;
 use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/../lib";
+use JSON::PP qw(decode_json);
 use TanistCluster;
 use Tanist;
 use TestEnv qw(eventually_ok poll_until);
@@ -107,10 +108,15 @@ subtest 'a wait that a restart has ended' => sub {
     my @receivers = map { $c->sql($_, 'SELECT pid FROM pg_stat_wal_receiver') } qw(pg2 pg3);
     kill 'STOP', @receivers;
     is(($t->cli(qw(maintenance on)))[0], 0, 'no failover interrupts the restart');
+    my $mark = $t->log_offset;
     crash();
     $c->start('pg1');
     is(has('pg1', 'restarted'), 1, 'the primary shows the commit');
-    await_probes();
+    # A primary that waits for its replicas gets no heartbeat.
+    my $probes = sub { (grep { $_->{node} eq 'pg1' } decode_json(($t->cli(qw(status --format json)))[1])->{nodes}->@*)[0]{probes} };
+    $t->wait_for_event('node.up', $mark, node => 'pg1');
+    my $from = $probes->();
+    poll_until(sub { $probes->() >= $from + 6 });
     $c->kill9('pg1');
     kill 'CONT', @receivers;
     $t->cli(qw(maintenance off));

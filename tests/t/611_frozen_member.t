@@ -12,6 +12,9 @@ use Test::More;
 
 plan skip_all => EtcdCluster::missing() if EtcdCluster::missing();
 
+# Only asynchronous mode needs the write lease for a commit.
+Tanist->always(failover => { synchronous => 'off' });
+
 my ($PATIENCE, $HOLD) = (4, 10);
 my $etcd = EtcdCluster->new(members => 1);
 my $c    = TanistCluster->new(replicas => 1);
