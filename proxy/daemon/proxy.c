@@ -50,8 +50,12 @@ static void on_members_closed(void *arg)
 {
     struct proxy *p = arg;
     http_close(p->http);
-    for (int i = 0; i < (int)ARRAY_LEN(p->signals); i++)
+    for (int i = 0; i < (int)ARRAY_LEN(p->signals); i++) {
+        const int signum = p->signals[i].signum;
         uv_close((uv_handle_t *)&p->signals[i], NULL);
+        /* libuv has restored the default, by which a repeated signal would end the process with another status. */
+        signal(signum, SIG_IGN);
+    }
     uv_close((uv_handle_t *)&p->tick, NULL);
     loop_stop(&p->loop);
 }
