@@ -85,7 +85,7 @@ subtest 'the address of the primary leads to a promoted replica' => sub {
     my @clients = map { $busy->wire } 1 .. 5;
     $_->send_message('Q', Wire::cstr('BEGIN READ WRITE; SELECT txid_current()')) for @clients;
     $_->result for @clients;
-    is($old->query('COMMIT')->{error}{C}, '40001', 'once the new server takes a write, the old one commits nothing');
+    is($old->query('COMMIT')->{error}{C}, '08006', 'once the new server takes a write, the old one commits nothing');
     is($c->sql('pg1', 'SELECT count(*) FROM load.rows', 'app'), 0, 'the old server lacks the row');
     is(node_row($busy, 'db')->{timeline}, 2, 'the probes have moved');
     is((begin($busy, 'READ WRITE'))[1], 'pg2', 'writes go to the new server');

@@ -11,8 +11,8 @@ use Relay;
 use TestEnv qw(eventually_ok poll_until);
 use Test::More;
 
-# These modes are about asynchronous replication and its limit on lag.
-Tanist->always(failover => { synchronous => 'off' });
+# These modes are about asynchronous replication and its limit on lag, and the sessions go on after an error.
+Tanist->always(failover => { synchronous => 'off', lost_transaction => 'error' });
 
 my $c = TanistCluster->new(replicas => 2);
 Load->prepare($c);

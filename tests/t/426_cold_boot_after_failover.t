@@ -12,6 +12,9 @@ use Test::More;
 
 plan skip_all => EtcdCluster::missing() if EtcdCluster::missing();
 
+# The primary writes while its only replica is away.
+Tanist->always(failover => { synchronous => 'off' });
+
 my $etcd = EtcdCluster->new(members => 1);
 my $c    = TanistCluster->new(replicas => 1);
 my $r    = NodeRepair->new($c);
@@ -29,7 +32,7 @@ $r->power_off('pg1');
 $t->wait_for_event('node.down', $mark, node => 'pg1');
 $r->power_on('pg2');
 $t->wait_for_event('node.up', $mark, node => 'pg2');
-my ($rc, $out, $err) = $t->cli(qw(failover --to pg2 --accept-data-loss --yes));
+my ($rc, $out, $err) = $t->cli(qw(failover --to pg2 --accept-data-loss --force --yes));
 is($rc, 0, 'pg2 takes over') || diag("$out$err");
 
 $t->kill9;

@@ -10,6 +10,9 @@ use TestEnv qw(eventually_ok);
 use Wire;
 use Test::More;
 
+# The replicas do not stream through the relay, so they could not join a quorum. The session goes on after an error.
+Tanist->always(failover => { synchronous => 'off', lost_transaction => 'error' });
+
 my $c = TanistCluster->new(replicas => 2);
 $c->sql('pg1', 'CREATE TABLE t (k int); ALTER TABLE t OWNER TO app', 'app');
 $c->wait_catchup;

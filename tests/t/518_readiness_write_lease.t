@@ -12,6 +12,9 @@ use Test::More;
 
 plan skip_all => EtcdCluster::missing() if EtcdCluster::missing();
 
+# Only asynchronous mode needs the write lease.
+Tanist->always(failover => { synchronous => 'off' });
+
 my $etcd = EtcdCluster->new(members => 1);
 my $c    = TanistCluster->new(replicas => 2);
 $c->sql('pg1', 'CREATE TABLE t (a int); GRANT ALL ON t TO app', 'app');

@@ -14,6 +14,9 @@ use Wire;
 
 plan skip_all => EtcdCluster::missing() if EtcdCluster::missing();
 
+# The sessions go on after a lost transaction.
+Tanist->always(failover => { lost_transaction => 'error' });
+
 my $etcd = EtcdCluster->new(members => 1);
 my $c    = TanistCluster->new(replicas => 2);
 $c->sql('pg1', 'SET ROLE app; CREATE TABLE t AS SELECT 1 AS i; CREATE TABLE other (i int)', 'app');
