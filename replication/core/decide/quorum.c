@@ -458,7 +458,8 @@ static void update_watch(const struct quorum_record *r, struct quorum_watch *w,
         quorum_name(r->secret, l->view->nodes[i].name, name);
         quorum_senders_update(&w->senders[i], l->view, l->writer, i, name);
     }
-    if (!is_yielded(quorum_newest(r)))
+    const struct quorum_config *newest = quorum_newest(r);
+    if (!newest || !is_yielded(newest))
         w->yielded_lsn = 0;
     else if (!w->yielded_lsn)
         w->yielded_lsn = l->view->nodes[l->writer].obs.flush_lsn;
