@@ -134,15 +134,17 @@ export async function openSwitchover(cluster) {
   /** @type {{candidates: Candidate[], to: string, rest: string[], error: string, typed: string, loss: boolean, busy: boolean}} */
   const d = { candidates: [], to: '', rest: [], error: '', typed: '', loss: false, busy: false };
 
+  /** @param {object} args */
+  const ask = async (args) =>
+    (await attempt(command, { cluster, ...args, ...(d.loss && { accept_data_loss: true }) }))?.map((r) => r.report);
+
   /** @param {string} to */
   const plan = async (to) => {
-    const args = { cluster, dry_run: true, ...(to ? { to } : {}), ...(d.loss ? { accept_data_loss: true } : {}) };
     let lines;
     d.error = '';
     try {
-      const report = await attempt(command, args);
-      if (!report) return false;
-      lines = report.map((r) => r.report);
+      lines = await ask({ dry_run: true, ...(to && { to }) });
+      if (!lines) return false;
     } catch (e) {
       const r = /** @type {Refused} */ (e);
       d.error = r.message;
@@ -163,16 +165,9 @@ export async function openSwitchover(cluster) {
     d.busy = true;
     draw();
     try {
-      const report = await attempt(command, { cluster, to: d.to, ...(d.loss ? { accept_data_loss: true } : {}) });
+      const lines = await ask({ to: d.to });
       close();
-      if (report)
-        tell(
-          report
-            .slice(0, 2)
-            .map((r) => r.report)
-            .join('; '),
-          'ok',
-        );
+      if (lines) tell(lines.slice(0, 2).join('; '), 'ok');
     } catch (error) {
       d.busy = false;
       d.error = reason(error);

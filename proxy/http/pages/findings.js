@@ -85,17 +85,14 @@ function ofData(s, c) {
     ['warn', 'archive', c.archive_backlog],
   ];
   for (const n of s.nodes.filter((n) => n.cluster === c.cluster))
-      for (const [key, words, text] of [
-               [ 'differs', ' differs from the primary in', n.differs ],
-               [ 'collation', ':', n.collation ],
-               [ 'warning', ':', n.warning ],
-               [
-                   'replaced', ' needs tanist roll, because an update has replaced',
-                   n.replaced_files
-               ],
-               [ 'command', ' could not be started or repaired:', n.node_command_error ],
-      ])
-          all.push([ 'warn', `${key} ${n.node}`, text && `${n.node}${words} ${text}` ]);
+    for (const [key, words, text] of [
+      ['differs', ' differs from the primary in', n.differs],
+      ['collation', ':', n.collation],
+      ['warning', ':', n.warning],
+      ['replaced', ' needs tanist roll, because an update has replaced', n.replaced_files],
+      ['command', ' could not be started or repaired:', n.node_command_error],
+    ])
+      all.push(['warn', `${key} ${n.node}`, text && `${n.node}${words} ${text}`]);
   const prefix = s.clusters.length > 1 ? `${c.cluster}: ` : '';
   return all.flatMap(([level, key, text]) =>
     text ? [{ level, key: `${key} ${c.cluster}`, text: prefix + sentence(text, names) }] : [],
