@@ -93,7 +93,7 @@ load_on(6432, @hosts);
 succeeds('pg2', $_) for commands($section{"PostgreSQL's configuration"});
 as_root('pg2', q(printf '[routing]\nmax_lag = soon\n' >>/etc/tanist/tanist.conf));
 is((type('pg2', command('Change tanist.conf')))[0], 4, 'a file with an error reaches no member');
-as_root('pg2', 'sed -i s/soon/2s/ /etc/tanist/tanist.conf; sed -i "s/^quorum_yield = 5s/quorum_yield = 10s/" /etc/tanist/tanist.conf');
+as_root('pg2', 'sed -i s/soon/2s/ /etc/tanist/tanist.conf; sed -i "s/^mode = automatic/&\\nquorum_yield = 10s/" /etc/tanist/tanist.conf');
 has_plan_of('Change tanist.conf', succeeds('pg2', command('Change tanist.conf')));
 like(as_root($_, 'psql -XAt -h /var/lib/tanist -p 6432 tanist -c "SHOW CONFIG"'), qr/quorum_yield\|10s/, "$_ has loaded it") for @hosts;
 
