@@ -3,10 +3,9 @@
 
 #include "replication/cluster/cluster_readiness.h"
 #include "sim.h"
+#include "tests/fuzz/wrap.h"
 
-void __real_decide(const struct view *v, const struct decide_memory *m,
-                   const struct decide_policy *p, enum authority a, const struct topology *prev,
-                   usec_t now, struct decision *out);
+WRAP(decide);
 
 /* Makes the view what it will be once the death is noticed, if nothing else happens. Returns true if a replica streamed. */
 static bool notice_death(struct view *v, int primary)

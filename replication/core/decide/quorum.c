@@ -280,9 +280,8 @@ static void desire(const struct quorum_record *r, struct quorum_watch *w,
     members = fill_members(members, k, old & allowed);
     /* Commits wait for names of tanist's that the record lacks, and only a recorded quorum can yield. Without etcd, they may be those
      * of another tanist, which has promoted a replica that this one has never reached. */
-    const bool unrecorded =
-        !c->n && yields && (l->term || !(good & unseen_nodes(v))) &&
-        quorum_text_is_ours(v->nodes[l->writer].obs.synchronous_standby_names);
+    const bool unrecorded = !c->n && yields && (l->term || !(good & unseen_nodes(v))) &&
+                            quorum_text_is_ours(v->nodes[l->writer].obs.synchronous_standby_names);
     if ((old & ~allowed) || unrecorded)
         members = fill_members(fill_members(members, k, good), k, allowed);
     *out = (struct quorum_config){.k = k};
