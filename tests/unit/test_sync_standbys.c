@@ -76,7 +76,7 @@ static bool waits(int at, lsn_t on_primary, lsn_t on_standby)
     v.nodes[0].obs.flush_lsn = on_primary;
     v.peers.peers[0].flush_lsn = on_standby;
     v.peers.peers[0].replay_lsn = 100;
-    return sync_commits_wait(&progress, &v, 0, 3 * SEC);
+    return sync_commits_wait(&progress, &v, 0, 0, 3 * SEC);
 }
 
 static void missing_standby(void **state)
@@ -85,7 +85,7 @@ static void missing_standby(void **state)
     begin("\t\ton\n");
     v.peers.n = 0;
     assert_true(waits(1, 100, 100));
-    assert_false(sync_commits_wait(&progress, &v, -1, SEC));
+    assert_false(sync_commits_wait(&progress, &v, -1, 0, SEC));
     v.peers.more = true;
     assert_false(waits(2, 100, 100));
     begin("\t\tlocal\napp\t\ton\n");
@@ -108,6 +108,19 @@ static void stalled_standby(void **state)
     begin("\t\tremote_apply\n");
     assert_false(waits(1, 200, 200));
     assert_true(waits(4, 300, 300));
+}
+
+static void sender_of_a_rebooted_standby(void **state)
+{
+    (void)state;
+    begin("\t\ton\n");
+    (void)str_copy(v.nodes[0].obs.synchronous_standby_names, TOPO_NAME_MAX, "pg2");
+    v.peers.peers[0] = (struct observe_peer){"pg2", .state = PEER_STREAMING};
+    v.nodes[1].obs.streaming = false;
+    assert_false(waits(1, 200, 100));
+    assert_true(waits(2, 200, 100));
+    /* The node's last probe is older than its new receiver. */
+    assert_false(waits(3, 300, 200));
 }
 
 static void nodes(void **state)
@@ -133,8 +146,8 @@ static void nodes(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(settings), cmocka_unit_test(nodes),
-                                       cmocka_unit_test(missing_standby),
-                                       cmocka_unit_test(stalled_standby)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(settings), cmocka_unit_test(nodes), cmocka_unit_test(missing_standby),
+        cmocka_unit_test(stalled_standby), cmocka_unit_test(sender_of_a_rebooted_standby)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -173,7 +173,21 @@ static bool commits_are_synchronous(const struct view *v, int primary)
            !default_commit_is(o, "off") && !default_commit_is(o, "local");
 }
 
-bool sync_commits_wait(struct sync_progress *p, const struct view *v, int primary, usec_t stall)
+/* The walsender of a replica that has lost power outlasts the replica's boot. */
+static int count_orphaned_senders(const struct view *v, int primary, uint64_t secret)
+{
+    const struct sync_nodes nodes = sync_nodes_of(v, primary, secret);
+    int orphaned = 0;
+    for (int i = 0; i < v->n_nodes; i++) {
+        const struct view_node *n = &v->nodes[i];
+        orphaned += ((nodes.sync | nodes.quorum) >> i & 1) && n->health.verdict == HEALTH_OK &&
+                    !n->obs.streaming;
+    }
+    return orphaned;
+}
+
+bool sync_commits_wait(struct sync_progress *p, const struct view *v, int primary, uint64_t secret,
+                       usec_t stall)
 {
     BUG_ON(primary >= (int)v->n_nodes);
     struct sync_standbys s = {0};
@@ -188,5 +202,7 @@ bool sync_commits_wait(struct sync_progress *p, const struct view *v, int primar
     /* Times are those of full probes: only they bring the walsenders. */
     if (!p->behind_since || s.confirmed != p->confirmed)
         *p = (struct sync_progress){.confirmed = s.confirmed, .behind_since = n->clock_asked};
-    return n->clock_asked - p->behind_since >= stall;
+    const usec_t waited = n->clock_asked - p->behind_since;
+    return waited >= stall ||
+           (waited > 0 && s.present - count_orphaned_senders(v, primary, secret) < s.needed);
 }

@@ -54,8 +54,10 @@ struct sync_progress {
 };
 
 /* Returns true if a commit with the server's default synchronous_commit would wait: too few
- * standbys stream, or they have confirmed nothing for `stall` although WAL waits. `primary` is a
- * node of the view, or -1. May be called any number of times between probes. */
-bool sync_commits_wait(struct sync_progress *p, const struct view *v, int primary, usec_t stall);
+ * standbys stream, or they have confirmed nothing for `stall` although WAL waits. One probe without
+ * progress is enough if their nodes say that they do not stream. `primary` is a node of the view,
+ * or -1, and `secret` is as above. May be called any number of times between probes. */
+bool sync_commits_wait(struct sync_progress *p, const struct view *v, int primary, uint64_t secret,
+                       usec_t stall);
 
 #endif
