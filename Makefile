@@ -1,6 +1,6 @@
 # tanist. `make help` lists the targets; tests, benchmarks and lints are in tests/tests.mk.
 #
-# Variables: CC=gcc|clang   WERROR=1   V=1   LTO=   SAN=address|thread   B=build folder   PREFIX, DESTDIR, SYSCONFDIR (for install)
+# Variables: CC=gcc|clang-22   WERROR=1   V=1   LTO=   SAN=address|thread   B=build folder   PREFIX, DESTDIR, SYSCONFDIR (for install)
 SHELL := /bin/bash
 .DEFAULT_GOAL := all
 .DELETE_ON_ERROR:
@@ -8,11 +8,16 @@ MAKEFLAGS += --no-builtin-rules
 
 VERSION := $(or $(shell sed -n 's/^\#define TANIST_VERSION "\(.*\)"/\1/p' proxy/core/version.h 2>/dev/null),0)
 
+# The code is C23, for these compilers or later ones. Where gcc is older, as in Debian 12 and 13, Debian's Clang takes its place.
+GCC_MIN := 16
+CLANG_MIN := 22
+CLANG := clang-$(CLANG_MIN)
+COMPILER := $(shell v=$$(gcc -dumpversion 2>/dev/null); [ "0$${v%%.*}" -ge $(GCC_MIN) ] && echo gcc || echo $(CLANG))
 ifeq ($(origin CC),default)
-CC := gcc
+CC := $(COMPILER)
 endif
 ifeq ($(SAN),fuzz)
-override CC := clang
+override CC := $(CLANG)
 endif
 B ?= build$(if $(SAN),-$(SAN))
 PREFIX ?= /usr/local
@@ -63,12 +68,13 @@ endif
 # The way of a request leads through many small functions in many files, so the daemon is optimised as a whole (LTO= does without).
 # At its default limit on growth, gcc leaves many of them as calls. Objects also have plain code, from which the tests are linked quickly.
 ifeq ($(SAN),)
-LTO ?= $(call cc-option,-flto=auto -ffat-lto-objects -finline-limit=160 --param=inline-unit-growth=200 -fno-plt)
-LTO := $(LTO)
+LTO ?= $(call cc-option,-flto=auto -ffat-lto-objects -fno-plt) $(call cc-option,-finline-limit=160 --param=inline-unit-growth=200)
+LTO := $(strip $(LTO))
 endif
 
 CFLAGS ?= -O2 -g
-ALL_CFLAGS := -std=c11 -D_GNU_SOURCE -iquote . $(CPPFLAGS) $(CFLAGS) $(WARN) $(if $(WERROR),-Werror) $(HARDEN) $(SANFLAGS) $(PKG_CFLAGS) -pthread
+LANGUAGE_FLAGS := -std=c23 -D_GNU_SOURCE -iquote .
+ALL_CFLAGS := $(LANGUAGE_FLAGS) $(CPPFLAGS) $(CFLAGS) $(WARN) $(if $(WERROR),-Werror) $(HARDEN) $(SANFLAGS) $(PKG_CFLAGS) -pthread
 ALL_LDFLAGS := $(LDFLAGS) $(if $(LTO),-fno-lto) $(if $(SAN),,$(LDHARDEN)) $(SANFLAGS) -pthread
 
 # V=1 shows the commands.
@@ -133,7 +139,7 @@ $(B)/sysconfdir: have-tools
 
 # ---- Packages --------------------------------------------------------------------------------------------------
 
-DEPS_BUILD := gcc libc6-dev make pkgconf libuv1-dev libpq-dev libssl-dev libmicrohttpd-dev libjansson-dev libcurl4-openssl-dev libpcre2-dev libidn-dev libunistring-dev uthash-dev scdoc
+DEPS_BUILD := gcc $(filter-out gcc,$(COMPILER)) libc6-dev make pkgconf libuv1-dev libpq-dev libssl-dev libmicrohttpd-dev libjansson-dev libcurl4-openssl-dev libpcre2-dev libidn-dev libunistring-dev uthash-dev scdoc
 DEPS_DEB := build-essential debhelper
 # MAJOR is the version of the PostgreSQL that is installed, else of the distribution's (tests/tools/deps).
 DEPS_SERVER := postgresql-MAJOR postgresql-client-MAJOR
@@ -141,7 +147,7 @@ DEPS_RUN := perl util-linux
 # What `make check` needs, and what all other tests need.
 DEPS_CHECK := $(DEPS_RUN) $(DEPS_SERVER) libipc-run-perl libcmocka-dev libpg-query-dev openssl libfaketime etcd-server etcd-client curl
 DEPS_TEST := $(DEPS_RUN) haproxy curl postgresql-server-dev-MAJOR libipc-run-perl libcmocka-dev libpg-query-dev \
-	clang clang-format clang-tidy shellcheck libperl-critic-perl libclang-rt-dev valgrind git openssl bzip2 libfaketime locales
+	$(CLANG) clang-format clang-tidy-$(CLANG_MIN) shellcheck libperl-critic-perl libclang-rt-$(CLANG_MIN)-dev valgrind git openssl bzip2 libfaketime locales
 # The Debian package is built and installed by a test.
 DEPS_TEST += $(DEPS_DEB) lintian mmdebstrap systemd iproute2 e2fsprogs mount
 DEPS_TEST += openssh-client libwrap0 slapd
@@ -158,6 +164,8 @@ have-tools:
 	@printf '\043include <uthash.h>\n\043include <uninorm.h>\n' | $(CC) -E - >/dev/null 2>&1 && $(PKG_CONFIG) --exists $(PKGS) 2>/dev/null || { \
 	  echo "The compiler ($(CC)) or a library is missing. On Debian, 'make deps-build' installs what the build needs:" >&2; \
 	  echo "  $(DEPS_BUILD)" >&2; echo "doc/install.md names the packages of other distributions." >&2; exit 1; }
+	@printf '\043if __GNUC__ < $(GCC_MIN) && __clang_major__ < $(CLANG_MIN)\n\043error\n\043endif\n' | $(CC) -E - >/dev/null 2>&1 || { \
+	  echo "$(CC) $$($(CC) -dumpversion) is too old. Set CC to GCC $(GCC_MIN), Clang $(CLANG_MIN) or a later one (doc/install.md)." >&2; exit 1; }
 	@status=0; for l in $(LIBRARIES); do $(PKG_CONFIG) --atleast-version="$${l#*=}" "$${l%=*}" || { status=1; \
 	  echo "$${l%=*} $$($(PKG_CONFIG) --modversion "$${l%=*}") is too old. Install version $${l#*=} or later (doc/install.md)." >&2; }; done; exit $$status
 
@@ -181,7 +189,7 @@ deps-drivers:
 .PHONY: deps-page
 deps-page:
 	@tests/tools/deps chromium
-	@tests/page/install $(B)/page playwright-core@1.66.1 axe-core@4.14.1 || true
+	@tests/page/install $(B)/page playwright-core@1.66.1 axe-core@4.14.2 || true
 
 deps-demo:
 	@tests/tools/deps $(DEPS_BUILD) $(DEPS_RUN) $$(contrib/demo/pg-bindir >/dev/null 2>&1 || echo $(DEPS_SERVER))

@@ -4,8 +4,6 @@
 #ifndef TANIST_MANAGER_H
 #define TANIST_MANAGER_H
 
-#include <stdbool.h>
-
 #include "replication/base/err.h"
 #include "replication/base/loop.h"
 #include "replication/publish/publish.h"

@@ -417,7 +417,7 @@ lint-shell: ## no script hides the failure of a command that a change depends on
 	@tests/tools/lint-shell
 
 lint-headers: ## every header compiles alone
-	@CC="$(CC)" CFLAGS="-std=c11 -D_GNU_SOURCE -iquote . $(WARN) $(PKG_CFLAGS)" tests/tools/lint-headers $(HEADERS)
+	@CC="$(CC)" CFLAGS="$(LANGUAGE_FLAGS) $(WARN) $(PKG_CFLAGS)" tests/tools/lint-headers $(HEADERS)
 
 lint-size: ## limits of files and functions
 	@tests/tools/lint-size $(C_FILES)
@@ -426,7 +426,7 @@ lint-format: ## clang-format 14
 	@tests/tools/lint-format $(C_FILES)
 
 lint-new: ## clang-tidy, shellcheck and perlcritic for new files (ANALYZER=no: without clang's slow analyzer)
-	@tests/tools/lint-new -std=c11 -D_GNU_SOURCE -iquote . $(PKG_CFLAGS)
+	@tests/tools/lint-new $(LANGUAGE_FLAGS) $(PKG_CFLAGS)
 
 lint-conf: $(if $(SHELL_SRC),$(QUICK)) ## the committed sample file is the generated one
 	@tests/tools/lint-conf $(QUICK)

@@ -3,8 +3,6 @@
 #ifndef TANIST_PROXY_ADMIN_BOUNCER_H
 #define TANIST_PROXY_ADMIN_BOUNCER_H
 
-#include <stdbool.h>
-
 #include "replication/base/attrs.h"
 #include "replication/base/clock.h"
 

@@ -5,7 +5,6 @@
 #ifndef TANIST_PROXY_ADMIN_CONSOLE_H
 #define TANIST_PROXY_ADMIN_CONSOLE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

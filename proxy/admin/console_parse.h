@@ -5,7 +5,6 @@
 #ifndef TANIST_PROXY_ADMIN_CONSOLE_PARSE_H
 #define TANIST_PROXY_ADMIN_CONSOLE_PARSE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/err.h"

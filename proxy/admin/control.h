@@ -4,7 +4,6 @@
 #ifndef TANIST_PROXY_CONTROL_H
 #define TANIST_PROXY_CONTROL_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/err.h"

@@ -7,7 +7,6 @@
 #ifndef TANIST_PROXY_ADMIN_EXTENDED_H
 #define TANIST_PROXY_ADMIN_EXTENDED_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -2,8 +2,6 @@
 #ifndef TANIST_ADMIN_PROMISE_H
 #define TANIST_ADMIN_PROMISE_H
 
-#include <stdbool.h>
-
 #include "replication/base/attrs.h"
 
 struct proxy;

@@ -1,6 +1,5 @@
 #include "rule_counts.h"
 
-#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -1,6 +1,5 @@
 #include "stats.h"
 
-#include <assert.h>
 #include <string.h>
 
 #include "replication/base/attrs.h"

@@ -5,8 +5,6 @@
 #ifndef TANIST_PROXY_CLI_H
 #define TANIST_PROXY_CLI_H
 
-#include <stdbool.h>
-
 #include "replication/base/conf.h"
 #include "cli_print.h"
 

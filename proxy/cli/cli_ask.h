@@ -3,8 +3,6 @@
 #ifndef TANIST_PROXY_CLI_ASK_H
 #define TANIST_PROXY_CLI_ASK_H
 
-#include <stdbool.h>
-
 #include "replication/base/attrs.h"
 
 struct cli;

@@ -6,7 +6,6 @@
 #ifndef TANIST_PROXY_CLI_PRINT_H
 #define TANIST_PROXY_CLI_PRINT_H
 
-#include <stdbool.h>
 #include <stdio.h>
 
 struct table;

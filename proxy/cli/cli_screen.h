@@ -2,8 +2,6 @@
 #ifndef TANIST_PROXY_CLI_SCREEN_H
 #define TANIST_PROXY_CLI_SCREEN_H
 
-#include <stdbool.h>
-
 #include "cli_print.h"
 
 /* How stdout shows tables: a file or a pipe has no width and no colours. wide: nothing is to be left out. */

@@ -2,8 +2,6 @@
 #ifndef TANIST_PROXY_CLI_USER_H
 #define TANIST_PROXY_CLI_USER_H
 
-#include <stdbool.h>
-
 #include "replication/base/attrs.h"
 
 /* Lets root become the owner of state_dir for good, because the daemon's home has its keys and

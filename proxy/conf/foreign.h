@@ -3,7 +3,6 @@
 #ifndef TANIST_PROXY_CONF_FOREIGN_H
 #define TANIST_PROXY_CONF_FOREIGN_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct foreign_name {

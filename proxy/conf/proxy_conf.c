@@ -665,7 +665,7 @@ static void *config_named_get(const struct named_spec *s, const char *name, bool
 
 /* config_named_get() writes the name at the start of an element. */
 #define NAMED_SECTION(kind_, type_, array_, n_, max_)                                   \
-    _Static_assert(offsetof(type_, name) == 0, "name first");                           \
+    static_assert(offsetof(type_, name) == 0, "name first");                            \
     static void *kind_##_get(void *root, const char *name, bool *is_new, struct err *e) \
     {                                                                                   \
         struct config *c = root;                                                        \

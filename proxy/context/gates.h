@@ -2,8 +2,6 @@
 #ifndef TANIST_PROXY_CONTEXT_GATES_H
 #define TANIST_PROXY_CONTEXT_GATES_H
 
-#include <stdbool.h>
-
 #include "replication/base/clock.h"
 #include "proxy/conf/proxy_conf.h"
 

@@ -2,7 +2,6 @@
 #ifndef TANIST_CONTEXT_NOTE_H
 #define TANIST_CONTEXT_NOTE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct loop;

@@ -6,7 +6,6 @@
 #define TANIST_PROXY_PROXY_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 
 #include "replication/base/loop.h"
 #include "replication/base/table.h"

@@ -5,7 +5,6 @@
 #define TANIST_CONTEXT_READ_LOCKS_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/clock.h"

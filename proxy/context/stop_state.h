@@ -4,7 +4,6 @@
 #define TANIST_PROXY_CONTEXT_STOP_STATE_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 
 #include "replication/base/clock.h"
 #include "replication/base/loop.h"

@@ -4,7 +4,6 @@
 #define TANIST_PROXY_WORKER_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/list.h"

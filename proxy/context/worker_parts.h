@@ -3,7 +3,6 @@
 #ifndef TANIST_CONTEXT_WORKER_PARTS_H
 #define TANIST_CONTEXT_WORKER_PARTS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/list.h"

@@ -2,7 +2,6 @@
 #ifndef TANIST_CORE_LOGIN_REUSE_H
 #define TANIST_CORE_LOGIN_REUSE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/clock.h"

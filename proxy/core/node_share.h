@@ -8,8 +8,6 @@
 #ifndef TANIST_CORE_NODE_SHARE_H
 #define TANIST_CORE_NODE_SHARE_H
 
-#include <stdbool.h>
-
 enum {
     NODE_SHARE_MEMBERS_MAX = 128,
     /* PostgreSQL allows fewer connections than this. */

@@ -1,7 +1,5 @@
 #include "password_result.h"
 
-#include <assert.h>
-
 #include "replication/base/bug.h"
 #include "proxy/wire/decode.h"
 

@@ -3,7 +3,6 @@
 #ifndef TANIST_CORE_PASSWORD_RESULT_H
 #define TANIST_CORE_PASSWORD_RESULT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/attrs.h"

@@ -9,7 +9,7 @@ enum {
     RETURN_TIME = USEC_PER_SEC,
     INTERVAL_WAITING = 20 * USEC_PER_MS
 };
-_Static_assert(PEER_INTERVAL + PEER_TIMEOUT < PEER_LEASE, "a lease outlasts one lost query");
+static_assert(PEER_INTERVAL + PEER_TIMEOUT < PEER_LEASE, "a lease outlasts one lost query");
 
 static void restart_grace(struct peer_lease *l)
 {

@@ -33,7 +33,6 @@
 #ifndef TANIST_CORE_PEER_LEASE_H
 #define TANIST_CORE_PEER_LEASE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/clock.h"

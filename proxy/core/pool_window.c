@@ -1,7 +1,5 @@
 #include "pool_window.h"
 
-#include <assert.h>
-
 #include "replication/base/bug.h"
 
 static_assert(WINDOW_GAIN_PERCENT > 100, "a window that is full of fast holds must grow");

@@ -14,7 +14,6 @@
 #ifndef TANIST_CORE_POOL_WINDOW_H
 #define TANIST_CORE_POOL_WINDOW_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/clock.h"

@@ -3,7 +3,6 @@
 #ifndef TANIST_CORE_POOLPOLICY_H
 #define TANIST_CORE_POOLPOLICY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/clock.h"

@@ -5,8 +5,6 @@
 #ifndef TANIST_CORE_RAW_NAME_H
 #define TANIST_CORE_RAW_NAME_H
 
-#include <stdbool.h>
-
 #include "replication/base/attrs.h"
 
 /* PostgreSQL cuts names to this many bytes. */

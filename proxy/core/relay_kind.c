@@ -1,6 +1,5 @@
 #include "relay_kind.h"
 
-#include <stdbool.h>
 #include <string.h>
 #include <strings.h>
 

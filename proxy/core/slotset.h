@@ -5,7 +5,6 @@
 #ifndef TANIST_CORE_SLOTSET_H
 #define TANIST_CORE_SLOTSET_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -7,7 +7,6 @@
 #ifndef TANIST_CORE_STANDIN_PLAN_H
 #define TANIST_CORE_STANDIN_PLAN_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/clock.h"

@@ -1,6 +1,5 @@
 #include "throttle.h"
 
-#include <assert.h>
 #include <stddef.h>
 
 #include "replication/base/bug.h"

@@ -9,7 +9,6 @@
 #ifndef TANIST_CORE_THROTTLE_H
 #define TANIST_CORE_THROTTLE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/attrs.h"

@@ -2,8 +2,6 @@
 #ifndef TANIST_CORE_WATCH_PACE_H
 #define TANIST_CORE_WATCH_PACE_H
 
-#include <stdbool.h>
-
 #include "replication/base/clock.h"
 
 struct watch_pause {

@@ -3,7 +3,6 @@
 #ifndef TANIST_DAEMON_RESOURCES_H
 #define TANIST_DAEMON_RESOURCES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct proxy;

@@ -2,7 +2,6 @@
 #ifndef TANIST_PROXY_SUCCESSOR_H
 #define TANIST_PROXY_SUCCESSOR_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "replication/base/attrs.h"

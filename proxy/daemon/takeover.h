@@ -17,7 +17,6 @@
 #ifndef TANIST_PROXY_TAKEOVER_H
 #define TANIST_PROXY_TAKEOVER_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "replication/base/attrs.h"

@@ -18,7 +18,7 @@ static const char *const trait_names[] = {
     "c",         "internal", "packaged",    "column",      "typed",    "sequence", "foreign",
     "temporary", "unlogged", "view",        "writes",      "rules",    "cached",   "idle",
     "not_heap",  "no_gate",  "unconverted", "hidden_locks"};
-_Static_assert(1U << (ARRAY_LEN(trait_names) - 1) == TRAIT_HIDDEN_LOCKS, "each trait has a name");
+static_assert(1U << (ARRAY_LEN(trait_names) - 1) == TRAIT_HIDDEN_LOCKS, "each trait has a name");
 
 /* A phase visits all rows, all nodes or the queue, or asks for the settings. */
 static const struct phase {

@@ -5,7 +5,6 @@
 #ifndef TANIST_PROXY_HTTP_CHECKS_H
 #define TANIST_PROXY_HTTP_CHECKS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/core/topology.h"

@@ -3,7 +3,6 @@
 #ifndef TANIST_PROXY_HTTP_COMMAND_H
 #define TANIST_PROXY_HTTP_COMMAND_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "replication/base/err.h"

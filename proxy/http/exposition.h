@@ -2,8 +2,6 @@
 #ifndef TANIST_PROXY_HTTP_EXPOSITION_H
 #define TANIST_PROXY_HTTP_EXPOSITION_H
 
-#include <stdbool.h>
-
 struct metric;
 struct outbuf;
 struct table;

@@ -5,7 +5,6 @@
 #ifndef TANIST_PROXY_HTTP_HISTORY_H
 #define TANIST_PROXY_HTTP_HISTORY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <uv.h>
 

@@ -2,8 +2,6 @@
 #ifndef TANIST_PROXY_HTTP_PRIVATE_H
 #define TANIST_PROXY_HTTP_PRIVATE_H
 
-#include <stdbool.h>
-
 #include "replication/base/clock.h"
 #include "proxy/admin/console.h"
 #include "listener.h"

@@ -5,7 +5,6 @@
 #ifndef TANIST_PROXY_HTTP_OUTBUF_H
 #define TANIST_PROXY_HTTP_OUTBUF_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "replication/base/attrs.h"

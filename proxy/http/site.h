@@ -6,8 +6,6 @@
 #ifndef TANIST_PROXY_HTTP_SITE_H
 #define TANIST_PROXY_HTTP_SITE_H
 
-#include <stdbool.h>
-
 /* Header values; NULL: not sent. */
 struct site_headers {
     const char *host, *origin, *fetch_site, *fetch_mode;

@@ -3,8 +3,6 @@
 #ifndef TANIST_PROXY_IMPORT_BOUNCER_H
 #define TANIST_PROXY_IMPORT_BOUNCER_H
 
-#include <stdbool.h>
-
 #include "access.h"
 #include "pairs.h"
 

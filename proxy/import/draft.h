@@ -9,7 +9,6 @@
 #ifndef TANIST_PROXY_IMPORT_DRAFT_H
 #define TANIST_PROXY_IMPORT_DRAFT_H
 
-#include <stdbool.h>
 #include <stdio.h>
 
 #include "replication/base/attrs.h"

@@ -3,8 +3,6 @@
 #ifndef TANIST_PROXY_IMPORT_HAPROXY_FILE_H
 #define TANIST_PROXY_IMPORT_HAPROXY_FILE_H
 
-#include <stdbool.h>
-
 struct draft;
 struct nodes_server;
 struct source;

@@ -2,8 +2,6 @@
 #ifndef TANIST_PROXY_IMPORT_NODES_H
 #define TANIST_PROXY_IMPORT_NODES_H
 
-#include <stdbool.h>
-
 #include "replication/conf/repl_conf.h"
 
 struct draft;

@@ -3,8 +3,6 @@
 #ifndef TANIST_PROXY_IMPORT_PAIRS_H
 #define TANIST_PROXY_IMPORT_PAIRS_H
 
-#include <stdbool.h>
-
 #include "replication/base/attrs.h"
 
 struct map;

@@ -2,8 +2,6 @@
 #ifndef TANIST_PROXY_IMPORT_SOURCE_H
 #define TANIST_PROXY_IMPORT_SOURCE_H
 
-#include <stdbool.h>
-
 #include "replication/base/err.h"
 
 enum {

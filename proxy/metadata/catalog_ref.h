@@ -3,7 +3,6 @@
 #define TANIST_METADATA_CATALOG_REF_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/attrs.h"

@@ -2,8 +2,6 @@
 #ifndef TANIST_METADATA_PASSWORD_H
 #define TANIST_METADATA_PASSWORD_H
 
-#include <stdbool.h>
-
 #include "replication/base/attrs.h"
 #include "replication/base/str.h"
 #include "proxy/core/creds.h"

@@ -4,7 +4,6 @@
 #define TANIST_METADATA_PEERS_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 
 #include "replication/base/clock.h"
 

@@ -3,7 +3,6 @@
 #ifndef TANIST_METADATA_SERVER_HBA_SQL_H
 #define TANIST_METADATA_SERVER_HBA_SQL_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/err.h"

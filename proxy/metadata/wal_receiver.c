@@ -1,6 +1,5 @@
 #include "wal_receiver.h"
 
-#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -3,7 +3,6 @@
 #ifndef TANIST_PROXY_GATHER_H
 #define TANIST_PROXY_GATHER_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/uio.h>

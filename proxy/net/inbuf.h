@@ -3,7 +3,6 @@
 #ifndef TANIST_PROXY_INBUF_H
 #define TANIST_PROXY_INBUF_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

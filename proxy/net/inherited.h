@@ -3,7 +3,6 @@
 #ifndef TANIST_PROXY_INHERITED_H
 #define TANIST_PROXY_INHERITED_H
 
-#include <stdbool.h>
 #include <sys/socket.h>
 #include <sys/types.h>
 

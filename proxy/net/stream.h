@@ -8,7 +8,6 @@
 #ifndef TANIST_PROXY_STREAM_H
 #define TANIST_PROXY_STREAM_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/socket.h>

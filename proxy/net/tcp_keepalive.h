@@ -3,8 +3,6 @@
 #ifndef TANIST_PROXY_TCP_KEEPALIVE_H
 #define TANIST_PROXY_TCP_KEEPALIVE_H
 
-#include <stdbool.h>
-
 #include "replication/base/clock.h"
 #include "replication/core/keepalive.h"
 

@@ -1,7 +1,6 @@
 #include "tls.h"
 
 #include <arpa/inet.h>
-#include <assert.h>
 #include <errno.h>
 #include <limits.h>
 #include <string.h>

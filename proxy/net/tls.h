@@ -7,7 +7,6 @@
 #ifndef TANIST_PROXY_TLS_H
 #define TANIST_PROXY_TLS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -2,8 +2,6 @@
 #ifndef TANIST_PROXY_TLS_CONTEXT_H
 #define TANIST_PROXY_TLS_CONTEXT_H
 
-#include <stdbool.h>
-
 /* OpenSSL has a type of the name of one of our error codes; we need neither the type nor the clash. */
 #define ERR_STATE OPENSSL_ERR_STATE
 #include <openssl/err.h>

@@ -7,7 +7,6 @@
 #ifndef TANIST_POOL_GROUP_ROLE_H
 #define TANIST_POOL_GROUP_ROLE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/clock.h"

@@ -3,7 +3,6 @@
 #ifndef TANIST_POOL_HOLDS_H
 #define TANIST_POOL_HOLDS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct pool;

@@ -7,8 +7,6 @@
 #ifndef TANIST_POOL_HOME_H
 #define TANIST_POOL_HOME_H
 
-#include <stdbool.h>
-
 #include "replication/base/attrs.h"
 
 struct lease;

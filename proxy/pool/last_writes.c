@@ -33,8 +33,8 @@ struct last_writes {
     char key[KEY_MAX];
 };
 
-_Static_assert(sizeof(struct last_writes) + sizeof(struct table_map) <= 64000,
-               "the memory for a database is bounded");
+static_assert(sizeof(struct last_writes) + sizeof(struct table_map) <= 64000,
+              "the memory for a database is bounded");
 
 struct last_writes_registry {
     /* SLOT_SHARED of each cluster. */

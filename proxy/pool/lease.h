@@ -4,8 +4,6 @@
 #ifndef TANIST_POOL_LEASE_H
 #define TANIST_POOL_LEASE_H
 
-#include <stdbool.h>
-
 #include "replication/base/clock.h"
 #include "replication/base/list.h"
 #include "proxy/core/poolpolicy.h"

@@ -9,7 +9,6 @@
 #define TANIST_POOL_LIMITS_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/attrs.h"

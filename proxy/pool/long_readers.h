@@ -4,8 +4,6 @@
 #ifndef TANIST_POOL_LONG_READERS_H
 #define TANIST_POOL_LONG_READERS_H
 
-#include <stdbool.h>
-
 #include "replication/base/clock.h"
 
 struct pool;

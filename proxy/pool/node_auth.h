@@ -2,8 +2,6 @@
 #ifndef TANIST_POOL_NODE_AUTH_H
 #define TANIST_POOL_NODE_AUTH_H
 
-#include <stdbool.h>
-
 #include "replication/base/err.h"
 #include "proxy/conf/proxy_conf.h"
 #include "proxy/core/creds.h"

@@ -4,8 +4,6 @@
 #ifndef TANIST_POOL_PLACES_H
 #define TANIST_POOL_PLACES_H
 
-#include <stdbool.h>
-
 #include "replication/base/attrs.h"
 
 struct lease;

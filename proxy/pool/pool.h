@@ -4,7 +4,6 @@
 #ifndef TANIST_POOL_POOL_H
 #define TANIST_POOL_POOL_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <uthash.h>
 #include <uv.h>

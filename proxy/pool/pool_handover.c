@@ -10,7 +10,6 @@
  * workers as messages. A connection that comes free goes to the worker whose client has waited
  * longest. The clients of its own worker come first, until another has waited twice as long (at
  * least 5 ms and at most 1 s longer). */
-#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 

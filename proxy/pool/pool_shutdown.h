@@ -3,8 +3,6 @@
 #ifndef TANIST_POOL_SHUTDOWN_H
 #define TANIST_POOL_SHUTDOWN_H
 
-#include <stdbool.h>
-
 #include "replication/base/clock.h"
 
 struct pool;

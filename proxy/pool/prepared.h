@@ -11,7 +11,6 @@
 #ifndef TANIST_POOL_PREPARED_H
 #define TANIST_POOL_PREPARED_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <uthash.h>
 

@@ -9,7 +9,6 @@
 #ifndef TANIST_POOL_RESERVATION_H
 #define TANIST_POOL_RESERVATION_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct lease;

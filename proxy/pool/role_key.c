@@ -2,7 +2,6 @@
  * (password_check.h), the newest serves. A client's password in clear is kept only while the group has clients and the primary takes it. */
 #include "role_key.h"
 
-#include <assert.h>
 #include <string.h>
 
 #include "replication/base/log.h"

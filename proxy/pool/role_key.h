@@ -2,7 +2,6 @@
 #ifndef TANIST_POOL_ROLE_KEY_H
 #define TANIST_POOL_ROLE_KEY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proxy/core/creds.h"

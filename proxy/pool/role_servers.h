@@ -7,8 +7,6 @@
 #ifndef TANIST_POOL_ROLE_SERVERS_H
 #define TANIST_POOL_ROLE_SERVERS_H
 
-#include <stdbool.h>
-
 #include "replication/base/clock.h"
 
 struct pool;

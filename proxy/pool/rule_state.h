@@ -7,7 +7,6 @@
 #ifndef TANIST_POOL_RULE_STATE_H
 #define TANIST_POOL_RULE_STATE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include <uthash.h>

@@ -2,7 +2,6 @@
 #ifndef TANIST_POOL_SERVER_H
 #define TANIST_POOL_SERVER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/list.h"

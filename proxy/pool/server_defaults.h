@@ -3,7 +3,6 @@
 #ifndef TANIST_POOL_SERVER_DEFAULTS_H
 #define TANIST_POOL_SERVER_DEFAULTS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/clock.h"

@@ -2,7 +2,6 @@
 #ifndef TANIST_POOL_SERVER_IDENTITY_H
 #define TANIST_POOL_SERVER_IDENTITY_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -11,7 +11,6 @@
 #ifndef TANIST_POOL_SERVER_KEEPALIVE_H
 #define TANIST_POOL_SERVER_KEEPALIVE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "replication/base/clock.h"

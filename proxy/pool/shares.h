@@ -9,8 +9,6 @@
 #ifndef TANIST_POOL_SHARES_H
 #define TANIST_POOL_SHARES_H
 
-#include <stdbool.h>
-
 #include "replication/base/attrs.h"
 
 struct proxy;

@@ -6,7 +6,6 @@
 #ifndef TANIST_POOL_SPREAD_H
 #define TANIST_POOL_SPREAD_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/clock.h"

@@ -10,7 +10,6 @@
 #ifndef TANIST_POOL_STANDINS_H
 #define TANIST_POOL_STANDINS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/attrs.h"

@@ -7,8 +7,6 @@
 #ifndef TANIST_POOL_STUCK_H
 #define TANIST_POOL_STUCK_H
 
-#include <stdbool.h>
-
 #include "replication/base/clock.h"
 
 struct pool;

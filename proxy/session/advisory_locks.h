@@ -6,7 +6,6 @@
 #ifndef TANIST_SESSION_ADVISORY_LOCKS_H
 #define TANIST_SESSION_ADVISORY_LOCKS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/attrs.h"

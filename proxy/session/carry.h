@@ -2,8 +2,6 @@
 #ifndef TANIST_SESSION_CARRY_H
 #define TANIST_SESSION_CARRY_H
 
-#include <stdbool.h>
-
 #include "replication/base/attrs.h"
 #include "replication/base/bytes.h"
 

@@ -7,8 +7,6 @@
 #ifndef TANIST_SESSION_DISCARDS_H
 #define TANIST_SESSION_DISCARDS_H
 
-#include <stdbool.h>
-
 #include "replication/base/attrs.h"
 
 struct classification;

@@ -8,8 +8,6 @@
 #ifndef TANIST_SESSION_LOGIN_SETTINGS_H
 #define TANIST_SESSION_LOGIN_SETTINGS_H
 
-#include <stdbool.h>
-
 #include "replication/base/attrs.h"
 
 struct params_ref;

@@ -3,8 +3,6 @@
 #ifndef TANIST_SESSION_NAMED_SETTINGS_H
 #define TANIST_SESSION_NAMED_SETTINGS_H
 
-#include <stdbool.h>
-
 #include "replication/base/clock.h"
 #include "replication/base/str.h"
 #include "proxy/core/sql/classify.h"

@@ -6,8 +6,6 @@
 #ifndef TANIST_SESSION_OVERWRITE_H
 #define TANIST_SESSION_OVERWRITE_H
 
-#include <stdbool.h>
-
 #include "replication/base/attrs.h"
 
 struct session;

@@ -3,7 +3,6 @@
 #ifndef TANIST_SESSION_REWRITE_H
 #define TANIST_SESSION_REWRITE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -2,7 +2,6 @@
 #ifndef TANIST_SESSION_SESSION_PRIVATE_H
 #define TANIST_SESSION_SESSION_PRIVATE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

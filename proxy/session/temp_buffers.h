@@ -12,8 +12,6 @@
 #ifndef TANIST_SESSION_TEMP_BUFFERS_H
 #define TANIST_SESSION_TEMP_BUFFERS_H
 
-#include <stdbool.h>
-
 #include "replication/base/attrs.h"
 
 struct server;

@@ -16,7 +16,7 @@
 #include "proxy/cli/cli_text.h"
 #include "cli_upgrade.h"
 
-_Static_assert((int)CLI_ARGS_MAX <= (int)INIT_HOSTS_MAX, "each argument is a host");
+static_assert((int)CLI_ARGS_MAX <= (int)INIT_HOSTS_MAX, "each argument is a host");
 
 enum { LISTEN_PORT = 6432, CLUSTER_NAME_MAX = 40, REPORT_MAX = 1024 * 1024 };
 

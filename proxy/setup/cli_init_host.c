@@ -43,7 +43,7 @@ static bool child_succeeds(pid_t pid)
     return WIFEXITED(status) && WEXITSTATUS(status) == 0;
 }
 
-static _Noreturn void exit_unstarted(const char *program)
+[[noreturn]] static void exit_unstarted(const char *program)
 {
     dprintf(STDERR_FILENO, "cannot run %s: %s\n", program, strerror(errno));
     _exit(NOT_STARTED);

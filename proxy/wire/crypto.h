@@ -5,7 +5,6 @@
 #ifndef TANIST_WIRE_CRYPTO_H
 #define TANIST_WIRE_CRYPTO_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -6,7 +6,6 @@
 #ifndef TANIST_WIRE_DECODE_H
 #define TANIST_WIRE_DECODE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

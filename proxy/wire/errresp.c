@@ -1,6 +1,5 @@
 #include "errresp.h"
 
-#include <assert.h>
 #include <stdint.h>
 #include <string.h>
 

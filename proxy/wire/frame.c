@@ -1,7 +1,5 @@
 #include "frame.h"
 
-#include <assert.h>
-
 /* `total` must not wrap, and a negative length (as PostgreSQL reads it) must be over every bound. */
 static_assert(MSGTYPE_LONG_MAX <= INT32_MAX - FRAME_HEADER, "lengths fit 31 bits");
 static_assert(MSGTYPE_SHORT_MAX < MSGTYPE_LONG_MAX, "short is short");

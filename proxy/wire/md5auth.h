@@ -5,7 +5,6 @@
 #ifndef TANIST_WIRE_MD5AUTH_H
 #define TANIST_WIRE_MD5AUTH_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/attrs.h"

@@ -14,7 +14,6 @@
 #ifndef TANIST_WIRE_SCRAM_H
 #define TANIST_WIRE_SCRAM_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -4,7 +4,6 @@
 #ifndef TANIST_WIRE_SCRAM_TEXT_H
 #define TANIST_WIRE_SCRAM_TEXT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -22,7 +22,7 @@ static const struct {
     {"recovery_target_inclusive", "on", true},
 };
 enum { N_SETTINGS = ARRAY_LEN(SETTINGS) };
-_Static_assert((int)N_SETTINGS < (int)ACTIONS_TARGET_PLAN_MAX, "a letter for each setting");
+static_assert((int)N_SETTINGS < (int)ACTIONS_TARGET_PLAN_MAX, "a letter for each setting");
 
 /* The server answers with a letter for each setting. RESET is preferred, because a value in postgresql.auto.conf would hide
  * what the next restore writes into postgresql.conf. */

@@ -1,6 +1,5 @@
 #include "advisory_lock.h"
 
-#include <stdbool.h>
 #include <stdio.h>
 
 #include "replication/base/bug.h"

@@ -12,7 +12,6 @@
 #ifndef TANIST_FENCING_LOCK_H
 #define TANIST_FENCING_LOCK_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <uv.h>

@@ -6,7 +6,6 @@
 #ifndef TANIST_HOOK_H
 #define TANIST_HOOK_H
 
-#include <stdbool.h>
 #include <uv.h>
 
 #include "replication/base/clock.h"

@@ -2,7 +2,6 @@
 #ifndef TANIST_BASE_ALLOCATOR_H
 #define TANIST_BASE_ALLOCATOR_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct allocator_usage {

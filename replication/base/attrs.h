@@ -9,10 +9,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+/* Unlike with [[nodiscard]], a cast to void does not silence gcc. */
 #define MUST_CHECK             __attribute__((warn_unused_result))
 #define PRINTF_LIKE(fmt, args) __attribute__((format(printf, fmt, args)))
-#define NORETURN               __attribute__((noreturn))
-#define UNUSED                 __attribute__((unused))
 #define ALWAYS_INLINE          inline __attribute__((always_inline))
 #define NOINLINE               __attribute__((noinline)) /* keeps a large frame out of a hot caller */
 #define COLD                   __attribute__((cold)) /* the ways to it are laid out apart from the usual ones */
@@ -33,8 +32,6 @@
 #undef strcpy
 #undef strcat
 #undef sprintf
-#ifndef __cplusplus
 #pragma GCC poison strcpy strcat sprintf strtok gets atoi atol alloca
-#endif
 
 #endif

@@ -12,7 +12,7 @@ typedef void (*bug_hook)(const char *file, int line, const char *what);
 /* Called once before abort(); set at start-up, before any thread runs. NULL restores the default (stderr). */
 void bug_set_hook(bug_hook hook);
 
-NORETURN COLD void bug_report(const char *file, int line, const char *what);
+[[noreturn]] COLD void bug_report(const char *file, int line, const char *what);
 
 #define BUG_ON(cond)                               \
     do {                                           \

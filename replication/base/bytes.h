@@ -5,7 +5,6 @@
 #ifndef TANIST_BASE_BYTES_H
 #define TANIST_BASE_BYTES_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>

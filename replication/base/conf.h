@@ -9,7 +9,6 @@
 #ifndef TANIST_BASE_CONF_H
 #define TANIST_BASE_CONF_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>

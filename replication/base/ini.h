@@ -8,7 +8,6 @@
 #ifndef TANIST_BASE_INI_H
 #define TANIST_BASE_INI_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct file_stamps;

@@ -3,7 +3,6 @@
 #ifndef TANIST_BASE_LIST_H
 #define TANIST_BASE_LIST_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "attrs.h"

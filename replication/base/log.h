@@ -7,7 +7,6 @@
 #ifndef TANIST_BASE_LOG_H
 #define TANIST_BASE_LOG_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "attrs.h"

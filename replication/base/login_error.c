@@ -1,6 +1,5 @@
 #include "login_error.h"
 
-#include <stdbool.h>
 #include <string.h>
 
 #include "str.h"

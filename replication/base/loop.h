@@ -8,7 +8,6 @@
 #define TANIST_BASE_LOOP_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <uv.h>
 

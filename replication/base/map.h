@@ -2,7 +2,6 @@
 #ifndef TANIST_BASE_MAP_H
 #define TANIST_BASE_MAP_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "attrs.h"

@@ -3,8 +3,6 @@
 #ifndef TANIST_BASE_NETWORKS_H
 #define TANIST_BASE_NETWORKS_H
 
-#include <stdbool.h>
-
 #include "str.h"
 
 struct sockaddr;

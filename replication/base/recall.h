@@ -2,8 +2,6 @@
 #ifndef TANIST_BASE_RECALL_H
 #define TANIST_BASE_RECALL_H
 
-#include <stdbool.h>
-
 /* Before fd is closed: what the peer's machine has not confirmed yet is taken back then. False if there is nothing. */
 bool recall_unconfirmed(int fd);
 

@@ -3,7 +3,6 @@
 #ifndef TANIST_BASE_SECRET_FILE_H
 #define TANIST_BASE_SECRET_FILE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 

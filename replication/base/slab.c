@@ -32,7 +32,7 @@ enum { SLAB_ALIGN = 16, SLAB_PAGE_BYTES = 64 * 1024, SLAB_PATTERN = 0xdb };
 struct slab_page {
     struct slab_page *next;
     size_t n;
-    _Alignas(SLAB_ALIGN) unsigned char data[];
+    alignas(SLAB_ALIGN) unsigned char data[];
 };
 
 /* What a free object holds in its first bytes. */

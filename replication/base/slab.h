@@ -3,7 +3,6 @@
 #ifndef TANIST_BASE_SLAB_H
 #define TANIST_BASE_SLAB_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

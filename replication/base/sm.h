@@ -4,7 +4,6 @@
 #ifndef TANIST_BASE_SM_H
 #define TANIST_BASE_SM_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct sm_state {

@@ -3,7 +3,6 @@
 #define TANIST_BASE_STR_H
 
 #include <stdarg.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -13,7 +13,7 @@
 /* A cell is an offset into one text buffer, so that growing never moves a pointer that a cell holds. Above the offset are two
  * bits with its kind. */
 enum { CELL_NULL = 0, KIND_SHIFT = 30 };
-_Static_assert(TABLE_BYTES_MAX <= 1 << KIND_SHIFT, "an offset leaves room for the kind");
+static_assert(TABLE_BYTES_MAX <= 1 << KIND_SHIFT, "an offset leaves room for the kind");
 
 struct table {
     int n_cols, n_rows;

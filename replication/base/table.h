@@ -5,7 +5,6 @@
 #ifndef TANIST_BASE_TABLE_H
 #define TANIST_BASE_TABLE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -5,7 +5,6 @@
 #define TANIST_CLUSTER_STATE_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <uv.h>
 
 #include "cluster_agree.h"

@@ -5,7 +5,6 @@
 #ifndef TANIST_JOURNAL_H
 #define TANIST_JOURNAL_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

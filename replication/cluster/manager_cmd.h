@@ -2,8 +2,6 @@
 #ifndef TANIST_CLUSTER_MANAGER_CMD_H
 #define TANIST_CLUSTER_MANAGER_CMD_H
 
-#include <stdbool.h>
-
 #include "replication/base/clock.h"
 #include "replication/base/err.h"
 #include "replication/core/topology.h"

@@ -1,6 +1,5 @@
 #include "repl_conf.h"
 
-#include <assert.h>
 #include <stdio.h>
 
 #include "replication/base/secret_file.h"

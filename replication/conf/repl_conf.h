@@ -3,7 +3,6 @@
 #ifndef TANIST_REPL_CONF_H
 #define TANIST_REPL_CONF_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/clock.h"

@@ -6,8 +6,6 @@
 #ifndef TANIST_CORE_ADDRESS_H
 #define TANIST_CORE_ADDRESS_H
 
-#include <stdbool.h>
-
 #include "replication/base/clock.h"
 
 /* How long a node keeps a working address that its name no longer has, if the name leads to an equivalent server. Some name servers

@@ -1,6 +1,5 @@
 #include "conninfo.h"
 
-#include <stdbool.h>
 #include <string.h>
 
 #include "replication/base/bug.h"

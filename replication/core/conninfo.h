@@ -5,7 +5,6 @@
 #ifndef TANIST_CORE_CONNINFO_H
 #define TANIST_CORE_CONNINFO_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

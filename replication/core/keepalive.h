@@ -7,7 +7,6 @@
 #ifndef TANIST_CORE_KEEPALIVE_H
 #define TANIST_CORE_KEEPALIVE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/str.h"

@@ -7,7 +7,6 @@
 #ifndef TANIST_CORE_SHOWN_H
 #define TANIST_CORE_SHOWN_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* The statement's snapshot, and behind a space the fate of the highest id that has ended. */

@@ -5,7 +5,6 @@
 #ifndef TANIST_CORE_TOPOLOGY_H
 #define TANIST_CORE_TOPOLOGY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/clock.h"

@@ -6,7 +6,6 @@
 #ifndef TANIST_ETCD_HTTP_H
 #define TANIST_ETCD_HTTP_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <uv.h>
 

@@ -1,6 +1,5 @@
 #include "etcd_survey.h"
 
-#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -5,7 +5,6 @@
 #ifndef TANIST_ETCD_TEXT_H
 #define TANIST_ETCD_TEXT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "replication/core/coordination/etcd_members.h"

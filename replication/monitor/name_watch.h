@@ -4,7 +4,6 @@
 #ifndef TANIST_NAME_WATCH_H
 #define TANIST_NAME_WATCH_H
 
-#include <stdbool.h>
 #include <uv.h>
 
 #include "replication/conf/repl_conf.h"

@@ -4,7 +4,6 @@
 #ifndef TANIST_NODE_H
 #define TANIST_NODE_H
 
-#include <stdbool.h>
 #include <uv.h>
 
 #include "replication/base/clock.h"

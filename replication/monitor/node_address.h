@@ -6,7 +6,6 @@
 #ifndef TANIST_NODE_ADDRESS_H
 #define TANIST_NODE_ADDRESS_H
 
-#include <stdbool.h>
 #include <uv.h>
 
 #include "replication/core/address.h"

@@ -8,7 +8,6 @@
 #ifndef TANIST_PG_MONITOR_SECRETS_H
 #define TANIST_PG_MONITOR_SECRETS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { MONITOR_PASSWORD_MAX = 1024, MONITOR_CLUSTERS_MAX = 16 };

@@ -3,7 +3,6 @@
 #ifndef TANIST_PASSFILE_H
 #define TANIST_PASSFILE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

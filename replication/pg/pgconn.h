@@ -5,7 +5,6 @@
 #ifndef TANIST_PGCONN_H
 #define TANIST_PGCONN_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <uv.h>
 

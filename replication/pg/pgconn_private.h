@@ -3,7 +3,6 @@
 #define TANIST_PGCONN_PRIVATE_H
 
 #include <libpq-fe.h>
-#include <stdbool.h>
 
 #include "replication/base/err.h"
 #include "replication/core/control_session.h"

@@ -6,7 +6,6 @@
 #ifndef TANIST_PROBE_H
 #define TANIST_PROBE_H
 
-#include <stdbool.h>
 #include <uv.h>
 
 #include "replication/core/observe/collation_versions.h"

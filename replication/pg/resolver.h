@@ -5,7 +5,6 @@
 #ifndef TANIST_RESOLVER_H
 #define TANIST_RESOLVER_H
 
-#include <stdbool.h>
 #include <uv.h>
 
 enum { RESOLVER_ADDRS_MAX = 128, RESOLVER_ADDR_LEN = 64 };

@@ -6,8 +6,6 @@
 #ifndef TANIST_SERVICE_COLLATION_CHECK_H
 #define TANIST_SERVICE_COLLATION_CHECK_H
 
-#include <stdbool.h>
-
 struct cluster;
 struct manager;
 

@@ -1,6 +1,5 @@
 #include "events.h"
 
-#include <stdbool.h>
 #include <stdlib.h>
 #include <time.h>
 #include <uv.h>

@@ -3,7 +3,6 @@
 #ifndef TANIST_FAULT_CHECK_H
 #define TANIST_FAULT_CHECK_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/core/topology.h"

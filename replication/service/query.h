@@ -8,7 +8,6 @@
 #ifndef TANIST_QUERY_H
 #define TANIST_QUERY_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "replication/base/clock.h"

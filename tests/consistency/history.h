@@ -6,7 +6,6 @@
 #ifndef TANIST_TESTS_HISTORY_H
 #define TANIST_TESTS_HISTORY_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -10,8 +10,6 @@
 #ifndef TANIST_TESTS_REGISTERS_H
 #define TANIST_TESTS_REGISTERS_H
 
-#include <stdbool.h>
-
 enum { REGISTER_FORMS_MAX = 8, REGISTER_LINE_MAX = 2048 };
 
 struct register_forms {

@@ -26,7 +26,6 @@
 #ifndef TANIST_DIFF_COMPARE_H
 #define TANIST_DIFF_COMPARE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "buf.h"

@@ -1,6 +1,5 @@
 #include "concurrent.h"
 
-#include <assert.h>
 #include <inttypes.h>
 #include <poll.h>
 #include <stdlib.h>
@@ -112,7 +111,7 @@ static struct request *last_request(struct session *s)
     return &s->history[(s->n_requests - 1) % HISTORY];
 }
 
-static _Noreturn void report_difference(struct run *r, struct session *s, const char *what)
+[[noreturn]] static void report_difference(struct run *r, struct session *s, const char *what)
 {
     printf("DIFFERENCE (seed %" PRIu64 ", round %u, session %d%s): %s\n", r->o.seed,
            r->workload.round, (int)(s - r->sessions), r->fault ? ", a node is killed" : "", what);
@@ -131,7 +130,7 @@ static _Noreturn void report_difference(struct run *r, struct session *s, const 
     exit(1);
 }
 
-static _Noreturn void give_up(const char *what)
+[[noreturn]] static void give_up(const char *what)
 {
     fprintf(stderr, "%s\n", what);
     exit(3);

@@ -24,7 +24,7 @@ static const struct group *find(const char *name, size_t n)
     return NULL;
 }
 
-NORETURN static void die(const char *what, const char *text)
+[[noreturn]] static void die(const char *what, const char *text)
 {
     fprintf(stderr, "grammar: %s: %s\n", what, text);
     exit(3);

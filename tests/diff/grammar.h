@@ -3,7 +3,6 @@
 #ifndef TANIST_DIFF_GRAMMAR_H
 #define TANIST_DIFF_GRAMMAR_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "buf.h"

@@ -3,7 +3,6 @@
 #ifndef TANIST_DIFF_LINK_H
 #define TANIST_DIFF_LINK_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "buf.h"

@@ -2,7 +2,6 @@
 #ifndef TANIST_DIFF_PRNG_H
 #define TANIST_DIFF_PRNG_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct prng {

@@ -3,7 +3,6 @@
 #ifndef TANIST_DIFF_REPORTS_H
 #define TANIST_DIFF_REPORTS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "buf.h"

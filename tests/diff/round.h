@@ -3,7 +3,6 @@
 #ifndef TANIST_DIFF_ROUND_H
 #define TANIST_DIFF_ROUND_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "tester.h"

@@ -2,7 +2,6 @@
 #ifndef TANIST_DIFF_STEP_H
 #define TANIST_DIFF_STEP_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 

@@ -3,7 +3,6 @@
 #ifndef TANIST_DIFF_TESTER_H
 #define TANIST_DIFF_TESTER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "compare.h"

@@ -1,6 +1,5 @@
 #include "workload.h"
 
-#include <assert.h>
 #include <string.h>
 
 #include "replication/base/bug.h"

@@ -3,7 +3,6 @@
 #ifndef TANIST_DIFF_WORKLOAD_H
 #define TANIST_DIFF_WORKLOAD_H
 
-#include <stdbool.h>
 #include <stdio.h>
 
 #include "buf.h"

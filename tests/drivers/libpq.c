@@ -4,7 +4,6 @@
 #include <libpq/libpq-fs.h>
 #include <arpa/inet.h>
 #include <poll.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -44,7 +43,8 @@ static PGconn *new_conn(void)
 {
     char options[200];
     snprintf(options, sizeof(options), "-c search_path=%s,public -c geqo=off", schema);
-    const char *const k[] = {"application_name", "options", "connect_timeout", "client_encoding", NULL};
+    const char *const k[] = {"application_name", "options", "connect_timeout", "client_encoding",
+                             NULL};
     const char *const v[] = {"drv libpq", options, "20", "UTF8", NULL};
     PGconn *c = PQconnectdbParams(k, v, 0);
     if (PQstatus(c) != CONNECTION_OK) {
@@ -64,7 +64,9 @@ static const char *take(PGresult *r)
     if (st == PGRES_TUPLES_OK && PQntuples(r) > 0)
         snprintf(o, 256, "%s", PQgetvalue(r, 0, 0));
     else if (st == PGRES_FATAL_ERROR)
-        snprintf(o, 256, "!%s", PQresultErrorField(r, PG_DIAG_SQLSTATE) ? PQresultErrorField(r, PG_DIAG_SQLSTATE) : PQresultErrorMessage(r));
+        snprintf(o, 256, "!%s",
+                 PQresultErrorField(r, PG_DIAG_SQLSTATE) ? PQresultErrorField(r, PG_DIAG_SQLSTATE)
+                                                         : PQresultErrorMessage(r));
     else
         snprintf(o, 256, "%s", PQcmdStatus(r));
     PQclear(r);
@@ -96,7 +98,8 @@ static void parameters(PGconn *c)
     ok("server version", PQserverVersion(c) >= 130000, "");
     q(c, "SET timezone = 'Australia/Darwin'; SET datestyle = 'German'");
     same("ParameterStatus follows SET", PQparameterStatus(c, "TimeZone"), "Australia/Darwin");
-    sticks(c, "time zone and date style stick", "SELECT '2026-01-02 00:00+00'::timestamptz::text", "02.01.2026 09:30:00 ACST");
+    sticks(c, "time zone and date style stick", "SELECT '2026-01-02 00:00+00'::timestamptz::text",
+           "02.01.2026 09:30:00 ACST");
     q(c, "BEGIN; SET datestyle = 'ISO'; ROLLBACK");
     same("ParameterStatus after a rollback", PQparameterStatus(c, "DateStyle"), "German, DMY");
     q(c, "RESET ALL");
@@ -111,8 +114,11 @@ static void parameters(PGconn *c)
 
 static void prepared(PGconn *c)
 {
-    same("a table", q(c, "CREATE TABLE items (id serial PRIMARY KEY, name text UNIQUE, v int)"), "CREATE TABLE");
-    same("and rows", q(c, "INSERT INTO items (name, v) SELECT 'i' || i, i FROM generate_series(1, 1000) i"), "INSERT 0 1000");
+    same("a table", q(c, "CREATE TABLE items (id serial PRIMARY KEY, name text UNIQUE, v int)"),
+         "CREATE TABLE");
+    same("and rows",
+         q(c, "INSERT INTO items (name, v) SELECT 'i' || i, i FROM generate_series(1, 1000) i"),
+         "INSERT 0 1000");
     PQclear(PQprepare(c, "byname", "SELECT v, name FROM items WHERE name = $1", 0, NULL));
     int bad = 0;
     for (int i = 1; i <= 200; i++) {
@@ -125,13 +131,17 @@ static void prepared(PGconn *c)
     }
     same_int("200 executions with binary results", bad, 0);
     PGresult *r = PQdescribePrepared(c, "byname");
-    ok("describe", PQnparams(r) == 1 && PQparamtype(r, 0) == 25 && PQnfields(r) == 2 && strcmp(PQfname(r, 1), "name") == 0, "");
+    ok("describe",
+       PQnparams(r) == 1 && PQparamtype(r, 0) == 25 && PQnfields(r) == 2 &&
+           strcmp(PQfname(r, 1), "name") == 0,
+       "");
     PQclear(r);
     const uint32_t x = htonl(40);
     const char *const bv[] = {(const char *)&x};
     const int len[] = {4}, fmt[] = {1};
     const Oid type[] = {23};
-    same("binary parameter", take(PQexecParams(c, "SELECT $1 + 2", 1, type, bv, len, fmt, 0)), "42");
+    same("binary parameter", take(PQexecParams(c, "SELECT $1 + 2", 1, type, bv, len, fmt, 0)),
+         "42");
     bad = 0;
     for (int i = 0; i < 300; i++) {
         char name[16], sql[64], want[16];
@@ -179,7 +189,8 @@ static void transactions(PGconn *c)
     same("ROLLBACK", q(c, "ROLLBACK"), "ROLLBACK");
     same("all is there", q(c, "SELECT count(*) FROM items"), "1001");
     same("COMMIT of a failed one", (q(c, "BEGIN; SELECT 1/0"), q(c, "COMMIT")), "ROLLBACK");
-    same("several statements, one fails", q(c, "INSERT INTO items (name) VALUES ('m1'); SELECT 1/0"), "!22012");
+    same("several statements, one fails",
+         q(c, "INSERT INTO items (name) VALUES ('m1'); SELECT 1/0"), "!22012");
     same("nothing is left", q(c, "SELECT count(*) FROM items WHERE name = 'm1'"), "0");
 }
 
@@ -190,7 +201,8 @@ static void pipeline(PGconn *c)
         char arg[16];
         snprintf(arg, sizeof(arg), "%d", i);
         const char *const v[] = {arg};
-        PQsendQueryParams(c, i % 50 == 25 ? "SELECT 1 / ($1::int * 0)" : "SELECT $1::int * 2", 1, NULL, v, NULL, NULL, 0);
+        PQsendQueryParams(c, i % 50 == 25 ? "SELECT 1 / ($1::int * 0)" : "SELECT $1::int * 2", 1,
+                          NULL, v, NULL, NULL, 0);
         if (i % 5 == 4)
             PQpipelineSync(c);
     }
@@ -231,7 +243,8 @@ static void large(PGconn *c)
     memset(big, 'z', 5000000);
     big[5000000] = 0;
     const char *const v[] = {big};
-    same("a parameter of 5 MB", take(PQexecParams(c, "SELECT length($1::text)", 1, NULL, v, NULL, NULL, 0)), "5000000");
+    same("a parameter of 5 MB",
+         take(PQexecParams(c, "SELECT length($1::text)", 1, NULL, v, NULL, NULL, 0)), "5000000");
     free(big);
 }
 
@@ -337,7 +350,9 @@ static void reset(PGconn *c)
     q(c, "SET work_mem = '7MB'");
     PQreset(c);
     same_int("PQreset", PQstatus(c), CONNECTION_OK);
-    same("is a new session", q(c, "SELECT current_setting('work_mem') <> '7MB' AND current_setting('geqo') = 'off'"), "t");
+    same("is a new session",
+         q(c, "SELECT current_setting('work_mem') <> '7MB' AND current_setting('geqo') = 'off'"),
+         "t");
     same("empty query", q(c, ""), "");
     same("PQping", PQping("") == PQPING_OK ? "ok" : "no", "ok");
 }

@@ -2,8 +2,6 @@
 #ifndef TANIST_FUZZ_FAKE_ANSWERS_H
 #define TANIST_FUZZ_FAKE_ANSWERS_H
 
-#include <stdbool.h>
-
 struct query_spec;
 struct table;
 

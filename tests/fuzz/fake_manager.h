@@ -3,8 +3,6 @@
 #ifndef TANIST_FUZZ_FAKE_MANAGER_H
 #define TANIST_FUZZ_FAKE_MANAGER_H
 
-#include <stdbool.h>
-
 enum { FAKE_NODES = 3 };
 
 /* Publishes a snapshot with new positions. */

@@ -2,8 +2,6 @@
 #ifndef TANIST_FUZZ_PEER_H
 #define TANIST_FUZZ_PEER_H
 
-#include <stdbool.h>
-
 #include "replication/base/bytes.h"
 #include "replication/base/str.h"
 #include "proxy/net/inbuf.h"

@@ -3,6 +3,6 @@
 #ifndef TANIST_FUZZ_WRAP_H
 #define TANIST_FUZZ_WRAP_H
 
-#define WRAP(name) __typeof__(name) __real_##name, __wrap_##name
+#define WRAP(name) typeof(name) __real_##name, __wrap_##name
 
 #endif

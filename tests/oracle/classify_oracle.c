@@ -19,7 +19,6 @@
 #include <libpq-fe.h>
 #include <pg_query.h>
 #include <stdarg.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -678,7 +677,7 @@ int main(int argc, char **argv)
     const long mutants = argc > 3 ? strtol(argv[3], NULL, 10) : 0;
     struct prng rng;
     prng_init(&rng, argc > 4 ? strtoull(argv[4], NULL, 10) : 1);
-    static _Alignas(16) char mem[64 * 1024];
+    static alignas(16) char mem[64 * 1024];
     BUG_ON(catalog_init(&builtin, mem, sizeof(mem)) < 0);
     catalog_seal(&builtin);
     setvbuf(stdout, NULL, _IOLBF, 0);

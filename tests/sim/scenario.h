@@ -3,8 +3,6 @@
 #ifndef TANIST_SIM_SCENARIO_H
 #define TANIST_SIM_SCENARIO_H
 
-#include <stdbool.h>
-
 #include "replication/base/clock.h"
 
 struct sim;

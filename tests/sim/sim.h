@@ -6,7 +6,6 @@
 #ifndef TANIST_SIM_H
 #define TANIST_SIM_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 

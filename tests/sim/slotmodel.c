@@ -7,7 +7,7 @@
 #include "replication/base/str.h"
 #include "replication/core/decide/slots_logical.h"
 
-_Static_assert((int)SIM_SLOT_NODES == (int)SIM_NODES_MAX, "a slot for each node");
+static_assert((int)SIM_SLOT_NODES == (int)SIM_NODES_MAX, "a slot for each node");
 
 enum { SEGMENT = 4096, KEEP_BYTES = 16 * SEGMENT };
 static const usec_t CHECKPOINT_EVERY = 3 * SIM_SEC, ORIGINAL_DROPPED_AT = 30 * SIM_SEC;

@@ -3,7 +3,6 @@
 #ifndef TANIST_SOAK_SCENARIO_H
 #define TANIST_SOAK_SCENARIO_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/prng.h"

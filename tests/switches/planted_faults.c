@@ -13,9 +13,9 @@
 #include "proxy/graph/graph.h"
 
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker chooses these names */
-__typeof__(graph_add_row) __real_graph_add_row, __wrap_graph_add_row;
-__typeof__(last_writes_announce) __real_last_writes_announce, __wrap_last_writes_announce;
-__typeof__(last_writes_finish) __real_last_writes_finish, __wrap_last_writes_finish;
+typeof(graph_add_row) __real_graph_add_row, __wrap_graph_add_row;
+typeof(last_writes_announce) __real_last_writes_announce, __wrap_last_writes_announce;
+typeof(last_writes_finish) __real_last_writes_finish, __wrap_last_writes_finish;
 
 static bool is_planted(const char *fault)
 {
@@ -46,8 +46,8 @@ void __wrap_last_writes_announce(struct last_writes *w, const struct slotset *sl
 void __wrap_last_writes_finish(struct last_writes *w, const struct slotset *slots, usec_t now,
                                bool unflushed)
 {
-    static _Thread_local struct slotset before;
-    static _Thread_local usec_t before_at;
+    static thread_local struct slotset before;
+    static thread_local usec_t before_at;
     if (!is_planted("late")) {
         __real_last_writes_finish(w, slots, now, unflushed);
         return;
@@ -59,14 +59,14 @@ void __wrap_last_writes_finish(struct last_writes *w, const struct slotset *slot
 }
 
 /* "no-begin": a BEGIN that tanist has answered does not reach the server. */
-__typeof__(txn_send_begin) __real_txn_send_begin, __wrap_txn_send_begin;
+typeof(txn_send_begin) __real_txn_send_begin, __wrap_txn_send_begin;
 bool __wrap_txn_send_begin(struct client *c)
 {
     return is_planted("no-begin") || __real_txn_send_begin(c);
 }
 
 /* "no-locks": the primary does not take the locks that a lent read has taken on its replica. */
-__typeof__(locked_relations_lock_sql) __real_locked_relations_lock_sql,
+typeof(locked_relations_lock_sql) __real_locked_relations_lock_sql,
     __wrap_locked_relations_lock_sql;
 void __wrap_locked_relations_lock_sql(const struct locked_relations *l, struct strbuf *out)
 {
@@ -77,7 +77,7 @@ void __wrap_locked_relations_lock_sql(const struct locked_relations *l, struct s
 }
 
 /* "old-position": the newest position counts, although it was asked for before the read arrived. */
-__typeof__(positions_after) __real_positions_after, __wrap_positions_after;
+typeof(positions_after) __real_positions_after, __wrap_positions_after;
 const struct position *__wrap_positions_after(const struct positions *h, usec_t moment)
 {
     const struct position *p = __real_positions_after(h, moment);
@@ -85,7 +85,7 @@ const struct position *__wrap_positions_after(const struct positions *h, usec_t 
 }
 
 /* "stream-behind": the last commits of tables count before the stream has reached the cutoff. */
-__typeof__(cutoff_check) __real_cutoff_check, __wrap_cutoff_check;
+typeof(cutoff_check) __real_cutoff_check, __wrap_cutoff_check;
 struct cutoff_result __wrap_cutoff_check(struct cutoff c, const struct progress *node,
                                          const struct wal_facts *wal)
 {
@@ -96,7 +96,7 @@ struct cutoff_result __wrap_cutoff_check(struct cutoff c, const struct progress 
 }
 
 /* "missed-commit": the stream advances, but raises no slot of a single table. */
-__typeof__(commit_effect_local) __real_commit_effect_local, __wrap_commit_effect_local;
+typeof(commit_effect_local) __real_commit_effect_local, __wrap_commit_effect_local;
 struct commit_effect __wrap_commit_effect_local(const struct wal_commit *c,
                                                 const struct file_map *m)
 {
@@ -108,7 +108,7 @@ struct commit_effect __wrap_commit_effect_local(const struct wal_commit *c,
 
 /* "no-a": the stream need not reach the replica's position. "flush": nor need it reach more than the
  * primary has flushed. "flush-no-q": besides, the snapshot counts as seeing all commits below P. */
-__typeof__(gate_judge) __real_gate_judge, __wrap_gate_judge;
+typeof(gate_judge) __real_gate_judge, __wrap_gate_judge;
 enum gate_verdict __wrap_gate_judge(const struct gate_facts *facts)
 {
     struct gate_facts f = *facts;

@@ -15,7 +15,7 @@
 #include "proxy/pool/pool.h"
 #include "replication/manager.h"
 
-#define WRAP(name) __typeof__(name) __real_##name, __wrap_##name
+#define WRAP(name) typeof(name) __real_##name, __wrap_##name
 
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker chooses these names */
 WRAP(client_wait);

@@ -17,7 +17,7 @@
 #include "replication/base/str.h"
 #include "replication/publish/publish.h"
 
-#define WRAP(name) __typeof__(name) __real_##name, __wrap_##name
+#define WRAP(name) typeof(name) __real_##name, __wrap_##name
 
 enum { STRETCH_MAX = 1000000 };
 

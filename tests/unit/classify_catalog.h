@@ -113,7 +113,7 @@ static inline bool classify_next_word(const char **list, struct slice *word)
 /* A sealed catalog in static memory. */
 static inline const struct catalog *classify_test_catalog(void)
 {
-    static _Alignas(16) char mem[128 * 1024];
+    static alignas(16) char mem[128 * 1024];
     static struct catalog c;
     if (c.sealed)
         return &c;

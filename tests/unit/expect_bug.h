@@ -7,9 +7,9 @@
 
 #include "replication/base/bug.h"
 
-UNUSED static jmp_buf expect_bug_jump;
+[[maybe_unused]] static jmp_buf expect_bug_jump;
 
-NORETURN UNUSED static void expect_bug_hook(const char *file, int line, const char *what)
+[[noreturn, maybe_unused]] static void expect_bug_hook(const char *file, int line, const char *what)
 {
     (void)file;
     (void)line;

@@ -15,7 +15,7 @@
 static void test_answers(void **state)
 {
     (void)state;
-    static _Alignas(16) char mem[65536];
+    static alignas(16) char mem[65536];
     struct catalog c;
     assert_int_equal(catalog_init(&c, mem, sizeof(mem)), 0);
     assert_int_equal(catalog_add_function(&c, slice_of("lower"), false), 0);
@@ -45,7 +45,7 @@ static void test_answers(void **state)
 static void test_built_in(void **state)
 {
     (void)state;
-    static _Alignas(16) char mem[32768];
+    static alignas(16) char mem[32768];
     struct catalog c;
     assert_int_equal(catalog_init(&c, mem, sizeof(mem)), 0);
     /* What pg_proc says of them does not matter. */
@@ -95,7 +95,7 @@ static void test_built_in(void **state)
 static void test_plain(void **state)
 {
     (void)state;
-    static _Alignas(16) char mem[4096];
+    static alignas(16) char mem[4096];
     struct catalog c;
     assert_int_equal(catalog_init_plain(&c, mem, sizeof(mem)), 0);
     assert_int_equal(catalog_add_function(&c, slice_of("pg_stat_file"), false), 0);
@@ -136,7 +136,7 @@ static void test_many(void **state)
 static void test_bounds(void **state)
 {
     (void)state;
-    static _Alignas(16) char mem[8192];
+    static alignas(16) char mem[8192];
     struct catalog c;
     assert_int_equal(catalog_init_plain(&c, mem, 0), ERR_LIMIT);
     assert_int_equal(catalog_init(&c, mem, 600), ERR_LIMIT);
@@ -167,7 +167,7 @@ static void test_bounds(void **state)
 static void test_lengths(void **state)
 {
     (void)state;
-    static _Alignas(16) char mem[16384];
+    static alignas(16) char mem[16384];
     struct catalog c;
     assert_int_equal(catalog_init_plain(&c, mem, sizeof(mem)), 0);
     char name[64];
@@ -188,7 +188,7 @@ static void test_lengths(void **state)
 static void test_rows(void **state)
 {
     (void)state;
-    static _Alignas(16) char mem[32768];
+    static alignas(16) char mem[32768];
     struct catalog c;
     assert_int_equal(catalog_init(&c, mem, sizeof(mem)), 0);
     const uint64_t any = CATALOG_CALLED(EFFECT_SESSION);
@@ -225,7 +225,7 @@ static void test_rows(void **state)
 static void test_operators(void **state)
 {
     (void)state;
-    static _Alignas(16) char mem[32768];
+    static alignas(16) char mem[32768];
     struct catalog c;
     assert_int_equal(catalog_init(&c, mem, sizeof(mem)), 0);
     assert_int_equal(catalog_add_row(&c, "o", slice_of("!~~*"), CATALOG_BIT_UNSAFE), 0);

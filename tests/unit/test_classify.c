@@ -749,7 +749,7 @@ static void test_options(void **state)
     classify_sql(slice_of("select 'a'"), classify_test_catalog(), &sjis, &c);
     assert_int_equal(c.bits, CLASS_READ);
 
-    static _Alignas(16) char mem[4096];
+    static alignas(16) char mem[4096];
     struct catalog own;
     assert_int_equal(catalog_init_plain(&own, mem, sizeof(mem)), 0);
     assert_int_equal(catalog_add_function(&own, slice_of("volatile_fn"), false), 0);
@@ -824,7 +824,7 @@ static void test_overloads(void **state)
         {"select U&\"public\".f(1)", "", false, false},
         {"select f(1", "public", false, false},
     };
-    static _Alignas(16) char mem[64 * 1024];
+    static alignas(16) char mem[64 * 1024];
     struct catalog cat;
     assert_int_equal(catalog_init(&cat, mem, sizeof(mem)), 0);
     assert_int_equal(catalog_add_function(&cat, slice_of("g"), false), 0);

@@ -33,7 +33,7 @@ static int make_catalog(void **state)
         {"k", "hnsw.", CATALOG_BIT_MODULE},
         {"d", "", CATALOG_FACT_TRIGGERS},
     };
-    static _Alignas(16) char mem[64 * 1024];
+    static alignas(16) char mem[64 * 1024];
     assert_int_equal(catalog_init(&cat, mem, sizeof(mem)), 0);
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)
         assert_int_equal(catalog_add_row(&cat, rows[i].kind, slice_of(rows[i].name), rows[i].bits),

@@ -240,7 +240,7 @@ static void test_what_the_catalog_tells(void **state)
             ((c.touches & TOUCH_ANY) == TOUCH_ANY) != cases[i].touches)
             fail_msg("[%s] bits %x touches %x", cases[i].sql, c.bits, c.touches);
     }
-    static _Alignas(16) char mem[64 * 1024];
+    static alignas(16) char mem[64 * 1024];
     struct catalog own;
     struct classification c;
     assert_int_equal(catalog_init(&own, mem, sizeof(mem)), 0);

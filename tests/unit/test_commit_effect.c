@@ -53,7 +53,7 @@ static struct catalog_ref *current;
 static int wakeups;
 
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker chooses these names */
-#define WRAP(name) __typeof__(name) __wrap_##name
+#define WRAP(name) typeof(name) __wrap_##name
 WRAP(note_send);
 bool __wrap_note_send(struct loop *to, note_fn *fn, const void *data, size_t size)
 {

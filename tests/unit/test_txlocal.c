@@ -189,7 +189,7 @@ static void test_large_objects(void **state)
                 {"SELECT loread(lo_open(1, 262144), 10)", false, true},
                 {"SELECT lowrite(lo_open(1, 131072), 'x')", false, false},
                 {"SELECT lo_get(1), lo_unlink(1)", false, false}};
-    static _Alignas(8) char memory[65536];
+    static alignas(8) char memory[65536];
     const struct classify_opts opts = {0};
     struct catalog cat;
     assert_int_equal(catalog_init(&cat, memory, sizeof(memory)), 0);

@@ -2,8 +2,6 @@
 #ifndef TANIST_PROXY_AUTH_H
 #define TANIST_PROXY_AUTH_H
 
-#include <stdbool.h>
-
 struct client;
 
 /* Worker's thread: client_auth_on_verifier follows, at once for auth_file, or if the client is still there. Where pg_authid

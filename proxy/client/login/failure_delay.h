@@ -3,7 +3,6 @@
 #ifndef TANIST_CLIENT_FAILURE_DELAY_H
 #define TANIST_CLIENT_FAILURE_DELAY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/list.h"

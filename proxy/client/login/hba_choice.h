@@ -3,8 +3,6 @@
 #ifndef TANIST_CLIENT_HBA_CHOICE_H
 #define TANIST_CLIENT_HBA_CHOICE_H
 
-#include <stdbool.h>
-
 #include "proxy/conf/proxy_conf.h"
 #include "proxy/core/hba/hba.h"
 #include "proxy/core/relay_kind.h"

@@ -2,7 +2,6 @@
 #ifndef TANIST_CLIENT_LOGIN_H
 #define TANIST_CLIENT_LOGIN_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

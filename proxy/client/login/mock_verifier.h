@@ -3,8 +3,6 @@
 #ifndef TANIST_CLIENT_MOCK_VERIFIER_H
 #define TANIST_CLIENT_MOCK_VERIFIER_H
 
-#include <stdbool.h>
-
 #include "proxy/wire/scram.h"
 
 struct client;

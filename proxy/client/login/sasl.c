@@ -1,5 +1,4 @@
 /* The SCRAM exchange with a client. Worker's thread. */
-#include <assert.h>
 
 #include "replication/base/base64.h"
 #include "replication/base/bug.h"

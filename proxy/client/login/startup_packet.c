@@ -1,5 +1,4 @@
 /* From the first byte: SSLRequest, cancel requests, the start-up packet. */
-#include <assert.h>
 #include <errno.h>
 #include <poll.h>
 #include <stdlib.h>

@@ -2,8 +2,6 @@
 #ifndef TANIST_CLIENT_ADMIT_H
 #define TANIST_CLIENT_ADMIT_H
 
-#include <stdbool.h>
-
 #include "replication/base/attrs.h"
 
 struct client;

@@ -4,8 +4,6 @@
 #ifndef TANIST_CLIENT_FAILED_TRANSACTION_H
 #define TANIST_CLIENT_FAILED_TRANSACTION_H
 
-#include <stdbool.h>
-
 #include "proxy/client/state/step.h"
 
 struct client;

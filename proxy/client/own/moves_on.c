@@ -1,6 +1,5 @@
 #include "moves_on.h"
 
-#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>

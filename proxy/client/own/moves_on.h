@@ -2,8 +2,6 @@
 #ifndef TANIST_CLIENT_MOVES_ON_H
 #define TANIST_CLIENT_MOVES_ON_H
 
-#include <stdbool.h>
-
 struct client;
 
 /* If it is between two transactions and its connection can be given away: true, and it is closed here. Not those with TLS, on a server of their

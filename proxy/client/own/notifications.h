@@ -2,7 +2,6 @@
 #ifndef TANIST_CLIENT_NOTIFICATIONS_H
 #define TANIST_CLIENT_NOTIFICATIONS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/attrs.h"

@@ -2,7 +2,6 @@
 #ifndef TANIST_CLIENT_ROLE_CHANGED_H
 #define TANIST_CLIENT_ROLE_CHANGED_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct client;

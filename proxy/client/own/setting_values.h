@@ -7,8 +7,6 @@
 #ifndef TANIST_CLIENT_SETTING_VALUES_H
 #define TANIST_CLIENT_SETTING_VALUES_H
 
-#include <stdbool.h>
-
 #include "replication/base/attrs.h"
 #include "proxy/core/session/settings.h"
 

@@ -3,7 +3,6 @@
 #ifndef TANIST_CLIENT_WEAK_COMMITS_H
 #define TANIST_CLIENT_WEAK_COMMITS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct client;

@@ -8,8 +8,6 @@
 #ifndef TANIST_CLIENT_AWAIT_SETUP_H
 #define TANIST_CLIENT_AWAIT_SETUP_H
 
-#include <stdbool.h>
-
 #include "replication/base/attrs.h"
 
 struct client;

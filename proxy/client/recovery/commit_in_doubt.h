@@ -7,7 +7,6 @@
 #ifndef TANIST_CLIENT_COMMIT_IN_DOUBT_H
 #define TANIST_CLIENT_COMMIT_IN_DOUBT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

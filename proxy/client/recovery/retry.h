@@ -2,8 +2,6 @@
 #ifndef TANIST_CLIENT_RETRY_H
 #define TANIST_CLIENT_RETRY_H
 
-#include <stdbool.h>
-
 struct client;
 
 /* Puts the batch back in front of the client's input, and wakes the client. It has no server connection.

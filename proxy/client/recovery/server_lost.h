@@ -3,8 +3,6 @@
 #ifndef TANIST_CLIENT_SERVER_LOST_H
 #define TANIST_CLIENT_SERVER_LOST_H
 
-#include <stdbool.h>
-
 #include "replication/base/clock.h"
 
 struct client;

@@ -4,8 +4,6 @@
 #ifndef TANIST_CLIENT_TERMINATION_H
 #define TANIST_CLIENT_TERMINATION_H
 
-#include <stdbool.h>
-
 #include "replication/base/attrs.h"
 
 struct client;

@@ -2,8 +2,6 @@
 #ifndef TANIST_CLIENT_BATCH_BEGIN_H
 #define TANIST_CLIENT_BATCH_BEGIN_H
 
-#include <stdbool.h>
-
 #include "replication/base/attrs.h"
 #include "proxy/client/route/inspect.h"
 #include "replication/base/clock.h"

@@ -3,7 +3,6 @@
 #ifndef TANIST_CLIENT_CANCEL_REQUEST_H
 #define TANIST_CLIENT_CANCEL_REQUEST_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/attrs.h"

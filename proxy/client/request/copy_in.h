@@ -6,7 +6,6 @@
 #ifndef TANIST_CLIENT_COPY_IN_H
 #define TANIST_CLIENT_COPY_IN_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proxy/wire/msgtype.h"

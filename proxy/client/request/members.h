@@ -4,7 +4,6 @@
 #ifndef TANIST_PROXY_MEMBERS_H
 #define TANIST_PROXY_MEMBERS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct loop;

@@ -2,7 +2,6 @@
 #ifndef TANIST_CLIENT_SEND_MESSAGE_H
 #define TANIST_CLIENT_SEND_MESSAGE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proxy/client/state/step.h"

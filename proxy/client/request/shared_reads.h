@@ -10,7 +10,6 @@
 #ifndef TANIST_CLIENT_SHARED_READS_H
 #define TANIST_CLIENT_SHARED_READS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "replication/base/attrs.h"

@@ -6,7 +6,6 @@
 #ifndef TANIST_CLIENT_SIGNALS_H
 #define TANIST_CLIENT_SIGNALS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/attrs.h"

@@ -3,8 +3,6 @@
 #ifndef TANIST_CLIENT_TANIST_SETTINGS_H
 #define TANIST_CLIENT_TANIST_SETTINGS_H
 
-#include <stdbool.h>
-
 #include "proxy/client/state/step.h"
 
 struct client;

@@ -2,7 +2,6 @@
 #ifndef TANIST_CLIENT_BATCH_END_H
 #define TANIST_CLIENT_BATCH_END_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct client;

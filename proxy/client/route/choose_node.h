@@ -3,8 +3,6 @@
 #ifndef TANIST_CLIENT_CHOOSE_NODE_H
 #define TANIST_CLIENT_CHOOSE_NODE_H
 
-#include <stdbool.h>
-
 #include "replication/base/clock.h"
 #include "proxy/core/route/route.h"
 #include "proxy/client/state/step.h"

@@ -6,7 +6,6 @@
 #ifndef TANIST_CLIENT_TRANSACTION_NODE_H
 #define TANIST_CLIENT_TRANSACTION_NODE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "replication/base/clock.h"

@@ -3,8 +3,6 @@
 #ifndef TANIST_CLIENT_ASYNC_COMMITS_H
 #define TANIST_CLIENT_ASYNC_COMMITS_H
 
-#include <stdbool.h>
-
 struct client;
 struct worker;
 

@@ -6,7 +6,6 @@
 #ifndef TANIST_CLIENT_CLIENT_H
 #define TANIST_CLIENT_CLIENT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/loop.h"

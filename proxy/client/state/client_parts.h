@@ -3,7 +3,6 @@
 #ifndef TANIST_STATE_CLIENT_PARTS_H
 #define TANIST_STATE_CLIENT_PARTS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/clock.h"

@@ -2,7 +2,6 @@
 #ifndef TANIST_STATE_INPUT_H
 #define TANIST_STATE_INPUT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -5,8 +5,6 @@
 #ifndef TANIST_STATE_LENT_STATES_H
 #define TANIST_STATE_LENT_STATES_H
 
-#include <stdbool.h>
-
 struct client;
 
 /* The name of the client's state, and of a field that contradicts it. Both are static strings. */

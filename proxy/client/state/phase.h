@@ -3,8 +3,6 @@
 #ifndef TANIST_CLIENT_PHASE_H
 #define TANIST_CLIENT_PHASE_H
 
-#include <stdbool.h>
-
 struct client;
 
 enum client_phase {

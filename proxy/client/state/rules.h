@@ -9,7 +9,6 @@
 #ifndef TANIST_CLIENT_RULES_H
 #define TANIST_CLIENT_RULES_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -1,7 +1,5 @@
 #include "shared_queue.h"
 
-#include <assert.h>
-
 #include "client.h"
 #include "proxy/context/worker.h"
 #include "proxy/core/route/sharing.h"

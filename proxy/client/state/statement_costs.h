@@ -4,7 +4,6 @@
 #ifndef TANIST_CLIENT_STATEMENT_COSTS_H
 #define TANIST_CLIENT_STATEMENT_COSTS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>

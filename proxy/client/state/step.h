@@ -2,7 +2,6 @@
 #ifndef TANIST_CLIENT_STEP_H
 #define TANIST_CLIENT_STEP_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 enum step_stop {

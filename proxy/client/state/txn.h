@@ -3,7 +3,6 @@
 #ifndef TANIST_STATE_TXN_H
 #define TANIST_STATE_TXN_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/list.h"

@@ -15,7 +15,6 @@
 #ifndef TANIST_CLIENT_COMMIT_XID_H
 #define TANIST_CLIENT_COMMIT_XID_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

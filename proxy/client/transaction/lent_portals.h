@@ -3,8 +3,6 @@
 #ifndef TANIST_CLIENT_LENT_PORTALS_H
 #define TANIST_CLIENT_LENT_PORTALS_H
 
-#include <stdbool.h>
-
 #include "replication/base/attrs.h"
 #include "replication/base/str.h"
 

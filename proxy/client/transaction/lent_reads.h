@@ -15,7 +15,6 @@
 #ifndef TANIST_CLIENT_LENT_READS_H
 #define TANIST_CLIENT_LENT_READS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/attrs.h"

@@ -8,8 +8,6 @@
 #ifndef TANIST_CLIENT_LOCAL_STATEMENTS_H
 #define TANIST_CLIENT_LOCAL_STATEMENTS_H
 
-#include <stdbool.h>
-
 #include "replication/base/attrs.h"
 #include "replication/base/clock.h"
 #include "replication/base/str.h"

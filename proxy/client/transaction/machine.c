@@ -1,6 +1,5 @@
 #include "machine.h"
 
-#include <assert.h>
 #include <string.h>
 
 #include "replication/base/bug.h"

@@ -6,8 +6,6 @@
 #ifndef TANIST_CLIENT_REPLICA_LOCKS_H
 #define TANIST_CLIENT_REPLICA_LOCKS_H
 
-#include <stdbool.h>
-
 #include "replication/base/str.h"
 #include "proxy/pool/standins.h"
 

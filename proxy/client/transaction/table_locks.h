@@ -9,8 +9,6 @@
 #ifndef TANIST_CLIENT_TABLE_LOCKS_H
 #define TANIST_CLIENT_TABLE_LOCKS_H
 
-#include <stdbool.h>
-
 #include "replication/base/attrs.h"
 #include "replication/base/str.h"
 #include "proxy/core/session/local_log.h"

@@ -7,7 +7,6 @@
 #ifndef TANIST_CLIENT_TRANSACTION_REPLAY_H
 #define TANIST_CLIENT_TRANSACTION_REPLAY_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -8,7 +8,6 @@
 #ifndef TANIST_CORE_DOUBT_H
 #define TANIST_CORE_DOUBT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/str.h"

@@ -2,7 +2,6 @@
 #ifndef TANIST_CORE_LOSS_H
 #define TANIST_CORE_LOSS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proxy/core/sql/classify.h"

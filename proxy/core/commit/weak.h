@@ -5,8 +5,6 @@
 #ifndef TANIST_CORE_WEAK_H
 #define TANIST_CORE_WEAK_H
 
-#include <stdbool.h>
-
 #include "proxy/core/sql/classify.h"
 
 /* What a session of this user and database begins with. defaults: struct topology.commit_defaults. */

@@ -7,7 +7,6 @@
 #ifndef TANIST_CORE_BALANCE_H
 #define TANIST_CORE_BALANCE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/clock.h"

@@ -2,8 +2,6 @@
 #ifndef TANIST_CORE_ERROR_MEANING_H
 #define TANIST_CORE_ERROR_MEANING_H
 
-#include <stdbool.h>
-
 #include "replication/base/str.h"
 
 enum error_meaning {

@@ -18,7 +18,6 @@
 #ifndef TANIST_CORE_FRESHNESS_H
 #define TANIST_CORE_FRESHNESS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

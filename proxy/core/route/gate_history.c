@@ -1,6 +1,5 @@
 #include "gate_history.h"
 
-#include <assert.h>
 #include <sys/param.h>
 
 #include "replication/base/bug.h"

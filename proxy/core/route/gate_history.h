@@ -5,7 +5,6 @@
 #ifndef TANIST_CORE_GATE_HISTORY_H
 #define TANIST_CORE_GATE_HISTORY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/clock.h"

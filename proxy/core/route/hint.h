@@ -9,8 +9,6 @@
 #ifndef TANIST_CORE_HINT_H
 #define TANIST_CORE_HINT_H
 
-#include <stdbool.h>
-
 #include "replication/base/clock.h"
 #include "replication/base/str.h"
 

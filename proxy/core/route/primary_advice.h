@@ -3,7 +3,6 @@
 #ifndef TANIST_CORE_PRIMARY_ADVICE_H
 #define TANIST_CORE_PRIMARY_ADVICE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proxy/core/sql/classify.h"

@@ -5,8 +5,6 @@
 #ifndef TANIST_CORE_REBALANCE_H
 #define TANIST_CORE_REBALANCE_H
 
-#include <stdbool.h>
-
 #include "replication/base/clock.h"
 
 #define REBALANCE_GAP (100 * USEC_PER_MS)

@@ -1,7 +1,5 @@
 #include "sharing.h"
 
-#include <assert.h>
-
 #include "proxy/wire/frame.h"
 #include "proxy/wire/msgtype.h"
 #include "replication/base/bug.h"

@@ -9,7 +9,6 @@
 #ifndef TANIST_CORE_SHARING_H
 #define TANIST_CORE_SHARING_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -5,7 +5,6 @@
 #ifndef TANIST_CORE_TXKINDS_H
 #define TANIST_CORE_TXKINDS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

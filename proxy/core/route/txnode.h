@@ -11,8 +11,6 @@
 #ifndef TANIST_CORE_TXNODE_H
 #define TANIST_CORE_TXNODE_H
 
-#include <stdbool.h>
-
 #include "proxy/core/sql/classify.h"
 #include "route.h"
 

@@ -6,8 +6,6 @@
 #ifndef TANIST_CORE_SESSION_ANSWER_SETTINGS_H
 #define TANIST_CORE_SESSION_ANSWER_SETTINGS_H
 
-#include <stdbool.h>
-
 #include "params.h"
 
 /* What a request brings along. */

@@ -6,7 +6,6 @@
 #ifndef TANIST_CORE_BACKEND_CACHES_H
 #define TANIST_CORE_BACKEND_CACHES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define CACHE_SEVERAL UINT64_MAX

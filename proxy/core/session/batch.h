@@ -3,7 +3,6 @@
 #ifndef TANIST_CORE_BATCH_H
 #define TANIST_CORE_BATCH_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -2,8 +2,6 @@
 #ifndef TANIST_CORE_CHECK_VERDICT_H
 #define TANIST_CORE_CHECK_VERDICT_H
 
-#include <stdbool.h>
-
 #include "replication/base/clock.h"
 #include "replication/base/err.h"
 

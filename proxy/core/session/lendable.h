@@ -2,7 +2,6 @@
 #ifndef TANIST_CORE_LENDABLE_H
 #define TANIST_CORE_LENDABLE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

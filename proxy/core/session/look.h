@@ -7,7 +7,6 @@
 #ifndef TANIST_CORE_LOOK_H
 #define TANIST_CORE_LOOK_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

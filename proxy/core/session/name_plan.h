@@ -6,8 +6,6 @@
 #ifndef TANIST_CORE_NAME_PLAN_H
 #define TANIST_CORE_NAME_PLAN_H
 
-#include <stdbool.h>
-
 enum name_request { NAME_PARSE = 0, NAME_BIND, NAME_DESCRIBE, NAME_CLOSE, NAME_REQUEST_NR };
 
 /* What the name in the message is to the session. */

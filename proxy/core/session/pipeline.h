@@ -7,7 +7,6 @@
 #ifndef TANIST_CORE_PIPELINE_H
 #define TANIST_CORE_PIPELINE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/attrs.h"

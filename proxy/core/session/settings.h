@@ -3,8 +3,6 @@
 #ifndef TANIST_CORE_SETTINGS_H
 #define TANIST_CORE_SETTINGS_H
 
-#include <stdbool.h>
-
 #include "replication/base/clock.h"
 #include "replication/base/str.h"
 

@@ -2,8 +2,6 @@
 #ifndef TANIST_CORE_SETUP_RETRY_H
 #define TANIST_CORE_SETUP_RETRY_H
 
-#include <stdbool.h>
-
 #include "replication/base/str.h"
 
 /* A request gets this many server connections. The last one is newly opened. */

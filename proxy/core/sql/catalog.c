@@ -166,7 +166,7 @@ int catalog_init(struct catalog *c, void *mem, size_t cap)
 int catalog_init_plain(struct catalog *c, void *mem, size_t cap)
 {
     BUG_ON(!c || (!mem && cap));
-    BUG_ON((uintptr_t)mem % _Alignof(uint64_t) != 0);
+    BUG_ON((uintptr_t)mem % alignof(uint64_t) != 0);
     size_t slots = 16;
     if (slots * SLOT_BYTES > cap / 2)
         return ERR_LIMIT;

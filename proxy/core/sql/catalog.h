@@ -9,7 +9,6 @@
 #ifndef TANIST_CORE_CATALOG_H
 #define TANIST_CORE_CATALOG_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -112,8 +111,8 @@ int catalog_init_plain(struct catalog *c, void *mem, size_t cap) MUST_CHECK;
 #define CATALOG_BIT_MODULE CATALOG_WRITTEN(EFFECT_NODAL)
 /* "#oid": the code of this type reads or writes tables. */
 #define CATALOG_BIT_TABLES CATALOG_WRITTEN(EFFECT_NODAL)
-_Static_assert((EFFECTS_ALL - EFFECTS_OF_ROUTING) >> (64 - 2 * EFFECTS_NR) == 0,
-               "the effects of a write fit");
+static_assert((EFFECTS_ALL - EFFECTS_OF_ROUTING) >> (64 - 2 * EFFECTS_NR) == 0,
+              "the effects of a write fit");
 
 static inline unsigned catalog_if_named(uint64_t bits)
 {

@@ -2,8 +2,6 @@
 #ifndef TANIST_CORE_CATALOG_WATCH_H
 #define TANIST_CORE_CATALOG_WATCH_H
 
-#include <stdbool.h>
-
 #include "replication/base/clock.h"
 
 /* A catalog that was known to be right so long ago must be looked at before it is used again. */

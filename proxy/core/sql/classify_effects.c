@@ -30,7 +30,7 @@ static const struct {
     {EFFECT_EXCLUDES_READERS, .footprint = FOOTPRINT_EXCLUDES_READERS},
     {EFFECT_STATEFUL, .stateful = true},
 };
-_Static_assert(ARRAY_LEN(meanings) == EFFECTS_NR - 1, "each effect but EFFECT_PRIMARY has a row");
+static_assert(ARRAY_LEN(meanings) == EFFECTS_NR - 1, "each effect but EFFECT_PRIMARY has a row");
 
 void classify_add_effects(struct classification *k, unsigned effects)
 {

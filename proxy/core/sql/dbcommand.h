@@ -2,8 +2,6 @@
 #ifndef TANIST_CORE_DBCOMMAND_H
 #define TANIST_CORE_DBCOMMAND_H
 
-#include <stdbool.h>
-
 #include "sqllex.h"
 
 struct dbcommand {

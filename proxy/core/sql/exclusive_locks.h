@@ -4,8 +4,6 @@
 #ifndef TANIST_CORE_EXCLUSIVE_LOCKS_H
 #define TANIST_CORE_EXCLUSIVE_LOCKS_H
 
-#include <stdbool.h>
-
 #include "replication/base/str.h"
 #include "table_map.h"
 

@@ -2,8 +2,6 @@
 #ifndef TANIST_CORE_LITERALS_H
 #define TANIST_CORE_LITERALS_H
 
-#include <stdbool.h>
-
 #include "replication/base/str.h"
 
 enum literals {

@@ -4,8 +4,6 @@
 #ifndef TANIST_CORE_LOCK_COMMANDS_H
 #define TANIST_CORE_LOCK_COMMANDS_H
 
-#include <stdbool.h>
-
 #include "replication/base/str.h"
 
 /* The entry in a list of names that stands for every index. */

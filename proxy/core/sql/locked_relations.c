@@ -1,6 +1,5 @@
 #include "locked_relations.h"
 
-#include <assert.h>
 #include <string.h>
 
 #include "replication/base/bug.h"

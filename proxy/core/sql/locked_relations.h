@@ -4,7 +4,6 @@
 #ifndef TANIST_CORE_LOCKED_RELATIONS_H
 #define TANIST_CORE_LOCKED_RELATIONS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/attrs.h"

@@ -3,7 +3,6 @@
 #ifndef TANIST_CORE_LONE_COMMAND_H
 #define TANIST_CORE_LONE_COMMAND_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

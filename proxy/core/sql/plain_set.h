@@ -10,8 +10,6 @@
 #ifndef TANIST_CORE_PLAIN_SET_H
 #define TANIST_CORE_PLAIN_SET_H
 
-#include <stdbool.h>
-
 #include "replication/base/str.h"
 
 struct msg_bind_rest;

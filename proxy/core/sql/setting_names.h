@@ -3,7 +3,6 @@
 #ifndef TANIST_CORE_SETTING_NAMES_H
 #define TANIST_CORE_SETTING_NAMES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/str.h"

@@ -3,7 +3,6 @@
 #ifndef TANIST_CORE_SIGNAL_CALL_H
 #define TANIST_CORE_SIGNAL_CALL_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/str.h"

@@ -4,7 +4,7 @@
 
 #include "replication/base/bug.h"
 
-_Static_assert((LEX_NAME_MAX + 1) % 8 == 0, "names are whole words");
+static_assert((LEX_NAME_MAX + 1) % 8 == 0, "names are whole words");
 
 #define S LEX_CLASS_SPACE
 #define I (LEX_CLASS_IDENT_START | LEX_CLASS_IDENT)

@@ -7,7 +7,6 @@
 #ifndef TANIST_CORE_SQLLEX_H
 #define TANIST_CORE_SQLLEX_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>

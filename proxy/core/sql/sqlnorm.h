@@ -5,7 +5,6 @@
 #ifndef TANIST_CORE_SQLNORM_H
 #define TANIST_CORE_SQLNORM_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "replication/base/str.h"

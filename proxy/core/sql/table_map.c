@@ -11,7 +11,7 @@ enum {
     /* A name with more slots than this concerns nearly every statement anyway. */
     SLOTS_OF_NAME_MAX = 128
 };
-_Static_assert(SLOTS_NR == 1 << SLOT_BITS, "an entry holds a slot");
+static_assert(SLOTS_NR == 1 << SLOT_BITS, "an entry holds a slot");
 
 /* The filters and entries use other bits than the slot does. */
 static uint64_t spread_bits(uint64_t key)

@@ -6,7 +6,6 @@
 #ifndef TANIST_CORE_TABLE_MAP_H
 #define TANIST_CORE_TABLE_MAP_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/str.h"

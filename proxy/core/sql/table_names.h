@@ -4,7 +4,6 @@
 #ifndef TANIST_CORE_TABLE_NAMES_H
 #define TANIST_CORE_TABLE_NAMES_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

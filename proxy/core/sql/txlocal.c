@@ -410,7 +410,7 @@ bool txlocal_is_harmless(struct slice sql, const struct classification *k,
         "pg_sleep_for",    "pg_sleep_until",  "random",          "timeofday",
         "lo_close",        "lo_get",          "lo_lseek",        "lo_lseek64",
         "lo_open",         "lo_tell",         "lo_tell64",       "loread"};
-    _Alignas(8) char memory[OVERRIDE_BYTES];
+    alignas(8) char memory[OVERRIDE_BYTES];
     struct catalog harmless;
     BUG_ON(!cat || !opts);
     if (k->reason != REASON_VOLATILE_FUNCTION)

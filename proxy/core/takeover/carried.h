@@ -6,7 +6,6 @@
 #ifndef TANIST_CORE_CARRIED_H
 #define TANIST_CORE_CARRIED_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/attrs.h"

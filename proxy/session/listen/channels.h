@@ -2,8 +2,6 @@
 #ifndef TANIST_SESSION_CHANNELS_H
 #define TANIST_SESSION_CHANNELS_H
 
-#include <stdbool.h>
-
 #include "replication/base/attrs.h"
 #include "replication/base/str.h"
 

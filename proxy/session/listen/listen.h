@@ -6,7 +6,6 @@
 #ifndef TANIST_SESSION_LISTEN_H
 #define TANIST_SESSION_LISTEN_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "replication/base/attrs.h"

@@ -1,5 +1,4 @@
 /* The hub: what all workers' sessions listen to, and what is heard for them. Manager's thread. */
-#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -3,7 +3,6 @@
 #ifndef TANIST_SESSION_NAMES_H
 #define TANIST_SESSION_NAMES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/attrs.h"

@@ -3,7 +3,6 @@
 #ifndef TANIST_CORE_SETTING_CHANGE_H
 #define TANIST_CORE_SETTING_CHANGE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/err.h"

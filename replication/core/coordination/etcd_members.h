@@ -3,7 +3,6 @@
 #ifndef TANIST_CORE_ETCD_MEMBERS_H
 #define TANIST_CORE_ETCD_MEMBERS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct strbuf;

@@ -3,7 +3,6 @@
 #ifndef TANIST_CORE_KV_H
 #define TANIST_CORE_KV_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

@@ -2,7 +2,6 @@
 #ifndef TANIST_CORE_LINES_H
 #define TANIST_CORE_LINES_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

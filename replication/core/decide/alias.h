@@ -5,7 +5,6 @@
 #ifndef TANIST_CORE_ALIAS_H
 #define TANIST_CORE_ALIAS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/core/observe/view.h"

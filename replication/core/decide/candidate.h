@@ -7,8 +7,6 @@
 #ifndef TANIST_CORE_CANDIDATE_H
 #define TANIST_CORE_CANDIDATE_H
 
-#include <stdbool.h>
-
 #include "replication/core/observe/view.h"
 
 enum candidate_reason {

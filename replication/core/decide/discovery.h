@@ -8,7 +8,6 @@
 #ifndef TANIST_CORE_DISCOVERY_H
 #define TANIST_CORE_DISCOVERY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/core/observe/view.h"

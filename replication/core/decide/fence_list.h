@@ -5,7 +5,6 @@
 #ifndef TANIST_CORE_FENCE_LIST_H
 #define TANIST_CORE_FENCE_LIST_H
 
-#include <stdbool.h>
 #include <string.h>
 
 /* The second one has replaced an empty value of ALTER SYSTEM, which may hide a list in postgresql.conf. */

@@ -3,7 +3,6 @@
 #ifndef TANIST_CORE_ARCHIVE_BACKLOG_H
 #define TANIST_CORE_ARCHIVE_BACKLOG_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/clock.h"

@@ -5,7 +5,6 @@
 #ifndef TANIST_CORE_COLLATION_VERSIONS_H
 #define TANIST_CORE_COLLATION_VERSIONS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/str.h"

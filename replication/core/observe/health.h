@@ -6,8 +6,6 @@
 #ifndef TANIST_CORE_HEALTH_H
 #define TANIST_CORE_HEALTH_H
 
-#include <stdbool.h>
-
 #include "observe.h"
 
 enum health_verdict { HEALTH_UNKNOWN = 0, HEALTH_OK, HEALTH_SUSPECT, HEALTH_DOWN, HEALTH_NR };

@@ -5,8 +5,6 @@
 #ifndef TANIST_CORE_LAG_H
 #define TANIST_CORE_LAG_H
 
-#include <stdbool.h>
-
 #include "observe.h"
 
 enum { LAG_SAMPLES_MAX = 256 };

@@ -80,7 +80,7 @@ struct leader_info leader_info_parse(const char *text)
 {
     struct leader_info l = {.claim = leader_info_parse_record(text)};
     char activity[2], digit[2], pid[8];
-    _Static_assert(sizeof(l.host) == 26 && sizeof(l.addr) == 48, "the widths in the format");
+    static_assert(sizeof(l.host) == 26 && sizeof(l.addr) == 48, "the widths in the format");
     if (!l.claim || sscanf(text + CLAIM_END, " %1[shc]%1[0-9] %7[0-9] %25s %47s", activity, digit,
                            pid, l.host, l.addr) < 4)
         return (struct leader_info){0};

@@ -8,7 +8,6 @@
 #ifndef TANIST_CORE_LEADER_INFO_H
 #define TANIST_CORE_LEADER_INFO_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

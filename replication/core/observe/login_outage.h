@@ -6,8 +6,6 @@
 #ifndef TANIST_CORE_LOGIN_OUTAGE_H
 #define TANIST_CORE_LOGIN_OUTAGE_H
 
-#include <stdbool.h>
-
 #include "replication/base/clock.h"
 
 /* Zeroed: no failure is known. */

@@ -7,8 +7,6 @@
 #ifndef TANIST_CORE_LOGIN_REFUSAL_H
 #define TANIST_CORE_LOGIN_REFUSAL_H
 
-#include <stdbool.h>
-
 #include "replication/base/clock.h"
 #include "replication/base/str.h"
 

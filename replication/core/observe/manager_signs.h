@@ -2,7 +2,6 @@
 #ifndef TANIST_CORE_MANAGER_SIGNS_H
 #define TANIST_CORE_MANAGER_SIGNS_H
 
-#include <stdbool.h>
 #include <string.h>
 
 /* Returns true if the manager is a managed service. Such a service stops the primary before it fails over, so a replica that is

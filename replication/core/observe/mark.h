@@ -8,8 +8,6 @@
 #ifndef TANIST_CORE_MARK_H
 #define TANIST_CORE_MARK_H
 
-#include <stdbool.h>
-
 enum node_history {
     /* The node has no mark. */
     HISTORY_SHARED = 0,

@@ -111,8 +111,8 @@ enum settings_column {
     COL_DEFAULTS_HASH,
     SETTINGS_COLUMNS
 };
-_Static_assert(BASE_COLUMNS + WAL_COLUMNS + SETTINGS_COLUMNS == OBSERVE_COLUMNS,
-               "columns of observe_sql");
+static_assert(BASE_COLUMNS + WAL_COLUMNS + SETTINGS_COLUMNS == OBSERVE_COLUMNS,
+              "columns of observe_sql");
 
 /* Typed readers over one row; the first that fails names its column and the rest do nothing. */
 struct row {

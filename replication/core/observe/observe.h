@@ -9,7 +9,6 @@
 #ifndef TANIST_CORE_OBSERVE_H
 #define TANIST_CORE_OBSERVE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "leader_info.h"

@@ -42,7 +42,7 @@
 #define COLUMN(name, read) read(name) ", "
 
 static const char *const names[] = {SETTINGS(NAME)};
-_Static_assert(ARRAY_LEN(names) == OBSERVE_CONFIG_SETTINGS, "settings of OBSERVE_CONFIG_SQL");
+static_assert(ARRAY_LEN(names) == OBSERVE_CONFIG_SETTINGS, "settings of OBSERVE_CONFIG_SQL");
 
 enum {
     COL_POSTMASTER = OBSERVE_CONFIG_SETTINGS,
@@ -65,7 +65,7 @@ EMBED_SQL(OBSERVE_CONFIG_SQL, CONFIG_WITH("NULL"));
  * (pidfile.h). */
 EMBED_SQL(OBSERVE_CONFIG_POSTMASTER_SQL,
           CONFIG_WITH("pg_read_file('postmaster.pid', -9, 8, true) = 'stopping'"));
-_Static_assert(OBSERVE_CONFIG_DATABASES == 8, "the LIMIT of OBSERVE_CONFIG_SQL");
+static_assert(OBSERVE_CONFIG_DATABASES == 8, "the LIMIT of OBSERVE_CONFIG_SQL");
 EMBED_SQL(OBSERVE_HBA_SQL, SQL_FILE("hba_hash"));
 EMBED_SQL(OBSERVE_FILE_SETTINGS_SQL, SQL_FILE("file_settings"));
 EMBED_SQL(OBSERVE_IDENT_SQL, SQL_FILE("ident_hash"));

@@ -4,7 +4,6 @@
 #ifndef TANIST_CORE_OBSERVE_CONFIG_H
 #define TANIST_CORE_OBSERVE_CONFIG_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/base/str.h"

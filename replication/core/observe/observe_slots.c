@@ -36,7 +36,7 @@ enum column {
     COL_COPIED_PASSWORD,
     COL_NR
 };
-_Static_assert((int)COL_NR == (int)OBSERVE_SLOTS_COLUMNS, "columns of SLOTS_SQL");
+static_assert((int)COL_NR == (int)OBSERVE_SLOTS_COLUMNS, "columns of SLOTS_SQL");
 
 const char *observe_slots_sql(int server_version_num)
 {

@@ -2,7 +2,6 @@
 #ifndef TANIST_CORE_OBSERVE_SLOTS_H
 #define TANIST_CORE_OBSERVE_SLOTS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "replication/core/topology.h"

@@ -7,8 +7,6 @@
 #ifndef TANIST_CORE_OUTLIER_H
 #define TANIST_CORE_OUTLIER_H
 
-#include <stdbool.h>
-
 #include "replication/base/clock.h"
 
 enum { OUTLIER_FAILURES = 5 };

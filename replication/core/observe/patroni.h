@@ -5,8 +5,6 @@
 #ifndef TANIST_CORE_PATRONI_H
 #define TANIST_CORE_PATRONI_H
 
-#include <stdbool.h>
-
 #include "replication/base/clock.h"
 
 /* The result of the last request to a node's API. */

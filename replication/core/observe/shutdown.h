@@ -12,8 +12,6 @@
 #ifndef TANIST_CORE_SHUTDOWN_H
 #define TANIST_CORE_SHUTDOWN_H
 
-#include <stdbool.h>
-
 #include "replication/core/topology.h"
 
 /* A pooled connection that a client has held for longer than this counts as an "other" session. */

@@ -10,7 +10,6 @@
 #ifndef TANIST_CORE_TERM_H
 #define TANIST_CORE_TERM_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "view.h"

@@ -3,7 +3,6 @@
 #ifndef TANIST_CORE_TIMELINE_H
 #define TANIST_CORE_TIMELINE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "replication/core/topology.h"

@@ -4,8 +4,6 @@
 #ifndef TANIST_CORE_VIEW_H
 #define TANIST_CORE_VIEW_H
 
-#include <stdbool.h>
-
 #include "acknowledged.h"
 #include "exposed.h"
 #include "health.h"

@@ -14,7 +14,6 @@
 #ifndef TANIST_CORE_VISIBLE_H
 #define TANIST_CORE_VISIBLE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -7,7 +7,6 @@
 
 #include "replication/core/topology.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

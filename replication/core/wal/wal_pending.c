@@ -2,7 +2,6 @@
 
 #include "replication/base/bug.h"
 
-#include <assert.h>
 #include <string.h>
 
 static_assert(WAL_PENDING_MAX <= UINT16_MAX, "a link has 16 bits");

@@ -2,8 +2,6 @@
 
 #include "replication/base/bug.h"
 
-#include <assert.h>
-
 /* Each header after the first begins with the id of a block, or with one of these. */
 enum { ID_TOP_XID = 252, ID_ORIGIN = 253, ID_LONG_DATA = 254, ID_SHORT_DATA = 255 };
 
