@@ -311,6 +311,9 @@ void cluster_history_announce(struct cluster *c, const struct decide_policy *pol
         return;
     const struct view_node *n = &c->view.nodes[primary];
     if (strcmp(n->name, m->writer) == 0 && n->timeline == m->timeline) {
+        /* A successor that a hold has kept from the record will lack what the primary takes now. */
+        if (c->history.announced_start != n->obs.postmaster_start)
+            c->history.announced_start = 0;
         /* The journal pairs the position with this incarnation (add_position in cluster_publish.c).
          * A new leader may have published the incarnation before the shared record had it.
          * After a clock jump it stays unrecorded until history_judge() has seen the restart. */

@@ -259,6 +259,50 @@ static bool begin_hold_at_once(struct sim *s)
     return true;
 }
 
+/* ---- Node 1 is promoted by hand during a hold, and is then out of reach. The old primary takes writes again, before node 1 replaces it. ---- */
+
+static bool hide_node_1_once_it_is_accepted(struct sim *s)
+{
+    if (first_leader(s)->cluster->decision.verdict != DECIDE_SUCCEEDED)
+        return false;
+    set_cut(s, first_leader(s), 1, true);
+    return true;
+}
+
+static bool start_primary_and_end_hold(struct sim *s)
+{
+    if (seen_by(first_leader(s), 1)->health.verdict != HEALTH_DOWN)
+        return false;
+    s->nodes[0].dead_host = false;
+    sim_pg_start(s, 0);
+    s->hold.at = s->now;
+    return true;
+}
+
+/* Only the workers reach the old primary, so no probe shows that it serves. */
+static bool hide_node_0_once_it_is_up(struct sim *s)
+{
+    set_cut(s, first_leader(s), 0, true);
+    return is_primary(s, 0);
+}
+
+static bool lose_primary_after_some_writes(struct sim *s)
+{
+    if (!has_waited(s, 300 * SIM_MS))
+        return false;
+    set_cut(s, first_leader(s), 0, false);
+    set_cut(s, first_leader(s), 1, false);
+    return lose_primary(s);
+}
+
+static bool boot_node_0_after_5_s(struct sim *s)
+{
+    if (!has_waited(s, 5 * SIM_SEC))
+        return false;
+    sim_node_repair_boot(s, 0);
+    return true;
+}
+
 const struct sim_scenario sim_power_scenarios[] = {
     {.name = "cold-boot-after-a-failover",
      .nodes = 3,
@@ -329,5 +373,12 @@ const struct sim_scenario sim_power_scenarios[] = {
      .daemons = 3,
      .quorum = 1,
      .steps = {lose_all_power, start_all_daemons, begin_hold_at_once, hold_names_nobody}},
+    {.name = "successor-of-a-hold-is-adopted-late",
+     .nodes = 3,
+     .daemons = 1,
+     .configure = leave_starts_to_tanist,
+     .steps = {begin_hold, hold_has_begun, lose_primary, promote_node_1_by_hand,
+               hide_node_1_once_it_is_accepted, start_primary_and_end_hold,
+               hide_node_0_once_it_is_up, lose_primary_after_some_writes, boot_node_0_after_5_s}},
     {0},
 };
