@@ -469,6 +469,9 @@ A routing rule\. The first rule whose conditions all match a statement applies t
 *groups* (text)
 	Groups of nodes for the reads, in the order of preference\. The last or only one may be primary\. Writes always go to the primary\. Empty: the group default\.
 
+*route* (auto \| primary \| replica; default auto)
+	As route of \[listen\], unless the listener or the session sets one\. replica: also transactions and calls of volatile functions run on the replicas of these groups, and writes fail there\.
+
 *when_no_replica* (auto \| primary \| wait \| error; default auto)
 	What a read does when no replica of these groups may serve it\. auto: that of \[routing\]\.
 

@@ -9,7 +9,7 @@
 #include "proxy/metadata/catalogs.h"
 #include "proxy/metadata/last_commits.h"
 #include "proxy/core/sql/classify.h"
-#include "proxy/core/route/demand.h"
+#include "proxy/core/route/eligible.h"
 #include "proxy/core/route/hint.h"
 #include "proxy/context/proxy.h"
 #include "proxy/context/worker.h"
@@ -38,75 +38,110 @@ static struct freshness explain_floor(const struct explain *x, const struct topo
     return f;
 }
 
-/* The statement, and what routes it. */
+/* The inputs that routing would have for the statement. */
 struct plan {
     const struct config *conf;
-    const struct topology *t;
+    const struct classification *statement;
+    struct hint hint;
+    bool read;
     /* NULL: none matches. */
     const struct rule *rule;
-    struct read_rules reads;
+    struct demand demand;
+    struct eligible_in nodes;
+    /* The two above borrow these. */
     struct freshness floor;
-    struct wal_facts wal;
+    struct route_lag lag;
     uint64_t group_nodes[RULE_GROUPS_MAX];
-    uint64_t other_collations;
-    bool read;
 };
+
+static enum replica_wait never_wait(const struct demand *, const struct eligible_in *, int,
+                                    const struct cutoff_result *)
+{
+    return REPLICA_TOO_LATE;
+}
+
+static void plan_scope(struct plan *p, const struct read_rules *reads)
+{
+    const struct topology *t = p->nodes.topo;
+    struct route_scope *s = &p->nodes.scope;
+    routing_rules_group_nodes(p->conf, t, p->group_nodes);
+    routing_rules_set_lag(&p->lag, reads);
+    *s = (struct route_scope){.excluded = ~p->group_nodes[RULE_GROUP_DEFAULT],
+                              .lag = &p->lag,
+                              .when_no_replica = (enum no_replica)p->conf->routing.when_no_replica,
+                              .primary_weight = (uint32_t)p->conf->routing.primary_weight};
+    for (int i = 0; i < t->n_nodes; i++) {
+        s->forbidden |= config_allows_zone(reads, t->nodes[i].zone) ? 0 : route_bit(i);
+        s->only |= slice_eq(p->hint.node, t->nodes[i].name) ? route_bit(i) : 0;
+    }
+    if (p->rule)
+        routing_rules_steer(p->rule, p->group_nodes, s);
+}
+
+static int route_mode_of(const struct plan *p, const struct explain *x)
+{
+    const struct config *c = p->conf;
+    const int64_t at =
+        *x->listener ? map_get(c->listen_names, x->listener, strlen(x->listener)) : 0;
+    return c->listens[at].route == ROUTE_AUTO && p->rule ? p->rule->route : c->listens[at].route;
+}
+
+/* The commits that the stream has brought stand for those that a read would ask the primary for. */
+static void plan_demand(struct plan *p, const struct explain *x, const struct read_rules *reads)
+{
+    const int primary = p->nodes.topo->writer, mode = route_mode_of(p, x);
+    const enum consistency level =
+        hint_level(p->hint.level, reads->level, p->statement->n_statements == 1);
+    const bool sees_others = level == CONSISTENCY_ACKNOWLEDGED || level == CONSISTENCY_GLOBAL;
+    const bool hinted =
+        p->hint.primary || (primary != TOPO_NO_WRITER && p->nodes.scope.only == route_bit(primary));
+    p->demand = demand_of(&(struct demand_in){
+        .read = p->read,
+        .split = p->conf->routing.read_write_split,
+        .force_primary = hinted || mode == ROUTE_PRIMARY || level == CONSISTENCY_PRIMARY ||
+                         config_pool(p->conf, x->database, x->user)->pool_mode == POOL_SESSION ||
+                         (p->rule && p->rule->primary),
+        .force_replica = mode == ROUTE_REPLICA,
+        .only_reads = true,
+        .level = level,
+        .session = &p->floor,
+        .cutoffs.streamed = sees_others && p->read ? p->nodes.wal.commits.committed : 0,
+        .began = p->nodes.now,
+        .hinted_max_lag = p->hint.max_lag});
+}
 
 /* Returns why node i may serve no reads, by the lag thresholds that apply to the statement. */
 static enum topo_unreadable unreadable(const struct plan *p, int i)
 {
-    const struct topo_node *n = &p->t->nodes[i];
-    struct route_lag lag = {0};
-    routing_rules_set_lag(&lag, &p->reads);
-    if (route_within_lag(&lag, n, i))
+    const struct topo_node *n = &p->nodes.topo->nodes[i];
+    if (route_within_lag(p->nodes.scope.lag, n, i))
         return READ_OK;
     if (n->unreadable != READ_OK)
         return n->unreadable;
-    return lag.max_lag && n->lag > lag.max_lag ? READ_LAG_TIME : READ_LAG_BYTES;
+    return p->lag.max_lag && n->lag > p->lag.max_lag ? READ_LAG_TIME : READ_LAG_BYTES;
 }
 
-/* Returns why replica i cannot serve the statement: the commits that it lacks, or RR_COLLATION.
- * Returns RR_NONE if it can. */
-static enum route_reason replica_lacks(const struct plan *p, int i)
+static const char *shortfall_text(enum route_reason lacks)
 {
-    if (p->other_collations & route_bit(i))
-        return RR_COLLATION;
-    const enum consistency level = p->reads.level;
-    const bool sees_others = level == CONSISTENCY_ACKNOWLEDGED || level == CONSISTENCY_GLOBAL;
-    struct freshness session = p->floor;
-    const struct demand d = {.follows_session = level >= CONSISTENCY_SESSION,
-                             .session = &session,
-                             .cutoffs.streamed =
-                                 sees_others && p->read ? p->wal.commits.committed : 0};
-    const struct progress at = demand_progress(p->t, NULL, i);
-    return demand_of_replica(&d, p->t, i, &at, &p->wal).reason;
-}
-
-/* May node i serve reads, of a session with this floor? */
-static bool is_eligible(const struct plan *p, int i)
-{
-    return unreadable(p, i) == READ_OK && config_allows_zone(&p->reads, p->t->nodes[i].zone) &&
-           (i == p->t->writer || replica_lacks(p, i) == RR_NONE);
-}
-
-static bool primary_shares(const struct plan *p)
-{
-    return p->conf->routing.primary_weight > 0 && !(p->rule && *p->rule->groups);
+    return lacks == RR_COLLATION ? "may have other collations than the primary"
+           : lacks == RR_RECENT  ? "has not replayed the last commit to the statement's tables yet"
+           : lacks == RR_BOUND   ? "is not known to be within the hint's max_lag"
+                                 : "has not replayed the minimum LSN (floor) yet";
 }
 
 static void explain_replica(const struct plan *p, int i, const char *item, struct table *out)
 {
-    const struct topo_node *n = &p->t->nodes[i];
+    const struct topo_node *n = &p->nodes.topo->nodes[i];
     const enum topo_unreadable why = unreadable(p, i);
-    const enum route_reason lacks = replica_lacks(p, i);
+    const enum route_reason lacks = p->nodes.other_collations & route_bit(i)
+                                        ? RR_COLLATION
+                                        : eligible_shortfall(&p->demand, &p->nodes, i).reason;
     char text[200];
     snprintf(text, sizeof(text), "%s",
-             why != READ_OK          ? topo_unreadable_text(why)
-             : lacks == RR_COLLATION ? "may have other collations than the primary"
-             : lacks == RR_RECENT ? "has not replayed the last commit to the statement's tables yet"
-             : lacks != RR_NONE   ? "has not replayed the minimum LSN (floor) yet"
-             : p->read            ? "eligible"
-                                  : "eligible for reads, which this is not");
+             why != READ_OK                 ? topo_unreadable_text(why)
+             : lacks != RR_NONE             ? shortfall_text(lacks)
+             : p->demand.primary == RR_NONE ? "eligible"
+                                            : "eligible for other statements");
     if (n->lag_known)
         snprintf(text + strlen(text), sizeof(text) - strlen(text),
                  "; %lld ms and %llu bytes behind", (long long)(n->lag / USEC_PER_MS),
@@ -118,66 +153,45 @@ static void explain_replica(const struct plan *p, int i, const char *item, struc
 
 static void explain_nodes(const struct plan *p, struct table *out)
 {
-    const uint64_t in_groups = rules_nodes(p->rule, p->group_nodes);
-    for (int i = 0; i < p->t->n_nodes; i++) {
+    const struct topology *t = p->nodes.topo;
+    const struct route_scope *s = &p->nodes.scope;
+    for (int i = 0; i < t->n_nodes; i++) {
         char item[TOPO_NAME_MAX + 8];
-        snprintf(item, sizeof(item), "node %s", p->t->nodes[i].name);
-        if (!config_allows_zone(&p->reads, p->t->nodes[i].zone))
+        snprintf(item, sizeof(item), "node %s", t->nodes[i].name);
+        if (s->forbidden & route_bit(i))
             row(out, item, "forbidden", "is not in a zone of allow_zones");
-        else if (i == p->t->writer)
+        else if (i == t->writer)
             row(out, item, "primary",
-                !p->read || (p->rule && p->rule->primary) ? "takes the statement"
-                : primary_shares(p) ? "takes its share of reads (primary_weight)"
-                                    : "takes reads only when no replica may");
-        else if (!(in_groups >> i & 1))
+                p->demand.primary        ? "takes the statement"
+                : p->demand.replica_only ? "takes nothing, because of route = replica"
+                : s->primary_weight      ? "takes its share of reads (primary_weight)"
+                                         : "takes reads only when no replica may");
+        else if (s->excluded & route_bit(i))
             row(out, item, "group",
-                p->rule && *p->rule->groups ? "is in no group that the rule names"
-                                            : "is not in the group default");
+                s->n_groups ? "is in no group that the rule names" : "is not in the group default");
         else
             explain_replica(p, i, item, out);
     }
 }
 
-/* Lists the eligible nodes of the first group that has any. */
-static void list_candidates(const struct plan *p, struct strbuf *names)
+static void explain_route(const struct plan *p, struct table *out)
 {
-    const bool own = p->rule && *p->rule->groups;
-    for (int g = 0; g < (own ? p->rule->n_preferences : 1) && names->n == 0; g++) {
-        const uint64_t nodes = p->group_nodes[own ? p->rule->preferences[g] : RULE_GROUP_DEFAULT];
-        for (int i = 0; i < p->t->n_nodes; i++)
-            if ((i == p->t->writer ? primary_shares(p) : nodes >> i & 1) && is_eligible(p, i))
-                strbuf_addf(names, "%s%s", names->n ? ", " : "", p->t->nodes[i].name);
-    }
-}
-
-static void explain_route(const struct plan *p, bool read, struct table *out)
-{
-    const struct topology *t = p->t;
-    const enum no_replica no_replica = routing_rules_no_replica(p->conf, p->rule);
-    const bool replica = read && p->conf->routing.read_write_split &&
-                         p->reads.level != CONSISTENCY_PRIMARY && !(p->rule && p->rule->primary);
+    const struct topology *t = p->nodes.topo;
+    const struct eligible e = eligible_nodes(&p->demand, &p->nodes);
     char names[TOPO_NODES_MAX * TOPO_NAME_MAX];
     struct strbuf b;
     strbuf_init(&b, names, sizeof(names));
-    if (replica)
-        list_candidates(p, &b);
-    if (b.n)
-        row(out, "route", names,
-            "the choice among these is routing.balance's; after a write of its own, the session "
-            "needs one that has it");
-    else if (replica && no_replica == NO_REPLICA_WAIT)
-        row(out, "route", "wait", "no replica may serve it now, and when_no_replica = wait");
-    else if (replica && no_replica == NO_REPLICA_ERROR)
-        row(out, "route", "refuse", "no replica may serve it now, and when_no_replica = error");
-    else if (t->writer < 0)
-        row(out, "route", "hold", "there is no primary now");
-    else if (!config_allows_zone(&p->reads, t->nodes[t->writer].zone))
-        row(out, "route", "refuse", "no node within allow_zones may serve it now");
-    else
-        row(out, "route", t->nodes[t->writer].name,
-            replica ? "no replica may serve it now"
-            : read  ? "reads stay on the primary by the settings"
-                    : "the primary");
+    if (e.kind == ROUTE_REFUSE)
+        strbuf_adds(&b, "refuse");
+    else if (e.kind != ROUTE_TO_NODE)
+        strbuf_adds(&b, e.reason == RR_NO_WRITER ? "hold" : "wait");
+    for (int i = 0; e.kind == ROUTE_TO_NODE && i < t->n_nodes; i++)
+        if (e.nodes & route_bit(i))
+            strbuf_addf(&b, "%s%s", b.n ? ", " : "", t->nodes[i].name);
+    row(out, "route", names,
+        e.basis == ELIGIBLE_REPLICAS ? "the choice among these is routing.balance's; after a write "
+                                       "of its own, the session needs one that has it"
+                                     : route_reason_text(e.reason));
 }
 
 /* Returns the rule that applies, or NULL. */
@@ -226,21 +240,21 @@ static void explain_plan(struct plan *p, const struct explain *x, bool controls_
                          struct table *out)
 {
     const struct read_rules wider = config_read_rules(p->conf, x->database, x->user);
-    const bool pooled = config_pool(p->conf, x->database, x->user)->pool_mode != POOL_SESSION;
     p->rule = explain_rule(p->conf, x, controls_transaction, out);
     if (p->rule && *p->rule->refuse && !controls_transaction) {
         row(out, "route", "refuse", p->rule->refuse);
         return;
     }
-    p->reads = routing_rules_apply(p->rule, &wider);
-    p->floor = explain_floor(x, p->t, out);
-    if (!p->t) {
+    const struct read_rules reads = routing_rules_apply(p->rule, &wider);
+    p->floor = explain_floor(x, p->nodes.topo, out);
+    if (!p->nodes.topo) {
         row(out, "route", "hold", "the cluster has not been observed yet");
         return;
     }
-    routing_rules_group_nodes(p->conf, p->t, p->group_nodes);
+    plan_scope(p, &reads);
+    plan_demand(p, x, &reads);
     explain_nodes(p, out);
-    explain_route(p, p->read && pooled, out);
+    explain_route(p, out);
 }
 
 static void explain_hint(const struct classification *k, struct table *out)
@@ -255,10 +269,11 @@ static void explain_hint(const struct classification *k, struct table *out)
         return;
     snprintf(value, sizeof(value), "%.*s", (int)(text.n < 100 ? text.n : 100), text.p);
     row(out, "hint", value,
-        h.odd       ? "partly not understood: primary, replica, node=NAME, max_lag=2s"
+        h.unknown.n ? "partly not understood: " HINT_WORDS
         : h.primary ? "goes to the primary"
         : h.replica ? replica
         : h.node.n  ? "a read goes to that node if it may serve it, else to the primary"
+        : h.level   ? "a read has that level"
                     : "a read goes to no replica that is further behind");
 }
 
@@ -301,17 +316,19 @@ void explain(struct proxy *p, const struct explain *x, struct table *out)
         cat ? "function names of the database are known"
             : "calls of functions go to the primary until it is");
     explain_hint(&k, out);
-    const struct hint hint = hint_parse(k.hint);
-    if (hint.primary)
-        read = false;
-    else if (hint.replica && !classify_uses_session(&k) &&
-             (k.bits & ~(unsigned)(CLASS_READ | CLASS_UNKNOWN)) == 0)
-        read = true;
-    struct plan plan = {.conf = p->conf, .t = publish_current(p->publish, cluster), .read = read};
+    const struct topology *t = publish_current(p->publish, cluster);
     const struct table_reads tables = {.slots = k.footprint.reads,
                                        .map_id = ref ? ref->tables->id : 0,
                                        .incomplete = k.bits != CLASS_READ};
-    plan.other_collations = plan.t ? topology_other_collations(plan.t, dbname) : 0;
-    plan.wal.commits = last_commits_of(p, cluster, ref, &tables);
+    struct plan plan = {.conf = p->conf,
+                        .statement = &k,
+                        .hint = hint_parse(k.hint),
+                        .nodes = {.topo = t,
+                                  .now = worker_now(),
+                                  .other_collations = t ? topology_other_collations(t, dbname) : 0,
+                                  .wal.commits = last_commits_of(p, cluster, ref, &tables),
+                                  .judge_wait = never_wait}};
+    plan.read = read || (plan.hint.replica && !classify_uses_session(&k) &&
+                         (k.bits & ~(unsigned)(CLASS_READ | CLASS_UNKNOWN)) == 0);
     explain_plan(&plan, x, (k.each & ~(unsigned)CLASS_TX) == 0, out);
 }

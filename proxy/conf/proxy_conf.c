@@ -514,6 +514,11 @@ static const struct conf_setting rule_rows[] = {
     {ROW(struct rule, groups), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc = "Groups of nodes for the reads, in the order of preference. The last or only one may "
             "be primary. Writes always go to the primary. Empty: the group default."},
+    {ROW(struct rule, route), .type = CONF_ENUM, .def = "auto", .values = route_modes,
+     .flags = CONF_RELOAD,
+     .doc = "As route of [listen], unless the listener or the session sets one. replica: also "
+            "transactions and calls of volatile functions run on the replicas of these groups, "
+            "and writes fail there."},
     {ROW(struct rule, when_no_replica), .type = CONF_ENUM, .def = "auto", .values = own_no_replicas,
      .flags = CONF_RELOAD,
      .doc = "What a read does when no replica of these groups may serve it. auto: that of "

@@ -103,6 +103,8 @@ static void parse_preferences(const struct config *c, struct rule *r, const char
     }
     r->ends_with_primary = primary;
     r->primary = primary && r->n_preferences == 0;
+    if (r->route == ROUTE_PRIMARY ? r->n_preferences > 0 : r->route == ROUTE_REPLICA && primary)
+        conf_diag_add(diags, false, label, "route", "contradicts groups; remove one of them");
     if (primary && r->when_no_replica > NO_REPLICA_PRIMARY + AUTO)
         conf_diag_add(diags, false, label, "when_no_replica",
                       "contradicts primary in groups; remove one of them");
@@ -228,12 +230,22 @@ void routing_rules_set_lag(struct route_lag *lag, const struct read_rules *reads
     lag->resume_percent = reads->lag_resume;
 }
 
-enum no_replica routing_rules_no_replica(const struct config *c, const struct rule *r)
+void routing_rules_steer(const struct rule *r, const uint64_t group_nodes[RULE_GROUPS_MAX],
+                         struct route_scope *scope)
 {
-    if (r && r->ends_with_primary)
-        return NO_REPLICA_PRIMARY;
-    return (enum no_replica)(r && r->when_no_replica > AUTO ? r->when_no_replica - AUTO
-                                                            : c->routing.when_no_replica);
+    if (r->ends_with_primary)
+        scope->when_no_replica = NO_REPLICA_PRIMARY;
+    else if (r->when_no_replica > AUTO)
+        scope->when_no_replica = (enum no_replica)(r->when_no_replica - AUTO);
+    if (*r->groups)
+        scope->primary_weight = 0;
+    /* A listener for reads has no primary, so there groups = primary leaves the default group. */
+    if (r->n_preferences == 0)
+        return;
+    scope->group_nodes = group_nodes;
+    scope->groups = r->preferences;
+    scope->n_groups = r->n_preferences;
+    scope->excluded = ~rules_nodes(r, group_nodes);
 }
 
 void routing_rules_describe(const struct rule *r, enum rule_part part, char *out, size_t cap)

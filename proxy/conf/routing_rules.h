@@ -2,7 +2,7 @@
 #ifndef TANIST_CONF_ROUTING_RULES_H
 #define TANIST_CONF_ROUTING_RULES_H
 
-#include "proxy/core/route/route.h"
+#include "proxy/core/route/eligible.h"
 #include "proxy_conf.h"
 
 /* Numbers the groups, checks the rules and builds their index. Call it once, after nodes and listeners are complete. */
@@ -16,8 +16,9 @@ void routing_rules_group_nodes(const struct config *c, const struct topology *t,
 struct read_rules routing_rules_apply(const struct rule *r, const struct read_rules *wider);
 /* Gives `lag` the thresholds of `reads`, and keeps its record of the nodes that are over them. */
 void routing_rules_set_lag(struct route_lag *lag, const struct read_rules *reads);
-/* Returns what the rule's reads do without a replica. r may be NULL. */
-enum no_replica routing_rules_no_replica(const struct config *c, const struct rule *r);
+/* Puts the rule's groups and when_no_replica into `scope`, which then borrows r and group_nodes. */
+void routing_rules_steer(const struct rule *r, const uint64_t group_nodes[RULE_GROUPS_MAX],
+                         struct route_scope *scope);
 
 /* Writes the conditions or the actions that differ from their defaults: "user = report; listener = main". */
 enum rule_part { RULE_CONDITIONS = 1, RULE_ACTIONS };

@@ -122,6 +122,8 @@ struct worker_routing {
     struct balance_state balance[REPL_CLUSTERS_MAX];
     struct rebalance_pace rebalance[REPL_CLUSTERS_MAX];
     struct classify_memo memo;
+    /* The lag thresholds of the read that is being routed, if its session has widened them. */
+    struct route_lag session_lag;
     /* The state of client/route/fresh_reads.h for each cluster. */
     struct worker_fresh {
         struct replay_delay delays[TOPO_NODES_MAX];

@@ -454,11 +454,11 @@ static void levels(void **state)
     (void)state;
     enum consistency c;
     for (int i = CONSISTENCY_EVENTUAL; i < CONSISTENCY_NR; i++) {
-        assert_true(consistency_parse(consistency_name((enum consistency)i), &c));
+        assert_true(consistency_parse(slice_of(consistency_name((enum consistency)i)), &c));
         assert_int_equal(c, i);
     }
-    assert_true(consistency_parse("GLOBAL", &c) && c == CONSISTENCY_GLOBAL);
-    assert_false(consistency_parse("strong", &c));
+    assert_true(consistency_parse(slice_of("GLOBAL"), &c) && c == CONSISTENCY_GLOBAL);
+    assert_false(consistency_parse(slice_of("strong"), &c));
     assert_string_equal(consistency_name(CONSISTENCY_NR), "?");
 }
 

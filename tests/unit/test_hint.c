@@ -41,9 +41,34 @@ static void test_words(void **state)
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         const struct hint h = hint_parse(slice_of(cases[i].text));
         if (h.primary != cases[i].primary || h.replica != cases[i].replica ||
-            h.odd != cases[i].odd || !slice_eq(h.node, cases[i].node) ||
+            (h.unknown.n > 0) != cases[i].odd || !slice_eq(h.node, cases[i].node) ||
             h.max_lag != cases[i].max_lag)
             fail_msg("[%s]", cases[i].text);
+    }
+}
+
+static void test_levels(void **state)
+{
+    (void)state;
+    assert_int_equal(hint_parse(slice_of("Consistency=EVENTUAL")).level, CONSISTENCY_EVENTUAL);
+    const struct hint wrong = hint_parse(slice_of("consistency=stale primary"));
+    assert_true(!wrong.level && wrong.primary && slice_eq(wrong.unknown, "consistency=stale"));
+
+    static const struct {
+        enum consistency hinted, session, beside_others;
+    } cases[] = {
+        {CONSISTENCY_EVENTUAL, CONSISTENCY_ACKNOWLEDGED, CONSISTENCY_ACKNOWLEDGED},
+        {CONSISTENCY_ACKNOWLEDGED, CONSISTENCY_SESSION, CONSISTENCY_ACKNOWLEDGED},
+        {CONSISTENCY_BOUNDED, CONSISTENCY_ACKNOWLEDGED, CONSISTENCY_GLOBAL},
+        {CONSISTENCY_GLOBAL, CONSISTENCY_ACKNOWLEDGED, CONSISTENCY_GLOBAL},
+        {CONSISTENCY_ACKNOWLEDGED, CONSISTENCY_PRIMARY, CONSISTENCY_PRIMARY},
+        {CONSISTENCY_BOUNDED, CONSISTENCY_BOUNDED, CONSISTENCY_BOUNDED},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        assert_int_equal(hint_level(cases[i].hinted, cases[i].session, true), cases[i].hinted);
+        assert_int_equal(hint_level(cases[i].hinted, cases[i].session, false),
+                         cases[i].beside_others);
+        assert_int_equal(hint_level(0, cases[i].session, true), cases[i].session);
     }
 }
 
@@ -63,6 +88,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_words),
+        cmocka_unit_test(test_levels),
         cmocka_unit_test(test_in_a_statement),
     };
     return cmocka_run_group_tests_name("hint", tests, NULL, NULL);

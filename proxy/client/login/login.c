@@ -31,6 +31,7 @@
 #include "proxy/client/own/role_changed.h"
 #include "replication_relay.h"
 #include "proxy/client/state/route_options.h"
+#include "proxy/client/state/rules.h"
 #include "proxy/client/state/server_lease.h"
 #include "proxy/client/own/setting_values.h"
 #include "proxy/core/cancel_key.h"
@@ -342,7 +343,7 @@ void client_login_welcome(struct client *c)
     client_move(c, CLIENT_WELCOME);
     if (!dedicated_seek(c))
         return;
-    if (!session_begin(&c->session)) {
+    if (!session_begin(&c->session) || !client_rules_refresh(c)) {
         client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory for the session's parameters", NULL);
         return;
     }

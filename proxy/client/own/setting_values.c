@@ -32,7 +32,7 @@ static const char *parse(enum settings_name name, const char *value, struct own_
 {
     switch ((int)name) {
     case SETTINGS_CONSISTENCY:
-        return consistency_parse(value, &own->level)
+        return consistency_parse(slice_of(value), &own->level)
                    ? NULL
                    : "tanist.consistency takes eventual, session, acknowledged, bounded, global or "
                      "primary";

@@ -65,7 +65,7 @@ static void show(struct client *c, const struct settings_command *k, char *out, 
         return;
     case SETTINGS_ROUTE:
         str_copy(out, cap,
-                 setting_values_route_name(c->own.route ? c->own.route : c->entry.route_mode));
+                 setting_values_route_name(c->own.route ? c->own.route : client_route_mode(c)));
         return;
     case SETTINGS_FLOOR:
         if (freshness_settled(&c->session.floor))

@@ -5,6 +5,7 @@
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/manager.h"
+#include "proxy/conf/routing_rules.h"
 #include "proxy/core/route/choice.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
@@ -45,13 +46,15 @@ static struct demand_in demand_input(struct client *c, const struct eligible_in 
     const enum consistency level = client_route_level(c);
     const int mode = client_route_mode(c);
     const bool bounded = c->own.has_max_lag || consistency_bounds_age(level);
-    const bool hinted = (b->facts & BATCH_PRIMARY) || (b->to_node && b->to_node - 1 == t->writer);
+    const bool hinted =
+        b->primary == RR_FORCED_PRIMARY || (b->to_node && b->to_node - 1 == t->writer);
     return (struct demand_in){.read = b->read,
                               .split = c->w->conf->routing.read_write_split,
                               .force_primary =
                                   hinted || mode == ROUTE_PRIMARY || level == CONSISTENCY_PRIMARY ||
                                   c->group->conf.pool_mode == POOL_SESSION ||
                                   (UNLIKELY(c->rules != NULL) && client_rules_ask_for_primary(c)),
+                              .needs_primary = b->primary,
                               .force_replica = mode == ROUTE_REPLICA,
                               .retry = b->retry,
                               .level = level,
@@ -61,6 +64,20 @@ static struct demand_in demand_input(struct client *c, const struct eligible_in 
                               .began = c->reads.began,
                               .max_lag = bounded ? client_route_max_lag(c) : 0,
                               .hinted_max_lag = b->max_lag};
+}
+
+/* A narrower max_lag is a part of the demand. A wider one replaces the threshold, without a
+ * hysteresis. The scope then borrows the worker's memory, until the next read is routed. */
+static void widen_lag(const struct client *c, struct route_scope *s)
+{
+    struct read_rules reads = c->rules ? client_rules_reads(c) : c->group->rules;
+    if (!reads.max_lag || c->own.max_lag <= reads.max_lag)
+        return;
+    reads.max_lag = c->own.max_lag;
+    reads.own_lag = true;
+    s->lag = &c->w->routing.session_lag;
+    *s->lag = (struct route_lag){0};
+    routing_rules_set_lag(s->lag, &reads);
 }
 
 static struct route_scope scope_of(const struct client *c)
@@ -74,6 +91,8 @@ static struct route_scope scope_of(const struct client *c)
                             .primary_weight = (uint32_t)conf->primary_weight};
     if (UNLIKELY(c->rules != NULL))
         client_rules_steer(c, &s);
+    if (UNLIKELY(c->own.has_max_lag))
+        widen_lag(c, &s);
     if (failed_runs_met_full_disk(c)) {
         s.forbidden |= route_bit(c->failed.fault_node);
         s.primary_weight = 0;

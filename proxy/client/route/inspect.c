@@ -1,5 +1,7 @@
 #include "inspect.h"
 
+#include <stdio.h>
+
 #include "proxy/core/route/hint.h"
 #include "proxy/core/sql/txlocal.h"
 #include "proxy/pool/group_catalog.h"
@@ -43,18 +45,43 @@ static int8_t node_of(const struct client *c, struct slice name)
     return 0;
 }
 
+/* A notice may not come amid the answer to a batch that has been sent in part. */
+static void warn_of_hint(struct client *c, const char *key, struct slice word)
+{
+    enum { QUOTED_MAX = 80 };
+    char message[QUOTED_MAX + 80];
+    c->w->stats.hints_odd++;
+    if (c->reads.warned_of_hint || batch_opened(c->batch))
+        return;
+    c->reads.warned_of_hint = true;
+    /* A cut could split a character. */
+    if (word.n > QUOTED_MAX)
+        word = slice_of("...");
+    snprintf(message, sizeof(message), "tanist does not know the hint \"%s%.*s\", and ignores it",
+             key, (int)word.n, word.p);
+    client_say(c, &(struct errresp){.code = ERRRESP_SUCCESS,
+                                    .severity = ERRRESP_SEV_WARNING,
+                                    .message = message,
+                                    .hint = "The hints are " HINT_WORDS "."});
+}
+
 /* Of several in a batch the most careful counts. True: the statement reads, it says. */
 static bool take_hint(struct client *c, struct slice text)
 {
     struct batch *b = c->batch;
     const struct hint h = hint_parse(text);
-    b->facts |= h.primary ? BATCH_PRIMARY : 0U;
+    if (h.primary)
+        b->primary = RR_FORCED_PRIMARY;
+    b->level = (uint8_t)consistency_join(b->level, h.level);
     if (h.node.n)
         b->to_node = node_of(c, h.node);
     if (h.max_lag && (!b->max_lag || h.max_lag < b->max_lag))
         b->max_lag = h.max_lag;
     c->w->stats.hints++;
-    c->w->stats.hints_odd += h.odd || (h.node.n && !b->to_node);
+    if (h.unknown.n)
+        warn_of_hint(c, "", h.unknown);
+    else if (h.node.n && !b->to_node)
+        warn_of_hint(c, "node=", h.node);
     return h.replica;
 }
 
@@ -114,7 +141,8 @@ static void assume_new_code(const struct client *c, struct classification *k)
     k->defines |= k->reason == REASON_UNKNOWN_FUNCTION ? DEFINES_NAMES : 0;
     /* A new view may show what only the primary has. It stays a read, which can run again. */
     if (reads && client_route_mode(c) != ROUTE_REPLICA) {
-        k->facts |= BATCH_PRIMARY;
+        if (!c->batch->primary)
+            c->batch->primary = RR_CATALOG;
         group_catalog_miss(c->group);
     }
 }

@@ -28,6 +28,7 @@ bool lone_parse_passes(struct client *c, const uint8_t *p, size_t n)
         return false;
     r->unproven = (struct unproven_parse){.peers_at = r->cutoffs.peers_at,
                                           .replayed = r->progress.lsn,
+                                          .node = r->node,
                                           .epoch = r->epoch,
                                           .map_id = r->tables.map_id};
     r->proof = PROOF_NOT_NEEDED;
@@ -47,9 +48,8 @@ static struct shortfall missing_ddl(struct client *c, usec_t now)
         .primary = fresh_reads_primary(c, now),
         .commits = track_writes_commits(c, &(struct table_reads){.map_id = u->map_id}),
         .now = now};
-    const struct cutoff peers = {.moment = u->peers_at, .unflushed = !t->sample.flush_covers};
-    return (struct shortfall){
-        .commits = cutoff_check(peers, &(struct progress){.lsn = u->replayed}, &wal)};
+    return demand_of_replica(&(struct demand){.cutoffs.peers_at = u->peers_at}, t, u->node,
+                             &(struct progress){.lsn = u->replayed}, &wal);
 }
 
 /* Returns true while a lone Parse may wait for its answer without a position query. A slow one gets

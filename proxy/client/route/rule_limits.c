@@ -171,7 +171,8 @@ bool client_rules_admit(struct client *c)
     if (!c->rules->batch.failing.rule && wait_for_slot(c))
         return false;
     /* A server makes a transaction fail, so that its savepoints hold. */
-    c->batch->facts |= c->session.parked ? BATCH_PRIMARY : 0U;
+    if (c->session.parked)
+        c->batch->primary = RR_FORCED_PRIMARY;
     if (c->session.tx != TX_IDLE || (c->batch->each & CLASS_TX_BEGIN))
         return true;
     fail_without_server(c);

@@ -205,6 +205,7 @@ struct unproven_parse {
     lsn_t replayed;
     /* The topology's epoch and the id of the table map at the time when the Parse was routed. */
     uint64_t epoch, map_id;
+    int16_t node;
 };
 
 /* The state of the session's routing, for choose_node.c. */
@@ -234,6 +235,8 @@ struct reads {
     bool saw_data;
     /* The session has run a statement that may write. */
     bool has_written;
+    /* The session has been warned of a hint that tanist does not know. */
+    bool warned_of_hint;
     /* See route_note_transaction. */
     uint8_t recent_writes;
     /* See struct route_time. */

@@ -7,7 +7,7 @@
 
 struct client;
 
-/* Return what the session has set, or else its rule, its listener or its pool. */
+/* Return what a hint or the session has set, or else its rule, its listener or its pool. */
 enum consistency client_route_level(const struct client *c);
 usec_t client_route_max_lag(const struct client *c);
 int client_route_mode(const struct client *c); /* enum route_mode */

@@ -44,15 +44,9 @@ static bool resolve_session(struct client *c, const char *application)
     return !any || r->candidates;
 }
 
-bool client_rules_refresh(struct client *c)
+static bool match_session(struct client *c)
 {
-    if (!c->rules && c->w->conf->rules.n == 0)
-        return true;
-    if (!c->rules)
-        c->rules = calloc(1, sizeof(*c->rules));
     struct client_rules *r = c->rules;
-    if (!r)
-        return false;
     const struct params *settings = params_said(c->session.reported);
     const bool reloaded = r->generation != c->w->rules.generation;
     if (LIKELY(!reloaded && r->settings == settings->hash))
@@ -65,6 +59,20 @@ bool client_rules_refresh(struct client *c)
     r->settings = settings->hash;
     r->application = hash;
     return (!reloaded && !renamed) || resolve_session(c, application);
+}
+
+bool client_rules_refresh(struct client *c)
+{
+    if (!c->rules && c->w->conf->rules.n == 0)
+        return true;
+    if (!c->rules && (c->rules = calloc(1, sizeof(*c->rules))))
+        c->rules->block_route = ROUTE_AUTO;
+    if (!c->rules || !match_session(c))
+        return false;
+    const struct rule *rule = rule_of(c->rules->session);
+    if (c->session.tx == TX_IDLE && !batch_opened(c->batch))
+        c->rules->block_route = rule ? rule->route : ROUTE_AUTO;
+    return true;
 }
 
 void client_rules_free(struct client *c)
@@ -100,24 +108,30 @@ static bool is_stricter(const struct client *c, const struct rule *rule)
            is_narrower(own.max_lag_bytes, session.max_lag_bytes);
 }
 
-/* Returns true if no statement with another rule has to run on the node that the batch gets. A transaction qualifies while it
- * lends its reads, or can begin again on another node (transaction_node.c). */
+static bool is_outside_of_block(const struct client *c)
+{
+    return c->session.tx == TX_IDLE && !(c->batch->each & CLASS_TX_BEGIN);
+}
+
+bool client_batch_has_own_node(const struct client *c)
+{
+    const unsigned facts = c->batch->facts, ties = BATCH_PORTALS | BATCH_FETCHES | FACT_TELLS_TIME;
+    if (facts & BATCH_FLUSH)
+        return false;
+    return is_outside_of_block(c) || (txn_routes_each_read(&c->txn) && !(facts & ties));
+}
+
+/* Returns true if no statement with another rule has to run on the node that the batch gets. */
 static bool stands_alone(const struct client *c)
 {
-    const struct batch *b = c->batch;
-    const unsigned ties = BATCH_PORTALS | BATCH_FETCHES | FACT_TELLS_TIME;
-    if (!b->ruled || c->rules->batch.mixed || (b->facts & BATCH_FLUSH))
-        return false;
-    if (c->session.tx == TX_IDLE && !(b->each & CLASS_TX_BEGIN))
-        return true;
-    return txn_routes_each_read(&c->txn) && !(b->facts & ties);
+    return c->batch->ruled && !c->rules->batch.mixed && client_batch_has_own_node(c);
 }
 
 /* The primary satisfies a stricter rule that cannot route the batch. */
 void client_rules_keep_stricter(struct client *c)
 {
     if (c->rules->batch.stricter && !stands_alone(c))
-        c->batch->facts |= BATCH_PRIMARY;
+        c->batch->primary = RR_FORCED_PRIMARY;
 }
 
 static void add_actions(struct client *c, struct rule_state *s, size_t at)
@@ -140,7 +154,8 @@ static void add_actions(struct client *c, struct rule_state *s, size_t at)
         (b->timeout < 0 || is_narrower((uint64_t)rule->query_timeout, (uint64_t)b->timeout)))
         b->timeout = rule->query_timeout;
     b->stricter |= s != c->rules->session && is_stricter(c, rule);
-    c->batch->facts |= rule->primary ? BATCH_PRIMARY : 0U;
+    if (rule->primary || (rule->route == ROUTE_PRIMARY && s != c->rules->session))
+        c->batch->primary = RR_FORCED_PRIMARY;
 }
 
 /* No rule keeps a client from beginning or ending a transaction. */
@@ -183,6 +198,14 @@ struct read_rules client_rules_reads(const struct client *c)
     return routing_rules_apply(rule_of(routing_state(c)), &c->group->rules);
 }
 
+int client_rules_route(const struct client *c)
+{
+    if (!is_outside_of_block(c))
+        return c->rules->block_route;
+    const struct rule *rule = rule_of(routing_state(c));
+    return rule ? rule->route : ROUTE_AUTO;
+}
+
 bool client_rules_ask_for_primary(const struct client *c)
 {
     const struct rule *rule = rule_of(routing_state(c));
@@ -200,19 +223,9 @@ void client_rules_steer(const struct client *c, struct route_scope *scope)
         scope->lag = &s->lag[c->group->cluster];
         routing_rules_set_lag(scope->lag, &reads);
     }
-    scope->when_no_replica = routing_rules_no_replica(c->w->conf, rule);
-    if (!*rule->groups)
-        return;
-    scope->primary_weight = 0;
-    /* A listener for reads has no primary, so there such a rule leaves the default group. */
-    if (rule->primary)
-        return;
-    scope->group_nodes = c->w->spread[c->group->cluster].group_nodes;
-    scope->groups = rule->preferences;
-    scope->n_groups = rule->n_preferences;
-    scope->excluded = ~rules_nodes(rule, scope->group_nodes);
+    routing_rules_steer(rule, c->w->spread[c->group->cluster].group_nodes, scope);
     /* A transaction asks whether it may keep its replica. For a statement's rule it tries the preferred group first. */
-    if (c->session.server && s != c->rules->session) {
+    if (scope->n_groups > 0 && c->session.server && s != c->rules->session) {
         scope->n_groups = 1;
         scope->excluded = ~scope->group_nodes[rule->preferences[0]];
     }

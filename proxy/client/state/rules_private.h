@@ -35,6 +35,8 @@ struct client_rules {
     /* The results of rules_resolve. candidates is NULL if there are none. */
     struct rule_state *session;
     uint64_t *candidates;
+    /* The enum route_mode of the session's rule. A transaction block keeps it through a reload. */
+    int block_route;
     /* Valid only while batch->ruled. */
     struct batch_rules batch;
     /* The request began to wait for its cap then; 0: it has not. */

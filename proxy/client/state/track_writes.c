@@ -62,8 +62,7 @@ void track_writes_send(struct client *c)
     const struct batch *b = c->batch;
     struct tracked_writes *t = &c->writes;
     /* What looks like a read may reach new code that writes. */
-    if ((b->bits & ~(unsigned)CLASS_READ) ||
-        ((b->facts & BATCH_PRIMARY) && track_writes_saw_ddl(c))) {
+    if ((b->bits & ~(unsigned)CLASS_READ) || (b->primary && track_writes_saw_ddl(c))) {
         struct slotset slots = b->footprint.writes;
         /* A session that has temporary tables is taken to write one of them. */
         if ((b->footprint.facts & FOOTPRINT_NEW_TARGET) && !(c->session.pinned & TOUCH_TEMP)) {

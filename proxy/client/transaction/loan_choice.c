@@ -28,7 +28,7 @@ static bool can_be_proven(const struct client *c)
     const struct batch *b = c->batch;
     const struct catalog_ref *catalog = c->group->catalog;
     const unsigned begins = txn_is_at(&c->txn, TXN_OPENING);
-    if (b->n_statements != 1 + begins || (b->facts & BATCH_PRIMARY) || !catalog ||
+    if (b->n_statements != 1 + begins || b->primary || !catalog ||
         (catalog->cat.facts & CATALOG_FACT_NO_GATE) || (b->footprint.facts & FOOTPRINT_CATALOGS) ||
         (batch_locks_more(b) && !table_locks_can_list(c)))
         return false;
@@ -100,8 +100,7 @@ void loan_choice_explain(struct client *c)
     if (b->refusal || txn_read_only(&c->txn))
         return;
     b->refusal = (uint8_t)refusal_of(c);
-    b->movable = b->refusal >= REFUSAL_CHEAP && !txn_lasts(&c->txn) &&
-                 !(b->facts & BATCH_PRIMARY) &&
+    b->movable = b->refusal >= REFUSAL_CHEAP && !txn_lasts(&c->txn) && !b->primary &&
                  !(b->others & ~(unsigned)(CLASS_READ | CLASS_TX_BEGIN)) && !txn_will_write(c);
 }
 

@@ -47,7 +47,10 @@ const struct classification *txn_time_reclassify(const struct client *c, struct 
     }
     copy->bits = copy->each = copy->first = CLASS_READ;
     copy->facts &= ~(unsigned)FACT_NODAL;
-    copy->facts |= nodal ? BATCH_PRIMARY : ties ? BATCH_TIES : BATCH_PREFERS_PRIMARY;
+    if (!nodal)
+        copy->facts |= ties ? BATCH_TIES : BATCH_PREFERS_PRIMARY;
+    else if (!c->batch->primary)
+        c->batch->primary = RR_WRITE;
     copy->reason = REASON_NONE;
     return copy;
 }

@@ -14,6 +14,8 @@ static enum route_reason needs_primary(const struct demand_in *in)
         return RR_SPLIT_OFF;
     if (!in->read)
         return RR_WRITE;
+    if (in->needs_primary)
+        return in->needs_primary;
     return in->locked ? RR_LOCKED : RR_NONE;
 }
 
@@ -23,7 +25,7 @@ struct demand demand_of(const struct demand_in *in)
     const usec_t hinted = in->hinted_max_lag;
     const usec_t max_lag = in->max_lag && (!hinted || in->max_lag < hinted) ? in->max_lag : hinted;
     return (struct demand){.primary = needs_primary(in),
-                           .asks_for_primary = in->force_primary,
+                           .asks_for_primary = in->force_primary || in->needs_primary,
                            .replica_only = in->force_replica,
                            .follows_session = in->level >= CONSISTENCY_SESSION,
                            .only_reads = in->only_reads,

@@ -35,6 +35,8 @@ struct demand_in {
     bool read, split;
     /* A listener, rule, setting or hint asks for this kind of node. force_replica prevails. */
     bool force_primary, force_replica;
+    /* Another reason why the batch needs the primary although it reads, or RR_NONE. */
+    enum route_reason needs_primary;
     /* The batch has failed on a replica. */
     bool retry;
     /* DDL holds or waits for a table that the batch may read. */
@@ -51,7 +53,7 @@ struct demand_in {
 struct demand {
     /* The reason why the batch needs the primary, or RR_NONE if a replica will do. */
     enum route_reason primary;
-    /* These repeat force_primary and force_replica. The latter forbids a fallback to the primary. */
+    /* The batch must not stay on a replica; it must not fall back to the primary. */
     bool asks_for_primary, replica_only;
     /* The batch must see what the session has written and read, if follows_session is set. */
     bool follows_session;
@@ -77,7 +79,9 @@ struct shortfall {
 
 /* Returns how far a replica is. `known` has the position history of each node, or is NULL. */
 struct progress demand_progress(const struct topology *t, const struct positions *known, int node);
-/* Returns what a replica that is as far as `at` lacks. Call freshness_update first. */
+/* Returns what a replica that is as far as `at` lacks. Call freshness_update first. This is the one
+ * judge of a replica's freshness: for routing, the check after an answer, a lone Parse, transactions
+ * and EXPLAIN ROUTE. */
 struct shortfall demand_of_replica(const struct demand *d, const struct topology *t, int node,
                                    const struct progress *at, const struct wal_facts *wal);
 /* Returns what the primary lacks, if it shows all commits up to `visible`: it can show a commit

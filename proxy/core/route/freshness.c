@@ -17,10 +17,19 @@ const char *consistency_name(enum consistency c)
     return c > 0 && c < CONSISTENCY_NR ? names[c] : "?";
 }
 
-bool consistency_parse(const char *text, enum consistency *out)
+enum consistency consistency_join(enum consistency a, enum consistency b)
+{
+    const enum consistency lower = a < b ? a : b, higher = a < b ? b : a;
+    if (a == b || lower <= CONSISTENCY_SESSION)
+        return higher;
+    return a == CONSISTENCY_PRIMARY || b == CONSISTENCY_PRIMARY ? CONSISTENCY_PRIMARY
+                                                                : CONSISTENCY_GLOBAL;
+}
+
+bool consistency_parse(struct slice text, enum consistency *out)
 {
     for (int c = CONSISTENCY_EVENTUAL; c < CONSISTENCY_NR; c++)
-        if (slice_ieq((struct slice){text, strlen(text)}, names[c])) {
+        if (slice_ieq(text, names[c])) {
             *out = (enum consistency)c;
             return true;
         }

@@ -23,6 +23,7 @@
 
 #include "replication/base/attrs.h"
 #include "replication/base/clock.h"
+#include "replication/base/str.h"
 #include "replication/core/topology.h"
 #include "positions.h"
 
@@ -172,6 +173,8 @@ const char *freshness_token(const struct freshness *f, char out[FRESHNESS_TOKEN_
 int freshness_take_token(struct freshness *f, const char *text) MUST_CHECK;
 
 const char *consistency_name(enum consistency c);
-bool consistency_parse(const char *text, enum consistency *out);
+/* Returns the weakest level that promises all that both do. Either may be 0, which promises nothing. */
+enum consistency consistency_join(enum consistency a, enum consistency b);
+bool consistency_parse(struct slice text, enum consistency *out);
 
 #endif

@@ -46,8 +46,10 @@ struct hint hint_parse(struct slice text)
             h.replica = true;
         else if (value_of(word, "node", &value) && value.n > 0)
             h.node = value;
+        else if (value_of(word, "consistency", &value) && consistency_parse(value, &h.level))
+            continue;
         else if (!value_of(word, "max_lag", &value) || !settings_duration(value, &h.max_lag) ||
                  h.max_lag == 0)
-            h.odd = true;
+            h.unknown = word;
     }
 }

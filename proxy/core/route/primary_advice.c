@@ -147,6 +147,7 @@ static const char *const by_route[RR_NR] = {
     [RR_RECENT] = REDUCE_LAG,
     [RR_SETTINGS] = "Give all nodes the same value of the setting that SHOW FAILED_CHECKS names.",
     [RR_COLLATION] = "Give all hosts the same libc and ICU: SHOW NODES has the versions.",
+    [RR_CATALOG] = "Nothing to change, unless DDL runs all the time: then run it less often.",
     [RR_POSITION] = "Check the primary's load, the network to it, and wal_stream in SHOW CLUSTERS.",
 };
 

@@ -45,7 +45,9 @@ enum route_kind { ROUTE_TO_NODE = 1, ROUTE_HOLD, ROUTE_REFUSE, ROUTE_WAIT, ROUTE
     X(RR_SETTINGS, "settings",                                                                     \
       "no replica is known to have the settings that the session has on the primary")              \
     X(RR_COLLATION, "collation",                                                                   \
-      "no replica is known to have the primary's versions of the database's collations")
+      "no replica is known to have the primary's versions of the database's collations")           \
+    X(RR_CATALOG, "new-catalog",                                                                   \
+      "DDL may have changed what it reads, and the catalog is being loaded")
 
 enum route_reason {
     RR_NONE = 0,

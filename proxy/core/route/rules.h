@@ -34,6 +34,8 @@ struct rule {
     char statement[RULE_STATEMENTS_MAX];
 
     char groups[RULE_LIST_MAX];
+    /* enum route_mode */
+    int route;
     /* 1: auto, else enum no_replica + 1 and enum consistency + 1. */
     int when_no_replica, consistency;
     /* -1 and UINT64_MAX: auto. */

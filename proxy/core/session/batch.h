@@ -22,17 +22,16 @@ enum batch_fact {
     /* A text has only plain SETs (core/sql/plain_set.h). */
     BATCH_PLAIN_SET = FACT_NEXT << 4,
     BATCH_DOUBTFUL = FACT_NEXT << 5, /* one may write, and no hint says that it reads */
-    BATCH_PRIMARY = FACT_NEXT << 6,  /* a hint asks for the primary */
     BATCH_PARSES_LISTEN = FACT_NEXT
-                          << 7, /* one that is only parsed changes what the session listens to */
-    BATCH_PORTALS = FACT_NEXT << 8, /* opens one that has a name, so it may outlive the batch */
+                          << 6, /* one that is only parsed changes what the session listens to */
+    BATCH_PORTALS = FACT_NEXT << 7, /* opens one that has a name, so it may outlive the batch */
     BATCH_FETCHES =
-        FACT_NEXT << 9, /* takes a limited number of rows from one, so it may do so again */
-    BATCH_FLUSH = FACT_NEXT << 10, /* was inspected as far as a Flush only */
+        FACT_NEXT << 8, /* takes a limited number of rows from one, so it may do so again */
+    BATCH_FLUSH = FACT_NEXT << 9, /* was inspected as far as a Flush only */
     /* It leaves something on its replica that keeps the transaction there. */
-    BATCH_TIES = FACT_NEXT << 11,
+    BATCH_TIES = FACT_NEXT << 10,
     /* It counts as a read only because it leaves nothing, like SELECT random() or SHOW. */
-    BATCH_PREFERS_PRIMARY = FACT_NEXT << 12
+    BATCH_PREFERS_PRIMARY = FACT_NEXT << 11
 };
 
 enum batch_form {
@@ -100,6 +99,8 @@ struct batch {
     struct classify_tx tx;
     struct footprint footprint;
     uint8_t commit_text;         /* enum classify_commit: what its texts do to synchronous_commit */
+    uint8_t primary;             /* enum route_reason: why it needs the primary, though it reads */
+    uint8_t level;               /* enum consistency: what its hints ask for; 0: nothing */
     int8_t to_node;              /* one more than the node that a hint names; 0: none */
     usec_t max_lag;              /* of a hint; 0: none */
     struct pstmt *stmt, *parsed; /* the last ones bound and parsed, with a reference */
