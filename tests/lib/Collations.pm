@@ -19,6 +19,7 @@ sub new
     my @compile = (qw(cc -D_GNU_SOURCE -shared -fPIC), "$top/tests/lib/other_collations.c", '-o');
     system_or_bail(@compile, "$dir/libc.so");
     system_or_bail(@compile, "$dir/icu.so", "-DICU_GET_VERSION=ucol_getVersion_$icu") if $icu;
+    system_or_bail(@compile, "$dir/tailored.so", "-DICU_GET_VERSION=ucol_getVersion_$icu", '-DONLY_TAILORED') if $icu;
     system_or_bail(qw(localedef -i en_US -f UTF-8), "$dir/en_US.UTF-8");
     $ENV{LOCPATH} = "$dir:/usr/lib/locale";    ## no critic (RequireLocalizedPunctuationVars)
     return bless { dir => $dir }, $class;

@@ -3,7 +3,24 @@
 #include <stdint.h>
 #include <string.h>
 
-#ifdef ICU_GET_VERSION
+#ifdef ONLY_TAILORED
+
+#include <dlfcn.h>
+
+/* As in ICU 72 and 73, the root order keeps its version. The third number is 0 for that order. */
+void ICU_GET_VERSION(const void *collator, uint8_t version[4]);
+void ICU_GET_VERSION(const void *collator, uint8_t version[4])
+{
+    const union {
+        void *address;
+        typeof(ICU_GET_VERSION) *call;
+    } real = {dlsym(RTLD_NEXT, __func__)};
+    real.call(collator, version);
+    if (version[2])
+        version[2]++;
+}
+
+#elif defined(ICU_GET_VERSION)
 
 /* ICU's symbols end in its major version, so the test gives the name. */
 void ICU_GET_VERSION(const void *collator, uint8_t version[4]);

@@ -35,7 +35,7 @@ unlike(slurp_file($c->node('pg1')->logfile), qr/user=tanist database=unused/, 'n
 # ---- Another ICU ----
 
 SKIP: {
-    skip 'this server has no ICU', 6 if !$has_icu;
+    skip 'this server has no ICU', 7 if !$has_icu;
     $libs->start($c, 'pg3', 'icu');
     eventually_ok(sub { note_of('pg3') =~ /ICU 199\.1, and the primary by ICU [\d.]+, so it serves no reads of database crm\./ }, 'the collation of a column counts')
       or diag note_of('pg3');
@@ -43,6 +43,9 @@ SKIP: {
     is(reads_on('pg3', 'crm'), 0, 'crm does not');
     $t->safe_psql('app', 'CREATE TABLE late (name text); CREATE INDEX ON late (name COLLATE "und-x-icu")');
     eventually_ok(sub { note_of('pg3') =~ /databases app, crm\./ && !reads_on('pg3', 'app') }, 'nor does a database that has got such an index');
+    $libs->start($c, 'pg3', 'tailored');
+    eventually_ok(sub { note_of('pg3') =~ /by ICU \d+\.\d+\.\d+, and .* databases app, crm\./ && !reads_on('pg3', 'app') },
+        'also if the root order has kept its version');
     $t->safe_psql('app', 'DROP TABLE late');
     $libs->start($c, 'pg3');
     eventually_ok(sub { !note_of('pg3') && reads_on('pg3', 'crm') }, 'with the same ICU, all is as before');

@@ -16,9 +16,10 @@
         UNION SELECT refobjid FROM pg_catalog.pg_depend
             WHERE refclassid = 'pg_catalog.pg_collation'::regclass AND deptype <> 'p')
 ), libraries AS (
+    -- ICU 73 changed the root order and kept its version, so the version of the languages counts for that order too.
     SELECT oid, CASE
         WHEN provider = 'i' AND version = (SELECT pg_collation_actual_version(oid) FROM pg_catalog.pg_collation
-            WHERE collname = 'und-x-icu' AND collnamespace = 'pg_catalog'::regnamespace) THEN 2
+            WHERE collname = 'und-x-icu' AND collnamespace = 'pg_catalog'::regnamespace) THEN 2 | 4
         WHEN provider = 'i' THEN 4
         WHEN provider <> 'c' OR locale ~* '^(c|posix)$' THEN 0
         WHEN locale ~* '^c[.]' THEN 8
