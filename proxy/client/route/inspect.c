@@ -32,7 +32,7 @@ enum { BATCH_WAIT_MAX = 48 * 1024 }; /* a batch without Sync is routed unseen be
 static bool commits_in_between(struct slice word)
 {
     return slice_ieq(word, "call") || slice_ieq(word, "do") || slice_ieq(word, "vacuum") ||
-           slice_ieq(word, "cluster") || slice_ieq(word, "reindex");
+           slice_ieq(word, "cluster") || slice_ieq(word, "reindex") || slice_ieq(word, "repack");
 }
 
 static int8_t node_of(const struct client *c, struct slice name)

@@ -131,6 +131,8 @@ unsigned code_command(struct slice word)
         {"refresh", EFFECT_PRIMARY | EFFECT_EXCLUDES_READERS},
         {"cluster", EFFECT_PRIMARY | EFFECT_EXCLUDES_READERS},
         {"reindex", EFFECT_PRIMARY | EFFECT_EXCLUDES_READERS},
+        {"repack", EFFECT_PRIMARY | EFFECT_EXCLUDES_READERS},
+        {"reassign", EFFECT_PRIMARY | EFFECT_EXCLUDES_READERS},
         {"notify", STATEFUL},
         /* A cursor exists on one node only. */
         {"open", STATEFUL},

@@ -16,6 +16,7 @@ static const struct command {
     {"lock", .names_relations = true, .is_lock = true},
     {"truncate", .names_relations = true, .can_cascade = true},
     {"cluster", .names_relations = true},
+    {"repack", .names_relations = true},
     {"drop", .can_cascade = true},
     {.word = "alter"},
     {.word = "reindex"},

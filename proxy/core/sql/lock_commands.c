@@ -8,10 +8,10 @@
 static const struct {
     const char *first, *with;
 } commands[] = {
-    {"alter", NULL},      {"cluster", NULL},     {"create", "partition"},
-    {"create", "policy"}, {"create", "replace"}, {"create", "rule"},
-    {"do", NULL},         {"drop", NULL},        {"refresh", NULL},
-    {"reindex", NULL},    {"truncate", NULL},    {"vacuum", "full"},
+    {"alter", NULL},      {"cluster", NULL},     {"create", "extension"}, {"create", "partition"},
+    {"create", "policy"}, {"create", "replace"}, {"create", "rule"},      {"do", NULL},
+    {"drop", NULL},       {"reassign", NULL},    {"refresh", NULL},       {"reindex", NULL},
+    {"repack", NULL},     {"truncate", NULL},    {"vacuum", "full"},
 };
 
 static bool has_word(struct lexer rest, const char *word)

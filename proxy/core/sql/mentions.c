@@ -377,7 +377,7 @@ static void scan_body(struct scanner *s)
 {
     static const char *const opaque[] = {"alter",   "drop",    "truncate", "grant",    "revoke",
                                          "comment", "import",  "reassign", "security", "do",
-                                         "analyze", "analyse", "reindex",  "cluster"};
+                                         "analyze", "analyse", "reindex",  "cluster",  "repack"};
     for (; !at_end(s); advance(s)) {
         if (s->m.token.kind == LEX_SEMI || (!s->expected && lex_is_word(&s->m.token, "loop")))
             begin_statement(s);
