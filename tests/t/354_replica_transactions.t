@@ -76,7 +76,7 @@ subtest 'but not for a replay that it blocks' => sub {
     run($w, 'TABLE altered');
     $c->sql('pg1', 'ALTER TABLE altered ADD b int', 'app');
     run($writer, 'INSERT INTO t VALUES (1)');
-    is($w->query($COUNT)->{error}, undef, 'by a lock');
+    is($w->query($COUNT)->{error}{C}, '40001', 'by a lock: the read fails, because it would miss the commit');
     $w->terminate;
     $t->wait_current;
 

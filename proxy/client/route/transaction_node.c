@@ -107,8 +107,9 @@ static enum txnode_wait own_replica_wait(const struct client *c, usec_t now)
 {
     const usec_t since = replica_wait_since(c), waited = since ? now - since : 0;
     const usec_t idle = session_timeouts_of(c).idle;
+    /* The wait would not end before the transaction does. */
     if (c->txn.request == REQUEST_BLOCKS_REPLAY)
-        return TXNODE_BLOCKS_REPLAY;
+        return TXNODE_WAITED;
     /* The replica takes the wait for idle time, and must not end the session for it. */
     if (idle && since && 2 * waited >= c->activity.ready_at + idle - since)
         return TXNODE_WAITED;

@@ -149,7 +149,7 @@ static enum txnode decide_by_fit(const struct txnode_in *in)
         return TXNODE_RESTART;
     if (in->fit == FIT_NOT_PRIMARY)
         return TXNODE_REFUSE;
-    if ((in->fit != FIT_PENDING && in->fit != FIT_BEHIND) || in->wait == TXNODE_BLOCKS_REPLAY)
+    if (in->fit != FIT_PENDING && in->fit != FIT_BEHIND)
         return TXNODE_STAY;
     return in->wait == TXNODE_WAITED ? TXNODE_REFUSE : TXNODE_WAIT;
 }

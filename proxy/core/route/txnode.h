@@ -97,7 +97,7 @@ struct txnode_in {
     bool takes_snapshot;
     /* How that replica suits the batch, and whether the batch may wait for it: see txnode_needs_fit. */
     enum route_fit fit;
-    enum txnode_wait { TXNODE_MAY_WAIT = 0, TXNODE_BLOCKS_REPLAY, TXNODE_WAITED } wait;
+    enum txnode_wait { TXNODE_MAY_WAIT = 0, TXNODE_WAITED } wait;
 };
 
 enum txnode {
