@@ -142,8 +142,8 @@ static void read_report(struct cli_init *in, FILE *output, struct init_host *h, 
     char *line = NULL;
     size_t size = 0, answer_size = 0;
     FILE *answer = open_answer(in, &answer_size);
-    rewind(output);
-    while (getline(&line, &size, output) > 0) {
+    const bool rewound = fseek(output, 0, SEEK_SET) == 0;
+    while (rewound && getline(&line, &size, output) > 0) {
         line[strcspn(line, "\n")] = '\0';
         const char *value = value_behind(line, "tanist: error=");
         take_line(h, line, answer);

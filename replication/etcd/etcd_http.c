@@ -269,8 +269,9 @@ static size_t on_answer(char *from, size_t size, size_t n, void *arg)
     }
     if (c->in_size + came > c->in_cap) {
         c->in_cap = (c->in_size + came) * 2;
-        c->in = realloc(c->in, c->in_cap);
-        BUG_ON(!c->in);
+        char *larger = realloc(c->in, c->in_cap);
+        BUG_ON(!larger);
+        c->in = larger;
     }
     memcpy(c->in + c->in_size, from, came);
     c->in_size += came;

@@ -136,7 +136,7 @@ static int remove_dir(void **state)
     (void)state;
     /* Those that were to stay. */
     snprintf(command, sizeof(command), "kill $(cat %s/left %s/daemon); rm -r %s", dir, dir, dir);
-    return system(command);
+    return system(command); /* NOLINT(bugprone-command-processor): the shell is the point */
 }
 
 struct lines {
