@@ -373,10 +373,10 @@ Where statements go, and which replicas may serve reads\.
 	Send statements that only read to replicas\. off: everything goes to the primary\.
 
 *consistency* (eventual \| session \| bounded \| global \| primary \| acknowledged; default acknowledged)
-	What a read must not miss\. eventual: any replica within the lag limits may serve it\. session: nothing that this session has written or seen\. acknowledged: as session, and no commit that a tanist has acknowledged to any client\. bounded: as session, and no commit that is older than max\_lag\. global: no commit from before the read, whichever way it reached the primary\. primary: reads go to the primary\.
+	What a read must not miss\. eventual: any replica within the lag limits may serve it\. session: nothing that this session has written or seen\. acknowledged: as session, and no commit that the primary showed at its arrival\. bounded: as session, and no commit that is older than max\_lag\. global: no commit from before the read, whichever way it reached the primary\. primary: reads go to the primary\.
 
 *consistency_scope* (cluster \| local; default cluster)
-	Whose commits a read at level acknowledged must see\. cluster: those of every tanist\. Beside other tanists, a read on a replica then also takes a round trip to the primary\. local: only those of this tanist, which suits one that is far from the primary\.
+	Whose commits a read at level acknowledged must see\. cluster: all, also those made directly on the primary\. A read on a replica then takes a round trip to the primary\. local: only those through this tanist; reads may miss all others\.
 
 *wal_stream* (on or off; default on)
 	Read the primary's WAL to learn which tables each commit has changed, so that lagging replicas can serve the other tables\. This tanist then receives as much as a replica\. off: every level keeps its promise, and more reads use the primary\.

@@ -14,24 +14,20 @@ static const struct promise of_level[CONSISTENCY_NR] = {
          "reads see what their session has written or seen, and every commit older than max_lag"},
     [CONSISTENCY_GLOBAL] = {"every-commit", "reads see every commit"},
     [CONSISTENCY_PRIMARY] = {"every-commit", "reads use the primary, and see every commit"},
-    [CONSISTENCY_ACKNOWLEDGED] =
-        {"every-commit", "reads see every commit, because other tanists serve the cluster too"},
+    [CONSISTENCY_ACKNOWLEDGED] = {"every-commit", "reads see every commit"},
 };
 
 static const struct promise cut_off = {"none", "this tanist serves no reads while it is cut off"};
 
-#define ANY_TANIST  "reads see every commit made through any tanist"
 #define THIS_TANIST "reads see every commit made through this tanist"
 #define STREAMED    ", and others once the WAL stream brings them"
 
-struct promise promise_of(const struct routing_conf *conf, bool has_peers, bool has_stream)
+struct promise promise_of(const struct routing_conf *conf, bool has_stream)
 {
     const int level = conf->read_write_split ? conf->consistency : CONSISTENCY_PRIMARY;
     BUG_ON(level < CONSISTENCY_EVENTUAL || level >= CONSISTENCY_NR);
     if (level == CONSISTENCY_ACKNOWLEDGED && conf->consistency_scope == CONSISTENCY_SCOPE_LOCAL)
         return (struct promise){"this-tanist", has_stream ? THIS_TANIST STREAMED : THIS_TANIST};
-    if (level == CONSISTENCY_ACKNOWLEDGED && !has_peers)
-        return (struct promise){"any-tanist", has_stream ? ANY_TANIST STREAMED : ANY_TANIST};
     return of_level[level];
 }
 
@@ -49,7 +45,7 @@ static void add_promise_cells(struct table *t, const struct proxy *p, int cluste
     const struct promise promise =
         publish_is_cut_off(p->publish, cluster)
             ? cut_off
-            : promise_of(&p->conf->routing, peers > 0, state == WAL_STREAM_STREAMING);
+            : promise_of(&p->conf->routing, state == WAL_STREAM_STREAMING);
     table_cell(t, promise.name);
     table_cell(t, promise.text);
     table_cell_i64(t, peers);

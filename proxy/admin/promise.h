@@ -13,7 +13,7 @@ struct promise {
 };
 
 /* Returns a token and a sentence, which are constants. */
-struct promise promise_of(const struct routing_conf *conf, bool has_peers, bool has_stream);
+struct promise promise_of(const struct routing_conf *conf, bool has_stream);
 
 /* Returns a new table with the columns of `clusters`, followed by those of the promise and the
  * stream, or NULL without memory. The rows must be in the order of the clusters. Manager's thread. */

@@ -146,7 +146,7 @@ static void check_cluster_stream(struct stream_check *k, const struct table *nod
         if (role && strcmp(n->cluster, cluster) == 0 && node_offers_stream(k, n))
             has_stream |= strcmp(role, "primary") == 0;
     }
-    fprintf(stderr, "cluster %s: %s\n", cluster, promise_of(&c->routing, false, has_stream).text);
+    fprintf(stderr, "cluster %s: %s\n", cluster, promise_of(&c->routing, has_stream).text);
 }
 
 void cli_stream_check(const struct config *c, const struct table *nodes, int timeout_s)

@@ -393,15 +393,14 @@ static const struct conf_setting routing_rows[] = {
      .values = consistencies, .flags = CONF_RELOAD,
      .doc = "What a read must not miss. eventual: any replica within the lag limits may serve it. "
             "session: nothing that this session has written or seen. acknowledged: as session, and "
-            "no commit that a tanist has acknowledged to any client. bounded: as session, and no "
+            "no commit that the primary showed at its arrival. bounded: as session, and no "
             "commit that is older than max_lag. global: no commit from before the read, whichever "
             "way it reached the primary. primary: reads go to the primary."},
     {ROW(struct routing_conf, consistency_scope), .type = CONF_ENUM, .def = "cluster",
      .values = consistency_scopes, .flags = CONF_RELOAD,
-     .doc =
-         "Whose commits a read at level acknowledged must see. cluster: those of every tanist. "
-         "Beside other tanists, a read on a replica then also takes a round trip to the primary. "
-         "local: only those of this tanist, which suits one that is far from the primary."},
+     .doc = "Whose commits a read at level acknowledged must see. cluster: all, also those made "
+            "directly on the primary. A read on a replica then takes a round trip to the primary. "
+            "local: only those through this tanist; reads may miss all others."},
     {ROW(struct routing_conf, wal_stream), .type = CONF_BOOL, .def = "on", .flags = CONF_RELOAD,
      .doc = "Read the primary's WAL to learn which tables each commit has changed, so that lagging "
             "replicas can serve the other tables. This tanist then receives as much as a replica. "

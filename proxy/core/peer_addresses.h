@@ -1,4 +1,4 @@
-/* The addresses at which other tanist processes, the peers (peer_lease.h), accept cancel requests.
+/* The addresses at which other tanist processes, the peers (peer_join.h), accept cancel requests.
  * Pure.
  *
  * A peer announces only a port. Its address is the one from which the primary sees its session, so

@@ -6,12 +6,11 @@
 #include "replication/base/embed_sql.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
-#include "replication/manager.h"
 #include "replication/pg/pgcontrol.h"
 #include "replication/publish/publish.h"
 #include "proxy/context/worker.h"
 #include "proxy/core/peer_addresses.h"
-#include "proxy/core/peer_lease.h"
+#include "proxy/core/peer_join.h"
 #include "metadata.h"
 
 enum { TICK_MS = 100, ID_MAX = 24 };
@@ -27,10 +26,10 @@ struct peer_session {
     /* The id tells a peer from an earlier session of this process that the server has not ended. */
     char id[ID_MAX];
     char port[sizeof("65535")];
-    const char *params[3];
+    const char *params[2];
     struct peer_addresses addresses;
     struct pgcontrol control;
-    struct peer_lease lease;
+    struct peer_join join;
     /* The incarnation that was joined last, or is being joined; 0: the next primary must be joined. */
     int64_t primary;
     /* When the first of the present failures happened; 0: the last query succeeded. */
@@ -50,10 +49,11 @@ static const struct cluster_conf *conf_of(const struct peer_session *s)
     return &s->proxy->conf->repl.clusters[s->cluster];
 }
 
-static void publish_join(const struct peer_session *s, struct peers *out)
+static void publish_join(const struct peer_session *s)
 {
     struct proxy *p = s->proxy;
-    const bool holds = peer_lease_holds(&s->lease);
+    struct peers *out = &p->metadata->peers[s->cluster];
+    const bool holds = peer_join_holds(&s->join);
     const int64_t joined = holds ? 0 : s->primary;
     const bool held = atomic_exchange(&out->joining, holds ? s->primary : 0) != 0;
     const bool changed = atomic_exchange(&out->joined, joined) != joined;
@@ -69,30 +69,21 @@ static void publish_join(const struct peer_session *s, struct peers *out)
                "clients get the answers of the primary");
 }
 
-static void publish_lease(const struct peer_session *s)
-{
-    struct peers *out = &s->proxy->metadata->peers[s->cluster];
-    const bool stays_alone = !s->primary && s->lease.presence == PEERS_NONE;
-    atomic_store(&out->alone_since, s->lease.alone_since);
-    atomic_store(&out->alone_until, stays_alone ? USEC_NEVER : s->lease.alone_until);
-    publish_join(s, out);
-}
-
 static void log_failure(struct peer_session *s, const char *why)
 {
     if (s->logged == LOGGED_FAILED)
         return;
     s->logged = LOGGED_FAILED;
     LOG_AT(LOG_WARNING, "peers.failed", LOG_KV({"cluster", conf_of(s)->name}),
-           "this tanist cannot announce itself on the primary, so reads through another one may "
-           "miss its commits; check that the monitoring role can open one more session: %s",
+           "this tanist cannot announce itself on the primary, so others do not know of it; "
+           "check that the monitoring role can open one more session: %s",
            why);
 }
 
-static void log_presence(struct peer_session *s)
+static void log_presence(struct peer_session *s, int peers)
 {
     const enum logged was = s->logged;
-    s->logged = s->lease.alone_until ? LOGGED_ALONE : LOGGED_FOUND;
+    s->logged = peers ? LOGGED_FOUND : LOGGED_ALONE;
     if (s->logged == was)
         return;
     if (s->logged == LOGGED_ALONE)
@@ -110,23 +101,15 @@ static void on_failed(void *arg, const struct err *e, enum pgconn_fail fail)
     (void)fail;
     if (!s->failing_since)
         s->failing_since = now;
-    if (peer_lease_holds(&s->lease) || now - s->failing_since >= PEER_TIMEOUT)
+    if (peer_join_holds(&s->join) || now - s->failing_since >= PEER_TIMEOUT)
         log_failure(s, e->text);
-    peer_lease_lost(&s->lease);
-    publish_lease(s);
+    peer_join_lost(&s->join);
+    publish_join(s);
 }
 
 static void on_lost(void *arg, const struct err *e)
 {
     on_failed(arg, e, PGCONN_CLOSED);
-}
-
-/* Reads must see what was committed before the lease began, which takes a later sample. */
-static void sample_after_lease(const struct peer_session *s)
-{
-    const struct topology *t = publish_current(s->proxy->publish, s->cluster);
-    if (peers_primary(t) && t->sample.sent_at <= s->lease.alone_since)
-        manager_want_sample(s->proxy->manager, s->cluster, SAMPLE_REBALANCE);
 }
 
 /* Returns 1 for an answer that is no count, because a peer too many only costs time. */
@@ -169,13 +152,12 @@ static void on_peer_answer(void *arg, const struct pgresult *r, const struct err
                                   .claimed = count_of(r, COL_CLAIMS) > 0};
     const usec_t now = worker_now();
     s->failing_since = 0;
-    peer_lease_answer(&s->lease, c, now);
+    peer_join_answer(&s->join, c, now);
     atomic_store(&s->proxy->metadata->peers[s->cluster].count, c.peers);
     take_addresses(s, r, now);
-    sample_after_lease(s);
-    publish_lease(s);
-    log_presence(s);
-    if (peer_lease_is_due(&s->lease, now))
+    publish_join(s);
+    log_presence(s, c.peers);
+    if (peer_join_is_due(&s->join, now))
         send_peer_query(s);
 }
 
@@ -183,9 +165,9 @@ static void send_peer_query(void *arg)
 {
     struct peer_session *s = arg;
     s->params[0] = s->id;
-    s->params[1] = peer_lease_send(&s->lease, worker_now()) ? "alone" : "shared";
+    s->join.sent_at = worker_now();
     snprintf(s->port, sizeof(s->port), "%u", (uint16_t)port_for_cancels(s->proxy->conf));
-    s->params[2] = s->port;
+    s->params[1] = s->port;
     const struct pgconn_query q = {.sql = peer_query_sql,
                                    .params = s->params,
                                    .n_params = (int)ARRAY_LEN(s->params),
@@ -208,8 +190,8 @@ static void follow_primary(struct peer_session *s, const struct topology *t, use
         s->primary = peers_primary(t);
         s->failing_since = 0;
         pgcontrol_close(&s->control);
-        peer_lease_join(&s->lease, primary_to_join(s, t), now);
-        publish_lease(s);
+        peer_join_begin(&s->join, primary_to_join(s, t), now);
+        publish_join(s);
     }
     (void)pgcontrol_ensure(&s->control, &to);
 }
@@ -222,16 +204,15 @@ static void step_session(struct peer_session *s)
     const usec_t now = worker_now();
     if (peers_primary(t)) {
         follow_primary(s, t, now);
-    } else if (s->control.state <= PGCONTROL_CONNECTING && s->lease.join == PEER_JOIN_OVER) {
+    } else if (s->control.state <= PGCONTROL_CONNECTING && s->join.state == PEER_JOIN_OVER) {
         pgcontrol_close(&s->control);
         s->primary = 0;
     }
-    if (s->lease.join == PEER_JOIN_ANNOUNCING && now >= s->lease.join_until)
+    if (s->join.state == PEER_JOIN_ANNOUNCING && now >= s->join.until)
         log_failure(s, "no answer in time");
-    peer_lease_tick(&s->lease, now);
-    publish_lease(s);
-    sample_after_lease(s);
-    if (s->control.state == PGCONTROL_IDLE && peer_lease_is_due(&s->lease, now))
+    peer_join_tick(&s->join, now);
+    publish_join(s);
+    if (s->control.state == PGCONTROL_IDLE && peer_join_is_due(&s->join, now))
         send_peer_query(s);
 }
 

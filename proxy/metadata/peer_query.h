@@ -1,7 +1,7 @@
 /* The service that announces this process on each primary, looks for its peers there, and publishes
  * the result (peers.h). Manager's thread.
  *
- * It has a control connection of its own. An announcement ends with its session, and a lease must
+ * It has a control connection of its own. An announcement ends with its session, and a join must
  * neither queue behind other queries nor depend on check_interval. */
 #ifndef TANIST_METADATA_PEER_QUERY_H
 #define TANIST_METADATA_PEER_QUERY_H

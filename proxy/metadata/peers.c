@@ -2,21 +2,6 @@
 
 #include "metadata.h"
 
-/* Returns true if no peer can acknowledge a commit at `now`. A process that was alone stays so while
- * it has no primary to ask. */
-static bool peers_alone(const struct proxy *p, int cluster, usec_t now)
-{
-    return now < atomic_load(&p->metadata->peers[cluster].alone_until);
-}
-
-usec_t peers_committed_by(const struct proxy *p, int cluster, usec_t arrived)
-{
-    if (!peers_alone(p, cluster, arrived))
-        return arrived;
-    const usec_t since = atomic_load(&p->metadata->peers[cluster].alone_since);
-    return since && since < arrived ? since : arrived;
-}
-
 int peers_count(const struct proxy *p, int cluster)
 {
     return atomic_load(&p->metadata->peers[cluster].count);

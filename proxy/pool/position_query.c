@@ -316,6 +316,16 @@ void position_query_after(struct worker *w, int cluster, int node, usec_t moment
         request_at(&all->nodes[node], 0);
 }
 
+bool position_query_is_awaited(const struct worker *w, int cluster, usec_t moment)
+{
+    const struct topology *t = worker_topo(w, cluster);
+    if (!t || t->writer == TOPO_NO_WRITER)
+        return false;
+    const struct position_queries *all = queries_of(w, cluster);
+    return all->nodes[t->writer].control.state != PGCONTROL_CLOSED &&
+           !positions_after(&all->known[t->writer], moment);
+}
+
 void position_query_poll(struct worker *w, int cluster, int node, usec_t delay)
 {
     struct position_queries *all = queries_of(w, cluster);

@@ -31,6 +31,10 @@ const struct positions *position_query_known(const struct worker *w, int cluster
  * way. The answer has the waits for positions checked. The moment must not lie in the future. */
 void position_query_after(struct worker *w, int cluster, int node, usec_t moment);
 
+/* Returns true if no position of the primary from after the moment is known, and the control
+ * connection is open or being opened. */
+bool position_query_is_awaited(const struct worker *w, int cluster, usec_t moment);
+
 /* Requests one more position of a node on which a commit is not visible yet, after a pause. `delay`
  * is how long that node usually takes for a commit. */
 void position_query_poll(struct worker *w, int cluster, int node, usec_t delay);

@@ -229,7 +229,6 @@ void __wrap_peer_query_close(struct peer_sessions *all)
 WRAP(manager_start);
 void __wrap_manager_start(struct manager *m)
 {
-    manager.proxy->metadata->peers[0].alone_until = USEC_NEVER;
     manager.proxy->metadata->peers[0].joined = 1;
     fake_manager_sample();
 }

@@ -17,7 +17,6 @@ sub reaches
     return $has ge $needs;
 }
 
-# A tanist whose last peer has stopped counts itself as alone only some seconds later.
 sub peers
 {
     my ($t, $count) = @_;

@@ -108,10 +108,10 @@ sub _add_client
 sub start
 {
     my ($class, %o) = @_;
-    my $self = bless { direct => 1, primary => 'pg1', reads => 0, %o, clients => [], dir => PostgreSQL::Test::Utils::tempdir_short() }, $class;
+    my $self = bless { primary => 'pg1', reads => 0, %o, clients => [], dir => PostgreSQL::Test::Utils::tempdir_short() }, $class;
     $base += 100_000_000;
     my @changed = map { [ $_->[0] * $o{ddl}, @$_[ 1 .. 3 ] ] } $o{ddl} ? @ddl : ();
-    append_to_file("$self->{dir}/registers", $self->_add_client(@$_) . "\n") for @plain, $self->{direct} ? @direct : (), @changed;
+    append_to_file("$self->{dir}/registers", $self->_add_client(@$_) . "\n") for @plain, @direct, @changed;
     $self->{replica_reads} = int($self->{reads} / 5);
     $self->{seconds} = $o{until_stale} ? $TestEnv::timeout : int($TestEnv::test_max / 4);
     my %args = (
@@ -154,14 +154,6 @@ sub result
     return \%r;
 }
 
-# The default level may miss another writer's commit only if a tanist is alone, and the commit has bypassed it.
-sub _is_excused
-{
-    my ($self, $read) = @_;
-    my ($reader, $writer) = @$read{qw(reader writer)};
-    return @{ $self->{tanists} } == 1 && !$reader->{global} && $reader->{via} != $writer->{via};
-}
-
 # Lets the clients finish, and judges their history in one subtest. Option former_primary: a node whose reads do not count as those of a replica.
 sub check
 {
@@ -169,9 +161,9 @@ sub check
     $self->wait_writes;
     $self->{run}->signal('USR1');
     my $r = $self->result;
-    my @stale = grep { !$self->_is_excused($_) } @{ $r->{stale_reads} };
+    my @stale = @{ $r->{stale_reads} };
     my $on_primaries = sum0(map { $r->{ 'reads_on_' . $self->{cluster}->node($_)->port } // 0 } $self->{primary}, $o{former_primary} // ());
-    note(sprintf '%s: %d reads, at least %d %% on replicas, %d excused', $name, $r->{reads}, 100 - 100 * $on_primaries / $r->{reads}, $r->{stale} - @stale);
+    note(sprintf '%s: %d reads, at least %d %% on replicas', $name, $r->{reads}, 100 - 100 * $on_primaries / $r->{reads});
     return if subtest $name => sub {
         is(scalar @stale, 0, 'no read is stale');
         is($r->{own}, 0, 'no read misses a write of its session');

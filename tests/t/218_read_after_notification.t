@@ -12,10 +12,11 @@ use Test::More;
 my $c = TanistCluster->new(replicas => 1, conf => 'wal_writer_delay = 10s');
 $c->sql('pg1', 'CREATE TABLE t (a int); GRANT ALL ON t TO app', 'app');
 $c->wait_catchup;
-# The WAL stream would tell every session of the commits, sooner or later than the notification.
+# The WAL stream and the position query would tell every session of the commits, without the notification.
 # The reserve would end a read's wait for the only connection after half a second.
 my $t = Tanist->new(cluster => $c,
-    settings => { tanist => { workers => 1 }, 'pool *' => { pool_size => 1, reserve_pool_size => 0 }, routing => { max_lag => 'off', wal_stream => 'off' } });
+    settings => { tanist => { workers => 1 }, 'pool *' => { pool_size => 1, reserve_pool_size => 0 },
+        routing => { max_lag => 'off', wal_stream => 'off', consistency_scope => 'local' } });
 $t->start;
 $t->wait_ready(catalog => 'app');
 

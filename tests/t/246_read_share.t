@@ -28,9 +28,10 @@ CREATE FUNCTION price() RETURNS int VOLATILE LANGUAGE sql AS 'SELECT 1';
 SQL
 $c->wait_catchup;
 
-# The replica must stay eligible while its replay is paused.
+# The replica must stay eligible while its replay is paused. With the local scope no answer is discarded, whose run pg_stat_statements
+# would count.
 my $port = PostgreSQL::Test::Cluster::get_free_port();
-my $t = Tanist->new(cluster => $c, settings => { http => { port => $port }, routing => { max_lag => '0', max_lag_bytes => '0' } });
+my $t = Tanist->new(cluster => $c, settings => { http => { port => $port }, routing => { max_lag => '0', max_lag_bytes => '0', consistency_scope => 'local' } });
 $t->start;
 
 sub share { return ($t->console('SHOW READS'))[0] }

@@ -1,4 +1,4 @@
-# What the usual requests of drivers cost the servers, through one tanist and through three members. doc/testing.md explains the table.
+# What the usual requests of drivers cost the servers, with consistency_scope = local and through three members. doc/testing.md explains the table.
 use strict;
 use warnings;
 use FindBin;
@@ -67,7 +67,7 @@ my %shapes = (
 # The most that one run of a shape may cost: the statements, round trips and logins that tanist adds to the client's, and then all
 # statements that the primary runs. A number is negative if tanist answers by itself.
 my $LIMITS = <<'END';
-shape                       | one tanist  | three members
+shape                       | local scope | three members
 libpq: read                 |  0  0  0  0 |  1  1  0  1
 libpq: prepared read        |  0  0  0  0 |  1  1  0  1
 libpq: write                |  1  0  0  2 |  1  0  0  2
@@ -175,10 +175,10 @@ sub check_shapes
     return;
 }
 
-my $alone = new_tanist();
+my $alone = new_tanist()->set('routing', consistency_scope => 'local');
 $alone->start;
 $alone->wait_current;
-check_shapes($alone, 1, 'one tanist');
+check_shapes($alone, 1, 'local scope');
 $alone->stop;
 
 my $etcd    = EtcdCluster->new(members => 1);

@@ -13,7 +13,6 @@ my $c = TanistCluster->new(replicas => 1);
 History::create_tables($c);
 
 for my $fault (qw(old-position missed-commit stream-behind)) {
-    # At level `global` no stale read has an excuse.
     my $t = History::new_tanist($c, routing => { consistency => 'global' });
     $t->{env}{TANIST_FAULT} = $fault;
     $t->start;

@@ -29,8 +29,7 @@ $t[0]->start;
 $c->delay_replay(20, qw(pg2 pg3));
 History->start(@both, tanists => [ $t[0] ], reads => $tenth)->check('one tanist beside direct writers');
 
-# A tanist that is alone promises nothing about direct commits, so there are none here.
-my $h = History->start(@both, direct => 0);
+my $h = History->start(@both);
 $h->wait_writes;
 $t[1]->start;
 $h->check('a second tanist joins');

@@ -1,4 +1,4 @@
-# Level acknowledged, the default: a read sees what any other session has committed, and stays on a replica if that commit cannot
+# With consistency_scope = local, a read sees what any other session has committed, and stays on a replica if that commit cannot
 # concern it. The replica's replay is paused, so a read that wrongly goes there is stale every time.
 use strict;
 use warnings;
@@ -83,7 +83,7 @@ $c->sql('pg1', 'SET ROLE app; CREATE TABLE quiet (i int); CREATE TABLE busy (i i
 $c->wait_catchup;
 # The WAL stream would make up for a write that tanist fails to infer from the text.
 my $t = Tanist->new(cluster => $c,
-    settings => { routing => { wal_stream => 'off', consistency => undef, max_lag => 'off', max_lag_bytes => 0, freshness_wait => '1ms' } });
+    settings => { routing => { wal_stream => 'off', consistency_scope => 'local', max_lag => 'off', max_lag_bytes => 0, freshness_wait => '1ms' } });
 $t->start;
 
 sub copy_in

@@ -133,8 +133,11 @@ eventually_ok(sub { quiet_on_replica($s) }, 'and keep the reader on the primary 
 
 $direct->value('UPDATE quiet SET i = 1');
 $s = session();
-eventually_ok(sub { $s->value('TABLE quiet') == 1 }, 'a direct commit is seen when the stream has brought it');
-is(session(route => 'replica')->value('TABLE quiet'), 0, 'but it holds no read that may not use the primary');
+is($s->value('TABLE quiet'), 1, 'a direct commit is seen at once');
+$t->set(routing => consistency_scope => 'local')->reload;
+$t->console('SHOW POOLS');
+eventually_ok(sub { session()->value('TABLE quiet') == 1 }, 'with the local scope, when the stream has brought it');
+is(session(route => 'replica')->value('TABLE quiet'), 0, 'but it then holds no read that may not use the primary');
 
 # ---- A new stream ----
 
@@ -151,7 +154,8 @@ sub serves_behind_new_stream
     return $new->value('SHOW tanist.node') eq 'pg2';
 }
 
-eventually_ok(\&serves_behind_new_stream, 'a replica that has not reached the start of the stream serves the quiet table');
+eventually_ok(\&serves_behind_new_stream, 'with the local scope, a replica that has not reached the start of the stream serves the quiet table');
+$t->set(routing => consistency_scope => undef)->reload;
 is(session(consistency => $_)->value('TABLE busy'), $value, "$_: a commit from before the stream is seen") for qw(acknowledged global);
 
 # ---- Changes without a commit ----

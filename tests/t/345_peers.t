@@ -1,4 +1,4 @@
-# A tanist knows whether it is alone, and one that joins acknowledges no commit while another takes itself to be alone.
+# A tanist finds its peers, and acknowledges no commit while one of 0.6.0 claims to be alone.
 # 346_peer_reads.t checks what the clients then read.
 use strict;
 use warnings;
@@ -73,18 +73,8 @@ stop($t, $u);
     stop($t);
 }
 
-my $mark = $t->log_offset;
-$t->start;
-{
-    my $old = direct('tanist', 'tanist');
-    $old->value($_) for 'PREPARE tanist_2 AS SELECT 1', 'EXECUTE tanist_2';
-    ok($t->wait_for_event('peers.found', $mark), 'version 0.2.0 is found by the last query of its probe');
-    $old->terminate;
-    stop($t);
-}
-
 $c->sql('pg1', 'REVOKE EXECUTE ON FUNCTION pg_get_userbyid FROM PUBLIC; GRANT SELECT ON pg_authid TO other');
-$mark = $u->log_offset;
+my $mark = $u->log_offset;
 $u->set('cluster prod', monitor => q('user=other dbname=postgres password=other-secret'));
 $u->start;
 ok($u->wait_for_event('peers.failed', $mark), 'a tanist whose census fails says so');

@@ -36,8 +36,8 @@ subtest 'at default settings' => sub {
     follows_ok($t, 'pg1', 'the stream follows the primary');
     is(poll_until(sub { streams($c, 'pg1', "CASE WHEN reply_time IS NOT NULL THEN $NOTHING END") }), 't', 'and shows neither a position nor a lag');
     my $row = reaches_state_ok($t, 'streaming', 'the console says so');
-    is_deeply([ @$row{qw(promise peers wal_stream_because wal_stream_advice)} ], [ 'any-tanist', 0, undef, undef ], 'and has no advice');
-    my $promise = qr/through any tanist, and others once the WAL stream/;
+    is_deeply([ @$row{qw(promise peers wal_stream_because wal_stream_advice)} ], [ 'every-commit', 0, undef, undef ], 'and has no advice');
+    my $promise = qr/reads see every commit$/m;
     eventually_ok(sub { ($t->cli('status'))[1] =~ $promise }, 'the status has the promise');
     like(($t->cli('check', '--live'))[2], $promise, 'so has check --live');
     eventually_ok(sub { $http->get('/metrics')->{content} =~ /^tanist_cluster_wal_stream_up\{cluster="prod"\} 1$/m }, 'the metric is 1');
@@ -45,7 +45,7 @@ subtest 'at default settings' => sub {
 };
 
 subtest 'settings' => sub {
-    for my $case ([ wal_stream => 'off', 'any-tanist' ], [ read_write_split => 'unused', 'every-commit' ]) {
+    for my $case ([ wal_stream => 'off', 'every-commit' ], [ read_write_split => 'unused', 'every-commit' ]) {
         my ($setting, @expected) = @$case;
         set_routing($setting => 'off');
         is_deeply([ @{ cluster_row($t) }{qw(wal_stream promise)} ], \@expected, "$setting = off");

@@ -34,7 +34,7 @@ my %tls = (sslmode => 'verify-full', sslrootcert => "$dir/ca.crt");
 sub sql { my ($sql, %o) = @_; return $t->safe_psql('app', $sql, %tls, %o) }
 
 isnt(($t->psql('app', 'SELECT 1', sslmode => 'disable'))[0], 0, 'a client without TLS is refused');
-is(sql('SHOW tanist.consistency'), 'global', 'the pool section sets the level');
+is(sql('SHOW tanist.consistency'), 'session', 'the pool section sets the level');
 sql('CREATE TABLE t ()');
 is($c->sql('pg1', q{SELECT string_agg(DISTINCT usename || ' ' || ssl, ', ') FROM pg_stat_activity JOIN pg_stat_ssl USING (pid) WHERE usename IN ('app', 'tanist')}),
     'app true, tanist true', 'server connections and probes are encrypted');
@@ -50,7 +50,7 @@ eventually_ok(sub { sql("SELECT /* tanist: replica */ random();\nSHOW tanist.nod
 
 my $eventual = q{SET tanist.consistency = 'eventual';};
 is(sql("BEGIN; $eventual ROLLBACK; RESET ALL; SHOW tanist.consistency"), 'eventual', 'ROLLBACK and RESET ALL do not undo a setting');
-is(sql("$eventual DISCARD ALL; SHOW tanist.consistency"),                'global',   'DISCARD ALL does');
+is(sql("$eventual DISCARD ALL; SHOW tanist.consistency"),                'session',  'DISCARD ALL does');
 is(sql('SHOW tanist.consistency', options => '-c tanist.consistency=eventual'), 'eventual', 'options come before the pool section');
 
 sql('CREATE FUNCTION price(int) RETURNS int LANGUAGE plpgsql AS $$BEGIN INSERT INTO orders VALUES ($1); RETURN 1; END$$');

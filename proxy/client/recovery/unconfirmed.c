@@ -198,6 +198,8 @@ void unconfirmed_check(struct client *c)
         return;
     }
     const enum confirmation verdict = judge(c, now);
+    if (verdict == CONFIRM_PENDING)
+        fresh_reads_prolong(c, now);
     if (verdict == CONFIRM_YES) {
         confirm(c);
         server_release_held(c->session.server);

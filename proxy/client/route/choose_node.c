@@ -364,9 +364,9 @@ bool client_route_waits(struct client *c, usec_t now)
 static bool record_replica(struct client *c, const struct demand *d, const struct topology *t,
                            int node)
 {
-    if (UNLIKELY(d->cutoffs.peers_proof == PEERS_BY_REPLICAS) ||
-        (UNLIKELY(d->cutoffs.peers_proof == PEERS_BY_ANY) &&
-         t->nodes[node].fresh_at <= d->cutoffs.peers_at))
+    if (UNLIKELY(d->cutoffs.shown_proof == SHOWN_BY_REPLICAS) ||
+        (UNLIKELY(d->cutoffs.shown_proof == SHOWN_BY_ANY) &&
+         t->nodes[node].fresh_at <= d->cutoffs.shown_at))
         fresh_reads_fall_back(c);
     return d->follows_session && freshness_has(d->session, t, node);
 }
@@ -414,6 +414,8 @@ struct route_out client_route(struct client *c, bool asks_first)
         begin_routing(c, now);
     else if (c->batch->read && !fresh_reads_cover_batch(c))
         fresh_reads_begin(c, arrival_of(c));
+    if (c->reads.proof == PROOF_AWAITED)
+        fresh_reads_prolong(c, now);
     struct eligible_in nodes = eligible_input(c, now, c->batch->read);
     if (!nodes.topo)
         return conclude(
@@ -536,7 +538,7 @@ static bool needs_sample(const struct client *c, usec_t now)
         return false;
     return consistency_bounds_age(level) || c->own.has_max_lag || (f->open && !f->incarnation) ||
            (f->dirty_since && now - f->dirty_since < PRIMARY_USED_LATELY &&
-            !fresh_reads_always_ask(c, now));
+            !fresh_reads_always_ask(c));
 }
 
 void client_route_stays(struct client *c)

@@ -29,6 +29,16 @@ static const usec_t SAMPLES_AFTER = 50 * USEC_PER_MS;
 
 /* -- cutoffs --------------------------------------------------------------------------------- */
 
+static bool is_local(const struct client *c)
+{
+    return c->w->conf->routing.consistency_scope == CONSISTENCY_SCOPE_LOCAL;
+}
+
+static bool has_peers(const struct client *c)
+{
+    return peers_count(c->w->proxy, c->group->cluster) > 0;
+}
+
 static struct table_commits commits_to_seen(const void *client)
 {
     const struct client *c = client;
@@ -78,18 +88,17 @@ void fresh_reads_begin(struct client *c, usec_t arrived)
         r->cutoffs.tables = last_writes_need(writes, &r->tables.slots, arrived);
         /* pin_streamed lowers this before it is used. */
         r->cutoffs.streamed = UINT64_MAX;
-        if (c->w->conf->routing.consistency_scope == CONSISTENCY_SCOPE_CLUSTER)
-            r->cutoffs.peers_at = peers_committed_by(c->w->proxy, c->group->cluster, arrived);
+        r->cutoffs.shown_at = is_local(c) ? 0 : arrived;
     } else if (level == CONSISTENCY_GLOBAL && f->dirty_since < arrived) {
         freshness_primary(f, client_async_anywhere(c), arrived);
+        freshness_only_saw(f);
     }
     if (UNLIKELY(has_unknown_sequel(c, level))) {
         pin_streamed(&r->cutoffs, track_writes_commits(c, &r->tables));
         slotset_add(&r->tables.slots, SLOT_ANY_WRITE);
     }
-    /* The statements of other tanists' sessions are not known here. */
-    if (UNLIKELY(freshness_has_inferred_part(f)) &&
-        peers_committed_by(c->w->proxy, c->group->cluster, arrived) < arrived)
+    /* The statements of other writers are not known here. */
+    if (UNLIKELY(freshness_has_inferred_part(f)) && is_local(c) && !has_peers(c))
         r->cutoffs.seen_write_at =
             last_writes_need(writes, &r->tables.slots, f->dirty_since).flushed_at;
 }
@@ -193,14 +202,17 @@ struct read_cutoffs fresh_reads_cutoffs(const struct client *c, const struct eli
         k.streamed = 0;
     if (LIKELY(!is_out_of_reach(obstacle)))
         return k;
+    /* A session that is confined to replicas does not wait for the commits of direct writers. */
+    if (client_route_mode(c) == ROUTE_REPLICA && !has_peers(c))
+        k.shown_at = 0;
     /* The manager's samples, which bound a session's past, go on without the write lease. */
     if (in->barred && client_route_level(c) == CONSISTENCY_GLOBAL)
-        k.peers_at = c->session.floor.dirty_since;
-    if (k.peers_at)
-        k.peers_proof =
-            k.peers_at < publish_write_lease_until(c->w->proxy->publish, c->group->cluster)
-                ? PEERS_BY_ANY
-                : PEERS_BY_REPLICAS;
+        k.shown_at = c->session.floor.dirty_since;
+    if (k.shown_at)
+        k.shown_proof =
+            k.shown_at < publish_write_lease_until(c->w->proxy->publish, c->group->cluster)
+                ? SHOWN_BY_ANY
+                : SHOWN_BY_REPLICAS;
     return k;
 }
 
@@ -220,7 +232,7 @@ void fresh_reads_request(struct client *c, const struct shortfall *s)
     const usec_t after = s->commits.position_after;
     /* A session that only reads on replicas needs no position but those of this process's writes.
      * One sample of the manager gives these to all workers. */
-    const bool is_shared = !c->session.floor.dirty && after != c->reads.cutoffs.peers_at &&
+    const bool is_shared = !c->session.floor.dirty && after != c->reads.cutoffs.shown_at &&
                            after != c->session.floor.seen_at;
     if (after && (is_shared || primary == TOPO_NO_WRITER))
         request_sample(c, SAMPLE_AWAITED);
@@ -315,7 +327,7 @@ static uint16_t missing_slot(const struct client *c, const struct eligible_in *i
             demand_progress(in->topo, in->known, i).lsn < in->wal.commits.committed)
             return (uint16_t)last_commits_newest_slot(c->w->proxy, g->cluster, g->catalog, tables);
     return c->route_reason == RR_RECENT && c->reads.cutoffs.tables.flushed_at &&
-                   c->reads.cutoffs.peers_at < c->reads.began
+                   c->reads.cutoffs.shown_at < c->reads.began
                ? (uint16_t)last_writes_newest_slot(g->last_writes, &tables->slots)
                : SLOTS_NR;
 }
@@ -341,18 +353,26 @@ void fresh_reads_routed(struct client *c, const struct eligible_in *in, const st
         fresh_reads_await(c, in, e);
 }
 
-bool fresh_reads_always_ask(const struct client *c, usec_t now)
+bool fresh_reads_always_ask(const struct client *c)
 {
-    const int cluster = c->group->cluster;
-    return client_route_level(c) == CONSISTENCY_ACKNOWLEDGED &&
-           c->w->conf->routing.consistency_scope == CONSISTENCY_SCOPE_CLUSTER &&
-           peers_committed_by(c->w->proxy, cluster, now) == now &&
-           last_commits_seen(c->w->proxy, cluster);
+    return client_route_level(c) == CONSISTENCY_ACKNOWLEDGED && !is_local(c) &&
+           last_commits_seen(c->w->proxy, c->group->cluster);
 }
 
-/* Returns which commits the node of an unconfirmed read lacked when the read was routed. peers_at
- * replaces the read's cutoff for the commits of other tanists. */
-static struct shortfall lacks_of_sent(struct client *c, struct eligible_in *in, usec_t peers_at)
+void fresh_reads_prolong(struct client *c, usec_t now)
+{
+    struct reads *r = &c->reads;
+    const usec_t usual = c->group->rules.freshness_wait;
+    if (LIKELY(now < r->confirm_by) || !r->cutoffs.shown_at || route_wait_is_strict(usual) ||
+        now >= r->began + c->w->conf->repl.failover.client_hold)
+        return;
+    if (position_query_is_awaited(c->w, c->group->cluster, r->cutoffs.shown_at))
+        r->confirm_by = now + route_wait_for_position(usual);
+}
+
+/* Returns which commits the node of an unconfirmed read lacked when the read was routed. shown_at
+ * replaces the read's cutoff of that name. */
+static struct shortfall lacks_of_sent(struct client *c, struct eligible_in *in, usec_t shown_at)
 {
     struct reads *r = &c->reads;
     in->barred = worker_bars(c->w, c->group->cluster, in->now);
@@ -360,17 +380,17 @@ static struct shortfall lacks_of_sent(struct client *c, struct eligible_in *in, 
     fresh_reads_facts(c, in, true);
     struct demand d = {
         .follows_session = true, .session = &c->session.floor, .cutoffs = r->cutoffs};
-    d.cutoffs.peers_at = peers_at;
+    d.cutoffs.shown_at = shown_at;
     return r->node == in->topo->writer
                ? eligible_primary_shortfall(&d, in, r->progress.lsn)
                : demand_of_replica(&d, in->topo, r->node, &r->progress, &in->wal);
 }
 
-bool fresh_reads_lack_only_peers(struct client *c, usec_t now)
+bool fresh_reads_lack_only_position(struct client *c, usec_t now)
 {
     struct eligible_in in = {.topo = worker_topo(c->w, c->group->cluster), .now = now};
     BUG_ON(c->reads.proof != PROOF_DEFERRED || !in.topo);
-    return c->reads.cutoffs.peers_at && c->reads.node != in.topo->writer &&
+    return c->reads.cutoffs.shown_at && c->reads.node != in.topo->writer &&
            lacks_of_sent(c, &in, 0).commits.state == CUTOFF_MET && in.wal.primary &&
            in.wal.commits.seen;
 }
@@ -397,7 +417,7 @@ enum confirmation fresh_reads_confirm(struct client *c, usec_t now)
     if (t->epoch != r->epoch)
         return CONFIRM_NO;
     struct eligible_in in = {.topo = t, .now = now};
-    const struct shortfall lacks = lacks_of_sent(c, &in, r->cutoffs.peers_at);
+    const struct shortfall lacks = lacks_of_sent(c, &in, r->cutoffs.shown_at);
     if (cutoff_is_pending(lacks.commits.state)) {
         fresh_reads_request(c, &lacks);
         return CONFIRM_PENDING;
@@ -476,8 +496,7 @@ void fresh_reads_fall_back(struct client *c)
     s->reports_at = now + FALLBACK_REPORT_GAP;
     LOG_AT(LOG_WARNING, "consistency.fallback",
            LOG_KV({"cluster", worker_topo(c->w, c->group->cluster)->cluster}),
-           "the primary is out of reach: reads see the commits of other tanists that the replicas "
-           "have received");
+           "the primary is out of reach: reads see the commits that the replicas have received");
 }
 
 void fresh_reads_saw(struct client *c)

@@ -5,7 +5,7 @@
  *
  * - the session's minimum LSN, its last use of the primary, a token, a notification: every level
  *   but eventual.
- * - the read's arrival: global, and acknowledged beside other tanists.
+ * - the read's arrival: global, and acknowledged unless consistency_scope is local.
  * - the last write to its tables through this process, and the last one that the stream has
  *   brought: acknowledged.
  * - the session's last read on a replica, with the tables read there: a statement on the
@@ -44,7 +44,10 @@ void fresh_reads_routed(struct client *c, const struct eligible_in *in, const st
                         const struct route_out *out);
 /* Returns true if each read of the session sends a position query, and the WAL stream runs.
  * Requesting a sample in advance then saves no query. */
-bool fresh_reads_always_ask(const struct client *c, usec_t now);
+bool fresh_reads_always_ask(const struct client *c);
+/* Extends c->reads.confirm_by, up to client_hold, if that has passed while the primary is being
+ * asked for its position. A slow primary would otherwise get every read. */
+void fresh_reads_prolong(struct client *c, usec_t now);
 
 enum confirmation { CONFIRM_PENDING = 0, CONFIRM_YES, CONFIRM_NO };
 /* Checks an unconfirmed read again, by how far its node was at its routing, and requests what is
@@ -52,8 +55,8 @@ enum confirmation { CONFIRM_PENDING = 0, CONFIRM_YES, CONFIRM_NO };
 enum confirmation fresh_reads_confirm(struct client *c, usec_t now);
 
 /* Returns true if the WAL stream runs, and an unconfirmed read on a replica waits only for the
- * primary's position, which covers the commits of other tanists. */
-bool fresh_reads_lack_only_peers(struct client *c, usec_t now);
+ * primary's position at its arrival. */
+bool fresh_reads_lack_only_position(struct client *c, usec_t now);
 /* Returns the primary's positions, or NULL while none may be used. The worker must have a topology. */
 const struct positions *fresh_reads_primary(const struct client *c, usec_t now);
 

@@ -14,7 +14,7 @@ void lone_parse_routed(struct client *c, size_t end)
     r->is_lone_parse = UNLIKELY(c->batch->n_statements == 0) && r->proof == PROOF_DEFERRED &&
                        !c->session.unproven_batch && !c->session.loan &&
                        lone_parse_is_request(c->input.view, end) &&
-                       fresh_reads_lack_only_peers(c, worker_now());
+                       fresh_reads_lack_only_position(c, worker_now());
 }
 
 bool lone_parse_passes(struct client *c, const uint8_t *p, size_t n)
@@ -26,7 +26,7 @@ bool lone_parse_passes(struct client *c, const uint8_t *p, size_t n)
     r->is_lone_parse = false;
     if (!lone_parse_is_success(p, n, c->session.server->pl.turns))
         return false;
-    r->unproven = (struct unproven_parse){.peers_at = r->cutoffs.peers_at,
+    r->unproven = (struct unproven_parse){.shown_at = r->cutoffs.shown_at,
                                           .replayed = r->progress.lsn,
                                           .node = r->node,
                                           .epoch = r->epoch,
@@ -48,7 +48,7 @@ static struct shortfall missing_ddl(struct client *c, usec_t now)
         .primary = fresh_reads_primary(c, now),
         .commits = track_writes_commits(c, &(struct table_reads){.map_id = u->map_id}),
         .now = now};
-    return demand_of_replica(&(struct demand){.cutoffs.peers_at = u->peers_at}, t, u->node,
+    return demand_of_replica(&(struct demand){.cutoffs.shown_at = u->shown_at}, t, u->node,
                              &(struct progress){.lsn = u->replayed}, &wal);
 }
 

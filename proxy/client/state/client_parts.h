@@ -199,9 +199,9 @@ enum read_proof {
 /* A Parse that a replica has answered before the primary was asked for its WAL position. The replica
  * may have lacked recent DDL (route/lone_parse.h). */
 struct unproven_parse {
-    /* The time up to which the Parse must see the commits of other tanist processes, and the replay
+    /* The time up to which the Parse must see the primary's commits, and the replay
      * position of its replica. */
-    usec_t peers_at;
+    usec_t shown_at;
     lsn_t replayed;
     /* The topology's epoch and the id of the table map at the time when the Parse was routed. */
     uint64_t epoch, map_id;

@@ -89,12 +89,17 @@ static inline void need_moment(struct check *k, usec_t moment, bool unflushed,
     add_result(&k->lacks, cutoff_check(c, k->at, k->wal), reason);
 }
 
-static void need_peers(struct check *k, const struct read_cutoffs *c, int node)
+/* No read waits for the flush of what the primary has shown: that can take wal_writer_delay. */
+static void need_shown(struct check *k, const struct read_cutoffs *c, int node)
 {
-    if (LIKELY(c->peers_proof == PEERS_BY_PRIMARY))
-        need_moment(k, c->peers_at, false, RR_POSITION);
-    else if (k->topo->nodes[node].covers_at <= c->peers_at &&
-             (c->peers_proof == PEERS_BY_REPLICAS || k->at->flushed_at <= c->peers_at))
+    if (!c->shown_at)
+        return;
+    const struct cutoff shown = {
+        .moment = c->shown_at, .shown = true, .unflushed = !k->topo->sample.flush_covers};
+    if (LIKELY(c->shown_proof == SHOWN_BY_PRIMARY))
+        add_result(&k->lacks, cutoff_check(shown, k->at, k->wal), RR_POSITION);
+    else if (k->topo->nodes[node].covers_at <= c->shown_at &&
+             (c->shown_proof == SHOWN_BY_REPLICAS || k->at->flushed_at <= c->shown_at))
         need_sample(&k->lacks, RR_POSITION);
 }
 
@@ -164,7 +169,7 @@ struct shortfall demand_of_replica(const struct demand *d, const struct topology
     if (k.lacks.commits.state == CUTOFF_LIKELY)
         k.lacks.commits.state = CUTOFF_UNKNOWN;
     need_position(&k, d->cutoffs.streamed, RR_RECENT);
-    need_peers(&k, &d->cutoffs, node);
+    need_shown(&k, &d->cutoffs, node);
     if (d->follows_session)
         need_session(&k, d, node);
     if (d->bounded && (at->flushed_at == 0 || at->flushed_at < d->oldest))

@@ -6,13 +6,13 @@
 #include "cutoff.h"
 #include "route.h"
 
-/* Who can tell that a replica has the commits of other tanists. */
-enum peers_proof {
-    PEERS_BY_PRIMARY = 0,
+/* Who can tell that a replica has the commits which the primary has shown. */
+enum shown_proof {
+    SHOWN_BY_PRIMARY = 0,
     /* The primary is out of reach: a position that it has given, or those of the replicas. */
-    PEERS_BY_ANY,
+    SHOWN_BY_ANY,
     /* The write lease had ended, so the primary may have been replaced. */
-    PEERS_BY_REPLICAS
+    SHOWN_BY_REPLICAS
 };
 
 /* The cutoffs of a read besides its session's past, fixed at its arrival. 0 demands nothing. */
@@ -21,10 +21,11 @@ struct read_cutoffs {
     struct route_need tables;
     /* The last such write that the session may have seen (freshness_has_inferred_part). */
     usec_t seen_write_at;
-    /* Other tanists had made by then all commits that they had acknowledged. */
-    usec_t peers_at;
-    enum peers_proof peers_proof;
-    /* The last commit to its tables that the stream had brought. This one is not promised. */
+    /* It must see every commit that the primary showed at this moment, whoever has made it. */
+    usec_t shown_at;
+    enum shown_proof shown_proof;
+    /* The last commit to its tables that the stream had brought. With consistency_scope = local
+     * this one is not promised. */
     lsn_t streamed;
     /* The read may wait for the flush of WAL that is not known to have a commit. */
     bool awaits_flush;

@@ -1,5 +1,5 @@
--- Announces the process $1 with the port $3 as $2 (alone or shared). Then returns the number of other
--- tanists, whether one claims to be alone, and their ports and addresses.
+-- Announces the process $1 with the port $2. Then returns the number of other tanists, whether one of
+-- 0.6.0 claims to be alone, and their ports and addresses.
 -- Every role sees an application_name, in every database.
 SELECT pg_catalog.count(DISTINCT pg_catalog.split_part(a.application_name, ' ', 2)),
     -- A claim delays commits, so that of an ordinary role does not count.
@@ -10,14 +10,11 @@ SELECT pg_catalog.count(DISTINCT pg_catalog.split_part(a.application_name, ' ', 
     -- the other process of a restart.
     pg_catalog.string_agg(pg_catalog.concat(pg_catalog.split_part(a.application_name, ' ', 3), ' ', pg_catalog.host(a.client_addr)), ',')
         FILTER (WHERE pg_catalog.pg_get_userbyid(a.usesysid) = session_user
-            AND (pg_catalog.split_part(a.application_name, ' ', 3) <> $3 OR a.client_addr IS DISTINCT FROM pg_catalog.inet_client_addr()))
-FROM pg_catalog.set_config('application_name', 'tanist-peer ' || $1 || ' ' || $3 || ' ' || $2, false) own,
+            AND (pg_catalog.split_part(a.application_name, ' ', 3) <> $2 OR a.client_addr IS DISTINCT FROM pg_catalog.inet_client_addr()))
+FROM pg_catalog.set_config('application_name', 'tanist-peer ' || $1 || ' ' || $2 || ' shared', false) own,
     -- The argument is always NULL. It makes the server announce before it reads.
     pg_catalog.pg_stat_get_activity(CASE WHEN own IS NULL THEN 0 END) a
 WHERE a.application_name LIKE 'tanist-peer %' AND pg_catalog.split_part(a.application_name, ' ', 2) <> $1
-    -- Version 0.2.0 announces nothing, but only it leaves the names of its probes unquoted. All such
-    -- processes count as one.
-    OR a.application_name = 'tanist' AND a.query ~ '^(PREPARE|EXECUTE) tanist_[0-9]'
 -- The session of a host that has died then ends within two minutes.
 HAVING pg_catalog.set_config('tcp_keepalives_idle', '30', false)
     || pg_catalog.set_config('tcp_keepalives_interval', '10', false) IS NOT NULL
