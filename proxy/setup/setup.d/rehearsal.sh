@@ -260,9 +260,10 @@ check_standby_limits() {
     done < <(words_of limit)
 }
 
+# The replica that was kept as the way back may have stopped since.
 rehearse_replica() {
-    local slots name
-    slots=$(own_sql "$LOST_SLOTS_OF_REPLICA")
+    local slots='' name
+    if runs; then slots=$(own_sql "$LOST_SLOTS_OF_REPLICA"); fi
     for name in $slots; do say text "the logical slot $name on ${given[HOST]}; its consumer must copy the data again"; done
     new_data_directory --no-locale
     if try_configuration; then check_standby_limits; fi
