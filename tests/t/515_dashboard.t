@@ -252,8 +252,9 @@ $t->wait_candidates($replica);
 # The reloaded page marks only what comes after the first point of its charts.
 eventually_ok(sub { $b->run(q{return await page.evaluate(async () => (await import('/page/state.js')).series.length)}) }, 'the charts have begun');
 $c->kill9($to);
-shows('#verdict li:first-child', 'There was a failover at', 'the first line says that there was a failover');
-shows('#verdict li:first-child', "$replica took over from $to. $to is down, and must come back as a replica", 'and from whom');
+shows('#verdict li:first-child', 'Commits wait', 'the first line says that commits wait, because no replica is left');
+shows('#verdict li:nth-child(2)', 'There was a failover at', 'the second that there was a failover');
+shows('#verdict li:nth-child(2)', "$replica took over from $to. $to is down, and must come back as a replica", 'and from whom');
 shows('#marks', "failover to $replica at", 'the charts mark the failover');
 my $verdict = $b->run('return await page.locator("#verdict").innerText()');
 like($verdict, qr/pg_rewind .*port=${\ $c->node($replica)->port }/, 'how the old primary comes back');

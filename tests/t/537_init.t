@@ -149,7 +149,7 @@ subtest 'a primary, and later its replica' => sub {
     like(slurp_file("$etc/tanist.conf"), qr/\A\Q$edited\E\n.*^mode = automatic$/ms, 'the edited file is only extended');
     $c->poll_sql($_, 'SHOW hot_standby_feedback', 'on') for $c->names;
     serve($superuser, $replica);
-    like($c->sql('pg1', 'SHOW synchronous_standby_names'), qr/^ANY 1/, 'commits wait for the replica');
+    ok($c->poll_sql('pg1', q(SELECT current_setting('synchronous_standby_names') LIKE 'ANY 1%')), 'the daemon makes commits wait for the replica');
     app_logs_in();
     like(init_ok('a further run', $superuser, $replica), qr/^Nothing to do\.$/m, 'it has nothing to do');
     $t->stop;
