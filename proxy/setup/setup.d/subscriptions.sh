@@ -28,7 +28,7 @@ SELECT format(CASE WHEN $WITHOUT_TABLES THEN 'DO NOT ENABLE the subscription %I,
 # Saves the subscriptions of `databases`. The files are named by the database's OID, which pg_upgrade preserves.
 read_subscriptions() {
     local database text
-    rm -f "$state"/subscriptions-*
+    rm -f "$state"/subscriptions-* || return
     for database in "${databases[@]}"; do
         text=$(own_sql "$SUBSCRIPTION_STATES" "${database#* }") || return
         [[ ! $text ]] || write_file "$state/subscriptions-${database%% *}" <<<"$text" || return
