@@ -443,7 +443,9 @@ static void limits_read(struct cluster *c)
     }
     if (r->dry_run) {
         c->roll = NULL;
+        /* A loss that shows only now refuses nothing: the roll would keep the primary. */
         cluster_dry_run_finish(c, &(struct cluster_dry_run){.switchover = true,
+                                                            .accept_data_loss = true,
                                                             .primary = plan.primary,
                                                             .next = plan.target,
                                                             .text = r->plan,
