@@ -29,7 +29,8 @@ my $t    = Tanist->new(
         tanist   => { log_level => 'info', workers => 1 },
         http     => { port => $http },
         'pool *' => { query_wait_timeout => '60s', query_wait_notify => 0 },
-        failover => { synchronous => 'quorum', quorum => 1, client_hold => '60s' },
+        # The tester goes on with a session whose transaction was lost.
+        failover => { client_hold => '60s', lost_transaction => 'error' },
     });
 $t->start;
 

@@ -89,8 +89,8 @@ my %settings = (tanist => { log_level => 'info', workers => 3 }, routing => { ma
 set_delay('30ms', qw(pg2 pg3 pg4));
 for my $fault (qw(cascade late)) {
     $t = Tanist->new(cluster => $c, settings => \%settings, program => "$build/tanist-test", env => { TANIST_FAULT => $fault });
-    # These faults are in the inferred writes, and the WAL stream would mostly make up for them.
-    $t->set(routing => wal_stream => 'off')->start;
+    # These faults are in the inferred writes, and the WAL stream and the position query would make up for them.
+    $t->set('routing', wal_stream => 'off', consistency_scope => 'local')->start;
     my $r = result(start_checker([ map { [ 50, @$_[ 1, 2 ] ] } @registers[ 0, 9 ] ], '--reads', 2000));
     cmp_ok($r->{stale}, '>', 0, "the planted fault '$fault' is found");
     $t->stop;

@@ -111,10 +111,16 @@ my $e = verdict('down-vetoed', $mark);
 ok($e, 'the veto is an event');
 like($e->{vetoed_by} // '', qr/^pg[23]$/, 'and says who hears the primary');
 my $w = waiting_write('veto');
-is($t->wire->value(q(SELECT count(*) FROM load.rows WHERE client = 'main')), '1', 'veto: reads go on, and see the last write');
+my $LAST_WRITE = q(SELECT count(*) FROM load.rows WHERE client = 'main');
+my $confined = $t->wire;
+$confined->value('SET tanist.route = replica');
+is($confined->value($LAST_WRITE), '1', 'veto: reads with route = replica go on, and see the last write');
+$reader->send_message('Q', Wire::cstr($LAST_WRITE));
+eventually_ok(sub { 2 == grep { ($_->{waits_for} // '') ne '' } $t->console('SHOW CLIENTS') }, 'others wait, because the primary takes commits');
 # What was swallowed meanwhile never comes, so those connections have to end.
 $relay->set(mode => $_) for qw(reset pass);
 is($w->result->{error}, undef, 'healed: the write is done');
+is($reader->result->{rows}[0][0], '1', 'and so is the read');
 is(promoted($mark), 0, 'nothing was promoted');
 is(writer(), 'pg1', 'the writer is as before');
 $c->sql('pg1', q(SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE query LIKE 'DO %LOOP%' AND pid <> pg_backend_pid()));

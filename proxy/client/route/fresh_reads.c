@@ -390,7 +390,7 @@ bool fresh_reads_lack_only_position(struct client *c, usec_t now)
 {
     struct eligible_in in = {.topo = worker_topo(c->w, c->group->cluster), .now = now};
     BUG_ON(c->reads.proof != PROOF_DEFERRED || !in.topo);
-    return c->reads.cutoffs.shown_at && c->reads.node != in.topo->writer &&
+    return c->reads.cutoffs.shown_at && has_peers(c) && c->reads.node != in.topo->writer &&
            lacks_of_sent(c, &in, 0).commits.state == CUTOFF_MET && in.wal.primary &&
            in.wal.commits.seen;
 }

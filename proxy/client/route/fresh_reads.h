@@ -54,7 +54,7 @@ enum confirmation { CONFIRM_PENDING = 0, CONFIRM_YES, CONFIRM_NO };
  * pending. CONFIRM_YES is final. */
 enum confirmation fresh_reads_confirm(struct client *c, usec_t now);
 
-/* Returns true if the WAL stream runs, and an unconfirmed read on a replica waits only for the
+/* Returns true if other tanists and the WAL stream run, and an unconfirmed read on a replica waits only for the
  * primary's position at its arrival. */
 bool fresh_reads_lack_only_position(struct client *c, usec_t now);
 /* Returns the primary's positions, or NULL while none may be used. The worker must have a topology. */
