@@ -33,6 +33,7 @@ for my $name (qw(pg2 pg3)) {
 isnt($c->sql('pg1', q(SELECT current_setting('wal_receiver_timeout'))), '2s', 'the primary is left alone');
 
 my ($waiting, $reader) = ($t->wire, $t->wire);
+$reader->value('SET tanist.route = replica');
 my $mark = $t->log_offset;
 $relay->set(mode => 'drop');
 ok($t->wait_for_event('decide.verdict', $mark, verdict => 'down-vetoed'), 'the veto is an event');
@@ -40,7 +41,7 @@ $waiting->send_message('Q', Wire::cstr('INSERT INTO t VALUES (1)'));
 my $probes = primary_row()->{probes};
 eventually_ok(sub { primary_row()->{probes} >= $probes + 6 }, 'the cut lasts three times as long as one veto');
 is(scalar $t->events('failover.detected', $mark), 0, 'the primary is not given up');
-is($reader->value('SELECT count(*) FROM t WHERE k = 0'), '0', 'reads go on');
+is($reader->value('SELECT count(*) FROM t WHERE k = 0'), '0', 'reads with route = replica go on');
 
 $relay->set(mode => $_) for qw(reset pass);
 # If the write was on its way when its connection ended, its outcome may be unknown.

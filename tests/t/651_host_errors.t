@@ -53,7 +53,8 @@ sub start_daemon
 sub session { my (@sql) = @_; my $w = $t->wire; $w->value($_) for @sql; return $w }
 sub outcome { my ($r) = @_; return $r->{error} ? $r->{error}{C} : $name_of{ $r->{rows}[0][0] } }
 sub faults { my ($check) = @_; return join ' ', sort map { $_->{error} =~ /^node (\w+)/ } grep { $_->{check} eq $check } $t->console('SHOW FAILED_CHECKS') }
-sub full_errors { my ($node) = @_; return scalar(() = slurp_file($c->node($node)->logfile) =~ /ERROR: .*No space left/g) }
+# tanist's own queries of the catalog can meet the full disk too.
+sub full_errors { my ($node) = @_; return scalar(() = slurp_file($c->node($node)->logfile) =~ /(?<!tanist) ERROR: .*No space left/g) }
 
 subtest 'a time zone that only the primary has' => sub {
     start_daemon();
