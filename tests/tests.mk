@@ -333,7 +333,7 @@ bench-idle: all ## statements and the primary's CPU while tanists are idle (MEMB
 	BENCH_ROUNDS=$(ROUNDS) BENCH_SECONDS=$(SECONDS) BENCH_MEMBERS=$(MEMBERS) BENCH_SYNC=$(SYNC) BENCH_OLD='$(abspath $(OLD))' \
 	  BENCH_MODE=$(MODE) TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/bench/idle.pl
 
-bench-failover: all ## how long writes stand still (RUNS=10 KINDS=kill,stop,switchover SYNC=off|quorum; MEMBERS=3: several tanists)
+bench-failover: all ## how long writes stand still (RUNS=10 KINDS=kill,stop,switchover SYNC=quorum|off; MEMBERS=3: several tanists)
 	BENCH_MEMBERS=$(MEMBERS) BENCH_RUNS=$(RUNS) BENCH_KINDS=$(KINDS) BENCH_SYNC=$(SYNC) TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/bench/failover.pl
 
 bench-upgrade: all ## how long a major upgrade holds the writes, on hosts in containers (TABLES=100 MEGABYTES=50 OBJECTS=0)

@@ -26,7 +26,7 @@ use Time::HiRes qw(time sleep);
 alarm 0;
 my $runs = $ENV{BENCH_RUNS} || 10;
 my @kinds = split /,/, $ENV{BENCH_KINDS} || 'kill,stop,switchover';
-my $sync = $ENV{BENCH_SYNC} || 'off';
+my $sync = $ENV{BENCH_SYNC} || 'quorum';
 
 my $c = TanistCluster->new(replicas => 2, conf => "wal_log_hints = on\nwal_retrieve_retry_interval = 5s");
 $c->sql('pg1', 'CREATE TABLE bench (t timestamptz DEFAULT now()); ALTER TABLE bench OWNER TO app', 'app');
