@@ -115,6 +115,10 @@ static void apply(struct sim *s, int fault, const struct sim_event *what, bool o
         break;
     case FAULT_FREEZE:
         sim_pg_freeze(s, node, on);
+        /* A shorter standstill need not delay any probe by half of check_timeout, and so may not
+         * show. The end of an earlier freeze can cut it short too. */
+        if (!on && s->now - s->still_since < SIM_SEC)
+            s->still = -1;
         if (!on && !s->woken_at)
             s->woken_at = s->now;
         break;
@@ -343,9 +347,7 @@ static void stand_still(struct sim *s)
     if (s->still >= 0)
         s->still_inc = s->nodes[s->still].incarnation;
     const usec_t first = 500 * SIM_MS + some_ms(s, 8000);
-    /* A shorter one need not delay any probe by half of check_timeout, and so may not show. */
-    if (first < SIM_SEC)
-        s->still = -1;
+    s->still_since = s->now;
     s->woken_at = 0;
     for (int i = 0; i < s->n_nodes; i++) {
         sim_pg_freeze(s, i, true);

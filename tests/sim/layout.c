@@ -3,6 +3,7 @@
 
 #include "replication/base/str.h"
 #include "replication/cluster/cluster_quorum.h"
+#include "replication/core/decide/objection.h"
 #include "sim.h"
 
 /* Detection, a failover with a fetch that fails, and a yield fit into this. */
@@ -201,6 +202,7 @@ void sim_layout_check_chosen(struct sim *s, const struct sim_daemon *d)
             sim_check_fail(s, "a replica with the primary's collations is promoted first",
                            "node %d before node %d", f->candidate, i);
         if (f->candidates.reason[i] == CANDIDATE_OK && prompt && n->sorts_otherwise == otherwise &&
+            objection_weight(n) <= objection_weight(&d->cluster->view.nodes[f->candidate]) &&
             n->slots_lacking <= d->cluster->view.nodes[f->candidate].slots_lacking &&
             s->names.nodes[i].priority > s->names.nodes[f->candidate].priority)
             sim_check_fail(s, "priority decides who is promoted", "node %d before node %d",

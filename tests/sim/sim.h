@@ -443,8 +443,8 @@ struct sim {
     uint64_t by_hand; /* bit i: somebody promoted node i behind our back */
     int still;        /* the writer when all nodes stood still, if it was well; -1: they did not */
     uint64_t still_inc;
-    usec_t woken_at;   /* the first of them went on; 0: none yet */
-    struct view names; /* of the nodes: nothing was ever seen in it */
+    usec_t still_since, woken_at; /* the first of them went on; 0: none yet */
+    struct view names;            /* of the nodes: nothing was ever seen in it */
     struct sim_etcd store;
     struct sim_slots slot_model;
     struct sim_shares shares;
