@@ -244,8 +244,10 @@ static void check_bound(struct sim *s, const struct sim_daemon *d, int node)
         sim_pg_has(&s->nodes[node], branch_at(old, seen->lsn - allowed), seen->lsn - allowed) ||
         sim_excuses_same_timeline(s, node, seen->branch))
         return;
-    if (d->cluster->view.nodes[node].history == HISTORY_UNCOMPARED &&
-        s->nodes[node].flush >= seen->lsn && s->history.tampered)
+    /* Such a replica also reports WAL that it has received on top of its own, and cannot replay. */
+    const struct view_node *n = &d->cluster->view.nodes[node];
+    if (n->history == HISTORY_UNCOMPARED && s->history.tampered &&
+        (s->nodes[node].flush >= seen->lsn || n->obs.receive_lsn >= seen->lsn))
         s->excuses.counts[EXCUSE_UNCOMPARED_TARGET]++;
     else
         sim_check_fail(s, "a failover loses at most failover_max_lag of what was seen",
