@@ -75,6 +75,15 @@ static bool crash_node_2_during_its_replay(struct sim *s)
     return true;
 }
 
+static bool fail_start_of_node_2(struct sim *s)
+{
+    struct node_command *start = &s->repair.jobs[s->script.leader][2];
+    if (start->action != NODE_ACTION_START_REPLICA)
+        return false;
+    start->result = NODE_RESULT_FAILED;
+    return true;
+}
+
 /* ---- After a switchover only node 2 has the last commits. It crashes with the primary, and its replay then takes a while. ---- */
 
 static bool stop_stream_to_node_0(struct sim *s)
@@ -331,6 +340,13 @@ const struct sim_scenario sim_power_scenarios[] = {
      .configure = leave_starts_to_tanist,
      .steps = {quorum_is_safe, restart_all_nodes_with_slow_replay, crash_node_2_during_its_replay,
                all_replicas_stream}},
+    {.name = "failed-start-before-a-comparison",
+     .nodes = 3,
+     .daemons = 1,
+     .quorum = 1,
+     .configure = leave_starts_to_tanist,
+     .steps = {quorum_is_safe, restart_all_nodes_with_slow_replay, crash_node_2_during_its_replay,
+               fail_start_of_node_2, all_replicas_stream}},
     {.name = "stale-control-file",
      .nodes = 3,
      .daemons = 1,

@@ -464,8 +464,12 @@ static enum node_need need_of_unverified(const struct node_repair *r,
     const bool stopped = uncompared || (end != MARK_END_VERIFICATION &&
                                         s->n->obs.role == ROLE_REPLICA && is_down(s));
     /* The start is repeated even after a success: the server may have failed again before its WAL
-     * was compared with the primary's, and only that comparison ends HISTORY_UNCOMPARED. */
-    const bool may_help = start_may_help(r, s) || (uncompared && r->result == NODE_RESULT_DONE);
+     * was compared with the primary's, and only that comparison ends HISTORY_UNCOMPARED. No rewind
+     * may follow a start that has failed, so that gets a few more tries. */
+    enum { FAILED_STARTS_MAX = 4 };
+    const bool repeats = r->result == NODE_RESULT_DONE ||
+                         (r->result == NODE_RESULT_FAILED && r->tries < FAILED_STARTS_MAX);
+    const bool may_help = start_may_help(r, s) || (uncompared && repeats);
     return (!s->n->seen || stopped) && may_help ? NODE_NEED_START_REPLICA : NODE_NEED_OPERATOR;
 }
 
