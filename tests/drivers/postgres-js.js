@@ -1,7 +1,7 @@
 // postgres.js: every query is a prepared statement and pipelined; types are fetched at connect; a pool; cursors; listen.
 const { createRequire } = require('module');
 const { ok, same, raises, section, done } = require('./drv.js');
-const postgres = createRequire(process.env.DRV_NPM + '/')('postgres');
+const postgres = createRequire(process.env.DRV_NPM + '/')('postgres').default;
 const { pipeline } = require('stream/promises');
 const { Readable } = require('stream');
 

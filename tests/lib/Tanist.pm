@@ -257,12 +257,20 @@ sub _not_ready
     return if $o{at_start};
 
     for my $name (map { $_->{node} } @replicas) {
-        my ($rc, $out, $why) = $self->cli('switchover', '--cluster', $cluster->{cluster}, '--to', $name, '--dry-run', '--accept-data-loss');
+        my ($rc, $out, $why) = $self->_try_switchover('--cluster', $cluster->{cluster}, '--to', $name);
         return "$name is no candidate: $out$why" if $rc != 0;
     }
     return unless $o{catalog};
     $self->psql($o{catalog}, 'SELECT now()');
     return ($self->cli('explain', '-d', $o{catalog}, 'SELECT now()'))[1] =~ /^class\s+read/m ? undef : 'the catalog is not loaded';
+}
+
+# A dry run that no loss of slots or unlogged rows refuses. The previous release, which tests of upgrades run, lacks that option.
+sub _try_switchover
+{
+    my ($self, @options) = @_;
+    my @said = $self->cli('switchover', @options, '--dry-run');
+    return $said[0] && $said[2] =~ /--accept-data-loss/ ? $self->cli('switchover', @options, '--dry-run', '--accept-data-loss') : @said;
 }
 
 # What the quorum still lacks of these replicas (rows of status), or nothing. When quorum mode begins they reconnect one after the other,
@@ -307,7 +315,7 @@ sub wait_candidates
     my ($self, @names) = @_;
     for my $name (@names) {
         my @said;
-        true_within(sub { @said = $self->cli('switchover', '--to', $name, '--dry-run', '--accept-data-loss'); $said[0] == 0 }) or die "$name is no candidate: @said\n";
+        true_within(sub { @said = $self->_try_switchover('--to', $name); $said[0] == 0 }) or die "$name is no candidate: @said\n";
     }
 }
 
