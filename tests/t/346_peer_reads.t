@@ -70,6 +70,23 @@ my $other = tanist(routing => { wal_stream => 'off' }, failover => { mode => 'fo
 $one->start;
 {
     my ($reader) = sessions($one);
+    $c->sql('pg1', 'UPDATE account SET balance = 1', 'app');
+    is($reader->value($balance), 1, 'a single tanist sees a direct commit');
+
+    ($reader) = sessions($one);
+    $c->resume_replay('pg2');
+    eventually_ok(
+        sub {
+            $c->freeze('pg1');
+            $reader->send_message('Q', Wire::cstr($balance));
+            my $has_waited = $reader->silent_for(0.6);
+            $c->thaw('pg1');
+            return !$reader->result->{error} && $has_waited && $reader->value('SHOW tanist.node') eq 'pg2';
+        },
+        'a read waits for the position of a slow primary, and stays on the replica');
+}
+{
+    my ($reader) = sessions($one);
     $other->start(topology => 0);
     $other->wire->value('UPDATE account SET balance = 1');
     is($reader->value($balance), 1, 'a tanist that was alone sees the first commit of one that joins');
