@@ -35,6 +35,8 @@ WARN := -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wsign-conversion -Wstric
 	-Wdouble-promotion -fno-common -fno-omit-frame-pointer
 WARN += $(foreach w,-Wimplicit-fallthrough=5 -Wlogical-op -Wduplicated-cond -Wduplicated-branches \
 	-Wstringop-overflow=4 -Walloca -Wthread-safety -Wcomma -Wconditional-uninitialized,$(call cc-option,$(w)))
+# Constants of different enums are added and combined on purpose.
+WARN += $(subst -W,-Wno-,$(call cc-option,-Wenum-enum-conversion -Wenum-float-conversion))
 # A distribution's flags may ask for a higher level.
 FORTIFY := $(if $(findstring _FORTIFY_SOURCE,$(CPPFLAGS) $(CFLAGS)),,-D_FORTIFY_SOURCE=2)
 HARDEN := $(FORTIFY) -fstack-protector-strong $(call cc-option,-fstack-clash-protection) \
