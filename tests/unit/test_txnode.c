@@ -131,13 +131,12 @@ static void test_fits(void **state)
 {
     (void)state;
     /* The verdicts for a transaction that cannot leave its replica, by enum txnode_wait. */
-    static const enum txnode verdicts[][2] = {
-        [FIT_SERVES] = {TXNODE_STAY, TXNODE_STAY},
-        [FIT_BEHIND] = {TXNODE_WAIT, TXNODE_REFUSE},
-        [FIT_LAGS] = {TXNODE_STAY, TXNODE_STAY},
-        [FIT_UNWANTED] = {TXNODE_STAY, TXNODE_STAY},
-        [FIT_NOT_PRIMARY] = {TXNODE_REFUSE, TXNODE_REFUSE},
-        [FIT_PENDING] = {TXNODE_WAIT, TXNODE_REFUSE}};
+    static const enum txnode verdicts[][2] = {[FIT_SERVES] = {TXNODE_STAY, TXNODE_STAY},
+                                              [FIT_BEHIND] = {TXNODE_WAIT, TXNODE_REFUSE},
+                                              [FIT_LAGS] = {TXNODE_STAY, TXNODE_STAY},
+                                              [FIT_UNWANTED] = {TXNODE_STAY, TXNODE_STAY},
+                                              [FIT_NOT_PRIMARY] = {TXNODE_REFUSE, TXNODE_REFUSE},
+                                              [FIT_PENDING] = {TXNODE_WAIT, TXNODE_REFUSE}};
     struct txnode_in in = {TXN_REPLICA, QUERIED, READ, .read_only = true};
     for (in.fit = FIT_SERVES; in.fit <= FIT_PENDING; in.fit++) {
         for (in.wait = TXNODE_MAY_WAIT; in.wait <= TXNODE_WAITED; in.wait++) {
