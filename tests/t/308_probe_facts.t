@@ -77,8 +77,13 @@ is($c->sql('pg2', 'SELECT pg_last_wal_receive_lsn() IS NULL AND pg_last_wal_repl
 is($c->sql('pg2', $AT_START), 't', 'its control file has the checkpoint of that stop');
 $c->sql('pg2', 'CHECKPOINT');
 is($c->sql('pg2', $AT_START), 'f', 'the next checkpoint replaces it');
+$c->sql('pg2', 'INSERT INTO ledger VALUES (2)');
+my $flushed = $c->sql('pg2', 'SELECT pg_current_wal_flush_lsn()');
 $c->stop('pg2', 'immediate');
 $c->start('pg2');
-isnt(replayed('pg2'), '', 'after a crash, it shows where its recovery has ended');
+my $recovered = replayed('pg2');
+is($c->sql('pg2', "SELECT '$recovered'::pg_lsn >= '$flushed'"), 't', 'after a crash, it shows that its recovery has passed all flushed records');
+$c->sql('pg2', $_) for 'INSERT INTO ledger VALUES (3)', 'CHECKPOINT';
+is(replayed('pg2'), $recovered, 'that position outlasts a checkpoint');
 
 done_testing();

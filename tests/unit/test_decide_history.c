@@ -243,6 +243,33 @@ static void snapshot_that_has_written_on(void **state)
     assert_int_equal(round_of_probes(), DECIDE_FAILOVER);
 }
 
+/* The checkpoint of the start is gone, and only the end of the crash recovery tells what the server had. */
+static void snapshot_that_has_made_a_checkpoint(void **state)
+{
+    static const struct {
+        lsn_t known, recovered;
+        bool set_back;
+    } rows[] = {
+        {10 * MB + 208, 10 * MB + 200, true},
+        {10 * MB + 208, 10 * MB + 208, false},
+        /* A crash has torn a long record. */
+        {10 * MB + 8192, 9 * MB + 200, false},
+        /* The server was stopped cleanly. */
+        {10 * MB + 208, 0, false},
+    };
+    for (size_t k = 0; k < ARRAY_LEN(rows); k++) {
+        assert_int_equal(setup(state), 0);
+        p.mode = FAILOVER_MANUAL;
+        v.nodes[0].obs.flush_lsn = rows[k].known;
+        coreview_replica(&v, 1, 0, rows[k].known, rows[k].known);
+        assert_int_equal(round_of_probes(), DECIDE_STEADY);
+        restart_primary(0, 50 * MB);
+        v.nodes[0].obs.recovered_lsn = rows[k].recovered;
+        assert_int_equal(round_of_probes(), rows[k].set_back ? DECIDE_CONFLICT : DECIDE_STEADY);
+        assert_int_equal(history_set_back_to(&v, &m), rows[k].set_back ? rows[k].recovered : 0);
+    }
+}
+
 static void snapshot_that_only_replicas_know(void **state)
 {
     (void)state;
@@ -756,6 +783,7 @@ int main(void)
         cmocka_unit_test_setup(mark_ends_with_replay, setup),
         cmocka_unit_test_setup(honest_restart, setup),
         cmocka_unit_test_setup(snapshot_that_has_written_on, setup),
+        cmocka_unit_test_setup(snapshot_that_has_made_a_checkpoint, setup),
         cmocka_unit_test_setup(snapshot_that_only_replicas_know, setup),
         cmocka_unit_test_setup(replicas_answer_after_the_snapshot, setup),
         cmocka_unit_test_setup(restore_needs_maintenance, setup),

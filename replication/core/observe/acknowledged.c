@@ -5,6 +5,8 @@
 
 /* A checkpoint record is shorter than this, also with a page header in it. */
 enum { CHECKPOINT_RECORD_MAX = 256 };
+/* Every size that a WAL page can have is a multiple of this. */
+enum { WAL_PAGE_MIN = 1024 };
 
 void acknowledged_reset(struct acknowledged *a, uint64_t system_identifier, uint32_t timeline,
                         lsn_t lsn, int64_t incarnation)
@@ -68,6 +70,15 @@ static lsn_t had_at_start(const struct observation *o)
     return o->start_checkpoint && after_checkpoint < o->flush_lsn ? after_checkpoint : o->flush_lsn;
 }
 
+/* Like had_at_start(), for a server whose earlier postmaster had flushed `known`. A crash recovery replays every whole record, and a
+ * flush ends within a record only between two pages. Source: WaitXLogInsertionsToFinish and XLogBackgroundFlush in xlog.c. */
+static lsn_t kept_of(const struct observation *o, lsn_t known)
+{
+    const bool ends_record = known % WAL_PAGE_MIN != 0;
+    return !o->start_checkpoint && o->recovered_lsn && ends_record ? o->recovered_lsn
+                                                                   : had_at_start(o);
+}
+
 /* After a crash the checkpoint is new. After a clean stop it is the last record that the replicas received. */
 lsn_t acknowledged_before_start(const struct observation *o)
 {
@@ -90,7 +101,7 @@ void acknowledged_watch(struct acknowledged *a, const struct view *v, int primar
         return;
     }
     const bool restarted = o->postmaster_start != a->incarnation;
-    const lsn_t kept = restarted && a->incarnation ? had_at_start(o) : o->flush_lsn;
+    const lsn_t kept = restarted && a->incarnation ? kept_of(o, a->lsn) : o->flush_lsn;
     if (a->incarnation && kept < a->lsn) {
         set_back(a, kept, now);
         return;
