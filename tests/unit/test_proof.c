@@ -146,6 +146,16 @@ static void a_failover_with_a_full_disk_waives_nothing(void **state)
     assert_int_equal(CHECK(PROOF_OVERWRITE, 0, .source = 1), PROOF_UNRECORDED);
 }
 
+static void an_uncompared_primary_overwrites_nothing(void **state)
+{
+    (void)state;
+    history_mark_uncompared(&memory, "pg1", 1, 500);
+    history_mark_nodes(&v, &memory);
+    assert_int_equal(CHECK(PROOF_FOLLOW, 1, .source = 0), PROOF_OK);
+    assert_int_equal(CHECK(PROOF_OVERWRITE, 1, .source = 0), PROOF_SOURCE_UNPROVEN);
+    assert_int_equal(CHECK(PROOF_OVERWRITE, 1, .source = 0, .data = PROOF_DATA_GIVEN_UP), PROOF_OK);
+}
+
 static void a_promotion_needs_the_wal_of_its_mode(void **state)
 {
     (void)state;
@@ -175,6 +185,7 @@ int main(void)
         cmocka_unit_test_setup(a_restarted_primary_is_compared_first, start),
         cmocka_unit_test_setup(a_restore_serves_when_it_is_recorded, start),
         cmocka_unit_test_setup(a_failover_with_a_full_disk_waives_nothing, start),
+        cmocka_unit_test_setup(an_uncompared_primary_overwrites_nothing, start),
         cmocka_unit_test_setup(a_promotion_needs_the_wal_of_its_mode, start),
     };
     cmocka_set_message_output(CM_OUTPUT_TAP);

@@ -38,7 +38,8 @@ struct node_need_scene node_need_gather(const struct node_repair_facts *f, int n
     if (s.kept >= 0 && f->view->nodes[s.kept].health.verdict != HEALTH_OK)
         s.kept = -1;
     if (s.kept >= 0 && s.kept == s.announced && f->view->nodes[s.kept].obs.role == ROLE_PRIMARY &&
-        f->view->nodes[s.kept].timeline == f->memory->timeline)
+        f->view->nodes[s.kept].timeline == f->memory->timeline &&
+        proof_marks_are_complete(f->view, s.kept))
         s.primary = s.kept;
     return s;
 }

@@ -156,6 +156,12 @@ static bool protects(enum node_history mark, const struct view_node *n, enum pro
     return !(unread && data == PROOF_DATA_UNUSABLE);
 }
 
+bool proof_marks_are_complete(const struct view *v, int primary)
+{
+    BUG_ON(primary < 0 || primary >= v->n_nodes);
+    return view_mark(&v->nodes[primary])->end != MARK_END_COMPARISON;
+}
+
 static enum proof_reason check_overwrite(const struct proof_facts *f, const struct proof_request *r)
 {
     const struct view_node *n = &f->view->nodes[r->node];
@@ -163,6 +169,8 @@ static enum proof_reason check_overwrite(const struct proof_facts *f, const stru
         return PROOF_SOURCE_UNPROVEN;
     if (r->data == PROOF_DATA_GIVEN_UP)
         return PROOF_OK;
+    if (r->source >= 0 && !proof_marks_are_complete(f->view, r->source))
+        return PROOF_SOURCE_UNPROVEN;
     if (protects(n->history, n, r->data))
         return PROOF_PROTECTED;
     const struct history_mark *stored = history_mark_of(f->stored, n->name);

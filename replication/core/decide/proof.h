@@ -43,7 +43,7 @@
  *   - Members serve a restarted primary without etcd, once they have compared it themselves.
  *   - A lone leader in asynchronous mode fails over although its journal cannot be written. It overwrites no node until it can.
  *   - An uncompared replica is read, except at a position that two histories have used (reused_lsns.h). It receives WAL unless tanist
- *     withholds its slot (slots_withheld.h). It can be promoted, and the other nodes are then marked instead.
+ *     withholds its slot (slots_withheld.h). It can be promoted, and the other nodes are then marked instead, before any is overwritten.
  *   - With failover.mode = follow, another program promotes nodes, and answers for their histories.
  *
  * The code that plans a failover or a repair asks the table, so that it orders nothing in vain. proof_check() asks it again, and checks
@@ -106,6 +106,9 @@ enum proof_reason proof_check(const struct proof_facts *f, const struct proof_re
 bool proof_may_read(const struct view *v, int replica);
 /* Returns true while the postmaster of the announced primary awaits its comparison. Planners wait for that, and do not give it up. */
 bool proof_is_pending(const struct view *v, int primary);
+/* Returns false while a primary that was promoted before its comparison has not passed its mark on (history_judge()). Until then, a
+ * node without a mark may have commits that nothing has given up. */
+bool proof_marks_are_complete(const struct view *v, int primary);
 /* Returns true if the step of a failover that m names must not be taken unless m is stored. */
 bool proof_needs_record(const struct decide_memory *m, const struct decide_policy *p);
 /* Returns a sentence (static) without its subject, which is the node. */
