@@ -187,7 +187,8 @@ static void watch_promotions(struct cluster *c)
     const bool is_own = failover_state_of(f) == FAILOVER_PROMOTING && f->phase != PHASE_BEGIN;
     const struct promotion_order_facts facts = {.target = view_find(&c->view, c->memory.target),
                                                 .is_own = is_own,
-                                                .runs = failover_running(f),
+                                                .sends =
+                                                    is_own || (failover_running(f) && f->attempted),
                                                 .leads = cluster_authority(c) == AUTHORITY_HELD};
     promotion_order_watch(&c->view, facts);
 }

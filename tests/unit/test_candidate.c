@@ -263,7 +263,7 @@ static void best_has_most_of_the_lineage(void **state)
 static void no_second_promotion(void **state)
 {
     (void)state;
-    const struct promotion_order_facts inherited = {.target = 2, .runs = true, .leads = true};
+    const struct promotion_order_facts inherited = {.target = 2, .sends = true, .leads = true};
     struct candidate_rules r = rules();
     r.accept_loss = r.force = true;
     coreview_make(&v, 3, 10);
@@ -288,7 +288,7 @@ static void no_second_promotion(void **state)
     v.nodes[2].obs.streaming = true;
     promotion_order_watch(&v, (struct promotion_order_facts){.target = -1, .leads = true});
     expect(&r, 1, CANDIDATE_OK);
-    /* Without a run, that holds for the recorded target too. */
+    /* While no order is being sent, that holds for the recorded target too. */
     promotion_order_send(&v.nodes[2]);
     promotion_order_watch(&v, inherited);
     expect(&r, 1, CANDIDATE_SECOND);

@@ -859,6 +859,22 @@ static void later_tries_have_more_time(void **state)
     assert_int_equal(f.result, FAILOVER_PROMOTED);
 }
 
+/* The members answer, so each wait is followed by another try. */
+static void tries_share_one_deadline(void **state)
+{
+    (void)state;
+    start_with_priority();
+    mute = BIT(FX_STOP_RECEIVER);
+    while (failover_running(&f) && now - f.started_at < 2 * fp.wait_timeout) {
+        if (answer_one())
+            continue;
+        now += 100 * MS;
+        event(FAILOVER_EV_TICK, FX_NONE, -1, 0);
+    }
+    assert_int_equal(f.result, FAILOVER_GAVE_UP);
+    assert_true(now - f.started_at >= fp.wait_timeout);
+}
+
 static void partial_record(void **state)
 {
     (void)state;
@@ -1180,6 +1196,7 @@ int main(void)
         cmocka_unit_test(worker_does_not_drain),
         cmocka_unit_test(waits_for_a_candidate),
         cmocka_unit_test(later_tries_have_more_time),
+        cmocka_unit_test(tries_share_one_deadline),
         cmocka_unit_test(partial_record),
         cmocka_unit_test(promotion_fails),
         cmocka_unit_test(late_promotion_is_adopted),

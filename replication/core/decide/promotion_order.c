@@ -33,7 +33,7 @@ void promotion_order_watch(struct view *v, struct promotion_order_facts f)
         } else if (i == f.target && is_replica && !n->counted_as_target) {
             n->promotion_orders += n->promotion_orders == 0;
             n->counted_as_target = f.leads;
-        } else if ((i != f.target || !f.runs) && is_replica && streams_on(n)) {
+        } else if ((i != f.target || !f.sends) && is_replica && streams_on(n)) {
             n->promotion_orders = 0;
         }
     }

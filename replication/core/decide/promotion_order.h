@@ -19,8 +19,8 @@ struct promotion_order_facts {
     int target;
     /* This process has recorded the target in its present run, and so counts its own orders. */
     bool is_own;
-    /* This process runs a failover or switchover, so an order may be on its way to the target. */
-    bool runs;
+    /* The present run of this process has sent an order, or is about to, so one may be on its way to the target. */
+    bool sends;
     /* This process is the leader, so no other one sends orders. */
     bool leads;
 };

@@ -269,6 +269,8 @@ struct failover {
     int stalls;
     /* Quorum mode: how often REVOKING has doubled its time in this run, because it timed out. */
     int revoke_doublings;
+    /* When the run gives up unless it has chosen a candidate; 0: it has not waited since its last choice. */
+    usec_t waits_until;
     /* The stop of the old writer, its last move, and where the shutdown checkpoint begins. */
     enum failover_stop stop;
     usec_t stop_at;

@@ -61,6 +61,15 @@ void failover_run_move(const struct failover_ctx *c, enum failover_state to, use
     sm_move(&f->sm, (int)to, reason);
 }
 
+/* A try that ends in another wait does not begin wait_timeout anew. */
+static void wait_for_candidate(const struct failover_ctx *c, const char *reason)
+{
+    struct failover *f = c->f;
+    if (!f->waits_until)
+        f->waits_until = c->in->now + c->in->policy->wait_timeout;
+    failover_run_move(c, FAILOVER_WAITING, f->waits_until - c->in->now, reason);
+}
+
 void failover_run_abort(const struct failover_ctx *c, const char *reason)
 {
     failover_run_move(c, FAILOVER_ABORTING, c->in->policy->repoint_timeout, reason);
@@ -314,8 +323,7 @@ static bool revoking_counted(const struct failover_ctx *c)
             /* Each try begins with a login, so a loaded node might never finish within the first try's time. */
             if (f->revoke_doublings < REVOKE_DOUBLINGS_MAX)
                 f->revoke_doublings++;
-            failover_run_move(c, FAILOVER_WAITING, c->in->policy->wait_timeout,
-                              "too few receivers could be stopped");
+            wait_for_candidate(c, "too few receivers could be stopped");
             return true;
         }
         if (c->in->now - f->asked_at >= FAILOVER_RUN_ASK_WAITING) {
@@ -524,6 +532,8 @@ static bool step_choosing(const struct failover_ctx *c)
     /* Whose promotion failed may be the only one that has all that was acknowledged: it is tried again. */
     if (f->candidate < 0 && failover_run_strict(c))
         f->excluded = 0;
+    if (f->candidate >= 0)
+        f->waits_until = 0;
     if (f->source >= 0)
         failover_fetch_begin(c);
     else if (f->candidate >= 0)
@@ -531,7 +541,7 @@ static bool step_choosing(const struct failover_ctx *c)
     else if (f->kind == FAILOVER_SWITCHOVER)
         failover_run_abort(c, "no candidate");
     else
-        failover_run_move(c, FAILOVER_WAITING, c->in->policy->wait_timeout, "no candidate");
+        wait_for_candidate(c, "no candidate");
     return true;
 }
 
