@@ -89,4 +89,34 @@ static inline bool lose_primary(struct sim *s)
     return true;
 }
 
+static inline bool snapshot_primary(struct sim *s)
+{
+    sim_history_take_snapshot(s, 0);
+    return true;
+}
+
+static inline bool start_only_the_snapshot(struct sim *s)
+{
+    if (!has_waited(s, 200 * SIM_MS))
+        return false;
+    power_off(s, 1);
+    sim_history_set_back(s, 0);
+    for (int i = 0; i < s->n_daemons; i++) {
+        sim_faults_crash(s, &s->daemons[i]);
+        set_cut(s, &s->daemons[i], 0, false);
+    }
+    return true;
+}
+
+static inline bool crash_leader(struct sim *s)
+{
+    sim_faults_crash(s, first_leader(s));
+    return true;
+}
+
+static inline bool node_0_is_protected(struct sim *s)
+{
+    return view_is_protected(seen_by(first_leader(s), 0));
+}
+
 #endif

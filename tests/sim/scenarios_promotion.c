@@ -566,7 +566,94 @@ static bool lose_primary_when_node_1_is_left_behind(struct sim *s)
     return !seen_by(first_leader(s), 1)->obs.streaming && lose_primary(s);
 }
 
+/* ---- An uncompared replica is promoted, and the next process adopts it beside the snapshot. ---- */
+
+static void cut_leader_from_nodes(struct sim *s, bool cut)
+{
+    for (int i = 0; i < s->n_nodes; i++)
+        set_cut(s, first_leader(s), i, cut);
+}
+
+static bool hide_primary_after_its_snapshot(struct sim *s)
+{
+    snapshot_primary_unwatched(s);
+    return true;
+}
+
+static bool lose_snapshot_when_it_has_passed_the_replica(struct sim *s)
+{
+    if (!s->history.snapshot_served || s->nodes[0].flush < s->nodes[1].flush + 2000)
+        return false;
+    sim_pg_start(s, 1);
+    return lose_primary(s);
+}
+
+static bool crash_leader_when_node_1_promotes(struct sim *s)
+{
+    if (!s->nodes[1].promoting)
+        return false;
+    cut_leader_from_nodes(s, true);
+    return crash_leader(s);
+}
+
+/* The fence has reached the snapshot, so nothing delays its rewind. */
+static bool start_node_0_before_the_next_process(struct sim *s)
+{
+    s->nodes[0].read_only = true;
+    sim_pg_start(s, 0);
+    if (!is_primary(s, 0) || !is_primary(s, 1) || !first_leader(s)->alive)
+        return false;
+    cut_leader_from_nodes(s, false);
+    return crash_leader(s);
+}
+
+/* ---- The target of an interrupted failover has restarted, and cannot fetch what the other replica has received from a snapshot. ---- */
+
+static bool snapshot_primary_when_it_is_safe(struct sim *s)
+{
+    return cluster_quorum_safe(first_leader(s)->cluster) == QUORUM_OK && snapshot_primary(s);
+}
+
+static bool lose_primary_and_node_2_when_level(struct sim *s)
+{
+    if (!has_waited(s, 2 * SIM_SEC) || s->nodes[1].flush != s->nodes[2].flush)
+        return false;
+    power_off(s, 2);
+    return lose_primary(s);
+}
+
+static bool start_all_with_the_snapshot(struct sim *s)
+{
+    power_off(s, 1);
+    sim_history_set_back(s, 0);
+    s->nodes[0].flush = s->nodes[2].flush + 5000;
+    sim_pg_start(s, 1);
+    sim_pg_start(s, 2);
+    return true;
+}
+
+static bool lose_snapshot_when_node_2_is_misled(struct sim *s)
+{
+    if (!s->nodes[2].misled || s->nodes[1].starting)
+        return false;
+    cut_leader_from_nodes(s, false);
+    return lose_primary(s);
+}
+
 const struct sim_scenario sim_promotion_scenarios[] = {
+    {.name = "uncompared-target-is-adopted",
+     .nodes = 2,
+     .daemons = 1,
+     .steps = {hide_primary_after_its_snapshot, start_only_the_snapshot,
+               lose_snapshot_when_it_has_passed_the_replica, crash_leader_when_node_1_promotes,
+               start_node_0_before_the_next_process, node_1_is_announced, node_0_is_protected}},
+    {.name = "former-target-cannot-fetch",
+     .nodes = 3,
+     .daemons = 1,
+     .quorum = 2,
+     .steps = {snapshot_primary_when_it_is_safe, lose_primary_and_node_2_when_level,
+               crash_leader_when_node_1_promotes, start_all_with_the_snapshot,
+               lose_snapshot_when_node_2_is_misled, node_2_is_announced}},
     {.name = "forecast-for-a-replica-that-is-left-behind",
      .nodes = 2,
      .daemons = 1,
