@@ -98,6 +98,38 @@ static void an_unseen_node_is_started_while_the_primary_is_fenced(void **state)
     ASKS(NODE, 9, START_REPLICA);
 }
 
+/* Only a disk that was read since the primary's start ends the mark. */
+static void a_restart_of_the_primary_asks_for_the_disk_again(void **state)
+{
+    (void)state;
+    serve(NODE, ROLE_PRIMARY, 1, 9000);
+    stop(NODE, HEALTH_REFUSED);
+    v.nodes[NODE].history = HISTORY_UNCOMPARED;
+    ASKS(NODE, 9, STATUS);
+    ENDS(DONE);
+    ASKS(NODE, 9, START_REPLICA);
+    ENDS(REFUSED);
+    ASKS(NODE, 9, NONE);
+    v.nodes[PRIMARY].incarnation_since = f.now;
+    ASKS(NODE, 9, STATUS);
+}
+
+/* Nothing shows where its timeline has ended, and it is not repointed before its comparison. */
+static void a_detached_replica_that_cannot_be_compared_is_shown(void **state)
+{
+    (void)state;
+    v.lineage = (struct timeline_history){0};
+    serve(NODE, ROLE_REPLICA, 1, 9000);
+    v.nodes[NODE].obs.streaming = false;
+    (void)str_copy(v.nodes[NODE].obs.primary_conninfo_host, TOPO_HOST_MAX, f.detached_host);
+    v.nodes[NODE].history = HISTORY_UNCOMPARED;
+    v.nodes[NODE].slot = NODE_SLOT_WITHHELD;
+    ASKS(NODE, 9, NONE);
+    assert_int_equal(r.state, NODE_REPAIR_NONE);
+    ASKS(NODE, 9, NONE);
+    assert_int_equal(r.state, NODE_REPAIR_PROTECTED);
+}
+
 /* Its WAL ends beyond the primary's, whose history is not known. Each try of its receiver shows as a stream for a moment. */
 static void a_refused_receiver_does_not_delay_the_rewind(void **state)
 {
@@ -641,6 +673,8 @@ int main(void)
         TEST(a_mark_may_outlast_the_new_copy),
         TEST(a_protected_node_is_not_copied_after_failed_rewinds),
         TEST(only_a_fence_of_tanist_is_removed),
+        TEST(a_restart_of_the_primary_asks_for_the_disk_again),
+        TEST(a_detached_replica_that_cannot_be_compared_is_shown),
         TEST(stray_replicas_are_repointed),
         TEST(a_silent_replica_is_repointed_before_it_is_rewound),
         TEST(an_old_primary_is_fenced_before_it_rejoins),

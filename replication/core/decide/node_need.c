@@ -430,7 +430,9 @@ static enum node_need need_of_running(const struct node_repair *r, const struct 
     /* Such replicas start no receiver before they have replayed what they have. */
     if (o->delayed || o->replay_paused)
         return NODE_NEED_TIME;
-    return is_silent(s) && is_stuck(r, s) ? NODE_NEED_REWIND : NODE_NEED_TIME;
+    /* A replica that may not follow is not repointed, so it may ask nobody for WAL. */
+    const bool gets_nothing = is_silent(s) || !node_need_may(s, PROOF_FOLLOW, PROOF_DATA_ANY);
+    return gets_nothing && is_stuck(r, s) ? NODE_NEED_REWIND : NODE_NEED_TIME;
 }
 
 static enum node_need need_of_other(const struct node_repair *r, const struct node_need_scene *s)
@@ -451,7 +453,7 @@ static enum node_need need_of_other(const struct node_repair *r, const struct no
 }
 
 /* A stopped replica is started, because only then can its WAL be compared. A former primary is known by its disk, until it is started
- * as a replica. */
+ * as a replica. What was read before the primary's start proves nothing. */
 static enum node_need need_of_unverified(const struct node_repair *r,
                                          const struct node_need_scene *s)
 {
@@ -459,6 +461,7 @@ static enum node_need need_of_unverified(const struct node_repair *r,
     const bool uncompared = end == MARK_END_COMPARISON && is_down(s);
     const bool disk_is_read =
         r->result != NODE_RESULT_AGAIN &&
+        r->began_at >= s->f->view->nodes[s->announced].incarnation_since &&
         (r->action == NODE_ACTION_STATUS || r->action == NODE_ACTION_START_REPLICA);
     if (uncompared && !disk_is_read)
         return NODE_NEED_STATUS;
