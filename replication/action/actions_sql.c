@@ -119,6 +119,10 @@ enum actions_verdict actions_step_quiet(struct actions_run *r)
     return STEP_OPTIONAL;
 }
 
+/* A WAL receiver ignores connect_timeout, and the kernel doubles the pause between its tries up to a minute. Commits would wait for that
+ * pause after a cut of the network has ended. Source: libpqrcv_connect in libpqwalreceiver.c. */
+static const char RECEIVER_CONNECT_MS[] = "10000";
+
 static enum actions_verdict step_repoint(struct actions_run *r, const struct pgresult *prev)
 {
     struct strbuf b;
@@ -126,7 +130,8 @@ static enum actions_verdict step_repoint(struct actions_run *r, const struct pgr
                                       .port = r->what.to.port,
                                       .user = r->what.user,
                                       .application_name = r->what.application_name,
-                                      .dbname = r->what.dbname};
+                                      .dbname = r->what.dbname,
+                                      .tcp_user_timeout = RECEIVER_CONNECT_MS};
     switch (r->at++) {
     case 0:
         return actions_step_quiet(r);

@@ -15,7 +15,7 @@ struct rewrite {
     /* Not NULL: the result is only the last value of this keyword. */
     const char *wanted;
     struct strbuf out;
-    bool has_dbname;
+    bool has_dbname, has_user_timeout;
     char keyword[CONNINFO_TEXT_MAX], value[CONNINFO_TEXT_MAX];
 };
 
@@ -49,6 +49,7 @@ static void keep_pair(struct rewrite *w)
         return;
     }
     w->has_dbname |= strcmp(w->keyword, "dbname") == 0;
+    w->has_user_timeout |= strcmp(w->keyword, "tcp_user_timeout") == 0;
     if (!is_replaced(w))
         strbuf_add_conninfo(&w->out, w->keyword, w->value);
 }
@@ -171,6 +172,8 @@ int conninfo_repoint(const char *old, const struct conninfo_place *to, char *out
         return err_set(e, ERR_INVALID, "primary_conninfo is no connection string");
     if (is_given(to->dbname) && !w.has_dbname)
         strbuf_add_conninfo(&w.out, "dbname", to->dbname);
+    if (is_given(to->tcp_user_timeout) && !w.has_user_timeout)
+        strbuf_add_conninfo(&w.out, "tcp_user_timeout", to->tcp_user_timeout);
     if (is_given(to->user))
         strbuf_add_conninfo(&w.out, "user", to->user);
     if (is_given(to->application_name))

@@ -16,8 +16,8 @@ enum { CONNINFO_TEXT_MAX = 1024 };
 /* The server that a replica shall stream from. A user or application_name that is NULL or empty stays as it is. */
 struct conninfo_place {
     const char *host, *user, *application_name;
-    /* Only for a connection string that has none. May be NULL or empty. */
-    const char *dbname;
+    /* Each is only for a connection string that has none. May be NULL or empty. */
+    const char *dbname, *tcp_user_timeout;
     uint16_t port;
 };
 

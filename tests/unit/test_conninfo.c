@@ -9,6 +9,17 @@
 
 #include "replication/core/conninfo.h"
 
+static void a_timeout_of_the_operator_stays(void **state)
+{
+    (void)state;
+    char out[512];
+    const struct conninfo_place to = {.host = "b", .port = 7000, .tcp_user_timeout = "9"};
+    assert_int_equal(conninfo_repoint("host=a", &to, out, sizeof(out), NULL), 0);
+    assert_string_equal(out, "tcp_user_timeout='9' host='b' port='7000'");
+    assert_int_equal(conninfo_repoint("tcp_user_timeout=0", &to, out, sizeof(out), NULL), 0);
+    assert_string_equal(out, "tcp_user_timeout='0' host='b' port='7000'");
+}
+
 static void rewrites(void **state)
 {
     (void)state;
@@ -86,6 +97,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(rewrites),
+        cmocka_unit_test(a_timeout_of_the_operator_stays),
         cmocka_unit_test(refusals),
         cmocka_unit_test(values),
     };
