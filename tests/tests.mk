@@ -351,7 +351,7 @@ bench-quorum: all $(B)/bench_network ## what a quorum commit costs, with fsync a
 bench-resolution: all ## what commit_resolution costs (ROUNDS=3 SECONDS=3 ONLY=regexp)
 	BENCH_ROUNDS=$(ROUNDS) BENCH_SECONDS=$(SECONDS) BENCH_ONLY='$(ONLY)' TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/bench/resolution.pl
 
-bench-routing: all ## what level session costs who writes, and freshness_wait gives who reads (ROUNDS=20 SECONDS=3 ONLY="writes|reads|lag")
+bench-routing: all ## what level session costs who writes, and freshness_wait gives who reads (ROUNDS=20 SECONDS=3 ONLY="quiet|writes|reads|lag")
 	BENCH_ROUNDS=$(ROUNDS) BENCH_SECONDS=$(SECONDS) BENCH_ONLY='$(ONLY)' TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/bench/routing.pl
 
 bench-applications: all ## wrong answers and reads on replicas of real programs at the defaults (ONLY="idle|wrong|reads|transactions|pgbench|memory|cpu" LEVEL=session TANISTS=2)

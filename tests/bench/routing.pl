@@ -1,11 +1,13 @@
 #!/usr/bin/perl
-# What level session costs who writes, what freshness_wait gives who reads after a write, and how soon lag is noticed.
+# What level session costs who writes, what freshness_wait gives who reads after a write, how soon lag is noticed, and where a quiet table is read.
 #
 #   make bench-routing ROUNDS=20 SECONDS=3
 #
 # Writes: TPC-B with 16 clients at levels eventual and session in turns; CPU of tanist and of all nodes for each transaction, and
 # transactions a second, as the mean ratio of the pairs with its 95 % interval. Reads: 8 clients that write a row and read it at once, at
 # a fixed rate; how long the read takes, and how many are on replicas. Lag: how long a replica that is over max_lag still gets reads.
+# Quiet: the share of a quiet table's reads on replicas that are 100 ms behind, through one tanist at its defaults. Each writer commits
+# 200 times a second: single statements, TPC-B, or transactions that stay open for 5 ms after their first write, as an application's do.
 use strict;
 use warnings;
 use FindBin;
@@ -13,6 +15,8 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Bench qw(pgbench cpu mean_interval server_pids script);
+use Routes qw(role_of);
+use TestEnv qw(poll_until);
 use List::Util qw(sum0);
 use Test::More;
 use Time::HiRes qw(time);
@@ -23,10 +27,60 @@ my $seconds = $ENV{BENCH_SECONDS} || 3;
 my $only = $ENV{BENCH_ONLY} || '.';
 
 my $c = TanistCluster->new(replicas => 2, conf => "shared_buffers = 256MB\nautovacuum = off");
+my $direct = $c->node('pg1')->connstr('app') . ' user=app';
+PostgreSQL::Test::Utils::run_log([ qw(pgbench -i -q -s 10), $direct ]) or die "pgbench has failed\n";
+
+# ---- A quiet table ----
+
+# Takes pgbench's arguments for the script, and a conninfo for each writer. Returns the percentage of reads on replicas, their number, and the commits a second meanwhile.
+sub read_quiet_table
+{
+    my ($t, $script, @writers) = @_;
+    my $commits = sub { $c->sql('pg1', 'SELECT count(*) FROM pgbench_history', 'app') };
+    my $earlier = $commits->();
+    my @loads = map { IPC::Run::start([ qw(pgbench -n -s 10 -c 4 -R 200 -T), 3 * $seconds + 60, @$script, $_ ], '>&', \my $out) } @writers;
+    poll_until(sub { $commits->() > $earlier + 100 });
+    my @readers = map { $t->wire } 1 .. 4;
+    my $routes = sub { map { $_->{reason} => $_->{count} } $t->console('SHOW ROUTES') };
+    my %routed = $routes->();
+    my ($began, $before, $reads, %roles) = (time, $commits->(), 0);
+    $roles{ role_of($readers[ $reads++ % @readers ], 'SELECT title FROM quiet WHERE id = ' . int rand 1000) }++ while time < $began + 3 * $seconds;
+    my $rate = ($commits->() - $before) / (time - $began);
+    my %now = $routes->();
+    note 'routes: ' . join ', ', map { "$_ " . ($now{$_} - ($routed{$_} // 0)) } grep { $now{$_} > ($routed{$_} // 0) } sort keys %now;
+    $_->terminate for @readers;
+    $_->kill_kill for @loads;
+    die "$_\n" for grep { /^error/ } keys %roles;
+    return (100 * ($roles{replica} // 0) / $reads, $reads, $rate);
+}
+
+if ('quiet' =~ /$only/) {
+    $c->sql('pg1', 'SET ROLE app; CREATE TABLE quiet (id int PRIMARY KEY, title text); '
+            . 'INSERT INTO quiet SELECT n, md5(n::text) FROM generate_series(0, 999) n; ANALYZE quiet', 'app');
+    $c->wait_catchup;
+    $c->delay_replay(100, qw(pg2 pg3));
+    my $t = Tanist->new(cluster => $c, settings => { tanist => { log_level => 'info' } });
+    $t->start;
+    $t->wait_current;
+    my $insert = "INSERT INTO pgbench_history (aid) VALUES (1);\n";
+    my %scripts = (
+        'single statements' => [ script($t, 'single', $insert) ],
+        'TPC-B'             => [qw(-b tpcb-like)],
+        'open transactions' => [ script($t, 'open', "BEGIN;\n$insert\\sleep 5 ms\nCOMMIT;\n") ]);
+    my %writers = ('through tanist' => [ $t->conninfo ], direct => [$direct], both => [ $t->conninfo, $direct ]);
+    for my $script ('single statements', 'TPC-B', 'open transactions') {
+        for my $way ('through tanist', 'direct', 'both') {
+            my ($share, @more) = read_quiet_table($t, $scripts{$script}, @{ $writers{$way} });
+            cmp_ok($share, '>=', 90, sprintf '%s, %s: %.1f %% of %d reads on replicas, at %.0f commits a second', $script, $way, $share, @more);
+        }
+    }
+    $t->stop;
+    $c->delay_replay(0, qw(pg2 pg3));
+}
+
 my @levels = qw(eventual session);
 my %t = map { my $t = Tanist->new(cluster => $c, settings => {
             tanist => { log_level => 'info' }, failover => { mode => 'manual' }, routing => { consistency => $_ } }); $t->start; $_ => $t } @levels;
-pgbench($t{eventual}, '-i', '-q', '-s', 10);
 
 # ---- Writes ----
 
