@@ -8,7 +8,8 @@
  *
  * With --registers FILE there is a client for each line of the file (registers.h).
  * With --replica-reads N it ends only when nodes other than --primary PORT have served N reads since SIGUSR1.
- * With --until-stale 1 it ends at the first stale read. --list-stale 1 prints a line for each. */
+ * With --until-stale 1 it ends at the first stale read. --list-wrong 1 prints a line for each
+ * rule that a read breaks. */
 #include <errno.h>
 #include <libpq-fe.h>
 #include <pthread.h>
@@ -26,6 +27,10 @@
 
 enum { CLIENTS_MAX = 256, PORTS_MAX = 16, SQL_MAX = 512 };
 
+/* A run lasts for so many reads of each awaited register on replicas, and for so many reports across
+ * the writes of each reindexed or reloaded one. */
+enum { AWAITED_READS = 10, AWAITED_REPORTS = 3 };
+
 struct options {
     const char *conninfo, *session;
     unsigned clients, writes; /* writes: percent */
@@ -34,18 +39,20 @@ struct options {
     int64_t allow;
     unsigned seconds;
     unsigned pause_us; /* between two statements, at most */
-    bool show_stale, list_stale, until_stale;
+    bool show_stale, list_wrong, until_stale;
 };
 
 struct client {
     pthread_t thread;
     unsigned id;
     uint32_t sessions;
-    PGconn *conn;
+    PGconn *conn, *subscriber;
     struct prng prng;
     uint64_t value;
-    _Atomic uint64_t confirmed;
+    /* These four are about the client's register. */
+    _Atomic uint64_t begun, confirmed, reads_on_replicas, reports_across;
     unsigned next_write;
+    int64_t began; /* Its last BEGIN was sent then. */
     bool prepared[CLIENTS_MAX][REGISTER_FORMS_MAX];
     uint64_t aborted; /* These reads got 40001 inside of a transaction. */
     struct history history;
@@ -154,15 +161,36 @@ static PGresult *read_register(struct client *c, unsigned reg)
                                    : PQexecParams(c->conn, sql, 0, NULL, NULL, NULL, NULL, 0);
 }
 
-/* Returns whether a transaction may go on after this read. */
-static bool read_one(struct client *c)
+static bool is_rebuilt(unsigned reg)
 {
-    struct op op = {.kind = OP_READ, .session = c->sessions};
-    if (n_registers)
-        op.reg = (c->id + 1 + prng_below(&c->prng, n_registers - !registers[c->id].varied)) %
-                 n_registers;
+    return registers[reg].reindexed || registers[reg].reloaded;
+}
+
+static bool has_read_enough(void)
+{
+    if (held || atomic_load(&n_reads) <= opt.reads ||
+        atomic_load(&n_replica_reads) < opt.replica_reads)
+        return false;
+    for (unsigned reg = 0; reg < n_registers; reg++)
+        if ((registers[reg].awaited &&
+             atomic_load(&clients[reg].reads_on_replicas) < AWAITED_READS) ||
+            (is_rebuilt(reg) && atomic_load(&clients[reg].reports_across) < AWAITED_REPORTS))
+            return false;
+    return true;
+}
+
+/* Runs the read that the caller has begun to describe, and returns it as it was recorded. A read of
+ * a snapshot comes with the `from` of that snapshot. */
+static struct op run_read(struct client *c, struct op op)
+{
     const uint64_t confirmed = n_registers ? atomic_load(&clients[op.reg].confirmed) : 0;
-    op.from = now_ns();
+    const int64_t sent = now_ns();
+    op.kind = OP_READ;
+    op.session = c->sessions;
+    if (registers[op.reg].timed && PQtransactionStatus(c->conn) != PQTRANS_IDLE)
+        op.from = c->began;
+    else if (!op.from)
+        op.from = sent;
     PGresult *r = n_registers ? read_register(c, op.reg) : read_shared_table(c, &op);
     const char *state = PQresultErrorField(r, PG_DIAG_SQLSTATE);
     op.to = now_ns();
@@ -171,31 +199,107 @@ static bool read_one(struct client *c)
         op.value = strtoull(PQgetvalue(r, 0, 0), NULL, 10);
         op.port = (uint16_t)strtoul(PQgetvalue(r, 0, 1), NULL, 10);
         note(c, &op);
-        c->waited += (uint64_t)(op.to - op.from);
+        c->waited += (uint64_t)(op.to - sent);
+        if (op.port != opt.primary)
+            atomic_fetch_add(&clients[op.reg].reads_on_replicas, 1);
         if (!held && op.port != opt.primary)
             atomic_fetch_add(&n_replica_reads, 1);
-        if (opt.until_stale && op.value < confirmed)
+        if (opt.until_stale && op.from == sent && op.value < confirmed)
             atomic_store(&stop, true);
     } else if (PQtransactionStatus(c->conn) == PQTRANS_INERROR && state &&
                !strcmp(state, "40001")) {
-        c->aborted++;
+        op.outcome = OP_FAILED;
+        note(c, &op);
+        if (c->aborted++ == 0)
+            fprintf(stderr, "aborted: %s", PQresultErrorMessage(r));
     } else {
         if (c->errors++ == 0)
             fprintf(stderr, "read: %s", PQresultErrorMessage(r));
     }
     PQclear(r);
-    if (atomic_fetch_add_explicit(&n_reads, 1, memory_order_relaxed) >= opt.reads && !held &&
-        atomic_load(&n_replica_reads) >= opt.replica_reads)
+    atomic_fetch_add_explicit(&n_reads, 1, memory_order_relaxed);
+    if (has_read_enough())
         atomic_store(&stop, true);
+    return op;
+}
+
+/* Returns whether a transaction may go on after this read. */
+static bool read_one(struct client *c)
+{
+    struct op op = {0};
+    if (n_registers)
+        op.reg = (c->id + 1 + prng_below(&c->prng, n_registers - !registers[c->id].varied)) %
+                 n_registers;
+    op = run_read(c, op);
     return op.outcome == OP_OK && !registers[op.reg].ddl;
+}
+
+static bool begin(struct client *c, const char *sql)
+{
+    c->began = now_ns();
+    return run(c, sql);
 }
 
 /* At READ COMMITTED each statement must be as fresh as one outside of a transaction. */
 static void read_in_transaction(struct client *c)
 {
-    bool goes_on = run(c, prng_below(&c->prng, 2) ? "BEGIN READ ONLY" : "BEGIN");
+    bool goes_on = begin(c, prng_below(&c->prng, 2) ? "BEGIN READ ONLY" : "BEGIN");
     for (int i = 0; i < 3 && goes_on; i++)
         goes_on = read_one(c);
+    (void)run(c, "COMMIT");
+}
+
+static bool is_plain(unsigned reg)
+{
+    return !registers[reg].ddl;
+}
+
+static unsigned draw_register(struct client *c, bool (*fits)(unsigned reg))
+{
+    unsigned fitting[CLIENTS_MAX], n = 0;
+    for (unsigned reg = 0; reg < n_registers; reg++)
+        if (fits(reg))
+            fitting[n++] = reg;
+    if (n == 0)
+        abort();
+    return fitting[prng_below(&c->prng, n)];
+}
+
+/* Pauses until the register's next write is confirmed, but not for long, because that write may wait
+ * for the caller's transaction. Returns whether the write has begun. */
+static bool pause_for_a_write(struct client *c, unsigned reg)
+{
+    const uint64_t before = atomic_load(&clients[reg].begun);
+    const int64_t end = now_ns() + (int64_t)prng_below(&c->prng, 1500) * 1000000;
+    while (atomic_load(&clients[reg].confirmed) <= before && now_ns() < end)
+        usleep(2000);
+    usleep(prng_below(&c->prng, 50000));
+    return atomic_load(&clients[reg].begun) > before;
+}
+
+/* Runs a READ ONLY transaction that reads a register after DDL has rebuilt its table or index. Beside
+ * an index it has an older snapshot, and beside TRUNCATE it has read the table before. Only that last
+ * read may get 40001. */
+static void run_report(struct client *c)
+{
+    const unsigned reg = draw_register(c, is_rebuilt);
+    const bool repeatable = registers[reg].reindexed;
+    usleep(prng_below(&c->prng, 100000));
+    (void)begin(c,
+                repeatable ? "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY" : "BEGIN READ ONLY");
+    const struct op first =
+        run_read(c, (struct op){.reg = repeatable ? draw_register(c, is_plain) : reg});
+    const bool across =
+        first.outcome == OP_OK && first.port != opt.primary && pause_for_a_write(c, reg);
+    const int64_t from = repeatable ? first.from : 0;
+    if (first.outcome == OP_OK &&
+        run_read(c, (struct op){.reg = draw_register(c, is_plain), .from = from}).outcome ==
+            OP_OK) {
+        (void)run_read(
+            c, (struct op){
+                   .reg = reg, .from = from, .may_abort_since = first.from, .locked = !repeatable});
+        atomic_fetch_add(&clients[reg].reports_across, across);
+    }
     (void)run(c, "COMMIT");
 }
 
@@ -271,6 +375,39 @@ static uint8_t outcome_of(struct client *c, const char *sql)
     return lost(c) && outcome == OP_OK ? OP_UNKNOWN : outcome;
 }
 
+/* Sends the requests of a write one after the other. Overwrites their separators. */
+static uint8_t outcome_of_all(struct client *c, char *sql)
+{
+    for (bool is_first = true;; is_first = false) {
+        char *end = strstr(sql, ";;");
+        if (end)
+            *end = 0;
+        const uint8_t outcome = outcome_of(c, sql);
+        if (outcome != OP_OK)
+            return is_first ? outcome : OP_UNKNOWN;
+        if (!end)
+            return OP_OK;
+        sql = end + 2;
+    }
+}
+
+/* Returns whether the subscriber shows the client's last write before the run ends. */
+static bool await_subscriber(struct client *c)
+{
+    const struct own_register *reg = &registers[c->id];
+    if (!c->subscriber)
+        c->subscriber = PQconnectdb(reg->subscriber);
+    while (!atomic_load(&stop) && now_ns() < deadline) {
+        PGresult *r = PQexec(c->subscriber, reg->reads.sql[0]);
+        const bool shown = PQntuples(r) == 1 && strtoull(PQgetvalue(r, 0, 0), NULL, 10) >= c->value;
+        PQclear(r);
+        if (shown)
+            return true;
+        usleep(300);
+    }
+    return false;
+}
+
 static void write_one(struct client *c)
 {
     char sql[SQL_MAX];
@@ -280,7 +417,10 @@ static void write_one(struct client *c)
     else
         write_sql(c, prng_below(&c->prng, WAYS), sql);
     op.from = now_ns();
-    op.outcome = outcome_of(c, sql);
+    atomic_store(&c->begun, op.value);
+    op.outcome = outcome_of_all(c, sql);
+    if (op.outcome == OP_OK && registers[c->id].subscriber && !await_subscriber(c))
+        op.outcome = OP_UNKNOWN;
     op.to = now_ns();
     if (op.outcome == OP_UNKNOWN)
         c->unknown++;
@@ -303,6 +443,8 @@ static void *client_main(void *arg)
             write_one(c);
         else if (registers[c->id].direct)
             usleep(1000);
+        else if (registers[c->id].reporter)
+            run_report(c);
         else if (registers[c->id].varied && prng_below(&c->prng, 32) == 0)
             read_in_transaction(c);
         else
@@ -313,6 +455,7 @@ static void *client_main(void *arg)
             usleep(prng_below(&c->prng, opt.pause_us));
     }
     PQfinish(c->conn);
+    PQfinish(c->subscriber);
     return NULL;
 }
 
@@ -324,7 +467,7 @@ static void print_ports(void)
         for (size_t j = 0; j < clients[i].history.n; j++) {
             const struct op *op = &clients[i].history.ops[j];
             int p = 0;
-            if (op->kind != OP_READ)
+            if (op->kind != OP_READ || op->outcome != OP_OK)
                 continue;
             while (p < PORTS_MAX - 1 && ports[p] && ports[p] != op->port)
                 p++;
@@ -352,7 +495,7 @@ static void print_latency(void)
     for (unsigned i = 0; i < opt.clients; i++)
         for (size_t j = 0; j < clients[i].history.n; j++) {
             const struct op *op = &clients[i].history.ops[j];
-            if (op->kind == OP_READ)
+            if (op->kind == OP_READ && op->outcome == OP_OK)
                 all[n++] = op->to - op->from;
         }
     qsort(all, n, sizeof(*all), by_size);
@@ -362,10 +505,24 @@ static void print_latency(void)
     free(all);
 }
 
-static void print_stale(size_t client, const struct op *op)
+static void print_wrong(size_t client, const struct op *op, unsigned broken)
 {
-    printf("stale %zu %u %u %lld %lld\n", client, op->reg, op->port, (long long)(op->from / 1000),
-           (long long)(op->to / 1000));
+    static const char *const RULES[] = {"own",    "back",      "stale",  "alien",
+                                        "across", "overtaken", "aborted"};
+    for (size_t i = 0; i < sizeof(RULES) / sizeof(RULES[0]); i++)
+        if (broken & (1U << i))
+            printf("wrong %s %zu %u %u %llu %lld %lld\n", RULES[i], client, op->reg, op->port,
+                   (unsigned long long)op->value, (long long)(op->from / 1000),
+                   (long long)(op->to / 1000));
+}
+
+static void print_registers(void)
+{
+    for (unsigned reg = 0; reg < n_registers; reg++)
+        printf("register %u %llu %llu %llu\n", reg,
+               (unsigned long long)atomic_load(&clients[reg].confirmed),
+               (unsigned long long)atomic_load(&clients[reg].reads_on_replicas),
+               (unsigned long long)atomic_load(&clients[reg].reports_across));
 }
 
 static void report(int64_t started)
@@ -380,8 +537,9 @@ static void report(int64_t started)
         aborted += clients[i].aborted;
         waited += clients[i].waited;
     }
-    const struct verdict v = history_check(
-        all, opt.clients, opt.allow, CHECK_OWN | CHECK_BACK | (opt.show_stale ? CHECK_STALE : 0));
+    const struct verdict v =
+        history_check(all, opt.clients, opt.allow,
+                      CHECK_OWN | CHECK_BACK | CHECK_ACROSS | (opt.show_stale ? CHECK_STALE : 0));
     printf(
         "reads=%llu\nwrites=%llu\nown=%llu\nback=%llu\nstale=%llu\nalien=%llu\nstalest_us=%lld\n",
         (unsigned long long)v.reads, (unsigned long long)v.writes, (unsigned long long)v.own,
@@ -394,8 +552,9 @@ static void report(int64_t started)
         (double)(now_ns() - started) / 1e9);
     printf("across=%llu\nreads_aborted=%llu\nreplica_reads=%llu\n", (unsigned long long)v.across,
            (unsigned long long)aborted, atomic_load(&n_replica_reads));
-    if (opt.list_stale)
-        history_list_stale(all, opt.clients, print_stale);
+    if (opt.list_wrong)
+        history_list_wrong(all, opt.clients, print_wrong);
+    print_registers();
     print_ports();
     print_latency();
     for (int i = 0; i < v.n_examples; i++)
@@ -431,8 +590,8 @@ static bool set_option(const char *name, const char *value)
         opt.seconds = (unsigned)n;
     else if (!strcmp(name, "--show-stale"))
         opt.show_stale = n != 0;
-    else if (!strcmp(name, "--list-stale"))
-        opt.list_stale = n != 0;
+    else if (!strcmp(name, "--list-wrong"))
+        opt.list_wrong = n != 0;
     else if (!strcmp(name, "--until-stale"))
         opt.until_stale = n != 0;
     else if (!strcmp(name, "--primary"))

@@ -85,6 +85,15 @@ static const struct op *source_of(const struct reg_writes *r, const struct op *r
                                                                                           : NULL;
 }
 
+/* Returns whether a write that may have had an effect was under way at some time of that span. */
+static bool written_between(const struct reg_writes *r, int64_t from, int64_t to)
+{
+    for (size_t i = r->n; i > 0 && r->ops[i - 1]->to >= from; i--)
+        if (r->ops[i - 1]->from <= to && r->ops[i - 1]->outcome != OP_FAILED)
+            return true;
+    return false;
+}
+
 static void example(struct verdict *v, const struct op *op)
 {
     if (v->n_examples < HISTORY_EXAMPLES)
@@ -99,10 +108,19 @@ struct memory { /* of one session */
 struct history_rules {
     int64_t allow;
     unsigned which;
+    void (*found)(size_t client, const struct op *read, unsigned broken);
 };
 
-static void check_read(struct verdict *v, const struct op *op, struct memory *m,
-                       const struct reg_writes *r, const struct history_rules *rules)
+static unsigned check_aborted(struct verdict *v, const struct op *op, const struct reg_writes *r)
+{
+    if (op->may_abort_since && written_between(r, op->may_abort_since, op->to))
+        return 0;
+    v->aborted++;
+    return CHECK_ABORTED;
+}
+
+static unsigned check_read(struct verdict *v, const struct op *op, struct memory *m,
+                           const struct reg_writes *r, const struct history_rules *rules)
 {
     unsigned bad = 0;
     v->reads++;
@@ -114,6 +132,10 @@ static void check_read(struct verdict *v, const struct op *op, struct memory *m,
         v->back++;
         bad |= CHECK_BACK;
     }
+    if (op->locked && op->value != m->read[op->reg]) {
+        v->overtaken++;
+        bad |= CHECK_OVERTAKEN;
+    }
     const struct op *w = confirmed(r, op->from - rules->allow);
     if (w && op->value < w->value) {
         v->stale++;
@@ -122,60 +144,67 @@ static void check_read(struct verdict *v, const struct op *op, struct memory *m,
     w = confirmed(r, op->from);
     if (w && op->value < w->value && op->from - w->to > v->stalest)
         v->stalest = op->from - w->to;
-    w = confirmed(r, m->newest);
+    /* A read within a transaction may count from an earlier time than the session's last one. */
+    w = confirmed(r, m->newest < op->from ? m->newest : op->from);
     if (w && op->value < w->value) {
         v->across++;
-        bad |= CHECK_BACK;
+        bad |= CHECK_ACROSS;
     }
     w = source_of(r, op);
-    if (!w && op->value != 0)
+    if (!w && op->value != 0) {
         v->alien++;
+        bad |= CHECK_ALIEN;
+    }
     if (w && w->from > m->newest)
         m->newest = w->from;
     if (bad & rules->which)
         example(v, op);
     if (op->value > m->read[op->reg])
         m->read[op->reg] = op->value;
+    return bad;
 }
 
-static void check_client(struct verdict *v, const struct history *h, const struct reg_writes *regs,
-                         const struct history_rules *rules)
+static void check_client(struct verdict *v, size_t client, const struct history *h,
+                         const struct reg_writes *regs, const struct history_rules *rules)
 {
     struct memory m;
     memset(&m, 0, sizeof(m));
     for (size_t i = 0; i < h->n; i++) {
         const struct op *op = &h->ops[i];
+        unsigned broken = 0;
         if (i > 0 && op->session != h->ops[i - 1].session)
             memset(&m, 0, sizeof(m));
         if (op->kind == OP_READ && op->outcome == OP_OK)
-            check_read(v, op, &m, &regs[op->reg], rules);
+            broken = check_read(v, op, &m, &regs[op->reg], rules);
+        if (op->kind == OP_READ && op->outcome == OP_FAILED)
+            broken = check_aborted(v, op, &regs[op->reg]);
         if (op->kind == OP_WRITE)
             v->writes++;
         if (op->kind == OP_WRITE && op->outcome == OP_OK)
             m.written[op->reg] = op->value;
+        if (broken && rules->found)
+            rules->found(client, op, broken);
     }
 }
 
-struct verdict history_check(const struct history *h, size_t n, int64_t allow, unsigned which)
+static struct verdict check_all(const struct history *h, size_t n,
+                                const struct history_rules *rules)
 {
     struct verdict v = {0};
-    const struct history_rules rules = {.allow = allow, .which = which};
     struct reg_writes *regs = collect(h, n);
     for (size_t c = 0; c < n; c++)
-        check_client(&v, &h[c], regs, &rules);
+        check_client(&v, c, &h[c], regs, rules);
     free_writes(regs);
     return v;
 }
 
-void history_list_stale(const struct history *h, size_t n,
-                        void (*found)(size_t client, const struct op *read))
+struct verdict history_check(const struct history *h, size_t n, int64_t allow, unsigned which)
 {
-    struct reg_writes *regs = collect(h, n);
-    for (size_t c = 0; c < n; c++)
-        for (size_t i = 0; i < h[c].n; i++) {
-            const struct op *op = &h[c].ops[i], *w = confirmed(&regs[op->reg], op->from);
-            if (op->kind == OP_READ && op->outcome == OP_OK && w && op->value < w->value)
-                found(c, op);
-        }
-    free_writes(regs);
+    return check_all(h, n, &(struct history_rules){.allow = allow, .which = which});
+}
+
+void history_list_wrong(const struct history *h, size_t n,
+                        void (*found)(size_t client, const struct op *read, unsigned broken))
+{
+    (void)check_all(h, n, &(struct history_rules){.found = found});
 }

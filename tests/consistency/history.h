@@ -18,6 +18,11 @@ struct op {
     uint32_t session, reg;
     uint64_t value;
     int64_t from, to; /* nanoseconds of one clock: before it was sent, after it was answered */
+    /* Of a read: a write of its register since then excuses a 40001, which is OP_FAILED. With 0, none
+     * does. */
+    int64_t may_abort_since;
+    /* Of a read: its transaction has read the register before, and each write must wait for that. */
+    bool locked;
 };
 
 struct history { /* of one client, in its order; sessions follow each other */
@@ -40,16 +45,27 @@ struct verdict {
         stalest; /* nanoseconds between the confirmation of the newest missed write and a read's beginning */
     /* These reads miss a write that was confirmed before another began, which the session has read. */
     uint64_t across;
+    uint64_t overtaken; /* These reads are `locked`, and have another value than the one before. */
+    uint64_t aborted;   /* These reads got 40001 without an excuse. */
     struct op examples[HISTORY_EXAMPLES];
     int n_examples;
 };
 
-enum { CHECK_OWN = 1, CHECK_BACK = 2, CHECK_STALE = 4 };
+/* Each stands for the count of struct verdict that has its name. */
+enum {
+    CHECK_OWN = 1,
+    CHECK_BACK = 2,
+    CHECK_STALE = 4,
+    CHECK_ALIEN = 8,
+    CHECK_ACROSS = 16,
+    CHECK_OVERTAKEN = 32,
+    CHECK_ABORTED = 64,
+};
 
 /* Of all clients' histories together. allow: how old a read may be, for `stale`. `which` chooses what becomes an example. */
 struct verdict history_check(const struct history *h, size_t n, int64_t allow, unsigned which);
-/* Calls `found` for each read that misses a write which was confirmed before the read began. */
-void history_list_stale(const struct history *h, size_t n,
-                        void (*found)(size_t client, const struct op *read));
+/* Calls `found` for each read that breaks a rule of the default level, with the CHECK_ bits of those. */
+void history_list_wrong(const struct history *h, size_t n,
+                        void (*found)(size_t client, const struct op *read, unsigned broken));
 
 #endif

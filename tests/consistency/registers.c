@@ -25,7 +25,13 @@ static bool parse_register(struct own_register *r)
     r->ddl = strstr(traits, "ddl") != NULL;
     r->direct = strstr(traits, "direct") != NULL;
     r->varied = strstr(traits, "varied") != NULL;
-    r->conninfo = rest;
+    r->reindexed = strstr(traits, "reindexed") != NULL;
+    r->reloaded = strstr(traits, "reloaded") != NULL;
+    r->reporter = strstr(traits, "reporter") != NULL;
+    r->timed = strstr(traits, "timed") != NULL;
+    r->awaited = strstr(traits, "awaited") != NULL;
+    r->conninfo = strsep(&rest, "\t");
+    r->subscriber = rest;
     return true;
 }
 

@@ -1,12 +1,13 @@
 /* The file that gives each client of the checker a register of its own. A line has these fields,
- * between tabs; the last two may be missing:
+ * between tabs; the last three may be missing:
  *
  *   permille   How many of a thousand statements of the client write.
  *   writes     Statements between "|", with @ or $1 for the value. They are used in turn, and the
- *              first one follows a failure.
+ *              first one follows a failure. ";;" separates several requests of one write.
  *   reads      Queries between "|" that return the value and the server's port. Any may be used.
- *   traits     Words of struct own_register: "ddl", "direct", "varied".
- *   conninfo   Where the client connects, instead of --conninfo. */
+ *   traits     The names of those members of struct own_register that are true.
+ *   conninfo   Where the client connects, instead of --conninfo.
+ *   subscriber A server that subscribes to these writes. Each is confirmed when a read shows it there. */
 #ifndef TANIST_TESTS_REGISTERS_H
 #define TANIST_TESTS_REGISTERS_H
 
@@ -26,7 +27,18 @@ struct own_register {
     bool direct;
     /* Its client also reads its own register, prepares statements and opens transactions. */
     bool varied;
-    const char *conninfo;
+    /* Each write builds an index, which an older snapshot must not use. */
+    bool reindexed;
+    /* Each write empties the table first, so it must wait for the transactions that have read it. */
+    bool reloaded;
+    /* Its client runs reports, which span the writes of reindexed and reloaded registers. */
+    bool reporter;
+    /* Its reads compare now() with the time of each write. In a transaction, they may miss the writes
+     * since BEGIN. */
+    bool timed;
+    /* The run goes on until replicas have served some reads of it. */
+    bool awaited;
+    const char *conninfo, *subscriber;
     /* The strings above point into this. */
     char line[REGISTER_LINE_MAX];
 };

@@ -6,7 +6,9 @@ package Stage;
 
 use strict;
 use warnings;
-use TestEnv qw($top);
+use Clocks;
+use Judge;
+use TestEnv qw($top deadline);
 use Transactions qw($ROWS chance one_of weighted);
 use Digest::MD5 qw(md5);
 use IO::Select;
@@ -22,8 +24,11 @@ our @DRIVERS = qw(jdbc py-psycopg3 py-asyncpg);
 my $folder = "$top/tests/neighbours";
 my $jar    = '/usr/share/java/postgresql.jar';
 
-# A stage ends early with this many faults, because each can take as long as client_hold.
-my $ENOUGH_FAULTS = 5;
+# A stage ends early with this many errors and waits, because each can take as long as client_hold, or with so many faults of any kind.
+my ($ENOUGH_SLOW_FAULTS, $ENOUGH_FAULTS) = (5, 100);
+
+# The clocks of the replicas in a stage with unequal ones, in turns. A row expires a day after its last commit.
+my @OFFSETS = ({ pg2 => -0.3, pg3 => 2 * 86_400 }, { pg2 => 2 * 86_400, pg3 => -0.005 });
 
 # After this time the tanists are asked what a request waits for.
 my $SLOW_SECONDS = 0.2;
@@ -44,7 +49,7 @@ sub _start_actor
     return { name => $name, driver => $driver, pid => $pid, from => $from, to => $to };
 }
 
-# Options: cluster, judge, seed.
+# Options: cluster, judge, seed, publisher (of the book `subscribed`).
 sub new
 {
     my ($class, %o) = @_;
@@ -54,7 +59,9 @@ sub new
         my $driver = $DRIVERS[ $row % @DRIVERS ];
         push @{ $self->{sessions} }, { %{ $self->_start_actor("$driver-$row", $driver) }, row => $row };
     }
-    $self->{neighbours}{$_} = $self->_start_actor($_, 'py-psycopg3') for qw(writer direct-writer vacuum migration);
+    $self->{neighbours}{$_} = $self->_start_actor($_, 'py-psycopg3') for qw(writer direct-writer subscriber vacuum migration indexer loader);
+    my $node = $o{publisher}->node('pg1');
+    $self->{publishing} = Wire->connect(host => $node->host, port => $node->port, user => 'postgres', database => 'app');
     return $self;
 }
 
@@ -64,6 +71,7 @@ sub finish
     my @actors = (@{ $self->{sessions} }, values %{ $self->{neighbours} });
     close $_->{to} for @actors;
     waitpid $_->{pid}, 0 for @actors;
+    $self->{publishing}->terminate;
     return;
 }
 
@@ -86,35 +94,101 @@ sub _login_job
     return { steps => \@steps, own => 0, is_login => 1 };
 }
 
+sub _long_export { my ($self) = @_; return (grep { $_->{job} && $_->{job}{is_long} } @{ $self->{sessions} })[0] }
+
+# Beside the loader, one export after the other is long, until TRUNCATE has met one.
 sub _transaction_job
 {
     my ($self, $session) = @_;
-    my $stage = $self->{stage};
-    my $job = Transactions::generate(%$session{qw(user own)}, session => $session->{row}, newest => $self->{judge}->newest, %$stage{qw(unusual short replica_reads report_ms)});
-    return { %$job, replica_reads => $stage->{replica_reads} };
+    my ($stage, $judge) = @$self{qw(stage judge)};
+    my $is_long = $stage->{reloads} && !$judge->met->{'TRUNCATE after the first second of a READ ONLY transaction'} && !$self->_long_export;
+    my $job = Transactions::generate(%$session{qw(user own)}, session => $session->{row}, newest => $judge->newest,
+        %$stage{qw(unusual short lone replica_reads report_ms indexes reloads clocks)}, export_seconds => $is_long ? $Judge::LOCKS_AFTER + 0.5 : undef);
+    return { %$job, replica_reads => $stage->{replica_reads}, is_long => $is_long };
+}
+
+# Returns the two statements that store a value in the rows of commit n.
+sub _updates
+{
+    my ($book, $n, $value) = @_;
+    return map { sprintf q(UPDATE %s SET v = %d, since = now(), expires = now() + '1 day' WHERE id = %d), "${book}_$_", $value, $n % $ROWS } qw(debit credit);
+}
+
+# Returns the hooks of the step that commits.
+sub _commit_hooks
+{
+    my ($judge, $book, $n, $kind) = @_;
+    return (before => sub { $judge->commit_sent($book, $n, $kind) }, after => sub { $judge->commit_acknowledged($book, $n) });
 }
 
 # The commits of a book come one after the other. A failed one is repeated with the same number, which changes nothing if it had succeeded.
 sub _write_job
 {
     my ($self, $writer) = @_;
-    my ($judge, $book) = ($self->{judge}, weighted(83 => 'busy', 12 => 'slow', 2 => 'calm', 3 => 'wide'));
+    my ($judge, $is_direct) = ($self->{judge}, $writer->{port} == $self->{primary_port});
+    my $book = weighted(83 => 'busy', 12 => 'slow', 2 => 'calm', 3 => 'wide', $is_direct ? 40 : 0 => 'imported');
     my @steps = ({ pause => rand 0.05 });
     return { steps => \@steps } if grep { $_->{job} && ($_->{job}{book} // '') eq $book } values %{ $self->{neighbours} };
 
     my $n = $judge->newest->{$book} + 1;
-    my $is_direct = $writer->{port} == $self->{primary_port};
-    my %commit = (before => sub { $judge->commit_sent($book, $n) }, after => sub { $judge->commit_acknowledged($book, $n, !$is_direct) });
-    my $aborts = chance(10);
-    my @updates = map { sprintf 'UPDATE %s SET v = %d WHERE id = %d', "${book}_$_", $aborts ? -1 : $n, $n % $ROWS } qw(debit credit);
-    if (!$aborts && chance(50)) {
+    my ($aborts, $is_unflushed) = (chance(10), $is_direct && chance(15));
+    my %commit = _commit_hooks($judge, $book, $n, $is_unflushed ? 'an unflushed commit' : $is_direct ? 'a direct commit' : 'a commit through tanist');
+    my @updates = _updates($book, $n, $aborts ? -1 : $n);
+    if (!$aborts && !$is_unflushed && chance(50)) {
         push @steps, _sql("WITH debit AS ($updates[0]) $updates[1]", %commit);
     } else {
-        my $is_unflushed = $is_direct && chance(10);
         push @steps, _sql('BEGIN'), $is_unflushed ? _sql('SET LOCAL synchronous_commit = off') : (), (map { _sql($_) } @updates),
             { pause => rand 0.005 }, $aborts ? _sql('ROLLBACK') : _sql('COMMIT', %commit);
     }
     return { steps => \@steps, book => $book };
+}
+
+# Commits on the publisher. That counts as acknowledged when the primary shows it.
+sub _subscription_job
+{
+    my ($self) = @_;
+    my $n = $self->{judge}->newest->{subscribed} + 1;
+    my %commit = _commit_hooks($self->{judge}, subscribed => $n, 'a commit of the subscription');
+    my $publish = sub { $commit{before}->(); $self->{publishing}->value(join ';', _updates(subscribed => $n, $n)) };
+    my $await = "DO 'BEGIN WHILE NOT EXISTS (SELECT FROM subscribed_credit WHERE v = $n) LOOP PERFORM pg_sleep(0.001); END LOOP; END'";
+    return { steps => [ { pause => rand 0.3 }, _sql($await, %commit, before => $publish) ] };
+}
+
+# The update is HOT, because no index has the column then.
+sub _index_job
+{
+    my ($self) = @_;
+    my ($judge, $table) = ($self->{judge}, 'indexed_debit');
+    my $n = $judge->newest->{indexed} + 1;
+    my @updates = _updates(indexed => $n, $n);
+    return { steps => [
+        { pause => rand 1.5 },
+        _sql('DROP INDEX CONCURRENTLY IF EXISTS by_value', before => sub { $judge->change_begins($table, 'an index build') }),
+        _sql("WITH debit AS ($updates[0]) $updates[1]", _commit_hooks($judge, indexed => $n, 'a direct commit')),
+        _sql("CREATE INDEX CONCURRENTLY by_value ON $table (v)", after => sub { $judge->change_ended($table) }) ] };
+}
+
+# Returns the steps of a transaction that locks the table by this DDL, and then does the other steps.
+sub _ddl_steps
+{
+    my ($self, $actor, $table, $ddl, @more) = @_;
+    my ($judge, $commits) = ($self->{judge}, chance(90));
+    my $empties = $commits && $ddl =~ /^TRUNCATE/;
+    my %lock = (
+        before => sub { $judge->change_begins($table, 'TRUNCATE', @{ $self->{sessions} }) if $empties },
+        after  => sub { my ($step) = @_; $judge->table_locked($actor, $step, $table, @{ $self->{sessions} }) });
+    return (_sql('BEGIN'), _sql($ddl, %lock), @more, _sql($commits ? 'COMMIT' : 'ROLLBACK', after => sub { $judge->change_ended($table) if $empties }));
+}
+
+# The loader leaves a long export alone until that must have its locks.
+sub _reload_job
+{
+    my ($self, $loader) = @_;
+    my $long = $self->_long_export;
+    return { steps => [ { pause => 0.05 } ] } if $long && time < ($long->{locked_at}{stock} // time) + $Judge::LOCKS_AFTER;
+    my $port = $long || chance(70) ? $self->{primary_port} : one_of(@{ $self->{stage}{ports} });
+    my $fill = _sql(sprintf 'INSERT INTO stock SELECT %d FROM generate_series(1, 100)', rand 1e9);
+    return { steps => [ _connect($loader, $port, 'app'), $self->_ddl_steps($loader, stock => 'TRUNCATE stock', $fill), { pause => rand 1 } ] };
 }
 
 sub _some_table { return (chance(10) ? 'wide' : one_of(qw(busy slow calm))) . '_' . one_of(qw(debit credit)) }
@@ -137,10 +211,7 @@ sub _migration_job
     my $ddl = "ALTER TABLE $table $change";
     $ddl = 'TRUNCATE ' . ($table = one_of(qw(banned slow_debit_old slow_credit_old wide_debit_p200))) if !$self->{stage}{short} && chance(40);
     my $port = chance(30) ? $self->{primary_port} : one_of(@{ $self->{stage}{ports} });
-    my $locked = sub { my ($step) = @_; $self->{judge}->table_locked($migration, $step, $table, @{ $self->{sessions} }) };
-    return { steps => [
-        _connect($migration, $port, 'app'), { pause => rand 0.6 },
-        _sql('BEGIN'), _sql($ddl, after => $locked), { pause => rand 0.1 }, _sql(chance(10) ? 'ROLLBACK' : 'COMMIT') ] };
+    return { steps => [ _connect($migration, $port, 'app'), { pause => rand 0.6 }, $self->_ddl_steps($migration, $table, $ddl, { pause => rand 0.1 }) ] };
 }
 
 sub _lag_job
@@ -253,16 +324,37 @@ sub _cast
         $assign->($named->{writer},          \&_write_job,  $ports[ $self->{stages} % @ports ]),
         $assign->($named->{'direct-writer'}, \&_write_job,  $self->{primary_port}),
         $assign->($named->{vacuum},          \&_vacuum_job, $self->{primary_port}),
+        $assign->($named->{subscriber},      \&_subscription_job, $self->{primary_port}),
+        $stage->{indexes}    ? $assign->($named->{indexer}, \&_index_job, $self->{primary_port}) : (),
+        $stage->{reloads}    ? $assign->($named->{loader},  \&_reload_job) : (),
         $stage->{migrations} ? $assign->($named->{migration}, \&_migration_job) : (),
         $stage->{unequal}    ? $assign->({ name => 'roles' }, \&_defaults_job)  : (),
         $stage->{lag}        ? $assign->({ name => 'lag' },   \&_lag_job)       : ());
 }
 
+# Restarts the replicas with these clocks.
+sub _set_clocks
+{
+    my ($self, %seconds) = @_;
+    Clocks::set_offsets($self->{cluster}, %seconds);
+    Clocks::wait_readable(@{ $self->{stage}{tanists} });
+    $self->{judge}->set_offsets(map { $self->{cluster}->node($_)->port => $seconds{$_} } grep { $seconds{$_} } keys %seconds);
+    return;
+}
+
+sub _has_enough_faults
+{
+    my ($self) = @_;
+    my @faults = $self->{judge}->faults;
+    return @faults >= $ENOUGH_FAULTS || (grep { $_->{kind} =~ /error|wait/ } @faults) >= $ENOUGH_SLOW_FAULTS;
+}
+
 # Runs at least that many transactions, and goes on until every actor has done a few jobs. Returns the number of transactions.
 #
-# Options: transactions; tanists (without any, everybody connects to the primary); user; migrations and lag (true adds these); unusual,
-# short and report_ms (see Transactions.pm); replica_reads (the user has transaction_reads = replica); enough (a function that ends the stage early by
-# returning true); unequal (a replica has another time zone, and the defaults of the user change).
+# Options: transactions; tanists (without any, everybody connects to the primary); user; migrations, indexes, reloads and lag
+# (true adds these neighbours); unusual, short, lone and report_ms (see Transactions.pm); replica_reads (the user has transaction_reads = replica);
+# enough (a function that ends the stage early by returning true); unequal (a replica has another time zone, and the defaults of the user
+# change); clocks (one replica's is behind, and the other's ahead); awaits (how often the judge must have met each situation before the end).
 sub run
 {
     my ($self, %stage) = @_;
@@ -280,20 +372,25 @@ sub run
     $through->('CREATE UNLOGGED TABLE cache AS SELECT 7 AS v; GRANT SELECT ON cache TO other') if $stage{unusual};
 
     $self->{unequal} = $stage{unequal} && Unequal->new(cluster => $c, tanists => $stage{tanists}, seed => $self->{seed} + int($self->{stages} / 3), names => ['TimeZone']);
+    $self->_set_clocks(%{ $OFFSETS[ $self->{clock_stages}++ % @OFFSETS ] }) if $stage{clocks};
+    %{ $judge->met } = ();
     my @actors = (@{ $self->{sessions} }, $self->_cast);
+    my ($awaits, $patience) = ($stage{awaits} // {}, deadline());
+    my $has_met_all = sub { !$patience->() || all { ($judge->met->{$_} // 0) >= $awaits->{$_} } keys %$awaits };
     my ($is_ending, $transactions);
     while (1) {
         $self->_advance($_, $is_ending) for @actors;
         $transactions = sum0(map { $_->{done} } @{ $self->{sessions} });
         last unless grep { $_->{job} } @actors;
-        $is_ending ||= $judge->fault_count >= $ENOUGH_FAULTS || ($stage{enough} && $stage{enough}->())
-            || ($transactions >= $stage{transactions} && all { $_->{done} >= 3 } @actors);
+        $is_ending ||= $self->_has_enough_faults || ($stage{enough} && $stage{enough}->())
+            || ($transactions >= $stage{transactions} && $has_met_all->() && all { $_->{done} >= 3 } @actors);
         $self->_await_answers(@actors);
     }
 
     $through->('DROP TABLE cache')    if $stage{unusual};
     $self->{unequal}->finish         if $stage{unequal};
     $c->delay_replay(0, qw(pg2 pg3)) if $stage{lag};
+    $self->_set_clocks(pg2 => 0, pg3 => 0) if $stage{clocks};
     $c->wait_catchup;
     return $transactions;
 }

@@ -6,7 +6,9 @@
 #   read      a read whose answer depends on a book: see _read
 #   snapshot  the statement takes the snapshot of a REPEATABLE READ transaction, if there is none yet
 #   locks     the tables that the transaction has locked after this step
-#   outside   the step follows the end of the transaction
+#   tables    the tables that it reads
+#   export    it reads the table `stock`, which cannot change between two reads of a transaction
+#   outside   the step comes before or after the transaction
 package Transactions;
 
 use strict;
@@ -16,10 +18,11 @@ use List::Util qw(pairs sum0);
 
 our @EXPORT_OK = qw(@BOOKS $ROWS chance one_of weighted);
 
-our @BOOKS = qw(busy slow calm wide);
+our @BOOKS = qw(busy slow calm wide subscribed imported indexed);
 our $ROWS  = 40;
 my $ITEMS_OF_A_ROW    = 150;
 my %HOUR_OF_THE_EPOCH = (UTC => 0, 'Asia/Tokyo' => 9, 'America/Lima' => 19);
+my @OUTSIDE           = (outside => 1, snapshot => 0, locks => {});
 
 sub chance { my ($percent) = @_; return rand(100) < $percent }
 sub one_of { my (@choices) = @_; return $choices[ rand @choices ] }
@@ -49,6 +52,14 @@ sub _point_read
     my ($self, $book, $ids) = @_;
     my ($table, $id) = (one_of("${book}_debit", "${book}_credit"), ($self->{newest}{$book} + int(rand 4) - 1) % $ROWS);
     return ("d.v, @ FROM $table d WHERE d.id = ? # LIMIT 1", [$id], [$table], sub { my ($n) = @_; map { _value($_, $n) } grep { $_ == $id } @$ids });
+}
+
+# Looks a row up by its value, which the next commits change. An index that is built after those lacks the old value.
+sub _lookup_read
+{
+    my ($self, $book, $ids) = @_;
+    my ($table, $id) = ("${book}_debit", ($self->{newest}{$book} + one_of(1, 1, 2)) % $ROWS);
+    return ("d.v, @ FROM $table d WHERE d.v = (SELECT v FROM $table WHERE id = ?) #", [$id], [$table], sub { my ($n) = @_; map { _value($_, $n) } grep { $_ == $id } @$ids });
 }
 
 sub _list_read
@@ -102,16 +113,29 @@ sub _partitions
     return map {"${table}_$_"} 'new', $form == \&_list_read ? () : 'old', $table =~ /wide/ ? map {"p$_"} 100 .. 299 : ();
 }
 
-# Returns the statement with its parameters, and what the judge needs: the book, `rows_after` (the rows after commit n, without their last
-# two columns: now() or 0, and the server's port), and the traits by which reads on replicas are counted.
+# Returns a condition on the time that every row meets on one server, the clock that would break it, and its parameters. A commit that was
+# not acknowledged when the transaction began may have a later time.
+sub _time_condition
+{
+    my ($self, $book, $form) = @_;
+    return ('d.expires > CURRENT_TIMESTAMP', 'ahead') if $form == \&_function_read || chance(40);
+    return ('(d.since <= now() OR d.v > ?)', 'behind', $self->{newest}{$book});
+}
+
+# Returns the statement with its parameters, and what the judge needs: the book, the tables, `rows_after` (the rows after commit n, without
+# their last two columns: now() or 0, and the server's port), the clock that could hide rows, and the traits by which reads on replicas are
+# counted. The caller may choose the book.
 sub _read
 {
-    my ($self) = @_;
+    my ($self, $chosen) = @_;
     my $state = $self->{state};
-    my ($book, $expensive, $now, $own) = (chance(4) ? 'wide' : one_of(qw(busy slow calm)), chance(50), chance(12), chance($state->{wrote} ? 60 : 8));
+    my $book = $chosen // weighted(28 => 'busy', 28 => 'slow', 28 => 'calm', 4 => 'wide', 4 => 'subscribed', 4 => 'imported', $self->{indexes} ? 10 : 0 => 'indexed');
+    my ($expensive, $now, $own) = (chance(50), chance($self->{clocks} ? 40 : 12), chance($state->{wrote} ? 60 : 8));
     ($book, $expensive, $now, $own) = ('busy', 0, chance(20), 0) if $self->{short};
+    $expensive = 0 if $self->{lone};
     my @ids = grep { $state->{role} ne 'other' || 't' . $_ % 3 eq $state->{'app.tenant'} } 0 .. $ROWS - 1;
     my $form = $expensive ? one_of(\&_total_read, \&_grouped_read, \&_function_read) : one_of(\&_point_read, \&_point_read, \&_list_read);
+    ($form, $expensive) = (\&_lookup_read, 0) if $book eq 'indexed' && ($chosen || chance(50));
     my ($sql, $parameters, $tables, $rows) = $form->($self, $book, \@ids);
 
     my $columns = join ', ', $own ? '(SELECT v FROM own WHERE id = ?)' : 0, 'current_user',
@@ -124,13 +148,15 @@ sub _read
     # A read through partitions or a policy's function is lent only if it takes longer than its locks.
     my $ms = $expensive && $book =~ /slow|calm/ ? 5 : undef;
     $ms = chance(1) ? $self->{report_ms} : $ms // 0 if $self->{report_ms};
-    push @$parameters, $ms // ();
-    $sql =~ s/ #/($now ? ' AND d.expires > CURRENT_TIMESTAMP' : '') . (defined $ms ? ' AND (SELECT takes(?))' : '')/e;
+    my ($valid, $clock, @floor) = $now ? $self->_time_condition($book, $form) : ();
+    push @$parameters, @floor, $ms // ();
+    $sql =~ s/ #/($now ? " AND $valid" : '') . (defined $ms ? ' AND (SELECT takes(?))' : '')/e;
     my @hidden = $book eq 'calm' && $state->{role} eq 'other' ? 'banned' : map { _partitions($_, $form) } @$tables;
     $state->{locks} = { %{ $state->{locks} }, map { $_ => 1 } @$tables, @hidden };
     my $shape = $form == \&_function_read ? 'function' : @hidden ? { slow => 'partitions', wide => 'partitions', calm => 'policy' }->{$book} : undef;
     return ([ "SELECT $sql", $own ? $self->{session} : (), @$parameters ],
-        { book => $book, shape => $shape, expensive => $expensive, has_settings => $state->{has_settings}, rows_after => sub { map { "$_,$common" } $rows->(@_) } });
+        { book => $book, tables => [ @$tables, @hidden ], clock => $clock, shape => $shape, expensive => $expensive, has_settings => $state->{has_settings},
+            rows_after => sub { map { "$_,$common" } $rows->(@_) } });
 }
 
 # ---- Steps ----
@@ -138,7 +164,7 @@ sub _read
 sub _add
 {
     my ($self, $request, %expected) = @_;
-    push @{ $self->{steps} }, { request => $request, locks => $self->{state}{locks}, %expected };
+    push @{ $self->{steps} }, { request => $request, locks => $self->{state}{locks}, tables => $expected{read} ? $expected{read}{tables} : [], %expected };
     return;
 }
 
@@ -147,7 +173,7 @@ sub _add_select { my ($self, $statement, @rows) = @_; return $self->_add([ 'all'
 sub _add_read
 {
     my ($self, %expected) = @_;
-    my ($statement, $read) = $self->_read;
+    my ($statement, $read) = $self->_read(delete $expected{book});
     $read->{first_only} = $read->{limited} = !$self->{short} && chance(25);
     return $self->_add([ $read->{first_only} ? 'first' : 'all', @$statement ], read => $read, snapshot => 1, %expected);
 }
@@ -262,17 +288,64 @@ sub _add_short_reader
     return $self->_add(['commit']);
 }
 
+# Reads outside of a transaction, of books that no tanist writes. Nothing else tells the session of their commits.
+sub _add_lone_reads
+{
+    my ($self) = @_;
+    for (1 .. 4) {
+        $self->_add_read(book => one_of(qw(imported subscribed)), @OUTSIDE);
+        push @{ $self->{steps} }, { pause => rand 0.03 };
+    }
+    return;
+}
+
+# A report whose snapshot is likely to be older than the index that its last read uses.
+sub _add_report
+{
+    my ($self, @begin) = @_;
+    $self->_add(\@begin);
+    $self->_add_read(book => 'calm');
+    push @{ $self->{steps} }, { pause => rand 1.2 };
+    $self->_add_read(book => $_) for one_of(qw(busy slow)), 'indexed';
+    $self->{state}{locks} = {};
+    return $self->_add(['commit']);
+}
+
+# Reads the table `stock` twice, with time between for a loader to empty it.
+sub _add_export
+{
+    my ($self, @begin) = @_;
+    my @export = ([ 'all', 'SELECT count(*), max(delivery), here() FROM stock' ], export => 1, tables => ['stock'], snapshot => 1);
+    $self->_add(\@begin);
+    $self->{state}{locks} = { stock => 1 };
+    $self->_add(@export);
+    push @{ $self->{steps} }, { pause => $self->{export_seconds} // rand 0.8 };
+    $self->_add_read;
+    $self->_add(@export);
+    $self->{state}{locks} = {};
+    return $self->_add(['commit']);
+}
+
 # Options: user, session (its row of the table `own`), own (the value there), newest (the last commit of each book), unusual (see
-# _add_unusual), short (see _add_short_reader), replica_reads, report_ms (one read in a hundred takes so long).
+# _add_unusual), short (see _add_short_reader), lone (see _add_lone_reads), indexes and reloads (some transactions are reports or exports),
+# export_seconds (this one is an export with such a pause), clocks (more reads use the time), replica_reads,
+# report_ms (one read in a hundred takes so long).
 # Returns a hash with steps, read_only, repeatable, and `own` as it is afterwards.
 sub generate
 {
     my (%o) = @_;
-    my $self = bless { %o, steps => [], read_only => $o{short} || chance(50), repeatable => chance($o{short} ? 15 : 35) }, __PACKAGE__;
+    my ($add, $read_only, $repeatable)
+        = $o{short}                                       ? (\&_add_short_reader, 1, chance(15))
+        : $o{lone}                                        ? (\&_add_lone_reads, 1, 0)
+        : $o{indexes} && chance(25)                       ? (\&_add_report, 1, 1)
+        : $o{export_seconds} || $o{reloads} && chance(25) ? (\&_add_export, 1, 0)
+        :                                                   (sub { $_[0]->_add_block(0, @_[ 1 .. $#_ ]) }, chance(50), chance(35));
+    my $self = bless { %o, steps => [], read_only => $read_only, repeatable => $repeatable }, __PACKAGE__;
     $self->{state} = { role => 'none', 'app.tenant' => '', 'app.request' => '', TimeZone => 'UTC', own => $o{own}, locks => {} };
-    my @begin = ('begin', $self->{repeatable} ? 'repeatable_read' : 'read_committed', $self->{read_only} ? 'read_only' : 'read_write');
-    $o{short} ? $self->_add_short_reader(@begin) : $self->_add_block(0, @begin);
-    $self->_add_read(outside => 1) if chance(30);
+    $self->_add_read(@OUTSIDE) if !$o{lone} && chance($o{clocks} ? 80 : 15);
+    $self->{state}{locks} = {};
+    $add->($self, 'begin', $repeatable ? 'repeatable_read' : 'read_committed', $read_only ? 'read_only' : 'read_write');
+    $self->_add_read(@OUTSIDE) if !$o{lone} && chance(20);
     return { %$self{qw(steps read_only repeatable)}, own => $self->{state}{own} };
 }
 

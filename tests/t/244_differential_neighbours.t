@@ -1,6 +1,7 @@
-# Random transactions of pgJDBC, psycopg 3 and asyncpg run through one tanist and then through two, beside writers of the same pages,
-# vacuum, migrations and lag (tests/neighbours). Every answer must be one that the guarantees allow, no statement may fail that succeeds
-# on one server, no wait may last until a limit of tanist ends it, and replicas must serve reads of each kind of transaction.
+# Random transactions of pgJDBC, psycopg 3 and asyncpg run through one tanist, through two, and through one without the WAL stream
+# (tests/neighbours). Beside them are writers of the same pages, a subscription, vacuum, migrations, index builds, lag and unequal clocks.
+# Every answer must be one that the guarantees allow, no other statement may fail that succeeds on one server, no wait may last until a
+# limit of tanist ends it, and replicas must serve reads of each kind of transaction.
 #
 # NEIGHBOURS_TRANSACTIONS (make diff-neighbours: 100,000) and NEIGHBOURS_SEED choose the run. NEIGHBOURS_DIRECT=1 connects everybody to the
 # primary instead, which tests the judge and the expected locks. With NEIGHBOURS_FAULT=no-locks the run must fail, after `make build-tests`.
@@ -10,10 +11,13 @@ use FindBin;
 use lib "$FindBin::RealBin/../lib", "$FindBin::RealBin/../neighbours";
 use TanistCluster;
 use Tanist;
+use Clocks;
 use Judge;
 use Routes qw(wait_catalog);
 use Stage;
+use Subscription;
 use TestEnv qw($build $top poll_until);
+use Transactions qw($ROWS);
 use WalStream qw(cluster_row);
 use List::Util qw(min sum0);
 use POSIX qw(ceil);
@@ -21,18 +25,23 @@ use PostgreSQL::Test::Utils qw(slurp_file);
 use Test::More;
 
 plan skip_all => 'pgJDBC, psycopg 3 or asyncpg is missing' unless Stage::drivers_are_installed();
+plan skip_all => Clocks::missing() if Clocks::missing();
 
 my $transactions = $ENV{NEIGHBOURS_TRANSACTIONS} || 2000;
 my $seed         = $ENV{NEIGHBOURS_SEED}         || 1;
 my $direct       = $ENV{NEIGHBOURS_DIRECT};
 my @planted      = map { (program => "$build/tanist-test", env => { TANIST_FAULT => $_ }) } $ENV{NEIGHBOURS_FAULT} // ();
 
-# Writers and vacuum are in every stage. Each stage has its own user, because tanist may keep a user's transactions on the primary after
-# one has failed, and that would hide the faults of the later stages.
+my %bypassing = map { ("a read on a replica after $_" => 10) } 'a direct commit', 'an unflushed commit', 'a commit of the subscription';
+
+# Writers, the subscription and vacuum are in every stage. Each stage has its own user, because tanist may keep a user's transactions on
+# the primary after one has failed, and that would hide the faults of the later stages. A stage whose transactions pause runs only a
+# share of the usual number.
 my @stages = (
-    { name => 'writers and vacuum',               user => 'plain' },
-    { name => 'lag',                              user => 'lagging',   lag           => 1 },
-    { name => 'migrations and lag',               user => 'migrating', migrations    => 1, lag => 1 },
+    { name => 'writers and vacuum',               user => 'plain',     streamless    => 1, awaits => { 'a read of the time on a replica' => 3 } },
+    { name => 'lag',                              user => 'lagging',   streamless    => 1, lag => 1 },
+    { name => 'lone reads and lag',               user => 'lone',      streamless    => 1, lone => 1, lag => 1, awaits => \%bypassing },
+    { name => 'migrations and lag',               user => 'migrating', streamless    => 1, migrations => 1, lag => 1 },
     { name => 'nodes that differ, and lag',       user => 'altered',   unequal       => 1, lag => 1 },
     { name => 'short readers',                    user => 'short',     short         => 1 },
     { name => 'short readers and migrations',     user => 'overtaken', short         => 1, migrations => 1 },
@@ -56,10 +65,14 @@ for my $role ({ user => 'app' }, @stages) {
     my $limit = $role->{limit_ms} // $LIMIT_MS;
     $c->sql('pg1', join ';', map {"ALTER ROLE $role->{user} SET $_ = $limit"} qw(statement_timeout lock_timeout idle_in_transaction_session_timeout));
 }
+my $publisher = Subscription::create($c, join ';', map { <<"SQL" } qw(subscribed_debit subscribed_credit));
+CREATE TABLE $_ AS SELECT n AS id, n AS v, now() AS expires, now() AS since FROM generate_series(0, $ROWS - 1) n;
+ALTER TABLE $_ ADD PRIMARY KEY (id)
+SQL
 $c->wait_catchup;
 
 my $judge = Judge->new(direct => $direct, primary_port => $c->node('pg1')->port);
-my $stage = Stage->new(cluster => $c, judge => $judge, seed => $seed);
+my $stage = Stage->new(cluster => $c, judge => $judge, seed => $seed, publisher => $publisher);
 
 # ---- Waits ----
 
@@ -109,12 +122,15 @@ sub run_stage
 {
     my ($name, $tanists, %options) = @_;
     my @marks = map { $_->log_offset } @$tanists;
-    my $done = $stage->run(tanists => $tanists, transactions => $per_stage, %options);
+    my $awaits = !$direct && $options{awaits} || {};
+    my $done = $stage->run(tanists => $tanists, transactions => $per_stage * ($options{share} // 1), %options, awaits => $awaits);
     judge_log($tanists->[$_], $marks[$_]) for 0 .. $#$tanists;
     my @faults = $judge->take_faults;
     is(scalar @faults, 0, "$name, $options{name}: no fault in $done transactions");
-    my %told;
-    diag(join "\n    ", "$_->{kind}: $_->{summary}", $told{ $_->{summary} }++ ? () : @{ $_->{story} }) for @faults;
+    my %same;
+    push @{ $same{"$_->{kind}: $_->{summary}"} }, $_ for @faults;
+    diag(join "\n    ", "$_ (" . @{ $same{$_} } . ' times)', @{ $same{$_}[0]{story} }) for sort keys %same;
+    cmp_ok($judge->met->{$_} // 0, '>=', $awaits->{$_}, "$name, $options{name}: there was $_") for sort keys %$awaits;
     return $done;
 }
 
@@ -128,7 +144,7 @@ sub run_stages
     for my $more ($direct ? () : ([ $stages[0], @kinds[ 0 .. 3 ] ], [ (grep { $_->{replica_reads} } @stages), $kinds[-1] ])) {
         my ($options, @wanted) = @$more;
         my $enough = sub { !grep { never_on_replicas($_) } @wanted };
-        $done += run_stage($name, \@tanists, %$options, transactions => 20_000, enough => $enough) unless $enough->();
+        $done += run_stage($name, \@tanists, %$options, transactions => 20_000, enough => $enough, awaits => {}) unless $enough->();
         is(join(', ', never_on_replicas($_)), '', "$name: replicas serve every sort of read in transactions that are $_") for @wanted;
     }
     note_counts($judge->take_counts) unless $direct;
@@ -139,11 +155,12 @@ sub run_stages
 # other tanist.
 sub start_tanist
 {
+    my (%settings) = @_;
     my $t = Tanist->new(cluster => $c, @planted, settings => {
         tanist               => { log_level => 'info' },
         failover             => { mode => 'manual' },
         'cluster prod'       => { check_timeout => '1min' },
-        'pool app.deferring' => { transaction_reads => 'replica' } });
+        'pool app.deferring' => { transaction_reads => 'replica' }, %settings });
     $t->start;
     wait_catalog($t, 'app');
     $judge->set_wait_limit(shortest_limit($t));
@@ -157,8 +174,17 @@ for my $name ('one tanist', 'two tanists') {
     poll_until(sub { !grep { cluster_row($_)->{peers} != $#tanists } @tanists });
     $done += run_stages($direct ? 'directly' : $name, @tanists);
 }
-note "seed $seed: $done transactions; " . $judge->conflicts . ' at READ ONLY and REPEATABLE READ have met a recovery conflict';
+$_->stop for @tanists;
+
+# Without the stream, ordinary transactions lend no reads.
+if (!$direct) {
+    my $t = start_tanist(routing => { wal_stream => 'off' });
+    $done += run_stage('one tanist without the stream', [$t], %$_) for grep { $_->{streamless} } @stages;
+    note_counts($judge->take_counts);
+    $t->stop;
+}
+note "seed $seed: $done transactions; " . $judge->conflicts . ' at READ ONLY and REPEATABLE READ have met a recovery conflict, and '
+    . $judge->aborts . ' have got 40001 for an index build or TRUNCATE';
 
 $stage->finish;
-$_->stop for @tanists;
 done_testing;

@@ -26,7 +26,7 @@ for my $fault (qw(old-position missed-commit stream-behind)) {
             return $h->has_ended;
         });
     kill 'CONT', keys %stopped;
-    ok(scalar @{ $h->result->{stale_reads} }, "the planted fault '$fault' is found");
+    ok(scalar(grep { $_->{rule} eq 'stale' } @{ $h->result->{wrong_reads} }), "the planted fault '$fault' is found");
     $t->stop;
     $c->delay_replay(0, 'pg2');
 }

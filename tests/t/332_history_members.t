@@ -32,7 +32,7 @@ my @t = map {
 $t[1]->set(routing => transaction_reads => 'replica');
 $_->start(wait => 0) for @t;
 $_->wait_topology(0) or die "$_->{name} does not serve\n" for @t;
-my @both = (cluster => $c, tanists => \@t, reads => $tenth);
+my @both = (cluster => $c, tanists => \@t, reads => $tenth, timed => 1);
 
 sub leader { return poll_until(sub { first { $_->decides } @t }) }
 
@@ -45,7 +45,7 @@ sub wait_all_show
 wait_all_show(quorum => qr/$_/) for qw(pg2 pg3 pg4);
 wait_all_show(failover_safe => qr/t/);
 wait_all_show(peers => qr/^1$/);
-History->start(@both, reads => 3 * $tenth)->check('replicas with and without lag');
+History->start(@both, reads => 3 * $tenth, unflushed => 1)->check('replicas with and without lag');
 
 my $h = History->start(@both, primary => 'pg2');
 $h->wait_writes;

@@ -1,5 +1,5 @@
-# The consistency checker through tanists that have no etcd: one alone, a second that joins, direct writers, DDL, and a WAL stream
-# that is cut or stands still.
+# The consistency checker through tanists that have no etcd: one alone, a second that joins, direct writers, unflushed commits, DDL,
+# and a WAL stream that is cut or stands still.
 #
 # TANIST_CONSISTENCY_READS: the reads of this file and 332_history_members.t together (make check-consistency: a million).
 use strict;
@@ -20,7 +20,7 @@ History::create_tables($c);
 # A busy machine must not put the primary out of reach: this file allows no fallback.
 my @t = map { History::new_tanist($c, failover => { mode => 'manual' }, 'cluster prod' => { check_timeout => '1min' }) } 1 .. 2;
 $t[1]->set(routing => transaction_reads => 'replica');
-my @both = (cluster => $c, tanists => \@t, reads => $tenth);
+my @both = (cluster => $c, tanists => \@t, reads => $tenth, unflushed => 1, timed => 1);
 
 sub wait_peers { my ($t, $n) = @_; return poll_until(sub { cluster_row($t)->{peers} == $n }) }
 sub wait_streams { return poll_until(sub { my @pids = History::stream_pids($c); @pids == @t && \@pids }) }

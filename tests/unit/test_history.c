@@ -16,12 +16,12 @@ static void add(struct history *h, struct op op)
 
 static struct op wrote(uint32_t session, uint64_t value, int64_t from, int64_t to)
 {
-    return (struct op){OP_WRITE, OP_OK, 0, session, 7, value, from, to};
+    return (struct op){OP_WRITE, OP_OK, 0, session, 7, value, from, to, 0, false};
 }
 
 static struct op saw(uint32_t session, uint64_t value, int64_t from, int64_t to)
 {
-    return (struct op){OP_READ, OP_OK, 0, session, 7, value, from, to};
+    return (struct op){OP_READ, OP_OK, 0, session, 7, value, from, to, 0, false};
 }
 
 static struct verdict check(struct history *h, size_t n, int64_t allow)
@@ -139,9 +139,53 @@ static void back_across_registers(void **state)
     }
 }
 
-static void on_stale(size_t client, const struct op *read)
+static void locked_registers_keep_their_value(void **state)
+{
+    (void)state;
+    for (uint64_t value = 1; value <= 2; value++) {
+        struct history h[2] = {{0}};
+        struct op again = saw(2, value, 30, 31);
+        again.locked = true;
+        add(&h[0], wrote(1, 1, 0, 10));
+        add(&h[0], wrote(1, 2, 20, 40));
+        add(&h[1], saw(2, 1, 11, 12));
+        add(&h[1], again);
+        const struct verdict v = check(h, 2, 0);
+        assert_int_equal(v.overtaken, value == 2);
+        assert_int_equal(v.own + v.back + v.stale + v.alien, 0);
+    }
+}
+
+static void only_a_write_meanwhile_excuses_an_abort(void **state)
+{
+    (void)state;
+    static const struct {
+        int64_t since, to;
+        uint32_t reg;
+        bool excused;
+    } cases[] = {
+        {15, 35, 7, true}, {25, 26, 7, true},  {15, 21, 7, true},  {29, 45, 7, true},
+        {0, 35, 7, false}, {15, 35, 8, false}, {15, 19, 7, false}, {31, 60, 7, false},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct history h[2] = {{0}};
+        struct op failed = wrote(1, 2, 40, 50), read = saw(2, 0, cases[i].to - 1, cases[i].to);
+        failed.outcome = read.outcome = OP_FAILED;
+        read.may_abort_since = cases[i].since;
+        read.reg = cases[i].reg;
+        add(&h[0], wrote(1, 1, 20, 30));
+        add(&h[0], failed);
+        add(&h[1], read);
+        const struct verdict v = check(h, 2, 0);
+        assert_int_equal(v.aborted, !cases[i].excused);
+        assert_int_equal(v.reads + v.stale, 0);
+    }
+}
+
+static void on_stale(size_t client, const struct op *read, unsigned broken)
 {
     function_called();
+    assert_int_equal(broken, CHECK_STALE);
     assert_int_equal(client, 1);
     assert_int_equal(read->from, 11);
 }
@@ -155,7 +199,7 @@ static void stale_reads_are_listed(void **state)
     add(&h[1], saw(2, 0, 11, 12));
     add(&h[1], saw(2, 1, 13, 14));
     expect_function_call(on_stale);
-    history_list_stale(h, 2, on_stale);
+    history_list_wrong(h, 2, on_stale);
     assert_int_equal(check(h, 2, 0).stale, 1);
 }
 
@@ -168,6 +212,8 @@ int main(void)
         cmocka_unit_test(real_time),
         cmocka_unit_test(aliens),
         cmocka_unit_test(back_across_registers),
+        cmocka_unit_test(locked_registers_keep_their_value),
+        cmocka_unit_test(only_a_write_meanwhile_excuses_an_abort),
         cmocka_unit_test(stale_reads_are_listed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
