@@ -237,10 +237,34 @@ static void print_reasons(const struct table *reasons, const char *cluster, int6
     }
 }
 
-/* Prints the replicas' share for each cluster that has had reads, and the main reasons for the rest.
- * The tables are those of SHOW READS and SHOW PRIMARY_READS. */
-static void print_reads(const struct table *shares, const struct table *reasons, FILE *out)
+/* Returns true if a cluster's reads must see the commits of others, and no WAL stream tells which
+ * tables those have changed. */
+static bool waits_for_all_commits(const struct table *clusters, const char *cluster)
 {
+    for (int row = 0; row < table_n_rows(clusters); row++)
+        if (is(clusters, row, "cluster", cluster))
+            return is(clusters, row, "promise", "every-commit") &&
+                   !is(clusters, row, "wal_stream", "streaming") &&
+                   !is(clusters, row, "wal_stream", "unused") &&
+                   !is(clusters, row, "wal_stream", "no-primary");
+    return false;
+}
+
+/* Returns the recent reads that ran on the primary because a replica might have lacked a commit. */
+static int64_t reads_for_commits(const struct table *reasons, const char *cluster)
+{
+    int64_t n = 0;
+    for (int row = 0; row < table_n_rows(reasons); row++)
+        if (is(reasons, row, "cluster", cluster) &&
+            (is(reasons, row, "reason", "recent-write") || is(reasons, row, "reason", "position")))
+            n += recent_reads(reasons, row);
+    return n;
+}
+
+/* Prints the replicas' share for each cluster that has had reads, and the main reasons for the rest. */
+static void print_reads(const struct cli_status *s, FILE *out)
+{
+    const struct table *shares = s->reads, *reasons = s->primary_reads;
     BUG_ON(!shares || !reasons);
     for (int row = 0; row < table_n_rows(shares); row++) {
         const char *cluster = table_value(shares, row, "cluster");
@@ -259,6 +283,12 @@ static void print_reads(const struct table *shares, const struct table *reasons,
         cli_text_printf(out, "reads on replicas: %s %% in the last minute, %s %% since the start\n",
                         table_value(shares, row, "recent_replica_percent"), total);
         print_reasons(reasons, cluster, recent_reads(shares, row), out);
+        if (waits_for_all_commits(s->clusters, cluster) &&
+            reads_for_commits(reasons, cluster) > recent_reads(shares, row) / 2)
+            cli_print_note("Without a WAL stream, a commit to any table keeps reads off the "
+                           "replicas that lack it. If readers may miss commits that bypass this "
+                           "tanist, set consistency_scope = local in [routing].",
+                           out);
     }
 }
 
@@ -280,7 +310,7 @@ void cli_status_print(const struct cli_status *s, const struct cli_style *style,
     if (s->slots)
         cli_slots_print(s->slots, style, out);
     if (s->reads && s->primary_reads)
-        print_reads(s->reads, s->primary_reads, out);
+        print_reads(s, out);
     if (s->failed_checks)
         print_failed_checks(s->failed_checks, out);
     if (s->certificates)

@@ -114,6 +114,8 @@ subtest 'a managed service' => sub {
     my $before = server_files();
     my $said   = init_ok('init needs no superuser', $admin, $replica);
     like(slurp_file("$etc/tanist.conf"), qr/^method = server\n.*^wal_stream = off\n.*^mode = verify-full\n.*^mode = follow$/ms, 'the file suits a service');
+    is_deeply([ slurp_file("$etc/tanist.conf") =~ /^(#?)consistency_scope = local$/mg ], ['#'], 'it offers the local scope, and leaves it off');
+    like($said, qr/If readers may miss\s+commits that bypass this tanist, turn on consistency_scope = local/, 'so does the report');
     my ($hold) = slurp_file("$TestEnv::top/doc/managed.md") =~ /^(client_hold = .*)/m;
     like(slurp_file("$etc/tanist.conf"), qr/^\Q$hold\E$/m, 'and has the hold of the manual');
     my ($stored) = slurp_file("$etc/pgpass") =~ /:(\w{48})$/ or die "pgpass has no password\n";

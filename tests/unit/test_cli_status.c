@@ -133,6 +133,55 @@ static void several(void **state)
     table_free(m);
 }
 
+static struct table *one_row(const char *const *columns, const char *const *cells, int n)
+{
+    struct table *t = table_new(columns, n);
+    for (int i = 0; i < n; i++)
+        table_cell(t, cells[i]);
+    return t;
+}
+
+static void names_the_local_scope(void **state)
+{
+    static const char *const of_clusters[] = {"cluster", "writer", "promise", "wal_stream"};
+    static const char *const of_reads[] = {"cluster", "recent_reads", "total_replica_percent",
+                                           "recent_replica_percent"};
+    static const char *const of_reasons[] = {"cluster", "recent_reads", "reason", "advice"};
+    /* The cluster has had 100 reads. */
+    static const struct {
+        const char *promise, *stream, *reason, *on_primary;
+        bool named;
+    } rows[] = {
+        {"every-commit", "off", "recent-write", "51", true},
+        {"every-commit", "no-privilege", "position", "90", true},
+        {"every-commit", "off", "recent-write", "50", false},
+        {"every-commit", "off", "in-transaction", "90", false},
+        {"every-commit", "streaming", "recent-write", "90", false},
+        {"this-tanist", "off", "recent-write", "90", false},
+    };
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        char *text = NULL;
+        size_t n = 0;
+        struct table *t[] = {
+            one_row(of_clusters, (const char *[]){"prod", "pg1", rows[i].promise, rows[i].stream},
+                    4),
+            nodes(), one_row(of_reads, (const char *[]){"prod", "100", "10.0", "10.0"}, 4),
+            one_row(of_reasons, (const char *[]){"prod", rows[i].on_primary, rows[i].reason, "-"},
+                    4)};
+        const struct cli_status s = {
+            .clusters = t[0], .nodes = t[1], .reads = t[2], .primary_reads = t[3]};
+        FILE *f = open_memstream(&text, &n);
+        cli_status_print(&s, &(struct cli_style){.width = 80}, f);
+        fclose(f);
+        if ((strstr(text, "consistency_scope") != NULL) != rows[i].named)
+            fail_msg("row %zu gives\n%s", i, text);
+        free(text);
+        for (size_t k = 0; k < ARRAY_LEN(t); k++)
+            table_free(t[k]);
+    }
+}
+
 static void exit_codes(void **state)
 {
     static const struct {
@@ -200,7 +249,8 @@ static void fits(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(exit_codes), cmocka_unit_test(fits),
+    const struct CMUnitTest tests[] = {cmocka_unit_test(names_the_local_scope),
+                                       cmocka_unit_test(exit_codes), cmocka_unit_test(fits),
                                        cmocka_unit_test(several)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

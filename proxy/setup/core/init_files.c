@@ -111,7 +111,10 @@ static void add_client_sections(const struct init_facts *f, struct strbuf *b)
                        "method = server\n"
                        "\n# The service offers no physical replication.\n"
                        "[routing]\n"
-                       "wal_stream = off\n");
+                       "wal_stream = off\n"
+                       "# The primary then serves most reads while anything is being written.\n"
+                       "# Turn this on if readers may miss commits that bypass this tanist.\n"
+                       "#consistency_scope = local\n");
     strbuf_adds(b, "\n# Dashboard, metrics and health checks, for this machine only.\n"
                    "[http]\n"
                    "address = 127.0.0.1\n"

@@ -311,6 +311,13 @@ static void add_server_tasks(const struct init_facts *f, struct strbuf *b)
         strbuf_addf(b,
                     "  * Set patroni of each node in %s, so that writes stop before a promotion.\n",
                     f->path);
+    if (!f->hosts[0].server.superuser && f->n_servers > 1)
+        strbuf_addf(
+            b,
+            "  * The service offers no WAL stream, so a busy primary serves most reads. If "
+            "readers may miss\n"
+            "    commits that bypass this tanist, turn on consistency_scope = local in %s.\n",
+            f->path);
     if (!manager && f->n_servers > 1)
         strbuf_adds(b, "  * Set node_command, so that a failed server comes back by itself "
                        "(doc/failover.md).\n");
