@@ -376,7 +376,7 @@ Where statements go, and which replicas may serve reads\.
 	What a read must not miss\. eventual: any replica within the lag limits may serve it\. session: nothing that this session has written or seen\. acknowledged: as session, and no commit that the primary showed at its arrival\. bounded: as session, and no commit that is older than max\_lag\. global: no commit from before the read, whichever way it reached the primary\. primary: reads go to the primary\.
 
 *consistency_scope* (cluster \| local; default cluster)
-	Whose commits a read at level acknowledged must see\. cluster: all, also those made directly on the primary\. A read on a replica then takes a round trip to the primary\. local: only those through this tanist; reads may miss all others\.
+	Whose commits a read at level acknowledged must see\. cluster: all, also those made directly on the primary\. A read on a replica then takes a round trip to the primary\. local: you accept that reads may miss commits that bypass this tanist, and a reload of the last half second\. That saves the round trip\. Sessions stay as isolated from each other as before\.
 
 *wal_stream* (on or off; default on)
 	Read the primary's WAL to learn which tables each commit has changed, so that lagging replicas can serve the other tables\. This tanist then receives as much as a replica\. off: every level keeps its promise, and more reads use the primary\.
@@ -425,6 +425,9 @@ Where statements go, and which replicas may serve reads\.
 
 *read_functions* (text; may be repeated)
 	Comma-separated names of functions that only read although they are declared volatile; statements that call them may go to a replica\. A function that is known to use the state of its session is ignored with a warning\. Listing another one that takes a lock or uses the state of its server gives wrong answers\.
+
+*settings_may_differ* (text; may be repeated)
+	Comma-separated settings of PostgreSQL or its extensions in which a replica may differ from the primary and still serve reads\. A name may begin or end with \*\. Those for plans, resources and logs need no entry\. Listing one that changes answers gives the replica's answers\.
 
 *max_lag* (duration, at most 365d, or off; default 1s)
 	A replica that is behind the primary by more time than this gets no reads\. off: no limit\.

@@ -400,7 +400,9 @@ static const struct conf_setting routing_rows[] = {
      .values = consistency_scopes, .flags = CONF_RELOAD,
      .doc = "Whose commits a read at level acknowledged must see. cluster: all, also those made "
             "directly on the primary. A read on a replica then takes a round trip to the primary. "
-            "local: only those through this tanist; reads may miss all others."},
+            "local: you accept that reads may miss commits that bypass this tanist, and a reload "
+            "of the last half second. That saves the round trip. Sessions stay as isolated from "
+            "each other as before."},
     {ROW(struct routing_conf, wal_stream), .type = CONF_BOOL, .def = "on", .flags = CONF_RELOAD,
      .doc = "Read the primary's WAL to learn which tables each commit has changed, so that lagging "
             "replicas can serve the other tables. This tanist then receives as much as a replica. "
@@ -493,6 +495,13 @@ static const struct conf_setting routing_rows[] = {
             "them may go to a replica. A function that is known to use the state of its session is "
             "ignored with a warning. Listing another one that takes a lock or uses the state of "
             "its server gives wrong answers."},
+    {ROW(struct routing_conf, settings_may_differ), .type = CONF_STRING,
+     .flags = CONF_RELOAD | CONF_REPEAT,
+     .doc =
+         "Comma-separated settings of PostgreSQL or its extensions in which a replica may differ "
+         "from the primary and still serve reads. A name may begin or end with *. Those for "
+         "plans, resources and logs need no entry. Listing one that changes answers gives the "
+         "replica's answers."},
 };
 
 /* routing_rules_describe takes the rows before `groups` for conditions, and the others for actions. */

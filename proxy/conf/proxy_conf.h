@@ -155,6 +155,7 @@ struct routing_conf { /* [routing], with the lag rows of repl_conf */
     char allow_zones[CONF_ZONES_MAX];                 /* empty: all */
     int when_no_replica;                              /* enum no_replica */
     char write_functions[1024], read_functions[1024]; /* comma-separated names */
+    char settings_may_differ[1024];                   /* likewise */
 };
 
 #define CONF_AUTH_QUERY \

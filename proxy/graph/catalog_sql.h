@@ -9,6 +9,10 @@ extern const char catalog_sql_graph[];
 /* The parameter is graph_settings(). Each row has a name for graph_setting_is_portable(). */
 extern const char catalog_sql_settings[];
 
+/* The parameter is the index of a library, which the query loads. Each row says whether there is such
+ * a library, and has a setting of a loaded module, the prefix of a preloaded one, or NULL. */
+extern const char catalog_sql_module_settings[];
+
 /* The one row has: a number that changes when the graph may have changed; the primary's position or NULL; this
  * database's results of catalog_sql_moved and catalog_sql_code; and the argument has_libc for
  * collation_check_hint(). */

@@ -16,6 +16,15 @@ struct file_map;
 struct graph;
 struct graph_source;
 
+/* The settings of the modules that a database's reads can load. No view of PostgreSQL lists them in
+ * a backend that has not loaded the module, so a server connection is asked for them by name. */
+struct module_settings {
+    /* A hash of the database's libraries. */
+    uint64_t libraries;
+    /* The list has commas. An item that ends with a dot stands for all settings with that prefix. */
+    char names[4096];
+};
+
 struct catalog_ref {
     _Atomic uint32_t refs;
     _Atomic bool outdated; /* there is code that it does not know: anything may change a session */
@@ -30,6 +39,7 @@ struct catalog_ref {
     usec_t code_at;
     struct catalog cat;
     struct catalog_names *names; /* what cat points into */
+    struct module_settings modules;
     /* Owned. */
     struct table_map *tables;
     struct file_map *files;

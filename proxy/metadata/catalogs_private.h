@@ -9,6 +9,7 @@
 #include "proxy/core/sql/catalog_watch.h"
 #include "proxy/graph/catalog_sql.h"
 #include "proxy/graph/graph.h"
+#include "catalog_ref.h"
 #include "metadata.h"
 
 enum { KEY_MAX = 80, MOVED_MAX = 48 };
@@ -39,6 +40,9 @@ struct catalog_entry {
     /* The graph of the next catalog is owned while it is built. */
     struct graph *graph;
     struct loop_msg next_slice;
+    /* The settings of its modules so far, and the index of the library that is loaded next. */
+    struct module_settings modules;
+    int next_library;
     /* The checks of code keep a connection until then; 0: it is not counted in n_kept. */
     usec_t kept_until;
     unsigned demand; /* in the last tick */

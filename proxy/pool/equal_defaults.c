@@ -1,5 +1,7 @@
 #include "equal_defaults.h"
 
+#include <string.h>
+
 #include "replication/base/bug.h"
 #include "proxy/context/worker.h"
 #include "proxy/metadata/roles.h"
@@ -84,10 +86,15 @@ void equal_defaults_adopt(struct primary_defaults *to, const struct primary_defa
         replace_defaults(to, *from);
 }
 
+/* A pause closes the pool's connections, so that the database can be renamed meanwhile. */
+static bool is_of_present_login(const struct pool_group *g)
+{
+    return g->on_primary.connected_at >= g->role.since && g->on_primary.learned_at >= g->resumed_at;
+}
+
 static bool is_current(const struct pool_group *g, int primary)
 {
-    const struct primary_defaults *d = &g->on_primary;
-    return d->version == version_of(g, primary) && d->connected_at >= g->role.since;
+    return g->on_primary.version == version_of(g, primary) && is_of_present_login(g);
 }
 
 static uint64_t content_of(const struct pool_group *g)
@@ -101,7 +108,7 @@ static uint64_t content_of(const struct pool_group *g)
 static bool seems_unchanged(const struct pool_group *g)
 {
     const struct primary_defaults *d = &g->on_primary;
-    return d->values && d->content == content_of(g) && d->connected_at >= g->role.since;
+    return d->values && d->content == content_of(g) && is_of_present_login(g);
 }
 
 static bool is_extended(const struct pool_group *g)
@@ -125,6 +132,7 @@ static void learn_from(const struct server *s)
                                                    .content = content_of(g),
                                                    .connected_at = s->connected_at,
                                                    .asked_at = d->asked_at,
+                                                   .learned_at = worker_now(),
                                                    .since = worker_now()});
 }
 
@@ -238,6 +246,16 @@ enum defaults_verdict equal_defaults_judge(const struct server *s, const struct 
         return DEFAULTS_OUTDATED;
     return backend_differs(g, user) || difference(g, s->own_defaults.values, user) ? DEFAULTS_DIFFER
                                                                                    : DEFAULTS_EQUAL;
+}
+
+bool equal_defaults_in_other_database(const struct server *s)
+{
+    const struct pool_group *g = s->pool->group;
+    if (LIKELY(s->own_defaults.values == g->on_primary.values) || !is_of_present_login(g))
+        return false;
+    const char *own = params_get(params_said(s->own_defaults.values), ANSWER_DATABASE);
+    const char *primarys = params_get(params_said(g->on_primary.values), ANSWER_DATABASE);
+    return own && primarys && strcmp(own, primarys) != 0;
 }
 
 void equal_defaults_refuse(struct server *s, const struct defaults_user *user)

@@ -28,8 +28,8 @@ struct primary_defaults {
     /* Until this time, `values` stays in use although it is outdated, because the primary had no
      * free connection to read the defaults again. */
     usec_t extended_until;
-    /* The connection was opened, and was asked, at these times. */
-    usec_t connected_at, asked_at;
+    /* The connection was opened, was asked, and gave the group its answer at these times. */
+    usec_t connected_at, asked_at, learned_at;
     /* The primary has had these values since this time at the latest. */
     usec_t since;
     /* A newer answer was needed since the last tick. */
@@ -61,6 +61,9 @@ uint64_t equal_defaults_version(const struct pool *p);
 /* Applies the rule to a connection to a replica. */
 enum defaults_verdict equal_defaults_judge(const struct server *s,
                                            const struct defaults_user *user);
+/* Returns true if the connection is known to be in another database than the one that has the pool's
+ * name on the primary. The rule implies this check, which also applies where the rule does not. */
+bool equal_defaults_in_other_database(const struct server *s);
 /* Takes in that the linked connection has failed the rule, and is about to be given back. */
 void equal_defaults_refuse(struct server *s, const struct defaults_user *user);
 /* Returns the replicas that would fail it, as bits. May ask idle connections to the primary. */

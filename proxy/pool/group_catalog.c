@@ -33,7 +33,6 @@ static void learn_settings(struct pool_group *g)
     const struct catalog *cat = &g->catalog->cat;
     for (const char *p = cat->settings; p < cat->settings + cat->settings_n; p += strlen(p) + 1)
         look_name_add(&g->custom, slice_of(p));
-    g->custom_key = server_defaults_names_key(g);
     doubt_servers(g);
 }
 
@@ -44,6 +43,7 @@ void group_catalog_adopt(struct worker *w, int cluster, const char *dbname, stru
             const bool is_new = g->catalog != ref;
             catalog_unref(g->catalog);
             g->catalog = catalog_take(ref);
+            server_defaults_update_key(g, w->conf);
             if (g->catalog && is_new)
                 learn_settings(g);
             if (g->catalog)

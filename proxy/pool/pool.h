@@ -159,7 +159,7 @@ struct pool_group {
     bool key_given; /* creds come from the settings, not from clients */
     struct group_role role;
     struct role_defaults defaults;
-    /* These belong to equal_defaults.h. The key is that of server_defaults_names_key, and the time is
+    /* These belong to equal_defaults.h. The key is that of server_defaults_update_key, and the time is
      * the latest other_defaults.until of its pools, or 0. */
     struct primary_defaults on_primary;
     uint64_t custom_key;

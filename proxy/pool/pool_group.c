@@ -35,6 +35,7 @@ void pool_group_configure(struct pool_group *g, const struct config *c)
     const struct database_conf *db = config_database(c, g->database);
     g->moved = !g->replication && has_moved(g, c, db);
     role_key_configure(g, c);
+    server_defaults_update_key(g, c);
     g->conf = *config_pool(c, g->database, g->user);
     g->rules = config_read_rules(c, g->database, g->user);
     g->lag.own = g->rules.own_lag;

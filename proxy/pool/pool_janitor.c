@@ -374,6 +374,7 @@ void pool_groups_expire(struct worker *w, usec_t now)
             /* The next client asks whether the catalog is still current. */
             catalog_unref(g->catalog);
             g->catalog = NULL;
+            server_defaults_update_key(g, w->conf);
         }
     }
 }

@@ -28,11 +28,16 @@ enum { DEPTH = 4 };
 /* A replica that lacks a commit is asked again after this time, plus a part of its usual delay. */
 enum { POLL_PAUSE = USEC_PER_MS, POLLS_PER_DELAY = 16 };
 
-/* Every role may call these functions. Neither query gives a row on a node with the other role. */
-static const char SQL_PRIMARY[] = "SELECT pg_catalog.pg_current_wal_flush_lsn(), "
-                                  "pg_catalog.pg_current_wal_insert_lsn(), " SHOWN_SQL;
+/* Every role may call these functions. Neither query gives a row on a node with the other role.
+ * The last column of both tells a reload. */
+static const char SQL_PRIMARY[] =
+    "SELECT pg_catalog.pg_current_wal_flush_lsn(), "
+    "pg_catalog.pg_current_wal_insert_lsn(), " SHOWN_SQL ", pg_catalog.pg_conf_load_time()";
 static const char SQL_REPLICA[] =
-    "SELECT pg_catalog.pg_last_wal_replay_lsn() WHERE pg_catalog.pg_is_in_recovery()";
+    "SELECT pg_catalog.pg_last_wal_replay_lsn(), pg_catalog.pg_conf_load_time() "
+    "WHERE pg_catalog.pg_is_in_recovery()";
+
+enum { REPLICA_COLUMNS = 2 };
 
 struct node_query {
     struct position_queries *of;
@@ -40,7 +45,10 @@ struct node_query {
     struct pgcontrol control;
     /* The connection counts against this limit. It is NULL unless there is one, or room is being made for one. */
     struct limit *limit;
-    usec_t connected_at;
+    /* The connection's answers count once the snapshot has a sample from after this moment. */
+    usec_t needs_sample_after;
+    /* A hash of the last answer's pg_conf_load_time(), or 0. */
+    uint64_t load_time;
     /* The moments of the connection's unanswered queries, oldest first. */
     usec_t asked_at[DEPTH];
     int n_asked;
@@ -114,7 +122,7 @@ static void disconnect(struct node_query *q)
 static void on_connected(void *arg)
 {
     struct node_query *q = arg;
-    q->connected_at = worker_now();
+    q->needs_sample_after = worker_now();
     q->n_asked = 0;
     want_sample(q);
 }
@@ -164,7 +172,7 @@ static bool ensure_connection(struct node_query *q, usec_t now)
     const struct pgconn_target to = target_of(q);
     /* Only a later sample proves that the connection reaches the life that the snapshot names. */
     if (pgcontrol_ensure(&q->control, &to))
-        return freshness_knows(n, q->connected_at);
+        return freshness_knows(n, q->needs_sample_after);
     if (q->control.state == PGCONTROL_CLOSED)
         uncount(q);
     return false;
@@ -183,7 +191,7 @@ static bool read_position(const struct pgresult *r, const struct position *last,
     if (!r || pgresult_rows(r) != 1 || !read_lsn(r, 0, &p->lsn))
         return false;
     p->inserted = p->lsn;
-    if (pgresult_cols(r) == 1)
+    if (pgresult_cols(r) == REPLICA_COLUMNS)
         return true;
     if (!read_lsn(r, 1, &p->inserted))
         return false;
@@ -200,6 +208,21 @@ static struct slice snapshot_of(const struct pgresult *r)
     return (struct slice){shown, shown ? strcspn(shown, " ") : 0};
 }
 
+/* Returns true if the snapshot has every reload that the answer's backend has seen. Otherwise the
+ * position of a sample takes the answer's place, and comes together with the node's new settings. */
+static bool knows_reloads(struct node_query *q, const struct pgresult *r)
+{
+    const uint64_t load_time = slice_hash(slice_of(pgresult_text(r, 0, pgresult_cols(r) - 1)));
+    if (load_time != q->load_time) {
+        q->load_time = load_time;
+        q->needs_sample_after = worker_now();
+    }
+    const bool known = freshness_knows(&topo_of(q)->nodes[q->node], q->needs_sample_after);
+    if (!known)
+        want_sample(q);
+    return known;
+}
+
 static void on_answer(void *arg, const struct pgresult *r, const struct err *e,
                       enum pgconn_fail fail)
 {
@@ -213,9 +236,9 @@ static void on_answer(void *arg, const struct pgresult *r, const struct err *e,
         pgcontrol_fail(&q->control);
         on_lost(q, r ? &(struct err){.text = "the node has changed its role"} : e);
         want_sample(q);
-    } else if (counts(q, worker_now())) {
+    } else if (counts(q, worker_now()) && knows_reloads(q, r)) {
         positions_add(&all->known[q->node], p);
-        if (q->node == topo_of(q)->writer && pgresult_cols(r) > 1)
+        if (q->node == topo_of(q)->writer && pgresult_cols(r) > REPLICA_COLUMNS)
             visible_commits_take(&all->visible, snapshot_of(r), p.lsn);
     }
     if (q->due_at != USEC_NEVER)

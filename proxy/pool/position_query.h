@@ -15,7 +15,10 @@
  * Answers and the manager's samples enter one history for each node (core/route/positions.h),
  * which a new postmaster incarnation, timeline or role empties. The primary's positions count
  * only within the write lease. A new connection is used after the next sample, which proves that
- * it reaches the postmaster incarnation that the snapshot names. */
+ * it reaches the postmaster incarnation that the snapshot names.
+ *
+ * A position enters the history only when the snapshot's settings_version has every reload of that
+ * node from before the position was asked for. */
 #ifndef TANIST_POOL_POSITION_QUERY_H
 #define TANIST_POOL_POSITION_QUERY_H
 

@@ -32,13 +32,20 @@ static void add_custom_names(const struct pool_group *g, struct strbuf *list)
     }
 }
 
-uint64_t server_defaults_names_key(const struct pool_group *g)
+static const char *module_settings(const struct pool_group *g)
 {
-    char text[CATALOG_SETTINGS_BYTES + 1];
+    return g->catalog ? g->catalog->modules.names : "";
+}
+
+void server_defaults_update_key(struct pool_group *g, const struct config *c)
+{
+    char text[SERVER_DEFAULTS_SQL_MAX];
     struct strbuf list;
     strbuf_init(&list, text, sizeof(text));
     add_custom_names(g, &list);
-    return list.n > 0 ? slice_hash(slice_of(text)) : 0;
+    strbuf_addf(&list, " %s %s", module_settings(g), c->routing.settings_may_differ);
+    BUG_ON(list.truncated);
+    g->custom_key = slice_hash(slice_of(text));
 }
 
 void server_defaults_begin(struct server *s, uint64_t version, struct strbuf *sql)
@@ -53,9 +60,10 @@ void server_defaults_begin(struct server *s, uint64_t version, struct strbuf *sq
     d->asked_link = s->links;
     strbuf_adds(sql,
                 "SELECT ''," SERVER_LOAD_TIME_SQL ",0,0;SET LOCAL search_path=pg_catalog,pg_temp;"
-                "WITH asked(names) AS (SELECT '{");
+                "WITH asked(custom, modules) AS (SELECT '{");
     add_custom_names(s->pool->group, sql);
-    strbuf_addf(sql, "}'::text[])\n%s;", server_custom_defaults_sql);
+    strbuf_addf(sql, "}'::text[], '{%s}'::text[])\n%s;", module_settings(s->pool->group),
+                server_custom_defaults_sql);
 }
 
 void server_defaults_row(struct server *s, struct reader values)
@@ -68,9 +76,15 @@ void server_defaults_row(struct server *s, struct reader values)
         return;
     if (name.n == 0) {
         d->load_time = slice_hash(value);
-    } else if (!slice_copy(name_text, sizeof(name_text), name) ||
-               !slice_copy(value_text, sizeof(value_text), value) ||
-               params_set(d->incoming, name_text, value_text, &e) < 0) {
+        return;
+    }
+    if (!answer_settings_include(name, s->w->conf->routing.settings_may_differ))
+        return;
+    /* The first row of a setting counts, because defaults.sql knows its spellings. */
+    if (!slice_copy(name_text, sizeof(name_text), name) ||
+        !slice_copy(value_text, sizeof(value_text), value) ||
+        (!params_get(d->incoming, name_text) &&
+         params_set(d->incoming, name_text, value_text, &e) < 0)) {
         free(d->incoming);
         d->incoming = NULL;
     }

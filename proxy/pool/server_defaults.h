@@ -8,6 +8,7 @@
 #include "replication/base/clock.h"
 #include "replication/base/str.h"
 
+struct config;
 struct params;
 struct params_ref;
 struct pool;
@@ -20,7 +21,7 @@ struct server;
     "pg_catalog.encode(pg_catalog.timestamptz_send(pg_catalog.pg_conf_load_time()),'hex')"
 
 /* The rows have this many columns, which tells them from the others of a login. */
-enum { SERVER_DEFAULTS_COLUMNS = 4, SERVER_DEFAULTS_SQL_MAX = 8192 };
+enum { SERVER_DEFAULTS_COLUMNS = 4, SERVER_DEFAULTS_SQL_MAX = 16384 };
 
 struct server_defaults {
     /* The values are valid while `version` is the pool's. 0 is no version. */
@@ -38,8 +39,9 @@ struct server_defaults {
 /* This statement needs no privilege, and must come before those of server_defaults_begin. */
 extern const char server_defaults_sql[];
 
-/* Returns a hash of the custom settings that the group's reads can ask for on a replica. */
-uint64_t server_defaults_names_key(const struct pool_group *g);
+/* Makes g->custom_key a hash of what decides which settings the group compares: its catalog and c.
+ * Call it when either has changed. */
+void server_defaults_update_key(struct pool_group *g, const struct config *c);
 /* Adds the remaining statements, which may be denied, and prepares for the rows. */
 void server_defaults_begin(struct server *s, uint64_t version, struct strbuf *sql);
 /* Take a row, and the end of the answer. */

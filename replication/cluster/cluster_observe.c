@@ -190,8 +190,9 @@ static void on_result(void *arg, struct node *node, const struct probe_result *r
     if (failover_running(&c->failover))
         cluster_election_tick(c);
     if (changed || c->view.exposed.list.at || failover_running(&c->failover) ||
-        c->preparing.command.active || i == c->topo.writer)
+        c->preparing.command.active || i == c->topo.writer || (c->samples.failed & BIT(i)))
         cluster_mark_dirty(c);
+    c->samples.failed &= ~BIT(i);
 }
 
 static void take_sample(struct cluster *c, int i, const struct probe_sample *s)
@@ -259,6 +260,8 @@ static void on_sample(void *arg, struct node *node, const struct probe_sample *s
         outlier_answered(&c->view.nodes[node->index].outlier, &c->policy.outlier, s->sent_at,
                          s->received_at);
     c->samples.pending &= ~BIT(node->index);
+    if (!s)
+        c->samples.failed |= BIT(node->index);
     if (s && s->role == c->view.nodes[node->index].obs.role)
         take_sample(c, node->index, s);
     else if (s)

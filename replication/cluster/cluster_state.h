@@ -341,6 +341,8 @@ struct cluster_samples {
     enum sample_need need, last_need;
     usec_t began_at;
     uint64_t pending; /* bit i: node i has not answered */
+    /* A probe stands in for the sample of these nodes, so reads may wait for its result. */
+    uint64_t failed;
     uv_timer_t timer;
 };
 

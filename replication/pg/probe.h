@@ -152,6 +152,8 @@ struct probe {
     bool again;      /* a probe was asked for during a sample */
     usec_t again_timeout;
     struct probe_sample sample;
+    /* A hash of pg_conf_load_time() in the last sample, or 0. */
+    uint64_t sampled_load_time;
     struct probe_result result;
     bool closed;
 };

@@ -7,17 +7,18 @@
 #include "replication/base/str.h"
 
 /* clang-format off */
-#define SHOWN_OF_SAMPLE SQL_TEXT("CASE WHEN NOT r THEN " SHOWN_SQL " END FROM (") SQL_FILE("sample") SQL_TEXT(") s")
+#define FROM_SAMPLE SQL_TEXT(", pg_catalog.pg_conf_load_time() FROM (") SQL_FILE("sample") SQL_TEXT(") s")
+#define SHOWN_OF_SAMPLE SQL_TEXT("CASE WHEN NOT r THEN " SHOWN_SQL " END") FROM_SAMPLE
 EMBED_SQL(probe_sql_details, SQL_TEXT("SELECT s.*, ") SHOWN_OF_SAMPLE);
 EMBED_SQL(probe_sql_plain,
           SQL_TEXT("SELECT r, a, b, age, pg_catalog.txid_snapshot_xmin(snapshot), ") SHOWN_OF_SAMPLE);
 EMBED_SQL(probe_sql_ended,
           SQL_TEXT("SELECT s.*, CASE WHEN r THEN (") SQL_FILE("first_ended")
-          SQL_TEXT(") END FROM (") SQL_FILE("sample") SQL_TEXT(") s"));
+          SQL_TEXT(") END") FROM_SAMPLE);
 /* clang-format on */
 /* This sample still shows that the server runs, and in which role. */
 static const char SQL_NO_POSITIONS[] =
-    "SELECT pg_catalog.pg_is_in_recovery(), '0/0', NULL, NULL, NULL, NULL";
+    "SELECT pg_catalog.pg_is_in_recovery(), '0/0', NULL, NULL, NULL, NULL, NULL";
 enum { XIDS_TEXT_MAX = 4096 };
 
 static bool take_row(struct probe_sample *s, const struct pgresult *r, bool asked)
@@ -39,6 +40,16 @@ static bool take_row(struct probe_sample *s, const struct pgresult *r, bool aske
     return !s->flush_or_replay || (snapshot && age && visible_parse(snapshot, age, &s->visible));
 }
 
+/* Returns true if the node may have reloaded its configuration since the last sample. The sample then
+ * fails, so that a probe gives the position together with the new settings_version. */
+static bool note_reload(struct probe *p, const struct pgresult *r)
+{
+    const char *text = pgresult_text(r, 0, 6);
+    const uint64_t before = p->sampled_load_time;
+    p->sampled_load_time = text ? slice_hash(slice_of(text)) : before;
+    return p->sampled_load_time != before;
+}
+
 static void on_sampled(void *arg, const struct pgresult *r, const struct err *e,
                        enum pgconn_fail fail)
 {
@@ -47,7 +58,8 @@ static void on_sampled(void *arg, const struct pgresult *r, const struct err *e,
     (void)e;
     p->state = PROBE_IDLE;
     s->received_at = clock_now(p->clock);
-    const bool ok = r && pgresult_rows(r) == 1 && pgresult_cols(r) == 6 && take_row(s, r, p->asked);
+    const bool ok = r && pgresult_rows(r) == 1 && pgresult_cols(r) == 7 && !note_reload(p, r) &&
+                    take_row(s, r, p->asked);
     p->events.on_sample(p->events.arg, ok ? s : NULL, fail == PGCONN_TIMEOUT);
     if (p->closed || p->state != PROBE_IDLE || !p->again)
         return;

@@ -17,9 +17,11 @@ $c->sql('pg1', <<'SQL', 'app');
 CREATE FUNCTION here() RETURNS int LANGUAGE sql STABLE AS 'SELECT inet_server_port()';
 CREATE TABLE big AS SELECT generate_series(1, 100000) AS a;
 CREATE VIEW region AS SELECT coalesce(nullif(current_setting('app.region', true), ''), 'none') AS name;
+CREATE FUNCTION matches(a int) RETURNS int STABLE LANGUAGE plpgsql AS 'BEGIN RETURN (SELECT count(*) FROM big b WHERE b.a = a AND b.a <= 10); END';
 CREATE EXTENSION fuzzystrmatch;
 CREATE EXTENSION pg_trgm;
 CREATE OR REPLACE FUNCTION soundex(text) RETURNS text IMMUTABLE STRICT LANGUAGE C AS './own', 'soundex';
+CREATE ROLE boss SUPERUSER LOGIN PASSWORD 'boss-secret';
 CREATE ROLE tenant;
 GRANT tenant TO other;
 GRANT SELECT ON big, region TO PUBLIC;
@@ -105,6 +107,131 @@ subtest 'two spellings of one value' => sub {
     $c->node('pg2')->append_conf('postgresql.conf', 'pg_trgm.similarity_threshold = 5.0e-1');
     alter_system('pg2', 'RESET work_mem');
     becomes($w, $match, "$replica t", 'it serves again, with the module loaded');
+};
+
+subtest 'a setting that tanist has no name for' => sub {
+    my $w = $t->wire;
+    alter_system('pg2', 'SET exit_on_error = on');
+    becomes($w, $HOUR, "$primary 0", 'the replica serves no reads');
+    eventually_ok(sub { read_at($w, $HOUR); faults('replica_settings') =~ /pg2 .*another exit_on_error/ }, 'the console names the setting');
+    $t->set('routing', settings_may_differ => 'lc_time, Exit_*')->reload;
+    becomes($w, $HOUR, "$replica 0", 'the operator can allow the difference');
+    $t->set('routing', settings_may_differ => undef)->reload;
+    becomes($w, $HOUR, "$primary 0", 'and take that back');
+    alter_system('pg2', 'RESET exit_on_error');
+};
+
+subtest 'a module that no backend has loaded' => sub {
+    my $set = sub {
+        my ($node, $line) = @_;
+        $c->node($node)->append_conf('postgresql.conf', $line);
+        alter_system($node, 'RESET work_mem');
+    };
+    $set->(pg1 => "plpgsql.variable_conflict = use_variable\nplpgsql.check_asserts = off");
+    $set->(pg2 => "plpgsql.variable_conflict = use_column\nplpgsql.check_asserts = false");
+    my $w = $t->wire;
+    my %seen;
+    poll_until(sub { $seen{ read_at($w, 'matches(3)') }++; faults('replica_settings') =~ /another plpgsql.variable_conflict/ });
+    is_deeply([ keys %seen ], ["$primary 1"], "reads have the primary's answer");
+    $set->(pg2 => 'plpgsql.variable_conflict = USE_VARIABLE');
+    becomes($w, 'matches(3)', "$replica 1", 'the replica serves with the same values, although only the primary has loaded the module');
+};
+
+# These are what init, Patroni and tuning tools write for one host.
+subtest 'settings that rightly differ between hosts' => sub {
+    my $conf = $c->node('pg2')->data_dir . '/postgresql.conf';
+    copy($conf, "$conf.kept") or die "copy: $!\n";
+    $c->node('pg2')->append_conf('postgresql.conf', <<'END');
+application_name = pg2
+default_transaction_read_only = on
+synchronous_commit = local
+wal_sender_timeout = 7s
+wal_compression = on
+tcp_keepalives_idle = 7
+tcp_user_timeout = 7000
+password_encryption = md5
+log_statement = ddl
+log_min_duration_statement = 7s
+track_io_timing = on
+idle_in_transaction_session_timeout = 7h
+statement_timeout = 7h
+effective_cache_size = 77GB
+effective_io_concurrency = 77
+maintenance_work_mem = 77MB
+temp_buffers = 7MB
+max_stack_depth = 1MB
+random_page_cost = 1.7
+default_statistics_target = 77
+max_parallel_workers = 7
+max_parallel_workers_per_gather = 7
+max_parallel_maintenance_workers = 7
+jit = off
+session_preload_libraries = auto_explain
+auto_explain.log_min_duration = 7s
+cnpg.host_name = pg2
+END
+    alter_system('pg2', q(SET work_mem = '7MB'));
+    $t->console('RECONNECT');
+    becomes($t->wire('app', user => $_), $HOUR, "$replica 0", "the replica serves $_") for qw(app boss);
+    rename "$conf.kept", $conf or die "rename: $!\n";
+    alter_system('pg2', 'RESET work_mem');
+};
+
+# No probe comes by itself, so only the reads can find out.
+subtest 'the first read after a reload' => sub {
+    my $w = $t->wire;
+    my $with_own = run($t->wire, q(SET timezone = 'America/Lima'));    # Its reads find out when the nodes are equal again.
+    my %first = (
+        'a lone read'         => sub { read_at($w, $HOUR) },
+        'a read with a Flush' => sub {
+            $w->send_raw(Wire::parse('', "SELECT here(), $HOUR") . Wire::bind('', '') . Wire::execute('') . Wire::flush());
+            my ($row) = grep { $_->[0] eq 'D' } $w->read_until('CE');
+            $w->send_raw(Wire::sync());
+            $w->read_until('Z');
+            return join ' ', unpack 'x2 N/a N/a', $row->[1];
+        },
+        map { my $begin = $_; ($begin => sub { my $seen = read_at(run($w, $begin), $HOUR); run($w, 'COMMIT'); $seen }) }
+            'BEGIN READ ONLY', 'BEGIN READ ONLY, ISOLATION LEVEL REPEATABLE READ');
+    $t->set('cluster prod', check_interval => '1min')->reload;
+    for my $case ([ 'pg1', 9 ], [ 'pg2', 0 ]) {
+        my ($node, $hour) = @$case;
+        for my $shape (sort keys %first) {
+            poll_until(sub { read_at($with_own, $HOUR); $first{$shape}->() eq "$replica 0" });
+            alter_system($node, q(SET timezone = 'Asia/Tokyo'));
+            is($first{$shape}->(), "$primary $hour", "$node: $shape");
+            alter_system($node, 'RESET timezone');
+        }
+    }
+    $t->set('cluster prod', check_interval => undef)->reload;
+    becomes($w, $HOUR, "$replica 0", 'equal nodes serve again');
+};
+
+subtest 'a database whose name another one has got' => sub {
+    my $make = sub {
+        my ($name, $label) = @_;
+        $c->sql('pg1', "CREATE DATABASE $name");
+        $c->sql('pg1', "CREATE VIEW label AS SELECT '$label'::text AS name; GRANT SELECT ON label TO PUBLIC", $name);
+    };
+    $make->(shop => 'old');
+    $make->(next_shop => 'new');
+    $c->sql('pg1', 'CREATE FUNCTION here() RETURNS int LANGUAGE sql STABLE AS $$SELECT inet_server_port()$$', $_) for qw(shop next_shop);
+    $c->wait_catchup;
+    my $lax = run($t->wire('shop', user => 'boss'), 'SET tanist.consistency = eventual');
+    becomes($lax, 'name FROM label', "$replica old", 'the replica serves the first database');
+    $lax->terminate;
+    $c->pause_replay('pg2');
+    run($t->wire('app', user => 'boss'), 'ALTER DATABASE shop RENAME TO old_shop', 'ALTER DATABASE next_shop RENAME TO shop');
+    $lax = run($t->wire('shop', user => 'boss'), 'SET tanist.consistency = eventual');
+    my %seen;
+    poll_until(sub { $seen{ read_at($lax, 'name FROM label') }++; $seen{"$replica old"} || faults('replica_settings') =~ /another database/ });
+    my $w = $t->wire('shop', user => 'boss');
+    my $confined = run($t->wire('shop', user => 'boss'), 'SET tanist.consistency = eventual', 'SET tanist.route = replica');
+    $confined->send_message('Q', Wire::cstr('SELECT name FROM label'));
+    ok($confined->silent_for(0.3), 'a session that is confined to replicas waits');
+    $c->resume_replay('pg2');
+    is($confined->result->{rows}[0][0], 'new', 'and then reads the new database');
+    poll_until(sub { $seen{ read_at($w, 'name FROM label') }++; $seen{"$replica new"} });
+    is_deeply([ sort keys %seen ], [ sort "$primary new", "$replica new" ], 'no answer comes from the renamed database');
 };
 
 subtest 'a reload while the primary has no free connection' => sub {

@@ -68,31 +68,31 @@ my %shapes = (
 # statements that the primary runs. A number is negative if tanist answers by itself.
 my $LIMITS = <<'END';
 shape                       | local scope | three members
-libpq: read                 |  0  0  0  0 |  1  1  0  1
-libpq: prepared read        |  0  0  0  0 |  1  1  0  1
+libpq: read                 |  0  0  0  0 |  2  2  0  1
+libpq: prepared read        |  0  0  0  0 |  2  2  0  1
 libpq: write                |  1  0  0  2 |  1  0  0  2
 libpq: write, read it       |  3  2  0  3 |  3  2  0  3
-libpq: tenant, read         | 12  1  0  7 | 13  2  0  8
+libpq: tenant, read         | 12  1  0  7 | 14  3  0  8
 psycopg2: reads             |  0 -1  0  4 |  0 -1  0  4
 psycopg2: read, write       |  1 -1  0  5 |  1 -1  0  5
 psycopg 3: read, write      |  1 -1  0  5 |  1 -1  0  5
-SQLAlchemy: pool ping, read |  0 -1  0  4 |  1  0  0  5
-Django: connect, reads      |  7  0  0  0 |  9  2  0  2
+SQLAlchemy: pool ping, read |  0 -1  0  4 |  2  1  0  5
+Django: connect, reads      |  7  0  0  0 | 11  4  0  2
 Django: savepoint, write    |  1 -1  0  7 |  1 -1  0  7
-asyncpg: read, pool reset   |  8  2  0 12 |  9  3  0 13
-JDBC: ping, read            |  0  0  0  0 |  2  2  0  2
+asyncpg: read, pool reset   |  8  2  0 12 | 10  4  0 13
+JDBC: ping, read            |  0  0  0  0 |  4  4  0  2
 JDBC: read, write           |  1  0  0  5 |  1  0  0  5
-JDBC: read only             |  0  1  0  2 |  2  3  0  4
+JDBC: read only             |  0  1  0  2 |  4  5  0  4
 JDBC: batch of writes       |  1  0  0  6 |  1  0  0  6
-node-postgres: read         |  0  0  0  0 |  1  1  0  1
+node-postgres: read         |  0  0  0  0 |  2  2  0  1
 node-postgres: write        |  1  0  0  2 |  1  0  0  2
-postgres.js: describe, read |  0  0  0  0 |  3  4  0  3
-PDO: read                   | -1 -1  0  0 |  0  0  0  1
+postgres.js: describe, read |  0  0  0  0 |  5  6  0  3
+PDO: read                   | -1 -1  0  0 |  1  1  0  1
 PDO: connect, write         |  5  4  0  5 |  4  3  0  5
-Npgsql: pool reset, read    |  9  3  0 10 |  9  3  0 10
-pgx: batch of reads         |  0  0  0  0 |  1  1  0  1
+Npgsql: pool reset, read    |  9  3  0 10 | 10  4  0 10
+pgx: batch of reads         |  0  0  0  0 |  2  2  0  1
 Rails: ping, read, write    |  6  4  0  7 |  6  4  0  7
-PostgREST: read             | 10  0  0  9 | 11  1  0 10
+PostgREST: read             | 10  0  0  9 | 12  2  0 10
 END
 
 my $c = TanistCluster->new(replicas => 1, conf => 'synchronous_commit = remote_apply');

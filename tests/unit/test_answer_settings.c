@@ -1,4 +1,4 @@
-/* Which difference of two connections' defaults a request can see. */
+/* Which settings are compared, and which difference of two connections' defaults a request can see. */
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -42,8 +42,46 @@ static void test_rows(void **state)
     }
 }
 
+static void test_which_are_compared(void **state)
+{
+    static const struct {
+        const char *name, *may_differ;
+        bool compared;
+    } names[] = {
+        {"timezone", "", true},
+        {"client_min_messages", "", true},
+        {"default_transaction_isolation", "", true},
+        {"a_setting_of_a_later_version", "", true},
+        {"plpgsql.variable_conflict", "", true},
+        {"work_mem", "", false},
+        {"maintenance_work_mem", "", false},
+        {"random_page_cost", "", false},
+        {"default_transaction_read_only", "", false},
+        {"wal_receiver_timeout", "", false},
+        {"auto_explain.log_min_duration", "", false},
+        {"pg_stat_statements.track", "", false},
+        /* A pattern for built-in settings says nothing about those of modules. */
+        {"log_search.language", "", true},
+        {"shop.shipping_cost", "", true},
+        {"timezone", "TimeZone", false},
+        {"timezone_abbreviations", "timezone", true},
+        {"timezone", "timezone_abbreviations", true},
+        {"hnsw.ef_search", "lc_time , hnsw.*", false},
+        {"hnsw.ef_search", "*_search", false},
+        {"hnsw.ef_search", ",, hnsw,", true},
+        {"timezone", "*", false},
+        {"database", "*, database", true},
+    };
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(names); i++)
+        if (answer_settings_include(slice_of(names[i].name), names[i].may_differ) !=
+            names[i].compared)
+            fail_msg("%s with the list \"%s\"", names[i].name, names[i].may_differ);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_rows)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_rows),
+                                       cmocka_unit_test(test_which_are_compared)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

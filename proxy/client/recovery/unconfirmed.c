@@ -3,6 +3,7 @@
 #include "replication/base/bug.h"
 #include "proxy/client/own/own_answers.h"
 #include "proxy/client/route/choose_node.h"
+#include "proxy/client/route/equal_settings.h"
 #include "proxy/client/route/lone_parse.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/state/kept_request.h"
@@ -55,12 +56,17 @@ static void confirm(struct client *c)
     wait_end_if(&c->session.lease.wait, WAIT_UNCONFIRMED);
 }
 
+static enum confirmation judge_without_gate(struct client *c, usec_t now)
+{
+    return equal_settings_confirm(c, lone_parse_confirm(c, now), now);
+}
+
 static enum confirmation judge(struct client *c, usec_t now)
 {
     if (c->batch->answer == ANSWER_UNFIT)
         return CONFIRM_NO;
     if (c->session.loan != LOAN_GATED)
-        return lone_parse_confirm(c, now);
+        return judge_without_gate(c, now);
     const enum gate_verdict verdict = gated_reads_judge(c);
     return verdict == GATE_SAME      ? CONFIRM_YES
            : verdict == GATE_PENDING ? CONFIRM_PENDING
@@ -99,7 +105,7 @@ enum whole_answer unconfirmed_take_whole(struct client *c, const uint8_t *p, siz
 bool unconfirmed_holds(struct client *c, const uint8_t *p, size_t n)
 {
     const enum confirmation verdict =
-        lone_parse_passes(c, p, n) ? CONFIRM_YES : lone_parse_confirm(c, worker_now());
+        lone_parse_passes(c, p, n) ? CONFIRM_YES : judge_without_gate(c, worker_now());
     if (verdict == CONFIRM_YES) {
         confirm(c);
         return false;

@@ -19,6 +19,7 @@
 #include "proxy/client/state/route_options.h"
 #include "proxy/client/state/rules.h"
 #include "proxy/client/state/server_lease.h"
+#include "equal_settings.h"
 #include "fresh_reads.h"
 #include "lone_parse.h"
 
@@ -126,24 +127,6 @@ static struct route_time time_left(const struct client *c, usec_t now)
         .given_up = atomic_load_explicit(&c->w->proxy->given_up[cluster], memory_order_relaxed)};
 }
 
-/* A transaction block may go on to reset what its session has set. */
-static struct defaults_user defaults_user_of(const struct client *c)
-{
-    const struct session *ss = &c->session;
-    return (struct defaults_user){
-        .request = {.own = params_said(client_in_block(c) ? ss->login_settings : ss->params),
-                    .lent = ss->loan != LOAN_NONE},
-        .backend = ss->parked ? ss->parked : ss->lease.home};
-}
-
-static uint64_t differing_replicas(const struct client *c, const struct topology *t)
-{
-    if (t->n_nodes < 2 || c->session.server || client_route_mode(c) != ROUTE_AUTO)
-        return 0;
-    const struct defaults_user user = defaults_user_of(c);
-    return equal_defaults_unfit_nodes(c->group, &user);
-}
-
 static struct eligible_in eligible_input(struct client *c, usec_t now, bool is_read)
 {
     struct worker *w = c->w;
@@ -168,7 +151,7 @@ static struct eligible_in eligible_input(struct client *c, usec_t now, bool is_r
     if (in.topo && UNLIKELY(in.topo->other_collations))
         in.other_collations = topology_other_collations(in.topo, c->group->dbname);
     if (in.topo && is_read)
-        in.differing = differing_replicas(c, in.topo);
+        in.differing = equal_settings_differing(c, in.topo);
     return in;
 }
 
@@ -443,6 +426,8 @@ struct route_out client_route(struct client *c, bool asks_first)
     record_sticky_node(c, &out);
     out = conclude(c, out, is_pending(&eligible));
     fresh_reads_routed(c, &nodes, &eligible, &out);
+    if (out.kind == ROUTE_WAIT && demand.primary == RR_NONE)
+        equal_settings_await(c, nodes.topo);
     return out;
 }
 
@@ -481,19 +466,11 @@ static bool enter_node(struct client *c, const struct server *s)
                                            freshness_settled(&c->session.floor));
 }
 
-static enum defaults_verdict judge_defaults(const struct client *c, const struct server *s)
-{
-    if (!c->on_replica || client_route_mode(c) != ROUTE_AUTO)
-        return DEFAULTS_EQUAL;
-    const struct defaults_user user = defaults_user_of(c);
-    return equal_defaults_judge(s, &user);
-}
-
 bool client_route_enter(struct client *c, const struct server *s)
 {
     if (c->reads.proof != PROOF_DEFERRED)
         lone_parse_settle(c);
-    return enter_node(c, s) && judge_defaults(c, s) == DEFAULTS_EQUAL;
+    return enter_node(c, s) && equal_settings_judge(c, s) == DEFAULTS_EQUAL;
 }
 
 enum step_stop client_route_linked(struct client *c)
@@ -501,10 +478,9 @@ enum step_stop client_route_linked(struct client *c)
     BUG_ON(!c->session.server);
     if (client_route_enter(c, c->session.server))
         return STEP_GOES_ON;
-    const enum defaults_verdict defaults = judge_defaults(c, c->session.server);
-    const struct defaults_user user = defaults_user_of(c);
+    const enum defaults_verdict defaults = equal_settings_judge(c, c->session.server);
     if (defaults != DEFAULTS_EQUAL)
-        equal_defaults_refuse(c->session.server, &user);
+        equal_settings_refuse(c);
     if (defaults == DEFAULTS_DIFFER) {
         client_release_unused(c);
         return c->state == CLIENT_CLOSED ? STEP_CLOSED : STEP_RESTART;
@@ -514,7 +490,8 @@ enum step_stop client_route_linked(struct client *c)
      * for as long as the replica stays eligible, as it does for the login. */
     const usec_t wait =
         client_route_mode(c) == ROUTE_REPLICA ? SAMPLE_WAIT : c->group->rules.freshness_wait;
-    manager_want_sample(c->w->proxy->manager, c->group->cluster, SAMPLE_AWAITED);
+    if (defaults == DEFAULTS_EQUAL)
+        manager_want_sample(c->w->proxy->manager, c->group->cluster, SAMPLE_AWAITED);
     client_release_unused(c);
     if (c->state == CLIENT_CLOSED)
         return STEP_CLOSED;

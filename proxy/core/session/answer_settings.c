@@ -4,6 +4,68 @@
 
 #include "replication/base/bug.h"
 
+/* These built-in settings of PostgreSQL 13 to 19 change no answer of a read that succeeds. */
+static const char BUILT_IN_MAY_DIFFER[] =
+    /* They choose a plan. */
+    "enable_*, geqo*, jit*, min_parallel_*, max_parallel_*, parallel_*, *_cost, *_collapse_limit, "
+    "constraint_exclusion, cursor_tuple_fraction, effective_cache_size, force_parallel_mode, "
+    "min_eager_agg_group_size, plan_cache_mode, recursive_worktable_factor, synchronize_seqscans, "
+    /* They share out a host's resources, or limit a wait. */
+    "*work_mem, hash_mem_multiplier, max_stack_depth, temp_*, io_*, *_io_concurrency, "
+    "backend_flush_after, deadlock_timeout, idle_*, lock_timeout, transaction_timeout, tcp_*, "
+    "client_connection_check_interval, "
+    /* They concern logs and statistics. */
+    "log_*, debug_*, trace_*, track_*, application_name, backtrace_functions, compute_query_id, "
+    "post_auth_delay, stats_fetch_consistency, timing_clock_source, update_process_title, "
+    /* They name a host's files. */
+    "*_preload_libraries, dynamic_library_path, extension_control_path, extension_destdir, "
+    "output_plugin_libraries, "
+    /* They concern only statements that run on the primary. */
+    "commit_*, vacuum_*, wal_*, allow_in_place_tablespaces, allow_system_table_mods, "
+    "check_function_bodies, createrole_self_grant, default_statistics_target, "
+    "default_table_access_method, default_tablespace, default_toast_compression, event_triggers, "
+    "file_copy_method, gin_pending_list_limit, icu_validation_level, md5_password_warnings, "
+    "password_encryption, scram_iterations, session_replication_role, synchronous_commit, "
+    /* They follow from the node's role, or from the present transaction. */
+    "*transaction_read_only, *transaction_deferrable, transaction_isolation";
+
+/* These modules only observe, or belong to a managed service. */
+static const char MODULES_MAY_DIFFER[] =
+    "auto_explain.*, pg_qualstats.*, pg_stat_*, pg_store_plans.*, pg_wait_sampling.*, pgaudit.*, "
+    "azure.*, cloudsql.*, pg_qs.*, pgms_wait_sampling.*, rds.*";
+
+static bool matches(struct slice name, struct slice pattern)
+{
+    const bool is_suffix = pattern.n > 0 && pattern.p[0] == '*';
+    const bool is_prefix = !is_suffix && pattern.n > 0 && pattern.p[pattern.n - 1] == '*';
+    const size_t n = pattern.n - (is_suffix || is_prefix);
+    if (name.n < n || (name.n > n && !is_suffix && !is_prefix))
+        return false;
+    const char *const part = is_suffix ? name.p + name.n - n : name.p;
+    for (size_t i = 0; i < n; i++)
+        if (str_lower(part[i]) != str_lower(pattern.p[i + is_suffix]))
+            return false;
+    return true;
+}
+
+static bool is_listed(struct slice name, const char *list)
+{
+    while (*list)
+        if (matches(name, str_list_next(&list)))
+            return true;
+    return false;
+}
+
+bool answer_settings_include(struct slice name, const char *may_differ)
+{
+    BUG_ON(name.n == 0);
+    if (slice_eq(name, ANSWER_DATABASE))
+        return true;
+    return !is_listed(name,
+                      memchr(name.p, '.', name.n) ? MODULES_MAY_DIFFER : BUILT_IN_MAY_DIFFER) &&
+           !is_listed(name, may_differ);
+}
+
 static bool can_see(struct answer_request request, const char *name)
 {
     return !params_get(request.own, name) &&

@@ -2,11 +2,15 @@
  *
  * A connection's *defaults* are the values that these have on it before a session sets any: those of
  * the node's files, of its database and role, and of its start-up packet. They are a struct params of
- * hashes, without the empty values. Settings for speed are not among them. */
+ * hashes, without the empty values. Every setting that a session can set is among them, unless it is
+ * known to change no answer. So is the OID of the connection's database. */
 #ifndef TANIST_CORE_SESSION_ANSWER_SETTINGS_H
 #define TANIST_CORE_SESSION_ANSWER_SETTINGS_H
 
 #include "params.h"
+
+/* The name of that OID among the defaults. */
+#define ANSWER_DATABASE "database"
 
 /* What a request brings along. */
 struct answer_request {
@@ -16,6 +20,10 @@ struct answer_request {
      * may have its own for reports. */
     bool lent;
 };
+
+/* Returns true unless the setting is known to change no answer, or the operator's list `may_differ`
+ * has it. That list has commas, and a name in it may begin or end with an asterisk. */
+bool answer_settings_include(struct slice name, const char *may_differ);
 
 /* Returns the name of a default that the request could tell apart on two connections, borrowed from
  * one of them, or NULL. */

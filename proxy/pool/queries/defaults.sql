@@ -1,5 +1,5 @@
--- Returns the name and a hash of each built-in setting that can change an answer, unless it is empty.
--- Spellings of one value get one hash. Only the primary shows the text of these settings to a client.
+-- Returns the name and a hash of the main settings that can change an answer, unless they are empty.
+-- A role that may not read pg_settings gets these too. Spellings of one value get one hash.
 SELECT n, pg_catalog.hashtextextended(CASE
     WHEN n OPERATOR(pg_catalog.=) 'search_path'
         THEN pg_catalog.regexp_replace(v, E'("[^"]*")| ', E'\\1', 'g')
@@ -14,3 +14,6 @@ FROM pg_catalog.unnest('{array_nulls, backslash_quote, bytea_output, client_enco
     transform_null_equals, xmlbinary, xmloption}'::pg_catalog.text[]) n,
     pg_catalog.current_setting(n, true) v
 WHERE v OPERATOR(pg_catalog.<>) ''
+UNION ALL
+-- A replica that has yet to replay a rename has another database of this name. The path has its OID.
+SELECT 'database', pg_catalog.substring(pg_catalog.pg_relation_filepath(1259), '([0-9]+)/[0-9]+$')::pg_catalog.int8, 0, 0

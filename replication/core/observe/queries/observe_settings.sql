@@ -86,5 +86,5 @@ FROM (SELECT max(setting) FILTER (WHERE name = 'primary_conninfo') AS setting,
             boot_val)
         ELSE reset_val END AS of_server,
         array_agg(category) FILTER (WHERE name IN ('search_path', 'TimeZone', 'gin_fuzzy_search_limit',
-            'array_nulls', 'transform_null_equals')) OVER () AS of_answers
+            'array_nulls', 'transform_null_equals', 'exit_on_error', 'zero_damaged_pages')) OVER () AS of_answers
         FROM pg_catalog.pg_settings) g) p

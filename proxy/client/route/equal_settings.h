@@ -1,0 +1,29 @@
+/* Applies the rule for settings (pool/equal_defaults.h) to a client's batch. Worker's thread.
+ *
+ * A read that must see every commit from before its arrival must also notice every reload from
+ * before then. A node's position that was asked for later proves that the worker's snapshot has
+ * those reloads (pool/position_query.h). The read needs the primary's position anyway, and this
+ * module adds that of its replica. An unconfirmed read is judged again when it has both. */
+#ifndef TANIST_CLIENT_EQUAL_SETTINGS_H
+#define TANIST_CLIENT_EQUAL_SETTINGS_H
+
+#include "proxy/pool/equal_defaults.h"
+#include "fresh_reads.h"
+
+struct client;
+struct server;
+
+/* Returns the replicas that are known not to suit the batch, as bits. */
+uint64_t equal_settings_differing(const struct client *c, const struct topology *t);
+/* Requests the replicas' positions for a read that waits before it is sent. */
+void equal_settings_await(const struct client *c, const struct topology *t);
+/* Judges the connection that the batch is about to use, and requests a position if that is missing.
+ * c->on_replica must be set. */
+enum defaults_verdict equal_settings_judge(const struct client *c, const struct server *s);
+/* Takes in that the client's linked connection has failed that check, and is about to be given back. */
+void equal_settings_refuse(const struct client *c);
+/* Judges the linked connection of an unconfirmed read, whose freshness has the verdict `fresh`.
+ * Returns the verdict of both checks, and requests what is pending. */
+enum confirmation equal_settings_confirm(struct client *c, enum confirmation fresh, usec_t now);
+
+#endif
