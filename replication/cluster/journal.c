@@ -60,6 +60,9 @@ int journal_encode(const struct journal_record *r, char *out, size_t cap, struct
         strbuf_addf(&b, "demoted %s\n", m->demoted);
     strbuf_addf(&b, "step %d\n", m->step);
     strbuf_addf(&b, "kind %d\n", m->kind);
+    /* As above, a repeated key takes the place of a new one. */
+    if (m->judged_start && m->judged_start != m->writer_start)
+        strbuf_addf(&b, "writer_start %llu\n", (unsigned long long)m->judged_start);
     strbuf_addf(&b, "writer_start %llu\n", (unsigned long long)m->writer_start);
     encode_record(&b, "quorum", &m->quorum);
     encode_record(&b, "plan", &m->plan);
@@ -100,6 +103,12 @@ static void set_switchover_time(struct journal_record *r, uint64_t at)
     r->switchover_at = (int64_t)at;
 }
 
+static void set_writer_start(struct decide_memory *m, uint64_t start)
+{
+    m->judged_start = m->writer_start;
+    m->writer_start = (int64_t)start;
+}
+
 static bool set_number(struct journal_record *r, struct slice key, uint64_t n)
 {
     struct decide_memory *m = &r->memory;
@@ -118,7 +127,7 @@ static bool set_number(struct journal_record *r, struct slice key, uint64_t n)
     else if (slice_eq(key, "kind") && n < 64)
         m->kind = (int)n;
     else if (slice_eq(key, "writer_start"))
-        m->writer_start = (int64_t)n;
+        set_writer_start(m, n);
     else if (slice_eq(key, "follower_lsn") && r->n_followers < TOPO_NODES_MAX)
         r->followers[r->n_followers].lsn = n;
     else if (slice_eq(key, "marked_lsn") && m->n_marks < TOPO_NODES_MAX)

@@ -640,7 +640,53 @@ static bool lose_snapshot_when_node_2_is_misled(struct sim *s)
     return lose_primary(s);
 }
 
+/* ---- A replica is compared with a restarted primary that waits for its quorum, and the next leader finds it promoted. ---- */
+
+static bool restart_primary_without_node_2(struct sim *s)
+{
+    if (cluster_quorum_safe(first_leader(s)->cluster) != QUORUM_OK)
+        return false;
+    power_off(s, 2);
+    sim_pg_crash(s, 0);
+    sim_pg_start(s, 0);
+    set_cut(s, first_leader(s), 1, true);
+    return true;
+}
+
+static bool show_node_1_when_the_primary_is_back(struct sim *s)
+{
+    if (seen_by(first_leader(s), 0)->obs.postmaster_start != (int64_t)s->nodes[0].incarnation)
+        return false;
+    set_cut(s, first_leader(s), 1, false);
+    return true;
+}
+
+static bool lose_primary_when_node_1_is_compared(struct sim *s)
+{
+    return has_waited(s, 5 * SIM_SEC) && lose_primary(s);
+}
+
+static bool cut_leader_off_when_node_1_promotes(struct sim *s)
+{
+    if (!s->nodes[1].promoting)
+        return false;
+    set_cut(s, first_leader(s), SIM_STORE_END, true);
+    return true;
+}
+
+static bool node_0_stays_unprotected(struct sim *s)
+{
+    return has_waited(s, SIM_SEC) && !view_is_protected(seen_by(member(s), 0));
+}
+
 const struct sim_scenario sim_promotion_scenarios[] = {
+    {.name = "comparison-outlasts-the-leader",
+     .nodes = 3,
+     .daemons = 2,
+     .quorum = 2,
+     .steps = {restart_primary_without_node_2, show_node_1_when_the_primary_is_back,
+               lose_primary_when_node_1_is_compared, cut_leader_off_when_node_1_promotes,
+               node_1_is_announced, node_0_stays_unprotected}},
     {.name = "uncompared-target-is-adopted",
      .nodes = 2,
      .daemons = 1,

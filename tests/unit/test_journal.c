@@ -24,6 +24,7 @@ static struct journal_record sample(void)
                    .timeline = 3,
                    .writer_lsn = UINT64_C(0x16B374D848),
                    .admitted_lsn = UINT64_C(0x16B3000000),
+                   .judged_start = 77,
                    .step = 6,
                    .kind = 1},
         .version_reserved = UINT64_C(12000000),
@@ -64,6 +65,7 @@ static void assert_same(const struct journal_record *a, const struct journal_rec
     assert_int_equal(a->memory.timeline, b->memory.timeline);
     assert_int_equal(a->memory.writer_lsn, b->memory.writer_lsn);
     assert_int_equal(a->memory.admitted_lsn, b->memory.admitted_lsn);
+    assert_int_equal(a->memory.judged_start, b->memory.judged_start);
     assert_string_equal(a->memory.writer, b->memory.writer);
     assert_string_equal(a->memory.target, b->memory.target);
     assert_string_equal(a->memory.fenced, b->memory.fenced);

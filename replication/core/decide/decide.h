@@ -101,8 +101,8 @@ struct decide_memory {
     int64_t
         writer_start; /* start of the writer's postmaster when it was last admitted; 0 unknown */
     /* The start time of a later postmaster of the primary, for which `marks` already lists every
-     * node whose WAL is yet to be compared with the primary's. This field is not journaled, so a
-     * new leader examines that restart again. */
+     * node whose WAL is yet to be compared with the primary's. It is journaled with them, because a
+     * new leader could not repeat the comparison of a replica that has been promoted since. */
     int64_t judged_start;
     struct quorum_record quorum; /* of the announced writer */
     struct quorum_record plan;   /* of `target`, in force there before it is promoted */
