@@ -141,6 +141,7 @@ static void print_nodes(const struct table *t, const struct cli_style *style, FI
                  table_value(t, row, "replaced_files"));
         add_note(&b, "differs from the primary in", table_value(t, row, "differs"));
         add_note(&b, "collation", table_value(t, row, "collation"));
+        add_note(&b, "clock", table_value(t, row, "clock"));
         add_note(&b, "Patroni", table_value(t, row, "patroni"));
         table_cell(shown, text);
     }

@@ -209,7 +209,7 @@ static void take_sample(struct cluster *c, int i, const struct probe_sample *s)
         o->flush_lsn = s->flush_or_replay;
         o->insert_lsn = s->insert_or_receive;
         o->shown = s->shown;
-        if (i == c->view.history_of && i == c->topo.writer)
+        if (i == c->view.history_of && c->view.nodes[i].timeline == c->view.visible.timeline)
             visible_take(&c->view.visible, &s->visible);
     } else {
         /* The other times stay: the age of the sender's last message counts from them. */

@@ -66,6 +66,18 @@ enum topo_shutdown {
     SHUTDOWN_DRAINING
 };
 
+/* The bounds of one clock minus another (observe/clock_offset.h). */
+struct topo_skew {
+    usec_t least, most;
+};
+
+/* Returns the difference that the bounds prove if it is over 100 ms either way, or else 0. */
+static inline usec_t topo_skew_far(struct topo_skew s)
+{
+    const usec_t far = 100 * USEC_PER_MS;
+    return s.least > far ? s.least : s.most < -far ? s.most : 0;
+}
+
 struct topo_node {
     char name[TOPO_NAME_MAX];
     char zone[TOPO_NAME_MAX];
@@ -110,6 +122,8 @@ struct topo_node {
     usec_t complete_at;
     /* It has all that a failover can keep of the commits before then (received.h); 0: not known. */
     usec_t covers_at;
+    /* Its clock minus that of the present or last primary. */
+    struct topo_skew skew;
     int64_t incarnation; /* another one after each restart of the server; 0: not known */
     uint32_t timeline;
     /* This changes at each reload of its configuration. */
@@ -180,6 +194,8 @@ struct topology {
     bool no_positions;
     /* The primary, or the last one, has synchronous_standby_names. */
     bool synchronous;
+    /* The covers_at of the nodes holds for every acknowledged commit (received.h). */
+    bool covers_acknowledged;
     /* Some node's collation versions may differ from the primary's. */
     bool other_collations;
     uint16_t n_nodes, n_databases;

@@ -203,11 +203,22 @@ void status_warnings_cells(struct table *t, const struct cluster *c)
     archive_cells(t, c, &b);
 }
 
+static void add_far_clock(const struct cluster *c, int node, struct strbuf *b)
+{
+    const usec_t far = node < c->topo.n_nodes ? topo_skew_far(c->topo.nodes[node].skew) : 0;
+    if (far)
+        strbuf_addf(b,
+                    "%lld ms %s the primary's, so reads that use the time avoid this node. "
+                    "Synchronize the clocks of the hosts",
+                    (long long)((far < 0 ? -far : far) / USEC_PER_MS),
+                    far < 0 ? "behind" : "ahead of");
+}
+
 struct table *status_differences(struct manager *m)
 {
     static const char *const columns[] = {
         "cluster",   "node",           "differs", "node_command_error",
-        "collation", "replaced_files", "warning"};
+        "collation", "replaced_files", "warning", "clock"};
     char text[TABLE_CELL_MAX];
     struct strbuf b;
     struct table *t = table_new(columns, (int)ARRAY_LEN(columns));
@@ -226,6 +237,8 @@ struct table *status_differences(struct manager *m)
             strbuf_adds(&b, node_command_check_replaced(c, j));
             move_to_cell(t, &b);
             objection_text(&c->view, j, cluster_last_primary(c), &b);
+            move_to_cell(t, &b);
+            add_far_clock(c, j, &b);
             move_to_cell(t, &b);
         }
     }

@@ -159,6 +159,9 @@ static void fill_node(const struct view *v, int i, const struct topology *prev, 
     t->mid_record = t->role == ROLE_REPLICA && (n->obs.receive_lsn != n->obs.replay_lsn ||
                                                 (!n->obs.streaming && n->lag.bytes > 0));
     t->visible_at = n->visible_at;
+    const int primary = out->writer >= 0 ? out->writer : v->history_of;
+    if (primary >= 0 && primary != i)
+        t->skew = clock_offset_skew(&n->clock, &v->nodes[primary].clock);
     t->fresh_at = n->fresh_at;
     t->complete_at = n->complete_at;
     t->settings_version = n->obs.settings_version;
@@ -246,6 +249,11 @@ bool decide_topology(const struct view *v, const struct decide_memory *m,
         memcpy(out->commit_defaults, prev->commit_defaults, sizeof(out->commit_defaults));
         out->commit_hash = prev->commit_hash;
         out->synchronous = prev->synchronous;
+        /* Transactions go on on the old primary during a switchover or a hold. */
+        if (v->visible.timeline == out->timeline) {
+            out->sample.visible_lsn = v->visible.lsn;
+            out->sample.visible_at = v->visible.at;
+        }
     }
     fill_lineage(v, prev, out);
     for (int i = 0; i < v->n_nodes; i++)

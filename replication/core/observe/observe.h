@@ -89,6 +89,8 @@ struct observation {
         postmaster_start; /* microseconds since 1970 by the node's clock: a change means a restart, also one after a
                              backend's crash */
     usec_t clock; /* the node's, since 1970; 0: not known */
+    /* The row with that clock had arrived by this moment. Further queries precede received_at. */
+    usec_t clock_read_by;
     uint64_t
         start_xid; /* primary: the next transaction id when it was started; 0: not known any more */
     /* Primary: where the checkpoint of its start begins; 0: there has been another one since. */

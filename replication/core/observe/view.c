@@ -286,6 +286,7 @@ static bool take_probe(struct view *v, int i, const struct health_policy *p,
         n->identified_lsn = 0;
         memset(n->replayed, 0, sizeof(n->replayed));
     }
+    clock_offset_measure(&n->clock, (struct clock_reading){o->clock, o->sent_at, o->clock_read_by});
     watch_replay(n, o);
     watch_recovery(n, o);
     watch_timeline(n, o);

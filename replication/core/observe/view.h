@@ -6,6 +6,7 @@
 
 #include "acknowledged.h"
 #include "exposed.h"
+#include "clock_offset.h"
 #include "health.h"
 #include "lag.h"
 #include "mark.h"
@@ -89,6 +90,7 @@ struct view_node {
     /* As in struct topo_node. */
     usec_t visible_at;
     struct exposed_reply exposed;
+    struct clock_offset clock;
     struct outlier outlier;
     struct stall stall;
     /* Set by the manager: the state of the node's smart shutdown (shutdown.h). */
