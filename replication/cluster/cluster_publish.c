@@ -168,7 +168,7 @@ static bool same_numbers(const struct topology *a, const struct topology *b)
         s->visible_lsn != t->visible_lsn || s->flush_covers != t->flush_covers ||
         a->lineage_known != b->lineage_known || a->commit_hash != b->commit_hash ||
         a->switchover_since != b->switchover_since || a->held_until != b->held_until ||
-        a->n_databases != b->n_databases ||
+        a->covers_acknowledged != b->covers_acknowledged || a->n_databases != b->n_databases ||
         memcmp(a->databases, b->databases, a->n_databases * sizeof(a->databases[0])) != 0)
         return false;
     for (int i = 0; i < a->n_nodes; i++) {
@@ -280,7 +280,7 @@ void cluster_publish(struct cluster *c, int writer, bool holding, uint64_t epoch
     t->switchover_since = switchover_since(c, t, what.now);
     t->held_until =
         c->maintenance & MAINTENANCE_HOLD ? USEC_NEVER : MIN(c->topo.held_until, what.now);
-    received_follow(&c->publishing.received, &c->view, &c->memory, t);
+    received_follow(&c->publishing.received, &c->view, &c->memory, t, what.now);
     if (!moved && same_numbers(t, &c->topo))
         return;
     BUG_ON(topology_check(t, &e) != 0);

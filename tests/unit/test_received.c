@@ -13,6 +13,7 @@ enum { BEFORE = 100, ASKED = 200 };
 static struct view view;
 static struct decide_memory memory;
 static struct received received;
+static usec_t held_until, now;
 
 static void silence(int node, usec_t since)
 {
@@ -32,6 +33,7 @@ static void make(int n_nodes)
     coreview_make(&view, n_nodes, BEFORE);
     memory = coreview_memory();
     received = (struct received){0};
+    held_until = 0;
     silence(0, BEFORE + 1);
     for (int i = 1; i < n_nodes; i++)
         answers(i, 1000, 1000, ASKED);
@@ -42,7 +44,8 @@ static usec_t covers_at(int node, int writer)
     static const struct topology none;
     static struct topology t;
     (void)decide_topology(&view, &memory, &none, &(struct decide_publish){.writer = writer}, &t);
-    received_follow(&received, &view, &memory, &t);
+    t.held_until = held_until;
+    received_follow(&received, &view, &memory, &t, now);
     return t.nodes[node].covers_at;
 }
 
@@ -136,6 +139,35 @@ static void a_first_start_needs_no_primary(void **state)
     assert_int_equal(covers_at(1, TOPO_NO_WRITER), ASKED);
 }
 
+static bool is_proof(void)
+{
+    return covers_at(1, TOPO_NO_WRITER) && received.covers_acknowledged;
+}
+
+static void only_a_quorum_or_a_hold_gives_proof(void **state)
+{
+    (void)state;
+    make(3);
+    assert_false(is_proof());
+    memory.quorum = (struct quorum_record){.n = 1, .c = {{1, 2, {"pg2", "pg3"}}}};
+    assert_true(is_proof());
+
+    /* The hold begins before or after the primary's last answer, which shows this position. */
+    static const struct {
+        usec_t began;
+        lsn_t flushed;
+        bool is_proof;
+    } rows[] = {{BEFORE - 1, 1000, true}, {BEFORE - 1, 1008, false}, {BEFORE + 1, 1000, false}};
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        make(3);
+        view.nodes[0].obs.position_at = BEFORE;
+        view.nodes[0].obs.flush_lsn = rows[i].flushed;
+        held_until = USEC_NEVER;
+        now = rows[i].began;
+        assert_int_equal(is_proof(), rows[i].is_proof);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -146,6 +178,7 @@ int main(void)
         cmocka_unit_test(a_quorum_needs_as_many_as_a_failover),
         cmocka_unit_test(a_yield_or_a_promotion_leaves_it_unknown),
         cmocka_unit_test(a_first_start_needs_no_primary),
+        cmocka_unit_test(only_a_quorum_or_a_hold_gives_proof),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -124,8 +124,20 @@ static struct bound newest_bound(const struct look *l, const struct quorum_recor
     return bound_of(l->v, l->witnesses);
 }
 
+static bool covers_acknowledged(const struct look *l, const struct quorum_record *record,
+                                struct bound b, usec_t held_since)
+{
+    if (quorum_revoked(record, l->v, UINT64_MAX))
+        return true;
+    if (l->primary < 0)
+        return false;
+    const struct observation *last = &l->v->nodes[l->primary].obs;
+    return (l->witnesses & BIT(l->primary)) ||
+           (held_since && last->position_at > held_since && last->flush_lsn <= b.lsn);
+}
+
 void received_follow(struct received *r, const struct view *v, const struct decide_memory *m,
-                     struct topology *t)
+                     struct topology *t, usec_t now)
 {
     BUG_ON(t->n_nodes != v->n_nodes);
     const uint32_t newest = newest_timeline(v, t);
@@ -136,9 +148,17 @@ void received_follow(struct received *r, const struct view *v, const struct deci
     l.witnesses = find_witnesses(&l);
     /* Another tanist may already write on a later timeline. */
     const struct bound b = newest == l.timeline ? newest_bound(&l, &m->quorum) : (struct bound){0};
+    if (t->held_until != USEC_NEVER && !t->switchover_since)
+        r->held_since = 0;
+    else if (!r->held_since)
+        r->held_since = now;
+    const bool covered = r->covers_acknowledged;
+    if (b.at)
+        r->covers_acknowledged = covers_acknowledged(&l, &m->quorum, b, r->held_since);
+    t->covers_acknowledged = r->covers_acknowledged;
     /* A lower bound holds for all earlier moments, too. */
     if (r->timeline != l.timeline || r->system_identifier != t->system_identifier ||
-        (b.at && b.lsn < lag_history_newest(&r->bounds)))
+        covered != r->covers_acknowledged || (b.at && b.lsn < lag_history_newest(&r->bounds)))
         lag_history_reset(&r->bounds);
     r->timeline = l.timeline;
     r->system_identifier = t->system_identifier;
