@@ -104,10 +104,13 @@ static void plan_demand(struct plan *p, const struct explain *x, const struct re
         .force_replica = mode == ROUTE_REPLICA,
         .only_reads = true,
         .level = level,
+        .time = p->statement->facts & FACT_TELLS_TIME ? TIME_USED : TIME_UNUSED,
         .session = &p->floor,
         .cutoffs.streamed = sees_others && p->read ? p->nodes.wal.commits.committed : 0,
         .began = p->nodes.now,
         .hinted_max_lag = p->hint.max_lag});
+    /* A read would wait for a clock that is a little behind. */
+    p->demand.cutoffs.timed_at = 0;
 }
 
 /* Returns why node i may serve no reads, by the lag thresholds that apply to the statement. */
@@ -124,6 +127,7 @@ static enum topo_unreadable unreadable(const struct plan *p, int i)
 static const char *shortfall_text(enum route_reason lacks)
 {
     return lacks == RR_COLLATION ? "may have other collations than the primary"
+           : lacks == RR_CLOCK   ? "has a clock that differs from the primary's"
            : lacks == RR_RECENT  ? "has not replayed the last commit to the statement's tables yet"
            : lacks == RR_BOUND   ? "is not known to be within the hint's max_lag"
                                  : "has not replayed the minimum LSN (floor) yet";
@@ -133,9 +137,9 @@ static void explain_replica(const struct plan *p, int i, const char *item, struc
 {
     const struct topo_node *n = &p->nodes.topo->nodes[i];
     const enum topo_unreadable why = unreadable(p, i);
-    const enum route_reason lacks = p->nodes.other_collations & route_bit(i)
-                                        ? RR_COLLATION
-                                        : eligible_shortfall(&p->demand, &p->nodes, i).reason;
+    const enum route_reason difference = eligible_difference(&p->demand, &p->nodes, i);
+    const enum route_reason lacks =
+        difference ? difference : eligible_shortfall(&p->demand, &p->nodes, i).reason;
     char text[200];
     snprintf(text, sizeof(text), "%s",
              why != READ_OK                 ? topo_unreadable_text(why)

@@ -120,11 +120,6 @@ static inline bool worker_has_write_lease(const struct worker *w, int cluster, u
 {
     return LIKELY(now < publish_write_lease_until(w->proxy->publish, cluster));
 }
-/* Has the janitor resume the server connections of a cluster, as soon as there is a write lease. */
-static inline void worker_resume_later(struct worker *w, int cluster)
-{
-    w->barred |= 1U << cluster;
-}
 /* The opposite of worker_has_write_lease, for who then waits (write_lease.h). */
 static inline bool worker_bars(struct worker *w, int cluster, usec_t now)
 {
@@ -132,7 +127,7 @@ static inline bool worker_bars(struct worker *w, int cluster, usec_t now)
         return false;
     if (!(w->barred & 1U << cluster))
         w->barred_at[cluster] = now;
-    worker_resume_later(w, cluster);
+    w->barred |= 1U << cluster;
     return true;
 }
 /* Returns true if the write lease is back. The caller must then wake those that wait for it. */

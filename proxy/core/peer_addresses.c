@@ -4,7 +4,6 @@
 
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
-#include "peer_join.h"
 
 static void add_address(struct peer_addresses *list, const struct peer_address *a)
 {

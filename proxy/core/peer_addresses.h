@@ -1,4 +1,4 @@
-/* The addresses at which other tanist processes, the peers (peer_join.h), accept cancel requests.
+/* The addresses at which other tanist processes, the peers, accept cancel requests.
  * Pure.
  *
  * A peer announces only a port. Its address is the one from which the primary sees its session, so
@@ -13,6 +13,9 @@
 #include "replication/base/clock.h"
 
 enum { PEER_ADDRESSES_MAX = 64, PEER_HOST_MAX = 64 };
+
+/* The address of a peer that has lost its session is kept for this time. */
+enum { PEER_GRACE = 5 * USEC_PER_SEC };
 
 struct peer_address {
     /* A numeric address. */

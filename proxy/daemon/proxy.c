@@ -176,7 +176,6 @@ static const struct metadata_ops metadata_ops = {.on_catalog = group_catalog_ado
                                                  .on_roles = roles_adopt,
                                                  .on_rules = lookups_wake,
                                                  .on_seen = position_query_wake,
-                                                 .on_joined = write_lease_on_joined,
                                                  .list_pools = roles_list_pools,
                                                  .check_password = password_queue_add};
 

@@ -227,11 +227,9 @@ static bool has_primaries(const struct proxy *p)
 /* The old process serves until it knows of this one, so that no client waits for that. */
 static bool is_joining(const struct proxy *p)
 {
-    for (int i = 0; i < p->conf->repl.n_clusters; i++) {
-        const struct topology *topo = publish_current(p->publish, i);
-        if (peers_primary(topo) && peers_hold_answers(p, i, topo, topo->writer))
+    for (int i = 0; i < p->conf->repl.n_clusters; i++)
+        if (peers_are_awaited(p, i, publish_current(p->publish, i)))
             return true;
-    }
     return false;
 }
 

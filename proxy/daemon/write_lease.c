@@ -74,8 +74,3 @@ void write_lease_tick(struct worker *w, int cluster, usec_t now)
         each_client(w, cluster, give_up);
     }
 }
-
-void write_lease_on_joined(void *worker, const void *cluster)
-{
-    write_lease_tick(worker, *(const int *)cluster, worker_now());
-}

@@ -10,7 +10,5 @@ struct worker;
 
 /* From the janitor: who waits goes on when the write lease is back, and is closed if this member is cut off. */
 void write_lease_tick(struct worker *w, int cluster, usec_t now);
-/* A note with the index of a cluster. The answers that were held for its peers go on. */
-void write_lease_on_joined(void *worker, const void *cluster);
 
 #endif

@@ -24,8 +24,6 @@ struct metadata_ops {
     void (*list_pools)(struct worker *w, struct table *t);
     /* The note has a struct password_job, and this ends it by login_cache_post(). */
     note_fn *check_password;
-    /* The note has the index of a cluster for which peers_hold_answers() has become false. */
-    note_fn *on_joined;
 };
 
 struct metadata {

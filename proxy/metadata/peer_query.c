@@ -6,14 +6,20 @@
 #include "replication/base/embed_sql.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
+#include "replication/manager.h"
 #include "replication/pg/pgcontrol.h"
 #include "replication/publish/publish.h"
 #include "proxy/context/worker.h"
 #include "proxy/core/peer_addresses.h"
-#include "proxy/core/peer_join.h"
 #include "metadata.h"
 
 enum { TICK_MS = 100, ID_MAX = 24 };
+enum {
+    PEER_INTERVAL = 500 * USEC_PER_MS,
+    PEER_TIMEOUT = 3 * USEC_PER_SEC,
+    /* A claim is valid for 5 s, and the clocks of two hosts may differ by 2 % in their rates. */
+    CLAIM_LASTS = 5100 * USEC_PER_MS
+};
 
 EMBED_SQL(peer_query_sql, SQL_FILE("peers"));
 enum { COL_PEERS = 0, COL_CLAIMS, COL_ADDRESSES };
@@ -29,8 +35,11 @@ struct peer_session {
     const char *params[2];
     struct peer_addresses addresses;
     struct pgcontrol control;
-    struct peer_join join;
-    /* The incarnation that was joined last, or is being joined; 0: the next primary must be joined. */
+    usec_t sent_at;
+    /* The wait of this new process for its peers ends by then; 0: it has not begun. */
+    usec_t joins_by;
+    bool saw_claim;
+    /* The incarnation of the primary that the session leads to, or 0. */
     int64_t primary;
     /* When the first of the present failures happened; 0: the last query succeeded. */
     usec_t failing_since;
@@ -49,24 +58,18 @@ static const struct cluster_conf *conf_of(const struct peer_session *s)
     return &s->proxy->conf->repl.clusters[s->cluster];
 }
 
-static void publish_join(const struct peer_session *s)
+static bool has_joined(const struct peer_session *s)
 {
-    struct proxy *p = s->proxy;
-    struct peers *out = &p->metadata->peers[s->cluster];
-    const bool holds = peer_join_holds(&s->join);
-    const int64_t joined = holds ? 0 : s->primary;
-    const bool held = atomic_exchange(&out->joining, holds ? s->primary : 0) != 0;
-    const bool changed = atomic_exchange(&out->joined, joined) != joined;
-    /* A worker whose note is dropped notices the change at its janitor's next run. */
-    for (int i = 0; changed && joined && i < p->n_workers; i++)
-        (void)note_send(&p->workers[i]->loop, p->metadata->ops->on_joined, &s->cluster,
-                        sizeof(s->cluster));
-    if (holds && !held)
-        LOG_AT(LOG_DEBUG, "peers.joining", LOG_KV({"cluster", conf_of(s)->name}),
-               "answers of the primary wait until other tanists know of this one");
-    else if (held && !holds)
-        LOG_AT(LOG_DEBUG, "peers.joined", LOG_KV({"cluster", conf_of(s)->name}),
-               "clients get the answers of the primary");
+    return atomic_load(&s->proxy->metadata->peers[s->cluster].joined);
+}
+
+/* The sample's snapshot wakes the clients that wait. */
+static void end_join(const struct peer_session *s)
+{
+    if (atomic_exchange(&s->proxy->metadata->peers[s->cluster].joined, true))
+        return;
+    manager_want_sample(s->proxy->manager, s->cluster, SAMPLE_AWAITED);
+    LOG_AT(LOG_DEBUG, "peers.joined", LOG_KV({"cluster", conf_of(s)->name}), "requests are served");
 }
 
 static void log_failure(struct peer_session *s, const char *why)
@@ -101,10 +104,10 @@ static void on_failed(void *arg, const struct err *e, enum pgconn_fail fail)
     (void)fail;
     if (!s->failing_since)
         s->failing_since = now;
-    if (peer_join_holds(&s->join) || now - s->failing_since >= PEER_TIMEOUT)
+    if (!has_joined(s) || now - s->failing_since >= PEER_TIMEOUT)
         log_failure(s, e->text);
-    peer_join_lost(&s->join);
-    publish_join(s);
+    if (!s->saw_claim)
+        end_join(s);
 }
 
 static void on_lost(void *arg, const struct err *e)
@@ -136,8 +139,6 @@ static int port_for_cancels(const struct config *c)
     return (int)c->listens[0].port;
 }
 
-static void send_peer_query(void *arg);
-
 static void on_peer_answer(void *arg, const struct pgresult *r, const struct err *e,
                            enum pgconn_fail fail)
 {
@@ -148,24 +149,25 @@ static void on_peer_answer(void *arg, const struct pgresult *r, const struct err
         on_failed(s, e, fail);
         return;
     }
-    const struct peer_answer c = {.peers = count_of(r, COL_PEERS),
-                                  .claimed = count_of(r, COL_CLAIMS) > 0};
+    const int peers = count_of(r, COL_PEERS);
     const usec_t now = worker_now();
     s->failing_since = 0;
-    peer_join_answer(&s->join, c, now);
-    atomic_store(&s->proxy->metadata->peers[s->cluster].count, c.peers);
+    atomic_store(&s->proxy->metadata->peers[s->cluster].count, peers);
     take_addresses(s, r, now);
-    publish_join(s);
-    log_presence(s, c.peers);
-    if (peer_join_is_due(&s->join, now))
-        send_peer_query(s);
+    if (count_of(r, COL_CLAIMS) == 0) {
+        end_join(s);
+    } else if (!s->saw_claim) {
+        s->saw_claim = true;
+        s->joins_by = now + CLAIM_LASTS;
+    }
+    log_presence(s, peers);
 }
 
 static void send_peer_query(void *arg)
 {
     struct peer_session *s = arg;
     s->params[0] = s->id;
-    s->join.sent_at = worker_now();
+    s->sent_at = worker_now();
     snprintf(s->port, sizeof(s->port), "%u", (uint16_t)port_for_cancels(s->proxy->conf));
     s->params[1] = s->port;
     const struct pgconn_query q = {.sql = peer_query_sql,
@@ -176,13 +178,6 @@ static void send_peer_query(void *arg)
     pgcontrol_query(&s->control, &q, on_peer_answer);
 }
 
-static struct peer_primary primary_to_join(const struct peer_session *s, const struct topology *t)
-{
-    usec_t last;
-    const uint64_t weak = publish_weak_count(s->proxy->publish, s->cluster, &last);
-    return (struct peer_primary){t->timeline, t->sample.has_quorum && weak == 0};
-}
-
 static void follow_primary(struct peer_session *s, const struct topology *t, usec_t now)
 {
     const struct pgconn_target to = pgcontrol_target(&t->nodes[t->writer], conf_of(s)->monitor);
@@ -190,8 +185,12 @@ static void follow_primary(struct peer_session *s, const struct topology *t, use
         s->primary = peers_primary(t);
         s->failing_since = 0;
         pgcontrol_close(&s->control);
-        peer_join_begin(&s->join, primary_to_join(s, t), now);
-        publish_join(s);
+        s->sent_at = 0;
+    }
+    if (!s->joins_by) {
+        s->joins_by = now + PEER_TIMEOUT;
+        LOG_AT(LOG_DEBUG, "peers.joining", LOG_KV({"cluster", conf_of(s)->name}),
+               "requests wait until other tanists know of this one");
     }
     (void)pgcontrol_ensure(&s->control, &to);
 }
@@ -204,15 +203,16 @@ static void step_session(struct peer_session *s)
     const usec_t now = worker_now();
     if (peers_primary(t)) {
         follow_primary(s, t, now);
-    } else if (s->control.state <= PGCONTROL_CONNECTING && s->join.state == PEER_JOIN_OVER) {
+    } else if (s->control.state <= PGCONTROL_CONNECTING) {
         pgcontrol_close(&s->control);
         s->primary = 0;
     }
-    if (s->join.state == PEER_JOIN_ANNOUNCING && now >= s->join.until)
-        log_failure(s, "no answer in time");
-    peer_join_tick(&s->join, now);
-    publish_join(s);
-    if (s->control.state == PGCONTROL_IDLE && peer_join_is_due(&s->join, now))
+    if (!has_joined(s) && s->joins_by && now >= s->joins_by) {
+        if (!s->saw_claim)
+            log_failure(s, "no answer in time");
+        end_join(s);
+    }
+    if (s->control.state == PGCONTROL_IDLE && (!has_joined(s) || now - s->sent_at >= PEER_INTERVAL))
         send_peer_query(s);
 }
 
@@ -223,7 +223,7 @@ static void on_tick(uv_timer_t *timer)
         step_session(&all->of[i]);
 }
 
-/* A new primary is joined in the loop turn that publishes it, while the pools log in there. */
+/* The session is opened in the loop turn that publishes a primary, while the pools log in there. */
 static void on_before_poll(uv_prepare_t *handle)
 {
     struct peer_sessions *all = handle->data;

@@ -1,8 +1,10 @@
 /* The service that announces this process on each primary, looks for its peers there, and publishes
  * the result (peers.h). Manager's thread.
  *
- * It has a control connection of its own. An announcement ends with its session, and a join must
- * neither queue behind other queries nor depend on check_interval. */
+ * It has a control connection of its own, because an announcement ends with its session.
+ *
+ * A process of 0.6.0 that sees no peer claims to be alone. Its reads then miss the commits of others
+ * until it sees one, or for five seconds. So a new process serves only once no claim is visible. */
 #ifndef TANIST_METADATA_PEER_QUERY_H
 #define TANIST_METADATA_PEER_QUERY_H
 

@@ -14,12 +14,7 @@ int64_t peers_primary(const struct topology *t)
     return t->nodes[t->writer].incarnation;
 }
 
-bool peers_hold_answers(const struct proxy *p, int cluster, const struct topology *t, int node)
+bool peers_are_awaited(const struct proxy *p, int cluster, const struct topology *t)
 {
-    const struct peers *peers = &p->metadata->peers[cluster];
-    const int64_t incarnation = t && node < t->n_nodes ? t->nodes[node].incarnation : 0;
-    if (incarnation == 0 || incarnation == atomic_load(&peers->joined))
-        return false;
-    /* A worker can have a new primary before the join begins, and lose it before the join ends. */
-    return incarnation == peers_primary(t) || incarnation == atomic_load(&peers->joining);
+    return !atomic_load(&p->metadata->peers[cluster].joined) && peers_primary(t);
 }

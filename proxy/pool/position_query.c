@@ -229,14 +229,14 @@ static void on_answer(void *arg, const struct pgresult *r, const struct err *e,
     struct node_query *q = arg;
     struct position_queries *all = q->of;
     BUG_ON(q->n_asked <= 0);
-    struct position p = {.asked_at = q->asked_at[0]};
+    struct position p = {.asked_at = q->asked_at[0], .reached_at = worker_now()};
     memmove(q->asked_at, q->asked_at + 1, (size_t)--q->n_asked * sizeof(q->asked_at[0]));
     (void)fail;
     if (!read_position(r, positions_newest(&all->known[q->node]), &p)) {
         pgcontrol_fail(&q->control);
         on_lost(q, r ? &(struct err){.text = "the node has changed its role"} : e);
         want_sample(q);
-    } else if (counts(q, worker_now()) && knows_reloads(q, r)) {
+    } else if (counts(q, p.reached_at) && knows_reloads(q, r)) {
         positions_add(&all->known[q->node], p);
         if (q->node == topo_of(q)->writer && pgresult_cols(r) > REPLICA_COLUMNS)
             visible_commits_take(&all->visible, snapshot_of(r), p.lsn);
@@ -446,13 +446,13 @@ static void begin_life(struct position_queries *all, int node, const struct topo
     all->known[node] = (struct positions){.incarnation = n->incarnation, .timeline = n->timeline};
 }
 
-static struct position sample_of(const struct topology *t, int node)
+static struct position sample_of(const struct topology *t, int node, usec_t now)
 {
     const struct topo_node *n = &t->nodes[node];
     if (node == t->writer)
         return (struct position){t->sample.sent_at, t->sample.flush_lsn,
-                                 lsn_of_insert(t->sample.insert_lsn), t->sample.shown};
-    return (struct position){n->replay_at, n->replay_lsn, n->replay_lsn, {0}};
+                                 lsn_of_insert(t->sample.insert_lsn), t->sample.shown, now};
+    return (struct position){n->replay_at, n->replay_lsn, n->replay_lsn, {0}, now};
 }
 
 void position_query_adopt(struct worker *w, int cluster, const struct topology *old)
@@ -469,7 +469,7 @@ void position_query_adopt(struct worker *w, int cluster, const struct topology *
     if (old && !is_same_primary(old, t))
         all->visible = (struct visible_commits){0};
     for (int i = 0; i < t->n_nodes; i++) {
-        const struct position sample = sample_of(t, i);
+        const struct position sample = sample_of(t, i, now);
         if (!old || i >= old->n_nodes || !is_same_life(&old->nodes[i], &t->nodes[i]))
             begin_life(all, i, &t->nodes[i]);
         if (sample.asked_at && counts(&all->nodes[i], now))

@@ -26,7 +26,6 @@
 #include "proxy/wire/msgtype.h"
 #include "proxy/wire/scram.h"
 #include "proxy/context/worker.h"
-#include "proxy/metadata/peers.h"
 #include "spread.h"
 #include "places.h"
 
@@ -99,18 +98,6 @@ static void wait_for_write_lease(struct server *s)
     stream_pause(&s->st);
 }
 
-/* Only a client's answers wait for the peers, so the pools log in meanwhile. */
-static bool waits_for_peers(const struct server *s)
-{
-    const int cluster = s->pool->group->cluster;
-    if (s->state != SERVER_LINKED ||
-        LIKELY(
-            !peers_hold_answers(s->w->proxy, cluster, worker_topo(s->w, cluster), s->pool->node)))
-        return false;
-    worker_resume_later(s->w, cluster);
-    return true;
-}
-
 void server_hold(struct server *s, const uint8_t *p, size_t n)
 {
     struct err e;
@@ -151,7 +138,7 @@ size_t server_receive(struct server *s)
     const size_t have = s->in.n;
     if (UNLIKELY(s->held.n > 0))
         return receive_held(s);
-    if (UNLIKELY(!server_has_write_lease(s) || waits_for_peers(s))) {
+    if (UNLIKELY(!server_has_write_lease(s))) {
         wait_for_write_lease(s);
         return 0;
     }

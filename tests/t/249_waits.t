@@ -261,7 +261,8 @@ my %cases  = (
     VISIBLE => {
         client => \&on_replica, obstacle => \&hang_commit,
         enter  => sub { my ($w) = @_; $w->value($READ); start($w, "/* tanist: primary */ $READ") },
-        shown  => qr/^waiting primary-behind$/, limit => [ routing => 'monotonic_wait' ], late => 'ok' },
+        shown  => qr/^waiting primary-behind$/, limit => [ failover => 'client_hold' ], late => '40001',
+        settings => { routing => { monotonic_wait => '1ms' } } },
     POSITION => {
         obstacle => \&stop_samples, enter => sub { my ($w) = @_; $w->value($WRITE); start($w, 'SHOW tanist.floor') },
         shown    => qr/^waiting own-writes$/, seconds => 1, late => '57P03', first => \&reader_awaits_position_ok },

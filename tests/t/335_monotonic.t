@@ -155,20 +155,38 @@ $long->quit;
 
 # ---- Not for ever ----
 
-$t->set(routing => monotonic_wait => '50ms');
+$t->set(routing => monotonic_wait => '50ms')->set(failover => client_hold => '100ms');
 $t->reload;
 hang_commits();
 $pid = hanging_commit(30);
 is($_->value($READ), 30, 'a session reads it on the replica') for $third, $w;
-is($w->value($ON_PRIMARY), 20, 'after monotonic_wait the primary answers, with what it has');
-is(route_count('back-in-time'), 1, 'SHOW ROUTES counts that');
+is($w->query($ON_PRIMARY)->{error}{C}, '40001', 'after the wait, a read on the primary fails');
+is($third->query('UPDATE kv SET v = v WHERE v = 30')->{error}{C}, '40001', 'and so does a write');
+is($w->query($ON_PRIMARY)->{error}{C}, '40001', 'a retry does not go back in time either');
+is(route_count('back-in-time'), 3, 'SHOW ROUTES counts that');
 is($w->value($READ), 30, 'on the replica it is as it was');
-$t->set(routing => monotonic_wait => '1min');
+$t->set(routing => monotonic_wait => '1min')->set(failover => client_hold => undef);
 $t->reload;
-is($third->value($ON_PRIMARY, 30), 20, 'who has seen no more does not wait in vain again');
-is(route_count('back-in-time'), 2, 'and is counted');
 let_commit($pid);
 is($w->value($ON_PRIMARY), 30, 'the primary shows it now');
+
+# ---- A transaction that a hold waits for ----
+
+hang_commits();
+$pid = hanging_commit(35);
+$tx->value('BEGIN READ ONLY');
+is($tx->value($READ), 35, 'a transaction reads a hanging commit on the replica');
+my $operator = $t->wire('tanist', user => 'tanist');
+$operator->send_message('Q', Wire::cstr('HOLD ON'));
+poll_until(sub { !($t->console('SHOW CLUSTERS'))[0]{writer} });
+$tx->send_message('Q', Wire::cstr("$READ AND now() IS NOT NULL"));
+ok($tx->silent_for(0.5), 'its statement on the primary waits during a hold too');
+let_commit($pid);
+is($tx->result->{rows}[0][0], 35, 'until that shows the commit');
+$tx->value('COMMIT');
+$operator->result;
+$operator->value('HOLD OFF');
+poll_until(sub { here($w) == $port{pg2} });
 
 # ---- A floor that another session hands over ----
 

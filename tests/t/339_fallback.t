@@ -1,5 +1,5 @@
-# Beside another tanist, a read needs the primary's position. Without a primary, the replicas' received positions stand in for it at the
-# default level; level global waits.
+# A read needs the primary's position. Without a primary, the replicas' received positions stand in for it in quorum mode; level global
+# waits. 339_primary_returns.t has asynchronous mode.
 use strict;
 use warnings;
 use FindBin;
@@ -13,9 +13,9 @@ use Wire;
 my $c = TanistCluster->new(replicas => 2, conf => 'autovacuum = off');
 $c->sql('pg1', 'SET ROLE app; CREATE TABLE t AS SELECT 1 AS i', 'app');
 $c->wait_catchup;
-my %settings = (routing => { max_lag => 'off', max_lag_bytes => 0 }, failover => { mode => 'follow', client_hold => '10min' });
-my ($t, $other) = map { Tanist->new(cluster => $c, settings => \%settings) } 1, 2;
-$_->start for $t, $other;
+my %settings = (routing => { max_lag => 'off', max_lag_bytes => 0 }, failover => { mode => 'manual', synchronous => 'quorum', client_hold => '10min' });
+my $t = Tanist->new(cluster => $c, settings => \%settings);
+$t->start;
 
 sub fallbacks { return (map { $_->{count} } grep { $_->{reason} eq 'local fallback' } $t->console('SHOW ROUTES'))[0] }
 sub held { return scalar grep { ($_->{waits_for} // '') eq 'no-writer' } $t->console('SHOW CLIENTS') }
@@ -34,10 +34,10 @@ poll_until(sub { $probe->value('TABLE t'); $probe->value('SHOW tanist.node') ne 
 my $before = fallbacks();
 
 replay(pause => qw(pg2 pg3));
-$other->wire->value('UPDATE t SET i = 2');
+$c->sql('pg1', 'UPDATE t SET i = 2', 'app');
 stop_primary('fast');
 $default->send_message('Q', Wire::cstr('TABLE t'));
-eventually_ok(sub { held() == 1 }, "a read waits while no replica has replayed the other tanist's commit");
+eventually_ok(sub { held() == 1 }, "a read waits while no replica has replayed a direct commit");
 replay(resume => 'pg3');
 is($default->result->{rows}[0][0], 2, 'and then sees it, without the primary');
 cmp_ok(fallbacks(), '>', $before, 'that is counted');
@@ -57,11 +57,12 @@ subtest 'the received WAL ends within a record' => sub {
     my $open = Wire->connect(host => $pg1->host, port => $pg1->port, user => 'postgres', database => 'app');
     poll_until(sub { $c->sql('pg1', q(SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming' AND application_name !~ '^tanist-wal')) == 2 });
     my $is_torn = q(SELECT (pg_last_wal_receive_lsn() - '0/0') % 8192 = 0 AND pg_last_wal_receive_lsn() - pg_last_wal_replay_lsn() > 8192);
+    $t->wait_ready;
     $open->value('BEGIN');
     poll_until(sub { $open->value(q(SELECT pg_logical_emit_message(true, 'torn', repeat('x', 30000)))) && $c->sql('pg2', $is_torn) eq 't' });
     stop_primary('immediate');
     is($probe->value('TABLE t'), 2, 'a read does not wait for the rest');
 };
 
-$_->stop for $t, $other;
+$t->stop;
 done_testing();

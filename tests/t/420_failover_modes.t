@@ -161,10 +161,11 @@ ok(verdict('down-manual', $mark), 'manual: down, an event says that it waits');
 $t->wait_for_event('epoch.published', $mark, writer => 'none');
 $t->console('SHOW CLIENTS');
 $w = waiting_write('manual');
-ok($load->wait_acks(10), 'manual: reads go on');
+eventually_ok(sub { 3 == grep { ($_->{waits_for} // '') eq 'no-writer' } $t->console('SHOW CLIENTS') }, 'manual: without a quorum, reads wait too');
 is(promoted($mark), 0, 'manual: nothing is promoted');
 $c->start('pg1');
 is($w->result->{error}, undef, 'manual: the primary is back, the write is done');
+ok($load->wait_acks(10), 'manual: reads go on');
 is(writer(), 'pg1', 'manual: the writer is as before');
 $c->wait_streaming;
 ok(readable($_), "manual: $_ is readable") for qw(pg2 pg3);
@@ -266,13 +267,13 @@ is($w->result->{error}, undef, 'the write is done');
 my $loss = $t->find_event('failover.loss', $mark);
 cmp_ok($loss->{bytes} // 0, '>', 500_000, 'the loss is reported in bytes');
 is($loss->{level}, 'warning', 'as a warning');
-for ([ $known, qr/had seen \S+ on timeline/, 1 ], [ $late, qr/does not have transaction \d+/, 1 ], [ $idle, qr/./, 0 ]) {
-    my ($w, $says, $told) = @$_;
-    $w->{notices} = [];
-    is($w->query('SELECT count(*) FROM load.rows')->{error}, undef, 'each session goes on') for 1 .. 2;
-    is(scalar(grep { $_->{M} =~ /^what this session wrote .* lost/ && $_->{M} =~ $says } @{ $w->{notices} }), $told, $told ? 'it hears once that its write is lost' : 'who lost nothing hears nothing')
-        or diag(explain($w->{notices}));
-}
+is($idle->query('SELECT count(*) FROM load.rows')->{error}, undef, 'a session that has lost nothing goes on');
+my $error = $known->query(insert())->{error};
+like("$error->{C} $error->{M}", qr/^40001 what this session wrote .* had seen \S+ on timeline/, 'the next statement of one that has lost its write fails');
+is($known->query('SELECT count(*) FROM load.rows')->{error}, undef, 'once');
+$t->set(failover => lost_transaction => 'disconnect')->reload;
+$error = $late->query('SELECT count(*) FROM load.rows')->{error};
+like("$error->{S} $error->{C} $error->{M}", qr/^FATAL 08006 .* does not have transaction \d+/, 'by default, such a session is closed');
 is(scalar $t->events('floor.lost', $mark), 2, 'the log has both');
 $t->stop;
 

@@ -67,7 +67,7 @@ static void ask(struct model *m, int node, bool as_sample)
 {
     const lsn_t lsn = end_of(node ? replayed(m, node) : m->flushed);
     const lsn_t inserted = node ? lsn : end_of(m->inserted);
-    positions_add(&m->known[node], (struct position){m->now, lsn, inserted, {0}});
+    positions_add(&m->known[node], (struct position){m->now, lsn, inserted, {0}, m->now});
     if (as_sample && node) {
         m->topo.nodes[node].replay_lsn = lsn;
         m->topo.nodes[node].replay_at = m->now;
@@ -111,7 +111,7 @@ static bool read_on_primary(struct model *m, const struct demand *d)
 static bool read_on_replica(struct model *m, const struct demand *d, int node, unsigned tables)
 {
     const struct wal_facts wal = facts_of(m, tables);
-    const struct progress at = demand_progress(&m->topo, m->known, node);
+    const struct progress at = demand_progress(&m->topo, m->known, node, m->now);
     const bool has_all = freshness_has(&m->session, &m->topo, node);
     if (demand_of_replica(d, &m->topo, node, &at, &wal).reason != RR_NONE) {
         assert_false(has_all);

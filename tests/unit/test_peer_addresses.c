@@ -6,7 +6,6 @@
 #include <cmocka.h>
 
 #include "proxy/core/peer_addresses.h"
-#include "proxy/core/peer_join.h"
 #include "replication/base/str.h"
 
 static const char *text_of(const struct peer_addresses *list)

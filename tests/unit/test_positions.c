@@ -9,7 +9,7 @@
 
 static void add(struct positions *h, usec_t asked_at, lsn_t lsn)
 {
-    positions_add(h, (struct position){asked_at, lsn, lsn, {0}});
+    positions_add(h, (struct position){asked_at, lsn, lsn, {0}, asked_at + 1});
 }
 
 static lsn_t bound(const struct positions *h, usec_t moment)
@@ -29,6 +29,18 @@ static void test_only_a_later_query_counts(void **state)
     assert_int_equal(bound(&h, 9), 100);
     assert_int_equal(bound(&h, 10), 200);
     assert_int_equal(bound(&h, 20), 0);
+}
+
+static void test_what_was_reached_by_a_moment(void **state)
+{
+    struct positions h = {0};
+    (void)state;
+    add(&h, 10, 100);
+    add(&h, 20, 200);
+    add(&h, 30, 200);
+    assert_int_equal(positions_reached_by(&h, 10), 0);
+    assert_int_equal(positions_reached_by(&h, 20), 100);
+    assert_int_equal(positions_reached_by(&h, 21), 200);
 }
 
 static void test_a_sample_arrives_late_and_repeatedly(void **state)
@@ -54,7 +66,7 @@ static void test_a_position_that_is_no_higher_replaces(void **state)
     add(&h, 30, 100);
     assert_int_equal(h.n, 1);
     assert_int_equal(bound(&h, 29), 100);
-    positions_add(&h, (struct position){40, 100, 150, {0}});
+    positions_add(&h, (struct position){40, 100, 150, {0}, 41});
     assert_int_equal(h.n, 2);
 }
 
@@ -76,6 +88,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_only_a_later_query_counts),
+        cmocka_unit_test(test_what_was_reached_by_a_moment),
         cmocka_unit_test(test_a_sample_arrives_late_and_repeatedly),
         cmocka_unit_test(test_a_position_that_is_no_higher_replaces),
         cmocka_unit_test(test_bounds_stay_close_for_their_age),

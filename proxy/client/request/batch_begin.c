@@ -2,6 +2,7 @@
 #include "batch_begin.h"
 
 #include "replication/base/bug.h"
+#include "replication/manager.h"
 #include "proxy/pool/holds.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
@@ -21,6 +22,7 @@
 #include "proxy/client/own/role_changed.h"
 #include "proxy/client/route/rule_limits.h"
 #include "proxy/client/route/set_statements.h"
+#include "proxy/client/state/route_options.h"
 #include "proxy/client/state/server_lease.h"
 #include "proxy/client/state/shared_queue.h"
 #include "shared_reads.h"
@@ -173,17 +175,22 @@ static enum step_stop link_parked(struct client *c, struct scanned scanned)
 }
 
 /* A switchover waits for the transactions on the old primary, so they cannot wait for the new one.
- * No sample tells any more what the old one shows, and a pause takes its place. */
-static bool must_end_on_backend(const struct client *c, usec_t now)
+ * They go on once a sample proves that the old one shows what they have seen on replicas. */
+static bool must_end_on_backend(struct client *c, usec_t now)
 {
-    enum { SHOWN_AFTER = 100 * USEC_PER_MS };
-    const struct freshness *f = &c->session.floor;
-    return c->session.parked && txn_in_switchover(c) &&
-           (freshness_shown(f) || now - f->read_at >= SHOWN_AFTER);
+    struct freshness *f = &c->session.floor;
+    if (!c->session.parked || !txn_in_switchover(c))
+        return false;
+    freshness_update(f, worker_topo(c->w, c->group->cluster), now);
+    if (freshness_shown(f) || client_route_level(c) < CONSISTENCY_SESSION ||
+        !c->w->conf->routing.monotonic_wait)
+        return true;
+    manager_want_sample(c->w->proxy->manager, c->group->cluster, SAMPLE_VISIBLE);
+    return false;
 }
 
 /* Routing makes a batch wait until the primary shows what its session has seen on replicas. */
-static bool skips_routing(const struct client *c)
+static bool skips_routing(struct client *c)
 {
     const struct batch *b = c->batch;
     const bool sees_nothing =
@@ -234,7 +241,14 @@ enum step_stop client_batch_scan(struct client *c, struct scanned *out)
 
 static enum step_stop refuse(struct client *c, enum route_reason reason)
 {
-    if (reason == RR_ZONE)
+    if (reason == RR_LOST)
+        fresh_reads_report_loss(c);
+    else if (reason == RR_BACK)
+        client_error(c, ERRRESP_SERIALIZATION_FAILURE,
+                     "the primary may not show yet what this session has read on a replica",
+                     "The statement has not run. Check with tanist status whether commits wait "
+                     "for a replica, and run it again.");
+    else if (reason == RR_ZONE)
         client_error(c, ERRRESP_CANNOT_CONNECT_NOW,
                      "no node within allow_zones may serve this statement",
                      "The settings forbid all others, the primary included. SHOW NODES lists "
@@ -243,7 +257,7 @@ static enum step_stop refuse(struct client *c, enum route_reason reason)
         client_error(c, ERRRESP_CANNOT_CONNECT_NOW,
                      "no replica may serve this read now (when_no_replica = error)",
                      "SHOW LAG shows why each replica is not eligible.");
-    return STEP_RESTART;
+    return c->state == CLIENT_CLOSED ? STEP_CLOSED : STEP_RESTART;
 }
 
 /* The statement fails instead of moving to the primary, whose disk it could fill too. */

@@ -95,7 +95,7 @@ static usec_t client_hold_answered(const struct client *c)
     return c->session.lease.wait.since + c->w->conf->repl.failover.client_hold;
 }
 
-/* Routing has chosen among freshness_wait, catch_up_wait and monotonic_wait. */
+/* Routing has chosen among freshness_wait, catch_up_wait, monotonic_wait and client_hold. */
 static usec_t sample_wait(const struct client *c)
 {
     return c->session.lease.wait.until;

@@ -1,12 +1,14 @@
 #include "choose_node.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/manager.h"
 #include "proxy/conf/routing_rules.h"
 #include "proxy/core/route/choice.h"
+#include "proxy/metadata/peers.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
 #include "proxy/pool/spread.h"
@@ -40,31 +42,28 @@ enum { ROUTE_WAITERS_MAX = 10000 };
 
 /* -- the inputs of the three steps ----------------------------------------------------------- */
 
-static struct demand_in demand_input(struct client *c, const struct eligible_in *nodes)
+/* Returns the batch's demand, with the kind of node that the batch needs now. */
+static struct demand demand_now(const struct client *c, const struct eligible_in *nodes,
+                                bool is_read, bool locked)
 {
-    const struct topology *t = nodes->topo;
     const struct batch *b = c->batch;
-    const enum consistency level = client_route_level(c);
     const int mode = client_route_mode(c);
-    const bool bounded = c->own.has_max_lag || consistency_bounds_age(level);
     const bool hinted =
-        b->primary == RR_FORCED_PRIMARY || (b->to_node && b->to_node - 1 == t->writer);
-    return (struct demand_in){.read = b->read,
-                              .split = c->w->conf->routing.read_write_split,
-                              .force_primary =
-                                  hinted || mode == ROUTE_PRIMARY || level == CONSISTENCY_PRIMARY ||
-                                  c->group->conf.pool_mode == POOL_SESSION ||
-                                  (UNLIKELY(c->rules != NULL) && client_rules_ask_for_primary(c)),
-                              .needs_primary = b->primary,
-                              .force_replica = mode == ROUTE_REPLICA,
-                              .retry = b->retry,
-                              .level = level,
-                              .only_reads = !c->reads.has_written,
-                              .session = &c->session.floor,
-                              .cutoffs = fresh_reads_cutoffs(c, nodes),
-                              .began = c->reads.began,
-                              .max_lag = bounded ? client_route_max_lag(c) : 0,
-                              .hinted_max_lag = b->max_lag};
+        b->primary == RR_FORCED_PRIMARY || (b->to_node && b->to_node - 1 == nodes->topo->writer);
+    const struct demand_in place = {
+        .read = is_read,
+        .split = c->w->conf->routing.read_write_split,
+        .force_primary = hinted || mode == ROUTE_PRIMARY ||
+                         client_route_level(c) == CONSISTENCY_PRIMARY ||
+                         c->group->conf.pool_mode == POOL_SESSION ||
+                         (UNLIKELY(c->rules != NULL) && client_rules_ask_for_primary(c)),
+        .force_replica = mode == ROUTE_REPLICA,
+        .needs_primary = b->primary,
+        .retry = b->retry,
+        .locked = locked};
+    struct demand d = fresh_reads_demand(c, nodes);
+    demand_place(&d, &place);
+    return d;
 }
 
 /* A narrower max_lag is a part of the demand. A wider one replaces the threshold, without a
@@ -105,14 +104,23 @@ static struct route_scope scope_of(const struct client *c)
     return s;
 }
 
+/* Returns how long a batch waits until the primary shows what its session has seen. Commits that wait
+ * for a standby are awaited like a missing primary, so that a quorum has the time to yield. */
+static usec_t wait_for_primary(const struct client *c, bool needs_proof)
+{
+    const usec_t usual = c->w->conf->routing.monotonic_wait;
+    return needs_proof ? MAX(usual, c->w->conf->repl.failover.client_hold) : usual;
+}
+
 /* A batch that already waits keeps its deadline. A new wait needs room in the queue. */
 static struct route_time time_left(const struct client *c, usec_t now)
 {
     const int cluster = c->group->cluster;
-    const usec_t monotonic_wait = c->w->conf->routing.monotonic_wait;
+    const struct topology *t = worker_topo(c->w, cluster);
+    const bool needs_proof = t && fresh_reads_need_proof(c, t);
     const bool has_room = c->w->waits.queues[cluster][QUEUE_SAMPLE].count < ROUTE_WAITERS_MAX;
     const usec_t until = c->session.lease.wait.until;
-    const bool in_time = now < until, awaits_primary = until && c->route_reason == RR_SHOWN;
+    const bool awaits_primary = until && c->route_reason == RR_SHOWN;
     const bool may_wait = until ? !awaits_primary : has_room && c->reads.wait > 0;
     const bool confirms_in_time = now < c->reads.confirm_by;
     const usec_t replica_by =
@@ -122,8 +130,9 @@ static struct route_time time_left(const struct client *c, usec_t now)
         .wait = c->reads.wait,
         .for_position = may_wait && confirms_in_time,
         .for_confirmation = !until && confirms_in_time,
-        .monotonic = monotonic_wait > 0,
-        .for_primary = awaits_primary ? in_time : has_room && now < c->reads.began + monotonic_wait,
+        .monotonic = c->w->conf->routing.monotonic_wait > 0,
+        .for_primary = now < c->reads.began + wait_for_primary(c, needs_proof),
+        .needs_proof = needs_proof,
         .given_up = atomic_load_explicit(&c->w->proxy->given_up[cluster], memory_order_relaxed)};
 }
 
@@ -237,7 +246,7 @@ static void wait_for_sample(struct client *c, const struct route_out *out, bool 
     usec_t most = c->reads.wait;
     if (out->reason == RR_SHOWN) {
         reason = WAIT_VISIBLE;
-        most = c->w->conf->routing.monotonic_wait;
+        most = wait_for_primary(c, fresh_reads_need_proof(c, worker_topo(c->w, c->group->cluster)));
     } else if (pending) {
         most = c->reads.confirm_by - c->reads.began;
     } else if (out->rebalances) {
@@ -317,12 +326,7 @@ static void begin_routing(struct client *c, usec_t now)
     c->reads.primary_is_busy = c->reads.wait > usual;
     if (c->reads.proof != PROOF_FAILED)
         c->reads.confirm_by = now + route_wait_for_position(usual);
-    if (c->batch->read) {
-        fresh_reads_begin(c, arrival_of(c));
-    } else {
-        c->reads.tables = (struct table_reads){0};
-        c->reads.cutoffs = (struct read_cutoffs){0};
-    }
+    fresh_reads_begin(c, arrival_of(c), c->batch->read);
 }
 
 bool client_route_waits(struct client *c, usec_t now)
@@ -330,8 +334,7 @@ bool client_route_waits(struct client *c, usec_t now)
     const struct eligible_in nodes = eligible_input(c, now, c->batch->read);
     if (!nodes.topo)
         return false;
-    const struct demand_in batch = demand_input(c, &nodes);
-    const struct demand demand = demand_of(&batch);
+    const struct demand demand = demand_now(c, &nodes, c->batch->read, false);
     const struct eligible eligible = eligible_nodes(&demand, &nodes);
     if (eligible_waits(&demand, &nodes, &eligible)) {
         fresh_reads_await(c, &nodes, &eligible);
@@ -358,20 +361,20 @@ enum route_fit client_route_fit(struct client *c, usec_t asked_at)
 {
     BUG_ON(!c->on_replica || !c->session.server);
     const int node = c->session.server->pool->node;
-    fresh_reads_begin(c, asked_at);
+    fresh_reads_begin(c, asked_at, true);
+    /* The transaction has its time already. */
+    c->reads.demand.time = TIME_UNUSED;
+    c->reads.demand.cutoffs.timed_at = 0;
     /* A READ ONLY transaction that moves may fail, which only a promise is worth. */
     if (txn_read_only(&c->txn))
-        c->reads.cutoffs.streamed = 0;
+        c->reads.demand.cutoffs.streamed = 0;
     struct eligible_in nodes = eligible_input(c, worker_now(), true);
     if (!nodes.topo)
         return FIT_UNWANTED;
     nodes.time.for_confirmation = false;
     nodes.time.for_position =
         nodes.now < asked_at + route_wait_for_position(c->group->rules.freshness_wait);
-    struct demand_in batch = demand_input(c, &nodes);
-    batch.read = true;
-    batch.began = asked_at;
-    const struct demand demand = demand_of(&batch);
+    const struct demand demand = demand_now(c, &nodes, true, false);
     const enum route_fit fit = eligible_fit(&demand, &nodes, node);
     if (fit == FIT_SERVES) {
         c->session.floor.met |= record_replica(c, &demand, nodes.topo, node);
@@ -396,23 +399,25 @@ struct route_out client_route(struct client *c, bool asks_first)
     if (!c->session.lease.wait.until)
         begin_routing(c, now);
     else if (c->batch->read && !fresh_reads_cover_batch(c))
-        fresh_reads_begin(c, arrival_of(c));
+        fresh_reads_begin(c, arrival_of(c), true);
     if (c->reads.proof == PROOF_AWAITED)
         fresh_reads_prolong(c, now);
     struct eligible_in nodes = eligible_input(c, now, c->batch->read);
-    if (!nodes.topo)
+    if (!nodes.topo || UNLIKELY(peers_are_awaited(c->w->proxy, c->group->cluster, nodes.topo)))
         return conclude(
             c, (struct route_out){.kind = ROUTE_HOLD, .reason = RR_NO_WRITER, .node = -1}, false);
+    if (UNLIKELY(freshness_is_lost(&c->session.floor, nodes.topo, now)))
+        return conclude(c, (struct route_out){.kind = ROUTE_REFUSE, .reason = RR_LOST, .node = -1},
+                        false);
     /* After a crash the read is not sent ahead of its freshness proof: if a discarded run crashed a
      * further server, that crash would not be counted. */
     if (asks_first || c->reads.proof == PROOF_FAILED || c->failed.crashes.last ||
         route_wait_is_strict(c->group->rules.freshness_wait))
         nodes.time.for_confirmation = false;
-    struct demand_in batch = demand_input(c, &nodes);
-    batch.locked = batch.read && replica_locks_divert(c);
+    const bool is_read = c->batch->read;
     uint32_t load[TOPO_NODES_MAX];
 
-    const struct demand demand = demand_of(&batch);
+    const struct demand demand = demand_now(c, &nodes, is_read, is_read && replica_locks_divert(c));
     const struct eligible eligible = eligible_nodes(&demand, &nodes);
     const struct choice_in loads = choice_input(c, &nodes, &eligible, load);
     struct route_out out = choice_make(&demand, &eligible, &loads);

@@ -29,7 +29,8 @@ static usec_t reloads_cutoff(const struct client *c)
 {
     if (!c->batch->read || c->session.loan == LOAN_GATED)
         return 0;
-    return client_route_level(c) == CONSISTENCY_GLOBAL ? c->reads.began : c->reads.cutoffs.shown_at;
+    return client_route_level(c) == CONSISTENCY_GLOBAL ? c->reads.began
+                                                       : c->reads.demand.cutoffs.shown_at;
 }
 
 /* Returns true if the node has been asked since the cutoff, and otherwise requests that. */

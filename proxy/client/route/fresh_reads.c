@@ -20,6 +20,7 @@
 #include "proxy/client/state/route_options.h"
 #include "proxy/client/state/statement_costs.h"
 #include "proxy/client/state/track_writes.h"
+#include "proxy/client/transaction/transaction.h"
 
 /* A worker reports reads that fall back at most once in this time. */
 static const usec_t FALLBACK_REPORT_GAP = 10 * USEC_PER_SEC;
@@ -75,32 +76,61 @@ static void pin_streamed(struct read_cutoffs *cutoffs, struct table_commits k)
         cutoffs->streamed = brought;
 }
 
-void fresh_reads_begin(struct client *c, usec_t arrived)
+static struct read_cutoffs cutoffs_at(struct client *c, enum consistency level, usec_t arrived)
 {
-    const enum consistency level = client_route_level(c);
     const struct last_writes *writes = c->group->last_writes;
     struct freshness *f = &c->session.floor;
-    struct reads *r = &c->reads;
-    r->tables = track_writes_tables(c);
-    r->cutoffs = (struct read_cutoffs){
+    struct table_reads *tables = &c->reads.tables;
+    struct read_cutoffs k = {
         .awaits_flush = arrived >= c->w->routing.fresh[c->group->cluster].flushes_late_until};
     if (level == CONSISTENCY_ACKNOWLEDGED) {
-        r->cutoffs.tables = last_writes_need(writes, &r->tables.slots, arrived);
+        k.tables = last_writes_need(writes, &tables->slots, arrived);
         /* pin_streamed lowers this before it is used. */
-        r->cutoffs.streamed = UINT64_MAX;
-        r->cutoffs.shown_at = is_local(c) ? 0 : arrived;
+        k.streamed = UINT64_MAX;
+        k.shown_at = is_local(c) ? 0 : arrived;
     } else if (level == CONSISTENCY_GLOBAL && f->dirty_since < arrived) {
         freshness_primary(f, client_async_anywhere(c), arrived);
         freshness_only_saw(f);
     }
     if (UNLIKELY(has_unknown_sequel(c, level))) {
-        pin_streamed(&r->cutoffs, track_writes_commits(c, &r->tables));
-        slotset_add(&r->tables.slots, SLOT_ANY_WRITE);
+        pin_streamed(&k, track_writes_commits(c, tables));
+        slotset_add(&tables->slots, SLOT_ANY_WRITE);
     }
     /* The statements of other writers are not known here. */
     if (UNLIKELY(freshness_has_inferred_part(f)) && is_local(c) && !has_peers(c))
-        r->cutoffs.seen_write_at =
-            last_writes_need(writes, &r->tables.slots, f->dirty_since).flushed_at;
+        k.seen_write_at = last_writes_need(writes, &tables->slots, f->dirty_since).flushed_at;
+    return k;
+}
+
+/* A transaction that stays on its node keeps the time of its first batch. BATCH_PREFERS_PRIMARY
+ * includes clock_timestamp(). */
+static enum time_use time_use_of(const struct client *c)
+{
+    const unsigned facts = c->batch->facts;
+    if (facts & FACT_TELLS_TIME)
+        return TIME_USED;
+    return (facts & (BATCH_FLUSH | BATCH_PREFERS_PRIMARY)) ||
+                   (client_in_block(c) && !c->session.loan)
+               ? TIME_POSSIBLE
+               : TIME_UNUSED;
+}
+
+void fresh_reads_begin(struct client *c, usec_t arrived, bool is_read)
+{
+    const enum consistency level = client_route_level(c);
+    const bool bounded = c->own.has_max_lag || consistency_bounds_age(level);
+    struct demand_in in = {.level = level,
+                           .only_reads = !c->reads.has_written,
+                           .session = &c->session.floor,
+                           .began = arrived,
+                           .max_lag = bounded ? client_route_max_lag(c) : 0,
+                           .hinted_max_lag = c->batch->max_lag};
+    c->reads.tables = is_read ? track_writes_tables(c) : (struct table_reads){0};
+    if (is_read) {
+        in.cutoffs = cutoffs_at(c, level, arrived);
+        in.time = time_use_of(c);
+    }
+    c->reads.demand = demand_of(&in);
 }
 
 bool fresh_reads_cover_batch(const struct client *c)
@@ -152,14 +182,15 @@ static void limit_wait_for_flush(struct client *c, const struct wal_facts *wal)
 {
     enum { FLUSH_AWAITED = ROUTE_WAIT_DEFAULT, LATE_FOR = 250 * USEC_PER_MS };
     const struct freshness *f = &c->session.floor;
-    if (!c->reads.cutoffs.awaits_flush || !f->flush_expected || !cutoff_is_unflushed(f->lsn, wal))
+    if (!c->reads.demand.cutoffs.awaits_flush || !f->flush_expected ||
+        !cutoff_is_unflushed(f->lsn, wal))
         return;
     const usec_t deadline = c->reads.began + FLUSH_AWAITED;
     if (wal->now < deadline) {
         wait_check_at(&c->session.lease.wait, deadline);
         return;
     }
-    c->reads.cutoffs.awaits_flush = false;
+    c->reads.demand.cutoffs.awaits_flush = false;
     if (wal->now < deadline + FLUSH_AWAITED)
         c->w->routing.fresh[c->group->cluster].flushes_late_until = wal->now + LATE_FOR;
 }
@@ -185,7 +216,7 @@ void fresh_reads_facts(struct client *c, struct eligible_in *in, bool is_read)
     if (!is_read)
         return;
     in->wal.commits = track_writes_commits(c, &c->reads.tables);
-    pin_streamed(&c->reads.cutoffs, in->wal.commits);
+    pin_streamed(&c->reads.demand.cutoffs, in->wal.commits);
     limit_wait_for_flush(c, &in->wal);
     /* Without a stream, the session's own writes would mostly refute an unconfirmed read. */
     if (f->dirty && !in->wal.commits.seen && client_route_level(c) == CONSISTENCY_SESSION)
@@ -193,27 +224,29 @@ void fresh_reads_facts(struct client *c, struct eligible_in *in, bool is_read)
     in->harmless = is_harmless(c);
 }
 
-struct read_cutoffs fresh_reads_cutoffs(const struct client *c, const struct eligible_in *in)
+struct demand fresh_reads_demand(const struct client *c, const struct eligible_in *in)
 {
-    struct read_cutoffs k = c->reads.cutoffs;
+    struct demand d = c->reads.demand;
+    struct read_cutoffs *k = &d.cutoffs;
     const enum route_reason obstacle = eligible_primary_obstacle(in);
+    const bool is_confined = client_route_mode(c) == ROUTE_REPLICA;
     if (obstacle != RR_NONE || ((in->full | in->avoid) & route_bit(in->topo->writer)) ||
-        client_route_mode(c) == ROUTE_REPLICA)
-        k.streamed = 0;
+        is_confined)
+        k->streamed = 0;
     if (LIKELY(!is_out_of_reach(obstacle)))
-        return k;
+        return d;
     /* A session that is confined to replicas does not wait for the commits of direct writers. */
-    if (client_route_mode(c) == ROUTE_REPLICA && !has_peers(c))
-        k.shown_at = 0;
+    if (is_confined && !has_peers(c))
+        k->shown_at = 0;
     /* The manager's samples, which bound a session's past, go on without the write lease. */
-    if (in->barred && client_route_level(c) == CONSISTENCY_GLOBAL)
-        k.shown_at = c->session.floor.dirty_since;
-    if (k.shown_at)
-        k.shown_proof =
-            k.shown_at < publish_write_lease_until(c->w->proxy->publish, c->group->cluster)
+    if (in->barred && d.is_global)
+        k->shown_at = c->session.floor.dirty_since;
+    if (k->shown_at)
+        k->shown_proof =
+            k->shown_at < publish_write_lease_until(c->w->proxy->publish, c->group->cluster)
                 ? SHOWN_BY_ANY
                 : SHOWN_BY_REPLICAS;
-    return k;
+    return d;
 }
 
 /* -- requests -------------------------------------------------------------------------------- */
@@ -232,7 +265,7 @@ void fresh_reads_request(struct client *c, const struct shortfall *s)
     const usec_t after = s->commits.position_after;
     /* A session that only reads on replicas needs no position but those of this process's writes.
      * One sample of the manager gives these to all workers. */
-    const bool is_shared = !c->session.floor.dirty && after != c->reads.cutoffs.shown_at &&
+    const bool is_shared = !c->session.floor.dirty && after != c->reads.demand.cutoffs.shown_at &&
                            after != c->session.floor.seen_at;
     if (after && (is_shared || primary == TOPO_NO_WRITER))
         request_sample(c, SAMPLE_AWAITED);
@@ -284,7 +317,9 @@ void fresh_reads_await(struct client *c, const struct eligible_in *in, const str
 {
     const bool for_primary = c->route_reason == RR_SHOWN;
     const struct shortfall *s = for_primary ? &e->primary_lacks : &e->replica_lacks;
-    if (cutoff_is_pending(s->commits.state)) {
+    if (s->ready_at) {
+        wait_check_at(&c->session.lease.wait, s->ready_at);
+    } else if (cutoff_is_pending(s->commits.state)) {
         fresh_reads_request(c, s);
         request_late_sample(c, in->now, SAMPLE_OF_USE);
     } else if (for_primary) {
@@ -324,10 +359,10 @@ static uint16_t missing_slot(const struct client *c, const struct eligible_in *i
     const struct table_reads *tables = &c->reads.tables;
     for (int i = 0; in->wal.commits.seen && i < in->topo->n_nodes; i++)
         if (i != in->topo->writer && in->topo->nodes[i].unreadable == READ_OK &&
-            demand_progress(in->topo, in->known, i).lsn < in->wal.commits.committed)
+            demand_progress(in->topo, in->known, i, in->now).lsn < in->wal.commits.committed)
             return (uint16_t)last_commits_newest_slot(c->w->proxy, g->cluster, g->catalog, tables);
-    return c->route_reason == RR_RECENT && c->reads.cutoffs.tables.flushed_at &&
-                   c->reads.cutoffs.shown_at < c->reads.began
+    return c->route_reason == RR_RECENT && c->reads.demand.cutoffs.tables.flushed_at &&
+                   c->reads.demand.cutoffs.shown_at < c->reads.began
                ? (uint16_t)last_writes_newest_slot(g->last_writes, &tables->slots)
                : SLOTS_NR;
 }
@@ -343,7 +378,7 @@ void fresh_reads_routed(struct client *c, const struct eligible_in *in, const st
         r->node = (int16_t)out->node;
         r->epoch = t->epoch;
         r->progress = out->node == t->writer ? (struct progress){.lsn = visible_on_primary(c)}
-                                             : demand_progress(t, in->known, out->node);
+                                             : demand_progress(t, in->known, out->node, in->now);
     }
     if (e->replica_lacks.commits.state >= CUTOFF_BEHIND) {
         r->slot = missing_slot(c, in);
@@ -363,10 +398,10 @@ void fresh_reads_prolong(struct client *c, usec_t now)
 {
     struct reads *r = &c->reads;
     const usec_t usual = c->group->rules.freshness_wait;
-    if (LIKELY(now < r->confirm_by) || !r->cutoffs.shown_at || route_wait_is_strict(usual) ||
+    if (LIKELY(now < r->confirm_by) || !r->demand.cutoffs.shown_at || route_wait_is_strict(usual) ||
         now >= r->began + c->w->conf->repl.failover.client_hold)
         return;
-    if (position_query_is_awaited(c->w, c->group->cluster, r->cutoffs.shown_at))
+    if (position_query_is_awaited(c->w, c->group->cluster, r->demand.cutoffs.shown_at))
         r->confirm_by = now + route_wait_for_position(usual);
 }
 
@@ -376,10 +411,9 @@ static struct shortfall lacks_of_sent(struct client *c, struct eligible_in *in, 
 {
     struct reads *r = &c->reads;
     in->barred = worker_bars(c->w, c->group->cluster, in->now);
-    r->cutoffs.streamed = 0;
+    r->demand.cutoffs.streamed = 0;
     fresh_reads_facts(c, in, true);
-    struct demand d = {
-        .follows_session = true, .session = &c->session.floor, .cutoffs = r->cutoffs};
+    struct demand d = r->demand;
     d.cutoffs.shown_at = shown_at;
     return r->node == in->topo->writer
                ? eligible_primary_shortfall(&d, in, r->progress.lsn)
@@ -390,7 +424,7 @@ bool fresh_reads_lack_only_position(struct client *c, usec_t now)
 {
     struct eligible_in in = {.topo = worker_topo(c->w, c->group->cluster), .now = now};
     BUG_ON(c->reads.proof != PROOF_DEFERRED || !in.topo);
-    return c->reads.cutoffs.shown_at && has_peers(c) && c->reads.node != in.topo->writer &&
+    return c->reads.demand.cutoffs.shown_at && has_peers(c) && c->reads.node != in.topo->writer &&
            lacks_of_sent(c, &in, 0).commits.state == CUTOFF_MET && in.wal.primary &&
            in.wal.commits.seen;
 }
@@ -417,7 +451,7 @@ enum confirmation fresh_reads_confirm(struct client *c, usec_t now)
     if (t->epoch != r->epoch)
         return CONFIRM_NO;
     struct eligible_in in = {.topo = t, .now = now};
-    const struct shortfall lacks = lacks_of_sent(c, &in, r->cutoffs.shown_at);
+    const struct shortfall lacks = lacks_of_sent(c, &in, r->demand.cutoffs.shown_at);
     if (cutoff_is_pending(lacks.commits.state)) {
         fresh_reads_request(c, &lacks);
         return CONFIRM_PENDING;
@@ -432,8 +466,7 @@ enum confirmation fresh_reads_confirm(struct client *c, usec_t now)
 
 /* -- records --------------------------------------------------------------------------------- */
 
-/* Warns the client that the new primary lacks the session's minimum LSN or its last transaction. */
-static void warn_of_loss(struct client *c)
+void fresh_reads_report_loss(struct client *c)
 {
     char what[24], text[200];
     struct freshness *f = &c->session.floor;
@@ -454,16 +487,27 @@ static void warn_of_loss(struct client *c)
               LOG_KV({"client", c->id.peer}, {"user", c->id.user}, {"database", c->id.database},
                      {f->lost ? "lsn" : "xid", what}),
               4, "%s", text);
-    client_say(c, &(struct errresp){.code = ERRRESP_SUCCESS,
-                                    .severity = ERRRESP_SEV_WARNING,
-                                    .message = text,
-                                    .hint = "Check whether recent changes were applied."});
     f->lost = 0;
     f->lost_xid = 0;
+    /* A program that retries after 40001 would not learn that its write is gone. */
+    if (c->reads.has_written && txn_disconnects(c))
+        client_fatal(c, ERRRESP_CONNECTION_FAILURE, text,
+                     "Connect again, and check whether recent changes were applied.");
+    else
+        client_error(c, ERRRESP_SERIALIZATION_FAILURE, text,
+                     "This statement has not run. Check whether recent changes were applied.");
+}
+
+bool fresh_reads_need_proof(const struct client *c, const struct topology *t)
+{
+    const int cluster = c->group->cluster;
+    return t->synchronous ||
+           (last_commits_seen(c->w->proxy, cluster) && position_query_tells_visible(c->w, cluster));
 }
 
 /* After the loss of a replica, a long writing transaction can make it impossible to find out what
- * the primary shows. One session pays monotonic_wait for that, and this record spares the others. */
+ * a primary without synchronous standbys shows. One session pays monotonic_wait for that, and this
+ * record spares the others. */
 static void record_wait_in_vain(struct client *c)
 {
     _Atomic int64_t *at = &c->w->proxy->given_up[c->group->cluster];
@@ -476,9 +520,7 @@ void fresh_reads_record_past(struct client *c, const struct eligible_in *in,
                              const struct eligible *e, const struct route_out *out)
 {
     struct freshness *f = &c->session.floor;
-    if (UNLIKELY((f->lost | f->lost_xid) != 0))
-        warn_of_loss(c);
-    if (UNLIKELY(out->reason == RR_BACK))
+    if (UNLIKELY(out->reason == RR_BACK) && out->kind == ROUTE_TO_NODE)
         record_wait_in_vain(c);
     else if (out->kind == ROUTE_TO_NODE && out->node == in->topo->writer &&
              client_route_level(c) >= CONSISTENCY_SESSION && in->time.monotonic &&

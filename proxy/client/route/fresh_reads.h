@@ -1,4 +1,4 @@
-/* The shell of the rule for fresh reads (core/route/cutoff.h). It fixes a read's cutoffs, gathers
+/* The shell of the rule for fresh reads (core/route/cutoff.h). It fixes a read's demand, gathers
  * what is known of the WAL, and requests what is missing. Worker's thread.
  *
  * These are the cutoffs, each with the levels or statements that it applies to:
@@ -23,16 +23,18 @@
 
 struct client;
 
-/* Fixes in c->reads the tables and cutoffs of the inspected read, which had arrived by `arrived`. */
-void fresh_reads_begin(struct client *c, usec_t arrived);
+/* Fixes in c->reads the tables and the demand of the inspected batch, which had arrived by `arrived`.
+ * is_read says that a replica may run the batch. */
+void fresh_reads_begin(struct client *c, usec_t arrived, bool is_read);
 /* Returns true if the cutoffs were fixed for all tables of the read. A batch is inspected again
  * after a wait, when a new catalog or a reload may have changed its class. */
 bool fresh_reads_cover_batch(const struct client *c);
 /* Adds to *in what is known of the WAL, and bounds the session's last use of the primary by it.
- * in->topo must not be NULL. is_read says that fresh_reads_begin was called for the batch. */
+ * in->topo must not be NULL. is_read is that of fresh_reads_begin. */
 void fresh_reads_facts(struct client *c, struct eligible_in *in, bool is_read);
-/* Returns the read's cutoffs, as they apply while the primary can or cannot serve it. */
-struct read_cutoffs fresh_reads_cutoffs(const struct client *c, const struct eligible_in *in);
+/* Returns the batch's demand, as it can be proven while the primary can or cannot serve the batch.
+ * The caller must complete it by demand_place. */
+struct demand fresh_reads_demand(const struct client *c, const struct eligible_in *in);
 
 /* Requests the position of the primary and the progress of the stream that *s lacks, if any. */
 void fresh_reads_request(struct client *c, const struct shortfall *s);
@@ -60,8 +62,13 @@ bool fresh_reads_lack_only_position(struct client *c, usec_t now);
 /* Returns the primary's positions, or NULL while none may be used. The worker must have a topology. */
 const struct positions *fresh_reads_primary(const struct client *c, usec_t now);
 
-/* Warns the client if routing has found a part of its past lost. If the batch goes to the primary,
- * this also ends the duty to wait until that shows what the session has read on replicas. */
+/* Returns true if the primary may hide a commit for longer than monotonic_wait: commits wait for
+ * standbys, or the WAL stream tells which ones it hides. */
+bool fresh_reads_need_proof(const struct client *c, const struct topology *t);
+/* Fails the batch of a session for which freshness_is_lost holds. The client may be closed then. */
+void fresh_reads_report_loss(struct client *c);
+/* If the batch goes to the primary, ends the duty to wait until that shows what the session has read
+ * on replicas. */
 void fresh_reads_record_past(struct client *c, const struct eligible_in *in,
                              const struct eligible *e, const struct route_out *out);
 /* Counts and reports a read that the replicas' positions have admitted in place of the primary's. */

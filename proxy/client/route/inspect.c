@@ -438,8 +438,10 @@ static int inspect_bind(struct client *c, const struct frame *f, const uint8_t *
         if (UNLIKELY(!(k->bits & (CLASS_READ | CLASS_WRITE))) && have == f->body_len)
             k = local_note_bind(c, st, (struct slice){(const char *)body, have}, &local);
         const struct slice rest = {(const char *)body + b.rest_off, have - b.rest_off};
-        if (UNLIKELY(txn_is_kept(&c->txn)) && have == f->body_len &&
-            (txn_may_use_replica(c) || txn_lost_time(&c->txn)) && txn_time_in_values(rest))
+        const bool time_matters = UNLIKELY(txn_is_kept(&c->txn))
+                                      ? txn_may_use_replica(c) || txn_lost_time(&c->txn)
+                                      : k->bits == CLASS_READ && c->session.tx == TX_IDLE;
+        if (time_matters && have == f->body_len && txn_time_in_values(rest))
             c->batch->facts |= FACT_TELLS_TIME;
         if (UNLIKELY(txn_read_only(&c->txn))) {
             const struct classify_opts opts = opts_of(c);

@@ -26,7 +26,7 @@ bool lone_parse_passes(struct client *c, const uint8_t *p, size_t n)
     r->is_lone_parse = false;
     if (!lone_parse_is_success(p, n, c->session.server->pl.turns))
         return false;
-    r->unproven = (struct unproven_parse){.shown_at = r->cutoffs.shown_at,
+    r->unproven = (struct unproven_parse){.shown_at = r->demand.cutoffs.shown_at,
                                           .replayed = r->progress.lsn,
                                           .node = r->node,
                                           .epoch = r->epoch,

@@ -216,8 +216,8 @@ struct reads {
     uint32_t kept;       /* This many reads have run there since chosen_at. */
     uint32_t generation; /* `sticky` is valid for this spread.generation. */
     int16_t sticky;      /* balance_by = session keeps reads on node sticky - 1. */
-    /* What a replica must have for the batch, and how long the batch waits for one. */
-    struct read_cutoffs cutoffs;
+    /* What the batch must see, as fixed at its arrival, and how long it waits for a replica. */
+    struct demand demand;
     usec_t wait;
     /* The batch's tables, and those that were read on replicas since freshness.seen_at was 0. */
     struct table_reads tables, seen_tables;

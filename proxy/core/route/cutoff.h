@@ -31,6 +31,8 @@ struct progress {
     lsn_t lsn;
     /* It showed all that the primary had flushed, and inserted, before these moments. */
     usec_t flushed_at, inserted_at;
+    /* Its clock had reached the time that the primary's showed at this moment. */
+    usec_t clock_at;
 };
 
 /* What is known of the primary's WAL at `now`. All of it counts on the primary's timeline. */

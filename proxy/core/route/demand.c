@@ -1,5 +1,7 @@
 #include "demand.h"
 
+#include <sys/param.h>
+
 #include "replication/base/bug.h"
 
 static enum route_reason needs_primary(const struct demand_in *in)
@@ -19,24 +21,43 @@ static enum route_reason needs_primary(const struct demand_in *in)
     return in->locked ? RR_LOCKED : RR_NONE;
 }
 
+void demand_place(struct demand *d, const struct demand_in *in)
+{
+    d->primary = needs_primary(in);
+    d->asks_for_primary = in->force_primary || in->needs_primary;
+    d->replica_only = in->force_replica;
+}
+
 struct demand demand_of(const struct demand_in *in)
 {
     BUG_ON(!in->session);
     const usec_t hinted = in->hinted_max_lag;
     const usec_t max_lag = in->max_lag && (!hinted || in->max_lag < hinted) ? in->max_lag : hinted;
-    return (struct demand){.primary = needs_primary(in),
-                           .asks_for_primary = in->force_primary || in->needs_primary,
-                           .replica_only = in->force_replica,
-                           .follows_session = in->level >= CONSISTENCY_SESSION,
-                           .only_reads = in->only_reads,
-                           .is_global = in->level == CONSISTENCY_GLOBAL,
-                           .session = in->session,
-                           .cutoffs = in->cutoffs,
-                           .bounded = max_lag > 0,
-                           .oldest = in->began - max_lag};
+    const bool follows_session = in->level >= CONSISTENCY_SESSION;
+    struct demand d = {.follows_session = follows_session,
+                       .only_reads = in->only_reads,
+                       .is_global = in->level == CONSISTENCY_GLOBAL,
+                       .time = follows_session ? in->time : TIME_UNUSED,
+                       .session = in->session,
+                       .cutoffs = in->cutoffs,
+                       .bounded = max_lag > 0,
+                       .oldest = in->began - max_lag};
+    d.cutoffs.timed_at = d.time ? in->began : 0;
+    demand_place(&d, in);
+    return d;
 }
 
-struct progress demand_progress(const struct topology *t, const struct positions *known, int node)
+/* A clock that is ahead hides no commit from the read itself. But a program may keep that time, and
+ * then ask for the rows that the primary has stamped since. */
+bool demand_rejects_clock(const struct demand *d, const struct topo_node *n)
+{
+    const usec_t ahead_max = USEC_PER_MS;
+    return d->time && !d->replica_only &&
+           (topo_skew_far(n->skew) || (d->time == TIME_USED && n->skew.least > ahead_max));
+}
+
+struct progress demand_progress(const struct topology *t, const struct positions *known, int node,
+                                usec_t now)
 {
     BUG_ON(node < 0 || node >= t->n_nodes);
     const struct topo_node *n = &t->nodes[node];
@@ -44,7 +65,8 @@ struct progress demand_progress(const struct topology *t, const struct positions
     const lsn_t lsn = newest && newest->lsn > n->replay_lsn ? newest->lsn : n->replay_lsn;
     return (struct progress){.lsn = n->timeline == t->timeline ? lsn : 0,
                              .flushed_at = n->fresh_at,
-                             .inserted_at = n->complete_at};
+                             .inserted_at = n->complete_at,
+                             .clock_at = now + MIN(n->skew.least, 0)};
 }
 
 /* One replica is checked against the cutoffs of one read. */
@@ -90,15 +112,18 @@ static inline void need_moment(struct check *k, usec_t moment, bool unflushed,
 }
 
 /* No read waits for the flush of what the primary has shown: that can take wal_writer_delay. */
-static void need_shown(struct check *k, const struct read_cutoffs *c, int node)
+static void need_shown(struct check *k, const struct demand *d, int node)
 {
+    const struct read_cutoffs *c = &d->cutoffs;
+    /* A session that is confined to replicas gets by with what those have received. */
+    const bool has_bound = k->topo->covers_acknowledged || d->replica_only;
     if (!c->shown_at)
         return;
     const struct cutoff shown = {
         .moment = c->shown_at, .shown = true, .unflushed = !k->topo->sample.flush_covers};
     if (LIKELY(c->shown_proof == SHOWN_BY_PRIMARY))
         add_result(&k->lacks, cutoff_check(shown, k->at, k->wal), RR_POSITION);
-    else if (k->topo->nodes[node].covers_at <= c->shown_at &&
+    else if ((!has_bound || k->topo->nodes[node].covers_at <= c->shown_at) &&
              (c->shown_proof == SHOWN_BY_REPLICAS || k->at->flushed_at <= c->shown_at))
         need_sample(&k->lacks, RR_POSITION);
 }
@@ -158,10 +183,9 @@ static enum route_reason reason_of_past(const struct demand *d, const struct sho
     return d->only_reads ? RR_FLOOR : s->reason;
 }
 
-struct shortfall demand_of_replica(const struct demand *d, const struct topology *t, int node,
-                                   const struct progress *at, const struct wal_facts *wal)
+static struct shortfall missing_commits(const struct demand *d, const struct topology *t, int node,
+                                        const struct progress *at, const struct wal_facts *wal)
 {
-    BUG_ON(node < 0 || node >= t->n_nodes);
     struct check k = {.topo = t, .at = at, .wal = wal};
     need_moment(&k, d->cutoffs.tables.flushed_at, false, RR_RECENT);
     need_moment(&k, d->cutoffs.tables.inserted_at, true, RR_RECENT);
@@ -169,7 +193,7 @@ struct shortfall demand_of_replica(const struct demand *d, const struct topology
     if (k.lacks.commits.state == CUTOFF_LIKELY)
         k.lacks.commits.state = CUTOFF_UNKNOWN;
     need_position(&k, d->cutoffs.streamed, RR_RECENT);
-    need_shown(&k, &d->cutoffs, node);
+    need_shown(&k, d, node);
     if (d->follows_session)
         need_session(&k, d, node);
     if (d->bounded && (at->flushed_at == 0 || at->flushed_at < d->oldest))
@@ -177,6 +201,34 @@ struct shortfall demand_of_replica(const struct demand *d, const struct topology
     if (k.lacks.reason == RR_DIRTY || k.lacks.reason == RR_FLOOR)
         k.lacks.reason = reason_of_past(d, &k.lacks);
     return k.lacks;
+}
+
+/* Returns the part of a replica's progress that its clock has passed too. */
+static struct progress within_clock(const struct progress *at, const struct positions *primary)
+{
+    const lsn_t passed = positions_reached_by(primary, at->clock_at);
+    return (struct progress){.lsn = MIN(at->lsn, passed),
+                             .flushed_at = MIN(at->flushed_at, at->clock_at),
+                             .inserted_at = MIN(at->inserted_at, at->clock_at)};
+}
+
+struct shortfall demand_of_replica(const struct demand *d, const struct topology *t, int node,
+                                   const struct progress *at, const struct wal_facts *wal)
+{
+    BUG_ON(node < 0 || node >= t->n_nodes);
+    const struct shortfall s = missing_commits(d, t, node, at, wal);
+    const usec_t timed_at = d->cutoffs.timed_at;
+    if (LIKELY(!timed_at) || at->clock_at >= timed_at || s.commits.state >= CUTOFF_BEHIND)
+        return s;
+    if (wal->primary) {
+        const struct progress passed = within_clock(at, wal->primary);
+        const struct shortfall older = missing_commits(d, t, node, &passed, wal);
+        if (older.commits.state < CUTOFF_BEHIND)
+            return older;
+    }
+    return (struct shortfall){.commits.state = CUTOFF_BEHIND,
+                              .reason = RR_CLOCK,
+                              .ready_at = timed_at - t->nodes[node].skew.least};
 }
 
 /* Checks that all commits which the session has read on replicas are visible on the primary, where

@@ -1,5 +1,9 @@
-/* The first step of routing: what must this batch see? The answer does not depend on the state of
- * any node. Pure. */
+/* The first step of routing: what must this batch see? The answer, a demand, is fixed when the batch
+ * arrives, and one function judges every replica by it. Pure.
+ *
+ * A read that uses the time compares the replica's clock with times that the primary has stored. A
+ * replica whose clock may be behind by d therefore counts as having only the commits that are older
+ * than d. After the read has waited for d, those are all that it must see. */
 #ifndef TANIST_CORE_DEMAND_H
 #define TANIST_CORE_DEMAND_H
 
@@ -15,6 +19,14 @@ enum shown_proof {
     SHOWN_BY_REPLICAS
 };
 
+/* Whether a read gets a time from its node's clock. */
+enum time_use {
+    TIME_UNUSED = 0,
+    /* Statements that are not known yet may get the time at which the read begins. */
+    TIME_POSSIBLE,
+    TIME_USED
+};
+
 /* The cutoffs of a read besides its session's past, fixed at its arrival. 0 demands nothing. */
 struct read_cutoffs {
     /* The last writes to its tables through this process, as inferred from their statements. */
@@ -27,6 +39,8 @@ struct read_cutoffs {
     /* The last commit to its tables that the stream had brought. With consistency_scope = local
      * this one is not promised. */
     lsn_t streamed;
+    /* The time that it gets must not precede a commit before this moment to its tables. */
+    usec_t timed_at;
     /* The read may wait for the flush of WAL that is not known to have a commit. */
     bool awaits_flush;
 };
@@ -45,6 +59,7 @@ struct demand_in {
     /* The session has never run a statement that may write. */
     bool only_reads;
     enum consistency level;
+    enum time_use time;
     struct freshness *session;
     struct read_cutoffs cutoffs;
     /* The read's arrival, and the age of data that session and hint allow then. 0 is no limit. */
@@ -60,6 +75,7 @@ struct demand {
     bool follows_session;
     /* The session has only read, and its level is global. These affect nothing but the reason. */
     bool only_reads, is_global;
+    enum time_use time;
     struct freshness *session;
     struct read_cutoffs cutoffs;
     /* It must see every commit before the moment `oldest`, if bounded is set. */
@@ -69,6 +85,11 @@ struct demand {
 
 /* Returns the demand of a batch. The result borrows in->session, which must not be NULL. */
 struct demand demand_of(const struct demand_in *in);
+/* Sets anew which kind of node the batch needs, as a lock or a reload may change that during a wait.
+ * It reads the members of *in up to `locked`, and leaves what the batch must see as it is. */
+void demand_place(struct demand *d, const struct demand_in *in);
+/* Returns true if the replica's clock rules the read out, whatever the replica has replayed. */
+bool demand_rejects_clock(const struct demand *d, const struct topo_node *n);
 
 /* What a node lacks of a demand. It is all zero if the node meets the demand. */
 struct shortfall {
@@ -76,10 +97,13 @@ struct shortfall {
     enum route_reason reason;
     /* Only a sample of the manager can end it. */
     bool needs_sample;
+    /* Only the replica's clock is behind, and will have caught up at this moment; else 0. */
+    usec_t ready_at;
 };
 
 /* Returns how far a replica is. `known` has the position history of each node, or is NULL. */
-struct progress demand_progress(const struct topology *t, const struct positions *known, int node);
+struct progress demand_progress(const struct topology *t, const struct positions *known, int node,
+                                usec_t now);
 /* Returns what a replica that is as far as `at` lacks. Call freshness_update first. This is the one
  * judge of a replica's freshness: for routing, the check after an answer, a lone Parse, transactions
  * and EXPLAIN ROUTE. */

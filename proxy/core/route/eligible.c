@@ -7,8 +7,7 @@ struct replicas {
     uint64_t readable, fresh;
     /* A readable replica lags so little that the read has the time to wait for it. */
     bool near;
-    /* The reason if only its settings or collations keep some replica from being readable; else
-     * RR_NONE. */
+    /* The eligible_difference of a replica that would otherwise be readable, or RR_NONE. */
     enum route_reason differs;
     /* The replicas that are worth a wait, and two sets as in struct eligible. */
     uint64_t awaited, unconfirmed, behind;
@@ -25,9 +24,19 @@ static bool in_scope(const struct route_scope *s, int node)
     return !(s->forbidden & route_bit(node)) && (!s->only || (s->only & route_bit(node)));
 }
 
+enum route_reason eligible_difference(const struct demand *d, const struct eligible_in *in,
+                                      int node)
+{
+    if (in->other_collations & route_bit(node))
+        return RR_COLLATION;
+    if (in->differing & route_bit(node))
+        return RR_SETTINGS;
+    return demand_rejects_clock(d, &in->topo->nodes[node]) ? RR_CLOCK : RR_NONE;
+}
+
 struct shortfall eligible_shortfall(const struct demand *d, const struct eligible_in *in, int node)
 {
-    const struct progress at = demand_progress(in->topo, in->known, node);
+    const struct progress at = demand_progress(in->topo, in->known, node, in->now);
     return demand_of_replica(d, in->topo, node, &at, &in->wal);
 }
 
@@ -52,7 +61,8 @@ static void add_replica(struct replicas *r, const struct demand *d, const struct
     }
     BUG_ON(!in->judge_wait);
     const enum replica_wait wait = in->judge_wait(d, in, node, &s.commits);
-    const bool pays = wait == REPLICA_AWAITED && !(in->avoid & bit);
+    const bool pays = wait == REPLICA_AWAITED && !(in->avoid & bit) &&
+                      s.ready_at <= d->cutoffs.timed_at + in->time.wait;
     if (!r->least.reason || (pays == (r->awaited != 0) ? is_less(&s, &r->least) : pays))
         r->least = s;
     r->awaited |= pays ? bit : 0;
@@ -77,8 +87,9 @@ static struct replicas survey_among(const struct demand *d, const struct eligibl
             continue;
         if (!(nodes & route_bit(i)) || !in_scope(&in->scope, i))
             continue;
-        if (UNLIKELY((in->differing | in->other_collations) & route_bit(i))) {
-            r.differs = in->other_collations & route_bit(i) ? RR_COLLATION : RR_SETTINGS;
+        const enum route_reason difference = eligible_difference(d, in, i);
+        if (UNLIKELY(difference != RR_NONE)) {
+            r.differs = difference;
             continue;
         }
         r.readable |= route_bit(i);
@@ -152,7 +163,8 @@ static bool primary_is_behind(const struct demand *d, const struct eligible_in *
 
 static bool may_wait_for_primary(const struct demand *d, const struct route_time *time)
 {
-    return time->for_primary && (d->session->seen || d->session->seen_at > time->given_up);
+    return time->for_primary &&
+           (time->needs_proof || d->session->seen || d->session->seen_at > time->given_up);
 }
 
 static void use_nodes(struct eligible *e, uint64_t nodes, uint64_t full)
@@ -183,7 +195,7 @@ static void use_primary(struct eligible *e, const struct demand *d, const struct
         return;
     }
     const bool waits = may_wait_for_primary(d, &in->time);
-    e->kind = waits ? ROUTE_WAIT : ROUTE_TO_NODE;
+    e->kind = waits ? ROUTE_WAIT : in->time.needs_proof ? ROUTE_REFUSE : ROUTE_TO_NODE;
     e->reason = waits ? RR_SHOWN : RR_BACK;
     e->want_sample |= waits;
 }

@@ -36,6 +36,8 @@ struct route_time {
     bool for_position, for_confirmation;
     /* monotonic_wait is on, and the batch may wait until the primary shows what it must see. */
     bool monotonic, for_primary;
+    /* The primary may hide a commit for long, so the batch fails when that wait is over. */
+    bool needs_proof;
     /* Another session has waited in vain for the primary to show what replicas showed then. */
     usec_t given_up;
 };
@@ -121,6 +123,10 @@ enum route_reason eligible_primary_obstacle(const struct eligible_in *in);
 /* Returns what the primary lacks, if it shows all commits up to `visible`. */
 struct shortfall eligible_primary_shortfall(const struct demand *d, const struct eligible_in *in,
                                             lsn_t visible);
+/* Returns why a replica would give another answer than the primary although it had every commit, or
+ * RR_NONE. */
+enum route_reason eligible_difference(const struct demand *d, const struct eligible_in *in,
+                                      int node);
 /* Returns what a replica lacks now. Call freshness_update first. */
 struct shortfall eligible_shortfall(const struct demand *d, const struct eligible_in *in, int node);
 

@@ -325,6 +325,15 @@ void freshness_update(struct freshness *f, const struct topology *t, usec_t now)
         f->seen = 0;
 }
 
+bool freshness_is_lost(struct freshness *f, const struct topology *t, usec_t now)
+{
+    if (UNLIKELY(f->lsn && f->timeline != t->timeline))
+        freshness_update(f, t, now);
+    if (f->system_identifier == t->system_identifier || !f->system_identifier)
+        check_write(f, t);
+    return f->lost || f->lost_xid;
+}
+
 bool freshness_has(const struct freshness *f, const struct topology *t, int i)
 {
     BUG_ON(i < 0 || i >= t->n_nodes);

@@ -110,6 +110,9 @@ void freshness_replica(struct freshness *f, int node, int64_t incarnation, usec_
  * than the snapshot's, so call this before freshness_update. */
 void freshness_bound(struct freshness *f, const struct topology *t,
                      const struct positions *primary);
+/* Returns true if a failover has lost a part of the session's past, which the session has not been
+ * told yet. It costs little unless the primary has changed. */
+bool freshness_is_lost(struct freshness *f, const struct topology *t, usec_t now);
 /* Takes over what the snapshot says. */
 void freshness_update(struct freshness *f, const struct topology *t, usec_t now);
 

@@ -1,6 +1,7 @@
 #include "positions.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 #include "replication/base/bug.h"
 
@@ -29,6 +30,14 @@ const struct position *positions_after(const struct positions *h, usec_t moment)
     return i < h->n ? &h->all[i] : NULL;
 }
 
+lsn_t positions_reached_by(const struct positions *h, usec_t moment)
+{
+    for (uint32_t i = h->n; i-- > 0;)
+        if (h->all[i].reached_at <= moment)
+            return h->all[i].inserted;
+    return 0;
+}
+
 static void thin(struct positions *h)
 {
     const usec_t now = h->all[h->n - 1].asked_at;
@@ -55,8 +64,8 @@ void positions_add(struct positions *h, struct position p)
     if (next < h->n && supersedes(&h->all[next], &p))
         return;
     uint32_t at = next;
-    while (at > 0 && supersedes(&p, &h->all[at - 1]))
-        at--;
+    for (; at > 0 && supersedes(&p, &h->all[at - 1]); at--)
+        p.reached_at = MIN(p.reached_at, h->all[at - 1].reached_at);
     memmove(h->all + at + 1, h->all + next, (h->n - next) * sizeof(p));
     h->all[at] = p;
     h->n = at + 1 + (h->n - next);

@@ -22,6 +22,8 @@ struct position {
     lsn_t inserted;
     /* This is zeroed for a replica. */
     struct shown shown;
+    /* The node had reached `inserted` by this moment. */
+    usec_t reached_at;
 };
 
 /* A zeroed history is empty. */
@@ -39,6 +41,9 @@ void positions_add(struct positions *h, struct position p);
 /* Returns the first position that was asked for after the moment, or NULL. The result is borrowed
  * until the history changes. */
 const struct position *positions_after(const struct positions *h, usec_t moment);
+
+/* Returns the end of the WAL that the node is known to have had at the moment, or 0. */
+lsn_t positions_reached_by(const struct positions *h, usec_t moment);
 
 /* Returns the position that was asked for last, or NULL. */
 static inline const struct position *positions_newest(const struct positions *h)

@@ -137,7 +137,7 @@ static const char *const by_route[RR_NR] = {
     [RR_OPEN] = REDUCE_LAG,
     [RR_NEW] = "Raise min_pool_size, so that replicas have connections ready.",
     [RR_BOUND] = "Reduce the replicas' lag.",
-    [RR_BACK] = "Check why commits wait on the primary, or raise monotonic_wait.",
+    [RR_BACK] = "Check why commits wait on the primary, and that a replica answers.",
     [RR_NO_REPLICA] = "Check SHOW LAG: it says why each replica is not eligible.",
     [RR_SHARE] = "Lower primary_weight.",
     [RR_FULL] = "Raise max_in_flight of the replicas, or add one.",
@@ -147,6 +147,7 @@ static const char *const by_route[RR_NR] = {
     [RR_RECENT] = REDUCE_LAG,
     [RR_SETTINGS] = "Give all nodes the same value of the setting that SHOW FAILED_CHECKS names.",
     [RR_COLLATION] = "Give all hosts the same libc and ICU: SHOW NODES has the versions.",
+    [RR_CLOCK] = "Synchronize the clocks of the hosts to a millisecond, for example by chrony.",
     [RR_CATALOG] = "Nothing to change, unless DDL runs all the time: then run it less often.",
     [RR_POSITION] = "Check the primary's load, the network to it, and wal_stream in SHOW CLUSTERS.",
 };

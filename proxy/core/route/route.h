@@ -27,7 +27,7 @@ enum route_kind { ROUTE_TO_NODE = 1, ROUTE_HOLD, ROUTE_REFUSE, ROUTE_WAIT, ROUTE
     X(RR_SHOWN, "primary-behind",                                                                  \
       "the primary does not show yet all that the session has seen on a replica")                  \
     X(RR_BACK, "back-in-time",                                                                     \
-      "the primary did not show in time (monotonic_wait) what the session has seen on a replica")  \
+      "the primary was not proven in time to show what the session has seen on a replica")         \
     X(RR_NO_REPLICA, "no-replica", "no replica is eligible")                                       \
     X(RR_SHARE, "primary-share", "a read, on the primary as its share (primary_weight)")           \
     X(RR_FULL, "max-in-flight", "the node has as many statements in flight as it may")             \
@@ -47,7 +47,9 @@ enum route_kind { ROUTE_TO_NODE = 1, ROUTE_HOLD, ROUTE_REFUSE, ROUTE_WAIT, ROUTE
     X(RR_COLLATION, "collation",                                                                   \
       "no replica is known to have the primary's versions of the database's collations")           \
     X(RR_CATALOG, "new-catalog",                                                                   \
-      "DDL may have changed what it reads, and the catalog is being loaded")
+      "DDL may have changed what it reads, and the catalog is being loaded")                       \
+    X(RR_CLOCK, "clock", "it uses the time, and a replica's clock could hide a commit from it")    \
+    X(RR_LOST, "lost-commit", "the present primary lacks what the session has written or read")
 
 enum route_reason {
     RR_NONE = 0,

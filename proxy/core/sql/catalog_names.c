@@ -143,9 +143,10 @@ static const char *const node_relations[] = {
     "pg_shmem_allocations_numa",
 };
 
-/* What shows the moment at which the transaction began. */
+/* What shows the moment at which the transaction or its statement began. */
 static const char *const time_names[] = {
     "age", "current_date", "current_time", "current_timestamp", "localtime", "localtimestamp", "now", "transaction_timestamp",
+    "statement_timestamp",
 };
 
 /* Volatile functions of pg_catalog that do no harm on a replica: they give a new answer at each call, and that is all. */
