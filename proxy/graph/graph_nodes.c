@@ -118,7 +118,8 @@ static unsigned facts_by_use(const struct node *user, const struct node *n)
 {
     const bool is_child = n->letter == 'r' && n->row && n->row->parent[0];
     return n->facts | (user->letter == 'f' && !slotset_empty(&n->reads) ? FOOTPRINT_BY_CODE : 0U) |
-           (user->letter == 'r' && is_child ? FOOTPRINT_CHILDREN : 0U);
+           (user->letter == 'r' && is_child ? FOOTPRINT_CHILDREN : 0U) |
+           (user->letter == 'r' && user != n && !slotset_empty(&n->reads) ? FOOTPRINT_BY_VIEW : 0U);
 }
 
 /* A node returns to the queue only with a further bit, so the closure ends, also with circles. */

@@ -94,8 +94,9 @@ subtest 'which statements wait' => sub {
     $ddl->value('RESET lock_timeout');
     is(sqlstate($ddl->query($_)), 'none', "not: $_")
       for 'TRUNCATE other', 'TRUNCATE private.t', 'ALTER TABLE t ALTER a SET STATISTICS 10', 'SELECT 1; LOCK t IN EXCLUSIVE MODE',
-      'REINDEX TABLE other', 'CREATE INDEX ON t (m)';
+      'REINDEX TABLE other';
     is($report->value('SELECT a FROM t'), 1, 'the report goes on');
+    is(sqlstate($ddl->query('CREATE INDEX ON t (m)')), 'none', 'not: CREATE INDEX');
     eventually_ok(sub { !$direct->value(q(SELECT count(*) FROM pg_stat_activity WHERE usename = 'watcher' AND query ~ '^ROLLBACK|of readers')) },
         'no connection is left behind');
     finish($report);

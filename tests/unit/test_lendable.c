@@ -126,6 +126,8 @@ static void test_answers(void **state)
     } rows[] = {
         {BYTES(ROW NOTICE ROW COMPLETE READY CONFLICT), ANSWER_COMPLETE},
         {BYTES(ROW SUSPENDED COMPLETE READY), ANSWER_COMPLETE},
+        /* The row behind a BindComplete is that of a check. */
+        {BYTES(ROW SUSPENDED COMPLETE "2\0\0\0\4" ROW COMPLETE READY), ANSWER_COMPLETE},
         {BYTES(ROW SUSPENDED ROW SUSPENDED READY), ANSWER_UNFIT},
         /* The header of the row behind the limit is enough. */
         {BYTES(ROW SUSPENDED "D\0\1\0\0"), ANSWER_UNFIT},

@@ -266,6 +266,10 @@ static void parse_does_not_lock_some_tables(void **state)
     }
     /* An operator or a cast reads a table. */
     struct footprint f;
+    footprint_of(slice_of("TABLE of_plain"), m, false, &f);
+    assert_true(f.facts & FOOTPRINT_BY_VIEW);
+    footprint_of(slice_of("TABLE plain; TABLE leaf"), m, false, &f);
+    assert_false(f.facts & FOOTPRINT_BY_VIEW);
     slotset_add(&m->hidden_reads, slot_of("plain"));
     footprint_of(slice_of("TABLE leaf"), m, false, &f);
     assert_true(f.facts & FOOTPRINT_BY_CODE);

@@ -22,6 +22,7 @@ static const struct {
     {"TABLE a; SELECT 'FROM c', x; TABLE b", "a b "},
     {"SELECT ))) FROM a, 'open", "a "},
     {"SELECT FROM", ""},
+    {"COPY s.a (x) TO STDOUT", "s.a "},
 };
 
 static void test_texts(void **state)

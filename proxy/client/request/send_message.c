@@ -10,6 +10,7 @@
 #include "proxy/client/transaction/commit_xid.h"
 #include "proxy/client/transaction/lent_portals.h"
 #include "proxy/client/transaction/lent_reads.h"
+#include "proxy/client/transaction/table_checks.h"
 #include "copy_in.h"
 #include "signal_calls.h"
 #include "proxy/client/own/forward.h"
@@ -43,6 +44,9 @@ static NOINLINE struct step send_simple(struct client *c, const struct frame *f)
     struct step call;
     if (signal_calls_send(c, f, &call))
         return call;
+    const enum checked_query checked = table_checks_send_query(c, f);
+    if (UNLIKELY(checked != QUERY_UNCHECKED))
+        return checked == QUERY_COLLECTED ? step_used(f->total) : forward_no_room(c);
     if (client_xid_converts(c, f))
         return client_xid_convert(c, f) ? step_used(f->total) : forward_no_room(c);
     if (!answer_expect(c->session.server, PL_QUERY, NULL, &expect_unnamed))
@@ -133,7 +137,8 @@ struct step client_send_message(struct client *c, const struct frame *f)
         return copy_in_send(c, f);
     if (client_server_skips(c, f->type))
         return forward_message(c, f);
-    if (UNLIKELY(c->txn.kept != NULL) && !lent_portals_precede(c, f))
+    if ((UNLIKELY(c->txn.kept != NULL) && !lent_portals_precede(c, f)) ||
+        !table_checks_precede(c, f))
         return forward_no_room(c);
     switch (f->type) {
     case MSG_F_QUERY:

@@ -18,7 +18,9 @@
 #include "proxy/client/state/server_lease.h"
 #include "proxy/client/state/shared_queue.h"
 #include "proxy/client/state/statement_costs.h"
+#include "proxy/client/transaction/check_choice.h"
 #include "proxy/client/transaction/local_statements.h"
+#include "proxy/client/transaction/table_checks.h"
 
 /* A request searches this many queues for one that it can join, newest first. */
 enum { SEARCH_MAX = 16 };
@@ -113,7 +115,7 @@ bool shared_reads_join(struct client *c, struct pool *p, size_t end)
         conf->pool_mode == POOL_SESSION)
         return false;
     if (c->activity.runs_alone || c->shared || end != c->input.view_n || !is_lone_read(c) ||
-        !needs_nothing(c))
+        !needs_nothing(c) || !check_choice_allows_sharing(c, p->node))
         return false;
     const struct share_history *h = cost_short_calls(c);
     if (!h || !share_request_read(c->input.view, end, &request))
@@ -153,7 +155,8 @@ static bool add_request(struct client *c, struct server *s)
     struct share_request request;
     char name[PSTMT_NAME_MAX];
     if (c->session.params != s->params || !session_can_share(&c->session, s) ||
-        !share_request_read(c->in.p, c->in.n, &request) || !client_route_enter(c, s))
+        !share_request_read(c->in.p, c->in.n, &request) || !client_route_enter(c, s) ||
+        !table_checks_plan_shared(c, s))
         return false;
     if (request.statement.n > 0) {
         if (!session_statement_ready(&c->session, s, request.statement, name))
@@ -162,7 +165,7 @@ static bool add_request(struct client *c, struct server *s)
         encode_bind_head(&w, "", name, request.rest_len);
         gather_wrote(g, &w);
     }
-    gather_ref(g, c->in.p + request.rest_at, c->in.n - request.rest_at);
+    table_checks_add_shared(c, s, request.rest_at);
     c->batch->used = c->in.n;
     return true;
 }

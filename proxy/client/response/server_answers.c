@@ -17,6 +17,7 @@
 #include "proxy/client/transaction/commit_xid.h"
 #include "proxy/client/transaction/lent_reads.h"
 #include "proxy/client/transaction/replica_locks.h"
+#include "proxy/client/transaction/table_checks.h"
 #include "proxy/client/transaction/transaction.h"
 #include "proxy/client/own/own_answers.h"
 #include "proxy/client/own/definitions.h"
@@ -35,7 +36,8 @@ enum { TAG_MAX = 256, NOTICE_WHOLE_MAX = 4096 };
 
 static bool may_hold(const struct client *c)
 {
-    return batch_xid_asked(c->batch, c->session.tx) || c->batch->commit == BATCH_UNSYNCED;
+    return batch_xid_asked(c->batch, c->session.tx) || c->batch->commit == BATCH_UNSYNCED ||
+           (c->batch->checks.sent && c->batch->sent == BATCH_WHOLE);
 }
 
 /* Does it say anything of the commit? Not if that comes later, nor if nobody waited for it. */
@@ -102,6 +104,7 @@ static void on_lent_ready(struct chunk *k)
     k->ready = true;
     if (reply_moves(k))
         return;
+    reply_release(k);
     struct writer w = gather_writer(k->g, REPORTS_ROOM + FRAME_HEADER + 1);
     if (UNLIKELY(k->status == TX_FAILED) && txn_is_undone(c, TX_FAILED))
         client_write_undone(c, &w);
@@ -241,6 +244,11 @@ static void on_answer(struct chunk *k, const struct frame *f, const uint8_t *msg
         reply_out_of_step(k, f->type);
         return;
     }
+    if (UNLIKELY(k->c->batch->checks.points.n > 0) &&
+        table_checks_take(k->c, f->type, msg + FRAME_HEADER, have == f->total ? f->body_len : 0)) {
+        s->rest = REST_DROPPED;
+        return;
+    }
     if (v == PL_FORWARD && f->type == 'C') {
         on_complete(k, msg, have);
         if (holds(k, msg, have))
@@ -260,8 +268,9 @@ static void on_answer(struct chunk *k, const struct frame *f, const uint8_t *msg
 }
 
 /* Returns how many bytes of a message must have arrived before on_message gets it. */
-static size_t bytes_needed(const struct server *s, const struct frame *f)
+static size_t bytes_needed(const struct chunk *k, const struct frame *f)
 {
+    const bool is_row = answer_is_row(k->s, f->type) || k->c->batch->checks.results_left > 0;
     switch (f->type) {
     case 'Z':
     case 'S':
@@ -274,7 +283,7 @@ static size_t bytes_needed(const struct server *s, const struct frame *f)
     case 'N':
         return f->total <= NOTICE_WHOLE_MAX ? f->total : FRAME_HEADER;
     default:
-        return f->total <= REPLY_WHOLE_MAX && answer_is_row(s, f->type) ? f->total : FRAME_HEADER;
+        return f->total <= REPLY_WHOLE_MAX && is_row ? f->total : FRAME_HEADER;
     }
 }
 
@@ -310,7 +319,7 @@ static void pass_plain(struct chunk *k)
     const uint8_t *msg = from;
     struct pl_entry done;
     struct frame f = {0};
-    if (UNLIKELY(c->batch->held_n > 0))
+    if (UNLIKELY(c->batch->held_n > 0 || c->batch->checks.results_left > 0))
         return;
     for (; end - msg >= FRAME_HEADER; msg += f.total) {
         if (frame_next(msg, (size_t)(end - msg), FRAME_BACKEND, &f) != FRAME_OK ||
@@ -378,7 +387,7 @@ static void scan(struct chunk *k)
             return;
         }
         const size_t have = f.total < left ? f.total : left;
-        if (UNLIKELY(have < f.total) && have < bytes_needed(s, &f))
+        if (UNLIKELY(have < f.total) && have < bytes_needed(k, &f))
             return;
         on_message(k, &f, msg, have);
         if (k->dead)

@@ -21,6 +21,7 @@
 #include "server_answers_private.h"
 #include "proxy/client/recovery/termination.h"
 #include "proxy/client/route/transaction_node.h"
+#include "proxy/client/transaction/table_checks.h"
 #include "proxy/client/transaction/transaction_replay.h"
 #include "proxy/pool/replica_faults.h"
 
@@ -294,6 +295,7 @@ void reply_error_on(struct chunk *k, const struct frame *f, const uint8_t *msg, 
             k->c->batch->error = BATCH_MUTED;
         return;
     }
+    const bool is_check = UNLIKELY(k->c->batch->checks.sent) && table_checks_failed(k->c, &m);
     if (k->c->batch->form == BATCH_CONVERTED)
         k->c->batch->held_n = 0; /* a Query fails as a whole */
     reply_release(k);
@@ -316,6 +318,8 @@ void reply_error_on(struct chunk *k, const struct frame *f, const uint8_t *msg, 
         client_replay_spoilt(k->c);
     if (client_replay_runs(k->c))
         ; /* The client does not get it. */
+    else if (is_check)
+        pass_own(k, &table_checks_error);
     else if (have < f->total)
         reply_pass(k, msg, have);
     else if ((k->c->batch->canceled_at || k->c->batch->timed_out) && is_cancel)

@@ -55,7 +55,7 @@ static bool may_need_primary(const struct client *c)
     const struct catalog_ref *cat = c->group->catalog;
     return worker_now() < c->group->snapshots_leave_until || !cat ||
            atomic_load_explicit(&cat->outdated, memory_order_relaxed) ||
-           (cat->cat.facts & CATALOG_FACT_PARTLY) ||
+           (cat->cat.facts & (CATALOG_FACT_PARTLY | CATALOG_FACT_HIDDEN_LOCKS)) ||
            (c->batch->footprint.facts & FOOTPRINT_CATALOGS);
 }
 
@@ -72,6 +72,10 @@ static struct txnode_in input(const struct client *c, unsigned before)
     in.touches = c->session.touches | (c->session.releases & TOUCH_LISTEN);
     /* A literal 'now' is read when its statement is parsed. */
     in.facts = b->facts | (b->parsed ? b->parsed->cls.facts & FACT_TELLS_TIME : 0U);
+    /* Code that cannot be read may ask for now() too. That matters once no server has it. */
+    if (UNLIKELY(txn_lost_time(&c->txn)) && (b->footprint.facts & FOOTPRINT_OPAQUE_CODE) &&
+        (b->facts & BATCH_DOUBTFUL))
+        in.facts |= FACT_TELLS_TIME;
     /* The operator may have said that the function needs the primary. */
     if (b->reason == REASON_VOLATILE_FUNCTION && *c->w->conf->routing.write_functions)
         in.facts |= FACT_NODAL;

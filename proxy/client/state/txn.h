@@ -83,8 +83,18 @@ struct txn_tables {
     struct lock_report report;
 };
 
+/* See read_history.h. The first n_settled tables are of answered batches. */
+struct txn_seen {
+    /* It is owned, and may be NULL. */
+    struct seen_table *tables;
+    uint16_t n, n_settled, capacity;
+    /* The first of those batches was classified by this table map. */
+    uint64_t map_id;
+};
+
 struct txn_kept {
     struct txn_tables tables;
+    struct txn_seen seen;
     /* Both are owned, and may be NULL (gated_reads.h, lent_portals.h). */
     struct gated_read *gated;
     struct lent_portal *portals;

@@ -13,6 +13,7 @@
 #include "proxy/wire/msgtype.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/state/kept_request.h"
+#include "check_choice.h"
 #include "lent_portals.h"
 #include "loan_choice.h"
 #include "local_statements.h"
@@ -66,11 +67,13 @@ static bool needs_block(const struct client *c)
 bool lent_reads_begin(struct client *c)
 {
     BUG_ON(c->session.server || !c->session.deferred);
-    if (UNLIKELY(!loan_choice_pays_for_locks(c)) && txn_has_primary(c))
+    if (UNLIKELY(!loan_choice_pays_for_locks(c) || !check_choice_allows_loan(c)) &&
+        txn_has_primary(c))
         return false;
     if (!table_locks_take(c) && txn_has_primary(c))
         return false;
     session_set_loan(&c->session, needs_block(c) ? LOAN_BLOCK : LOAN_BARE);
+    table_locks_mature(c, worker_now());
     return true;
 }
 
@@ -147,6 +150,7 @@ void lent_reads_show_activity(struct client *c, usec_t now)
     enum { IDLE_MAX = 500 * USEC_PER_MS };
     struct txn_kept *k = c->txn.kept;
     struct server *s = c->session.parked;
+    table_locks_mature(c, now);
     if (!s && txn_is_at(&c->txn, TXN_PRIMARY) && txn_has(&c->txn, TXN_LENT_LAST) &&
         c->phase == PHASE_IDLE && c->activity.ready_at > k->backend_used_at)
         s = c->session.server;

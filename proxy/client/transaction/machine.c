@@ -18,6 +18,7 @@
 #include "lent_reads.h"
 #include "local_statements.h"
 #include "machine_private.h"
+#include "read_history.h"
 #include "table_locks.h"
 #include "transaction.h"
 #include "proxy/metadata/roles.h"
@@ -57,6 +58,7 @@ void txn_forget(struct client *c)
     session_set_loan(&c->session, LOAN_NONE);
     if (c->txn.kept) {
         table_locks_release(c);
+        read_history_forget(c);
         lent_portals_forget(c);
         gated_reads_forget(c);
         slab_put(&c->w->transactions.slab, c->txn.kept);
@@ -469,6 +471,7 @@ void txn_rewind(struct client *c)
     c->txn.progress = TXN_UNREAD;
     c->txn.facts = TXN_UNREPEATABLE;
     local_forget(c);
+    read_history_forget(c);
     table_locks_release(c);
     lent_portals_forget(c);
     txn_move_to(c, TXN_DEFERRED);

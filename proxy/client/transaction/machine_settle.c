@@ -11,6 +11,7 @@
 #include "lent_reads.h"
 #include "local_statements.h"
 #include "machine_private.h"
+#include "read_history.h"
 #include "table_locks.h"
 #include "transaction.h"
 
@@ -99,6 +100,7 @@ static void settle_loan(struct client *c, uint8_t status)
     if (t->read_only && t->progress >= TXN_QUERIED && !c->session.parked)
         txn_advance(t, TXN_TIME_LOST);
     lent_reads_settle(c, status);
+    table_locks_mature(c, c->activity.ready_at);
 }
 
 /* A program whose snapshots go on needing the primary is refused only once. */
@@ -117,6 +119,7 @@ void txn_settle(struct client *c, uint8_t status)
         txn_learn(c, status);
         loan_choice_learn(c);
         table_locks_settle(c);
+        read_history_settle(c);
     }
     if (status == TX_IDLE) {
         if (t->place != TXN_NONE)
@@ -138,6 +141,7 @@ void txn_settle(struct client *c, uint8_t status)
         table_locks_release(c);
     if (UNLIKELY(renewed)) {
         lent_portals_forget(c);
+        read_history_forget(c);
         t->progress = TXN_UNREAD;
         c->tx.since = worker_now();
     }

@@ -335,6 +335,19 @@ static void lock_now(struct client *c)
     }
 }
 
+void table_locks_mature(struct client *c, usec_t now)
+{
+    /* The janitor's next round must still come within the first second. */
+    enum { SHORT_MAX = 800 * USEC_PER_MS };
+    const struct txn *t = &c->txn;
+    const struct server *s = txn_is_at(t, TXN_PRIMARY) ? c->session.server : c->session.parked;
+    if (LIKELY(!s || !t->kept || !t->read_only) || c->session.tx != TX_OPEN ||
+        now - c->tx.since < SHORT_MAX || !has_unsent(&t->kept->tables) || s->awaited ||
+        s->cancels > 0)
+        return;
+    lock_now(c);
+}
+
 /* Nobody knows the locks of such a read before its end. If that is late, and the DDL may concern it, it takes them on the primary. */
 static void move_slow_read(struct client *c, const struct txn_tables *t)
 {

@@ -1,7 +1,7 @@
 /* A transaction holds the tables of its lent reads as it would on one server. Worker's thread.
  *
  * At first the transaction takes no locks, and is only counted (context/read_locks.h). It takes real locks on the
- * primary ahead of a statement that may take long, and when DDL asks for that. The DDL waits until all have done so. So
+ * primary ahead of a statement that may take long, after a second, and when DDL asks for that. The DDL waits until all have done so. So
  * PostgreSQL itself handles the wait for their end, lock_timeout, NOWAIT and deadlocks.
  *
  * The tables are those that the reads name. For a read through functions or partitions, the replica lists the locked
@@ -48,6 +48,10 @@ struct lock_report table_locks_take_report(struct client *c);
  * transaction's backend. False: no room. */
 bool table_locks_send_setup(struct client *c) MUST_CHECK;
 bool table_locks_precede(struct client *c) MUST_CHECK;
+
+/* Makes a READ ONLY transaction that has lasted a second take its real locks, if its backend is
+ * free for that. DDL then waits for it, wherever that is sent. */
+void table_locks_mature(struct client *c, usec_t now);
 
 /* Takes in that the transaction has lost its backend, with its real locks. */
 void table_locks_on_restart(struct client *c);

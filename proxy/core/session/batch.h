@@ -7,6 +7,7 @@
 #include <stdint.h>
 
 #include "replication/base/clock.h"
+#include "proxy/core/sql/check_points.h"
 #include "proxy/core/sql/classify.h"
 
 struct pstmt;
@@ -73,6 +74,25 @@ enum batch_commit {
 /* See client/recovery/unconfirmed.h. */
 enum batch_confirmation { BATCH_CONFIRMED = 0, BATCH_UNCONFIRMED, BATCH_REFUTED };
 
+/* See client/transaction/table_checks.h. */
+struct batch_checks {
+    /* A check was sent; and a row of one could not be kept. */
+    bool sent, lacks_rows;
+    /* A statement has read since the last check; the one that is bound reads nothing; and one has
+     * ended the transaction. */
+    bool has_read, is_blind, ended;
+    /* The check of the snapshot is bound, and has yet to run. */
+    bool has_portal;
+    /* The request is a part of a shared send, which has these checks for it. */
+    bool is_shared;
+    uint8_t shared;
+    /* A Query has that many statements of checks at its points. Of those at the point that the
+     * server has reached, results_left are unanswered. `completed` counts the client's. */
+    uint8_t results[CHECK_POINTS_MAX], results_left;
+    uint32_t completed;
+    struct check_points points;
+};
+
 struct batch {
     /* What it asks. */
     unsigned bits;        /* enum class_bits of all statements; CLASS_READ alone: a read */
@@ -130,6 +150,7 @@ struct batch {
     bool gates;
     /* It is lent, and a query for its locks follows it (core/sql/locked_relations.h). */
     bool lists_locks;
+    struct batch_checks checks;
     /* enum loan_refusal, for a read of a transaction that has run on the primary; and whether transaction_reads = replica would lend it. */
     uint8_t refusal;
     bool movable;

@@ -86,7 +86,9 @@ enum lent_answer lendable_answer(const uint8_t *p, size_t n, struct slice *messa
             return ANSWER_INCOMPLETE;
         if (f.type == MSG_B_READY_FOR_QUERY)
             return ANSWER_COMPLETE;
-        suspended |= f.type == MSG_B_PORTAL_SUSPENDED;
+        /* Only a statement of tanist's own is bound behind the row limit. */
+        suspended =
+            (suspended || f.type == MSG_B_PORTAL_SUSPENDED) && f.type != MSG_B_BIND_COMPLETE;
         if (f.type != MSG_B_ERROR_RESPONSE)
             continue;
         if (decode_error(p + at + FRAME_HEADER, f.body_len, &error) < 0 ||

@@ -75,10 +75,9 @@ void table_map_add(struct table_map *m, uint64_t key, const struct slotset effec
 void table_map_add_facts(struct table_map *m, uint64_t key, unsigned facts)
 {
     BUG_ON(m->id != 0);
-    if (facts & FOOTPRINT_BY_CODE)
-        filter_add(m->overflowed, spread_bits(key + FOOTPRINT_BY_CODE));
-    if (facts & FOOTPRINT_CHILDREN)
-        filter_add(m->overflowed, spread_bits(key + FOOTPRINT_CHILDREN));
+    for (unsigned fact = FOOTPRINT_BY_CODE; fact <= FOOTPRINT_BY_VIEW; fact <<= 1)
+        if (facts & fact)
+            filter_add(m->overflowed, spread_bits(key + fact));
 }
 
 static int compare_entries(const void *a, const void *b)
@@ -121,7 +120,7 @@ static bool add_name(struct footprint *f, const struct table_map *m, uint64_t ke
         return false;
     if (filter_has(m->overflowed, hash))
         footprint_add_all(f);
-    for (unsigned fact = FOOTPRINT_BY_CODE; fact <= FOOTPRINT_CHILDREN; fact <<= 1)
+    for (unsigned fact = FOOTPRINT_BY_CODE; fact <= FOOTPRINT_BY_VIEW; fact <<= 1)
         f->facts |= filter_has(m->overflowed, spread_bits(key + fact)) ? fact : 0U;
     slotset_add(&f->reads, slot_of_key(key));
     add_entries(m, first_entry(hash, EFFECT_OF_USE_READS), &f->reads);

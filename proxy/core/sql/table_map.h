@@ -40,7 +40,7 @@ struct table_map {
 /* Adds a name, by its mentions_key(), with the slots of each effect. */
 void table_map_add(struct table_map *m, uint64_t key,
                    const struct slotset effects[TABLE_EFFECT_NR]);
-/* Adds to a name FOOTPRINT_BY_CODE and FOOTPRINT_CHILDREN, as far as `facts` has them. */
+/* Adds to a name the facts from FOOTPRINT_BY_CODE on, as far as `facts` has them. */
 void table_map_add_facts(struct table_map *m, uint64_t key, unsigned facts);
 /* Ends the building. */
 void table_map_seal(struct table_map *m);
@@ -67,6 +67,8 @@ enum footprint_fact {
      * children of another one. */
     FOOTPRINT_BY_CODE = 512,
     FOOTPRINT_CHILDREN = 1024,
+    /* It reads tables through a view or a policy. */
+    FOOTPRINT_BY_VIEW = 2048,
 };
 
 /* The tables that a text may read and write. */

@@ -26,7 +26,7 @@ static void on_mention(void *arg, const struct mention *m)
     char buf[QUALIFIED_MAX];
     struct strbuf name;
     struct lexer lx;
-    if (!(m->roles & MENTION_SOURCE))
+    if (!(m->roles & (MENTION_SOURCE | MENTION_TARGET)))
         return;
     const char *end = m->token.text.p + m->token.text.n;
     strbuf_init(&name, buf, sizeof(buf));

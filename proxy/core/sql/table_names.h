@@ -1,4 +1,4 @@
-/* The relations that queries name in their FROM clauses, and the statement that locks them as those queries did. Pure.
+/* The relations that queries name in their FROM clauses or as that of a COPY, and the statement that locks them as those queries did. Pure.
  *
  * There is no grammar here. A name that is no relation, such as that of a WITH query, is kept too, and the server skips it. */
 #ifndef TANIST_CORE_TABLE_NAMES_H

@@ -112,7 +112,10 @@ SELECT 'database', pg_catalog.concat('D', (SELECT oid FROM here)), NULL,
                           WHERE tgdeferrable AND probin IS NOT NULL) THEN 'rules' END,
         CASE WHEN EXISTS (SELECT FROM pg_catalog.pg_sequence WHERE seqcache > 1) THEN 'cached' END,
         CASE WHEN EXISTS (SELECT FROM pg_catalog.pg_proc WHERE proacl IS NOT NULL AND proname IN (
-            'pg_lock_status', 'pg_backend_pid', 'pg_index_has_property')) THEN 'hidden_locks' END,
+            'pg_lock_status', 'pg_backend_pid', 'pg_index_has_property', 'pg_current_snapshot',
+            'pg_get_indexdef', 'pg_identify_object', 'pg_relation_filenode'))
+               OR EXISTS (SELECT FROM pg_catalog.pg_class WHERE oid IN (1259, 2610, 2611, 2618)
+                          AND NOT pg_catalog.has_table_privilege('public', oid, 'SELECT')) THEN 'hidden_locks' END,
         CASE WHEN EXISTS (SELECT FROM pg_catalog.pg_proc WHERE proacl IS NOT NULL AND proname IN (
             'pg_current_snapshot', 'pg_current_wal_insert_lsn', 'pg_current_xact_id_if_assigned',
             'current_setting', 'texteq', 'pg_conf_load_time', 'timestamptz_send', 'encode'))

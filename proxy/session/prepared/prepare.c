@@ -152,7 +152,7 @@ bool session_prepare_ours(struct session *ss, uint64_t sid, const char *sql,
         return false;
     }
     n->making = sid;
-    struct writer w = gather_writer(&ss->w->gather, 128);
+    struct writer w = gather_writer(&ss->w->gather, strlen(sql) + 128);
     sstmt_name(e, name);
     encode_parse(&w, name, slice_of(sql), NULL, 0);
     gather_wrote(&ss->w->gather, &w);

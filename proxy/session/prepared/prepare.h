@@ -36,7 +36,10 @@ enum {
     SID_SET,
     SID_EMPTY,
     SID_GATE,
-    SID_NO_ROWS
+    SID_NO_ROWS,
+    SID_CHECK_SNAPSHOT,
+    SID_CHECK_NAMED,
+    SID_CHECK_LOCKED
 };
 bool session_prepare_ours(struct session *ss, uint64_t sid, const char *sql,
                           char name[PSTMT_NAME_MAX]) MUST_CHECK;

@@ -1,0 +1,69 @@
+#include "check_points.h"
+
+#include "replication/base/attrs.h"
+#include "sqllex.h"
+
+/* Returns true if one of the next two tokens is this word. */
+static bool is_near(struct lexer rest, const char *word)
+{
+    for (int i = 0; i < 2; i++) {
+        const struct lex_token t = lex_next(&rest);
+        if (lex_ends_statement(&t))
+            return false;
+        if (lex_is_word(&t, word))
+            return true;
+    }
+    return false;
+}
+
+static enum check_role role_of(const struct lex_token *first, struct lexer rest)
+{
+    static const char *const ends[] = {"commit", "end", "abort", "rollback"};
+    static const char *const blind[] = {"begin",  "start",  "savepoint", "release",   "set",
+                                        "reset",  "show",   "lock",      "close",     "discard",
+                                        "listen", "notify", "unlisten",  "deallocate"};
+    if (lex_is_word(first, "rollback") && is_near(rest, "to"))
+        return CHECK_RELEASES;
+    if (lex_is_any(first, ends, ARRAY_LEN(ends)) ||
+        (lex_is_word(first, "prepare") && is_near(rest, "transaction")))
+        return CHECK_ENDS;
+    return lex_ends_statement(first) || lex_is_any(first, blind, ARRAY_LEN(blind)) ? CHECK_BLIND
+                                                                                   : CHECK_READS;
+}
+
+enum check_role check_points_role(struct slice sql, bool backslash)
+{
+    struct lexer lx;
+    lex_init(&lx, sql, backslash);
+    const struct lex_token first = lex_next(&lx);
+    return role_of(&first, lx);
+}
+
+struct check_points check_points_of(struct slice sql, bool backslash)
+{
+    struct check_points points = {0};
+    struct lexer lx;
+    struct lex_token t;
+    uint32_t statements = 0;
+    /* The last point moves on with each read, until a statement has released locks. */
+    bool moves = false, ended = false;
+    lex_init(&lx, sql, backslash);
+    do {
+        t = lex_next(&lx);
+        const enum check_role role = role_of(&t, lx);
+        const char *end = NULL;
+        for (; !lex_ends_statement(&t); t = lex_next(&lx))
+            end = t.text.p + t.text.n;
+        statements += end != NULL;
+        ended |= role == CHECK_ENDS;
+        moves &= role != CHECK_RELEASES;
+        if (role != CHECK_READS || ended || !end)
+            continue;
+        if (!moves && points.n < CHECK_POINTS_MAX)
+            points.n++;
+        moves = true;
+        points.at[points.n - 1].offset = (uint32_t)(end - sql.p);
+        points.at[points.n - 1].statements = statements;
+    } while (t.kind == LEX_SEMI);
+    return t.kind == LEX_ERROR ? (struct check_points){0} : points;
+}
