@@ -142,7 +142,9 @@ static enum watch_step parse_graph(struct watch *k, const struct query_result *r
     if (!e->graph)
         return end_load(e, err);
     e->watch.n_rows = query_n_rows(r);
-    uint64_t libraries = 0;
+    /* A restart of the primary may bring other versions of the libraries, or preload others. */
+    const struct topology *t = publish_current(e->proxy->publish, e->cluster);
+    uint64_t libraries = t && t->writer >= 0 ? (uint64_t)t->nodes[t->writer].incarnation : 0;
     for (int i = 0; i < query_n_rows(r); i++) {
         const char *cells[GRAPH_COLUMNS];
         for (int column = 0; column < GRAPH_COLUMNS; column++)

@@ -19,7 +19,7 @@ struct graph_source;
 /* The settings of the modules that a database's reads can load. No view of PostgreSQL lists them in
  * a backend that has not loaded the module, so a server connection is asked for them by name. */
 struct module_settings {
-    /* A hash of the database's libraries. */
+    /* A hash of the database's libraries, and of the primary's postmaster incarnation. */
     uint64_t libraries;
     /* The list has commas. An item that ends with a dot stands for all settings with that prefix. */
     char names[4096];

@@ -169,7 +169,9 @@ static bool needs_answer(const struct pool_group *g, const struct defaults_user 
                                           (!hidden || sets_all_of(user->request.own, &hidden->p))))
         return false;
     const struct pool *p = g->pools[t->writer];
-    const bool refuses = p && p->last_error.code && limit_servers(p->limit) <= (int)p->login.count;
+    /* Only an earlier answer can stand in for a primary that refuses logins. */
+    const bool refuses = g->on_primary.values && p && p->last_error.code &&
+                         limit_servers(p->limit) <= (int)p->login.count;
     return !refuses && !(g->forbidden >> t->writer & 1) &&
            !worker_bars(g->w, g->cluster, worker_now());
 }

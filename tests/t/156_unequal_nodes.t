@@ -259,6 +259,19 @@ subtest 'a reload while the primary has no free connection' => sub {
     becomes($w, $HOUR, "$replica 0", 'equal nodes serve again');
 };
 
+subtest 'a user for whom the primary has never had room' => sub {
+    $c->sql('pg1', q(CREATE ROLE late LOGIN PASSWORD 'late-secret' CONNECTION LIMIT 1));
+    $c->wait_catchup;
+    alter_system('pg2', q(SET timezone = 'Asia/Tokyo'));
+    my $direct = Wire->connect(host => '127.0.0.1', port => $primary, database => 'app', user => 'late', password => 'late-secret');
+    my $w      = $t->wire('app', user => 'late');
+    $w->send_message('Q', Wire::cstr("SELECT here(), $HOUR"));
+    ok($w->silent_for(1), 'the read waits');
+    $direct->terminate;
+    is("@{ $w->result->{rows}[0] }", "$primary 0", "and has the primary's time zone");
+    alter_system('pg2', 'RESET timezone');
+};
+
 subtest 'a transaction that has begun before an ALTER ROLE' => sub {
     my $w = run($t->wire, 'BEGIN READ ONLY');
     run($t->wire, q(ALTER ROLE app SET timezone = 'Asia/Tokyo'));
