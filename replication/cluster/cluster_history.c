@@ -79,14 +79,21 @@ void cluster_history_load(struct cluster *c)
     c->view.reused = reused_lsns_decode(reused);
 }
 
+static void save_reused(struct cluster *c)
+{
+    char text[REUSED_LSNS_TEXT_MAX];
+    struct reused_lsns all = c->view.reused;
+    if (c->history.unrecorded.timeline)
+        (void)reused_lsns_add(&all, c->history.unrecorded);
+    reused_lsns_encode(&all, text);
+    cluster_write_note(c, "reused", slice_of(text));
+}
+
 void cluster_history_reuse(struct cluster *c, struct reused_lsns more)
 {
     if (more.timeline && more.timeline == c->memory.timeline &&
-        reused_lsns_add(&c->view.reused, more)) {
-        char text[REUSED_LSNS_TEXT_MAX];
-        reused_lsns_encode(&c->view.reused, text);
-        cluster_write_note(c, "reused", slice_of(text));
-    }
+        reused_lsns_add(&c->view.reused, more))
+        save_reused(c);
     if (c->coord && c->memory.timeline && c->view.reused.timeline == c->memory.timeline)
         (void)reused_lsns_add(&c->coord->reused, c->view.reused);
 }
@@ -142,6 +149,26 @@ static void watch_unjudged_restart(struct cluster *c, int primary, usec_t now)
     cluster_history_reuse(c, reused_lsns_of(o->timeline, o->flush_lsn, o->flush_lsn));
 }
 
+/* A member serves a restarted primary before the record has that restart. The next process may never see that primary, so it finds the
+ * positions as reused until the record has it. */
+static void watch_unrecorded_restart(struct cluster *c, int primary)
+{
+    const struct observation *o = &c->view.nodes[primary].obs;
+    struct cluster_history *h = &c->history;
+    const bool recorded = o->postmaster_start == c->stored.writer_start ||
+                          o->postmaster_start == c->stored.judged_start;
+    if (h->unrecorded.timeline && (recorded || h->unrecorded.timeline != c->memory.timeline)) {
+        h->unrecorded = (struct reused_lsns){0};
+        save_reused(c);
+    }
+    if (recorded || c->memory.quorum.n || o->role != ROLE_PRIMARY ||
+        o->timeline != c->memory.timeline || o->postmaster_start == h->unrecorded_start)
+        return;
+    h->unrecorded_start = o->postmaster_start;
+    if (reused_lsns_add(&h->unrecorded, reused_lsns_of(o->timeline, o->flush_lsn, o->flush_lsn)))
+        save_reused(c);
+}
+
 void cluster_history_watch(struct cluster *c)
 {
     struct acknowledged *a = &c->view.acknowledged;
@@ -157,8 +184,12 @@ void cluster_history_watch(struct cluster *c)
     watch_minimum(c, now);
     if (c->coord)
         cluster_history_reuse(c, c->coord->reused);
-    if (c->coord && primary >= 0)
+    for (int i = 0; c->coord && i < c->coord->n_members; i++)
+        cluster_history_reuse(c, c->coord->members[i].reused);
+    if (c->coord && primary >= 0) {
         watch_unjudged_restart(c, primary, now);
+        watch_unrecorded_restart(c, primary);
+    }
     const lsn_t reported = c->coord ? coord_reported_lsn(c->coord, m) : 0;
     const lsn_t minimum = minimum_lsn_of(&c->view.minimum, m);
     /* The mark of a refused primary carries the finding. */

@@ -145,6 +145,9 @@ struct cluster_history {
     uint32_t announced_timeline;
     /* The last incarnation of the primary that began to serve in failsafe mode. */
     int64_t unjudged_start;
+    /* What the primary writes since a start that the shared record lacks, and the last such start. Zeroed: there is none. */
+    struct reused_lsns unrecorded;
+    int64_t unrecorded_start;
     /* When each replica may be detached again. */
     usec_t detach_at[TOPO_NODES_MAX];
 };

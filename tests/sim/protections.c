@@ -160,6 +160,10 @@ void sim_protections_tick(struct sim *s)
     const int primary = recorded_primary(s);
     if (primary >= 0 && serves_unjudged(s, primary))
         p->unjudged = s->nodes[primary].timeline;
+    /* A member has ended before it saw the record of a restart. */
+    for (const struct sim_daemon *d = s->daemons; d < s->daemons + s->n_daemons; d++)
+        if (!d->alive && d->cluster && d->cluster->history.unrecorded.timeline)
+            p->unjudged = d->cluster->history.unrecorded.timeline;
     for (int i = 0; i < s->n_nodes; i++)
         watch_replica(s, i, primary);
 }

@@ -679,7 +679,33 @@ static bool node_0_stays_unprotected(struct sim *s)
     return has_waited(s, SIM_SEC) && !view_is_protected(seen_by(member(s), 0));
 }
 
+/* ---- Members serve a snapshot before one of them leads. All crash, and the next leader never sees the snapshot. ---- */
+
+static bool crash_all_when_the_snapshot_has_served(struct sim *s)
+{
+    if (!s->history.snapshot_served)
+        return false;
+    for (int i = 0; i < s->n_daemons; i++)
+        sim_faults_crash(s, &s->daemons[i]);
+    sim_pg_start(s, 1);
+    return lose_primary(s);
+}
+
+static bool start_node_0_when_it_is_protected(struct sim *s)
+{
+    if (!view_is_protected(seen_by(sim_leader(s), 0)))
+        return false;
+    sim_pg_start(s, 0);
+    return true;
+}
+
 const struct sim_scenario sim_promotion_scenarios[] = {
+    {.name = "snapshot-serves-before-the-record",
+     .nodes = 2,
+     .daemons = 2,
+     .steps = {hide_primary_after_its_snapshot, start_only_the_snapshot,
+               crash_all_when_the_snapshot_has_served, node_1_is_announced,
+               start_node_0_when_it_is_protected}},
     {.name = "comparison-outlasts-the-leader",
      .nodes = 3,
      .daemons = 2,

@@ -110,6 +110,8 @@ struct coord_member {
     char faults[COORD_FAULTS_MAX];
     /* How far it has seen the primary write. */
     struct coord_position position;
+    /* It may be the only one that has served a restart which no leader has judged. */
+    struct reused_lsns reused;
     int64_t revision;
     usec_t changed_at; /* when that revision was seen first */
 };

@@ -60,6 +60,7 @@ static void put_member(struct coord *c, struct kv_txn *t, usec_t now)
                              .remote = c->policy.remote,
                              .doubts = c->doubts,
                              .position = c->position,
+                             .reused = c->reused,
                              .id = c->policy.failsafe ? c->failsafe.id : 0,
                              .withdrawn_from = roster_withdrawal(c),
                              .tells_roster = c->policy.failsafe,

@@ -23,6 +23,15 @@ static bool time_of(const struct line *l, const char *key, usec_t *out)
     return true;
 }
 
+static void write_reused(const struct reused_lsns *r, struct strbuf *b)
+{
+    char text[REUSED_LSNS_TEXT_MAX];
+    if (!r->timeline)
+        return;
+    reused_lsns_encode(r, text);
+    strbuf_addf(b, "note.reused %s\n", text);
+}
+
 /* ---- state ---- */
 
 void coord_write_state(const struct coord_state *s, struct strbuf *b)
@@ -73,11 +82,7 @@ void coord_write_leader_lease(const struct coord_leader_lease *o, struct strbuf 
         minimum_lsn_encode(&o->minimum, text);
         strbuf_addf(b, "note.minimum %s\n", text);
     }
-    if (o->reused.timeline) {
-        char text[REUSED_LSNS_TEXT_MAX];
-        reused_lsns_encode(&o->reused, text);
-        strbuf_addf(b, "note.reused %s\n", text);
-    }
+    write_reused(&o->reused, b);
     if (o->collations.serial) {
         char text[COLLATION_RECORD_TEXT_MAX];
         collation_record_encode(&o->collations, text);
@@ -123,6 +128,7 @@ void coord_write_member(const struct coord_member *m, usec_t now, struct strbuf 
         strbuf_addf(b, "note.system %llu\nnote.timeline %llu\nnote.lsn %llu\n",
                     (unsigned long long)m->position.system_identifier,
                     (unsigned long long)m->position.timeline, (unsigned long long)m->position.lsn);
+    write_reused(&m->reused, b);
     if (m->settings)
         strbuf_addf(b, "note.settings %llu\n", (unsigned long long)m->settings);
     if (m->id)
@@ -171,6 +177,8 @@ bool coord_read_member(const char *text, usec_t now, struct coord_member *out)
             out->answered_at = now > age ? now - age : 1;
         else if (line_u64(&l, "note.roster", &out->roster))
             out->tells_roster = true;
+        else if (strcmp(l.key, "note.reused") == 0)
+            out->reused = reused_lsns_decode(l.value);
         else if (!line_text(&l, "member", out->name, sizeof(out->name)) &&
                  !line_u64(&l, "boot", &out->boot) &&
                  !line_text(&l, "address", out->address, sizeof(out->address)) &&
