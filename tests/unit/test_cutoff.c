@@ -57,6 +57,32 @@ static void test_late_stream_is_not_awaited(void **state)
     assert_int_equal(cutoff_check((struct cutoff){.lsn = 150}, &at, &wal).state, CUTOFF_MET);
 }
 
+/* An open transaction has written the WAL from 200 to 250, and the replica has the read's tables. */
+static void test_read_awaits_the_flush_of_what_was_shown(void **state)
+{
+    (void)state;
+    static const struct positions open = {.n = 1, .all = {{20, 200, 250, {.upto = 250}}}};
+    static const struct topology t = {.n_nodes = 2, .sample.flush_covers = true};
+    static const struct {
+        bool awaits_flush;
+        lsn_t seen, last;
+        enum cutoff_state want;
+    } rows[] = {
+        {true, 200, 50, CUTOFF_LIKELY},
+        {false, 200, 50, CUTOFF_UNFLUSHED},
+        {true, 250, 50, CUTOFF_MET},
+        {true, 250, 240, CUTOFF_BEHIND},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        const struct demand d = {.cutoffs = {.shown_at = 15, .awaits_flush = rows[i].awaits_flush}};
+        const struct wal_facts wal = {
+            &open, {.seen = rows[i].seen, .last = rows[i].last}, 30, false};
+        const struct shortfall s =
+            demand_of_replica(&d, &t, 1, &(struct progress){.lsn = 50}, &wal);
+        assert_int_equal(s.commits.state, rows[i].want);
+    }
+}
+
 /* The replica has replayed 50, the stream has reached 200, and the read may wait for 20 ms. */
 static void test_decisions(void **state)
 {
@@ -198,6 +224,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_rule),
         cmocka_unit_test(test_late_stream_is_not_awaited),
+        cmocka_unit_test(test_read_awaits_the_flush_of_what_was_shown),
         cmocka_unit_test(test_decisions),
         cmocka_unit_test(test_session_writes_often),
         cmocka_unit_test(test_short_wait_bounds_the_position),

@@ -176,14 +176,25 @@ static bool is_out_of_reach(enum route_reason obstacle)
     return obstacle == RR_NO_WRITER || obstacle == RR_NO_WRITE_LEASE;
 }
 
-/* Under steady commits the session's past is flushed at once. Otherwise that takes wal_writer_delay,
- * and one read that finds out spares the others their wait. */
+/* Returns true if the session's past, or what the primary has shown, ends in unflushed WAL that may
+ * well have no commit. */
+static bool needs_flush(const struct client *c, const struct wal_facts *wal)
+{
+    const struct freshness *f = &c->session.floor;
+    if (f->flush_expected && cutoff_is_unflushed(f->lsn, wal))
+        return true;
+    const usec_t shown_at = c->reads.demand.cutoffs.shown_at;
+    const struct position *p =
+        shown_at && wal->primary ? positions_after(wal->primary, shown_at) : NULL;
+    return p && cutoff_is_unflushed(p->shown.upto, wal);
+}
+
+/* Under steady commits the WAL is flushed at once. Otherwise that takes wal_writer_delay, and one read
+ * that finds out spares the others their wait. */
 static void limit_wait_for_flush(struct client *c, const struct wal_facts *wal)
 {
     enum { FLUSH_AWAITED = ROUTE_WAIT_DEFAULT, LATE_FOR = 250 * USEC_PER_MS };
-    const struct freshness *f = &c->session.floor;
-    if (!c->reads.demand.cutoffs.awaits_flush || !f->flush_expected ||
-        !cutoff_is_unflushed(f->lsn, wal))
+    if (!c->reads.demand.cutoffs.awaits_flush || !needs_flush(c, wal))
         return;
     const usec_t deadline = c->reads.began + FLUSH_AWAITED;
     if (wal->now < deadline) {

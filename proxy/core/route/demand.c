@@ -111,7 +111,8 @@ static inline void need_moment(struct check *k, usec_t moment, bool unflushed,
     add_result(&k->lacks, cutoff_check(c, k->at, k->wal), reason);
 }
 
-/* No read waits for the flush of what the primary has shown: that can take wal_writer_delay. */
+/* An open transaction that has written leaves the bound of what the primary has shown unflushed, but
+ * only until the next commit. */
 static void need_shown(struct check *k, const struct demand *d, int node)
 {
     const struct read_cutoffs *c = &d->cutoffs;
@@ -121,8 +122,10 @@ static void need_shown(struct check *k, const struct demand *d, int node)
         return;
     const struct cutoff shown = {
         .moment = c->shown_at, .shown = true, .unflushed = !k->topo->sample.flush_covers};
+    struct wal_facts wal = *k->wal;
+    wal.flushes_soon = c->awaits_flush && !shown.unflushed;
     if (LIKELY(c->shown_proof == SHOWN_BY_PRIMARY))
-        add_result(&k->lacks, cutoff_check(shown, k->at, k->wal), RR_POSITION);
+        add_result(&k->lacks, cutoff_check(shown, k->at, &wal), RR_POSITION);
     else if ((!has_bound || k->topo->nodes[node].covers_at <= c->shown_at) &&
              (c->shown_proof == SHOWN_BY_REPLICAS || k->at->flushed_at <= c->shown_at))
         need_sample(&k->lacks, RR_POSITION);
