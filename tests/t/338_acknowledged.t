@@ -234,7 +234,8 @@ poll_until(sub { $direct->value('SELECT count(*) FROM busy') > $rows });
 $s = $t->wire;
 $s->value('SET tanist.consistency = global');
 is(join(' ', map { node_of('SELECT count(*) FROM busy', $s) } 1 .. 5), 'pg2 pg2 pg2 pg2 pg2', 'level global reads on the replica under steady writes');
-kill 'INT', $steady;
+# A cancel request that meets the wait for the quorum would end only that wait.
+$c->sql('pg1', q(SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE query LIKE 'DO %FOR i IN%'));
 waitpid $steady, 0;
 
 $t->stop;
