@@ -256,7 +256,7 @@ my %cases  = (
         obstacle => sub { $t->console('DRAIN pg2') }, shown => qr/^waiting no-replica$/, late => '57P03' },
     FRESH => {
         client => \&on_replica, settings => { routing => { monotonic_wait => 'off' } },
-        obstacle => sub { my $writer = $t->wire; stop_samples(); $writer->value('UPDATE t SET a = 0') },
+        obstacle => sub { stop_samples(); leave_replica_behind() },
         enter  => $READ, shown => qr/^waiting recent-write$/, limit => [ routing => 'freshness_wait' ], late => 'ok' },
     VISIBLE => {
         client => \&on_replica, obstacle => \&hang_commit,

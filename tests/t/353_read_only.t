@@ -74,7 +74,7 @@ subtest 'now() is the time of BEGIN' => sub {
         $w->terminate;
     }
     my $w = run(begin($t->wire), 'COMMIT');
-    my ($port, $read_at) = @{ batch($w, unnamed('BEGIN READ ONLY'), unnamed('SELECT here(), statement_timestamp()'))->{rows}[0] };
+    my ($port, $read_at) = @{ batch($w, unnamed('BEGIN READ ONLY'), unnamed('SELECT /* tanist: replica */ here(), clock_timestamp()'))->{rows}[0] };
     is($port, $replica, 'a read in one batch with the BEGIN is lent');
     is($w->value("SELECT now() <= '$read_at'"), 't', 'after the BEGIN');
     eventually_ok(\&replica_is_idle, 'the replica holds nothing');
@@ -255,6 +255,8 @@ subtest 'the backend on the primary ends' => sub {
     $c->sql('pg1', q(SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'victim' AND state ~ 'transaction'));
     is(sqlstate($w->result), '57P01', 'pg_terminate_backend() ends the session during a lent read');
 
+    # Without a quorum, reads at the default scope would wait for the primary.
+    configure(routing => consistency_scope => 'local');
     my ($plain, $local, $locked) = map { begin($t->wire) } 1 .. 3;
     run($local,  q(SET LOCAL timezone = 'Asia/Tokyo'), 'SAVEPOINT a');
     run($locked, 'SELECT pg_advisory_xact_lock(1)');

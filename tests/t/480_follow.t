@@ -47,10 +47,12 @@ $c->gone('pg1');
 my $client = $t->wire;
 $client->send_message('Q', Wire::cstr("INSERT INTO load.rows VALUES ('main', 1)"));
 eventually_ok(sub { grep { ($_->{waits_for} // '') ne '' } $t->console('SHOW CLIENTS') }, 'a write waits');
-# The replicas may lack the last commits, so at the default level a read of load.rows would wait.
-is($t->wire->value('SELECT a FROM quiet'), '7', 'reads of a table that was not written go on');
+# The replicas may lack the last commits.
+my $reader = $t->wire;
+$reader->send_message('Q', Wire::cstr('SELECT a FROM quiet'));
+ok($reader->silent_for(0.3), 'so does a read at the default level');
 is($t->safe_psql('app', q(SELECT count(*) FROM load.rows WHERE client = 'none'), options => '-c tanist.consistency=session'),
-    '0', 'at level session, so do the others');
+    '0', 'at level session, reads go on');
 is((grep { $t->events($_, $mark) } qw(failover.detected failover.promote.sent)), 0, 'nothing is done about it');
 my ($rc, $out, $err) = $t->cli('failover', '--yes');
 is($rc, 4, 'a command to do it is refused');
@@ -65,6 +67,7 @@ $mark = $t->log_offset;
 $c->promote($second);
 ok($t->wait_for_event('decide.verdict', $mark, verdict => 'succeeded'), 'the new primary is taken');
 is($client->result->{error}, undef, 'the write that waited is done');
+is($reader->result->{rows}[0][0], 7, 'and the read');
 is(writer(), $second, "$second is the writer");
 my $is = auto_conf($third);
 is($is, $before{$third}, 'the other replica is not touched');
