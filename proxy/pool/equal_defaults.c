@@ -260,6 +260,16 @@ bool equal_defaults_in_other_database(const struct server *s)
     return own && primarys && strcmp(own, primarys) != 0;
 }
 
+bool equal_defaults_may_have_diverged(const struct server *s)
+{
+    const struct topology *t = worker_topo(s->w, s->pool->group->cluster);
+    if (!t || s->pool->node >= t->n_nodes)
+        return false;
+    const uint64_t hash = t->nodes[s->pool->node].defaults_hash;
+    return hash != s->own_defaults.node_hash &&
+           (t->writer == TOPO_NO_WRITER || hash != t->nodes[t->writer].defaults_hash);
+}
+
 void equal_defaults_refuse(struct server *s, const struct defaults_user *user)
 {
     struct pool *p = s->pool;

@@ -64,6 +64,9 @@ enum defaults_verdict equal_defaults_judge(const struct server *s,
 /* Returns true if the connection is known to be in another database than the one that has the pool's
  * name on the primary. The rule implies this check, which also applies where the rule does not. */
 bool equal_defaults_in_other_database(const struct server *s);
+/* Returns true if a reload may have given a replica's connection other defaults than it had, and than
+ * the primary has. A connection cannot be asked within a transaction, so the probes decide. */
+bool equal_defaults_may_have_diverged(const struct server *s);
 /* Takes in that the linked connection has failed the rule, and is about to be given back. */
 void equal_defaults_refuse(struct server *s, const struct defaults_user *user);
 /* Returns the replicas that would fail it, as bits. May ask idle connections to the primary. */

@@ -58,6 +58,8 @@ void server_defaults_begin(struct server *s, uint64_t version, struct strbuf *sq
     d->asked_at = worker_now();
     d->asked_version = version;
     d->asked_link = s->links;
+    const struct topo_node *n = worker_node(s->w, s->pool->group->cluster, s->pool->node);
+    d->node_hash = n ? n->defaults_hash : 0;
     strbuf_adds(sql,
                 "SELECT ''," SERVER_LOAD_TIME_SQL ",0,0;SET LOCAL search_path=pg_catalog,pg_temp;"
                 "WITH asked(custom, modules) AS (SELECT '{");

@@ -29,6 +29,8 @@ struct server_defaults {
     uint64_t version;
     /* A hash of SERVER_LOAD_TIME_SQL. */
     uint64_t load_time;
+    /* The node's defaults_hash when the last query was sent. */
+    uint64_t node_hash;
     /* The rows so far, while a query is under way; else NULL. */
     struct params *incoming;
     /* The time, the pool's version and server.links when the last query was sent. */

@@ -202,6 +202,13 @@ subtest 'the first read after a reload' => sub {
             alter_system($node, 'RESET timezone');
         }
     }
+    poll_until(sub { read_at($with_own, $HOUR); read_at(run($w, 'ROLLBACK', 'BEGIN READ ONLY, ISOLATION LEVEL REPEATABLE READ'), $HOUR) eq "$replica 0" });
+    alter_system('pg2', q(SET work_mem = '7MB'));
+    is(read_at($w, $HOUR), "$replica 0", 'a report outlasts a reload that changes no answer');
+    alter_system('pg2', q(SET timezone = 'Asia/Tokyo'));
+    is($w->query("SELECT $HOUR")->{error}{C}, '40001', "and fails rather than use its replica's new time zone");
+    alter_system('pg2', "RESET $_") for qw(timezone work_mem);
+    run($w, 'ROLLBACK');
     $t->set('cluster prod', check_interval => undef)->reload;
     becomes($w, $HOUR, "$replica 0", 'equal nodes serve again');
 };
@@ -288,8 +295,9 @@ subtest 'a library that only the primary has' => sub {
     like(($t->cli('status'))[1], qr/node pg2: .*own/, 'status names the node');
 };
 
+# Replication is asynchronous, so reads at the default level would wait for the primary.
 subtest 'without a primary' => sub {
-    my $w = $t->wire;
+    my $w = run($t->wire, 'SET tanist.consistency = session');
     becomes($w, $HOUR, "$replica 0", 'the nodes are equal');
     $t->wait_current;
     my $mark = $t->log_offset;

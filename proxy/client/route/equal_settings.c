@@ -34,9 +34,8 @@ static usec_t reloads_cutoff(const struct client *c)
 }
 
 /* Returns true if the node has been asked since the cutoff, and otherwise requests that. */
-static bool ensure_asked(const struct client *c, int node)
+static bool ensure_asked(const struct client *c, int node, usec_t cutoff)
 {
-    const usec_t cutoff = reloads_cutoff(c);
     const int cluster = c->group->cluster;
     const struct topology *t = worker_topo(c->w, cluster);
     BUG_ON(!t);
@@ -62,7 +61,7 @@ void equal_settings_await(const struct client *c, const struct topology *t)
 {
     for (int i = 0; client_route_mode(c) == ROUTE_AUTO && i < t->n_nodes; i++)
         if (t->nodes[i].unreadable == READ_OK && !(c->group->forbidden & route_bit(i)))
-            (void)ensure_asked(c, i);
+            (void)ensure_asked(c, i, reloads_cutoff(c));
 }
 
 enum defaults_verdict equal_settings_judge(const struct client *c, const struct server *s)
@@ -74,7 +73,22 @@ enum defaults_verdict equal_settings_judge(const struct client *c, const struct 
     const enum defaults_verdict verdict = equal_defaults_judge(s, &user);
     if (verdict != DEFAULTS_EQUAL || c->reads.proof == PROOF_DEFERRED)
         return verdict;
-    return ensure_asked(c, s->pool->node) ? DEFAULTS_EQUAL : DEFAULTS_OUTDATED;
+    return ensure_asked(c, s->pool->node, reloads_cutoff(c)) ? DEFAULTS_EQUAL : DEFAULTS_OUTDATED;
+}
+
+enum defaults_verdict equal_settings_judge_further(const struct client *c, usec_t arrived)
+{
+    const struct server *s = c->session.server;
+    const enum consistency level = client_route_level(c);
+    BUG_ON(!s);
+    if (!is_compared(c))
+        return DEFAULTS_EQUAL;
+    const bool asks = level == CONSISTENCY_GLOBAL ||
+                      (level == CONSISTENCY_ACKNOWLEDGED &&
+                       c->w->conf->routing.consistency_scope == CONSISTENCY_SCOPE_CLUSTER);
+    if (asks && !ensure_asked(c, s->pool->node, arrived))
+        return DEFAULTS_OUTDATED;
+    return equal_defaults_may_have_diverged(s) ? DEFAULTS_DIFFER : DEFAULTS_EQUAL;
 }
 
 void equal_settings_refuse(const struct client *c)
@@ -103,7 +117,7 @@ enum confirmation equal_settings_confirm(struct client *c, enum confirmation fre
     BUG_ON(!s);
     if (fresh == CONFIRM_NO || !is_compared(c) || c->reads.is_lone_parse)
         return fresh;
-    const bool asked = ensure_asked(c, s->pool->node);
+    const bool asked = ensure_asked(c, s->pool->node, reloads_cutoff(c));
     if (fresh == CONFIRM_PENDING)
         return CONFIRM_PENDING;
     if (!asked) {

@@ -20,6 +20,9 @@ void equal_settings_await(const struct client *c, const struct topology *t);
 /* Judges the connection that the batch is about to use, and requests a position if that is missing.
  * c->on_replica must be set. */
 enum defaults_verdict equal_settings_judge(const struct client *c, const struct server *s);
+/* Judges the connection of a transaction that stays on its replica, for a further batch that has
+ * arrived at that time. DEFAULTS_OUTDATED says that a position is missing, and has been requested. */
+enum defaults_verdict equal_settings_judge_further(const struct client *c, usec_t arrived);
 /* Takes in that the client's linked connection has failed that check, and is about to be given back. */
 void equal_settings_refuse(const struct client *c);
 /* Judges the linked connection of an unconfirmed read, whose freshness has the verdict `fresh`.

@@ -12,6 +12,7 @@
 #include "proxy/wire/msgtype.h"
 #include "proxy/context/worker.h"
 #include "choose_node.h"
+#include "equal_settings.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/own/forward.h"
 #include "inspect.h"
@@ -47,6 +48,11 @@ static const struct errresp replica_behind = {
     .message = "this statement needs the primary: the transaction's replica has not replayed in "
                "time what it must see",
     .hint = "Run the transaction again. Check SHOW LAG on the console."};
+
+static const struct errresp replica_reloaded = {
+    .code = ERRRESP_SERIALIZATION_FAILURE,
+    .message = "the transaction's replica may have reloaded other settings than the primary has",
+    .hint = "Run the transaction again. Give all nodes the same settings."};
 
 /* A snapshot that lasts cannot be taken to another node, so its first one must be able to serve whatever comes. A transaction that reads
  * the system catalogs first will read all of the database, and lock it: pg_dump. */
@@ -341,6 +347,22 @@ static void stay(struct client *c, const struct txnode_in *in, size_t end)
         (void)client_retain(c, end);
 }
 
+/* PostgreSQL applies a reload between two statements of a transaction too. Returns STEP_AWAITS_REPLICA
+ * while the replica is asked about that, and sets *diverged if the batch must not run there. */
+static enum step_stop check_reloads(struct client *c, const struct txnode_in *in, bool *diverged)
+{
+    const usec_t now = worker_now(), since = replica_wait_since(c);
+    if (in->place != TXN_REPLICA || in->failed || !((in->each | c->batch->parsed_bits) & QUERIES))
+        return STEP_GOES_ON;
+    const enum defaults_verdict verdict = equal_settings_judge_further(c, since ? since : now);
+    if (verdict == DEFAULTS_OUTDATED && own_replica_wait(c, now) == TXNODE_MAY_WAIT) {
+        client_wait(c, WAIT_OWN_REPLICA, QUEUE_OWN_REPLICA);
+        return STEP_AWAITS_REPLICA;
+    }
+    *diverged = verdict != DEFAULTS_EQUAL;
+    return STEP_GOES_ON;
+}
+
 static enum step_stop check_replica(struct client *c)
 {
     struct scanned scanned;
@@ -353,6 +375,11 @@ static enum step_stop check_replica(struct client *c)
     if (stop || cancelled)
         return stop ? stop : fail_cancelled(c);
     struct txnode_in in = linked_input(c, 0);
+    bool diverged = false;
+    if (check_reloads(c, &in, &diverged) || diverged) {
+        session_unnote(&c->session, touches);
+        return diverged ? fail_batch(c, &replica_reloaded) : STEP_AWAITS_REPLICA;
+    }
     const enum txnode verdict = decide_linked(c, &in);
     if (verdict == TXNODE_STAY) {
         stay(c, &in, scanned.end);
