@@ -82,7 +82,7 @@ Django: savepoint, write    |  1 -1  0  7 |  1 -1  0  7
 asyncpg: read, pool reset   |  8  2  0 12 | 10  4  0 13
 JDBC: ping, read            |  0  0  0  0 |  4  4  0  2
 JDBC: read, write           |  1  0  0  5 |  1  0  0  5
-JDBC: read only             |  0  1  0  2 |  4  5  0  4
+JDBC: read only             |  2  1  0  2 |  6  5  0  4
 JDBC: batch of writes       |  1  0  0  6 |  1  0  0  6
 node-postgres: read         |  0  0  0  0 |  2  2  0  1
 node-postgres: write        |  1  0  0  2 |  1  0  0  2
@@ -92,7 +92,7 @@ PDO: connect, write         |  5  4  0  5 |  4  3  0  5
 Npgsql: pool reset, read    |  9  3  0 10 | 10  4  0 10
 pgx: batch of reads         |  0  0  0  0 |  2  2  0  1
 Rails: ping, read, write    |  6  4  0  7 |  6  4  0  7
-PostgREST: read             | 10  0  0  9 | 12  2  0 10
+PostgREST: read             | 11  0  0  9 | 13  2  0 10
 END
 
 my $c = TanistCluster->new(replicas => 1, conf => 'synchronous_commit = remote_apply');

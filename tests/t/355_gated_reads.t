@@ -106,11 +106,12 @@ subtest 'which reads' => sub {
     is(loans($REPORT, @$_), 0, "not behind @$_")
       for ['BEGIN ISOLATION LEVEL SERIALIZABLE'], [ 'BEGIN', 'DELETE FROM other' ], [ 'BEGIN', q(SET work_mem = '7MB') ], [ 'BEGIN', 'SELECT FROM t FOR UPDATE' ];
     is(loans(report($_), 'BEGIN'), 0, "not with $_")
-      for 'now()', 'xmax', 'locker()', '(SELECT count(*) FROM pg_class)', q(repeat('x', 100000));
+      for 'now()', 'statement_timestamp()', 'xmax', 'locker()', '(SELECT count(*) FROM pg_class)', q(repeat('x', 100000));
 };
 
 subtest 'the transaction goes on on the primary' => sub {
-    my $read_at = lent_query(report('statement_timestamp() - interval $$0$$'))->[1];
+    lent_query($REPORT);
+    my $read_at = $direct->value('SELECT clock_timestamp()');
     is($w->value("SELECT now() <= '$read_at'"), 't', 'its now() is not later than the read');
     is(sqlstate($direct->query('BEGIN; LOCK big NOWAIT')), '55P03', 'direct DDL meets its locks');
     run($direct, 'ROLLBACK');
