@@ -27,8 +27,8 @@
 
 enum { CLIENTS_MAX = 256, PORTS_MAX = 16, SQL_MAX = 512 };
 
-/* A run lasts for so many reads of each awaited register on replicas, and for so many reports across
- * the writes of each reindexed or reloaded one. */
+/* A run lasts for so many reads of each awaited register on replicas. If that is reindexed or
+ * reloaded, it also lasts for so many reports across its writes. */
 enum { AWAITED_READS = 10, AWAITED_REPORTS = 3 };
 
 struct options {
@@ -172,9 +172,9 @@ static bool has_read_enough(void)
         atomic_load(&n_replica_reads) < opt.replica_reads)
         return false;
     for (unsigned reg = 0; reg < n_registers; reg++)
-        if ((registers[reg].awaited &&
-             atomic_load(&clients[reg].reads_on_replicas) < AWAITED_READS) ||
-            (is_rebuilt(reg) && atomic_load(&clients[reg].reports_across) < AWAITED_REPORTS))
+        if (registers[reg].awaited &&
+            (atomic_load(&clients[reg].reads_on_replicas) < AWAITED_READS ||
+             (is_rebuilt(reg) && atomic_load(&clients[reg].reports_across) < AWAITED_REPORTS)))
             return false;
     return true;
 }

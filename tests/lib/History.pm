@@ -135,7 +135,7 @@ sub _add_client
     $traits //= '';
     $permille *= $self->{ddl} if $kind eq 'DDL';
     $client->{rebuilt} = $traits =~ /reindexed|reloaded/;
-    $client->{awaited} = $self->{await} && $permille && $kind ne 'DDL' && !($traits =~ /timed/ && $self->{unequal_clocks});
+    $client->{awaited} = $self->{await} && $permille && $kind ne 'DDL' && !($traits =~ /timed|reindexed/ && $self->{unequal_clocks});
 
     my $conninfo = sub { my (%where) = @_; $tanists->[0]->conninfo('app', %where, application_name => $client->{name}) };
     my @places = $conninfo->(host => join(',', map { '127.0.0.1' } $c->nodes), port => join(',', map { $_->port } $c->nodes), target_session_attrs => 'read-write');
@@ -156,12 +156,13 @@ sub _add_client
 #   primary           It names the primary at the end (pg1).
 #   until_stale       The run ends at the first stale read.
 #   await             The run goes on until replicas have served reads of each written register.
-#   unequal_clocks    Reads that use the time need not run on replicas.
+#   unequal_clocks    Reads that use the time need not run on replicas, nor need reports at REPEATABLE READ, which may use it later.
 # Commits through tanist and direct ones are in every run. These add other kinds of register:
 #   unflushed         Commits with synchronous_commit = off, which a failover may lose.
 #   publisher         A subscription to this result of create_publisher.
 #   timed             Reads that compare now() with a time that the primary has stored.
-#   reports           Index builds and TRUNCATE, with READ ONLY transactions across them.
+#   indexes           Concurrent index builds, with reports at REPEATABLE READ across them.
+#   reloads           A direct TRUNCATE, with READ ONLY transactions across it.
 #   ddl               Other DDL, at this multiple of its rate.
 sub start
 {
@@ -174,7 +175,8 @@ sub start
         $o{unflushed} ? 'unflushed commits'                      : (),
         $o{publisher} ? 'a subscription'                         : (),
         $o{timed}     ? ('rows valid since', 'rows valid until') : (),
-        $o{reports}   ? ('index builds', 'a direct TRUNCATE')    : ());
+        $o{indexes}   ? 'index builds'                           : (),
+        $o{reloads}   ? 'a direct TRUNCATE'                      : ());
     for my $kind (@kinds) {
         append_to_file("$self->{dir}/registers", $self->_add_client($kind, $_) . "\n") for @{ $registers{$kind} };
     }
@@ -232,7 +234,7 @@ sub _check_kind
     my $each_has = sub { my ($count, $what, @clients) = @_; ok(!(grep { !$_->{$count} } @clients), "$kind: " . join(' + ', map { $_->{$count} } @clients) . " $what") if @clients };
     $each_has->(confirmed         => 'writes',                         @writers);
     $each_has->(reads_on_replicas => 'reads on replicas',              grep { $_->{awaited} } @writers);
-    $each_has->(reports_across    => 'reports on replicas span those', grep { $_->{rebuilt} } @writers);
+    $each_has->(reports_across    => 'reports on replicas span those', grep { $_->{awaited} && $_->{rebuilt} } @writers);
 
     my %counts;
     $counts{ $_->{rule} }++ for @wrong;

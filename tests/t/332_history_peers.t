@@ -38,7 +38,7 @@ wait_peers($_, 1) for @t;
 # A long run leaves more time between two changes, so that tanist mostly trusts its table map.
 History->start(@both, ddl => $rounds > 1 ? 1 : 5, reads => 2 * $tenth)->check('DDL, directly and through both');
 
-$h = History->start(@both, reads => 2 * $tenth);
+$h = History->start(@both, reads => 2 * $tenth, indexes => 1);
 for (1 .. $rounds) {
     $h->wait_writes;
     my $pids = wait_streams();

@@ -1,5 +1,5 @@
-# The consistency checker at default settings, beside everything that bypasses tanist: direct writers, unflushed commits, a subscription,
-# concurrent index builds and TRUNCATE. It runs with and without the WAL stream, and with equal and unequal clocks.
+# The consistency checker at default settings, beside everything that bypasses tanist: direct writers, unflushed commits, a subscription
+# and concurrent index builds. It runs with and without the WAL stream, and with equal and unequal clocks.
 #
 # TANIST_CONSISTENCY_READS: each of the four runs has a twentieth of these reads (make check-consistency: a million).
 use strict;
@@ -19,7 +19,7 @@ plan skip_all => Clocks::missing() if Clocks::missing();
 my $reads = ($ENV{TANIST_CONSISTENCY_READS} // 40_000) / 20;
 my $c = TanistCluster->new(replicas => 2);
 History::create_tables($c);
-my %load = (cluster => $c, reads => $reads, await => 1, unflushed => 1, timed => 1, publisher => History::create_publisher($c));
+my %load = (cluster => $c, reads => $reads, await => 1, unflushed => 1, timed => 1, indexes => 1, publisher => History::create_publisher($c));
 
 sub run_checker
 {
@@ -39,5 +39,10 @@ $c->delay_replay(20, 'pg3');
 run_checker('two tanists',                   2, 'on');
 run_checker('one tanist without the stream', 1, 'off');
 $c->delay_replay(0, 'pg3');
+
+Clocks::set_offsets($c, pg2 => -0.005, pg3 => 2 * 86_400);
+run_checker('unequal clocks, one tanist', 1, 'on', unequal_clocks => 1);
+Clocks::set_offsets($c, pg2 => 2 * 86_400, pg3 => -0.3);
+run_checker('unequal clocks, two tanists without the stream', 2, 'off', unequal_clocks => 1);
 
 done_testing;
