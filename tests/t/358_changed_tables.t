@@ -196,6 +196,19 @@ subtest 'a lone statement whose function meets a new index runs again' => sub {
     }
 };
 
+# A backend that has the table's lock already does not read invalidations, and so plans with its old list of indexes.
+subtest 'a report that plans with a dropped index' => sub {
+    my $read = 'SELECT count(*) FROM orders';
+    change($direct, 'CREATE INDEX by_customer ON orders (customer)');
+    $streaming->wait_current;
+    my $w = reader_of($streaming, $REPORT, 'other');
+    $w->value($_) for 'SAVEPOINT a', $read, 'ROLLBACK TO a';
+    batch($w, Wire::parse('', $read));
+    change($direct, 'DROP INDEX CONCURRENTLY by_customer');
+    is(sqlstate(batch($w, Wire::bind('', ''), Wire::execute(''))), '40001', 'is told to run again');
+    $w->terminate;
+};
+
 subtest 'a Query that is too long to inspect' => sub {
     $c->sql('pg1', 'GRANT USAGE ON LANGUAGE plpgsql TO app', 'app');
     my $long = 'SELECT count(*) FROM plain' . ' ' x 3_000_000;

@@ -31,6 +31,7 @@ static void test_errors(void **state)
         {"pg_current_wal_lsn()", "ERROR", "55000", "pg_current_wal_lsn", WRITE},
         {"NOTIFY", "ERROR", "25006", "PreventCommandDuringRecovery", STANDBY},
         {"lo_create()", "ERROR", "XX000", "GetNewObjectId", STANDBY},
+        {"a dropped index", "ERROR", "XX000", "relation_open", MEANS_TRY_PRIMARY | MEANS_DROPPED},
         {"an unlogged table", "ERROR", "0A000", "get_relation_info", STANDBY},
         {"a serializable role", "ERROR", "0A000", "GetSerializableTransactionSnapshot",
          TRY | MEANS_SERIALIZABLE},

@@ -318,7 +318,8 @@ void reply_error_on(struct chunk *k, const struct frame *f, const uint8_t *msg, 
         client_replay_spoilt(k->c);
     if (client_replay_runs(k->c))
         ; /* The client does not get it. */
-    else if (is_check)
+    else if (is_check ||
+             ((meaning & MEANS_DROPPED) && k->c->on_replica && k->c->session.tx == TX_OPEN))
         pass_own(k, &table_checks_error);
     else if (have < f->total)
         reply_pass(k, msg, have);

@@ -70,6 +70,8 @@ static const struct {
     {"22023", "DecodeTimezoneName", OF_TIME_ZONE},
     {"22023", "DateTimeParseError", OF_TIME_ZONE},
     {"53100", NULL, MEANS_DISK_FULL},
+    /* DROP INDEX CONCURRENTLY waits only for the readers on the primary. */
+    {"XX000", "relation_open", MEANS_TRY_PRIMARY | MEANS_DROPPED},
     /* Extensions report their missing files that way, but also wrong arguments. */
     {"XX000", NULL, MEANS_TRY_PRIMARY},
 };

@@ -20,7 +20,9 @@ enum error_meaning {
     /* The whole server has ended without a shutdown. */
     MEANS_CRASH = 1 << 8,
     /* Only with MEANS_HOST: the node's own copy of the data is damaged. */
-    MEANS_DAMAGE = 1 << 9
+    MEANS_DAMAGE = 1 << 9,
+    /* Of a replica: the statement was planned with a relation whose drop has been replayed since. */
+    MEANS_DROPPED = 1 << 10
 };
 
 struct msg_error;
