@@ -394,6 +394,9 @@ void sim_check_ack(struct sim *s, struct sim_daemon *d, const struct sim_ack *a)
     /* Quorum mode waits for no member that is cut off. sim_check_served() has counted the commit. */
     if (s->store.on && s->quorum.k && c->unrevoked[a->branch] && a->node != c->newest_writer)
         return;
+    if (s->store.on && !s->quorum.k && a->node != c->newest_writer &&
+        sim_excuse_unseen_member(s, sim_leader(s), d))
+        return;
     sim_history_acknowledged(s, a->branch, a->lsn);
     if (sim_sites_is_outdated(s, d) || (s->sites.abandoned & BIT(a->node)))
         return;

@@ -410,6 +410,7 @@ void sim_etcd_delete(struct sim *s, int daemon)
     const int i = find_member(p, daemon);
     if (i < 0 || (daemon == 0 && sim_files_mistaken(s)))
         return;
+    sim_excuses_key_deleted(s, &s->daemons[daemon]);
     p->revision++;
     p->rows[i] = p->rows[--p->n];
     fire_watches(s, active_site(s), false);

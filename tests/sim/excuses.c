@@ -55,6 +55,8 @@ const char *sim_excuse_text(enum sim_excuse e)
             "orders to promote that passed over a paused replica with unreplayed WAL",
         [EXCUSE_REPLAYING_CANDIDATE] =
             "orders to promote that had waited in vain for the replay of a restarted replica",
+        [EXCUSE_UNSEEN_MEMBER] = "promotions and commits beside a member whose key was deleted "
+                                 "before the leader read it",
         [EXCUSE_HIDDEN_SUCCESSOR] = "probes that took a replaced primary for a snapshot, because a "
                                     "replica did not show its later timeline",
         [EXCUSE_UNIDENTIFIED_READ] =
@@ -335,4 +337,32 @@ bool sim_excuse_read(struct sim *s, const struct sim_daemon *d, int replica, int
     x->counts[e] += !(x->replicas[e] & BIT(replica));
     x->replicas[e] |= BIT(replica);
     return true;
+}
+
+/* ---- members ---- */
+
+static bool has_read_key(const struct sim_daemon *d, const struct sim_daemon *member)
+{
+    const struct coord *k = d->cluster->coord;
+    for (int i = 0; i < k->n_members; i++)
+        if (k->members[i].boot == member->cluster->coord->self.boot)
+            return true;
+    return false;
+}
+
+void sim_excuses_key_deleted(struct sim *s, const struct sim_daemon *member)
+{
+    for (const struct sim_daemon *d = s->daemons; d < s->daemons + s->n_daemons; d++)
+        if (d != member && d->alive && member->alive && !has_read_key(d, member))
+            s->excuses.deleted_unseen_at[d->index][member->index] = s->now;
+}
+
+bool sim_excuse_unseen_member(struct sim *s, const struct sim_daemon *leader,
+                              const struct sim_daemon *member)
+{
+    const usec_t at = s->excuses.deleted_unseen_at[leader->index][member->index];
+    const bool unseen = at && s->now - at < member->cluster->coord->policy.lease_ttl &&
+                        !has_read_key(leader, member);
+    s->excuses.counts[EXCUSE_UNSEEN_MEMBER] += unseen;
+    return unseen;
 }

@@ -32,6 +32,8 @@ enum sim_excuse {
     EXCUSE_UNDONE_DETACHMENT,
     EXCUSE_PAUSED_CANDIDATE,
     EXCUSE_REPLAYING_CANDIDATE,
+    /* For one order or commit. */
+    EXCUSE_UNSEEN_MEMBER,
     /* For one probe. */
     EXCUSE_HIDDEN_SUCCESSOR,
     EXCUSE_STALLED_SNAPSHOT,
@@ -56,6 +58,8 @@ struct sim_excuses {
     uint32_t shown_too_old[SIM_NODES_MAX];
     /* The replicas on which IDENTIFY_SYSTEM has once left a doubt. */
     uint64_t unidentified;
+    /* By daemon and member: when the member's key was deleted by hand before the daemon had read it; 0: it was not. */
+    usec_t deleted_unseen_at[SIM_DAEMONS_MAX][SIM_DAEMONS_MAX];
 };
 
 struct sim_node;
@@ -86,5 +90,10 @@ void sim_excuse_by_command(struct sim *s, int node);
 bool sim_excuse_old_primary(struct sim *s, int node, uint32_t branch, lsn_t lsn);
 /* Returns true if d may read from a replica that has WAL which `primary` lacks. */
 bool sim_excuse_read(struct sim *s, const struct sim_daemon *d, int replica, int primary);
+/* Somebody deletes the key of a member. */
+void sim_excuses_key_deleted(struct sim *s, const struct sim_daemon *member);
+/* Returns true, and counts the order or commit, if the member's write lease comes from a key that the leader could never read. */
+bool sim_excuse_unseen_member(struct sim *s, const struct sim_daemon *leader,
+                              const struct sim_daemon *member);
 
 #endif
