@@ -270,6 +270,22 @@ static void snapshot_that_has_made_a_checkpoint(void **state)
     }
 }
 
+/* The mark of a promoted node outlasts its new copy, and would let a repair remove what the primary may have lost. */
+static void new_copy_of_a_promoted_node_is_protected(void **state)
+{
+    for (int beyond = 0; beyond <= 1; beyond++) {
+        assert_int_equal(setup(state), 0);
+        m.writer_start = 1;
+        assert_int_equal(round_of_probes(), DECIDE_STEADY);
+        restart_primary(10 * MB, 11 * MB);
+        v.nodes[0].obs.recovered_lsn = 10 * MB;
+        coreview_replica(&v, 1, -1, 10 * MB + (lsn_t)beyond, 10 * MB + (lsn_t)beyond);
+        history_set_mark(&m, "pg2", HISTORY_PROMOTED, MB);
+        assert_int_equal(round_of_probes(), DECIDE_STEADY);
+        assert_int_equal(view_is_protected(&v.nodes[1]), beyond);
+    }
+}
+
 static void snapshot_that_only_replicas_know(void **state)
 {
     (void)state;
@@ -783,6 +799,7 @@ int main(void)
         cmocka_unit_test_setup(mark_ends_with_replay, setup),
         cmocka_unit_test_setup(honest_restart, setup),
         cmocka_unit_test_setup(snapshot_that_has_written_on, setup),
+        cmocka_unit_test_setup(new_copy_of_a_promoted_node_is_protected, setup),
         cmocka_unit_test_setup(snapshot_that_has_made_a_checkpoint, setup),
         cmocka_unit_test_setup(snapshot_that_only_replicas_know, setup),
         cmocka_unit_test_setup(replicas_answer_after_the_snapshot, setup),

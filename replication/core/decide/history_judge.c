@@ -69,6 +69,14 @@ static bool may_fork_after(const struct trial *t, int i, const struct history_ma
     return t->v->nodes[i].obs.role == ROLE_PRIMARY && !history_is_known(t->v, i, t->m->timeline);
 }
 
+/* The mark of a promotion outlasts a new copy, which may have received WAL that the primary has lost since. */
+static bool may_have_copied(const struct trial *t, int i, const struct history_mark *due)
+{
+    const struct view_node *n = &t->v->nodes[i];
+    return n->obs.role == ROLE_REPLICA && n->timeline == due->timeline &&
+           (n->obs.unread_wal || view_position(t->v, i) > due->lsn) && !is_compared(t, i, due);
+}
+
 /* Marks each node that may have other WAL of `timeline` after `start` than the announced primary has. A node that was last seen on an
  * earlier timeline may have been rewound or repointed since. */
 static bool mark_uncompared(const struct trial *t, uint32_t timeline, lsn_t start)
@@ -81,7 +89,8 @@ static bool mark_uncompared(const struct trial *t, uint32_t timeline, lsn_t star
             continue;
         const struct history_mark due = {
             .history = HISTORY_UNCOMPARED, .lsn = start, .timeline = timeline};
-        if (old && old->history == HISTORY_PROMOTED && may_fork_after(t, i, old, start))
+        if (old && old->history == HISTORY_PROMOTED &&
+            (may_fork_after(t, i, old, start) || may_have_copied(t, i, &due)))
             history_set_mark(t->m, n->name, HISTORY_DIVERGED, old->lsn);
         /* If the primary has restarted twice, the mark keeps the earlier timeline and LSN. */
         else if (old && old->history == HISTORY_UNCOMPARED && old->timeline > timeline)
