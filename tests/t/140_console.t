@@ -59,7 +59,7 @@ my %columns = (
     NODES          => [ qw(cluster node host port role state readable reason timeline lag_ms lag_bytes replay_lsn weight zone last_probe_ms probe_ms
             probes probe_failures server_version epoch_since reads writes in_flight servers connects connect_failures
             share ejected_ms returns_ms drained max_in_flight patroni pending_restart server_limit
-            repair repair_percent repair_note repair_error differs node_command_error collation replaced_files warning) ],
+            repair repair_percent repair_note repair_error differs node_command_error collation replaced_files warning clock) ],
     LAG => [ qw(cluster node eligible reason lag_ms lag_bytes max_lag_ms max_lag_bytes resume_ms resume_bytes received_lsn replay_lsn writer_lsn
             streaming paused zone weight share ejected_ms returns_ms drained) ],
     MEMBERS  => [ qw(cluster member address here decides since since_ms may_decide state writer permit_ms if_lost version reason may_write
