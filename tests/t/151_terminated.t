@@ -79,13 +79,14 @@ is($operator{pg1}->value('SELECT a FROM t'), 0, 'neither has changed anything');
 for my $case (
     [ pg1 => 'BEGIN',           'INSERT INTO t VALUES (1)' ],
     [ pg1 => 'BEGIN READ ONLY', 'SELECT * FROM t' ],
+    [ pg1 => 'BEGIN READ ONLY', (q(SELECT repeat('x', 50000) FROM t)) x 2, 'SELECT now()' ],
     [ pg2 => 'BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY', 'SELECT * FROM t' ])
 {
     my ($node, @statements) = @$case;
     my $w = $t->wire;
     $w->value($_) for @statements;
     terminate($node, q(state = 'idle in transaction'));
-    is_ended($w, "a session that is idle on $node after $statements[0]");
+    is_ended($w, "a session that is idle on $node after $statements[0] and $statements[-1]");
 }
 
 my $suicide = $t->wire;

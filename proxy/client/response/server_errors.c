@@ -38,12 +38,13 @@ bool reply_error_may_move(const struct chunk *k)
     return t && k->s->pool->node != t->writer;
 }
 
-/* An idle backend sends nothing before its FATAL, and that has neither a position nor a context. */
+/* An idle backend sends nothing before its FATAL, and that has neither a position nor a context.
+ * Within a transaction, received_at_link may be that of a lent read's connection. */
 static bool backend_began(const struct chunk *k, const uint8_t *msg, size_t total)
 {
     struct slice field;
     const uint8_t *body = msg + FRAME_HEADER;
-    return k->s->st.received - (k->n - k->at) > k->c->received_at_link ||
+    return k->s->tx != TX_IDLE || k->s->st.received - (k->n - k->at) > k->c->received_at_link ||
            decode_error_field(body, total - FRAME_HEADER, 'P', &field) ||
            decode_error_field(body, total - FRAME_HEADER, 'W', &field);
 }
