@@ -216,7 +216,7 @@ subtest 'the first read after a reload' => sub {
 subtest 'a database whose name another one has got' => sub {
     my $make = sub {
         my ($name, $label) = @_;
-        $c->sql('pg1', "CREATE DATABASE $name");
+        $c->sql('pg1', $_) for "CREATE DATABASE $name", "ALTER DATABASE $name SET default_transaction_isolation = 'read committed'";
         $c->sql('pg1', "CREATE VIEW label AS SELECT '$label'::text AS name; GRANT SELECT ON label TO PUBLIC", $name);
     };
     $make->(shop => 'old');

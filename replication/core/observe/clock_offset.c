@@ -2,7 +2,7 @@
 
 #include <sys/param.h>
 
-/* Two clocks drift apart by at most one part in so many: 200 ppm, twice a poor crystal's error. */
+/* Two clocks drift apart by at most 1/5000 of the time: 200 ppm, twice a poor crystal's error. */
 enum { DRIFT_PARTS = 5000 };
 
 static struct topo_skew bounds_at(const struct clock_offset *o, usec_t now)
