@@ -89,7 +89,7 @@ spec:
               containerPort: 6432
             - name: http
               containerPort: 8432
-          # Alive as long as the daemon answers. Ready as long as it accepts logins: without a primary reads go on and writes wait.
+          # Alive as long as the daemon answers. Ready as long as it accepts logins: without a primary, requests wait for the next one.
           livenessProbe:
             httpGet:
               path: /livez

@@ -131,7 +131,7 @@ spec:
               port: http
             periodSeconds: 10
             timeoutSeconds: 5
-          # A pod stays ready without a primary, because reads go on and writes wait.
+          # A pod stays ready without a primary, because requests wait for the next one.
           readinessProbe:
             httpGet:
               path: /readyz?for=logins
