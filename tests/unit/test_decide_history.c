@@ -13,6 +13,7 @@
 #include "replication/cluster/journal.h"
 #include "replication/core/decide/adopt.h"
 #include "replication/core/decide/history.h"
+#include "replication/core/decide/history_change.h"
 
 #define SEC USEC_PER_SEC
 #define MB  (UINT64_C(1) << 20)
@@ -690,6 +691,45 @@ static void copy_is_protected_after_a_restart(void **state)
     }
 }
 
+/* The primary restarted at 10 MB, and pg1 was promoted before its comparison. The mark of its twin names no fork point. */
+static void twin_of_an_uncompared_successor_is_protected(void **state)
+{
+    for (lsn_t fork = 10 * MB; fork <= 11 * MB; fork += MB) {
+        assert_int_equal(setup(state), 0);
+        m.timeline = 2;
+        promote(0, 12 * MB);
+        promote(1, fork);
+        history_mark_uncompared(&m, "pg1", 1, 10 * MB);
+        history_set_mark(&m, "pg2", HISTORY_PROMOTED, 0);
+        (void)round_of_probes();
+        assert_int_equal(v.nodes[1].history, fork > 10 * MB ? HISTORY_DIVERGED : HISTORY_PROMOTED);
+    }
+}
+
+/* The target of a failover is away while the primary restarts, and may have more WAL than that. */
+static void lost_target_is_compared_when_it_returns(void **state)
+{
+    for (int promoted = 0; promoted <= 1; promoted++) {
+        assert_int_equal(setup(state), 0);
+        m.writer_start = 1;
+        assert_int_equal(round_of_probes(), DECIDE_STEADY);
+        restart_primary(10 * MB, 11 * MB);
+        v.nodes[0].obs.recovered_lsn = 10 * MB;
+        v.nodes[1].obs.unread_wal = true;
+        coreview_down(&v, 1, SEC);
+        history_mark_lost_target(&m, "pg2");
+        assert_int_equal(round_of_probes(), DECIDE_STEADY);
+        assert_int_equal(v.nodes[1].history, HISTORY_DIVERGED);
+        v.nodes[1].obs.unread_wal = false;
+        if (promoted)
+            promote(1, 10 * MB);
+        coreview_ok(&v, 1, now);
+        (void)round_of_probes();
+        (void)round_of_probes();
+        assert_int_equal(v.nodes[1].history, promoted ? HISTORY_DIVERGED : HISTORY_UNCOMPARED);
+    }
+}
+
 static void twin_of_the_primary_is_refused(void **state)
 {
     for (lsn_t fork = 9 * MB; fork <= 10 * MB; fork += MB) {
@@ -822,6 +862,8 @@ int main(void)
         cmocka_unit_test_setup(promotion_makes_no_old_answer_count, setup),
         cmocka_unit_test(promoted_replica_stays_protected),
         cmocka_unit_test(copy_is_protected_after_a_restart),
+        cmocka_unit_test(twin_of_an_uncompared_successor_is_protected),
+        cmocka_unit_test(lost_target_is_compared_when_it_returns),
         cmocka_unit_test(twin_of_the_primary_is_refused),
         cmocka_unit_test_setup(snapshot_is_marked_after_its_crash, setup),
         cmocka_unit_test(copy_with_an_unknown_fork_is_protected),

@@ -59,14 +59,17 @@ static bool is_compared(const struct trial *t, int i, const struct history_mark 
                                           history_replays_from(t->v, i, t->announced, UINT64_MAX));
 }
 
-/* Returns true if node i, which was promoted outside of tanist, may have forked after LSN `start`.
- * An unknown fork point counts as later. */
+/* Returns true if node i, which was promoted outside of tanist, may have forked after the restart for which `due` is the mark.
+ * An unknown fork point counts as later. The restart may lie on an earlier timeline than the announced one. */
 static bool may_fork_after(const struct trial *t, int i, const struct history_mark *promoted,
-                           lsn_t start)
+                           const struct history_mark *due)
 {
+    const struct view_node *n = &t->v->nodes[i];
     if (promoted->lsn)
-        return promoted->lsn > start;
-    return t->v->nodes[i].obs.role == ROLE_PRIMARY && !history_is_known(t->v, i, t->m->timeline);
+        return promoted->lsn > due->lsn;
+    return n->obs.role == ROLE_PRIMARY && n->timeline > due->timeline &&
+           (!history_is_known(t->v, i, due->timeline) ||
+            history_shared(t->v, i, due->timeline) > due->lsn);
 }
 
 /* The mark of a promotion outlasts a new copy, which may have received WAL that the primary has lost since. */
@@ -89,9 +92,12 @@ static bool mark_uncompared(const struct trial *t, uint32_t timeline, lsn_t star
             continue;
         const struct history_mark due = {
             .history = HISTORY_UNCOMPARED, .lsn = start, .timeline = timeline};
-        if (old && old->history == HISTORY_PROMOTED &&
-            (may_fork_after(t, i, old, start) || may_have_copied(t, i, &due)))
+        const bool promoted = old && old->history == HISTORY_PROMOTED;
+        if (promoted && may_fork_after(t, i, old, &due))
             history_set_mark(t->m, n->name, HISTORY_DIVERGED, old->lsn);
+        /* A lost target keeps its timeline, because it may yet show that it was never promoted. */
+        else if (promoted && may_have_copied(t, i, &due))
+            t->m->marks[old - t->m->marks].history = HISTORY_DIVERGED;
         /* If the primary has restarted twice, the mark keeps the earlier timeline and LSN. */
         else if (old && old->history == HISTORY_UNCOMPARED && old->timeline > timeline)
             history_mark_uncompared(t->m, n->name, timeline, MIN(old->lsn, start));
@@ -181,6 +187,25 @@ static bool has_rejoined(const struct trial *t, int i)
            history_replays_from(t->v, i, t->announced, extended ? 0 : UINT64_MAX);
 }
 
+/* Neither a lost target nor its substitute was promoted, so the node is a candidate again. */
+static bool was_never_promoted(const struct trial *t, int i, const struct history_mark *mark)
+{
+    const struct view_node *n = &t->v->nodes[i];
+    return mark->timeline && mark->timeline == t->m->timeline && n->timeline == mark->timeline &&
+           n->health.verdict == HEALTH_OK && n->obs.role == ROLE_REPLICA;
+}
+
+/* A lost target that a restart has protected still needs its comparison. The mark does not say where that restart was. */
+static bool judge_lost_target(const struct trial *t, int i)
+{
+    const char *name = t->v->nodes[i].name;
+    const struct history_mark *mark = history_mark_of(t->m, name);
+    if (!mark || mark->history != HISTORY_DIVERGED || !was_never_promoted(t, i, mark))
+        return false;
+    history_mark_uncompared(t->m, name, mark->timeline, 0);
+    return true;
+}
+
 static bool has_ended(const struct trial *t, const struct history_mark *mark)
 {
     const int i = view_find(t->v, mark->node);
@@ -197,9 +222,7 @@ static bool has_ended(const struct trial *t, const struct history_mark *mark)
         return is_compared(t, i, mark);
     if (end == MARK_END_VERIFICATION)
         return t->rightful && is_verified(t, i);
-    /* Neither a lost target nor its substitute was promoted, so the node is a candidate again. */
-    if (mark->timeline && mark->timeline == t->m->timeline && n->timeline == mark->timeline &&
-        n->health.verdict == HEALTH_OK && n->obs.role == ROLE_REPLICA)
+    if (end == MARK_END_REWIND && was_never_promoted(t, i, mark))
         return true;
     /* A snapshot that was admitted may lack the recorded position, and cannot get there while its quorum waits for this node. */
     return has_rejoined(t, i) && (n->obs.replay_lsn >= t->m->writer_lsn ||
@@ -478,9 +501,10 @@ enum history_finding history_judge(struct decide_memory *m, const struct view *v
         }
     }
     for (int i = 0; i < v->n_nodes; i++)
-        changed |= i != s.announced && (find_late_target(&t, i) || judge_source(&t, i) ||
-                                        judge_other(&t, i) || learn_from_replica(&t, i) ||
-                                        judge_replica(&t, i) || judge_reused_position(&t, i));
+        changed |= i != s.announced &&
+                   (find_late_target(&t, i) || judge_source(&t, i) || judge_lost_target(&t, i) ||
+                    judge_other(&t, i) || learn_from_replica(&t, i) || judge_replica(&t, i) ||
+                    judge_reused_position(&t, i));
     changed |= judge_restart(&t);
     return changed ? HISTORY_MARKED : HISTORY_UNCHANGED;
 }
