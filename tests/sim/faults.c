@@ -343,7 +343,9 @@ static bool all_well(struct sim *s)
 
 static void stand_still(struct sim *s)
 {
-    s->still = all_well(s) ? s->check.newest_writer : -1;
+    const int writer = s->check.newest_writer;
+    /* A primary that has stepped down needs a successor, with or without a standstill. */
+    s->still = all_well(s) && writer >= 0 && !s->nodes[writer].recovery ? writer : -1;
     if (s->still >= 0)
         s->still_inc = s->nodes[s->still].incarnation;
     const usec_t first = 500 * SIM_MS + some_ms(s, 8000);

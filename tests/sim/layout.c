@@ -8,6 +8,8 @@
 
 /* Detection, a failover with a fetch that fails, and a yield fit into this. */
 #define RECOVER_WITHIN (14 * SIM_SEC)
+/* The quorum's settle time, a probe that fixes the goal, and one that shows it on the replicas. */
+#define SETTLES_WITHIN (2 * SIM_SEC)
 
 static bool chance(struct sim *s, uint32_t percent)
 {
@@ -78,6 +80,13 @@ static bool all_stream(const struct sim *s, int primary)
     return true;
 }
 
+/* The checkpointer may take seconds to apply the first quorum. Until that has settled, status rightly promises nothing. */
+static bool awaits_first_quorum(struct sim *s, int primary)
+{
+    const struct sim_node *n = &s->nodes[primary];
+    return sim_record(s)->quorum.n > 1 && !n->was_sync.k && s->now < n->sync_at + SETTLES_WITHIN;
+}
+
 static const char *draw_zone(struct sim *s)
 {
     const int primary = s->check.newest_writer;
@@ -99,7 +108,8 @@ void sim_layout_lose_zone(struct sim *s, const char *zone)
     const bool only_found = s->found >= 0 && y->lost == BIT(s->found);
     y->losable = whole && ((said.losable & y->lost) || only_found);
     y->writable = y->losable && !(said.blocking & y->lost);
-    if (whole && s->quorum.other_zone && !y->zones_lost && !y->losable)
+    if (whole && s->quorum.other_zone && !y->zones_lost && !y->losable &&
+        !awaits_first_quorum(s, primary))
         sim_check_fail(s, "with quorum_zone any zone of a whole cluster may be lost", "%s", zone);
     for (int i = 0; i < s->n_nodes; i++) {
         if (!(y->lost & BIT(i)))
