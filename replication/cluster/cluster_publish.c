@@ -260,6 +260,19 @@ static void hold_if_unproven(const struct cluster *c, int decided, struct decide
     }
 }
 
+/* A failover may keep a primary that has restarted, and records the new start time only when it has ended. Without etcd, the next process
+ * would take a position of the new postmaster for one of the old, and so the primary for a snapshot. */
+static void remember(struct cluster *c, const struct topology *t)
+{
+    struct decide_memory *m = &c->memory;
+    const uint32_t timeline = m->timeline;
+    const lsn_t lsn = m->writer_lsn;
+    decide_remember(m, t);
+    if (!c->coord && t->writer >= 0 && failover_running(&c->failover) && m->timeline == timeline &&
+        m->writer_start && m->writer_start != c->view.nodes[t->writer].obs.postmaster_start)
+        decide_set_lsn(m, lsn);
+}
+
 void cluster_publish(struct cluster *c, int writer, bool holding, uint64_t epoch_min)
 {
     struct err e = {0};
@@ -290,7 +303,7 @@ void cluster_publish(struct cluster *c, int writer, bool holding, uint64_t epoch
             cluster_journal_now(c);
     }
     if (moved) {
-        decide_remember(&c->memory, t);
+        remember(c, t);
         /* The old primary stays published until the hold, and that does not end the run. */
         if (failover_state_of(&c->failover) == FAILOVER_HOLDING) {
             c->memory.step = c->failover.memory.step;

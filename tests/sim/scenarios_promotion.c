@@ -699,7 +699,47 @@ static bool start_node_0_when_it_is_protected(struct sim *s)
     return true;
 }
 
+/* ---- A failover gives way to the restarted primary, which has written since its start. The daemon crashes before that run ends. ---- */
+
+static bool hide_node_1_when_it_is_detached(struct sim *s)
+{
+    if (s->nodes[1].upstream >= 0)
+        return false;
+    set_cut(s, first_leader(s), 1, true);
+    return true;
+}
+
+static bool start_primary_when_the_failover_waits(struct sim *s)
+{
+    if (failover_state_of(&first_leader(s)->cluster->failover) != FAILOVER_WAITING)
+        return false;
+    sim_pg_start(s, 0);
+    return true;
+}
+
+static bool write_when_the_primary_is_back(struct sim *s)
+{
+    if (!is_primary(s, 0))
+        return false;
+    s->nodes[0].flush += 1000;
+    return true;
+}
+
+static bool crash_leader_when_it_keeps_node_0(struct sim *s)
+{
+    const struct cluster *c = first_leader(s)->cluster;
+    if (c->topo.writer != 0 || !failover_running(&c->failover))
+        return false;
+    set_cut(s, first_leader(s), 1, false);
+    return crash_leader(s);
+}
+
 const struct sim_scenario sim_promotion_scenarios[] = {
+    {.name = "restarted-primary-is-kept-before-a-crash",
+     .nodes = 2,
+     .daemons = 1,
+     .steps = {lose_primary, hide_node_1_when_it_is_detached, start_primary_when_the_failover_waits,
+               write_when_the_primary_is_back, crash_leader_when_it_keeps_node_0}},
     {.name = "snapshot-serves-before-the-record",
      .nodes = 2,
      .daemons = 2,
