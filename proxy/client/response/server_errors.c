@@ -297,6 +297,9 @@ void reply_error_on(struct chunk *k, const struct frame *f, const uint8_t *msg, 
         return;
     }
     const bool is_check = UNLIKELY(k->c->batch->checks.sent) && table_checks_failed(k->c, &m);
+    /* A check is prepared ahead of its Query and behind a Sync, so the Query would be answered too. */
+    const bool precedes_query = UNLIKELY(k->c->batch->checks.sent) &&
+                                k->c->batch->form == BATCH_SIMPLE && pipeline_hidden(&s->pl);
     if (k->c->batch->form == BATCH_CONVERTED)
         k->c->batch->held_n = 0; /* a Query fails as a whole */
     reply_release(k);
@@ -333,6 +336,8 @@ void reply_error_on(struct chunk *k, const struct frame *f, const uint8_t *msg, 
         pass_copy(k, refusal);
     else
         pass_error(k, msg, have);
+    if (precedes_query && k->c->batch->error == BATCH_FAILED)
+        k->c->batch->error = BATCH_MUTED;
     answer_skip(s);
     /* A Query was skipped too: only a Sync will be answered. */
     if (s->pl.skipping && s->pl.turns == 0 && k->c->batch->sent == BATCH_WHOLE)
