@@ -444,8 +444,8 @@ static const struct conf_setting routing_rows[] = {
          "waits for a synchronous standby. A statement that runs on the primary after its "
          "session has read on a replica waits until the primary is proven to show as much, "
          "which usually takes some milliseconds at most. Without that proof it fails with 40001 "
-         "after this time or client_hold, whichever is longer. If the primary has no synchronous "
-         "standbys and the WAL stream cannot tell, it runs after this time. Both count as "
+         "after this time or client_hold, whichever is longer. If no proof can be had and nothing "
+         "shows that commits wait, it runs after this time. Both count as "
          "back-in-time in SHOW ROUTES. off: nothing waits, and a session can go back in time."},
     {ROW(struct routing_conf, balance), .type = CONF_ENUM, .def = "least_busy", .values = balances,
      .flags = CONF_RELOAD,

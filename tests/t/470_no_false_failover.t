@@ -71,6 +71,8 @@ ok($load->wait_acks(5), '53300: clients are at work');
 my $root = direct('pg1', 'tanist');
 is($root->{error}, undef, '53300: a superuser is in') or BAIL_OUT('no login');
 my @crowd;
+my $was_on_replica = $t->wire;
+poll_until(sub { $was_on_replica->value('SELECT 1 FROM pg_class LIMIT 1'); $was_on_replica->value('SHOW tanist.node') ne 'pg1' });
 my $crowded = sub {
     for my $user (qw(app tanist)) {
         my $w = 1;
@@ -90,6 +92,7 @@ eventually_ok(sub {
     }, '53300: there is no place for tanist');
 ok(asked('pg1', 8), '53300: for long');
 ok($load->wait_acks(5), '53300: clients that are in go on');
+is($was_on_replica->value('/* tanist: primary */ SELECT 1 FROM pg_class LIMIT 1'), 1, '53300: also one that has last read on a replica');
 is($t->wire->value('SELECT 1'), '1', '53300: whoever only reads may still come');
 is(scalar $t->events('failover.detected', $mark), 0, '53300: the primary is not given up');
 $_->close for @crowd, $root;

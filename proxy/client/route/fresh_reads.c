@@ -509,9 +509,21 @@ void fresh_reads_report_loss(struct client *c)
                      "This statement has not run. Check whether recent changes were applied.");
 }
 
+static bool has_readable_replica(const struct topology *t)
+{
+    for (int i = 0; i < t->n_nodes; i++)
+        if (t->nodes[i].role == ROLE_REPLICA && t->nodes[i].unreadable == READ_OK)
+            return true;
+    return false;
+}
+
 bool fresh_reads_need_proof(const struct client *c, const struct topology *t)
 {
     const int cluster = c->group->cluster;
+    /* A primary that serves clients but refuses the monitoring role can give no proof. */
+    if (t->writer != TOPO_NO_WRITER && UNLIKELY(!t->nodes[t->writer].well) &&
+        has_readable_replica(t))
+        return false;
     return t->synchronous ||
            (last_commits_seen(c->w->proxy, cluster) && position_query_tells_visible(c->w, cluster));
 }

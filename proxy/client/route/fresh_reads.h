@@ -63,7 +63,8 @@ bool fresh_reads_lack_only_position(struct client *c, usec_t now);
 const struct positions *fresh_reads_primary(const struct client *c, usec_t now);
 
 /* Returns true if the primary may hide a commit for longer than monotonic_wait: commits wait for
- * standbys, or the WAL stream tells which ones it hides. */
+ * standbys, or the WAL stream tells which ones it hides. While the primary cannot be asked, a replica
+ * that streams is taken to confirm its commits. */
 bool fresh_reads_need_proof(const struct client *c, const struct topology *t);
 /* Fails the batch of a session for which freshness_is_lost holds. The client may be closed then. */
 void fresh_reads_report_loss(struct client *c);
