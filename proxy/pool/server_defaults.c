@@ -60,8 +60,10 @@ void server_defaults_begin(struct server *s, uint64_t version, struct strbuf *sq
     d->asked_link = s->links;
     const struct topo_node *n = worker_node(s->w, s->pool->group->cluster, s->pool->node);
     d->node_hash = n ? n->defaults_hash : 0;
+    /* With a small work_mem the list of settings would need a temporary file, and the disk may be full. */
     strbuf_adds(sql,
                 "SELECT ''," SERVER_LOAD_TIME_SQL ",0,0;SET LOCAL search_path=pg_catalog,pg_temp;"
+                "SET LOCAL work_mem='4MB';"
                 "WITH asked(custom, modules) AS (SELECT '{");
     add_custom_names(s->pool->group, sql);
     strbuf_addf(sql, "}'::text[], '{%s}'::text[])\n%s;", module_settings(s->pool->group),
