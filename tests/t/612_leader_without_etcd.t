@@ -114,8 +114,10 @@ is(($first->cli('failover', '--yes', '--accept-data-loss'))[0], 4, 'a follower r
 ($rc, undef, $why) = $first->cli('failover', '--yes', '--accept-data-loss', '--force');
 is($rc, 0, 'unless it is forced') or diag($why);
 is($c->sql(cluster($first)->{writer}, 'SELECT count(*) FROM t', 'app'), $rows, 'the last node has every row');
+# Its status soon names the commits that wait for a replica instead.
+my $returns_at = $second->log_offset;
 $second->start(topology => 0);
-eventually_ok(sub { names_leader($second, $first) }, 'the lost leader returns as a follower');
+like($second->wait_for_event('office.lost', $returns_at)->{msg}, qr/pid ${\ $first->pid}\) is the leader/, 'the lost leader returns as a follower');
 
 $_->stop for $first, $second;
 done_testing;
