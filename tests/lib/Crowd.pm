@@ -46,12 +46,12 @@ SQL
     return $c;
 }
 
-# The old primary of a switchover still runs, so tanist must say which node counts.
+# The old primary of a switchover still runs, so tanist must say which node counts. The node may have no room for a login.
 sub _orders
 {
     my ($self) = @_;
     my ($row) = $self->{tanists}[0]->console('SHOW CLUSTERS');
-    return $self->{cluster}->sql($row->{writer}, 'SELECT count(*) FROM orders', 'app');
+    return $self->{on_node}{ $row->{writer} }->value('SELECT count(*) FROM orders');
 }
 
 # Options: cluster, tanists. The direct programs take a quarter of each node's connections.
@@ -59,10 +59,12 @@ sub new
 {
     my ($class, %o) = @_;
     my $self = bless {%o}, $class;
-    $self->{written} = $self->_orders;
-    for my $node ($o{cluster}->nodes) {
-        push @{ $self->{direct} }, Wire->connect(port => $node->port, database => 'app', user => 'app', password => 'app-secret') for 1 .. $MAX_CONNECTIONS / 4;
+    for my $name ($o{cluster}->names) {
+        my $port = $o{cluster}->node($name)->port;
+        push @{ $self->{direct} }, Wire->connect(port => $port, database => 'app', user => 'app', password => 'app-secret') for 1 .. $MAX_CONNECTIONS / 4;
+        $self->{on_node}{$name} = $self->{direct}[-1];
     }
+    $self->{written} = $self->_orders;
     for my $i (0 .. 3 * $MAX_CONNECTIONS - 1) {
         my $t = $o{tanists}[ int($i / @USERS) % @{ $o{tanists} } ];
         push @{ $self->{clients} }, { number => $i, wire => $t->wire('app', user => $USERS[ $i % @USERS ]), texts => [], done => 0 };
