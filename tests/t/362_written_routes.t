@@ -90,7 +90,7 @@ subtest 'EXPLAIN ROUTE names the node that then answers' => sub {
         (map { [$_] } $READ, 'SELECT pick()', 'SELECT /* tanist: replica */ pick()', "$READ WHERE a < random()"),
         (map { [ hinted($_) ] } qw(primary node=pg1 node=pg2 node=pg3 node=none max_lag=1h consistency=primary consistency=eventual)),
         (map { ([ "BEGIN $_", $READ, 'COMMIT' ], ["BEGIN $_; $READ; COMMIT"]) } @modes));
-    wait_sampled($t);
+    $t->wait_current;
     for my $session (@sessions) {
         my ($options, $login) = @$session;
         for my $case (@cases) {
