@@ -9,6 +9,7 @@
 #include "replication/cluster/cluster_repeat.h"
 #include "replication/cluster/cluster_configure.h"
 #include "replication/cluster/cluster_coord.h"
+#include "replication/cluster/cluster_lease.h"
 #include "replication/cluster/cluster_observe.h"
 #include "replication/cluster/cluster_retire.h"
 #include "replication/conf/repl_conf_discover.h"
@@ -333,6 +334,13 @@ int manager_unretire(struct manager *m, struct err *e)
 }
 
 /* ---- commands ---- */
+
+void manager_note_peers(struct manager *m, int cluster, bool has_peers)
+{
+    loop_assert_owner(m->loop);
+    if (!m->closing && cluster < m->n_clusters)
+        cluster_lease_note_peers(m->clusters[cluster], has_peers);
+}
 
 void manager_paused(struct manager *m, int cluster, bool paused)
 {

@@ -37,6 +37,9 @@ void manager_hint(struct manager *m, int cluster, int node);
  * because requests are coalesced. */
 void manager_want_sample(struct manager *m, int cluster, enum sample_need need);
 
+/* Says whether other tanists may use the cluster's primary. Without etcd, a promotion then waits for their leases. */
+void manager_note_peers(struct manager *m, int cluster, bool has_peers);
+
 /* An operator has paused everything that clients could ask of this cluster, or not any more: its primary may be restarted,
  * and no failover starts by itself. */
 void manager_paused(struct manager *m, int cluster, bool paused);

@@ -18,7 +18,9 @@ enum {
     PEER_INTERVAL = 500 * USEC_PER_MS,
     PEER_TIMEOUT = 3 * USEC_PER_SEC,
     /* A claim is valid for 5 s, and the clocks of two hosts may differ by 2 % in their rates. */
-    CLAIM_LASTS = 5100 * USEC_PER_MS
+    CLAIM_LASTS = 5100 * USEC_PER_MS,
+    /* A peer whose session was ended, as by a fence, has a new one within this time. */
+    PEER_RETURNS = 10 * USEC_PER_SEC
 };
 
 EMBED_SQL(peer_query_sql, SQL_FILE("peers"));
@@ -43,6 +45,9 @@ struct peer_session {
     int64_t primary;
     /* When the first of the present failures happened; 0: the last query succeeded. */
     usec_t failing_since;
+    /* When an answer last had a peer, and whether the last one came PEER_RETURNS or more after it. */
+    usec_t peer_seen_at;
+    bool is_alone;
     enum logged logged;
 };
 
@@ -152,6 +157,9 @@ static void on_peer_answer(void *arg, const struct pgresult *r, const struct err
     const int peers = count_of(r, COL_PEERS);
     const usec_t now = worker_now();
     s->failing_since = 0;
+    if (peers)
+        s->peer_seen_at = now;
+    s->is_alone = !s->peer_seen_at || now - s->peer_seen_at >= PEER_RETURNS;
     atomic_store(&s->proxy->metadata->peers[s->cluster].count, peers);
     take_addresses(s, r, now);
     if (count_of(r, COL_CLAIMS) == 0) {
@@ -201,6 +209,7 @@ static void step_session(struct peer_session *s)
 {
     const struct topology *t = publish_current(s->proxy->publish, s->cluster);
     const usec_t now = worker_now();
+    manager_note_peers(s->proxy->manager, s->cluster, !s->is_alone);
     if (peers_primary(t)) {
         follow_primary(s, t, now);
     } else if (s->control.state <= PGCONTROL_CONNECTING) {

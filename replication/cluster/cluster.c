@@ -232,6 +232,7 @@ static void cluster_decide(struct cluster *c)
     cluster_takeover_tick(c);
     cluster_resume_tick(c);
     cluster_election_announce(c);
+    cluster_lease_tick(c);
     set_beats(c);
     (void)cluster_readiness(c, false);
     cluster_rebuild_answer(c, NULL);

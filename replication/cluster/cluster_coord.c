@@ -1,6 +1,7 @@
 #include "cluster_coord.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "cluster.h"
 #include "cluster_agree.h"
@@ -306,18 +307,14 @@ static usec_t write_lease(struct cluster *c)
 {
     const struct coord *k = c->coord;
     const usec_t until = cluster_suspects_takeover(c) ? 0 : coord_write_lease(k);
-    if (until != USEC_NEVER)
+    /* The leader of a quorum waits only for the short lease, whatever this member's file says. */
+    if (until != USEC_NEVER && !(k->agreement.revision && k->agreement.lease.quorum_mode))
         return until;
-    const struct quorum_lease_facts f = {
-        .coord = k,
-        .view = &c->view,
-        .memory = &c->memory,
-        .health = &c->policy.health,
-        .follows_state =
-            c->member_status.revision == k->state_revision &&
-            (c->topo.writer >= 0 || publish_all_adopted(c->publish, c->index, c->topo.epoch)),
-        .now = clock_now(c->clock)};
-    return quorum_lease_renew(&c->member_status.quorum_lease, &f);
+    const bool follows_state =
+        c->member_status.revision == k->state_revision &&
+        (c->topo.writer >= 0 || publish_all_adopted(c->publish, c->index, c->topo.epoch));
+    const usec_t confirmed_until = cluster_lease_renew(c, follows_state ? k->learned_at : 0);
+    return MIN(until, confirmed_until);
 }
 
 void cluster_coord_tick(struct cluster *c)
@@ -336,6 +333,7 @@ void cluster_coord_tick(struct cluster *c)
     watch_lag(c);
     take_reported_lsn(c);
     k->safe = cluster_quorum_safe(c);
+    k->timeline = c->memory.timeline;
     coord_primary_answered(k, publish_heard_at(c->publish, c->index));
     const bool drained = c->member_status.generation == k->state.generation &&
                          publish_all_drained(c->publish, c->index, c->member_status.epoch);
@@ -344,7 +342,7 @@ void cluster_coord_tick(struct cluster *c)
         c->member_status.drained_at = clock_now(c->clock);
         coord_drained(k, k->state.generation);
     }
-    /* A write lease is good for whatever primary the workers still use. No promotion in quorum mode waits for one. */
+    /* A write lease is good for whatever primary the workers still use. In quorum mode no commit depends on one. */
     if (c->member_status.revision == k->state_revision && (drained || coord_counted(k)))
         coord_follow(k);
     const usec_t lease = write_lease(c);

@@ -453,7 +453,8 @@ static void do_effect(struct cluster *c, const struct failover_effect *fx)
 /* ---- driving the machine ---- */
 
 /* Tokens of the moves that people wait for; the machine itself logs every move. */
-static void log_progress(struct cluster *c, enum failover_state was)
+static void log_progress(struct cluster *c, enum failover_state was,
+                         const struct failover_input *in)
 {
     const struct failover *f = &c->failover;
     const enum failover_state now = failover_state_of(f);
@@ -478,6 +479,12 @@ static void log_progress(struct cluster *c, enum failover_state was)
                          {"took_ms", ms_between(c->run.step_down_at, clock_now(c->clock), took)}),
                   4, "%s has %s", cluster_node_name(c, f->old_writer),
                   f->stop ? "shut down cleanly" : "restarted as a replica");
+    } else if (now == FAILOVER_PROMOTING && in->lease_wait) {
+        char ms[24];
+        log_event(LOG_NOTICE, "failover.lease_wait",
+                  LOG_KV(RUN_KV(c), {"wait_ms", ms_between(in->now, in->now + in->lease_wait, ms)}),
+                  2, "the promotion waits until no other tanist can read from %s",
+                  cluster_node_name(c, f->old_writer));
     } else if (now == FAILOVER_ANNOUNCING && !c->run.promoted_at) {
         c->run.promoted_at = clock_now(c->clock);
         log_event(LOG_NOTICE, "failover.promoted",
@@ -507,9 +514,10 @@ static void pump(struct cluster *c)
         c->driver.first_event = (c->driver.first_event + 1) % CLUSTER_EVENTS_MAX;
         c->driver.n_events--;
         const enum failover_state was = failover_state_of(&c->failover);
-        const struct failover_input in = cluster_input(c);
+        struct failover_input in = cluster_input(c);
+        in.lease_wait = cluster_lease_wait(c);
         failover_step(&c->failover, &ev, &in, &c->driver.effects);
-        log_progress(c, was);
+        log_progress(c, was, &in);
         run_effects(c);
     }
     c->driver.pumping = false;

@@ -11,6 +11,7 @@
 #include "cluster_clean_stop.h"
 #include "cluster_collations.h"
 #include "cluster_election.h"
+#include "cluster_lease.h"
 #include "cluster_failsafe.h"
 #include "cluster_forget.h"
 #include "cluster_readiness.h"
@@ -21,7 +22,6 @@
 #include "replication/base/loop.h"
 #include "replication/core/coordination/coord.h"
 #include "replication/core/coordination/forwarded_command.h"
-#include "replication/core/coordination/quorum_lease.h"
 #include "replication/core/coordination/site_boot.h"
 #include "replication/core/failover/failover.h"
 #include "replication/core/decide/planned.h"
@@ -213,7 +213,6 @@ struct cluster_member_status {
     struct cluster_agree agree;
     struct cluster_failsafe failsafe;
     struct cluster_forget forget;
-    struct quorum_lease quorum_lease;
     /* When a failure of etcd is logged next (0: there is none), and whether it was. */
     usec_t etcd_log_at;
     bool etcd_logged;
@@ -395,6 +394,7 @@ struct cluster {
     struct cluster_forwarded_commands *forwarded_commands;
     /* Coordination without etcd. */
     struct cluster_election election;
+    struct cluster_lease lease;
 
     /* Failovers and the operator's commands. */
     struct failover failover;

@@ -52,7 +52,11 @@ void sim_check_others(struct sim *s, struct sim_daemon *d)
     if (now->primary[0] || now->term != d->cluster->coord->term)
         sim_check_fail(s, "I5: no step without its record", "the state has term %llu writer %s",
                        (unsigned long long)now->term, now->primary);
-    for (int i = 0; !s->quorum.k && i < s->n_daemons; i++)
+    /* In quorum mode the lease guards only reads. It rests on replicas that stay detached. */
+    const struct failover *f = &d->cluster->failover;
+    if (s->quorum.k && (f->accept_loss || f->stepped_down || s->history.tampered))
+        return;
+    for (int i = 0; i < s->n_daemons; i++)
         if (may_write(s, &s->daemons[i]) && !sim_sites_is_outdated(s, &s->daemons[i]) &&
             !sim_excuse_unseen_member(s, d, &s->daemons[i]))
             sim_check_fail(

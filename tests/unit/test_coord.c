@@ -11,6 +11,7 @@
 #include "replication/core/coordination/coord.h"
 #include "replication/core/coordination/coord_forget.h"
 #include "replication/core/coordination/coord_text.h"
+#include "replication/core/coordination/quorum_lease.h"
 
 #define SEC USEC_PER_SEC
 #define MS  USEC_PER_MS
@@ -338,6 +339,23 @@ static void test_counted(void **state)
     while (!coord_barrier(&w->c[0], 2, w->now, NULL))
         pass(w, 100 * MS, 3);
     assert_true(w->now - at < 2 * SEC);
+}
+
+/* t3 loses etcd but runs on. t2 starts only after the key of t3 was deleted. */
+static void test_forgotten_member_is_awaited(void **state)
+{
+    (void)state;
+    struct world *w = make(true);
+    w->c[0].timeline = w->c[1].timeline = 3;
+    settle(w, 0);
+    record(w, 0, "pg1");
+    pass(w, 2 * SEC, 5);
+    pass(w, 70 * SEC, 1);
+    assert_int_equal(w->c[0].n_members, 0);
+    coord_drained(&w->c[0], 1);
+    pass(w, 2 * SEC, 3);
+    assert_true(quorum_lease_may_be_held(&w->c[1], 3, w->now));
+    assert_false(quorum_lease_may_be_held(&w->c[1], 4, w->now));
 }
 
 /* Written or not, nobody knows: it is found out by its mark. */
@@ -1200,6 +1218,7 @@ int main(void)
         cmocka_unit_test(test_vanished),
         cmocka_unit_test(test_barrier_after_an_election),
         cmocka_unit_test(test_counted),
+        cmocka_unit_test(test_forgotten_member_is_awaited),
         cmocka_unit_test(test_unknown),
         cmocka_unit_test(test_write_on_old_state),
         cmocka_unit_test(test_watch),

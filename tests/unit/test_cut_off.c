@@ -1,12 +1,14 @@
-/* When a member steps aside, and for how long it uses the primary in quorum mode. */
+/* When a member steps aside, for how long it uses the primary in quorum mode, and when a leader waits for that. */
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <setjmp.h>
+#include <string.h>
 #include <cmocka.h>
 
 #include "replication/core/coordination/cut_off.h"
 #include "replication/core/coordination/quorum_lease.h"
+#include "replication/core/decide/fence_list.h"
 #include "coreview.h"
 
 #define SEC USEC_PER_SEC
@@ -151,29 +153,37 @@ static void a_process_that_stood_still_looks_again(void **state)
     assert_false(cut_off_watch(&w, &f));
 }
 
-static usec_t renew(usec_t now, bool follows_state)
+static usec_t renew(usec_t now, usec_t named_at)
 {
-    return quorum_lease_renew(&lease, &(struct quorum_lease_facts){.coord = &coord,
-                                                                   .view = &view,
-                                                                   .memory = &memory,
-                                                                   .health = &health,
-                                                                   .follows_state = follows_state,
-                                                                   .now = now});
+    return quorum_lease_renew(
+        &lease,
+        &(struct quorum_lease_facts){
+            .view = &view, .memory = &memory, .health = &health, .named_at = named_at, .now = now});
+}
+
+/* The primary shows this quorum. */
+static void put_in_force(struct quorum_config quorum)
+{
+    quorum_text(4711, &quorum, view.nodes[0].obs.synchronous_standby_names);
+}
+
+static void make_quorum(int k)
+{
+    make(3);
+    put_in_force((struct quorum_config){k, 2, {"pg2", "pg3"}});
 }
 
 static void each_confirmation_renews_the_lease(void **state)
 {
     (void)state;
-    make(3);
-    assert_int_equal(renew(START, true), START + LEASE);
+    make_quorum(1);
+    assert_int_equal(renew(START, 0), START + LEASE);
     view.nodes[2].clock_asked = START + SEC;
-    assert_int_equal(renew(START + SEC, true), START + SEC + LEASE);
-    coord.failsafe.confirmed_at = START + 2 * SEC;
-    assert_int_equal(renew(START + 2 * SEC, true), START + 2 * SEC + LEASE);
-    coord.learned_at = START + 3 * SEC;
-    assert_int_equal(renew(START + 3 * SEC, false), START + 2 * SEC + LEASE);
-    assert_int_equal(renew(START + 3 * SEC, true), START + 3 * SEC + LEASE);
-    assert_int_equal(renew(START + 60 * SEC, true), START + 3 * SEC + LEASE);
+    assert_int_equal(renew(START + SEC, 0), START + LEASE);
+    view.nodes[0].clock_asked = START + 2 * SEC;
+    assert_int_equal(renew(START + 2 * SEC, 0), START + SEC + LEASE);
+    assert_int_equal(renew(START + 3 * SEC, START + 3 * SEC), START + 3 * SEC + LEASE);
+    assert_int_equal(renew(START + 60 * SEC, 0), START + 3 * SEC + LEASE);
 }
 
 /* Returns when a leader declares a primary down that is silent from START on, to both connections of each probe. */
@@ -196,34 +206,61 @@ static void it_ends_when_the_leader_declares_the_primary_down(void **state)
 {
     (void)state;
     for (int misses = 3; misses <= 12; misses++) {
-        make(3);
+        make_quorum(1);
         health.misses = misses;
-        assert_int_equal(renew(START, true), declared_down_at());
+        assert_int_equal(renew(START, 0), declared_down_at());
     }
 }
 
 static void too_few_followers_end_it_at_once(void **state)
 {
     (void)state;
-    make(3);
-    memory.quorum.c[0].k = 2;
-    assert_int_equal(renew(START, true), START + LEASE);
+    make_quorum(2);
+    assert_int_equal(renew(START, 0), START + LEASE);
     coreview_unfollow(&view, 1);
-    assert_int_equal(renew(START + SEC, true), START + SEC);
-    assert_int_equal(renew(START + 2 * SEC, true), START + SEC);
+    assert_int_equal(renew(START + SEC, 0), START + SEC);
+    assert_int_equal(renew(START + 2 * SEC, 0), START + SEC);
 }
 
-static void it_has_no_end_while_nobody_can_promote(void **state)
+/* The record, which is from before etcd was lost, still has pg3. */
+static void a_replica_that_has_left_the_quorum_confirms_nothing(void **state)
 {
     (void)state;
     make(3);
-    coord.n_members = 0;
-    assert_int_equal(renew(START + 60 * SEC, true), USEC_NEVER);
+    put_in_force((struct quorum_config){1, 1, {"pg2"}});
+    view.nodes[0].clock_asked = view.nodes[2].clock_asked = START + 9 * SEC;
+    assert_int_equal(renew(START + 9 * SEC, 0), START + LEASE);
+}
+
+static void a_primary_without_a_quorum_confirms_itself(void **state)
+{
+    (void)state;
     make(3);
-    memory.quorum.c[0].k = 0;
-    assert_int_equal(renew(START + 60 * SEC, true), USEC_NEVER);
+    view.nodes[0].clock_asked = START + 9 * SEC;
+    assert_int_equal(renew(START + 9 * SEC, 0), START + 9 * SEC + LEASE);
+    memcpy(view.nodes[0].obs.synchronous_standby_names, FENCE_LIST, sizeof(FENCE_LIST));
+    assert_int_equal(renew(START + 10 * SEC, 0), START + 10 * SEC);
+    make(3);
     coreview_primary(&view, 1, 2, 2000);
-    assert_int_equal(renew(START + 61 * SEC, true), START + 61 * SEC);
+    assert_int_equal(renew(START, 0), 0);
+}
+
+static void the_leader_waits_for_a_member_that_has_not_drained(void **state)
+{
+    (void)state;
+    make(3);
+    coord.state.generation = coord.members[0].drained = 2;
+    assert_true(quorum_lease_may_be_held(&coord, 1, START));
+    coord.members[1].drained = COORD_GONE;
+    assert_false(quorum_lease_may_be_held(&coord, 1, START));
+
+    /* b has crashed and started again, and then it has handed its state_dir over instead. */
+    coord.members[1] = (struct coord_member){.name = "b", .id = 7, .revision = 1};
+    coord.members[0].id = 7;
+    coord.members[0].revision = 2;
+    assert_false(quorum_lease_may_be_held(&coord, 1, START));
+    coord.members[1].retired = true;
+    assert_true(quorum_lease_may_be_held(&coord, 1, START));
 }
 
 int main(void)
@@ -236,7 +273,9 @@ int main(void)
         cmocka_unit_test(each_confirmation_renews_the_lease),
         cmocka_unit_test(it_ends_when_the_leader_declares_the_primary_down),
         cmocka_unit_test(too_few_followers_end_it_at_once),
-        cmocka_unit_test(it_has_no_end_while_nobody_can_promote),
+        cmocka_unit_test(a_replica_that_has_left_the_quorum_confirms_nothing),
+        cmocka_unit_test(a_primary_without_a_quorum_confirms_itself),
+        cmocka_unit_test(the_leader_waits_for_a_member_that_has_not_drained),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -23,7 +23,7 @@ static struct topology now_topology, scratch;
 static struct failover f;
 static struct failover_policy fp;
 static enum authority authority;
-static usec_t now;
+static usec_t now, lease_wait;
 static struct failover_effects pending; /* effects that wait for their answer */
 static uint64_t fails;                  /* bit kind: answered with FAILED */
 static uint64_t mute;                   /* bit kind: never answered */
@@ -36,8 +36,12 @@ static int count[FX_NR];
 
 static struct failover_input input(void)
 {
-    return (struct failover_input){
-        .view = &v, .topology = &now_topology, .policy = &fp, .authority = authority, .now = now};
+    return (struct failover_input){.view = &v,
+                                   .topology = &now_topology,
+                                   .policy = &fp,
+                                   .authority = authority,
+                                   .lease_wait = lease_wait,
+                                   .now = now};
 }
 
 static void publish(int writer, uint64_t epoch)
@@ -64,6 +68,7 @@ static void setup_world(int n)
     publish(0, 0);
     authority = AUTHORITY_HELD;
     fails = mute = 0;
+    lease_wait = 0;
     promote_works = true;
     told_to_step_down = STEPS_DOWN;
     pending.n = 0;
@@ -342,6 +347,21 @@ static void expect_promoted(int node)
     assert_int_equal(now_topology.writer, node);
     assert_true(last[FX_REPORT_LOSS].lsn_from == 1400);
     assert_int_equal(count[FX_PROMOTE], 1);
+}
+
+/* The wait is longer than promote_timeout, and takes nothing of it. */
+static void promotion_waits_for_the_leases_of_others(void **state)
+{
+    (void)state;
+    start_with_priority();
+    lease_wait = 2 * fp.promote_timeout;
+    while (!count[FX_PROMOTE] && now < 20 * SEC + lease_wait)
+        if (!answer_one()) {
+            now += 10 * MS;
+            event(FAILOVER_EV_TICK, FX_NONE, -1, 0);
+        }
+    assert_true(now >= f.revoked_at[1] + lease_wait && now >= f.revoked_at[2] + lease_wait);
+    expect_promoted(1);
 }
 
 /* A promotion may be seen only after the run, which then announces nothing. */
@@ -1175,6 +1195,7 @@ int main(void)
         cmocka_unit_test(loss_begins_at_the_fork),
         cmocka_unit_test(one_replica_and_sixty_three),
         cmocka_unit_test(named_is_fast_forwarded),
+        cmocka_unit_test(promotion_waits_for_the_leases_of_others),
         cmocka_unit_test(candidate_loses_an_old_fence_with_its_promotion),
         cmocka_unit_test(run_ends_if_a_replica_cannot_be_compared),
         cmocka_unit_test(preferred_node_fetches_or_is_passed_over),

@@ -58,6 +58,19 @@ usec_t coord_write_lease(const struct coord *c)
     return until < whole ? until : whole;
 }
 
+bool coord_member_has_ended(const struct coord *c, const struct coord_member *m)
+{
+    if (m->drained == COORD_GONE || m->outlived)
+        return true;
+    if (!m->id || m->retired)
+        return false;
+    for (const struct coord_member *o = c->members; o < c->members + c->n_members; o++)
+        if (o->id == m->id && o->revision > m->revision && !o->retired &&
+            strcmp(o->name, m->name) == 0)
+            return true;
+    return m->id == c->failsafe.id && !c->failsafe.retired && strcmp(m->name, c->self.name) == 0;
+}
+
 bool coord_has_others(const struct coord *c)
 {
     for (int i = 0; i < c->n_members; i++) {
@@ -184,7 +197,7 @@ bool coord_others_doubt(const struct coord *c, usec_t now)
     return false;
 }
 
-/* Quorum mode: a member that died or is cut off can do no harm, and a living one is not silent for long. One that has been idle gets a
+/* Quorum mode: a member that died or is cut off can commit nothing, and a living one is not silent for long. One that has been idle gets a
  * moment to notice the new generation. */
 static bool is_given_up(const struct coord *c, const struct coord_member *m, usec_t now)
 {

@@ -20,7 +20,7 @@
  * longer than the leader lease replaces it, with the next term.
  *
  * In a failover, the leader writes a state without a primary, and promotes when every member has
- * drained it or has lost its write lease. Quorum mode need not wait for silent members.
+ * drained it or has lost its write lease. In quorum mode that lease is short (quorum_lease.h).
  *
  * PREFIX/.system/IDENTIFIER/cluster binds a system identifier to one cluster name. Each journal
  * records the newest state seen, so a member recognises an older etcd. */
@@ -49,7 +49,7 @@ enum {
 struct coord_policy {
     bool decides;        /* may take the leader lease */
     bool remote;         /* is at a standby site, and leaves the lead to a member that is not */
-    bool counted;        /* quorum mode: a silent member is harmless and needs no write lease */
+    bool counted;        /* quorum mode: no commit depends on a write lease */
     bool failsafe;       /* takes part in failsafe mode */
     bool spares_reads;   /* does not read etcd after a mere renewal of another member */
     usec_t lease_ttl;    /* how long a write lease is good for */
@@ -202,6 +202,9 @@ struct coord {
     /* The newest record of collation versions that this member has had, or has received from a
      * leader. */
     struct collation_record collations;
+    /* The primary's timeline, set by the shell, and the last one on which the key of a member was
+     * deleted that may still run; 0: none. */
+    uint64_t timeline, forgotten_on;
     usec_t leader_changed_at, leader_since;
     int n_members; /* without ourselves */
     struct coord_member members[COORD_MEMBERS_MAX];

@@ -37,7 +37,8 @@ static struct coord_leader_lease our_leader_lease(const struct coord *c, uint64_
                                    .lost = c->lost,
                                    .minimum = c->minimum,
                                    .reused = c->reused,
-                                   .collations = c->collations};
+                                   .collations = c->collations,
+                                   .forgotten_on = c->forgotten_on};
     if (term == c->term)
         o.held = now - c->leader_since;
     (void)str_copy(o.name, sizeof(o.name), c->self.name);

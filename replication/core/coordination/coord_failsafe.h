@@ -20,7 +20,7 @@
  * 5. Versions without failsafe mode never confirm, and a line in the key `settings` keeps them from leading while there is a roster.
  *    Version 0.1.0 does not read that key: it must not join a cluster that has a roster (doc/upgrading.md).
  *
- * Quorum mode needs no leases, so any member may lead. There a confirmation only lets a restarted member trust its journal. */
+ * Quorum mode needs no such leases, so any member may lead. There a confirmation only lets a restarted member trust its journal. */
 #ifndef TANIST_CORE_COORD_FAILSAFE_H
 #define TANIST_CORE_COORD_FAILSAFE_H
 

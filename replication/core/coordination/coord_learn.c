@@ -1,5 +1,6 @@
 /* What a member learns from etcd's answer about the other members and its own leases. */
 #include <string.h>
+#include <sys/param.h>
 
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
@@ -32,6 +33,7 @@ static enum coord_trouble learn_leader_lease(struct coord *c, const struct kv_ro
         c->lost = o.lost;
     if (o.collations.serial > c->collations.serial)
         c->collations = o.collations;
+    c->forgotten_on = MAX(c->forgotten_on, o.forgotten_on);
     (void)str_copy(c->leader, sizeof(c->leader), o.name);
     return COORD_FINE;
 }
@@ -147,14 +149,17 @@ static enum coord_trouble learn_row(struct coord *c, const struct kv_row *r, use
 }
 
 /* A member whose key is gone may have renewed it since our last read. The wait for its lease therefore starts again, unless it
- * had been silent for so long that another member has deleted the key. */
+ * had been silent for so long that another member has deleted the key. In quorum mode the nodes can renew its lease without an end. */
 static void note_vanished(struct coord *c, const bool *before, int n, usec_t now)
 {
     for (int i = 0; i < n; i++) {
         struct coord_member *m = &c->members[i];
-        if (m->vanished && !before[i] &&
-            now - m->changed_at < (FORGET_AFTER - 1) * c->policy.lease_ttl)
+        if (!m->vanished || before[i])
+            continue;
+        if (now - m->changed_at < (FORGET_AFTER - 1) * c->policy.lease_ttl)
             m->changed_at = now;
+        if (!coord_member_has_ended(c, m))
+            c->forgotten_on = MAX(c->forgotten_on, c->timeline);
     }
 }
 

@@ -34,6 +34,8 @@ static inline bool is_leader(const struct coord *c, usec_t now)
     return c->leader_until && now < c->leader_until;
 }
 
+/* Returns true if the process has left, or if a later one runs with its state_dir, which the process has not handed over. */
+bool coord_member_has_ended(const struct coord *c, const struct coord_member *m);
 /* Returns true if a member of another name may be running. */
 bool coord_has_others(const struct coord *c);
 /* Returns true if a node of the cluster was seen on a later timeline than that of the announced primary. */

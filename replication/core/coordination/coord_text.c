@@ -83,6 +83,8 @@ void coord_write_leader_lease(const struct coord_leader_lease *o, struct strbuf 
         strbuf_addf(b, "note.minimum %s\n", text);
     }
     write_reused(&o->reused, b);
+    if (o->forgotten_on)
+        strbuf_addf(b, "note.forgotten_on %llu\n", (unsigned long long)o->forgotten_on);
     if (o->collations.serial) {
         char text[COLLATION_RECORD_TEXT_MAX];
         collation_record_encode(&o->collations, text);
@@ -109,7 +111,8 @@ bool coord_read_leader_lease(const char *text, struct coord_leader_lease *out)
             out->collations = collation_record_decode(l.value);
         else if (!line_text(&l, "decider", out->name, sizeof(out->name)) &&
                  !line_u64(&l, "boot", &out->boot) && !line_u64(&l, "term", &out->term) &&
-                 !time_of(&l, "note.held", &out->held) && !line_is_note(&l))
+                 !time_of(&l, "note.held", &out->held) &&
+                 !line_u64(&l, "note.forgotten_on", &out->forgotten_on) && !line_is_note(&l))
             return false;
     }
     return rest.n == 0 && out->term > 0;

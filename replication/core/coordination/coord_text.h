@@ -15,6 +15,7 @@ struct coord_leader_lease {
     struct minimum_lsn minimum;
     struct reused_lsns reused;
     struct collation_record collations;
+    uint64_t forgotten_on;
 };
 
 void coord_write_state(const struct coord_state *s, struct strbuf *b);

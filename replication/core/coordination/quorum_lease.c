@@ -2,57 +2,72 @@
 
 #include <sys/param.h>
 
-#include "replication/base/bug.h"
+#include "replication/core/decide/quorum_in_force.h"
 #include "coord_private.h"
 
 /* A shorter lease would end between two requests to etcd. */
-static usec_t lease_length(const struct quorum_lease_facts *f)
+static const usec_t LEASE_MIN = 1500 * USEC_PER_MS;
+
+/* An answer that is too late for the lease would also count as a failure of its node. */
+usec_t quorum_lease_length(const struct health_policy *health)
 {
-    const usec_t renew = f->coord->policy.renew;
-    return MAX(health_detection_time(f->health), renew + renew / 2);
+    return MAX(health_detection_time(health), LEASE_MIN);
 }
 
 /* Returns the replicas whose last probe was sent at `since` or later, and found them streaming from the primary. */
-static uint64_t followers_since(const struct quorum_lease_facts *f, usec_t since)
+static uint64_t followers_since(const struct view *v, int primary, usec_t since)
 {
-    const int primary = view_find(f->view, f->memory->writer);
     uint64_t followers = 0;
-    for (int i = 0; i < f->view->n_nodes; i++) {
-        const struct view_node *n = &f->view->nodes[i];
-        const int upstream = view_upstream(f->view, i);
+    for (int i = 0; i < v->n_nodes; i++) {
+        const struct view_node *n = &v->nodes[i];
+        const int upstream = view_upstream(v, i);
         if (n->seen && n->obs.role == ROLE_REPLICA && n->obs.streaming && n->clock_asked >= since &&
-            n->timeline == f->memory->timeline && (upstream < 0 || upstream == primary))
+            n->timeline == v->nodes[primary].timeline && (upstream < 0 || upstream == primary))
             followers |= UINT64_C(1) << i;
     }
     return followers;
 }
 
-static usec_t until_by_replicas(const struct quorum_lease_facts *f)
+/* Returns the last moment at which the nodes have ruled out a promotion, or 0. The primary's own
+ * list counts, because the leader may have changed the quorum since this tanist last read etcd. */
+static usec_t confirmed_by_nodes(const struct view *v, const struct decide_memory *m)
 {
-    const struct quorum_record *record = &f->memory->quorum;
-    usec_t until = 0;
-    if (coord_sees_later_timeline(f->view, f->memory))
+    const int primary = view_find(v, m->writer);
+    if (primary < 0 || !v->nodes[primary].seen || v->nodes[primary].obs.role != ROLE_PRIMARY ||
+        coord_sees_later_timeline(v, m))
         return 0;
-    /* A quorum that has yielded, or is not in force yet, allows no automatic failover. */
-    if (!quorum_revoked(record, f->view, UINT64_MAX))
-        return USEC_NEVER;
-    for (int i = 0; i < f->view->n_nodes; i++) {
-        const usec_t asked = f->view->nodes[i].clock_asked;
-        if (!quorum_revoked(record, f->view, ~followers_since(f, asked)))
-            until = MAX(until, asked + lease_length(f));
+    const struct view_node *p = &v->nodes[primary];
+    if (!quorum_text_is_ours(p->obs.synchronous_standby_names))
+        return p->clock_asked;
+    struct quorum_record in_force;
+    quorum_in_force(p->obs.synchronous_standby_names, v, &in_force);
+    const struct quorum_config *quorum = quorum_newest(&in_force);
+    const uint64_t standbys = quorum ? quorum_members(quorum, v) : 0;
+    usec_t confirmed = 0;
+    for (int i = 0; quorum && i < v->n_nodes; i++) {
+        const usec_t asked = v->nodes[i].clock_asked;
+        if (__builtin_popcountll(standbys & followers_since(v, primary, asked)) >= quorum->k)
+            confirmed = MAX(confirmed, asked);
     }
-    return until;
+    return MIN(confirmed, p->clock_asked);
 }
 
 usec_t quorum_lease_renew(struct quorum_lease *l, const struct quorum_lease_facts *f)
 {
-    const struct coord *c = f->coord;
-    BUG_ON(!coord_counted(c));
-    if (f->follows_state)
-        l->named_at = c->learned_at;
-    const usec_t confirmed = MAX(l->named_at, c->failsafe.confirmed_at);
-    const usec_t until = MAX(confirmed ? confirmed + lease_length(f) : 0, until_by_replicas(f));
-    const usec_t ended = l->until < f->now ? l->until : f->now;
-    l->until = coord_has_others(c) ? MAX(until, ended) : USEC_NEVER;
+    l->named_at = MAX(l->named_at, f->named_at);
+    const usec_t by_nodes = confirmed_by_nodes(f->view, f->memory);
+    const usec_t confirmed = MAX(l->named_at, by_nodes);
+    const usec_t until = confirmed ? confirmed + quorum_lease_length(f->health) : 0;
+    l->until = MAX(until, MIN(l->until, f->now));
     return l->until;
+}
+
+bool quorum_lease_may_be_held(const struct coord *c, uint32_t timeline, usec_t now)
+{
+    for (const struct coord_member *m = c->members; m < c->members + c->n_members; m++)
+        if (m->drained < c->state.generation && !coord_member_has_ended(c, m))
+            return true;
+    /* A member that has left can start again without etcd, if the others confirm its journal. */
+    return (c->forgotten_on && c->forgotten_on >= timeline) ||
+           (roster_promised(c, now) && roster_undrained(c, c->state.generation));
 }

@@ -12,8 +12,8 @@
  * - REVOKING: detach the replicas, so that their positions stand still; fence the old primary.
  * - CHOOSING, CATCHUP: take the preferred replica; it fetches what a more advanced one has, and
  *   replays. A switchover stops the old primary here. WAITING if none qualifies.
- * - PROMOTING: ends when a probe sees the new timeline. Until it begins, ABORTING can return to
- *   the old primary.
+ * - PROMOTING: waits for the leases of other tanists, and ends when a probe sees the new timeline.
+ *   Until it begins, ABORTING can return to the old primary.
  * - ANNOUNCING: publish the new primary; waiting clients continue.
  * - REPOINTING: the other replicas follow it. */
 #ifndef TANIST_CORE_FAILOVER_H
@@ -193,6 +193,8 @@ struct failover_input {
     const struct failover_policy *policy;
     enum authority authority;
     uint64_t random; /* for the names of a new quorum */
+    /* Another tanist may read from the old primary for so long after its replicas are detached (quorum_lease.h). */
+    usec_t lease_wait;
     usec_t now;
 };
 

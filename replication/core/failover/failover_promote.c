@@ -421,9 +421,22 @@ static bool end_failed_promotion(const struct failover_ctx *c)
     return true;
 }
 
+/* A primary that has stepped down answers no read. */
+static bool awaits_leases(const struct failover_ctx *c)
+{
+    const struct failover *f = c->f;
+    return f->phase == PHASE_BEGIN && !f->stepped_down && !f->cancel &&
+           c->in->now - f->since < c->in->lease_wait;
+}
+
 bool failover_promote_promoting(const struct failover_ctx *c)
 {
     struct failover *f = c->f;
+    if (awaits_leases(c)) {
+        f->deadline = c->in->now + c->in->policy->promote_timeout;
+        failover_run_ask_again(c, f->candidate);
+        return false;
+    }
     if (f->phase == PHASE_BEGIN && c->in->policy->has_veto && !f->vetted) {
         failover_run_hook(c, FX_VETO, f->candidate);
         f->vetted = true;
