@@ -287,11 +287,14 @@ void sim_excuse_by_command(struct sim *s, int node)
         (void)excuse_branch(s, node, b, true);
 }
 
-static bool is_confirmed_by_reattached(const struct sim *s, int node, lsn_t lsn)
+/* The snapshot may be one of the successor itself, whose timeline is then gone. */
+static bool is_confirmed_by_reattached(const struct sim *s, int node, int successor, lsn_t lsn)
 {
+    const uint32_t timeline = s->nodes[node].timeline;
     for (const struct set_back *b = set_backs; b < set_backs + s->excuses.n_set_backs; b++)
         if (b->before.upstream != node && b->after.upstream == node && b->now->upstream == node &&
-            b->now->receive >= lsn)
+            b->now->receive >= lsn &&
+            timeline < (b->now == &s->nodes[successor] ? b->before : s->nodes[successor]).timeline)
             return true;
     return false;
 }
@@ -304,8 +307,7 @@ bool sim_excuse_old_primary(struct sim *s, int node, uint32_t branch, lsn_t lsn)
         return false;
     if ((s->check.forced & BIT(node)) || s->check.unrevoked[branch])
         s->excuses.counts[EXCUSE_UNREVOKED]++;
-    else if (primary >= 0 && s->nodes[node].timeline < s->nodes[primary].timeline &&
-             is_confirmed_by_reattached(s, node, lsn))
+    else if (primary >= 0 && is_confirmed_by_reattached(s, node, primary, lsn))
         s->excuses.counts[EXCUSE_REATTACHED]++;
     else
         return false;

@@ -163,6 +163,9 @@ static void on_plan(void *arg, const struct err *e, const char *text)
     BUG_ON(!lsn_parse(lsn, &t->kept));
     t->node = view_find(&sim_world->names, node);
     const struct sim_node *n = &sim_world->nodes[t->node];
+    /* The received part of a long record has no commit. */
+    if (n->recovery && t->kept == n->receive && n->receive > n->flush)
+        t->kept = n->flush;
     /* A primary that was never announced has no commits of its own. */
     if (!n->recovery && t->node != sim_world->check.newest_writer && n->n_forks &&
         t->kept > n->forks[n->n_forks - 1].end)
