@@ -143,8 +143,11 @@ static void a_source_may_have_been_promoted_unseen(void **state)
     assert_false(replica_timeline_is_in_doubt(&v, 1, &o));
     o.receive_lsn++;
     assert_true(replica_timeline_is_in_doubt(&v, 1, &o));
-    /* After a long gap between two probes, the replica may have been detached from that source again. */
+    /* The next switchover may have detached the replica from that source again. */
     o.primary_conninfo_host[0] = '\0';
+    assert_true(replica_timeline_is_in_doubt(&v, 1, &o));
+    /* After a long gap between two probes, it may even be pointed at the known primary again. */
+    (void)str_copy(o.primary_conninfo_host, sizeof(o.primary_conninfo_host), v.nodes[0].host);
     assert_false(replica_timeline_is_in_doubt(&v, 1, &o));
     o.sent_at += VIEW_GAP + 1;
     assert_true(replica_timeline_is_in_doubt(&v, 1, &o));
@@ -161,6 +164,8 @@ static void a_new_process_asks_once_and_after_a_promotion(void **state)
     assert_true(identify(&o, 1, END));
     observe(&o);
     o.replay_lsn++;
+    (void)str_copy(v.nodes[0].host, sizeof(v.nodes[0].host), o.primary_conninfo_host);
+    v.nodes[0].obs.role = ROLE_PRIMARY;
     assert_false(replica_timeline_is_in_doubt(&v, 1, &o));
     acknowledged_reset(&v.acknowledged, COREVIEW_SYSID, 2, FORK, 0);
     assert_true(replica_timeline_is_in_doubt(&v, 1, &o));

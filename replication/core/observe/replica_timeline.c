@@ -41,11 +41,11 @@ bool replica_timeline_is_in_doubt(const struct view *v, int i, const struct obse
     const uint32_t shown = MAX(o->timeline, n->shown_timeline);
     const uint32_t newest = newest_timeline(v, o->system_identifier);
     /* A replica whose position has advanced between probes may have followed another promotion, which the known history
-     * lacks. */
+     * lacks. Only a known primary as its source speaks against that. */
     const bool stands = !n->obs.unread_wal && n->probed_lsn == observe_position(o);
     const int source = view_at(v, o->primary_conninfo_host, o->primary_conninfo_port, i);
     const bool unwatched = o->sent_at - n->obs.sent_at > VIEW_GAP;
-    if (!stands && (unwatched || (source >= 0 && v->nodes[source].obs.role != ROLE_PRIMARY)))
+    if (!stands && (unwatched || source < 0 || v->nodes[source].obs.role != ROLE_PRIMARY))
         return true;
     return shown < newest && !(stands && ends_before_fork(v, shown, n->probed_lsn, newest));
 }
