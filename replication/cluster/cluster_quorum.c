@@ -8,6 +8,7 @@
 #include "cluster_warnings.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
+#include "replication/core/decide/history.h"
 
 static const usec_t APPLY_TIMEOUT = 5 * USEC_PER_SEC;
 static const usec_t APPLY_PAUSE = 500 * USEC_PER_MS;
@@ -194,6 +195,17 @@ static void say(struct cluster *c)
               quorum_reason_text(now));
 }
 
+/* The stop of an aborted switchover may arrive late, while the recorded quorum permits no promotion. No primary would ever settle it. */
+static void settle_for_demoted(struct cluster *c)
+{
+    const struct decide_memory *m = &c->memory;
+    struct quorum_step *s = &c->quorum.step;
+    s->reason = QUORUM_OK;
+    if (quorum_of_demoted(&m->quorum, &c->view, view_find(&c->view, m->writer), m->timeline,
+                          history_acknowledged(&c->view, m), &s->record))
+        (void)take(c, s);
+}
+
 void cluster_quorum(struct cluster *c)
 {
     struct quorum_step *s = &c->quorum.step;
@@ -203,6 +215,8 @@ void cluster_quorum(struct cluster *c)
     const bool follows = c->policy.quorum.k && c->policy.decide.mode == FAILOVER_FOLLOW;
     if (off || follows || c->retired || c->view.tilt || (c->maintenance & MAINTENANCE_HOLD))
         return;
+    if (c->decision.verdict == DECIDE_DOWN_QUORUM)
+        settle_for_demoted(c);
     for (int i = 0; i < STEPS_MAX; i++) {
         struct quorum_look l = look(c);
         l.random = cluster_random();

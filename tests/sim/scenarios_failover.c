@@ -370,6 +370,7 @@ static bool quorum_yields_after_the_abort(struct sim *s)
 
 static bool stop_primary_late(struct sim *s)
 {
+    s->cut[0][1] = 0;
     (void)sim_stop_primary(s, 0);
     sim_pg_start(s, 0);
     return true;
@@ -663,7 +664,8 @@ const struct sim_scenario sim_failover_scenarios[] = {
      .daemons = 1,
      .quorum = 1,
      .configure = let_quorum_yield,
-     .steps = {cut_candidate_before_the_stop, quorum_yields_after_the_abort, stop_primary_late}},
+     .steps = {cut_candidate_before_the_stop, quorum_yields_after_the_abort, stop_primary_late,
+               node_1_is_announced}},
     {.name = "drain-before-a-hold",
      .nodes = 3,
      .daemons = 2,

@@ -732,6 +732,29 @@ static void missing_rights_end_no_quorum_that_is_in_force(void **state)
     assert_int_equal(quorum_obstacle_find(&facts, &needed), QUORUM_OK);
 }
 
+static void a_demoted_primary_settles_an_open_quorum(void **state)
+{
+    (void)state;
+    struct quorum_record next;
+    set_up(3, 1);
+    for (int i = 0; i < 3; i++) {
+        v.nodes[i].timeline = 1;
+        v.nodes[i].obs.replay_lsn = i == 2 ? 999 : 1000;
+    }
+    assert_false(quorum_of_demoted(&record, &v, 0, 1, 1000, &next));
+    v.nodes[0].obs.role = ROLE_REPLICA;
+    v.nodes[0].obs.unread_wal = true;
+    assert_false(quorum_of_demoted(&record, &v, 0, 1, 1000, &next));
+    v.nodes[0].obs.unread_wal = false;
+    /* It has come back from a snapshot. */
+    assert_false(quorum_of_demoted(&record, &v, 0, 1, 1001, &next));
+    assert_true(quorum_of_demoted(&record, &v, 0, 1, 1000, &next));
+    record = next;
+    assert_true(quorum_revoked(&record, &v, BIT(1)));
+    assert_false(quorum_revoked(&record, &v, BIT(2)));
+    assert_false(quorum_of_demoted(&record, &v, 0, 1, 1000, &next));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -755,6 +778,7 @@ int main(void)
         cmocka_unit_test(a_replica_that_hangs_is_missing),
         cmocka_unit_test(a_slow_or_idle_quorum_does_not_yield),
         cmocka_unit_test(yields_after_a_promotion),
+        cmocka_unit_test(a_demoted_primary_settles_an_open_quorum),
         cmocka_unit_test(a_new_term_confirms_anew),
         cmocka_unit_test(an_operators_list_is_not_ours),
         cmocka_unit_test(a_spare_replica_forbids_the_yield_until_it_is_drained),

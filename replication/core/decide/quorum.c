@@ -227,6 +227,33 @@ static bool same(const struct quorum_config *a, const struct quorum_config *b)
     return true;
 }
 
+static bool has_replayed_own_wal(const struct view_node *n, uint32_t timeline)
+{
+    return n->health.verdict == HEALTH_OK && n->obs.role == ROLE_REPLICA && !n->obs.unread_wal &&
+           n->timeline == timeline && view_may(n, MARK_CATCH_UP);
+}
+
+bool quorum_of_demoted(const struct quorum_record *r, const struct view *v, int primary,
+                       uint32_t timeline, lsn_t known, struct quorum_record *out)
+{
+    BUG_ON(primary < 0 || primary >= v->n_nodes);
+    const struct observation *old = &v->nodes[primary].obs;
+    if (!has_replayed_own_wal(&v->nodes[primary], timeline) || old->receiver ||
+        old->replay_lsn < known)
+        return false;
+    uint64_t level = view_ready(v, primary) & ~view_remote(v, primary);
+    for (int i = 0; i < v->n_nodes; i++) {
+        const struct view_node *n = &v->nodes[i];
+        if (!has_replayed_own_wal(n, timeline) || n->obs.replay_lsn != old->replay_lsn ||
+            !view_of_cluster(n, old->system_identifier))
+            level &= ~BIT(i);
+    }
+    *out = (struct quorum_record){.secret = r->secret, .n = 1};
+    add_members(&out->c[0], v, level);
+    out->c[0].k = out->c[0].n;
+    return level && (r->n != 1 || !same(&r->c[0], &out->c[0]));
+}
+
 static uint64_t unseen_nodes(const struct view *v)
 {
     uint64_t bits = 0;

@@ -88,6 +88,11 @@ int quorum_needed(const struct quorum_config *c);
 bool quorum_revoked(const struct quorum_record *r, const struct view *v, uint64_t revoked);
 /* k members of the newest configuration have flushed `lsn`, by what the writer says of them. */
 bool quorum_covered(const struct quorum_record *r, const struct view *v, int writer, lsn_t lsn);
+/* Call this when the primary has become a replica, so that its WAL is final. `known` is the highest position that it was seen to have.
+ * Returns true if that changes the record: *out then names the replicas that have replayed all this WAL, and any one of them suffices
+ * for a promotion. */
+bool quorum_of_demoted(const struct quorum_record *r, const struct view *v, int primary,
+                       uint32_t timeline, lsn_t known, struct quorum_record *out);
 const struct quorum_config *quorum_newest(const struct quorum_record *r); /* NULL: none */
 /* Returns true from the record of a yield until a quorum has all that was acknowledged meanwhile. */
 bool quorum_yielded(const struct quorum_record *r);
