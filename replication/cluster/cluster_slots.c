@@ -29,12 +29,15 @@ void cluster_slots_look(const struct cluster *c, struct slots_look *l)
                                       .keep_bytes = c->failover_conf.slot_keep_size,
                                       .advance_only = c->maintenance};
     l->now = clock_now(c->clock);
-    l->copying = 0;
+    l->copying = l->repointed = 0;
     for (int i = 0; i < c->view.n_nodes; i++) {
         const struct node_repair *r = &c->nodes[i]->repair;
         l->of[i] = &c->nodes[i]->slots;
         if (r->state == NODE_REPAIR_CLONING || node_need_data(r) == PROOF_DATA_NEW_COPY)
             l->copying |= BIT(i);
+        if (last >= 0 && c->nodes[i]->slot_work.attach_at - ATTACH_AGAIN >=
+                             c->view.nodes[last].incarnation_since)
+            l->repointed |= BIT(i);
     }
 }
 

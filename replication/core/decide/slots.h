@@ -46,6 +46,8 @@ struct slots_look {
     usec_t now;
     /* The nodes that are getting a new copy, or have just got one. */
     uint64_t copying;
+    /* The replicas that were repointed since the primary's start. They may have streamed without their slot before. */
+    uint64_t repointed;
     /* The last list of each node. */
     const struct observe_slots *of[TOPO_NODES_MAX];
     /* slots_name() of each node. */

@@ -79,7 +79,8 @@ static void withhold(const struct slots_look *l, int node, struct slots_plan *ou
 {
     const struct view_node *n = &l->view->nodes[node], *primary = &l->view->nodes[l->primary];
     if (view_mark(n)->end != MARK_END_COMPARISON || n->health.verdict == HEALTH_OK ||
-        n->obs.sent_at > primary->incarnation_since || !primary->obs.start_checkpoint)
+        n->obs.sent_at > primary->incarnation_since || (l->repointed & BIT(node)) ||
+        !primary->obs.start_checkpoint)
         return;
     const struct observe_slots *list = l->of[l->primary];
     const struct observe_slot *s = observe_slots_find(list, l->names[node]);
