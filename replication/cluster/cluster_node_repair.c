@@ -106,7 +106,11 @@ static void on_ended(struct cluster *c, int node, const struct node_report *repo
     const struct node_repair *r = &c->nodes[node]->repair;
     const bool is_primary = r->action == NODE_ACTION_STATUS && report->result == NODE_RESULT_DONE &&
                             strcmp(report->role, "primary") == 0;
-    c->view.nodes[node].disk_timeline = is_primary ? report->timeline : 0;
+    /* A rewind names the timeline if it refuses a twin, which it has made a standby by then. */
+    const bool is_twin = r->action == NODE_ACTION_REWIND &&
+                         report->result == NODE_RESULT_NEEDS_COPY &&
+                         report->timeline == c->memory.timeline;
+    c->view.nodes[node].disk_timeline = is_primary || is_twin ? report->timeline : 0;
     c->view.nodes[node].disk_read_at = r->began_at;
     end_action(c, node, report->result, e->text);
 }

@@ -312,7 +312,94 @@ static bool boot_node_0_after_5_s(struct sim *s)
     return true;
 }
 
+/* ---- A replica streams from the restarted primary without a slot, gets one, and is away before its next probe. ---- */
+
+static bool restart_primary_before_node_2_has_a_slot(struct sim *s)
+{
+    if (s->check.newest_writer < 0)
+        return false;
+    sim_pg_crash(s, 0);
+    set_cut(s, first_leader(s), 0, true);
+    s->operator.maintenance = true;
+    s->nodes[2].replay_rate = 0;
+    sim_pg_start(s, 0);
+    return true;
+}
+
+static bool show_primary_when_node_2_is_past_its_start(struct sim *s)
+{
+    lsn_t lsn;
+    if (!s->nodes[2].streaming || s->nodes[2].flush <= s->nodes[0].start_checkpoint) {
+        (void)sim_pg_write(s, 0, true, &lsn);
+        return false;
+    }
+    s->nodes[2].replay = s->nodes[2].flush;
+    s->cut[0][2] = 1;
+    s->operator.maintenance = false;
+    set_cut(s, first_leader(s), 0, false);
+    return true;
+}
+
+static bool hide_node_2_once_it_is_repointed(struct sim *s)
+{
+    set_cut(s, first_leader(s), 2, s->nodes[2].use_slot);
+    return s->nodes[2].use_slot;
+}
+
+static bool show_node_2_after_4_s(struct sim *s)
+{
+    if (!has_waited(s, 4 * SIM_SEC))
+        return false;
+    set_cut(s, first_leader(s), 2, false);
+    s->cut[0][2] = 0;
+    s->nodes[2].replay_rate = 1 << 20;
+    return true;
+}
+
+/* ---- A replica is promoted by hand and crashes, both unseen. Its rewind makes it a standby, and then finds a twin. ---- */
+
+static bool promote_node_2_unseen(struct sim *s)
+{
+    set_cut(s, first_leader(s), 2, true);
+    s->by_hand = BIT(2);
+    return sim_pg_act(s, &(struct failover_effect){.kind = FX_PROMOTE, .node = 2, .to = -1});
+}
+
+static bool lose_primary_and_node_2(struct sim *s)
+{
+    if (!is_primary(s, 2))
+        return false;
+    sim_pg_crash(s, 2);
+    set_cut(s, first_leader(s), 2, false);
+    return lose_primary(s);
+}
+
+static bool start_node_2_after_its_rewind(struct sim *s)
+{
+    if (!s->nodes[2].recovery)
+        return false;
+    sim_pg_start(s, 2);
+    return true;
+}
+
+static bool node_2_is_refused(struct sim *s)
+{
+    return view_is_refused(seen_by(first_leader(s), 2));
+}
+
 const struct sim_scenario sim_power_scenarios[] = {
+    {.name = "slot-that-is-newer-than-a-restart",
+     .nodes = 3,
+     .daemons = 1,
+     .quorum = 1,
+     .from_start = true,
+     .steps = {restart_primary_before_node_2_has_a_slot, show_primary_when_node_2_is_past_its_start,
+               hide_node_2_once_it_is_repointed, show_node_2_after_4_s, all_replicas_stream}},
+    {.name = "twin-that-only-a-rewind-finds",
+     .nodes = 3,
+     .daemons = 1,
+     .steps = {promote_node_2_unseen, lose_primary_and_node_2, node_1_is_announced,
+               start_node_2_after_its_rewind, node_2_is_refused}},
     {.name = "cold-boot-after-a-failover",
      .nodes = 3,
      .daemons = 3,

@@ -287,6 +287,52 @@ static void new_copy_of_a_promoted_node_is_protected(void **state)
     }
 }
 
+/* A diverged node is never repointed, so the comparison has to take the place of that mark. */
+static void new_copy_of_a_promoted_node_is_compared(void **state)
+{
+    (void)state;
+    m.writer_start = 1;
+    promote(1, MB);
+    assert_int_equal(round_of_probes(), DECIDE_STEADY);
+    assert_int_equal(v.nodes[1].history, HISTORY_PROMOTED);
+    restart_primary(10 * MB, 11 * MB);
+    coreview_replica(&v, 1, -1, 0, 10 * MB);
+    v.nodes[1].timeline = 1;
+    v.nodes[1].obs.unread_wal = true;
+    for (int round = 0; round < 2; round++)
+        assert_int_equal(round_of_probes(), DECIDE_STEADY);
+    assert_int_equal(v.nodes[1].history, HISTORY_DIVERGED);
+    v.nodes[1].obs.unread_wal = false;
+    assert_int_equal(round_of_probes(), DECIDE_STEADY);
+    assert_int_equal(v.nodes[1].history, HISTORY_UNCOMPARED);
+}
+
+/* No probe reaches the primary. pg2 lags, and connects to it anew. */
+static void replica_that_may_have_followed_an_unseen_snapshot(void **state)
+{
+    struct health_policy health;
+    health_policy_default(&health);
+    for (int catches_up = 0; catches_up <= 1; catches_up++) {
+        assert_int_equal(setup(state), 0);
+        coreview_replica(&v, 1, 0, 9 * MB, 9 * MB);
+        struct observation o = v.nodes[1].obs;
+        lose_primary();
+        v.nodes[1].probed_lsn = 9 * MB;
+        (void)round_of_probes();
+        o.sent_at = o.received_at = ++now;
+        o.receive_lsn = o.replay_lsn = catches_up ? 10 * MB : 9 * MB + 500;
+        (void)view_observe(&v, 1, &health, &o);
+        for (int round = 0; round < 2; round++) {
+            (void)round_of_probes();
+            assert_int_equal(v.nodes[1].history, catches_up ? HISTORY_SHARED : HISTORY_UNCOMPARED);
+        }
+        coreview_ok(&v, 0, now);
+        coreview_replica(&v, 1, 0, 10 * MB, 10 * MB);
+        assert_int_equal(round_of_probes(), DECIDE_STEADY);
+        assert_int_equal(v.nodes[1].history, HISTORY_SHARED);
+    }
+}
+
 static void snapshot_that_only_replicas_know(void **state)
 {
     (void)state;
@@ -840,6 +886,8 @@ int main(void)
         cmocka_unit_test_setup(honest_restart, setup),
         cmocka_unit_test_setup(snapshot_that_has_written_on, setup),
         cmocka_unit_test_setup(new_copy_of_a_promoted_node_is_protected, setup),
+        cmocka_unit_test_setup(new_copy_of_a_promoted_node_is_compared, setup),
+        cmocka_unit_test_setup(replica_that_may_have_followed_an_unseen_snapshot, setup),
         cmocka_unit_test_setup(snapshot_that_has_made_a_checkpoint, setup),
         cmocka_unit_test_setup(snapshot_that_only_replicas_know, setup),
         cmocka_unit_test_setup(replicas_answer_after_the_snapshot, setup),

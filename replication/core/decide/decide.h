@@ -76,8 +76,8 @@ struct history_mark {
     lsn_t lsn;
     /* The meaning depends on `history`, and the value is 0 for the kinds that are not listed:
      * - HISTORY_ABANDONED: the site that took over had this timeline up to `lsn`.
-     * - HISTORY_PROMOTED: the node was on this timeline when a failover told it to promote, and
-     *   then became unreachable. The value stays if a restart of the primary makes that mark
+     * - HISTORY_PROMOTED: the node has left this timeline at `lsn`. Without an `lsn`, a failover told it to
+     *   promote, and it then became unreachable. The value stays if a restart of the primary makes that mark
      *   HISTORY_DIVERGED.
      * - HISTORY_UNCOMPARED: the primary has restarted on this timeline; 0 if that is not
      *   recorded. */

@@ -125,7 +125,7 @@ bool history_may_have_other_parent(const struct view *v, const struct decide_mem
 {
     BUG_ON(i < 0 || i >= v->n_nodes);
     const struct history_mark *mark = history_mark_of(m, v->nodes[i].name);
-    return view_is_refused(&v->nodes[i]) && mark && !mark->timeline &&
+    return view_is_refused(&v->nodes[i]) && mark && (mark->lsn || !mark->timeline) &&
            (!mark->lsn || mark->lsn != history_shared(v, i, m->timeline));
 }
 

@@ -32,6 +32,16 @@ static bool was_replaced_before(const struct trial *t, uint32_t timeline,
             timeline_fork_point(&a->obs.lineage, timeline, &fork) && fork < due->lsn);
 }
 
+/* Returns true if replica i has begun a new stream since the primary last answered, and has got less than the primary had then. Its
+ * sender may have been a snapshot, whose WAL now stands in the place of acknowledged commits. */
+static bool follows_unseen_start(const struct trial *t, int i)
+{
+    const struct view_node *n = &t->v->nodes[i], *a = &t->v->nodes[t->announced];
+    return a->health.verdict == HEALTH_DOWN && a->ran_unseen_at >= n->resumed_at &&
+           n->resumed_at > MAX(a->health.last_ok, a->primary_since) &&
+           view_position(t->v, i) < a->obs.flush_lsn;
+}
+
 /* Returns true if node i is known to have none of the WAL that a primary lost when it started again at due->lsn. */
 static bool is_compared(const struct trial *t, int i, const struct history_mark *due)
 {
@@ -53,7 +63,8 @@ static bool is_compared(const struct trial *t, int i, const struct history_mark 
     if (n->obs.replay_lsn <= due->lsn && n->obs.receive_lsn <= n->obs.replay_lsn)
         return true;
     const int source = view_upstream(t->v, i);
-    if (!t->rightful || (source >= 0 && history_mark_of(t->m, t->v->nodes[source].name)))
+    if (!t->rightful || follows_unseen_start(t, i) ||
+        (source >= 0 && history_mark_of(t->m, t->v->nodes[source].name)))
         return false;
     return n->timeline == a->timeline && (history_has_extended_since(n, a->incarnation_since) ||
                                           history_replays_from(t->v, i, t->announced, UINT64_MAX));
@@ -95,7 +106,7 @@ static bool mark_uncompared(const struct trial *t, uint32_t timeline, lsn_t star
         const bool promoted = old && old->history == HISTORY_PROMOTED;
         if (promoted && may_fork_after(t, i, old, &due))
             history_set_mark(t->m, n->name, HISTORY_DIVERGED, old->lsn);
-        /* A lost target keeps its timeline, because it may yet show that it was never promoted. */
+        /* The mark keeps its timeline, because the node may yet show that it is a replica there. */
         else if (promoted && may_have_copied(t, i, &due))
             t->m->marks[old - t->m->marks].history = HISTORY_DIVERGED;
         /* If the primary has restarted twice, the mark keeps the earlier timeline and LSN. */
@@ -132,18 +143,26 @@ static bool judge_restart(const struct trial *t)
     return mark_uncompared(t, t->m->timeline, start);
 }
 
-/* A replica's proof ends with its postmaster, and where two histories have used its position, nothing else is one. */
-static bool judge_reused_position(const struct trial *t, int i)
+/* Marks replica i, whose WAL after `from` may be of another history, unless it is compared. */
+static bool doubt_replica(const struct trial *t, int i, lsn_t from)
 {
     const struct view_node *n = &t->v->nodes[i];
     const struct history_mark due = {
-        .history = HISTORY_UNCOMPARED, .lsn = t->v->reused.from, .timeline = t->m->timeline};
-    if (!reused_lsns_contain(&t->v->reused, t->m->timeline, n->obs.replay_lsn) ||
-        n->timeline != t->m->timeline || n->obs.role != ROLE_REPLICA || n->found ||
+        .history = HISTORY_UNCOMPARED, .lsn = from, .timeline = t->m->timeline};
+    if (n->timeline != t->m->timeline || n->obs.role != ROLE_REPLICA || n->found ||
         t->p->mode == FAILOVER_FOLLOW || history_mark_of(t->m, n->name) || is_compared(t, i, &due))
         return false;
     history_put_mark(t->m, n->name, due);
     return true;
+}
+
+/* A replica's proof ends with its postmaster, and where two histories have used its position, nothing else is one. */
+static bool judge_position(const struct trial *t, int i)
+{
+    const struct view_node *n = &t->v->nodes[i];
+    if (reused_lsns_contain(&t->v->reused, t->m->timeline, n->obs.replay_lsn))
+        return doubt_replica(t, i, t->v->reused.from);
+    return follows_unseen_start(t, i) && doubt_replica(t, i, n->resumed_from);
 }
 
 /* A replica was promoted before it was compared. Now it is the other nodes that may have what the primary lacks. */
@@ -187,20 +206,21 @@ static bool has_rejoined(const struct trial *t, int i)
            history_replays_from(t->v, i, t->announced, extended ? 0 : UINT64_MAX);
 }
 
-/* Neither a lost target nor its substitute was promoted, so the node is a candidate again. */
-static bool was_never_promoted(const struct trial *t, int i, const struct history_mark *mark)
+/* The node is a replica on the timeline that it was marked for leaving, and that timeline still goes on. So it was never promoted,
+ * or has got a new copy. Until a replica has replayed its own WAL, it may show too old a timeline. */
+static bool is_back_on_timeline(const struct trial *t, int i, const struct history_mark *mark)
 {
     const struct view_node *n = &t->v->nodes[i];
     return mark->timeline && mark->timeline == t->m->timeline && n->timeline == mark->timeline &&
-           n->health.verdict == HEALTH_OK && n->obs.role == ROLE_REPLICA;
+           n->health.verdict == HEALTH_OK && n->obs.role == ROLE_REPLICA && !n->obs.unread_wal;
 }
 
-/* A lost target that a restart has protected still needs its comparison. The mark does not say where that restart was. */
-static bool judge_lost_target(const struct trial *t, int i)
+/* Such a node still needs its comparison if a restart has protected it. The mark does not say where that restart was. */
+static bool judge_returned(const struct trial *t, int i)
 {
     const char *name = t->v->nodes[i].name;
     const struct history_mark *mark = history_mark_of(t->m, name);
-    if (!mark || mark->history != HISTORY_DIVERGED || !was_never_promoted(t, i, mark))
+    if (!mark || mark->history != HISTORY_DIVERGED || !is_back_on_timeline(t, i, mark))
         return false;
     history_mark_uncompared(t->m, name, mark->timeline, 0);
     return true;
@@ -222,7 +242,8 @@ static bool has_ended(const struct trial *t, const struct history_mark *mark)
         return is_compared(t, i, mark);
     if (end == MARK_END_VERIFICATION)
         return t->rightful && is_verified(t, i);
-    if (end == MARK_END_REWIND && was_never_promoted(t, i, mark))
+    /* Neither a lost target nor its substitute was promoted, so the node is a candidate again. */
+    if (end == MARK_END_REWIND && !mark->lsn && is_back_on_timeline(t, i, mark))
         return true;
     /* A snapshot that was admitted may lack the recorded position, and cannot get there while its quorum waits for this node. */
     return has_rejoined(t, i) && (n->obs.replay_lsn >= t->m->writer_lsn ||
@@ -282,7 +303,10 @@ static void mark_promoted(const struct trial *t, int i, lsn_t fork)
     const struct history_mark *due = history_mark_of(t->m, name);
     const bool has_more =
         (due && (!fork || fork > due->lsn)) || view_is_remote(t->v, t->announced, i);
-    history_set_mark(t->m, name, has_more ? HISTORY_DIVERGED : HISTORY_PROMOTED, fork);
+    const struct history_mark mark = {.history = has_more ? HISTORY_DIVERGED : HISTORY_PROMOTED,
+                                      .lsn = fork,
+                                      .timeline = has_more || !fork ? 0 : t->m->timeline};
+    history_put_mark(t->m, name, mark);
 }
 
 /* A former primary has at least the WAL up to the fork, unless it came back from a snapshot. */
@@ -404,6 +428,15 @@ static bool follows_refused_twin(const struct trial *t, int i)
     return twin >= 0 && history_is_judged(t->m, t->v->nodes[twin].name);
 }
 
+/* Node i was promoted unseen, to the number of the announced timeline. Only node_command has found that. */
+static bool has_twin_on_disk(const struct trial *t, int i)
+{
+    const struct view_node *n = &t->v->nodes[i];
+    return t->rightful && n->disk_timeline == t->m->timeline && n->timeline < t->m->timeline &&
+           n->disk_read_at >= t->v->nodes[t->announced].primary_since &&
+           !history_mark_of(t->m, n->name);
+}
+
 static bool judge_other(const struct trial *t, int i)
 {
     const struct view_node *n = &t->v->nodes[i];
@@ -411,6 +444,10 @@ static bool judge_other(const struct trial *t, int i)
     if ((has_lost_wal || is_ahead(t, i) || follows_refused_twin(t, i)) &&
         !history_is_judged(t->m, n->name)) {
         history_set_mark(t->m, n->name, HISTORY_DIVERGED, n->obs.replay_lsn);
+        return true;
+    }
+    if (has_twin_on_disk(t, i)) {
+        mark_promoted(t, i, 0);
         return true;
     }
     if (!history_answers_as_primary(n, t->m) || history_is_judged(t->m, n->name))
@@ -502,9 +539,9 @@ enum history_finding history_judge(struct decide_memory *m, const struct view *v
     }
     for (int i = 0; i < v->n_nodes; i++)
         changed |= i != s.announced &&
-                   (find_late_target(&t, i) || judge_source(&t, i) || judge_lost_target(&t, i) ||
+                   (find_late_target(&t, i) || judge_source(&t, i) || judge_returned(&t, i) ||
                     judge_other(&t, i) || learn_from_replica(&t, i) || judge_replica(&t, i) ||
-                    judge_reused_position(&t, i));
+                    judge_position(&t, i));
     changed |= judge_restart(&t);
     return changed ? HISTORY_MARKED : HISTORY_UNCHANGED;
 }

@@ -227,8 +227,13 @@ static void watch_source(struct view *v, int i, const struct observation *o)
         o->receive_lsn <= n->probed_lsn)
         return;
     const int source = view_pointed_at(v, i);
-    if (source >= 0 && v->nodes[source].health.last_ok < n->obs.sent_at)
-        v->nodes[source].ran_unseen_at = o->received_at;
+    if (source < 0 || v->nodes[source].health.last_ok >= n->obs.sent_at)
+        return;
+    v->nodes[source].ran_unseen_at = o->received_at;
+    if (n->resumed_at <= v->nodes[source].health.last_ok) {
+        n->resumed_at = o->received_at;
+        n->resumed_from = n->probed_lsn;
+    }
 }
 
 static void watch_timeline(struct view_node *n, const struct observation *o)

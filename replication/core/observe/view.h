@@ -122,6 +122,9 @@ struct view_node {
     usec_t watched_from, watched_to;
     /* When a replica last showed WAL from this node that it had got while the node seemed to be down. */
     usec_t ran_unseen_at;
+    /* The replica has shown such WAL at `resumed_at`, and its stream had ended at `resumed_from`. */
+    usec_t resumed_at;
+    lsn_t resumed_from;
     /* The replica is known to have received WAL after this moment. A running WAL receiver is no proof, because its request may still
      * be refused. */
     usec_t streamed_at;

@@ -174,6 +174,7 @@ action_rewind() {
     record_timeline
     find_fork
     if ((timeline == primary_timeline)) && { ((fork_timeline != timeline)) || { was_primary && ! runs; }; }; then
+        say timeline "$timeline"
         fail "$NEEDS_COPY" "the node and $primary both began a timeline $timeline, which pg_rewind cannot tell apart. Make a new copy with tanist rebuild"
     fi
     reserve_wal
