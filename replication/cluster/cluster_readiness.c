@@ -164,6 +164,7 @@ static struct readiness_facts gather_facts(struct cluster *c, usec_t now)
         .awaits_sites = cluster_site_boot_waits(c),
         .has_write_lease = now < publish_write_lease_until(c->publish, c->index),
         .has_short_lease = cluster_lease_applies(c),
+        .members_confirm = c->coord && failsafe_state_of(c->coord, now) == FAILSAFE_ACTIVE,
         .others_reach_primary = others_reach_primary(c, primary, now),
         .differs = c->coord && coord_difference(c->coord),
         .writes_refused = c->coord && coord_writes_refused(c->coord),

@@ -51,8 +51,8 @@ poll_until(sub { all_say(failover_safe => 't') });
 # ---- no record, no yield ----
 $etcd->freeze('m1');
 $c->stop('pg2');
-poll_until(sub { all_say(authority => 'not held') && all_say(write_reason => 'no-quorum') });
-like($c->sql('pg1', 'SHOW synchronous_standby_names'), qr/^ANY 1/, 'without etcd commits wait');
+poll_until(sub { all_say(authority => 'not held') && all_say(write_reason => 'unconfirmed') });
+like($c->sql('pg1', 'SHOW synchronous_standby_names'), qr/^ANY 1/, 'without etcd the quorum does not yield');
 $etcd->thaw('m1');
 is($_->wire->query('INSERT INTO t VALUES (1)', 60 * $TestEnv::slow)->{error}, undef, "with etcd they go on at $_->{name}") for @t;
 eventually_ok(sub { all_say(quorum_yielded => 't') }, 'every member says that they are unprotected');

@@ -107,6 +107,7 @@ static const struct {
     {"etcd and the replicas pause in quorum mode", {FOLLOWER, NO_SHORT_LEASE}, "unconfirmed", "ok", "ready logins"},
     {"because the primary's host has died", {FOLLOWER, NO_SHORT_LEASE, .primary = PRIMARY_SUSPECT}, "suspect", "ok", "ready logins"},
     {"they stay away", {ETCD_AWAY, NO_SHORT_LEASE}, "no-permit", "no-etcd", ""},
+    {"while all members confirm the primary", {ETCD_AWAY, NO_SHORT_LEASE, .members_confirm = true}, "unconfirmed", "no-etcd", "ready logins"},
     {"and so does the primary", {ETCD_AWAY, NO_SHORT_LEASE, .primary = PRIMARY_DOWN}, "isolated", "no-etcd", ""},
     {"a member starts", {ETCD_AWAY, .etcd = ETCD_CONNECTING, .published = false, .has_write_lease = false}, "starting", "no-etcd", "logins"},
     {"it was started while etcd was away", {ETCD_AWAY, .etcd = ETCD_NEVER_REACHED, .published = false}, "no-etcd", "no-etcd", ""},

@@ -93,7 +93,8 @@ static const struct {
                        "this tanist is cut off from etcd and from the other members",
                        "check the network of this host, and etcd"},
     [WRITE_UNCONFIRMED] = {"unconfirmed", EFFECT_HELD,
-                           "neither etcd nor the replicas have confirmed the primary lately", NULL},
+                           "neither etcd nor the replicas have confirmed the primary lately",
+                           "if that lasts, repair etcd or start the synchronous replicas"},
     [WRITE_AWAITS_SITES] =
         {"awaits-sites", EFFECT_REFUSED,
          "this site was down, and waits for its standby sites or for tanist site release",
@@ -192,7 +193,7 @@ static enum write_reason why_write(const struct readiness_facts *f)
         return f->etcd == ETCD_CONNECTED && f->just_changed ? WRITE_CHANGING : WRITE_NO_LEASE;
     if (f->etcd == ETCD_LOST && (!f->published || f->primary == PRIMARY_DOWN))
         return WRITE_ISOLATED;
-    if (f->etcd == ETCD_LOST && !f->has_write_lease)
+    if (f->etcd == ETCD_LOST && !f->has_write_lease && !f->members_confirm)
         return WRITE_NO_LEASE;
     if (f->primary == PRIMARY_NOT_CONFIGURED)
         return WRITE_UNKNOWN_PRIMARY;

@@ -68,6 +68,8 @@ struct readiness_facts {
     bool has_write_lease;
     /* The lease is that of quorum_lease.h, which ends whenever etcd and the replicas pause. */
     bool has_short_lease;
+    /* All members confirm the primary to each other in failsafe mode, so none serves a client better. */
+    bool members_confirm;
     /* The others may go on without this member (cut_off.h). */
     bool cut_off;
     /* Its site was down, and another one may have taken over (site_boot.h). */
