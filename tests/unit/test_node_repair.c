@@ -109,6 +109,8 @@ static void a_restart_of_the_primary_asks_for_the_disk_again(void **state)
     ENDS(DONE);
     ASKS(NODE, 9, START_REPLICA);
     ENDS(REFUSED);
+    (void)node_repair_next(&r, &f, NODE);
+    assert_int_equal(r.state, NODE_REPAIR_PROTECTED);
     ASKS(NODE, 9, NONE);
     v.nodes[PRIMARY].incarnation_since = f.now;
     ASKS(NODE, 9, STATUS);

@@ -228,10 +228,11 @@ static struct node_repair_step meet(struct node_repair *r, const struct node_nee
             (r->state == NODE_REPAIR_PROTECTED &&
              node_need_may(s, PROOF_OVERWRITE, PROOF_DATA_ANY)))
             r->state = NODE_REPAIR_NONE;
+    } else if (need == NODE_NEED_OPERATOR && (may_act(r, s) || r->result == NODE_RESULT_REFUSED)) {
+        /* No try follows, so status need not wait for the long pause after a refusal. */
+        r->state = NODE_REPAIR_PROTECTED;
     } else if (!may_act(r, s)) {
         return NO_STEP;
-    } else if (need == NODE_NEED_OPERATOR) {
-        r->state = NODE_REPAIR_PROTECTED;
     } else if (hands_off) {
         r->state = NODE_REPAIR_LEFT_ALONE;
     } else if (need == NODE_NEED_PRIMARY) {
