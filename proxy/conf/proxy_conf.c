@@ -439,14 +439,12 @@ static const struct conf_setting routing_rows[] = {
          "takes the session back to the replicas. off: the session stays on the primary."},
     {ROW(struct routing_conf, monotonic_wait), .type = CONF_DURATION, .def = "5s", .unit = "ms",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 60 * USEC_PER_SEC,
-     .doc =
-         "A replica shows a commit that the primary does not show yet, for example while it "
-         "waits for a synchronous standby. A statement that runs on the primary after its "
-         "session has read on a replica waits until the primary is proven to show as much, "
-         "which usually takes some milliseconds at most. Without that proof it fails with 40001 "
-         "after this time or client_hold, whichever is longer. If no proof can be had and nothing "
-         "shows that commits wait, it runs after this time. Both count as "
-         "back-in-time in SHOW ROUTES. off: nothing waits, and a session can go back in time."},
+     .doc = "A replica shows a commit that the primary does not show yet, for example while it "
+            "waits for a synchronous standby. A statement that runs on the primary after its "
+            "session has read on a replica waits until the primary is proven to show as much, "
+            "which usually takes some milliseconds at most. Without that proof it fails with 40001 "
+            "after this time or client_hold, whichever is longer, which counts as "
+            "back-in-time in SHOW ROUTES. off: nothing waits, and a session can go back in time."},
     {ROW(struct routing_conf, balance), .type = CONF_ENUM, .def = "least_busy", .values = balances,
      .flags = CONF_RELOAD,
      .doc = "How a replica is chosen among those of the nearest zone that may serve a read. "

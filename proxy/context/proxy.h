@@ -89,8 +89,10 @@ struct proxy {
     _Atomic uint64_t ddl; /* relaxed; counts statements that may have changed a catalog */
     _Atomic int32_t async_sessions
         [REPL_CLUSTERS_MAX]; /* relaxed; sessions that may commit without waiting for the flush */
-    _Atomic int64_t given_up
-        [REPL_CLUSTERS_MAX]; /* relaxed; reads waited in vain to see on the primary what replicas showed then */
+    /* Per cluster: a statement waits for a sample from a pooled connection, and the next one is not
+     * asked for before this time. Both are relaxed. See pool/pooled_sample.h. */
+    _Atomic bool sample_wanted[REPL_CLUSTERS_MAX];
+    _Atomic int64_t sample_due_at[REPL_CLUSTERS_MAX];
     /* Per cluster: the reads that are running again after a crash, and when each node last crashed.
      * Both are relaxed. See client/state/failed_runs.h. */
     _Atomic int32_t second_runs[REPL_CLUSTERS_MAX];

@@ -51,12 +51,8 @@ static void ask_idle(struct pool *p)
 {
     LIST_FOR_EACH (n, &p->idle) {
         struct server *s = LIST_ENTRY(n, struct server, node);
-        if (!is_due(s))
-            continue;
-        list_remove(&p->idle, n);
-        list_push_front(&p->busy, n);
-        s->state = SERVER_CANCELING;
-        server_defaults_ask(s, equal_defaults_version(p));
+        if (is_due(s))
+            server_defaults_ask(s, equal_defaults_version(p));
     }
 }
 

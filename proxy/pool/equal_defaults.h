@@ -32,7 +32,7 @@ struct primary_defaults {
     usec_t connected_at, asked_at, learned_at;
     /* The primary has had these values since this time at the latest. */
     usec_t since;
-    /* A newer answer was needed since the last tick. */
+    /* A connection to the primary was needed since the last tick, for a newer answer or for a sample. */
     bool wanted;
 };
 

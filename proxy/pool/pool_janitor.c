@@ -10,6 +10,7 @@
 #include "lease.h"
 #include "pool_private.h"
 #include "pool_shutdown.h"
+#include "pooled_sample.h"
 #include "replica_faults.h"
 #include "role_servers.h"
 #include "server.h"
@@ -187,7 +188,7 @@ static void watch_logins(struct pool *p, usec_t now)
 }
 
 /* All connections to the primary may be in long transactions, where they cannot be asked. */
-static void log_in_for_defaults(struct pool_group *g, usec_t now)
+static void log_in_to_ask(struct pool_group *g, usec_t now)
 {
     const struct topology *t = worker_topo(g->w, g->cluster);
     struct pool *p = g->on_primary.wanted && t && t->writer >= 0 ? g->pools[t->writer] : NULL;
@@ -295,10 +296,11 @@ void pool_groups_tick(struct worker *w, usec_t now)
 {
     int rooms = 0;
     cancel_tick(w, now);
+    pooled_sample_tick(w);
     GROUPS_FOR_EACH (g, w) {
         pool_want_welcome(g);
         keep_group_warm(g, now);
-        log_in_for_defaults(g, now);
+        log_in_to_ask(g, now);
         equal_defaults_tick(g);
     }
     LIST_FOR_EACH (n, &w->pools.all) {

@@ -7,6 +7,7 @@
 #include "lease.h"
 #include "pool_private.h"
 #include "pool_shutdown.h"
+#include "pooled_sample.h"
 #include "server.h"
 #include "proxy/context/worker.h"
 #include "places.h"
@@ -402,7 +403,7 @@ void pool_wait(struct pool *p, struct lease *l)
 void pool_release(struct pool *p, struct server *s)
 {
     BUG_ON(s->state != SERVER_CANCELING || s->lease);
-    if (UNLIKELY(equal_defaults_on_release(s)))
+    if (UNLIKELY(equal_defaults_on_release(s) || pooled_sample_on_release(s)))
         return;
     if (!pool_keeps(s, s->last_used) || UNLIKELY(pool_too_many(p) && !role_spares(s))) {
         server_close(s, "it is not to be used again");

@@ -169,6 +169,8 @@ struct server {
     /* The value of `links` when its pool's queue last stood still. */
     uint64_t held_up_link;
     usec_t connected_at, last_used, deadline;
+    /* The last query of pooled_sample.h was sent at this time, or 0. */
+    usec_t sampled_at;
     usec_t ready_at;            /* the login was over */
     uint32_t jitter;            /* its share of server_lifetime's spread */
     struct scram_client *scram; /* during login */

@@ -15,8 +15,6 @@
 EMBED_SQL(server_defaults_sql, SQL_FILE("defaults"));
 EMBED_SQL(server_custom_defaults_sql, SQL_FILE("custom_defaults"));
 
-static const usec_t ANSWER_TIMEOUT = 10 * USEC_PER_SEC;
-
 /* A read that asks for any other custom setting runs on the primary (graph/queries/settings.sql). */
 static void add_custom_names(const struct pool_group *g, struct strbuf *list)
 {
@@ -129,7 +127,6 @@ void server_defaults_ask(struct server *s, uint64_t version)
         .at_once = true, .answer = {.row = on_defaults_row, .ended = on_defaults_ended}};
     char text[SERVER_DEFAULTS_SQL_MAX];
     struct strbuf sql;
-    BUG_ON(s->state != SERVER_CANCELING || s->lease);
     strbuf_init(&sql, text, sizeof(text));
     strbuf_addf(&sql,
                 "BEGIN ISOLATION LEVEL READ COMMITTED;RESET ALL;RESET session_authorization;"
@@ -138,16 +135,7 @@ void server_defaults_ask(struct server *s, uint64_t version)
     server_defaults_begin(s, version, &sql);
     strbuf_adds(&sql, "ROLLBACK");
     BUG_ON(sql.truncated);
-    s->state = SERVER_CLEANING;
-    s->clean = CLEAN_ENDS;
-    s->discard = false;
-    s->cancel_at = 0;
-    s->deadline = worker_now() + ANSWER_TIMEOUT;
-    err_clear(&s->refused);
-    stream_expect_any(&s->st);
-    /* The janitor closes it. */
-    if (!internal_send(s, &query, text))
-        s->deadline = worker_now();
+    internal_send_unlinked(s, &query, text);
 }
 
 bool server_defaults_confirm(struct server *s, struct slice load_time)

@@ -80,6 +80,8 @@ static bool sample(struct cluster *c, int i, bool details)
     if (details && n->seen && n->obs.role == ROLE_REPLICA && n->timeline == v->timeline &&
         n->obs.system_identifier == c->topo.system_identifier)
         ask.runs = v;
+    ask.wait_events =
+        details && n->obs.role == ROLE_PRIMARY && visible_is_held_back(v, clock_now(c->clock));
     return node_sample(c->nodes[i], c->policy.health.check_timeout / 2, &ask);
 }
 
@@ -195,6 +197,12 @@ static void on_result(void *arg, struct node *node, const struct probe_result *r
     c->samples.failed &= ~BIT(i);
 }
 
+static void take_visible(struct cluster *c, int i, const struct visible_sample *s)
+{
+    if (i == c->view.history_of && c->view.nodes[i].timeline == c->view.visible.timeline)
+        visible_take(&c->view.visible, s);
+}
+
 static void take_sample(struct cluster *c, int i, const struct probe_sample *s)
 {
     struct observation *o = &c->view.nodes[i].obs;
@@ -209,8 +217,7 @@ static void take_sample(struct cluster *c, int i, const struct probe_sample *s)
         o->flush_lsn = s->flush_or_replay;
         o->insert_lsn = s->insert_or_receive;
         o->shown = s->shown;
-        if (i == c->view.history_of && c->view.nodes[i].timeline == c->view.visible.timeline)
-            visible_take(&c->view.visible, &s->visible);
+        take_visible(c, i, &s->visible);
     } else {
         /* The other times stay: the age of the sender's last message counts from them. */
         if (s->sent_at <= o->position_at)
@@ -286,6 +293,13 @@ static void on_addr(void *arg, struct node *node)
 static void on_patroni(void *arg)
 {
     cluster_mark_dirty(arg);
+}
+
+void cluster_observe_visible(struct cluster *c, int node, const struct visible_sample *s)
+{
+    BUG_ON(node < 0 || node >= c->n_nodes);
+    take_visible(c, node, s);
+    cluster_mark_dirty(c);
 }
 
 void cluster_observe_shutdown(struct cluster *c, int node, enum topo_shutdown state)

@@ -20,6 +20,8 @@ void cluster_want_sample(struct cluster *c, enum sample_need need);
  * the clock until they are asked again, and the next probe may be further away than max_lag. */
 void cluster_sample_lagging(struct cluster *c);
 
+/* Records in c->view what the primary shows, from a sample that no probe has taken. */
+void cluster_observe_visible(struct cluster *c, int node, const struct visible_sample *s);
 /* Records the state of a node's smart shutdown in c->view, so that the next published topology has
  * it. */
 void cluster_observe_shutdown(struct cluster *c, int node, enum topo_shutdown state);

@@ -60,7 +60,9 @@ struct probe_sample {
 
 /* What a sample tells besides positions. */
 struct probe_ask {
-    bool details;               /* a primary: all that runs */
+    bool details; /* a primary: all that runs */
+    /* A primary: leave out the transactions that its wait events show not to be committing. */
+    bool wait_events;
     const struct visible *runs; /* a replica: does it have the ends of these? NULL: not asked */
     lsn_t replayed;             /* it had replayed that before */
 };

@@ -10,11 +10,15 @@
 #define FROM_SAMPLE SQL_TEXT(", pg_catalog.pg_conf_load_time() FROM (") SQL_FILE("sample") SQL_TEXT(") s")
 #define SHOWN_OF_SAMPLE SQL_TEXT("CASE WHEN NOT r THEN " SHOWN_SQL " END") FROM_SAMPLE
 EMBED_SQL(probe_sql_details, SQL_TEXT("SELECT s.*, ") SHOWN_OF_SAMPLE);
+EMBED_SQL(probe_sql_wait_events,
+          SQL_TEXT("SELECT r, a, b, age, CASE WHEN NOT r THEN (") SQL_FILE("may_commit")
+          SQL_TEXT(") END, ") SHOWN_OF_SAMPLE);
 EMBED_SQL(probe_sql_plain,
           SQL_TEXT("SELECT r, a, b, age, pg_catalog.txid_snapshot_xmin(snapshot), ") SHOWN_OF_SAMPLE);
 EMBED_SQL(probe_sql_ended,
           SQL_TEXT("SELECT s.*, CASE WHEN r THEN (") SQL_FILE("first_ended")
           SQL_TEXT(") END") FROM_SAMPLE);
+EMBED_SQL(offered_sample_sql, SQL_FILE("sample"));
 /* clang-format on */
 /* This sample still shows that the server runs, and in which role. */
 static const char SQL_NO_POSITIONS[] =
@@ -36,6 +40,7 @@ static bool take_row(struct probe_sample *s, const struct pgresult *r, bool aske
     }
     s->shown = shown_parse(pgresult_text(r, 0, 5));
     s->visible.sent_at = s->sent_at;
+    s->visible.received_at = s->received_at;
     s->visible.flush_lsn = s->flush_or_replay;
     return !s->flush_or_replay || (snapshot && age && visible_parse(snapshot, age, &s->visible));
 }
@@ -76,6 +81,8 @@ bool probe_sample(struct probe *p, usec_t timeout, const struct probe_ask *ask)
     struct pgconn_query q = {.sql = ask->details ? probe_sql_details : probe_sql_plain,
                              .timeout = timeout,
                              .repeated = true};
+    if (ask->wait_events)
+        q.sql = probe_sql_wait_events;
     if (p->wal == PROBE_WAL_REFUSED)
         q.sql = SQL_NO_POSITIONS;
     p->asked =

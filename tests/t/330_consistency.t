@@ -242,9 +242,6 @@ is($r->{back}, 0, 'session, with failovers: no read goes back in time');
 is($r->{alien}, 0, 'session, with failovers: every value was written by somebody');
 is($r->{read_errors}, 0, 'session, with failovers: no read fails');
 is($r->{connects}, 12, 'session, with failovers: no session ends') or diag($run->{err});
-my ($back) = grep { $_->{reason} eq 'back-in-time' } $t->console('SHOW ROUTES');
-# The last replica was frozen meanwhile, so that nobody could tell what the primary showed.
-note('given up after monotonic_wait: ' . ($back ? $back->{count} : 0));
 
 $t->stop;
 done_testing();

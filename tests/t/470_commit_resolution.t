@@ -177,7 +177,7 @@ sub dies
     my @others = grep { $_ ne $old } $c->names;
     my %w = map { $_ => $t->wire } @which;
     my $reader = $t->wire;
-    # After a read on a replica that then freezes, a write could wait for monotonic_wait, and get the notice of query_wait_notify.
+    # After a read on a replica that then freezes, a write could wait for proof that the primary shows as much, and get the notice of query_wait_notify.
     $_->value('/* tanist: primary */ SELECT 1') for values %w;
     $reader->value('SELECT 1');
     my %unread_by = map { $_ => commit_unread($old, $_) } sort keys %unread;

@@ -317,9 +317,6 @@ static void the_primary_may_show_less(void **state)
     t.sample.visible_lsn = 0x90;
     freshness_update(&f, &t, 0);
     assert_true(freshness_shown(&f));
-    freshness_replica(&f, 1, 101, 200);
-    freshness_give_up(&f);
-    assert_true(freshness_shown(&f) && f.open && f.lsn == 0x90);
 }
 
 static void a_new_primary_shows_all(void **state)

@@ -709,16 +709,7 @@ static void test_own_lag(void **state)
 }
 
 /* What only reads waits until the primary shows what its session has seen on a replica. */
-enum {
-    READ = 1,
-    MONOTONIC = 2,
-    FORCED = 4,
-    REPLICA = 8,
-    RETRY = 16,
-    WAITS = 32,
-    SHARE = 64,
-    PROOF = 128
-};
+enum { READ = 1, MONOTONIC = 2, FORCED = 4, REPLICA = 8, RETRY = 16, WAITS = 32, SHARE = 64 };
 
 static void test_shown(void **state)
 {
@@ -727,26 +718,22 @@ static void test_shown(void **state)
     const struct {
         unsigned bits;
         enum consistency level;
-        usec_t seen, visible, given_up;
+        usec_t seen, visible;
         enum route_reason reason;
     } rows[] = {
-        {READ | MONOTONIC | WAITS, session, 50, 40, 0, RR_SHOWN},
-        {READ | MONOTONIC | WAITS, session, 50, 51, 0, RR_NO_REPLICA},
-        {READ | MONOTONIC | WAITS, session, 0, 0, 0, RR_NO_REPLICA},
-        {READ | MONOTONIC, session, 50, 40, 0, RR_BACK},
-        {READ | MONOTONIC | WAITS, session, 50, 40, 49, RR_SHOWN},
-        {READ | MONOTONIC | WAITS, session, 50, 40, 50, RR_BACK},
-        {READ | MONOTONIC | WAITS | PROOF, session, 50, 40, 50, RR_SHOWN},
-        {READ | MONOTONIC | PROOF, session, 50, 40, 0, RR_BACK},
-        {READ | MONOTONIC | WAITS, CONSISTENCY_EVENTUAL, 50, 40, 0, RR_NO_REPLICA},
-        {READ | MONOTONIC | WAITS, CONSISTENCY_GLOBAL, 50, 40, 0, RR_SHOWN},
-        {READ | MONOTONIC | WAITS | FORCED, CONSISTENCY_PRIMARY, 50, 40, 0, RR_SHOWN},
-        {READ | MONOTONIC | WAITS | FORCED | REPLICA, session, 50, 40, 0, RR_SHOWN},
-        {READ | MONOTONIC | WAITS | REPLICA, session, 50, 40, 0, RR_READ},
-        {READ | MONOTONIC | WAITS | REPLICA | SHARE, session, 50, 40, 0, RR_READ},
-        {READ | MONOTONIC | WAITS | REPLICA | RETRY, session, 50, 40, 0, RR_SHOWN},
-        {MONOTONIC | WAITS | REPLICA, session, 50, 40, 0, RR_SHOWN},
-        {WAITS | REPLICA, session, 50, 40, 0, RR_WRITE},
+        {READ | MONOTONIC | WAITS, session, 50, 40, RR_SHOWN},
+        {READ | MONOTONIC | WAITS, session, 50, 51, RR_NO_REPLICA},
+        {READ | MONOTONIC | WAITS, session, 0, 0, RR_NO_REPLICA},
+        {READ | MONOTONIC, session, 50, 40, RR_BACK},
+        {READ | MONOTONIC | WAITS, CONSISTENCY_EVENTUAL, 50, 40, RR_NO_REPLICA},
+        {READ | MONOTONIC | WAITS, CONSISTENCY_GLOBAL, 50, 40, RR_SHOWN},
+        {READ | MONOTONIC | WAITS | FORCED, CONSISTENCY_PRIMARY, 50, 40, RR_SHOWN},
+        {READ | MONOTONIC | WAITS | FORCED | REPLICA, session, 50, 40, RR_SHOWN},
+        {READ | MONOTONIC | WAITS | REPLICA, session, 50, 40, RR_READ},
+        {READ | MONOTONIC | WAITS | REPLICA | SHARE, session, 50, 40, RR_READ},
+        {READ | MONOTONIC | WAITS | REPLICA | RETRY, session, 50, 40, RR_SHOWN},
+        {MONOTONIC | WAITS | REPLICA, session, 50, 40, RR_SHOWN},
+        {WAITS | REPLICA, session, 50, 40, RR_WRITE},
     };
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         const unsigned bits = rows[i].bits;
@@ -774,8 +761,6 @@ static void test_shown(void **state)
                                        .batch.level = rows[i].level,
                                        .nodes.scope.primary_weight = bits & SHARE ? 1000000 : 0,
                                        .nodes.time.for_primary = bits & WAITS,
-                                       .nodes.time.needs_proof = bits & PROOF,
-                                       .nodes.time.given_up = rows[i].given_up,
                                        .nodes.now = 1000,
                                        .batch.began = 1000,
                                        .loads.in_flight = busy,
@@ -785,9 +770,9 @@ static void test_shown(void **state)
         const bool waits = rows[i].reason == RR_SHOWN;
         assert_int_equal(route_waits(&in), waits);
         const struct route_out out = route_decide(&in);
-        assert_int_equal(out.kind, waits          ? ROUTE_WAIT
-                                   : bits & PROOF ? ROUTE_REFUSE
-                                                  : ROUTE_TO_NODE);
+        assert_int_equal(out.kind, waits                       ? ROUTE_WAIT
+                                   : rows[i].reason == RR_BACK ? ROUTE_REFUSE
+                                                               : ROUTE_TO_NODE);
         assert_int_equal(out.reason, rows[i].reason);
         assert_true(out.want_sample || !waits);
     }

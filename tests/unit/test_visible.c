@@ -43,6 +43,27 @@ static void a_later_snapshot_shows(void **state)
     assert_true(v.lsn == 0 && v.n == 1 && v.timeline == 1);
 }
 
+static void overlapping_samples(void **state)
+{
+    (void)state;
+    struct visible v;
+    visible_reset(&v, 1);
+    struct visible_sample s = {
+        .sent_at = 10, .received_at = 20, .flush_lsn = 200, .next = 12, .xmin = 11};
+    visible_take(&v, &s);
+    assert_false(visible_is_held_back(&v, 20));
+    assert_true(visible_is_held_back(&v, USEC_PER_SEC));
+    s = (struct visible_sample){
+        .sent_at = 19, .received_at = 30, .flush_lsn = 100, .next = 11, .xmin = 11};
+    visible_take(&v, &s);
+    assert_true(v.lsn == 0 && v.n == 1 && v.flushed == 200);
+    s = (struct visible_sample){
+        .sent_at = 20, .received_at = 40, .flush_lsn = 300, .next = 12, .xmin = 12};
+    visible_take(&v, &s);
+    assert_true(v.lsn == 300 && v.at == 20);
+    assert_false(visible_is_held_back(&v, USEC_PER_SEC));
+}
+
 static void the_oldest_are_kept(void **state)
 {
     (void)state;
@@ -311,7 +332,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_later_snapshot_shows),  cmocka_unit_test(the_oldest_are_kept),
         cmocka_unit_test(replicas_are_asked),      cmocka_unit_test(texts),
-        cmocka_unit_test(nothing_below_is_hidden),
+        cmocka_unit_test(nothing_below_is_hidden), cmocka_unit_test(overlapping_samples),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -106,18 +106,15 @@ static struct route_scope scope_of(const struct client *c)
 
 /* Returns how long a batch waits until the primary shows what its session has seen. Commits that wait
  * for a standby are awaited like a missing primary, so that a quorum has the time to yield. */
-static usec_t wait_for_primary(const struct client *c, bool needs_proof)
+static usec_t wait_for_primary(const struct client *c)
 {
-    const usec_t usual = c->w->conf->routing.monotonic_wait;
-    return needs_proof ? MAX(usual, c->w->conf->repl.failover.client_hold) : usual;
+    return MAX(c->w->conf->routing.monotonic_wait, c->w->conf->repl.failover.client_hold);
 }
 
 /* A batch that already waits keeps its deadline. A new wait needs room in the queue. */
 static struct route_time time_left(const struct client *c, usec_t now)
 {
     const int cluster = c->group->cluster;
-    const struct topology *t = worker_topo(c->w, cluster);
-    const bool needs_proof = t && fresh_reads_need_proof(c, t);
     const bool has_room = c->w->waits.queues[cluster][QUEUE_SAMPLE].count < ROUTE_WAITERS_MAX;
     const usec_t until = c->session.lease.wait.until;
     const bool awaits_primary = until && c->route_reason == RR_SHOWN;
@@ -125,15 +122,12 @@ static struct route_time time_left(const struct client *c, usec_t now)
     const bool confirms_in_time = now < c->reads.confirm_by;
     const usec_t replica_by =
         c->reads.proof == PROOF_AWAITED ? c->reads.began + c->reads.wait : until;
-    return (struct route_time){
-        .for_replica = may_wait && (!until || now < replica_by),
-        .wait = c->reads.wait,
-        .for_position = may_wait && confirms_in_time,
-        .for_confirmation = !until && confirms_in_time,
-        .monotonic = c->w->conf->routing.monotonic_wait > 0,
-        .for_primary = now < c->reads.began + wait_for_primary(c, needs_proof),
-        .needs_proof = needs_proof,
-        .given_up = atomic_load_explicit(&c->w->proxy->given_up[cluster], memory_order_relaxed)};
+    return (struct route_time){.for_replica = may_wait && (!until || now < replica_by),
+                               .wait = c->reads.wait,
+                               .for_position = may_wait && confirms_in_time,
+                               .for_confirmation = !until && confirms_in_time,
+                               .monotonic = c->w->conf->routing.monotonic_wait > 0,
+                               .for_primary = now < c->reads.began + wait_for_primary(c)};
 }
 
 static struct eligible_in eligible_input(struct client *c, usec_t now, bool is_read)
@@ -246,7 +240,7 @@ static void wait_for_sample(struct client *c, const struct route_out *out, bool 
     usec_t most = c->reads.wait;
     if (out->reason == RR_SHOWN) {
         reason = WAIT_VISIBLE;
-        most = wait_for_primary(c, fresh_reads_need_proof(c, worker_topo(c->w, c->group->cluster)));
+        most = wait_for_primary(c);
     } else if (pending) {
         most = c->reads.confirm_by - c->reads.began;
     } else if (out->rebalances) {

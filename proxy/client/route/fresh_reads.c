@@ -11,6 +11,7 @@
 #include "proxy/metadata/peers.h"
 #include "proxy/pool/last_writes.h"
 #include "proxy/pool/pool.h"
+#include "proxy/pool/pooled_sample.h"
 #include "proxy/pool/position_query.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/context/worker.h"
@@ -27,6 +28,9 @@ static const usec_t FALLBACK_REPORT_GAP = 10 * USEC_PER_SEC;
 
 /* A read that has waited this long for position queries also requests the manager's samples. */
 static const usec_t SAMPLES_AFTER = 50 * USEC_PER_MS;
+
+/* A pooled connection takes the primary's sample if the manager has had none for this long. */
+static const usec_t SAMPLE_OVERDUE = 100 * USEC_PER_MS;
 
 /* -- cutoffs --------------------------------------------------------------------------------- */
 
@@ -324,15 +328,31 @@ static void await_primary(struct client *c, const struct eligible_in *in, const 
         request_sample(c, SAMPLE_VISIBLE);
 }
 
+/* The monitoring role may have no connection to the primary, or one that hangs. */
+static void await_pooled_sample(struct client *c, const struct eligible_in *in)
+{
+    const struct topology *t = in->topo;
+    if (t->writer == TOPO_NO_WRITER)
+        return;
+    const usec_t asked_at = t->nodes[t->writer].well ? c->reads.began : 0;
+    const usec_t due_at = MAX(t->sample.sent_at, asked_at) + SAMPLE_OVERDUE;
+    struct pool *p = in->now >= due_at ? pool_of(c->group, t->writer) : NULL;
+    if (p)
+        pooled_sample_request(p);
+    wait_check_at(&c->session.lease.wait, MAX(due_at, in->now + POOLED_SAMPLE_GAP));
+}
+
 void fresh_reads_await(struct client *c, const struct eligible_in *in, const struct eligible *e)
 {
     const bool for_primary = c->route_reason == RR_SHOWN;
     const struct shortfall *s = for_primary ? &e->primary_lacks : &e->replica_lacks;
+    if (for_primary)
+        await_pooled_sample(c, in);
     if (s->ready_at) {
         wait_check_at(&c->session.lease.wait, s->ready_at);
     } else if (cutoff_is_pending(s->commits.state)) {
         fresh_reads_request(c, s);
-        request_late_sample(c, in->now, SAMPLE_OF_USE);
+        request_late_sample(c, in->now, for_primary ? SAMPLE_VISIBLE : SAMPLE_OF_USE);
     } else if (for_primary) {
         await_primary(c, in, s);
     } else if (s->needs_sample || !e->behind || !in->wal.commits.seen) {
@@ -509,46 +529,13 @@ void fresh_reads_report_loss(struct client *c)
                      "This statement has not run. Check whether recent changes were applied.");
 }
 
-static bool has_readable_replica(const struct topology *t)
-{
-    for (int i = 0; i < t->n_nodes; i++)
-        if (t->nodes[i].role == ROLE_REPLICA && t->nodes[i].unreadable == READ_OK)
-            return true;
-    return false;
-}
-
-bool fresh_reads_need_proof(const struct client *c, const struct topology *t)
-{
-    const int cluster = c->group->cluster;
-    /* A primary that serves clients but refuses the monitoring role can give no proof. */
-    if (t->writer != TOPO_NO_WRITER && UNLIKELY(!t->nodes[t->writer].well) &&
-        has_readable_replica(t))
-        return false;
-    return t->synchronous ||
-           (last_commits_seen(c->w->proxy, cluster) && position_query_tells_visible(c->w, cluster));
-}
-
-/* After the loss of a replica, a long writing transaction can make it impossible to find out what
- * a primary without synchronous standbys shows. One session pays monotonic_wait for that, and this
- * record spares the others. */
-static void record_wait_in_vain(struct client *c)
-{
-    _Atomic int64_t *at = &c->w->proxy->given_up[c->group->cluster];
-    if (atomic_load_explicit(at, memory_order_relaxed) < c->session.floor.seen_at)
-        atomic_store_explicit(at, c->session.floor.seen_at, memory_order_relaxed);
-    freshness_give_up(&c->session.floor);
-}
-
 void fresh_reads_record_past(struct client *c, const struct eligible_in *in,
                              const struct eligible *e, const struct route_out *out)
 {
-    struct freshness *f = &c->session.floor;
-    if (UNLIKELY(out->reason == RR_BACK) && out->kind == ROUTE_TO_NODE)
-        record_wait_in_vain(c);
-    else if (out->kind == ROUTE_TO_NODE && out->node == in->topo->writer &&
-             client_route_level(c) >= CONSISTENCY_SESSION && in->time.monotonic &&
-             e->primary_lacks.reason == RR_NONE)
-        f->seen_at = 0;
+    if (out->kind == ROUTE_TO_NODE && out->node == in->topo->writer &&
+        client_route_level(c) >= CONSISTENCY_SESSION && in->time.monotonic &&
+        e->primary_lacks.reason == RR_NONE)
+        c->session.floor.seen_at = 0;
 }
 
 void fresh_reads_fall_back(struct client *c)

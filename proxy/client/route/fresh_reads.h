@@ -62,10 +62,6 @@ bool fresh_reads_lack_only_position(struct client *c, usec_t now);
 /* Returns the primary's positions, or NULL while none may be used. The worker must have a topology. */
 const struct positions *fresh_reads_primary(const struct client *c, usec_t now);
 
-/* Returns true if the primary may hide a commit for longer than monotonic_wait: commits wait for
- * standbys, or the WAL stream tells which ones it hides. While the primary cannot be asked, a replica
- * that streams is taken to confirm its commits. */
-bool fresh_reads_need_proof(const struct client *c, const struct topology *t);
 /* Fails the batch of a session for which freshness_is_lost holds. The client may be closed then. */
 void fresh_reads_report_loss(struct client *c);
 /* If the batch goes to the primary, ends the duty to wait until that shows what the session has read

@@ -161,12 +161,6 @@ static bool primary_is_behind(const struct demand *d, const struct eligible_in *
     return in->time.monotonic && primary_shortfall(d, in).reason != RR_NONE;
 }
 
-static bool may_wait_for_primary(const struct demand *d, const struct route_time *time)
-{
-    return time->for_primary &&
-           (time->needs_proof || d->session->seen || d->session->seen_at > time->given_up);
-}
-
 static void use_nodes(struct eligible *e, uint64_t nodes, uint64_t full)
 {
     const uint64_t with_room = nodes & ~full;
@@ -194,8 +188,8 @@ static void use_primary(struct eligible *e, const struct demand *d, const struct
         e->unconfirmed = e->nodes;
         return;
     }
-    const bool waits = may_wait_for_primary(d, &in->time);
-    e->kind = waits ? ROUTE_WAIT : in->time.needs_proof ? ROUTE_REFUSE : ROUTE_TO_NODE;
+    const bool waits = in->time.for_primary;
+    e->kind = waits ? ROUTE_WAIT : ROUTE_REFUSE;
     e->reason = waits ? RR_SHOWN : RR_BACK;
     e->want_sample |= waits;
 }
@@ -274,8 +268,7 @@ bool eligible_waits(const struct demand *d, const struct eligible_in *in, const 
     /* A wait for a replica ends when the read falls back. The wait for the primary is a new one. */
     if (e->basis == ELIGIBLE_FALLBACK && (in->time.for_replica || in->time.for_position))
         return e->kind == ROUTE_WAIT && e->reason != RR_SHOWN;
-    return e->basis != ELIGIBLE_REPLICAS && primary_is_behind(d, in) &&
-           may_wait_for_primary(d, &in->time);
+    return e->basis != ELIGIBLE_REPLICAS && primary_is_behind(d, in) && in->time.for_primary;
 }
 
 /* A connection never shows less than it has shown, even if the minimum LSN that bounds those reads

@@ -34,12 +34,9 @@ struct route_time {
     usec_t wait;
     /* It may wait for the primary's position and the stream before it is sent, and after that. */
     bool for_position, for_confirmation;
-    /* monotonic_wait is on, and the batch may wait until the primary shows what it must see. */
+    /* monotonic_wait is on, and the batch may wait until the primary shows what it must see.
+     * It fails when that wait is over. */
     bool monotonic, for_primary;
-    /* The primary may hide a commit for long, so the batch fails when that wait is over. */
-    bool needs_proof;
-    /* Another session has waited in vain for the primary to show what replicas showed then. */
-    usec_t given_up;
 };
 
 /* What a read does about a replica that lacks a commit (replica_wait.h). */

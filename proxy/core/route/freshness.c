@@ -76,12 +76,6 @@ void freshness_wrote(struct freshness *f, const struct topology *t, uint64_t xid
     f->xid_at = learned;
 }
 
-void freshness_give_up(struct freshness *f)
-{
-    f->seen = 0;
-    f->seen_at = 0;
-}
-
 void freshness_replica(struct freshness *f, int node, int64_t incarnation, usec_t now)
 {
     BUG_ON(node < 0 || node >= TOPO_NODES_MAX);

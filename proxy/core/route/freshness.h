@@ -100,8 +100,6 @@ void freshness_only_saw(struct freshness *f);
 void freshness_wrote(struct freshness *f, const struct topology *t, uint64_t xid, usec_t learned);
 /* The session receives a notification now, and so knows of the commit that sent it. */
 void freshness_notified(struct freshness *f, usec_t now);
-/* The primary did not show in time what the session has seen: it goes on with what it shows now. */
-void freshness_give_up(struct freshness *f);
 
 /* The session read on a replica. incarnation is 0 if the connection is newer than what is known of the server. */
 void freshness_replica(struct freshness *f, int node, int64_t incarnation, usec_t now);

@@ -56,12 +56,13 @@ static void keep_question(struct visible *v, const struct visible_sample *s, lsn
 
 void visible_take(struct visible *v, const struct visible_sample *s)
 {
-    if (s->next == 0 || s->flush_lsn == 0)
+    if (s->next == 0 || s->flush_lsn == 0 || s->sent_at < v->received_at)
         return;
     if (v->n > 0 && s->flush_lsn < v->pending[v->n - 1].lsn)
         visible_reset(v, v->timeline); /* nobody knows what that means */
     const lsn_t known = v->flushed;
     v->flushed = s->flush_lsn;
+    v->received_at = s->received_at;
     push(v, s);
     int n = 0;
     while (n < v->n && v->pending[n].next <= s->xmin)
@@ -69,6 +70,12 @@ void visible_take(struct visible *v, const struct visible_sample *s)
     show(v, n);
     if (s->detailed)
         keep_question(v, s, known);
+}
+
+bool visible_is_held_back(const struct visible *v, usec_t now)
+{
+    const usec_t usual_max = 100 * USEC_PER_MS;
+    return v->n > 0 && now - v->pending[0].at > usual_max;
 }
 
 static const char *number(const char *p, uint64_t *out)

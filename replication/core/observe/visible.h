@@ -10,7 +10,9 @@
  *
  * A transaction that writes for long would hold this back, so a replica is asked: what is in progress on a replica that has
  * replayed a position has not committed up to there. That tells it from a commit that waits for a standby. If none of them has,
- * the writer shows all that was committed up to there before its snapshot, even if the replica replays no further. */
+ * the writer shows all that was committed up to there before its snapshot, even if the replica replays no further.
+ * Where no replica can tell, the writer's wait events can: a backend that waits for its client, a lock or a data file is
+ * not committing. */
 #ifndef TANIST_CORE_VISIBLE_H
 #define TANIST_CORE_VISIBLE_H
 
@@ -23,10 +25,12 @@ enum { VISIBLE_PENDING_MAX = 32, VISIBLE_XIDS_MAX = 200, VISIBLE_RANGE_MAX = 100
 
 /* What the writer said. */
 struct visible_sample {
-    usec_t sent_at;
+    usec_t sent_at, received_at;
     lsn_t flush_lsn;
     uint64_t next; /* the next transaction id, read behind flush_lsn; 0: not known */
-    uint64_t xmin; /* of the snapshot, which is older than flush_lsn */
+    /* Of the snapshot, which is older than flush_lsn. It may also lie above transactions that were seen
+     * outside of a commit after flush_lsn was read. */
+    uint64_t xmin;
     bool detailed; /* xmax and xids are known, too */
     uint64_t xmax;
     int n_xids;
@@ -51,10 +55,15 @@ struct visible {
     uint64_t before, xmax;
     int n_xids;
     uint64_t xids[VISIBLE_XIDS_MAX];
+    /* The newest sample had arrived by this time. */
+    usec_t received_at;
 };
 
 void visible_reset(struct visible *v, uint32_t timeline);
+/* Takes a sample, unless it was sent before the last one had arrived: their order is not known then. */
 void visible_take(struct visible *v, const struct visible_sample *s);
+/* Returns true if a position has lacked its proof for long, because of a transaction that still runs. */
+bool visible_is_held_back(const struct visible *v, usec_t now);
 
 /* "xmin:xmax:xid,xid,..." or "xmin" alone; age is that of transaction id 3 (modulo 2^32). False: not understood. Too many ids
  * are no details. */
