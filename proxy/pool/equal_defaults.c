@@ -1,6 +1,7 @@
 #include "equal_defaults.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 #include "replication/base/bug.h"
 #include "proxy/context/worker.h"
@@ -70,6 +71,7 @@ static void replace_defaults(struct primary_defaults *to, struct primary_default
     if (to->values && params_equal(&to->values->p, params_said(from.values)))
         from.since = to->since;
     from.wanted = false;
+    from.is_complete = params_get(params_said(from.values), ANSWER_ALL_SETTINGS) != NULL;
     (void)params_take(from.values);
     (void)params_take(from.login_settings);
     equal_defaults_forget(to);
@@ -126,6 +128,7 @@ static void learn_from(const struct server *s)
                                                    .login_settings = s->login_settings,
                                                    .version = d->version,
                                                    .content = content_of(g),
+                                                   .node_hash = d->node_hash,
                                                    .connected_at = s->connected_at,
                                                    .asked_at = d->asked_at,
                                                    .learned_at = worker_now(),
@@ -165,8 +168,10 @@ static bool needs_answer(const struct pool_group *g, const struct defaults_user 
                                           (!hidden || sets_all_of(user->request.own, &hidden->p))))
         return false;
     const struct pool *p = g->pools[t->writer];
-    /* Only an earlier answer can stand in for a primary that refuses logins. */
+    /* Only an earlier answer can stand in for a primary that refuses logins, and only while that has
+     * the same defaults. */
     const bool refuses = g->on_primary.values && p && p->last_error.code &&
+                         g->on_primary.node_hash == t->nodes[t->writer].defaults_hash &&
                          limit_servers(p->limit) <= (int)p->login.count;
     return !refuses && !(g->forbidden >> t->writer & 1) &&
            !worker_bars(g->w, g->cluster, worker_now());
@@ -217,9 +222,77 @@ bool equal_defaults_extend(const struct pool *p, usec_t waited)
     return begins;
 }
 
+/* -- the probes in place of an answer ----------------------------------------------------------- */
+
+static int last_primary(const struct topology *t)
+{
+    if (t->writer != TOPO_NO_WRITER || t->n_terms == 0)
+        return t->writer;
+    return topology_find(t, t->terms[t->n_terms - 1].node);
+}
+
+static bool needs_probes(const struct pool_group *g, const struct defaults_user *user)
+{
+    if (LIKELY(g->on_primary.is_complete) || !(g->on_primary.values || user->is_strict))
+        return false;
+    const struct topology *t = worker_topo(g->w, g->cluster);
+    BUG_ON(!t);
+    const int primary = last_primary(t);
+    return primary < 0 || !(g->forbidden >> primary & 1);
+}
+
+usec_t equal_defaults_replayed_at(const struct topology *t, int node)
+{
+    const struct topo_node *n = &t->nodes[node];
+    return MAX(n->fresh_at, t->covers_acknowledged ? n->covers_at : 0);
+}
+
+/* Returns a moment since which the settings of the group's role and database have not changed. */
+static usec_t unchanged_since(const struct pool_group *g)
+{
+    return MAX(MAX(g->made_at, g->resumed_at), g->role.since);
+}
+
+static bool has_equal_files(const struct topology *t, int node)
+{
+    const int primary = last_primary(t);
+    return primary >= 0 && node < t->n_nodes &&
+           t->nodes[node].defaults_hash == t->nodes[primary].defaults_hash;
+}
+
+/* Returns true if a new connection to the node would have the primary's defaults. */
+static bool probes_admit(const struct pool_group *g, int node)
+{
+    const struct topology *t = worker_topo(g->w, g->cluster);
+    return has_equal_files(t, node) && equal_defaults_replayed_at(t, node) > unchanged_since(g);
+}
+
+static bool is_too_old(const struct server *s)
+{
+    return s->own_defaults.replayed_at <= unchanged_since(s->pool->group);
+}
+
+static uint64_t unproven_nodes(struct pool_group *g)
+{
+    const struct topology *t = worker_topo(g->w, g->cluster);
+    uint64_t nodes = 0;
+    BUG_ON(!t);
+    const bool reports = worker_now() >= g->on_primary.reported_at + DIFFERENCE_HOLDS;
+    for (int i = 0; i < t->n_nodes; i++) {
+        if (t->nodes[i].role != ROLE_REPLICA || probes_admit(g, i))
+            continue;
+        nodes |= UINT64_C(1) << i;
+        if (reports && t->nodes[i].unreadable == READ_OK && !has_equal_files(t, i)) {
+            replica_faults_unproven(g, t->nodes[i].name);
+            g->on_primary.reported_at = worker_now();
+        }
+    }
+    return nodes;
+}
+
 /* -- the rule ---------------------------------------------------------------------------------- */
 
-/* Nothing differs from a primary that has never answered. */
+/* Returns NULL if the primary has never answered. */
 static const char *difference(const struct pool_group *g, const struct params_ref *values,
                               const struct defaults_user *user)
 {
@@ -242,6 +315,8 @@ enum defaults_verdict equal_defaults_judge(const struct server *s, const struct 
     const struct pool_group *g = s->pool->group;
     if (UNLIKELY(!has_current_defaults(s) || needs_answer(g, user)))
         return DEFAULTS_OUTDATED;
+    if (UNLIKELY(needs_probes(g, user)) && (!probes_admit(g, s->pool->node) || is_too_old(s)))
+        return DEFAULTS_DIFFER;
     return backend_differs(g, user) || difference(g, s->own_defaults.values, user) ? DEFAULTS_DIFFER
                                                                                    : DEFAULTS_EQUAL;
 }
@@ -278,7 +353,8 @@ void equal_defaults_refuse(struct server *s, const struct defaults_user *user)
         ask_idle(p);
         return;
     }
-    if (!name)
+    s->close_after |= needs_probes(g, user) && probes_admit(g, p->node) && is_too_old(s);
+    if (!name || s->close_after)
         return;
     /* The replica may have replayed an ALTER ROLE since this login. */
     if (s->fresh_at < g->on_primary.since && t->nodes[p->node].fresh_at >= g->on_primary.since) {
@@ -300,8 +376,10 @@ uint64_t equal_defaults_unfit_nodes(struct pool_group *g, const struct defaults_
     }
     if (UNLIKELY(backend_differs(g, user)))
         return UINT64_MAX;
+    if (UNLIKELY(needs_probes(g, user)))
+        nodes = unproven_nodes(g);
     if (LIKELY(g->differs_until == 0))
-        return 0;
+        return nodes;
     const usec_t now = worker_now();
     for (int i = 0; i < TOPO_NODES_MAX; i++) {
         const struct pool *p = g->pools[i];

@@ -6,7 +6,11 @@
  * Those are the defaults of a new connection to the primary, and also of the session's own backend
  * there if it has one. While the primary cannot be asked, its last answer counts. If it merely has
  * no free connection, the last answer counts only if the probes show that no reload has changed a
- * default. */
+ * default.
+ *
+ * The primary may never have answered, or the role may not read all settings. The probes then take
+ * the answer's place: the replica's files must give the same defaults as those of the last primary,
+ * and the connection must have been opened after the replica had the role's own settings. */
 #ifndef TANIST_POOL_EQUAL_DEFAULTS_H
 #define TANIST_POOL_EQUAL_DEFAULTS_H
 
@@ -17,6 +21,7 @@ struct params_ref;
 struct pool;
 struct pool_group;
 struct server;
+struct topology;
 
 /* The part of a group: the last answer of a connection to the primary. */
 struct primary_defaults {
@@ -25,6 +30,8 @@ struct primary_defaults {
     uint64_t version;
     /* Like `version`, but a reload that changes no default leaves it the same. */
     uint64_t content;
+    /* The primary's defaults_hash at that time. */
+    uint64_t node_hash;
     /* Until this time, `values` stays in use although it is outdated, because the primary had no
      * free connection to read the defaults again. */
     usec_t extended_until;
@@ -34,6 +41,10 @@ struct primary_defaults {
     usec_t since;
     /* A connection to the primary was needed since the last tick, for a newer answer or for a sample. */
     bool wanted;
+    /* `values` has every setting that is compared. */
+    bool is_complete;
+    /* Replicas that the probes do not admit were last reported at this time. */
+    usec_t reported_at;
 };
 
 /* The part of a replica's pool: defaults that have not suited a request. Until that time, routing
@@ -47,6 +58,8 @@ struct defaults_user {
     struct answer_request request;
     /* The parked or dedicated backend of its session, or NULL. */
     const struct server *backend;
+    /* The request must see every commit, so it waits for a primary that has never answered. */
+    bool is_strict;
 };
 
 enum defaults_verdict {
@@ -58,6 +71,8 @@ enum defaults_verdict {
 
 /* Returns a number, never 0, that changes when the pool's connections must be asked again. */
 uint64_t equal_defaults_version(const struct pool *p);
+/* Returns a moment before which the replica has replayed every acknowledged commit, or 0. */
+usec_t equal_defaults_replayed_at(const struct topology *t, int node);
 /* Applies the rule to a connection to a replica. */
 enum defaults_verdict equal_defaults_judge(const struct server *s,
                                            const struct defaults_user *user);

@@ -26,16 +26,20 @@ static const struct check_kind logins = {
     .effect = "reads that need a new connection avoid that node: see the event node.logins.fail",
     .report_holds = 5 * USEC_PER_SEC};
 
+static void report_node(const struct pool_group *g, const char *node, struct failed_check *check)
+{
+    check->cluster = g->cluster;
+    check->subject = slice_hash(slice_of(node));
+    str_copy(check->database, sizeof(check->database), g->database);
+    note_send(&g->w->proxy->loop, failed_checks_on_report, check, sizeof(*check));
+}
+
 static void send_report(struct pool *p, struct failed_check *check)
 {
-    const struct pool_group *g = p->group;
     if (worker_now() - p->fault_reported_at < REPORT_PAUSE)
         return;
     p->fault_reported_at = worker_now();
-    check->cluster = g->cluster;
-    check->subject = slice_hash(slice_of(p->name));
-    str_copy(check->database, sizeof(check->database), g->database);
-    note_send(&g->w->proxy->loop, failed_checks_on_report, check, sizeof(*check));
+    report_node(p->group, p->name, check);
 }
 
 void replica_faults_setting(struct pool *p, const char *name)
@@ -44,6 +48,17 @@ void replica_faults_setting(struct pool *p, const char *name)
     err_set(&check.error, ERR_STATE, "node %s gives user \"%s\" another %s than the primary",
             p->name, p->group->user, name);
     send_report(p, &check);
+}
+
+void replica_faults_unproven(const struct pool_group *g, const char *node)
+{
+    struct failed_check check = {.kind = &settings};
+    err_set(
+        &check.error, ERR_STATE,
+        "the settings of user \"%s\" cannot be compared, and the configuration files of node %s "
+        "differ from the primary's or cannot be read",
+        g->user, node);
+    report_node(g, node, &check);
 }
 
 static void report_error(struct pool *p, const struct check_kind *kind, struct slice message)

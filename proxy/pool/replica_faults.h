@@ -6,9 +6,13 @@
 #include "replication/base/str.h"
 
 struct pool;
+struct pool_group;
 
 /* The pool's connections have another default of this setting than the primary's. */
 void replica_faults_setting(struct pool *p, const char *name);
+/* The group's defaults cannot be compared, and the probes do not show that the node has the primary's.
+ * The caller limits how often this is reported. */
+void replica_faults_unproven(const struct pool_group *g, const char *node);
 /* The pool's node has given this error, which is about its own files. */
 void replica_faults_file(struct pool *p, struct slice message);
 /* The pool's node has given this error, because one of its disks is full. */

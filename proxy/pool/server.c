@@ -235,6 +235,7 @@ struct server *server_open(struct pool *p, struct err *e)
     s->role_since = t->nodes[p->node].role_since;
     s->server = t->nodes[p->node].server;
     s->fresh_at = p->node == t->writer ? USEC_NEVER : t->nodes[p->node].fresh_at;
+    s->own_defaults.replayed_at = equal_defaults_replayed_at(t, p->node);
     s->defaults = atomic_load_explicit(&w->proxy->defaults, memory_order_relaxed);
     s->connected_at = s->last_used = worker_now();
     s->deadline = s->connected_at + (p->group->conf.server_connect_timeout

@@ -31,6 +31,8 @@ struct server_defaults {
     uint64_t load_time;
     /* The node's defaults_hash when the last query was sent. */
     uint64_t node_hash;
+    /* The result of equal_defaults_replayed_at when the connection was opened. */
+    usec_t replayed_at;
     /* The rows so far, while a query is under way; else NULL. */
     struct params *incoming;
     /* The time, the pool's version and server.links when the last query was sent. */

@@ -8,21 +8,6 @@
 #include "proxy/pool/position_query.h"
 #include "proxy/pool/server.h"
 
-/* A transaction block may go on to reset what its session has set. */
-static struct defaults_user user_of(const struct client *c)
-{
-    const struct session *ss = &c->session;
-    return (struct defaults_user){
-        .request = {.own = params_said(client_in_block(c) ? ss->login_settings : ss->params),
-                    .lent = ss->loan != LOAN_NONE},
-        .backend = ss->parked ? ss->parked : ss->lease.home};
-}
-
-static bool is_compared(const struct client *c)
-{
-    return c->on_replica && client_route_mode(c) == ROUTE_AUTO;
-}
-
 /* Returns the moment before which the batch must notice every reload, or 0. A gate asks both of its
  * backends itself. */
 static usec_t reloads_cutoff(const struct client *c)
@@ -31,6 +16,22 @@ static usec_t reloads_cutoff(const struct client *c)
         return 0;
     return client_route_level(c) == CONSISTENCY_GLOBAL ? c->reads.began
                                                        : c->reads.demand.cutoffs.shown_at;
+}
+
+/* A transaction block may go on to reset what its session has set. */
+static struct defaults_user user_of(const struct client *c)
+{
+    const struct session *ss = &c->session;
+    return (struct defaults_user){
+        .request = {.own = params_said(client_in_block(c) ? ss->login_settings : ss->params),
+                    .lent = ss->loan != LOAN_NONE},
+        .backend = ss->parked ? ss->parked : ss->lease.home,
+        .is_strict = reloads_cutoff(c) != 0};
+}
+
+static bool is_compared(const struct client *c)
+{
+    return c->on_replica && client_route_mode(c) == ROUTE_AUTO;
 }
 
 /* Returns true if the node has been asked since the cutoff, and otherwise requests that. */

@@ -59,7 +59,7 @@ static bool is_listed(struct slice name, const char *list)
 bool answer_settings_include(struct slice name, const char *may_differ)
 {
     BUG_ON(name.n == 0);
-    if (slice_eq(name, ANSWER_DATABASE))
+    if (slice_eq(name, ANSWER_DATABASE) || slice_eq(name, ANSWER_ALL_SETTINGS))
         return true;
     return !is_listed(name,
                       memchr(name.p, '.', name.n) ? MODULES_MAY_DIFFER : BUILT_IN_MAY_DIFFER) &&

@@ -11,6 +11,8 @@
 
 /* The name of that OID among the defaults. */
 #define ANSWER_DATABASE "database"
+/* The defaults have this name unless the role was denied the list of all settings. */
+#define ANSWER_ALL_SETTINGS "pg_settings"
 
 /* What a request brings along. */
 struct answer_request {

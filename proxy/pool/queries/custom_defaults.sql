@@ -23,3 +23,6 @@ FROM (SELECT name FROM defined, asked
             SELECT split_part(name, '.', 1) FROM defined WHERE strpos(name, '.') > 0)) a(n),
     lower(current_setting(n, true)) v
 WHERE v <> ''
+UNION ALL
+-- The last row shows that none is missing.
+SELECT 'pg_settings', 1, 0, 0

@@ -45,8 +45,9 @@ SELECT (pg_control_system()).system_identifier,
     -- Only the files show custom settings, and those that this role overrides. Without them, each reload counts as a change.
     hashtextextended(CASE WHEN has_function_privilege('pg_catalog.pg_show_all_file_settings()', 'execute')
         THEN p.defaults || (SELECT word FROM ts_stat(format('SELECT array_to_tsvector(ARRAY[
-                hashtextextended(concat(string_agg(name || chr(61) || setting, chr(10) ORDER BY seqno)), 0)::text])
-            FROM pg_show_all_file_settings() WHERE strpos(name, chr(46)) > 0 OR lower(name) = ANY (%L)', p.names)))
+                hashtextextended(concat(string_agg(name || chr(61) || setting, chr(10) ORDER BY name)), 0)::text])
+            FROM (SELECT DISTINCT ON (1) lower(name) COLLATE "C" AS name, setting FROM pg_show_all_file_settings()
+                WHERE strpos(name, chr(46)) > 0 OR lower(name) = ANY (%L) ORDER BY 1, seqno DESC) f', p.names)))
         ELSE pg_conf_load_time()::text END, 0)
 FROM (SELECT max(setting) FILTER (WHERE name = 'primary_conninfo') AS setting,
     -- PostgreSQL keeps the flag for a setting that was added to the files and taken out again.
@@ -68,9 +69,8 @@ FROM (SELECT max(setting) FILTER (WHERE name = 'primary_conninfo') AS setting,
             '0')
         ELSE '0' END, ',')
         FILTER (WHERE starts_with(name, 'tcp_') OR name = 'client_connection_check_interval') AS keepalive,
-    -- The groups' names are translated, so each is given by one of its settings.
-    string_agg(name || '=' || reset_val, ',') FILTER (WHERE category = ANY (of_answers)) AS defaults,
-    array_agg(lower(name)) FILTER (WHERE category = ANY (of_answers)) AS names,
+    string_agg(name || '=' || reset_val, ',') FILTER (WHERE shapes_answers) AS defaults,
+    array_agg(lower(name)) FILTER (WHERE shapes_answers) AS names,
     max(of_server) FILTER (WHERE name = 'default_transaction_read_only') AS read_only,
     max(of_server) FILTER (WHERE name = 'synchronous_commit') AS commit_level
     FROM (SELECT *, CASE
@@ -85,6 +85,7 @@ FROM (SELECT max(setting) FILTER (WHERE name = 'primary_conninfo') AS setting,
             FROM pg_show_all_file_settings() WHERE lower(name) = %L AND applied ORDER BY seqno DESC LIMIT 1', name))),
             boot_val)
         ELSE reset_val END AS of_server,
-        array_agg(category) FILTER (WHERE name IN ('search_path', 'TimeZone', 'gin_fuzzy_search_limit',
-            'array_nulls', 'transform_null_equals', 'exit_on_error', 'zero_damaged_pages')) OVER () AS of_answers
+        -- The groups' names are translated, so each is given by one of its settings. A fence changes no answer.
+        name <> 'default_transaction_read_only' AND category = ANY (array_agg(category) FILTER (WHERE name IN ('search_path', 'TimeZone', 'gin_fuzzy_search_limit',
+            'array_nulls', 'transform_null_equals', 'exit_on_error', 'zero_damaged_pages')) OVER ()) AS shapes_answers
         FROM pg_catalog.pg_settings) g) p
