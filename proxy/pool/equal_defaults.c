@@ -103,10 +103,18 @@ static uint64_t content_of(const struct pool_group *g)
            atomic_load_explicit(&g->w->proxy->defaults, memory_order_relaxed);
 }
 
+static uint64_t databases_of(const struct pool_group *g)
+{
+    const struct topology *t = worker_topo(g->w, g->cluster);
+    BUG_ON(!t || t->writer < 0);
+    return t->nodes[t->writer].databases_hash;
+}
+
 static bool seems_unchanged(const struct pool_group *g)
 {
     const struct primary_defaults *d = &g->on_primary;
-    return d->values && d->content == content_of(g) && is_of_present_login(g);
+    return d->values && d->content == content_of(g) && d->databases_hash == databases_of(g) &&
+           is_of_present_login(g);
 }
 
 static bool is_extended(const struct pool_group *g)
@@ -129,6 +137,7 @@ static void learn_from(const struct server *s)
                                                    .version = d->version,
                                                    .content = content_of(g),
                                                    .node_hash = d->node_hash,
+                                                   .databases_hash = databases_of(g),
                                                    .connected_at = s->connected_at,
                                                    .asked_at = d->asked_at,
                                                    .learned_at = worker_now(),
@@ -169,9 +178,10 @@ static bool needs_answer(const struct pool_group *g, const struct defaults_user 
         return false;
     const struct pool *p = g->pools[t->writer];
     /* Only an earlier answer can stand in for a primary that refuses logins, and only while that has
-     * the same defaults. */
+     * the same databases and defaults. */
     const bool refuses = g->on_primary.values && p && p->last_error.code &&
                          g->on_primary.node_hash == t->nodes[t->writer].defaults_hash &&
+                         g->on_primary.databases_hash == databases_of(g) &&
                          limit_servers(p->limit) <= (int)p->login.count;
     return !refuses && !(g->forbidden >> t->writer & 1) &&
            !worker_bars(g->w, g->cluster, worker_now());

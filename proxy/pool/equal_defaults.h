@@ -6,7 +6,7 @@
  * Those are the defaults of a new connection to the primary, and also of the session's own backend
  * there if it has one. While the primary cannot be asked, its last answer counts. If it merely has
  * no free connection, the last answer counts only if the probes show that no reload has changed a
- * default.
+ * default, and no database has changed.
  *
  * The primary may never have answered, or the role may not read all settings. The probes then take
  * the answer's place: the replica's files must give the same defaults as those of the last primary,
@@ -30,8 +30,8 @@ struct primary_defaults {
     uint64_t version;
     /* Like `version`, but a reload that changes no default leaves it the same. */
     uint64_t content;
-    /* The primary's defaults_hash at that time. */
-    uint64_t node_hash;
+    /* The primary's defaults_hash and databases_hash at that time. */
+    uint64_t node_hash, databases_hash;
     /* Until this time, `values` stays in use although it is outdated, because the primary had no
      * free connection to read the defaults again. */
     usec_t extended_until;

@@ -6,6 +6,7 @@
 
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
+#include "replication/core/database_names.h"
 #include "replication/manager.h"
 #include "replication/pg/pgcontrol.h"
 #include "proxy/context/worker.h"
@@ -29,10 +30,11 @@ enum { DEPTH = 4 };
 enum { POLL_PAUSE = USEC_PER_MS, POLLS_PER_DELAY = 16 };
 
 /* Every role may call these functions. Neither query gives a row on a node with the other role.
- * The last column of both tells a reload. */
+ * The last column of both tells a reload, and on the primary the rename of a database. */
 static const char SQL_PRIMARY[] =
     "SELECT pg_catalog.pg_current_wal_flush_lsn(), "
-    "pg_catalog.pg_current_wal_insert_lsn(), " SHOWN_SQL ", pg_catalog.pg_conf_load_time()";
+    "pg_catalog.pg_current_wal_insert_lsn(), " SHOWN_SQL
+    ", pg_catalog.concat(pg_catalog.pg_conf_load_time(), " DATABASE_NAMES_SQL ")";
 static const char SQL_REPLICA[] =
     "SELECT pg_catalog.pg_last_wal_replay_lsn(), pg_catalog.pg_conf_load_time() "
     "WHERE pg_catalog.pg_is_in_recovery()";
@@ -47,7 +49,7 @@ struct node_query {
     struct limit *limit;
     /* The connection's answers count once the snapshot has a sample from after this moment. */
     usec_t needs_sample_after;
-    /* A hash of the last answer's pg_conf_load_time(), or 0. */
+    /* A hash of the last answer's last column, or 0. */
     uint64_t load_time;
     /* The moments of the connection's unanswered queries, oldest first. */
     usec_t asked_at[DEPTH];

@@ -18,7 +18,7 @@
  * it reaches the postmaster incarnation that the snapshot names.
  *
  * A position enters the history only when the snapshot's settings_version has every reload of that
- * node from before the position was asked for. */
+ * node from before the position was asked for. On the primary, the rename of a database counts as one. */
 #ifndef TANIST_POOL_POSITION_QUERY_H
 #define TANIST_POOL_POSITION_QUERY_H
 

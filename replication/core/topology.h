@@ -126,11 +126,11 @@ struct topo_node {
     struct topo_skew skew;
     int64_t incarnation; /* another one after each restart of the server; 0: not known */
     uint32_t timeline;
-    /* This changes at each reload of its configuration. */
+    /* This changes at each reload of its configuration, and with its databases. */
     uint64_t settings_version;
-    /* These change with the node's default settings, and with its walsenders (struct
+    /* These change with the node's default settings, its databases and its walsenders (struct
      * observation). */
-    uint64_t defaults_hash, senders_version;
+    uint64_t defaults_hash, databases_hash, senders_version;
     uint32_t connections_max; /* that ordinary roles may have there; 0: not known */
     /* The node's own keepalive settings (struct observation). */
     struct keepalive keepalive;

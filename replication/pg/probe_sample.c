@@ -5,9 +5,12 @@
 
 #include "replication/base/embed_sql.h"
 #include "replication/base/str.h"
+#include "replication/core/database_names.h"
 
 /* clang-format off */
-#define FROM_SAMPLE SQL_TEXT(", pg_catalog.pg_conf_load_time() FROM (") SQL_FILE("sample") SQL_TEXT(") s")
+#define FROM_SAMPLE                                                                             \
+    SQL_TEXT(", pg_catalog.concat(pg_catalog.pg_conf_load_time(), CASE WHEN NOT r THEN ")       \
+    SQL_TEXT(DATABASE_NAMES_SQL " END) FROM (") SQL_FILE("sample") SQL_TEXT(") s")
 #define SHOWN_OF_SAMPLE SQL_TEXT("CASE WHEN NOT r THEN " SHOWN_SQL " END") FROM_SAMPLE
 EMBED_SQL(probe_sql_details, SQL_TEXT("SELECT s.*, ") SHOWN_OF_SAMPLE);
 EMBED_SQL(probe_sql_wait_events,

@@ -53,6 +53,7 @@ subtest 'a role that may not list the settings' => sub {
     $t->console('UNDRAIN pg3');
 };
 
+my $admin  = Wire->connect(port => $c->node('pg1')->port, user => 'tanist', password => 'tanist-secret', database => 'app');
 my @labels = qw(shop next_shop);
 
 # Returns a new session whose pool has a connection to a replica.
@@ -64,8 +65,35 @@ sub in_shop
     return $w;
 }
 
+sub rename_databases
+{
+    my (@renames) = @_;
+    my $sql = join '; ', q(SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity WHERE datname ~ 'shop'), map { "ALTER DATABASE $_->[0] RENAME TO $_->[1]" } @renames;
+    poll_until(sub { !$admin->query($sql)->{error} });
+    return;
+}
+
+sub swap { rename_databases([qw(shop old)], [qw(next_shop shop)], [qw(old next_shop)]); @labels = reverse @labels; return }
+
+subtest 'databases are renamed directly' => sub {
+    for my $round (1 .. 6) {
+        my $w = in_shop();
+        $c->pause_replay('pg2') if $round == 5;
+        swap();
+        is(join(' ', uniq map { read_at($_, 'name FROM label') =~ s/^pg\d //r } ($w) x 5, $t->wire('shop')), $labels[0], "swap $round: reads have the database that has the name now");
+    }
+    $c->resume_replay('pg2');
+    my $w = in_shop();
+    $c->pause_replay('pg2');
+    rename_databases([qw(shop old)]);
+    is(read_at($w, 'name FROM label'), '3D000', 'a name that no database has serves no read');
+    rename_databases([qw(old shop)]);
+    $c->resume_replay('pg2');
+};
+
 my %CHANGE = (
-    'a reload'            => sub { configure(pg1 => q(timezone = 'Asia/Tokyo')); return ($HOUR, 'pg1 9') });
+    'a reload'            => sub { configure(pg1 => q(timezone = 'Asia/Tokyo')); return ($HOUR, 'pg1 9') },
+    'a swap of databases' => sub { swap(); return ('name FROM label', "pg[123] $labels[0]") });
 for my $change (sort keys %CHANGE) {
     subtest "$change on a primary that refuses the logins of a pool" => sub {
         my @sessions = map { in_shop(user => 'scarce') } 1 .. 3;

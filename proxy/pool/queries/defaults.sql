@@ -16,4 +16,6 @@ FROM pg_catalog.unnest('{array_nulls, backslash_quote, bytea_output, client_enco
 WHERE v OPERATOR(pg_catalog.<>) ''
 UNION ALL
 -- A replica that has yet to replay a rename has another database of this name. The path has its OID.
-SELECT 'database', pg_catalog.substring(pg_catalog.pg_relation_filepath(1259), '([0-9]+)/[0-9]+$')::pg_catalog.int8, 0, 0
+-- A connection from before the replay has the right OID, and another name.
+SELECT 'database', pg_catalog.hashnameextended(pg_catalog.current_database(),
+    pg_catalog.substring(pg_catalog.pg_relation_filepath(1259), '([0-9]+)/[0-9]+$')::pg_catalog.int8), 0, 0

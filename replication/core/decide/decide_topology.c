@@ -166,6 +166,7 @@ static void fill_node(const struct view *v, int i, const struct topology *prev, 
     t->complete_at = n->complete_at;
     t->settings_version = n->obs.settings_version;
     t->defaults_hash = n->obs.defaults_hash;
+    t->databases_hash = n->obs.databases_hash;
     t->senders_version = n->obs.senders_version;
     t->keepalive = n->obs.keepalive;
     t->incarnation = n->seen ? n->obs.postmaster_start : 0;

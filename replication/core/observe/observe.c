@@ -5,17 +5,19 @@
 #include "replication/base/embed_sql.h"
 #include "replication/base/fnv.h"
 #include "replication/base/str.h"
+#include "replication/core/database_names.h"
 #include "replication/core/wal/wal_message.h"
 
 /* clang-format off */
 #define SELECT(columns) SQL_TEXT("SELECT " columns " FROM (") SQL_FILE("observe") SQL_TEXT(") s")
 #define JOIN(file)      SQL_TEXT(", LATERAL (") SQL_FILE(file) SQL_TEXT(") " file)
+#define JOIN_SETTINGS   JOIN("observe_settings") SQL_TEXT(", " DATABASE_NAMES_SQL " names")
 /* The description of so many columns would be four times as long as their values. */
 #define RECORD(joins)   SQL_TEXT("SELECT q FROM (") SELECT("*") joins SQL_TEXT(") q")
 EMBED_SQL(observe_sql_base, RECORD());
 EMBED_SQL(observe_sql_wal, RECORD(JOIN("observe_wal")));
-EMBED_SQL(observe_sql_settings, RECORD(JOIN("observe_settings")));
-EMBED_SQL(observe_sql_all, RECORD(JOIN("observe_wal") JOIN("observe_settings")));
+EMBED_SQL(observe_sql_settings, RECORD(JOIN_SETTINGS));
+EMBED_SQL(observe_sql_all, RECORD(JOIN("observe_wal") JOIN_SETTINGS));
 EMBED_SQL(OBSERVE_MANAGER_SQL, SELECT("manager") JOIN("observe_settings"));
 /* clang-format on */
 
@@ -109,6 +111,7 @@ enum settings_column {
     COL_LIMITS,
     COL_KEEPALIVE = COL_LIMITS + OBSERVE_LIMITS,
     COL_DEFAULTS_HASH,
+    COL_DATABASES_HASH,
     SETTINGS_COLUMNS
 };
 static_assert(BASE_COLUMNS + WAL_COLUMNS + SETTINGS_COLUMNS == OBSERVE_COLUMNS,
@@ -321,6 +324,7 @@ static void parse_settings(struct row *r, struct observation *o)
         o->limits[i] = (uint32_t)row_u64(r, COL_LIMITS + i, INT32_MAX);
     o->keepalive = keepalive_parse(r->f[COL_KEEPALIVE]);
     o->defaults_hash = (uint64_t)row_i64(r, COL_DEFAULTS_HASH);
+    o->databases_hash = (uint64_t)row_i64(r, COL_DATABASES_HASH);
     row_list(r, COL_PENDING_RESTART, o->pending_restart, sizeof(o->pending_restart));
     row_text(r, COL_LISTEN_PORT, o->listen_port, sizeof(o->listen_port));
 }

@@ -57,6 +57,8 @@ struct observation {
     /* A hash of the node's default settings that affect the meaning or output of statements. If the monitoring role may not read the
      * configuration files, it changes at each reload. */
     uint64_t defaults_hash;
+    /* This changes when a database is made, renamed or dropped (database_names.h). */
+    uint64_t databases_hash;
     uint64_t system_identifier;
     uint32_t
         timeline; /* primary: current; replica: received, or the best that its control file knows */
@@ -153,7 +155,7 @@ static inline lsn_t observe_position(const struct observation *o)
 struct observe_parts {
     bool wal, settings;
 };
-enum { OBSERVE_COLUMNS = 59 };
+enum { OBSERVE_COLUMNS = 60 };
 
 /* Returns the constant query for a row with these parts. Every member of pg_monitor may run it. A role that may not call one of
  * its functions gets no row, even where a CASE skips the call. */

@@ -27,6 +27,8 @@ SELECT pg_is_in_recovery() AS rec,
         FROM pg_catalog.pg_replication_slots WHERE active AND slot_type = 'physical')) AS sign,
     -- The load time is this session's own, so it changes together with the settings that it sees.
     hashtextextended(concat(pg_conf_load_time(), pg_has_role('pg_read_all_settings', 'usage'),
+        -- This changes together with DATABASE_NAMES_SQL of database_names.h.
+        (SELECT sum(hashtextextended(xmin::text, oid::int8)) FROM pg_catalog.pg_database),
         ARRAY(SELECT concat(d.xmin, (SELECT rolname FROM pg_catalog.pg_roles WHERE oid = d.setrole), '/',
                 (SELECT datname FROM pg_catalog.pg_database WHERE oid = d.setdatabase))
             FROM pg_catalog.pg_db_role_setting d
