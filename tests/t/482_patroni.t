@@ -40,14 +40,28 @@ sub check_load
 
 eventually_ok(sub { patroni_states() eq 'leader not-leader not-leader' }, 'SHOW NODES has what each Patroni says');
 
+# Patroni gives each node its own files and command line.
+sub replicas_serve
+{
+    my (@replicas) = @_;
+    my %served;
+    my $read = sub { my $w = $t->wire; $w->value('SELECT count(*) FROM load.rows'); $served{ $w->value('SHOW tanist.node') }++; $w->terminate };
+    eventually_ok(sub { $read->(); @replicas == grep { $served{$_} } @replicas }, "@replicas serve reads");
+    is_deeply([ grep { $_->{check} eq 'replica_settings' } $t->console('SHOW FAILED_CHECKS') ], [], 'no setting differs');
+    return;
+}
+
+replicas_serve(qw(pg2 pg3));
+
 subtest 'a switchover by Patroni' => sub {
     my $load = Load->new(tanist => $t, writers => 2, txns => 1, pace => 0.02);
     ok($load->wait_acks(5), 'clients write');
     $patroni->switchover('pg1', 'pg2');
     eventually_ok(sub { writer() eq 'pg2' }, 'the new leader is the writer');
     check_load($load, 'pg2');
-    eventually_ok(sub { 3 == grep { $_->{readable} eq 't' } $t->console('SHOW NODES') }, 'both replicas serve reads');
+    eventually_ok(sub { 3 == grep { $_->{readable} eq 't' } $t->console('SHOW NODES') }, 'both replicas are readable');
     $patroni->wait_members;
+    replicas_serve(qw(pg1 pg3));
 };
 
 subtest 'the Patroni of the leader is killed' => sub {

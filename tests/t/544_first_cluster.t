@@ -36,6 +36,21 @@ sub follow
     return;
 }
 
+# No setting that init writes for one host may keep reads off its replica. With that hint, a read runs on the primary otherwise.
+sub replicas_serve
+{
+    my $primary = wait_well(@tanists);
+    for my $host (@tanists) {
+        my $psql = "PGPASSWORD=app-secret psql -XAt 'postgresql://app\@" . address($host) . ":6432/app?sslmode=require'";
+        for my $replica (grep { $_ ne $primary } @hosts) {
+            my $read = "$psql -c 'SELECT /* tanist: node=$replica */ count(*) FROM old' -c 'SHOW tanist.node'";
+            ok(wait_until("$replica serves a read", sub { as_root($host, $read) eq "1000\n$replica" }), "$replica serves reads for the tanist of $host");
+        }
+        unlike(as_root($host, 'psql -XAt -h /var/lib/tanist -p 6432 tanist -c "SHOW FAILED_CHECKS"'), qr/replica_settings/, "the tanist of $host names no setting");
+    }
+    return;
+}
+
 sub cut_power
 {
     my ($victim) = @_;
@@ -151,9 +166,11 @@ is(sql('pg1', 'SHOW listen_addresses'), 'localhost', "pg1 listens as Debian's pa
 
 follow('A cluster that heals itself', 'pg1');
 is(sql($_, 'SELECT count(*) FROM old; SHOW max_connections', 'app'), "1000\n150", "$_ has the data and the settings") for @hosts;
+replicas_serve();
 cut_power('pg2');
 
 follow('A tanist on each host', @hosts);
+replicas_serve();
 # The worst case is that the primary and the leader of the tanists end together.
 my ($leader) = map { $_->{member} } grep { $_->{decides} } @{ status('pg1')->{members} };
 make_primary($leader);
