@@ -216,7 +216,8 @@ sub writer { my ($row) = $t->console('SHOW CLUSTERS'); return $row->{writer} // 
 sub safe { my ($row) = $t->console('SHOW CLUSTERS'); return ($row->{failover_safe} // '') eq 't' }
 
 level('session');
-$t->set(failover => mode => 'automatic', synchronous => 'quorum', quorum => 1);
+# By default a session ends if kill -9 hits its write, and with it what it has seen.
+$t->set(failover => mode => 'automatic', synchronous => 'quorum', quorum => 1, lost_transaction => 'error');
 is(($t->reload)[0], 0, 'quorum mode');
 eventually_ok(\&safe, 'a failover loses nothing');
 $t->wait_ready;
