@@ -58,7 +58,8 @@ void sim_check_others(struct sim *s, struct sim_daemon *d)
         return;
     for (int i = 0; i < s->n_daemons; i++)
         if (may_write(s, &s->daemons[i]) && !sim_sites_is_outdated(s, &s->daemons[i]) &&
-            !sim_excuse_unseen_member(s, d, &s->daemons[i]))
+            !sim_excuse_unseen_member(s, d, &s->daemons[i]) &&
+            !sim_excuse_stopped_clock(s, &s->daemons[i]))
             sim_check_fail(
                 s, "I2: nobody may write when a node is promoted",
                 "t%d has a write lease for %lld ms", i,

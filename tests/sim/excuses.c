@@ -57,6 +57,7 @@ const char *sim_excuse_text(enum sim_excuse e)
             "orders to promote that had waited in vain for the replay of a restarted replica",
         [EXCUSE_UNSEEN_MEMBER] = "promotions and commits beside a member whose key was deleted "
                                  "before the leader read it",
+        [EXCUSE_STOPPED_CLOCK] = "promotions beside a member whose clock stood still in its lease",
         [EXCUSE_HIDDEN_SUCCESSOR] = "probes that took a replaced primary for a snapshot, because a "
                                     "replica did not show its later timeline",
         [EXCUSE_UNIDENTIFIED_READ] =
@@ -367,4 +368,14 @@ bool sim_excuse_unseen_member(struct sim *s, const struct sim_daemon *leader,
                         !has_read_key(leader, member);
     s->excuses.counts[EXCUSE_UNSEEN_MEMBER] += unseen;
     return unseen;
+}
+
+bool sim_excuse_stopped_clock(struct sim *s, const struct sim_daemon *member)
+{
+    const struct cluster *c = member->cluster;
+    const usec_t at = s->excuses.clock_stood_at[member->index];
+    const bool stood = at && publish_write_lease_until(c->publish, c->index) <=
+                                 at + quorum_lease_length(&c->policy.health);
+    s->excuses.counts[EXCUSE_STOPPED_CLOCK] += stood;
+    return stood;
 }

@@ -34,6 +34,7 @@ enum sim_excuse {
     EXCUSE_REPLAYING_CANDIDATE,
     /* For one order or commit. */
     EXCUSE_UNSEEN_MEMBER,
+    EXCUSE_STOPPED_CLOCK,
     /* For one probe. */
     EXCUSE_HIDDEN_SUCCESSOR,
     EXCUSE_STALLED_SNAPSHOT,
@@ -60,6 +61,8 @@ struct sim_excuses {
     uint64_t unidentified;
     /* By daemon and member: when the member's key was deleted by hand before the daemon had read it; 0: it was not. */
     usec_t deleted_unseen_at[SIM_DAEMONS_MAX][SIM_DAEMONS_MAX];
+    /* By daemon: the time on its own clock at which that clock last stood still; 0: it never did. */
+    usec_t clock_stood_at[SIM_DAEMONS_MAX];
 };
 
 struct sim_node;
@@ -95,5 +98,7 @@ void sim_excuses_key_deleted(struct sim *s, const struct sim_daemon *member);
 /* Returns true, and counts the order or commit, if the member's write lease comes from a key that the leader could never read. */
 bool sim_excuse_unseen_member(struct sim *s, const struct sim_daemon *leader,
                               const struct sim_daemon *member);
+/* Returns true, and counts the order, if the member's lease was confirmed before its clock stood still. */
+bool sim_excuse_stopped_clock(struct sim *s, const struct sim_daemon *member);
 
 #endif

@@ -69,6 +69,7 @@ static void stand_still(struct sim *s, struct sim_daemon *d, bool on, bool clock
     if (!on && clock_too) {
         d->clock_offset -= sim_daemon_now(s, d) - d->stopped_at;
         s->clock_stood = true;
+        s->excuses.clock_stood_at[d->index] = d->stopped_at;
     }
 }
 
