@@ -6,6 +6,7 @@ use lib "$FindBin::RealBin/../lib";
 use Slapd;
 use TanistCluster;
 use Tanist;
+use TestEnv qw(eventually_ok);
 use PostgreSQL::Test::Utils qw(slurp_file slurp_dir append_to_file system_or_bail);
 use Test::More;
 
@@ -85,12 +86,15 @@ sub serve
     return;
 }
 
-sub app_logs_in
+sub as_app
 {
+    my ($sql) = @_;
     my ($out, $err);
-    IPC::Run::run([ qw(psql -XAtw -c), 'SELECT 1', 'postgresql://app:app-secret@127.0.0.1:' . $t->port . '/app?sslmode=require' ], '>', \$out, '2>', \$err);
-    return is("$out$err", "1\n", 'an application logs in with TLS');
+    IPC::Run::run([ qw(psql -XAtw -c), $sql, 'postgresql://app:app-secret@127.0.0.1:' . $t->port . '/app?sslmode=require' ], '>', \$out, '2>', \$err);
+    return "$out$err";
 }
+
+sub app_logs_in { return is(as_app('SELECT 1'), "1\n", 'an application logs in with TLS') }
 
 start_over();
 
@@ -150,9 +154,11 @@ subtest 'a primary, and later its replica' => sub {
     init_ok('both servers', $superuser, $replica);
     like(slurp_file("$etc/tanist.conf"), qr/\A\Q$edited\E\n.*^mode = automatic$/ms, 'the edited file is only extended');
     $c->poll_sql($_, 'SHOW hot_standby_feedback', 'on') for $c->names;
+    $c->sql('pg1', q(CREATE FUNCTION here() RETURNS int LANGUAGE sql STABLE AS 'SELECT inet_server_port()'), 'app');
     serve($superuser, $replica);
     ok($c->poll_sql('pg1', q(SELECT current_setting('synchronous_standby_names') LIKE 'ANY 1%')), 'the daemon makes commits wait for the replica');
     app_logs_in();
+    eventually_ok(sub { as_app('SELECT here()') eq $c->node('pg2')->port . "\n" }, 'no setting of init keeps reads off the replica');
     like(init_ok('a further run', $superuser, $replica), qr/^Nothing to do\.$/m, 'it has nothing to do');
     $t->stop;
 };
