@@ -121,7 +121,11 @@ static void watch_replica(struct sim *s, int i, int primary)
         w->since = s->now;
     } else if (s->now - w->since >= WATCHED_FOR) {
         w->unwatched = w->successor_unwatched = 0;
+        w->proven_to = d->boot;
     }
+    /* The proof for a position that two histories may have used is in one process's memory. */
+    if (d && d->boot != w->proven_to && n->recovery && n->timeline == s->protections.unjudged)
+        keep_oldest(&w->unwatched, n->timeline);
 }
 
 /* Failsafe mode lets clients write to a restarted primary that the record does not know yet. */

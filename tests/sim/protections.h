@@ -42,6 +42,8 @@ struct sim_protections {
         uint64_t boot;
         usec_t since;
         lsn_t goal;
+        /* The last process that has watched it for long enough. */
+        uint64_t proven_to;
     } nodes[SIM_NODES_MAX];
     /* The last timeline whose restarted primary has served without a leader; 0: none. */
     uint32_t unjudged;
