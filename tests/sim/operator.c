@@ -2,6 +2,7 @@
 #include "replication/base/str.h"
 #include "replication/cluster/cluster_resume.h"
 #include "replication/core/decide/advice.h"
+#include "replication/core/decide/history.h"
 #include "sim.h"
 
 static void on_command_done(void *arg, const struct err *e, const char *text)
@@ -161,6 +162,22 @@ static void adopt_target(struct sim *s, struct sim_daemon *leader)
     sim_operator_command(s, leader, MANAGER_ADOPT, a.other);
 }
 
+/* Status advises that if the primary itself was promoted by hand, and the role may not read where its timeline began. */
+static void adopt_unreadable_history(struct sim *s, struct sim_daemon *leader)
+{
+    const struct cluster *c = leader->cluster;
+    if (!s->healed || s->now % (5 * SIM_SEC) != 0 || c->decision.verdict != DECIDE_CONFLICT ||
+        s->rights.history || s->history.tampered)
+        return;
+    const int i = view_find(&s->names, c->memory.writer);
+    const int rival = history_rival(&c->view, &c->memory, &c->decision);
+    if (i < 0 || !(s->by_hand & BIT(i)) || rival != view_find(&c->view, c->memory.writer) ||
+        history_is_known(&c->view, rival, c->memory.timeline))
+        return;
+    sim_history_allow_time(s);
+    sim_operator_command(s, leader, MANAGER_ADOPT, i);
+}
+
 /* A move is interrupted after the demotion or during the promotion, and the old site has no node to promote. */
 static void finish_move(struct sim *s, struct sim_daemon *leader)
 {
@@ -198,6 +215,7 @@ void sim_operator_tick(struct sim *s)
     restart_demoted_primary(s, d->cluster);
     adopt_source_of_copy(s, d);
     adopt_target(s, d);
+    adopt_unreadable_history(s, d);
     finish_move(s, d);
     sim_roll_tick(s, d);
 }
