@@ -196,6 +196,9 @@ void graph_link(struct graph *g, struct row *r)
 {
     for (const char *p = r->uses; *(p += strspn(p, " ")); p += strcspn(p, " "))
         link_one(g, r, p[0], (uint32_t)strtoul(p + 1, NULL, 10));
+    /* A view without tables can be replaced too. */
+    if (r->traits & TRAIT_VIEW)
+        graph_node(g, r->letter, r->oid)->facts |= FOOTPRINT_BY_VIEW;
     if (r->letter == 'p' || r->letter == 'i') {
         struct node *part = graph_node(g, r->letter, r->oid);
         /* The expression of an index is in no plan of a write. */

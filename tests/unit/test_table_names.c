@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "proxy/core/sql/seen_tables.h"
 #include "proxy/core/sql/table_names.h"
 
 /* names: each with a space behind it. */
@@ -69,8 +70,20 @@ static void test_listed(void **state)
         assert_int_equal(add_list(&l, sql), i < LOCKED_RELATIONS_MAX);
     }
     strbuf_init(&out, sql, sizeof(sql) - 2 * TABLE_NAMES_MAX);
-    table_names_lock_sql(&(struct table_names){0}, 0, &l, 0, &out);
+    table_names_lock_sql(&(struct late_locks){.more = &l}, &out);
     assert_false(out.truncated);
+    for (int must_be_same = 0; must_be_same < 2; must_be_same++) {
+        const struct seen_table seen = {.name = 1, .version = 2, .oid = 3, .parent = 4};
+        strbuf_reset(&out);
+        table_names_lock_sql(&(struct late_locks){.more = &l,
+                                                  .seen = &seen,
+                                                  .n_seen = 1,
+                                                  .changed_sql = "",
+                                                  .must_be_same = must_be_same},
+                             &out);
+        assert_false(out.truncated);
+        assert_non_null(strstr(sql, "'{1}'::int8[], '{2}'::int8[], '{3}'::oid[], '{4}'::oid[];"));
+    }
     strbuf_init(&out, sql, LOCKED_RELATIONS_TEXT_MAX + 512);
     locked_relations_lock_sql(&l, &out);
     assert_false(out.truncated);
@@ -88,7 +101,7 @@ static void test_full_list(void **state)
     }
     assert_true(names.overflowed);
     strbuf_init(&out, sql, sizeof(sql));
-    table_names_lock_sql(&names, names.len, NULL, 0, &out);
+    table_names_lock_sql(&(struct late_locks){.names = &names, .len = names.len}, &out);
     assert_false(out.truncated);
     assert_null(strstr(sql, "$$'"));
 }

@@ -4,5 +4,7 @@
 #define TANIST_CLIENT_TABLE_CHECKS_SQL_H
 
 extern const char table_checks_sql_snapshot[], table_checks_sql_named[], table_checks_sql_locked[];
+/* This one runs within the statement that takes locks (core/sql/table_names.h), and does not fail. */
+extern const char table_checks_sql_changed[];
 
 #endif

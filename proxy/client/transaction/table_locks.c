@@ -8,6 +8,7 @@
 #include "proxy/context/proxy.h"
 #include "proxy/context/worker.h"
 #include "proxy/core/session/lendable.h"
+#include "proxy/core/sql/seen_tables.h"
 #include "proxy/metadata/catalog_ref.h"
 #include "proxy/pool/pool.h"
 #include "proxy/session/setup.h"
@@ -16,6 +17,7 @@
 #include "lent_reads.h"
 #include "local_statements.h"
 #include "machine.h"
+#include "table_checks_sql.h"
 #include "proxy/wire/decode.h"
 
 /* DDL repeats its request more often, and then keeps new readers away by replica_locks.h. */
@@ -230,10 +232,27 @@ void table_locks_roll_back(struct client *c, struct tables_mark mark)
 
 /* -- real locks -------------------------------------------------------------------------------- */
 
+/* Pipelined setup must fit into one writer. So only the first COMPARED_MAX seen tables are compared. */
+enum {
+    COMPARED_MAX = 1536,
+    CHANGED_SQL_MAX = 8192,
+    STATEMENT_MAX = TABLE_NAMES_SQL_MAX + CHANGED_SQL_MAX + COMPARED_MAX * SEEN_TABLE_TEXT_MAX
+};
+static_assert((int)STATEMENT_MAX < (int)GATHER_SCRATCH - 1024, "one writer takes it");
+
 /* Writes the statement that locks all that was read. */
-static void write_statement(struct txn_tables *t, struct strbuf *sql)
+static void write_statement(struct client *c, struct strbuf *sql)
 {
-    table_names_lock_sql(&t->names, t->read, t->listed, t->listed_sent, sql);
+    struct txn_tables *t = &c->txn.kept->tables;
+    const struct txn_seen *seen = &c->txn.kept->seen;
+    const struct late_locks locks = {.names = &t->names,
+                                     .len = t->read,
+                                     .more = t->listed,
+                                     .from = t->listed_sent,
+                                     .seen = seen->tables,
+                                     .n_seen = MIN(seen->n_settled, COMPARED_MAX),
+                                     .changed_sql = table_checks_sql_changed};
+    table_names_lock_sql(&locks, sql);
     BUG_ON(sql->truncated);
     t->sent = t->read;
     t->listed_sent = n_listed(t);
@@ -271,28 +290,32 @@ static bool is_brief(const struct client *c)
 }
 
 /* The Flush makes the server answer before the client's statement, which may wait for the very
- * session that waits for this one. A second attempt does without: the role may lack PL/pgSQL. */
-bool table_locks_send_setup(struct client *c)
+ * session that waits for this one. */
+static NOINLINE bool send_as_setup(struct client *c)
 {
     static const struct internal setup = {
         .form = INTERNAL_PIPELINED,
         .answer = {.ended = on_set_up, .error = ANSWER_ERROR_FAILS_SETUP}};
-    struct txn_tables *t = &c->txn.kept->tables;
-    char sql[TABLE_NAMES_SQL_MAX];
+    char sql[STATEMENT_MAX];
     struct strbuf s;
+    strbuf_init(&s, sql, sizeof(sql));
+    write_statement(c, &s);
+    if (!internal_send(c->session.server, &setup, sql))
+        return false;
+    internal_add_flush(&c->w->gather);
+    return true;
+}
+
+/* A second attempt does without the locks: the role may lack PL/pgSQL. */
+bool table_locks_send_setup(struct client *c)
+{
+    struct txn_tables *t = &c->txn.kept->tables;
     if (c->session.loan)
         return true;
     if (c->on_replica || c->session.setup_failures > 0)
         table_locks_release(c);
     t->sent = t->locked = t->listed_sent = t->listed_locked = 0;
-    strbuf_init(&s, sql, sizeof(sql));
-    if (LIKELY(!has_unsent(t)) || is_brief(c))
-        return true;
-    write_statement(t, &s);
-    if (!internal_send(c->session.server, &setup, sql))
-        return false;
-    internal_add_flush(&c->w->gather);
-    return true;
+    return LIKELY(!has_unsent(t)) || is_brief(c) || send_as_setup(c);
 }
 
 static NOINLINE bool send_within(struct client *c, struct server *s, bool at_once)
@@ -300,11 +323,11 @@ static NOINLINE bool send_within(struct client *c, struct server *s, bool at_onc
     static const struct internal locks[] = {{.at_once = false}, {.at_once = true}};
     static const struct internal ends[] = {{.answer.ended = on_locked},
                                            {.at_once = true, .answer.ended = on_locked}};
-    char sql[TABLE_NAMES_SQL_MAX + 128];
+    char sql[STATEMENT_MAX + 128];
     struct strbuf b;
     strbuf_init(&b, sql, sizeof(sql));
     strbuf_adds(&b, TABLE_LOCKS_BEGIN);
-    write_statement(&c->txn.kept->tables, &b);
+    write_statement(c, &b);
     strbuf_adds(&b, TABLE_LOCKS_END);
     c->txn.facts &= (uint8_t)~TXN_TIMER_STOPPED;
     return internal_send(s, &locks[at_once], sql) &&
@@ -315,6 +338,26 @@ bool table_locks_precede(struct client *c)
 {
     const struct txn_tables *t = &c->txn.kept->tables;
     return LIKELY(!has_unsent(t)) || is_brief(c) || send_within(c, c->session.server, false);
+}
+
+bool table_locks_send_seen(struct client *c, const struct internal *what)
+{
+    const struct txn_seen *seen = &c->txn.kept->seen;
+    struct locked_relations all = {0};
+    char sql[TABLE_NAMES_SQL_MAX + CHANGED_SQL_MAX + SEEN_TABLES_MAX * SEEN_TABLE_TEXT_MAX];
+    struct strbuf b;
+    static_assert((int)SEEN_TABLES_MAX <= (int)LOCKED_RELATIONS_MAX, "the list takes them");
+    for (; all.n < seen->n_settled; all.n++)
+        all.oids[all.n] = seen->tables[all.n].oid;
+    strbuf_init(&b, sql, sizeof(sql));
+    table_names_lock_sql(&(struct late_locks){.more = &all,
+                                              .seen = seen->tables,
+                                              .n_seen = seen->n_settled,
+                                              .changed_sql = table_checks_sql_changed,
+                                              .must_be_same = true},
+                         &b);
+    BUG_ON(b.truncated);
+    return internal_send(c->session.server, what, sql);
 }
 
 /* -- DDL --------------------------------------------------------------------------------------- */

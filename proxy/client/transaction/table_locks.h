@@ -15,6 +15,7 @@
 #include "proxy/core/sql/locked_relations.h"
 
 struct client;
+struct internal;
 struct server;
 struct slotset;
 
@@ -48,6 +49,8 @@ struct lock_report table_locks_take_report(struct client *c);
  * transaction's backend. False: no room. */
 bool table_locks_send_setup(struct client *c) MUST_CHECK;
 bool table_locks_precede(struct client *c) MUST_CHECK;
+/* Collects a Query that fails unless it can lock all tables of read_history.h, and finds them unchanged. False: no room. */
+bool table_locks_send_seen(struct client *c, const struct internal *what) MUST_CHECK;
 
 /* Makes a READ ONLY transaction that has lasted a second take its real locks, if its backend is
  * free for that. DDL then waits for it, wherever that is sent. */

@@ -12,8 +12,10 @@
 
 enum {
     TABLE_NAMES_MAX = 1000,
-    TABLE_NAMES_SQL_MAX = 2 * TABLE_NAMES_MAX + LOCKED_RELATIONS_TEXT_MAX + 1536
+    TABLE_NAMES_SQL_MAX = 2 * TABLE_NAMES_MAX + LOCKED_RELATIONS_TEXT_MAX + 2560
 };
+
+struct seen_table;
 
 /* All zero is an empty list. */
 struct table_names {
@@ -27,10 +29,25 @@ struct table_names {
 /* Appends the names of sql that the list lacks. backslash: standard_conforming_strings is off. */
 void table_names_add(struct table_names *names, struct slice sql, bool backslash);
 
-/* Writes one statement of less than TABLE_NAMES_SQL_MAX bytes that takes ACCESS SHARE locks: on the names in the first `len` bytes of
- * the list as a Parse does, and on `more`, which may be NULL, from index `from` on. It skips what is missing or locked exclusively,
- * and the descendants of such a relation. */
-void table_names_lock_sql(const struct table_names *names, size_t len,
-                          const struct locked_relations *more, unsigned from, struct strbuf *out);
+/* The relations that a statement is to lock. */
+struct late_locks {
+    /* The names in the first `len` bytes of this list, which are locked as a Parse does it. */
+    const struct table_names *names;
+    size_t len;
+    /* These too, from index `from` on. It may be NULL. */
+    const struct locked_relations *more;
+    unsigned from;
+    /* What earlier reads have found (seen_tables.h), and the query that tells which locked relations differ from that. */
+    const struct seen_table *seen;
+    size_t n_seen;
+    const char *changed_sql;
+    /* The statement fails unless it has locked all seen tables, and none has changed. */
+    bool must_be_same;
+};
+
+/* Writes one statement that takes ACCESS SHARE locks. It skips what is missing or locked exclusively, and the descendants of such a
+ * relation. It also keeps no lock on a seen table that has changed, since a later check would take that lock for a read.
+ * Its length is less than TABLE_NAMES_SQL_MAX, plus that of changed_sql and of the seen tables if there are any. */
+void table_names_lock_sql(const struct late_locks *l, struct strbuf *out);
 
 #endif

@@ -28,5 +28,4 @@ SELECT 0, pg_catalog.concat('tanist: has lost a child since an earlier read: ', 
 FROM (SELECT pg_catalog.unnest((SELECT $3)) AS child, pg_catalog.unnest((SELECT $4::pg_catalog.oid[])) AS r) seen
     JOIN locked ON locked.r OPERATOR(pg_catalog.=) seen.r
 WHERE (SELECT true FROM pg_catalog.pg_inherits
-    WHERE inhrelid OPERATOR(pg_catalog.=) child AND inhparent OPERATOR(pg_catalog.=) seen.r
-        AND pg_catalog.to_jsonb(pg_inherits) OPERATOR(pg_catalog.@>) '{"inhdetachpending": true}' IS NOT TRUE) IS NULL
+    WHERE inhrelid OPERATOR(pg_catalog.=) child AND inhparent OPERATOR(pg_catalog.=) seen.r) IS NULL
