@@ -1,5 +1,5 @@
 # Random transactions of pgJDBC, psycopg 3 and asyncpg run through one tanist, through two, and through one without the WAL stream
-# (tests/neighbours). Beside them are writers of the same pages, a subscription, vacuum, migrations, index builds, lag and unequal clocks.
+# (tests/neighbours). Beside them are writers of the same pages, a subscription, vacuum, migrations, index builds, TRUNCATE, lag and unequal clocks.
 # Every answer must be one that the guarantees allow, no other statement may fail that succeeds on one server, no wait may last until a
 # limit of tanist ends it, and replicas must serve reads of each kind of transaction.
 #
@@ -44,6 +44,8 @@ my @stages = (
     { name => 'migrations and lag',               user => 'migrating', streamless    => 1, migrations => 1, lag => 1 },
     {   name => 'concurrent index builds', user => 'indexing', streamless => 1, indexes => 1, share => 0.2,
         awaits => { 'a transaction on a replica across an index build' => 5 } },
+    {   name => 'a direct TRUNCATE', user => 'exporting', streamless => 1, reloads => 1, share => 0.2,
+        awaits => { 'a transaction on a replica across TRUNCATE' => 3, 'TRUNCATE after the first second of a READ ONLY transaction' => 1 } },
     {   name => 'unequal clocks', user => 'timing', streamless => 1, clocks => 1,
         awaits => { 'a lone read of the time' => 50, map { ("a read on a replica whose clock is $_" => 3) } qw(behind ahead) } },
     { name => 'nodes that differ, and lag',       user => 'altered',   unequal       => 1, lag => 1 },

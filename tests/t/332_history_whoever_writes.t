@@ -1,5 +1,5 @@
-# The consistency checker at default settings, beside everything that bypasses tanist: direct writers, unflushed commits, a subscription
-# and concurrent index builds. It runs with and without the WAL stream, and with equal and unequal clocks.
+# The consistency checker at default settings, beside everything that bypasses tanist: direct writers, unflushed commits, a subscription,
+# concurrent index builds and TRUNCATE. It runs with and without the WAL stream, and with equal and unequal clocks.
 #
 # TANIST_CONSISTENCY_READS: each of the four runs has a twentieth of these reads (make check-consistency: a million).
 use strict;
@@ -19,7 +19,8 @@ plan skip_all => Clocks::missing() if Clocks::missing();
 my $reads = ($ENV{TANIST_CONSISTENCY_READS} // 40_000) / 20;
 my $c = TanistCluster->new(replicas => 2);
 History::create_tables($c);
-my %load = (cluster => $c, reads => $reads, await => 1, unflushed => 1, timed => 1, indexes => 1, publisher => History::create_publisher($c));
+my %load = (cluster => $c, reads => $reads, await => 1, unflushed => 1, timed => 1, indexes => 1, reloads => 1,
+    publisher => History::create_publisher($c));
 
 sub run_checker
 {
