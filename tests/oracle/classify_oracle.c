@@ -379,7 +379,6 @@ static bool is_harmless(const char *name)
                                         "pg_indexes_size",
                                         "pg_database_size",
                                         "pg_total_relation_size",
-                                        "current_query",
                                         "pg_tablespace_size",
                                         "amvalidate",
                                         "pg_partition_tree",

@@ -149,11 +149,12 @@ static const char *const time_names[] = {
     "statement_timestamp",
 };
 
-/* Volatile functions of pg_catalog that do no harm on a replica: they give a new answer at each call, and that is all. */
+/* Volatile functions of pg_catalog that do no harm on a replica: they give a new answer at each call, and that is all.
+ * current_query() would show a check that was put into the text (client/transaction/table_checks.h). */
 static const char *const harmless_functions[] = {
     "random", "random_normal", "clock_timestamp", "timeofday", "pg_sleep", "pg_sleep_for", "pg_sleep_until",
     "gen_random_uuid", "uuidv4", "uuidv7", "pg_relation_size", "pg_table_size", "pg_indexes_size",
-    "pg_total_relation_size", "pg_database_size", "pg_tablespace_size", "pg_client_encoding", "current_query",
+    "pg_total_relation_size", "pg_database_size", "pg_tablespace_size", "pg_client_encoding",
     "pg_partition_tree", "pg_partition_ancestors", "amvalidate",
 };
 
