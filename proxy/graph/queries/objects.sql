@@ -113,7 +113,9 @@ SELECT 'database', pg_catalog.concat('D', (SELECT oid FROM here)), NULL,
         CASE WHEN EXISTS (SELECT FROM pg_catalog.pg_sequence WHERE seqcache > 1) THEN 'cached' END,
         CASE WHEN EXISTS (SELECT FROM pg_catalog.pg_proc WHERE proacl IS NOT NULL AND proname IN (
             'pg_lock_status', 'pg_backend_pid', 'pg_index_has_property', 'pg_current_snapshot',
-            'pg_get_indexdef', 'pg_identify_object', 'pg_relation_filenode'))
+            'pg_get_indexdef', 'pg_identify_object', 'pg_relation_filenode', 'pg_partition_root', 'pg_snapshot_xmin',
+            'pg_is_in_recovery', 'has_schema_privilege', 'to_regclass', 'to_regnamespace', 'hashtextextended')
+                          AND NOT pg_catalog.has_function_privilege('public', oid, 'EXECUTE'))
                OR EXISTS (SELECT FROM pg_catalog.pg_class WHERE oid IN (1259, 2610, 2611, 2618)
                           AND NOT pg_catalog.has_table_privilege('public', oid, 'SELECT')) THEN 'hidden_locks' END,
         CASE WHEN EXISTS (SELECT FROM pg_catalog.pg_proc WHERE proacl IS NOT NULL AND proname IN (
