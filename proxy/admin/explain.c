@@ -44,6 +44,8 @@ struct plan {
     const struct classification *statement;
     struct hint hint;
     bool read;
+    /* It begins a transaction or its functions read tables, and no replica could check that. */
+    bool is_unchecked;
     /* NULL: none matches. */
     const struct rule *rule;
     struct demand demand;
@@ -102,6 +104,7 @@ static void plan_demand(struct plan *p, const struct explain *x, const struct re
                          config_pool(p->conf, x->database, x->user)->pool_mode == POOL_SESSION ||
                          (p->rule && p->rule->primary),
         .force_replica = mode == ROUTE_REPLICA,
+        .needs_primary = p->is_unchecked ? RR_UNCHECKED : RR_NONE,
         .only_reads = true,
         .level = level,
         .time = p->statement->facts & FACT_TELLS_TIME ? TIME_USED : TIME_UNUSED,
@@ -334,5 +337,8 @@ void explain(struct proxy *p, const struct explain *x, struct table *out)
                                   .judge_wait = never_wait}};
     plan.read = read || (plan.hint.replica && !classify_uses_session(&k) &&
                          (k.bits & ~(unsigned)(CLASS_READ | CLASS_UNKNOWN)) == 0);
+    plan.is_unchecked = cat && (cat->facts & CATALOG_FACT_HIDDEN_LOCKS) &&
+                        (k.bits == CLASS_TX_BEGIN ||
+                         (k.footprint.facts & (FOOTPRINT_BY_CODE | FOOTPRINT_OPAQUE_CODE)));
     explain_plan(&plan, x, (k.each & ~(unsigned)CLASS_TX) == 0, out);
 }

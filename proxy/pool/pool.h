@@ -187,6 +187,7 @@ struct pool_group {
     /* How often the statements of each slot were not followed by such a call. */
     uint8_t unasked[RESERVATION_SLOTS];
     usec_t snapshots_leave_until; /* REPEATABLE READ transactions begin on the primary until then */
+    usec_t checks_denied_until;   /* the role is taken to lack a right that table_checks.h needs */
     bool paused, disabled;        /* by the console */
     usec_t resumed_at;            /* 0: never */
     bool moved; /* a reload made another database of it, or none: its clients are to leave */

@@ -18,7 +18,7 @@ static void checks_precede_the_release_of_locks(void **state)
     static const char *const cases[][2] = {
         {"TABLE a", "TABLE a<1>"},
         {"TABLE a -- x", "TABLE a<1> -- x"},
-        {";; TABLE a /* ; */ ;;", ";; TABLE a<1> /* ; */ ;;"},
+        {";; TABLE a /* ; */ ;;", ";; TABLE a /* ; */ <1>;;"},
         {"SELECT ';'; (TABLE b); SHOW x", "SELECT ';'; (TABLE b)<2>; SHOW x"},
         {"TABLE a; COMMIT; TABLE b", "TABLE a<1>; COMMIT; TABLE b"},
         {"TABLE a; end and chain; TABLE b", "TABLE a<1>; end and chain; TABLE b"},
@@ -36,7 +36,7 @@ static void checks_precede_the_release_of_locks(void **state)
     (void)state;
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         const char *sql = cases[i][0];
-        const struct check_points points = check_points_of(slice_of(sql), false);
+        const struct check_points points = check_points_of(slice_of(sql), false, false);
         char buf[200];
         struct strbuf out;
         size_t from = 0;
@@ -48,6 +48,54 @@ static void checks_precede_the_release_of_locks(void **state)
         strbuf_adds(&out, sql + from);
         assert_string_equal(buf, cases[i][1]);
     }
+}
+
+static void points_tell_what_follows_them(void **state)
+{
+    static const struct {
+        const char *sql;
+        bool beyond_end;
+        unsigned n;
+        bool keeps_locks, overflowed;
+    } cases[] = {
+        {"TABLE a; RELEASE s; SHOW x", false, 1, true, false},
+        {"TABLE a; ROLLBACK TO s", false, 1, false, false},
+        {"TABLE a; ROLLBACK TO s; TABLE b", false, 2, true, false},
+        {"TABLE a; COMMIT; TABLE b", false, 1, false, false},
+        {"TABLE a; COMMIT AND CHAIN; TABLE b", true, 2, true, false},
+        {"a;rollback to s;b;rollback to s;c;rollback to s;d;e", false, 4, true, false},
+        {"a;rollback to s;b;rollback to s;c;rollback to s;d;rollback to s;e", false, 4, true, true},
+    };
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        const struct check_points points =
+            check_points_of(slice_of(cases[i].sql), false, cases[i].beyond_end);
+        assert_int_equal(points.n, cases[i].n);
+        assert_int_equal(points.keeps_locks, cases[i].keeps_locks);
+        assert_int_equal(points.overflowed, cases[i].overflowed);
+    }
+}
+
+/* The first two checks follow the 7th and the 31st character. */
+static void positions_leave_out_the_checks(void **state)
+{
+    static const uint64_t cases[][2] = {{1, 1},   {8, 8},   {28, 8},  {29, 9},
+                                        {52, 32}, {82, 32}, {83, 33}, {104, 54}};
+    const char *sql = "TABLE \xc3\xb6; ROLLBACK TO s; TABLE b; ROLLBACK TO s; TABLE c -- \xc3\xb6";
+    struct check_points points = check_points_of(slice_of(sql), false, false);
+    (void)state;
+    assert_int_equal(points.n, 3);
+    for (unsigned i = 0; i < points.n; i++)
+        points.at[i].inserted = 20 + 10 * i;
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        const struct check_position own = check_points_position(&points, cases[i][0]);
+        assert_int_equal(own.position, cases[i][1]);
+        assert_false(own.is_end);
+    }
+    /* The last check follows the 55th character, and the text has 60. */
+    const struct check_position end = check_points_position(&points, 106);
+    assert_true(end.is_end);
+    assert_int_equal(end.position, 61);
 }
 
 static void statements_have_roles(void **state)
@@ -135,6 +183,8 @@ static void rows_become_arguments(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(checks_precede_the_release_of_locks),
+                                       cmocka_unit_test(points_tell_what_follows_them),
+                                       cmocka_unit_test(positions_leave_out_the_checks),
                                        cmocka_unit_test(statements_have_roles),
                                        cmocka_unit_test(only_plain_names_are_looked_up),
                                        cmocka_unit_test(rows_become_arguments)};

@@ -17,6 +17,7 @@
 #include "proxy/client/state/server_lease.h"
 #include "proxy/client/transaction/gated_reads.h"
 #include "proxy/client/transaction/machine.h"
+#include "proxy/client/transaction/table_checks.h"
 #include "proxy/client/transaction/transaction.h"
 #include "proxy/client/transaction/transaction_replay.h"
 #include "proxy/client/state/route_options.h"
@@ -191,7 +192,7 @@ enum await_setup await_setup(struct client *c)
     struct session *ss = &c->session;
     BUG_ON(!ss->server || batch_opened(c->batch));
     if (c->batch->setup == BATCH_SETUP_OPEN) {
-        if (!session_precede(ss, client_next(c)) || !txn_precede(c))
+        if (!session_precede(ss, client_next(c)) || !txn_precede(c) || !table_checks_send_ahead(c))
             return SETUP_NO_MEMORY;
         c->batch->setup = BATCH_SETUP_SENT;
     }
@@ -222,7 +223,8 @@ bool await_setup_failed(const struct client *c, const struct err *e)
 
 bool await_setup_on_error(struct client *c, const struct err *e)
 {
-    const struct errresp error = request_error(c, e);
+    const struct errresp *own = answer_next(c->session.server)->own_error;
+    const struct errresp error = own && !c->batch->cancel_sent ? *own : request_error(c, e);
     if (!can_change_server(c)) {
         BUG_ON(batch_opened(c->batch));
         report_error(c, &error);

@@ -28,6 +28,7 @@
 #include "shared_reads.h"
 #include "proxy/client/route/transaction_node.h"
 #include "proxy/client/own/weak_commits.h"
+#include "proxy/client/transaction/check_choice.h"
 #include "proxy/client/transaction/loan_choice.h"
 #include "proxy/client/transaction/machine.h"
 #include "proxy/session/listen/channels.h"
@@ -296,6 +297,8 @@ static enum step_stop link_node(struct client *c, const struct route_out *r, str
 static enum step_stop route(struct client *c, struct scanned scanned)
 {
     const bool gated = c->session.loan == LOAN_GATED;
+    if (c->batch->read && !c->batch->primary && UNLIKELY(check_choice_needs_primary(c)))
+        c->batch->primary = RR_UNCHECKED;
     const struct route_out r = client_route(c, gated || !unconfirmed_allows(c, scanned));
     const struct topology *t = worker_topo(c->w, c->group->cluster);
     lone_parse_routed(c, scanned.end);

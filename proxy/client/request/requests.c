@@ -21,6 +21,7 @@
 #include "proxy/client/state/client.h"
 #include "proxy/client/transaction/replica_locks.h"
 #include "proxy/client/recovery/commit_in_doubt.h"
+#include "proxy/client/transaction/check_choice.h"
 #include "proxy/client/transaction/commit_xid.h"
 #include "proxy/client/route/deferred_begin.h"
 #include "proxy/client/own/failed_transaction.h"
@@ -59,6 +60,8 @@ static bool must_leave(struct client *c, uint8_t type, unsigned before)
     if (!c->batch->read || c->entry.route_mode == ROUTE_REPLICA || !t ||
         c->session.server->pool->node == t->writer || c->session.server->pl.skipping)
         return false;
+    if ((type == MSG_F_BIND || type == MSG_F_QUERY) && check_choice_needs_primary(c))
+        return true;
     if (client_batch_reads(c))
         return type == MSG_F_BIND && (c->batch->facts & BATCH_FLUSH) &&
                !(before & BEGIN_BEFORE_PORTALS) && client_route_mode(c) != ROUTE_REPLICA &&

@@ -22,6 +22,15 @@ bool client_server_skips(const struct client *c, uint8_t type)
     return c->session.server->pl.skipping && type != MSG_F_SYNC && type != MSG_F_FLUSH;
 }
 
+static struct step use_checked(struct client *c, const struct frame *f, enum checked_query checked)
+{
+    const size_t n = f->total < c->input.view_n ? f->total : c->input.view_n;
+    if (checked == QUERY_NO_ROOM)
+        return forward_no_room(c);
+    input_drop_rest(&c->input, f->total - (uint32_t)n);
+    return step_used(n);
+}
+
 /* Query or FunctionCall. */
 static NOINLINE struct step send_simple(struct client *c, const struct frame *f)
 {
@@ -30,8 +39,13 @@ static NOINLINE struct step send_simple(struct client *c, const struct frame *f)
     c->group->stats.queries++;
     const bool refused = UNLIKELY(c->batch->ruled) && client_rules_refuse(c);
     /* A FunctionCall leaves the unnamed statement alone. */
-    if (f->type == MSG_F_FUNCTION_CALL && !refused)
-        return forward_expecting(c, f, PL_QUERY);
+    if (f->type == MSG_F_FUNCTION_CALL && !refused) {
+        const enum checked_query checked = table_checks_send_query(c, f);
+        if (LIKELY(checked == QUERY_UNCHECKED))
+            return forward_expecting(c, f, PL_QUERY);
+        session_unnamed_sent(&c->session, NULL);
+        return use_checked(c, f, checked);
+    }
     session_unnamed_sent(&c->session, NULL);
     if (refused)
         return client_rules_fail_instead(c, f);
@@ -46,7 +60,7 @@ static NOINLINE struct step send_simple(struct client *c, const struct frame *f)
         return call;
     const enum checked_query checked = table_checks_send_query(c, f);
     if (UNLIKELY(checked != QUERY_UNCHECKED))
-        return checked == QUERY_COLLECTED ? step_used(f->total) : forward_no_room(c);
+        return use_checked(c, f, checked);
     if (client_xid_converts(c, f))
         return client_xid_convert(c, f) ? step_used(f->total) : forward_no_room(c);
     if (!answer_expect(c->session.server, PL_QUERY, NULL, &expect_unnamed))

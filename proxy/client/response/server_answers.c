@@ -37,7 +37,8 @@ enum { TAG_MAX = 256, NOTICE_WHOLE_MAX = 4096 };
 static bool may_hold(const struct client *c)
 {
     return batch_xid_asked(c->batch, c->session.tx) || c->batch->commit == BATCH_UNSYNCED ||
-           (c->batch->checks.sent && c->batch->sent == BATCH_WHOLE);
+           (c->batch->checks.sent &&
+            (c->batch->sent == BATCH_WHOLE || c->batch->checks.flushes > 0));
 }
 
 /* Does it say anything of the commit? Not if that comes later, nor if nobody waited for it. */
@@ -125,8 +126,8 @@ static void on_ready(struct chunk *k, const struct frame *f, const uint8_t *msg)
         reply_out_of_step(k, 'Z');
         return;
     }
-    const bool is_last = v == PL_SWALLOW ? done.ops && done.ops->ends_batch
-                                         : pipeline_empty(&s->pl) || !answer_next(s)->ends_batch;
+    const bool is_followed = answer_next(s)->ends_batch || k->c->batch->checks.is_followed;
+    const bool is_last = v == PL_SWALLOW ? done.ops && done.ops->ends_batch : !is_followed;
     if (!is_last) {
         /* The server may send nothing more before the next Flush. */
         reply_synthesize(k);
@@ -238,6 +239,7 @@ static void on_notice(struct chunk *k, const struct frame *f, const uint8_t *msg
 static void on_answer(struct chunk *k, const struct frame *f, const uint8_t *msg, size_t have)
 {
     struct server *s = k->s;
+    const uint16_t flushes = k->c->batch->checks.flushes;
     reply_synthesize(k);
     const enum pl_verdict v = answer_take(s, f, msg + FRAME_HEADER, have - FRAME_HEADER);
     if (v == PL_BROKEN) {
@@ -255,6 +257,8 @@ static void on_answer(struct chunk *k, const struct frame *f, const uint8_t *msg
             s->rest = REST_DROPPED;
     } else if (v == PL_FORWARD) {
         k->c->batch->completed += f->type == 'I';
+        reply_release(k);
+    } else if (UNLIKELY(k->c->batch->checks.flushes < flushes)) {
         reply_release(k);
     }
     if (f->type == 'G' || f->type == 'W')

@@ -1,5 +1,6 @@
 /* Errors from servers: what the client receives of them, and which of its reads runs on another node instead. */
 #include <ctype.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "replication/base/log.h"
@@ -146,6 +147,51 @@ static void pass_own(struct chunk *k, const struct errresp *e)
     gather_wrote(k->g, &w);
 }
 
+/* Passes the message with `text` in place of its part `old`. */
+static void pass_replaced(struct chunk *k, struct slice msg, struct slice old, struct slice text)
+{
+    const size_t body = msg.n - FRAME_HEADER - old.n + text.n;
+    if (msg.n + text.n > GATHER_SCRATCH / 2 || reply_moves(k)) {
+        reply_pass(k, (const uint8_t *)msg.p, msg.n);
+        return;
+    }
+    struct writer w = gather_writer(k->g, body + FRAME_HEADER);
+    encode_header(&w, 'E', (uint32_t)body);
+    write_bytes(&w, msg.p + FRAME_HEADER, (size_t)(old.p - msg.p) - FRAME_HEADER);
+    write_bytes(&w, text.p, text.n);
+    write_bytes(&w, old.p + old.n, msg.n - (size_t)(old.p + old.n - msg.p));
+    gather_wrote(k->g, &w);
+}
+
+/* An error does not show the checks that were put into the client's text. Source: scanner_yyerror in
+ * scan.l, whose message is followed by the position. */
+static void pass_with_own_position(struct chunk *k, const uint8_t *msg, size_t total)
+{
+    static const char near[] = "at or near \";\"\0P";
+    const size_t near_n = sizeof(near) - 1;
+    const struct batch *b = k->c->batch;
+    struct slice field;
+    uint64_t position;
+    char buf[64];
+    struct writer text = writer_of((uint8_t *)buf, sizeof(buf));
+    if (LIKELY(b->checks.points.n == 0) || b->error >= BATCH_MUTED ||
+        !decode_error_field(msg + FRAME_HEADER, total - FRAME_HEADER, 'P', &field) ||
+        !slice_to_u64(field, &position)) {
+        reply_pass(k, msg, total);
+        return;
+    }
+    const struct check_position own = check_points_position(&b->checks.points, position);
+    if (own.is_end && (size_t)(field.p - (const char *)msg) >= FRAME_HEADER + near_n &&
+        memcmp(field.p - near_n, near, near_n) == 0) {
+        field = (struct slice){field.p - near_n, field.n + near_n};
+        write_cstr(&text, "at end of input");
+        write_u8(&text, 'P');
+    }
+    text.n += (size_t)snprintf(buf + text.n, sizeof(buf) - text.n, "%llu",
+                               (unsigned long long)own.position);
+    pass_replaced(k, (struct slice){(const char *)msg, total}, field, (struct slice){buf, text.n});
+}
+
 /* An error that names a prepared statement names it as the client does. */
 static void pass_error(struct chunk *k, const uint8_t *msg, size_t total)
 {
@@ -170,18 +216,11 @@ static void pass_error(struct chunk *k, const uint8_t *msg, size_t total)
         pass_own(k, &ruled.e);
         return;
     }
-    const size_t len = n ? strlen(n->name) : 0;
-    if (!n || total + len > GATHER_SCRATCH / 2 || reply_moves(k)) {
-        reply_pass(k, msg, total);
-        return;
-    }
-    const size_t body = total - FRAME_HEADER - (size_t)(to - from) + len;
-    struct writer w = gather_writer(k->g, body + FRAME_HEADER);
-    encode_header(&w, 'E', (uint32_t)body);
-    write_bytes(&w, msg + FRAME_HEADER, (size_t)(from - msg) - FRAME_HEADER);
-    write_bytes(&w, n->name, len);
-    write_bytes(&w, to, (size_t)(msg + total - to));
-    gather_wrote(k->g, &w);
+    if (n)
+        pass_replaced(k, (struct slice){(const char *)msg, total},
+                      (struct slice){(const char *)from, (size_t)(to - from)}, slice_of(n->name));
+    else
+        pass_with_own_position(k, msg, total);
 }
 
 /* The name is not there, because the server could not make it when it was given to it: that is the error, then. */
@@ -285,6 +324,8 @@ void reply_error_on(struct chunk *k, const struct frame *f, const uint8_t *msg, 
         return;
     }
     reply_synthesize(k); /* of what came before the request that failed */
+    const bool is_moot = UNLIKELY(table_checks_are_moot(k->c));
+    const struct errresp *of_check = is_moot ? NULL : table_checks_failed(k->c, &m);
     if (UNLIKELY(pipeline_hidden(&s->pl)) && on_setup_error(k, &m))
         return;
     const struct answer_ops *ops = answer_next(s);
@@ -296,7 +337,11 @@ void reply_error_on(struct chunk *k, const struct frame *f, const uint8_t *msg, 
             k->c->batch->error = BATCH_MUTED;
         return;
     }
-    const bool is_check = UNLIKELY(k->c->batch->checks.sent) && table_checks_failed(k->c, &m);
+    if (is_moot) {
+        (void)pipeline_error(&s->pl);
+        answer_skip(s);
+        return;
+    }
     /* A check is prepared ahead of its Query and behind a Sync, so the Query would be answered too. */
     const bool precedes_query = UNLIKELY(k->c->batch->checks.sent) &&
                                 k->c->batch->form == BATCH_SIMPLE && pipeline_hidden(&s->pl);
@@ -322,8 +367,9 @@ void reply_error_on(struct chunk *k, const struct frame *f, const uint8_t *msg, 
         client_replay_spoilt(k->c);
     if (client_replay_runs(k->c))
         ; /* The client does not get it. */
-    else if (is_check ||
-             ((meaning & MEANS_DROPPED) && k->c->on_replica && k->c->session.tx == TX_OPEN))
+    else if (of_check)
+        pass_own(k, of_check);
+    else if ((meaning & MEANS_DROPPED) && k->c->on_replica && k->c->session.tx == TX_OPEN)
         pass_own(k, &table_checks_error);
     else if (have < f->total)
         reply_pass(k, msg, have);

@@ -22,6 +22,7 @@
 #include "proxy/client/own/own_answers.h"
 #include "proxy/client/state/route_options.h"
 #include "proxy/client/state/server_lease.h"
+#include "proxy/client/transaction/check_choice.h"
 #include "proxy/client/transaction/loan_choice.h"
 #include "proxy/client/transaction/lent_reads.h"
 #include "proxy/client/transaction/transaction_time.h"
@@ -85,6 +86,11 @@ static struct txnode_in input(const struct client *c, unsigned before)
     /* The operator may have said that the function needs the primary. */
     if (b->reason == REASON_VOLATILE_FUNCTION && *c->w->conf->routing.write_functions)
         in.facts |= FACT_NODAL;
+    if (in.place != TXN_PRIMARY && in.place != TXN_PARKED &&
+        UNLIKELY(check_choice_needs_primary(c))) {
+        in.each |= CLASS_UNKNOWN;
+        in.facts |= FACT_NODAL;
+    }
     in.sets = b->n_local > 0;
     in.local |= in.sets;
     in.repeatable &= !(before & BEGIN_BEFORE_PORTALS) && !(b->facts & BATCH_TIES);

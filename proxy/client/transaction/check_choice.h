@@ -16,8 +16,13 @@ struct check_plan {
     char names[TABLE_NAMES_MAX + 1];
 };
 
-/* Returns true if a replica could check the read, which a transaction is about to lend. */
-bool check_choice_allows_loan(const struct client *c);
+/* Returns true if the batch would need a check on a replica, and cannot take it. That is never so with route = replica. If
+ * the batch is a Query, it must be at the head of the view, here and below. */
+bool check_choice_needs_primary(const struct client *c);
+/* Returns true if the batch may read tables, and no node can run checks behind its reads. */
+bool check_choice_cannot_follow(const struct client *c);
+/* Returns true if the Query runs in the client's own block, and the server takes a request behind it. */
+bool check_choice_takes_request_behind(const struct client *c);
 /* Returns true if the read may join a shared send to that node. */
 bool check_choice_allows_sharing(const struct client *c, int node);
 
@@ -25,6 +30,9 @@ bool check_choice_allows_sharing(const struct client *c, int node);
 
 /* Returns false, quickly, for most batches: lone plain reads, and those that may write. */
 bool check_choice_may_need(const struct client *c);
+/* Returns true if such a batch must not read without its checks. Otherwise they only describe tables that its backend on the
+ * primary has locked, or its session has route = replica. */
+bool check_choice_is_required(const struct client *c);
 /* Returns true if CHECK_SNAPSHOT must be bound now, ahead of a statement. Its portal then has a
  * snapshot that is at least as old as the statement's. */
 bool check_choice_needs_portal(const struct client *c);

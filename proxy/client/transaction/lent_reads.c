@@ -67,7 +67,7 @@ static bool needs_block(const struct client *c)
 bool lent_reads_begin(struct client *c)
 {
     BUG_ON(c->session.server || !c->session.deferred);
-    if (UNLIKELY(!loan_choice_pays_for_locks(c) || !check_choice_allows_loan(c)) &&
+    if (UNLIKELY(!loan_choice_pays_for_locks(c) || check_choice_needs_primary(c)) &&
         txn_has_primary(c))
         return false;
     if (!table_locks_take(c) && txn_has_primary(c))

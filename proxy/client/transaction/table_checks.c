@@ -1,6 +1,7 @@
 #include "table_checks.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 #include "replication/base/bug.h"
 #include "proxy/context/worker.h"
@@ -16,6 +17,7 @@
 #include "check_choice.h"
 #include "read_history.h"
 #include "table_checks_sql.h"
+#include "table_locks.h"
 
 #define PORTAL PSTMT_NAME_MARK "check"
 
@@ -42,6 +44,14 @@ const struct errresp table_checks_error = {
                "transaction read on a replica",
     .hint = "Run the transaction again."};
 
+static const struct errresp unproven_error = {
+    .code = ERRRESP_SERIALIZATION_FAILURE,
+    .severity = ERRRESP_SEV_ERROR,
+    .message = "a table that the transaction has read on a replica may have changed, and tanist "
+               "cannot tell whether this statement reads it",
+    .hint =
+        "Run the transaction again. If the error repeats, SET tanist.route = 'primary' for it."};
+
 static bool has(unsigned set, enum check check)
 {
     return set >> check & 1;
@@ -52,7 +62,17 @@ static void on_row(struct server *s, const uint8_t *body, size_t n)
     read_history_add(client_of(s->lease), body, n);
 }
 
+static void on_flushed(struct server *s, const struct pl_entry *e)
+{
+    if (e->fate == PL_DONE)
+        client_of(s->lease)->batch->checks.flushes--;
+}
+
 static const struct answer_ops expect_rows = {.row = on_row};
+static const struct answer_ops expect_flushed = {.ended = on_flushed};
+static const struct internal portal_setup = {
+    .form = INTERNAL_MESSAGES,
+    .answer = {.ended = setup_on_ended, .error = ANSWER_ERROR_FAILS_SETUP}};
 
 /* -- the text and the messages of checks ------------------------------------------------------- */
 
@@ -178,9 +198,11 @@ static NOINLINE void add_query(struct client *c, struct server *s, const struct 
     struct strbuf text;
     size_t length = sql.n + 1, from = 0;
     strbuf_init(&text, buf, sizeof(buf));
+    k->points = *points;
     for (unsigned i = 0; i < points->n; i++) {
         strbuf_reset(&text);
         k->results[i] = write_statements(c, s, p, i + 1 == points->n, &text);
+        k->points.at[i].inserted = (uint32_t)text.n;
         length += text.n;
     }
     struct writer w = gather_writer(g, FRAME_HEADER);
@@ -199,7 +221,6 @@ static NOINLINE void add_query(struct client *c, struct server *s, const struct 
         gather_wrote(g, &w);
     }
     gather_ref(g, sql.p + from, sql.n + 1 - from);
-    k->points = *points;
 }
 
 /* -- extended messages ------------------------------------------------------------------------- */
@@ -216,30 +237,41 @@ static bool open_portal(struct client *c)
     gather_wrote(&c->w->gather, &w);
     c->batch->checks.has_portal = true;
     return answer_expect(s, PL_CLOSE_HIDDEN, NULL, NULL) &&
-           answer_expect(s, PL_BIND_HIDDEN, NULL, NULL);
+           answer_expect(s, PL_BIND_HIDDEN, NULL, &expect_rows);
 }
 
-static NOINLINE bool send_checks(struct client *c)
+/* The Close behind the last check gets the callbacks `last`. */
+static bool send_messages(struct client *c, const struct check_plan *p,
+                          const struct answer_ops *last)
 {
     struct batch_checks *k = &c->batch->checks;
     struct server *s = c->session.server;
-    struct check_plan p;
-    check_choice_plan(c, (struct slice){0}, &p);
-    k->has_read = false;
     for (enum check check = 0; check < CHECK_NR; check++) {
         const bool is_bound = check == CHECK_SNAPSHOT && k->has_portal;
-        if (!has(p.checks, check))
+        if (!has(p->checks, check))
             continue;
-        if (!is_bound && (!prepare(c, check) || !answer_expect(s, PL_BIND_HIDDEN, NULL, NULL)))
+        if (!is_bound &&
+            (!prepare(c, check) || !answer_expect(s, PL_BIND_HIDDEN, NULL, &expect_rows)))
             return false;
-        add_messages(c, s, &p, check);
+        add_messages(c, s, p, check);
         read_history_expect(c);
         if (!answer_expect(s, PL_EXECUTE_HIDDEN, NULL, &expect_rows) ||
-            !answer_expect(s, PL_CLOSE_HIDDEN, NULL, NULL))
+            !answer_expect(s, PL_CLOSE_HIDDEN, NULL, p->checks >> check == 1 ? last : NULL))
             return false;
     }
     k->has_portal = false;
     return true;
+}
+
+/* Collects the checks of the reads since the last ones, ahead of a message of this type. */
+static NOINLINE bool send_checks(struct client *c, uint8_t type)
+{
+    struct batch_checks *k = &c->batch->checks;
+    struct check_plan p;
+    check_choice_plan(c, (struct slice){0}, &p);
+    k->has_read = false;
+    k->flushes = (uint16_t)(k->flushes + (type == MSG_F_FLUSH && p.checks != 0));
+    return send_messages(c, &p, type == MSG_F_FLUSH ? &expect_flushed : NULL);
 }
 
 static enum check_role role_of_bind(const struct client *c, const struct frame *f)
@@ -254,38 +286,64 @@ static enum check_role role_of_bind(const struct client *c, const struct frame *
               : CHECK_READS;
 }
 
+static bool precede_bind(struct client *c, const struct frame *f)
+{
+    struct batch_checks *k = &c->batch->checks;
+    const enum check_role role = role_of_bind(c, f);
+    k->is_blind = role != CHECK_READS;
+    if (role == CHECK_READS) {
+        k->has_read = k->may_resume = true;
+        k->lacks_rows |= !c->on_replica && check_choice_cannot_follow(c);
+        return !check_choice_needs_portal(c) || open_portal(c);
+    }
+    const bool is_due = role != CHECK_BLIND || (c->batch->facts & FACT_DROPS_PREPARED);
+    const bool sent = !is_due || !k->has_read || send_checks(c, f->type);
+    k->ended |= role == CHECK_ENDS;
+    return sent;
+}
+
 bool table_checks_precede(struct client *c, const struct frame *f)
 {
     struct batch_checks *k = &c->batch->checks;
+    struct msg_execute m;
     if (LIKELY(!check_choice_may_need(c)))
         return true;
-    if (f->type == MSG_F_EXECUTE) {
+    switch (f->type) {
+    case MSG_F_BIND:
+        return precede_bind(c, f);
+    case MSG_F_EXECUTE:
         k->has_read |= !k->is_blind;
         k->is_blind = false;
-    }
-    if (f->type == MSG_F_SYNC)
-        return !k->has_read || c->session.server->pl.skipping || send_checks(c);
-    if (f->type != MSG_F_BIND)
+        k->may_resume = k->has_portal &&
+                        decode_execute(c->input.view + FRAME_HEADER, f->body_len, &m) == 0 &&
+                        m.max_rows > 0;
         return true;
-    const enum check_role role = role_of_bind(c, f);
-    k->is_blind = role != CHECK_READS;
-    if (role == CHECK_READS)
-        return !check_choice_needs_portal(c) || open_portal(c);
-    const bool sent = role == CHECK_BLIND || !k->has_read || send_checks(c);
-    k->ended = role == CHECK_ENDS;
-    return sent;
+    case MSG_F_PARSE:
+    case MSG_F_DESCRIBE:
+    case MSG_F_CLOSE:
+        return true;
+    default:
+        /* The check's portal runs once, and the statement's functions may plan for later rows. */
+        if (f->type == MSG_F_FLUSH && k->has_portal && k->may_resume)
+            return true;
+        return !k->has_read || c->session.server->pl.skipping || send_checks(c, f->type);
+    }
 }
 
 /* -- a Query ----------------------------------------------------------------------------------- */
 
 static const struct internal hidden_sync = {.form = INTERNAL_SYNC};
 
-/* A Sync keeps an error from skipping the Query. A Parse takes a snapshot, which a failed
- * transaction cannot and SET TRANSACTION must precede. Returns false if that rules it out. */
+/* A Sync keeps an error from skipping the Query. Amid extended messages it would end their batch. */
+static bool end_ahead(struct client *c)
+{
+    return c->batch->used > 0 || internal_send(c->session.server, &hidden_sync, "");
+}
+
+/* A Parse takes a snapshot, which a failed transaction cannot and SET TRANSACTION must precede. */
 static bool can_prepare_ahead(const struct client *c)
 {
-    const struct batch *b = c->batch;
-    return b->used == 0 && c->session.tx != TX_FAILED && !(b->facts & FACT_SET_TRANSACTION);
+    return c->session.tx != TX_FAILED && !(c->batch->facts & FACT_SET_TRANSACTION);
 }
 
 static bool prepare_ahead(struct client *c, unsigned set)
@@ -293,7 +351,7 @@ static bool prepare_ahead(struct client *c, unsigned set)
     for (enum check check = 0; check < CHECK_NR; check++)
         if (has(set, check) && !prepare(c, check))
             return false;
-    return internal_send(c->session.server, &hidden_sync, "");
+    return end_ahead(c);
 }
 
 /* Outside of a block the portal must not be followed by a Sync, so it goes as pipelined setup. */
@@ -301,53 +359,98 @@ static bool open_portal_ahead(struct client *c)
 {
     struct server *s = c->session.server;
     uint8_t out[256];
-    if (s->tx != TX_IDLE)
-        return open_portal(c) && internal_send(s, &hidden_sync, "");
+    if (s->tx != TX_IDLE || c->batch->used > 0)
+        return open_portal(c) && end_ahead(c);
     struct writer w = writer_of(out, sizeof(out));
     write_bind(c, s, NULL, CHECK_SNAPSHOT, &w);
     c->batch->checks.has_portal = true;
-    return internal_send_with(s, &setup_messages, (struct slice){(const char *)out, w.n}, NULL);
+    return internal_send_with(s, &portal_setup, (struct slice){(const char *)out, w.n}, NULL);
+}
+
+static bool follow_query(struct client *c, const struct check_plan *p)
+{
+    static const struct internal sync = {.form = INTERNAL_SYNC, .answer.ends_batch = true};
+    c->batch->checks.is_followed = true;
+    return send_messages(c, p, NULL) && internal_send(c->session.server, &sync, "");
+}
+
+/* Decides about a request that cannot take its checks. The Query in its place fails as a check does. */
+static enum checked_query send_without_checks(struct client *c)
+{
+    struct batch_checks *k = &c->batch->checks;
+    k->lacks_rows = !c->on_replica;
+    if (k->is_preceded || !check_choice_is_required(c))
+        return QUERY_UNCHECKED;
+    if (!answer_expect(c->session.server, PL_QUERY, NULL, &expect_unnamed))
+        return QUERY_NO_ROOM;
+    struct writer w = gather_writer(&c->w->gather, 128);
+    encode_query(&w, "SELECT 'tanist: a statement cannot be checked'::pg_catalog.int4");
+    gather_wrote(&c->w->gather, &w);
+    read_history_expect(c);
+    k->is_refused = true;
+    return QUERY_COLLECTED;
 }
 
 static NOINLINE enum checked_query send_query(struct client *c, struct slice sql)
 {
     struct server *s = c->session.server;
     struct check_plan p;
-    const bool portal =
-        check_choice_needs_portal(c) && c->batch->used == 0 && !c->batch->checks.is_shared;
+    const bool portal = check_choice_needs_portal(c) && !c->batch->checks.is_shared;
     check_choice_plan(c, sql, &p);
+    const bool beyond_end = has(p.checks, CHECK_SNAPSHOT) && (c->batch->facts & BATCH_CHAINS);
     p.checks |= portal ? 1U << CHECK_SNAPSHOT : 0U;
     if (p.checks == 0)
         return QUERY_UNCHECKED;
-    const struct check_points points = check_points_of(sql, params_backslash(c->session.reported));
-    const bool prepares = !is_prepared(s, p.checks);
-    if (points.n == 0 || (prepares && !can_prepare_ahead(c)))
+    struct check_points points =
+        check_points_of(sql, params_backslash(c->session.reported), beyond_end);
+    if (points.n == 0)
         return QUERY_UNCHECKED;
+    const bool follows =
+        points.keeps_locks && !c->session.loan && check_choice_takes_request_behind(c);
+    points.n = (uint8_t)(points.n - follows);
+    const bool prepares = (points.n > 0 || portal) && !is_prepared(s, p.checks);
+    if (points.overflowed || (prepares && !can_prepare_ahead(c)))
+        return send_without_checks(c);
     if ((prepares && !prepare_ahead(c, p.checks)) || (portal && !open_portal_ahead(c)) ||
         !answer_expect(s, PL_QUERY, NULL, &expect_unnamed))
         return QUERY_NO_ROOM;
     add_query(c, s, &p, sql, &points);
     read_history_expect(c);
-    return QUERY_COLLECTED;
+    return !follows || follow_query(c, &p) ? QUERY_COLLECTED : QUERY_NO_ROOM;
 }
 
-/* A Query that is too long to buffer runs on the primary, which has just locked the earlier tables. */
-static bool check_ahead(struct client *c)
+/* Returns true if the transaction ends before the request reads anything. */
+static bool ends_first(const struct client *c)
 {
-    if (c->on_replica || !c->txn.kept || c->txn.kept->seen.n_settled == 0 || !can_prepare_ahead(c))
+    if (c->input.view_n <= FRAME_HEADER || c->input.view[0] != MSG_F_QUERY)
+        return c->batch->first & (CLASS_TX_COMMIT | CLASS_TX_ROLLBACK);
+    const size_t n = MIN(c->input.view_n - FRAME_HEADER, be32(c->input.view + 1) - 4);
+    const struct slice head = {(const char *)c->input.view + FRAME_HEADER, n};
+    return check_points_role(head, params_backslash(c->session.reported)) == CHECK_ENDS;
+}
+
+bool table_checks_send_ahead(struct client *c)
+{
+    static const struct internal check = {
+        .answer = {.error = ANSWER_ERROR_FAILS_SETUP, .own_error = &unproven_error}};
+    if (LIKELY(!c->txn.read_only) || c->on_replica || c->session.tx != TX_OPEN ||
+        !check_choice_is_required(c) || !check_choice_cannot_follow(c))
         return true;
-    return send_checks(c) && internal_send(c->session.server, &hidden_sync, "");
+    c->batch->checks.is_preceded = true;
+    return ends_first(c) || table_locks_send_seen(c, &check);
 }
 
 enum checked_query table_checks_send_query(struct client *c, const struct frame *f)
 {
     struct slice sql;
-    if (LIKELY(!check_choice_may_need(c)))
+    if (LIKELY(!check_choice_may_need(c)) || c->session.loan == LOAN_GATED)
         return QUERY_UNCHECKED;
-    if (f->total > c->input.view_n)
-        return check_ahead(c) ? QUERY_UNCHECKED : QUERY_NO_ROOM;
-    return decode_string(c->input.view + FRAME_HEADER, f->body_len, &sql) < 0 ? QUERY_UNCHECKED
-                                                                              : send_query(c, sql);
+    if (UNLIKELY(check_choice_cannot_follow(c)))
+        return send_without_checks(c);
+    if (f->type != MSG_F_QUERY ||
+        decode_string(c->input.view + FRAME_HEADER, f->body_len, &sql) < 0)
+        return QUERY_UNCHECKED;
+    return send_query(c, sql);
 }
 
 /* -- shared sends ------------------------------------------------------------------------------ */
@@ -381,7 +484,7 @@ void table_checks_add_shared(struct client *c, struct server *s, size_t from)
     struct check_plan p;
     k->is_shared = true;
     if (k->shared && sql.p)
-        points = check_points_of(sql, params_backslash(c->session.reported));
+        points = check_points_of(sql, params_backslash(c->session.reported), false);
     if (LIKELY(!k->shared) || (sql.p && points.n == 0)) {
         gather_ref(g, c->in.p + from, c->in.n - from);
         return;
@@ -418,19 +521,27 @@ bool table_checks_take(struct client *c, uint8_t type, const uint8_t *body, size
     return false;
 }
 
-bool table_checks_failed(struct client *c, struct msg_error *m)
+const struct errresp *table_checks_failed(struct client *c, struct msg_error *m)
 {
     struct batch *b = c->batch;
-    const bool runs = b->checks.results_left > 0 || answer_next(c->session.server) == &expect_rows;
+    const struct answer_ops *ops = answer_next(c->session.server);
+    const bool runs = b->checks.results_left > 0 || b->checks.is_refused || ops == &expect_rows;
+    const bool is_denied = slice_eq(m->sqlstate, "42501");
+    /* The catalog shows a REVOKE only after a while. */
+    if (is_denied && (runs || ops == &portal_setup.answer))
+        c->group->checks_denied_until = worker_now() + WORKER_LEARNED_FOR;
     b->checks.results_left = 0;
     if (!runs)
-        return false;
+        return NULL;
     b->held_n = 0;
-    /* The Query behind check_ahead() only says that the transaction has failed. */
-    if (b->form == BATCH_SIMPLE && b->checks.points.n == 0)
-        b->error = BATCH_MUTED;
-    if (!slice_eq(m->sqlstate, "22P02"))
-        return false;
+    if (!is_denied && !slice_eq(m->sqlstate, "22P02"))
+        return NULL;
     m->sqlstate = slice_of("40001");
-    return true;
+    return is_denied || b->checks.is_refused ? &unproven_error : &table_checks_error;
+}
+
+bool table_checks_are_moot(const struct client *c)
+{
+    const struct server *s = c->session.server;
+    return c->batch->checks.is_followed && c->batch->error != BATCH_FINE && pipeline_hidden(&s->pl);
 }

@@ -11,8 +11,12 @@
  *   that was emptied, rewritten or replaced fails the read.
  *
  * A check needs neither the WAL stream nor a round trip. It is a prepared statement, which goes
- * among the client's extended messages, or as an EXECUTE into the text of its Query. Its error is
- * the statement's, so a read that has sent nothing runs again. */
+ * among the client's extended messages, or behind its Query. Where the locks end with the Query or
+ * within it, the check is an EXECUTE in its text. Its error is the statement's, so a read that has
+ * sent nothing runs again.
+ *
+ * A batch that cannot take its checks runs on the primary (check_choice_needs_primary). There all
+ * tables of the transaction's earlier reads are locked and checked ahead of it. */
 #ifndef TANIST_CLIENT_TABLE_CHECKS_H
 #define TANIST_CLIENT_TABLE_CHECKS_H
 
@@ -33,11 +37,16 @@ extern const struct errresp table_checks_error;
 
 /* -- requests ---------------------------------------------------------------------------------- */
 
-/* Collects the checks that go ahead of the extended message f, which is at the head of the view.
+/* Collects the check that goes ahead of a batch on the primary, if none can follow it. Its answer
+ * must be awaited. False: no room. */
+bool table_checks_send_ahead(struct client *c) MUST_CHECK;
+
+/* Collects the checks of earlier reads that go ahead of the message f, which is at the head of the view.
  * False: no room. */
 bool table_checks_precede(struct client *c, const struct frame *f) MUST_CHECK;
 
-/* Collects the whole Query f with its checks and expects its answer, or does nothing. */
+/* Collects the Query or FunctionCall f with its checks and expects its answer, or does nothing. If it
+ * must not run, a Query that fails takes its place; only then may f be incomplete in the view. */
 enum checked_query { QUERY_UNCHECKED = 0, QUERY_COLLECTED, QUERY_NO_ROOM };
 enum checked_query table_checks_send_query(struct client *c, const struct frame *f) MUST_CHECK;
 
@@ -52,8 +61,11 @@ void table_checks_add_shared(struct client *c, struct server *s, size_t from);
 /* Takes a message that answers a Query with checks, and returns true if it is a check's. n is 0 if
  * the body is incomplete. */
 bool table_checks_take(struct client *c, uint8_t type, const uint8_t *body, size_t n) MUST_CHECK;
-/* Takes in an error of the linked server, before its pipeline does. Returns true if a check has
- * raised it. Then the statement's CommandComplete is dropped, and *m has the SQLSTATE 40001. */
-bool table_checks_failed(struct client *c, struct msg_error *m) MUST_CHECK;
+/* Takes in an error of the linked server, before its pipeline does. If a check has raised it, returns
+ * the client's error, drops the statement's CommandComplete, and gives *m the SQLSTATE 40001. After
+ * a check has lacked a right, the pool's reads that need one use the primary for a while. */
+const struct errresp *table_checks_failed(struct client *c, struct msg_error *m) MUST_CHECK;
+/* Returns true if the server's next answer is that of checks behind a Query that has failed. */
+bool table_checks_are_moot(const struct client *c);
 
 #endif

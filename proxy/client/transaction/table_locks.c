@@ -118,7 +118,9 @@ bool table_locks_wanted(const struct client *c)
 
 bool table_locks_can_list(const struct client *c)
 {
-    return c->group->catalog && !(c->group->catalog->cat.facts & CATALOG_FACT_HIDDEN_LOCKS);
+    const usec_t until = c->group->checks_denied_until;
+    return c->group->catalog && !(c->group->catalog->cat.facts & CATALOG_FACT_HIDDEN_LOCKS) &&
+           (LIKELY(until == 0) || worker_now() >= until);
 }
 
 bool table_locks_take(struct client *c)

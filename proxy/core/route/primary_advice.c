@@ -149,6 +149,7 @@ static const char *const by_route[RR_NR] = {
     [RR_COLLATION] = "Give all hosts the same libc and ICU: SHOW NODES has the versions.",
     [RR_CLOCK] = "Synchronize the clocks of the hosts to a millisecond, for example by chrony.",
     [RR_CATALOG] = "Nothing to change, unless DDL runs all the time: then run it less often.",
+    [RR_UNCHECKED] = "Leave the rights on pg_lock_status() and the system catalogs with PUBLIC.",
     [RR_POSITION] = "Check the primary's load, the network to it, and wal_stream in SHOW CLUSTERS.",
 };
 

@@ -49,6 +49,7 @@ enum route_kind { ROUTE_TO_NODE = 1, ROUTE_HOLD, ROUTE_REFUSE, ROUTE_WAIT, ROUTE
     X(RR_CATALOG, "new-catalog",                                                                   \
       "DDL may have changed what it reads, and the catalog is being loaded")                       \
     X(RR_CLOCK, "clock", "it uses the time, and a replica's clock could hide a commit from it")    \
+    X(RR_UNCHECKED, "table-check", "a replica could not check its tables against concurrent DDL")  \
     X(RR_LOST, "lost-commit", "the present primary lacks what the session has written or read")
 
 enum route_reason {

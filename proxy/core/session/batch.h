@@ -76,8 +76,15 @@ enum batch_confirmation { BATCH_CONFIRMED = 0, BATCH_UNCONFIRMED, BATCH_REFUTED 
 
 /* See client/transaction/table_checks.h. */
 struct batch_checks {
-    /* A check was sent; and a row of one could not be kept. */
+    /* A check was sent; and the tables that the batch has read are not all known. */
     bool sent, lacks_rows;
+    /* The tables of earlier reads were checked ahead of the request; its checks follow it as a
+     * request of their own; and it was replaced by a Query that fails. */
+    bool is_preceded, is_followed, is_refused;
+    /* The last portal may have further rows. */
+    bool may_resume;
+    /* That many Flush messages have unanswered checks ahead of them. */
+    uint16_t flushes;
     /* A statement has read since the last check; the one that is bound reads nothing; and one has
      * ended the transaction. */
     bool has_read, is_blind, ended;

@@ -39,7 +39,28 @@ enum check_role check_points_role(struct slice sql, bool backslash)
     return role_of(&first, lx);
 }
 
-struct check_points check_points_of(struct slice sql, bool backslash)
+static uint32_t characters_of(const char *from, const char *to)
+{
+    uint32_t n = 0;
+    for (; from < to; from++)
+        n += ((uint8_t)*from & 0xc0) != 0x80;
+    return n;
+}
+
+static void count_characters(struct check_points *points, struct slice sql)
+{
+    const char *from = sql.p, *const end = sql.p + sql.n;
+    uint32_t characters = 0;
+    for (struct check_point *p = points->at; p < points->at + points->n; p++) {
+        characters += characters_of(from, sql.p + p->offset);
+        from = sql.p + p->offset;
+        p->characters = characters;
+        if (from == end || *from != ';')
+            p->end = characters + characters_of(from, end) + 1;
+    }
+}
+
+struct check_points check_points_of(struct slice sql, bool backslash, bool beyond_end)
 {
     struct check_points points = {0};
     struct lexer lx;
@@ -56,14 +77,31 @@ struct check_points check_points_of(struct slice sql, bool backslash)
             end = t.text.p + t.text.n;
         statements += end != NULL;
         ended |= role == CHECK_ENDS;
-        moves &= role != CHECK_RELEASES;
-        if (role != CHECK_READS || ended || !end)
+        moves &= role != CHECK_RELEASES && role != CHECK_ENDS;
+        if (role != CHECK_READS || (ended && !beyond_end) || !end)
             continue;
+        points.overflowed |= !moves && points.n == CHECK_POINTS_MAX;
         if (!moves && points.n < CHECK_POINTS_MAX)
             points.n++;
         moves = true;
-        points.at[points.n - 1].offset = (uint32_t)(end - sql.p);
+        /* A syntax error at the client's own semicolon keeps its position. */
+        points.at[points.n - 1].offset = (uint32_t)((t.kind == LEX_SEMI ? t.text.p : end) - sql.p);
         points.at[points.n - 1].statements = statements;
     } while (t.kind == LEX_SEMI);
-    return t.kind == LEX_ERROR ? (struct check_points){0} : points;
+    if (t.kind == LEX_ERROR)
+        return (struct check_points){0};
+    points.keeps_locks = moves;
+    count_characters(&points, sql);
+    return points;
+}
+
+struct check_position check_points_position(const struct check_points *points, uint64_t position)
+{
+    for (const struct check_point *p = points->at; p < points->at + points->n; p++) {
+        if (p->end > 0 && position == (uint64_t)p->characters + 1)
+            return (struct check_position){.position = p->end, .is_end = true};
+        if (position > (uint64_t)p->characters + p->inserted)
+            position -= p->inserted;
+    }
+    return (struct check_position){.position = position};
 }

@@ -16,7 +16,7 @@ enum check_role {
     CHECK_BLIND,
     /* It is a ROLLBACK TO. */
     CHECK_RELEASES,
-    /* It ends the transaction. No later statement of the batch is checked. */
+    /* It ends the transaction. */
     CHECK_ENDS
 };
 
@@ -24,9 +24,19 @@ enum { CHECK_POINTS_MAX = 4 };
 
 struct check_points {
     uint8_t n;
-    struct {
+    /* There are more points than these. */
+    bool overflowed;
+    /* No statement behind the last point releases locks. */
+    bool keeps_locks;
+    struct check_point {
         /* The check goes to this offset of the text, which follows that many statements. */
         uint32_t offset, statements;
+        /* That many characters of UTF-8 precede it. */
+        uint32_t characters;
+        /* If no token follows, this is the position of the end of the text; otherwise 0. */
+        uint32_t end;
+        /* The caller sets this to the length of what it inserts. */
+        uint32_t inserted;
     } at[CHECK_POINTS_MAX];
 };
 
@@ -34,7 +44,17 @@ struct check_points {
 enum check_role check_points_role(struct slice sql, bool backslash);
 
 /* Returns the points of a Query in their order. Of too many, the first ones and the last are kept.
- * A text with a lexical error has none, since the server runs nothing of it. */
-struct check_points check_points_of(struct slice sql, bool backslash);
+ * A text with a lexical error has none, since the server runs nothing of it. Statements behind the
+ * end of the transaction count only with beyond_end. */
+struct check_points check_points_of(struct slice sql, bool backslash, bool beyond_end);
+
+struct check_position {
+    uint64_t position;
+    /* The error is at the semicolon of a check, where the client's text has ended. */
+    bool is_end;
+};
+
+/* Returns the position in the client's text for that of an error in the text with the checks. */
+struct check_position check_points_position(const struct check_points *points, uint64_t position);
 
 #endif
