@@ -1,5 +1,6 @@
 /* Zones that are lost whole, a quorum that yields, and priorities: which seeds have them, and the rules that concern them. */
 #include <string.h>
+#include <sys/param.h>
 
 #include "replication/base/str.h"
 #include "replication/cluster/cluster_quorum.h"
@@ -118,7 +119,6 @@ void sim_layout_lose_zone(struct sim *s, const char *zone)
         s->nodes[i].dead_host = true;
     }
     y->zones_lost++;
-    y->lost_at = s->now;
     y->next_at = s->now + (y->zones_only ? RECOVER_WITHIN : prng_below(&y->prng, 12000) * SIM_MS);
 }
 
@@ -155,6 +155,18 @@ static void leave_behind(struct sim *s)
     s->layout.behind_at = s->now + time + 10 * SIM_SEC;
 }
 
+/* An edit of the files can change the leader, and each leader waits quorum_yield anew. */
+static void allow_time_for_new_leader(struct sim *s)
+{
+    struct sim_layout *y = &s->layout;
+    const struct sim_daemon *leader = sim_operator_leader(s);
+    if (!y->zones_only || !s->store.on || !leader || leader->cluster->coord->term == y->term)
+        return;
+    y->term = leader->cluster->coord->term;
+    if (y->lost)
+        y->next_at = MAX(y->next_at, s->now + s->quorum.yield_after + 3 * SIM_SEC);
+}
+
 void sim_layout_tick(struct sim *s)
 {
     struct sim_layout *y = &s->layout;
@@ -165,6 +177,7 @@ void sim_layout_tick(struct sim *s)
         return;
     if (y->behind_at && s->now >= y->behind_at)
         leave_behind(s);
+    allow_time_for_new_leader(s);
     if (!y->next_at || s->now < y->next_at)
         return;
     if (y->lost)

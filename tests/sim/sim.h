@@ -351,7 +351,9 @@ struct sim_layout {
     bool zones_only;
     /* The nodes that are gone with their zone, since when, and when they return or the next zone is lost. */
     uint64_t lost;
-    usec_t lost_at, next_at;
+    usec_t next_at;
+    /* The term of the last leader that was seen. */
+    uint64_t term;
     /* What status said of that zone: it may be lost; commits go on without it. */
     bool losable, writable;
     bool yielded;
