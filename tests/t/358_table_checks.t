@@ -180,6 +180,10 @@ subtest 'a client does not notice the check' => sub {
         is_deeply($got, $expected, 'route = replica: ' . $sql =~ s/\n//r);
         $_->query('ROLLBACK') for $w, $direct;
     }
+    $_->value(q(SET client_encoding = 'LATIN1')) for $w, $direct;
+    my ($got, $expected) = map { [ @{ $_->query("SELECT counted(), '\xa7\xb0' FROM other WHERE (")->{error} }{qw(C M P)} ] } $w, $direct;
+    is_deeply($got, $expected, 'the position counts the characters of LATIN1');
+    $direct->value('RESET client_encoding');
     $w->terminate;
 };
 

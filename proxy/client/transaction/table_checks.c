@@ -188,6 +188,26 @@ static uint8_t write_statements(const struct client *c, struct server *s,
     return n;
 }
 
+static bool has_encoding(const struct client *c, const char *setting, const char *encoding)
+{
+    const char *value = params_get(params_said(c->session.reported), setting);
+    return value && strcmp(value, encoding) == 0;
+}
+
+/* The points count characters of UTF-8. Any other encoding is taken to have one byte for each.
+ * SQL_ASCII on either side turns the conversion off, so that the server's encoding counts. */
+static void count_in_encoding(const struct client *c, struct check_points *points, size_t length)
+{
+    const bool is_converted = !has_encoding(c, "client_encoding", "SQL_ASCII") &&
+                              !has_encoding(c, "server_encoding", "SQL_ASCII");
+    if (has_encoding(c, is_converted ? "client_encoding" : "server_encoding", "UTF8"))
+        return;
+    for (struct check_point *p = points->at; p < points->at + points->n; p++) {
+        p->characters = p->offset;
+        p->end = p->end > 0 ? (uint32_t)length + 1 : 0;
+    }
+}
+
 /* Collects the Query with the checks at its points, and records which of its answers are theirs. */
 static NOINLINE void add_query(struct client *c, struct server *s, const struct check_plan *p,
                                struct slice sql, const struct check_points *points)
@@ -199,6 +219,9 @@ static NOINLINE void add_query(struct client *c, struct server *s, const struct 
     size_t length = sql.n + 1, from = 0;
     strbuf_init(&text, buf, sizeof(buf));
     k->points = *points;
+    const struct check_point *last = points->n > 0 ? &points->at[points->n - 1] : NULL;
+    if (last && UNLIKELY(last->characters != last->offset || (last->end && last->end != sql.n + 1)))
+        count_in_encoding(c, &k->points, sql.n);
     for (unsigned i = 0; i < points->n; i++) {
         strbuf_reset(&text);
         k->results[i] = write_statements(c, s, p, i + 1 == points->n, &text);
