@@ -6,7 +6,6 @@
 #include "proxy/wire/encode.h"
 #include "proxy/wire/frame.h"
 #include "proxy/wire/msgtype.h"
-#include "pool.h"
 #include "server.h"
 
 /* Parse, Bind, Execute and Close take at most this many bytes besides their text and names. */
@@ -177,23 +176,4 @@ void internal_add_flush(struct gather *g)
     struct writer w = gather_writer(g, FRAME_HEADER);
     encode_empty(&w, MSG_F_FLUSH);
     gather_wrote(g, &w);
-}
-
-void internal_send_unlinked(struct server *s, const struct internal *query, const char *sql)
-{
-    BUG_ON((s->state != SERVER_IDLE && s->state != SERVER_CANCELING) || s->lease);
-    if (s->state == SERVER_IDLE) {
-        list_remove(&s->pool->idle, &s->node);
-        list_push_front(&s->pool->busy, &s->node);
-    }
-    s->state = SERVER_CLEANING;
-    s->clean = CLEAN_ENDS;
-    s->discard = false;
-    s->cancel_at = 0;
-    s->deadline = worker_now() + SERVER_CLEAN_TIMEOUT;
-    err_clear(&s->refused);
-    stream_expect_any(&s->st);
-    /* The janitor closes it. */
-    if (!internal_send(s, query, sql))
-        s->deadline = worker_now();
 }

@@ -52,10 +52,6 @@ static inline MUST_CHECK bool internal_send(struct server *s, const struct inter
     return internal_send_with(s, what, slice_of(text), NULL);
 }
 
-/* Sends a Query with at_once on an unlinked connection that is idle or being released. The connection
- * is released to its pool afterwards, or closed. It is never closed within this call. */
-void internal_send_unlinked(struct server *s, const struct internal *query, const char *sql);
-
 /* Adds a Flush of tanist's own to what is collected for a server. */
 struct gather;
 void internal_add_flush(struct gather *g);

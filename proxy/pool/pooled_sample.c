@@ -10,6 +10,7 @@
 #include "proxy/wire/decode.h"
 #include "pool.h"
 #include "server.h"
+#include "unlinked_query.h"
 
 enum { SQL_MAX = 2048, SNAPSHOT_MAX = 4096 };
 
@@ -98,7 +99,7 @@ static void ask(struct server *s)
     atomic_store_explicit(&p->sample_wanted[cluster], false, memory_order_relaxed);
     atomic_store_explicit(&p->sample_due_at[cluster], s->sampled_at + ANSWER_AWAITED,
                           memory_order_relaxed);
-    internal_send_unlinked(s, &query, sql);
+    unlinked_query_send(s, &query, sql);
 }
 
 /* Returns false if the worker has no idle connection to the primary. */

@@ -11,6 +11,7 @@
 #include "pool.h"
 #include "position_query.h"
 #include "server.h"
+#include "unlinked_query.h"
 
 EMBED_SQL(server_defaults_sql, SQL_FILE("defaults"));
 EMBED_SQL(server_custom_defaults_sql, SQL_FILE("custom_defaults"));
@@ -135,7 +136,7 @@ void server_defaults_ask(struct server *s, uint64_t version)
     server_defaults_begin(s, version, &sql);
     strbuf_adds(&sql, "ROLLBACK");
     BUG_ON(sql.truncated);
-    internal_send_unlinked(s, &query, text);
+    unlinked_query_send(s, &query, text);
 }
 
 bool server_defaults_confirm(struct server *s, struct slice load_time)

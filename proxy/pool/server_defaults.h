@@ -51,7 +51,7 @@ void server_defaults_begin(struct server *s, uint64_t version, struct strbuf *sq
 /* Take a row, and the end of the answer. */
 void server_defaults_row(struct server *s, struct reader values);
 void server_defaults_end(struct server *s);
-/* Sends the whole query, by internal_send_unlinked. */
+/* Sends the whole query, by unlinked_query_send. */
 void server_defaults_ask(struct server *s, uint64_t version);
 /* Takes the value of SERVER_LOAD_TIME_SQL from another query. Returns false, and outdates the
  * defaults, if the backend has reloaded since it gave them. */
