@@ -274,6 +274,7 @@ static bool has_equal_files(const struct topology *t, int node)
 static bool probes_admit(const struct pool_group *g, int node)
 {
     const struct topology *t = worker_topo(g->w, g->cluster);
+    BUG_ON(!t);
     return has_equal_files(t, node) && equal_defaults_replayed_at(t, node) > unchanged_since(g);
 }
 
