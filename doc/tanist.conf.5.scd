@@ -545,9 +545,6 @@ What happens when the primary is down\.
 *transaction_replay_time* (duration, 0 \.\. 1h; default 30s)
 	With transaction\_replay: a transaction that is older than this is not run again\.
 
-*missed_notifications* (warn \| disconnect; default warn)
-	What a listening session gets when it may have missed notifications\. warn: a WARNING\. disconnect: FATAL 08006 after its transaction, which makes job queues reconnect and poll\.
-
 *drain_timeout* (duration, 0 \.\. 1h; default 5s)
 	In a switchover, how long transactions in flight may take to end before they are ended\.
 

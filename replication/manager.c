@@ -67,8 +67,7 @@ static void wake_manager(struct manager *m)
 {
     if (atomic_exchange_explicit(&m->wake.posted, true, memory_order_acq_rel))
         return;
-    if (!loop_post(m->loop, &m->wake.msg))
-        atomic_store_explicit(&m->wake.posted, false, memory_order_release);
+    loop_post(m->loop, &m->wake.msg);
 }
 
 void manager_hint(struct manager *m, int cluster, int node)

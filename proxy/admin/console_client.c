@@ -58,10 +58,7 @@ static void post_answer(void *arg, uint8_t *bytes, size_t n)
     k->bytes = bytes;
     k->n = n;
     k->msg.run = on_answer;
-    if (!loop_post(&k->w->loop, &k->msg)) {
-        free(k->bytes);
-        free(k);
-    }
+    loop_post(&k->w->loop, &k->msg);
 }
 
 static void on_command(struct loop_msg *m, struct loop *on)
@@ -100,10 +97,7 @@ static void post_command(struct client *c, const char *sql, enum answer_form for
     memcpy(k->sql, sql, n);
     k->msg.run = on_command;
     c->console.busy = true;
-    if (!loop_post(&c->w->proxy->loop, &k->msg)) {
-        free(k);
-        client_fatal(c, ERRRESP_TOO_MANY_CONNECTIONS, "the console is overloaded", NULL);
-    }
+    loop_post(&c->w->proxy->loop, &k->msg);
 }
 
 struct withdrawal {

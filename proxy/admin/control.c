@@ -222,8 +222,7 @@ static void on_order(struct loop_msg *m, struct loop *on)
                 k->left += count_left(r, g->pools[i]);
     }
     k->msg.run = on_answer;
-    if (!loop_post(&w->proxy->loop, &k->msg))
-        BUG("the manager's queue is full");
+    loop_post(&w->proxy->loop, &k->msg);
 }
 
 /* -- on the manager's thread ----------------------------------------------------------------------------------------- */
@@ -292,8 +291,7 @@ static void tell_workers(struct order *o)
         *k = (struct part){.of = o, .req = o->req, .counting = o->counting, .at = o->at};
         k->msg.run = on_order;
         o->waiting++;
-        if (!loop_post(&p->workers[i]->loop, &k->msg))
-            BUG("the queue of a worker is full of orders");
+        loop_post(&p->workers[i]->loop, &k->msg);
     }
 }
 

@@ -72,6 +72,7 @@ static void on_drained(struct stream *st)
         stream_resume(&c->session.server->st);
     else if (c->relay)
         stream_resume(&c->relay->st);
+    listen_resume(&c->session);
     if (c->state == CLIENT_READY)
         client_wake(c);
 }
@@ -312,8 +313,10 @@ static const struct session_ops session_ops = {.matched = matched,
                                                .set_up = await_setup_on_done,
                                                .looked = client_on_state_read,
                                                .review_settings = setting_values_review,
+                                               .has_room = client_has_room,
                                                .notified = client_on_notified,
-                                               .missed = client_on_missed};
+                                               .missed = client_on_missed,
+                                               .deliver = client_on_deliver};
 
 /* -- making one -------------------------------------------------------------------------------------------------------- */
 

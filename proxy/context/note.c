@@ -29,9 +29,6 @@ bool note_send(struct loop *to, note_fn *fn, const void *data, size_t size)
     *n = (struct note){.msg.run = on_note, .fn = fn, .size = size};
     if (size)
         memcpy(n->copy, data, size);
-    if (loop_post(to, &n->msg))
-        return true;
-    crypto_wipe(n->copy, n->size);
-    free(n);
-    return false;
+    loop_post(to, &n->msg);
+    return true;
 }

@@ -41,7 +41,7 @@ static void on_fill(void *owner, const void *copy)
     if (k->t)
         k->of->fn(w, k->t);
     if (!note_send(&w->proxy->loop, on_part, k, sizeof(*k)))
-        BUG("the manager's queue is full");
+        BUG("no memory for the rows of a worker");
 }
 
 void proxy_gather(struct proxy *p, const char *const *columns, int n_columns,

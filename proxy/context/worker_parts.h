@@ -150,7 +150,14 @@ struct worker_pools {
 struct worker_listen {
     /* The channels that sessions listen to are a uthash by key. */
     struct topic *topics;
-    uint64_t topics_ended;
+    /* The worker has extended its sessions' cursors up to `head`, when the backlog had that tail. */
+    uint64_t tail, head;
+    /* Sessions with unread notifications wait for their turn, or for room at their clients. */
+    struct list due, blocked;
+    /* `run` is set while this message is posted. */
+    struct loop_msg turn;
+    /* The buffer for backlog_read is NULL until the first LISTEN. */
+    uint8_t *chunk;
     /* Sessions wait in `syncing` for earlier notifications, and in `synced` to be woken. */
     struct list syncing, synced;
     uint64_t sync_asked;

@@ -523,8 +523,7 @@ void listeners_commit(struct listeners *l)
     }
     l->now = l->next;
     l->next.n = 0;
-    if (!loop_post(&l->proxy->workers[0]->loop, &t->msg))
-        BUG("a worker's queue is full");
+    loop_post(&l->proxy->workers[0]->loop, &t->msg);
 }
 
 /* -- life --------------------------------------------------------------------------------------------------------------- */

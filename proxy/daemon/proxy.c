@@ -208,7 +208,7 @@ static int proxy_init(struct proxy *p, struct err *e)
         return rc;
     p->member = members_own(p->members);
     members_announce(p->members, p->manager);
-    p->hub = hub_new(p);
+    p->hub = hub_new(p, resources_memory_limit(p));
     p->shares = shares_new(p);
     p->standins = standins_new(p);
     p->certificates = calloc(1, sizeof(*p->certificates));

@@ -129,6 +129,13 @@ void resources_init(struct proxy *p)
     atomic_init(&p->room.descriptors, ADMISSION_UNLIMITED);
 }
 
+int64_t resources_memory_limit(const struct proxy *p)
+{
+    const int64_t size = soft_limit(RLIMIT_AS), data = soft_limit(RLIMIT_DATA);
+    const int64_t by_rlimits = size < data ? size : data;
+    return by_rlimits < p->room.cgroup_bytes ? by_rlimits : p->room.cgroup_bytes;
+}
+
 void resources_measure(struct proxy *p)
 {
     const int64_t before = atomic_load_explicit(&p->room.memory_bytes, memory_order_relaxed);

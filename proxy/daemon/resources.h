@@ -13,6 +13,9 @@ int64_t resources_cpus(void);
 /* Prepares the allocator for a limit on memory. It is called before any thread starts. */
 void resources_init(struct proxy *p);
 
+/* Returns the lowest limit on the memory of the process in bytes, after resources_init. */
+int64_t resources_memory_limit(const struct proxy *p);
+
 /* Measures again. It is called before the first client comes, and once a second. */
 void resources_measure(struct proxy *p);
 

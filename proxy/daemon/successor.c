@@ -22,6 +22,7 @@
 #include "proxy/net/fdpass.h"
 #include "proxy/pool/limits.h"
 #include "proxy/pool/shares.h"
+#include "proxy/session/listen/listen.h"
 #include "proxy.h"
 #include "service.h"
 #include "takeover.h"
@@ -122,6 +123,7 @@ static void close_way(struct way *w)
 
 static void part(struct successor *s)
 {
+    hub_set_successor(s->proxy->hub, -1);
     close_way(s->cancels);
     close_way(s->way);
     s->cancels = s->way = NULL;
@@ -257,6 +259,7 @@ static void give_way(struct successor *s, uint32_t form)
     send_held_sockets(s);
     s->served_at = clock_now(clock_real());
     s->form = form;
+    hub_set_successor(p->hub, s->way->fd);
     listeners_close(p->listeners, true);
     http_leave(p->http);
     log_notice("takeover.leaving",

@@ -17,6 +17,7 @@
 #include "proxy/net/inherited.h"
 #include "proxy/net/fdpass.h"
 #include "proxy/pool/shares.h"
+#include "proxy/session/listen/listen.h"
 #include "proxy.h"
 #include "worker.h"
 
@@ -119,6 +120,7 @@ static void part(struct takeover *t)
     publish_elder(t->proxy->publish, NULL, NULL);
     shares_set_restarting(t->proxy->shares, false);
     members_set_old_process(t->proxy->members, -1);
+    hub_end_offers(t->proxy->hub);
 }
 
 static void say(struct takeover *t, const char *word, uint32_t number)
@@ -182,6 +184,10 @@ static int receive_message(struct takeover *t, struct err *e)
         return rc;
     if (strcmp(m.word, "session") == 0 && m.n_fds == 2) {
         on_session(t, &m);
+        return 0;
+    }
+    if (strcmp(m.word, "listen") == 0 && m.n_fds == 1) {
+        hub_take_offer(t->proxy->hub, m.fds[0], m.number);
         return 0;
     }
     if (strcmp(m.word, "cancels") == 0 && m.n_fds == 1) {

@@ -9,6 +9,7 @@
  *                       <-- "cancels"   where we pass on cancel requests for its clients (successor.c)
  *     "serves"          -->             closes its sockets: we accept now. Its clients stay with it until they end
  *                       <-- "held"      the sockets that systemd keeps open, if there are any
+ *                       <-- "listen"    channels of its sessions (session/listen/listen_restart.c)
  *     "end"             -->             the primary is about to change, or we stop: it ends at once
  *
  * If the connection ends behind "serves" without "end", we have died: it ends with a failure.

@@ -30,6 +30,7 @@
 #include "proxy/pool/rule_state.h"
 #include "proxy/pool/spread.h"
 #include "proxy/net/tls.h"
+#include "proxy/session/listen/listen.h"
 #include "proxy/client/own/idle_closing.h"
 #include "proxy/wire/errresp.h"
 
@@ -144,6 +145,7 @@ static void on_janitor(uv_timer_t *t)
         write_lease_tick(w, i, now);
     }
     client_timeouts_tick(w, now);
+    listen_tick(w);
     admit_tick(w);
     spread_tick(w);
     idle_closing_tick(w, now);
@@ -272,8 +274,7 @@ struct worker *worker_new(struct proxy *p, int id, struct err *e)
     list_init(&w->pools.all);
     list_init(&w->idle_closings);
     list_init(&w->pools.cancels);
-    list_init(&w->listen.syncing);
-    list_init(&w->listen.synced);
+    listen_worker_init(w);
     w->life.end_moved.run = end_moved_clients;
     rule_states_configure(w);
     /* Logins that were closed for new ones keep their objects until the loop next waits. */
@@ -390,7 +391,7 @@ static void on_stop(void *owner, const void *copy)
 void worker_stop(struct worker *w)
 {
     if (!note_send(&w->loop, on_stop, NULL, 0))
-        BUG("a worker's queue is full at shutdown");
+        BUG("no memory to stop a worker");
 }
 
 void worker_join(struct worker *w)
@@ -406,6 +407,7 @@ void worker_free(struct worker *w)
     for (int i = 0; i < REPL_CLUSTERS_MAX; i++)
         topo_snapshot_unref(w->topo[i]);
     pstmt_cache_fini(&w->pstmts);
+    listen_worker_fini(w);
     rule_states_fini(w);
     while (w->requests.n_spare > 0)
         inbuf_free(&w->requests.spare[--w->requests.n_spare]);

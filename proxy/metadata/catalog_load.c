@@ -59,8 +59,10 @@ static enum watch_step build_graph(struct catalog_entry *e)
         state = graph_step(e->graph);
     if (state == GRAPH_WORKING) {
         e->next_slice = (struct loop_msg){.run = on_next_slice};
-        if (!p->stopping && loop_post(&p->loop, &e->next_slice))
+        if (!p->stopping) {
+            loop_post(&p->loop, &e->next_slice);
             return WATCH_CONTINUES;
+        }
         err_set(&err, ERR_CANCELED, "the daemon stops");
     }
     if (state != GRAPH_ASKS_SETTINGS)

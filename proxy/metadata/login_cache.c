@@ -56,8 +56,7 @@ static void send_answer(struct login_request *r, struct login_value *v)
         atomic_fetch_add_explicit(&v->refs, 1, memory_order_relaxed);
     r->value = v;
     r->msg.run = on_login_answer;
-    if (!loop_post(r->from, &r->msg))
-        login_request_free(r);
+    loop_post(r->from, &r->msg);
 }
 
 static void answer_waiter(struct login_entry *e, struct login_request *r, struct login_value *v)
@@ -267,7 +266,7 @@ void login_cache_post(struct login_entry *e, struct login_value *v, const struct
 {
     const struct posted_value n = {e, v, *why};
     if (!note_send(&e->cache->proxy->loop, on_posted_value, &n, sizeof(n)))
-        BUG("the manager's queue is full");
+        BUG("no memory for the result of a login check");
 }
 
 /* -- Requests ---------------------------------------------------------------------------------- */
@@ -322,10 +321,11 @@ bool login_cache_ask(struct login_cache *c, const struct login_request *request)
     r->cache = c;
     r->msg.run = on_login_request;
     const struct slice text = r->password ? password_text(r->password) : (struct slice){0};
-    if ((!r->password ||
-         password_result_hash(&c->secret, &r->key.subject, text, &r->key.hash) == 0) &&
-        loop_post(&c->proxy->loop, &r->msg))
+    if (!r->password ||
+        password_result_hash(&c->secret, &r->key.subject, text, &r->key.hash) == 0) {
+        loop_post(&c->proxy->loop, &r->msg);
         return true;
+    }
     login_request_free(r);
     return false;
 }

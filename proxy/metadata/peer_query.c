@@ -9,11 +9,12 @@
 #include "replication/manager.h"
 #include "replication/pg/pgcontrol.h"
 #include "replication/publish/publish.h"
+#include "replication/service/channels.h"
 #include "proxy/context/worker.h"
 #include "proxy/core/peer_addresses.h"
 #include "metadata.h"
 
-enum { TICK_MS = 100, ID_MAX = 24 };
+enum { TICK_MS = 100, AWAIT_TICK_MS = 5, ID_MAX = 24 };
 enum {
     PEER_INTERVAL = 500 * USEC_PER_MS,
     PEER_TIMEOUT = 3 * USEC_PER_SEC,
@@ -24,7 +25,7 @@ enum {
 };
 
 EMBED_SQL(peer_query_sql, SQL_FILE("peers"));
-enum { COL_PEERS = 0, COL_CLAIMS, COL_ADDRESSES };
+enum { COL_PEERS = 0, COL_CLAIMS, COL_ADDRESSES, COL_LISTENERS };
 
 enum logged { LOGGED_NOTHING = 0, LOGGED_ALONE, LOGGED_FOUND, LOGGED_FAILED };
 
@@ -34,7 +35,7 @@ struct peer_session {
     /* The id tells a peer from an earlier session of this process that the server has not ended. */
     char id[ID_MAX];
     char port[sizeof("65535")];
-    const char *params[2];
+    const char *params[3];
     struct peer_addresses addresses;
     struct pgcontrol control;
     usec_t sent_at;
@@ -49,6 +50,11 @@ struct peer_session {
     usec_t peer_seen_at;
     bool is_alone;
     enum logged logged;
+    /* When the last query was sent, this process listened for notifications, and had a primary. */
+    bool said_listens, had_primary;
+    /* Writers wait for so many peers to listen on the next primary. The deadline is 0 until there is one. */
+    int awaited_listeners;
+    usec_t listeners_by;
 };
 
 struct peer_sessions {
@@ -144,6 +150,52 @@ static int port_for_cancels(const struct config *c)
     return (int)c->listens[0].port;
 }
 
+static bool has_primary(const struct peer_session *s)
+{
+    const struct topology *t = publish_current(s->proxy->publish, s->cluster);
+    return t && t->writer >= 0;
+}
+
+static void await_listeners(struct peer_session *s, int n)
+{
+    s->listeners_by = 0;
+    if (s->awaited_listeners == n)
+        return;
+    s->awaited_listeners = n;
+    manager_channels_await_peers(s->proxy->manager, s->cluster, n > 0);
+}
+
+/* A commit on the new primary would be a gap for a peer that does not listen there yet. Only an old
+ * primary that still answers can name such peers, so nobody waits after a crash. */
+static void take_listeners(struct peer_session *s, int n)
+{
+    const struct topology *t = publish_current(s->proxy->publish, s->cluster);
+    if (!has_primary(s))
+        await_listeners(s, n);
+    else if (s->had_primary && s->primary == peers_primary(t) && n >= s->awaited_listeners)
+        await_listeners(s, 0);
+}
+
+static void limit_wait_for_listeners(struct peer_session *s, usec_t now)
+{
+    if (!s->awaited_listeners || !has_primary(s))
+        s->listeners_by = 0;
+    else if (!s->listeners_by)
+        s->listeners_by = now + CHANNELS_MOVE_MS * USEC_PER_MS;
+    if (!s->listeners_by || now < s->listeners_by)
+        return;
+    log_warning("channels.late", "another tanist does not listen on the new primary; the change "
+                                 "of the primary continues without it");
+    await_listeners(s, 0);
+}
+
+/* Returns true if the peers must learn of a change at once, or must be asked about one. */
+static bool has_news(const struct peer_session *s)
+{
+    return s->said_listens != manager_channels_listen(s->proxy->manager, s->cluster) ||
+           s->had_primary != has_primary(s);
+}
+
 static void on_peer_answer(void *arg, const struct pgresult *r, const struct err *e,
                            enum pgconn_fail fail)
 {
@@ -162,6 +214,7 @@ static void on_peer_answer(void *arg, const struct pgresult *r, const struct err
     s->is_alone = !s->peer_seen_at || now - s->peer_seen_at >= PEER_RETURNS;
     atomic_store(&s->proxy->metadata->peers[s->cluster].count, peers);
     take_addresses(s, r, now);
+    take_listeners(s, count_of(r, COL_LISTENERS));
     if (count_of(r, COL_CLAIMS) == 0) {
         end_join(s);
     } else if (!s->saw_claim) {
@@ -178,6 +231,9 @@ static void send_peer_query(void *arg)
     s->sent_at = worker_now();
     snprintf(s->port, sizeof(s->port), "%u", (uint16_t)port_for_cancels(s->proxy->conf));
     s->params[1] = s->port;
+    s->said_listens = manager_channels_listen(s->proxy->manager, s->cluster);
+    s->had_primary = has_primary(s);
+    s->params[2] = s->said_listens ? "listens" : "shared";
     const struct pgconn_query q = {.sql = peer_query_sql,
                                    .params = s->params,
                                    .n_params = (int)ARRAY_LEN(s->params),
@@ -221,7 +277,9 @@ static void step_session(struct peer_session *s)
             log_failure(s, "no answer in time");
         end_join(s);
     }
-    if (s->control.state == PGCONTROL_IDLE && (!has_joined(s) || now - s->sent_at >= PEER_INTERVAL))
+    limit_wait_for_listeners(s, now);
+    if (s->control.state == PGCONTROL_IDLE &&
+        (!has_joined(s) || s->listeners_by || has_news(s) || now - s->sent_at >= PEER_INTERVAL))
         send_peer_query(s);
 }
 
@@ -237,9 +295,13 @@ static void on_before_poll(uv_prepare_t *handle)
 {
     struct peer_sessions *all = handle->data;
     for (int i = 0; i < all->proxy->conf->repl.n_clusters; i++) {
+        struct peer_session *s = &all->of[i];
         const int64_t primary = peers_primary(publish_current(all->proxy->publish, i));
-        if (primary && primary != all->of[i].primary)
-            step_session(&all->of[i]);
+        if ((primary && primary != s->primary) ||
+            (s->control.state == PGCONTROL_IDLE && has_news(s)))
+            step_session(s);
+        if (s->listeners_by && uv_timer_get_due_in(&all->timer) > AWAIT_TICK_MS)
+            uv_timer_start(&all->timer, on_tick, AWAIT_TICK_MS, TICK_MS);
     }
 }
 

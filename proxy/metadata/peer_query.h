@@ -3,6 +3,9 @@
  *
  * It has a control connection of its own, because an announcement ends with its session.
  *
+ * The announcement says whether the process listens for notifications there. After a switchover,
+ * writers wait until as many peers do so on the new primary as did on the old one.
+ *
  * A process of 0.6.0 that sees no peer claims to be alone. Its reads then miss the commits of others
  * until it sees one, or for five seconds. So a new process serves only once no claim is visible. */
 #ifndef TANIST_METADATA_PEER_QUERY_H

@@ -342,7 +342,7 @@ void wal_receivers_free(struct wal_receivers *all)
 {
     if (!all)
         return;
-    BUG_ON(!loop_post(&all->loop, &all->quit));
+    loop_post(&all->loop, &all->quit);
     loop_join(&all->loop);
     loop_fini(&all->loop);
     free(all);

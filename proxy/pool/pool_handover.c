@@ -119,8 +119,7 @@ static void give(struct offer *o, struct pool *p, struct server *s)
         take_welcome(o, p->group);
         server_detach(s);
     }
-    if (!loop_post(&to->loop, &o->msg))
-        BUG("the queue of a worker is full of servers");
+    loop_post(&to->loop, &o->msg);
 }
 
 /* Returns an idle connection that can move to another worker, or NULL. */
@@ -242,8 +241,7 @@ static void remind_one(const struct pool *p, uint64_t among)
     if (!o)
         return;
     o->msg.run = on_reminder;
-    if (!loop_post(&w->proxy->workers[__builtin_ctzll(rest)]->loop, &o->msg))
-        free(o);
+    loop_post(&w->proxy->workers[__builtin_ctzll(rest)]->loop, &o->msg);
 }
 
 static void on_reminder(struct loop_msg *m, struct loop *on)
@@ -300,10 +298,8 @@ static void ask_all(struct pool *p, bool for_home)
         o->answer_due = true;
         o->for_home = for_home;
         o->msg.run = on_question;
-        if (loop_post(&other->loop, &o->msg))
-            p->asked++;
-        else
-            free(o);
+        loop_post(&other->loop, &o->msg);
+        p->asked++;
     }
 }
 
@@ -398,8 +394,7 @@ static void on_eviction(struct loop_msg *m, struct loop *on)
     }
     const bool done = w->life.stopping || evict_here(w, v->at, v->of);
     struct worker *next = done ? v->from : x->workers[(w->id + 1) % x->n_workers];
-    if (!loop_post(&next->loop, &v->msg))
-        BUG("the queue of a worker is full of requests");
+    loop_post(&next->loop, &v->msg);
 }
 
 void pool_make_room(struct pool *p)
@@ -421,11 +416,8 @@ void pool_make_room(struct pool *p)
     v->msg.run = on_eviction;
     str_copy(v->key, sizeof(v->key), p->group->key);
     str_copy(v->node, sizeof(v->node), p->name);
-    p->evicting = loop_post(&x->workers[(w->id + 1) % x->n_workers]->loop, &v->msg);
-    if (!p->evicting) {
-        limit_unref(v->of);
-        free(v);
-    }
+    p->evicting = true;
+    loop_post(&x->workers[(w->id + 1) % x->n_workers]->loop, &v->msg);
 }
 
 static bool has_room(const struct limit *at)

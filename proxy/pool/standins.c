@@ -65,8 +65,6 @@ struct guard {
     /* Requests that the current round answers, and those that came too late for it. */
     struct list served, waiting;
     bool in_round;
-    /* Set by a worker that could not pass the visit on; release, acquire. */
-    _Atomic bool dropped;
     /* Replicas that have yet to answer, and that have failed, in this round. */
     int asked, failed;
     /* The number of successive rounds in which a replica has failed. */
@@ -103,8 +101,7 @@ static void on_adjusted(struct standins_primary *p)
     for (struct list_node *n; (n = list_pop_front(&g->served)) != NULL;) {
         struct request *q = LIST_ENTRY(n, struct request, link);
         q->msg.run = on_ready;
-        if (!loop_post(&q->w->loop, &q->msg))
-            free(q);
+        loop_post(&q->w->loop, &q->msg);
     }
     if (!list_empty(&g->waiting))
         begin_round(g);
@@ -220,8 +217,7 @@ static void pass_visit(struct guard *g)
     const bool last = v->worker == p->n_workers;
     if (last)
         v->msg.run = on_visited;
-    if (!loop_post(last ? &p->loop : &p->workers[v->worker++]->loop, &v->msg))
-        atomic_store_explicit(&g->dropped, true, memory_order_release);
+    loop_post(last ? &p->loop : &p->workers[v->worker++]->loop, &v->msg);
 }
 
 static void on_visit(struct loop_msg *m, struct loop *on)
@@ -276,8 +272,7 @@ static void on_tick(uv_timer_t *timer)
         next = list_next(&s->guards, n);
         if (!g->in_round && !g->visit.has_ddl && worker_now() - g->needed_at > LINGER)
             guard_free(s, g);
-        else if (g->in_round ? atomic_exchange_explicit(&g->dropped, false, memory_order_acquire)
-                             : g->visit.has_ddl && worker_now() >= g->next_at)
+        else if (!g->in_round && g->visit.has_ddl && worker_now() >= g->next_at)
             begin_round(g);
     }
     if (list_empty(&s->guards))
@@ -329,10 +324,8 @@ bool standins_ask(const struct pool_group *g, const struct standins_asker *asker
         return false;
     *q = (struct request){.msg.run = on_request, .w = g->w, .asker = *asker, .cluster = g->cluster};
     (void)str_copy(q->dbname, sizeof(q->dbname), g->dbname);
-    if (loop_post(&g->w->proxy->loop, &q->msg))
-        return true;
-    free(q);
-    return false;
+    loop_post(&g->w->proxy->loop, &q->msg);
+    return true;
 }
 
 struct standins *standins_new(struct proxy *p)

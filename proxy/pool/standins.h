@@ -38,7 +38,7 @@ struct standins_asker {
 };
 
 /* Worker's thread. Asks for the locks of the present readers in the group's database. `ready` is
- * called on this worker when they are held or have failed, unless a queue is full. They are kept
+ * called on this worker when they are held or have failed. They are kept
  * while a lease runs DDL. False: nothing was asked. */
 bool standins_ask(const struct pool_group *g, const struct standins_asker *asker) MUST_CHECK;
 

@@ -62,7 +62,8 @@ static void carry_min_lsn(const struct session *ss, struct carried *c)
         c->min_lsn_node = slice_of(t->nodes[ss->floor.node].name);
 }
 
-void session_carry(const struct session *ss, struct carried *c, struct writer *w)
+void session_carry(const struct session *ss, struct carried *c, const struct carried_place *place,
+                   struct writer *w)
 {
     struct list_node *at = NULL;
     const char *channel;
@@ -86,6 +87,7 @@ void session_carry(const struct session *ss, struct carried *c, struct writer *w
         carry_statement(w, "", ss->unnamed, NULL);
     while ((channel = listen_next(ss, &at)) != NULL)
         carried_write_channel(w, channel);
+    carried_write_place(w, place);
 }
 
 /* -- taken up ----------------------------------------------------------------------------------------------------------- */
@@ -183,6 +185,8 @@ bool session_take_up(struct session *ss, const struct carried *c, struct reader 
     for (uint32_t i = 0; i < c->n_channels; i++)
         if (!listen_add(ss, carried_read_channel(r).p))
             return false;
-    listen_live(ss);
+    const struct carried_place place = carried_read_place(r);
+    if (listen_any(ss))
+        listen_arrive(ss, &place);
     return true;
 }

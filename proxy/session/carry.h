@@ -6,13 +6,15 @@
 #include "replication/base/bytes.h"
 
 struct carried;
+struct carried_place;
 struct session;
 
 /* Does nothing tie it to a server or a request at this moment? */
 bool session_is_idle(const struct session *ss);
 
-/* Behind what its client has put into c. w->bad: no room. */
-void session_carry(const struct session *ss, struct carried *c, struct writer *w);
+/* Behind what its client has put into c. The place is that of listen_place. w->bad: no room. */
+void session_carry(const struct session *ss, struct carried *c, const struct carried_place *place,
+                   struct writer *w);
 
 /* A new one, whose group is known, becomes that. r: behind c, which has passed carried_check. False: no memory, or its settings are none. */
 bool session_take_up(struct session *ss, const struct carried *c, struct reader *r) MUST_CHECK;

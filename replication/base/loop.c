@@ -77,7 +77,6 @@ struct loop_msg *loop_take_msgs(struct loop *l)
     uv_mutex_lock(&l->mutex);
     struct loop_msg *m = l->head;
     l->head = l->tail = NULL;
-    l->queued = 0;
     uv_mutex_unlock(&l->mutex);
     return m;
 }
@@ -240,26 +239,21 @@ void loop_join(struct loop *l)
     l->owner = uv_thread_self();
 }
 
-bool loop_post(struct loop *l, struct loop_msg *m)
+void loop_post(struct loop *l, struct loop_msg *m)
 {
     BUG_ON(m->run == NULL);
     m->next = NULL;
     uv_mutex_lock(&l->mutex);
-    const bool full = l->queued >= LOOP_QUEUE_MAX;
     const bool was_empty = l->head == NULL;
-    if (!full) {
-        if (was_empty)
-            l->head = m;
-        else
-            l->tail->next = m;
-        l->tail = m;
-        l->queued++;
-    }
+    if (was_empty)
+        l->head = m;
+    else
+        l->tail->next = m;
+    l->tail = m;
     uv_mutex_unlock(&l->mutex);
     /* A queue that was not empty has its wake on the way. */
-    if (!full && was_empty)
+    if (was_empty)
         uv_async_send(&l->wake);
-    return !full;
 }
 
 static void *put_mail(struct loop *l, int slot, void *item)

@@ -2,7 +2,7 @@
  * may include <uv.h>.
  *
  * Every object belongs to one loop; its entry points call loop_assert_owner. Between loops go only messages
- * (bounded queue, order kept for each sender) and mailbox items (latest wins). uv_async_send coalesces: the wake handler
+ * (order kept for each sender) and mailbox items (latest wins). uv_async_send coalesces: the wake handler
  * drains everything. */
 #ifndef TANIST_BASE_LOOP_H
 #define TANIST_BASE_LOOP_H
@@ -24,7 +24,7 @@ struct loop_msg {
     void (*run)(struct loop_msg *m, struct loop *on);
 };
 
-enum { LOOP_SLOTS = 32, LOOP_QUEUE_MAX = 262144 };
+enum { LOOP_SLOTS = 32 };
 
 /* Called on the owning loop with an item taken from mailbox slot `slot`. Takes the item. */
 typedef void (*loop_mail_cb)(struct loop *l, int slot, void *item);
@@ -63,7 +63,6 @@ struct loop {
     uv_check_t after;    /* unreferenced: it runs tasks after the wait */
     uv_mutex_t mutex;
     struct loop_msg *head, *tail; /* under mutex */
-    uint32_t queued;              /* under mutex */
     struct loop_free *frees;
     struct list tasks;
     loop_mail_cb on_mail;
@@ -89,9 +88,9 @@ void loop_stop(struct loop *l);
 /* Joins a started thread; the caller becomes the owner. No-op if none was started. */
 void loop_join(struct loop *l);
 
-/* Any thread, from loop_init until loop_join. false at LOOP_QUEUE_MAX: the message was not taken. All mail that a thread
- * sent before a message is delivered before that message runs. */
-bool loop_post(struct loop *l, struct loop_msg *m) MUST_CHECK;
+/* Any thread, from loop_init until loop_join. All mail that a thread sent before a message is delivered before that message runs.
+ * The queue is never full, so each sender bounds its own messages, as by its clients or connections. */
+void loop_post(struct loop *l, struct loop_msg *m);
 
 /* Any thread. Puts an item into a slot and wakes the loop; returns the unread item that it replaced, or NULL. */
 void *loop_mail(struct loop *l, int slot, void *item) MUST_CHECK;

@@ -21,7 +21,6 @@ static const char *const demote_values[] = {"off", "sql", NULL};
 static const char *const rebuild_values[] = {"manual", "automatic", NULL};
 static const char *const zone_values[] = {"any", "other", NULL};
 static const char *const sync_values[] = {"off", "quorum", "auto", NULL};
-static const char *const missed_values[] = {"warn", "disconnect", NULL};
 static const char *const lost_values[] = {"error", "disconnect", NULL};
 static const char *const resolution_values[] = {"off", "transactions", "on", NULL};
 
@@ -176,11 +175,6 @@ static const struct conf_setting failover_rows[] = {
     {ROW(struct failover_conf, transaction_replay_time), .type = CONF_DURATION, .def = "30s",
      .unit = "s", .min = 0, .max = 3600 * USEC_PER_SEC, .flags = CONF_RELOAD,
      .doc = "With transaction_replay: a transaction that is older than this is not run again."},
-    {ROW(struct failover_conf, missed_notifications), .type = CONF_ENUM, .def = "warn",
-     .values = missed_values, .flags = CONF_RELOAD,
-     .doc = "What a listening session gets when it may have missed notifications. warn: a "
-            "WARNING. disconnect: FATAL 08006 after its transaction, which makes job queues "
-            "reconnect and poll."},
     {ROW(struct failover_conf, drain_timeout), .type = CONF_DURATION, .def = "5s", .unit = "ms",
      .min = 0, .max = 3600 * USEC_PER_SEC, .flags = CONF_RELOAD,
      .doc =

@@ -28,8 +28,6 @@ enum commit_resolution { RESOLVE_OFF = 1, RESOLVE_TRANSACTIONS, RESOLVE_ALL };
 
 enum lost_transaction { LOST_TRANSACTION_ERROR = 1, LOST_TRANSACTION_DISCONNECT };
 
-enum missed_notifications { MISSED_WARN = 1, MISSED_DISCONNECT };
-
 struct node_conf {
     char name[TOPO_NAME_MAX];
     char cluster[TOPO_NAME_MAX]; /* may be left out with one cluster */
@@ -78,8 +76,6 @@ struct failover_conf {
     bool transaction_replay;
     uint64_t transaction_replay_bytes;
     usec_t transaction_replay_time;
-    /* enum missed_notifications */
-    int missed_notifications;
     usec_t drain_timeout;
     usec_t promote_timeout;
     usec_t catchup_timeout; /* replay of received WAL before a promotion */

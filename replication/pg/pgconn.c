@@ -51,6 +51,7 @@ struct pgconn {
     bool failed_early; /* connect or query failed inside the call; told from the timer */
     bool graced;       /* the deadline passed once already: see on_timer */
     usec_t due_at;     /* when the timer should fire */
+    usec_t query_timeout;
     PGresult *result;
     struct repeated repeated[REPEATED_MAX];
     int n_repeated;
@@ -79,14 +80,20 @@ struct pgconn {
 static void pgconn_step(struct pgconn *c);
 static void pgconn_fail_now(struct pgconn *c, const struct err *e, enum pgconn_fail fail);
 
+static bool is_data_exception(const char *sqlstate)
+{
+    return sqlstate && strncmp(sqlstate, "22", 2) == 0;
+}
+
 /* libpq prints notices to stderr by default. Only a FATAL that arrives between queries is of interest: it is the
- * reason of the end of file that follows. */
+ * reason of the end of file that follows. An ERROR of class 22 then says that a notification could not be converted. */
 static void on_notice(void *arg, const PGresult *res)
 {
     struct pgconn *c = arg;
     const char *severity = PQresultErrorField(res, PG_DIAG_SEVERITY_NONLOCALIZED);
     const char *sqlstate = PQresultErrorField(res, PG_DIAG_SQLSTATE);
-    if (!severity || (strcmp(severity, "FATAL") != 0 && strcmp(severity, "PANIC") != 0))
+    if (!severity || (strcmp(severity, "FATAL") != 0 && strcmp(severity, "PANIC") != 0 &&
+                      (strcmp(severity, "ERROR") != 0 || !is_data_exception(sqlstate))))
         return;
     const char *text = PQresultErrorField(res, PG_DIAG_MESSAGE_PRIMARY);
     err_set(&c->last_notice, ERR_EOF, "%s", text ? text : "the server ended the connection");
@@ -394,13 +401,15 @@ void pgconn_set_arg(struct pgconn *c, void *arg)
     c->lost_arg = arg;
 }
 
-static void take_notifications(struct pgconn *c)
+/* Returns true if there were any. */
+static bool take_notifications(struct pgconn *c)
 {
-    PGnotify *n;
-    while (c->pq && (n = PQnotifies(c->pq)) != NULL) {
+    bool any = false;
+    for (PGnotify *n; c->pq && (n = PQnotifies(c->pq)) != NULL; any = true) {
         c->on_notify(c->lost_arg, n->relname, n->extra, n->be_pid);
         PQfreemem(n);
     }
+    return any;
 }
 
 /* Waits for the answer to what a PQsend function has taken, if it has. */
@@ -545,6 +554,9 @@ static void step_query(struct pgconn *c)
         }
         keep_result(c, res);
     }
+    /* Gigabytes of them may precede the answer. */
+    if (take_notifications(c))
+        timer_set(c, c->query_timeout);
     if (poll_want(c, UV_READABLE | (flush > 0 ? UV_WRITABLE : 0)) != 0)
         fail_closed(c);
 }
@@ -606,6 +618,7 @@ void pgconn_query(struct pgconn *c, const struct pgconn_query *q, pgconn_query_c
     c->on_query = cb;
     c->copy = q->copy;
     c->op_arg = arg;
+    c->query_timeout = q->timeout;
     timer_set(c, q->timeout);
     if (c->repeating)
         send_repeated(c, q, c->n_repeated > n_prepared);
@@ -626,7 +639,7 @@ static void step_idle(struct pgconn *c)
     }
     (void)PQisBusy(c->pq); /* parses notices and parameter changes */
     take_notifications(c);
-    if (PQstatus(c->pq) == CONNECTION_BAD)
+    if (PQstatus(c->pq) == CONNECTION_BAD || is_data_exception(c->last_notice.sqlstate))
         fail_closed(c);
 }
 

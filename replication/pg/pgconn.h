@@ -37,6 +37,7 @@ struct pgconn_target {
     /* The connection fails unless it reaches this server (TOPO_SERVER_SQL). 0: any server. */
     int64_t server;
     const char *application_name; /* NULL: tanist */
+    const char *client_encoding;  /* NULL: UTF8 */
     /* Unless this is NULL, the connection is one for physical replication, with these options behind
      * those of conninfo. It takes no SQL, so its owner must verify the server. */
     const char *walsender_options;
@@ -64,7 +65,8 @@ typedef void (*pgconn_connect_cb)(void *arg, const struct err *e, enum pgconn_fa
 /* r is NULL when e->code is not 0. The connection is still good if fail is PGCONN_SERVER and pgconn_usable says so. */
 typedef void (*pgconn_query_cb)(void *arg, const struct pgresult *r, const struct err *e,
                                 enum pgconn_fail fail);
-/* Notifications come between and during queries. */
+/* Notifications come between and during queries, and each renews the timeout of the query. The
+ * callback must not close the connection. One that the server cannot convert between queries ends it. */
 typedef void (*pgconn_notify_cb)(void *arg, const char *channel, const char *payload, int pid);
 
 /* Returns owned, or NULL without memory. */

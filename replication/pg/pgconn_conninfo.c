@@ -50,7 +50,7 @@ PGconn *pgconn_start(const struct pgconn_target *t, const struct monitor_login *
                                   t->addr,
                                   port,
                                   name,
-                                  "UTF8",
+                                  t->client_encoding ? t->client_encoding : "UTF8",
                                   t->dbname,
                                   replication,
                                   options,

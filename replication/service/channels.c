@@ -10,70 +10,26 @@
 #include "replication/base/log.h"
 #include "replication/base/str.h"
 #include "replication/cluster/cluster_observe.h"
+#include "channels_ear.h"
 #include "manager_private.h"
-#include "replication/pg/pgcontrol.h"
 
-enum { RETRY_MS = 100, DBNAME_MAX = 64, BATCH_MAX = 50, BUCKETS = 512 };
-enum { BATCH_SQL_MAX = (BATCH_MAX + 1) * (CHANNELS_NAME_MAX * 2 + 16) };
+enum { RETRY_MS = 100, SNAPSHOT_MS = 10 };
 
-/* SYNC_MAX: the longest that anybody waits for a connection that does not answer. */
-static const usec_t COMMAND_MAX = 10 * USEC_PER_SEC, SYNC_MAX = 5 * USEC_PER_SEC;
+/* The longest that anybody waits for a connection that does not answer. */
+static const usec_t SYNC_MAX = 5 * USEC_PER_SEC;
 
-/* The longest that a change of the primary waits for the old and for the new connection. */
-static const usec_t FLUSH_MAX = USEC_PER_SEC, MOVE_MAX = 2 * USEC_PER_SEC;
+/* The longest that a change of the primary waits for the old connection. */
+static const usec_t FLUSH_MAX = USEC_PER_SEC;
+
+/* A gap that lasts is reported so often. */
+static const usec_t GAP_AGAIN = USEC_PER_SEC;
 
 EMBED_SQL(channels_sql_commits_since, SQL_FILE("commits_since"));
-
-/* The part of a connection in a change of the primary, in this order. */
-enum ear_phase {
-    EAR_STEADY = 0,
-    /* There is no primary; workers still have transactions on the old one. */
-    EAR_DRAINING,
-    /* One more round trip receives the notifications of those. */
-    EAR_FLUSHING,
-    /* It waits for a primary, and stays on the old one in case the change is aborted. */
-    EAR_FLUSHED,
-    /* It connects to the new primary and listens there. */
-    EAR_MOVING,
-    EAR_PHASE_NR
-};
 
 static const enum publish_delay phase_delays[EAR_PHASE_NR] = {
     [EAR_DRAINING] = PUBLISH_DELAY_DRAIN,
     [EAR_FLUSHING] = PUBLISH_DELAY_DRAIN,
     [EAR_MOVING] = PUBLISH_DELAY_PRIMARY,
-};
-
-struct channel {
-    struct list_node link, of_bucket;
-    bool wanted, listening;
-    bool asked;  /* the command under way turns listening */
-    bool copied; /* the successor listens to it too */
-    char name[CHANNELS_NAME_MAX];
-};
-
-/* The connection for one database. */
-struct ear {
-    struct list_node link;
-    struct channels *service;
-    int cluster;
-    char dbname[DBNAME_MAX];
-    struct pgcontrol control, successor;
-    /* The channel of a reload's marker, and whether only the old session has received the marker. */
-    char marker[CHANNELS_NAME_MAX];
-    bool muted;
-    struct list channels;
-    struct list by_name[BUCKETS];
-    usec_t sync_since; /* manager_channels_sync waits; 0: it does not */
-    bool late;         /* the last one has waited too long */
-    usec_t lost_at;    /* what was sent since is lost; 0: nothing */
-    enum ear_phase phase;
-    /* Of EAR_FLUSHING and EAR_MOVING. */
-    usec_t deadline;
-    /* The notifications of all commits that this snapshot sees were received. Owned; NULL: none. */
-    char *snapshot;
-    usec_t snapshot_at;
-    bool wants_snapshot;
 };
 
 struct channels {
@@ -82,17 +38,18 @@ struct channels {
     void *arg;
     struct list ears;
     int n;
+    bool awaits_peers[REPL_CLUSTERS_MAX];
     uv_timer_t timer;
     void (*done)(void *arg);
     void *done_arg;
 };
 
-static void ear_step(void *arg);
+static void on_timer(uv_timer_t *t);
 
 static void tell(struct ear *r, const struct channel *ch, const struct err *e)
 {
     struct channels *s = r->service;
-    s->ops->listening(s->arg, r->cluster, r->dbname, ch->name, e);
+    s->ops->listening(s->arg, &r->source, ch->name, e);
 }
 
 static usec_t now_of(const struct ear *r)
@@ -106,25 +63,33 @@ static void synced(struct ear *r)
     if (r->sync_since == 0)
         return;
     r->sync_since = 0;
-    s->ops->synced(s->arg, r->cluster, r->dbname);
+    s->ops->synced(s->arg, &r->source);
 }
 
-/* The cluster is held up for as long as one of its connections needs it. */
+/* The cluster is held up for as long as one of its connections, or another tanist, needs it. */
+static void update_delay(const struct channels *s, int cluster)
+{
+    enum publish_delay delay = PUBLISH_DELAY_NONE;
+    LIST_FOR_EACH (n, &s->ears) {
+        const struct ear *r = LIST_ENTRY(n, struct ear, link);
+        if (r->source.cluster == cluster && phase_delays[r->phase] > delay)
+            delay = phase_delays[r->phase];
+    }
+    if (delay == PUBLISH_DELAY_NONE && s->awaits_peers[cluster])
+        delay = PUBLISH_DELAY_PRIMARY;
+    publish_delay(s->m->publish, cluster, delay);
+}
+
 static void ear_enter(struct ear *r, enum ear_phase phase)
 {
-    const struct channels *s = r->service;
-    enum publish_delay delay = PUBLISH_DELAY_NONE;
     if (r->phase == phase)
         return;
     r->phase = phase;
     r->deadline = now_of(r) + (phase == EAR_MOVING ? MOVE_MAX : FLUSH_MAX);
     r->wants_snapshot = phase == EAR_FLUSHING;
-    LIST_FOR_EACH (n, &s->ears) {
-        const struct ear *other = LIST_ENTRY(n, struct ear, link);
-        if (other->cluster == r->cluster && phase_delays[other->phase] > delay)
-            delay = phase_delays[other->phase];
-    }
-    publish_delay(s->m->publish, r->cluster, delay);
+    if (phase == EAR_FLUSHED)
+        uv_timer_start(&r->service->timer, on_timer, SNAPSHOT_MS, RETRY_MS);
+    update_delay(r->service, r->source.cluster);
 }
 
 /* The connection has done what the change of the primary waits for, or cannot do it. */
@@ -187,12 +152,28 @@ static void ear_free(struct ear *r)
     free(r);
 }
 
-static void on_lost(void *arg, const struct err *e)
+void ear_on_lost(void *arg, const struct err *e)
 {
     struct ear *r = arg;
-    log_info("channels.lost", "connection that listens in database %s was lost: %s", r->dbname,
-             e->text);
+    log_info("channels.lost", "connection that listens in database %s was lost: %s",
+             r->source.dbname, e->text);
     ear_fail(r);
+}
+
+bool ear_is_loss(const struct err *e, enum pgconn_fail fail)
+{
+    return fail != PGCONN_OK && (fail != PGCONN_SERVER || strncmp(e->sqlstate, "22", 2) == 0);
+}
+
+static void report_gap(struct ear *r)
+{
+    if (r->gap_reported_at == 0)
+        log_warning(
+            "listen.gap",
+            "notifications may have been missed in database %s, so its listeners are closed",
+            r->source.dbname);
+    r->gap_reported_at = now_of(r);
+    r->service->ops->gap(r->service->arg, &r->source);
 }
 
 static void on_notify(void *arg, const char *channel, const char *payload, int pid)
@@ -201,7 +182,7 @@ static void on_notify(void *arg, const char *channel, const char *payload, int p
     if (strcmp(channel, r->marker) == 0)
         r->muted = !r->muted;
     else if (!r->muted)
-        r->service->ops->notified(r->service->arg, r->cluster, r->dbname, channel, payload, pid);
+        r->service->ops->notified(r->service->arg, &r->source, channel, payload, pid);
 }
 
 static void on_failed(void *arg, const struct err *e, enum pgconn_fail fail)
@@ -209,7 +190,7 @@ static void on_failed(void *arg, const struct err *e, enum pgconn_fail fail)
     struct ear *r = arg;
     (void)fail;
     const struct err err = *e;
-    cluster_connect_failed(r->service->m->clusters[r->cluster], r->control.node, e);
+    cluster_connect_failed(r->service->m->clusters[r->source.cluster], r->control.node, e);
     ear_fail(r);
     LIST_FOR_EACH (n, &r->channels)
         tell(r, LIST_ENTRY(n, struct channel, link), &err);
@@ -221,112 +202,8 @@ static const struct pgcontrol_kind ear_kind = {.connect_timeout = 5 * USEC_PER_S
                                                .pause_max = RETRY_MS * USEC_PER_MS / 2,
                                                .on_connected = ear_step,
                                                .on_failed = on_failed,
-                                               .on_lost = on_lost,
+                                               .on_lost = ear_on_lost,
                                                .on_notify = on_notify};
-
-/* ---- a reload ----
- *
- * The successor listens to the same channels, and waits in a transaction, where the server holds its
- * notifications back. The old session then sends a marker. All sessions receive notifications in
- * the same order, so the old one supplies those before the marker, and the successor the rest. */
-
-static void on_successor_failed(void *arg, const struct err *e, enum pgconn_fail fail)
-{
-    const struct ear *r = arg;
-    (void)fail;
-    log_warning("listen.failed",
-                "the connection that listens in database %s keeps its old settings for now: %s",
-                r->dbname, e->text);
-}
-
-static void on_copied(void *arg, const struct pgresult *res, const struct err *e,
-                      enum pgconn_fail fail)
-{
-    struct ear *r = arg;
-    if (!res) {
-        pgcontrol_fail(&r->successor);
-        on_successor_failed(r, e, fail);
-    }
-    ear_step(r);
-}
-
-static void on_successor_connected(void *arg)
-{
-    struct ear *r = arg;
-    char sql[2 * CHANNELS_NAME_MAX];
-    LIST_FOR_EACH (n, &r->channels)
-        LIST_ENTRY(n, struct channel, link)->copied = false;
-    snprintf(r->marker, sizeof(r->marker), "tanist_%llx", (unsigned long long)cluster_random());
-    snprintf(sql, sizeof(sql), "BEGIN; LISTEN %s; COMMIT AND CHAIN", r->marker);
-    pgcontrol_query(&r->successor, &(struct pgconn_query){.sql = sql, .timeout = MOVE_MAX},
-                    on_copied);
-}
-
-static const struct pgcontrol_kind successor_kind = {.connect_timeout = 5 * USEC_PER_SEC,
-                                                     .pause_min = USEC_PER_SEC,
-                                                     .pause_max = 8 * USEC_PER_SEC,
-                                                     .on_connected = on_successor_connected,
-                                                     .on_failed = on_successor_failed};
-
-static void on_switched(void *arg, const struct pgresult *res, const struct err *e,
-                        enum pgconn_fail fail)
-{
-    struct ear *r = arg;
-    (void)fail;
-    if (!res || r->muted)
-        on_lost(r, e);
-    ear_step(r);
-}
-
-static void on_marked(void *arg, const struct pgresult *res, const struct err *e,
-                      enum pgconn_fail fail)
-{
-    struct ear *r = arg;
-    if (r->muted && r->successor.state == PGCONTROL_IDLE) {
-        pgcontrol_move(&r->control, &r->successor);
-        pgcontrol_query(&r->control,
-                        &(struct pgconn_query){.sql = "COMMIT", .timeout = COMMAND_MAX},
-                        on_switched);
-    } else if (r->muted || r->control.state == PGCONTROL_CLOSED) {
-        on_switched(r, res, e, fail);
-    } else {
-        r->marker[0] = '\0';
-        on_copied(r, NULL, e, fail);
-    }
-}
-
-/* Copies the next channels to the successor, or sends the marker. Both sessions must be idle. */
-static void hand_over(struct ear *r)
-{
-    char sql[BATCH_SQL_MAX];
-    struct strbuf b;
-    int n_copied = 0;
-    strbuf_init(&b, sql, sizeof(sql));
-    LIST_FOR_EACH (n, &r->channels) {
-        struct channel *ch = LIST_ENTRY(n, struct channel, link);
-        if (!ch->listening || ch->copied)
-            continue;
-        ch->copied = true;
-        strbuf_adds(&b, "LISTEN ");
-        strbuf_add_sql_ident(&b, ch->name);
-        strbuf_addc(&b, ';');
-        if (++n_copied == BATCH_MAX)
-            break;
-    }
-    if (n_copied > 0) {
-        strbuf_adds(&b, "COMMIT AND CHAIN");
-        pgcontrol_query(&r->successor, &(struct pgconn_query){.sql = sql, .timeout = MOVE_MAX},
-                        on_copied);
-        return;
-    }
-    /* Another session holds the lock of NOTIFY for as long as its commit waits for a standby. */
-    strbuf_addf(
-        &b,
-        "SET LOCAL lock_timeout = 200; SET LOCAL synchronous_commit = off; LISTEN %s; NOTIFY %s",
-        r->marker, r->marker);
-    pgcontrol_query(&r->control, &(struct pgconn_query){.sql = sql, .timeout = COMMAND_MAX},
-                    on_marked);
-}
 
 /* ---- commands ---- */
 
@@ -363,7 +240,7 @@ static void on_sync_answer(void *arg, const struct pgresult *res, const struct e
     (void)res;
     r->late = false;
     if (fail != PGCONN_OK)
-        on_lost(r, e);
+        ear_on_lost(r, e);
     synced(r);
     ear_step(r);
 }
@@ -384,8 +261,8 @@ static void on_snapshot(void *arg, const struct pgresult *res, const struct err 
         r->snapshot = strdup(snapshot);
         r->snapshot_at = now_of(r);
     }
-    if (fail != PGCONN_OK && fail != PGCONN_SERVER)
-        on_lost(r, e);
+    if (ear_is_loss(e, fail))
+        ear_on_lost(r, e);
     else if (r->phase == EAR_FLUSHING)
         ear_release(r);
     ear_step(r);
@@ -397,17 +274,17 @@ static void on_commits_since(void *arg, const struct pgresult *res, const struct
 {
     struct ear *r = arg;
     const char *any = value_of(res);
-    if (any && strcmp(any, "f") == 0)
+    if (any && strcmp(any, "f") == 0 && r->gap_reported_at == 0)
         r->lost_at = 0;
     forget_snapshot(r);
-    if (fail != PGCONN_OK && fail != PGCONN_SERVER)
-        on_lost(r, e);
+    if (ear_is_loss(e, fail))
+        ear_on_lost(r, e);
     ear_step(r);
 }
 
 static void query_commits_since(struct ear *r)
 {
-    const struct topology *t = &r->service->m->clusters[r->cluster]->topo;
+    const struct topology *t = &r->service->m->clusters[r->source.cluster]->topo;
     uint64_t first_reused = INT64_MAX;
     char text[24];
     for (int i = 0; i < t->n_terms; i++) {
@@ -420,6 +297,27 @@ static void query_commits_since(struct ear *r)
     const struct pgconn_query q = {
         .sql = channels_sql_commits_since, .params = params, .n_params = 2, .timeout = COMMAND_MAX};
     pgcontrol_query(&r->control, &q, on_commits_since);
+}
+
+static void on_mark_sent(void *arg, const struct pgresult *, const struct err *e,
+                         enum pgconn_fail fail)
+{
+    if (ear_is_loss(e, fail))
+        ear_on_lost(arg, e);
+    ear_step(arg);
+}
+
+static void send_mark(struct ear *r)
+{
+    char sql[sizeof(BEFORE_NOTIFY) + 3 * (size_t)CHANNELS_NAME_MAX];
+    struct strbuf b;
+    strbuf_init(&b, sql, sizeof(sql));
+    strbuf_adds(&b, BEFORE_NOTIFY "NOTIFY ");
+    strbuf_add_sql_ident(&b, r->mark_channel);
+    strbuf_addf(&b, ", '%u'", r->mark);
+    r->mark = 0;
+    pgcontrol_query(&r->control, &(struct pgconn_query){.sql = sql, .timeout = COMMAND_MAX},
+                    on_mark_sent);
 }
 
 /* LISTEN and UNLISTEN for some of the channels that need it; 0: none does. */
@@ -443,7 +341,6 @@ static int add_commands(struct ear *r, struct strbuf *b)
 
 static void ear_ask(struct ear *r)
 {
-    struct channels *s = r->service;
     char sql[BATCH_SQL_MAX];
     struct strbuf b;
     strbuf_init(&b, sql, sizeof(sql));
@@ -451,7 +348,7 @@ static void ear_ask(struct ear *r)
     if (r->phase != EAR_STEADY || r->lost_at)
         pgcontrol_close(&r->successor);
     if (r->successor.state == PGCONTROL_IDLE)
-        hand_over(r);
+        ear_hand_over(r);
     if (r->control.state != PGCONTROL_IDLE)
         return;
     /* The set of channels stands still while it is copied. */
@@ -465,9 +362,8 @@ static void ear_ask(struct ear *r)
         return;
     }
     if (r->lost_at) {
-        const usec_t gap = now_of(r) - r->lost_at;
-        r->lost_at = 0;
-        s->ops->resumed(s->arg, r->cluster, r->dbname, gap);
+        report_gap(r);
+        r->lost_at = r->gap_reported_at = 0;
     }
     if (r->phase == EAR_MOVING) {
         forget_snapshot(r);
@@ -478,6 +374,8 @@ static void ear_ask(struct ear *r)
                                        .timeout = COMMAND_MAX};
         r->wants_snapshot = false;
         pgcontrol_query(&r->control, &q, on_snapshot);
+    } else if (r->mark && r->successor.state != PGCONTROL_BUSY) {
+        send_mark(r);
     } else if (r->sync_since) {
         const struct pgconn_query q = {.sql = "SELECT", .timeout = COMMAND_MAX};
         pgcontrol_query(&r->control, &q, on_sync_answer);
@@ -504,27 +402,28 @@ static void ear_follow_primary(struct ear *r, const struct topology *t)
     else if (t->writer < 0 && steady)
         ear_enter(r, EAR_DRAINING);
     if (r->phase == EAR_DRAINING &&
-        publish_workers_drained(r->service->m->publish, r->cluster, t->epoch))
+        publish_workers_drained(r->service->m->publish, r->source.cluster, t->epoch))
         ear_enter(r, EAR_FLUSHING);
     if ((r->phase == EAR_FLUSHING || r->phase == EAR_MOVING) && now_of(r) >= r->deadline) {
         log_warning("channels.late",
                     "the connection that listens in database %s does not answer; the change of "
                     "the primary continues without it",
-                    r->dbname);
+                    r->source.dbname);
         ear_release(r);
     }
 }
 
-static void ear_step(void *arg)
+void ear_step(void *arg)
 {
     struct ear *r = arg;
-    const struct cluster *c = r->service->m->clusters[r->cluster];
+    const struct cluster *c = r->service->m->clusters[r->source.cluster];
     if (r->control.state != PGCONTROL_CLOSED && !ear_is_current(r, c))
         ear_disconnect(r);
     ear_follow_primary(r, &c->topo);
     if (c->topo.writer >= 0 && !list_empty(&r->channels)) {
         struct pgconn_target to = node_target(c->nodes[c->topo.writer]);
-        to.dbname = r->dbname;
+        to.dbname = r->source.dbname;
+        to.client_encoding = r->source.encoding;
         (void)pgcontrol_ensure(&r->control, &to);
     }
     if (r->control.state == PGCONTROL_CLOSED || list_empty(&r->channels)) {
@@ -541,12 +440,12 @@ static void on_change(void *arg, int cluster)
     /* All connections enter their phase first, or the first one could release the cluster. */
     LIST_FOR_EACH (n, &s->ears) {
         struct ear *r = LIST_ENTRY(n, struct ear, link);
-        if (r->cluster == cluster)
+        if (r->source.cluster == cluster)
             ear_follow_primary(r, &s->m->clusters[cluster]->topo);
     }
     LIST_FOR_EACH (n, &s->ears) {
         struct ear *r = LIST_ENTRY(n, struct ear, link);
-        if (r->cluster == cluster)
+        if (r->source.cluster == cluster)
             ear_step(r);
     }
 }
@@ -557,9 +456,20 @@ static void give_up_sync(struct ear *r)
     if (r->sync_since == 0 || now_of(r) - r->sync_since < SYNC_MAX)
         return;
     log_warning("channels.late", "the connection that listens in database %s does not answer",
-                r->dbname);
+                r->source.dbname);
     r->late = true;
     synced(r);
+}
+
+/* Listeners do not wait for a new connection to learn of a gap. Only a snapshot can still prove
+ * that there is none, and it has COMMAND_MAX for that once writers go on. */
+static void report_open_gap(struct ear *r)
+{
+    const usec_t now = now_of(r);
+    const bool may_prove =
+        r->snapshot && (r->phase != EAR_STEADY || now < r->deadline + COMMAND_MAX);
+    if (r->lost_at && !may_prove && (!r->gap_reported_at || now - r->gap_reported_at >= GAP_AGAIN))
+        report_gap(r);
 }
 
 static void on_timer(uv_timer_t *t)
@@ -567,9 +477,13 @@ static void on_timer(uv_timer_t *t)
     struct channels *s = t->data;
     LIST_FOR_EACH (n, &s->ears) {
         struct ear *r = LIST_ENTRY(n, struct ear, link);
-        /* Other members and direct clients may commit on the old primary until it is fenced. */
+        /* Other members and direct clients may commit on the old primary until it is fenced. A
+         * commit after the last snapshot counts as a gap. */
+        if (r->phase == EAR_FLUSHED && r->control.state != PGCONTROL_CLOSED)
+            uv_timer_start(t, on_timer, SNAPSHOT_MS, RETRY_MS);
         r->wants_snapshot |= r->phase == EAR_FLUSHED && !pgcontrol_pending(&r->control);
         ear_step(r);
+        report_open_gap(r);
         give_up_sync(r);
         if (list_empty(&r->channels) && !pgcontrol_pending(&r->control))
             ear_free(r);
@@ -578,17 +492,17 @@ static void on_timer(uv_timer_t *t)
         uv_timer_stop(t);
 }
 
-static struct ear *ear_find(struct channels *s, int cluster, const char *dbname)
+static struct ear *ear_find(struct channels *s, const struct channels_source *source)
 {
     LIST_FOR_EACH (n, &s->ears) {
         struct ear *r = LIST_ENTRY(n, struct ear, link);
-        if (r->cluster == cluster && strcmp(r->dbname, dbname) == 0)
+        if (channels_source_eq(&r->source, source))
             return r;
     }
     return NULL;
 }
 
-static struct ear *ear_new(struct channels *s, int cluster, const char *dbname)
+static struct ear *ear_new(struct channels *s, const struct channels_source *source)
 {
     struct ear *r = calloc(1, sizeof(*r));
     if (!r)
@@ -597,9 +511,8 @@ static struct ear *ear_new(struct channels *s, int cluster, const char *dbname)
     r->control = r->successor = (struct pgcontrol){
         .kind = &ear_kind, .loop = &s->m->loop->uv, .clock = s->m->clock, .arg = r};
     r->control.successor = &r->successor;
-    r->successor.kind = &successor_kind;
-    r->cluster = cluster;
-    str_copy(r->dbname, sizeof(r->dbname), dbname);
+    r->successor.kind = &ear_successor_kind;
+    r->source = *source;
     list_init(&r->channels);
     for (int i = 0; i < BUCKETS; i++)
         list_init(&r->by_name[i]);
@@ -625,19 +538,18 @@ void manager_channels(struct manager *m, const struct channels_ops *ops, void *a
     m->channels->arg = arg;
 }
 
-int manager_listen(struct manager *m, int cluster, const char *dbname, const char *channel,
+int manager_listen(struct manager *m, const struct channels_source *source, const char *channel,
                    struct err *e)
 {
     struct channels *s = m->channels;
     loop_assert_owner(m->loop);
-    if (m->closing || cluster < 0 || cluster >= m->n_clusters)
+    if (m->closing || source->cluster < 0 || source->cluster >= m->n_clusters)
         return err_set(e, ERR_CANCELED, "the daemon stops");
-    if (strlen(channel) >= CHANNELS_NAME_MAX || strlen(dbname) >= DBNAME_MAX ||
-        s->n >= CHANNELS_MAX)
+    if (strlen(channel) >= CHANNELS_NAME_MAX || s->n >= CHANNELS_MAX)
         return err_set(e, ERR_LIMIT, "too many channels, or too long a name");
-    struct ear *r = ear_find(s, cluster, dbname);
+    struct ear *r = ear_find(s, source);
     if (!r)
-        r = ear_new(s, cluster, dbname);
+        r = ear_new(s, source);
     struct channel *ch = r ? channel_find(r, channel) : NULL;
     if (r && !ch && (ch = calloc(1, sizeof(*ch)))) {
         str_copy(ch->name, sizeof(ch->name), channel);
@@ -656,10 +568,10 @@ int manager_listen(struct manager *m, int cluster, const char *dbname, const cha
     return 0;
 }
 
-void manager_unlisten(struct manager *m, int cluster, const char *dbname, const char *channel)
+void manager_unlisten(struct manager *m, const struct channels_source *source, const char *channel)
 {
     loop_assert_owner(m->loop);
-    struct ear *r = m->closing ? NULL : ear_find(m->channels, cluster, dbname);
+    struct ear *r = m->closing ? NULL : ear_find(m->channels, source);
     struct channel *ch = r ? channel_find(r, channel) : NULL;
     if (!ch)
         return;
@@ -670,18 +582,53 @@ void manager_unlisten(struct manager *m, int cluster, const char *dbname, const 
         ear_step(r);
 }
 
-void manager_channels_sync(struct manager *m, int cluster, const char *dbname)
+void manager_channels_sync(struct manager *m, const struct channels_source *source)
 {
     struct channels *s = m->channels;
     loop_assert_owner(m->loop);
-    struct ear *r = m->closing ? NULL : ear_find(s, cluster, dbname);
+    struct ear *r = m->closing ? NULL : ear_find(s, source);
     if (!r || r->late) {
-        s->ops->synced(s->arg, cluster, dbname);
+        s->ops->synced(s->arg, source);
         return;
     }
     BUG_ON(r->sync_since != 0);
     r->sync_since = now_of(r);
     ear_step(r);
+}
+
+void manager_channels_mark(struct manager *m, const struct channels_source *source,
+                           const char *channel, uint32_t number)
+{
+    loop_assert_owner(m->loop);
+    struct ear *r = m->closing ? NULL : ear_find(m->channels, source);
+    if (!r)
+        return;
+    str_copy(r->mark_channel, sizeof(r->mark_channel), channel);
+    r->mark = number;
+    ear_step(r);
+}
+
+bool manager_channels_listen(struct manager *m, int cluster)
+{
+    bool any = false;
+    if (m->closing)
+        return false;
+    LIST_FOR_EACH (n, &m->channels->ears) {
+        const struct ear *r = LIST_ENTRY(n, struct ear, link);
+        if (r->source.cluster == cluster && r->phase == EAR_MOVING)
+            return false;
+        any |= r->source.cluster == cluster;
+    }
+    return any;
+}
+
+void manager_channels_await_peers(struct manager *m, int cluster, bool awaited)
+{
+    loop_assert_owner(m->loop);
+    if (m->closing)
+        return;
+    m->channels->awaits_peers[cluster] = awaited;
+    update_delay(m->channels, cluster);
 }
 
 /* ---- life ---- */

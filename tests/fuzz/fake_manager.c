@@ -40,6 +40,8 @@ static struct {
     struct publish *publish;
     const struct channels_ops *channels;
     void *channels_arg;
+    /* That of the last manager_listen. */
+    struct channels_source source;
     struct topology topo;
     int primary;
     bool lags[FAKE_NODES], sample_wanted;
@@ -166,9 +168,9 @@ void fake_manager_failover(void)
 void fake_manager_notify(const char *channel)
 {
     if (channel[0])
-        manager.channels->notified(manager.channels_arg, 0, "db", channel, "payload", 100);
+        manager.channels->notified(manager.channels_arg, &manager.source, channel, "payload", 100);
     else
-        manager.channels->resumed(manager.channels_arg, 0, "db", USEC_PER_SEC);
+        manager.channels->gap(manager.channels_arg, &manager.source);
 }
 
 /* ---- Background queries ---- */
@@ -281,21 +283,21 @@ void __wrap_manager_channels(struct manager *m, const struct channels_ops *ops, 
 }
 
 WRAP(manager_listen);
-int __wrap_manager_listen(struct manager *m, int cluster, const char *dbname, const char *channel,
-                          struct err *e)
+int __wrap_manager_listen(struct manager *m, const struct channels_source *source,
+                          const char *channel, struct err *e)
 {
     if (fake_answers.sqlstate[0])
         return err_set(e, ERR_IO, "as planned");
+    manager.source = *source;
     if (!fake_answers.holding)
-        manager.channels->listening(manager.channels_arg, cluster, dbname, channel,
-                                    &(struct err){0});
+        manager.channels->listening(manager.channels_arg, source, channel, &(struct err){0});
     return 0;
 }
 
 WRAP(manager_channels_sync);
-void __wrap_manager_channels_sync(struct manager *m, int cluster, const char *dbname)
+void __wrap_manager_channels_sync(struct manager *m, const struct channels_source *source)
 {
-    manager.channels->synced(manager.channels_arg, cluster, dbname);
+    manager.channels->synced(manager.channels_arg, source);
 }
 
 WRAP(status_members);
@@ -318,6 +320,7 @@ WRAP(shutdown_check_report); void __wrap_shutdown_check_report(struct manager *m
 WRAP(status_note_no_rules); void __wrap_status_note_no_rules(struct manager *m, int cluster, bool no_rules) {}
 WRAP(manager_check_writes); void __wrap_manager_check_writes(struct manager *m) {}
 WRAP(manager_query_leave); void __wrap_manager_query_leave(struct manager *m, int cluster, const char *dbname) {}
-WRAP(manager_unlisten); void __wrap_manager_unlisten(struct manager *m, int cluster, const char *dbname, const char *channel) {}
+WRAP(manager_unlisten); void __wrap_manager_unlisten(struct manager *m, const struct channels_source *source, const char *channel) {}
+WRAP(manager_channels_mark); void __wrap_manager_channels_mark(struct manager *m, const struct channels_source *source, const char *channel, uint32_t number) {}
 /* clang-format on */
 /* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp,misc-unused-parameters) */

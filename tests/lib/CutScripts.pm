@@ -7,7 +7,7 @@
 #   may_end   Its session has state that cannot move to another server, so it may be disconnected.
 #   gated     Its read with the column `total` is costly enough to be lent behind the gate.
 #   clients   That many sessions send each request at the same moment.
-#   listens   A session that says that it listens must get a notification afterwards.
+#   listens   A session that says that it listens must get a notification afterwards, or be closed for a gap.
 package CutScripts;
 
 use strict;

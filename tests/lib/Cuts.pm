@@ -95,7 +95,7 @@ sub _is_notified
     return true_within(
         sub {
             $self->{admin}->value("NOTIFY $self->{table}");
-            return !$w->silent_for(0.05) && any { $_->[0] eq 'A' } $w->read_until('AN');
+            return !$w->silent_for(0.05) && any { $_->[0] eq 'A' || $_->[0] eq 'E' && Wire::fields($_->[1])->{M} =~ /notifications/ } $w->read_until('AE');
         });
 }
 

@@ -112,13 +112,12 @@ void *__wrap_loop_mail_lazily(struct loop *l, int slot, void *item)
 }
 
 WRAP(loop_post);
-bool __wrap_loop_post(struct loop *l, struct loop_msg *m)
+void __wrap_loop_post(struct loop *l, struct loop_msg *m)
 {
     struct sim_daemon *d = sim_current();
     BUG_ON(l != &d->process.loop || d->process.posted);
     d->process.posted = m;
     sim_push(sim_world, 50, (struct sim_event){.kind = SIM_EV_WAKE, .daemon = d->index});
-    return true;
 }
 
 static void run_posted(struct sim_process *p)

@@ -91,7 +91,7 @@ is($many[0]->query('INSERT INTO t VALUES (12)')->{tags}[0], 'INSERT 0 1', 'a tra
 is($many[0]->query('COMMIT')->{tags}[0], 'COMMIT', 'and commits there');
 is($many[1]->value('SELECT count(*) FROM t WHERE a = 12'), 1, 'a read-only one reads');
 $many[1]->query('COMMIT');
-eventually_ok(sub { $many[1]->query(q(NOTIFY news, 'new primary')); @{ $ear->query('SELECT 1')->{notifications} } > 0 }, 'who listened listens on the new primary');
-$_->terminate for @many[ 0, 1 ], $w, $ear;
+is($ear->result->{error}{C}, '08006', 'a listener is closed, because the crash may have cost it a notification');
+$_->terminate for @many[ 0, 1 ], $w;
 $t->stop;
 done_testing;

@@ -1,5 +1,5 @@
 # LISTEN costs no server, and nobody can tell: a session hears itself, and what others have sent before, ahead of
-# ReadyForQuery, as from PostgreSQL; channels follow transactions and savepoints in either protocol, and stay over a failover.
+# ReadyForQuery, as from PostgreSQL; channels follow transactions and savepoints in either protocol.
 use strict;
 use warnings;
 use FindBin;
@@ -186,20 +186,20 @@ $elsewhere->value('LISTEN a');
 $ear->query('LISTEN a');
 my $mark = $t->log_offset;
 is($c->sql('pg1', q(SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity WHERE usename = 'tanist' AND datname = 'app' AND query ~ '^(LISTEN|UNLISTEN|SELECT$)')), 1, 'one server listens for all');
-my @m = $ear->read_until('N');
-is(Wire::fields($m[-1][1])->{M}, 'notifications may have been missed', 'who listened is told');
-ok($t->wait_for_event('listen.gap', $mark), 'and the log');
-is(@{ $ear->query('NOTIFY a')->{notifications} }, 1, 'it still listens');
-is($elsewhere->query('NOTIFY a')->{types} =~ tr/AN//cdr, 'A', 'a session that listens in another database gets no warning');
+is($ear->result->{error}{M}, 'terminating connection because notifications may have been missed', 'who listened is closed');
+ok($t->wait_for_event('listen.gap', $mark), 'and the log says so');
+$ear = $t->wire;
+is(@{ $ear->query('LISTEN a; NOTIFY a')->{notifications} }, 1, 'a new session listens');
+is($elsewhere->query('NOTIFY a')->{types} =~ tr/AN//cdr, 'A', 'a session that listens in another database stays');
 $elsewhere->terminate;
 
 $mark = $t->log_offset;
 $c->kill9('pg1');
+is($ear->result->{error}{C}, '08006', 'a crash of the primary closes a listener');
 $t->wait_for_event('failover.done', $mark);
-my $r = $ear->query(q(NOTIFY a, 'after'));
-is(@{ $r->{notifications} }, 1, 'after a failover as well: its own first notification is not lost');
-like($r->{types}, qr/N.*A.*Z/, 'and it is told that others may be');
-is($ear->value('SELECT array(SELECT pg_listening_channels())'), '{a}', 'its channels are the same');
+$ear = $t->wire;
+$ear->value('LISTEN a');
+is(@{ $ear->query(q(NOTIFY a, 'after'))->{notifications} }, 1, 'a new session listens on the new primary');
 $_->terminate for $ear, $other{port};
 $t->stop;
 done_testing();

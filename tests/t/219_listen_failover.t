@@ -1,4 +1,4 @@
-# Notifications over a change of the primary: a switchover loses none, and a listener that may have missed some is told.
+# Notifications over a change of the primary: a switchover loses none, and a listener that may have missed some is closed.
 use strict;
 use warnings;
 use FindBin;
@@ -21,13 +21,13 @@ my $console = $t->wire('tanist', user => 'tanist');
 
 sub listener { my ($db) = @_; my $w = $t->wire($db); $w->value('LISTEN news'); return $w }
 
-# Everything that the listener has got by now: the payloads in order of their names, and "warning" for each notice.
+# Everything that the listener has got by now: the payloads in order of their names, or "closed".
 sub received
 {
     my ($w) = @_;
     my $r = $w->query('SELECT 1');
-    return "error $r->{error}{C}" if $r->{error};
-    return join ' ', (sort map { /([^\0]*)\0\z/ } @{ $r->{notifications} }), ('warning') x ($r->{types} =~ tr/N//);
+    return $r->{closed} ? 'closed' : "error $r->{error}{C}" if $r->{error};
+    return join ' ', sort map { /([^\0]*)\0\z/ } @{ $r->{notifications} };
 }
 
 # Returns when writers are held. The promotion waits for promote().
@@ -60,7 +60,7 @@ my @writers = map { $t->wire($_) } qw(app app app second);
 
 subtest 'an aborted switchover' => sub {
     my $direct = sub { $c->sql('pg1', "BEGIN READ WRITE; $_[0]; COMMIT", 'app') };
-    for my $case ([ 'SELECT 1', '', 'no commit in between: no warning' ], [ 'NOTIFY news', 'warning', 'a direct commit in between: a warning' ]) {
+    for my $case ([ 'SELECT 1', 'back', 'no commit in between: the listener stays' ], [ 'NOTIFY news', 'closed', 'a direct commit in between closes it' ]) {
         my ($sql, $expected, $name) = @$case;
         start_switchover('pg2');
         before_promotion();
@@ -72,8 +72,9 @@ subtest 'an aborted switchover' => sub {
         $console->result;
         promote();
         $writers[0]->value(q(NOTIFY news, 'back'));
-        is(received($app), join(' ', 'back', $expected || ()), $name);
+        is($expected eq 'closed' ? $app->result->{closed} && 'closed' : received($app), $expected, $name);
     }
+    $app = listener('app');
     is(received($second), '', 'a connection that stayed open has no gap');
 };
 
@@ -90,25 +91,25 @@ subtest 'a switchover' => sub {
     promote();
     is($console->result->{error}, undef, 'the switchover succeeds');
     is_deeply([ map { $_->result->{error} // () } @writers ], [], 'the held writers go on');
-    is(received($app), 'new0 new1 new2 old0 old1', 'the last commits of the old primary and the first of the new one are announced, without a warning');
+    is(received($app), 'new0 new1 new2 old0 old1', 'the last commits of the old primary and the first of the new one are announced');
     is(received($second), 'new3', 'the same holds in a second database');
 };
 
 subtest 'a crash' => sub {
     unlink $waits, $go;
     $t->wait_candidates('pg3', 'pg4');
-    # Otherwise the crash may take WAL below the listeners' floors, which is a second warning.
+    # Otherwise the crash may take WAL below the writers' floors.
     $c->sql('pg2', 'INSERT INTO t VALUES (3)', 'app');
     my $lsn = $c->sql('pg2', 'SELECT pg_current_wal_flush_lsn()');
     $c->poll_sql($_, "SELECT pg_last_wal_replay_lsn() >= '$lsn'") for qw(pg3 pg4);
     my $mark = $t->log_offset;
     $c->stop('pg2', 'immediate');
+    is($_->result->{error}{C}, '08006', 'a listener is closed before there is a new primary') for $app, $second;
     before_promotion();
     hold_writers(@writers);
     promote();
     is_deeply([ map { $_->result->{error} // () } @writers ], [], 'the held writers go on');
-    is(received($app), 'new0 new1 new2 warning', 'the first commits of the new primary are announced, with a warning');
-    is(received($second), 'new3 warning', 'the same holds in a second database');
+    ($app, $second) = map { listener($_) } qw(app second);
     # A reload is refused until then.
     $t->wait_for_event('failover.done', $mark);
 };
@@ -116,9 +117,7 @@ subtest 'a crash' => sub {
 my ($primary) = map { $_->{writer} } $t->console('SHOW CLUSTERS');
 my $replica = $primary eq 'pg3' ? 'pg4' : 'pg3';
 
-subtest 'missed_notifications = disconnect' => sub {
-    $t->set(failover => missed_notifications => 'disconnect');
-    is(($t->reload)[0], 0, 'a reload takes the setting');
+subtest 'a lost LISTEN connection' => sub {
     my @idle = map { listener('app') } 1 .. 4;
     $_->value('LISTEN more') for @idle;
     my ($writing, $empty) = map { listener('app') } 1 .. 2;
@@ -152,8 +151,9 @@ subtest 'a LISTEN connection that hangs' => sub {
 subtest 'a restart of tanist' => sub {
     $_->terminate for $console, $second, @writers;
     my $old = $t->takeover;
-    is($app->result->{error}{C}, '08006', 'the listener is disconnected');
     is($t->ended($old), 0, 'the old process ends');
+    $t->wire->value(q(NOTIFY news, 'restarted'));
+    is(received($app), 'restarted', 'the listener stays');
 };
 
 $t->stop;

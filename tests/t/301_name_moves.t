@@ -70,8 +70,11 @@ subtest 'the only name gets the address of a promoted replica' => sub {
 
     $c->sql('pg2', q(CREATE ROLE late LOGIN PASSWORD 'late-secret'));
     eventually_ok(sub { ($single->psql('app', 'SELECT 1', user => 'late'))[0] == 0 }, 'roles are read from the new server');
-    eventually_ok(sub { $c->sql('pg2', q(NOTIFY moved), 'app'); @{ $listener->query('SELECT 1')->{notifications} // [] } },
-        'notifications come from the new server');
+    is($listener->result->{error}{C}, '08006', 'a listener on the old server is closed');
+    $listener = $single->wire;
+    $listener->value('LISTEN moved');
+    $c->sql('pg2', 'NOTIFY moved', 'app');
+    is(scalar @{ $listener->query('SELECT 1')->{notifications} }, 1, 'notifications come from the new server');
 
     $hosts->set('db.test', $address{pg1});
     eventually_ok(sub { writer($single) eq '' && node_row($single, 'db')->{timeline} == 1 }, 'a name that returns to the old primary gets no writes');

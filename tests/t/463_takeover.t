@@ -86,7 +86,6 @@ is($wrote->value($count), '1', 'a session reads its own write, while new session
 $wrote->terminate;
 $c->resume_replay('pg2');
 my $r = $s->query('SHOW search_path');
-like($r->{types}, qr/^N/, 'who listens is told that something may have been missed');
 is($r->{rows}[0][0], q(pg_catalog, "Odd ""One"), 'settings');
 is($s->value('SHOW statement_timeout'), '12345ms', 'more of them');
 is($s->value('SHOW my.var'), 'x', 'start-up parameters');

@@ -47,7 +47,6 @@ eventually_ok(sub { count_connections($old) == 0 }, 'the old connection that lis
 $t->wire->value(q(NOTIFY news, 'after'));
 my $r = $listener->query('SELECT 1');
 is_deeply([ map { /([^\0]*)\0\z/ } @{ $r->{notifications} } ], ['after'], 'the listener gets a notification');
-unlike($r->{types}, qr/N/, 'and no warning of a gap');
 
 subtest 'reloads amid notifications on many channels' => sub {
     $listener->value("LISTEN c$_") for 0 .. 119;
@@ -73,7 +72,6 @@ SQL
         [ map { /([^\0]*)\0\z/ } map { @{ $_->{notifications} // [] } } @results ],
         [ 1 .. $c->sql('pg1', 'SELECT last_value FROM sent', 'app') ],
         'each notification arrives once and in order');
-    is(scalar(grep { $_->{types} =~ /N/ } @results), 0, 'without a warning of a gap');
 };
 
 subtest 'the old connection listens until a new one can be opened' => sub {

@@ -124,6 +124,24 @@ static void refused(const struct carried *c, const char *why)
     assert_non_null(strstr(e.text, why));
 }
 
+static void a_place_among_notifications_is_optional(void **)
+{
+    uint8_t out[ROOM];
+    struct err e = {0};
+    const struct carried c = sample();
+    const size_t n = write_all(out, &c);
+    struct writer w = writer_of(out + n, sizeof(out) - n);
+    carried_write_place(&w, &(struct carried_place){0});
+    struct reader r = reader_of(out + n, w.n);
+    assert_int_equal(carried_read_place(&r).marker, 0);
+    carried_write_place(&w, &(struct carried_place){.marker = 3, .skip = UINT64_C(1) << 40});
+    for (size_t i = 0; i <= w.n; i++)
+        assert_int_equal(carried_check(out, n + i, &e), i == 0 || i == w.n ? 0 : ERR_PROTO);
+    r = reader_of(out + n, w.n);
+    const struct carried_place place = carried_read_place(&r);
+    assert_true(place.marker == 3 && place.skip == UINT64_C(1) << 40);
+}
+
 static void anything_else_is_refused(void **state)
 {
     (void)state;
@@ -187,6 +205,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_is_written_is_read),
+        cmocka_unit_test(a_place_among_notifications_is_optional),
         cmocka_unit_test(anything_else_is_refused),
         cmocka_unit_test(damage_does_no_harm),
     };

@@ -43,7 +43,7 @@ static void post_stop(struct loop *l)
     struct loop_msg *m = calloc(1, sizeof(*m));
     assert_non_null(m);
     m->run = stop_run;
-    assert_true(loop_post(l, m));
+    loop_post(l, m);
 }
 
 static void note_run(struct loop_msg *m, struct loop *on)
@@ -95,10 +95,7 @@ static void send_notes(void *arg)
         n->msg.run = note_run;
         n->sender = s->id;
         n->number = i;
-        if (!loop_post(s->to, &n->msg)) {
-            s->failed = true;
-            free(n);
-        }
+        loop_post(s->to, &n->msg);
     }
     if (loop_is_owner(s->to))
         s->failed = true;
@@ -174,8 +171,8 @@ static void late_mail_and_messages_are_taken(void **state)
     l.data = &r;
     assert_null(loop_mail(&l, 0, &first));
     assert_ptr_equal(loop_mail(&l, 0, &second), &first);
-    assert_true(loop_post(&l, &a));
-    assert_true(loop_post(&l, &b));
+    loop_post(&l, &a);
+    loop_post(&l, &b);
     struct loop_msg *m = loop_take_msgs(&l);
     assert_ptr_equal(m, &a);
     assert_ptr_equal(m->next, &b);
@@ -304,7 +301,7 @@ static void ring_run(struct loop_msg *m, struct loop *on)
 {
     struct ring *r = (struct ring *)m;
     if (r->hops-- > 0) {
-        assert_true(loop_post(&r->loops[(on->id + 1) % 3], m));
+        loop_post(&r->loops[(on->id + 1) % 3], m);
         return;
     }
     for (int i = 0; i < 3; i++)
@@ -333,36 +330,13 @@ static void ring_of_loops(void **state)
     struct ring *ring = calloc(1, sizeof(*ring));
     assert_non_null(ring);
     *ring = (struct ring){.msg = {.run = ring_run}, .loops = loops, .hops = 300};
-    assert_true(loop_post(&loops[0], &ring->msg));
+    loop_post(&loops[0], &ring->msg);
     for (int i = 0; i < 3; i++)
         loop_join(&loops[i]);
     for (int i = 0; i < 3; i++) {
         assert_int_equal(r[i].stops, 1);
         loop_fini(&loops[i]);
     }
-}
-
-static void full_queue_refuses(void **state)
-{
-    (void)state;
-    struct loop l;
-    struct receiver r = {0};
-    assert_int_equal(loop_init(&l, "full", 0, NULL), 0);
-    l.data = &r;
-    struct loop_msg *all = calloc(LOOP_QUEUE_MAX + 1, sizeof(*all));
-    assert_non_null(all);
-    for (int i = 0; i < LOOP_QUEUE_MAX; i++) {
-        all[i].run = note_run;
-        if (!loop_post(&l, &all[i]))
-            fail_msg("refused at %d", i);
-    }
-    all[LOOP_QUEUE_MAX].run = note_run;
-    assert_false(loop_post(&l, &all[LOOP_QUEUE_MAX]));
-    assert_ptr_equal(loop_take_msgs(&l), &all[0]);
-    assert_true(loop_post(&l, &all[LOOP_QUEUE_MAX]));
-    assert_ptr_equal(loop_take_msgs(&l), &all[LOOP_QUEUE_MAX]);
-    loop_fini(&l);
-    free(all);
 }
 
 struct job {
@@ -483,7 +457,6 @@ int main(void)
         cmocka_unit_test(deferred_frees),
         cmocka_unit_test(deferred_at_the_end),
         cmocka_unit_test(ring_of_loops),
-        cmocka_unit_test(full_queue_refuses),
         cmocka_unit_test(tasks_run_once_and_in_order),
         cmocka_unit_test(a_long_queue_neither_blocks_nor_sleeps),
     };

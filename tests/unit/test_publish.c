@@ -134,7 +134,7 @@ static void snapshots_and_barrier(void **state)
     for (int i = 0; i < WORKERS; i++) {
         workers[i].drain.run = run_drain;
         assert_false(publish_all_drained(p, 2, t.epoch));
-        assert_true(loop_post(&workers[i].loop, &workers[i].drain));
+        loop_post(&workers[i].loop, &workers[i].drain);
     }
     assert_true(wait_for(p, t.epoch, true));
     assert_false(publish_all_drained(p, 2, t.epoch + 1));
@@ -142,7 +142,7 @@ static void snapshots_and_barrier(void **state)
     assert_false(publish_all_drained(p, 0, 1));
     for (int i = 0; i < WORKERS; i++) {
         workers[i].stop.run = run_stop;
-        assert_true(loop_post(&workers[i].loop, &workers[i].stop));
+        loop_post(&workers[i].loop, &workers[i].stop);
         loop_join(&workers[i].loop);
         assert_int_equal(atomic_load(&workers[i].went_back), 0);
         assert_in_range(atomic_load(&workers[i].adopted), 1, PUBLISHES);

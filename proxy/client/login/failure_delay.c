@@ -161,8 +161,11 @@ static void wake_waiters(struct failure_delay *d, const struct client *c)
     /* The other loops may have ended when this worker stops. */
     for (int i = 0; i < c->w->proxy->n_workers && !c->w->life.stopping; i++) {
         struct waiters *other = &d->waiters[i];
-        if (other->lists[list].count > 0 && (other->due || loop_post(&other->w->loop, &other->msg)))
-            other->due |= UINT64_C(1) << list;
+        if (other->lists[list].count == 0)
+            continue;
+        if (!other->due)
+            loop_post(&other->w->loop, &other->msg);
+        other->due |= UINT64_C(1) << list;
     }
 }
 

@@ -21,12 +21,10 @@
 #include "proxy/wire/errresp.h"
 #include "proxy/context/test_switches.h"
 #include "proxy/context/worker.h"
-#include "proxy/session/listen/listen.h"
 #include "proxy/client/own/admit.h"
 #include "proxy/client/state/async_commits.h"
 #include "proxy/client/state/client.h"
 #include "lookups.h"
-#include "proxy/client/own/notifications.h"
 #include "proxy/client/own/own_answers.h"
 #include "proxy/client/own/role_changed.h"
 #include "replication_relay.h"
@@ -274,8 +272,6 @@ static void go_on_arrived(struct client *c)
         return;
     client_move(c, CLIENT_READY);
     wait_reset(&c->session.lease.wait);
-    if (listen_any(&c->session)) /* what came in between is lost */
-        client_on_missed(&c->session, 0);
     client_wake(c);
 }
 

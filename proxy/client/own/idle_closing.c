@@ -145,8 +145,7 @@ static void on_lap(struct loop_msg *m, struct loop *on)
     }
     take_part(l, w);
     l->hops++;
-    if (!loop_post(&p->workers[(w->id + 1) % p->n_workers]->loop, &l->msg))
-        BUG("the queue of a worker is full of requests");
+    loop_post(&p->workers[(w->id + 1) % p->n_workers]->loop, &l->msg);
 }
 
 /* By a message for its own worker, too: the caller may be in the middle of something. */
@@ -158,8 +157,7 @@ static void lap_starts(struct lap *l, enum lap_step step)
     l->msg.run = on_lap;
     if (step == LAP_CLOSES)
         catalogs_leave(w, l->cluster, l->command.database);
-    if (!loop_post(&w->loop, &l->msg))
-        BUG("the queue of a worker is full of requests");
+    loop_post(&w->loop, &l->msg);
 }
 
 static void end(struct worker *w, struct idle_closing *v)

@@ -10,6 +10,7 @@
 #include "proxy/pool/pool.h"
 #include "proxy/pool/role_key.h"
 #include "proxy/session/carry.h"
+#include "proxy/session/listen/listen.h"
 #include "proxy/context/worker.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/client/state/client.h"
@@ -24,7 +25,8 @@ static bool may_go(const struct client *c)
            stream_kept(&c->st) == 0 && c->in.n == 0 && c->input.forward_left == 0 &&
            !batch_opened(c->batch) && !c->batch->started && c->answers.skip == SKIP_NOTHING &&
            c->tx.end == TX_KEPT && !c->doubt && !c->tx.replay && !c->id.replication &&
-           !c->termination.event.at && c->answers.notes.n == 0 && c->batch->held_n == 0;
+           !c->termination.event.at && c->answers.notes.n == 0 && !c->answers.listen_loss &&
+           c->batch->held_n == 0;
 }
 
 static void fill(const struct client *c, const struct carried_key *key, struct carried *k)
@@ -50,7 +52,7 @@ static void fill(const struct client *c, const struct carried_key *key, struct c
 }
 
 /* A file in memory with the session; -1: it is too large, or there is no memory. */
-static int write_down(const struct client *c)
+static int write_down(const struct client *c, const struct carried_place *place)
 {
     int fd = -1;
     struct carried_key key;
@@ -61,7 +63,7 @@ static int write_down(const struct client *c)
         uint8_t *p = malloc(room);
         struct writer w = writer_of(p, p ? room : 0);
         fill(c, &key, &k);
-        session_carry(&c->session, &k, &w);
+        session_carry(&c->session, &k, place, &w);
         small = w.bad && p;
         if (!w.bad)
             fd = memfd_create("session", MFD_CLOEXEC);
@@ -81,14 +83,15 @@ static bool hand_over(struct client *c)
 {
     struct err e = {0};
     const struct worker *w = c->w;
-    if (!may_go(c))
+    struct carried_place place;
+    if (!listen_place(&c->session, &place) || !may_go(c))
         return false;
     /* It gives up what currval() says, as if others waited for its server. */
     if (c->session.server && client_lends(c, worker_now()))
         client_lend(&c->session.lease);
     if (!may_go(c) || !session_is_idle(&c->session))
         return false;
-    const int session = write_down(c);
+    const int session = write_down(c, &place);
     if (session < 0)
         return false;
     stream_expect_any(&c->st);

@@ -1,13 +1,11 @@
 #include "notifications.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "replication/base/bug.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/reports.h"
 #include "proxy/pool/server.h"
-#include "proxy/session/listen/listen.h"
 #include "proxy/wire/decode.h"
 #include "proxy/wire/encode.h"
 #include "proxy/wire/errresp.h"
@@ -16,7 +14,8 @@
 #include "proxy/client/state/client.h"
 #include "own_answers.h"
 
-enum { NOTES_MAX = 1024 * 1024 };
+/* A client takes no more from the backlog while so many bytes wait for the end of its transaction. */
+enum { NOTES_HIGH = 32 * 1024 };
 
 /* Between two batches and outside of a transaction, as from a server. A batch that waits may have
  * its replica already, so a notification must not get ahead of its answer. */
@@ -27,10 +26,10 @@ static bool may_receive(const struct client *c)
            !client_woken(c);
 }
 
-static uint8_t *note_room(struct client *c, size_t n)
+bool client_has_room(const struct session *ss)
 {
-    struct inbuf *b = &c->answers.notes;
-    return b->n + n <= NOTES_MAX && stream_kept(&c->st) <= NOTES_MAX ? inbuf_room(b, n) : NULL;
+    const struct client *c = client_of(&ss->lease);
+    return c->answers.notes.n < NOTES_HIGH && stream_kept(&c->st) <= STREAM_HIGH;
 }
 
 /* A session that notifies itself knows itself by the number that it got from us. While it is linked all that comes from its
@@ -43,56 +42,40 @@ static uint32_t pid_for(const struct client *c, uint32_t pid)
     return c->id.key_pid;
 }
 
-void client_on_notified(struct session *ss, const char *channel, const char *payload, int pid)
+bool client_on_notified(struct session *ss, const struct listen_notification *m)
 {
     struct client *c = client_with(ss);
-    const size_t n = 4 + strlen(channel) + 1 + strlen(payload) + 1;
-    if (c->state != CLIENT_READY)
-        return;
-    uint8_t *to = note_room(c, n + FRAME_HEADER);
-    if (!to) {
-        client_fatal(c, ERRRESP_OUT_OF_MEMORY, "too many notifications wait for this client",
-                     "Read them, and end transactions sooner.");
-        return;
-    }
+    const size_t n = 4 + m->channel.n + 1 + m->payload.n + 1;
+    uint8_t *to = inbuf_room(&c->answers.notes, n + FRAME_HEADER);
+    if (!to)
+        return false;
     struct writer w = writer_of(to, n + FRAME_HEADER);
     encode_header(&w, 'A', (uint32_t)n);
-    write_u32(&w, pid_for(c, (uint32_t)pid));
-    write_cstr(&w, channel);
-    write_cstr(&w, payload);
-    c->answers.notes.n += w.n;
-    client_deliver_notes(c);
+    write_u32(&w, m->after_claim ? pid_for(c, m->pid) : m->pid);
+    write_bytes(&w, m->channel.p, m->channel.n);
+    write_u8(&w, 0);
+    write_bytes(&w, m->payload.p, m->payload.n);
+    write_u8(&w, 0);
+    inbuf_wrote(&c->answers.notes, w.n);
+    return true;
 }
 
-void client_on_missed(struct session *ss, unsigned ms)
+void client_on_missed(struct session *ss, enum listen_loss why)
+{
+    client_with(ss)->answers.listen_loss = why;
+}
+
+void client_on_deliver(struct session *ss)
 {
     struct client *c = client_with(ss);
-    char detail[120];
-    if (c->w->conf->repl.failover.missed_notifications == MISSED_DISCONNECT) {
-        c->answers.missed_notifications = true;
-        client_deliver_notes(c);
-        return;
-    }
-    uint8_t *to = c->state == CLIENT_READY ? note_room(c, ERRRESP_SIZE_MAX) : NULL;
-    if (!to)
-        return;
-    struct writer w = writer_of(to, ERRRESP_SIZE_MAX);
-    if (ms == 0)
-        snprintf(detail, sizeof(detail), "A new process of tanist has taken over.");
+    if (listen_flushes(ss))
+        client_send_notes_after_batch(c);
     else
-        snprintf(detail, sizeof(detail),
-                 "The server was lost on which tanist listened; %u ms later it listened on another "
-                 "connection.",
-                 ms);
-    errresp_write(&w, &(struct errresp){.code = ERRRESP_WARNING,
-                                        .message = "notifications may have been missed",
-                                        .detail = detail,
-                                        .hint = "Read the data that they would have announced."});
-    c->answers.notes.n += w.n;
-    client_deliver_notes(c);
+        client_deliver_notes(c);
 }
 
-void client_drop_unlistened(struct client *c)
+/* PostgreSQL drops the waiting notifications of the channels that a transaction has left. */
+static void drop_unlistened(struct client *c)
 {
     struct inbuf *b = &c->answers.notes;
     size_t kept = 0;
@@ -110,19 +93,30 @@ void client_drop_unlistened(struct client *c)
         kept += n;
     }
     b->n = (uint32_t)kept;
-    if (kept == 0)
-        inbuf_free(b);
+}
+
+void client_send_notes_after_batch(struct client *c)
+{
+    if (c->answers.notes.n == 0)
+        return;
+    if (!(c->session.pinned & TOUCH_LISTEN))
+        drop_unlistened(c);
+    client_send_notes(c);
 }
 
 void client_deliver_notes(struct client *c)
 {
+    static const char *const reasons[LISTEN_LOSS_NR] = {
+        [LISTEN_GAP] = "terminating connection because notifications may have been missed",
+        [LISTEN_OVERFLOW] = "terminating connection because too many notifications wait for it",
+        [LISTEN_ENCODING] = "terminating connection because a notification cannot be converted: "
+                            "client_encoding was changed after LISTEN"};
     if (!may_receive(c))
         return;
     if (c->answers.notes.n > 0)
         client_send_notes(c);
-    if (c->answers.missed_notifications)
-        client_fatal(c, ERRRESP_CONNECTION_FAILURE,
-                     "terminating connection because notifications may have been missed",
+    if (c->answers.listen_loss)
+        client_fatal(c, ERRRESP_CONNECTION_FAILURE, reasons[c->answers.listen_loss],
                      "Connect again, LISTEN, and read the data that they would have announced.");
 }
 

@@ -7,6 +7,7 @@
 #include "proxy/pool/reports.h"
 #include "proxy/pool/server.h"
 #include "proxy/pool/spread.h"
+#include "proxy/session/listen/listen.h"
 #include "proxy/wire/encode.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/wire/msgtype.h"
@@ -71,6 +72,7 @@ void client_send_notes(struct client *c)
     freshness_notified(&c->session.floor, worker_now());
     stream_send(&c->st, b->p, b->n);
     inbuf_free(b);
+    listen_resume(&c->session);
 }
 
 void client_say_ready(struct client *c, enum tx_status status)

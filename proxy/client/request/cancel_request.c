@@ -100,8 +100,7 @@ static void go_back(void *arg)
 {
     struct forward *f = arg;
     f->msg.run = on_forwarded;
-    if (!loop_post(&f->from->loop, &f->msg))
-        free(f); /* the login's deadline ends the canceller */
+    loop_post(&f->from->loop, &f->msg);
 }
 
 /* On the manager's thread, which knows the other tanists. */
@@ -144,8 +143,8 @@ static void deliver(struct loop_task *task)
         next = NULL;
     if (!next)
         go_back(f);
-    else if (!loop_post(next, &f->msg))
-        free(f);
+    else
+        loop_post(next, &f->msg);
 }
 
 static void on_forward(struct loop_msg *m, struct loop *on)
@@ -170,8 +169,6 @@ bool cancel_request(struct client *canceller, uint32_t pid, const struct cancel_
                           .from_serial = canceller->session.serial};
     f->msg.run = on_forward;
     f->task.run = deliver;
-    if (loop_post(&w->proxy->workers[worker]->loop, &f->msg))
-        return false;
-    free(f);
-    return true;
+    loop_post(&w->proxy->workers[worker]->loop, &f->msg);
+    return false;
 }

@@ -518,7 +518,7 @@ static void run(struct client *c, const uint8_t *p, size_t n)
         unconfirmed_await(c);
     client_request_rest(c);
     client_check(c);
-    if (UNLIKELY(c->answers.notes.n > 0 || c->answers.missed_notifications))
+    if (UNLIKELY(c->answers.notes.n > 0 || c->answers.listen_loss))
         client_deliver_notes(c);
 }
 

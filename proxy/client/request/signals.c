@@ -42,14 +42,11 @@ static struct worker *worker_of_target(const struct signal *s)
     return p->workers[cancel_worker(s->pid, p->n_workers)];
 }
 
-static bool post_signal(struct signal *s, struct loop *to,
+static void post_signal(struct signal *s, struct loop *to,
                         void (*run)(struct loop_msg *m, struct loop *on))
 {
     s->msg.run = run;
-    if (loop_post(to, &s->msg))
-        return true;
-    free(s);
-    return false;
+    loop_post(to, &s->msg);
 }
 
 static void on_returned(struct loop_msg *m, struct loop *on)
@@ -73,7 +70,7 @@ static void on_returned(struct loop_msg *m, struct loop *on)
 static void return_to_sender(void *arg)
 {
     struct signal *s = arg;
-    (void)post_signal(s, &s->from->loop, on_returned);
+    post_signal(s, &s->from->loop, on_returned);
 }
 
 static void on_manager(struct loop_msg *m, struct loop *on)
@@ -138,7 +135,7 @@ static void deliver_signal(struct loop_task *task)
     if (s->from_member || !w->proxy->member)
         return_to_sender(s);
     else
-        (void)post_signal(s, &w->proxy->loop, on_manager);
+        post_signal(s, &w->proxy->loop, on_manager);
 }
 
 static void on_target_worker(struct loop_msg *m, struct loop *on)
@@ -149,7 +146,10 @@ static void on_target_worker(struct loop_msg *m, struct loop *on)
 
 static bool start_signal(struct signal *s)
 {
-    return s && post_signal(s, &worker_of_target(s)->loop, on_target_worker);
+    if (!s)
+        return false;
+    post_signal(s, &worker_of_target(s)->loop, on_target_worker);
+    return true;
 }
 
 static struct signal *signal_from(const struct client *c, uint32_t pid)

@@ -115,10 +115,8 @@ void client_on_state_read(struct session *ss)
         client_say_error(c, ERRRESP_QUERY_CANCELED, "the transaction was cancelled",
                          "Run it again.");
     struct writer w = writer_of(out, sizeof(out));
-    if (UNLIKELY(c->answers.notes.n > 0) && status == TX_IDLE && !(ss->pinned & TOUCH_LISTEN))
-        client_drop_unlistened(c);
     if (UNLIKELY(c->answers.notes.n > 0) && status == TX_IDLE)
-        client_send_notes(c);
+        client_send_notes_after_batch(c);
     if (ss->reported != ss->server->reports)
         client_write_reports(c, &w);
     stream_send(&c->st, out, w.n);
@@ -161,7 +159,7 @@ void client_on_ready(struct client *c, uint8_t status)
     session_set_loan(&c->session, LOAN_NONE);
     if (c->session.parked)
         client_route_unpark(c);
-    if (UNLIKELY(c->answers.notes.n > 0 || c->answers.missed_notifications))
+    if (UNLIKELY(c->answers.notes.n > 0 || c->answers.listen_loss))
         client_deliver_notes(c);
     if (c->state == CLIENT_CLOSED || (UNLIKELY(c->group->moved) && client_moves_on(c)))
         return;

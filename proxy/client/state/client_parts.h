@@ -174,8 +174,8 @@ enum client_skip {
 struct client_answers {
     /* These notifications wait for the end of the transaction. */
     struct inbuf notes;
-    /* The client may have missed notifications, and is disconnected when it is next idle. */
-    bool missed_notifications;
+    /* An enum listen_loss. Unless it is 0, the client is closed when it is next idle. */
+    uint8_t listen_loss;
     /* An enum client_skip, stored in one byte. */
     uint8_t skip;
     /* The kind of statement that was last bound in a lost transaction (own/failed_transaction.c). */

@@ -180,6 +180,29 @@ struct slice carried_read_channel(struct reader *r)
     return s;
 }
 
+static void place_form(const struct form *f, struct carried_place *place)
+{
+    u32(f, &place->marker);
+    u64(f, &place->skip);
+    if (f->r)
+        f->r->bad |= place->marker == 0;
+}
+
+void carried_write_place(struct writer *w, const struct carried_place *place)
+{
+    struct carried_place copy = *place;
+    if (copy.marker)
+        place_form(&(struct form){.w = w}, &copy);
+}
+
+struct carried_place carried_read_place(struct reader *r)
+{
+    struct carried_place place = {0};
+    if (!reader_done(r))
+        place_form(&(struct form){.r = r}, &place);
+    return place;
+}
+
 /* -- checking ----------------------------------------------------------------------------------------------------------- */
 
 static bool is_text(struct slice s, size_t min, size_t max)
@@ -252,6 +275,7 @@ int carried_check(const void *p, size_t n, struct err *e)
     for (uint32_t i = 0; i < c.n_channels; i++)
         if (!is_text(carried_read_channel(&r), 1, CHANNEL_MAX))
             return err_set(e, ERR_PROTO, "invalid session state: channel %u is wrong", i);
+    (void)carried_read_place(&r);
     return reader_done(&r)
                ? 0
                : err_set(e, ERR_PROTO, "invalid session state: it is truncated or too long");

@@ -206,7 +206,7 @@ bool session_claims(struct session *ss)
     }
     const struct topology *t = worker_topo(ss->w, ss->group->cluster);
     const bool reads = ss->batch->read && ss->tx == TX_IDLE && !ss->deferred;
-    if (reads || s->noted_by == ss->serial || !t || s->pool->node != t->writer || !listen_sync(ss))
+    if (reads || s->noted_by == ss->serial || !t || s->pool->node != t->writer || !listen_claim(ss))
         return true;
     ss->synced = on_claimed;
     return false;

@@ -1,8 +1,9 @@
 #include "listen.h"
 
 #include <stdlib.h>
-#include <uthash.h>
+#include <string.h>
 
+#include "proxy/core/takeover/carried.h"
 #include "proxy/pool/pool.h"
 #include "proxy/context/worker.h"
 #include "listen_private.h"
@@ -10,58 +11,40 @@
 
 enum { SUBS_MAX = 16384 };
 
-/* A channel that sessions of this worker want. */
-struct topic {
-    UT_hash_handle hh;
-    char key[LISTEN_KEY_MAX]; /* cluster/database/channel */
-    int cluster;
-    char dbname[CONF_NAME_MAX], channel[CHANNELS_NAME_MAX];
-    bool heard;
-    struct list subs;
-    struct sub *by_session; /* the same */
-};
-
-struct sub {
-    UT_hash_handle hh;
-    struct list_node of_topic, of_session; /* of the client's, those that are live come first */
-    struct topic *topic;
-    struct session *session;
-    bool live; /* the client hears it; before, its LISTEN has not been answered */
-    bool put;  /* listen_put */
-    /* The list of listen_on_gap, while its session is still to be notified; else NULL. */
-    struct list *gap;
-    struct list_node of_gap;
-};
+/* A session that waits for a marker asks for one so often. */
+static const usec_t MARKER_AGAIN = 50 * USEC_PER_MS;
 
 static bool ask_for(struct worker *w, note_fn *fn, const struct topic *t)
 {
-    struct hub_msg m = listen_msg(t->cluster, t->dbname, t->channel);
-    m.worker = w->id;
+    struct hub_msg m = {.worker = w->id, .source = t->source};
+    str_copy(m.channel, sizeof(m.channel), t->channel);
     return note_send(&w->proxy->loop, fn, &m, sizeof(m));
 }
 
-static struct topic *topic_find(const struct worker *w, int cluster, const char *dbname,
+static struct topic *topic_find(const struct worker *w, const struct channels_source *source,
                                 const char *channel)
 {
     char key[LISTEN_KEY_MAX];
     struct topic *t = NULL;
-    listen_key(key, cluster, dbname, channel);
+    listen_key(key, source, channel);
     HASH_FIND_STR(w->listen.topics, key, t);
     return t;
 }
 
-static struct topic *topic_get(struct worker *w, const struct pool_group *g, const char *channel)
+static struct topic *topic_get(struct worker *w, const struct channels_source *source,
+                               const char *channel)
 {
-    struct topic *t = topic_find(w, g->cluster, g->dbname, channel);
+    struct topic *t = topic_find(w, source, channel);
     if (t)
         return t;
-    t = calloc(1, sizeof(*t));
+    if (!w->listen.chunk)
+        w->listen.chunk = malloc(BACKLOG_ENTRY_MAX);
+    t = w->listen.chunk ? calloc(1, sizeof(*t)) : NULL;
     if (!t)
         return NULL;
-    listen_key(t->key, g->cluster, g->dbname, channel);
-    str_copy(t->dbname, sizeof(t->dbname), g->dbname);
+    listen_key(t->key, source, channel);
     str_copy(t->channel, sizeof(t->channel), channel);
-    t->cluster = g->cluster;
+    t->source = *source;
     list_init(&t->subs);
     if (!ask_for(w, hub_on_want, t)) {
         free(t);
@@ -71,20 +54,60 @@ static struct topic *topic_get(struct worker *w, const struct pool_group *g, con
     return t;
 }
 
+static const char *encoding_in(const struct params_ref *reports)
+{
+    const char *name = params_get(params_said(reports), "client_encoding");
+    return name ? name : "UTF8";
+}
+
+/* While a session's state is read, its server knows of a change that the client does not yet. */
+static const char *encoding_of(const struct session *ss)
+{
+    return encoding_in(ss->server && ss->reads_state ? ss->server->reports : ss->reported);
+}
+
+bool listen_changed_encoding(const struct session *ss)
+{
+    return ss->reader && strcmp(encoding_of(ss), ss->reader->source.encoding) != 0 &&
+           strcmp(encoding_in(ss->reported), ss->reader->source.encoding) != 0;
+}
+
+static struct listen_reader *reader_get(struct session *ss)
+{
+    if (ss->reader)
+        return ss->reader;
+    struct listen_reader *r = calloc(1, sizeof(*r));
+    if (!r)
+        return NULL;
+    r->session = ss;
+    r->source.cluster = ss->group->cluster;
+    str_copy(r->source.dbname, sizeof(r->source.dbname), ss->group->dbname);
+    str_copy(r->source.encoding, sizeof(r->source.encoding), encoding_of(ss));
+    ss->reader = r;
+    return r;
+}
+
+static void reader_review(struct session *ss)
+{
+    if (!ss->reader || listen_any(ss))
+        return;
+    feed_forget(ss->reader);
+    free(ss->reader);
+    ss->reader = NULL;
+}
+
 static void sub_free(struct sub *s)
 {
     struct topic *t = s->topic;
     struct worker *w = s->session->w;
-    if (s->gap)
-        list_remove(s->gap, &s->of_gap);
     HASH_DEL(t->by_session, s);
     list_remove(&t->subs, &s->of_topic);
     list_remove(&s->session->subs, &s->of_session);
+    reader_review(s->session);
     free(s);
     if (!list_empty(&t->subs))
         return;
     (void)ask_for(w, hub_on_drop, t);
-    w->listen.topics_ended++;
     HASH_DEL(w->listen.topics, t);
     free(t);
 }
@@ -93,9 +116,9 @@ static struct sub *find(const struct session *ss, struct slice channel)
 {
     char name[CHANNELS_NAME_MAX];
     struct sub *s = NULL;
-    if (list_empty(&ss->subs) || !slice_copy(name, sizeof(name), channel))
+    if (!ss->reader || !slice_copy(name, sizeof(name), channel))
         return NULL;
-    const struct topic *t = topic_find(ss->w, ss->group->cluster, ss->group->dbname, name);
+    const struct topic *t = topic_find(ss->w, &ss->reader->source, name);
     if (t)
         HASH_FIND_PTR(t->by_session, &ss, s);
     return s;
@@ -124,14 +147,19 @@ bool listen_add(struct session *ss, const char *channel)
         had->put = false;
         return true;
     }
-    if (ss->subs.count >= SUBS_MAX || strlen(channel) >= CHANNELS_NAME_MAX)
+    if (ss->subs.count >= SUBS_MAX || strlen(channel) >= CHANNELS_NAME_MAX ||
+        (ss->reader && strcmp(encoding_of(ss), ss->reader->source.encoding) != 0 &&
+         !slice_is_ascii(slice_of(channel))))
         return false;
-    struct sub *s = calloc(1, sizeof(*s));
-    struct topic *t = s ? topic_get(ss->w, ss->group, channel) : NULL;
+    struct listen_reader *r = reader_get(ss);
+    struct sub *s = r ? calloc(1, sizeof(*s)) : NULL;
+    struct topic *t = s ? topic_get(ss->w, &r->source, channel) : NULL;
     if (!t) {
         free(s);
+        reader_review(ss);
         return false;
     }
+    r->key_bits |= backlog_key_bit(slice_of(t->key));
     s->topic = t;
     s->session = ss;
     HASH_ADD_PTR(t->by_session, session, s);
@@ -164,6 +192,7 @@ void listen_live(struct session *ss)
     struct sub *s;
     while ((s = new_before(ss, NULL)) != NULL) {
         s->live = true;
+        s->live_from = ss->w->listen.head;
         list_remove(&ss->subs, &s->of_session);
         list_push_front(&ss->subs, &s->of_session);
     }
@@ -230,28 +259,35 @@ static void sync_move(struct session *ss, struct list *to)
         list_push_back(to, &ss->of_sync);
 }
 
-bool listen_sync(struct session *ss)
+static bool begin_sync(struct session *ss, bool claims)
 {
     struct worker *w = ss->w;
-    struct hub_msg m = listen_msg(ss->group->cluster, ss->group->dbname, "");
-    m.worker = w->id;
-    m.number = w->listen.sync_asked + 1;
+    BUG_ON(!ss->reader);
+    const struct hub_msg m = {
+        .worker = w->id, .number = w->listen.sync_asked + 1, .source = ss->reader->source};
     if (!note_send(&w->proxy->loop, hub_on_sync, &m, sizeof(m)))
         return false;
+    ss->reader->claims = claims;
     ss->sync_no = ++w->listen.sync_asked;
     sync_move(ss, &w->listen.syncing);
     return true;
 }
 
+bool listen_sync(struct session *ss)
+{
+    return begin_sync(ss, false);
+}
+
+bool listen_claim(struct session *ss)
+{
+    return begin_sync(ss, true);
+}
+
 void listen_sync_end(struct session *ss)
 {
     sync_move(ss, NULL);
-}
-
-static bool is_of(const struct session *ss, const struct hub_msg *m)
-{
-    return ss->group && ss->group->cluster == m->cluster &&
-           strcmp(ss->group->dbname, m->dbname) == 0;
+    if (ss->reader)
+        ss->reader->flush_to = 0;
 }
 
 /* Going on may close any client, so those that are due are set apart first. */
@@ -260,75 +296,54 @@ void listen_on_synced(void *owner, const void *copy)
     struct worker *w = owner;
     const struct hub_msg *m = copy;
     struct list_node *n;
+    feed_catch_up(w);
     LIST_FOR_EACH (at, &w->listen.syncing) {
         struct session *ss = CONTAINER_OF(at, struct session, of_sync);
-        if (ss->sync_no <= m->number && is_of(ss, m))
+        if (ss->sync_no <= m->number &&
+            (!ss->reader || channels_source_eq(&ss->reader->source, &m->source)))
             sync_move(ss, &w->listen.synced);
     }
     while ((n = list_first(&w->listen.synced)) != NULL) {
         struct session *ss = CONTAINER_OF(n, struct session, of_sync);
         sync_move(ss, NULL);
-        void (*synced)(struct session *) = ss->synced;
-        ss->synced = NULL;
-        if (synced)
-            synced(ss);
+        feed_end_sync(ss);
     }
+    feed_turn(w);
 }
-
-/* -- from the hub ------------------------------------------------------------------------------------------------------- */
 
 void listen_on_heard(void *owner, const void *copy)
 {
     const struct hub_msg *m = copy;
-    struct topic *t = topic_find(owner, m->cluster, m->dbname, m->channel);
-    if (t)
+    struct topic *t = topic_find(owner, &m->source, m->channel);
+    if (t) {
         t->heard = true;
-}
-
-void listen_on_notification(void *owner, const void *copy)
-{
-    const struct worker *w = owner;
-    const struct hub_notification *m = copy;
-    struct topic *t = topic_find(w, m->on.cluster, m->on.dbname, m->on.channel);
-    /* Each comes once: it goes to the end of the list first. A session may close when it hears, and the topic end with it. */
-    for (size_t left = t ? t->subs.count : 0; t && left > 0; left--) {
-        struct list_node *n = list_pop_front(&t->subs);
-        if (!n)
-            break;
-        list_push_back(&t->subs, n);
-        const struct sub *s = LIST_ENTRY(n, struct sub, of_topic);
-        const uint64_t ended = w->listen.topics_ended;
-        if (s->live)
-            s->session->ops->notified(s->session, m->on.channel, m->payload, m->pid);
-        if (ended != w->listen.topics_ended)
-            t = topic_find(w, m->on.cluster, m->on.dbname, m->on.channel);
+        t->offers_before = (uint32_t)m->number;
+        if (t->marker <= t->offers_before)
+            t->marker = 0;
     }
+    /* The hub has not woken this worker for the channel so far, and a session of the old process may be waiting. */
+    feed_on_entries(owner, NULL);
 }
 
-/* A session is notified once, at the first of its channels, unless its first LISTEN is still running.
- * Notifying it may close any client, so the sessions are collected first. */
-void listen_on_gap(void *owner, const void *copy)
+/* -- a restart ---------------------------------------------------------------------------------------------------------- */
+
+bool listen_place(const struct session *ss, struct carried_place *out)
 {
-    const struct worker *w = owner;
-    const struct hub_msg *m = copy;
-    const struct topic *t, *next;
-    struct list due;
-    list_init(&due);
-    HASH_ITER(hh, w->listen.topics, t, next)
-    {
-        if (t->cluster != m->cluster || strcmp(t->dbname, m->dbname) != 0)
+    const struct listen_reader *r = ss->reader;
+    *out = (struct carried_place){0};
+    if (!r)
+        return true;
+    LIST_FOR_EACH (n, &ss->subs) {
+        struct topic *t = LIST_ENTRY(n, struct sub, of_session)->topic;
+        if (t->marker && (!out->marker || t->marker == out->marker)) {
+            out->marker = t->marker;
+            out->skip += t->since_marker;
             continue;
-        LIST_FOR_EACH (n, &t->subs) {
-            struct sub *s = LIST_ENTRY(n, struct sub, of_topic);
-            if (!s->live || list_first(&s->session->subs) != &s->of_session)
-                continue;
-            s->gap = &due;
-            list_push_back(&due, &s->of_gap);
         }
+        if (worker_now() - t->asked_at >= MARKER_AGAIN && ask_for(ss->w, hub_on_marker_wanted, t))
+            t->asked_at = worker_now();
+        return false;
     }
-    for (struct list_node *n; (n = list_pop_front(&due)) != NULL;) {
-        struct sub *s = CONTAINER_OF(n, struct sub, of_gap);
-        s->gap = NULL;
-        s->session->ops->missed(s->session, (unsigned)m->number);
-    }
+    return !r->has_missed && !backlog_has_unread(&r->cursor) && !r->cursor.marker &&
+           !r->cursor.skip;
 }

@@ -1,31 +1,82 @@
-/* LISTEN that costs no server: one connection for each database listens for all sessions (replication/service/channels.h), and
- * what it hears goes to every session that wants it.
+/* LISTEN that costs no server. A listener gets every notification, or loses its connection.
+ *
+ * One connection for each database and client encoding listens for all sessions
+ * (replication/service/channels.h). The hub always reads it, into one backlog (core/backlog.h). A
+ * session that meets a gap there, or falls behind by more than the bound, is closed.
  *
  * A session's channels are learned from the server on which it ran LISTEN (session.c); when the shared connection has them
- * too, the session needs that server no more. Worker's thread, but for the hub's life. */
+ * too, the session needs that server no more. Worker's thread, but for the hub's functions. */
 #ifndef TANIST_SESSION_LISTEN_H
 #define TANIST_SESSION_LISTEN_H
 
 #include <stddef.h>
+#include <stdint.h>
 
 #include "replication/base/attrs.h"
 #include "replication/base/list.h"
 #include "replication/base/str.h"
 
-struct session;
+struct carried_place;
 struct hub;
 struct proxy;
+struct session;
+struct worker;
 
-/* Manager's thread. */
-struct hub *hub_new(struct proxy *p);
+/* Manager's thread. The process may use memory_limit bytes. Returns NULL without memory. */
+struct hub *hub_new(struct proxy *p, int64_t memory_limit);
 void hub_free(struct hub *h);
+/* Lends the socket to the new process of a restart, until a call with -1. */
+void hub_set_successor(struct hub *h, int fd);
+/* Listens on the channels that the old process offers in a file. Takes fd. */
+void hub_take_offer(struct hub *h, int fd, uint32_t number);
+/* The old process has sent its last session. Its channels that no session wants are dropped. */
+void hub_end_offers(struct hub *h);
+
+void listen_worker_init(struct worker *w);
+void listen_worker_fini(struct worker *w);
+/* Frees what all sessions have read, and finds those that the backlog has left behind. It must be
+ * called several times a second. */
+void listen_tick(struct worker *w);
+
+/* Why a session cannot get every notification. */
+enum listen_loss : uint8_t {
+    LISTEN_NO_LOSS = 0,
+    LISTEN_GAP,
+    LISTEN_OVERFLOW,
+    LISTEN_ENCODING,
+    LISTEN_LOSS_NR
+};
+
+struct listen_notification {
+    struct slice channel, payload;
+    uint32_t pid;
+    /* The notification came after listen_claim. */
+    bool after_claim;
+};
 
 /* The session wants the channel. False: no memory, or too many. */
 bool listen_add(struct session *ss, const char *channel) MUST_CHECK;
 /* session.synced follows when the session has all that was sent until now: what it sent itself, what others sent that were
- * done before. New channels are heard then, if they can be (listen_ready). False: it does not. */
+ * done before. Outside of a transaction, its client may be sent those meanwhile, in front of ReadyForQuery.
+ * New channels are heard then, if they can be (listen_ready). False: it does not. */
 bool listen_sync(struct session *ss) MUST_CHECK;
-/* It does not wait any more. Idempotent. */
+/* Returns true while listen_sync waits for the client to take its notifications. */
+bool listen_flushes(const struct session *ss);
+/* session.synced follows when all that the linked backend has sent for other sessions is in the
+ * backlog. What it sends afterwards is the session's own. False: it does not. */
+bool listen_claim(struct session *ss) MUST_CHECK;
+/* The client has room for notifications again. They come after the present callback. */
+void listen_resume(struct session *ss);
+/* Returns true if the session's client_encoding is no longer that of its first LISTEN. */
+bool listen_changed_encoding(const struct session *ss);
+
+/* Returns true if the session can go on in the new process of a restart now, and sets its place
+ * among the notifications. Otherwise this prepares a later call. */
+bool listen_place(const struct session *ss, struct carried_place *out) MUST_CHECK;
+/* A session of the old process hears its channels from that place on. It must have channels. */
+void listen_arrive(struct session *ss, const struct carried_place *place);
+
+/* Ends the wait of listen_sync or listen_claim. Idempotent. */
 void listen_sync_end(struct session *ss);
 /* From now on it hears its channels. */
 void listen_live(struct session *ss);

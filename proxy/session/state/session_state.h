@@ -17,12 +17,15 @@
 
 struct batch_names;
 struct keepalive_sets;
+struct listen_notification;
+struct listen_reader;
 struct pool_group;
 struct params_ref;
 struct resets;
 struct worker;
 
 struct session;
+enum listen_loss : uint8_t;
 
 /* The status of a transaction, with the letters of ReadyForQuery. */
 enum tx_status { TX_IDLE = 'I', TX_OPEN = 'T', TX_FAILED = 'E' };
@@ -65,9 +68,13 @@ struct session_ops {
     void (*looked)(struct session *ss);
     /* These settings of its server become the session's next. The callee may correct them, and closes nothing. */
     void (*review_settings)(struct session *ss, struct params *seen);
-    /* A notification on one of its channels; and the time for which some may have been missed (0: during a takeover). */
-    void (*notified)(struct session *ss, const char *channel, const char *payload, int pid);
-    void (*missed)(struct session *ss, unsigned ms);
+    /* These three close nothing. The owner has room for more notifications; it takes one, or returns
+     * false without memory; it learns that the session cannot get all of them. */
+    bool (*has_room)(const struct session *ss);
+    bool (*notified)(struct session *ss, const struct listen_notification *m);
+    void (*missed)(struct session *ss, enum listen_loss why);
+    /* The owner passes on what `notified` and `missed` have brought, if it can now. */
+    void (*deliver)(struct session *ss);
 };
 
 /* The state of a session-state query that is sent right after its batch, without waiting for the
@@ -131,6 +138,8 @@ struct session {
     struct named_map made;  /* by PREPARE */
     struct pstmt *unnamed;  /* when all that was sent is done */
     struct list subs;       /* channels that are heard for it elsewhere (listen.c) */
+    /* Its place in the backlog of notifications. NULL if it has no channels. */
+    struct listen_reader *reader;
     struct session_prepared prepared;
     bool wrote; /* at all, so that some server may have its currval() */
 
