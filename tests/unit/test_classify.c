@@ -249,12 +249,12 @@ static const struct row rows[] = {
     {"/**/insert/**/into t values(1)", W_, REASON_DML, "insert", 0},
 
     /* SELECT INTO and locking. */
-    {"select * into x from t", W_, REASON_INTO, "into", 0},
-    {"select 1into x", W_, REASON_INTO, "into", 0},
+    {"select * into x from t", W_, REASON_INTO, "into", TOUCH_TEMP},
+    {"select 1into x", W_, REASON_INTO, "into", TOUCH_TEMP},
     {"select * into temp x from t", W_, REASON_INTO, "into", TOUCH_TEMP},
     {"select * into temporary table x from t", W_, REASON_INTO, "into", TOUCH_TEMP},
     {"select * into local temp x from t", W_, REASON_INTO, "into", TOUCH_TEMP},
-    {"select * into unlogged x from t", W_, REASON_INTO, "into", 0},
+    {"select * into unlogged x from t", W_, REASON_INTO, "into", TOUCH_TEMP},
     {"select * from t for update", W_, REASON_LOCKING, "for", 0},
     {"select * from t for share", W_, REASON_LOCKING, "for", 0},
     {"select * from t for no key update of t nowait", W_, REASON_LOCKING, "for", 0},
@@ -391,22 +391,24 @@ static const struct row rows[] = {
     {"copy", U_, REASON_SYNTAX, NULL, 0},
 
     /* Commands. */
-    {"create table t (a int)", W_, REASON_UTILITY, "create", 0},
-    {"create table t as select 1", W_, REASON_UTILITY, "create", 0},
+    {"create table t (a int)", W_, REASON_UTILITY, "create", TOUCH_TEMP},
+    {"create table t as select 1", W_, REASON_UTILITY, "create", TOUCH_TEMP},
     {"create temp table t (a int)", W_, REASON_UTILITY, "create", TOUCH_TEMP},
     {"create temporary table t as select 1", W_, REASON_UTILITY, "create", TOUCH_TEMP},
     {"create local temporary sequence s", W_, REASON_UTILITY, "create", TOUCH_TEMP},
     {"create global temp table t (a int)", W_, REASON_UTILITY, "create", TOUCH_TEMP},
     {"create or replace temp view v as select 1", W_, REASON_UTILITY, "create", TOUCH_TEMP},
     {"create table pg_temp.t (a int)", W_ | U_, REASON_UTILITY, "create", TOUCH_TEMP},
-    {"create table t (temp int)", W_, REASON_UTILITY, "create", 0},
+    {"create index on t (temp)", W_, REASON_UTILITY, "create", 0},
+    {"create role r", W_, REASON_UTILITY, "create", 0},
     {"explain analyze create temp table t as select 1", W_, REASON_UTILITY, "create", TOUCH_TEMP},
     {"create function f() returns int language sql begin atomic select 1; select case when true "
      "then 1 end; end",
-     W_, REASON_UTILITY, "create", 0},
+     W_, REASON_UTILITY, "create", TOUCH_TEMP},
     {"create function f() returns int begin atomic select 1; end; select 1", W_, REASON_UTILITY,
-     "create", 0},
-    {"create rule r as on insert to t do (select 1; select 2)", W_, REASON_UTILITY, "create", 0},
+     "create", TOUCH_TEMP},
+    {"create rule r as on insert to t do (select 1; select 2)", W_, REASON_UTILITY, "create",
+     TOUCH_TEMP},
     {"drop table t", W_, REASON_UTILITY, "drop", 0},
     {"alter table t add b int", W_, REASON_UTILITY, "alter", 0},
     {"truncate t", W_, REASON_UTILITY, "truncate", 0},
@@ -425,7 +427,7 @@ static const struct row rows[] = {
     {"cluster t", W_, REASON_UTILITY, "cluster", 0},
     {"checkpoint", W_, REASON_UTILITY, "checkpoint", 0},
     {"reassign owned by a to b", W_, REASON_UTILITY, "reassign", 0},
-    {"import foreign schema s from server x into y", W_, REASON_UTILITY, "import", 0},
+    {"import foreign schema s from server x into y", W_, REASON_UTILITY, "import", TOUCH_TEMP},
     {"notify c", W_, REASON_UTILITY, "notify", 0},
     {"frobnicate the table", U_, REASON_UTILITY, "frobnicate", 0},
     {"\"select\" 1", U_, REASON_UTILITY, "\"select\"", 0},
@@ -705,7 +707,7 @@ static void test_counts_and_flags(void **state)
     assert_true(slice_eq(classify("deallocate \"P q\"").prepared, "\"P q\""));
     assert_true(slice_eq(classify("explain analyze execute p(1)").prepared, "p"));
     assert_true(slice_eq(classify("create table x as execute p").prepared, "p"));
-    assert_int_equal(classify("create table x as execute p").touches, TOUCH_EXECUTE);
+    assert_int_equal(classify("create table x as execute p").touches, TOUCH_EXECUTE | TOUCH_TEMP);
     assert_int_equal(classify("grant execute on function f to g").prepared.n, 0);
     assert_true(classify("deallocate p").facts & FACT_DEALLOCATES);
     assert_false(classify("execute p").facts & FACT_DEALLOCATES);

@@ -126,6 +126,15 @@ static bool creates_table(const struct scan *sc)
     return lex_is(&t, "table");
 }
 
+/* cur is CREATE. The object is temporary if search_path, which the server knows best, says so. */
+static bool creates_by_path(const struct scan *sc)
+{
+    static const char *const elsewhere[] = {"database", "tablespace",  "role",        "user",
+                                            "group",    "schema",      "index",       "unique",
+                                            "policy",   "publication", "subscription"};
+    return !lex_is_any(&sc->next->lex, elsewhere, ARRAY_LEN(elsewhere));
+}
+
 /* Commands that may leave something in the session, or change what sessions begin with. */
 static void look_at_utility(struct scan *sc)
 {
@@ -135,7 +144,9 @@ static void look_at_utility(struct scan *sc)
     sc->v.temp_view = scan_is(sc, WORD_CREATE) && !sc->v.defines && !creates_table(sc);
     if (sc->cat && !lex_is_any(t, without_triggers, ARRAY_LEN(without_triggers)))
         sc->v.effects |= sc->cat->ddl_effects;
-    if (scan_is(sc, WORD_DO)) {
+    if (scan_is(sc, WORD_CREATE) && creates_by_path(sc)) {
+        scan_touch(sc, TOUCH_TEMP);
+    } else if (scan_is(sc, WORD_DO)) {
         scan_do_block(sc);
     } else if (scan_is(sc, WORD_CALL) && !sc->cat) {
         sc->v.effects |= EFFECT_SESSION | EFFECT_DEFINES_NAMES | EFFECT_DEFINES_CODE;

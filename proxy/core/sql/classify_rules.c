@@ -191,11 +191,6 @@ static void look_at_temp(struct scan *sc)
         scan_touch(sc, TOUCH_TEMP);
         scan_deny(sc, CLASS_UNKNOWN, REASON_TEMP, t->lex.text);
     }
-    if (t->word.id != WORD_TEMP && t->word.id != WORD_TEMPORARY)
-        return;
-    if (sc->prev_word == WORD_CREATE || sc->prev_word == WORD_REPLACE ||
-        sc->prev_word == WORD_LOCAL || sc->prev_word == WORD_GLOBAL || sc->prev_word == WORD_INTO)
-        scan_touch(sc, TOUCH_TEMP);
 }
 
 /* What comes with a name, a policy or a trigger say, wherever the name stands. */
@@ -385,6 +380,9 @@ static void look_at_insert(struct scan *sc)
     const enum word_id word = sc->cur->word.id;
     if (word == WORD_INSERT || word == WORD_RETURNING)
         sc->v.draws_number = word == WORD_INSERT;
+    /* SELECT INTO creates a table, which search_path can make temporary. */
+    if (word == WORD_INTO && sc->prev_word != WORD_INSERT && sc->prev_word != WORD_MERGE)
+        scan_touch(sc, TOUCH_TEMP);
 }
 
 static void check_word(struct scan *sc)
