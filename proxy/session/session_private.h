@@ -23,6 +23,8 @@ void session_noticed_nothing(struct session *ss);
 bool session_note_setting(struct session *ss, struct slice name);
 /* Returns true if its known settings may be spelled in an encoding that it no longer has. */
 bool session_spells_anew(const struct session *ss);
+/* Returns true if it may have used the right of another role than its login's for a setting. */
+bool session_may_borrow_right(const struct session *ss);
 /* Records a write on the linked connection, which now has the session's currval() and lastval(). */
 void session_wrote(struct session *ss);
 /* Must start-up parameters that a RESET took away be set again now, rather than after the session-state query at the transaction's end? */

@@ -6,6 +6,7 @@
 #include "proxy/core/session/resets.h"
 #include "proxy/core/sql/sqllex.h"
 #include "proxy/pool/pool.h"
+#include "proxy/pool/reports.h"
 #include "proxy/pool/server.h"
 #include "proxy/context/worker.h"
 #include "advisory_locks.h"
@@ -49,7 +50,8 @@ static bool must_restore_role(const struct session *ss)
 static struct look_ask wanted_state(struct session *ss)
 {
     const bool all = (ss->touches & TOUCH_SETTINGS) &&
-                     ((ss->facts & FACT_ALL_SETTINGS) || session_spells_anew(ss));
+                     ((ss->facts & FACT_ALL_SETTINGS) || session_spells_anew(ss) ||
+                      session_may_borrow_right(ss) || (ss->pinned & LOOK_PRIVILEGE));
     return (struct look_ask){
         .objects =
             ((ss->touches | ss->releases | ss->pinned) & SESSION_OBJECTS) | (all ? LOOK_ROLE : 0U),
@@ -60,6 +62,7 @@ static struct look_ask wanted_state(struct session *ss)
         .reset = ss->refill != REFILL_NOTHING,
         .reset_role = must_restore_role(ss),
         .known = &ss->params->p,
+        .has_grants = all && reports_has_setting_flags(ss->server),
     };
 }
 
@@ -160,6 +163,8 @@ static void query_state(struct session *ss)
         ask.objects &= ~(unsigned)TOUCH_LISTEN; /* A dedicated backend keeps its channels. */
         sticky |= TOUCH_LISTEN;
     }
+    if (!ask.all)
+        sticky |= ss->pinned & LOOK_PRIVILEGE;
     if (!discarded_all(ss))
         sticky |= (ss->pinned | ss->touches) & LOOK_SETTING;
     if (UNLIKELY((ss->facts & FACT_ALL_SETTINGS) || (ss->touches & LOOK_SETTING)))

@@ -169,6 +169,19 @@ static void test_all_rows(void **state)
     assert_true(seen.found & LOOK_STATE); /* too much to carry is said, not cut */
 }
 
+static void test_privileged_settings(void **state)
+{
+    (void)state;
+    struct look_seen seen;
+    look_begin(&seen, &(struct look_ask){.all = true}, NULL);
+    row(&seen, "?privileged audit.log", "none");
+    row(&seen, "audit.log", "none");
+    row(&seen, "my.own", "1");
+    assert_int_equal(look_pin(seen.found), PIN_PRIVILEGE);
+    assert_null(params_get(&seen.settings, "audit.log"));
+    assert_string_equal(params_get(&seen.settings, "my.own"), "1");
+}
+
 static void test_prepare_text(void **state)
 {
     (void)state;
@@ -215,7 +228,7 @@ int main(void)
         cmocka_unit_test(test_names),        cmocka_unit_test(test_kinds),
         cmocka_unit_test(test_sql),          cmocka_unit_test(test_named_rows),
         cmocka_unit_test(test_all_rows),     cmocka_unit_test(test_pins),
-        cmocka_unit_test(test_prepare_text),
+        cmocka_unit_test(test_prepare_text), cmocka_unit_test(test_privileged_settings),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -23,6 +23,7 @@ static const char *const pins[PIN_NR] = {
     [PIN_STATE] = "unknown-state",
     [PIN_ROLE] = "role",
     [PIN_SETTING] = "custom-setting",
+    [PIN_PRIVILEGE] = "privileged-setting",
 };
 
 const char *pin_name(enum pin p)
@@ -43,6 +44,7 @@ enum pin look_pin(unsigned found)
         {TOUCH_SEED, PIN_SEED},           {TOUCH_FUNCTION, PIN_FUNCTION},
         {LOOK_SETTING, PIN_SETTING},      {TOUCH_SEQUENCE, PIN_SEQUENCE},
         {LOOK_STATE, PIN_STATE},          {LOOK_ROLE, PIN_ROLE},
+        {LOOK_PRIVILEGE, PIN_PRIVILEGE},
     };
     for (size_t i = 0; i < sizeof(rows) / sizeof(*rows); i++)
         if (found & rows[i].bit)
@@ -251,14 +253,26 @@ static void add_objects(struct strbuf *out, unsigned asked)
         }
 }
 
+#define PRIVILEGED_ROW "?privileged "
+
+/* Another connection gets the settings before it gets the role, so the rights of the login count. */
+static void add_all(struct strbuf *out, bool has_grants)
+{
+    strbuf_adds(out, "SELECT CASE WHEN context OPERATOR(pg_catalog.=) 'user' THEN name WHEN ");
+    strbuf_adds(out, has_grants ? "pg_catalog.has_parameter_privilege(session_user,name,'SET')"
+                                : "pg_catalog.current_setting('is_superuser')::pg_catalog.bool AND "
+                                  "current_user OPERATOR(pg_catalog.=) session_user");
+    strbuf_adds(out, " THEN name ELSE '" PRIVILEGED_ROW "' OPERATOR(pg_catalog.||) name END,"
+                     "pg_catalog.current_setting(name) FROM pg_catalog.pg_settings "
+                     "WHERE source OPERATOR(pg_catalog.=) 'session' AND name "
+                     "OPERATOR(pg_catalog.<>) ALL('{transaction_isolation,transaction_read_only,"
+                     "transaction_deferrable,seed}') UNION ALL " SETTINGS_SQL);
+}
+
 bool look_sql(const struct look_ask *ask, struct strbuf *out)
 {
     if (ask->all)
-        strbuf_adds(out,
-                    "SELECT name,pg_catalog.current_setting(name) FROM pg_catalog.pg_settings "
-                    "WHERE source OPERATOR(pg_catalog.=) 'session' AND name "
-                    "OPERATOR(pg_catalog.<>) ALL('{transaction_isolation,transaction_read_only,"
-                    "transaction_deferrable,seed}') UNION ALL " SETTINGS_SQL);
+        add_all(out, ask->has_grants);
     if (ask->all && ask->custom && ask->custom->len)
         add_custom(out, ask->custom);
     if (ask->all || (ask->names && ask->names->len))
@@ -278,6 +292,8 @@ void look_begin(struct look_seen *seen, const struct look_ask *ask, const struct
     seen->reset = ask->reset;
     seen->reset_role = ask->reset_role;
     params_init(&seen->settings);
+    seen->privileged.len = 0;
+    seen->privileged.full = seen->privileged.unnamed = false;
     seen->channels = (struct look_channels){0};
     if (!ask->all && before)
         params_copy(&seen->settings, before);
@@ -325,6 +341,12 @@ void look_row(struct look_seen *seen, struct slice name, struct slice value, con
 {
     char n[128], v[PARAMS_BYTES_MAX];
     struct err e;
+    struct slice setting;
+    if (look_named(name, PRIVILEGED_ROW, &setting)) {
+        seen->found |= LOOK_PRIVILEGE;
+        look_name_add(&seen->privileged, setting);
+        return;
+    }
     if (name.n && name.p[0] == '?') {
         found_object(seen, name);
         if (slice_eq(name, "?listen"))
@@ -338,7 +360,7 @@ void look_row(struct look_seen *seen, struct slice name, struct slice value, con
     /* A custom setting has no source that one could ask for, but a RESET leaves it empty. */
     if (seen->reset && value.n == 0 && is_custom(n) && seen->base && params_get(seen->base, n))
         value.p = NULL;
-    if (!value.p || is_initial(seen, n, value, user)) {
+    if (!value.p || is_initial(seen, n, value, user) || look_names_have(&seen->privileged, n)) {
         params_remove(&seen->settings, n);
         return;
     }

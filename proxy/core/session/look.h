@@ -29,12 +29,19 @@ enum pin {
     PIN_STATE,   /* its state could not be read, or is too much to carry */
     PIN_ROLE,    /* its role is not the one that its settings name */
     PIN_SETTING, /* it may have a custom setting whose name is not known */
+    /* It has a setting that the role of its login may not set. */
+    PIN_PRIVILEGE,
     PIN_NR
 };
 
 const char *pin_name(enum pin p); /* short token: "temporary-object" */
 /* The reason to name for bits of enum classify_touch that were found; these besides. */
-enum { LOOK_STATE = 1 << 30, LOOK_ROLE = 1 << 29, LOOK_SETTING = 1 << 28 };
+enum {
+    LOOK_STATE = 1 << 30,
+    LOOK_ROLE = 1 << 29,
+    LOOK_SETTING = 1 << 28,
+    LOOK_PRIVILEGE = 1 << 27
+};
 enum pin look_pin(unsigned found);
 
 /* Names that can be done without are added only to a list of fewer bytes than this. */
@@ -77,6 +84,8 @@ struct look_ask {
     bool reset;                 /* with all: there was a RESET, maybe of one of them */
     bool reset_role;            /* maybe of the role or the session's authorization */
     const struct params *known; /* with all: more names to ask for; may be NULL */
+    /* The server has GRANT SET ON PARAMETER. */
+    bool has_grants;
 };
 
 /* The query, empty if nothing is asked. False if it did not fit. */
@@ -96,6 +105,8 @@ struct look_seen {
     bool all, reset, reset_role;
     const struct params *base; /* borrowed */
     struct params settings;
+    /* These are behind LOOK_PRIVILEGE, and are left out of `settings`. */
+    struct look_names privileged;
     struct look_channels channels;
 };
 
