@@ -157,7 +157,7 @@ DEPS_TEST += libio-socket-ssl-perl libyaml-libyaml-perl
 DEPS_TEST += default-jdk-headless libpostgresql-jdbc-java python3-psycopg python3-asyncpg
 DEPS_TEST += check-postgres etcd-server etcd-client nftables dnsmasq-base
 DEPS_TEST += patroni python3-etcd postgresql-MAJOR-repmgr pgbackrest
-DEPS_TEST += postgresql-MAJOR-hypopg postgresql-MAJOR-set-user postgresql-MAJOR-postgis-3 postgresql-MAJOR-postgis-3-scripts
+DEPS_TEST += postgresql-plperl-MAJOR postgresql-MAJOR-hypopg postgresql-MAJOR-set-user postgresql-MAJOR-postgis-3 postgresql-MAJOR-postgis-3-scripts
 DEPS_TEST += postgresql-MAJOR-repack
 # The tests run sshd without installing its package, whose libraries differ between releases. This needs apt's lists.
 DEPS_SSHD = $$(LC_ALL=C apt-cache depends openssh-server 2>/dev/null | sed -n 's/^ *Depends: lib/lib/p')

@@ -426,6 +426,9 @@ Where statements go, and which replicas may serve reads\.
 *read_functions* (text; may be repeated)
 	Comma-separated names of functions that only read although they are declared volatile; statements that call them may go to a replica\. A function that is known to use the state of its session is ignored with a warning\. Listing another one that takes a lock or uses the state of its server gives wrong answers\.
 
+*stateless_functions* (text; may be repeated)
+	Comma-separated names of functions, languages and extensions that pin no session, because you know that they keep nothing in a backend for later statements\. List pg\_backend\_pid if no program takes its result for a name of its session\. A wrong entry lets one session see the state of another\.
+
 *settings_may_differ* (text; may be repeated)
 	Comma-separated settings of PostgreSQL or its extensions in which a replica may differ from the primary and still serve reads\. A name may begin or end with \*\. Those for plans, resources and logs need no entry\. Listing one that changes answers gives the replica's answers\.
 

@@ -38,7 +38,7 @@ COLS(statements, "database", "user", "statement", "key", "calls", "errors", "row
     "type", "user", "database", "replication", "state", "addr", "port", "local_addr",           \
         "local_port", "connect_time", "request_time", "wait", "wait_us", "close_needed", "ptr", \
         "link", "remote_pid", "tls", "application_name", "prepared_statements", "id"
-COLS(clients, CONNECTION, "pin", "node", "waits_for", "phase");
+COLS(clients, CONNECTION, "pin", "node", "waits_for", "phase", "pin_function");
 COLS(servers, CONNECTION, "node");
 COLS(sockets, CONNECTION, "recv_pos", "pkt_pos", "pkt_remain", "send_pos", "send_remain",
      "pkt_avail", "send_avail");
@@ -292,6 +292,7 @@ static void row_client(struct worker *w, struct table *t, const struct client *c
     table_cell(t, server ? server->pool->name : "");
     table_cell(t, wait_reasons_name(c));
     table_cell(t, client_phase_name(c));
+    table_cell(t, server ? server->pinned_for : "");
 }
 
 static void stats_rows_clients(struct worker *w, struct table *t)

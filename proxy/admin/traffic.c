@@ -63,8 +63,8 @@ struct table *traffic_pools(const struct console_call *call, struct table *t)
 /* Clients whose column "pin" says something. */
 struct table *traffic_pins(const struct console_call *call, struct table *t)
 {
-    static const char *const columns[] = {"id",   "user", "database", "addr",
-                                          "port", "node", "pin",      "application_name"};
+    static const char *const columns[] = {"id",   "user", "database",         "addr",        "port",
+                                          "node", "pin",  "application_name", "pin_function"};
     struct table *out = table_new(columns, (int)ARRAY_LEN(columns));
     int pin = table_find(t, "pin");
     (void)call;

@@ -227,7 +227,8 @@ static int cli_conn_open_session(PGconn *pg, int timeout_s, struct cli_conn **ou
 }
 
 static PGconn *start_node_login(const struct repl_conf *repl, const struct node_conf *node,
-                                const char *replication, struct monitor_login *login)
+                                const char *dbname, const char *replication,
+                                struct monitor_login *login)
 {
     char port_text[16];
     snprintf(port_text, sizeof port_text, "%d", (int)node->port);
@@ -236,18 +237,12 @@ static PGconn *start_node_login(const struct repl_conf *repl, const struct node_
     repl_conf_use_secrets(repl);
     monitor_login_init(login, conninfo, node->host, (uint16_t)node->port);
     /* A connection string as dbname is expanded; keys behind it win, and empty values are ignored. */
-    const char *const keys[] = {"dbname",
-                                "host",
-                                "hostaddr",
-                                "port",
-                                "application_name",
-                                "replication",
-                                "client_encoding",
-                                "password",
-                                "passfile",
-                                "sslkey",
-                                NULL};
-    const char *const values[] = {conninfo,
+    const char *const keys[] = {"dbname",   "dbname",           "host",        "hostaddr",
+                                "port",     "application_name", "replication", "client_encoding",
+                                "password", "passfile",         "sslkey",      NULL};
+    /* Only the first dbname that is not empty is expanded, which must not be a database's name. */
+    const char *const values[] = {*conninfo || !dbname ? conninfo : "host=",
+                                  dbname,
                                   node->host,
                                   node->found_at,
                                   port_text,
@@ -264,9 +259,15 @@ static PGconn *start_node_login(const struct repl_conf *repl, const struct node_
 int cli_conn_open_node(const struct repl_conf *repl, const struct node_conf *node, int timeout_s,
                        struct cli_conn **out, struct err *e)
 {
+    return cli_conn_open_database(repl, node, NULL, timeout_s, out, e);
+}
+
+int cli_conn_open_database(const struct repl_conf *repl, const struct node_conf *node,
+                           const char *dbname, int timeout_s, struct cli_conn **out, struct err *e)
+{
     struct monitor_login login;
-    const int rc =
-        cli_conn_open_session(start_node_login(repl, node, NULL, &login), timeout_s, out, e);
+    const int rc = cli_conn_open_session(start_node_login(repl, node, dbname, NULL, &login),
+                                         timeout_s, out, e);
     monitor_login_fini(&login);
     return rc;
 }
@@ -275,7 +276,8 @@ int cli_conn_open_walsender(const struct repl_conf *repl, const struct node_conf
                             int timeout_s, struct cli_conn **out, struct err *e)
 {
     struct monitor_login login;
-    const int rc = cli_conn_open(start_node_login(repl, node, "true", &login), timeout_s, out, e);
+    const int rc =
+        cli_conn_open(start_node_login(repl, node, NULL, "true", &login), timeout_s, out, e);
     monitor_login_fini(&login);
     return rc;
 }

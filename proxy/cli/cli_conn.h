@@ -21,6 +21,10 @@ struct repl_conf;
 /* A node by the monitor's connection string; host and port are added. */
 int cli_conn_open_node(const struct repl_conf *repl, const struct node_conf *node, int timeout_s,
                        struct cli_conn **out, struct err *e) MUST_CHECK;
+/* Does the same for another database than that of the connection string. */
+int cli_conn_open_database(const struct repl_conf *repl, const struct node_conf *node,
+                           const char *dbname, int timeout_s, struct cli_conn **out, struct err *e)
+    MUST_CHECK;
 /* Does the same as a physical replication client. */
 int cli_conn_open_walsender(const struct repl_conf *repl, const struct node_conf *node,
                             int timeout_s, struct cli_conn **out, struct err *e) MUST_CHECK;

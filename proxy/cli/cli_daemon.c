@@ -22,6 +22,7 @@
 #include "cli_ask.h"
 #include "cli_conn.h"
 #include "cli_hba_check.h"
+#include "cli_pins_check.h"
 #include "cli_replication_check.h"
 #include "cli_slots.h"
 #include "cli_text.h"
@@ -331,6 +332,8 @@ static int check_node(const struct config *c, const struct node_conf *n, int tim
                 "warning: node %s has a recovery target or timeline, so it may stop replaying or "
                 "promote itself: restart it without the recovery_target settings\n",
                 n->name);
+    if (facts && strcmp(table_get(facts, 0, 0), "primary") == 0)
+        cli_pins_check(c, n, timeout_s);
     *any_tls |= facts && strcmp(table_get(facts, 0, 6), "on") == 0;
     table_free(facts);
     return rc != 0;

@@ -496,6 +496,12 @@ static const struct conf_setting routing_rows[] = {
             "them may go to a replica. A function that is known to use the state of its session is "
             "ignored with a warning. Listing another one that takes a lock or uses the state of "
             "its server gives wrong answers."},
+    {ROW(struct routing_conf, stateless_functions), .type = CONF_STRING,
+     .flags = CONF_RELOAD | CONF_REPEAT,
+     .doc = "Comma-separated names of functions, languages and extensions that pin no session, "
+            "because you know that they keep nothing in a backend for later statements. List "
+            "pg_backend_pid if no program takes its result for a name of its session. A wrong "
+            "entry lets one session see the state of another."},
     {ROW(struct routing_conf, settings_may_differ), .type = CONF_STRING,
      .flags = CONF_RELOAD | CONF_REPEAT,
      .doc =

@@ -155,6 +155,7 @@ struct routing_conf { /* [routing], with the lag rows of repl_conf */
     char allow_zones[CONF_ZONES_MAX];                 /* empty: all */
     int when_no_replica;                              /* enum no_replica */
     char write_functions[1024], read_functions[1024]; /* comma-separated names */
+    char stateless_functions[1024];                   /* likewise */
     char settings_may_differ[1024];                   /* likewise */
 };
 
@@ -256,6 +257,9 @@ const struct catalog *config_functions(const struct config *c);
 /* Takes the next item from a list of functions; returns false at its end. `name` is as the catalogs
  * store it, in lower case and without its schema, or empty if the item is no name. */
 bool config_next_function(const char **list, char name[CONF_NAME_MAX], struct slice *item);
+/* Gives a new catalog graph the items of stateless_functions. */
+struct graph;
+void config_add_stateless(const struct config *c, struct graph *g);
 /* The most specific pool rule; never NULL (defaults exist). Borrowed. */
 const struct pool_conf *config_pool(const struct config *c, const char *database, const char *user);
 /* The rules for the reads of a database and user, by pool, database and [routing]. */

@@ -14,6 +14,7 @@
 #include "replication/base/ini.h"
 #include "replication/base/map.h"
 #include "proxy/core/sql/catalog_names.h"
+#include "proxy/graph/graph.h"
 #include "replication/base/networks.h"
 #include "replication/base/secret_file.h"
 #include "replication/base/str.h"
@@ -333,9 +334,24 @@ static void config_add_functions(struct config *c, const char *setting, const ch
     }
 }
 
+void config_add_stateless(const struct config *c, struct graph *g)
+{
+    char name[CONF_NAME_MAX];
+    struct slice item;
+    for (const char *list = c->routing.stateless_functions;
+         config_next_function(&list, name, &item);)
+        graph_add_row(g, (const char *const[GRAPH_COLUMNS]){"stateless", [GRAPH_NAME] = name});
+}
+
 static void config_build_functions(struct config *c, struct conf_diags *diags)
 {
     const struct routing_conf *r = &c->routing;
+    char name[CONF_NAME_MAX];
+    struct slice item;
+    for (const char *list = r->stateless_functions; config_next_function(&list, name, &item);)
+        if (!*name)
+            conf_diag_add(diags, false, "routing", "stateless_functions", "\"%.*s\" is not a name",
+                          (int)(item.n < 80 ? item.n : 80), item.p);
     if (!*r->read_functions && !*r->write_functions)
         return;
     size_t cap = catalog_size(sizeof r->read_functions + sizeof r->write_functions,

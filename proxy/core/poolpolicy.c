@@ -62,6 +62,22 @@ int poolpolicy_spare(int size, int node_max)
     return size < node_max / 4 ? size : node_max / 4;
 }
 
+/* A limit of one connection cannot be divided. */
+static int quarter_of(int max)
+{
+    return max < 4 ? max > 1 : max / 4;
+}
+
+bool poolpolicy_pins_fit(struct poolpolicy_pins p)
+{
+    BUG_ON(p.max < 0 || p.own < 1);
+    const int quarter = quarter_of(p.max);
+    const int room = p.max - (p.is_of_node && p.size < quarter ? p.size : quarter);
+    /* The other pools together may need more than there is. */
+    const bool within_size = p.own <= p.size - quarter_of(p.size);
+    return p.max == 0 || (p.all <= room && (within_size || p.own <= room - p.others_need));
+}
+
 static int stuck_by_locks(const struct poolpolicy_size *s)
 {
     return s->stuck[STUCK_WAITER] > 0 ? s->stuck[STUCK_WAITER] + s->stuck[STUCK_WRITER] : 0;

@@ -92,6 +92,19 @@ int poolpolicy_need(struct poolpolicy_members m);
 /* Returns how many of its node's connections a pool leaves for clients that have yet to connect. */
 int poolpolicy_spare(int size, int node_max);
 
+/* The connections that are pinned for a function, below one limit and with the one that is asked for. */
+struct poolpolicy_pins {
+    /* The limit, or 0 for none; and the size of the pool. */
+    int max, size;
+    bool is_of_node;
+    /* The pins of the pool, and those of all pools. */
+    int own, all;
+    /* The sum of poolpolicy_need over the other pools. */
+    int others_need;
+};
+/* Returns whether these pins leave enough of the limit to other clients. */
+bool poolpolicy_pins_fit(struct poolpolicy_pins p);
+
 /* How many servers a pool may have while its longest waiting client has waited for so long. */
 int poolpolicy_capacity(const struct poolpolicy_size *s, usec_t waited);
 /* Returns how many of them may be in use then, apart from those with STUCK_LENDING. */

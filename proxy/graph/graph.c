@@ -9,16 +9,17 @@
 /* A row makes about this many nodes. */
 enum { NODES_OF_ROW = 3 };
 
-static const char *const kind_names[ROW_KIND_NR] = {
-    "edges", "function", "clause", "relation", "type", "operator", "module", "database", "tree"};
+static const char *const kind_names[ROW_KIND_NR] = {"edges", "function", "clause", "relation",
+                                                    "type",  "operator", "module", "database",
+                                                    "tree",  "stateless"};
 
 /* The names are in the order of enum trait. */
 static const char *const trait_names[] = {
-    "builtin",   "volatile", "immutable",   "aggregate",   "variadic", "sql",      "plpgsql",
-    "c",         "internal", "packaged",    "column",      "typed",    "sequence", "foreign",
-    "temporary", "unlogged", "view",        "writes",      "rules",    "cached",   "idle",
-    "not_heap",  "no_gate",  "unconverted", "hidden_locks"};
-static_assert(1U << (ARRAY_LEN(trait_names) - 1) == TRAIT_HIDDEN_LOCKS, "each trait has a name");
+    "builtin",   "volatile", "immutable",   "aggregate",    "variadic", "sql",      "plpgsql",
+    "c",         "internal", "packaged",    "column",       "typed",    "sequence", "foreign",
+    "temporary", "unlogged", "view",        "writes",       "rules",    "cached",   "idle",
+    "not_heap",  "no_gate",  "unconverted", "hidden_locks", "handler"};
+static_assert(1U << (ARRAY_LEN(trait_names) - 1) == TRAIT_HANDLER, "each trait has a name");
 
 /* A phase visits all rows, all nodes or the queue, or asks for the settings. */
 static const struct phase {
@@ -28,6 +29,7 @@ static const struct phase {
 } phases[] = {
     {.on_row = graph_declare},
     {.on_row = graph_link},
+    {.on_row = graph_pin_row},
     {.on_row = graph_scan},
     {.on_node = graph_list_setting},
     {.on_node = graph_list_asked, .asks = true},
@@ -36,6 +38,7 @@ static const struct phase {
     {.spreads = true},
     {.on_row = graph_check_immutable},
     {.spreads = true},
+    {.on_node = graph_pin_node},
     {.on_node = graph_output},
     {.on_node = graph_output_partition},
 };
@@ -76,6 +79,14 @@ static unsigned parse_traits(const char *list)
     return traits;
 }
 
+/* Returns the rest of the list's word that begins with the key, or "". */
+static const char *copy_named_trait(struct graph *g, const char *list, const char *key)
+{
+    const char *word = list ? strstr(list, key) : NULL;
+    const char *value = word ? word + strlen(key) : "";
+    return graph_copy(g, (struct slice){value, strcspn(value, " ")});
+}
+
 static void parse_numbers(struct row *r, const char *list)
 {
     uint32_t *const numbers[] = {&r->least, &r->most, &r->extension, &r->first_type};
@@ -99,6 +110,8 @@ void graph_add_row(struct graph *g, const char *const cells[GRAPH_COLUMNS])
                       .oid = (uint32_t)strtoul(node + 1, NULL, 10),
                       .name = graph_copy(g, slice_of(cells[GRAPH_NAME])),
                       .parent = graph_copy(g, slice_of(cells[GRAPH_PARENT])),
+                      .language = copy_named_trait(g, cells[GRAPH_TRAITS], "language:"),
+                      .extension_name = copy_named_trait(g, cells[GRAPH_TRAITS], "extension:"),
                       .uses = graph_copy(g, slice_of(cells[GRAPH_USES])),
                       .body = graph_copy(g, slice_of(cells[GRAPH_BODY]))};
     for (int kind = 0; cells[GRAPH_KIND] && kind < ROW_KIND_NR; kind++)

@@ -20,14 +20,16 @@
 
 /* The columns of catalog_sql_graph. Lists have blanks between their items. */
 enum graph_column {
-    /* function, clause, relation, type, operator, module, database, edges or tree */
+    /* function, clause, relation, type, operator, module, database, edges or tree; or stateless, for
+     * an item of stateless_functions in lower case */
     GRAPH_KIND = 0,
     GRAPH_NODE,
     GRAPH_NAME,
     /* This is the schema of a function, or the root table of a partition or child. The database
      * has a WAL position that was read after the snapshot. */
     GRAPH_PARENT,
-    /* The words of this list are those of enum trait in graph_private.h. */
+    /* The words of this list are those of enum trait in graph_private.h. A function also has
+     * language:NAME, and may have extension:NAME. */
     GRAPH_TRAITS,
     /* A function has its least and most arguments, its extension, and its first argument's type.
      * The database has the server's version. A relation has its filenode, its tablespace, and the
@@ -72,6 +74,11 @@ size_t graph_catalog_size(const struct graph *g);
 int graph_write_catalog(struct graph *g, struct catalog *c, void *mem) MUST_CHECK;
 /* Returns the sealed table map, once; owned, and freed by free(). */
 struct table_map *graph_take_table_map(struct graph *g) MUST_CHECK;
+
+/* Calls fn for each function that pins by itself, with a reason such as "is a volatile C function".
+ * The texts are lent for the call. */
+typedef void graph_pin_fn(void *arg, const char *schema, const char *name, const char *reason);
+void graph_list_pins(struct graph *g, graph_pin_fn *fn, void *arg);
 
 /* These positions were known before the rows were asked for. Each may be 0. */
 struct graph_source {

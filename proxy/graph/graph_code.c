@@ -10,7 +10,7 @@ enum { SET_CONFIG_OID = 2078, VARLENA_HEADER_BYTES = 4 };
 
 struct body {
     struct graph *g;
-    const struct row *row;
+    struct row *row;
     struct node *node;
     bool writes_unknown;
 };
@@ -75,6 +75,12 @@ static void on_setting(void *arg, struct slice written, enum setting_use use)
         graph_use(b->g, b->node, setting);
 }
 
+static void on_pin(void *arg, struct slice name)
+{
+    const struct body *b = arg;
+    graph_pin_body(b->g, b->row, name);
+}
+
 /* The call ends with its first argument. A constant is ":constvalue 7 [ 28 0 0 0 97 46 98 ]". */
 static struct slice constant_of_call(struct slice call, char buf[LEX_NAME_MAX + 1])
 {
@@ -114,16 +120,20 @@ static bool starts_with_any(const char *name, const char *const *prefixes, size_
     return false;
 }
 
-/* The volatility that an extension declares for its C code is believed. */
-static struct code_summary summary_of_library(const struct row *r)
+bool graph_is_plain(const struct row *r)
 {
-    /* These functions are common in defaults and triggers, and touch neither tables nor session. */
     static const char *const plain[] = {"uuid_generate_", "gen_random_", "gen_salt",
                                         "pgp_",           "moddatetime", "insert_username",
                                         "autoinc",        "unaccent"};
+    return starts_with_any(r->name, plain, ARRAY_LEN(plain));
+}
+
+/* The volatility that an extension declares for its C code is believed. */
+static struct code_summary summary_of_library(const struct row *r)
+{
     /* These are STABLE, and run the query that they are given. */
     static const char *const run_sql[] = {"crosstab", "connectby", "xpath_table"};
-    if ((r->traits & TRAIT_IMMUTABLE) || starts_with_any(r->name, plain, ARRAY_LEN(plain)))
+    if ((r->traits & TRAIT_IMMUTABLE) || graph_is_plain(r))
         return (struct code_summary){0};
     if (starts_with_any(r->name, run_sql, ARRAY_LEN(run_sql)))
         return (struct code_summary){.effects = EFFECTS_OF_OPAQUE};
@@ -177,7 +187,7 @@ static void scan_function(struct body *b, const struct code_sink *sink)
 void graph_scan(struct graph *g, struct row *r)
 {
     struct body b = {.g = g, .row = r, .node = graph_node(g, r->letter, r->oid)};
-    const struct code_sink sink = {on_name, on_operator, on_setting, &b};
+    const struct code_sink sink = {on_name, on_operator, on_setting, on_pin, &b};
     if (r->kind == ROW_TREE)
         scan_tree(&b, &sink);
     else if (r->kind == ROW_CLAUSE)

@@ -122,7 +122,17 @@ static unsigned facts_by_use(const struct node *user, const struct node *n)
            (user->letter == 'r' && user != n && !slotset_empty(&n->reads) ? FOOTPRINT_BY_VIEW : 0U);
 }
 
-/* A node returns to the queue only with a further bit, so the closure ends, also with circles. */
+bool graph_add_cause(struct node *n, enum pin_reach reach, const char *cause)
+{
+    if (!cause || n->stateless || (n->ignored & EFFECT_PINS) ||
+        (reach == REACH_CALLERS && strchr("widteo", n->letter)) ||
+        (n->pins[reach] && strcmp(n->pins[reach], cause) <= 0))
+        return false;
+    n->pins[reach] = cause;
+    return true;
+}
+
+/* A node returns to the queue only with a further bit or an earlier cause, so the closure ends, also with circles. */
 void graph_propagate(struct graph *g)
 {
     struct node *n = g->queue;
@@ -136,10 +146,12 @@ void graph_propagate(struct graph *g)
         const bool writes = slotset_merge(&user->writes, &n->writes);
         const bool varies = n->varies && !user->varies && !user->ignored;
         const unsigned facts = facts_by_use(user, n) & ~user->facts;
+        const bool pins = graph_add_cause(user, REACH_ALL, n->pins[REACH_ALL]);
+        const bool calls = graph_add_cause(user, REACH_CALLERS, n->pins[REACH_CALLERS]);
         user->facts |= facts;
         user->varies |= varies;
         user->effects |= added;
-        if (added || facts || varies || reads || writes)
+        if (added || facts || varies || reads || writes || pins || calls)
             graph_enqueue(g, user);
     }
 }

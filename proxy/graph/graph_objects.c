@@ -59,7 +59,7 @@ static void declare_function(struct graph *g, struct row *r, struct node *n)
         return;
     r->next_overload = name->row;
     name->row = r;
-    n->effects |= catalog_names_call(name->name);
+    n->effects |= catalog_names_call(name->name) & ~(unsigned)EFFECT_PINS;
     if (r->traits & TRAIT_BUILTIN) {
         declare_builtin(g, r, n, name);
         return;
@@ -127,7 +127,9 @@ void graph_declare(struct graph *g, struct row *r)
     struct node *n = graph_node(g, r->letter, r->oid);
     if (r->kind == ROW_DATABASE)
         declare_database(g, r);
-    if (!r->name[0] || r->kind == ROW_CLAUSE)
+    if (r->kind == ROW_STATELESS)
+        (void)graph_name(g, NAME_STATELESS, slice_of(r->name));
+    if (!r->name[0] || r->kind == ROW_CLAUSE || r->kind == ROW_STATELESS)
         return;
     n->row = r;
     if (r->kind == ROW_FUNCTION)

@@ -31,10 +31,22 @@ static void add_entry(struct graph *g, const char *kind, const char *name, uint6
     struct graph_entry *e = graph_alloc(g, sizeof(*e));
     if (!e)
         return;
-    *e = (struct graph_entry){g->entries, kind, graph_copy(g, slice_of(name)), bits};
+    *e = (struct graph_entry){g->entries, kind, graph_copy(g, slice_of(name)), NULL, bits};
     g->entries = e;
     g->n_entries++;
     g->entry_bytes += strlen(name) + 1;
+}
+
+/* The nodes of casts and event triggers have no name, and neither has their entry. */
+static void output_cause(struct graph *g, const struct node *n)
+{
+    const char *cause = n->pins[n->pins[REACH_ALL] ? REACH_ALL : REACH_CALLERS];
+    const bool hidden = n->letter == 'e' || (n->letter == 't' && n->id == 0);
+    if (!cause || (!n->name.n && !hidden))
+        return;
+    add_entry(g, "", n->name.p, 0);
+    if (!g->out_of_memory)
+        g->entries->cause = cause;
 }
 
 /* Returns false if the catalog's list is full. */
@@ -170,7 +182,11 @@ void graph_output(struct graph *g, struct node *n)
 {
     char key[KEY_BYTES];
     g->effects |= n->effects;
+    output_cause(g, n);
     switch (n->letter) {
+    case NAME_STATELESS:
+        add_entry(g, "v", n->name.p, 0);
+        break;
     case NAME_CALLED:
         output_function(g, n);
         map_name(g, n, NULL);
@@ -220,7 +236,9 @@ size_t graph_catalog_size(const struct graph *g)
 
 static int compare_entries(const void *a, const void *b)
 {
-    return strcmp(((const struct graph_entry *)a)->name, ((const struct graph_entry *)b)->name);
+    const struct graph_entry *x = a, *y = b;
+    const int order = strcmp(x->name, y->name);
+    return order ? order : strcmp(x->cause ? x->cause : "", y->cause ? y->cause : "");
 }
 
 static void write_facts(struct graph *g, struct catalog *c)
@@ -252,7 +270,9 @@ int graph_write_catalog(struct graph *g, struct catalog *c, void *mem)
     qsort(sorted, n, sizeof(*sorted), compare_entries);
     int rc = catalog_init(c, mem, graph_catalog_size(g));
     for (size_t i = 0; rc == 0 && i < n; i++) {
-        rc = catalog_add_row(c, sorted[i].kind, slice_of(sorted[i].name), sorted[i].bits);
+        const struct slice name = slice_of(sorted[i].name);
+        rc = sorted[i].cause ? catalog_add_cause(c, name, slice_of(sorted[i].cause))
+                             : catalog_add_row(c, sorted[i].kind, name, sorted[i].bits);
         /* A name can become too long in UTF-8. */
         c->odd_names |= rc == ERR_INVALID ? sorted[i].bits : 0;
         rc = rc == ERR_INVALID ? 0 : rc;

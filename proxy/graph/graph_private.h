@@ -16,6 +16,7 @@ enum row_kind {
     ROW_MODULE,
     ROW_DATABASE,
     ROW_TREE,
+    ROW_STATELESS,
     ROW_KIND_NR
 };
 
@@ -59,7 +60,12 @@ enum trait {
     TRAIT_UNCONVERTED = 1 << 23,
     /* See CATALOG_FACT_HIDDEN_LOCKS. */
     TRAIT_HIDDEN_LOCKS = 1 << 24,
+    /* Only the server calls the function, as a trigger, handler or validator. */
+    TRAIT_HANDLER = 1 << 25,
 };
+
+/* The pin of a C function reaches only those who call it: not a trigger, index, default or type. */
+enum pin_reach { REACH_ALL = 0, REACH_CALLERS, REACH_NR };
 
 /* The letters of the nodes that stand for all objects of one name. A body refers to these. */
 enum name_letter {
@@ -70,6 +76,7 @@ enum name_letter {
     NAME_COLUMN = 'C',
     NAME_OPERATOR = 'O',
     NAME_MODULE = 'M',
+    NAME_STATELESS = 'V',
     /* Custom settings. */
     NAME_ASKED = 'A',
     NAME_SET = 'S'
@@ -92,6 +99,9 @@ struct row {
     /* The function counts for the type of its first argument, and not for its name. */
     bool covered;
     const char *name, *parent, *uses, *body;
+    const char *language, *extension_name;
+    /* Why the function pins by itself, or NULL. */
+    const char *pin_reason;
 };
 
 struct edge {
@@ -106,6 +116,10 @@ struct node {
     bool varies;
     /* The node is a table with TRAIT_PACKAGED, or its name. Any write may have changed it. */
     bool written_unseen;
+    /* The operator vouches for the function, and so for all that it calls. */
+    bool stateless;
+    /* The first name in the alphabet of the functions for whose sake it pins, or NULL. */
+    const char *pins[REACH_NR];
 
     char letter;
     /* The id is an OID, or the hash of the name. */
@@ -125,6 +139,8 @@ struct node {
 struct graph_entry {
     struct graph_entry *next;
     const char *kind, *name;
+    /* Unless this is NULL, the entry is for catalog_add_cause(). */
+    const char *cause;
     uint64_t bits;
 };
 
@@ -168,6 +184,8 @@ struct node *graph_find(const struct graph *g, enum name_letter letter, struct s
 void graph_use(struct graph *g, struct node *user, struct node *used);
 /* Call this when a node that has users gets a further effect. */
 void graph_enqueue(struct graph *g, struct node *n);
+/* Records a cause of the node's pin. Returns true if that changes the node. cause may be NULL. */
+bool graph_add_cause(struct node *n, enum pin_reach reach, const char *cause);
 /* Passes what the first node of the queue has on to its users. */
 void graph_propagate(struct graph *g);
 
@@ -182,6 +200,16 @@ bool graph_is_trusted(const struct row *r);
 
 /* graph_code.c: the effects and edges of a row's body. */
 void graph_scan(struct graph *g, struct row *r);
+/* Returns whether a C function is one of those that are common in defaults and triggers, and touch
+ * neither tables nor session. */
+bool graph_is_plain(const struct row *r);
+
+/* graph_pins.c. The first gives a function the pin that its row shows, the second one for its body,
+ * as reported by code_sink.on_pin. */
+void graph_pin_row(struct graph *g, struct row *r);
+void graph_pin_body(struct graph *g, struct row *r, struct slice called);
+/* Gives the node EFFECT_PINS if a pin has reached it. */
+void graph_pin_node(struct graph *g, struct node *n);
 
 /* graph_files.c. Returns the slot of a relation's rows, which for a partition is that of its root. */
 unsigned graph_slot_of(const struct row *r);

@@ -143,6 +143,8 @@ static enum watch_step parse_graph(struct watch *k, const struct query_result *r
     e->graph = r ? graph_new() : NULL;
     if (!e->graph)
         return end_load(e, err);
+    config_add_stateless(e->proxy->conf, e->graph);
+    e->stateless = slice_hash(slice_of(e->proxy->conf->routing.stateless_functions));
     e->watch.n_rows = query_n_rows(r);
     /* A restart of the primary may bring other versions of the libraries, or preload others. */
     const struct topology *t = publish_current(e->proxy->publish, e->cluster);

@@ -136,6 +136,14 @@ void catalogs_follow_stream(struct proxy *p)
     watch_set_poll(metadata_watches(p, WATCH_CATALOG));
 }
 
+void catalogs_configure(struct proxy *p)
+{
+    const uint64_t stateless = slice_hash(slice_of(p->conf->routing.stateless_functions));
+    for (struct catalog_entry *e = p->metadata->catalogs.all; e; e = e->hh.next)
+        e->watch.changed |= (e->current || e->graph) && e->stateless != stateless;
+    catalogs_follow_stream(p);
+}
+
 void catalogs_done(struct watch *k, const struct err *why, enum check_verdict verdict)
 {
     struct catalog_entry *e = k->data;

@@ -35,6 +35,8 @@ void catalogs_fini(struct catalogs *c);
 const struct catalog_ref *catalogs_peek(struct proxy *p, int cluster, const char *dbname);
 /* Manager's thread. Has the catalogs loaded again that the WAL stream has outdated. */
 void catalogs_follow_stream(struct proxy *p);
+/* Manager's thread. Has the catalogs loaded again that were made for other stateless_functions. */
+void catalogs_configure(struct proxy *p);
 /* Manager's thread: closes the connection that the checks of a paused database keep. dbname NULL: those of all clusters. */
 void catalogs_pause(struct proxy *p, int cluster, const char *dbname);
 

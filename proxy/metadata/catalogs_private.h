@@ -35,6 +35,8 @@ struct catalog_entry {
     usec_t changed_at;
     /* The catalog that is being loaded shows all DDL before this moment. */
     usec_t loading_as_of;
+    /* A hash of the stateless_functions that the newest graph was given. */
+    uint64_t stateless;
     struct graph_source source;
     struct catalog_ref *current;
     /* The graph of the next catalog is owned while it is built. */

@@ -35,6 +35,7 @@ void metadata_configure(struct proxy *p)
 {
     verifiers_configure(p);
     wal_streams_configure(p);
+    catalogs_configure(p);
     read_functions_check_all(p);
     watch_set_restart(metadata_watches(p, WATCH_HBA), 0);
 }

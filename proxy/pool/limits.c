@@ -364,7 +364,34 @@ int limit_ceiling(const struct limit *l, int size)
         if (max > 0 && left > 0 && (ceiling == 0 || max - left < ceiling))
             ceiling = max - left > size ? max - left : size;
     }
-    return ceiling;
+    /* The pool's other clients share what its pins leave with those of other pools. */
+    const int least = size + atomic_load_explicit(&l->pins, memory_order_relaxed);
+    return ceiling > 0 && ceiling < least ? least : ceiling;
+}
+
+bool limit_add_pin(struct limit *l, int size, int max)
+{
+    const int own = atomic_fetch_add_explicit(&l->pins, 1, memory_order_relaxed) + 1;
+    bool fits = poolpolicy_pins_fit(
+        (struct poolpolicy_pins){.max = max, .size = size, .own = own, .all = own});
+    for (int i = 0; i < LIMIT_SHARED_NR; i++) {
+        struct limit *at = l->shared[i];
+        fits &= poolpolicy_pins_fit((struct poolpolicy_pins){
+            .max = limit_max(at),
+            .size = size,
+            .is_of_node = i == LIMIT_NODE,
+            .own = own,
+            .all = atomic_fetch_add_explicit(&at->pins, 1, memory_order_relaxed) + 1,
+            .others_need = recorded_need(at) - recorded_need(l)});
+    }
+    return fits;
+}
+
+void limit_give_pin(struct limit *l)
+{
+    BUG_ON(atomic_fetch_sub_explicit(&l->pins, 1, memory_order_relaxed) <= 0);
+    for (int i = 0; i < LIMIT_SHARED_NR; i++)
+        atomic_fetch_sub_explicit(&l->shared[i]->pins, 1, memory_order_relaxed);
 }
 
 bool limit_wants_controls(const struct limit *node, int max)

@@ -34,7 +34,9 @@ struct limit {
      * memory order of this and of `wanted`. */
     _Atomic uint64_t idle;
     _Atomic bool sequences; /* relaxed; of a pool: somebody has asked for currval() or lastval() */
-    _Atomic int stuck[STUCK_NR];   /* relaxed; of a pool, and their sums of a node: stuck.h */
+    _Atomic int stuck[STUCK_NR]; /* relaxed; of a pool, and their sums of a node: stuck.h */
+    /* Relaxed; of a pool, and their sums of a shared one. Connections that a function has pinned. */
+    _Atomic int pins;
     _Atomic int in_flight, places; /* relaxed; of a node with max_in_flight (spread.h) */
     /* Relaxed; of a pool. The last tick before which a client had released a connection. */
     _Atomic usec_t released_at;
@@ -137,6 +139,12 @@ void limit_update_need(struct limit *l, int size, int more_clients);
 int limit_left_to_others(const struct limit *l, int size, int which);
 /* Returns poolpolicy_size.ceiling for a pool of this size. */
 int limit_ceiling(const struct limit *l, int size);
+
+/* Counts a connection of a pool as pinned for a function, until limit_give_pin, whatever the result.
+ * Returns false if that leaves other clients too little. `max` is the most connections that the pool
+ * itself may have, or 0. */
+bool limit_add_pin(struct limit *l, int size, int max) MUST_CHECK;
+void limit_give_pin(struct limit *l);
 
 /* Counts a worker's control connection against the entry of a node that allows `max` connections, and
  * takes a reference. The count may then exceed max, until the pools have closed an idle connection.

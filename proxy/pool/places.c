@@ -41,3 +41,24 @@ void places_set(struct server *s, bool has_place)
         atomic_fetch_add_explicit(&s->limit->in_use, has_place ? 1 : -1, memory_order_relaxed);
     s->has_place = has_place;
 }
+
+bool places_pin(struct server *s, bool forced)
+{
+    BUG_ON(s->state != SERVER_LINKED);
+    if (s->has_pin)
+        return true;
+    const int size = (int)s->pool->group->conf.pool_size;
+    const int reserve = (int)s->pool->group->conf.reserve_pool_size;
+    s->has_pin = true;
+    if (!limit_add_pin(s->limit, size, reserve == POOLPOLICY_RESERVE_AUTO ? 0 : size + reserve) &&
+        !forced)
+        places_unpin(s);
+    return s->has_pin;
+}
+
+void places_unpin(struct server *s)
+{
+    if (s->has_pin)
+        limit_give_pin(s->limit);
+    s->has_pin = false;
+}

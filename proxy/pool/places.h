@@ -17,4 +17,9 @@ bool places_take(struct server *s, const struct lease *l) MUST_CHECK;
 /* Gives the connection a place even if none is free, or takes its place away. Idempotent. */
 void places_set(struct server *s, bool has_place);
 
+/* Gives a linked connection one of the pins for functions, which are fewer than the connections.
+ * Returns false if none is left, unless `forced`. Both are idempotent. */
+bool places_pin(struct server *s, bool forced);
+void places_unpin(struct server *s);
+
 #endif

@@ -282,6 +282,7 @@ static void forget_link(struct server *s)
     (*n)--;
     spread_unlink(s);
     places_set(s, false);
+    places_unpin(s);
     s->pool->released = true;
     holds_end(s);
     s->lease = NULL;

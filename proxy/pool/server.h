@@ -83,7 +83,9 @@ struct server {
     /* It is linked, but its lease uses another connection now. It does not count as in flight. */
     bool parked;
     /* See places.h. */
-    bool has_place;
+    bool has_place, has_pin;
+    /* The function that the pin was taken for (core/sql/pin_cause.h), or "". */
+    char pinned_for[NAMED_LEN_MAX + 1];
     bool
         other_way; /* its login is tried again with TLS instead of without, or the other way round */
     /* It has offered a client's password, so a refusal is not tried the other way. */

@@ -4,6 +4,7 @@
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "proxy/core/session/batch.h"
+#include "proxy/pool/places.h"
 #include "proxy/pool/pool.h"
 #include "proxy/context/worker.h"
 #include "session_private.h"
@@ -67,6 +68,8 @@ static void give_back(struct session *ss, struct server *s, struct server_left l
         s->numbers.mixed = true;
     if (UNLIKELY(ss->touches | ss->pinned) || UNLIKELY(ss->temp_buffers.marked))
         temp_buffers_leave(ss, s);
+    /* The session has left before it was pinned, or has used session pooling. */
+    s->close_after |= left.discard && (ss->touches & SESSION_STICKY);
     if (left.discard)
         session_leaves_all(s, ss);
     /* Answers to the reads of other sessions may be owed. */
@@ -159,6 +162,24 @@ void session_set_pins(struct session *ss, unsigned pinned)
         log_debug("session.unpinned", "client %llu is free again", (unsigned long long)ss->serial);
     if (pinned & SESSION_STICKY)
         ss->server->close_after = true;
+    /* A text that is too long to inspect shows its calls only while it runs. */
+    if (pinned & TOUCH_FUNCTION)
+        (void)places_pin(ss->server, true);
+}
+
+bool session_admit_function(struct session *ss, const char *name)
+{
+    struct server *s = ss->server;
+    BUG_ON(!s);
+    if (!s->has_pin && ss->group->conf.pool_mode != POOL_SESSION) {
+        if (!places_pin(s, false))
+            return false;
+        (void)str_copy(s->pinned_for, sizeof(s->pinned_for), name);
+        LOG_AT(LOG_DEBUG, "session.pinned", LOG_KV({"function", name}),
+               "a function pins client %llu", (unsigned long long)ss->serial);
+    }
+    s->close_after = true;
+    return true;
 }
 
 /* RESET leads to the start-up parameters, which are settings like others for the server. What was not set by the session is set

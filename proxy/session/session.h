@@ -147,6 +147,9 @@ bool session_lends(const struct session *ss, usec_t rested);
 /* It is bound by these: enum classify_touch, LOOK_STATE. */
 void session_set_pins(struct session *ss, unsigned pinned);
 
+/* Returns whether the linked connection may run a function that pins. It then serves no other session. */
+bool session_admit_function(struct session *ss, const char *name) MUST_CHECK;
+
 /* custom_settings.c. Settings that nobody knows of. The linked server has run code that may have set more than the session-state query finds. */
 void session_composes(struct server *s);
 /* The same for local settings, of which only the names stay. */

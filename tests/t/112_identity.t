@@ -11,6 +11,9 @@ use IO::Select;
 use TestEnv qw(poll_until);
 use Test::More;
 
+# Sessions that ask for their backend are to stay pooled.
+Tanist->always(routing => { stateless_functions => 'pg_backend_pid' });
+
 my $c = TanistCluster->new(replicas => 1);
 $c->sql('pg1', 'CREATE TABLE salaries AS SELECT 100 AS eur; GRANT ALL ON salaries TO app', 'app');
 $c->wait_catchup;

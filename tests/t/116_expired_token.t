@@ -10,6 +10,9 @@ use TestEnv qw(eventually_ok);
 use PostgreSQL::Test::Utils qw(slurp_file);
 use Test::More;
 
+# Sessions that ask for their backend are to stay pooled.
+Tanist->always(routing => { stateless_functions => 'pg_backend_pid' });
+
 my $ldap = Slapd->new(cloud => 'first') or plan skip_all => $Slapd::missing;
 my $c = TanistCluster->new(replicas => 0);
 $c->sql('pg1', 'CREATE ROLE cloud LOGIN');

@@ -10,6 +10,9 @@ use Wire;
 use Compare;
 use Test::More;
 
+# The role alone is to pin.
+Tanist->always(routing => { stateless_functions => 'pg_backend_pid, set_user' });
+
 my $c = TanistCluster->new(replicas => 1);
 $c->sql('pg1', <<'SQL', 'app');
 CREATE ROLE low LOGIN;

@@ -30,7 +30,7 @@ my @averages = map { s/^received$/recv/r } @stats;
 my %columns = (
     POOLS => [ qw(database user cl_active cl_waiting cl_active_cancel_req cl_waiting_cancel_req sv_active sv_active_cancel
             sv_being_canceled sv_idle sv_used sv_tested sv_login maxwait maxwait_us pool_mode load_balance_hosts) ],
-    CLIENTS   => [ @conn, qw(pin node waits_for phase) ],
+    CLIENTS   => [ @conn, qw(pin node waits_for phase pin_function) ],
     SERVERS   => [ @conn, 'node' ],
     DATABASES => [ qw(name host port database force_user pool_size min_pool_size reserve_pool_size server_lifetime pool_mode
             load_balance_hosts max_connections current_connections max_client_connections current_client_connections paused
@@ -66,7 +66,7 @@ my %columns = (
         failsafe etcd_bytes etcd_quota_bytes) ],
     EVENTS   => [ qw(time level event cluster node message id) ],
     FAILOVER => [ qw(cluster state since_ms deadline_ms epoch writer candidate reason last_moves planned_in_ms) ],
-    PINS     => [ qw(id user database addr port node pin application_name) ],
+    PINS     => [ qw(id user database addr port node pin application_name pin_function) ],
     RULES    => [ qw(rule matches actions requests primary refused waited rejected timeouts in_flight waiting shadowed_by) ],
     READS    => [ qw(cluster total_reads total_replica_reads recent_reads recent_replica_reads total_replica_percent recent_replica_percent) ],
     PRIMARY_READS => [ qw(cluster reason database object advice total_reads recent_reads not_lent total_time_us recent_time_us time_rank) ],

@@ -10,6 +10,9 @@ use Routes qw(role_of wait_catalog);
 use PostgreSQL::Test::Utils qw(slurp_file);
 use Test::More;
 
+# The node of a statement is to depend on its code, and not on a pin.
+Tanist->always(routing => { stateless_functions => 'pg_backend_pid, ask' });
+
 # The WAL writer is slow, so that a commit that does not wait for it stays unflushed.
 # A new database must read on the replica.
 my $c = TanistCluster->new(replicas => 1, fresh => ['default_transaction_isolation'], conf => 'wal_writer_delay = 10s');

@@ -11,6 +11,9 @@ use IO::Select;
 use Time::HiRes qw(time);
 use Test::More;
 
+# Sessions that ask for their backend are to stay pooled.
+Tanist->always(routing => { stateless_functions => 'pg_backend_pid' });
+
 my $c = TanistCluster->new(replicas => 1);
 $c->sql('pg1', <<'SQL', 'app');
 CREATE TABLE t (a int, b text); GRANT ALL ON t TO app; GRANT ALL ON SCHEMA public TO app;

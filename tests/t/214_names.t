@@ -11,6 +11,9 @@ use Wire;
 use TestEnv qw(poll_until);
 use Test::More;
 
+# Sessions that ask for their backend are to stay pooled.
+Tanist->always(routing => { stateless_functions => 'pg_backend_pid' });
+
 $ENV{TANIST_CHECK_LABELS} = 1;
 my $c = TanistCluster->new(replicas => 1);
 $c->sql('pg1', <<'SQL', 'app');

@@ -10,6 +10,9 @@ use Wire;
 use PostgreSQL::Test::Utils qw(slurp_file);
 use Test::More;
 
+# Sessions that ask for their backend, or pass a command, are to stay pooled.
+Tanist->always(routing => { stateless_functions => 'pg_backend_pid, runs' });
+
 my $c = TanistCluster->new(replicas => 1);
 my @databases = qw(bound computed constant dedicated flushed late_reset numbers first_simple first_bound first_block first_nextval unasked cached_simple cached_extended cached_failed cached_function cached_dynamic cached_stale);
 $c->sql('pg1', "CREATE DATABASE $_") for @databases;

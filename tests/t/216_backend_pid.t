@@ -15,6 +15,9 @@ use PostgreSQL::Test::Utils;
 use TestEnv qw(eventually_ok poll_until);
 use Test::More;
 
+# Sessions that ask for their backend are to stay pooled.
+Tanist->always(routing => { stateless_functions => 'pg_backend_pid' });
+
 my $c = TanistCluster->new(replicas => 1);
 $c->sql('pg1', 'CREATE TABLE t (a int PRIMARY KEY); INSERT INTO t VALUES (1), (2); GRANT ALL ON t TO app', 'app');
 $c->wait_catchup;

@@ -11,6 +11,9 @@ use IO::Select;
 use Time::HiRes qw(time);
 use Test::More;
 
+# Sessions that ask for their backend are to stay pooled.
+Tanist->always(routing => { stateless_functions => 'pg_backend_pid' });
+
 my $c = TanistCluster->new(replicas => 1);
 $c->sql('pg1', 'CREATE DATABASE second OWNER app');
 $c->sql('pg1', "CREATE ROLE third LOGIN PASSWORD 'third-secret'");

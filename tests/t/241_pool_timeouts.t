@@ -11,6 +11,9 @@ use IO::Select;
 use POSIX ();
 use Test::More;
 
+# Sessions that ask for their backend are to stay pooled.
+Tanist->always(routing => { stateless_functions => 'pg_backend_pid' });
+
 my $c = TanistCluster->new(replicas => 1);
 $c->sql('pg1', 'CREATE TABLE t (a int PRIMARY KEY, b text); GRANT ALL ON t TO app, other; CREATE TABLE big (a int); GRANT ALL ON big TO app', 'app');
 $c->sql('pg1', <<'SQL', 'app');

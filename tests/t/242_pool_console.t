@@ -12,6 +12,9 @@ use IO::Select;
 use POSIX ();
 use Test::More;
 
+# Sessions that ask for their backend are to stay pooled.
+Tanist->always(routing => { stateless_functions => 'pg_backend_pid' });
+
 my $c = TanistCluster->new(replicas => 1);
 $c->sql('pg1', 'CREATE DATABASE second OWNER app');
 $c->sql('pg1', 'CREATE TABLE n (a serial); GRANT ALL ON n, n_a_seq TO app', 'second');

@@ -10,6 +10,9 @@ use TestEnv qw(eventually_ok);
 use IO::Select;
 use Test::More;
 
+# Sessions that ask for their backend are to stay pooled.
+Tanist->always(routing => { stateless_functions => 'pg_backend_pid' });
+
 my $c = TanistCluster->new(replicas => 0);
 $c->sql('pg1', 'CREATE TABLE t (a int); CREATE TABLE hot AS SELECT 0 AS a; GRANT ALL ON t, hot TO app', 'app');
 my $t = Tanist->new(cluster => $c, settings => { 'pool *' => { pool_mode => 'transaction', pool_size => 4, query_wait_timeout => '60s' } });

@@ -11,6 +11,9 @@ use PostgreSQL::Test::Utils qw(append_to_file slurp_file);
 use Time::HiRes qw(time);
 use Test::More;
 
+# Sessions that ask for their backend are to stay pooled.
+Tanist->always(routing => { stateless_functions => 'pg_backend_pid' });
+
 my $c = TanistCluster->new(replicas => 2);
 $c->sql('pg1', <<'SQL', 'app');
 CREATE TABLE t AS SELECT 0 AS a;

@@ -11,6 +11,9 @@ use Routes qw(state_queries);
 use TestEnv qw(eventually_ok poll_until);
 use Test::More;
 
+# Sessions that ask for their backend are to stay pooled.
+Tanist->always(routing => { stateless_functions => 'pg_backend_pid' });
+
 # The test loads auto_explain itself.
 my $c = TanistCluster->new(replicas => 1, fresh => ['shared_preload_libraries']);
 $c->sql('pg1', <<'SQL', 'app');

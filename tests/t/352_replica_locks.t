@@ -9,6 +9,9 @@ use Wire;
 use TestEnv qw(eventually_ok poll_until);
 use Test::More;
 
+# A session that passes a command is to stay pooled.
+Tanist->always(routing => { stateless_functions => 'runs' });
+
 # Replay cancels nobody, so what hangs behind it hangs for good.
 my $conf = "max_standby_streaming_delay = -1\n";
 # Replay never checks for a deadlock if it begins to wait just before the alarm of this timer (doc/servers.md).

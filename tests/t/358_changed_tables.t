@@ -10,6 +10,9 @@ use Wire;
 use TestEnv qw(eventually_ok poll_until);
 use Test::More;
 
+# A transaction that passes a command is to outlive its backend.
+Tanist->always(routing => { stateless_functions => 'dynamic' });
+
 # Without PL/pgSQL, the role cannot take the locks of its reads on the primary. So DDL goes ahead however slow this test is.
 my $c = TanistCluster->new(replicas => 1, conf => "autovacuum = off\n");
 $c->sql('pg1', <<'SQL', 'app');

@@ -9,6 +9,9 @@ use Wire;
 use TestEnv qw(eventually_ok poll_until);
 use Test::More;
 
+# Sessions that ask for their backend are to stay pooled.
+Tanist->always(routing => { stateless_functions => 'pg_backend_pid' });
+
 my $c = TanistCluster->new(replicas => 0);
 $c->sql('pg1', 'CREATE TABLE t (a int); CREATE TABLE gate (a int); GRANT ALL ON t, gate TO app, other', 'app');
 my $t = Tanist->new(cluster => $c, settings => { tanist => { workers => 3 }, failover => { mode => 'manual' } });

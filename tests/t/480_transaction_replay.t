@@ -10,6 +10,9 @@ use Wire;
 use TestEnv qw(eventually_ok);
 use Test::More;
 
+# Sessions that ask for their backend are to stay pooled.
+Tanist->always(routing => { stateless_functions => 'pg_backend_pid' });
+
 # The sessions go on after a lost transaction.
 Tanist->always(failover => { lost_transaction => 'error' });
 

@@ -9,6 +9,9 @@ use TestEnv qw(eventually_ok poll_until);
 use Test::More;
 use Wire;
 
+# Sessions that ask for their backend are to stay pooled.
+Tanist->always(routing => { stateless_functions => 'pg_backend_pid' });
+
 my $c = TanistCluster->new(replicas => 2);
 $c->sql('pg1', 'CREATE TABLE t (a int); GRANT ALL ON t TO app', 'app');
 $c->sql('pg1', q{CREATE ROLE watcher LOGIN IN ROLE pg_monitor PASSWORD 'watcher-secret'; GRANT SELECT ON pg_authid, pg_shadow TO watcher});

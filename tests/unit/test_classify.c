@@ -339,7 +339,7 @@ static const struct row rows[] = {
     {"select pg_is_in_recovery()", U_, REASON_VOLATILE_FUNCTION, "pg_is_in_recovery", 0},
     {"select pg_last_wal_replay_lsn()", U_, REASON_VOLATILE_FUNCTION, "pg_last_wal_replay_lsn", 0},
     {"select inet_server_addr()", U_, REASON_VOLATILE_FUNCTION, "inet_server_addr", 0},
-    {"select pg_backend_pid()", U_, REASON_VOLATILE_FUNCTION, "pg_backend_pid", 0},
+    {"select pg_backend_pid()", U_, REASON_VOLATILE_FUNCTION, "pg_backend_pid", TOUCH_FUNCTION},
     {"select pg_notify('a', 'b')", U_, REASON_VOLATILE_FUNCTION, "pg_notify", 0},
     {"select lo_import('x')", U_, REASON_VOLATILE_FUNCTION, "lo_import", 0},
     {"select lo_something_new(1)", U_, REASON_VOLATILE_FUNCTION, "lo_something_new", 0},

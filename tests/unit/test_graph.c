@@ -41,7 +41,8 @@ static void load(const char *traits, const char *body)
     add_function(g, "f3", "a\"b", "plpgsql", "BEGIN RETURN s.select(); END");
     add_function(g, "f4", "far", "sql", "SELECT \"a\"\"b\"()");
     add_function(g, "f5", "operates", "sql", "SELECT 1<=>-1");
-    add_function(g, "f6", "pg_buffercache_pages", "c packaged volatile", "");
+    add_function(g, "f6", "pg_buffercache_pages", "c packaged volatile extension:pg_buffercache",
+                 "");
     add_function(g, "f7", "Odd $(", "sql", "SELECT lastval()");
     ADD_ROW(g, "operator", "o1", "<=>", [GRAPH_USES] = "f1");
     ADD_ROW(g, "type", "t20000", "checked", [GRAPH_USES] = "f1");
@@ -101,7 +102,7 @@ static const struct {
     {"EXECUTE 'SELECT set_config(''a.b'', $1, false), setseed(0)'",
      OPAQUE | STATEFUL | EFFECT_SEED},
     {"EXECUTE $q$ALTER TABLE $q$ || t", OPAQUE | CODE | EFFECT_EXCLUDES_READERS},
-    {"EXECUTE command", OPAQUE | CODE},
+    {"EXECUTE command", OPAQUE | CODE | EFFECT_PINS},
 };
 
 static void check_way(const char *sql, const char *body, unsigned effects)

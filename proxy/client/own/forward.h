@@ -49,6 +49,10 @@ static inline struct step forward_expecting(struct client *c, const struct frame
                                                               : forward_no_room(c);
 }
 
+/* Drops the Query, FunctionCall or Bind at the head of the view, and asks in its place for a prepared
+ * statement that does not exist. The server's error has that name, and fails the transaction. */
+struct step forward_failure(struct client *c, const struct frame *f, const char *name);
+
 /* Adds a Flush of tanist's own. */
 void forward_flush(struct client *c);
 

@@ -51,7 +51,7 @@ static bool is_serializable(const struct client *c)
 /* A session that is pinned to a replica could not write. */
 static bool needs_primary(const struct client *c)
 {
-    return UNLIKELY(c->session.touches & LOOK_SETTING) ||
+    return UNLIKELY(c->session.touches & (LOOK_SETTING | TOUCH_FUNCTION)) ||
            (is_serializable(c) && !batch_sets_anywhere(c->batch));
 }
 

@@ -15,6 +15,7 @@
 #include "signal_calls.h"
 #include "proxy/client/own/forward.h"
 #include "proxy/client/own/own_answers.h"
+#include "proxy/client/route/function_pins.h"
 #include "proxy/client/route/rule_limits.h"
 
 bool client_server_skips(const struct client *c, uint8_t type)
@@ -31,13 +32,24 @@ static struct step use_checked(struct client *c, const struct frame *f, enum che
     return step_used(n);
 }
 
+/* Returns true if a rule or the lack of a pin refuses the statement. *out is then the step. */
+static bool is_refused(struct client *c, const struct frame *f, struct step *out)
+{
+    if (UNLIKELY(c->batch->ruled) && client_rules_refuse(c)) {
+        *out = client_rules_fail_instead(c, f);
+        return true;
+    }
+    return UNLIKELY(c->batch->facts & BATCH_PINS) && function_pins_refuse(c, f, out);
+}
+
 /* Query or FunctionCall. */
 static NOINLINE struct step send_simple(struct client *c, const struct frame *f)
 {
     c->batch->sent = BATCH_WHOLE;
     c->batch->form = BATCH_SIMPLE;
     c->group->stats.queries++;
-    const bool refused = UNLIKELY(c->batch->ruled) && client_rules_refuse(c);
+    struct step call;
+    const bool refused = is_refused(c, f, &call);
     /* A FunctionCall leaves the unnamed statement alone. */
     if (f->type == MSG_F_FUNCTION_CALL && !refused) {
         const enum checked_query checked = table_checks_send_query(c, f);
@@ -48,14 +60,13 @@ static NOINLINE struct step send_simple(struct client *c, const struct frame *f)
     }
     session_unnamed_sent(&c->session, NULL);
     if (refused)
-        return client_rules_fail_instead(c, f);
+        return call;
     if (UNLIKELY(f->total > CLIENT_INSPECT_MAX)) {
         const size_t have =
             (f->total < c->input.view_n ? f->total : c->input.view_n) - FRAME_HEADER;
         named_settings_feed(&c->session,
                             (struct slice){(const char *)c->input.view + FRAME_HEADER, have});
     }
-    struct step call;
     if (signal_calls_send(c, f, &call))
         return call;
     const enum checked_query checked = table_checks_send_query(c, f);
@@ -158,10 +169,10 @@ struct step client_send_message(struct client *c, const struct frame *f)
     case MSG_F_QUERY:
     case MSG_F_FUNCTION_CALL:
         return follow(c, send_simple(c, f));
-    case MSG_F_BIND:
-        if (UNLIKELY(c->batch->ruled) && client_rules_refuse(c))
-            return client_rules_fail_instead(c, f);
-        return send_extended(c, f);
+    case MSG_F_BIND: {
+        struct step instead;
+        return is_refused(c, f, &instead) ? instead : send_extended(c, f);
+    }
     case MSG_F_PARSE:
     case MSG_F_DESCRIBE:
     case MSG_F_CLOSE:

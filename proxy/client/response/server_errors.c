@@ -17,6 +17,7 @@
 #include "proxy/client/state/failed_runs.h"
 #include "proxy/client/route/inspect.h"
 #include "proxy/client/state/kept_request.h"
+#include "proxy/client/route/function_pins.h"
 #include "proxy/client/route/rule_limits.h"
 #include "proxy/client/request/signal_calls.h"
 #include "server_answers_private.h"
@@ -208,6 +209,11 @@ static void pass_error(struct chunk *k, const uint8_t *msg, size_t total)
                        : signal_calls_error(k->s, (struct slice){(const char *)msg, total});
     if (own) {
         pass_own(k, own);
+        return;
+    }
+    struct pin_error pinned;
+    if (function_pins_own_error(k->c, (struct slice){(const char *)msg, total}, &pinned)) {
+        pass_own(k, &pinned.e);
         return;
     }
     struct rule_error ruled;

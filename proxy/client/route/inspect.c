@@ -25,6 +25,7 @@
 #include "proxy/client/transaction/table_locks.h"
 #include "proxy/client/transaction/machine.h"
 #include "proxy/client/own/idle_closing.h"
+#include "function_pins.h"
 #include "set_statements.h"
 
 enum { BATCH_WAIT_MAX = 48 * 1024 }; /* a batch without Sync is routed unseen beyond this */
@@ -213,6 +214,7 @@ static void batch_add(struct client *c, const struct classification *text)
     /* In a transaction that has failed nothing is run before its end. */
     const bool runs = c->session.tx != TX_FAILED || (b->first & CLASS_TX_EXIT) || text == &anything;
     session_note_statement(&c->session, k, runs);
+    b->facts |= (k->touches & TOUCH_FUNCTION) && runs ? BATCH_PINS : 0U;
     if (UNLIKELY(k->facts & FACT_SYNC_COMMIT)) {
         client_async_begin(c);
         if (k->commit > b->commit_text)
@@ -538,6 +540,15 @@ static int inspect(struct client *c, const struct frame *f, const uint8_t *body,
     }
 }
 
+static COLD void note_pin(struct client *c, const struct frame *f, const uint8_t *body)
+{
+    const struct pstmt *st = f->type == MSG_F_BIND ? c->batch->stmt : c->batch->parsed;
+    struct slice sql = st ? (struct slice){st->sql, st->sql_len} : slice_of("");
+    if (f->type == MSG_F_QUERY && decode_string(body, f->body_len, &sql) < 0)
+        sql = slice_of("");
+    function_pins_note(c, (size_t)(body - c->input.view) - FRAME_HEADER, sql);
+}
+
 /* What is malformed does nothing, and is refused by the server. */
 int client_inspect(struct client *c, const struct frame *f, const uint8_t *body, size_t have)
 {
@@ -545,6 +556,8 @@ int client_inspect(struct client *c, const struct frame *f, const uint8_t *body,
         MSG_F_PASSWORD) /* nobody asked; waiting for the Sync behind it would be for ever */
         return ERR_PROTO;
     const int rc = inspect(c, f, body, have);
+    if (UNLIKELY(c->batch->facts & BATCH_PINS))
+        note_pin(c, f, body);
     if (UNLIKELY(c->rules != NULL) && rc == 0)
         client_rules_match(c, f->type, (size_t)(body - c->input.view) - FRAME_HEADER);
     return rc == ERR_PROTO ? 0 : rc;

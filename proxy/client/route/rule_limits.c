@@ -6,7 +6,6 @@
 #include "replication/base/bug.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
-#include "proxy/wire/encode.h"
 #include "proxy/wire/frame.h"
 #include "proxy/wire/msgtype.h"
 #include "proxy/context/worker.h"
@@ -70,20 +69,8 @@ bool client_rules_refuse(const struct client *c)
 
 struct step client_rules_fail_instead(struct client *c, const struct frame *f)
 {
-    const bool simple = f->type != MSG_F_BIND;
-    if (!answer_expect(c->session.server, simple ? PL_QUERY : PL_DESCRIBE, NULL,
-                       simple ? &expect_unnamed : NULL))
-        return forward_no_room(c);
-    struct writer w = gather_writer(&c->w->gather, 128);
-    if (simple)
-        encode_query(&w, "DEALLOCATE \"" REFUSED_NAME "\"");
-    else
-        encode_describe(&w, 'S', REFUSED_NAME);
-    gather_wrote(&c->w->gather, &w);
     count_failure(c->rules);
-    const size_t n = f->total < c->input.view_n ? f->total : c->input.view_n;
-    input_drop_rest(&c->input, f->total - (uint32_t)n);
-    return step_used(n);
+    return forward_failure(c, f, REFUSED_NAME);
 }
 
 bool client_rules_own_error(const struct client *c, struct slice error, struct rule_error *out)

@@ -9,6 +9,7 @@
 #include "replication/base/clock.h"
 #include "proxy/core/sql/check_points.h"
 #include "proxy/core/sql/classify.h"
+#include "proxy/core/sql/sqllex.h"
 
 struct pstmt;
 
@@ -32,7 +33,9 @@ enum batch_fact {
     /* It leaves something on its replica that keeps the transaction there. */
     BATCH_TIES = FACT_NEXT << 10,
     /* It counts as a read only because it leaves nothing, like SELECT random() or SHOW. */
-    BATCH_PREFERS_PRIMARY = FACT_NEXT << 11
+    BATCH_PREFERS_PRIMARY = FACT_NEXT << 11,
+    /* A statement pins the session for a function (client/route/function_pins.h). */
+    BATCH_PINS = FACT_NEXT << 12
 };
 
 enum batch_form {
@@ -132,6 +135,10 @@ struct batch {
     usec_t max_lag;              /* of a hint; 0: none */
     struct pstmt *stmt, *parsed; /* the last ones bound and parsed, with a reference */
 
+    /* With BATCH_PINS: one more than the offset of the first such message; and how that has fared. */
+    size_t pins_at;
+    enum { BATCH_PIN_UNASKED = 0, BATCH_PIN_GRANTED, BATCH_PIN_REFUSED } pin;
+
     /* What was sent. */
     usec_t started;
     bool read;        /* it was routed as one */
@@ -183,6 +190,8 @@ struct batch {
 
     /* Last, and not cleared for the next batch: held_n says how many count. */
     uint8_t held[BATCH_HELD_MAX]; /* a CommandComplete that waits for its commit */
+    /* If pins_at is set: the result of pin_cause_find for that message. */
+    char pin_cause[LEX_NAME_MAX + 1];
 };
 
 /* Something of it was sent. */

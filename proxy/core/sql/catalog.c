@@ -233,6 +233,46 @@ static int add_operator(struct catalog *c, struct slice name, uint64_t bits)
     return 0;
 }
 
+/* A built-in name has its pin already. */
+static int add_stateless(struct catalog *c, struct slice name)
+{
+    const int rc = catalog_add(c, name, CATALOG_BIT_STATELESS);
+    if (rc == 0)
+        put(c, name)->flags &= ~CATALOG_CALLED(EFFECT_PINS);
+    return rc;
+}
+
+/* The slot of this key has the number of the cause's slot in place of bits. */
+static struct slice cause_key(struct slice name, char key[NAME_MAX_BYTES])
+{
+    const size_t n = name.n < NAME_MAX_BYTES ? name.n : NAME_MAX_BYTES - 1;
+    key[0] = '\1';
+    if (n > 0)
+        memcpy(key + 1, name.p, n);
+    return (struct slice){key, n + 1};
+}
+
+int catalog_add_cause(struct catalog *c, struct slice name, struct slice cause)
+{
+    char key[NAME_MAX_BYTES];
+    const int rc = catalog_add(c, cause, 0);
+    if (rc < 0)
+        return rc;
+    struct catalog_slot *s = put(c, cause_key(name, key));
+    if (s && !s->flags)
+        s->flags = (uint64_t)(put(c, cause) - c->slots) + 1;
+    return s ? 0 : ERR_LIMIT;
+}
+
+struct slice catalog_cause(const struct catalog *c, struct slice name)
+{
+    char key[NAME_MAX_BYTES];
+    const uint64_t at = catalog_lookup(c, cause_key(name, key)) - 1;
+    if (at > c->mask)
+        return slice_of(NULL);
+    return (struct slice){(const char *)(c->text + c->slots[at].at), c->slots[at].len};
+}
+
 int catalog_add_row(struct catalog *c, const char *kind, struct slice name, uint64_t bits)
 {
     BUG_ON(!c || c->sealed);
@@ -245,6 +285,8 @@ int catalog_add_row(struct catalog *c, const char *kind, struct slice name, uint
         return catalog_add(c, name, bits);
     case 'k':
         return catalog_add(c, name, bits);
+    case 'v':
+        return add_stateless(c, name);
     case 'o':
         return add_operator(c, name, bits);
     case 's':
@@ -306,7 +348,8 @@ uint64_t catalog_lookup(const struct catalog *c, struct slice name)
     const struct catalog_slot *s = catalog_find(c, w, name.n, catalog_hash(w, name.n));
     uint64_t bits = s ? s->flags : 0;
     if (catalog_names_may_prefix(name) && !c->plain)
-        bits |= catalog_names_prefix(name);
+        bits |= catalog_names_prefix(name) &
+                ~(bits & CATALOG_BIT_STATELESS ? CATALOG_CALLED(EFFECT_PINS) : 0);
     return bits;
 }
 

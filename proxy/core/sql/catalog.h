@@ -107,6 +107,8 @@ int catalog_init_plain(struct catalog *c, void *mem, size_t cap) MUST_CHECK;
 /* That bit and those of keys that are no names are bits that no write has (EFFECTS_OF_ROUTING). */
 /* A custom setting is not in the server's configuration, so it has one value on every node. */
 #define CATALOG_BIT_PORTABLE CATALOG_WRITTEN(EFFECT_PRIMARY)
+/* A name without a dot: stateless_functions lists the function, language or extension. */
+#define CATALOG_BIT_STATELESS CATALOG_WRITTEN(EFFECT_PRIMARY)
 /* "prefix.": a library of the database may define settings with this prefix when it is loaded. */
 #define CATALOG_BIT_MODULE CATALOG_WRITTEN(EFFECT_NODAL)
 /* "#oid": the code of this type reads or writes tables. */
@@ -134,9 +136,12 @@ static inline unsigned catalog_if_written(uint64_t bits)
 int catalog_add(struct catalog *c, struct slice name, uint64_t bits) MUST_CHECK;
 int catalog_add_function(struct catalog *c, struct slice name, bool is_volatile) MUST_CHECK;
 /* Adds a name of a kind: "f" function, "r" relation or type, "k" key that is no name, "o" operator,
- * "s" custom setting, "d" enum catalog_fact without a name. Other kinds are ERR_INVALID. */
+ * "s" custom setting, "v" item of stateless_functions, "d" enum catalog_fact without a name. Other kinds are ERR_INVALID. */
 int catalog_add_row(struct catalog *c, const char *kind, struct slice name, uint64_t bits)
     MUST_CHECK;
+/* Records the function for whose sake a name has EFFECT_PINS. An empty name stands for what no text
+ * shows. The first cause of a name stays. */
+int catalog_add_cause(struct catalog *c, struct slice name, struct slice cause) MUST_CHECK;
 void catalog_seal(struct catalog *c);
 /* Sealed ones that had the same rows, in the same order. */
 bool catalog_equal(const struct catalog *a, const struct catalog *b);
@@ -144,7 +149,15 @@ bool catalog_equal(const struct catalog *a, const struct catalog *b);
 /* All of it at once; 0: not known. */
 uint64_t catalog_lookup(const struct catalog *c, struct slice name);
 
-/* The same for whoever has the name in words already, padded with NUL, and its catalog_hash: NULL or the slot. Prefixes are
+/* Returns what catalog_add_cause has recorded, or an empty slice; borrowed. */
+struct slice catalog_cause(const struct catalog *c, struct slice name);
+/* Returns whether stateless_functions lists this folded name. c may be NULL. */
+static inline bool catalog_is_stateless(const struct catalog *c, struct slice name)
+{
+    return c && (catalog_lookup(c, name) & CATALOG_BIT_STATELESS);
+}
+
+/* catalog_lookup for whoever has the name in words already, padded with NUL, and its catalog_hash: NULL or the slot. Prefixes are
  * not looked at. For the classifier, which looks up every name of a statement. */
 enum { CATALOG_NAME_WORDS = 8 };
 static inline uint64_t catalog_hash(const uint64_t *w, size_t n)

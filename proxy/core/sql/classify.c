@@ -5,6 +5,7 @@
 #include "replication/base/bug.h"
 #include "classify_scan.h"
 #include "code_effects.h"
+#include "pin_cause.h"
 
 static void query(struct scan *sc)
 {
@@ -258,6 +259,11 @@ static void add_code(struct scan *sc, struct slice statement, struct classificat
     /* The session can call its new function before the catalog knows it. */
     if (sc->first == WORD_CREATE && (v->defines & DEFINES_CODE))
         v->effects |= scan_pins_of_body(sc, statement);
+    if (sc->first == WORD_CREATE || sc->first == WORD_DO) {
+        char language[LEX_NAME_MAX + 1];
+        if (pin_cause_language(statement, sc->lx.backslash, sc->cat, language))
+            v->effects |= EFFECT_PINS;
+    }
     /* What the statement defines passes these effects on to its own users. */
     if ((v->defines || v->temp_view) &&
         ((v->effects & ~(unsigned)EFFECTS_OF_ROUTING) || (v->touches & TOUCH_SEQUENCE) ||

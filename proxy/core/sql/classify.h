@@ -44,7 +44,7 @@ enum classify_touch {
     TOUCH_LOAD = 1 << 7,
     TOUCH_SEED = 1 << 8, /* setseed(), SET SEED */
     TOUCH_FUNCTION =
-        1 << 9, /* a function known to keep something in the server that nobody can ask for */
+        1 << 9, /* a function that may keep something in the server that nobody can ask for */
     TOUCH_EXECUTE = 1 << 10, /* EXECUTE: whatever the statements that the session prepared do */
     TOUCH_SEQUENCE =
         1 << 11,           /* asks for currval() or lastval(): needs the server of the nextval() */

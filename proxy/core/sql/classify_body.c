@@ -35,6 +35,13 @@ static void on_setting(void *arg, struct slice name, enum setting_use use)
         sc->v.effects |= EFFECT_UNNAMED_SETTING;
 }
 
+static void on_pin(void *arg, struct slice name)
+{
+    struct scan *sc = arg;
+    if (!catalog_is_stateless(sc->cat, name.n ? name : slice_of("plpgsql")))
+        sc->v.effects |= EFFECT_PINS;
+}
+
 /* Returns the text between the quotes, or nothing if the server has to decode it. */
 static struct slice body_of(const struct lex_token *t)
 {
@@ -50,7 +57,7 @@ static struct slice body_of(const struct lex_token *t)
 
 void scan_do_block(struct scan *sc)
 {
-    const struct code_sink sink = {on_name, on_operator, on_setting, sc};
+    const struct code_sink sink = {on_name, on_operator, on_setting, on_pin, sc};
     struct lexer ahead = sc->lx;
     struct lex_token code = {0};
     bool plpgsql = true;
@@ -81,7 +88,7 @@ void scan_do_block(struct scan *sc)
 
 void scan_strings(struct scan *sc, struct slice statement)
 {
-    const struct code_sink sink = {on_name, on_operator, on_setting, sc};
+    const struct code_sink sink = {on_name, on_operator, on_setting, on_pin, sc};
     const unsigned found = code_search_strings(statement, sc->lx.backslash, &sink).effects;
     sc->v.effects |= found;
     sc->v.facts |= FACT_BY_VALUE;

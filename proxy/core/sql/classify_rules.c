@@ -3,6 +3,7 @@
 
 #include "catalog_names.h"
 #include "classify_scan.h"
+#include "pid_call.h"
 #include "set_parse.h"
 
 /* Without ASCII case, as setting names are compared; anywhere in the token, so that quoting and bodies of functions do
@@ -173,7 +174,12 @@ static bool look_at_call(struct scan *sc)
         scan_touch(sc, TOUCH_SEQUENCE);
     } else if (slice_starts(t->name, "dblink_connect") ||
                name_is(t, "pg_replication_origin_session_setup")) {
-        scan_touch(sc, TOUCH_FUNCTION);
+        scan_touch(sc, t->bits & CATALOG_BIT_STATELESS ? 0 : TOUCH_FUNCTION);
+    } else if (name_is(t, PID_CALL_NAME)) {
+        const struct slice text = {sc->text, (size_t)(sc->lx.end - sc->text)};
+        if (!(t->bits & CATALOG_BIT_STATELESS) && !pid_call_is_compared(text, t->lex.text))
+            sc->v.effects |= EFFECT_PINS;
+        return false;
     } else if (!sc->cat && t->name.n && (catalog_names_call(t->name) & EFFECT_PINS)) {
         scan_touch(sc, TOUCH_FUNCTION);
         return false; /* it may do more besides */

@@ -5,11 +5,13 @@
 #include "replication/base/bug.h"
 #include "catalog_names.h"
 #include "code_strings.h"
+#include "pid_call.h"
 #include "set_parse.h"
 #include "sqlwords.h"
 
 struct code {
     const struct code_sink *sink;
+    struct slice body;
     struct code_summary out;
     /* The effects of DROP and CREATE INDEX do not count beside a temporary table. */
     unsigned unless_temporary;
@@ -17,6 +19,8 @@ struct code {
     bool creates_table;
     /* It has EXPLAIN or CREATE, behind which EXECUTE runs a prepared statement. */
     bool wraps_query;
+    /* An EXECUTE runs another text than one constant. */
+    bool executes_value;
     /* The commands for cursors. */
     int opens, closes, fetches;
 };
@@ -67,6 +71,16 @@ unsigned code_setting(struct slice name, enum setting_use use, const struct code
     return EFFECTS_OF_CHANGE | (slice_ieq(name, "seed") ? EFFECT_SEED : 0U) |
            (!named || slice_ieq(name, "synchronous_commit") ? EFFECT_SYNC_COMMIT : 0U) |
            (!named && use == SETTING_SET ? EFFECT_UNNAMED_SETTING : 0U);
+}
+
+unsigned code_call(struct slice name, struct slice text, struct slice written,
+                   const struct code_sink *sink)
+{
+    const unsigned effects = catalog_names_call(name);
+    if ((effects & EFFECT_PINS) ||
+        (slice_eq(name, PID_CALL_NAME) && !pid_call_is_compared(text, written)))
+        sink->on_pin(sink->arg, name);
+    return effects & ~(unsigned)EFFECT_PINS;
 }
 
 /* set_config() and current_setting() */
@@ -175,6 +189,13 @@ static unsigned command_effects(struct code *c, const struct mention *m)
     return code_command(m->name) | definition_command(c, m);
 }
 
+/* The token is EXECUTE, which may be the privilege of a GRANT. */
+static bool executes_value(const struct mention *m)
+{
+    struct lexer ahead = m->lexer;
+    return lex_is_string(&m->next) ? lex_next(&ahead).kind == LEX_OP : !lex_is_word(&m->next, "on");
+}
+
 static void on_key_word(struct code *c, const struct mention *m)
 {
     static const char *const with_code[] = {"default", "check", "like", "generated"};
@@ -185,6 +206,8 @@ static void on_key_word(struct code *c, const struct mention *m)
     c->wraps_query |= slice_eq(m->name, "explain") || slice_eq(m->name, "create");
     if (c->wraps_query && slice_eq(m->name, "execute"))
         c->out.effects |= EFFECT_PREPARED_NAMES;
+    else if (slice_eq(m->name, "execute"))
+        c->executes_value |= executes_value(m);
     /* EXPLAIN can stand in front of CREATE. */
     if ((m->roles & MENTION_COMMAND) || slice_eq(m->name, "create"))
         c->out.effects |= command_effects(c, m);
@@ -211,7 +234,8 @@ static void on_name(struct code *c, const struct mention *m)
     } else if (!slice_starts(m->name, "inet_server_")) {
         /* No node has the address that the client knows. A STABLE function around it is the way to
          * ask which node has run a read. */
-        c->out.effects |= call ? catalog_names_call(m->name) : catalog_names_use(m->name);
+        c->out.effects |=
+            call ? code_call(m->name, c->body, m->token.text, c->sink) : catalog_names_use(m->name);
     }
     if (!bare || (m->roles & MENTION_TARGET) || !(word_find(m->name).flags & WORD_RESERVED))
         c->sink->on_name(c->sink->arg, m->name, m->roles);
@@ -234,7 +258,7 @@ struct code_summary code_scan(struct slice body, enum mentions_language language
                               const struct code_sink *sink)
 {
     BUG_ON(language == MENTIONS_STATEMENTS);
-    struct code c = {.sink = sink};
+    struct code c = {.sink = sink, .body = body};
     const unsigned facts =
         mentions_scan(body, language, backslash, (struct mentions_sink){on_mention, &c});
     c.out.facts = facts;
@@ -251,10 +275,13 @@ struct code_summary code_scan(struct slice body, enum mentions_language language
         c.out.effects |= EFFECTS_OF_OPAQUE | hints.effects;
         /* In SQL, EXECUTE runs a prepared statement. In PL/pgSQL, the whole command may come from
          * an argument or a table. */
-        if ((facts & MENTIONS_EXECUTES) && language == MENTIONS_SQL)
+        if ((facts & MENTIONS_EXECUTES) && language == MENTIONS_SQL) {
             c.out.effects |= EFFECT_PREPARED_NAMES;
-        else if ((facts & MENTIONS_EXECUTES) && !hints.has_command)
+        } else if ((facts & MENTIONS_EXECUTES) && !hints.has_command) {
             c.out.effects |= EFFECT_DEFINES_NAMES | EFFECT_DEFINES_CODE;
+            if (c.executes_value)
+                sink->on_pin(sink->arg, slice_of(NULL));
+        }
     }
     return c.out;
 }

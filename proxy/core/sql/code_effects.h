@@ -19,6 +19,10 @@ struct code_sink {
     void (*on_operator)(void *arg, struct slice run);
     /* The name of a custom setting is a part of the text, in any case, of at most 63 bytes. */
     void (*on_setting)(void *arg, struct slice name, enum setting_use use);
+    /* The code calls a function that is known to pin; the name is lent for the call. With an empty
+     * name, it executes a command that it does not spell out. The sink decides on EFFECT_PINS, since
+     * the operator may have vouched for either. */
+    void (*on_pin)(void *arg, struct slice name);
     void *arg;
 };
 
@@ -39,6 +43,11 @@ struct code_summary code_scan(struct slice body, enum mentions_language language
 /* Returns the effects of a use of a setting, and reports a custom one to the sink. An empty or
  * malformed name stands for one that is computed. */
 unsigned code_setting(struct slice name, enum setting_use use, const struct code_sink *sink);
+
+/* Returns the effects of a call, apart from a pin, which it reports to the sink. `written` is the
+ * folded `name` as it stands within `text`. */
+unsigned code_call(struct slice name, struct slice text, struct slice written,
+                   const struct code_sink *sink);
 
 /* Returns the effects that the first word of a command shows by itself. It is in lower case. */
 unsigned code_command(struct slice word);

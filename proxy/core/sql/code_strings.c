@@ -11,6 +11,8 @@ enum { CALL_BYTES_MAX = 512 };
 
 struct search {
     const struct code_sink *sink;
+    /* The text or string that is being searched. */
+    struct slice text;
     struct code_hints out;
     /* An UPDATE or ALTER has begun, whose SET may stand in a string of its own. */
     bool awaits_set;
@@ -101,12 +103,14 @@ static unsigned search_command(struct search *s, struct slice word, struct slice
 static void search_word(struct search *s, struct slice word, struct slice rest, bool first)
 {
     const bool call = begins_with_any(skip(rest, "\""), "(");
+    const struct slice written = {rest.p - word.n, word.n};
     if (first)
         s->out.effects |= search_command(s, word, rest);
     if (call && slice_eq(word, "set_config"))
         s->out.effects |= search_set_config(s, rest);
     else
-        s->out.effects |= call ? catalog_names_call(word) : catalog_names_use(word);
+        s->out.effects |=
+            call ? code_call(word, s->text, written, s->sink) : catalog_names_use(word);
     /* The method execute() of other languages is no command. */
     if (!call && slice_eq(word, "execute"))
         s->out.effects |= EFFECT_PREPARED_NAMES;
@@ -121,6 +125,7 @@ static void search_word(struct search *s, struct slice word, struct slice rest, 
 
 static void search_text(struct search *s, struct slice rest)
 {
+    s->text = rest;
     for (bool first = true, target = false; (rest = skip(rest, "")).n > 0;) {
         const struct slice written = take_word(&rest, "");
         if (written.n == 0) {

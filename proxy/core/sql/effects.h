@@ -17,7 +17,7 @@ enum effect {
     EFFECT_ASKS = 1 << 3,
     /* It shows when the transaction began. */
     EFFECT_TIME = 1 << 4,
-    /* It leaves state in the backend that no query can find or copy. */
+    /* It may leave state in the backend that no query can find or copy, or tells the backend's pid. */
     EFFECT_PINS = 1 << 5,
     EFFECT_SEED = 1 << 6,
     EFFECT_LOAD = 1 << 7,
@@ -62,7 +62,7 @@ enum effect {
                        EFFECT_SEQUENCE | EFFECT_SYNC_COMMIT | EFFECT_RESETS |
                        EFFECT_UNNAMED_SETTING | EFFECT_PREPARED_NAMES,
     /* Code that cannot be read has every effect whose cost ends with the transaction. The others
-     * pin a session or concern the whole database, and are taken from its strings. So is
+     * pin a session or concern the whole database, and need a sign in the code. So does
      * EFFECT_TIME, for which a READ ONLY transaction can be refused. */
     EFFECTS_OF_OPAQUE = EFFECT_PRIMARY | EFFECT_NODAL | EFFECT_CATALOGS | EFFECT_OPAQUE |
                         EFFECT_SESSION | EFFECT_ASKS,

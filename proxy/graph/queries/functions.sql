@@ -1,7 +1,7 @@
 -- Every function, with the types of its signature and the text of its body. graph.h describes the
 -- columns. OIDs below 16384 are built in.
 WITH member AS MATERIALIZED (
-    SELECT d.objid AS oid, d.refobjid AS extension
+    SELECT d.objid AS oid, d.refobjid AS extension, e.extname
     FROM pg_catalog.pg_depend d JOIN pg_catalog.pg_extension e ON e.oid = d.refobjid
     WHERE d.classid = 'pg_catalog.pg_proc'::regclass
       AND d.refclassid = 'pg_catalog.pg_extension'::regclass AND d.deptype = 'e'
@@ -23,7 +23,11 @@ SELECT 'function' AS kind, pg_catalog.concat('f', p.oid) AS node, p.proname::tex
         CASE WHEN t.typtype IN ('c', 'p') AND p.pronargs - p.pronargdefaults <= 1
             AND p.oid NOT IN (SELECT castfunc FROM pg_catalog.pg_cast) THEN 'column' END,
         CASE WHEN t.typtype IN ('b', 'c') AND t.typcategory <> 'A' AND t.oid NOT IN
-            (SELECT casttarget FROM pg_catalog.pg_cast WHERE castcontext = 'i') THEN 'typed' END
+            (SELECT casttarget FROM pg_catalog.pg_cast WHERE castcontext = 'i') THEN 'typed' END,
+        CASE WHEN p.prorettype = ANY ('{trigger,event_trigger,language_handler,fdw_handler}'::regtype[])
+            OR p.oid IN (SELECT lanvalidator FROM pg_catalog.pg_language) THEN 'handler' END,
+        'language:' || pg_catalog.replace(l.lanname, ' ', '_'),
+        'extension:' || pg_catalog.replace(m.extname, ' ', '_')
     ) AS traits,
     pg_catalog.concat_ws(' ', p.pronargs - p.pronargdefaults, p.pronargs,
         coalesce(m.extension, 0), t.oid) AS numbers,
