@@ -35,6 +35,8 @@ my $t = Tanist->new(
         routing => { slow_start => 'off', eject_after => 'off', max_lag => 'off', max_lag_bytes => 0, freshness_wait => '10s', read_functions => 'hold' },
     });
 $t->start;
+# A replica stops streaming for a moment when it gets its quorum name, and slow_start = 1h would count from its return.
+$t->restart;
 my $w = $t->wire;
 eventually_ok(sub { $name{ $w->value('SELECT here()') } ne 'pg1' }, 'the catalog is loaded: reads go to replicas');
 
