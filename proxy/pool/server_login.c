@@ -147,6 +147,9 @@ static void hint_outage(const struct server *s, const struct err *e)
     struct pool *p = s->pool;
     struct manager *m = s->w->proxy->manager;
     const bool in_tls = s->state == SERVER_TLS_ASKED || s->state == SERVER_TLS;
+    /* A reload has removed the node. */
+    if (!worker_node(s->w, p->group->cluster, p->node))
+        return;
     if (p->tls_failed && s->state == SERVER_LOGIN)
         outage_check_hint(m, p->group->cluster, p->node, OUTAGE_HINT_CONNECTED);
     p->tls_failed = in_tls && (e->code == ERR_TLS || e->code == ERR_AUTH);

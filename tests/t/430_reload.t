@@ -6,7 +6,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Load;
-use TestEnv qw(eventually_ok);
+use TestEnv qw(eventually_ok poll_until);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 2);
@@ -46,6 +46,19 @@ for my $round (1, 2) {
     ok($load->wait_acks(5), "round $round: the load goes on");
     cmp_ok(cluster_row()->{epoch}, '>', $epoch, "round $round: the epoch rose");
     is(cluster_row()->{writer}, 'pg1', "round $round: the writer stays");
+}
+
+# A node is removed while a pool logs in to it.
+{
+    $t->set('node pg3', %pg3)->reload;
+    my $postmaster = $c->node('pg3')->{_pid};
+    my $backends = poll_until(sub { $c->sql('pg3', "SELECT pid FROM pg_stat_activity WHERE usename = 'app'") });
+    kill 'STOP', $postmaster;
+    kill 'TERM', split /\n/, $backends;
+    eventually_ok(sub { grep { $_->{node} eq 'pg3' && $_->{state} =~ /^(?:new|login)$/ } $t->console('SHOW SERVERS') }, 'a login to pg3 hangs');
+    is(($t->drop_section('node pg3')->reload)[0], 0, 'a reload removes that node');
+    kill 'CONT', $postmaster;
+    ok($load->wait_acks(5), 'the load goes on');
 }
 
 # Limits.
