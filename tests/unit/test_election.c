@@ -116,6 +116,18 @@ static void takeover_needs_the_record_on_k_standbys(void **state)
     assert_false(quorum_revoked(&m.quorum, &v, UINT64_MAX));
 }
 
+static void follower_lets_another_candidate_win(void **state)
+{
+    (void)state;
+    set_up(ELECTION_FOLLOWER, 3, 1);
+    assert_int_equal(after(0), ELECTION_WAIT_VACANCY);
+    v.nodes[0].obs.leader_record = other(3).claim;
+    assert_int_equal(after(5 * SEC), ELECTION_WAIT_VACANCY);
+    /* That candidate has died. */
+    assert_int_equal(after(5 * SEC), ELECTION_WAIT_RECORD);
+    assert_int_equal(leader_info_term(e.self.claim), 4);
+}
+
 static void no_takeover_beside_a_lone_primary(void **state)
 {
     (void)state;
@@ -224,6 +236,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(texts),
         cmocka_unit_test(takeover_needs_the_record_on_k_standbys),
+        cmocka_unit_test(follower_lets_another_candidate_win),
         cmocka_unit_test(no_takeover_beside_a_lone_primary),
         cmocka_unit_test(new_state_dir_gives_way_only_to_a_session),
         cmocka_unit_test(leader_stays_until_it_is_replaced),

@@ -146,6 +146,19 @@ static void follow(struct election *e)
     e->vacant_since = 0;
 }
 
+/* A new record is that of a candidate which has no session yet. The next term would depose it just as it wins, so it gets time. */
+static void watch_vacancy(struct election *e, const struct election_look *l, int primary)
+{
+    if (primary < 0) {
+        e->vacant_since = 0;
+        return;
+    }
+    const uint64_t record = l->view->nodes[primary].obs.leader_record;
+    if (!e->vacant_since || (e->role == ELECTION_FOLLOWER && record != e->record))
+        e->vacant_since = l->now;
+    e->record = record;
+}
+
 static enum election_wait why_wait(const struct election *e, const struct election_look *l,
                                    const struct scene *s, int primary)
 {
@@ -189,8 +202,7 @@ int election_step(struct election *e, const struct election_look *l)
         follow(e);
         return -1;
     }
-    if (primary < 0 || !e->vacant_since)
-        e->vacant_since = primary < 0 ? 0 : l->now;
+    watch_vacancy(e, l, primary);
     e->wait = why_wait(e, l, &s, primary);
     if (e->wait == ELECTION_WAIT_NONE) {
         lead(e);

@@ -41,6 +41,8 @@ struct election {
     struct leader_info leader;
     /* Since then the primary has answered without a leader's session; 0: it has not. */
     usec_t vacant_since;
+    /* The leader record that the primary showed last. */
+    uint64_t record;
 };
 
 struct election_look {
