@@ -57,7 +57,7 @@ eventually_ok(sub { position_queries(sub { exchange($w, Wire::parse('s', 'TABLE 
 
 sub refuted { return (map { $_->{count} } grep { $_->{reason} eq 'unconfirmed read' } $t->console('SHOW ROUTES'))[0] // 0 }
 
-# Returns true if a Parse whose backend stands still gets its position query in time.
+# Returns true if a Parse whose backend stands still gets its position query in time. It needs none if a probe brings the position first.
 sub slow_parse_is_confirmed
 {
     my $before = refuted();
@@ -65,11 +65,12 @@ sub slow_parse_is_confirmed
     my $log  = $c->node('pg1')->logfile;
     my $mark = -s $log;
     $w->send_raw(Wire::parse('s', 'TABLE t') . Wire::sync());
-    poll_until(sub { slurp_file($log, $mark) =~ $POSITION_QUERY });
+    my $asked;
+    poll_until(sub { my $new = slurp_file($log, $mark); ($asked = $new =~ $POSITION_QUERY) || (() = $new =~ /pg_stat_replication/g) >= 8 });
     kill 'CONT', splice @stopped;
     push @wrong, 'a slow Parse has failed' if $w->result->{error};
     $w->query('DEALLOCATE s');
-    return refuted() == $before;
+    return $asked && refuted() == $before;
 }
 
 eventually_ok(\&slow_parse_is_confirmed, 'a slow Parse is confirmed like a read');
