@@ -52,10 +52,16 @@ for my $round (1, 2) {
 {
     $t->set('node pg3', %pg3)->reload;
     my $postmaster = $c->node('pg3')->{_pid};
-    my $backends = poll_until(sub { $c->sql('pg3', "SELECT pid FROM pg_stat_activity WHERE usename = 'app'") });
+    my $servers    = sub { return grep { $_->{node} eq 'pg3' } $t->console('SHOW SERVERS') };
+    poll_until(sub { scalar $servers->() });
     kill 'STOP', $postmaster;
-    kill 'TERM', split /\n/, $backends;
-    eventually_ok(sub { grep { $_->{node} eq 'pg3' && $_->{state} =~ /^(?:new|login)$/ } $t->console('SHOW SERVERS') }, 'a login to pg3 hangs');
+    my %earlier = map { $_->{id} => 1 } $servers->();
+    my $has_new_login = sub {
+        my @now = $servers->();
+        kill 'TERM', grep { $_ } map { $_->{remote_pid} } @now;
+        return grep { !$earlier{ $_->{id} } } @now;
+    };
+    eventually_ok($has_new_login, 'a login to pg3 hangs');
     is(($t->drop_section('node pg3')->reload)[0], 0, 'a reload removes that node');
     kill 'CONT', $postmaster;
     ok($load->wait_acks(5), 'the load goes on');
