@@ -105,6 +105,7 @@ int cluster_node_command(struct cluster *c, const struct cluster_node_request *r
     if (other)
         return err_set(e, ERR_AGAIN, "node_command is running \"%s\" on %s: try again later",
                        node_report_action_name(other->action), other->node);
+    BUG_ON(r->node < 0 || r->node >= TOPO_NODES_MAX);
     int place = 0;
     while (place < TOPO_NODES_MAX && c->repairs.node_runs[place])
         place++;

@@ -26,7 +26,7 @@ static const usec_t OFFER_AGAIN = USEC_PER_SEC;
 
 void hub_set_successor(struct hub *h, int fd)
 {
-    uint64_t name;
+    uint64_t name = 0;
     h->successor_fd = fd >= 0 && crypto_random(&name, sizeof(name)) == 0 ? fd : -1;
     if (h->successor_fd >= 0)
         snprintf(h->marker, sizeof(h->marker), "tanist_%llx", (unsigned long long)name);
