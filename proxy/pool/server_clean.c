@@ -12,8 +12,8 @@
 #include "proxy/context/worker.h"
 
 enum {
-    FINISH_MS =
-        1000 /* a write outside of a transaction may finish, as it would on a direct connection */
+    /* A request with server_left.worth is cancelled after this time. */
+    FINISH_MS = 1000
 };
 
 static void ask(struct server *s, const char *sql)

@@ -15,9 +15,11 @@
 #include "proxy/net/inbuf.h"
 
 struct hangup {
-    /* 0: the client has not hung up. */
+    /* When the client hung up, or its write was last seen running since. 0: it has not hung up. */
     usec_t at;
     usec_t probed_at;
+    /* The value of batch.answer_bytes when it hung up. */
+    uint64_t answer_bytes;
 };
 
 /* What a session chose for its reads. Zero is: as configured. */
