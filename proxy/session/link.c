@@ -155,7 +155,10 @@ void session_over(struct session *ss)
 
 void session_set_pins(struct session *ss, unsigned pinned)
 {
-    const enum pin before = ss->pin;
+    const enum pin before = ss->pin, added = look_pin(pinned & ~ss->pinned);
+    if (added != PIN_NONE)
+        LOG_AT(LOG_DEBUG, "session.pinned", LOG_KV({"pin", pin_name(added)}),
+               "client %llu keeps its server connection", (unsigned long long)ss->serial);
     ss->pinned = pinned;
     ss->pin = look_pin(pinned);
     if (ss->pin == PIN_NONE && before != PIN_NONE)
@@ -175,8 +178,6 @@ bool session_admit_function(struct session *ss, const char *name)
         if (!places_pin(s, false))
             return false;
         (void)str_copy(s->pinned_for, sizeof(s->pinned_for), name);
-        LOG_AT(LOG_DEBUG, "session.pinned", LOG_KV({"function", name}),
-               "a function pins client %llu", (unsigned long long)ss->serial);
     }
     s->close_after = true;
     return true;
