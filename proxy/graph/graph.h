@@ -29,7 +29,7 @@ enum graph_column {
      * has a WAL position that was read after the snapshot. */
     GRAPH_PARENT,
     /* The words of this list are those of enum trait in graph_private.h. A function also has
-     * language:NAME, and may have extension:NAME. */
+     * language:NAME, and may have extension:NAME and arguments:NAME,TYPE,... */
     GRAPH_TRAITS,
     /* A function has its least and most arguments, its extension, and its first argument's type.
      * The database has the server's version. A relation has its filenode, its tablespace, and the

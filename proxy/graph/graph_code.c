@@ -145,8 +145,8 @@ static struct code_summary summary_of(const struct row *r, const struct code_sin
 {
     const struct slice text = slice_of(r->body);
     if (r->traits & (TRAIT_SQL | TRAIT_PLPGSQL))
-        return code_scan(text, r->traits & TRAIT_SQL ? MENTIONS_SQL : MENTIONS_PLPGSQL, false,
-                         sink);
+        return code_scan(text, r->arguments,
+                         r->traits & TRAIT_SQL ? MENTIONS_SQL : MENTIONS_PLPGSQL, false, sink);
     if ((r->traits & TRAIT_C) && (r->traits & TRAIT_PACKAGED))
         return summary_of_library(r);
     return (struct code_summary){.effects =

@@ -31,7 +31,9 @@ static bool is_listed(const struct graph *g, struct slice name)
 static bool is_harmless(const struct graph *g, const struct row *r)
 {
     const struct slice extension = slice_of(r->extension_name);
-    return slice_eq_any(extension, harmless_extensions, ARRAY_LEN(harmless_extensions)) ||
+    /* TimescaleDB's run_job() calls the procedure that a table names. */
+    return (slice_eq_any(extension, harmless_extensions, ARRAY_LEN(harmless_extensions)) &&
+            strcmp(r->name, "run_job") != 0) ||
            is_listed(g, extension) || is_listed(g, slice_of(r->language));
 }
 

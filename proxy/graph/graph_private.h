@@ -100,6 +100,8 @@ struct row {
     bool covered;
     const char *name, *parent, *uses, *body;
     const char *language, *extension_name;
+    /* As core/sql/dynamic_sql.h takes them. */
+    const char *arguments;
     /* Why the function pins by itself, or NULL. */
     const char *pin_reason;
 };

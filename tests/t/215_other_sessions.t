@@ -11,7 +11,7 @@ use PostgreSQL::Test::Utils qw(slurp_file);
 use Test::More;
 
 # Sessions that ask for their backend, or pass a command, are to stay pooled.
-Tanist->always(routing => { stateless_functions => 'pg_backend_pid, runs' });
+Tanist->always(routing => { stateless_functions => 'pg_backend_pid, plpgsql' });
 
 my $c = TanistCluster->new(replicas => 1);
 my @databases = qw(bound computed constant dedicated flushed late_reset numbers first_simple first_bound first_block first_nextval unasked cached_simple cached_extended cached_failed cached_function cached_dynamic cached_stale);

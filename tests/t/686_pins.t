@@ -19,6 +19,9 @@ CREATE EXTENSION pgstattuple;
 CREATE TABLE orders AS SELECT generate_series(1, 9) AS id; GRANT ALL ON orders TO PUBLIC;
 CREATE FUNCTION load_mode(text) RETURNS text SECURITY DEFINER LANGUAGE sql AS $$SELECT set_config('session_replication_role', $1, false)$$;
 CREATE FUNCTION runs(command text) RETURNS void LANGUAGE plpgsql AS 'BEGIN EXECUTE command; END';
+CREATE FUNCTION joins(rest text) RETURNS void LANGUAGE plpgsql AS $$BEGIN EXECUTE 'SELECT 1'; EXECUTE 'SELECT ' || rest; END$$;
+CREATE FUNCTION counts(OUT n bigint, t regclass, c text, "Most" int, int) LANGUAGE plpgsql
+    AS $$BEGIN EXECUTE format('SELECT count(%I) FROM %s LIMIT %s', c, t, "Most" + $5) INTO n; END$$;
 CREATE FUNCTION homemade(text) RETURNS text STRICT LANGUAGE c AS '$libdir/fuzzystrmatch', 'soundex';
 CREATE TABLE sounds (sound text DEFAULT homemade('a')); GRANT ALL ON sounds TO PUBLIC;
 SQL
@@ -93,6 +96,8 @@ subtest 'functions' => sub {
     my %causes = (
         q(SELECT homemade('a'))             => 'homemade',
         q(SELECT runs('SELECT 1'))          => 'runs',
+        q(SELECT joins('1'))                => 'joins',
+        q(SELECT counts('orders', 'id', 1, 1)) => undef,
         'SELECT pg_backend_pid()'           => 'pg_backend_pid',
         'INSERT INTO sounds DEFAULT VALUES' => undef,
         q(SELECT pg_relpages('orders') WHERE false)                  => undef,
@@ -104,11 +109,12 @@ subtest 'functions' => sub {
         leave($w);
     }
     my $err = ($t->cli('check', '--live', '--set', 'routing.stateless_functions=remember'))[2];
-    is(join(' ', sort $err =~ /^warning: in database app, (\S+) pins/mg), 'public.homemade() public.runs()', 'check --live lists them');
+    is(join(' ', sort $err =~ /^warning: in database app, (\S+) pins/mg), 'public.homemade() public.joins() public.runs()', 'check --live lists them');
 };
 
 subtest 'the state of an interpreter' => sub {
-    plan skip_all => 'this server has no PL/Perl' unless $has_plperl;
+    plan skip_all => $TestEnv::server_bindir =~ m{^/usr/lib/postgresql/} ? 'PL/Perl is not installed' : 'this server has no PL/Perl'
+        unless $has_plperl;
     my ($ann, $bob) = ($t->wire, $t->wire);
     is(join(' ', map { $_->[0]->value("SELECT remember('$_->[1]')") } [ $ann, 'a' ], [ $bob, 'b' ], [ $ann, 'c' ]), 'a b ac', 'each session has its own');
     leave($ann, $bob);

@@ -13,7 +13,12 @@ struct code_hints {
     unsigned effects;
     /* A string begins with an SQL command. */
     bool has_command;
+    /* The text has the word EXECUTE. */
+    bool has_execute;
 };
+
+/* Returns the text between the quotes of a string constant, as it is written. */
+struct slice code_string_inner(const struct lex_token *t);
 
 /* Searches the words of any text, and reports them to the sink with CODE_IN_STRING. */
 struct code_hints code_search_text(struct slice text, const struct code_sink *sink);

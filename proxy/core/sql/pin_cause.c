@@ -97,7 +97,7 @@ static void on_setting(void *arg, struct slice name, enum setting_use use)
 static void on_pin(void *arg, struct slice name)
 {
     const struct search *s = arg;
-    if (!catalog_is_stateless(s->cat, name))
+    if (name.n > 0 && !catalog_is_stateless(s->cat, name))
         take(s, name);
 }
 
@@ -109,7 +109,7 @@ void pin_cause_find(struct slice sql, bool backslash, const struct catalog *cat,
     const struct code_sink sink = {on_name, on_operator, on_setting, on_pin, &s};
     out[0] = '\0';
     search_languages(&s, sql, backslash);
-    (void)code_scan(sql, MENTIONS_SQL, backslash, &sink);
+    (void)code_scan(sql, NULL, MENTIONS_SQL, backslash, &sink);
     (void)code_search_strings(sql, backslash, &sink);
     if (cat)
         take(&s, catalog_cause(cat, slice_of(NULL)));
