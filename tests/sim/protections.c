@@ -128,6 +128,21 @@ static void watch_replica(struct sim *s, int i, int primary)
         keep_oldest(&w->unwatched, n->timeline);
 }
 
+/* A stream that has begun since the primary last answered may come from a snapshot of that primary. */
+static void watch_stream(struct sim *s, int i)
+{
+    struct sim_watched_node *w = &s->protections.nodes[i];
+    const struct sim_daemon *d = sim_operator_leader(s);
+    const struct sim_node *n = &s->nodes[i];
+    if (!n->recovery || n->upstream < 0)
+        return;
+    const int k = d ? view_find(&d->cluster->view, s->names.nodes[n->upstream].name) : -1;
+    const struct health *sender = k < 0 ? NULL : &d->cluster->view.nodes[k].health;
+    if (sender && sender->verdict == HEALTH_DOWN &&
+        sim_daemon_now(s, d) - sender->last_ok > s->now - n->streaming_since)
+        keep_oldest(&w->unwatched, n->timeline);
+}
+
 /* Failsafe mode lets clients write to a restarted primary that the record does not know yet. */
 static bool serves_unjudged(const struct sim *s, int primary)
 {
@@ -168,8 +183,10 @@ void sim_protections_tick(struct sim *s)
     for (const struct sim_daemon *d = s->daemons; d < s->daemons + s->n_daemons; d++)
         if (!d->alive && d->cluster && d->cluster->history.unrecorded.timeline)
             p->unjudged = d->cluster->history.unrecorded.timeline;
-    for (int i = 0; i < s->n_nodes; i++)
+    for (int i = 0; i < s->n_nodes; i++) {
+        watch_stream(s, i);
         watch_replica(s, i, primary);
+    }
 }
 
 /* ---- the check ---- */

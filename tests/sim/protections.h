@@ -8,7 +8,8 @@
  *   - The record named the target of the failover that ended the timeline, until it named that node as the primary.
  *   - After each restart of a primary on that timeline or an earlier one, a leader has watched the node replay the primary's WAL. It
  *     has also watched each node that became the recorded primary later.
- *     If the restarted primary has served without a leader, each later restart of a replica on its timeline counts too.
+ *     If the restarted primary has served without a leader, each later restart of a replica on its timeline counts too. So does a
+ *     stream that a replica has begun since the last answer of a primary that is now down.
  *   - The node shows its timeline: it is no replica, or the monitoring role may run IDENTIFY_SYSTEM. The role may read history files.
  *
  * The model decides that from its own nodes, from the record, and from the answers that probes have brought to the leader. */
