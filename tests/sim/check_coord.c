@@ -54,7 +54,7 @@ void sim_check_others(struct sim *s, struct sim_daemon *d)
                        (unsigned long long)now->term, now->primary);
     /* In quorum mode the lease guards only reads. It rests on replicas that stay detached. */
     const struct failover *f = &d->cluster->failover;
-    if (s->quorum.k && (f->accept_loss || f->stepped_down || s->history.tampered))
+    if (s->quorum.k && (f->accept_loss || f->stepped_down || s->history.reattached))
         return;
     for (int i = 0; i < s->n_daemons; i++)
         if (may_write(s, &s->daemons[i]) && !sim_sites_is_outdated(s, &s->daemons[i]) &&
