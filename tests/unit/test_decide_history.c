@@ -615,6 +615,24 @@ static void comparison_lasts_until_the_next_restart(void **state)
     assert_int_equal(v.nodes[1].history, HISTORY_UNCOMPARED);
 }
 
+/* pg2 stays away while the primary starts once more, from a snapshot of 8 MB or where it had stopped. */
+static void earlier_of_two_restarts_counts(void **state)
+{
+    for (int snapshot = 0; snapshot <= 1; snapshot++) {
+        assert_int_equal(setup(state), 0);
+        restart_unwatched();
+        m.writer_lsn = 8 * MB;
+        v.acknowledged = (struct acknowledged){};
+        restart_primary(snapshot ? 8 * MB : 20 * MB, 21 * MB);
+        (void)round_of_probes();
+        assert_int_equal(v.nodes[0].history, HISTORY_SHARED);
+        coreview_replica(&v, 1, -1, 10 * MB, 10 * MB);
+        coreview_ok(&v, 1, now);
+        (void)round_of_probes();
+        assert_int_equal(v.nodes[1].history, snapshot ? HISTORY_UNCOMPARED : HISTORY_SHARED);
+    }
+}
+
 /* pg2 shows timeline 1, which the primary has left at 5 MB, and more WAL than the primary has. */
 static void restart_takes_no_waiver_back(void **state)
 {
@@ -903,6 +921,7 @@ int main(void)
         cmocka_unit_test_setup(protection, setup),
         cmocka_unit_test(replica_is_compared_after_a_restart),
         cmocka_unit_test_setup(comparison_lasts_until_the_next_restart, setup),
+        cmocka_unit_test(earlier_of_two_restarts_counts),
         cmocka_unit_test(restart_takes_no_waiver_back),
         cmocka_unit_test(replay_from_before_a_restart_ends_no_mark),
         cmocka_unit_test(missed_start_counts_from_the_record),

@@ -110,8 +110,10 @@ static bool mark_uncompared(const struct trial *t, uint32_t timeline, lsn_t star
         else if (promoted && may_have_copied(t, i, &due))
             t->m->marks[old - t->m->marks].history = HISTORY_DIVERGED;
         /* If the primary has restarted twice, the mark keeps the earlier timeline and LSN. */
-        else if (old && old->history == HISTORY_UNCOMPARED && old->timeline > timeline)
-            history_mark_uncompared(t->m, n->name, timeline, MIN(old->lsn, start));
+        else if (old && old->history == HISTORY_UNCOMPARED &&
+                 (old->timeline > timeline || old->lsn > start))
+            history_mark_uncompared(t->m, n->name, MIN(old->timeline, timeline),
+                                    MIN(old->lsn, start));
         else if (!old && !is_compared(t, i, &due))
             history_put_mark(t->m, n->name, due);
         else
