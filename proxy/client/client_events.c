@@ -36,7 +36,7 @@
 #include "proxy/client/response/server_answers.h"
 #include "proxy/client/state/server_lease.h"
 #include "proxy/client/recovery/server_lost.h"
-#include "proxy/client/own/setting_values.h"
+#include "proxy/client/own/setting_undo.h"
 #include "proxy/client/state/shared_queue.h"
 #include "proxy/client/recovery/termination.h"
 #include "proxy/client/transaction/transaction_replay.h"
@@ -312,7 +312,7 @@ static const struct lease_ops lease_ops = {.suits = suits,
 static const struct session_ops session_ops = {.matched = matched,
                                                .set_up = await_setup_on_done,
                                                .looked = client_on_state_read,
-                                               .review_settings = setting_values_review,
+                                               .review_settings = setting_undo_review,
                                                .has_room = client_has_room,
                                                .notified = client_on_notified,
                                                .missed = client_on_missed,

@@ -184,6 +184,13 @@ static void scan_function(struct body *b, const struct code_sink *sink)
         graph_use(b->g, n, graph_node(b->g, 'e', 1));
 }
 
+/* A function in the language `internal` is a built-in one under another name. A volatile one may be
+ * set_config() or pg_advisory_lock(). */
+static bool is_quiet_alias(const struct row *r)
+{
+    return (r->traits & (TRAIT_INTERNAL | TRAIT_VOLATILE)) == TRAIT_INTERNAL;
+}
+
 void graph_scan(struct graph *g, struct row *r)
 {
     struct body b = {.g = g, .row = r, .node = graph_node(g, r->letter, r->oid)};
@@ -193,6 +200,6 @@ void graph_scan(struct graph *g, struct row *r)
     else if (r->kind == ROW_CLAUSE)
         b.node->effects |= code_setting(slice_of(r->name), SETTING_SET_LOCAL, &sink) &
                            (EFFECT_SYNC_COMMIT | EFFECT_SEED);
-    else if (r->kind == ROW_FUNCTION && !(r->traits & (TRAIT_BUILTIN | TRAIT_INTERNAL)))
+    else if (r->kind == ROW_FUNCTION && !(r->traits & TRAIT_BUILTIN) && !is_quiet_alias(r))
         scan_function(&b, &sink);
 }

@@ -255,6 +255,7 @@ static void write_facts(struct graph *g, struct catalog *c)
                 (g->effects & EFFECT_UNNAMED_SETTING ? CATALOG_FACT_HIDDEN : 0U) |
                 (g->traits & TRAIT_NO_GATE ? CATALOG_FACT_NO_GATE : 0U) |
                 (g->traits & TRAIT_HIDDEN_LOCKS ? CATALOG_FACT_HIDDEN_LOCKS : 0U) |
+                (g->has_unseen_lockers ? CATALOG_FACT_UNSEEN_LOCKERS : 0U) |
                 (g->traits & TRAIT_RULES ? CATALOG_FACT_RULES : 0U);
 }
 

@@ -165,6 +165,8 @@ struct graph {
 
     /* These are the traits of all rows, and the effects of all nodes. */
     unsigned traits, effects;
+    /* See CATALOG_FACT_UNSEEN_LOCKERS. */
+    bool has_unseen_lockers;
     uint32_t server_version;
     char settings[GRAPH_SETTINGS_BYTES];
     size_t settings_n, listed_bytes;

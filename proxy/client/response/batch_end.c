@@ -21,6 +21,7 @@
 #include "proxy/client/state/route_options.h"
 #include "proxy/client/route/rule_limits.h"
 #include "proxy/client/state/server_lease.h"
+#include "proxy/client/own/setting_undo.h"
 #include "proxy/client/own/setting_values.h"
 #include "proxy/client/request/shared_reads.h"
 #include "proxy/client/state/statement_costs.h"
@@ -55,6 +56,8 @@ static void settle_batch(struct client *c, uint8_t status)
         client_rules_done(c);
     if (UNLIKELY(c->tx.lock_request != NULL))
         replica_locks_settle(c, status == TX_IDLE);
+    if (UNLIKELY(c->own.undo != NULL))
+        setting_undo_settle(c, status);
     txn_note_batch(c, status);
     client_ready_since(c, now);
     if (!c->on_replica)

@@ -12,6 +12,7 @@
 #include "proxy/client/state/kept_request.h"
 #include "proxy/client/transaction/local_statements.h"
 #include "proxy/client/own/own_answers.h"
+#include "proxy/client/own/setting_undo.h"
 #include "proxy/client/transaction/transaction.h"
 #include "proxy/client/transaction/transaction_replay.h"
 #include "proxy/client/transaction/machine.h"
@@ -94,6 +95,8 @@ static bool end_deferred(struct client *c, const struct own_command *command)
     const bool commits = b->bits == CLASS_TX_COMMIT && c->session.tx == TX_OPEN;
     if (txn_has(&c->txn, TXN_LENT_LAST))
         txn_count(c, worker_now() - c->tx.since);
+    if (UNLIKELY(c->own.undo != NULL))
+        setting_undo_settle(c, TX_IDLE);
     txn_learn(c, TX_IDLE);
     txn_note_batch(c, TX_IDLE);
     txn_forget(c);

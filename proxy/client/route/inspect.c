@@ -19,6 +19,7 @@
 #include "proxy/client/state/kept_request.h"
 #include "proxy/client/transaction/local_statements.h"
 #include "proxy/client/own/own_answers.h"
+#include "proxy/client/own/setting_undo.h"
 #include "proxy/client/state/route_options.h"
 #include "proxy/client/state/rules.h"
 #include "proxy/client/state/statement_costs.h"
@@ -186,6 +187,21 @@ static bool may_assign_xid(const struct classification *k)
            (k->each & (CLASS_WRITE | CLASS_UNKNOWN)) && !(k->facts & FACT_BY_VALUE);
 }
 
+/* Returns true if the statement may reach C code or new code that takes an advisory lock. New code
+ * counts only where the statement calls it, because a guess about triggers would close every writer
+ * in a failover just after DDL. */
+static bool may_lock_unseen(const struct client *c, const struct classification *k)
+{
+    const bool calls = k->reason == REASON_VOLATILE_FUNCTION ||
+                       (k->reason == REASON_UTILITY && commits_in_between(k->token));
+    if (k->reason == REASON_UNKNOWN_FUNCTION || (calls && runs_new_code(c)))
+        return true;
+    return (k->touches & TOUCH_LOCKS) && c->group && c->group->catalog &&
+           (c->group->catalog->cat.facts & CATALOG_FACT_UNSEEN_LOCKERS) &&
+           ((k->footprint.facts & FOOTPRINT_OPAQUE_CODE) ||
+            slotset_has(&k->footprint.writes, SLOT_ANY_TABLE));
+}
+
 static void batch_add(struct client *c, const struct classification *text)
 {
     struct batch *b = c->batch;
@@ -201,6 +217,7 @@ static void batch_add(struct client *c, const struct classification *text)
         b->facts = (b->facts & ~(unsigned)BATCH_CHAINED) | (k->tx.chain ? BATCH_CHAINED : 0U);
     b->facts |= facts_of(k);
     b->may_assign_xid |= k->bits != CLASS_READ && may_assign_xid(k);
+    b->may_lock_unseen |= UNLIKELY(k->touches & TOUCH_LOCKS) && may_lock_unseen(c, text);
     b->shows |= k->shows;
     b->n_statements += k->n_statements;
     b->block = classify_block_after(b->block, k->block);
@@ -269,7 +286,15 @@ static struct classify_opts opts_of(const struct client *c)
                                   .tables = c->group->catalog ? c->group->catalog->tables : NULL};
 }
 
-static void inspect_sql(struct client *c, struct slice sql)
+/* Returns false without memory. */
+static bool note_for_undo(struct client *c, struct slice sql, const struct classification *k,
+                          bool backslash)
+{
+    return LIKELY(!c->own.undo && !(k->facts & FACT_RESETS)) ||
+           setting_undo_note(c, sql, k, backslash);
+}
+
+static int inspect_sql(struct client *c, struct slice sql)
 {
     struct classification fresh;
     const struct classify_opts opts = opts_of(c);
@@ -280,6 +305,8 @@ static void inspect_sql(struct client *c, struct slice sql)
         fresh.bits = fresh.each = CLASS_UNKNOWN;
         k = &fresh;
     }
+    if (!note_for_undo(c, sql, k, opts.backslash))
+        return ERR_NOMEM;
     const bool sets = named_settings_matter(k);
     const unsigned n_local = c->batch->n_local;
     if (UNLIKELY(k->bits & (CLASS_TX | CLASS_SESSION)))
@@ -301,6 +328,7 @@ static void inspect_sql(struct client *c, struct slice sql)
     batch_add_text(c, k, n_local);
     if (UNLIKELY(sets))
         named_settings_note(&c->session, k, sql, (struct slice){0});
+    return 0;
 }
 
 void client_inspect_nothing(struct client *c, uint8_t type)
@@ -430,6 +458,8 @@ static int inspect_bind(struct client *c, const struct frame *f, const uint8_t *
     struct pstmt *st = session_foreseen(&c->session, b.statement);
     if (st) {
         client_classify(c, st);
+        if (!note_for_undo(c, (struct slice){st->sql, st->sql_len}, &st->cls, st->backslash))
+            return ERR_NOMEM;
         if (UNLIKELY(st->cls.bits & CLASS_TX_BEGIN))
             note_transaction(c, st);
         if (UNLIKELY(st->cls.defines & DEFINES_DATABASE))
@@ -509,9 +539,7 @@ static int inspect(struct client *c, const struct frame *f, const uint8_t *body,
     switch (f->type) {
     case 'Q':
         rc = decode_string(body, f->body_len, &sql);
-        if (rc == 0)
-            inspect_sql(c, sql);
-        return rc;
+        return rc == 0 ? inspect_sql(c, sql) : rc;
     case 'P':
         return inspect_parse(c, f, body);
     case 'B':

@@ -68,6 +68,10 @@ void txn_on_gate(struct client *c);
 void txn_park(struct client *c);
 void txn_unpark(struct client *c);
 
+/* Makes the open transaction fail, if there is one. Its backend keeps the savepoints; without a
+ * backend they are lost. No server may have a part of the batch. */
+void txn_abort(struct client *c);
+
 /* Makes the transaction begin again. The caller gives up the linked connection, and this function
  * gives back a parked one. */
 void txn_begin_again(struct client *c);

@@ -46,9 +46,7 @@ enum settings_outcome settings_outcome(const struct settings_change *change)
         return SETTINGS_WAS_RESET;
     if (strcmp(before, after) == 0)
         return SETTINGS_UNCHANGED;
-    if (!is_reset)
-        return SETTINGS_WAS_SET;
-    return change->survives_reset_all && !change->named ? SETTINGS_UNCHANGED : SETTINGS_WAS_RESET;
+    return is_reset ? SETTINGS_WAS_RESET : SETTINGS_WAS_SET;
 }
 
 /* Most statements end here: they do not begin with S-E-T, S-H-O-W or R-E-S-E-T. */

@@ -72,8 +72,6 @@ struct settings_change {
     bool resets;
     /* Its SQL named this setting. */
     bool named;
-    /* The session's value comes from a SET that tanist answered. RESET ALL does not undo that. */
-    bool survives_reset_all;
 };
 
 enum settings_outcome { SETTINGS_UNCHANGED = 1, SETTINGS_WAS_SET, SETTINGS_WAS_RESET };

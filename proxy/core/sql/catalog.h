@@ -47,6 +47,8 @@ enum catalog_fact {
     CATALOG_FACT_NO_GATE = 4096,
     /* Some roles may lack the right to list their locks (locked_relations.h). */
     CATALOG_FACT_HIDDEN_LOCKS = 8192,
+    /* A volatile function in C or another unreadable language may take an advisory lock. */
+    CATALOG_FACT_UNSEEN_LOCKERS = 16384,
 };
 
 struct catalog {
