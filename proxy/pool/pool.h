@@ -10,6 +10,7 @@
 
 #include "replication/base/list.h"
 #include "proxy/core/session/look.h"
+#include "proxy/core/sql/lex_syntax.h"
 #include "proxy/core/creds.h"
 #include "proxy/core/pool_window.h"
 #include "proxy/core/relay_kind.h"
@@ -43,7 +44,7 @@ struct params_ref {
     _Atomic uint32_t refs;   /* servers that move take theirs along */
     uint8_t isolation;       /* enum classify_isolation; unspecified: what role and database say */
     bool read_only;          /* transactions are, if they do not say otherwise */
-    bool backslash;          /* standard_conforming_strings is off */
+    enum lex_syntax syntax;  /* of its client_encoding and standard_conforming_strings */
     uint8_t commit;          /* enum classify_commit: what synchronous_commit is set to */
     bool unflushed;          /* to off, however it is spelled */
     const char *path;        /* search_path; NULL: what role and database say */
@@ -61,10 +62,16 @@ static inline struct params_ref *params_take(struct params_ref *r)
     return r;
 }
 
+/* Returns how the server reads the texts of a client that was told these. */
+static inline enum lex_syntax params_syntax(const struct params_ref *told)
+{
+    return told ? told->syntax : LEX_STANDARD;
+}
+
 /* Does a backslash in a string escape something, for whoever was told these? */
 static inline bool params_backslash(const struct params_ref *told)
 {
-    return told && told->backslash;
+    return params_syntax(told) & LEX_BACKSLASH;
 }
 
 /* What a label says; NULL says nothing beyond the defaults. */

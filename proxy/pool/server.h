@@ -55,6 +55,9 @@ enum server_rest {
     REST_DELIVERED /* It goes to answer_ops.piece. */
 };
 
+/* Who could call set_config() when the connection logged in: all, only its own role, or not even that. */
+enum set_config_right : uint8_t { SET_CONFIG_PUBLIC = 0, SET_CONFIG_GRANTED, SET_CONFIG_DENIED };
+
 enum { KNEW_ALL = UINT16_MAX };
 
 /* A cancel request ends one statement, and more may be queued behind it. */
@@ -102,6 +105,7 @@ struct server {
     int64_t server;      /* likewise: topo_node.server */
     usec_t fresh_at;     /* likewise, of a replica; USEC_NEVER: it was the primary */
     enum server_identity identity;
+    enum set_config_right set_config;
     enum login_order order; /* of the messages of its login */
     uint8_t misses;         /* logins that reached another server */
     uint32_t role;          /* OID of the role that it logged in as */

@@ -110,7 +110,7 @@ bool session_run_set(struct session *ss, const struct plain_set *set) MUST_CHECK
 
 /* Puts a new session into its group. startup: its start-up parameters; NULL if session_take_up follows. False: no memory. */
 bool session_join(struct session *ss, struct pool_group *g, const struct params *startup);
-/* Asks the linked connection to take the start-up parameters, by the Query `what`. False: they are too long. */
+/* Asks the linked connection to take the start-up parameters, by the statements `what`. False: they are too long. */
 bool session_verify(struct session *ss, const struct internal *what) MUST_CHECK;
 /* Begins the session with what that connection has reported. */
 void session_verified(struct session *ss);

@@ -16,6 +16,7 @@
 #include "named_settings.h"
 #include "placeholders.h"
 #include "session_private.h"
+#include "settings_sql.h"
 #include "proxy/session/prepared/sql_names.h"
 #include "temp_buffers.h"
 
@@ -29,7 +30,9 @@ static void on_synced(struct session *ss);
 
 static const struct internal state_query = {.at_once = true,
                                             .answer = {.row = on_row, .then = on_state_read}};
-static const struct internal restore_query = {.at_once = true, .answer.then = on_restored};
+static const struct internal restore_query = {INTERNAL_STATEMENTS, .at_once = true,
+                                              .answer.then = on_restored};
+static const struct internal refill_query = {.at_once = true, .answer.then = on_restored};
 
 enum { SESSION_OBJECTS = TOUCH_TEMP | TOUCH_LOCKS | TOUCH_CURSORS | TOUCH_LISTEN | TOUCH_PREPARED };
 
@@ -75,24 +78,37 @@ static bool begins_on_replica(const struct server *s)
     return s->tx == TX_IDLE && s->fresh_at != USEC_NEVER;
 }
 
+/* Returns true if the values were read in another encoding than the one that is to be restored. */
+static bool would_misspell(const struct session *ss)
+{
+    const char *wanted = params_get(&ss->params->p, "client_encoding");
+    const char *used = params_get(params_said(ss->server->reports), "client_encoding");
+    return wanted && used && strcmp(wanted, used) != 0 &&
+           !params_plain_ascii(params_said(ss->server->params));
+}
+
 /* A RESET took away what the client asked for at its start: it is set again, and reported to the client. */
 static bool restore(struct session *ss)
 {
     struct server *s = ss->server;
     char sql[GATHER_SCRATCH / 3];
     struct strbuf b;
+    struct bound_values values;
     strbuf_init(&b, sql, sizeof(sql));
+    values.n = 0;
     const struct params *have = params_said(s->params);
     const bool listens = ss->unlisten && !(ss->pinned & TOUCH_LISTEN);
     ss->unlisten = false;
     if (!listens && (s->params == ss->params || params_equal(have, &ss->params->p)))
         return false;
     if (begins_on_replica(s))
-        strbuf_adds(&b, OWN_ISOLATION);
+        strbuf_adds(&b, SETTINGS_SQL_OWN_ISOLATION);
     if (listens)
         strbuf_adds(&b, "UNLISTEN *;");
-    if (!params_diff_sql(have, &ss->params->p, &b) ||
-        !internal_send(ss->server, &restore_query, sql)) {
+    if (would_misspell(ss))
+        session_set_pins(ss, ss->pinned | LOOK_STATE);
+    if (!settings_sql_add_difference(ss, have, &b, &values) ||
+        !internal_send_bound(ss->server, &restore_query, sql, &values)) {
         session_set_pins(ss, ss->pinned | LOOK_STATE);
         return false;
     }
@@ -115,18 +131,18 @@ unsigned session_unread_changes(const struct session *ss)
 
 static void refill(struct session *ss, const struct params *base)
 {
-    if (base->n == 0) {
-        on_restored(ss->server, NULL);
-        return;
-    }
-    const bool local = ss->refill == REFILL_LOCAL;
     char sql[GATHER_SCRATCH / 3];
     struct strbuf b;
     strbuf_init(&b, sql, sizeof(sql));
     if (begins_on_replica(ss->server))
         strbuf_adds(&b, OWN_ISOLATION);
-    if (params_refill_sql(base, local, must_restore_role(ss), &b) &&
-        internal_send(ss->server, &restore_query, sql))
+    const size_t empty = b.n;
+    const bool fits = settings_sql_add_refill(ss, base, must_restore_role(ss), &b);
+    if (fits && b.n == empty) {
+        on_restored(ss->server, NULL);
+        return;
+    }
+    if (fits && internal_send(ss->server, &refill_query, sql))
         return;
     session_set_pins(ss, ss->pinned | LOOK_STATE);
     session_over(ss);

@@ -241,7 +241,8 @@ static void on_verified(struct server *s, const struct err *refused);
 
 static void send_params(struct client *c)
 {
-    static const struct internal verify = {.at_once = true, .answer.then = on_verified};
+    static const struct internal verify = {INTERNAL_STATEMENTS, .at_once = true,
+                                           .answer.then = on_verified};
     if (!session_verify(&c->session, &verify))
         client_fatal(c, ERRRESP_INVALID_PARAMETER_VALUE, "too many start-up parameters", NULL);
 }

@@ -6,6 +6,7 @@
 #include "replication/base/embed_sql.h"
 #include "proxy/wire/decode.h"
 #include "proxy/core/sql/classify.h"
+#include "params_sql.h"
 #include "settings.h"
 #include "proxy/core/sql/sqllex.h"
 

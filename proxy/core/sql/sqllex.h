@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "replication/base/str.h"
+#include "lex_syntax.h"
 
 enum lex_kind {
     LEX_END = 0,

@@ -133,5 +133,5 @@ void table_names_lock_sql(const struct late_locks *l, struct strbuf *out)
         write_comparison(l, out);
         strbuf_adds(out, " IF changed[1] IS NOT NULL OR NOT is_whole THEN" UNLOCK " END IF;");
     }
-    strbuf_adds(out, " PERFORM pg_catalog.set_config('lock_timeout', w, true); END$$");
+    strbuf_adds(out, " EXECUTE pg_catalog.format('SET LOCAL lock_timeout = %L', w); END$$");
 }
