@@ -5,12 +5,13 @@ use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
+use PlPerl;
 use Wire;
 use TestEnv qw(eventually_ok poll_until);
 use Test::More;
 
-my $c          = TanistCluster->new(replicas => 1, conf => 'max_connections = 50');
-my $has_plperl = $c->sql('pg1', q(SELECT count(*) FROM pg_available_extensions WHERE name = 'plperl'));
+my $c         = TanistCluster->new(replicas => 1, conf => 'max_connections = 50');
+my $no_plperl = PlPerl::missing($c);
 $c->sql('pg1', <<'SQL', 'app');
 CREATE ROLE boss SUPERUSER; CREATE ROLE scripted LOGIN PASSWORD 'scripted-secret'; CREATE ROLE stranger LOGIN PASSWORD 'stranger-secret';
 GRANT boss TO app;
@@ -25,10 +26,7 @@ CREATE FUNCTION counts(OUT n bigint, t regclass, c text, "Most" int, int) LANGUA
 CREATE FUNCTION homemade(text) RETURNS text STRICT LANGUAGE c AS '$libdir/fuzzystrmatch', 'soundex';
 CREATE TABLE sounds (sound text DEFAULT homemade('a')); GRANT ALL ON sounds TO PUBLIC;
 SQL
-$c->sql('pg1', <<'SQL', 'app') if $has_plperl;
-CREATE EXTENSION plperl;
-CREATE FUNCTION remember(text) RETURNS text LANGUAGE plperl AS 'return $_SHARED{kept} .= $_[0]';
-SQL
+PlPerl::create_remember($c, 'app') unless $no_plperl;
 $c->wait_catchup;
 
 # With one worker, sessions that take turns get the same server connection.
@@ -113,8 +111,7 @@ subtest 'functions' => sub {
 };
 
 subtest 'the state of an interpreter' => sub {
-    plan skip_all => $TestEnv::server_bindir =~ m{^/usr/lib/postgresql/} ? 'PL/Perl is not installed' : 'this server has no PL/Perl'
-        unless $has_plperl;
+    plan skip_all => $no_plperl if $no_plperl;
     my ($ann, $bob) = ($t->wire, $t->wire);
     is(join(' ', map { $_->[0]->value("SELECT remember('$_->[1]')") } [ $ann, 'a' ], [ $bob, 'b' ], [ $ann, 'c' ]), 'a b ac', 'each session has its own');
     leave($ann, $bob);

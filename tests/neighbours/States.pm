@@ -1,0 +1,147 @@
+# The kinds of state that a session must keep, and must not get from another. Twins.pm describes a kind, and states.sql has the objects.
+#
+# A session may get a backend whose marks it could have made itself. Where a direct connection depends on what its session has done
+# before a migration, only the sessions that log in afterwards are asked.
+package States;
+
+use strict;
+use warnings;
+use Routes qw(wait_catalog);
+use TestEnv qw(poll_until);
+use Transactions qw(chance one_of);
+use Digest::MD5 qw(md5_hex);
+use Twins;
+use Wire;
+
+# Returns an act that sends one of these requests.
+sub _any { my (@requests) = @_; return sub { my ($twins, $session) = @_; $twins->ask($session, one_of(@requests)) } }
+
+# The sessions get new backends.
+sub _reconnect
+{
+    my ($twins) = @_;
+    $twins->tell_of('the operator gives RECONNECT');
+    $_->console('RECONNECT') for $twins->tanists;
+    return;
+}
+
+sub _is_later { my ($twins, $session, $note) = @_; return $session->{number} > ($twins->{notes}{$note} // 0) }
+
+sub _add_order   { my ($twins, $session) = @_; return $twins->ask($session, "INSERT INTO orders VALUES ($twins->{round})") }
+sub _count_order { my ($twins, $session) = @_; return $twins->ask($session, "SELECT count(*) FROM orders WHERE round = $twins->{round}") }
+
+our @KINDS;
+
+# ---- State that pins ----
+
+push @KINDS, {
+    name => 'the state of an interpreter', needs_plperl => 1,
+    acts => [ 1 => _any(map {"SELECT remember('$_')"} 'a' .. 'z') ] };
+
+# Process ids are compared by the order in which the round first shows them.
+push @KINDS, {
+    name => 'pg_backend_pid()',
+    acts => [
+        1 => sub {
+            my ($twins, $session) = @_;
+            my $rank = sub { my ($side, $pid) = @_; $twins->{notes}{$side}{$pid} //= ++$twins->{notes}{"ranks $side"} };
+            $twins->ask($session, 'SELECT pg_backend_pid()', shown => $rank);
+        },
+        1 => _any('SELECT count(*) FROM pg_stat_activity WHERE pid = pg_backend_pid()') ] };
+
+push @KINDS, {
+    name => 'EXECUTE of an unknown command',
+    acts => [
+        1 => sub {
+            my ($twins, $session) = @_;
+            $session->{is_seeded} = 1 if $twins->ask($session, one_of(map {"SELECT run_$_"} q(whole('seed')), q(rest('seed')), 'joined()'));
+        },
+        1 => _any(map {"SELECT run_$_('note')"} qw(whole rest)),
+        3 => sub { my ($twins, $session) = @_; $twins->ask($session, 'SELECT random()' . ($session->{is_seeded} ? '' : ' < 1')) },
+        2 => _any(q(SELECT coalesce(current_setting('stored.' || 'note', true), ''))) ] };
+
+push @KINDS, {
+    name => 'a setting by a SECURITY DEFINER function',
+    acts => [ 3 => _any(map {"SELECT load_mode('$_')"} qw(replica local origin)), 5 => _any('SHOW session_replication_role'), 1 => _any('RESET ALL') ] };
+
+push @KINDS, {
+    name  => 'a temporary table by search_path',
+    login => sub { chance(30) ? (search_path => 'pg_temp,public') : () },
+    acts  => [
+        2 => _any(q(SET search_path = 'pg_temp', public), q(SELECT set_config('search_path', 'pg_' || 'temp,public', false))),
+        3 => _any('CREATE TABLE orders (round int)', 'SELECT 0 AS round INTO orders'),
+        1 => _any('DISCARD TEMP', 'RESET search_path'),
+        4 => \&_add_order, 4 => \&_count_order ] };
+
+# ---- What a session keeps ----
+
+sub _writes_running
+{
+    my ($twins, $text) = @_;
+    return $twins->owner('directly')->value("SELECT count(*) FROM pg_stat_activity WHERE state = 'active' AND query LIKE 'INSERT % -- $text'");
+}
+
+sub _leave_write
+{
+    my ($twins, $session) = @_;
+    return _add_order($twins, $session) if $twins->{notes}{writes}++ % 10;
+    my $sql = "INSERT INTO public.orders SELECT -$twins->{round} FROM pg_sleep(1.5) -- $session->{name}";
+    $twins->ask($session, 'COMMIT');
+    $twins->tell_of("$session->{name}, without waiting: $sql");
+    $session->{$_}->send_message(Q => Wire::cstr($sql)) for @Twins::SIDES;
+    # A write that has been answered has reached its server too.
+    poll_until(sub { _writes_running($twins, $session->{name}) == grep { $session->{$_}->silent_for(0) } @Twins::SIDES });
+    $twins->replace($session);
+    return;
+}
+
+push @KINDS, {
+    name => 'the write of a client that leaves', rounds => 0.25,
+    acts => [ 1 => \&_leave_write ],
+    end  => sub {
+        my ($twins) = @_;
+        poll_until(sub { !_writes_running($twins, 'session %') });
+        $twins->tell_of('the rows of those who have left');
+        $twins->compare(sub { $twins->owner($_[0])->value("SELECT count(*) FROM orders WHERE round = -$twins->{round}") });
+    } };
+
+# ---- Notifications ----
+
+# Returns the session's notifications up to the payload "last", without the senders' process ids.
+sub _notifications
+{
+    my ($session, $side) = @_;
+    my $bodies = $session->{notifications}{$side};
+    until (@$bodies && $bodies->[-1] =~ /\0last\0\z/) {
+        my $m = $session->{$side}->read_message or last;
+        push @$bodies, $m->[1] if $m->[0] eq 'A';
+    }
+    my @texts = map { substr($_, 4) =~ tr/\0/ /r } @$bodies;
+    return @texts . ' notifications: ' . (@texts < 30 ? join '', @texts : md5_hex(@texts));
+}
+
+push @KINDS, {
+    name  => 'notifications', rounds => 0.5,
+    login => sub { (client_encoding => one_of(qw(UTF8 LATIN1))) },
+    acts  => [
+        20 => sub {
+            my ($twins, $session) = @_;
+            $session->{listens} ||= $session->{directly}{status} eq 'I' && $twins->ask($session, 'LISTEN news');
+        },
+        20 => sub { my ($twins, $session) = @_; $twins->ask($session, "SELECT pg_notify('news', chr(233) || " . int(rand 1000) . ')') },
+        1  => sub {
+            my ($twins) = @_;
+            return if $twins->{notes}{bursts}++;
+            $twins->tell_of('a burst on the primary');
+            $twins->owner($_)->value(q(SELECT count(pg_notify('news', n::text)) FROM generate_series(1, 20000) n)) for @Twins::SIDES;
+        } ],
+    end => sub {
+        my ($twins) = @_;
+        $twins->owner($_)->value(q(NOTIFY news, 'last')) for @Twins::SIDES;
+        for my $session (grep { $_->{listens} } $twins->sessions) {
+            $twins->tell_of("what $session->{name} has heard");
+            $twins->compare(sub { _notifications($session, $_[0]) });
+        }
+    } };
+
+1;
