@@ -75,6 +75,38 @@ push @KINDS, {
 
 # ---- What a session keeps ----
 
+# PostgreSQL takes these settings for custom ones, which the start-up packet gives a default.
+push @KINDS, {
+    name  => 'the settings of tanist under ROLLBACK',
+    login => sub { (options => '-c tanist.consistency=global -c tanist.route=auto') },
+    acts  => [
+        3 => _any((map {"SET tanist.consistency = '$_'"} qw(eventual session)), q(SET tanist.route = 'primary')),
+        1 => _any('RESET ALL', 'RESET tanist.route', 'DISCARD ALL'),
+        4 => _any('SHOW tanist.consistency', 'SHOW tanist.route') ] };
+
+push @KINDS, {
+    name => 'an error of tanist in a transaction',
+    acts => [
+        1 => sub {
+            my ($twins, $session) = @_;
+            $twins->ask($session, one_of(map {"SET tanist.$_ = 'wrong'"} qw(consistency route max_lag)), directly => q(SET work_mem = 'wrong'));
+        },
+        2 => \&_add_order, 1 => \&_count_order ] };
+
+# The second byte of these characters is that of a backslash.
+my @SHIFT_JIS = ("\x95\x5c", "\x83\x5c\x83\x74\x83\x67", "\x94\x5c\x97\xcd", "\\\x8f\x5c");
+push @KINDS, {
+    name  => 'values in Shift JIS',
+    login => sub { chance(80) ? (client_encoding => 'SJIS') : () },
+    acts  => [
+        2 => sub {
+            my ($twins, $session) = @_;
+            my $value = $session->{directly}{parameters}{client_encoding} eq 'SJIS' ? one_of(@SHIFT_JIS) : 'a\\b';
+            chance(50) ? $twins->ask($session, "SET app.name = '$value'") : $twins->ask($session, q(SELECT set_config('app.name', $1, false)), values => ["$value'"]);
+        },
+        5 => _any(q(SELECT coalesce(current_setting('app.name', true), ''))),
+        1 => \&_reconnect ] };
+
 sub _writes_running
 {
     my ($twins, $text) = @_;

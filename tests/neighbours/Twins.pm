@@ -91,6 +91,7 @@ sub ask
         return join ' | ', @rows, @{ $r->{tags} }, $error ? 'error' . ($o{directly} ? '' : " $error->{C}") : (), $r->{status} // 'closed',
             @{ $session->{$side}{parameters} }{@REPORTED};
     });
+    $session->{has_savepoint} = $session->{directly}{status} ne 'I' && ($session->{has_savepoint} || (!$error && $sql eq 'SAVEPOINT s'));
     return !$error;
 }
 
@@ -163,11 +164,12 @@ sub _act
 {
     my ($self, $session) = @_;
     my $status = $session->{directly}{status};
-    return $self->ask($session, one_of('COMMIT', 'ROLLBACK', 'ROLLBACK TO s')) if $status eq 'E' && chance(80);
+    my @back = $session->{has_savepoint} ? 'ROLLBACK TO s' : ();
+    return $self->ask($session, one_of('COMMIT', 'ROLLBACK', @back, @back)) if $status eq 'E' && chance(80);
     my $common = weighted(
-        60 => 'own', 6 => 'leave', 8 => $LOOK, 4 => 'INSERT INTO public.visits DEFAULT VALUES',
-        $status eq 'I' ? (4 => 'BEGIN', 10 => [ 'BEGIN', 'INSERT INTO public.visits DEFAULT VALUES' ])
-        : (14 => 'COMMIT', 10 => 'ROLLBACK', 4 => 'SAVEPOINT s', 3 => 'ROLLBACK TO s'));
+        60 => 'own', 6 => 'leave', 8 => $LOOK, 4 => 'INSERT INTO public.visits DEFAULT VALUES', 4 => 'TABLE public.letters',
+        $status eq 'I' ? (6 => 'BEGIN', 2 => 'BEGIN READ ONLY', 10 => [ 'BEGIN', 'INSERT INTO public.visits DEFAULT VALUES' ])
+        : (14 => 'COMMIT', 10 => 'ROLLBACK', 8 => 'SAVEPOINT s', map { (8 => $_) } @back));
     return weighted(@{ $session->{kind}{acts} })->($self, $session) if $common eq 'own';
     return $common eq 'leave' ? $self->replace($session) : $self->ask($session, $common);
 }
