@@ -31,7 +31,7 @@ static void carry_statement(struct writer *w, const char *name, const struct pst
                                   .sql = {p->sql, p->sql_len},
                                   .types = {(const char *)pstmt_types(p), 4u * p->n_types},
                                   .takes = {"", 0},
-                                  .backslash = p->backslash};
+                                  .backslash = p->syntax & LEX_BACKSLASH};
     if (n && n->takes)
         s.takes = (struct slice){(const char *)n->takes, 2 + 4u * be16(n->takes)};
     if (n) {
@@ -108,8 +108,10 @@ static struct params_ref *params_of(struct pool_group *g, struct slice pairs)
 
 static struct pstmt *statement_of(struct session *ss, const struct carried_statement *s)
 {
+    const enum lex_syntax syntax = (params_syntax(ss->reported) & ~(unsigned)LEX_BACKSLASH) |
+                                   (s->backslash ? LEX_BACKSLASH : LEX_STANDARD);
     return pstmt_get(&ss->w->pstmts, s->sql, (const uint8_t *)s->types.p,
-                     (uint16_t)(s->types.n / 4), s->backslash);
+                     (uint16_t)(s->types.n / 4), syntax);
 }
 
 /* What servers of this process know it as. */

@@ -48,7 +48,7 @@ static void fail_ping(struct client *c)
 
 static void classify(const struct client *c, struct slice sql, struct classification *k)
 {
-    const struct classify_opts opts = {.backslash = params_backslash(c->session.reported)};
+    const struct classify_opts opts = {.syntax = params_syntax(c->session.reported)};
     classify_sql(sql, NULL, &opts, k);
 }
 
@@ -61,7 +61,7 @@ static unsigned exit_of(struct slice sql, const struct classification *k)
     if (k->first & (CLASS_TX_COMMIT | CLASS_TX_ROLLBACK))
         return (k->first & CLASS_TX_COMMIT ? EXIT_COMMIT : EXIT_ROLLBACK) | rest;
     struct lexer lx;
-    lex_init(&lx, sql, false);
+    lex_init(&lx, sql, LEX_STANDARD);
     const struct lex_token word = lex_next(&lx);
     return k->first == CLASS_TX_SAVEPOINT && lex_is(&word, "rollback") ? EXIT_TO_SAVEPOINT
                                                                        : EXIT_NONE;

@@ -92,7 +92,7 @@ static bool has_values(const struct client *c)
 }
 
 bool setting_undo_note(struct client *c, struct slice sql, const struct classification *k,
-                       bool backslash)
+                       enum lex_syntax syntax)
 {
     struct batch *b = c->batch;
     struct lexer lx;
@@ -103,7 +103,7 @@ bool setting_undo_note(struct client *c, struct slice sql, const struct classifi
         return true;
     if (!follow(c))
         return false;
-    lex_init(&lx, sql, backslash);
+    lex_init(&lx, sql, syntax);
     for (uint32_t index = b->executes; txsettings_next(&lx, &step); index++) {
         if (step.verb == TXSETTINGS_OTHER)
             continue;

@@ -9,6 +9,7 @@
 #include "replication/base/attrs.h"
 #include "proxy/core/session/settings.h"
 #include "proxy/client/state/client.h"
+#include "proxy/core/sql/lex_syntax.h"
 
 /* Runs a SET or RESET as setting_values_set does, so that the open transaction can undo it. */
 bool setting_undo_set(struct client *c, enum settings_name name, const char *value) MUST_CHECK;
@@ -16,7 +17,7 @@ bool setting_undo_set(struct client *c, enum settings_name name, const char *val
 /* Notes the statements of a Query, or the one that a Bind binds. Returns false without memory, or
  * if the batch has too many statements of transaction control. */
 bool setting_undo_note(struct client *c, struct slice sql, const struct classification *k,
-                       bool backslash) MUST_CHECK;
+                       enum lex_syntax syntax) MUST_CHECK;
 
 /* Applies what the answered batch has completed. The session must still have its status from
  * before, and `status` is the new one. client.own.undo must not be NULL. */

@@ -267,7 +267,7 @@ static bool must_settle(struct client *c, const struct settings_command *k)
 
 static bool is_setting(const struct pstmt *p, struct settings_command *k)
 {
-    return p && settings_parse((struct slice){p->sql, p->sql_len}, p->backslash, k);
+    return p && settings_parse((struct slice){p->sql, p->sql_len}, p->syntax, k);
 }
 
 void client_settings_arrive(struct client *c)
@@ -309,11 +309,11 @@ static NOINLINE bool uses_prepared(const struct client *c, const struct frame *f
 static bool read_request(const struct client *c, const struct frame *f, struct request *r)
 {
     const uint8_t *body = c->input.view + FRAME_HEADER;
-    const bool backslash = params_backslash(c->session.reported);
+    const enum lex_syntax syntax = params_syntax(c->session.reported);
     struct slice sql;
     if (f->type == MSG_F_QUERY)
         return f->body_len > 0 &&
-               settings_parse((struct slice){(const char *)body, f->body_len - 1}, backslash,
+               settings_parse((struct slice){(const char *)body, f->body_len - 1}, syntax,
                               &r->command) &&
                decode_string(body, f->body_len, &sql) == 0;
     if (f->type != MSG_F_PARSE)
@@ -321,7 +321,7 @@ static bool read_request(const struct client *c, const struct frame *f, struct r
     if (decode_parse(body, f->body_len, &r->parse) < 0)
         return false;
     r->name = r->parse.name;
-    return settings_parse(r->parse.sql, backslash, &r->command) && may_prepare(c, &r->parse);
+    return settings_parse(r->parse.sql, syntax, &r->command) && may_prepare(c, &r->parse);
 }
 
 bool client_settings(struct client *c, const struct frame *f, struct step *out)

@@ -71,7 +71,7 @@ static bool defer(struct client *c, const struct own_command *command)
         return false;
     if (!command->leads)
         client_replay_begin(c);
-    lex_init(&lx, command->sql, false);
+    lex_init(&lx, command->sql, LEX_STANDARD);
     const struct lex_token t = lex_next(&lx);
     answer(c, command, lex_is(&t, "start") ? "START TRANSACTION" : "BEGIN", TX_OPEN);
     return true;
@@ -133,7 +133,7 @@ static size_t answer_leading(struct client *c, size_t end)
     const bool named = command.messages.name.n > 0;
     struct pstmt *stmt = named ? session_statement(&c->session, command.messages.name)
                                : pstmt_get(&c->w->pstmts, parse->sql, parse->types, parse->n_types,
-                                           params_backslash(c->session.reported));
+                                           params_syntax(c->session.reported));
     if (stmt && !named)
         client_classify(c, stmt);
     const bool answered = stmt && stmt->cls.bits == CLASS_TX_BEGIN &&

@@ -279,7 +279,7 @@ static const struct catalog *catalog_of(const struct client *c)
 
 static struct classify_opts opts_of(const struct client *c)
 {
-    return (struct classify_opts){.backslash = params_backslash(c->session.reported),
+    return (struct classify_opts){.syntax = params_syntax(c->session.reported),
                                   .path =
                                       slice_of(c->session.params ? c->session.params->path : NULL),
                                   .override = config_functions(c->w->conf),
@@ -288,10 +288,10 @@ static struct classify_opts opts_of(const struct client *c)
 
 /* Returns false without memory. */
 static bool note_for_undo(struct client *c, struct slice sql, const struct classification *k,
-                          bool backslash)
+                          enum lex_syntax syntax)
 {
     return LIKELY(!c->own.undo && !(k->facts & FACT_RESETS)) ||
-           setting_undo_note(c, sql, k, backslash);
+           setting_undo_note(c, sql, k, syntax);
 }
 
 static int inspect_sql(struct client *c, struct slice sql)
@@ -305,7 +305,7 @@ static int inspect_sql(struct client *c, struct slice sql)
         fresh.bits = fresh.each = CLASS_UNKNOWN;
         k = &fresh;
     }
-    if (!note_for_undo(c, sql, k, opts.backslash))
+    if (!note_for_undo(c, sql, k, opts.syntax))
         return ERR_NOMEM;
     const bool sets = named_settings_matter(k);
     const unsigned n_local = c->batch->n_local;
@@ -320,9 +320,9 @@ static int inspect_sql(struct client *c, struct slice sql)
     if (UNLIKELY(k->touches))
         k = sets_note_query(c, sql, k, &fresh);
     if (txn_is_kept(&c->txn) && (k->each & CLASS_READ))
-        table_locks_note(c, sql, opts.backslash);
+        table_locks_note(c, sql, opts.syntax);
     if (k->bits != CLASS_READ)
-        replica_locks_note(c, sql, k, opts.backslash);
+        replica_locks_note(c, sql, k, opts.syntax);
     cost_begin(c, k, sql);
     c->batch->asked = k->empty ? 1 : k->n_statements;
     batch_add_text(c, k, n_local);
@@ -371,7 +371,7 @@ void client_classify(const struct client *c, struct pstmt *p)
         const uint8_t *types = (const uint8_t *)p->sql + p->sql_len + 1;
         for (size_t i = 0; i < p->n_types; i++)
             classify_parameter(cat, be32(types + 4 * i), &p->cls);
-        p->cls.shape = statements_shape(sql, opts.backslash);
+        p->cls.shape = statements_shape(sql, opts.syntax);
         p->classified_by = analysis_key(&p->cls, cat, &opts);
     }
     const bool refused = p->learned_until && worker_now() < p->learned_until;
@@ -421,7 +421,7 @@ static int inspect_parse(struct client *c, const struct frame *f, const uint8_t 
     if (rc < 0)
         return rc;
     struct pstmt *st =
-        pstmt_get(&c->w->pstmts, p.sql, p.types, p.n_types, params_backslash(c->session.reported));
+        pstmt_get(&c->w->pstmts, p.sql, p.types, p.n_types, params_syntax(c->session.reported));
     if (!st)
         return ERR_NOMEM;
     client_classify(c, st);
@@ -458,7 +458,7 @@ static int inspect_bind(struct client *c, const struct frame *f, const uint8_t *
     struct pstmt *st = session_foreseen(&c->session, b.statement);
     if (st) {
         client_classify(c, st);
-        if (!note_for_undo(c, (struct slice){st->sql, st->sql_len}, &st->cls, st->backslash))
+        if (!note_for_undo(c, (struct slice){st->sql, st->sql_len}, &st->cls, st->syntax))
             return ERR_NOMEM;
         if (UNLIKELY(st->cls.bits & CLASS_TX_BEGIN))
             note_transaction(c, st);
@@ -482,9 +482,9 @@ static int inspect_bind(struct client *c, const struct frame *f, const uint8_t *
         if (UNLIKELY(k->touches) && have == f->body_len)
             k = sets_note_bind(c, st, rest, k, &local);
         if (txn_is_kept(&c->txn) && (k->each & CLASS_READ))
-            table_locks_note(c, (struct slice){st->sql, st->sql_len}, st->backslash);
+            table_locks_note(c, (struct slice){st->sql, st->sql_len}, st->syntax);
         if (k->bits != CLASS_READ)
-            replica_locks_note(c, (struct slice){st->sql, st->sql_len}, k, st->backslash);
+            replica_locks_note(c, (struct slice){st->sql, st->sql_len}, k, st->syntax);
         batch_add_text(c, k, n_local);
         note_bound_text(c, st, rest);
         cost_begin(c, k, (struct slice){st->sql, st->sql_len});

@@ -379,22 +379,25 @@ void look_restore_base(struct look_seen *seen, const struct params *base)
             seen->found |= LOOK_STATE;
 }
 
-bool look_prepare_text(struct slice text, struct slice name, bool backslash, struct slice *out)
+bool look_prepare_text(struct slice text, struct slice name, enum lex_syntax syntax,
+                       struct slice *out)
 {
     struct lexer lx;
     struct slice plain;
     char buf[LEX_NAME_MAX + 1];
     bool found = false;
     int statements = 0;
-    lex_init(&lx, text, backslash);
+    lex_init(&lx, text, syntax);
     for (struct lex_token t = lex_next(&lx); t.kind != LEX_END && t.kind != LEX_ERROR;) {
         statements++;
         const char *begin = t.text.p;
         const bool prepares = t.kind == LEX_IDENT && lex_is(&t, "prepare");
         if (prepares)
             t = lex_next(&lx);
-        const bool it = prepares && lex_name(&t, buf, &plain) && plain.n == name.n &&
-                        memcmp(plain.p, name.p, name.n) == 0;
+        const bool it = prepares &&
+                        ((syntax & LEX_PAIRS) ? lex_name_written(t.text, buf, &plain)
+                                              : lex_name(&t, buf, &plain)) &&
+                        plain.n == name.n && memcmp(plain.p, name.p, name.n) == 0;
         while (t.kind != LEX_SEMI && t.kind != LEX_END && t.kind != LEX_ERROR)
             t = lex_next(&lx);
         if (it) { /* the last one counts: it was dropped in between */

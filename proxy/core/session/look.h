@@ -13,6 +13,7 @@
 #include "replication/base/attrs.h"
 #include "replication/base/str.h"
 #include "params.h"
+#include "proxy/core/sql/lex_syntax.h"
 
 /* Why a session keeps its server. */
 enum pin {
@@ -119,8 +120,8 @@ bool look_read_row(struct look_seen *seen, const uint8_t *body, size_t n, struct
 void look_row(struct look_seen *seen, struct slice name, struct slice value, const char *user);
 
 /* The PREPARE of that name within the text that it came with. False: it is not there. */
-bool look_prepare_text(struct slice text, struct slice name, bool backslash, struct slice *out)
-    MUST_CHECK;
+bool look_prepare_text(struct slice text, struct slice name, enum lex_syntax syntax,
+                       struct slice *out) MUST_CHECK;
 
 /* The session's own start-up parameters come back where a RESET took a setting away. */
 void look_restore_base(struct look_seen *seen, const struct params *base);

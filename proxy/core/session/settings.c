@@ -76,7 +76,7 @@ static enum settings_verb verb_of(const struct lex_token *t)
                                 : SETTINGS_NONE;
 }
 
-bool settings_parse(struct slice sql, bool backslash, struct settings_command *out)
+bool settings_parse(struct slice sql, enum lex_syntax syntax, struct settings_command *out)
 {
     static const enum set_verb verbs[] = {[SETTINGS_SET] = SET_VERB_SET,
                                           [SETTINGS_SHOW] = SET_VERB_SHOW,
@@ -86,7 +86,7 @@ bool settings_parse(struct slice sql, bool backslash, struct settings_command *o
     if (LIKELY(!may_begin(sql)))
         return false;
     memset(out, 0, sizeof(*out));
-    lex_init(&lx, sql, backslash);
+    lex_init(&lx, sql, syntax);
     struct lex_token t = lex_next(&lx);
     out->verb = verb_of(&t);
     if (out->verb == SETTINGS_NONE)

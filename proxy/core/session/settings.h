@@ -5,6 +5,7 @@
 
 #include "replication/base/clock.h"
 #include "replication/base/str.h"
+#include "proxy/core/sql/lex_syntax.h"
 
 enum settings_name {
     SETTINGS_UNKNOWN = 0,
@@ -60,7 +61,7 @@ struct settings_command {
 
 /* Returns true if the text is one SET, SHOW or RESET of tanist.* in a plain form, and nothing else.
  * Cheap for all other texts, which a server runs. */
-bool settings_parse(struct slice sql, bool backslash, struct settings_command *out);
+bool settings_parse(struct slice sql, enum lex_syntax syntax, struct settings_command *out);
 
 /* One setting at the end of a transaction. NULL and "" both mean: not set. */
 struct settings_change {

@@ -71,7 +71,7 @@ void scan_do_block(struct scan *sc)
     const struct slice body = body_of(&code);
     struct code_summary own = {.effects = EFFECTS_OF_OPAQUE, .facts = MENTIONS_UNREADABLE};
     if (plpgsql && body.p)
-        own = code_scan(body, NULL, MENTIONS_PLPGSQL, sc->lx.backslash, &sink);
+        own = code_scan(body, NULL, MENTIONS_PLPGSQL, sc->lx.syntax, &sink);
     else if (plpgsql)
         own.effects = code_unreadable(code.text, &sink);
     else
@@ -89,7 +89,7 @@ void scan_do_block(struct scan *sc)
 void scan_strings(struct scan *sc, struct slice statement)
 {
     const struct code_sink sink = {on_name, on_operator, on_setting, on_pin, sc};
-    const unsigned found = code_search_strings(statement, sc->lx.backslash, &sink).effects;
+    const unsigned found = code_search_strings(statement, sc->lx.syntax, &sink).effects;
     sc->v.effects |= found;
     sc->v.facts |= FACT_BY_VALUE;
     /* read_functions lists the function, but not the SQL that it is given. */

@@ -257,13 +257,13 @@ unsigned code_unreadable(struct slice body, const struct code_sink *sink)
 }
 
 struct code_summary code_scan(struct slice body, const char *arguments,
-                              enum mentions_language language, bool backslash,
+                              enum mentions_language language, enum lex_syntax syntax,
                               const struct code_sink *sink)
 {
     BUG_ON(language == MENTIONS_STATEMENTS);
     struct code c = {.sink = sink, .body = body};
     const unsigned facts =
-        mentions_scan(body, language, backslash, (struct mentions_sink){on_mention, &c});
+        mentions_scan(body, language, syntax, (struct mentions_sink){on_mention, &c});
     c.out.facts = facts;
     c.out.effects |= c.out.creates_temporary ? 0U : c.unless_temporary;
     /* read_functions may list code that closes the cursors which it opens. */
@@ -274,7 +274,7 @@ struct code_summary code_scan(struct slice body, const char *arguments,
     if (facts & MENTIONS_UNREADABLE) {
         c.out.effects |= code_unreadable(body, sink);
     } else if ((facts & MENTIONS_EXECUTES) || (c.out.effects & EFFECT_OPAQUE)) {
-        const struct code_hints hints = code_search_strings(body, backslash, sink);
+        const struct code_hints hints = code_search_strings(body, syntax, sink);
         c.out.effects |= EFFECTS_OF_OPAQUE | hints.effects;
         /* In SQL, EXECUTE runs a prepared statement. In PL/pgSQL, the whole command may come from
          * an argument or a table. */
@@ -285,7 +285,7 @@ struct code_summary code_scan(struct slice body, const char *arguments,
             c.out.effects |= EFFECT_DEFINES_NAMES | EFFECT_DEFINES_CODE;
         if ((c.has_block && hints.has_execute) ||
             (executes && language == MENTIONS_PLPGSQL &&
-             !dynamic_sql_is_spelled_out(body, arguments, backslash)))
+             !dynamic_sql_is_spelled_out(body, arguments, syntax)))
             sink->on_pin(sink->arg, slice_of(NULL));
     }
     return c.out;

@@ -10,6 +10,7 @@
 enum { CALL_BYTES_MAX = 512 };
 
 struct search {
+    enum lex_syntax syntax;
     const struct code_sink *sink;
     /* The text or string that is being searched. */
     struct slice text;
@@ -175,7 +176,8 @@ struct slice code_string_inner(const struct lex_token *t)
 /* Most strings are whole enough for the scanner, which also finds names that are no plain words. */
 static void search_string(struct search *s, const struct lex_token *t)
 {
-    (void)mentions_scan(code_string_inner(t), MENTIONS_PLPGSQL, false,
+    (void)mentions_scan(code_string_inner(t), MENTIONS_PLPGSQL,
+                        s->syntax & ~(unsigned)LEX_BACKSLASH,
                         (struct mentions_sink){on_mention, s});
     search_text(s, t->text);
 }
@@ -188,14 +190,14 @@ struct code_hints code_search_text(struct slice text, const struct code_sink *si
     return s.out;
 }
 
-struct code_hints code_search_strings(struct slice sql, bool backslash,
+struct code_hints code_search_strings(struct slice sql, enum lex_syntax syntax,
                                       const struct code_sink *sink)
 {
     BUG_ON(!sink);
-    struct search s = {.sink = sink};
+    struct search s = {.syntax = syntax, .sink = sink};
     struct lexer lx;
     bool in_message = false;
-    lex_init(&lx, sql, backslash);
+    lex_init(&lx, sql, syntax);
     for (struct lex_token t = lex_next(&lx); t.kind > LEX_ERROR; t = lex_next(&lx)) {
         in_message = t.kind != LEX_SEMI && (in_message || slice_ieq(t.text, "raise"));
         if (lex_is_string(&t) && !in_message)

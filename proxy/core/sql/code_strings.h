@@ -7,6 +7,7 @@
 #define TANIST_CORE_CODE_STRINGS_H
 
 #include "code_effects.h"
+#include "lex_syntax.h"
 
 struct code_hints {
     /* enum effect */
@@ -24,7 +25,7 @@ struct slice code_string_inner(const struct lex_token *t);
 struct code_hints code_search_text(struct slice text, const struct code_sink *sink);
 
 /* Does the same for the string constants of SQL or PL/pgSQL, apart from messages. */
-struct code_hints code_search_strings(struct slice sql, bool backslash,
+struct code_hints code_search_strings(struct slice sql, enum lex_syntax syntax,
                                       const struct code_sink *sink);
 
 #endif

@@ -39,7 +39,8 @@ struct variable {
 struct walk {
     struct slice body;
     const char *arguments;
-    bool backslash, unknown;
+    enum lex_syntax syntax;
+    bool unknown;
     size_t steps_left;
     unsigned depth;
     struct position at;
@@ -58,7 +59,7 @@ static struct lex_token take(struct walk *w, struct slice *rest)
     if (w->unknown)
         return (struct lex_token){LEX_END, {rest->p, 0}};
     w->steps_left--;
-    lex_init(&lx, *rest, w->backslash);
+    lex_init(&lx, *rest, w->syntax);
     const struct lex_token t = lex_next(&lx);
     w->unknown = t.kind == LEX_ERROR;
     *rest = (struct slice){lx.p, (size_t)(lx.end - lx.p)};
@@ -215,13 +216,13 @@ static void walk_string(struct walk *w, const struct lex_token *t)
 {
     const struct slice inner = code_string_inner(t);
     const bool quotes = t->kind != LEX_DOLLAR,
-               escapes = t->kind == LEX_ESTRING || (quotes && w->backslash);
+               escapes = t->kind == LEX_ESTRING || (quotes && (w->syntax & LEX_BACKSLASH));
     w->unknown |= t->kind == LEX_USTRING;
     for (const char *p = inner.p, *end = inner.p + inner.n; !w->unknown;) {
         const char *const begin = p;
         while (p < end && !(*p == '%' && w->format_arguments) && !(*p == '\'' && quotes) &&
                !(*p == '\\' && escapes))
-            p++;
+            p += lex_syntax_step(w->syntax, p, end);
         move_to(w, pieces_add_text(w->at.state, (struct slice){begin, (size_t)(p - begin)}));
         w->unknown |= end - p == 1;
         if (end - p < 2)
@@ -481,9 +482,9 @@ static void walk_expression(struct walk *w, struct slice expression)
     w->depth--;
 }
 
-bool dynamic_sql_is_spelled_out(struct slice body, const char *arguments, bool backslash)
+bool dynamic_sql_is_spelled_out(struct slice body, const char *arguments, enum lex_syntax syntax)
 {
-    struct walk w = {.body = body, .arguments = arguments, .backslash = backslash};
+    struct walk w = {.body = body, .arguments = arguments, .syntax = syntax};
     w.steps_left = body.n < STEPS_MAX / STEPS_PER_BYTE ? (body.n + 1) * STEPS_PER_BYTE : STEPS_MAX;
     struct lex_token before = {LEX_SEMI, slice_of(";")};
     for (struct lex_token t; (t = take(&w, &body)).kind > LEX_ERROR; before = t) {

@@ -9,12 +9,13 @@
 #define TANIST_CORE_DYNAMIC_SQL_H
 
 #include "replication/base/str.h"
+#include "lex_syntax.h"
 
 /* Returns true if the body spells out the command of each EXECUTE. A body whose expressions are too
  * deep or take too many steps gives false.
  *
  * arguments has the names and types of the function's arguments, as in "$1,int4,n,int4"; it may be
- * NULL. backslash: standard_conforming_strings is off. */
-bool dynamic_sql_is_spelled_out(struct slice body, const char *arguments, bool backslash);
+ * NULL. */
+bool dynamic_sql_is_spelled_out(struct slice body, const char *arguments, enum lex_syntax syntax);
 
 #endif

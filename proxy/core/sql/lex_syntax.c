@@ -2,9 +2,9 @@
 
 #include <string.h>
 
-enum lex_syntax lex_syntax_of(const char *encoding)
+enum lex_syntax lex_syntax_of(const char *encoding, const char *server_encoding)
 {
-    /* Source: PG_ENCODING_IS_CLIENT_ONLY in pg_wchar.h. test_encodings compares this with libpq. */
+    /* Source: PG_ENCODING_IS_CLIENT_ONLY in pg_wchar.h. test_encodings.c compares this with libpq. */
     static const struct {
         const char *name;
         enum lex_syntax syntax;
@@ -15,8 +15,9 @@ enum lex_syntax lex_syntax_of(const char *encoding)
                      {"UHC", LEX_PAIRS},
                      {"SJIS", LEX_PAIRS | LEX_KATAKANA},
                      {"SHIFT_JIS_2004", LEX_PAIRS | LEX_KATAKANA | LEX_WIDE_BACKSLASH}};
+    const bool to_utf8 = server_encoding && strcmp(server_encoding, "UTF8") == 0;
     for (size_t i = 0; encoding && i < ARRAY_LEN(encodings); i++)
         if (strcmp(encoding, encodings[i].name) == 0)
-            return encodings[i].syntax;
+            return encodings[i].syntax & (to_utf8 ? ~0U : ~(unsigned)LEX_WIDE_BACKSLASH);
     return LEX_STANDARD;
 }

@@ -19,12 +19,13 @@ enum lex_syntax : uint8_t {
     LEX_PAIRS = 2,
     /* In Shift JIS, the bytes from 0xa1 to 0xdf are characters by themselves. */
     LEX_KATAKANA = 4,
-    /* In SHIFT_JIS_2004, the pair 0x81 0x5f becomes a backslash. */
+    /* From SHIFT_JIS_2004 to UTF8, the pair 0x81 0x5f becomes a backslash. */
     LEX_WIDE_BACKSLASH = 8
 };
 
-/* Returns the syntax of a client_encoding, as the server spells it. The name may be NULL. */
-enum lex_syntax lex_syntax_of(const char *encoding);
+/* Returns the syntax of a client_encoding on a server with that encoding. The names are spelled as the
+ * server reports them, or are NULL. */
+enum lex_syntax lex_syntax_of(const char *encoding, const char *server_encoding);
 
 /* Returns the distance, 1 or 2, from p to the next byte that can be an ASCII character. p < end. */
 static inline size_t lex_syntax_step(enum lex_syntax syntax, const char *p, const char *end)

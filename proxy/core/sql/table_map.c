@@ -161,13 +161,13 @@ void footprint_add_all(struct footprint *f)
     f->facts |= FOOTPRINT_KNOWN | FOOTPRINT_SEES_DATA;
 }
 
-void footprint_of(struct slice sql, const struct table_map *m, bool backslash,
+void footprint_of(struct slice sql, const struct table_map *m, enum lex_syntax syntax,
                   struct footprint *out)
 {
     BUG_ON(m && m->id == 0);
     struct lookup lookup = {m, out};
     *out = (struct footprint){.map_id = m ? m->id : 0, .facts = FOOTPRINT_KNOWN};
-    const unsigned facts = mentions_scan(sql, MENTIONS_STATEMENTS, backslash,
+    const unsigned facts = mentions_scan(sql, MENTIONS_STATEMENTS, syntax,
                                          (struct mentions_sink){on_mention, &lookup});
     out->facts |= facts & MENTIONS_ODD_NAME ? FOOTPRINT_ODD_NAME : 0U;
     /* A cast to a domain can read tables. */

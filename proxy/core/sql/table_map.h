@@ -10,6 +10,7 @@
 
 #include "replication/base/str.h"
 #include "proxy/core/slotset.h"
+#include "lex_syntax.h"
 
 enum table_effect {
     /* What a statement reads, and what it writes, if it uses the name. */
@@ -81,7 +82,7 @@ struct footprint {
 };
 
 /* Finds the footprint of SQL text. Without a map (NULL), a text that sees data reads and writes every table. */
-void footprint_of(struct slice sql, const struct table_map *m, bool backslash,
+void footprint_of(struct slice sql, const struct table_map *m, enum lex_syntax syntax,
                   struct footprint *out);
 /* Adds to f what the use of one name reads and writes. key: its mentions_key(). m may be NULL.
  * Returns false if the map lacks the name. */
