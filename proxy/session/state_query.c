@@ -372,10 +372,22 @@ static bool adopt(struct session *ss, struct look_seen *seen)
     return true;
 }
 
+static void on_marker_sent(struct server *s, const struct err *)
+{
+    struct session *ss = session_of(s->lease);
+    if (listen_sync(ss))
+        ss->synced = on_synced;
+    else
+        on_synced(ss);
+}
+
 /* All earlier notifications have arrived. The shared connection takes the new channels if it can. */
 static void on_synced(struct session *ss)
 {
-    if (listen_ready(ss)) {
+    static const struct internal marker = {.at_once = true, .answer.then = on_marker_sent};
+    if (listen_send_marker(ss, &marker))
+        return;
+    if (listen_end_marker(ss) && listen_ready(ss)) {
         listen_live(ss);
         ss->listen_answered = false;
     } else { /* the session listens to the new ones by itself, then */
@@ -411,6 +423,7 @@ static void on_state_read(struct server *s, const struct err *refused)
         session_adopt_names(ss, ok);
         found |= ok ? 0U : TOUCH_PREPARED;
     }
+    ss->listen_answered = listen_is_on_backend(ss);
     if (!refused && session_take_channels(ss, seen))
         found &= ~(unsigned)TOUCH_LISTEN;
     if (!refused && code_changed_user(ss, seen))

@@ -7,6 +7,7 @@
 #include "proxy/core/session/batch.h"
 #include "proxy/pool/pool.h"
 #include "keepalive_sets.h"
+#include "proxy/session/listen/listen.h"
 #include "named_settings.h"
 #include "session_private.h"
 
@@ -66,7 +67,7 @@ void session_batch_ends(struct session *ss, enum tx_status status)
     if (UNLIKELY(ss->resets != NULL))
         named_settings_settle(ss);
     if (UNLIKELY(ss->touches & TOUCH_LISTEN) && status != TX_IDLE)
-        ss->listen_answered = true;
+        ss->listen_answered = listen_is_on_backend(ss);
     /* A rollback has taken the channels off the server, and the next transaction is open already. */
     if (UNLIKELY(ss->undo == UNDONE) && status != TX_IDLE) {
         ss->replayed = REPLAYED_NOT;

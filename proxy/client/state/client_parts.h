@@ -177,6 +177,8 @@ enum client_skip {
 struct client_answers {
     /* These notifications wait for the end of the transaction. */
     struct inbuf notes;
+    /* A hash of their client_encoding, or 0 if all are ASCII. */
+    uint32_t notes_encoding;
     /* An enum listen_loss. Unless it is 0, the client is closed when it is next idle. */
     uint8_t listen_loss;
     /* An enum client_skip, stored in one byte. */

@@ -207,9 +207,10 @@ struct session {
     bool ran_prepare;
 
     /* Its channels (channels.c). */
-    bool unlistens;       /* the transaction may do more with them than add some */
-    bool unlisten;        /* the server listens to what is heard elsewhere now */
-    bool listen_answered; /* a LISTEN was answered; the server tells until the transaction ends */
+    bool unlistens; /* the transaction may do more with them than add some */
+    bool unlisten;  /* the server listens to what is heard elsewhere now */
+    /* The session has gone on after a commit that may have had a LISTEN. */
+    bool listen_answered;
     uint8_t replayed;     /* enum session_replayed: they are on the server too, until then */
     uint8_t undo;         /* enum session_undo: does a rollback take them away? */
     struct list *sync_in; /* it waits for all that was sent before (listen_sync); NULL: not */
