@@ -176,7 +176,7 @@ static int suits(const struct lease *l, const struct server *s)
     const int most = c->session.wrote ? 5 : 3;
     const int score =
         1 + 2 * session_owns(&c->session, s) + (s->params == c->session.params) + clean;
-    return score >= most ? LEASE_BEST : score;
+    return score >= most ? LEASE_BEST : LEASE_GLAD + score;
 }
 
 static struct params_ref *login_settings_of(const struct lease *l)

@@ -21,6 +21,7 @@
 #include "group_role.h"
 #include "role_defaults.h"
 #include "reservation.h"
+#include "second_choice.h"
 #include "proxy/context/counters.h"
 #include "proxy/wire/md5auth.h"
 #include "proxy/wire/scram.h"
@@ -110,6 +111,7 @@ struct pool {
     struct pool_window window;
     enum pool_withheld withheld;
     uv_timer_t recheck;
+    struct second_choice second_choice;
     uint32_t n_homes; /* servers that are some session's home (home.h) */
     usec_t retry_at;  /* no new logins before, after one failed */
     /* Logins before this time do not prefer channel binding, because the node has refused it. */
