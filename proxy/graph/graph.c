@@ -9,9 +9,9 @@
 /* A row makes about this many nodes. */
 enum { NODES_OF_ROW = 3 };
 
-static const char *const kind_names[ROW_KIND_NR] = {"edges", "function", "clause", "relation",
-                                                    "type",  "operator", "module", "database",
-                                                    "tree",  "stateless"};
+static const char *const kind_names[ROW_KIND_NR] = {"edges", "function",  "clause", "relation",
+                                                    "type",  "operator",  "module", "database",
+                                                    "tree",  "stateless", "default"};
 
 /* The names are in the order of enum trait. */
 static const char *const trait_names[] = {
@@ -30,6 +30,8 @@ static const struct phase {
     {.on_row = graph_declare},
     {.on_row = graph_link},
     {.on_row = graph_pin_row},
+    {.on_row = graph_mark_clause},
+    {.on_row = graph_mark_function},
     {.on_row = graph_scan},
     {.on_node = graph_list_setting},
     {.on_node = graph_list_asked, .asks = true},

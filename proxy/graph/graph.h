@@ -15,13 +15,15 @@
 
 #include "replication/base/attrs.h"
 #include "proxy/core/sql/catalog.h"
+#include "proxy/core/sql/declared_types.h"
 #include "proxy/core/sql/file_map.h"
 #include "proxy/core/sql/table_map.h"
 
 /* The columns of catalog_sql_graph. Lists have blanks between their items. */
 enum graph_column {
     /* function, clause, relation, type, operator, module, database, edges or tree; or stateless, for
-     * an item of stateless_functions in lower case */
+     * an item of stateless_functions in lower case; or default, for a custom setting that logins
+     * have, with its name as the body, and its role, if any, as the parent */
     GRAPH_KIND = 0,
     GRAPH_NODE,
     GRAPH_NAME,
@@ -74,6 +76,9 @@ size_t graph_catalog_size(const struct graph *g);
 int graph_write_catalog(struct graph *g, struct catalog *c, void *mem) MUST_CHECK;
 /* Returns the sealed table map, once; owned, and freed by free(). */
 struct table_map *graph_take_table_map(struct graph *g) MUST_CHECK;
+
+/* Returns the types that PL/pgSQL functions declare, or NULL if there are none; borrowed. */
+const struct declared_types *graph_declared_types(const struct graph *g);
 
 /* Calls fn for each function that pins by itself, with a reason such as "is a volatile C function".
  * The texts are lent for the call. */

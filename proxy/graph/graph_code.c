@@ -71,6 +71,8 @@ static void on_setting(void *arg, struct slice written, enum setting_use use)
     if (!lex_name(&(struct lex_token){LEX_IDENT, written}, buf, &name))
         return;
     struct node *setting = graph_name(b->g, use == SETTING_ASKED ? NAME_ASKED : NAME_SET, name);
+    if (use != SETTING_ASKED)
+        graph_mark_setter(b->g, b->row, name, written.p);
     if (use != SETTING_SET_LOCAL)
         graph_use(b->g, b->node, setting);
 }

@@ -134,15 +134,17 @@ static void map_name(struct graph *g, const struct node *n, const struct node *w
         slotset_add(&slots[EFFECT_OF_USE_READS], SLOT_ANY_WRITE);
     if (written)
         slots[EFFECT_OF_TARGET] = written->writes;
+    const uint64_t mapped = n->letter == NAME_CALLED ? mentions_call_key(key) : key;
+    table_map_add_marks(g->map, mapped, n->facts, written ? written->facts : 0U);
     if (!has_tables(n) && !has_tables(written))
         return;
-    const uint64_t mapped = n->letter == NAME_CALLED ? mentions_call_key(key) : key;
     table_map_add(g->map, mapped, slots);
     table_map_add_facts(g->map, mapped, n->facts);
 }
 
 static void map_hidden(struct graph *g, const struct node *n)
 {
+    g->map->hidden_marks |= n->facts & FOOTPRINTS_OF_MARKS;
     slotset_merge(&g->map->hidden_reads, &n->reads);
     slotset_merge(&g->map->hidden_writes, &n->writes);
 }
@@ -203,6 +205,9 @@ void graph_output(struct graph *g, struct node *n)
     case NAME_MODULE:
         snprintf(key, sizeof(key), "%s.", n->name.p);
         add_entry(g, "k", key, CATALOG_BIT_MODULE);
+        break;
+    case NAME_SETTER:
+        add_entry(g, "k", n->name.p, CATALOG_BIT_SETTER);
         break;
     case NAME_ASKED:
         if (!n->effects && !current_setting_is_overloaded(g))

@@ -30,6 +30,7 @@ void catalog_unref(struct catalog_ref *r)
         names_unref(r->names);
         free(r->tables);
         free(r->files);
+        free(r->types);
         last_commits_unref(r->commits);
         free(r);
     }
@@ -59,9 +60,12 @@ struct catalog_ref *catalog_ref_new(struct graph *g, const struct graph_source *
     struct catalog_names *names = malloc(sizeof(*names) + graph_catalog_size(g));
     struct file_map *files = graph_make_file_map(g, *source);
     struct database_commits *commits = last_commits_ref(before ? before->commits : NULL);
-    if (!ref || !names || !files || !commits ||
+    const struct declared_types *declared = graph_declared_types(g);
+    struct declared_types *types = declared ? malloc(sizeof(*types)) : NULL;
+    if (!ref || !names || !files || !commits || (declared && !types) ||
         graph_write_catalog(g, &ref->cat, names->data) < 0) {
         last_commits_unref(commits);
+        free(types);
         free(files);
         free(names);
         free(ref);
@@ -72,6 +76,9 @@ struct catalog_ref *catalog_ref_new(struct graph *g, const struct graph_source *
     ref->names = names;
     ref->tables = graph_take_table_map(g);
     ref->files = files;
+    if (types)
+        *types = *declared;
+    ref->types = types;
     ref->commits = commits;
     return ref;
 }

@@ -12,6 +12,7 @@
 
 struct catalog_names;
 struct database_commits;
+struct declared_types;
 struct file_map;
 struct graph;
 struct graph_source;
@@ -43,6 +44,8 @@ struct catalog_ref {
     /* Owned. */
     struct table_map *tables;
     struct file_map *files;
+    /* Owned. NULL if no PL/pgSQL function has any. */
+    struct declared_types *types;
     /* All catalogs of a database refer to the same slots (last_commits.h). */
     struct database_commits *commits;
     /* It shows all DDL that was committed before this moment. */

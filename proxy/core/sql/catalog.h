@@ -111,6 +111,8 @@ int catalog_init_plain(struct catalog *c, void *mem, size_t cap) MUST_CHECK;
 #define CATALOG_BIT_PORTABLE CATALOG_WRITTEN(EFFECT_PRIMARY)
 /* A name without a dot: stateless_functions lists the function, language or extension. */
 #define CATALOG_BIT_STATELESS CATALOG_WRITTEN(EFFECT_PRIMARY)
+/* "function=name": each call of the function sets the custom setting (set_order.h). */
+#define CATALOG_BIT_SETTER CATALOG_WRITTEN(EFFECT_PRIMARY)
 /* "prefix.": a library of the database may define settings with this prefix when it is loaded. */
 #define CATALOG_BIT_MODULE CATALOG_WRITTEN(EFFECT_NODAL)
 /* "#oid": the code of this type reads or writes tables. */

@@ -80,6 +80,35 @@ void table_map_add_facts(struct table_map *m, uint64_t key, unsigned facts)
             filter_add(m->overflowed, spread_bits(key + fact));
 }
 
+/* The entry for all marks together spares most names the search for each. */
+static void add_marks(struct table_map *m, uint64_t key, unsigned facts)
+{
+    if (!(facts & FOOTPRINTS_OF_MARKS))
+        return;
+    m->has_marks = true;
+    filter_add(m->overflowed, spread_bits(key + FOOTPRINTS_OF_MARKS));
+    for (unsigned fact = FOOTPRINT_DECLARES_TYPES; fact & FOOTPRINTS_OF_MARKS; fact <<= 1)
+        if (facts & fact)
+            filter_add(m->overflowed, spread_bits(key + fact));
+}
+
+static unsigned find_marks(const struct table_map *m, uint64_t key)
+{
+    unsigned facts = 0;
+    if (!filter_has(m->overflowed, spread_bits(key + FOOTPRINTS_OF_MARKS)))
+        return 0;
+    for (unsigned fact = FOOTPRINT_DECLARES_TYPES; fact & FOOTPRINTS_OF_MARKS; fact <<= 1)
+        facts |= filter_has(m->overflowed, spread_bits(key + fact)) ? fact : 0U;
+    return facts;
+}
+
+void table_map_add_marks(struct table_map *m, uint64_t key, unsigned of_use, unsigned of_target)
+{
+    BUG_ON(m->id != 0);
+    add_marks(m, key, of_use);
+    add_marks(m, ~key, of_target);
+}
+
 static int compare_entries(const void *a, const void *b)
 {
     const uint32_t x = *(const uint32_t *)a, y = *(const uint32_t *)b;
@@ -116,6 +145,8 @@ struct lookup {
 static bool add_name(struct footprint *f, const struct table_map *m, uint64_t key, bool is_target)
 {
     const uint64_t hash = spread_bits(key);
+    if (m && UNLIKELY(m->has_marks))
+        f->facts |= find_marks(m, key) | (is_target ? find_marks(m, ~key) : 0U);
     if (!m || !filter_has(m->known, hash))
         return false;
     if (filter_has(m->overflowed, hash))
@@ -169,6 +200,7 @@ void footprint_of(struct slice sql, const struct table_map *m, enum lex_syntax s
     *out = (struct footprint){.map_id = m ? m->id : 0, .facts = FOOTPRINT_KNOWN};
     const unsigned facts = mentions_scan(sql, MENTIONS_STATEMENTS, syntax,
                                          (struct mentions_sink){on_mention, &lookup});
+    out->facts |= m ? m->hidden_marks : 0U;
     out->facts |= facts & MENTIONS_ODD_NAME ? FOOTPRINT_ODD_NAME : 0U;
     /* A cast to a domain can read tables. */
     if (!(facts & MENTIONS_SEES_DATA) && slotset_empty(&out->reads)) {

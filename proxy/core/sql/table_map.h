@@ -33,6 +33,9 @@ struct table_map {
     struct slotset hidden_reads, hidden_writes;
     /* The catalog has its names in the database's encoding, so a name in UTF-8 may be any of them. */
     bool unconverted;
+    /* Some name has FOOTPRINTS_OF_MARKS, and any statement has these. */
+    bool has_marks;
+    unsigned hidden_marks;
     uint32_t n_entries;
     /* A part of the key, the effect and a slot; sorted. A table's own slot needs no entry. */
     uint32_t entries[TABLE_MAP_ENTRIES_MAX];
@@ -41,8 +44,10 @@ struct table_map {
 /* Adds a name, by its mentions_key(), with the slots of each effect. */
 void table_map_add(struct table_map *m, uint64_t key,
                    const struct slotset effects[TABLE_EFFECT_NR]);
-/* Adds to a name the facts from FOOTPRINT_BY_CODE on, as far as `facts` has them. */
+/* Adds to a name the facts from FOOTPRINT_BY_CODE to FOOTPRINT_BY_VIEW, as far as `facts` has them. */
 void table_map_add_facts(struct table_map *m, uint64_t key, unsigned facts);
+/* Adds to any name the FOOTPRINTS_OF_MARKS of its use, and those of a write to it. */
+void table_map_add_marks(struct table_map *m, uint64_t key, unsigned of_use, unsigned of_target);
 /* Ends the building. */
 void table_map_seal(struct table_map *m);
 
@@ -70,6 +75,14 @@ enum footprint_fact {
     FOOTPRINT_CHILDREN = 1024,
     /* It reads tables through a view or a policy. */
     FOOTPRINT_BY_VIEW = 2048,
+    /* It reaches a function that has declared_types.h; one that may change search_path; one with a
+     * SET clause for a custom setting; and setval(), if a sequence has a cache. */
+    FOOTPRINT_DECLARES_TYPES = 4096,
+    FOOTPRINT_SETS_PATH = 8192,
+    FOOTPRINT_SET_CLAUSE = 16384,
+    FOOTPRINT_MOVES_SEQUENCE = 32768,
+    FOOTPRINTS_OF_MARKS = FOOTPRINT_DECLARES_TYPES | FOOTPRINT_SETS_PATH | FOOTPRINT_SET_CLAUSE |
+                          FOOTPRINT_MOVES_SEQUENCE,
 };
 
 /* The tables that a text may read and write. */
