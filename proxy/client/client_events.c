@@ -13,6 +13,7 @@
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
 #include "proxy/session/login_settings.h"
+#include "proxy/session/marks.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/context/worker.h"
 #include "proxy/client/own/admit.h"
@@ -168,7 +169,8 @@ static int suits(const struct lease *l, const struct server *s)
     /* A login that is offered another session's dedicated backend runs nothing there. */
     if (UNLIKELY(l->homing == HOMING) && s->home_of)
         return LEASE_BEST;
-    if (session_would_notice(&c->session, s) ||
+    const enum marks_fit fit = marks_fit(&c->session, s, txn_may_try(c));
+    if (fit == MARKS_UNFIT || session_would_notice(&c->session, s) ||
         (UNLIKELY(c->session.setup_failures == SETUP_ATTEMPTS_MAX - 1) && s->links > 0))
         return LEASE_UNFIT;
     const bool clean =
@@ -176,6 +178,8 @@ static int suits(const struct lease *l, const struct server *s)
     const int most = c->session.wrote ? 5 : 3;
     const int score =
         1 + 2 * session_owns(&c->session, s) + (s->params == c->session.params) + clean;
+    if (UNLIKELY(fit == MARKS_SECOND_CHOICE) && !session_owns(&c->session, s))
+        return score;
     return score >= most ? LEASE_BEST : LEASE_GLAD + score;
 }
 

@@ -4,11 +4,7 @@
  * session-state query; and code that was made past tanist runs unnoticed until the catalog is read again. So a session that takes a server over from
  * others lets it forget everything (RESET ALL), in the same packet as what follows. That is left out while the catalog is known to
  * describe the node's code (group_catalog_verified), no code that sets has run there, and the session's own batch asks for no
- * setting or the session overwrites them all (overwrite.h). A new catalog marks every used server as unsure (pool/group_catalog.c), which covers what ran before the change was noticed.
- *
- * Custom settings that a server has seen: nothing makes PostgreSQL forget such a name: where it was set once it is
- * '' from then on, while a fresh server says NULL, or 42704. So a server remembers the names that its tracked state does not list any
- * more, and a session that asks (TOUCH_CUSTOM) without having them itself gets a server that has not seen them. */
+ * setting or the session overwrites them all (overwrite.h). A new catalog marks every used server as unsure (pool/group_catalog.c), which covers what ran before the change was noticed. */
 #include "custom_settings.h"
 
 #include <stdlib.h>
@@ -24,6 +20,7 @@
 #include "proxy/pool/server.h"
 #include "proxy/context/worker.h"
 #include "login_settings.h"
+#include "marks.h"
 #include "session.h"
 #include "temp_buffers.h"
 
@@ -37,8 +34,7 @@ void session_composes(struct server *s)
 
 void session_composes_locals(struct server *s)
 {
-    if (s->knew == KNEW_ALL)
-        s->knew = s->pool->group->custom.len;
+    marks_add_unlisted(session_at(s), s);
 }
 
 /* A replica that replays late runs code that the catalog, which describes the primary, no longer has. */
@@ -119,7 +115,7 @@ bool session_can_share(const struct session *ss, const struct server *s)
     BUG_ON(s->pool->group != ss->group);
     return ss->batch->bits == CLASS_READ && !(ss->touches | ss->releases | ss->asks) &&
            !needs_reset(ss, s) && !may_run_older_code(s) && discards_allow_sharing(ss, s) &&
-           login_settings_suit(ss, s);
+           login_settings_suit(ss, s) && marks_allow_sharing(ss);
 }
 
 void session_shares(struct server *s)
@@ -128,43 +124,8 @@ void session_shares(struct server *s)
     s->plans.made_by = CACHE_SEVERAL;
 }
 
-static void stray(struct server *s, const char *name)
-{
-    if (!setting_is_custom(name))
-        return;
-    if (!s->strays)
-        s->strays = calloc(1, sizeof(*s->strays));
-    if (s->strays)
-        look_name_add(s->strays, slice_of(name));
-}
-
-void session_leaves_settings(struct server *s, const struct params *then)
-{
-    uint32_t at = 0;
-    const char *n, *v;
-    while (params_next(params_said(s->params), &at, &n, &v))
-        if (!params_get(then, n))
-            stray(s, n);
-}
-
-static void leave_names(struct server *s, const struct session *ss)
-{
-    uint16_t at = 0;
-    const char *n;
-    while (ss->names && look_name_next(ss->names, &at, &n))
-        stray(s, n);
-}
-
-void session_leaves_all(struct server *s, const struct session *ss)
-{
-    static const struct params none;
-    session_leaves_settings(s, &none);
-    leave_names(s, ss);
-}
-
 void session_leaves_locals(struct server *s, const struct session *ss)
 {
-    leave_names(s, ss);
     if (ss->facts & FACT_ALL_SETTINGS)
         session_composes(s);
     if (ss->unnamed_locals)
@@ -179,39 +140,11 @@ void session_learn_name(struct pool_group *g, struct slice name)
         look_name_add(&g->custom, name);
 }
 
-/* A lent read follows the local settings of its transaction, whose names the session has noted. */
-static bool has_name(const struct session *ss, const char *name)
-{
-    uint16_t at = 0;
-    const char *n;
-    while (ss->loan && ss->names && look_name_next(ss->names, &at, &n))
-        if (strcmp(n, name) == 0)
-            return true;
-    return params_get(&ss->params->p, name) != NULL;
-}
-
-static NOINLINE bool knows_other_names(const struct session *ss, const struct server *s)
-{
-    uint16_t at = 0;
-    uint32_t kv = 0;
-    const char *n, *v;
-    if (s->knew < ss->group->custom.len && s->used_by != ss->serial)
-        return true; /* a name that was learned later may have been set there */
-    while (s->strays && look_name_next(s->strays, &at, &n))
-        if (!has_name(ss, n))
-            return true;
-    while (params_next(params_said(s->params), &kv, &n, &v))
-        if (setting_is_custom(n) && !has_name(ss, n))
-            return true;
-    return false;
-}
-
 bool session_would_notice(const struct session *ss, const struct server *s)
 {
     /* No other connection has the number. */
     if (UNLIKELY(ss->asks & TOUCH_SEQUENCE) && !ss->touches && session_owns(ss, s))
-        return (ss->asks & TOUCH_CUSTOM && knows_other_names(ss, s)) || discards_cannot_help(ss, s);
-    return (UNLIKELY(ss->asks & TOUCH_CUSTOM) && knows_other_names(ss, s)) ||
-           (UNLIKELY(s->temp_buffers != 0) && !temp_buffers_suit(ss, s)) ||
+        return discards_cannot_help(ss, s);
+    return (UNLIKELY(s->temp_buffers != 0) && !temp_buffers_suit(ss, s)) ||
            discards_cannot_help(ss, s) || !login_settings_suit(ss, s);
 }

@@ -7,6 +7,7 @@
 #include "proxy/pool/places.h"
 #include "proxy/pool/pool.h"
 #include "proxy/context/worker.h"
+#include "marks.h"
 #include "session_private.h"
 #include "temp_buffers.h"
 
@@ -70,8 +71,7 @@ static void give_back(struct session *ss, struct server *s, struct server_left l
         temp_buffers_leave(ss, s);
     /* The session has left before it was pinned, or has used session pooling. */
     s->close_after |= left.discard && (ss->touches & SESSION_STICKY);
-    if (left.discard)
-        session_leaves_all(s, ss);
+    marks_leave(ss, s, left.dirty || left.discard);
     /* Answers to the reads of other sessions may be owed. */
     left.dirty |= !pipeline_empty(&s->pl);
     server_give_back(s, &left, now);

@@ -16,6 +16,7 @@
 #include "custom_settings.h"
 #include "proxy/session/listen/listen.h"
 #include "login_settings.h"
+#include "marks.h"
 #include "modules.h"
 #include "named_settings.h"
 #include "overwrite.h"
@@ -344,6 +345,7 @@ void session_free(struct session *ss)
     ss->sets = NULL;
     free(ss->keepalive_sets);
     ss->keepalive_sets = NULL;
+    marks_free(ss);
     named_clear(&ss->named);
     named_clear(&ss->made);
     session_set_unnamed(ss, NULL);
@@ -475,8 +477,7 @@ static bool add_settings(struct session *ss, bool afresh, struct strbuf *sql,
                          struct bound_values *values)
 {
     static const struct params nothing;
-    const struct params *have = params_said(ss->server->params), *want = &ss->params->p;
-    session_leaves_settings(ss->server, want);
+    const struct params *have = params_said(ss->server->params);
     /* RESET leads to the role of the login, which may lack the right to the other settings. */
     const bool has_login_role = params_get(params_said(ss->server->login_settings), "role") != NULL;
     if (afresh || has_login_role) {

@@ -159,12 +159,9 @@ bool session_takes_over(struct session *ss) MUST_CHECK;
 /* And it does, or has done DISCARD ALL (c is NULL). */
 void session_forgets(struct server *s, const struct session *ss);
 
-/* The server's label will be `then`, or nothing as the client has left it: what it has heard of. */
-void session_leaves_settings(struct server *s, const struct params *then);
-void session_leaves_all(struct server *s, const struct session *ss);
-/* The same for a connection that is about to repeat the transaction's local settings. */
+/* Notes that the connection is about to repeat the transaction's local settings. */
 void session_leaves_locals(struct server *s, const struct session *ss);
-/* Does its batch ask for custom settings, and would it see there that others have had some? */
+/* Returns true if s is unfit for the inspected batch for another reason than marks.h. */
 bool session_would_notice(const struct session *ss, const struct server *s);
 /* Lets all sessions of the group be asked for this name after code has run, if it is that of a
  * custom setting and leaves room for the catalog's names. */

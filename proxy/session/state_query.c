@@ -12,6 +12,7 @@
 #include "advisory_locks.h"
 #include "proxy/session/listen/channels.h"
 #include "proxy/session/listen/listen.h"
+#include "marks.h"
 #include "modules.h"
 #include "named_settings.h"
 #include "placeholders.h"
@@ -334,13 +335,17 @@ void session_query_state(struct session *ss)
 
 static void on_row(struct server *s, const uint8_t *body, size_t n)
 {
-    struct slice name, value, statement;
+    struct slice name, value, statement, setting;
     if (!look_read_row(s->look, body, n, &name, &value))
         return;
     struct session *ss = session_of(s->lease);
     if (slice_eq(name, "?none")) { /* nothing is there that Parse made: a function may drop that */
         if (s->prepared.lru.count > 0)
             session_drop_names(ss);
+        return;
+    }
+    if (look_named(name, LOOK_EMPTY, &setting)) {
+        marks_see_name(ss, setting);
         return;
     }
     if (look_named(name, LOOK_STATEMENT, &statement)) {

@@ -8,6 +8,7 @@
 #include "proxy/pool/pool.h"
 #include "keepalive_sets.h"
 #include "proxy/session/listen/listen.h"
+#include "marks.h"
 #include "named_settings.h"
 #include "session_private.h"
 
@@ -34,6 +35,7 @@ void session_batch_reset(struct session *ss)
         free(ss->sets);
         ss->sets = NULL;
     }
+    ss->marks.batch = (struct batch_marks){.path = ss->marks.path};
     ss->discards.uses = 0;
     ss->discards.alone = ss->discards.bound = ss->in_long_query = false;
     session_names_reset(ss);
@@ -54,6 +56,7 @@ void session_batch_ends(struct session *ss, enum tx_status status)
     if (UNLIKELY(b->facts & FACT_DISCARDS_ALL) && b->error == BATCH_FINE && status == TX_IDLE)
         server_forget_unnamed(s);
     ss->setup_failures = 0;
+    marks_batch_ends(ss);
     /* Code of the batch may have changed settings before it made a plan. */
     if (ss->discards.uses)
         discards_add_plans(ss);
@@ -87,6 +90,8 @@ void session_transaction_ends(struct session *ss, bool on_replica)
     if (ss->tx_wrote && !on_replica)
         session_wrote(ss);
     ss->tx_wrote = ss->discards.unsettled = false;
+    ss->marks.path = ss->marks.batch.path = (struct path_changes){0};
+    ss->marks.computes_names = ss->marks.ran_ddl = ss->marks.tries = false;
     if (UNLIKELY(ss->reported_before != NULL))
         params_become(&ss->reported_before, NULL);
     if (UNLIKELY(ss->keepalive_sets != NULL))

@@ -186,7 +186,7 @@ static void statements_are_told_apart(void **state)
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct lexer lx;
         struct ordered_statement s;
-        lex_init(&lx, slice_of(rows[i].sql), false);
+        lex_init(&lx, slice_of(rows[i].sql), LEX_STANDARD);
         assert_true(set_order_next(&lx, &s));
         if (s.kind != rows[i].kind || !slice_eq(s.callee.text, rows[i].callee))
             fail_msg("%s", rows[i].sql);
@@ -252,7 +252,7 @@ static void marks_reach_their_statements(void **state)
     struct table_map *map = graph_take_table_map(g);
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct footprint f;
-        footprint_of(slice_of(rows[i].sql), map, false, &f);
+        footprint_of(slice_of(rows[i].sql), map, LEX_STANDARD, &f);
         if ((f.facts & FOOTPRINTS_OF_MARKS) != rows[i].facts)
             fail_msg("%s: %u", rows[i].sql, f.facts);
     }

@@ -7,6 +7,7 @@
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
 #include "proxy/pool/spread.h"
+#include "proxy/session/marks.h"
 #include "proxy/session/setup.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/context/worker.h"
@@ -113,13 +114,18 @@ static enum step_stop link_ready(struct client *c, struct scanned scanned)
     c->batch->held_whole = c->batch->was_held =
         gated || (c->session.loan && (c->batch->facts & BATCH_FETCHES));
     c->batch->lists_locks = c->session.loan && lent_reads_lists_locks(c);
-    if (!session_claims(&c->session)) {
+    if (scanned.end == 0)
+        session_note_partial(&c->session);
+    const enum types_verdict types = marks_link(&c->session, c->id.connected_at, txn_may_try(c));
+    if (UNLIKELY(types == TYPES_STALE)) {
+        client_release_unused(c);
+        return STEP_RESTART;
+    }
+    if (UNLIKELY(types == TYPES_ASK) || !session_claims(&c->session)) {
         phase_move(c, PHASE_PREPARING);
         return STEP_AWAITS_SERVER;
     }
     client_aim(c);
-    if (scanned.end == 0)
-        session_note_partial(&c->session);
     switch (session_send(&c->session, client_next(c))) {
     case SESSION_WAIT:
         c->batch->started = now;

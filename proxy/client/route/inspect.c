@@ -6,6 +6,7 @@
 #include "proxy/core/sql/txlocal.h"
 #include "proxy/pool/group_catalog.h"
 #include "proxy/pool/pool.h"
+#include "proxy/session/marks.h"
 #include "proxy/session/modules.h"
 #include "proxy/session/named_settings.h"
 #include "proxy/wire/decode.h"
@@ -307,6 +308,7 @@ static int inspect_sql(struct client *c, struct slice sql)
     }
     if (!note_for_undo(c, sql, k, opts.syntax))
         return ERR_NOMEM;
+    marks_note(&c->session, k, sql, (struct slice){0});
     const bool sets = named_settings_matter(k);
     const unsigned n_local = c->batch->n_local;
     if (UNLIKELY(k->bits & (CLASS_TX | CLASS_SESSION)))
@@ -408,6 +410,7 @@ static void note_transaction(struct client *c, const struct pstmt *st)
 static void note_bound_text(struct client *c, const struct pstmt *st, struct slice values)
 {
     const struct slice sql = {st->sql, st->sql_len};
+    marks_note(&c->session, &st->cls, sql, values);
     if (UNLIKELY(named_settings_matter(&st->cls)))
         named_settings_note(&c->session, &st->cls, sql, values);
     if (UNLIKELY(sql.n > CLIENT_INSPECT_MAX))
@@ -624,6 +627,9 @@ void client_learn(struct client *c)
 /* The messages behind it go to the same server, and run what was parsed. */
 static void end_with_flush(struct client *c)
 {
+    const struct pstmt *st = c->batch->parsed;
+    if (st && st != c->batch->stmt && !(st->cls.facts & FACT_LATER))
+        marks_note(&c->session, &st->cls, (struct slice){st->sql, st->sql_len}, (struct slice){0});
     c->batch->facts |= BATCH_FLUSH;
     c->batch->bits |= c->batch->parsed_bits;
     session_note_touches(&c->session, (c->batch->facts & BATCH_PARSES_LISTEN) ? TOUCH_LISTEN : 0);

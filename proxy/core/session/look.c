@@ -178,16 +178,19 @@ static bool is_custom(const char *name)
     return strchr(name, '.') != NULL;
 }
 
-/* Names that other sessions have used: '' is what those leave behind, and what an extension defined is among the settings. */
+/* Names that any session has used: '' is what a local setting leaves behind, and what an extension defined is among the settings. */
 static void add_custom(struct strbuf *out, const struct look_names *custom)
 {
     uint16_t at = 0;
     bool first = true;
     const char *n;
     next_part(out);
-    strbuf_adds(out, "SELECT n,CASE WHEN pg_catalog.current_setting(n,true) "
-                     "OPERATOR(pg_catalog.<>) '' THEN pg_catalog.current_setting(n) END "
-                     "FROM pg_catalog.unnest(ARRAY[");
+    strbuf_adds(out,
+                "SELECT CASE WHEN pg_catalog.current_setting(n,true) OPERATOR(pg_catalog.=) '' "
+                "THEN '" LOOK_EMPTY "' OPERATOR(pg_catalog.||) n ELSE n END,"
+                "CASE WHEN pg_catalog.current_setting(n,true) "
+                "OPERATOR(pg_catalog.<>) '' THEN pg_catalog.current_setting(n) END "
+                "FROM pg_catalog.unnest(ARRAY[");
     while (look_name_next(custom, &at, &n))
         add_name(out, n, &first);
     strbuf_adds(out, "]::pg_catalog.text[]) n WHERE n OPERATOR(pg_catalog.<>) "

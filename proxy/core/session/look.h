@@ -71,6 +71,9 @@ bool look_name_next(const struct look_names *l, uint16_t *at, const char **name)
 #define LOOK_STATEMENT \
     "?text " /* a row of the answer with a prepared statement: its name is behind that */
 
+/* A row with this prefix names a custom setting that the backend has, without a value. */
+#define LOOK_EMPTY "?empty "
+
 /* The name in the name of a row that begins with `what`. False: it is another row. */
 bool look_named(struct slice row, const char *what, struct slice *name);
 

@@ -91,7 +91,7 @@ bool declared_types_scan(struct declared_types *d, struct slice body, bool has_p
     enum { IN_CODE, AT_DECLARATION, IN_DECLARATION } place = IN_CODE;
     bool found = false;
     struct lexer lx;
-    lex_init(&lx, body, false);
+    lex_init(&lx, body, LEX_STANDARD);
     for (struct lex_token t = lex_next(&lx); t.kind > LEX_ERROR; t = lex_next(&lx)) {
         if (lex_is_word(&t, "declare") || (place == IN_DECLARATION && t.kind == LEX_SEMI)) {
             place = AT_DECLARATION;

@@ -62,7 +62,7 @@ bool set_order_is_reached(struct slice body, const char *place)
     struct lex_token prev = {0};
     int depth = 0;
     bool behind = false;
-    lex_init(&lx, body, false);
+    lex_init(&lx, body, LEX_STANDARD);
     for (struct lex_token t = lex_next(&lx); t.kind > LEX_ERROR; prev = t, t = lex_next(&lx)) {
         if (behind && (t.kind == LEX_SEMI || lex_is_word(&t, "from") || lex_is_word(&t, "where")))
             return t.kind == LEX_SEMI && depth == 0;

@@ -113,6 +113,39 @@ struct discards {
     uint64_t key, key_of;
 };
 
+/* What a transaction has done to its search_path or role. */
+struct path_changes {
+    /* A hash of the changes, or 0 if there are none. */
+    uint64_t hash;
+    bool unknown;
+    /* The last statement may have undone them. */
+    bool may_have_ended;
+};
+
+struct batch_marks {
+    /* A statement may ask for a custom setting; may call a function; and is a DO block. */
+    bool asks, ran_query, is_code;
+    /* These include the changes of earlier batches. */
+    struct path_changes path;
+};
+
+/* These belong to marks.h. */
+struct own_marks {
+    /* See session_marks.names. They include those of the `params` with this hash. */
+    struct key_set *names;
+    uint64_t params_hash;
+    /* The transaction sets names that no text shows; and has run DDL. */
+    bool computes_names, ran_ddl;
+    /* The transaction tries its backend; and an earlier one has had a backend that fitted. */
+    bool tries, was_judged;
+    struct path_changes path;
+    struct batch_marks batch;
+    /* The kinds of writes that it has run, or NULL. It could have cached numbers for all of them
+     * since that time. */
+    struct key_set *draws;
+    usec_t drew_at;
+};
+
 struct temp_buffers {
     /* A hash of the size with which the session has used temporary buffers, or 0. */
     uint64_t size;
@@ -180,6 +213,7 @@ struct session {
     /* The keepalive values of the session's SETs (keepalive_sets.h). May be NULL. */
     struct keepalive_sets *keepalive_sets;
     struct discards discards;
+    struct own_marks marks;
     struct temp_buffers temp_buffers;
     /* See login_settings.h. NULL if it has none. */
     struct params_ref *login_settings;
