@@ -73,6 +73,44 @@ push @KINDS, {
         1 => _any('DISCARD TEMP', 'RESET search_path'),
         4 => \&_add_order, 4 => \&_count_order ] };
 
+# ---- Marks that last in a backend ----
+
+push @KINDS, {
+    name => 'a custom setting that is not set',
+    acts => [
+        2 => _any((map { ("SET app.$_ = 'x'", "SELECT set_config('app.$_', 'y', true)") } qw(shop user_id)), 'RESET ALL'),
+        4 => sub {
+            my ($twins, $session) = @_;
+            $twins->ask($session, [ 'BEGIN', 'INSERT INTO public.visits DEFAULT VALUES' ]) if $session->{directly}{status} eq 'I' && chance(50);
+            $twins->ask($session, one_of('SELECT public.shop()', 'SHOW app.shop', q(SELECT current_setting('app.user_id', true))));
+        },
+        1 => sub { my ($twins, $session) = @_; $twins->replace($session) } ] };
+
+push @KINDS, {
+    name  => 'the types of PL/pgSQL variables', streamless => 1,
+    login => sub { (search_path => one_of(qw(public acme whole))) },
+    acts  => [
+        6 => _any('SELECT public.due()'),
+        8 => sub { my ($twins, $session) = @_; _is_later($twins, $session, 'retyped') ? $twins->ask($session, 'SELECT public.price(19.99)') : $twins->replace($session) },
+        1 => sub {
+            my ($twins) = @_;
+            $twins->migrate('ALTER TABLE prices ALTER amount TYPE ' . one_of('int', 'numeric', 'numeric(9,1)'));
+            $twins->{notes}{retyped} = $twins->{logins};
+        } ] };
+
+my $floor = 0;
+push @KINDS, {
+    name => 'cached numbers after setval()', streamless => 1,
+    acts => [
+        8 => sub { my ($twins, $session) = @_; $twins->ask($session, q(SELECT nextval('ids') > ) . (_is_later($twins, $session, 'moved') ? $floor : 0)) },
+        2 => sub { my ($twins, $session) = @_; $twins->replace($session) },
+        1 => sub {
+            my ($twins) = @_;
+            $floor += 1_000_000;
+            $twins->migrate("SELECT setval('ids', $floor)");
+            $twins->{notes}{moved} = $twins->{logins};
+        } ] };
+
 # ---- What a session keeps ----
 
 # PostgreSQL takes these settings for custom ones, which the start-up packet gives a default.
