@@ -325,7 +325,7 @@ static void rebuild(struct sim *s, int node)
     const bool still_serves = (s->sites.abandoned & BIT(node)) && !s->nodes[node].recovery;
     if (writer < 0 || node == writer || s->sites.pending || still_serves ||
         failover_running(&sim_leader(s)->cluster->failover) || !s->nodes[writer].up ||
-        s->nodes[writer].frozen || s->nodes[writer].recovery ||
+        s->nodes[writer].starting || s->nodes[writer].frozen || s->nodes[writer].recovery ||
         !strcmp(m->target, s->names.nodes[node].name) ||
         sim_pg_has(&s->nodes[writer], s->nodes[node].branch, s->nodes[node].flush))
         return;
