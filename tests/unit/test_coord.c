@@ -341,6 +341,20 @@ static void test_counted(void **state)
     assert_true(w->now - at < 2 * SEC);
 }
 
+/* t2 starts, reads the state, and loses etcd. The leader would not wait for its lease. */
+static void test_unknown_member_has_no_lease(void **state)
+{
+    (void)state;
+    struct world *w = make(true);
+    settle(w, 0);
+    record(w, 0, "pg1");
+    assert_true(ask(w, 1));
+    assert_string_equal(w->c[1].state.primary, "pg1");
+    assert_int_equal(coord_write_lease(&w->c[1]), 0);
+    settle(w, 1);
+    assert_int_equal(coord_write_lease(&w->c[1]), USEC_NEVER);
+}
+
 /* t3 loses etcd but runs on. t2 starts only after the key of t3 was deleted. */
 static void test_forgotten_member_is_awaited(void **state)
 {
@@ -1218,6 +1232,7 @@ int main(void)
         cmocka_unit_test(test_vanished),
         cmocka_unit_test(test_barrier_after_an_election),
         cmocka_unit_test(test_counted),
+        cmocka_unit_test(test_unknown_member_has_no_lease),
         cmocka_unit_test(test_forgotten_member_is_awaited),
         cmocka_unit_test(test_unknown),
         cmocka_unit_test(test_write_on_old_state),

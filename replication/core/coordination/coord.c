@@ -45,9 +45,10 @@ usec_t coord_write_lease(const struct coord *c)
 {
     if (coord_writes_refused(c))
         return 0;
-    if (coord_counted(c))
-        return USEC_NEVER;
     const usec_t confirmed = c->failsafe.confirmed_at;
+    /* A promotion waits only for the members that have a key, or are on the roster. */
+    if (coord_counted(c))
+        return c->renewed_at || confirmed ? USEC_NEVER : 0;
     const bool failsafe = confirmed > c->renewed_at;
     const usec_t whole = failsafe ? confirmed + coord_lease_ttl(c) : c->write_lease_until;
     if (c->risk != LOSS_RISK_HIGH)

@@ -301,7 +301,8 @@ enum authority coord_authority(const struct coord *c, usec_t now);
 /* Returns the term in which we lead, or 0. A leader lease that expired and was taken again has a new term, even if no caller saw
  * AUTHORITY_LOST in between. */
 uint64_t coord_term_held(const struct coord *c, usec_t now);
-/* Returns until when clients may write and have commits acknowledged; USEC_NEVER in quorum mode, but see quorum_lease.h. */
+/* Returns until when clients may write and have commits acknowledged. In quorum mode that is USEC_NEVER once the leader can know of
+ * this member, and quorum_lease.h shortens it. */
 usec_t coord_write_lease(const struct coord *c);
 
 /* Asynchronous mode: takes the primary's position from the view, and shortens the write lease if the lag nears max_lag (loss_bound.h).
