@@ -794,6 +794,25 @@ static void lost_target_is_compared_when_it_returns(void **state)
     }
 }
 
+/* pg1 was promoted in the place of the lost target pg2, and before its own comparison. */
+static void lost_target_is_compared_after_its_timeline_has_ended(void **state)
+{
+    for (int proven = 0; proven <= 1; proven++) {
+        assert_int_equal(setup(state), 0);
+        history_mark_lost_target(&m, "pg2");
+        history_mark_uncompared(&m, "pg1", 1, 5 * MB);
+        m.timeline = 2;
+        promote(0, 10 * MB);
+        coreview_replica(&v, 1, -1, 11 * MB, 11 * MB);
+        v.nodes[1].timeline = 1;
+        v.nodes[1].probed_lsn = 11 * MB;
+        v.nodes[1].obs.timeline_received = proven;
+        for (int round = 0; round < 2; round++)
+            (void)round_of_probes();
+        assert_int_equal(v.nodes[1].history, proven ? HISTORY_UNCOMPARED : HISTORY_DIVERGED);
+    }
+}
+
 static void twin_of_the_primary_is_refused(void **state)
 {
     for (lsn_t fork = 9 * MB; fork <= 10 * MB; fork += MB) {
@@ -922,6 +941,7 @@ int main(void)
         cmocka_unit_test(replica_is_compared_after_a_restart),
         cmocka_unit_test_setup(comparison_lasts_until_the_next_restart, setup),
         cmocka_unit_test(earlier_of_two_restarts_counts),
+        cmocka_unit_test(lost_target_is_compared_after_its_timeline_has_ended),
         cmocka_unit_test(restart_takes_no_waiver_back),
         cmocka_unit_test(replay_from_before_a_restart_ends_no_mark),
         cmocka_unit_test(missed_start_counts_from_the_record),

@@ -9,6 +9,7 @@
 #include "history_private.h"
 #include "replication/base/str.h"
 #include "replication/core/observe/manager_signs.h"
+#include "replication/core/observe/replica_timeline.h"
 
 /* What the rules look at. */
 struct trial {
@@ -217,12 +218,23 @@ static bool is_back_on_timeline(const struct trial *t, int i, const struct histo
            n->health.verdict == HEALTH_OK && n->obs.role == ROLE_REPLICA && !n->obs.unread_wal;
 }
 
+/* The same for a timeline that another node's promotion has ended. Only proof counts here, because a twin of that node would show the
+ * ended timeline too. */
+static bool has_stayed_on_ended_timeline(const struct trial *t, int i,
+                                         const struct history_mark *mark)
+{
+    const struct view_node *n = &t->v->nodes[i];
+    return mark->timeline && n->timeline == mark->timeline && n->health.verdict == HEALTH_OK &&
+           n->obs.role == ROLE_REPLICA && replica_timeline_precedes(t->v, i, mark->timeline + 1);
+}
+
 /* Such a node still needs its comparison if a restart has protected it. The mark does not say where that restart was. */
 static bool judge_returned(const struct trial *t, int i)
 {
     const char *name = t->v->nodes[i].name;
     const struct history_mark *mark = history_mark_of(t->m, name);
-    if (!mark || mark->history != HISTORY_DIVERGED || !is_back_on_timeline(t, i, mark))
+    if (!mark || mark->history != HISTORY_DIVERGED ||
+        !(is_back_on_timeline(t, i, mark) || has_stayed_on_ended_timeline(t, i, mark)))
         return false;
     history_mark_uncompared(t->m, name, mark->timeline, 0);
     return true;
