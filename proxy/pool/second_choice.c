@@ -6,6 +6,9 @@
 #include "pool.h"
 #include "server.h"
 
+/* A connection is offered to this many waiters behind the first. */
+enum { OFFERS_MAX = 256 };
+
 static bool is_mixed(const struct pool *p)
 {
     return worker_now() < p->second_choice.mixed_until;
@@ -67,7 +70,8 @@ struct lease *second_choice_next(const struct lease *l, const struct server *s)
     const struct pool *p = s->pool;
     BUG_ON(lease_pool(l) != p);
     struct lease *fallback = NULL;
-    for (struct list_node *n = list_next(&p->waiters, &l->wait.node); n;
+    int left = OFFERS_MAX;
+    for (struct list_node *n = list_next(&p->waiters, &l->wait.node); n && left-- > 0;
          n = list_next(&p->waiters, n)) {
         struct lease *next = lease_at(n);
         const int rank = next->home == s ? LEASE_BEST : next->ops->suits(next, s);

@@ -33,7 +33,7 @@ enum second_choice_verdict {
 
 /* Decides for a lease that is the first in the queue or has just arrived, and an idle connection. */
 enum second_choice_verdict second_choice_decide(const struct lease *l, const struct server *s);
-/* Returns the first waiter behind l that takes the idle connection gladly, or NULL. */
+/* Returns a waiter behind l that takes the idle connection, or NULL. */
 struct lease *second_choice_next(const struct lease *l, const struct server *s);
 
 #endif

@@ -4,6 +4,7 @@
 #include "proxy/context/worker.h"
 #include "proxy/core/sql/declared_types.h"
 #include "proxy/metadata/catalog_ref.h"
+#include "proxy/metadata/last_commits.h"
 #include "proxy/pool/last_writes.h"
 #include "proxy/pool/pool.h"
 #include "proxy/wire/decode.h"
@@ -100,6 +101,15 @@ static NOINLINE bool ask_types(struct session *ss, const struct declared_types *
     return declared_types_sql(types, &b) && internal_send(ss->server, &query, sql);
 }
 
+/* Returns a time that no known DDL is later than. The stream does not tell when its DDL came. */
+static usec_t last_ddl_at(const struct pool_group *g)
+{
+    const usec_t own = last_writes_defined_at(g->last_writes), as_of = g->catalog->as_of;
+    if (as_of <= last_commits_outdated_upto(g->catalog))
+        return USEC_NEVER;
+    return own > as_of ? own : as_of;
+}
+
 static enum types_verdict check_types(struct session *ss, const struct declared_types *types,
                                       usec_t login_at)
 {
@@ -109,7 +119,7 @@ static enum types_verdict check_types(struct session *ss, const struct declared_
     /* No other backend has the session's process id, or its currval(). */
     if (ss->lease.home == s || wants_number_of(ss, s))
         return TYPES_CURRENT;
-    const usec_t defined_at = last_writes_defined_at(ss->group->last_writes);
+    const usec_t defined_at = last_ddl_at(ss->group);
     const struct types_question q = {.list = types->id,
                                      .since = defined_at > login_at ? defined_at : login_at,
                                      .now = worker_now()};

@@ -136,7 +136,7 @@ void marks_see_name(struct session *ss, struct slice name)
     leave_name(ss, s, text);
 }
 
-void marks_leave(struct session *ss, struct server *s, bool cut)
+static void leave_all(struct session *ss, struct server *s, bool cut)
 {
     const struct params *has = params_said(s->params);
     const char *name, *value;
@@ -157,6 +157,25 @@ void marks_leave(struct session *ss, struct server *s, bool cut)
         marks_add_unlisted(ss, s);
         s->unlisted_from = 0;
     }
+}
+
+/* A session takes its dedicated backend without asking whether it fits. */
+static COLD bool fits_owner(const struct server *s)
+{
+    const struct session *owner = session_of(s->home_of);
+    const struct session_marks m = {.serial = owner->serial,
+                                    .names = owner->marks.names,
+                                    .path = marks_path_key(owner),
+                                    .may_compile = true};
+    return !marks_are_foreign(&s->marks, &m);
+}
+
+void marks_leave(struct session *ss, struct server *s, bool cut)
+{
+    BUG_ON(!s);
+    leave_all(ss, s, cut);
+    if (UNLIKELY(s->home_of != NULL) && s->home_of != &ss->lease && !fits_owner(s))
+        s->close_after = true;
 }
 
 void marks_free(struct session *ss)

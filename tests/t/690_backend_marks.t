@@ -12,7 +12,7 @@ use Test::More;
 
 my $c = TanistCluster->new(replicas => 1, conf => "log_connections = on\nsynchronous_commit = remote_apply");
 $c->sql('pg1', <<'SQL', 'app');
-CREATE ROLE few LOGIN PASSWORD 'few-secret' IN ROLE app;
+CREATE ROLE few LOGIN PASSWORD 'few-secret' IN ROLE app; CREATE ROLE homed LOGIN PASSWORD 'homed-secret';
 SET ROLE app;
 CREATE TABLE log (n int);
 CREATE FUNCTION enter(t text) RETURNS void LANGUAGE plpgsql AS $$BEGIN PERFORM set_config('app.tenant', t, true); END$$;
@@ -32,7 +32,10 @@ SQL
 $c->wait_catchup;
 
 # With one worker, sessions that take turns get the same server connection, if it fits.
-my $t = Tanist->new(cluster => $c, settings => { tanist => { workers => 1 }, 'pool app.few' => { pool_size => 4, reserve_pool_size => 0 } });
+my %pools = (
+    'pool app.few'   => { pool_size => 4, reserve_pool_size => 0 },
+    'pool app.homed' => { pool_size => 1, reserve_pool_size => 0, backend_pid => 'server' });
+my $t = Tanist->new(cluster => $c, settings => { tanist => { workers => 1 }, %pools });
 $t->start;
 $t->wait_current;
 
@@ -99,6 +102,11 @@ subtest 'a setting that the session has never made is NULL' => sub {
     once('BEGIN', $SET, $WRITE);
     is(once('BEGIN', q(SET LOCAL app.actor = 'u'), $WRITE, q(SELECT current_setting('app.actor') || (current_setting('app.tenant', true) IS NULL))),
         'utrue', 'a transaction that leaves the backend which it has tried keeps its settings');
+
+    my ($owner, $borrower) = map { $t->wire('app', user => 'homed', password => 'homed-secret') } 1, 2;
+    run($borrower, 'BEGIN', $SET, 'SELECT now()', 'COMMIT');
+    is(run($owner, $TENANT), 'null', 'after another session has borrowed its dedicated backend');
+    $_->terminate for $owner, $borrower;
 };
 
 subtest 'a program that connects for each request needs no new login' => sub {
