@@ -364,8 +364,9 @@ bool sim_excuse_unseen_member(struct sim *s, const struct sim_daemon *leader,
                               const struct sim_daemon *member)
 {
     const usec_t at = s->excuses.deleted_unseen_at[leader->index][member->index];
-    const bool unseen = at && s->now - at < member->cluster->coord->policy.lease_ttl &&
-                        !has_read_key(leader, member);
+    /* In quorum mode the nodes renew a lease without an end. */
+    const bool lasts = s->quorum.k || s->now - at < member->cluster->coord->policy.lease_ttl;
+    const bool unseen = at && lasts && !has_read_key(leader, member);
     s->excuses.counts[EXCUSE_UNSEEN_MEMBER] += unseen;
     return unseen;
 }
