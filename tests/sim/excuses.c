@@ -37,7 +37,7 @@ const char *sim_excuse_text(enum sim_excuse e)
         [EXCUSE_REATTACHED] =
             "direct commits of an old primary, to which a snapshot attached a replica again",
         [EXCUSE_LATE_ANSWER] = "commits that a command gave up while their answer was under way",
-        [EXCUSE_SILENT_IN_HOLD] = "commits during a hold, on a member that hold on named as "
+        [EXCUSE_SILENT_IN_HOLD] = "acts during a hold, by a member that hold on named as "
                                   "silent, or whose key was deleted",
         [EXCUSE_DOUBT] = "answers to commits in doubt, across a snapshot",
         [EXCUSE_UNCOMPARED_READ] = "replicas of another history, read while uncompared",

@@ -131,7 +131,10 @@ void sim_hold_check_commit(struct sim *s, const struct sim_daemon *d)
 
 void sim_hold_check_change(struct sim *s, const struct sim_daemon *d, int node, const char *what)
 {
-    if (binds(s))
+    /* A leader whose clock stood still keeps the rest of its lease, and has not heard of the hold. */
+    if (binds(s) && (s->hold.named & BIT(d->index)) && s->excuses.clock_stood_at[d->index])
+        s->excuses.counts[EXCUSE_SILENT_IN_HOLD]++;
+    else if (binds(s))
         sim_check_fail(s, "I12: no node is promoted, started or repaired during a hold",
                        "t%d: %s of node %d", d->index, what, node);
 }
