@@ -16,6 +16,7 @@
 #include "proxy/session/marks.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/context/worker.h"
+#include "proxy/session/backend_proof.h"
 #include "proxy/client/own/admit.h"
 #include "proxy/client/recovery/await_setup.h"
 #include "proxy/client/response/batch_end.h"
@@ -173,8 +174,9 @@ static int suits(const struct lease *l, const struct server *s)
     if (fit == MARKS_UNFIT || session_would_notice(&c->session, s) ||
         (UNLIKELY(c->session.setup_failures == SETUP_ATTEMPTS_MAX - 1) && s->links > 0))
         return LEASE_UNFIT;
-    const bool clean =
-        s->used_by == c->session.serial || !(s->unsure || c->group->conf.server_reset_query_always);
+    const bool clean = s->used_by == c->session.serial ||
+                       (!s->unsure && !c->group->conf.server_reset_query_always &&
+                        backend_proof_is_likely(&c->session, s));
     const int most = c->session.wrote ? 5 : 3;
     const int score =
         1 + 2 * session_owns(&c->session, s) + (s->params == c->session.params) + clean;

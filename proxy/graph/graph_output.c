@@ -136,6 +136,10 @@ static void map_name(struct graph *g, const struct node *n, const struct node *w
         slots[EFFECT_OF_TARGET] = written->writes;
     const uint64_t mapped = n->letter == NAME_CALLED ? mentions_call_key(key) : key;
     table_map_add_marks(g->map, mapped, n->facts, written ? written->facts : 0U);
+    if (n->facts & FOOTPRINT_USER_CODE)
+        table_map_add_user_code(g->map, mapped, false);
+    else if (written && (written->facts & FOOTPRINT_USER_CODE))
+        table_map_add_user_code(g->map, mapped, true);
     if (!has_tables(n) && !has_tables(written))
         return;
     table_map_add(g->map, mapped, slots);
@@ -147,6 +151,10 @@ static void map_hidden(struct graph *g, const struct node *n)
     g->map->hidden_marks |= n->facts & FOOTPRINTS_OF_MARKS;
     slotset_merge(&g->map->hidden_reads, &n->reads);
     slotset_merge(&g->map->hidden_writes, &n->writes);
+    if ((n->facts & FOOTPRINT_USER_CODE) && n->letter == NAME_OPERATOR)
+        table_map_add_user_operator(g->map, n->name);
+    else if (n->facts & FOOTPRINT_USER_CODE)
+        g->map->hidden_user_code = true;
 }
 
 static bool is_partition(const struct node *n)

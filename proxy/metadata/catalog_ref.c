@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "replication/base/bug.h"
+#include "proxy/core/sql/mentions.h"
 #include "proxy/graph/graph.h"
 #include "last_commits.h"
 
@@ -51,6 +52,22 @@ const char *catalog_slot_names(const struct catalog_ref *r, unsigned slot)
 {
     BUG_ON(slot >= SLOTS_NR);
     return r ? r->files->names + r->files->slot_names[slot] : "";
+}
+
+static bool pins_unless_called(uint64_t bits)
+{
+    return (catalog_if_named(bits) | catalog_if_written(bits)) & EFFECTS_OF_LASTING_STATE;
+}
+
+bool catalog_gains_pins(const struct catalog_ref *r, const struct catalog_ref *before)
+{
+    uint64_t bits;
+    uint32_t at = 0;
+    for (struct slice name; (name = catalog_next(&r->cat, &at, &bits)).n > 0;)
+        if (pins_unless_called(bits) && !pins_unless_called(catalog_lookup(&before->cat, name)) &&
+            table_map_knows(before->tables, mentions_key(name)))
+            return true;
+    return r->cat.hidden_effects & ~before->cat.hidden_effects & EFFECTS_OF_LASTING_STATE;
 }
 
 struct catalog_ref *catalog_ref_new(struct graph *g, const struct graph_source *source,

@@ -122,6 +122,8 @@ struct pool {
     usec_t keepalive_refused_until;
     struct key_test key_test;
     struct other_defaults other_defaults;
+    /* No read is tentative before this time (session/backend_proof.h). */
+    usec_t resets_until;
     /* See replica_faults.h. */
     usec_t fault_reported_at;
     /* A client has released a connection since the last tick. */

@@ -154,6 +154,7 @@ size_t server_receive(struct server *s)
         return 0;
     }
     s->pool->group->stats.sent += (uint64_t)got;
+    s->received_at = worker_now();
     return have + (size_t)got;
 }
 

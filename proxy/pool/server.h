@@ -11,6 +11,7 @@
 #include "proxy/core/session/backend_marks.h"
 #include "internal.h"
 #include "proxy/core/poolpolicy.h"
+#include "proxy/core/route/code_proof.h"
 #include "proxy/core/session/signature.h"
 #include "proxy/net/inbuf.h"
 #include "prepared.h"
@@ -124,8 +125,10 @@ struct server {
     /* custom_settings.c */
     uint64_t
         used_by; /* serial of the only client since all its settings were known; 0: none; UINT64_MAX: several */
-    usec_t used_since; /* the first use since the login or the last reset */
-    bool unsure;       /* it may have settings that params does not tell */
+    /* See session/backend_proof.h. The last bytes of an answer were read at received_at. */
+    struct code_runs runs;
+    usec_t received_at;
+    bool unsure; /* it may have settings that params does not tell */
     /* This session was the last to overwrite settings in place of a reset. */
     uint64_t overwritten_by;
     /* These belong to session/marks.h. */

@@ -59,6 +59,7 @@ static void discard(struct server *s)
     s->params = NULL;
     s->used_by = 0;
     s->unsure = false;
+    s->runs = (struct code_runs){0};
     s->numbers = (struct cached_numbers){0};
     s->plans = (struct cached_plans){0};
     if (s->temp_buffers != 0 && !server_test_temp_buffers(s)) {

@@ -2,8 +2,8 @@
  *
  * PostgreSQL lists a custom setting (my.var) nowhere, so one that code has set under a name of its own making is found by no
  * session-state query; and code that was made past tanist runs unnoticed until the catalog is read again. So a session that takes a server over from
- * others lets it forget everything (RESET ALL), in the same packet as what follows. That is left out while the catalog is known to
- * describe the node's code (group_catalog_verified), no code that sets has run there, and the session's own batch asks for no
+ * others lets it forget everything (RESET ALL), in the same packet as what follows. That is left out if the earlier statements are proven to have run only
+ * code that the catalog describes (backend_proof.h), no code that sets has run there, and the session's own batch asks for no
  * setting or the session overwrites them all (overwrite.h). A new catalog marks every used server as unsure (pool/group_catalog.c), which covers what ran before the change was noticed. */
 #include "custom_settings.h"
 
@@ -14,11 +14,12 @@
 #include "proxy/core/session/batch.h"
 #include "proxy/core/sql/catalog_watch.h"
 #include "proxy/core/sql/set_parse.h"
-#include "proxy/pool/group_catalog.h"
+#include "proxy/metadata/catalog_ref.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/reports.h"
 #include "proxy/pool/server.h"
 #include "proxy/context/worker.h"
+#include "backend_proof.h"
 #include "login_settings.h"
 #include "marks.h"
 #include "session.h"
@@ -38,7 +39,7 @@ void session_composes_locals(struct server *s)
 }
 
 /* A replica that replays late runs code that the catalog, which describes the primary, no longer has. */
-static bool may_run_older_code(const struct server *s)
+bool session_may_run_older_code(const struct server *s)
 {
     const struct pool_group *g = s->pool->group;
     const struct topology *t = worker_topo(g->w, g->cluster);
@@ -50,31 +51,24 @@ static bool may_run_older_code(const struct server *s)
                                    t->nodes[node].complete_at);
 }
 
-/* Must a server that others have used be reset before the session's batch? */
+/* Must a server that others have used be reset before the session's batch, even with a proof? */
 static bool needs_reset(const struct session *ss, const struct server *s)
 {
     struct pool_group *g = ss->group;
     if (g->conf.server_reset_query_always || (ss->asks & TOUCH_SETTINGS) ||
         (session_begins_block(ss) && (g->custom.len > 0 || g->custom.unnamed)))
         return true;
-    return s->unsure || !group_catalog_verified(g, s->used_by ? s->used_since : USEC_NEVER);
-}
-
-static void mark_used(struct server *s, uint64_t by)
-{
-    if (s->used_by == 0)
-        s->used_since = worker_now();
-    s->used_by = by;
+    return s->unsure;
 }
 
 bool session_takes_over(struct session *ss)
 {
     struct server *s = ss->server;
     const bool others = s->used_by != 0 && s->used_by != ss->serial;
-    if (others && needs_reset(ss, s))
+    if (others && (needs_reset(ss, s) || !backend_proof_suffices(ss)))
         return true;
-    mark_used(s, others ? SEVERAL : ss->serial);
-    s->unsure |= may_run_older_code(s);
+    s->used_by = others ? SEVERAL : ss->serial;
+    s->unsure |= session_may_run_older_code(s);
     return false;
 }
 
@@ -82,45 +76,51 @@ bool session_skips_reset(struct session *ss)
 {
     struct server *s = ss->server;
     BUG_ON(!s || s->used_by == 0);
-    if (ss->group->conf.server_reset_query_always || s->unsure || may_run_older_code(s) ||
-        !group_catalog_verified(ss->group, s->used_since))
+    if (ss->group->conf.server_reset_query_always || s->unsure || session_may_run_older_code(s) ||
+        !backend_proof_suffices(ss))
         return false;
     /* A session that keeps coming back is better off with one reset, after which it needs nothing.
      * The row "set-reads" of tests/bench/throughput.pl needs this. */
     if (s->overwritten_by == ss->serial)
         return false;
     s->overwritten_by = ss->serial;
-    mark_used(s, SEVERAL);
+    s->used_by = SEVERAL;
     return true;
 }
 
-void session_forgets(struct server *s, const struct session *ss)
+void session_forgets(struct server *s, struct session *ss)
 {
-    s->used_by = ss ? ss->serial : 0;
-    s->used_since = worker_now();
-    s->unsure = may_run_older_code(s);
+    BUG_ON(ss->server != s);
+    backend_proof_note_reset(ss);
+    s->used_by = ss->serial;
+    s->unsure = session_may_run_older_code(s);
+}
+
+/* The session user is reported by the server whenever it changes. The role is not, and RESET ALL leaves both alone. */
+bool session_keeps_user(const struct server *s)
+{
+    return !s->unsure && reports_user(s) == s->login_user &&
+           !params_get(params_said(s->params), "session_authorization");
 }
 
 const char *session_reset_sql(const struct server *s)
 {
-    /* The session user is reported by the server whenever it changes. The role is not, and RESET ALL leaves both alone. */
-    const bool same_user = !s->unsure && reports_user(s) == s->login_user &&
-                           !params_get(params_said(s->params), "session_authorization");
-    return same_user ? "RESET role;RESET ALL;"
-                     : "RESET role;RESET session_authorization;RESET ALL;";
+    return session_keeps_user(s) ? "RESET role;RESET ALL;"
+                                 : "RESET role;RESET session_authorization;RESET ALL;";
 }
 
 bool session_can_share(const struct session *ss, const struct server *s)
 {
     BUG_ON(s->pool->group != ss->group);
     return ss->batch->bits == CLASS_READ && !(ss->touches | ss->releases | ss->asks) &&
-           !needs_reset(ss, s) && !may_run_older_code(s) && discards_allow_sharing(ss, s) &&
-           login_settings_suit(ss, s) && marks_allow_sharing(ss);
+           !needs_reset(ss, s) && !session_may_run_older_code(s) && discards_allow_sharing(ss, s) &&
+           login_settings_suit(ss, s) && marks_allow_sharing(ss) &&
+           ss->code.reach == CODE_REACH_NONE && backend_proof_is_expected(s->pool);
 }
 
 void session_shares(struct server *s)
 {
-    mark_used(s, SEVERAL);
+    s->used_by = SEVERAL;
     s->plans.made_by = CACHE_SEVERAL;
 }
 

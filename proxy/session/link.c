@@ -8,6 +8,8 @@
 #include "proxy/pool/pool.h"
 #include "proxy/context/worker.h"
 #include "marks.h"
+#include "backend_proof.h"
+#include "new_code.h"
 #include "session_private.h"
 #include "temp_buffers.h"
 
@@ -54,6 +56,7 @@ static struct server *unlink_server(struct session *ss)
     struct server *s = ss->server;
     BUG_ON(!s);
     wait_end(&ss->lease.wait);
+    backend_proof_note_unlink(ss);
     ss->server = NULL;
     ss->synced = NULL;
     return s;
@@ -72,6 +75,8 @@ static void give_back(struct session *ss, struct server *s, struct server_left l
     /* The session has left before it was pinned, or has used session pooling. */
     s->close_after |= left.discard && (ss->touches & SESSION_STICKY);
     marks_leave(ss, s, left.dirty || left.discard);
+    new_code_leave(ss, s, left.dirty && (s->runs.open || !pipeline_empty(&s->pl)));
+    backend_proof_note_left(ss, s);
     /* Answers to the reads of other sessions may be owed. */
     left.dirty |= !pipeline_empty(&s->pl);
     server_give_back(s, &left, now);
@@ -155,6 +160,7 @@ void session_over(struct session *ss)
 
 void session_set_pins(struct session *ss, unsigned pinned)
 {
+    pinned |= ss->code.awaits_catalog ? LOOK_NEW_CODE : 0U;
     const enum pin before = ss->pin, added = look_pin(pinned & ~ss->pinned);
     if (added != PIN_NONE)
         LOG_AT(LOG_DEBUG, "session.pinned", LOG_KV({"pin", pin_name(added)}),

@@ -19,7 +19,9 @@
 #include "marks.h"
 #include "modules.h"
 #include "named_settings.h"
+#include "new_code.h"
 #include "overwrite.h"
+#include "quick_reset.h"
 #include "session_private.h"
 #include "settings_sql.h"
 #include "setup.h"
@@ -312,6 +314,7 @@ void session_forget(struct session *ss)
     if (ss->loan)
         return;
     session_noticed_nothing(ss);
+    new_code_forget(ss);
     /* Numbers that an earlier connection still has may not be the latest. */
     if (ss->tx_wrote || (ss->discards.uses & DISCARD_SEQUENCES))
         ss->discards.numbers_at = 0;
@@ -341,6 +344,7 @@ void session_free(struct session *ss)
     session_noticed_nothing(ss);
     listen_sync_end(ss);
     listen_drop(ss);
+    new_code_free(ss);
     free(ss->sets);
     ss->sets = NULL;
     free(ss->keepalive_sets);
@@ -506,6 +510,14 @@ static NOINLINE enum session_sent send_difference(struct session *ss, struct sli
         (!afresh || session_skips_reset(ss))) {
         if (!overwrite_send(ss))
             return SESSION_FAILED;
+        differs = afresh = false;
+    }
+    const enum quick_reset reset =
+        afresh && session_keeps_user(s) ? quick_reset_send(ss) : QUICK_RESET_UNFIT;
+    if (reset == QUICK_RESET_NO_MEMORY)
+        return SESSION_FAILED;
+    if (reset == QUICK_RESET_SENT) {
+        session_forgets(s, ss);
         differs = afresh = false;
     }
     /* Names beyond ASCII cannot be reset one by one: their encoding may be reset before them. */

@@ -156,8 +156,8 @@ void session_composes(struct server *s);
 void session_composes_locals(struct server *s);
 /* The linked server is about to run the client's batch: must it forget first what others have set there? */
 bool session_takes_over(struct session *ss) MUST_CHECK;
-/* And it does, or has done DISCARD ALL (c is NULL). */
-void session_forgets(struct server *s, const struct session *ss);
+/* And it does. */
+void session_forgets(struct server *s, struct session *ss);
 
 /* Notes that the connection is about to repeat the transaction's local settings. */
 void session_leaves_locals(struct server *s, const struct session *ss);

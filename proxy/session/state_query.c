@@ -53,9 +53,10 @@ static bool must_restore_role(const struct session *ss)
 
 static struct look_ask wanted_state(struct session *ss)
 {
-    const bool all = (ss->touches & TOUCH_SETTINGS) &&
-                     ((ss->facts & FACT_ALL_SETTINGS) || session_spells_anew(ss) ||
-                      session_may_borrow_right(ss) || (ss->pinned & LOOK_PRIVILEGE));
+    const bool all = ss->code.reads_settings ||
+                     ((ss->touches & TOUCH_SETTINGS) &&
+                      ((ss->facts & FACT_ALL_SETTINGS) || session_spells_anew(ss) ||
+                       session_may_borrow_right(ss) || (ss->pinned & LOOK_PRIVILEGE)));
     return (struct look_ask){
         .objects =
             ((ss->touches | ss->releases | ss->pinned) & SESSION_OBJECTS) | (all ? LOOK_ROLE : 0U),
@@ -194,7 +195,7 @@ static void query_state(struct session *ss)
         refill(ss, ask.base);
         return;
     }
-    if (!session_unread_changes(ss)) {
+    if (!session_unread_changes(ss) && !ss->code.reads_settings) {
         session_finish(ss);
         return;
     }

@@ -6,10 +6,12 @@
 #include "replication/base/bug.h"
 #include "proxy/core/session/batch.h"
 #include "proxy/pool/pool.h"
+#include "backend_proof.h"
 #include "keepalive_sets.h"
 #include "proxy/session/listen/listen.h"
 #include "marks.h"
 #include "named_settings.h"
+#include "new_code.h"
 #include "session_private.h"
 
 void session_defer_begin(struct session *ss)
@@ -56,6 +58,7 @@ void session_batch_ends(struct session *ss, enum tx_status status)
     if (UNLIKELY(b->facts & FACT_DISCARDS_ALL) && b->error == BATCH_FINE && status == TX_IDLE)
         server_forget_unnamed(s);
     ss->setup_failures = 0;
+    backend_proof_note_batch(ss);
     marks_batch_ends(ss);
     /* Code of the batch may have changed settings before it made a plan. */
     if (ss->discards.uses)
@@ -90,6 +93,7 @@ void session_transaction_ends(struct session *ss, bool on_replica)
     if (ss->tx_wrote && !on_replica)
         session_wrote(ss);
     ss->tx_wrote = ss->discards.unsettled = false;
+    new_code_forget(ss);
     ss->marks.path = ss->marks.batch.path = (struct path_changes){0};
     ss->marks.computes_names = ss->marks.ran_ddl = ss->marks.tries = false;
     if (UNLIKELY(ss->reported_before != NULL))

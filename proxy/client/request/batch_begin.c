@@ -12,6 +12,7 @@
 #include "proxy/wire/errresp.h"
 #include "proxy/context/worker.h"
 #include "proxy/client/recovery/unconfirmed.h"
+#include "proxy/client/route/changed_code.h"
 #include "proxy/client/route/choose_node.h"
 #include "proxy/client/route/lone_parse.h"
 #include "proxy/client/state/client.h"
@@ -125,6 +126,9 @@ static enum step_stop link_ready(struct client *c, struct scanned scanned)
         phase_move(c, PHASE_PREPARING);
         return STEP_AWAITS_SERVER;
     }
+    const bool tentative = changed_code_link(c, unconfirmed_allows(c, scanned));
+    if (tentative)
+        c->batch->confirmation = BATCH_UNCONFIRMED;
     client_aim(c);
     switch (session_send(&c->session, client_next(c))) {
     case SESSION_WAIT:
@@ -141,7 +145,7 @@ static enum step_stop link_ready(struct client *c, struct scanned scanned)
         return give_up(c, "cannot begin the transaction");
     if (scanned.end > 0 && (!scanned.flush || s->setups > 0) && client_retain(c, scanned.end))
         c->batch->retained_for_setup = scanned.flush;
-    else if (UNLIKELY(unconfirmed || c->session.loan))
+    else if (UNLIKELY(unconfirmed || tentative || c->session.loan))
         return give_up(c, "no memory for the request");
     client_batch_starts(c, now, true);
     /* The pool's window does not limit writes: concurrent commits share a flush and a message to each replica. */

@@ -8,6 +8,7 @@
 #include "proxy/wire/errresp.h"
 #include "proxy/context/worker.h"
 #include "proxy/client/state/async_commits.h"
+#include "proxy/client/route/changed_code.h"
 #include "proxy/client/route/choose_node.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/state/failed_runs.h"
@@ -117,6 +118,8 @@ void client_on_state_read(struct session *ss)
     if (UNLIKELY(status == TX_FAILED) && c->batch->error == BATCH_FINE && answers)
         client_say_error(c, ERRRESP_QUERY_CANCELED, "the transaction was cancelled",
                          "Run it again.");
+    if (answers)
+        changed_code_report(c);
     struct writer w = writer_of(out, sizeof(out));
     if (UNLIKELY(c->answers.notes.n > 0) && status == TX_IDLE)
         client_send_notes_after_batch(c);

@@ -12,6 +12,7 @@
 #include "proxy/wire/msgtype.h"
 #include "proxy/wire/frame.h"
 #include "batch_end.h"
+#include "proxy/client/route/changed_code.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/recovery/commit_in_doubt.h"
 #include "proxy/client/transaction/commit_xid.h"
@@ -29,6 +30,7 @@
 #include "proxy/client/state/track_writes.h"
 #include "proxy/client/transaction/transaction_replay.h"
 #include "proxy/client/state/shared_queue.h"
+#include "proxy/session/backend_proof.h"
 #include "proxy/session/listen/channels.h"
 #include "proxy/session/named_settings.h"
 
@@ -150,7 +152,8 @@ static void on_ready(struct chunk *k, const struct frame *f, const uint8_t *msg)
         replica_locks_settle(k->c, true);
     reply_release(k);
     if (!reply_moves(k) && k->c->state == CLIENT_READY &&
-        session_must_query(&k->c->session, status)) {
+        ((status == TX_IDLE && changed_code_ends(k->c)) ||
+         session_must_query(&k->c->session, status))) {
         k->settles = true; /* The client gets ReadyForQuery afterwards. */
         return;
     }
@@ -441,7 +444,7 @@ static void after_scan(struct chunk *k)
         client_retry(c);
     } else if (k->settles) {
         phase_move(c, PHASE_SETTLING);
-        session_query_state(&c->session);
+        changed_code_query_state(c);
     } else if (k->ready && reply_moves(k)) {
         client_retry(c);
     } else if (k->ready) {
@@ -454,6 +457,8 @@ static void after_scan(struct chunk *k)
 /* Passes on what the n bytes have for the linked client. Returns how many at their end are for others. */
 static size_t reply_to(struct client *c, const uint8_t *p, size_t n)
 {
+    if (c->session.code.tentative_at && c->shared && c->batch->confirmation == BATCH_CONFIRMED)
+        c->batch->confirmation = BATCH_UNCONFIRMED;
     if (c->batch->confirmation == BATCH_UNCONFIRMED && !c->batch->held_whole &&
         unconfirmed_holds(c, p, n))
         return 0;
@@ -499,4 +504,6 @@ void reply_on_linked(struct lease *l, struct server *s)
     client_xid_forget(c);
     txn_trust_status(c);
     c->received_at_link = s->st.received;
+    if (s->hold == HOLD_SHARED && changed_code_follow(c))
+        (void)backend_proof_judge(&c->session);
 }

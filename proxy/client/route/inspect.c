@@ -9,6 +9,7 @@
 #include "proxy/session/marks.h"
 #include "proxy/session/modules.h"
 #include "proxy/session/named_settings.h"
+#include "proxy/session/new_code.h"
 #include "proxy/wire/decode.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/wire/frame.h"
@@ -139,11 +140,12 @@ static void assume_new_code(const struct client *c, struct classification *k)
     if (on_replica || !c->group || !c->group->catalog)
         return;
     k->touches |= reads || only_defines ? 0U : TOUCH_ANY;
-    if (!track_writes_saw_ddl(c))
-        return;
-    k->defines |= k->reason == REASON_UNKNOWN_FUNCTION ? DEFINES_NAMES : 0;
-    /* A new view may show what only the primary has. It stays a read, which can run again. */
-    if (reads && client_route_mode(c) != ROUTE_REPLICA) {
+    const bool saw_ddl = track_writes_saw_ddl(c);
+    k->defines |= saw_ddl && k->reason == REASON_UNKNOWN_FUNCTION ? DEFINES_NAMES : 0;
+    /* A new view may show what only the primary has, and a function may have begun to take a lock.
+     * It stays a read, which can run again. */
+    if (reads && (saw_ddl || (k->footprint.facts & FOOTPRINT_USER_CODE)) &&
+        client_route_mode(c) != ROUTE_REPLICA) {
         if (!c->batch->primary)
             c->batch->primary = RR_CATALOG;
         group_catalog_miss(c->group);
@@ -203,7 +205,8 @@ static bool may_lock_unseen(const struct client *c, const struct classification 
             slotset_has(&k->footprint.writes, SLOT_ANY_TABLE));
 }
 
-static void batch_add(struct client *c, const struct classification *text)
+/* sql is empty if the text is not known. */
+static void batch_add(struct client *c, const struct classification *text, struct slice sql)
 {
     struct batch *b = c->batch;
     struct classification copy;
@@ -232,6 +235,8 @@ static void batch_add(struct client *c, const struct classification *text)
     /* In a transaction that has failed nothing is run before its end. */
     const bool runs = c->session.tx != TX_FAILED || (b->first & CLASS_TX_EXIT) || text == &anything;
     session_note_statement(&c->session, k, runs);
+    if (runs)
+        new_code_note(&c->session, text, sql);
     b->facts |= (k->touches & TOUCH_FUNCTION) && runs ? BATCH_PINS : 0U;
     if (UNLIKELY(k->facts & FACT_SYNC_COMMIT)) {
         client_async_begin(c);
@@ -249,11 +254,12 @@ static void batch_add(struct client *c, const struct classification *text)
 }
 
 /* n_local: the batch had that many local statements before this text. */
-static void batch_add_text(struct client *c, const struct classification *k, unsigned n_local)
+static void batch_add_text(struct client *c, const struct classification *k, struct slice sql,
+                           unsigned n_local)
 {
     struct batch *b = c->batch;
     const unsigned others = b->others, changes = b->changes;
-    batch_add(c, k);
+    batch_add(c, k, sql);
     if (UNLIKELY(b->n_local > n_local)) {
         b->others = others;
         b->changes = changes;
@@ -327,7 +333,7 @@ static int inspect_sql(struct client *c, struct slice sql)
         replica_locks_note(c, sql, k, opts.syntax);
     cost_begin(c, k, sql);
     c->batch->asked = k->empty ? 1 : k->n_statements;
-    batch_add_text(c, k, n_local);
+    batch_add_text(c, k, sql, n_local);
     if (UNLIKELY(sets))
         named_settings_note(&c->session, k, sql, (struct slice){0});
     return 0;
@@ -336,7 +342,7 @@ static int inspect_sql(struct client *c, struct slice sql)
 void client_inspect_nothing(struct client *c, uint8_t type)
 {
     if (type == 'Q' || type == 'F')
-        batch_add(c, type == 'Q' ? &anything : &call);
+        batch_add(c, type == 'Q' ? &anything : &call, slice_of(""));
     if (type == 'Q') {
         session_note_any_name(&c->session);
         named_settings_begin_long(&c->session);
@@ -396,7 +402,7 @@ static void note_made(struct client *c)
                                      .each = CLASS_UNKNOWN | CLASS_SESSION,
                                      .touches = TOUCH_EXECUTE,
                                      .reason = REASON_PREPARED};
-    batch_add(c, &k);
+    batch_add(c, &k, slice_of(""));
     named_settings_note(&c->session, &k, slice_of(""), (struct slice){0});
 }
 
@@ -445,7 +451,7 @@ static int inspect_parse(struct client *c, const struct frame *f, const uint8_t 
     pstmt_assign(&c->batch->parsed, st);
     /* Too many statements to tell apart count as if all were executed. */
     if (!session_foresee(&c->session, p.name, st)) {
-        batch_add(c, &st->cls);
+        batch_add(c, &st->cls, (struct slice){st->sql, st->sql_len});
         note_bound_text(c, st, (struct slice){0});
     }
     pstmt_unref(st);
@@ -488,7 +494,7 @@ static int inspect_bind(struct client *c, const struct frame *f, const uint8_t *
             table_locks_note(c, (struct slice){st->sql, st->sql_len}, st->syntax);
         if (k->bits != CLASS_READ)
             replica_locks_note(c, (struct slice){st->sql, st->sql_len}, k, st->syntax);
-        batch_add_text(c, k, n_local);
+        batch_add_text(c, k, (struct slice){st->sql, st->sql_len}, n_local);
         note_bound_text(c, st, rest);
         cost_begin(c, k, (struct slice){st->sql, st->sql_len});
         if (UNLIKELY(c->batch->values != NULL) && have == f->body_len)
@@ -560,10 +566,10 @@ static int inspect(struct client *c, const struct frame *f, const uint8_t *body,
     case 'F':
         if (txn_is_at(&c->txn, TXN_REPLICA) && have >= 4 &&
             txlocal_reads_large_object(be32(body))) {
-            batch_add(c, &large_object_call);
+            batch_add(c, &large_object_call, slice_of(""));
             return 0;
         }
-        batch_add(c, &call);
+        batch_add(c, &call, slice_of(""));
         named_settings_note_call(&c->session, (struct slice){(const char *)body, have});
         return 0;
     default:

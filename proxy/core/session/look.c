@@ -25,6 +25,7 @@ static const char *const pins[PIN_NR] = {
     [PIN_ROLE] = "role",
     [PIN_SETTING] = "custom-setting",
     [PIN_PRIVILEGE] = "privileged-setting",
+    [PIN_NEW_CODE] = "new-code",
 };
 
 const char *pin_name(enum pin p)
@@ -39,12 +40,19 @@ enum pin look_pin(unsigned found)
         unsigned bit;
         enum pin pin;
     } rows[] = {
-        {TOUCH_TEMP, PIN_TEMP},           {TOUCH_LOCKS, PIN_ADVISORY},
-        {TOUCH_CURSORS, PIN_CURSOR_HOLD}, {TOUCH_LISTEN, PIN_LISTEN},
-        {TOUCH_PREPARED, PIN_PREPARE},    {TOUCH_LOAD, PIN_LOAD},
-        {TOUCH_SEED, PIN_SEED},           {TOUCH_FUNCTION, PIN_FUNCTION},
-        {LOOK_SETTING, PIN_SETTING},      {TOUCH_SEQUENCE, PIN_SEQUENCE},
-        {LOOK_STATE, PIN_STATE},          {LOOK_ROLE, PIN_ROLE},
+        {TOUCH_TEMP, PIN_TEMP},
+        {TOUCH_LOCKS, PIN_ADVISORY},
+        {TOUCH_CURSORS, PIN_CURSOR_HOLD},
+        {TOUCH_LISTEN, PIN_LISTEN},
+        {TOUCH_PREPARED, PIN_PREPARE},
+        {TOUCH_LOAD, PIN_LOAD},
+        {TOUCH_SEED, PIN_SEED},
+        {TOUCH_FUNCTION, PIN_FUNCTION},
+        {LOOK_SETTING, PIN_SETTING},
+        {LOOK_NEW_CODE, PIN_NEW_CODE},
+        {TOUCH_SEQUENCE, PIN_SEQUENCE},
+        {LOOK_STATE, PIN_STATE},
+        {LOOK_ROLE, PIN_ROLE},
         {LOOK_PRIVILEGE, PIN_PRIVILEGE},
     };
     for (size_t i = 0; i < sizeof(rows) / sizeof(*rows); i++)

@@ -32,6 +32,8 @@ enum pin {
     PIN_SETTING, /* it may have a custom setting whose name is not known */
     /* It has a setting that the role of its login may not set. */
     PIN_PRIVILEGE,
+    /* It may have run code that only the next catalog describes. */
+    PIN_NEW_CODE,
     PIN_NR
 };
 
@@ -41,7 +43,8 @@ enum {
     LOOK_STATE = 1 << 30,
     LOOK_ROLE = 1 << 29,
     LOOK_SETTING = 1 << 28,
-    LOOK_PRIVILEGE = 1 << 27
+    LOOK_PRIVILEGE = 1 << 27,
+    LOOK_NEW_CODE = 1 << 24
 };
 enum pin look_pin(unsigned found);
 

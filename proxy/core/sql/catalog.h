@@ -150,6 +150,9 @@ void catalog_seal(struct catalog *c);
 /* Sealed ones that had the same rows, in the same order. */
 bool catalog_equal(const struct catalog *a, const struct catalog *b);
 
+/* Returns the next name from slot *at on, with its bits, or an empty slice at the end; borrowed. */
+struct slice catalog_next(const struct catalog *c, uint32_t *at, uint64_t *bits);
+
 /* All of it at once; 0: not known. */
 uint64_t catalog_lookup(const struct catalog *c, struct slice name);
 

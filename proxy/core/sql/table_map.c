@@ -1,6 +1,7 @@
 #include "table_map.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "replication/base/bug.h"
 #include "mentions.h"
@@ -109,6 +110,44 @@ void table_map_add_marks(struct table_map *m, uint64_t key, unsigned of_use, uns
     add_marks(m, ~key, of_target);
 }
 
+void table_map_add_user_code(struct table_map *m, uint64_t key, bool as_target)
+{
+    BUG_ON(m->id != 0);
+    const uint64_t hash = spread_bits(key + as_target);
+    m->user_code[hash % TABLE_MAP_CODE_WORDS] |= filter_bits(hash);
+}
+
+void table_map_add_user_operator(struct table_map *m, struct slice name)
+{
+    size_t at = 0;
+    BUG_ON(m->id != 0);
+    while (m->user_operators[at])
+        at += strlen(m->user_operators + at) + 1;
+    if (at + name.n + 1 < sizeof(m->user_operators))
+        memcpy(m->user_operators + at, name.p, name.n);
+    else
+        m->hidden_user_code = true;
+}
+
+static bool hides_user_code(const struct table_map *m, struct slice sql)
+{
+    for (const char *op = m->user_operators; *op; op += strlen(op) + 1)
+        if (memmem(sql.p, sql.n, op, strlen(op)))
+            return true;
+    return m->hidden_user_code;
+}
+
+static bool reaches_user_code(const struct table_map *m, uint64_t key, bool as_target)
+{
+    const uint64_t hash = spread_bits(key + as_target);
+    return (m->user_code[hash % TABLE_MAP_CODE_WORDS] & filter_bits(hash)) == filter_bits(hash);
+}
+
+bool table_map_knows(const struct table_map *m, uint64_t key)
+{
+    return filter_has(m->known, spread_bits(key));
+}
+
 static int compare_entries(const void *a, const void *b)
 {
     const uint32_t x = *(const uint32_t *)a, y = *(const uint32_t *)b;
@@ -147,6 +186,8 @@ static bool add_name(struct footprint *f, const struct table_map *m, uint64_t ke
     const uint64_t hash = spread_bits(key);
     if (m && UNLIKELY(m->has_marks))
         f->facts |= find_marks(m, key) | (is_target ? find_marks(m, ~key) : 0U);
+    if (m && (reaches_user_code(m, key, false) || (is_target && reaches_user_code(m, key, true))))
+        f->facts |= FOOTPRINT_USER_CODE;
     if (!m || !filter_has(m->known, hash))
         return false;
     if (filter_has(m->overflowed, hash))
@@ -212,6 +253,7 @@ void footprint_of(struct slice sql, const struct table_map *m, enum lex_syntax s
     out->facts |= FOOTPRINT_SEES_DATA | (facts & MENTIONS_MAINTENANCE ? FOOTPRINT_MAINTENANCE : 0U);
     if (facts & MENTIONS_SHARED)
         slotset_add(&out->writes, SLOT_SHARED);
+    out->facts |= m && hides_user_code(m, sql) ? FOOTPRINT_USER_CODE : 0U;
     if (!m || (facts & MENTIONS_OPAQUE)) {
         footprint_add_all(out);
         return;

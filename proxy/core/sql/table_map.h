@@ -21,7 +21,7 @@ enum table_effect {
     TABLE_EFFECT_NR
 };
 
-enum { TABLE_MAP_FILTER_WORDS = 1024, TABLE_MAP_ENTRIES_MAX = 9216 };
+enum { TABLE_MAP_FILTER_WORDS = 1024, TABLE_MAP_CODE_WORDS = 256, TABLE_MAP_ENTRIES_MAX = 9216 };
 
 /* Zeroed at first. */
 struct table_map {
@@ -29,6 +29,11 @@ struct table_map {
     uint64_t id;
     /* Bloom filters of keys. The second one also has the facts of table_map_add_facts. */
     uint64_t known[TABLE_MAP_FILTER_WORDS], overflowed[TABLE_MAP_FILTER_WORDS];
+    /* A Bloom filter of the names that reach a user's function; and whether any statement may. */
+    uint64_t user_code[TABLE_MAP_CODE_WORDS];
+    bool hidden_user_code;
+    /* The operators that reach one, each with a NUL. Any statement counts if they do not fit. */
+    char user_operators[63];
     /* What any statement may read and write through operators, casts and domains. */
     struct slotset hidden_reads, hidden_writes;
     /* The catalog has its names in the database's encoding, so a name in UTF-8 may be any of them. */
@@ -48,6 +53,12 @@ void table_map_add(struct table_map *m, uint64_t key,
 void table_map_add_facts(struct table_map *m, uint64_t key, unsigned facts);
 /* Adds to any name the FOOTPRINTS_OF_MARKS of its use, and those of a write to it. */
 void table_map_add_marks(struct table_map *m, uint64_t key, unsigned of_use, unsigned of_target);
+/* Records that a statement reaches a user's function if it uses the name, or has it as its target. */
+void table_map_add_user_code(struct table_map *m, uint64_t key, bool as_target);
+/* The same for a statement that has this operator. */
+void table_map_add_user_operator(struct table_map *m, struct slice name);
+/* Returns whether the map may have the name. */
+bool table_map_knows(const struct table_map *m, uint64_t key);
 /* Ends the building. */
 void table_map_seal(struct table_map *m);
 
@@ -83,6 +94,8 @@ enum footprint_fact {
     FOOTPRINT_MOVES_SEQUENCE = 32768,
     FOOTPRINTS_OF_MARKS = FOOTPRINT_DECLARES_TYPES | FOOTPRINT_SETS_PATH | FOOTPRINT_SET_CLAUSE |
                           FOOTPRINT_MOVES_SEQUENCE,
+    /* It reaches a function that is neither built in nor part of an extension. */
+    FOOTPRINT_USER_CODE = 65536,
 };
 
 /* The tables that a text may read and write. */

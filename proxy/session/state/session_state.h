@@ -19,6 +19,7 @@ struct batch_names;
 struct keepalive_sets;
 struct listen_notification;
 struct listen_reader;
+struct new_code;
 struct pool_group;
 struct params_ref;
 struct resets;
@@ -153,6 +154,28 @@ struct temp_buffers {
     bool marked, size_due;
 };
 
+/* The code that the session runs, and that the catalog may not describe. */
+struct session_code {
+    /* These belong to backend_proof.h. The batch has been tentative since this moment, or with 0 is
+     * not; and it has failed to be. */
+    usec_t tentative_at;
+    bool was_refuted;
+    /* The rest belongs to new_code.h. */
+    enum code_reach reach;
+    enum code_check check;
+    /* The session-state query asks for all settings, although no statement is known to set any. */
+    bool reads_settings;
+    /* The transaction's statement may fail, and has. */
+    bool may_fail, has_failed;
+    /* The session keeps its backend until the next catalog; and `kept` lacks a statement. */
+    bool awaits_catalog, lacks_texts;
+    /* When the last statement with a reach was inspected, and by which catalog the first one was. */
+    usec_t reached_at;
+    uint64_t catalog_id;
+    /* Owned. It may be NULL. */
+    struct new_code *kept;
+};
+
 struct session {
     /* The owner lends these. */
     const struct session_ops *ops;
@@ -212,6 +235,7 @@ struct session {
     struct batch_sets *sets;
     /* The keepalive values of the session's SETs (keepalive_sets.h). May be NULL. */
     struct keepalive_sets *keepalive_sets;
+    struct session_code code;
     struct discards discards;
     struct own_marks marks;
     struct temp_buffers temp_buffers;
