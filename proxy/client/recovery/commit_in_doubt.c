@@ -171,7 +171,8 @@ static bool send_question(struct client *c)
     struct strbuf b;
     struct doubt *d = c->doubt;
     strbuf_init(&b, sql, sizeof(sql));
-    if (!doubt_sql(d->on_server ? 0 : d->fact.xid, &b) || !internal_send(s, &status_query, sql))
+    if (!doubt_sql(d->on_server ? 0 : d->fact.xid, s->set_config == SET_CONFIG_PUBLIC, &b) ||
+        !internal_send(s, &status_query, sql))
         return false;
     d->fact.status = DOUBT_NOT_ASKED;
     d->fact.node = s->pool->node;
