@@ -8,6 +8,7 @@
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
+#include "proxy/core/session/login_defaults.h"
 #include "proxy/core/session/settings.h"
 #include "proxy/wire/decode.h"
 #include "proxy/wire/encode.h"
@@ -47,7 +48,9 @@ void server_identity_ask(struct server *s)
     BUG_ON(s->state != SERVER_LOGIN || s->identity != IDENTITY_NOT_ASKED);
     strbuf_init(&sql, text, sizeof(text));
     strbuf_addf(&sql, ISOLATION_SQL "%s;" IDENTITY_SQL SET_CONFIG_SQL, server_defaults_sql);
+    login_record_ask_altered(s, &sql);
     server_defaults_begin(s, equal_defaults_version(s->pool), &sql);
+    login_record_ask_values(s, &sql);
     strbuf_addf(&sql, SETTINGS_DEFAULTS_SQL ";%s", server_keepalive_sql);
     s->keepalive.of_role = (struct keepalive){0};
     encode_query(&w, is_physical(s) ? "IDENTIFY_SYSTEM" : text);
@@ -108,6 +111,8 @@ void server_identity_row(struct server *s, const uint8_t *body, size_t n)
         take_role(s, &row.values);
     else if (!is_physical(s) && row.n_columns == SERVER_DEFAULTS_COLUMNS)
         server_defaults_row(s, row.values);
+    else if (!is_physical(s) && row.n_columns == LOGIN_COLUMNS)
+        login_record_row(s, row.values);
     else if (is_physical(s) ? is_same_history(s, &row.values)
                             : next_value_is(&row.values, (uint64_t)s->server))
         s->identity = IDENTITY_CONFIRMED;

@@ -7,7 +7,6 @@
 #include "proxy/session/listen/listen.h"
 #include "proxy/session/prepared/prepare.h"
 #include "session.h"
-#include "login_settings.h"
 #include "proxy/session/prepared/sql_names.h"
 
 bool session_is_idle(const struct session *ss)
@@ -87,6 +86,7 @@ void session_carry(const struct session *ss, struct carried *c, const struct car
         carry_statement(w, "", ss->unnamed, NULL);
     while ((channel = listen_next(ss, &at)) != NULL)
         carried_write_channel(w, channel);
+    carried_write_defaults(w, pairs_of(ss->defaults.record));
     carried_write_place(w, place);
 }
 
@@ -173,7 +173,7 @@ bool session_take_up(struct session *ss, const struct carried *c, struct reader 
     ss->params = params_of(ss->group, c->params);
     ss->base = params_of(ss->group, c->base);
     ss->reported = params_of(ss->group, c->told);
-    if (!ss->params || !ss->base || !ss->reported || !login_settings_init(ss))
+    if (!ss->params || !ss->base || !ss->reported)
         return false;
     ss->prepared = (struct session_prepared){
         .touches = c->touches, .releases = c->releases, .facts = c->facts, .defines = c->defines};
@@ -187,6 +187,10 @@ bool session_take_up(struct session *ss, const struct carried *c, struct reader 
     for (uint32_t i = 0; i < c->n_channels; i++)
         if (!listen_add(ss, carried_read_channel(r).p))
             return false;
+    const struct slice record = carried_read_defaults(r);
+    ss->defaults.record = record.n > 0 ? params_of(ss->group, record) : NULL;
+    if (record.n > 0 && !ss->defaults.record)
+        return false;
     const struct carried_place place = carried_read_place(r);
     if (listen_any(ss))
         listen_arrive(ss, &place);

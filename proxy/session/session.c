@@ -50,10 +50,11 @@ bool session_begin(struct session *ss)
     const char *name, *value;
     params_become(&ss->reported, base->p.n > 0 ? base->told : ss->group->welcome);
     params_copy(&p, &base->p);
-    /* What is reported of tanist.* is the role's default, not the parameter's spelling (reports.h). */
+    /* What is reported of tanist.* is the role's default, not the parameter's spelling (reports.h).
+     * A value beyond ASCII is reported in the client's encoding, and must stay in the server's. */
     while (params_next(&ss->reported->p, &at, &name, &value))
         if (params_get(&p, name) && !settings_has_prefix(slice_of(name)) &&
-            params_set(&p, name, value, &e) < 0)
+            slice_is_ascii(slice_of(value)) && params_set(&p, name, value, &e) < 0)
             return false;
     own = pool_params(ss->group, &p);
     if (!own)
@@ -358,6 +359,7 @@ void session_free(struct session *ss)
     params_become(&ss->reported_before, NULL);
     params_unref(ss->base);
     params_unref(ss->login_settings);
+    params_become(&ss->defaults.record, NULL);
     ss->params = ss->reported = ss->base = ss->login_settings = NULL;
 }
 

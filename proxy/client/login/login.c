@@ -14,6 +14,7 @@
 #include "proxy/pool/group_role.h"
 #include "proxy/pool/home.h"
 #include "proxy/pool/server.h"
+#include "proxy/session/kept_defaults.h"
 #include "proxy/session/login_settings.h"
 #include "proxy/session/setup.h"
 #include "proxy/wire/decode.h"
@@ -251,6 +252,10 @@ static void send_params(struct client *c)
 static void verify_params(struct client *c)
 {
     client_move(c, CLIENT_VERIFYING);
+    if (!login_settings_init_check(&c->session)) {
+        client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory for the session's parameters", NULL);
+        return;
+    }
     struct pool *p = pool_of_any(c->group);
     if (!p) {
         wait_begin(&c->session.lease.wait, WAIT_STARTUP, &c->group->welcome_waiters);
@@ -271,6 +276,11 @@ static void go_on_arrived(struct client *c)
 {
     if (client_role_replaced(c))
         return;
+    kept_defaults_begin(&c->session);
+    if (!login_settings_init(&c->session)) {
+        client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory for the session's parameters", NULL);
+        return;
+    }
     client_move(c, CLIENT_READY);
     wait_reset(&c->session.lease.wait);
     client_wake(c);
@@ -301,7 +311,7 @@ static bool dedicated_seek(struct client *c)
     c->session.lease.homing = HOMING_DONE;
     const bool may = t && t->writer >= 0 && !(c->group->forbidden >> t->writer & 1);
     struct pool *p = may ? pool_of(c->group, t->writer) : NULL;
-    if (!p || home_all_taken(p) || worker_now() < p->retry_at || !login_settings_init(&c->session))
+    if (!p || home_all_taken(p) || worker_now() < p->retry_at || !session_begin(&c->session))
         return true;
     c->session.lease.homing = HOMING;
     if (!pool_checkout(p, &c->session.lease))
@@ -338,6 +348,7 @@ void client_login_welcome(struct client *c)
     }
     /* Another client may have verified the same parameters meanwhile. */
     client_move(c, CLIENT_WELCOME);
+    kept_defaults_begin(&c->session);
     if (!dedicated_seek(c))
         return;
     if (!session_begin(&c->session) || !client_rules_refresh(c)) {

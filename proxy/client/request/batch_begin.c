@@ -20,6 +20,7 @@
 #include "proxy/client/own/forward.h"
 #include "proxy/client/route/inspect.h"
 #include "proxy/client/state/kept_request.h"
+#include "proxy/client/own/old_defaults.h"
 #include "proxy/client/own/own_answers.h"
 #include "proxy/client/own/role_changed.h"
 #include "proxy/client/route/rule_limits.h"
@@ -95,7 +96,9 @@ static enum step_stop link_ready(struct client *c, struct scanned scanned)
     const usec_t now = worker_now();
     if (UNLIKELY(c->batch->ruled) && !client_rules_admit_linked(c))
         return STEP_RESTART;
-    const enum step_stop stop = client_route_linked(c);
+    enum step_stop stop = client_route_linked(c);
+    if (!stop)
+        stop = old_defaults_at_link(c);
     if (stop)
         return stop;
     /* The write lease may have run out while the client waited for the connection. */
@@ -241,6 +244,7 @@ void client_batch_tick(struct client *c, usec_t now)
 enum step_stop client_batch_scan(struct client *c, struct scanned *out)
 {
     BUG_ON(c->session.server != NULL);
+    old_defaults_before_request(c);
     client_batch_reset(c, c->batch->retry);
     spread_give(c->w, &c->session.lease);
     session_set_loan(&c->session, LOAN_NONE);

@@ -10,6 +10,7 @@
 #include "proxy/pool/group_catalog.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
+#include "proxy/session/kept_defaults.h"
 #include "proxy/session/custom_settings.h"
 #include "proxy/wire/encode.h"
 #include "proxy/wire/frame.h"
@@ -154,9 +155,10 @@ static bool add_request(struct client *c, struct server *s)
     struct gather *g = &c->w->gather;
     struct share_request request;
     char name[PSTMT_NAME_MAX];
-    if (c->session.params != s->params || !session_can_share(&c->session, s) ||
-        !share_request_read(c->in.p, c->in.n, &request) || !client_route_enter(c, s) ||
-        !table_checks_plan_shared(c, s))
+    if (c->session.params != s->params ||
+        !kept_defaults_suit(&c->session, &s->own_defaults.login) ||
+        !session_can_share(&c->session, s) || !share_request_read(c->in.p, c->in.n, &request) ||
+        !client_route_enter(c, s) || !table_checks_plan_shared(c, s))
         return false;
     if (request.statement.n > 0) {
         if (!session_statement_ready(&c->session, s, request.statement, name))

@@ -176,6 +176,16 @@ struct session_code {
     struct new_code *kept;
 };
 
+/* These belong to kept_defaults.h. */
+struct session_defaults {
+    /* The record of the session's login, or NULL. */
+    struct params_ref *record;
+    /* The key of the last record that the session was made to suit. */
+    uint64_t suited_key;
+    /* The session has met a record that differs from its own. */
+    bool outdated;
+};
+
 struct session {
     /* The owner lends these. */
     const struct session_ops *ops;
@@ -189,6 +199,7 @@ struct session {
     struct params_ref *params;   /* its settings, beyond the defaults of role and database */
     struct params_ref *base;     /* the start-up parameters: what RESET leads to */
     struct params_ref *reported; /* the values sent to the client: reports.h */
+    struct session_defaults defaults;
     struct freshness floor;
     struct named_map named; /* statements that it has by Parse */
     struct named_map made;  /* by PREPARE */
