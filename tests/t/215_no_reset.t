@@ -168,7 +168,7 @@ subtest 'code is changed directly on the primary' => sub {
         my $reads = sub { must($_, 'SELECT name FROM place') for $one, $other, $one };
         eventually_ok(sub { resets('pg1', $reads) == 0 }, "$db: there are no resets before");
         $c->sql('pg1', $cases{$db}[1], $db);
-        my @places = map { must($one, $cases{$db}[0]); $other->value('SELECT name FROM place') } 1 .. 10;
+        my @places = map { must($one, 'RESET search_path', $cases{$db}[0]); $other->value('SELECT name FROM place') } 1 .. 10;
         is(scalar(grep { $_ ne 'here' } @places), 0, "$db: nothing leaks");
         $_->terminate for $one, $other;
     }
@@ -186,11 +186,13 @@ subtest 'a replica still has code that the primary has lost' => sub {
 
     $t->set('routing', read_write_split => 'on');
     $t->reload;
-    poll_until(sub { take_turns(); $one->value('SELECT f(1, 1)') eq 'elsewhere' });
-    my @places = map { must($one, 'SELECT f(1, 1)'); $other->value('SELECT name FROM place') } 1 .. 10;
+    poll_until(sub { take_turns(); $one->value('SELECT public.f(1, 1)') eq 'elsewhere' });
+    my @places = map { must($one, 'SELECT public.f(1, 1)'); $other->value('SELECT name FROM place') } 1 .. 10;
     is(scalar(grep { $_ ne 'here' } @places), 0, 'what it sets on the replica reaches no other session');
 
     $c->sql('pg2', 'SELECT pg_wal_replay_resume()');
+    $c->wait_catchup;
+    must($one, 'RESET search_path');
     my $reads = sub { await_proof(), must($_, 'SELECT b FROM t WHERE a = 0') for @many };
     eventually_ok(sub { $one->value('SELECT f(1, 1)') eq 'quiet' && resets('pg2', $reads) == 0 }, 'a replica that has caught up needs no resets');
 };
