@@ -52,9 +52,6 @@ struct catalog_ref {
     usec_t as_of;
 };
 
-/* No catalog is verified by time. client/request/shared_reads.c still asks. */
-#define catalog_is_verified(r, since, now) false
-
 /* Returns the catalog of a graph that is done; owned. NULL: it does not fit into memory.
  * `before` is the catalog that it replaces, or NULL. */
 struct catalog_ref *catalog_ref_new(struct graph *g, const struct graph_source *source,

@@ -13,7 +13,6 @@ void group_catalog_adopt(struct worker *w, int cluster, const char *dbname,
                          struct catalog_ref *ref);
 /* Returns true if a WAL stream runs, and has brought nothing that the group's catalog may lack. */
 bool group_catalog_is_vouched(const struct pool_group *g);
-#define group_catalog_verified(g, since) group_catalog_is_vouched(g)
 /* Returns true if the database is known to have code that the group's catalog does not describe. */
 bool group_catalog_lacks_code(const struct pool_group *g);
 /* Returns the verdict on statements that had ended on the pool's node by the moment. xid is the id of

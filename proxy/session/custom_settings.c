@@ -114,8 +114,7 @@ bool session_can_share(const struct session *ss, const struct server *s)
     BUG_ON(s->pool->group != ss->group);
     return ss->batch->bits == CLASS_READ && !(ss->touches | ss->releases | ss->asks) &&
            !needs_reset(ss, s) && !session_may_run_older_code(s) && discards_allow_sharing(ss, s) &&
-           login_settings_suit(ss, s) && marks_allow_sharing(ss) &&
-           ss->code.reach == CODE_REACH_NONE && backend_proof_is_expected(s->pool);
+           login_settings_suit(ss, s) && marks_allow_sharing(ss);
 }
 
 void session_shares(struct server *s)

@@ -30,7 +30,6 @@
 #include "proxy/client/state/track_writes.h"
 #include "proxy/client/transaction/transaction_replay.h"
 #include "proxy/client/state/shared_queue.h"
-#include "proxy/session/backend_proof.h"
 #include "proxy/session/listen/channels.h"
 #include "proxy/session/named_settings.h"
 
@@ -457,8 +456,6 @@ static void after_scan(struct chunk *k)
 /* Passes on what the n bytes have for the linked client. Returns how many at their end are for others. */
 static size_t reply_to(struct client *c, const uint8_t *p, size_t n)
 {
-    if (c->session.code.tentative_at && c->shared && c->batch->confirmation == BATCH_CONFIRMED)
-        c->batch->confirmation = BATCH_UNCONFIRMED;
     if (c->batch->confirmation == BATCH_UNCONFIRMED && !c->batch->held_whole &&
         unconfirmed_holds(c, p, n))
         return 0;
@@ -504,6 +501,4 @@ void reply_on_linked(struct lease *l, struct server *s)
     client_xid_forget(c);
     txn_trust_status(c);
     c->received_at_link = s->st.received;
-    if (s->hold == HOLD_SHARED && changed_code_follow(c))
-        (void)backend_proof_judge(&c->session);
 }
