@@ -5,8 +5,9 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
+use Current;
 use Tanist;
-use TestEnv qw(eventually_ok);
+use TestEnv qw(true_within);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 1, conf => "timezone = 'Asia/Tokyo'");
@@ -24,6 +25,7 @@ $c->sql('pg1', q{ALTER ROLE app SET app.tenant = 'first'; ALTER ROLE app SET loc
 $c->wait_catchup;
 my $t = Tanist->new(cluster => $c);
 $t->start;
+$t->wait_current;
 
 my $VALUES = 'SELECT owner, current_user, '
   . join(', ', map { "current_setting('$_')" } qw(app.tenant TimeZone lock_timeout work_mem transaction_isolation)) . ' FROM t';
@@ -40,7 +42,7 @@ sub answers
 
 sub are_alike { my ($twins, $name) = @_; return is_deeply(answers($twins->[1]), answers($twins->[0]), $name) }
 
-# tanist learns of a direct change within a second. The value of work_mem tells the changes apart.
+# The WAL stream shows a direct change. The value of work_mem tells the changes apart.
 my $changes = 0;
 
 sub alter
@@ -49,9 +51,11 @@ sub alter
     my $mark = (5 + $changes++) . 'MB';
     $sql .= "; ALTER DATABASE app SET work_mem = '$mark'";
     $how eq 'directly' ? $c->sql('pg1', $sql) : $t->safe_psql('app', $sql, user => 'tanist');
+    my $lsn = $c->sql('pg1', 'SELECT pg_current_wal_flush_lsn()');
+    true_within(sub { !Current::stream($t, $lsn) }) or die "the WAL stream has not reached $lsn\n";
+    is($t->wire->value('SELECT current_setting($$work_mem$$) WHERE txid_current() > 0'), $mark, "a new session gets the defaults that were changed $how");
     $c->wait_catchup;
-    my $gets_it = sub { ($t->wire->query('SELECT current_setting($$work_mem$$) WHERE txid_current() > 0')->{rows}[0][0] // '') eq $mark };
-    return eventually_ok($gets_it, "a new session gets the defaults that were changed $how");
+    return;
 }
 
 my @open = (twins());
@@ -68,6 +72,7 @@ for my $step (
 }
 
 is($t->ended($t->takeover), 0, 'tanist restarts');
+$t->wait_current;
 are_alike($unused, 'a session that has run nothing since its login');
 alter('directly', 'ALTER ROLE app IN DATABASE app RESET ALL; ALTER ROLE app RESET search_path; ALTER DATABASE app RESET ALL');
 are_alike($open[$_], "session $_ after the restart and another change") for 0 .. $#open;
@@ -80,27 +85,34 @@ alter('directly', q{ALTER ROLE app SET session_replication_role = replica});
 is($idle->value('SHOW session_replication_role'), 'origin', 'a transaction goes on with its backend');
 $idle->query('COMMIT');
 
-# The session may go on for as long as it finds a backend with its own defaults.
+# The session goes on for as long as it finds a backend with its own defaults.
 sub is_closed
 {
-    my ($w, $setting) = @_;
-    $t->console('RECONNECT');
-    $w->send_message('Q', Wire::cstr('SELECT txid_current()'));
-    my @types = map { $_->[0] eq 'E' ? join(' ', @{ Wire::fields($_->[1]) }{qw(S C M)}) : $_->[0] } $w->read_until('Z');
-    return like("@types", qr/\AFATAL 57P01 .* has changed \Q$setting\E, [^,]*value\z/, "a session that cannot keep $setting is closed");
+    my ($w, $setting, $value, $named) = @_;
+    my ($error, @wrong);
+    true_within(sub {
+        $w->send_message('Q', Wire::cstr("SELECT coalesce(current_setting('$setting', true), 'unset'), txid_current()"));
+        for my $m ($w->read_until('Z')) {
+            push @wrong, grep { $_ ne $value } Wire::row($m->[1])->[0] if $m->[0] eq 'D';
+            $error = join ' ', @{ Wire::fields($m->[1]) }{qw(S C M)} if $m->[0] eq 'E';
+        }
+        return $error;
+    });
+    is_deeply(\@wrong, [], "the session never gets the new $setting");
+    return like($error, qr/\AFATAL 57P01 .* has changed \Q$named\E,/, 'and is closed');
 }
-is_closed($idle, 'session_replication_role');
+is_closed($idle, 'session_replication_role', 'origin', 'session_replication_role');
 
 $idle = $t->wire;
 my $with_own = $t->wire('app', parameters => { options => '-c app.region=own' });
 alter('directly', q{ALTER ROLE app SET app.region = 'north'});
-is_closed($idle, 'app.region');
+is_closed($idle, 'app.region', 'unset', 'app.region');
 is($with_own->value('SELECT current_setting($$app.region$$) WHERE txid_current() > 0'), 'own', 'a session with its own value stays');
 
 alter('directly', 'ALTER ROLE app SET role = worker');
 $idle = $t->wire;
 alter('directly', 'ALTER ROLE app RESET role; REVOKE worker FROM app');
-is_closed($idle, 'a setting');
+is_closed($idle, 'role', 'worker', 'a setting');
 
 $t->stop;
 done_testing();

@@ -93,6 +93,8 @@ static const struct change {
     {"alo_compat_privileges=on Vlo_compat_privileges=on|off z", "z", "", "",
      "lo_compat_privileges"},
     {"z", "alo_compat_privileges=off Vlo_compat_privileges=off|off z", "", "", NULL},
+    {"z", "alo_compat_privileges=on Vlo_compat_privileges=off|off z", "", "",
+     "lo_compat_privileges"},
     {"z", "alog_statement=all Vlog_statement=all|none z", "", "", NULL},
     {"asession_preload_libraries=a z", "z", "", "", NULL},
     {"Aapp.t=too-long z", "z", "", "", "app.t"},
@@ -137,6 +139,12 @@ static void test_hidden_default_is_unknown(void **state)
     assert_null(login_defaults_value(own, "search_path"));
     assert_string_equal(login_defaults_keep(own, other, "", &base), "search_path");
     assert_int_equal(base.n, 0);
+
+    /* Only the session's own record must have the value. */
+    own = record_of(&a, "z", "");
+    other = record_of(&b, "asearch_path=b vsearch_path=tenant|public z", "-c search_path=tenant");
+    assert_null(login_defaults_keep(own, other, "", &base));
+    assert_params(&base, "-c search_path=public");
 }
 
 static void test_too_many_settings(void **state)

@@ -168,6 +168,7 @@ void client_login_enter(struct client *c)
     client_role_learn(c, role.oid);
     if (role.known)
         roles_expect(g, role.oid);
+    roles_follow_stream(g);
     if (l->creds.kind != CRED_NONE)
         role_key_set(g, &l->creds);
     if (!session_join(&c->session, g, &l->params)) {

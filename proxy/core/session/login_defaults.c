@@ -16,7 +16,9 @@ enum entry {
     ENTRY_BUILT_IN = 'b',
     /* The value that RESET leads to. */
     ENTRY_VALUE = 'v',
-    /* The role cannot set the value, or it is not known. */
+    /* This stands in for ENTRY_VALUE where the start-up packet hides it. */
+    ENTRY_HIDDEN = 'h',
+    /* The role cannot set the value, or it is too long. */
     ENTRY_UNSETTABLE = 'u',
     /* These two belong to no setting. Any setting without ENTRY_VALUE has its built-in value; and
      * login_reading.omitted. */
@@ -105,10 +107,11 @@ void login_defaults_take(struct login_reading *r, const struct slice row[LOGIN_C
         r->omitted = is_altered ? (r->omitted * 3 + slice_hash(row[LOGIN_PAIR])) | 1 : r->omitted;
         return;
     }
-    const bool is_hidden = !is_altered && params_get(hidden, name);
-    if (!is_hidden)
+    if (!is_altered && params_get(hidden, name))
+        (void)put(record, ENTRY_HIDDEN, name, "");
+    else
         (void)put(record, is_altered ? ENTRY_ALTERED : ENTRY_VALUE, name, value);
-    if (is_hidden || !slice_eq(row[LOGIN_SETTABLE], "t"))
+    if (!slice_eq(row[LOGIN_SETTABLE], "t"))
         (void)put(record, ENTRY_UNSETTABLE, name, "");
     if (get(record, ENTRY_ALTERED, name) && decode_hex(row[LOGIN_BUILT_IN], built_in))
         (void)put(record, ENTRY_BUILT_IN, name, built_in);
@@ -162,7 +165,9 @@ static const char *own_default(const struct params *own, const struct params *ot
         return altered;
     if (strcmp(name, "role") == 0)
         return "none";
-    return value || !get(own, ENTRY_COMPLETE, "") ? value : get(other, ENTRY_BUILT_IN, name);
+    if (value || !get(own, ENTRY_COMPLETE, "") || get(own, ENTRY_HIDDEN, name))
+        return value;
+    return get(other, ENTRY_BUILT_IN, name);
 }
 
 /* pg_settings lacks the role, custom settings, and those that only a superuser may see. If it could
@@ -172,7 +177,7 @@ static bool is_settable(const struct params *record, const char *name, bool matt
     if (get(record, ENTRY_UNSETTABLE, name))
         return false;
     return !get(record, ENTRY_ALTERED, name) || get(record, ENTRY_VALUE, name) ||
-           strchr(name, '.') || strcmp(name, "role") == 0 ||
+           get(record, ENTRY_HIDDEN, name) || strchr(name, '.') || strcmp(name, "role") == 0 ||
            (matters && !get(record, ENTRY_COMPLETE, ""));
 }
 
@@ -189,7 +194,9 @@ static bool keep_one(const struct params *own, const struct params *other, const
     if (value && is_settable(own, name, matters) && is_settable(other, name, matters) &&
         params_set(base, name, value, &e) == 0)
         return true;
-    return !matters || (value && same_text(value, get(other, ENTRY_VALUE, name)));
+    /* ENTRY_VALUE is no proof for all records with this key: an ALTER may commit between a login and
+     * its query. */
+    return !matters || (value && same_text(value, get(other, ENTRY_ALTERED, name)));
 }
 
 const char *login_defaults_keep(const struct params *own, const struct params *other,
