@@ -333,8 +333,13 @@ static bool may_see_data(const struct scanner *s)
     static const char *const local[] = {
         "select",         "set_config", "current_setting",       "version",
         "pg_backend_pid", "now",        "pg_advisory_unlock_all"};
+    /* Any other type may be a domain, to which a migration can add a check. */
+    static const char *const types[] = {"text", "varchar", "name",   "int",  "integer", "int2",
+                                        "int4", "int8",    "bigint", "bool", "boolean", "uuid"};
     if (s->m.token.kind == LEX_OP)
-        return !slice_eq(s->m.token.text, "::");
+        return !slice_eq(s->m.token.text, "::") || !lex_is_any(&s->m.next, types, ARRAY_LEN(types));
+    if (is_name(&s->m.token) && lex_is_string(&s->m.next) && s->word != WORD_SELECT)
+        return !lex_is_any(&s->m.token, types, ARRAY_LEN(types));
     if (s->word == WORD_FROM || s->word == WORD_TABLE || slice_starts(s->m.name, "reg"))
         return true;
     return is_name(&s->m.token) && lex_is_punct(&s->m.next, '(') &&
