@@ -6,6 +6,7 @@
 #include "proxy/core/sql/set_order.h"
 #include "proxy/core/sql/set_parse.h"
 #include "proxy/metadata/catalog_ref.h"
+#include "proxy/pool/group_catalog.h"
 #include "proxy/pool/pool.h"
 #include "proxy/wire/decode.h"
 #include "marks_private.h"
@@ -68,7 +69,9 @@ static void note_setter(struct session *ss, const struct lex_token *callee)
     const struct catalog_ref *ref = ss->group->catalog;
     char buf[LEX_NAME_MAX + 1], key[LEX_NAME_MAX + 1];
     struct slice function;
-    if (!ref || callee->kind == LEX_END || !lex_name(callee, buf, &function))
+    /* After a migration the function may no longer set what the catalog says. */
+    if (!ref || group_catalog_lacks_code(ss->group) || callee->kind == LEX_END ||
+        !lex_name(callee, buf, &function))
         return;
     const struct catalog *cat = &ref->cat;
     for (const char *p = cat->settings; p < cat->settings + cat->settings_n; p += strlen(p) + 1) {
