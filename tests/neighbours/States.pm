@@ -111,7 +111,81 @@ push @KINDS, {
             $twins->{notes}{moved} = $twins->{logins};
         } ] };
 
+# ---- Code that a migration changes ----
+
+# Each piece of code has the DDL that makes it evaluate an expression, and a statement that runs it.
+my @FUNCTIONS = (
+    [ 'CREATE OR REPLACE FUNCTION sign_in() RETURNS text LANGUAGE plpgsql AS $$BEGIN RETURN %s; END$$', 'SELECT public.sign_in()' ],
+    [ 'CREATE OR REPLACE FUNCTION whoami() RETURNS text STABLE LANGUAGE sql AS $$SELECT %s$$',           'SELECT public.whoami()' ],
+    [ 'CREATE OR REPLACE FUNCTION on_insert() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN PERFORM %s; RETURN NEW; END$$', 'INSERT INTO public.triggered VALUES (1)' ]);
+my @ATTACHED = (
+    [ 'CREATE OR REPLACE VIEW profile AS SELECT %s AS note', 'TABLE public.profile' ],
+    [ 'ALTER TABLE defaulted ALTER note SET DEFAULT %s',     'INSERT INTO public.defaulted DEFAULT VALUES' ],
+    [ q(ALTER DOMAIN checked DROP CONSTRAINT IF EXISTS c; ALTER DOMAIN checked ADD CONSTRAINT c CHECK (%s <> '')), 'SELECT 1::public.checked' ]);
+my @SETTINGS = map {"set_config($_, false)"} q('search_path', 'acme'), q('TimeZone', 'Asia/Tokyo'), q('work_mem', '5MB');
+my @LASTING  = (q(set_config('app.changed', 'yes', false)), 'pg_try_advisory_lock_shared(7)::text');
+my @TRACES   = ('TABLE letters', 'SHOW TimeZone', 'SHOW work_mem', q(SELECT current_setting('app.changed', true)),
+    q(SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND pid = pg_backend_pid()));
+
+# The caller of code that was attached to a view or the like may lose what that has set (doc/guarantees.md), so it leaves.
+sub _change_code
+{
+    my ($twins, $session) = @_;
+    my $is_attached = chance(35);
+    my ($ddl, $call) = @{ one_of($is_attached ? @ATTACHED : @FUNCTIONS) };
+    $twins->migrate(sprintf($ddl, one_of(@SETTINGS, $is_attached ? () : @LASTING)), via => undef);
+    $twins->ask($session, $call, may_retry => 1);
+    $twins->ask($_, [ grep { chance(70) } @TRACES ]) for grep { !$is_attached || $_ != $session } $twins->sessions;
+    $twins->replace($session) if $is_attached;
+    return;
+}
+
+push @KINDS, {
+    name  => 'code that a direct migration changes', rounds => 0.75, streamless => 1,
+    begin => sub {
+        my ($twins) = @_;
+        $twins->migrate(join('; ', map { sprintf $_->[0], q('harmless'::text) } @FUNCTIONS, @ATTACHED), via => $_) for $twins->tanists;
+        wait_catalog($_, 'app') for $twins->tanists;
+    },
+    acts => [ 4 => _any(map { $_->[1] } @FUNCTIONS), 4 => _any(@TRACES), 1 => \&_change_code ] };
+
 # ---- What a session keeps ----
+
+# Each change has its own work_mem, so that a login shows whether tanist has noticed the last one.
+my $work_mem = 1000;
+
+sub _alter_role
+{
+    my ($twins) = @_;
+    my @changes = ('SET work_mem = ' . ++$work_mem, one_of('RESET TimeZone', map {"SET TimeZone = '$_'"} qw(Asia/Tokyo America/Lima)));
+    $twins->migrate(join '; ', map {"ALTER ROLE $twins->{user} $_"} @changes);
+    $twins->note_role_changed;
+    return;
+}
+
+push @KINDS, {
+    name => 'defaults after ALTER ROLE', rounds => 0.5, streamless => 1,
+    acts => [
+        1 => \&_alter_role, 2 => \&_reconnect,
+        8 => _any('SHOW work_mem', q(SELECT '2027-01-01 00:00+00'::timestamptz::text)),
+        2 => _any('RESET ALL', 'RESET TimeZone', q(SET TimeZone = 'UTC')) ] };
+
+# The roles have the order DMY, and the server has MDY.
+push @KINDS, {
+    name  => 'a partial DateStyle',
+    login => sub { chance(70) ? (DateStyle => one_of(qw(ISO SQL German YMD))) : () },
+    acts  => [
+        6 => _any(q(SELECT to_char('01/02/03'::date, 'YYYY-MM-DD')), 'SHOW DateStyle'),
+        2 => _any((map {"SET DateStyle = $_"} qw(ISO Postgres MDY DEFAULT)), 'RESET ALL'),
+        1 => \&_reconnect ] };
+
+push @KINDS, {
+    name  => 'RESET among other statements',
+    login => sub { chance(50) ? (search_path => 'acme') : (options => '-c search_path=acme -c work_mem=6MB') },
+    acts  => [
+        2 => _any('SET search_path = whole', q(SET work_mem = '7MB')),
+        2 => _any(map { [ $_, 'TABLE letters', 'SHOW work_mem' ] } 'RESET search_path', 'RESET ALL', 'SET search_path TO DEFAULT'),
+        1 => _any('TABLE letters') ] };
 
 # PostgreSQL takes these settings for custom ones, which the start-up packet gives a default.
 push @KINDS, {

@@ -70,7 +70,7 @@ sub _packet
 # Sends one statement or a list, as one Query or as a pipeline, and compares the answers. Returns true if there was no error.
 #
 # Options: values (of the parameters); directly (another statement for that side, of which only the failure must be the same); shown (a
-# function of a side and a value, which returns what is compared in its place).
+# function of a side and a value, which returns what is compared in its place); may_retry (tanist may answer 40001 once).
 sub ask
 {
     my ($self, $session, $sql, %o) = @_;
@@ -79,11 +79,17 @@ sub ask
     $statements{directly} = $o{directly} ? [ $o{directly} ] : $statements{through};
     my $is_simple = !$o{values} && chance(60);
     $self->tell_of("$session->{name}, " . ($is_simple ? 'simple' : 'extended') . ': ' . join '; ', @{ $statements{through} }, @{ $o{values} // [] });
-    $session->{$_}->send_raw(_packet($statements{$_}, $o{values} // [], $is_simple)) for @SIDES;
+    my %packets = map { $_ => _packet($statements{$_}, $o{values} // [], $is_simple) } @SIDES;
+    $session->{$_}->send_raw($packets{$_}) for @SIDES;
     my $error;
     $self->compare(sub {
         my ($side) = @_;
         my $r = $session->{$side}->result;
+        if ($o{may_retry} && $side eq 'through' && $r->{error} && $r->{error}{C} eq '40001') {
+            $self->tell_of("    again after: $r->{error}{M}");
+            $session->{through}->send_raw($packets{through});
+            $r = $session->{through}->result;
+        }
         push @{ $session->{notifications}{$side} }, @{ $r->{notifications} };
         $error = $r->{error};
         $self->tell_of("    $side: $error->{M}") if $error;
@@ -119,7 +125,7 @@ sub migrate
 
 # ---- Sessions ----
 
-# A change of a role reaches the logins of a tanist within a second. The next login waits for that.
+# A change of a role reaches the logins of a tanist within a second. The next login waits until each worker shows it.
 sub note_role_changed { my ($self) = @_; $self->{role_changed} = 1; return }
 
 sub _await_role
@@ -128,7 +134,7 @@ sub _await_role
     my $look = sub { my ($w) = @_; my $row = $w->query($LOOK)->{rows}[0]; $w->terminate; "@{ $row // [] }" };
     my $wanted = $look->($self->_directly(twin => $self->{user}));
     for my $t ($self->tanists) {
-        poll_until(sub { all { $look->($_) eq $wanted } map { $t->wire('app', user => $self->{user}) } 1 .. 2 });
+        poll_until(sub { all { $look->($_) eq $wanted } map { $t->wire('app', user => $self->{user}) } 0 .. $SESSIONS + 1 });
     }
     return;
 }
