@@ -794,6 +794,21 @@ static void lost_target_is_compared_when_it_returns(void **state)
     }
 }
 
+/* The leader has ordered the promotion of pg2, and its successor finds the old primary at work. */
+static void abandoned_target_may_have_been_promoted(void **state)
+{
+    for (int away = 0; away <= 1; away++) {
+        assert_int_equal(setup(state), 0);
+        m.quorum.n = 1;
+        (void)str_copy(m.target, sizeof(m.target), "pg2");
+        if (away)
+            coreview_down(&v, 1, SEC);
+        assert_true(decide_abandon(&m, &v, &(struct decision){.kept = 0}));
+        (void)history_mark_nodes(&v, &m);
+        assert_int_equal(v.nodes[1].history, away ? HISTORY_PROMOTED : HISTORY_SHARED);
+    }
+}
+
 /* pg1 was promoted in the place of the lost target pg2, and before its own comparison. */
 static void lost_target_is_compared_after_its_timeline_has_ended(void **state)
 {
@@ -941,6 +956,7 @@ int main(void)
         cmocka_unit_test(replica_is_compared_after_a_restart),
         cmocka_unit_test_setup(comparison_lasts_until_the_next_restart, setup),
         cmocka_unit_test(earlier_of_two_restarts_counts),
+        cmocka_unit_test(abandoned_target_may_have_been_promoted),
         cmocka_unit_test(lost_target_is_compared_after_its_timeline_has_ended),
         cmocka_unit_test(restart_takes_no_waiver_back),
         cmocka_unit_test(replay_from_before_a_restart_ends_no_mark),

@@ -7,6 +7,7 @@
 #include "decide_private.h"
 #include "forecast.h"
 #include "history.h"
+#include "history_change.h"
 #include "proof.h"
 #include "site_takeover.h"
 
@@ -96,7 +97,7 @@ bool decide_abandon(struct decide_memory *m, const struct view *v, const struct 
     /* A writer that is still starting may come up as a replica. */
     if (v->nodes[d->kept].health.verdict != HEALTH_OK)
         return false;
-    m->target[0] = '\0';
+    history_drop_target(m, v);
     m->step = m->kind = 0;
     m->plan.n = 0;
     return true;

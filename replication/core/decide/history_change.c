@@ -46,6 +46,14 @@ void history_mark_lost_target(struct decide_memory *m, const char *node)
             m, node, (struct history_mark){.history = HISTORY_PROMOTED, .timeline = m->timeline});
 }
 
+void history_drop_target(struct decide_memory *m, const struct view *v)
+{
+    const int target = view_find(v, m->target);
+    if (target >= 0 && v->nodes[target].health.verdict != HEALTH_OK)
+        history_mark_lost_target(m, m->target);
+    m->target[0] = '\0';
+}
+
 void history_mark_twins(struct decide_memory *m, const struct view *v, int promoted, uint64_t twins)
 {
     BUG_ON(promoted < 0 || promoted >= v->n_nodes);

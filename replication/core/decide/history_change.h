@@ -27,6 +27,8 @@ void history_protect_other_sites(struct decide_memory *m, const struct view *v, 
  * it has a mark already. The mark is removed if the node answers as a replica on m->timeline before
  * a new primary is announced. */
 void history_mark_lost_target(struct decide_memory *m, const char *node);
+/* Removes the target from m, because the old primary stays. A target that does not answer is marked as lost. */
+void history_drop_target(struct decide_memory *m, const struct view *v);
 /* Node `promoted` has become the primary, and `twins` is a bit mask of other primaries with the
  * same timeline number. Marks those and their replicas, because once such a node runs as a replica,
  * nothing else distinguishes it from a replica of `promoted`. */
