@@ -32,6 +32,11 @@ void stream_sendv(struct stream *s, const struct iovec *iov, int n)
     }
 }
 
+void stream_send(struct stream *s, const void *p, size_t n)
+{
+    stream_sendv(s, &(struct iovec){(void *)p, n}, 1);
+}
+
 void reports_settle(struct server *s)
 {
     (void)s;
