@@ -17,6 +17,7 @@ SET ROLE app;
 CREATE TABLE log (n int);
 CREATE FUNCTION enter(t text) RETURNS void LANGUAGE plpgsql AS $$BEGIN PERFORM set_config('app.tenant', t, true); END$$;
 CREATE FUNCTION bypass() RETURNS int LANGUAGE sql AS 'SELECT 1';
+CREATE FUNCTION here() RETURNS int STABLE LANGUAGE sql AS 'SELECT inet_server_port()';
 CREATE SCHEMA whole; CREATE TABLE whole.orders AS SELECT 7 AS amount;
 CREATE SCHEMA cents; CREATE TABLE cents.orders AS SELECT 19.99 AS amount;
 CREATE TABLE payments (amount int);
@@ -107,6 +108,22 @@ subtest 'a setting that the session has never made is NULL' => sub {
     run($borrower, 'BEGIN', $SET, 'SELECT now()', 'COMMIT');
     is(run($owner, $TENANT), 'null', 'after another session has borrowed its dedicated backend');
     $_->terminate for $owner, $borrower;
+};
+
+subtest 'a transaction that leaves the backend which it has tried still reads on a replica' => sub {
+    my $where   = 'SELECT here()';
+    my $replica = $c->node('pg2')->port;
+    for my $begin ('BEGIN READ ONLY', 'BEGIN READ ONLY, ISOLATION LEVEL REPEATABLE READ') {
+        close_backends();
+        once($begin, $SET, $where);
+        my $w = $t->wire('app');
+        run($w, $begin, q(SET LOCAL app.actor = 'u'));
+        is(run($w, $where), $replica, "$begin: its first read");
+        is(run($w, q(SELECT current_setting('app.actor') || (current_setting('app.tenant', true) IS NULL) || (now() IS NULL))),
+            'utruefalse', "$begin: it has its own settings, no others, and a now()");
+        run($w, 'COMMIT');
+        $w->terminate;
+    }
 };
 
 subtest 'a program that connects for each request needs no new login' => sub {

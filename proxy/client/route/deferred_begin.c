@@ -59,7 +59,7 @@ static void answer(struct client *c, const struct own_command *command, const ch
     c->group->stats.queries++;
     client_batch_reset(c, false);
     if (tx == TX_OPEN && txn_starts_at_once(c))
-        txn_start(c, (struct slice){(const char *)out, w.n});
+        txn_start(c, START_AT_BEGIN, (struct slice){(const char *)out, w.n});
     else
         stream_send(&c->st, out, w.n);
 }

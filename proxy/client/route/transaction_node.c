@@ -434,13 +434,14 @@ bool txn_may_try(const struct client *c)
     return txn_is_repeatable(&c->txn) && c->txn.progress < TXN_QUERIED && !c->session.loan &&
            !(b->others & ~(unsigned)CLASS_TX_BEGIN) && !(b->parsed_bits & CLASS_READ) &&
            !(b->facts & BATCH_FLUSH) && !c->session.marks.batch.asks && !client_replay_runs(c) &&
-           c->group->conf.pool_mode == POOL_TRANSACTION;
+           c->group->conf.pool_mode == POOL_TRANSACTION && !txn_starts_after_try(&c->txn);
 }
 
-/* A transaction that leaves the backend which it has tried runs the batch on the next one. A lent read
- * would leave it without a backend, and so without its now(). */
+/* A transaction that leaves the backend which it has tried begins again. If it lends all reads, it
+ * first takes a backend that fits, or else it would have no now(). */
 static COLD enum step_stop check_try(struct client *c)
 {
+    struct lendable l;
     struct scanned scanned;
     const unsigned touches = c->session.touches;
     client_batch_reset(c, false);
@@ -454,7 +455,8 @@ static COLD enum step_stop check_try(struct client *c)
     if (txn_may_try(c) || only_ends || !txn_is_repeatable(&c->txn) || marks_end_try(&c->session))
         return STEP_GOES_ON;
     release_server(c, touches);
-    txn_set_request(c, REQUEST_TRIED);
+    if (txn_starts_at_once(c) && lendable_read(c->input.view, c->input.view_n, &l))
+        txn_start(c, START_AFTER_TRY, slice_of(""));
     return STEP_RESTART;
 }
 

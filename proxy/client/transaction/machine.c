@@ -385,13 +385,14 @@ bool txn_precede(struct client *c)
 
 /* -- the backend on the primary ---------------------------------------------------------------- */
 
-void txn_start(struct client *c, struct slice answer)
+void txn_start(struct client *c, enum txn_start why, struct slice answer)
 {
     struct txn_kept *k = c->txn.kept;
     BUG_ON(c->session.server || !k || answer.n > sizeof(k->answer));
     memcpy(k->answer, answer.p, answer.n);
     k->answer_n = (uint8_t)answer.n;
-    c->session.lease.needs_no_place = answer.n == 0;
+    k->start = why;
+    c->session.lease.needs_no_place = why == START_FOR_LOCKS;
     txn_move_to(c, TXN_STARTING);
 }
 

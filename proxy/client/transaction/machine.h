@@ -60,7 +60,7 @@ void txn_set_request(struct client *c, enum txn_request request);
 
 /* Makes a deferred transaction begin on the primary. The client gets `answer`, which may be empty,
  * at txn_end_start: then the transaction has its backend if one is linked, or else is deferred. */
-void txn_start(struct client *c, struct slice answer);
+void txn_start(struct client *c, enum txn_start why, struct slice answer);
 void txn_end_start(struct client *c);
 /* Takes in that the linked connection to the primary has answered the BEGIN and a gate. */
 void txn_on_gate(struct client *c);

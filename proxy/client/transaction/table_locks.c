@@ -375,7 +375,7 @@ static void lock_now(struct client *c)
         lent_reads_stop_timer(c);
     if (txn_is_at(&c->txn, TXN_DEFERRED) && c->phase == PHASE_IDLE && !client_woken(c) &&
         c->answers.skip == SKIP_NOTHING) {
-        txn_start(c, slice_of(""));
+        txn_start(c, START_FOR_LOCKS, slice_of(""));
         client_wake(c);
     }
 }
