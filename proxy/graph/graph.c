@@ -9,9 +9,9 @@
 /* A row makes about this many nodes. */
 enum { NODES_OF_ROW = 3 };
 
-static const char *const kind_names[ROW_KIND_NR] = {"edges", "function",  "clause", "relation",
-                                                    "type",  "operator",  "module", "database",
-                                                    "tree",  "stateless", "default"};
+static const char *const kind_names[ROW_KIND_NR] = {"edges", "function", "clause", "relation",
+                                                    "type",  "operator", "module", "database",
+                                                    "tree",  "stateless"};
 
 /* The names are in the order of enum trait. */
 static const char *const trait_names[] = {

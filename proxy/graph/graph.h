@@ -22,8 +22,7 @@
 /* The columns of catalog_sql_graph. Lists have blanks between their items. */
 enum graph_column {
     /* function, clause, relation, type, operator, module, database, edges or tree; or stateless, for
-     * an item of stateless_functions in lower case; or default, for a custom setting that logins
-     * have, with its name as the body, and its role, if any, as the parent */
+     * an item of stateless_functions in lower case */
     GRAPH_KIND = 0,
     GRAPH_NODE,
     GRAPH_NAME,

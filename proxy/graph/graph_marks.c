@@ -11,17 +11,8 @@ static void add_facts(struct graph *g, struct node *n, unsigned facts)
     graph_enqueue(g, n);
 }
 
-static void add_setter(struct graph *g, struct slice key)
-{
-    if (key.n > 0)
-        (void)graph_name(g, NAME_SETTER, key);
-}
-
 void graph_mark_clause(struct graph *g, struct row *r)
 {
-    char buf[LEX_NAME_MAX + 1];
-    if (r->kind == ROW_DEFAULT)
-        add_setter(g, set_order_login_key(slice_of(r->parent), slice_of(r->body), buf));
     if (r->kind != ROW_CLAUSE)
         return;
     struct node *function = graph_node(g, 'f', r->oid);
@@ -49,9 +40,12 @@ void graph_mark_function(struct graph *g, struct row *r)
 void graph_mark_setter(struct graph *g, const struct row *r, struct slice name, const char *place)
 {
     char buf[LEX_NAME_MAX + 1];
-    if (r->kind == ROW_FUNCTION && (r->traits & (TRAIT_SQL | TRAIT_PLPGSQL)) &&
-        set_order_is_reached(slice_of(r->body), place))
-        add_setter(g, set_order_key(slice_of(r->name), name, buf));
+    if (r->kind != ROW_FUNCTION || !(r->traits & (TRAIT_SQL | TRAIT_PLPGSQL)) ||
+        !set_order_is_reached(slice_of(r->body), place))
+        return;
+    const struct slice key = set_order_key(slice_of(r->name), name, buf);
+    if (key.n > 0)
+        (void)graph_name(g, NAME_SETTER, key);
 }
 
 const struct declared_types *graph_declared_types(const struct graph *g)

@@ -17,7 +17,6 @@ enum row_kind {
     ROW_DATABASE,
     ROW_TREE,
     ROW_STATELESS,
-    ROW_DEFAULT,
     ROW_KIND_NR
 };
 

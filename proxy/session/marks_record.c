@@ -5,7 +5,7 @@
 
 #include "replication/base/bug.h"
 #include "proxy/context/worker.h"
-#include "proxy/core/sql/set_order.h"
+#include "proxy/core/session/login_defaults.h"
 #include "proxy/core/sql/set_parse.h"
 #include "custom_settings.h"
 #include "marks_private.h"
@@ -13,20 +13,13 @@
 
 /* -- names and types --------------------------------------------------------------------------- */
 
-static bool has_default(const struct catalog *cat, const char *role, const char *name)
-{
-    char buf[LEX_NAME_MAX + 1];
-    const struct slice key = set_order_login_key(slice_of(role), slice_of(name), buf);
-    return key.n > 0 && (catalog_lookup(cat, key) & CATALOG_BIT_SETTER);
-}
-
-/* Each backend has a name with a default, and gets that of a module's setting when it is asked for. */
-static bool is_mark(const struct session *ss, const char *name)
+/* A backend has a name with a default from its login on, and gets that of a module's setting when it
+ * is asked for. */
+static bool is_mark(const struct session *ss, const struct login_record *login, const char *name)
 {
     const struct catalog_ref *ref = ss->group->catalog;
-    return setting_is_custom(name) &&
-           !(ref && (modules_may_define(ref, name) || has_default(&ref->cat, "", name) ||
-                     has_default(&ref->cat, ss->group->user, name)));
+    return setting_is_custom(name) && !(ref && modules_may_define(ref, name)) &&
+           !login_defaults_altered(params_said(login->defaults), name);
 }
 
 bool marks_add_key(struct key_set **set, uint32_t key)
@@ -38,7 +31,7 @@ bool marks_add_key(struct key_set **set, uint32_t key)
 
 void marks_note_name(struct session *ss, const char *name)
 {
-    if (is_mark(ss, name))
+    if (is_mark(ss, &ss->group->defaults.login, name))
         (void)marks_add_key(&ss->marks.names, marks_name_key(slice_of(name)));
 }
 
@@ -48,7 +41,8 @@ bool marks_has_unlisted_names(const struct session *ss, const struct server *s)
     if (LIKELY(s->unlisted_by == 0) || s->unlisted_by == ss->serial)
         return false;
     for (const char *name; look_name_next(&ss->group->custom, &at, &name);)
-        if (is_mark(ss, name) && !key_set_has(ss->marks.names, marks_name_key(slice_of(name))))
+        if (is_mark(ss, &s->own_defaults.login, name) &&
+            !key_set_has(ss->marks.names, marks_name_key(slice_of(name))))
             return true;
     return false;
 }
@@ -118,7 +112,7 @@ void marks_batch_ends(struct session *ss)
 
 static void leave_name(const struct session *ss, struct server *s, const char *name)
 {
-    if (is_mark(ss, name))
+    if (is_mark(ss, &s->own_defaults.login, name))
         marks_add_name(&s->marks, ss->serial, marks_name_key(slice_of(name)));
 }
 

@@ -160,6 +160,24 @@ subtest 'a program that connects for each request needs no new login' => sub {
     is(logins('app'), $before, 'a name with a default may be set at any time');
 };
 
+subtest 'a name whose default has just been removed is a mark' => sub {
+    my %leaves = (
+        'a session that keeps the default' => sub { run($_[0], 'BEGIN', $WRITE, 'COMMIT') },
+        'a new session'                    => sub { once('BEGIN', q(SET LOCAL app.preset = 'a'), $WRITE) });
+    for my $who (sort keys %leaves) {
+        my $old = $t->wire('app');
+        run($old, $WRITE);
+        $c->sql('pg1', 'ALTER DATABASE app RESET app.preset', 'app');
+        once($WRITE);
+        $leaves{$who}->($old);
+        is(once('BEGIN', $WRITE, ask('app.preset')), 'null', "after $who");
+        is(run($old, ask('app.preset')),             '',     'the old session still has its default');
+        $old->terminate;
+        $c->sql('pg1', q(ALTER DATABASE app SET app.preset = ''), 'app');
+        $t->wait_current;
+    }
+};
+
 subtest 'in a full pool, all kinds of sessions are served' => sub {
     my @kinds    = map { $_ % 4 ? "BEGIN; $SET; $WRITE; SELECT pg_sleep(0.002); COMMIT" : "BEGIN; $WRITE; $TENANT; COMMIT" } 1 .. 12;
     my @sessions = map { $t->wire('app', user => 'few', password => 'few-secret') } @kinds, 1;

@@ -76,23 +76,13 @@ bool set_order_is_reached(struct slice body, const char *place)
     return behind && depth == 0;
 }
 
-static struct slice join(struct slice owner, char separator, struct slice name, char *key)
+struct slice set_order_key(struct slice function, struct slice name, char key[LEX_NAME_MAX + 1])
 {
     struct strbuf b;
     strbuf_init(&b, key, LEX_NAME_MAX + 1);
-    strbuf_add(&b, owner.p, owner.n);
-    strbuf_addc(&b, separator);
+    strbuf_add(&b, function.p, function.n);
+    strbuf_addc(&b, '=');
     for (size_t i = 0; i < name.n; i++)
         strbuf_addc(&b, str_lower(name.p[i]));
     return (struct slice){key, b.truncated ? 0 : b.n};
-}
-
-struct slice set_order_key(struct slice function, struct slice name, char key[LEX_NAME_MAX + 1])
-{
-    return join(function, '=', name, key);
-}
-
-struct slice set_order_login_key(struct slice role, struct slice name, char key[LEX_NAME_MAX + 1])
-{
-    return join(role, ':', name, key);
 }

@@ -31,7 +31,5 @@ bool set_order_is_reached(struct slice body, const char *place);
 /* Writes the catalog's key for a function that always sets a name. Returns an empty slice if the
  * key would be too long. */
 struct slice set_order_key(struct slice function, struct slice name, char key[LEX_NAME_MAX + 1]);
-/* The same for a name that each login of a role has. An empty role stands for all. */
-struct slice set_order_login_key(struct slice role, struct slice name, char key[LEX_NAME_MAX + 1]);
 
 #endif

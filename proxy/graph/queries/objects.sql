@@ -89,13 +89,6 @@ FROM (SELECT amname::text FROM pg_catalog.pg_am WHERE oid >= 16384
           WHERE probin IS NOT NULL AND (oid >= 16384 OR proname = 'plpgsql_call_handler')) m(name)
 
 UNION ALL
-SELECT 'default', NULL, NULL, r.rolname::text, NULL, NULL, NULL, pg_catalog.lower(pg_catalog.split_part(c, '=', 1))
-FROM pg_catalog.pg_db_role_setting s LEFT JOIN pg_catalog.pg_roles r ON r.oid = s.setrole,
-    pg_catalog.unnest(s.setconfig) c
-WHERE s.setdatabase IN (0, (SELECT oid FROM here)) AND pg_catalog.split_part(c, '=', 1) LIKE '%.%'
-    AND (s.setrole = 0 OR r.oid IS NOT NULL)
-
-UNION ALL
 SELECT 'database', pg_catalog.concat('D', (SELECT oid FROM here)), NULL,
     CASE WHEN pg_catalog.current_setting('tanist.no_positions', true) = 'on' THEN NULL
          WHEN pg_catalog.pg_is_in_recovery() THEN pg_catalog.pg_last_wal_replay_lsn()
