@@ -44,10 +44,10 @@ void backend_proof_note_unlink(struct session *ss)
     ss->code.was_refuted = true;
 }
 
-void backend_proof_note_left(const struct session *ss, struct server *s)
+void backend_proof_note_left(const struct session *ss, struct server *s, bool was_parked)
 {
-    const bool has_run =
-        !pipeline_empty(&s->pl) || batch_opened(ss->batch) || ss->batch->error == BATCH_MOVES;
+    const bool has_run = !was_parked && (!pipeline_empty(&s->pl) || batch_opened(ss->batch) ||
+                                         ss->batch->error == BATCH_MOVES);
     code_runs_add(&s->runs, &(struct code_batch){.session = ss->serial,
                                                  .runs_code = has_run,
                                                  .may_commit = true,

@@ -19,8 +19,9 @@ struct session;
 void backend_proof_note_batch(struct session *ss);
 /* Records that the linked connection is about to be unlinked, which refutes a tentative batch. */
 void backend_proof_note_unlink(struct session *ss);
-/* Records what the session has run on a connection that it gives back, and has not seen end. */
-void backend_proof_note_left(const struct session *ss, struct server *s);
+/* Records what the session has run on a connection that it gives back, and has not seen end. A
+ * parked connection owes answers only to tanist's own statements, and the batch is not on it. */
+void backend_proof_note_left(const struct session *ss, struct server *s, bool was_parked);
 
 /* Returns true if the pool's backends can expect a proof as soon as a position is asked for. */
 bool backend_proof_is_expected(const struct pool *p);

@@ -62,7 +62,8 @@ static struct server *unlink_server(struct session *ss)
     return s;
 }
 
-static void give_back(struct session *ss, struct server *s, struct server_left left, usec_t now)
+static void give_back(struct session *ss, struct server *s, struct server_left left,
+                      bool was_parked, usec_t now)
 {
     /* The answers that are still to come must not change the session's statements. */
     s->lease = NULL;
@@ -76,7 +77,7 @@ static void give_back(struct session *ss, struct server *s, struct server_left l
     s->close_after |= left.discard && (ss->touches & SESSION_STICKY);
     marks_leave(ss, s, left.dirty || left.discard);
     new_code_leave(ss, s, left.dirty && (s->runs.open || !pipeline_empty(&s->pl)));
-    backend_proof_note_left(ss, s);
+    backend_proof_note_left(ss, s, was_parked);
     /* Answers to the reads of other sessions may be owed. */
     left.dirty |= !pipeline_empty(&s->pl);
     server_give_back(s, &left, now);
@@ -84,7 +85,7 @@ static void give_back(struct session *ss, struct server *s, struct server_left l
 
 void session_give_back(struct session *ss, struct server_left left, usec_t now)
 {
-    give_back(ss, unlink_server(ss), left, now);
+    give_back(ss, unlink_server(ss), left, false, now);
 }
 
 void session_park(struct session *ss)
@@ -114,7 +115,7 @@ void session_unpark(struct session *ss)
 void session_give_back_parked(struct session *ss, usec_t now)
 {
     const struct server_left left = {.dirty = true, .discard = ss->touches != 0, .worth = true};
-    give_back(ss, take_parked(ss), left, now);
+    give_back(ss, take_parked(ss), left, true, now);
 }
 
 void session_give_up_parked(struct session *ss, const char *why)
