@@ -6,7 +6,6 @@
 #include <stdint.h>
 
 #include "replication/base/str.h"
-#include "lex_syntax.h"
 
 struct msg_bind_rest;
 
@@ -33,7 +32,7 @@ struct setting_step {
 
 struct setting_search {
     /* The session's standard_conforming_strings is off. */
-    enum lex_syntax syntax;
+    bool backslash;
     /* The text reaches code that may set any setting. */
     bool runs_code;
     /* The parameters of the text; NULL if they are not known. */
