@@ -4,7 +4,6 @@
 
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
-#include "replication/core/decide/history_change.h"
 #include "replication/core/decide/proof.h"
 #include "replication/core/observe/replica_timeline.h"
 
@@ -163,7 +162,7 @@ static void begin_abort(const struct failover_ctx *c)
     if (keep) {
         f->announce_epoch = failover_run_next_epoch(c);
         f->memory.epoch = f->announce_epoch;
-        history_drop_target(&f->memory, c->in->view);
+        f->memory.target[0] = '\0';
     }
     failover_run_journal(c, keep              ? FAILOVER_ABORTING
                             : f->attempted    ? FAILOVER_PROMOTING
