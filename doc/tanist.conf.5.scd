@@ -89,7 +89,7 @@ The daemon\.
 	Maximum number of clients of each user\. 0: no limit\. \[user NAME\] can override it\.
 
 *node_headroom* (number, 0 \.\. 100000; default 5)
-	Number of connections on each node that the pools leave free, out of max\_connections without those reserved for superusers\. The control connections of tanist use some of them\. Only the busiest node\_headroom - 3 databases (1 to 16) save resets and share reads\.
+	Number of connections on each node that the pools leave free, out of max\_connections without those reserved for superusers\. The control connections of tanist use some of them\.
 
 ## [listen NAME]
 
@@ -250,7 +250,7 @@ Server connections for DATABASE\.USER, DATABASE\.\*, \*\.USER or \* (all others)
 	The process id that a client receives at login\. virtual: a number that no server has\. server: that of a server of the primary, where the session then runs whenever it is free, so that pids mean what they mean without tanist (pg\_blocking\_pids, pg\_terminate\_backend, NOTIFY)\. It costs a server for each session up to pool\_size; further sessions get a number that no server has\.
 
 *server_reset_query_always* (on or off; default off)
-	on: every server connection begins with RESET ALL when it serves another session than before, and no reads share one\. off: only if one of the two may use settings that tanist does not track; code changed directly on a node is noticed within two seconds\.
+	on: every server connection begins with RESET ALL when it serves another session than before, and no reads share one\. off: the reset is left out where the WAL stream proves it needless\. Both are safe\.
 
 *share_reads* (on or off; default on)
 	Short reads outside of a transaction, from sessions with equal settings, go to a server together on one connection\. off: every request has a connection to itself\.
@@ -376,10 +376,10 @@ Where statements go, and which replicas may serve reads\.
 	What a read must not miss\. eventual: any replica within the lag limits may serve it\. session: nothing that this session has written or seen\. acknowledged: as session, and no commit that the primary showed at its arrival\. bounded: as session, and no commit that is older than max\_lag\. global: no commit from before the read, whichever way it reached the primary\. primary: reads go to the primary\.
 
 *consistency_scope* (cluster \| local; default cluster)
-	Whose commits a read at level acknowledged must see\. cluster: all, also those made directly on the primary\. A read on a replica then takes a round trip to the primary\. local: you accept that reads may miss commits that bypass this tanist, and a reload of the last half second\. That saves the round trip\. Sessions stay as isolated from each other as before\.
+	Whose commits a read at level acknowledged must see\. cluster: all, also those made directly on the primary\. A read on a replica then takes a round trip to the primary\. local: you accept that reads may miss commits that bypass this tanist, and a reload of the last half second\. That saves the round trip\. What a function sets that was changed in that way can reach another session until the WAL stream reports it\.
 
 *wal_stream* (on or off; default on)
-	Read the primary's WAL to learn which tables each commit has changed, so that lagging replicas can serve the other tables\. This tanist then receives as much as a replica\. off: every level keeps its promise, and more reads use the primary\.
+	Read the primary's WAL to learn which tables each commit has changed, so that lagging replicas can serve the other tables\. This tanist then receives as much as a replica\. off: every promise holds, but more reads use the primary, and each change of session costs a reset\.
 
 *transaction_reads* (primary \| replica; default primary)
 	Where the cheap reads of a READ COMMITTED transaction run before its first write\. replica: each is routed like one outside of a transaction, which begins on the primary only when it must\. That can change answers: its now() is then later than its first reads (see applications\.md)\. Expensive reads and READ ONLY transactions use replicas in any case\.

@@ -205,9 +205,9 @@ diff-wrapped: $(QUICK) $(B)/tanist-test $(B)/diff ## the same with statements in
 diff-shared: $(QUICK) $(B)/tanist-test $(B)/diff ## the same for many sessions at once, whose reads share connections (DIFF_SHARED=300000 DIFF_SEED=1)
 	DIFF_SHARED=$(or $(DIFF_SHARED),300000) TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/t/243_differential_shared.t
 
-diff-neighbours: $(QUICK) ## transactions of real drivers beside writers, vacuum, migrations and lag (TRANSACTIONS=100000 SEED=1; DIRECT=1: without tanist)
-	NEIGHBOURS_TRANSACTIONS=$(or $(TRANSACTIONS),100000) NEIGHBOURS_SEED=$(SEED) NEIGHBOURS_DIRECT=$(DIRECT) TANIST_TEST_MAX=14400 \
-	  prove -I tests/lib --timer -v tests/t/244_differential_neighbours.t
+diff-neighbours: $(QUICK) ## transactions of real drivers beside writers, vacuum, migrations and lag, and the state of sessions (TRANSACTIONS=100000 ROUNDS=200 SEED=1; DIRECT=1: without tanist)
+	NEIGHBOURS_TRANSACTIONS=$(or $(TRANSACTIONS),100000) NEIGHBOURS_ROUNDS=$(or $(ROUNDS),200) NEIGHBOURS_SEED=$(SEED) NEIGHBOURS_DIRECT=$(DIRECT) \
+	  TANIST_TEST_MAX=14400 prove -I tests/lib --timer -v tests/t/244_differential_neighbours.t tests/t/244_neighbours_state.t
 
 check-consistency: $(QUICK) $(B)/tanist-test $(B)/consistency ## the consistency checker with a million reads through two tanists, and for each level (READS=... ONLY=332)
 	TANIST_CONSISTENCY_READS=$(or $(READS),1000000) TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v \

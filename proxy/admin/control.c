@@ -300,16 +300,6 @@ static bool waits(const struct order *o)
     return o->req.op == CONTROL_PAUSE || o->req.op == CONTROL_WAIT_CLOSE;
 }
 
-/* The checks of code keep a connection that is in no pool. database NULL: all. */
-static void pause_checks(struct proxy *p, const char *database)
-{
-    const struct database_conf *d = database ? config_database(p->conf, database) : NULL;
-    if (d)
-        catalogs_pause(p, config_database_cluster(p->conf, d), d->dbname[0] ? d->dbname : database);
-    else if (!database)
-        catalogs_pause(p, 0, NULL);
-}
-
 /* Have all workers done it, and is nothing left? */
 static void consider(struct order *o)
 {
@@ -342,8 +332,6 @@ static void consider(struct order *o)
         o->left += limits_servers(c->proxy->limits, database);
     if (o->left > 0)
         return;
-    if (o->req.op == CONTROL_PAUSE)
-        pause_checks(c->proxy, database);
     finish(o, &e);
 }
 

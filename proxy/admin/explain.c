@@ -211,7 +211,7 @@ static const struct rule *explain_rule(const struct config *c, const struct expl
                                          .listener =
                                              *x->listener ? x->listener : c->listens[0].name,
                                          .address = *x->address ? x->address : "127.0.0.1"};
-    const uint64_t id = statements_id(slice_of(x->sql), false);
+    const uint64_t id = statements_id(slice_of(x->sql), LEX_STANDARD);
     uint64_t candidates[RULES_MAX / 64];
     char text[TABLE_CELL_MAX];
     snprintf(text, sizeof(text), "%016llx", (unsigned long long)id);

@@ -99,7 +99,7 @@ static void print_clusters(const struct table *t, const struct cli_style *style,
                  is(t, row, "losable_zones", "") ? "none" : table_value(t, row, "losable_zones"));
         add_note(&b, "commits would wait without zone", table_value(t, row, "blocking_zones"));
         add_note(&b, "", table_value(t, row, "promise_because"));
-        if (!is(t, row, "wal_stream", "unused") && !is(t, row, "wal_stream", "no-primary"))
+        if (!is(t, row, "wal_stream", "no-primary"))
             add_note(&b, "no WAL stream", table_value(t, row, "wal_stream_because"));
         add_note(&b, "for more reads on replicas", table_value(t, row, "wal_stream_advice"));
         table_cell(shown, text);
@@ -246,7 +246,6 @@ static bool waits_for_all_commits(const struct table *clusters, const char *clus
         if (is(clusters, row, "cluster", cluster))
             return is(clusters, row, "promise", "every-commit") &&
                    !is(clusters, row, "wal_stream", "streaming") &&
-                   !is(clusters, row, "wal_stream", "unused") &&
                    !is(clusters, row, "wal_stream", "no-primary");
     return false;
 }

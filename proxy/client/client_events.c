@@ -13,8 +13,10 @@
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
 #include "proxy/session/login_settings.h"
+#include "proxy/session/marks.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/context/worker.h"
+#include "proxy/session/backend_proof.h"
 #include "proxy/client/own/admit.h"
 #include "proxy/client/recovery/await_setup.h"
 #include "proxy/client/response/batch_end.h"
@@ -36,7 +38,7 @@
 #include "proxy/client/response/server_answers.h"
 #include "proxy/client/state/server_lease.h"
 #include "proxy/client/recovery/server_lost.h"
-#include "proxy/client/own/setting_values.h"
+#include "proxy/client/own/setting_undo.h"
 #include "proxy/client/state/shared_queue.h"
 #include "proxy/client/recovery/termination.h"
 #include "proxy/client/transaction/transaction_replay.h"
@@ -168,15 +170,19 @@ static int suits(const struct lease *l, const struct server *s)
     /* A login that is offered another session's dedicated backend runs nothing there. */
     if (UNLIKELY(l->homing == HOMING) && s->home_of)
         return LEASE_BEST;
-    if (session_would_notice(&c->session, s) ||
+    const enum marks_fit fit = marks_fit(&c->session, s, txn_may_try(c));
+    if (fit == MARKS_UNFIT || session_would_notice(&c->session, s) ||
         (UNLIKELY(c->session.setup_failures == SETUP_ATTEMPTS_MAX - 1) && s->links > 0))
         return LEASE_UNFIT;
-    const bool clean =
-        s->used_by == c->session.serial || !(s->unsure || c->group->conf.server_reset_query_always);
+    const bool clean = s->used_by == c->session.serial ||
+                       (!s->unsure && !c->group->conf.server_reset_query_always &&
+                        backend_proof_is_likely(&c->session, s));
     const int most = c->session.wrote ? 5 : 3;
     const int score =
         1 + 2 * session_owns(&c->session, s) + (s->params == c->session.params) + clean;
-    return score >= most ? LEASE_BEST : score;
+    if (UNLIKELY(fit == MARKS_SECOND_CHOICE) && !session_owns(&c->session, s))
+        return score;
+    return score >= most ? LEASE_BEST : LEASE_GLAD + score;
 }
 
 static struct params_ref *login_settings_of(const struct lease *l)
@@ -312,7 +318,7 @@ static const struct lease_ops lease_ops = {.suits = suits,
 static const struct session_ops session_ops = {.matched = matched,
                                                .set_up = await_setup_on_done,
                                                .looked = client_on_state_read,
-                                               .review_settings = setting_values_review,
+                                               .review_settings = setting_undo_review,
                                                .has_room = client_has_room,
                                                .notified = client_on_notified,
                                                .missed = client_on_missed,

@@ -19,6 +19,7 @@
 #include "proxy/client/request/batch_begin.h"
 #include "proxy/client/request/primary_begin.h"
 #include "proxy/client/own/own_answers.h"
+#include "proxy/client/route/changed_code.h"
 #include "proxy/client/route/rule_limits.h"
 #include "proxy/client/state/rules.h"
 #include "proxy/client/recovery/termination.h"
@@ -172,6 +173,7 @@ static void look(struct client *c, usec_t now)
     /* A batch with DDL may have ended without a server. */
     if (UNLIKELY(c->tx.lock_request != NULL) && (c->phase == PHASE_IDLE || c->phase == PHASE_LOST))
         replica_locks_settle(c, c->session.tx == TX_IDLE || !c->session.server);
+    changed_code_tick(c);
     enforce_limits(c, now);
 }
 

@@ -184,8 +184,7 @@ static const struct conf_setting tanist_rows[] = {
      .flags = CONF_RELOAD,
      .doc = "Number of connections on each node that the pools leave free, out of max_connections "
             "without those reserved for superusers. The control connections of tanist use some of "
-            "them. Only the busiest node_headroom - 3 databases (1 to 16) save resets and share "
-            "reads."},
+            "them."},
 };
 
 static const struct conf_setting listen_rows[] = {
@@ -277,9 +276,8 @@ static const struct conf_setting pool_rows[] = {
     {ROW(struct pool_conf, server_reset_query_always), .type = CONF_BOOL, .def = "off",
      .flags = CONF_RELOAD,
      .doc = "on: every server connection begins with RESET ALL when it serves another session than "
-            "before, and no reads share one. off: only if one of the two may use settings that "
-            "tanist does not track; "
-            "code changed directly on a node is noticed within two seconds."},
+            "before, and no reads share one. off: the reset is left out where the WAL stream "
+            "proves it needless. Both are safe."},
     {ROW(struct pool_conf, share_reads), .type = CONF_BOOL, .def = "on", .flags = CONF_RELOAD,
      .doc = "Short reads outside of a transaction, from sessions with equal settings, go to a "
             "server together on one connection. off: every request has a connection to itself."},
@@ -401,12 +399,13 @@ static const struct conf_setting routing_rows[] = {
      .doc = "Whose commits a read at level acknowledged must see. cluster: all, also those made "
             "directly on the primary. A read on a replica then takes a round trip to the primary. "
             "local: you accept that reads may miss commits that bypass this tanist, and a reload "
-            "of the last half second. That saves the round trip. Sessions stay as isolated from "
-            "each other as before."},
+            "of the last half second. That saves the round trip. What a function sets that was "
+            "changed in that way can reach another session until the WAL stream reports it."},
     {ROW(struct routing_conf, wal_stream), .type = CONF_BOOL, .def = "on", .flags = CONF_RELOAD,
      .doc = "Read the primary's WAL to learn which tables each commit has changed, so that lagging "
             "replicas can serve the other tables. This tanist then receives as much as a replica. "
-            "off: every level keeps its promise, and more reads use the primary."},
+            "off: every promise holds, but more reads use the primary, and each change of session "
+            "costs a reset."},
     {ROW(struct routing_conf, transaction_reads), .type = CONF_ENUM, .def = "primary",
      .values = transaction_reads, .flags = CONF_RELOAD,
      .doc = "Where the cheap reads of a READ COMMITTED transaction run before its first write. "

@@ -154,6 +154,10 @@ struct worker_listen {
     uint64_t tail, head;
     /* Sessions with unread notifications wait for their turn, or for room at their clients. */
     struct list due, blocked;
+    /* Others wait for the conversion that is under way. It and the last answered one may be NULL
+     * (listen_convert.h). */
+    struct list converting;
+    struct conversion *conversion, *converted;
     /* `run` is set while this message is posted. */
     struct loop_msg turn;
     /* The buffer for backlog_read is NULL until the first LISTEN. */

@@ -14,8 +14,6 @@ static const struct {
     usec_t pause_min, pause_max;
 } states[WAL_STREAM_NR] = {
     [WAL_STREAM_OFF] = {.name = "off", .text = "wal_stream is off"},
-    [WAL_STREAM_UNUSED] = {.name = "unused",
-                           .text = "there is no replica, or read_write_split is off"},
     [WAL_STREAM_NO_PRIMARY] = {.name = "no-primary", .text = "no primary answers"},
     [WAL_STREAM_NO_POSITIONS] =
         {.name = "no-positions",
@@ -54,10 +52,7 @@ enum wal_stream_state wal_stream_need(const struct topology *t)
     if (!t || t->writer < 0 || t->nodes[t->writer].unreadable == READ_DOWN ||
         t->nodes[t->writer].incarnation == 0)
         return WAL_STREAM_NO_PRIMARY;
-    for (int i = 0; i < t->n_nodes; i++)
-        if (t->nodes[i].role == ROLE_REPLICA)
-            return WAL_STREAM_STARTING;
-    return WAL_STREAM_UNUSED;
+    return WAL_STREAM_STARTING;
 }
 
 static void schedule_check(struct wal_stream_plan *p, usec_t now)

@@ -12,7 +12,6 @@
  * outcome. */
 enum wal_stream_state {
     WAL_STREAM_OFF = 0,
-    WAL_STREAM_UNUSED,
     WAL_STREAM_NO_PRIMARY,
     WAL_STREAM_NO_POSITIONS,
     WAL_STREAM_REMOTE,
@@ -51,7 +50,7 @@ struct wal_stream_plan {
     bool senders_changed;
 };
 
-/* Returns WAL_STREAM_STARTING if the cluster has use for a stream, or else why not. t may be NULL. */
+/* Returns WAL_STREAM_STARTING if the cluster can have a stream, or else why not. t may be NULL. */
 enum wal_stream_state wal_stream_need(const struct topology *t);
 
 /* Records whether the walsenders or nodes have changed in t, which must have a primary. */

@@ -14,14 +14,15 @@ extern const char catalog_sql_settings[];
 extern const char catalog_sql_module_settings[];
 
 /* The one row has: a number that changes when the graph may have changed; the primary's position or NULL; this
- * database's results of catalog_sql_moved and catalog_sql_code; and the argument has_libc for
- * collation_check_hint(). */
+ * database's result of catalog_sql_moved; a text of less than CATALOG_CODE_MAX bytes that changes at once with
+ * what statements run; the argument has_libc for collation_check_hint(); the result of catalog_sql_functions;
+ * and the oldest transaction id that may still change that, or NULL if some role cannot run the query. */
+enum { CATALOG_CODE_MAX = 48 };
 extern const char catalog_sql_version[];
 
-/* The one row has a text of less than CATALOG_CODE_MAX bytes that changes with the commit that
- * changes what statements run. Its cost does not grow with the number of plain tables. */
-enum { CATALOG_CODE_MAX = 48 };
-extern const char catalog_sql_code[];
+/* The one row has a text that changes with the users' functions and their uses by relations. It is
+ * the same on a replica, and under any search_path. */
+extern const char catalog_sql_functions[];
 
 /* Each row has a database, and a text that changes with any of its rows. Any database answers. */
 extern const char catalog_sql_moved[];

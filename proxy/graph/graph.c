@@ -30,6 +30,8 @@ static const struct phase {
     {.on_row = graph_declare},
     {.on_row = graph_link},
     {.on_row = graph_pin_row},
+    {.on_row = graph_mark_clause},
+    {.on_row = graph_mark_function},
     {.on_row = graph_scan},
     {.on_node = graph_list_setting},
     {.on_node = graph_list_asked, .asks = true},
@@ -112,6 +114,7 @@ void graph_add_row(struct graph *g, const char *const cells[GRAPH_COLUMNS])
                       .parent = graph_copy(g, slice_of(cells[GRAPH_PARENT])),
                       .language = copy_named_trait(g, cells[GRAPH_TRAITS], "language:"),
                       .extension_name = copy_named_trait(g, cells[GRAPH_TRAITS], "extension:"),
+                      .arguments = copy_named_trait(g, cells[GRAPH_TRAITS], "arguments:"),
                       .uses = graph_copy(g, slice_of(cells[GRAPH_USES])),
                       .body = graph_copy(g, slice_of(cells[GRAPH_BODY]))};
     for (int kind = 0; cells[GRAPH_KIND] && kind < ROW_KIND_NR; kind++)

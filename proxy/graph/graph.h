@@ -15,6 +15,7 @@
 
 #include "replication/base/attrs.h"
 #include "proxy/core/sql/catalog.h"
+#include "proxy/core/sql/declared_types.h"
 #include "proxy/core/sql/file_map.h"
 #include "proxy/core/sql/table_map.h"
 
@@ -29,7 +30,7 @@ enum graph_column {
      * has a WAL position that was read after the snapshot. */
     GRAPH_PARENT,
     /* The words of this list are those of enum trait in graph_private.h. A function also has
-     * language:NAME, and may have extension:NAME. */
+     * language:NAME, and may have extension:NAME and arguments:NAME,TYPE,... */
     GRAPH_TRAITS,
     /* A function has its least and most arguments, its extension, and its first argument's type.
      * The database has the server's version. A relation has its filenode, its tablespace, and the
@@ -74,6 +75,9 @@ size_t graph_catalog_size(const struct graph *g);
 int graph_write_catalog(struct graph *g, struct catalog *c, void *mem) MUST_CHECK;
 /* Returns the sealed table map, once; owned, and freed by free(). */
 struct table_map *graph_take_table_map(struct graph *g) MUST_CHECK;
+
+/* Returns the types that PL/pgSQL functions declare, or NULL if there are none; borrowed. */
+const struct declared_types *graph_declared_types(const struct graph *g);
 
 /* Calls fn for each function that pins by itself, with a reason such as "is a volatile C function".
  * The texts are lent for the call. */

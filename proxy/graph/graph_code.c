@@ -71,6 +71,8 @@ static void on_setting(void *arg, struct slice written, enum setting_use use)
     if (!lex_name(&(struct lex_token){LEX_IDENT, written}, buf, &name))
         return;
     struct node *setting = graph_name(b->g, use == SETTING_ASKED ? NAME_ASKED : NAME_SET, name);
+    if (use != SETTING_ASKED)
+        graph_mark_setter(b->g, b->row, name, written.p);
     if (use != SETTING_SET_LOCAL)
         graph_use(b->g, b->node, setting);
 }
@@ -145,8 +147,8 @@ static struct code_summary summary_of(const struct row *r, const struct code_sin
 {
     const struct slice text = slice_of(r->body);
     if (r->traits & (TRAIT_SQL | TRAIT_PLPGSQL))
-        return code_scan(text, r->traits & TRAIT_SQL ? MENTIONS_SQL : MENTIONS_PLPGSQL, false,
-                         sink);
+        return code_scan(text, r->arguments,
+                         r->traits & TRAIT_SQL ? MENTIONS_SQL : MENTIONS_PLPGSQL, false, sink);
     if ((r->traits & TRAIT_C) && (r->traits & TRAIT_PACKAGED))
         return summary_of_library(r);
     return (struct code_summary){.effects =
@@ -184,6 +186,13 @@ static void scan_function(struct body *b, const struct code_sink *sink)
         graph_use(b->g, n, graph_node(b->g, 'e', 1));
 }
 
+/* A function in the language `internal` is a built-in one under another name. A volatile one may be
+ * set_config() or pg_advisory_lock(). */
+static bool is_quiet_alias(const struct row *r)
+{
+    return (r->traits & (TRAIT_INTERNAL | TRAIT_VOLATILE)) == TRAIT_INTERNAL;
+}
+
 void graph_scan(struct graph *g, struct row *r)
 {
     struct body b = {.g = g, .row = r, .node = graph_node(g, r->letter, r->oid)};
@@ -193,6 +202,6 @@ void graph_scan(struct graph *g, struct row *r)
     else if (r->kind == ROW_CLAUSE)
         b.node->effects |= code_setting(slice_of(r->name), SETTING_SET_LOCAL, &sink) &
                            (EFFECT_SYNC_COMMIT | EFFECT_SEED);
-    else if (r->kind == ROW_FUNCTION && !(r->traits & (TRAIT_BUILTIN | TRAIT_INTERNAL)))
+    else if (r->kind == ROW_FUNCTION && !(r->traits & TRAIT_BUILTIN) && !is_quiet_alias(r))
         scan_function(&b, &sink);
 }

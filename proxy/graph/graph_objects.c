@@ -64,6 +64,8 @@ static void declare_function(struct graph *g, struct row *r, struct node *n)
         declare_builtin(g, r, n, name);
         return;
     }
+    if (!(r->traits & TRAIT_PACKAGED))
+        n->facts |= FOOTPRINT_USER_CODE;
     if (r->traits & TRAIT_VOLATILE)
         n->effects |= EFFECT_PRIMARY | (catalog_names_nodal(name->name) ? EFFECT_NODAL : 0U);
     if (r->traits & TRAIT_COLUMN)

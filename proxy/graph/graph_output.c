@@ -134,17 +134,27 @@ static void map_name(struct graph *g, const struct node *n, const struct node *w
         slotset_add(&slots[EFFECT_OF_USE_READS], SLOT_ANY_WRITE);
     if (written)
         slots[EFFECT_OF_TARGET] = written->writes;
+    const uint64_t mapped = n->letter == NAME_CALLED ? mentions_call_key(key) : key;
+    table_map_add_marks(g->map, mapped, n->facts, written ? written->facts : 0U);
+    if (n->facts & FOOTPRINT_USER_CODE)
+        table_map_add_user_code(g->map, mapped, false);
+    else if (written && (written->facts & FOOTPRINT_USER_CODE))
+        table_map_add_user_code(g->map, mapped, true);
     if (!has_tables(n) && !has_tables(written))
         return;
-    const uint64_t mapped = n->letter == NAME_CALLED ? mentions_call_key(key) : key;
     table_map_add(g->map, mapped, slots);
     table_map_add_facts(g->map, mapped, n->facts);
 }
 
 static void map_hidden(struct graph *g, const struct node *n)
 {
+    g->map->hidden_marks |= n->facts & FOOTPRINTS_OF_MARKS;
     slotset_merge(&g->map->hidden_reads, &n->reads);
     slotset_merge(&g->map->hidden_writes, &n->writes);
+    if ((n->facts & FOOTPRINT_USER_CODE) && n->letter == NAME_OPERATOR)
+        table_map_add_user_operator(g->map, n->name);
+    else if (n->facts & FOOTPRINT_USER_CODE)
+        g->map->hidden_user_code = true;
 }
 
 static bool is_partition(const struct node *n)
@@ -204,6 +214,9 @@ void graph_output(struct graph *g, struct node *n)
         snprintf(key, sizeof(key), "%s.", n->name.p);
         add_entry(g, "k", key, CATALOG_BIT_MODULE);
         break;
+    case NAME_SETTER:
+        add_entry(g, "k", n->name.p, CATALOG_BIT_SETTER);
+        break;
     case NAME_ASKED:
         if (!n->effects && !current_setting_is_overloaded(g))
             add_entry(g, "k", n->name.p, CATALOG_BIT_PORTABLE);
@@ -255,6 +268,7 @@ static void write_facts(struct graph *g, struct catalog *c)
                 (g->effects & EFFECT_UNNAMED_SETTING ? CATALOG_FACT_HIDDEN : 0U) |
                 (g->traits & TRAIT_NO_GATE ? CATALOG_FACT_NO_GATE : 0U) |
                 (g->traits & TRAIT_HIDDEN_LOCKS ? CATALOG_FACT_HIDDEN_LOCKS : 0U) |
+                (g->has_unseen_lockers ? CATALOG_FACT_UNSEEN_LOCKERS : 0U) |
                 (g->traits & TRAIT_RULES ? CATALOG_FACT_RULES : 0U);
 }
 

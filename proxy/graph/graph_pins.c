@@ -27,12 +27,19 @@ static bool is_listed(const struct graph *g, struct slice name)
            graph_find(g, NAME_STATELESS, name);
 }
 
+/* TimescaleDB's run_job() calls the procedure that a table names. */
+static bool is_of_harmless_extension(const struct row *r)
+{
+    return slice_eq_any(slice_of(r->extension_name), harmless_extensions,
+                        ARRAY_LEN(harmless_extensions)) &&
+           strcmp(r->name, "run_job") != 0;
+}
+
 /* Returns whether the function's own code is known to keep nothing. What it calls still counts. */
 static bool is_harmless(const struct graph *g, const struct row *r)
 {
-    const struct slice extension = slice_of(r->extension_name);
-    return slice_eq_any(extension, harmless_extensions, ARRAY_LEN(harmless_extensions)) ||
-           is_listed(g, extension) || is_listed(g, slice_of(r->language));
+    return is_of_harmless_extension(r) || is_listed(g, slice_of(r->extension_name)) ||
+           is_listed(g, slice_of(r->language));
 }
 
 static void pin(struct graph *g, struct row *r, enum pin_reach reach, const char *reason)
@@ -50,6 +57,10 @@ void graph_pin_row(struct graph *g, struct row *r)
     if (r->kind != ROW_FUNCTION || name.n == 0)
         return;
     graph_node(g, 'f', r->oid)->stateless = is_listed(g, name);
+    g->has_unseen_lockers |=
+        (r->traits & (TRAIT_VOLATILE | TRAIT_BUILTIN | TRAIT_SQL | TRAIT_PLPGSQL)) ==
+            TRAIT_VOLATILE &&
+        !is_of_harmless_extension(r);
     if (catalog_names_call(name) & EFFECT_PINS)
         pin(g, r, REACH_ALL, "keeps state in its backend");
     else if (slice_eq(name, PID_CALL_NAME))

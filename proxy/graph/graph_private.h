@@ -79,7 +79,9 @@ enum name_letter {
     NAME_STATELESS = 'V',
     /* Custom settings. */
     NAME_ASKED = 'A',
-    NAME_SET = 'S'
+    NAME_SET = 'S',
+    /* The name is a set_order_key(). */
+    NAME_SETTER = '='
 };
 
 struct row {
@@ -100,6 +102,8 @@ struct row {
     bool covered;
     const char *name, *parent, *uses, *body;
     const char *language, *extension_name;
+    /* As core/sql/dynamic_sql.h takes them. */
+    const char *arguments;
     /* Why the function pins by itself, or NULL. */
     const char *pin_reason;
 };
@@ -118,6 +122,8 @@ struct node {
     bool written_unseen;
     /* The operator vouches for the function, and so for all that it calls. */
     bool stateless;
+    /* The function has a SET clause for search_path. */
+    bool has_path;
     /* The first name in the alphabet of the functions for whose sake it pins, or NULL. */
     const char *pins[REACH_NR];
 
@@ -127,7 +133,7 @@ struct node {
     struct slice name;
     /* The node takes no `ignored` effects from those that it uses. */
     unsigned effects, ignored;
-    /* FOOTPRINT_BY_CODE and FOOTPRINT_CHILDREN. */
+    /* The bits of enum footprint_fact from FOOTPRINT_BY_CODE on. */
     unsigned facts;
     struct slotset reads, writes;
     struct edge *users;
@@ -163,12 +169,15 @@ struct graph {
 
     /* These are the traits of all rows, and the effects of all nodes. */
     unsigned traits, effects;
+    /* See CATALOG_FACT_UNSEEN_LOCKERS. */
+    bool has_unseen_lockers;
     uint32_t server_version;
     char settings[GRAPH_SETTINGS_BYTES];
     size_t settings_n, listed_bytes;
     struct graph_entry *entries;
     size_t n_entries, entry_bytes;
     struct table_map *map;
+    struct declared_types types;
 };
 
 /* graph_nodes.c. The first two return NULL without memory, and the graph remembers that. */
@@ -210,6 +219,12 @@ void graph_pin_row(struct graph *g, struct row *r);
 void graph_pin_body(struct graph *g, struct row *r, struct slice called);
 /* Gives the node EFFECT_PINS if a pin has reached it. */
 void graph_pin_node(struct graph *g, struct node *n);
+
+/* graph_marks.c. The first two give a function the FOOTPRINTS_OF_MARKS that its SET clauses and its
+ * body show. The third records that a body sets the folded name at that place. */
+void graph_mark_clause(struct graph *g, struct row *r);
+void graph_mark_function(struct graph *g, struct row *r);
+void graph_mark_setter(struct graph *g, const struct row *r, struct slice name, const char *place);
 
 /* graph_files.c. Returns the slot of a relation's rows, which for a partition is that of its root. */
 unsigned graph_slot_of(const struct row *r);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "replication/base/bug.h"
+#include "proxy/core/sql/mentions.h"
 #include "proxy/graph/graph.h"
 #include "last_commits.h"
 
@@ -30,6 +31,7 @@ void catalog_unref(struct catalog_ref *r)
         names_unref(r->names);
         free(r->tables);
         free(r->files);
+        free(r->types);
         last_commits_unref(r->commits);
         free(r);
     }
@@ -52,6 +54,22 @@ const char *catalog_slot_names(const struct catalog_ref *r, unsigned slot)
     return r ? r->files->names + r->files->slot_names[slot] : "";
 }
 
+static bool pins_unless_called(uint64_t bits)
+{
+    return (catalog_if_named(bits) | catalog_if_written(bits)) & EFFECTS_OF_LASTING_STATE;
+}
+
+bool catalog_gains_pins(const struct catalog_ref *r, const struct catalog_ref *before)
+{
+    uint64_t bits;
+    uint32_t at = 0;
+    for (struct slice name; (name = catalog_next(&r->cat, &at, &bits)).n > 0;)
+        if (pins_unless_called(bits) && !pins_unless_called(catalog_lookup(&before->cat, name)) &&
+            table_map_knows(before->tables, mentions_key(name)))
+            return true;
+    return r->cat.hidden_effects & ~before->cat.hidden_effects & EFFECTS_OF_LASTING_STATE;
+}
+
 struct catalog_ref *catalog_ref_new(struct graph *g, const struct graph_source *source,
                                     const struct catalog_ref *before)
 {
@@ -59,9 +77,12 @@ struct catalog_ref *catalog_ref_new(struct graph *g, const struct graph_source *
     struct catalog_names *names = malloc(sizeof(*names) + graph_catalog_size(g));
     struct file_map *files = graph_make_file_map(g, *source);
     struct database_commits *commits = last_commits_ref(before ? before->commits : NULL);
-    if (!ref || !names || !files || !commits ||
+    const struct declared_types *declared = graph_declared_types(g);
+    struct declared_types *types = declared ? malloc(sizeof(*types)) : NULL;
+    if (!ref || !names || !files || !commits || (declared && !types) ||
         graph_write_catalog(g, &ref->cat, names->data) < 0) {
         last_commits_unref(commits);
+        free(types);
         free(files);
         free(names);
         free(ref);
@@ -72,6 +93,9 @@ struct catalog_ref *catalog_ref_new(struct graph *g, const struct graph_source *
     ref->names = names;
     ref->tables = graph_take_table_map(g);
     ref->files = files;
+    if (types)
+        *types = *declared;
+    ref->types = types;
     ref->commits = commits;
     return ref;
 }

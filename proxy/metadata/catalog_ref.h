@@ -12,6 +12,7 @@
 
 struct catalog_names;
 struct database_commits;
+struct declared_types;
 struct file_map;
 struct graph;
 struct graph_source;
@@ -29,12 +30,12 @@ struct catalog_ref {
     _Atomic uint32_t refs;
     _Atomic bool outdated; /* there is code that it does not know: anything may change a session */
     _Atomic int64_t used_at; /* relaxed; a worker had clients then that use it */
-    /* Stored with release, behind verified_since. Until then the primary is taken to have the code that it describes; 0: it has other code. */
-    _Atomic int64_t verified_until;
-    /* Relaxed. The checks have followed each other without a lapse since then. */
-    _Atomic int64_t verified_since;
-    /* Relaxed. Calls of catalogs_want_checks since the manager's last tick, counted up to CATALOG_WATCH_DEMAND_MAX. */
-    _Atomic uint32_t demand;
+    /* A hash of the result of catalog_sql_functions. The functions that the catalog lacks were changed
+     * by the transaction functions_horizon or a later one. That is 0 if sessions cannot ask. */
+    uint64_t functions_version;
+    uint32_t functions_horizon;
+    /* A relation or type last got code that pins before this moment, or 0. */
+    usec_t pins_gained_at;
     /* The code that it describes was committed before this moment. */
     usec_t code_at;
     struct catalog cat;
@@ -43,20 +44,13 @@ struct catalog_ref {
     /* Owned. */
     struct table_map *tables;
     struct file_map *files;
+    /* Owned. NULL if no PL/pgSQL function has any. */
+    struct declared_types *types;
     /* All catalogs of a database refer to the same slots (last_commits.h). */
     struct database_commits *commits;
     /* It shows all DDL that was committed before this moment. */
     usec_t as_of;
 };
-
-/* Returns whether checks without a lapse from `since` until `now` have found the code that r
- * describes. r may be NULL. It asks for no further checks. */
-static inline bool catalog_is_verified(const struct catalog_ref *r, usec_t since, usec_t now)
-{
-    return r && now < atomic_load_explicit(&r->verified_until, memory_order_acquire) &&
-           since >= atomic_load_explicit(&r->verified_since, memory_order_relaxed) &&
-           !atomic_load_explicit(&r->outdated, memory_order_relaxed);
-}
 
 /* Returns the catalog of a graph that is done; owned. NULL: it does not fit into memory.
  * `before` is the catalog that it replaces, or NULL. */
@@ -66,6 +60,8 @@ struct catalog_ref *catalog_take(struct catalog_ref *r); /* NULL is fine */
 void catalog_unref(struct catalog_ref *r);               /* NULL is fine */
 /* r uses the names of `other` from now on, if they are the same. Before anybody else has r. */
 bool catalog_share(struct catalog_ref *r, const struct catalog_ref *other);
+/* Returns true if a statement that calls no function may pin by r, and not by the earlier catalog. */
+bool catalog_gains_pins(const struct catalog_ref *r, const struct catalog_ref *before);
 /* Returns the first tables of a slot as "a, b", or "" if it has none; borrowed. r may be NULL. */
 const char *catalog_slot_names(const struct catalog_ref *r, unsigned slot);
 

@@ -60,7 +60,6 @@ static void entry_free(struct catalogs *c, struct catalog_entry *e)
     HASH_DEL(c->all, e);
     c->n_databases[e->cluster]--;
     watch_free(e->load);
-    watch_free(e->code_check);
     if (e->current)
         last_commits_forget(e->proxy, e->cluster, e->current);
     catalog_unref(e->current);
@@ -90,8 +89,7 @@ static struct catalog_entry *entry_get(struct proxy *p, int cluster, const char 
     c->n_databases[cluster]++;
     const struct watch about = {.cluster = cluster, .dbname = e->dbname, .data = e};
     e->load = watch_new(metadata_watches(p, WATCH_CATALOG), about);
-    e->code_check = watch_new(metadata_watches(p, WATCH_CODE), about);
-    if (e->load && e->code_check)
+    if (e->load)
         return e;
     entry_free(c, e);
     return NULL;
@@ -102,8 +100,6 @@ static struct catalog_entry *entry_get(struct proxy *p, int cluster, const char 
 static void forget(struct catalog_entry *e)
 {
     watch_clear_failure(e->load);
-    watch_clear_failure(e->code_check);
-    code_checks_uncount(e);
     deliver(e->proxy, e->cluster, e->dbname, NULL);
     entry_free(&e->proxy->metadata->catalogs, e);
 }
@@ -164,7 +160,7 @@ void catalogs_done(struct watch *k, const struct err *why, enum check_verdict ve
         return;
     if (e->watch.awaited)
         deliver(e->proxy, e->cluster, e->dbname, e->current);
-    e->watch.awaited = e->watch.missed = e->watch.moved = e->watch.code_differs = false;
+    e->watch.awaited = e->watch.missed = e->watch.moved = false;
 }
 
 void catalogs_loaded(struct catalog_entry *e, struct catalog_ref *ref, const struct err *why)
@@ -172,7 +168,7 @@ void catalogs_loaded(struct catalog_entry *e, struct catalog_ref *ref, const str
     struct catalog_entry *other, *tmp;
     usec_t *shared = &e->proxy->metadata->catalogs.stream_load_at[e->cluster];
     e->watch.took = worker_now() - e->asked_at;
-    if (e->watch.behind_stream)
+    if (e->watch.behind_stream || e->watch.doubted)
         *shared = catalog_watch_charge(*shared, e->watch.took, worker_now());
     if (!ref) {
         e->watch.changed = e->current != NULL;
@@ -186,9 +182,11 @@ void catalogs_loaded(struct catalog_entry *e, struct catalog_ref *ref, const str
     ref->as_of = e->loading_as_of;
     const bool same_code = e->current && e->code[0] && strcmp(e->code, e->loading_code) == 0;
     ref->code_at = same_code ? e->current->code_at : e->asked_at;
-    atomic_init(&ref->verified_since, e->load->sent_at);
-    atomic_init(&ref->verified_until,
-                e->loading_code[0] ? e->load->sent_at + CATALOG_WATCH_BOUND : 0);
+    ref->functions_version = e->functions_version;
+    ref->functions_horizon = e->functions_horizon;
+    if (e->current)
+        ref->pins_gained_at =
+            catalog_gains_pins(ref, e->current) ? worker_now() : e->current->pins_gained_at;
     const lsn_t lacks = last_commits_adopt(e->proxy, e->cluster, ref, e->load->sent_at).lacks;
     e->watch.too_early = lacks && lacks <= e->source.inserted ? e->watch.too_early + 1 : 0;
     if (e->watch.too_early)
@@ -201,11 +199,20 @@ void catalogs_loaded(struct catalog_entry *e, struct catalog_ref *ref, const str
     e->watch.loaded_at = worker_now();
     e->watch.vain = 0;
     e->watch.awaited = true;
+    e->watch.doubted = false;
     follow_stream(e);
     log_info("catalog.loaded",
              "catalog of database %s: %u function names, %u names for the primary", e->dbname,
              ref->cat.n_functions, ref->cat.n_relations);
     watch_end(e->load, &(struct err){0});
+}
+
+static void note_functions(struct catalog_entry *e, const struct query_result *r)
+{
+    uint64_t horizon = 0;
+    e->functions_version = slice_hash(slice_of(query_text(r, 0, 5)));
+    e->functions_horizon =
+        slice_to_u64(slice_of(query_text(r, 0, 6)), &horizon) ? (uint32_t)horizon : 0;
 }
 
 enum watch_step catalogs_parse_version(struct watch *k, const struct query_result *r,
@@ -222,11 +229,11 @@ enum watch_step catalogs_parse_version(struct watch *k, const struct query_resul
         return WATCH_ENDS;
     const char *version = query_text(r, 0, 0), *at = query_text(r, 0, 1),
                *moved = query_text(r, 0, 2), *code = query_text(r, 0, 3);
-    const bool same_code = code_checks_verify(e, code, e->load->sent_at);
+    const bool same_code = !code || strcmp(code, e->code) == 0;
     str_copy(e->moved, sizeof(e->moved), moved ? moved : "");
     /* Sessions tell the server's counters up to seconds late, so behind a command it is loaded whatever the version says. */
     if (e->current && version && strcmp(version, e->version) == 0 && same_code && !w->changed &&
-        !w->behind_stream) {
+        !w->behind_stream && !w->doubted) {
         w->vain += w->missed;
     } else if (!catalog_watch_may_load(w, worker_now())) {
         w->changed = true; /* a later period comes back to it */
@@ -247,6 +254,7 @@ enum watch_step catalogs_parse_version(struct watch *k, const struct query_resul
         e->loading_as_of = replica || !at ? e->load->sent_at : e->asked_at;
         str_copy(e->loading_version, sizeof(e->loading_version), version ? version : "");
         str_copy(e->loading_code, sizeof(e->loading_code), code ? code : "");
+        note_functions(e, r);
         return catalog_load(e, replica ? e->source.inserted : 0);
     }
     return WATCH_ENDS;
@@ -280,6 +288,10 @@ void catalogs_tick(struct proxy *p, usec_t now)
     {
         e->watch.used_at = used_at(e);
         follow_stream(e);
+        /* While temporary tables come and go, a new catalog would be in doubt at once. */
+        const lsn_t doubt = last_commits_doubt(e->current);
+        e->watch.doubted = doubt != 0 && doubt == e->doubt;
+        e->doubt = doubt;
         if (e->load->state == WATCH_IDLE && catalog_watch_is_over(&e->watch, now))
             forget(e);
     }
@@ -346,10 +358,6 @@ static void on_leave(void *owner, const void *copy)
 {
     const struct proxy *p = owner;
     const struct catalog_note *n = copy;
-    const struct catalog_entry *e = catalogs_find(p, n->cluster, n->dbname);
-    /* A check of code would come back to the database that a command is waiting for. */
-    if (e && e->current)
-        atomic_store_explicit(&e->current->demand, 0, memory_order_relaxed);
     manager_query_leave(p->manager, n->cluster, n->dbname);
 }
 

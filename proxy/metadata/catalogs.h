@@ -22,8 +22,6 @@ struct catalogs {
     struct catalog_entry *all;
     /* For each cluster, the number of its databases in `all`. */
     int n_databases[REPL_CLUSTERS_MAX];
-    /* The checks of code keep this many connections. */
-    int n_kept[REPL_CLUSTERS_MAX];
     /* Each cluster has the last result of catalog_watch_charge(). */
     usec_t stream_load_at[REPL_CLUSTERS_MAX];
 };
@@ -37,13 +35,7 @@ const struct catalog_ref *catalogs_peek(struct proxy *p, int cluster, const char
 void catalogs_follow_stream(struct proxy *p);
 /* Manager's thread. Has the catalogs loaded again that were made for other stateless_functions. */
 void catalogs_configure(struct proxy *p);
-/* Manager's thread: closes the connection that the checks of a paused database keep. dbname NULL: those of all clusters. */
-void catalogs_pause(struct proxy *p, int cluster, const char *dbname);
 
-/* Worker's thread. Asks for checks of the code that r describes. The manager checks only databases
- * for which this is called, and begins at the first call. */
-void catalogs_want_checks(struct worker *w, int cluster, const char *dbname, struct catalog_ref *r,
-                          usec_t now);
 /* Worker's thread: asks for the catalog of the group's database. It is delivered to all workers: group->catalog of every
  * group with that database is replaced. */
 void catalogs_want(struct worker *w, int cluster, const char *dbname);

@@ -1,4 +1,4 @@
-/* Between catalogs.c, catalog_load.c and code_checks.c. Manager's thread, but for catalogs_tell. */
+/* Between catalogs.c and catalog_load.c. Manager's thread, but for catalogs_tell. */
 #ifndef TANIST_METADATA_CATALOGS_PRIVATE_H
 #define TANIST_METADATA_CATALOGS_PRIVATE_H
 
@@ -18,16 +18,21 @@ enum { KEY_MAX = 80, MOVED_MAX = 48 };
 struct catalog_entry {
     UT_hash_handle hh;
     struct proxy *proxy;
-    /* These are its watches of WATCH_CATALOG and WATCH_CODE. */
-    struct watch *load, *code_check;
+    /* Its watch of WATCH_CATALOG. */
+    struct watch *load;
     int cluster;
     char dbname[CONF_NAME_MAX];
     char key[KEY_MAX];
     struct catalog_watch watch;
     char version[32], loading_version[32];
     char moved[MOVED_MAX]; /* what catalog_sql_moved said when it was asked last */
-    /* What catalog_sql_code said before `current` was loaded; empty: not known, or it has said something else since. */
+    /* The text about code that catalog_sql_version gave before `current` was loaded, or "". */
     char code[CATALOG_CODE_MAX], loading_code[CATALOG_CODE_MAX];
+    /* The members of these names for the catalog that is being loaded. */
+    uint64_t functions_version;
+    uint32_t functions_horizon;
+    /* The result of last_commits_doubt() at the last tick. */
+    lsn_t doubt;
     bool gone;        /* it is forgotten as soon as its load has ended */
     unsigned changed; /* what commands have defined since: enum classify_defines */
     usec_t asked_at;
@@ -45,9 +50,6 @@ struct catalog_entry {
     /* The settings of its modules so far, and the index of the library that is loaded next. */
     struct module_settings modules;
     int next_library;
-    /* The checks of code keep a connection until then; 0: it is not counted in n_kept. */
-    usec_t kept_until;
-    unsigned demand; /* in the last tick */
 };
 
 /* A note about a database, from a worker or to one. */
@@ -75,17 +77,9 @@ void catalogs_loaded(struct catalog_entry *e, struct catalog_ref *ref, const str
 
 /* These are members of the rows in watch_table.c. */
 void catalogs_tick(struct proxy *p, usec_t now);
-void code_checks_tick(struct proxy *p, usec_t now);
 bool catalogs_precedes(const struct watch *a, const struct watch *b);
-watch_test catalogs_wanted, catalogs_in_use, code_checks_wanted;
-watch_prepare code_checks_prepare;
-watch_parser catalogs_parse_version, catalogs_parse_databases, code_checks_parse;
+watch_test catalogs_wanted, catalogs_in_use;
+watch_parser catalogs_parse_version, catalogs_parse_databases;
 watch_done catalogs_done;
-
-/* Takes an answer of catalog_sql_code that was asked for at asked_at. False: the catalog describes other code, and is not verified
- * ever again, since only a new one makes workers reset what that code has left. */
-bool code_checks_verify(struct catalog_entry *e, const char *code, usec_t asked_at);
-/* Stops counting the connection that the checks of e keep, if it is counted. */
-void code_checks_uncount(struct catalog_entry *e);
 
 #endif

@@ -14,9 +14,8 @@ static const usec_t FORGOTTEN_AFTER = 15 * 60 * USEC_PER_SEC;
 
 static const char *effect_of(const struct failed_check *f)
 {
-    return f->verdict == CHECK_BROKEN || f->no_result || f->kind->result_expires
-               ? f->kind->effect
-               : "the last result stays in use";
+    return f->verdict == CHECK_BROKEN || f->no_result ? f->kind->effect
+                                                      : "the last result stays in use";
 }
 
 static bool is_current(const struct failed_check *f, usec_t now)

@@ -16,8 +16,6 @@ struct check_kind {
     const char *name;
     /* The effect says what CHECK_BROKEN means for clients. */
     const char *effect;
-    /* No result stays in use, so every failure has the effect. */
-    bool result_expires;
     /* Workers report this kind, and each report is shown for this time. It is 0 for a query. */
     usec_t report_holds;
 };

@@ -19,6 +19,10 @@ struct database_commits {
     _Atomic(enum map_state) state;
     /* Catalogs with this as_of or an earlier one lack DDL. */
     _Atomic usec_t outdated_upto;
+    /* The catalog with this as_of has every streamed commit that may be DDL. With 0 none has. */
+    _Atomic usec_t vouched;
+    /* See map_verdict. */
+    _Atomic lsn_t doubt;
     _Atomic lsn_t last[SLOTS_NR];
     /* Each slot has the file_map_key() of the table that raised it last. */
     _Atomic uint64_t raised_by[SLOTS_NR];
@@ -140,7 +144,7 @@ struct map_verdict last_commits_adopt(struct proxy *p, int cluster,
 {
     struct cluster_commits *k = commits_of(p, cluster);
     struct database_commits *d = catalog->commits;
-    struct map_verdict v = {MAP_CURRENT, 0};
+    struct map_verdict v = {.state = MAP_CURRENT};
     uv_mutex_lock(&k->mutex);
     struct bucket *b = bucket_of(k, catalog->files->database);
     const bool streams = atomic_load(&k->seen) != 0;
@@ -160,6 +164,8 @@ struct map_verdict last_commits_adopt(struct proxy *p, int cluster,
     if (v.state >= MAP_LACKS_DDL)
         atomic_store(&d->outdated_upto, catalog->as_of);
     atomic_store(&d->state, v.state);
+    atomic_store(&d->doubt, v.doubt);
+    atomic_store(&d->vouched, streams && v.state == MAP_CURRENT && !v.doubt ? catalog->as_of : 0);
     atomic_store(&d->map_id, streams && v.state == MAP_CURRENT ? catalog->tables->id : 0);
     unlink_database(k, d);
     d->catalog = catalog;
@@ -175,6 +181,7 @@ void last_commits_forget(struct proxy *p, int cluster, const struct catalog_ref 
     uv_mutex_lock(&k->mutex);
     BUG_ON(catalog->commits->catalog != catalog);
     atomic_store(&catalog->commits->map_id, 0);
+    atomic_store(&catalog->commits->vouched, 0);
     unlink_database(k, catalog->commits);
     uv_mutex_unlock(&k->mutex);
 }
@@ -182,6 +189,11 @@ void last_commits_forget(struct proxy *p, int cluster, const struct catalog_ref 
 enum map_state last_commits_map_state(const struct catalog_ref *catalog)
 {
     return catalog ? atomic_load(&catalog->commits->state) : MAP_CURRENT;
+}
+
+lsn_t last_commits_doubt(const struct catalog_ref *catalog)
+{
+    return catalog ? atomic_load(&catalog->commits->doubt) : 0;
 }
 
 /* -- The stream -------------------------------------------------------------------------------- */
@@ -205,6 +217,7 @@ static void outdate_map(struct cluster_commits *k, struct database_commits *d, e
     if (state <= atomic_load(&d->state))
         return;
     atomic_store(&d->map_id, 0);
+    atomic_store(&d->vouched, 0);
     atomic_store(&d->state, state);
     k->outdated = true;
 }
@@ -246,8 +259,13 @@ static void apply_ddl(struct cluster_commits *k, struct database_commits *d,
     const usec_t upto = d->catalog->as_of - (seen ? 1 : 0);
     if (ddl->state >= MAP_LACKS_DDL && upto > atomic_load(&d->outdated_upto))
         atomic_store(&d->outdated_upto, upto);
-    if (!seen)
-        outdate_map(k, d, ddl->state);
+    if (seen)
+        return;
+    outdate_map(k, d, ddl->state);
+    if (ddl->lowest != 0) {
+        atomic_store(&d->vouched, 0);
+        atomic_store(&d->doubt, ddl->end);
+    }
 }
 
 static void apply_to_cluster(struct cluster_commits *k, const struct wal_commit *c)
@@ -364,6 +382,11 @@ lsn_t last_commits_seen(const struct proxy *p, int cluster)
     return atomic_load(&commits_of(p, cluster)->seen);
 }
 
+lsn_t last_commits_shared(const struct proxy *p, int cluster)
+{
+    return atomic_load(&commits_of(p, cluster)->shared);
+}
+
 void last_commits_end(struct proxy *p, int cluster)
 {
     atomic_store(&commits_of(p, cluster)->seen, 0);
@@ -436,6 +459,20 @@ lsn_t last_commits_last_added(const struct proxy *p, int cluster,
     const lsn_t last = gate_last_added(&k->by_xid, before, s);
     uv_mutex_unlock(&k->mutex);
     return last;
+}
+
+bool last_commits_have(const struct proxy *p, int cluster, uint32_t xid)
+{
+    struct cluster_commits *k = commits_of(p, cluster);
+    uv_mutex_lock(&k->mutex);
+    const bool has = gate_commits_have(&k->by_xid, xid);
+    uv_mutex_unlock(&k->mutex);
+    return has;
+}
+
+bool last_commits_vouch(const struct catalog_ref *catalog)
+{
+    return catalog && atomic_load(&catalog->commits->vouched) == catalog->as_of;
 }
 
 unsigned last_commits_newest_slot(const struct proxy *p, int cluster,

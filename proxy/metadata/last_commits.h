@@ -38,6 +38,8 @@ struct map_verdict last_commits_adopt(struct proxy *p, int cluster,
 void last_commits_forget(struct proxy *p, int cluster, const struct catalog_ref *catalog);
 /* Returns the state of the catalog that was adopted last, or MAP_CURRENT for NULL. */
 enum map_state last_commits_map_state(const struct catalog_ref *catalog);
+/* Returns map_verdict.doubt of the catalog that was adopted last, as it is now, or 0 for NULL. */
+lsn_t last_commits_doubt(const struct catalog_ref *catalog);
 /* Returns the position up to which the stream has been applied, or 0 without a stream. */
 lsn_t last_commits_seen(const struct proxy *p, int cluster);
 
@@ -62,12 +64,19 @@ void last_commits_end(struct proxy *p, int cluster);
 struct table_commits last_commits_of(const struct proxy *p, int cluster,
                                      const struct catalog_ref *catalog,
                                      const struct table_reads *reads);
+/* Returns the end of the last commit that may have changed a role or a database, or 0. */
+lsn_t last_commits_shared(const struct proxy *p, int cluster);
 /* Returns gate_first_unseen() for the commits of the stream. It takes a lock. */
 lsn_t last_commits_first_unseen(const struct proxy *p, int cluster, const struct gate_snapshot *s,
                                 lsn_t shown);
 /* Returns gate_last_added() in the same way. */
 lsn_t last_commits_last_added(const struct proxy *p, int cluster,
                               const struct gate_snapshot *before, const struct gate_snapshot *s);
+/* Returns true if the stream has brought the commit of this transaction. It takes a lock. */
+bool last_commits_have(const struct proxy *p, int cluster, uint32_t xid);
+/* Returns true if the catalog has every streamed commit that may be DDL. That holds for all which an
+ * earlier call has shown to be streamed. catalog may be NULL. */
+bool last_commits_vouch(const struct catalog_ref *catalog);
 /* Returns the slot that gives table_commits.committed. It means nothing without a stream. */
 unsigned last_commits_newest_slot(const struct proxy *p, int cluster,
                                   const struct catalog_ref *catalog,

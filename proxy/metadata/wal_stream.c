@@ -128,8 +128,7 @@ static enum wal_stream_state need_of(const struct proxy *p, int cluster)
         return WAL_STREAM_OFF;
     if (is_remote(&p->conf->repl, t))
         return WAL_STREAM_REMOTE;
-    const enum wal_stream_state need =
-        p->conf->routing.read_write_split ? wal_stream_need(t) : WAL_STREAM_UNUSED;
+    const enum wal_stream_state need = wal_stream_need(t);
     return need == WAL_STREAM_STARTING && lacks_clients(p, cluster) ? WAL_STREAM_NO_CLIENTS : need;
 }
 

@@ -8,11 +8,9 @@
  *   pg_hba.conf.
  * - "password settings" runs before auth_query, at most every 30 s, so that an unknown user gets
  *   the same exchange as a known one.
- * - "code" runs every second in the busiest databases, so that server connections change
- *   sessions without a reset.
  * - "databases" runs every 30 s, so that databases that have not changed are not queried.
- * - "catalog" runs after DDL, the start of a WAL stream, an unknown name, or a change that "code"
- *   or "databases" has found, so that statements are classified by a current catalog.
+ * - "catalog" runs after DDL, the start of a WAL stream, an unknown name, or a change that a
+ *   session or "databases" has found, so that statements are classified by a current catalog.
  * - "locks" runs while a full pool, or one on a replica, has slow requests, so that connections
  *   that wait for locks do not starve other clients.
  * - "commit waits" runs before a cancel request for a write, if the primary has synchronous
@@ -67,19 +65,6 @@ const struct watch_row watch_table[WATCH_NR] = {
         .timeout = 10 * USEC_PER_SEC,
         .pause = {.after_success = 30 * USEC_PER_SEC},
         .parse = verifiers_parse_settings},
-    [WATCH_CODE] = {
-        .sql = catalog_sql_code,
-        .repeated = true,
-        .period = CATALOG_WATCH_BOUND / 2,
-        .timeout = CATALOG_WATCH_BOUND,
-        .pause = {.after_failure = 5 * USEC_PER_SEC, .duty = 16},
-        .tick = code_checks_tick,
-        .wanted = code_checks_wanted,
-        .prepare = code_checks_prepare,
-        .parse = code_checks_parse,
-        .check = {.name = "code",
-                  .effect = "server connections are reset at every change of session",
-                  .result_expires = true}},
     [WATCH_DATABASES] = {
         .sql = catalog_sql_moved,
         .per_cluster = true,

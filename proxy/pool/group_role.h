@@ -10,6 +10,7 @@
 #include <stdint.h>
 
 #include "replication/base/clock.h"
+#include "replication/core/topology.h"
 #include "proxy/core/identity.h"
 
 struct creds;
@@ -43,6 +44,8 @@ struct group_role {
     /* A client has found another role at this time, so logins wait for a later answer. */
     usec_t expected_at;
     uint32_t expected;
+    /* The result of last_commits_shared that a login has last waited for. */
+    lsn_t shared_commit;
     /* Older server connections have other defaults, and are not used if there can be new ones. */
     usec_t since;
     usec_t altered_at; /* the last change of the role or its defaults was learned then; 0: none */
@@ -72,6 +75,9 @@ bool roles_known(struct pool_group *g);
 /* Takes the OID that a client has read for the group's user, or 0 for no role. If the group knows
  * otherwise, roles_known() is false until the manager has asked again. */
 void roles_expect(struct pool_group *g, uint32_t oid);
+/* Call this for each login. If the WAL stream has shown a change of any role or database since the
+ * last one, roles_known() is false until the manager has asked again. */
+void roles_follow_stream(struct pool_group *g);
 /* Returns true if a connection that has just logged in has the group's role. While the manager
  * gets no answers, one to the primary gives the group its role instead. */
 bool roles_admit(struct server *s);

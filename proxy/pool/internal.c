@@ -1,7 +1,11 @@
 #include "internal.h"
 
+#include <stdlib.h>
+#include <string.h>
+
 #include "replication/base/bug.h"
 #include "proxy/context/worker.h"
+#include "proxy/core/session/bound_values.h"
 #include "proxy/core/sql/sqllex.h"
 #include "proxy/wire/encode.h"
 #include "proxy/wire/frame.h"
@@ -40,50 +44,99 @@ static void send_message(struct server *s, bool at_once, uint8_t type, struct sl
     }
 }
 
-static void add_statement(struct gather *g, struct slice sql)
+/* Statements go to the gather, or else to the writer. */
+struct statement_sink {
+    struct gather *g;
+    struct writer *w;
+    /* These values have not been bound yet. */
+    const char *const *values;
+    unsigned n_values;
+};
+
+static size_t size_of_values(const char *const *values, unsigned n)
 {
-    struct writer w = gather_writer(g, sql.n + FRAMING_MAX);
+    size_t size = 0;
+    for (unsigned i = 0; i < n; i++)
+        size += sizeof(uint32_t) + strlen(values[i]);
+    return size;
+}
+
+static void add_statement(struct statement_sink *to, struct slice sql, unsigned n_values)
+{
+    const size_t size = size_of_values(to->values, n_values);
+    struct writer w = to->g ? gather_writer(to->g, sql.n + size + FRAMING_MAX) : *to->w;
     encode_parse(&w, "", sql, NULL, 0);
-    encode_bind_head(&w, "", "", ENCODE_BIND_REST_EMPTY);
-    encode_bind_rest_empty(&w);
+    encode_bind_head(&w, "", "", (uint32_t)(ENCODE_BIND_REST_EMPTY + size));
+    write_u16(&w, 0);
+    write_u16(&w, (uint16_t)n_values);
+    for (unsigned i = 0; i < n_values; i++, to->n_values--) {
+        const struct slice value = slice_of(*to->values++);
+        write_u32(&w, (uint32_t)value.n);
+        write_bytes(&w, value.p, value.n);
+    }
+    write_u16(&w, 0);
     encode_execute(&w, "", 0);
-    gather_wrote(g, &w);
+    if (to->g)
+        gather_wrote(to->g, &w);
+    else
+        *to->w = w;
 }
 
 /* Parse takes one statement. Text that cannot be split goes as it is, and the server reports the error. */
-static void add_statements(struct gather *g, struct slice sql)
+static void add_statements(struct statement_sink *to, struct slice sql)
 {
     struct lexer lx;
     const char *from = sql.p;
+    unsigned n_values = 0;
     bool empty = true;
-    lex_init(&lx, sql, false);
+    lex_init(&lx, sql, LEX_STANDARD);
     for (struct lex_token t = lex_next(&lx); t.kind != LEX_END; t = lex_next(&lx)) {
         if (t.kind != LEX_SEMI) {
             empty = false;
+            n_values += t.kind == LEX_PARAM && n_values < to->n_values;
             if (t.kind == LEX_ERROR)
                 break;
             continue;
         }
         if (!empty)
-            add_statement(g, (struct slice){from, (size_t)(t.text.p - from)});
+            add_statement(to, (struct slice){from, (size_t)(t.text.p - from)}, n_values);
         from = t.text.p + 1;
+        n_values = 0;
         empty = true;
     }
     if (!empty)
-        add_statement(g, (struct slice){from, (size_t)(sql.p + sql.n - from)});
+        add_statement(to, (struct slice){from, (size_t)(sql.p + sql.n - from)}, n_values);
 }
 
-static void add_pipelined(struct gather *g, enum internal_form form, struct slice text)
+/* Returns the messages of INTERNAL_STATEMENTS in owned memory; p is NULL without memory. */
+static struct writer encode_statements(struct statement_sink to, struct slice sql)
 {
+    size_t size = sql.n + size_of_values(to.values, to.n_values) + FRAMING_MAX + FRAME_HEADER;
+    for (size_t i = 0; i < sql.n; i++)
+        size += sql.p[i] == ';' ? FRAMING_MAX : 0;
+    void *room = malloc(size);
+    if (!room)
+        return (struct writer){0};
+    struct writer w = writer_of(room, size);
+    to.w = &w;
+    add_statements(&to, sql);
+    encode_empty(&w, MSG_F_SYNC);
+    BUG_ON(w.bad);
+    return w;
+}
+
+static void add_pipelined(struct statement_sink to, enum internal_form form, struct slice text)
+{
+    struct gather *g = to.g;
     /* Only COMMIT commits without a Sync, and without BEGIN the server would log a warning. */
     if (form == INTERNAL_COMMITTED)
-        add_statement(g, slice_of("BEGIN"));
+        add_statement(&to, slice_of("BEGIN"), 0);
     if (form == INTERNAL_MESSAGES)
         add_bytes(g, text.p, text.n);
     else
-        add_statements(g, text);
+        add_statements(&to, text);
     if (form == INTERNAL_COMMITTED)
-        add_statement(g, slice_of("COMMIT"));
+        add_statement(&to, slice_of("COMMIT"), 0);
     /* The client must not find our portal, and CloseComplete marks the end of the answers. */
     struct writer w = gather_writer(g, FRAMING_MAX);
     encode_close(&w, 'P', "");
@@ -116,6 +169,7 @@ static bool expect_answers(struct server *s, const struct internal *what, void *
         enum pl_kind kind, before, after;
     } forms[] = {
         [INTERNAL_QUERY] = {.kind = PL_HIDDEN_QUERY},
+        [INTERNAL_STATEMENTS] = {.kind = PL_HIDDEN_QUERY},
         [INTERNAL_CALL] = {.kind = PL_HIDDEN_QUERY},
         [INTERNAL_SYNC] = {.kind = PL_SYNC_HIDDEN},
         [INTERNAL_PIPELINED] = {.kind = PL_SETUP},
@@ -131,21 +185,38 @@ static bool expect_answers(struct server *s, const struct internal *what, void *
            (!e->after || answer_expect(s, e->after, NULL, NULL));
 }
 
-bool internal_send_with(struct server *s, const struct internal *what, struct slice text, void *ref)
+static bool send_internal(struct server *s, const struct internal *what, struct slice text,
+                          void *ref, const struct bound_values *values)
 {
     struct gather *g = &s->w->gather;
+    struct statement_sink to = {.values = values ? values->texts : NULL,
+                                .n_values = values ? values->n : 0};
+    struct writer messages = {0};
     BUG_ON(s->state < SERVER_IDLE || s->awaited);
     BUG_ON(what->answer.then && s->state != SERVER_LINKED);
     if (!what->at_once && gather_empty(g))
         gather_begin(g, &s->st);
     BUG_ON(what->at_once ? gather_to(g, &s->st) : g->to != &s->st);
-    if (!expect_answers(s, what, ref))
+    if (what->form == INTERNAL_STATEMENTS) {
+        BUG_ON(!what->at_once || ref);
+        messages = encode_statements(to, text);
+        if (!messages.p)
+            return false;
+    }
+    if (!expect_answers(s, what, ref)) {
+        free(messages.p);
         return false;
+    }
     s->awaited = what->answer.then != NULL;
 
     switch (what->form) {
     case INTERNAL_QUERY:
         send_message(s, what->at_once, MSG_F_QUERY, (struct slice){text.p, text.n + 1});
+        server_forget_unnamed(s);
+        break;
+    case INTERNAL_STATEMENTS:
+        stream_send(&s->st, messages.p, messages.n);
+        free(messages.p);
         server_forget_unnamed(s);
         break;
     case INTERNAL_CALL:
@@ -158,7 +229,8 @@ bool internal_send_with(struct server *s, const struct internal *what, struct sl
     case INTERNAL_COMMITTED:
     case INTERNAL_MESSAGES:
         BUG_ON(s->tx != 'I');
-        add_pipelined(g, what->form, text);
+        to.g = g;
+        add_pipelined(to, what->form, text);
         server_forget_unnamed(s);
         s->setups++;
         break;
@@ -169,6 +241,19 @@ bool internal_send_with(struct server *s, const struct internal *what, struct sl
         break;
     }
     return true;
+}
+
+bool internal_send_with(struct server *s, const struct internal *what, struct slice text, void *ref)
+{
+    return send_internal(s, what, text, ref, NULL);
+}
+
+bool internal_send_bound(struct server *s, const struct internal *what, const char *sql,
+                         const struct bound_values *values)
+{
+    BUG_ON(what->form != INTERNAL_STATEMENTS && what->form != INTERNAL_PIPELINED &&
+           what->form != INTERNAL_COMMITTED);
+    return send_internal(s, what, slice_of(sql), NULL, values);
 }
 
 void internal_add_flush(struct gather *g)

@@ -12,8 +12,10 @@
 #include "answer.h"
 
 enum internal_form {
-    /* These end with ReadyForQuery. The text is SQL, an encoded FunctionCall, or empty. */
+    /* These end with ReadyForQuery. The text is SQL; SQL whose statements go one by one, in one
+     * transaction that a Sync ends; an encoded FunctionCall; or empty. */
     INTERNAL_QUERY = 0,
+    INTERNAL_STATEMENTS,
     INTERNAL_CALL,
     INTERNAL_SYNC,
     /* These are Parse, Bind and Execute without a Sync, on a connection outside of a transaction.
@@ -30,7 +32,7 @@ enum internal_form {
 
 struct internal {
     enum internal_form form;
-    /* A Query or Sync goes out by itself, and the worker's gather must hold nothing for the
+    /* A Query, statements or a Sync go out by themselves, and the worker's gather must hold nothing for the
      * connection. Otherwise the gather collects it, and must hold nothing for another one. */
     bool at_once;
     struct answer_ops answer;
@@ -51,6 +53,11 @@ static inline MUST_CHECK bool internal_send(struct server *s, const struct inter
 {
     return internal_send_with(s, what, slice_of(text), NULL);
 }
+
+/* The same for SQL with parameters, in a form that sends its statements one by one. */
+struct bound_values;
+bool internal_send_bound(struct server *s, const struct internal *what, const char *sql,
+                         const struct bound_values *values) MUST_CHECK;
 
 /* Adds a Flush of tanist's own to what is collected for a server. */
 struct gather;

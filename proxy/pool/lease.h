@@ -20,8 +20,9 @@ struct rule_state;
 struct server;
 struct writer;
 
-/* How well a free connection suits: not at all, or so well that no other one needs to be looked at. */
-enum { LEASE_UNFIT = 0, LEASE_BEST = 100 };
+/* How well a free connection suits: not at all, or so well that no other one needs to be looked at.
+ * Below LEASE_GLAD it is a second choice (second_choice.h). */
+enum { LEASE_UNFIT = 0, LEASE_GLAD = 10, LEASE_BEST = 100 };
 
 struct lease_ops {
     int (*suits)(const struct lease *l, const struct server *s);

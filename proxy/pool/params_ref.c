@@ -45,7 +45,8 @@ struct params_ref *pool_params(struct pool_group *g, const struct params *p)
                    !slice_ieq(slice_of(commit), "remote_write");
     r->path = params_get(&r->p, "search_path");
     const char *conforming = params_get(p, "standard_conforming_strings");
-    r->backslash = conforming && strcmp(conforming, "off") == 0;
+    r->syntax = lex_syntax_of(params_get(p, "client_encoding"), params_get(p, "server_encoding"));
+    r->syntax |= conforming && strcmp(conforming, "off") == 0 ? LEX_BACKSLASH : LEX_STANDARD;
     r->read_only = access && slice_ieq(slice_of(access), "on");
     uint32_t at = 0;
     for (const char *name, *value; params_next(p, &at, &name, &value);)

@@ -10,6 +10,7 @@
 
 #include "replication/base/list.h"
 #include "proxy/core/session/look.h"
+#include "proxy/core/sql/lex_syntax.h"
 #include "proxy/core/creds.h"
 #include "proxy/core/pool_window.h"
 #include "proxy/core/relay_kind.h"
@@ -20,6 +21,7 @@
 #include "group_role.h"
 #include "role_defaults.h"
 #include "reservation.h"
+#include "second_choice.h"
 #include "proxy/context/counters.h"
 #include "proxy/wire/md5auth.h"
 #include "proxy/wire/scram.h"
@@ -43,7 +45,7 @@ struct params_ref {
     _Atomic uint32_t refs;   /* servers that move take theirs along */
     uint8_t isolation;       /* enum classify_isolation; unspecified: what role and database say */
     bool read_only;          /* transactions are, if they do not say otherwise */
-    bool backslash;          /* standard_conforming_strings is off */
+    enum lex_syntax syntax;  /* of its client_encoding and standard_conforming_strings */
     uint8_t commit;          /* enum classify_commit: what synchronous_commit is set to */
     bool unflushed;          /* to off, however it is spelled */
     const char *path;        /* search_path; NULL: what role and database say */
@@ -61,10 +63,16 @@ static inline struct params_ref *params_take(struct params_ref *r)
     return r;
 }
 
+/* Returns how the server reads the texts of a client that was told these. */
+static inline enum lex_syntax params_syntax(const struct params_ref *told)
+{
+    return told ? told->syntax : LEX_STANDARD;
+}
+
 /* Does a backslash in a string escape something, for whoever was told these? */
 static inline bool params_backslash(const struct params_ref *told)
 {
-    return told && told->backslash;
+    return params_syntax(told) & LEX_BACKSLASH;
 }
 
 /* What a label says; NULL says nothing beyond the defaults. */
@@ -103,6 +111,7 @@ struct pool {
     struct pool_window window;
     enum pool_withheld withheld;
     uv_timer_t recheck;
+    struct second_choice second_choice;
     uint32_t n_homes; /* servers that are some session's home (home.h) */
     usec_t retry_at;  /* no new logins before, after one failed */
     /* Logins before this time do not prefer channel binding, because the node has refused it. */
@@ -113,6 +122,8 @@ struct pool {
     usec_t keepalive_refused_until;
     struct key_test key_test;
     struct other_defaults other_defaults;
+    /* No read is tentative before this time (session/backend_proof.h). */
+    usec_t resets_until;
     /* See replica_faults.h. */
     usec_t fault_reported_at;
     /* A client has released a connection since the last tick. */

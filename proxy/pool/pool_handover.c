@@ -84,12 +84,13 @@ static void on_answer(struct loop_msg *m, struct loop *on)
             server_destroy(o->server);
         params_unref(o->welcome);
         equal_defaults_forget(&o->on_primary);
+        login_record_forget(&o->defaults.login);
         free(o);
         return;
     }
     if (o->answer_due)
         p->asked--;
-    role_defaults_adopt(p->group, &o->defaults);
+    role_defaults_adopt(&p->group->defaults, &o->defaults);
     equal_defaults_adopt(&p->group->on_primary, &o->on_primary);
     if (o->server)
         on_server(o, p);
@@ -99,6 +100,7 @@ static void on_answer(struct loop_msg *m, struct loop *on)
         pool_welcome_offered(p->group, o->welcome, o->proven);
     params_unref(o->welcome);
     equal_defaults_forget(&o->on_primary);
+    login_record_forget(&o->defaults.login);
     free(o);
 }
 
@@ -106,7 +108,7 @@ static void take_welcome(struct offer *o, const struct pool_group *g)
 {
     o->welcome = params_take(g->welcome);
     o->proven = g->role.proven;
-    o->defaults = g->defaults;
+    role_defaults_adopt(&o->defaults, &g->defaults);
     equal_defaults_adopt(&o->on_primary, &g->on_primary);
 }
 

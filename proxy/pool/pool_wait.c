@@ -14,8 +14,7 @@
 
 enum { BEST_OF = 64 };
 
-/* Others are served before a client that must not notice what a server has heard of, but not for longer. */
-static const usec_t PASSED_OVER = 100 * USEC_PER_MS;
+static const char *const UNFIT = "has marks of other sessions that a waiting client must not get";
 
 static int suits(const struct lease *l, const struct server *s)
 {
@@ -27,6 +26,12 @@ static bool must_share(const struct pool *p)
 {
     return UNLIKELY(p->group->role.key == ROLE_KEY_REFUSED) && !pool_needs_welcome(p) &&
            limit_servers(p->limit) > 0;
+}
+
+static enum second_choice_verdict decide_for(const struct lease *l, const struct server *s)
+{
+    const enum second_choice_verdict verdict = second_choice_decide(l, s);
+    return UNLIKELY(verdict == CHOICE_REPLACE) && must_share(s->pool) ? CHOICE_PASS : verdict;
 }
 
 /* -- the window --------------------------------------------------------------------------------------------------- */
@@ -118,8 +123,7 @@ static bool wants(const struct pool *p, usec_t now)
     return p->login.count < pool_demand(p) && now >= p->retry_at && !must_share(p);
 }
 
-/* Idle servers have heard of custom settings that the first in the queue must not notice, and nobody is there to bring another
- * one: one of them makes way. */
+/* No idle connection suits the first waiter, and the pool is full: one of them makes way. */
 static bool make_way(struct pool *p)
 {
     struct list_node *n = list_first(&p->waiters), *last = list_last(&p->idle);
@@ -127,9 +131,9 @@ static bool make_way(struct pool *p)
         return false;
     const struct lease *l = lease_at(n);
     struct server *s = LIST_ENTRY(last, struct server, node);
-    if (s->home_of || suits(l, s) || must_share(p))
+    if (s->home_of || decide_for(l, s) != CHOICE_REPLACE)
         return false;
-    server_close(s, "holds custom settings that the waiting client must not see");
+    server_close(s, UNFIT);
     return true;
 }
 
@@ -342,19 +346,6 @@ static struct server *choose(struct pool *p, const struct lease *l)
     return p->n_homes ? home_choose(p, l) : best_idle(p, l);
 }
 
-/* A connection with other login settings or temporary buffers stays for its own sessions, while the pool can grow. */
-static bool keeps_for_others(const struct server *s, const struct lease *l)
-{
-    const struct pool *p = s->pool;
-    for (int i = 0; i < LIMIT_SHARED_NR; i++) {
-        const struct limit *shared = p->limit->shared[i];
-        if (limit_max(shared) > 0 && limit_servers(shared) >= limit_max(shared))
-            return false;
-    }
-    return (s->login_settings != login_settings_for(l) || (s->temp_buffers != 0 && s->last_of)) &&
-           p->last_error.code == 0 && limit_servers(p->limit) < p->group->conf.pool_size;
-}
-
 bool pool_checkout(struct pool *p, struct lease *l)
 {
     struct server *s;
@@ -372,11 +363,13 @@ bool pool_checkout(struct pool *p, struct lease *l)
         const bool usable =
             (l->home == s ? server_current(s) : server_usable(s)) && !pool_close_needed(s);
         if ((usable || role_spares(s)) && s->in.n == 0) {
-            if (UNLIKELY(l->home != s && !suits(l, s))) {
-                if (!must_share(p) && !keeps_for_others(s, l))
-                    server_close(s, "holds custom settings that the next session must not see");
+            const enum second_choice_verdict verdict = decide_for(l, s);
+            if (UNLIKELY(verdict == CHOICE_REPLACE))
+                server_close(s, UNFIT);
+            else if (UNLIKELY(verdict == CHOICE_PASS))
+                withhold(p, WITHHELD_RESERVED);
+            if (UNLIKELY(verdict != CHOICE_TAKE))
                 break;
-            }
             if (UNLIKELY(!places_take(s, l))) {
                 withhold(p, WITHHELD_IDLE);
                 break;
@@ -398,6 +391,27 @@ void pool_wait(struct pool *p, struct lease *l)
     l->at = p;
     wait_begin(&l->wait, WAIT_CONNECTION, &p->waiters);
     pool_grow(p);
+}
+
+/* Returns the waiter that gets the idle connection. Without one, the connection is closed, or is
+ * offered again behind the other idle ones. */
+static struct lease *choose_waiter(struct lease *first, struct server *s)
+{
+    struct pool *p = s->pool;
+    const enum second_choice_verdict verdict = decide_for(first, s);
+    if (LIKELY(verdict == CHOICE_TAKE))
+        return first;
+    if (verdict == CHOICE_REPLACE) {
+        server_close(s, UNFIT);
+        return NULL;
+    }
+    struct lease *next = second_choice_next(first, s);
+    if (!next) {
+        list_remove(&p->idle, &s->node);
+        list_push_back(&p->idle, &s->node);
+        withhold(p, WITHHELD_RESERVED);
+    }
+    return next;
 }
 
 void pool_release(struct pool *p, struct server *s)
@@ -432,17 +446,7 @@ void pool_release(struct pool *p, struct server *s)
         withhold(p, WITHHELD_RESERVED);
         return;
     }
-    if (UNLIKELY(l && l->home != s && !suits(l, s)) && list_empty(&p->login) &&
-        worker_now() - l->wait.since > PASSED_OVER && !must_share(p)) {
-        server_close(s, "holds custom settings that the first waiting client must not see");
-        return;
-    }
-    while (UNLIKELY(l && l->home != s && !suits(l, s))) {
-        struct list_node *n = list_next(&p->waiters, &l->wait.node);
-        l = n ? lease_at(n) : NULL;
-        if (!l && list_empty(&p->login) && !must_share(p))
-            server_close(s, "holds custom settings that other sessions must not see");
-    }
+    l = l ? choose_waiter(l, s) : NULL;
     if (!l)
         return;
     if (UNLIKELY(!places_take(s, l))) {

@@ -366,10 +366,10 @@ const struct positions *position_query_known(const struct worker *w, int cluster
     return queries_of(w, cluster)->known;
 }
 
-/* Returns the WAL stream's position, or 0 unless the stream is from the present primary and
- * timeline. */
-static lsn_t streamed(const struct worker *w, int cluster, const struct topology *t)
+lsn_t position_query_streamed(const struct worker *w, int cluster)
 {
+    const struct topology *t = worker_topo(w, cluster);
+    BUG_ON(!t);
     const struct table_commits k =
         last_commits_of(w->proxy, cluster, NULL, &(struct table_reads){0});
     const bool is_current = t->writer != TOPO_NO_WRITER && k.timeline == t->timeline &&
@@ -382,13 +382,14 @@ lsn_t position_query_visible(const struct worker *w, int cluster)
     struct visible_commits *v = &queries_of(w, cluster)->visible;
     const struct topology *t = worker_topo(w, cluster);
     BUG_ON(!t);
-    const lsn_t known = MAX(v->upto, t->sample.visible_lsn), seen = streamed(w, cluster, t);
+    const lsn_t known = MAX(v->upto, t->sample.visible_lsn),
+                seen = position_query_streamed(w, cluster);
     if (!visible_commits_may_rise(v, seen, known))
         return known;
     const lsn_t first_unseen = last_commits_first_unseen(w->proxy, cluster, &v->snapshot, known);
     /* The result is used only if the stream is still the same: that of another primary may have
      * begun since `seen` was read. */
-    visible_commits_raise(v, seen, streamed(w, cluster, t) >= seen ? first_unseen : 0);
+    visible_commits_raise(v, seen, position_query_streamed(w, cluster) >= seen ? first_unseen : 0);
     return MAX(v->upto, known);
 }
 

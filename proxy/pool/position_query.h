@@ -42,6 +42,10 @@ bool position_query_is_awaited(const struct worker *w, int cluster, usec_t momen
  * is how long that node usually takes for a commit. */
 void position_query_poll(struct worker *w, int cluster, int node, usec_t delay);
 
+/* Returns the WAL stream's position, or 0 unless the stream is from the present primary and
+ * timeline. The worker must have a snapshot. */
+lsn_t position_query_streamed(const struct worker *w, int cluster);
+
 /* Returns a position up to which every commit is visible on the primary, as proven by position
  * queries or the manager's samples, or 0. After a new answer, the call takes the lock of the WAL
  * stream. */

@@ -49,9 +49,9 @@ void pstmt_cache_fini(struct pstmt_cache *c)
 }
 
 static bool pstmt_same(const struct pstmt *p, struct slice sql, const uint8_t *types,
-                       uint16_t n_types, bool backslash)
+                       uint16_t n_types, enum lex_syntax syntax)
 {
-    return p->sql_len == sql.n && p->backslash == backslash && p->n_types == n_types &&
+    return p->sql_len == sql.n && p->syntax == syntax && p->n_types == n_types &&
            memcmp(p->sql, sql.p, sql.n) == 0 &&
            (n_types == 0 || memcmp(pstmt_types(p), types, 4u * n_types) == 0);
 }
@@ -75,9 +75,10 @@ static struct pstmt *pstmt_make(struct pstmt_cache *c, uint64_t id, struct slice
 }
 
 static struct pstmt *pstmt_find_or_make(struct pstmt_cache *c, struct slice sql,
-                                        const uint8_t *types, uint16_t n_types, bool backslash)
+                                        const uint8_t *types, uint16_t n_types,
+                                        enum lex_syntax syntax)
 {
-    uint64_t id = slice_hash(sql) + backslash; /* the lexer reads the text by that setting */
+    uint64_t id = slice_hash(sql) + syntax; /* the lexer reads the text by that setting */
     if (n_types)
         id ^= slice_hash((struct slice){(const char *)types, 4u * n_types}) *
               UINT64_C(0x9E3779B97F4A7C15);
@@ -89,8 +90,8 @@ static struct pstmt *pstmt_find_or_make(struct pstmt_cache *c, struct slice sql,
         if (!p) {
             p = pstmt_make(c, id, sql, types, n_types);
             if (p)
-                p->backslash = backslash;
-        } else if (!pstmt_same(p, sql, types, n_types, backslash)) {
+                p->syntax = syntax;
+        } else if (!pstmt_same(p, sql, types, n_types, syntax)) {
             continue;
         }
         break;
@@ -99,10 +100,10 @@ static struct pstmt *pstmt_find_or_make(struct pstmt_cache *c, struct slice sql,
 }
 
 struct pstmt *pstmt_get(struct pstmt_cache *c, struct slice sql, const uint8_t *types,
-                        uint16_t n_types, bool backslash)
+                        uint16_t n_types, enum lex_syntax syntax)
 {
-    if (!c->last || !pstmt_same(c->last, sql, types, n_types, backslash))
-        c->last = pstmt_find_or_make(c, sql, types, n_types, backslash);
+    if (!c->last || !pstmt_same(c->last, sql, types, n_types, syntax))
+        c->last = pstmt_find_or_make(c, sql, types, n_types, syntax);
     return c->last ? pstmt_ref(c->last) : NULL;
 }
 
@@ -127,7 +128,7 @@ NOINLINE void pstmt_rests(struct pstmt *p)
 unsigned pstmt_literals(struct pstmt *p)
 {
     if (UNLIKELY(p->literals == 0))
-        p->literals = (uint8_t)literals_of((struct slice){p->sql, p->sql_len}, p->backslash);
+        p->literals = (uint8_t)literals_of((struct slice){p->sql, p->sql_len}, p->syntax);
     return p->literals;
 }
 

@@ -21,6 +21,7 @@
 #include "proxy/core/sql/classify.h"
 #include "proxy/core/sql/literals.h"
 #include "proxy/context/worker_parts.h"
+#include "proxy/core/sql/lex_syntax.h"
 
 enum {
     PSTMT_CACHE_MAX = 4096,
@@ -48,8 +49,8 @@ struct pstmt {
         classified_by; /* what cls was made with: memo_key, and the search_path if it matters */
     struct classification cls; /* its slices point into sql */
     usec_t learned_until;      /* a replica refused it: not a read up to then */
-    bool backslash;            /* standard_conforming_strings is off in its sessions */
-    uint8_t literals;          /* of pstmt_literals; 0: not asked yet */
+    enum lex_syntax syntax;
+    uint8_t literals; /* of pstmt_literals; 0: not asked yet */
     uint16_t n_types;
     uint32_t sql_len;
     char sql[]; /* text, NUL, then n_types big-endian OIDs */
@@ -60,7 +61,7 @@ void pstmt_cache_fini(struct pstmt_cache *c);
 
 /* With a reference for the caller; NULL without memory. */
 struct pstmt *pstmt_get(struct pstmt_cache *c, struct slice sql, const uint8_t *types,
-                        uint16_t n_types, bool backslash) MUST_CHECK;
+                        uint16_t n_types, enum lex_syntax syntax) MUST_CHECK;
 struct pstmt *pstmt_ref(struct pstmt *p);
 void pstmt_rests(struct pstmt *p); /* for pstmt_unref */
 /* NULL is fine. */

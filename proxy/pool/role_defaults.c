@@ -2,6 +2,7 @@
 
 #include "replication/base/bug.h"
 #include "proxy/context/worker.h"
+#include "proxy/core/sql/sqllex.h"
 #include "pool.h"
 #include "server.h"
 
@@ -14,11 +15,17 @@ static bool shows_defaults(const struct pool *p)
            (!g->welcome && (!g->role.prove_after || g->welcome_at == p));
 }
 
+static bool is_hidden(const struct server *s, struct slice name)
+{
+    char text[LEX_NAME_MAX + 1];
+    return slice_copy(text, sizeof(text), name) && params_get(params_said(s->login_settings), text);
+}
+
 void role_defaults_take(const struct server *s, struct slice name, struct slice value)
 {
     BUG_ON(s->identity == IDENTITY_NOT_ASKED);
     struct role_defaults *d = &s->pool->group->defaults;
-    if (s->connected_at < d->as_of || !shows_defaults(s->pool))
+    if (s->connected_at < d->as_of || !shows_defaults(s->pool) || is_hidden(s, name))
         return;
     txlimits_take(&d->limits, name, value);
     if (slice_eq(name, "default_transaction_isolation")) {
@@ -27,17 +34,26 @@ void role_defaults_take(const struct server *s, struct slice name, struct slice 
     }
 }
 
-void role_defaults_take_keepalive(const struct server *s)
+void role_defaults_take_login(const struct server *s)
 {
-    struct role_defaults *d = &s->pool->group->defaults;
+    struct pool_group *g = s->pool->group;
+    struct role_defaults *d = &g->defaults;
+    const struct topology *t = worker_topo(g->w, g->cluster);
     if (s->connected_at >= d->as_of && shows_defaults(s->pool))
         d->keepalive = s->keepalive.of_role;
+    /* A start-up packet hides some defaults, so a connection without one is the better source. */
+    if (t && t->writer == s->pool->node &&
+        (!s->login_settings || s->own_defaults.login.key != d->login.key))
+        login_record_adopt(&d->login, &s->own_defaults.login);
 }
 
-void role_defaults_adopt(struct pool_group *g, const struct role_defaults *other)
+void role_defaults_adopt(struct role_defaults *to, const struct role_defaults *from)
 {
-    if (other->as_of > g->defaults.as_of)
-        g->defaults = *other;
+    struct login_record login = to->login;
+    login_record_adopt(&login, &from->login);
+    if (from->as_of > to->as_of)
+        *to = *from;
+    to->login = login;
 }
 
 enum classify_isolation role_defaults_isolation(const struct pool_group *g)

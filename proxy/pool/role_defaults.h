@@ -6,6 +6,7 @@
 #include "replication/core/keepalive.h"
 #include "proxy/core/session/txlimits.h"
 #include "proxy/core/sql/classify.h"
+#include "login_record.h"
 
 struct pool_group;
 struct server;
@@ -17,14 +18,17 @@ struct role_defaults {
     enum classify_isolation isolation;
     /* The keepalive settings that ALTER ROLE or ALTER DATABASE has set. */
     struct keepalive keepalive;
+    /* The record of the latest login to the primary. */
+    struct login_record login;
 };
 
 /* Takes a row of TXLIMITS_SQL from a connection that logs in. Other names are ignored. */
 void role_defaults_take(const struct server *s, struct slice name, struct slice value);
-/* Copies the role's keepalive settings from a connection whose login has read all of them. */
-void role_defaults_take_keepalive(const struct server *s);
-/* Takes the defaults of the same group on another worker, if they are newer. */
-void role_defaults_adopt(struct pool_group *g, const struct role_defaults *other);
+/* Copies the role's keepalive settings and the record from a connection whose login is over. */
+void role_defaults_take_login(const struct server *s);
+/* Makes *to a copy of the same group's defaults on another worker, as far as those are newer. The
+ * copy has its own reference to the record. */
+void role_defaults_adopt(struct role_defaults *to, const struct role_defaults *from);
 /* Returns ISOLATION_UNSPECIFIED if no login has shown the level since the defaults last changed. */
 enum classify_isolation role_defaults_isolation(const struct pool_group *g);
 

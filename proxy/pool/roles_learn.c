@@ -1,4 +1,6 @@
 /* What a worker makes of an update of the roles. */
+#include <string.h>
+
 #include "replication/base/log.h"
 #include "pool.h"
 #include "proxy/metadata/roles.h"
@@ -11,6 +13,18 @@ static void renew(struct pool_group *g)
     g->role.since = worker_now();
     LIST_FOR_EACH (n, &g->params)
         params_become(&LIST_ENTRY(n, struct params_ref, node)->told, NULL);
+}
+
+/* A reload may have changed what a server adds to a partial DateStyle. */
+static void forget_date_orders(struct pool_group *g)
+{
+    LIST_FOR_EACH (n, &g->params) {
+        struct params_ref *r = LIST_ENTRY(n, struct params_ref, node);
+        const char *sent = params_get(&r->p, "datestyle");
+        const char *told = params_get(params_said(r->told), "datestyle");
+        if (sent && told && strcmp(sent, told) != 0)
+            params_become(&r->told, NULL);
+    }
 }
 
 void roles_forget_logins(struct pool_group *g)
@@ -37,6 +51,7 @@ static bool learn(struct pool_group *g, const struct identity *is, usec_t moved_
     }
     if (change & IDENTITY_ROLE)
         role_key_retry(g);
+    forget_date_orders(g);
     role_key_doubt(g);
     LOG_AT(LOG_DEBUG, "roles.changed", LOG_KV({"user", g->user}, {"database", g->dbname}), "%s",
            (change & IDENTITY_ROLE)    ? "the name belongs to another role, or to none"

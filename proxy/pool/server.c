@@ -154,6 +154,7 @@ size_t server_receive(struct server *s)
         return 0;
     }
     s->pool->group->stats.sent += (uint64_t)got;
+    s->received_at = worker_now();
     return have + (size_t)got;
 }
 
@@ -231,7 +232,6 @@ struct server *server_open(struct pool *p, struct err *e)
     s->w = w;
     s->id = worker_serial(w);
     s->jitter = (uint32_t)prng_next(&w->prng);
-    s->knew = KNEW_ALL;
     s->role_since = t->nodes[p->node].role_since;
     s->server = t->nodes[p->node].server;
     s->fresh_at = p->node == t->writer ? USEC_NEVER : t->nodes[p->node].fresh_at;
@@ -316,9 +316,7 @@ static void release_all(struct server *s)
     inbuf_free(&s->in);
     inbuf_free(&s->held);
     free(s->look);
-    free(s->strays);
     s->look = NULL;
-    s->strays = NULL;
     node_auth_end(&s->scram);
     limit_give(s->limit);
 }
@@ -475,8 +473,7 @@ int server_attach(struct server *s, struct pool *p, struct err *e)
     s->w = p->group->w;
     list_push_front(&p->idle, &s->node);
     s->unsure |= s->used_by != 0;
-    if (s->knew != KNEW_ALL)
-        s->knew = s->pool->group->custom.len;
+    s->unlisted_from = s->unlisted_from > 0 ? p->group->custom.len : 0;
     return stream_attach(&s->st, &p->group->w->loop, e);
 }
 

@@ -8,8 +8,10 @@
 #include "cancel.h"
 #include "holds.h"
 #include "proxy/core/session/backend_caches.h"
+#include "proxy/core/session/backend_marks.h"
 #include "internal.h"
 #include "proxy/core/poolpolicy.h"
+#include "proxy/core/route/code_proof.h"
 #include "proxy/core/session/signature.h"
 #include "proxy/net/inbuf.h"
 #include "prepared.h"
@@ -22,7 +24,6 @@
 
 struct lease;
 struct limit;
-struct look_names;
 struct look_seen;
 struct params_ref;
 struct pool;
@@ -55,7 +56,8 @@ enum server_rest {
     REST_DELIVERED /* It goes to answer_ops.piece. */
 };
 
-enum { KNEW_ALL = UINT16_MAX };
+/* Who could call set_config() when the connection logged in: all, only its own role, or not even that. */
+enum set_config_right : uint8_t { SET_CONFIG_PUBLIC = 0, SET_CONFIG_GRANTED, SET_CONFIG_DENIED };
 
 /* A cancel request ends one statement, and more may be queued behind it. */
 #define SERVER_CANCEL_AGAIN (150 * USEC_PER_MS)
@@ -102,6 +104,7 @@ struct server {
     int64_t server;      /* likewise: topo_node.server */
     usec_t fresh_at;     /* likewise, of a replica; USEC_NEVER: it was the primary */
     enum server_identity identity;
+    enum set_config_right set_config;
     enum login_order order; /* of the messages of its login */
     uint8_t misses;         /* logins that reached another server */
     uint32_t role;          /* OID of the role that it logged in as */
@@ -115,8 +118,6 @@ struct server {
     struct params_ref *params;  /* what its settings are, beyond the defaults; NULL: the defaults */
     struct params_ref *reports; /* what it said of some of them, up to its last ReadyForQuery */
     struct params *news;        /* the same, as it will be at the next one; NULL: no other */
-    struct look_names
-        *strays; /* custom settings that it has heard of, beyond params; may be NULL */
     /* Its start-up packet had these, so RESET leads to them (session/login_settings.h). May be NULL. */
     struct params_ref *login_settings;
     struct server_defaults own_defaults;
@@ -124,12 +125,22 @@ struct server {
     /* custom_settings.c */
     uint64_t
         used_by; /* serial of the only client since all its settings were known; 0: none; UINT64_MAX: several */
-    usec_t used_since; /* the first use since the login or the last reset */
-    bool unsure;       /* it may have settings that params does not tell */
-    uint16_t
-        knew; /* so many bytes of the group's names were known when code first set there what it liked; KNEW_ALL: it never did */
+    /* See session/backend_proof.h. The last bytes of an answer were read at received_at. */
+    struct code_runs runs;
+    usec_t received_at;
+    bool unsure; /* it may have settings that params does not tell */
     /* This session was the last to overwrite settings in place of a reset. */
     uint64_t overwritten_by;
+    /* These belong to session/marks.h. */
+    struct backend_marks marks;
+    /* The hash of the last `params` whose names are among the marks. */
+    uint64_t marked_params;
+    /* Code of these sessions, or of none if 0, may have set the group's names from this offset on. */
+    uint64_t unlisted_by;
+    uint16_t unlisted_from;
+    /* The last query for the declared types, and the value of `links` when it was sent. */
+    struct seen_types asked_types;
+    uint64_t types_link;
     /* These belong to session/discards.h. */
     struct cached_numbers numbers;
     struct cached_plans plans;

@@ -21,7 +21,8 @@ static void add_label(struct strbuf *b, const struct params *p)
     uint32_t at = 0;
     const char *n, *v;
     while (params_next(p, &at, &n, &v)) {
-        if (params_left_behind(n, v))
+        /* Only the session knows the encoding of a value beyond ASCII. */
+        if (params_left_behind(n, v) || !slice_is_ascii(slice_of(v)))
             continue;
         strbuf_adds(b, " UNION ALL SELECT '?is '||n,CASE WHEN c OPERATOR(pg_catalog.<>) "
                        "pg_catalog.set_config(n,v,true) THEN c END FROM (SELECT "
@@ -71,7 +72,8 @@ static NOINLINE bool ask(struct server *s)
     strbuf_init(&b, sql, sizeof(sql));
     BUG_ON(s->look != NULL);
     s->look = look_sql(&ask, &b) ? malloc(sizeof(*s->look)) : NULL;
-    add_label(&b, params_said(s->params));
+    if (s->set_config == SET_CONFIG_PUBLIC)
+        add_label(&b, params_said(s->params));
     if (!s->look || b.truncated || !internal_send(s, &check, sql)) {
         free(s->look);
         s->look = NULL;

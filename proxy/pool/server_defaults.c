@@ -93,12 +93,19 @@ void server_defaults_row(struct server *s, struct reader values)
     }
 }
 
+static void free_answer(struct server_defaults *d)
+{
+    params_become(&d->values, NULL);
+    free(d->incoming);
+    d->incoming = NULL;
+}
+
 /* Without memory the values stay NULL, and equal no others. */
 void server_defaults_end(struct server *s)
 {
     struct server_defaults *d = &s->own_defaults;
     struct params_ref *values = d->incoming ? pool_params(s->pool->group, d->incoming) : NULL;
-    server_defaults_free(s);
+    free_answer(d);
     d->values = values;
     d->version = d->asked_version;
 }
@@ -149,7 +156,6 @@ bool server_defaults_confirm(struct server *s, struct slice load_time)
 
 void server_defaults_free(struct server *s)
 {
-    params_become(&s->own_defaults.values, NULL);
-    free(s->own_defaults.incoming);
-    s->own_defaults.incoming = NULL;
+    free_answer(&s->own_defaults);
+    login_record_free(s);
 }

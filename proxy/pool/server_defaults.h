@@ -7,8 +7,10 @@
 
 #include "replication/base/clock.h"
 #include "replication/base/str.h"
+#include "login_record.h"
 
 struct config;
+struct login_reading;
 struct params;
 struct params_ref;
 struct pool;
@@ -21,7 +23,7 @@ struct server;
     "pg_catalog.encode(pg_catalog.timestamptz_send(pg_catalog.pg_conf_load_time()),'hex')"
 
 /* The rows have this many columns, which tells them from the others of a login. */
-enum { SERVER_DEFAULTS_COLUMNS = 4, SERVER_DEFAULTS_SQL_MAX = 16384 };
+enum { SERVER_DEFAULTS_COLUMNS = 4, SERVER_DEFAULTS_SQL_MAX = 20480 };
 
 struct server_defaults {
     /* The values are valid while `version` is the pool's. 0 is no version. */
@@ -38,6 +40,9 @@ struct server_defaults {
     /* The time, the pool's version and server.links when the last query was sent. */
     usec_t asked_at;
     uint64_t asked_version, asked_link;
+    /* These belong to login_record.h. `reading` is NULL after the login. */
+    struct login_record login;
+    struct login_reading *reading;
 };
 
 /* This statement needs no privilege, and must come before those of server_defaults_begin. */

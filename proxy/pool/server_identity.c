@@ -8,6 +8,7 @@
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/base/str.h"
+#include "proxy/core/session/login_defaults.h"
 #include "proxy/core/session/settings.h"
 #include "proxy/wire/decode.h"
 #include "proxy/wire/encode.h"
@@ -19,6 +20,13 @@
 /* The rows of the answer differ in their number of columns, and that of the role's OID has three. */
 #define ROLE_SQL \
     "SELECT pg_catalog.to_regrole(pg_catalog.quote_ident(session_user))::pg_catalog.oid, 0, 0"
+
+/* RESET role may lead to another role than the session user. */
+#define MAY_SET_CONFIG(role) "pg_catalog.has_function_privilege(" role ",2078,'execute')"
+#define SET_CONFIG_ROW       "?set_config"
+#define SET_CONFIG_SQL                                                                    \
+    "SELECT '" SET_CONFIG_ROW "'," MAY_SET_CONFIG("session_user") " AND " MAY_SET_CONFIG( \
+        "current_user") " WHERE NOT " MAY_SET_CONFIG("'public'::pg_catalog.name") ";"
 
 /* The role's default isolation level may be one that a replica refuses. The defaults of tanist.* are read in the same round trip;
  * the statements behind these may be denied without harm. */
@@ -39,8 +47,10 @@ void server_identity_ask(struct server *s)
     struct writer w = writer_of(out, sizeof(out));
     BUG_ON(s->state != SERVER_LOGIN || s->identity != IDENTITY_NOT_ASKED);
     strbuf_init(&sql, text, sizeof(text));
-    strbuf_addf(&sql, ISOLATION_SQL "%s;" IDENTITY_SQL, server_defaults_sql);
+    strbuf_addf(&sql, ISOLATION_SQL "%s;" IDENTITY_SQL SET_CONFIG_SQL, server_defaults_sql);
+    login_record_ask_altered(s, &sql);
     server_defaults_begin(s, equal_defaults_version(s->pool), &sql);
+    login_record_ask_values(s, &sql);
     strbuf_addf(&sql, SETTINGS_DEFAULTS_SQL ";%s", server_keepalive_sql);
     s->keepalive.of_role = (struct keepalive){0};
     encode_query(&w, is_physical(s) ? "IDENTIFY_SYSTEM" : text);
@@ -83,6 +93,8 @@ static void take_default(struct server *s, struct reader row)
     reports_add_default(s, &again);
     if (!decode_value_next(&row, &name) || !decode_value_next(&row, &value))
         return;
+    if (slice_eq(name, SET_CONFIG_ROW))
+        s->set_config = slice_eq(value, "t") ? SET_CONFIG_GRANTED : SET_CONFIG_DENIED;
     role_defaults_take(s, name, value);
     keepalive_take(&s->keepalive.of_role, name, value);
 }
@@ -99,6 +111,8 @@ void server_identity_row(struct server *s, const uint8_t *body, size_t n)
         take_role(s, &row.values);
     else if (!is_physical(s) && row.n_columns == SERVER_DEFAULTS_COLUMNS)
         server_defaults_row(s, row.values);
+    else if (!is_physical(s) && row.n_columns == LOGIN_COLUMNS)
+        login_record_row(s, row.values);
     else if (is_physical(s) ? is_same_history(s, &row.values)
                             : next_value_is(&row.values, (uint64_t)s->server))
         s->identity = IDENTITY_CONFIRMED;

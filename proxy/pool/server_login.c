@@ -124,9 +124,11 @@ void server_login_begin(struct server *s)
 static bool try_without_settings(struct server *s, const struct err *e)
 {
     static const char *const classes[] = {"0A", "22", "42", "55"};
+    /* The session's statement_timeout may be too short for the query of a login. */
+    const bool timed_out = strcmp(e->sqlstate, "57014") == 0;
     struct err again = {0};
     if (!s->login_settings ||
-        !slice_ieq_any((struct slice){e->sqlstate, 2}, classes, ARRAY_LEN(classes)))
+        !(timed_out || slice_ieq_any((struct slice){e->sqlstate, 2}, classes, ARRAY_LEN(classes))))
         return false;
     s->login_settings->refused_until = worker_now() + SETTINGS_REFUSED_TIME;
     params_become(&s->login_settings, NULL);
@@ -302,7 +304,8 @@ static void on_login_done(struct server *s)
     const bool tells = role_key_worked(s) && !s->login_settings;
     role_servers_tested(p, s->ready_at);
     reports_settle(s);
-    role_defaults_take_keepalive(s);
+    login_record_end(s);
+    role_defaults_take_login(s);
     server_defaults_end(s);
     struct params_ref *welcome = params_take(s->reports);
     const usec_t connected_at = s->connected_at;

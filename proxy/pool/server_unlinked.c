@@ -40,7 +40,8 @@ static void on_error(struct server *s, const uint8_t *body, size_t n)
         server_close(s, "the setup for a session failed");
         return;
     }
-    if (pipeline_error(&s->pl) == PL_SWALLOW)
+    /* Nobody awaits the answers of a parked connection, and its next question must not get this error. */
+    if (pipeline_error(&s->pl) == PL_SWALLOW && !s->parked)
         s->refused = e;
     answer_skip(s);
 }

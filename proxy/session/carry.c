@@ -7,7 +7,6 @@
 #include "proxy/session/listen/listen.h"
 #include "proxy/session/prepared/prepare.h"
 #include "session.h"
-#include "login_settings.h"
 #include "proxy/session/prepared/sql_names.h"
 
 bool session_is_idle(const struct session *ss)
@@ -31,7 +30,7 @@ static void carry_statement(struct writer *w, const char *name, const struct pst
                                   .sql = {p->sql, p->sql_len},
                                   .types = {(const char *)pstmt_types(p), 4u * p->n_types},
                                   .takes = {"", 0},
-                                  .backslash = p->backslash};
+                                  .backslash = p->syntax & LEX_BACKSLASH};
     if (n && n->takes)
         s.takes = (struct slice){(const char *)n->takes, 2 + 4u * be16(n->takes)};
     if (n) {
@@ -87,6 +86,7 @@ void session_carry(const struct session *ss, struct carried *c, const struct car
         carry_statement(w, "", ss->unnamed, NULL);
     while ((channel = listen_next(ss, &at)) != NULL)
         carried_write_channel(w, channel);
+    carried_write_defaults(w, pairs_of(ss->defaults.record));
     carried_write_place(w, place);
 }
 
@@ -108,8 +108,10 @@ static struct params_ref *params_of(struct pool_group *g, struct slice pairs)
 
 static struct pstmt *statement_of(struct session *ss, const struct carried_statement *s)
 {
+    const enum lex_syntax syntax = (params_syntax(ss->reported) & ~(unsigned)LEX_BACKSLASH) |
+                                   (s->backslash ? LEX_BACKSLASH : LEX_STANDARD);
     return pstmt_get(&ss->w->pstmts, s->sql, (const uint8_t *)s->types.p,
-                     (uint16_t)(s->types.n / 4), s->backslash);
+                     (uint16_t)(s->types.n / 4), syntax);
 }
 
 /* What servers of this process know it as. */
@@ -171,7 +173,7 @@ bool session_take_up(struct session *ss, const struct carried *c, struct reader 
     ss->params = params_of(ss->group, c->params);
     ss->base = params_of(ss->group, c->base);
     ss->reported = params_of(ss->group, c->told);
-    if (!ss->params || !ss->base || !ss->reported || !login_settings_init(ss))
+    if (!ss->params || !ss->base || !ss->reported)
         return false;
     ss->prepared = (struct session_prepared){
         .touches = c->touches, .releases = c->releases, .facts = c->facts, .defines = c->defines};
@@ -185,6 +187,10 @@ bool session_take_up(struct session *ss, const struct carried *c, struct reader 
     for (uint32_t i = 0; i < c->n_channels; i++)
         if (!listen_add(ss, carried_read_channel(r).p))
             return false;
+    const struct slice record = carried_read_defaults(r);
+    ss->defaults.record = record.n > 0 ? params_of(ss->group, record) : NULL;
+    if (record.n > 0 && !ss->defaults.record)
+        return false;
     const struct carried_place place = carried_read_place(r);
     if (listen_any(ss))
         listen_arrive(ss, &place);

@@ -9,6 +9,10 @@
 struct server;
 struct session;
 
+/* Returns true if the server's node may not have replayed the code that the catalog describes. */
+bool session_may_run_older_code(const struct server *s);
+/* Returns true if the server is known to have the session user of its login. */
+bool session_keeps_user(const struct server *s);
 /* Returns the statements, each with its semicolon, that take from the server whatever others can have set there. */
 const char *session_reset_sql(const struct server *s);
 
@@ -18,7 +22,7 @@ bool session_skips_reset(struct session *ss);
 
 /* May the session's inspected batch run on s, which is of its group and need not be linked to it, between the batches of other
  * sessions? True if the batch is a read that can set nothing, and no reset would be due before it or behind it. The caller compares
- * the tracked settings. A call keeps the check of the database's code running, without which the answer is false. */
+ * the tracked settings. Each such read still needs the proof of backend_proof.h. */
 bool session_can_share(const struct session *ss, const struct server *s);
 
 /* Records that several sessions have used the server. */

@@ -1,6 +1,7 @@
 #include "discards.h"
 
 #include "replication/base/bug.h"
+#include "proxy/context/worker.h"
 #include "proxy/core/session/batch.h"
 #include "proxy/metadata/catalog_ref.h"
 #include "proxy/pool/pool.h"
@@ -8,6 +9,8 @@
 #include "session.h"
 
 enum { WRITES = CLASS_WRITE | CLASS_UNKNOWN };
+/* A batch with this use may share cached numbers with other sessions, unless they are too old. */
+enum { USES_NUMBERS = DISCARD_BOTH + 1 };
 
 static const char *const statements[] = {
     [DISCARD_SEQUENCES] = "DISCARD SEQUENCES",
@@ -72,7 +75,8 @@ static unsigned caches_of(const struct session *ss, const struct classification 
                                                   (k->footprint.facts & FOOTPRINT_NEW_TARGET));
     const bool numbers =
         may_ask_number(ss, k) || ((k->each & WRITES) && separates_numbers(ss, unusual));
-    return DISCARD_PLANS | (numbers ? DISCARD_SEQUENCES : 0U);
+    return DISCARD_PLANS | (numbers ? DISCARD_SEQUENCES : 0U) |
+           (k->each & WRITES ? USES_NUMBERS : 0U);
 }
 
 /* A statement without a shape is known by the tables that it writes. */
@@ -96,10 +100,17 @@ void discards_note(struct session *ss, const struct classification *k)
         reservation_note(&ss->lease, ss->group, statement_key(k));
 }
 
-static unsigned foreign_caches(const struct session *ss, const struct server *s)
+/* Returns the discards that a batch with these uses needs on the linked connection. */
+static unsigned due_for(const struct session *ss, unsigned uses)
 {
-    return (numbers_are_foreign(&s->numbers, session_owns(ss, s)) ? DISCARD_SEQUENCES : 0U) |
-           (plans_are_foreign(&s->plans, ss->discards.planner, plan_key(ss)) ? DISCARD_PLANS : 0U);
+    const struct server *s = ss->server;
+    const bool owns = session_owns(ss, s);
+    const bool numbers =
+        ((uses & DISCARD_SEQUENCES) && numbers_are_foreign(&s->numbers, owns)) ||
+        ((uses & USES_NUMBERS) && numbers_are_older(&s->numbers, owns, ss->marks.drew_at));
+    const bool plans =
+        (uses & DISCARD_PLANS) && plans_are_foreign(&s->plans, ss->discards.planner, plan_key(ss));
+    return (numbers ? DISCARD_SEQUENCES : 0U) | (plans ? DISCARD_PLANS : 0U);
 }
 
 static void mark_discarded(struct session *ss, unsigned due)
@@ -109,7 +120,7 @@ static void mark_discarded(struct session *ss, unsigned due)
     if ((due & DISCARD_SEQUENCES) && (ss->asks & TOUCH_SEQUENCE))
         ss->group->uses_sequences = true;
     if (due & DISCARD_SEQUENCES)
-        s->numbers = (struct cached_numbers){0};
+        s->numbers = (struct cached_numbers){.since = worker_now()};
     if (due & DISCARD_PLANS)
         s->plans = (struct cached_plans){0};
 }
@@ -149,13 +160,13 @@ unsigned discards_at_link(struct session *ss)
     }
     unsigned uses = ss->discards.uses;
     if (binds_one_write(ss))
-        uses &= ~(unsigned)DISCARD_SEQUENCES;
+        uses &= DISCARD_PLANS;
     /* Statements may follow that nobody has seen yet. */
     if (session_begins_block(ss) || (b->bits & CLASS_UNKNOWN) || (b->facts & BATCH_FLUSH))
         uses |= DISCARD_PLANS;
     if (session_begins_block(ss) && separates_numbers(ss, false))
         uses |= DISCARD_SEQUENCES;
-    return uses & foreign_caches(ss, s);
+    return due_for(ss, uses);
 }
 
 void discards_add_setup(struct session *ss, unsigned due, struct strbuf *sql)
@@ -168,7 +179,8 @@ void discards_add_setup(struct session *ss, unsigned due, struct strbuf *sql)
 
 static void on_sequences_ended(struct server *s, const struct pl_entry *e)
 {
-    s->numbers.mixed |= e->fate != PL_DONE;
+    if (e->fate != PL_DONE)
+        s->numbers = (struct cached_numbers){.written_by = s->numbers.written_by, .mixed = true};
 }
 
 static void on_plans_ended(struct server *s, const struct pl_entry *e)
@@ -193,7 +205,7 @@ bool discards_precede(struct session *ss, bool simple)
 {
     struct discards *d = &ss->discards;
     d->alone = true;
-    unsigned due = simple ? d->uses & foreign_caches(ss, ss->server) : 0;
+    unsigned due = simple ? due_for(ss, d->uses) : 0;
     /* A failed transaction refuses DISCARD, and with it a Query that would end that transaction
      * and go on. Only a foreign number is worth that. */
     if (UNLIKELY(session_failed(ss)))
@@ -246,7 +258,7 @@ static NOINLINE bool discard_within(struct session *ss, unsigned due, bool commi
 bool discards_before_bind(struct session *ss, const struct classification *k)
 {
     if (ss->discards.alone && (!k || runs_queries(k))) {
-        const unsigned due = ss->discards.uses & foreign_caches(ss, ss->server);
+        const unsigned due = due_for(ss, ss->discards.uses);
         if (UNLIKELY(due) && !(k && must_come_first(ss, k)) &&
             !discard_within(ss, due, must_commit(ss, k))) {
             ss->server->close_after = true;

@@ -7,6 +7,9 @@
 #include "proxy/pool/places.h"
 #include "proxy/pool/pool.h"
 #include "proxy/context/worker.h"
+#include "marks.h"
+#include "backend_proof.h"
+#include "new_code.h"
 #include "session_private.h"
 #include "temp_buffers.h"
 
@@ -53,12 +56,14 @@ static struct server *unlink_server(struct session *ss)
     struct server *s = ss->server;
     BUG_ON(!s);
     wait_end(&ss->lease.wait);
+    backend_proof_note_unlink(ss);
     ss->server = NULL;
     ss->synced = NULL;
     return s;
 }
 
-static void give_back(struct session *ss, struct server *s, struct server_left left, usec_t now)
+static void give_back(struct session *ss, struct server *s, struct server_left left,
+                      bool was_parked, usec_t now)
 {
     /* The answers that are still to come must not change the session's statements. */
     s->lease = NULL;
@@ -70,8 +75,9 @@ static void give_back(struct session *ss, struct server *s, struct server_left l
         temp_buffers_leave(ss, s);
     /* The session has left before it was pinned, or has used session pooling. */
     s->close_after |= left.discard && (ss->touches & SESSION_STICKY);
-    if (left.discard)
-        session_leaves_all(s, ss);
+    marks_leave(ss, s, left.dirty || left.discard);
+    new_code_leave(ss, s, left.dirty && (s->runs.open || !pipeline_empty(&s->pl)));
+    backend_proof_note_left(ss, s, was_parked);
     /* Answers to the reads of other sessions may be owed. */
     left.dirty |= !pipeline_empty(&s->pl);
     server_give_back(s, &left, now);
@@ -79,7 +85,7 @@ static void give_back(struct session *ss, struct server *s, struct server_left l
 
 void session_give_back(struct session *ss, struct server_left left, usec_t now)
 {
-    give_back(ss, unlink_server(ss), left, now);
+    give_back(ss, unlink_server(ss), left, false, now);
 }
 
 void session_park(struct session *ss)
@@ -109,7 +115,7 @@ void session_unpark(struct session *ss)
 void session_give_back_parked(struct session *ss, usec_t now)
 {
     const struct server_left left = {.dirty = true, .discard = ss->touches != 0, .worth = true};
-    give_back(ss, take_parked(ss), left, now);
+    give_back(ss, take_parked(ss), left, true, now);
 }
 
 void session_give_up_parked(struct session *ss, const char *why)
@@ -155,7 +161,11 @@ void session_over(struct session *ss)
 
 void session_set_pins(struct session *ss, unsigned pinned)
 {
-    const enum pin before = ss->pin;
+    pinned |= ss->code.awaits_catalog ? LOOK_NEW_CODE : 0U;
+    const enum pin before = ss->pin, added = look_pin(pinned & ~ss->pinned);
+    if (added != PIN_NONE)
+        LOG_AT(LOG_DEBUG, "session.pinned", LOG_KV({"pin", pin_name(added)}),
+               "client %llu keeps its server connection", (unsigned long long)ss->serial);
     ss->pinned = pinned;
     ss->pin = look_pin(pinned);
     if (ss->pin == PIN_NONE && before != PIN_NONE)
@@ -175,8 +185,6 @@ bool session_admit_function(struct session *ss, const char *name)
         if (!places_pin(s, false))
             return false;
         (void)str_copy(s->pinned_for, sizeof(s->pinned_for), name);
-        LOG_AT(LOG_DEBUG, "session.pinned", LOG_KV({"function", name}),
-               "a function pins client %llu", (unsigned long long)ss->serial);
     }
     s->close_after = true;
     return true;

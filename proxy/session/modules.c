@@ -10,6 +10,7 @@
 #include "proxy/core/session/settings.h"
 #include "proxy/core/sql/sqllex.h"
 #include "proxy/metadata/catalogs.h"
+#include "proxy/metadata/catalog_ref.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/reports.h"
 #include "proxy/context/worker.h"
@@ -116,4 +117,17 @@ bool modules_load(struct session *ss)
     strbuf_init(&b, sql, sizeof(sql));
     modules_add_load(ss, &b);
     return !b.truncated && internal_send(ss->server, &internal_setup, sql);
+}
+
+bool modules_may_define(const struct catalog_ref *ref, const char *name)
+{
+    if (!ref || (catalog_setting(&ref->cat, slice_of(name)) & CATALOG_BIT_MODULE))
+        return true;
+    const struct slice prefix = {name, strcspn(name, ".") + 1};
+    for (const char *list = ref->modules.names; *list;) {
+        const struct slice known = str_list_next(&list);
+        if (known.n >= prefix.n && memcmp(known.p, prefix.p, prefix.n) == 0)
+            return true;
+    }
+    return false;
 }

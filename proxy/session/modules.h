@@ -9,6 +9,7 @@
 #include "replication/base/attrs.h"
 #include "replication/base/str.h"
 
+struct catalog_ref;
 struct look_names;
 struct session;
 
@@ -27,5 +28,7 @@ bool modules_load(struct session *ss) MUST_CHECK;
  * restricted setting of a module that the session has not set: the role may be unable to restore it. */
 void modules_add_unset(const struct session *ss, const struct look_names *names,
                        struct strbuf *sql);
+/* Returns true if a module may define the custom setting. ref may be NULL. */
+bool modules_may_define(const struct catalog_ref *ref, const char *name);
 
 #endif

@@ -157,10 +157,8 @@ const struct params *named_settings_resettable(struct session *ss)
 
 static void scan_statement(struct session *ss, const struct named *n)
 {
-    const struct setting_search search = {.backslash = n->stmt->backslash,
-                                          .found = on_setting,
-                                          .stepped = on_possible_step,
-                                          .arg = ss};
+    const struct setting_search search = {
+        .syntax = n->stmt->syntax, .found = on_setting, .stepped = on_possible_step, .arg = ss};
     setting_names_scan(&search, (struct slice){n->stmt->sql, n->stmt->sql_len});
 }
 
@@ -187,7 +185,7 @@ static void scan_executed(struct session *ss, const struct named_map *map,
 static void scan_parameters(struct session *ss, const struct classification *k,
                             const struct msg_bind_rest *values)
 {
-    const struct setting_search search = {.backslash = params_backslash(ss->reported),
+    const struct setting_search search = {.syntax = params_syntax(ss->reported),
                                           .found = on_setting,
                                           .stepped = on_possible_step,
                                           .arg = ss};
@@ -210,7 +208,7 @@ void named_settings_note(struct session *ss, const struct classification *k, str
         return;
     const bool bound =
         values.n > 0 && decode_bind_rest((const uint8_t *)values.p, values.n, &rest) == 0;
-    const struct setting_search search = {.backslash = params_backslash(ss->reported),
+    const struct setting_search search = {.syntax = params_syntax(ss->reported),
                                           .values = bound ? &rest : NULL,
                                           .runs_code = runs_setting_code(k),
                                           .found = on_setting,

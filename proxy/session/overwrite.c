@@ -9,6 +9,7 @@
 #include "proxy/session/prepared/prepare.h"
 #include "proxy/wire/encode.h"
 #include "custom_settings.h"
+#include "own_messages.h"
 #include "session.h"
 #include "setup.h"
 
@@ -44,38 +45,6 @@ bool overwrite_suffices(const struct session *ss)
     return n > 0 && n <= OVERWRITTEN_MAX && params_plain_ascii(want) && !params_fragile(want);
 }
 
-/* A Close would end the answer to the setup, so a full connection gets the unnamed statement. */
-static void add_parse(const struct session *ss, struct writer *w, uint64_t sid, const char *sql,
-                      char name[PSTMT_NAME_MAX])
-{
-    struct sstmt_set *set = &ss->server->prepared;
-    const struct sstmt *e = sstmt_use(set, sid);
-    const bool is_prepared = e != NULL;
-    if (!e && (int64_t)set->lru.count < ss->group->conf.max_prepared_statements)
-        e = sstmt_add(set, sid);
-    name[0] = '\0';
-    if (e)
-        sstmt_name(e, name);
-    if (!is_prepared)
-        encode_parse(w, name, slice_of(sql), NULL, 0);
-}
-
-static void add_run(struct writer *w, const char *statement, const struct slice *values, uint16_t n)
-{
-    size_t bytes = ENCODE_BIND_REST_EMPTY;
-    for (size_t i = 0; i < n; i++)
-        bytes += sizeof(uint32_t) + values[i].n;
-    encode_bind_head(w, "", statement, (uint32_t)bytes);
-    write_u16(w, 0);
-    write_u16(w, n);
-    for (size_t i = 0; i < n; i++) {
-        write_u32(w, (uint32_t)values[i].n);
-        write_bytes(w, values[i].p, values[i].n);
-    }
-    write_u16(w, 0);
-    encode_execute(w, "", 0);
-}
-
 /* Local settings leave their names behind, empty. A transaction that begins by setting custom ones
  * again needs nothing on a connection that has only these same names. */
 static bool overwrites_by_itself(const struct session *ss)
@@ -91,24 +60,22 @@ static bool overwrites_by_itself(const struct session *ss)
 
 bool overwrite_send(struct session *ss)
 {
-    char messages[PARAMS_BYTES_MAX + OVERWRITE_FRAMING], statement[PSTMT_NAME_MAX];
+    char messages[PARAMS_BYTES_MAX + OVERWRITE_FRAMING];
     struct writer w = writer_of(messages, sizeof(messages));
     const char *name, *value;
     BUG_ON(!ss->server);
     if (overwrites_by_itself(ss))
         return true;
     /* Without a transaction of their own, a failure of the request would bring the old values back. */
-    add_parse(ss, &w, SID_BEGIN, "BEGIN", statement);
-    add_run(&w, statement, NULL, 0);
+    own_messages_add(ss, &w, SID_BEGIN, "BEGIN", NULL, 0);
     for (uint32_t at = 0; params_next(&ss->params->p, &at, &name, &value);) {
         if (!setting_is_custom(name))
             continue;
-        const struct slice values[] = {slice_of(name), slice_of(value)};
-        add_parse(ss, &w, *value ? SID_SET : SID_EMPTY, *value ? SET_SQL : EMPTY_SQL, statement);
-        add_run(&w, statement, values, ARRAY_LEN(values));
+        const char *const values[] = {name, value};
+        own_messages_add(ss, &w, *value ? SID_SET : SID_EMPTY, *value ? SET_SQL : EMPTY_SQL, values,
+                         ARRAY_LEN(values));
     }
-    add_parse(ss, &w, SID_COMMIT, "COMMIT", statement);
-    add_run(&w, statement, NULL, 0);
+    own_messages_add(ss, &w, SID_COMMIT, "COMMIT", NULL, 0);
     BUG_ON(w.bad);
     return internal_send_with(ss->server, &setup_messages, (struct slice){messages, w.n}, NULL);
 }

@@ -2,7 +2,7 @@
  * tenant. A connection passes between them without a reset: prepared statements overwrite each of
  * those settings. Worker's thread.
  *
- * That relies on the manager, which verifies the busiest databases' code every second. */
+ * That needs the proof of backend_proof.h. */
 #ifndef TANIST_SESSION_OVERWRITE_H
 #define TANIST_SESSION_OVERWRITE_H
 

@@ -226,7 +226,7 @@ static enum rewrite rewrite_parse(struct session *ss, const struct msg_parse *m,
         return fail_instead(ss, &no_memory);
 
     struct pstmt *p =
-        pstmt_get(&ss->w->pstmts, m->sql, m->types, m->n_types, params_backslash(ss->reported));
+        pstmt_get(&ss->w->pstmts, m->sql, m->types, m->n_types, params_syntax(ss->reported));
     if (!p)
         return REWRITE_NO_ROOM;
     ss->group->stats.client_parses++;

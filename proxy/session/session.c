@@ -16,10 +16,14 @@
 #include "custom_settings.h"
 #include "proxy/session/listen/listen.h"
 #include "login_settings.h"
+#include "marks.h"
 #include "modules.h"
 #include "named_settings.h"
+#include "new_code.h"
 #include "overwrite.h"
+#include "quick_reset.h"
 #include "session_private.h"
+#include "settings_sql.h"
 #include "setup.h"
 #include "proxy/session/prepared/sql_names.h"
 
@@ -46,10 +50,11 @@ bool session_begin(struct session *ss)
     const char *name, *value;
     params_become(&ss->reported, base->p.n > 0 ? base->told : ss->group->welcome);
     params_copy(&p, &base->p);
-    /* What is reported of tanist.* is the role's default, not the parameter's spelling (reports.h). */
+    /* What is reported of tanist.* is the role's default, not the parameter's spelling (reports.h).
+     * A value beyond ASCII is reported in the client's encoding, and must stay in the server's. */
     while (params_next(&ss->reported->p, &at, &name, &value))
         if (params_get(&p, name) && !settings_has_prefix(slice_of(name)) &&
-            params_set(&p, name, value, &e) < 0)
+            slice_is_ascii(slice_of(value)) && params_set(&p, name, value, &e) < 0)
             return false;
     own = pool_params(ss->group, &p);
     if (!own)
@@ -79,13 +84,15 @@ bool session_verify(struct session *ss, const struct internal *what)
     struct server *s = ss->server;
     char sql[GATHER_SCRATCH / 2];
     struct strbuf b;
+    struct bound_values values;
     strbuf_init(&b, sql, sizeof(sql));
+    values.n = 0;
     /* The role's default isolation may be one that a replica refuses. */
-    strbuf_adds(&b, "SET TRANSACTION ISOLATION LEVEL READ COMMITTED;");
+    strbuf_adds(&b, SETTINGS_SQL_OWN_ISOLATION);
     /* The reset comes first: what a value leaves out, as of DateStyle, must not be another session's. */
-    if (!params_diff_sql(params_said(NULL), &ss->params->p, &b) ||
+    if (!settings_sql_add_difference(ss, params_said(NULL), &b, &values) ||
         !internal_send(s, &internal_query, "RESET role;RESET session_authorization;RESET ALL") ||
-        !internal_send(s, what, sql))
+        !internal_send_bound(s, what, sql, &values))
         return false;
     params_become(&s->params, ss->params);
     return true;
@@ -308,6 +315,7 @@ void session_forget(struct session *ss)
     if (ss->loan)
         return;
     session_noticed_nothing(ss);
+    new_code_forget(ss);
     /* Numbers that an earlier connection still has may not be the latest. */
     if (ss->tx_wrote || (ss->discards.uses & DISCARD_SEQUENCES))
         ss->discards.numbers_at = 0;
@@ -337,10 +345,12 @@ void session_free(struct session *ss)
     session_noticed_nothing(ss);
     listen_sync_end(ss);
     listen_drop(ss);
+    new_code_free(ss);
     free(ss->sets);
     ss->sets = NULL;
     free(ss->keepalive_sets);
     ss->keepalive_sets = NULL;
+    marks_free(ss);
     named_clear(&ss->named);
     named_clear(&ss->made);
     session_set_unnamed(ss, NULL);
@@ -349,6 +359,7 @@ void session_free(struct session *ss)
     params_become(&ss->reported_before, NULL);
     params_unref(ss->base);
     params_unref(ss->login_settings);
+    params_become(&ss->defaults.record, NULL);
     ss->params = ss->reported = ss->base = ss->login_settings = NULL;
 }
 
@@ -431,6 +442,8 @@ static bool gives_up(const struct session *ss)
 static void on_applied(struct server *s, const struct err *refused)
 {
     struct session *ss = session_of(s->lease);
+    /* The right to set_config() may have been revoked since the login. */
+    s->close_after |= refused && strcmp(refused->sqlstate, "42501") == 0;
     if (!refused) {
         params_become(&s->params, ss->params);
     } else if (gives_up(ss) && !setup_interrupted(slice_of(refused->sqlstate)) &&
@@ -449,22 +462,10 @@ static void on_applied_afresh(struct server *s, const struct err *refused)
     on_applied(s, refused);
 }
 
-static const struct internal apply = {.at_once = true, .answer.then = on_applied};
-static const struct internal apply_afresh = {.at_once = true, .answer.then = on_applied_afresh};
-
-/* A Query is converted as a whole, so an encoding that the other settings are spelled in goes ahead in one of its own. */
-static bool ask_encoding(struct session *ss, const struct params *then, struct strbuf *sql)
-{
-    struct server *s = ss->server;
-    struct params_ref *label = pool_params(ss->group, then);
-    if (!label)
-        return false;
-    params_unref(s->params);
-    s->params = label;
-    const bool asked = internal_send(s, &internal_query, sql->p);
-    strbuf_init(sql, sql->p, sql->cap);
-    return asked;
-}
+static const struct internal apply = {INTERNAL_STATEMENTS, .at_once = true,
+                                      .answer.then = on_applied};
+static const struct internal apply_afresh = {INTERNAL_STATEMENTS, .at_once = true,
+                                             .answer.then = on_applied_afresh};
 
 /* Code can change the session user that RESET leads to (set_session_auth). This statement fails then. */
 static void add_user_check(const struct session *ss, struct strbuf *sql)
@@ -477,14 +478,12 @@ static void add_user_check(const struct session *ss, struct strbuf *sql)
                 RAW_NAME_SQL("session_user"), user);
 }
 
-/* Adds the statements that give the server the session's settings. afresh: it forgets first whatever others have set there.
- * as_query: they will be sent as a Query. */
-static bool add_settings(struct session *ss, bool afresh, bool as_query, struct strbuf *sql)
+/* Adds the statements that give the server the session's settings. afresh: it forgets first whatever others have set there. */
+static bool add_settings(struct session *ss, bool afresh, struct strbuf *sql,
+                         struct bound_values *values)
 {
     static const struct params nothing;
-    const struct params *have = params_said(ss->server->params), *want = &ss->params->p;
-    struct params between;
-    session_leaves_settings(ss->server, want);
+    const struct params *have = params_said(ss->server->params);
     /* RESET leads to the role of the login, which may lack the right to the other settings. */
     const bool has_login_role = params_get(params_said(ss->server->login_settings), "role") != NULL;
     if (afresh || has_login_role) {
@@ -494,16 +493,7 @@ static bool add_settings(struct session *ss, bool afresh, bool as_query, struct 
             add_user_check(ss, sql);
         have = &nothing;
     }
-    const size_t before = sql->n;
-    if (!params_encoding_sql(have, want, &between, sql))
-        return false;
-    if (UNLIKELY(sql->n > before)) {
-        have = &between;
-        strbuf_addc(sql, ';');
-        if (as_query && !ask_encoding(ss, &between, sql))
-            return false;
-    }
-    return params_diff_sql_for(have, want, reports_has_setting_flags(ss->server), sql);
+    return settings_sql_add_difference(ss, have, sql, values);
 }
 
 static NOINLINE enum session_sent send_difference(struct session *ss, struct slice next,
@@ -514,29 +504,41 @@ static NOINLINE enum session_sent send_difference(struct session *ss, struct sli
     bool differs = afresh || !params_equal(have, want);
     char sql[GATHER_SCRATCH / 2];
     struct strbuf b;
+    struct bound_values values;
     strbuf_init(&b, sql, sizeof(sql));
+    values.n = 0;
 
-    if (differs && overwrite_suffices(ss) && (!afresh || session_skips_reset(ss))) {
+    if (differs && s->set_config != SET_CONFIG_DENIED && overwrite_suffices(ss) &&
+        (!afresh || session_skips_reset(ss))) {
         if (!overwrite_send(ss))
             return SESSION_FAILED;
         differs = afresh = false;
     }
+    const enum quick_reset reset =
+        afresh && session_keeps_user(s) ? quick_reset_send(ss) : QUICK_RESET_UNFIT;
+    if (reset == QUICK_RESET_NO_MEMORY)
+        return SESSION_FAILED;
+    if (reset == QUICK_RESET_SENT) {
+        session_forgets(s, ss);
+        differs = afresh = false;
+    }
     /* Names beyond ASCII cannot be reset one by one: their encoding may be reset before them. */
     afresh |= differs && !params_plain_ascii(have);
-    /* A connection survives a Query that it refuses, so settings that may be refused go that way. */
-    const bool as_query = differs && (params_fragile(want) || ss->setup_failures > 0);
-    if (differs && !add_settings(ss, afresh, as_query, &b))
+    /* A connection survives a refusal that a Sync follows, so settings that may be refused go that way. */
+    const bool awaited = differs && (params_fragile(want) || ss->setup_failures > 0);
+    if (differs && !add_settings(ss, afresh, &b, &values))
         return SESSION_FAILED;
-    if (as_query)
-        return internal_send(s, afresh ? &apply_afresh : &apply, sql) ? SESSION_WAIT
-                                                                      : SESSION_FAILED;
+    if (awaited)
+        return internal_send_bound(s, afresh ? &apply_afresh : &apply, sql, &values)
+                   ? SESSION_WAIT
+                   : SESSION_FAILED;
 
     discards_add_setup(ss, discards_at_link(ss), &b);
     if (UNLIKELY(ss->asks & TOUCH_SEQUENCE))
         claim_sequences(ss);
     if (UNLIKELY(ss->asks & TOUCH_MODULE))
         modules_add_load(ss, &b);
-    if (b.truncated || (b.n > 0 && !internal_send(s, &setup_committed, sql)))
+    if (b.truncated || (b.n > 0 && !internal_send_bound(s, &setup_committed, sql, &values)))
         return SESSION_FAILED;
     if (afresh)
         session_forgets(s, ss);

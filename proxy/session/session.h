@@ -110,7 +110,7 @@ bool session_run_set(struct session *ss, const struct plain_set *set) MUST_CHECK
 
 /* Puts a new session into its group. startup: its start-up parameters; NULL if session_take_up follows. False: no memory. */
 bool session_join(struct session *ss, struct pool_group *g, const struct params *startup);
-/* Asks the linked connection to take the start-up parameters, by the Query `what`. False: they are too long. */
+/* Asks the linked connection to take the start-up parameters, by the statements `what`. False: they are too long. */
 bool session_verify(struct session *ss, const struct internal *what) MUST_CHECK;
 /* Begins the session with what that connection has reported. */
 void session_verified(struct session *ss);
@@ -156,15 +156,12 @@ void session_composes(struct server *s);
 void session_composes_locals(struct server *s);
 /* The linked server is about to run the client's batch: must it forget first what others have set there? */
 bool session_takes_over(struct session *ss) MUST_CHECK;
-/* And it does, or has done DISCARD ALL (c is NULL). */
-void session_forgets(struct server *s, const struct session *ss);
+/* And it does. */
+void session_forgets(struct server *s, struct session *ss);
 
-/* The server's label will be `then`, or nothing as the client has left it: what it has heard of. */
-void session_leaves_settings(struct server *s, const struct params *then);
-void session_leaves_all(struct server *s, const struct session *ss);
-/* The same for a connection that is about to repeat the transaction's local settings. */
+/* Notes that the connection is about to repeat the transaction's local settings. */
 void session_leaves_locals(struct server *s, const struct session *ss);
-/* Does its batch ask for custom settings, and would it see there that others have had some? */
+/* Returns true if s is unfit for the inspected batch for another reason than marks.h. */
 bool session_would_notice(const struct session *ss, const struct server *s);
 /* Lets all sessions of the group be asked for this name after code has run, if it is that of a
  * custom setting and leaves room for the catalog's names. */

@@ -6,8 +6,8 @@
 
 #include "proxy/core/session/batch.h"
 #include "proxy/core/sql/sqllex.h"
-#include "proxy/metadata/catalog_ref.h"
 #include "proxy/pool/pool.h"
+#include "modules.h"
 #include "session_private.h"
 
 enum { FACTS_OF_RESET = FACT_ALL_SETTINGS | FACT_RESETS };
@@ -50,26 +50,13 @@ bool session_spells_anew(const struct session *ss)
 }
 
 /* Every role may set a custom setting that no module defines. */
-static bool may_be_of_module(const struct catalog_ref *ref, const char *name)
-{
-    if (!ref || (catalog_setting(&ref->cat, slice_of(name)) & CATALOG_BIT_MODULE))
-        return true;
-    const struct slice prefix = {name, strcspn(name, ".") + 1};
-    for (const char *list = ref->modules.names; *list;) {
-        const struct slice known = str_list_next(&list);
-        if (known.n >= prefix.n && memcmp(known.p, prefix.p, prefix.n) == 0)
-            return true;
-    }
-    return false;
-}
-
 bool session_may_borrow_right(const struct session *ss)
 {
     if (!params_get(&ss->params->p, "role") && !look_names_have(ss->names, "role"))
         return false;
     uint16_t at = 0;
     for (const char *name; ss->names && look_name_next(ss->names, &at, &name);)
-        if (strchr(name, '.') && may_be_of_module(ss->group->catalog, name))
+        if (strchr(name, '.') && modules_may_define(ss->group->catalog, name))
             return true;
     /* A SET has that fact alone unless look_name_kind knows that every role may make it. */
     return (ss->facts & FACTS_OF_RESET) == FACT_ALL_SETTINGS;

@@ -12,10 +12,12 @@
 #include "advisory_locks.h"
 #include "proxy/session/listen/channels.h"
 #include "proxy/session/listen/listen.h"
+#include "marks.h"
 #include "modules.h"
 #include "named_settings.h"
 #include "placeholders.h"
 #include "session_private.h"
+#include "settings_sql.h"
 #include "proxy/session/prepared/sql_names.h"
 #include "temp_buffers.h"
 
@@ -29,7 +31,9 @@ static void on_synced(struct session *ss);
 
 static const struct internal state_query = {.at_once = true,
                                             .answer = {.row = on_row, .then = on_state_read}};
-static const struct internal restore_query = {.at_once = true, .answer.then = on_restored};
+static const struct internal restore_query = {INTERNAL_STATEMENTS, .at_once = true,
+                                              .answer.then = on_restored};
+static const struct internal refill_query = {.at_once = true, .answer.then = on_restored};
 
 enum { SESSION_OBJECTS = TOUCH_TEMP | TOUCH_LOCKS | TOUCH_CURSORS | TOUCH_LISTEN | TOUCH_PREPARED };
 
@@ -49,9 +53,10 @@ static bool must_restore_role(const struct session *ss)
 
 static struct look_ask wanted_state(struct session *ss)
 {
-    const bool all = (ss->touches & TOUCH_SETTINGS) &&
-                     ((ss->facts & FACT_ALL_SETTINGS) || session_spells_anew(ss) ||
-                      session_may_borrow_right(ss) || (ss->pinned & LOOK_PRIVILEGE));
+    const bool all = ss->code.reads_settings ||
+                     ((ss->touches & TOUCH_SETTINGS) &&
+                      ((ss->facts & FACT_ALL_SETTINGS) || session_spells_anew(ss) ||
+                       session_may_borrow_right(ss) || (ss->pinned & LOOK_PRIVILEGE)));
     return (struct look_ask){
         .objects =
             ((ss->touches | ss->releases | ss->pinned) & SESSION_OBJECTS) | (all ? LOOK_ROLE : 0U),
@@ -75,24 +80,37 @@ static bool begins_on_replica(const struct server *s)
     return s->tx == TX_IDLE && s->fresh_at != USEC_NEVER;
 }
 
+/* Returns true if the values were read in another encoding than the one that is to be restored. */
+static bool would_misspell(const struct session *ss)
+{
+    const char *wanted = params_get(&ss->params->p, "client_encoding");
+    const char *used = params_get(params_said(ss->server->reports), "client_encoding");
+    return wanted && used && strcmp(wanted, used) != 0 &&
+           !params_plain_ascii(params_said(ss->server->params));
+}
+
 /* A RESET took away what the client asked for at its start: it is set again, and reported to the client. */
 static bool restore(struct session *ss)
 {
     struct server *s = ss->server;
     char sql[GATHER_SCRATCH / 3];
     struct strbuf b;
+    struct bound_values values;
     strbuf_init(&b, sql, sizeof(sql));
+    values.n = 0;
     const struct params *have = params_said(s->params);
     const bool listens = ss->unlisten && !(ss->pinned & TOUCH_LISTEN);
     ss->unlisten = false;
     if (!listens && (s->params == ss->params || params_equal(have, &ss->params->p)))
         return false;
     if (begins_on_replica(s))
-        strbuf_adds(&b, OWN_ISOLATION);
+        strbuf_adds(&b, SETTINGS_SQL_OWN_ISOLATION);
     if (listens)
         strbuf_adds(&b, "UNLISTEN *;");
-    if (!params_diff_sql(have, &ss->params->p, &b) ||
-        !internal_send(ss->server, &restore_query, sql)) {
+    if (would_misspell(ss))
+        session_set_pins(ss, ss->pinned | LOOK_STATE);
+    if (!settings_sql_add_difference(ss, have, &b, &values) ||
+        !internal_send_bound(ss->server, &restore_query, sql, &values)) {
         session_set_pins(ss, ss->pinned | LOOK_STATE);
         return false;
     }
@@ -115,18 +133,18 @@ unsigned session_unread_changes(const struct session *ss)
 
 static void refill(struct session *ss, const struct params *base)
 {
-    if (base->n == 0) {
-        on_restored(ss->server, NULL);
-        return;
-    }
-    const bool local = ss->refill == REFILL_LOCAL;
     char sql[GATHER_SCRATCH / 3];
     struct strbuf b;
     strbuf_init(&b, sql, sizeof(sql));
     if (begins_on_replica(ss->server))
         strbuf_adds(&b, OWN_ISOLATION);
-    if (params_refill_sql(base, local, must_restore_role(ss), &b) &&
-        internal_send(ss->server, &restore_query, sql))
+    const size_t empty = b.n;
+    const bool fits = settings_sql_add_refill(ss, base, must_restore_role(ss), &b);
+    if (fits && b.n == empty) {
+        on_restored(ss->server, NULL);
+        return;
+    }
+    if (fits && internal_send(ss->server, &refill_query, sql))
         return;
     session_set_pins(ss, ss->pinned | LOOK_STATE);
     session_over(ss);
@@ -177,7 +195,7 @@ static void query_state(struct session *ss)
         refill(ss, ask.base);
         return;
     }
-    if (!session_unread_changes(ss)) {
+    if (!session_unread_changes(ss) && !ss->code.reads_settings) {
         session_finish(ss);
         return;
     }
@@ -318,13 +336,17 @@ void session_query_state(struct session *ss)
 
 static void on_row(struct server *s, const uint8_t *body, size_t n)
 {
-    struct slice name, value, statement;
+    struct slice name, value, statement, setting;
     if (!look_read_row(s->look, body, n, &name, &value))
         return;
     struct session *ss = session_of(s->lease);
     if (slice_eq(name, "?none")) { /* nothing is there that Parse made: a function may drop that */
         if (s->prepared.lru.count > 0)
             session_drop_names(ss);
+        return;
+    }
+    if (look_named(name, LOOK_EMPTY, &setting)) {
+        marks_see_name(ss, setting);
         return;
     }
     if (look_named(name, LOOK_STATEMENT, &statement)) {
@@ -356,10 +378,22 @@ static bool adopt(struct session *ss, struct look_seen *seen)
     return true;
 }
 
+static void on_marker_sent(struct server *s, const struct err *)
+{
+    struct session *ss = session_of(s->lease);
+    if (listen_sync(ss))
+        ss->synced = on_synced;
+    else
+        on_synced(ss);
+}
+
 /* All earlier notifications have arrived. The shared connection takes the new channels if it can. */
 static void on_synced(struct session *ss)
 {
-    if (listen_ready(ss)) {
+    static const struct internal marker = {.at_once = true, .answer.then = on_marker_sent};
+    if (listen_send_marker(ss, &marker))
+        return;
+    if (listen_end_marker(ss) && listen_ready(ss)) {
         listen_live(ss);
         ss->listen_answered = false;
     } else { /* the session listens to the new ones by itself, then */
@@ -395,6 +429,7 @@ static void on_state_read(struct server *s, const struct err *refused)
         session_adopt_names(ss, ok);
         found |= ok ? 0U : TOUCH_PREPARED;
     }
+    ss->listen_answered = listen_is_on_backend(ss);
     if (!refused && session_take_channels(ss, seen))
         found &= ~(unsigned)TOUCH_LISTEN;
     if (!refused && code_changed_user(ss, seen))

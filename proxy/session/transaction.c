@@ -6,8 +6,12 @@
 #include "replication/base/bug.h"
 #include "proxy/core/session/batch.h"
 #include "proxy/pool/pool.h"
+#include "backend_proof.h"
 #include "keepalive_sets.h"
+#include "proxy/session/listen/listen.h"
+#include "marks.h"
 #include "named_settings.h"
+#include "new_code.h"
 #include "session_private.h"
 
 void session_defer_begin(struct session *ss)
@@ -33,6 +37,7 @@ void session_batch_reset(struct session *ss)
         free(ss->sets);
         ss->sets = NULL;
     }
+    ss->marks.batch = (struct batch_marks){.path = ss->marks.path};
     ss->discards.uses = 0;
     ss->discards.alone = ss->discards.bound = ss->in_long_query = false;
     session_names_reset(ss);
@@ -53,6 +58,8 @@ void session_batch_ends(struct session *ss, enum tx_status status)
     if (UNLIKELY(b->facts & FACT_DISCARDS_ALL) && b->error == BATCH_FINE && status == TX_IDLE)
         server_forget_unnamed(s);
     ss->setup_failures = 0;
+    backend_proof_note_batch(ss);
+    marks_batch_ends(ss);
     /* Code of the batch may have changed settings before it made a plan. */
     if (ss->discards.uses)
         discards_add_plans(ss);
@@ -66,7 +73,7 @@ void session_batch_ends(struct session *ss, enum tx_status status)
     if (UNLIKELY(ss->resets != NULL))
         named_settings_settle(ss);
     if (UNLIKELY(ss->touches & TOUCH_LISTEN) && status != TX_IDLE)
-        ss->listen_answered = true;
+        ss->listen_answered = listen_is_on_backend(ss);
     /* A rollback has taken the channels off the server, and the next transaction is open already. */
     if (UNLIKELY(ss->undo == UNDONE) && status != TX_IDLE) {
         ss->replayed = REPLAYED_NOT;
@@ -86,6 +93,9 @@ void session_transaction_ends(struct session *ss, bool on_replica)
     if (ss->tx_wrote && !on_replica)
         session_wrote(ss);
     ss->tx_wrote = ss->discards.unsettled = false;
+    new_code_forget(ss);
+    ss->marks.path = ss->marks.batch.path = (struct path_changes){0};
+    ss->marks.computes_names = ss->marks.ran_ddl = ss->marks.tries = false;
     if (UNLIKELY(ss->reported_before != NULL))
         params_become(&ss->reported_before, NULL);
     if (UNLIKELY(ss->keepalive_sets != NULL))

@@ -45,7 +45,8 @@ enum fence_step {
     FENCE_POLL,
     FENCE_JUDGE_POLL,
     FENCE_END_CLIENTS,
-    FENCE_END_SUPERUSERS
+    FENCE_END_SUPERUSERS,
+    FENCE_AWAIT_LISTENERS
 };
 
 static enum actions_verdict go_on_at(struct actions_run *r, enum fence_step next, const char *text)
@@ -102,7 +103,8 @@ enum actions_verdict actions_fence_step(struct actions_run *r, const struct pgre
                          "AND a.wait_event IS DISTINCT FROM 'SyncRep'",
                          STEP_OPTIONAL);
     default:
-        return STEP_DONE;
+        r->at = FENCE_AWAIT_LISTENERS;
+        return actions_await_listeners(r, prev);
     }
 }
 

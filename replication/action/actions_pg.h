@@ -7,6 +7,9 @@
 
 #include "actions.h"
 
+/* By this query a fence knows the connections that listen for notifications, and waits for them. */
+#define ACTIONS_LISTENER_POLL "SELECT pg_catalog.txid_current_snapshot() AS notified_until"
+
 /* Returns owned (freed by its close), or NULL without memory. */
 struct actions *actions_pg_new(uv_loop_t *loop, const struct clock *clock);
 

@@ -53,6 +53,14 @@ struct actions_consumers {
     char unconfirmed[SQL_MAX / 2];
 };
 
+/* The progress of actions_await_listeners(). */
+struct actions_listeners {
+    usec_t until;
+    /* The present round began at this time of the server, in microseconds. */
+    uint64_t since;
+    int rounds;
+};
+
 struct actions_run {
     struct list_node link;
     struct actions_pg *owner;
@@ -77,6 +85,7 @@ struct actions_run {
     int target_queries;
     char target_plan[ACTIONS_TARGET_PLAN_MAX];
     struct actions_consumers consumers;
+    struct actions_listeners listeners;
     int busy_polls; /* FENCE: how often the checkpointer was seen at work */
     enum { ORDER_LOCK_NONE = 0, ORDER_LOCK_TRIED, ORDER_LOCK_AWAITED, ORDER_LOCK_HELD } order_lock;
     enum actions_stage stage;
@@ -100,6 +109,8 @@ enum actions_verdict actions_clear_target_step(struct actions_run *r, const stru
 enum actions_verdict actions_clear_target(struct actions_run *r, const struct pgresult *prev);
 /* Gives logical consumers a moment to confirm all WAL, and fills r->consumers. Call it until it returns STEP_DONE. */
 enum actions_verdict actions_await_consumers(struct actions_run *r, const struct pgresult *prev);
+/* Gives every tanist a moment to receive the last notifications. Call it until it returns STEP_DONE. */
+enum actions_verdict actions_await_listeners(struct actions_run *r, const struct pgresult *prev);
 
 #define ACTIONS_READ_CONNINFO "SELECT pg_catalog.current_setting('primary_conninfo', true)"
 /* The step before a statement that holds a primary_conninfo. */

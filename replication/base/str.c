@@ -163,8 +163,39 @@ void strbuf_addf(struct strbuf *b, const char *fmt, ...)
     va_end(ap);
 }
 
+/* In Shift JIS and its like, the second byte of a character can be that of a backslash. One character
+ * of SHIFT_JIS_2004 becomes a backslash when it is converted. */
+static bool escapes_by_encoding(const char *cstr)
+{
+    for (const unsigned char *p = (const unsigned char *)cstr; *p; p++)
+        if ((p[0] >= 0x80 && p[1] == '\\') || (p[0] == 0x81 && p[1] == '_'))
+            return true;
+    return false;
+}
+
+/* The tag is longer than any that the text has or begins. */
+static void add_dollar_quoted(struct strbuf *b, const char *cstr)
+{
+    size_t length = 1;
+    for (const char *p = strchr(cstr, '$'); p; p = strchr(p + 1, '$')) {
+        const size_t taken = strspn(p + 1, "q");
+        length = taken >= length ? taken + 1 : length;
+    }
+    for (int side = 0; side < 2; side++) {
+        strbuf_addc(b, '$');
+        for (size_t i = 0; i < length; i++)
+            strbuf_addc(b, 'q');
+        strbuf_addc(b, '$');
+        strbuf_adds(b, side == 0 ? cstr : "");
+    }
+}
+
 void strbuf_add_sql_literal(struct strbuf *b, const char *cstr)
 {
+    if (escapes_by_encoding(cstr)) {
+        add_dollar_quoted(b, cstr);
+        return;
+    }
     if (strchr(cstr, '\\'))
         strbuf_addc(b, 'E');
     strbuf_addc(b, '\'');

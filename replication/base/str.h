@@ -71,7 +71,7 @@ void strbuf_vaddf(struct strbuf *b, const char *fmt, va_list ap) PRINTF_LIKE(2, 
 void strbuf_vadd_line(struct strbuf *b, const char *fmt, va_list ap) PRINTF_LIKE(2, 0);
 
 /* SQL quoting, as PostgreSQL's quote_literal does it (a backslash gives the E'' form, right with either setting of
- * standard_conforming_strings); identifiers are always quoted, which needs no list of keywords. A JSON string with
+ * standard_conforming_strings and client_encoding); identifiers are always quoted, which needs no list of keywords. A JSON string with
  * its quotes; bytes that are not UTF-8 become U+FFFD. */
 void strbuf_add_sql_literal(struct strbuf *b, const char *cstr);
 void strbuf_add_sql_ident(struct strbuf *b, const char *cstr);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "replication/action/actions_pg.h"
 #include "replication/base/bug.h"
 #include "replication/base/embed_sql.h"
 #include "replication/base/list.h"
@@ -160,11 +161,6 @@ void ear_on_lost(void *arg, const struct err *e)
     ear_fail(r);
 }
 
-bool ear_is_loss(const struct err *e, enum pgconn_fail fail)
-{
-    return fail != PGCONN_OK && (fail != PGCONN_SERVER || strncmp(e->sqlstate, "22", 2) == 0);
-}
-
 static void report_gap(struct ear *r)
 {
     if (r->gap_reported_at == 0)
@@ -261,7 +257,7 @@ static void on_snapshot(void *arg, const struct pgresult *res, const struct err 
         r->snapshot = strdup(snapshot);
         r->snapshot_at = now_of(r);
     }
-    if (ear_is_loss(e, fail))
+    if (ear_is_loss(fail))
         ear_on_lost(r, e);
     else if (r->phase == EAR_FLUSHING)
         ear_release(r);
@@ -277,7 +273,7 @@ static void on_commits_since(void *arg, const struct pgresult *res, const struct
     if (any && strcmp(any, "f") == 0 && r->gap_reported_at == 0)
         r->lost_at = 0;
     forget_snapshot(r);
-    if (ear_is_loss(e, fail))
+    if (ear_is_loss(fail))
         ear_on_lost(r, e);
     ear_step(r);
 }
@@ -302,17 +298,17 @@ static void query_commits_since(struct ear *r)
 static void on_mark_sent(void *arg, const struct pgresult *, const struct err *e,
                          enum pgconn_fail fail)
 {
-    if (ear_is_loss(e, fail))
+    if (ear_is_loss(fail))
         ear_on_lost(arg, e);
     ear_step(arg);
 }
 
 static void send_mark(struct ear *r)
 {
-    char sql[sizeof(BEFORE_NOTIFY) + 3 * (size_t)CHANNELS_NAME_MAX];
+    char sql[sizeof(CHANNELS_BEFORE_NOTIFY) + 3 * (size_t)CHANNELS_NAME_MAX];
     struct strbuf b;
     strbuf_init(&b, sql, sizeof(sql));
-    strbuf_adds(&b, BEFORE_NOTIFY "NOTIFY ");
+    strbuf_adds(&b, CHANNELS_BEFORE_NOTIFY "NOTIFY ");
     strbuf_add_sql_ident(&b, r->mark_channel);
     strbuf_addf(&b, ", '%u'", r->mark);
     r->mark = 0;
@@ -370,8 +366,7 @@ static void ear_ask(struct ear *r)
         ear_release(r);
     }
     if (r->wants_snapshot) {
-        const struct pgconn_query q = {.sql = "SELECT pg_catalog.txid_current_snapshot()",
-                                       .timeout = COMMAND_MAX};
+        const struct pgconn_query q = {.sql = ACTIONS_LISTENER_POLL, .timeout = COMMAND_MAX};
         r->wants_snapshot = false;
         pgcontrol_query(&r->control, &q, on_snapshot);
     } else if (r->mark && r->successor.state != PGCONTROL_BUSY) {
@@ -478,7 +473,7 @@ static void on_timer(uv_timer_t *t)
     LIST_FOR_EACH (n, &s->ears) {
         struct ear *r = LIST_ENTRY(n, struct ear, link);
         /* Other members and direct clients may commit on the old primary until it is fenced. A
-         * commit after the last snapshot counts as a gap. */
+         * commit after the last snapshot counts as a gap, so the fence waits for these polls. */
         if (r->phase == EAR_FLUSHED && r->control.state != PGCONTROL_CLOSED)
             uv_timer_start(t, on_timer, SNAPSHOT_MS, RETRY_MS);
         r->wants_snapshot |= r->phase == EAR_FLUSHED && !pgcontrol_pending(&r->control);

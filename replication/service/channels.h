@@ -18,14 +18,18 @@
 
 struct manager;
 
-enum { CHANNELS_MAX = 100000, CHANNELS_NAME_MAX = 64 };
+enum { CHANNELS_MAX = 100000, CHANNELS_NAME_MAX = 64, CHANNELS_ENCODING_MAX = 16 };
 /* The longest that writers wait for connections to listen on a new primary. */
 enum { CHANNELS_MOVE_MS = 2000 };
 
-/* Channels and payloads are in the source's encoding, to which the server converts them. */
+/* This goes ahead of a marker, because another session holds the lock of NOTIFY for as long as its
+ * commit waits for a standby. */
+#define CHANNELS_BEFORE_NOTIFY "SET LOCAL lock_timeout = 200; SET LOCAL synchronous_commit = off;"
+
+/* The encoding is the database's own, so the server converts no channel or payload, and none can fail. */
 struct channels_source {
     int cluster;
-    char dbname[CHANNELS_NAME_MAX], encoding[16];
+    char dbname[CHANNELS_NAME_MAX], encoding[CHANNELS_ENCODING_MAX];
 };
 
 static inline bool channels_source_eq(const struct channels_source *a,

@@ -11,9 +11,6 @@ enum { BATCH_MAX = 50, BUCKETS = 512 };
 enum { BATCH_SQL_MAX = (BATCH_MAX + 1) * (CHANNELS_NAME_MAX * 2 + 16) };
 enum { COMMAND_MAX = 10 * USEC_PER_SEC, MOVE_MAX = CHANNELS_MOVE_MS * USEC_PER_MS };
 
-/* Another session holds the lock of NOTIFY for as long as its commit waits for a standby. */
-#define BEFORE_NOTIFY "SET LOCAL lock_timeout = 200; SET LOCAL synchronous_commit = off;"
-
 /* The part of a connection in a change of the primary, in this order. */
 enum ear_phase {
     EAR_STEADY = 0,
@@ -68,9 +65,11 @@ struct ear {
 void ear_step(void *arg);
 /* Closes the connection, which may mean a gap. The argument is the struct ear. */
 void ear_on_lost(void *arg, const struct err *e);
-/* Returns true if a query has failed with its connection, or because the server could not convert a
- * notification, which is then lost. */
-bool ear_is_loss(const struct err *e, enum pgconn_fail fail);
+/* Returns true if a query has failed with its connection. */
+static inline bool ear_is_loss(enum pgconn_fail fail)
+{
+    return fail != PGCONN_OK && fail != PGCONN_SERVER;
+}
 
 /* The kind of ear.successor. */
 extern const struct pgcontrol_kind ear_successor_kind;

@@ -68,7 +68,7 @@ static void on_marked(void *arg, const struct pgresult *res, const struct err *e
         pgcontrol_query(&r->control,
                         &(struct pgconn_query){.sql = "COMMIT", .timeout = COMMAND_MAX},
                         on_switched);
-    } else if (r->muted || r->control.state == PGCONTROL_CLOSED || ear_is_loss(e, fail)) {
+    } else if (r->muted || r->control.state == PGCONTROL_CLOSED || ear_is_loss(fail)) {
         on_switched(r, res, e, fail);
     } else {
         r->marker[0] = '\0';
@@ -99,7 +99,7 @@ void ear_hand_over(struct ear *r)
                         on_copied);
         return;
     }
-    strbuf_addf(&b, BEFORE_NOTIFY "LISTEN %s; NOTIFY %s", r->marker, r->marker);
+    strbuf_addf(&b, CHANNELS_BEFORE_NOTIFY "LISTEN %s; NOTIFY %s", r->marker, r->marker);
     pgcontrol_query(&r->control, &(struct pgconn_query){.sql = sql, .timeout = COMMAND_MAX},
                     on_marked);
 }

@@ -63,8 +63,6 @@ struct line {
     struct list waiting;
     struct request *current;
     usec_t used_at;
-    /* The connection is not closed for being idle before this time (query_spec.keep). */
-    usec_t kept_until;
     struct err last_error;
 };
 
@@ -344,8 +342,7 @@ static void on_answer(void *arg, const struct pgresult *r, const struct err *e,
     if (l->service->closing)
         return;
     /* DROP DATABASE and a rename wait until other sessions have left. */
-    if (l->has_dbname && list_empty(&l->waiting) && !pgcontrol_pending(&l->control) &&
-        l->used_at >= l->kept_until)
+    if (l->has_dbname && list_empty(&l->waiting) && !pgcontrol_pending(&l->control))
         pgcontrol_close(&l->control);
     line_step(l);
 }
@@ -457,7 +454,7 @@ static void on_timer(uv_timer_t *t)
         line_expire(l, now);
         line_step(l);
         if (!l->current && list_empty(&l->waiting) && !pgcontrol_pending(&l->control) &&
-            now - l->used_at > (l->has_dbname ? 0 : IDLE_MAX) && now >= l->kept_until)
+            now - l->used_at > (l->has_dbname ? 0 : IDLE_MAX))
             line_free(l);
         else
             rests &= !l->has_dbname; /* its connection would keep the database from being dropped */
@@ -528,8 +525,6 @@ int manager_query(struct manager *m, const struct query_spec *spec, query_cb cb,
     struct request *q = request_new(spec, cb, arg, clock_now(m->clock));
     if (!q)
         return err_set(e, ERR_NOMEM, "out of memory");
-    if (spec->keep > 0)
-        l->kept_until = clock_now(m->clock) + spec->keep;
     s->pending++;
     err_clear(&l->last_error);
     list_push_back(&l->waiting, &q->link);

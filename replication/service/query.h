@@ -21,7 +21,7 @@ enum { QUERY_PENDING_MAX = 4096, QUERY_PARAMS_MAX = 4, QUERY_ROWS_MAX = 1000000 
 
 struct query_spec {
     int cluster;
-    /* NULL: the monitor's database. Empty: the same, but by a connection that ends as `keep` says. */
+    /* NULL: the monitor's database. Empty: the same, but by a connection that ends with the answer. */
     const char *dbname;
     const char *sql;
     const char *params[QUERY_PARAMS_MAX];
@@ -33,9 +33,6 @@ struct query_spec {
     const char *node;
     /* The time for waiting and running, but a query that is sent has at least half of it. */
     usec_t timeout;
-    /* The connection to dbname stays open for so long from now, for the next query. Meanwhile it
-     * blocks a DROP DATABASE that bypasses tanist. 0: it ends with the answer. */
-    usec_t keep;
     /* sql is a constant that runs often, so each connection prepares it. */
     bool repeated;
     /* sql is the operator's, and runs with the search_path that the monitoring role usually has. */

@@ -139,8 +139,8 @@ struct table *fake_answers_rows(const struct query_spec *q)
         add_roles(t, q->params[0], q->params[1]);
     else if (q->sql == roles_sql_fingerprint || q->sql == roles_sql_fingerprint_public)
         add_roles(t, "{}", "{}");
-    else if (q->sql == catalog_sql_version || q->sql == catalog_sql_code)
-        add_row(t, (const char *[]){version, "0/1000", version, version, "f"}, 5);
+    else if (q->sql == catalog_sql_version)
+        add_row(t, (const char *[]){version, "0/1000", version, version, "f", version, "700"}, 7);
     else if (q->sql == catalog_sql_moved)
         add_row(t, (const char *[]){"6462", version}, 2);
     else if (q->sql == catalog_sql_settings)

@@ -45,7 +45,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static const char nothing[1] = "";
     struct slice sql = {.p = size ? (const char *)data : nothing, .n = size};
-    struct classify_opts opts = {.backslash = true};
+    struct classify_opts opts = {.syntax = LEX_BACKSLASH};
     check(sql, &opts);
     struct classification c = check(sql, NULL);
     if (c.bits == CLASS_READ) {

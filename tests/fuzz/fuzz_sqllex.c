@@ -7,10 +7,10 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static size_t walk(struct slice text, bool backslash, bool raw, size_t *tokens)
+static size_t walk(struct slice text, enum lex_syntax syntax, bool raw, size_t *tokens)
 {
     struct lexer lx;
-    lex_init(&lx, text, backslash);
+    lex_init(&lx, text, syntax);
     const char *at = text.p;
     *tokens = 0;
     for (size_t i = 0;; i++) {
@@ -34,10 +34,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static const char nothing[1] = "";
     struct slice text = {.p = size ? (const char *)data : nothing, .n = size};
-    for (int backslash = 0; backslash < 2; backslash++) {
+    for (enum lex_syntax syntax = LEX_STANDARD; syntax < 2 * LEX_WIDE_BACKSLASH; syntax++) {
         size_t a, b;
-        size_t end_a = walk(text, backslash, false, &a);
-        size_t end_b = walk(text, backslash, true, &b);
+        size_t end_a = walk(text, syntax, false, &a);
+        size_t end_b = walk(text, syntax, true, &b);
         BUG_ON(a != b || end_a != end_b);
     }
     return 0;

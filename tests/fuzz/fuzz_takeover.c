@@ -77,6 +77,7 @@ static void rewrite_session(const uint8_t *data, size_t size)
     }
     for (uint32_t i = 0; i < c.n_channels; i++)
         carried_write_channel(&w, carried_read_channel(&r).p);
+    carried_write_defaults(&w, carried_read_defaults(&r));
     const struct carried_place place = carried_read_place(&r);
     carried_write_place(&w, &place);
     BUG_ON(!reader_done(&r) || w.bad || w.n != size);

@@ -55,10 +55,11 @@ sub statements_of
     return @statements;
 }
 
+# A probe reads other catalogs than pg_database.
 sub _asks_position
 {
     my ($sql) = @_;
-    return $sql =~ /pg_(?:current|last)_wal_\w*lsn/ && $sql !~ /\b(?:FROM|JOIN)\s+(?:pg_catalog[.])?pg_\w+\b(?![.(])/;
+    return $sql =~ /pg_(?:current|last)_wal_\w*lsn/ && $sql !~ /\b(?:FROM|JOIN)\s+(?:pg_catalog[.])?pg_(?!database\b)\w+\b(?![.(])/;
 }
 
 # Adds one packet from a tanist to %$sent.

@@ -516,7 +516,7 @@ static bool backslash;
 static struct classification classify(const char *sql)
 {
     struct classification c;
-    const struct classify_opts opts = {.backslash = backslash};
+    const struct classify_opts opts = {.syntax = backslash ? LEX_BACKSLASH : LEX_STANDARD};
     classify_sql(slice_of(sql), &catalog, &opts, &c);
     return c;
 }

@@ -155,10 +155,10 @@ $c->pause_replay('pg2');
 $mark = $t->log_offset;
 $c->sql('pg1', q(ALTER ROLE guest SET work_mem = '24MB'));
 $t->wait_for_event('roles.changed', $mark, user => 'guest');
-my $default = q(SELECT pg_is_in_recovery() || ' ' || current_setting('work_mem'));
-is($lagging->value($default), 'true 23MB', 'a replica that has not replayed ALTER ROLE SET has the old default');
+my $default = q(SELECT concat_ws(' ', pg_is_in_recovery(), current_setting(name), reset_val::int / 1024) FROM pg_settings WHERE name = 'work_mem');
+is($lagging->value($default), 't 23MB 23', 'a replica that has not replayed ALTER ROLE SET has the old default');
 $c->resume_replay('pg2');
-becomes(sub { $lagging->value($default) }, qr/^true 24MB$/, 'its connections are replaced when it has');
+becomes(sub { $lagging->value($default) }, qr/^t 23MB 24$/, 'its connections are replaced when it has, and the session keeps its value');
 $lagging->terminate;
 
 # A pool without a key keeps its connections, but none whose defaults are older than a session.

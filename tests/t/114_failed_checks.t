@@ -84,7 +84,6 @@ SQL
     my $refusals = () = PostgreSQL::Test::Utils::slurp_file($c->node('pg1')->logfile) =~ /permission denied for database/g;
     is($refusals, 1, 'the refused login is not repeated at once');
 
-    # Checks of code would have been refused too, and counted above. They begin only now.
     $t->set('pool *', server_reset_query_always => 'off');
     $t->reload;
     $app->value('SELECT * FROM sets');

@@ -144,16 +144,29 @@ subtest 'the client cancels while its settings are applied' => sub {
 };
 
 subtest 'the settings fail on every connection' => sub {
-    my $w = tuned();
+    must($admin, 'ALTER ROLE app SUPERUSER');
     hand_over();
-    must($admin, 'REVOKE EXECUTE ON FUNCTION set_config FROM PUBLIC');
+    my $w = tuned('SET track_io_timing = on');
+    hand_over();
+    must($admin, 'ALTER ROLE app NOSUPERUSER');
+    hand_over();
     for my $form (sort keys %requests) {
         $w->send_raw($requests{$form}->("never $form"));
         is(outcome($w->result), '42501 I', "$form: the request gets the error");
     }
-    must($admin, 'GRANT EXECUTE ON FUNCTION set_config TO PUBLIC');
     is(seen('never'), '', 'no statement ran');
+    must($admin, 'ALTER ROLE app SUPERUSER');
     is($w->value('SHOW work_mem'), '5MB', 'the session goes on afterwards');
+    must($admin, 'ALTER ROLE app NOSUPERUSER');
+};
+
+subtest 'set_config() is revoked after the login of a connection' => sub {
+    my $w = tuned();
+    hand_over();
+    must($admin, 'REVOKE EXECUTE ON FUNCTION set_config FROM PUBLIC');
+    is(outcome($w->query(insert('revoked'))), 'INSERT 0 1 I', 'the request succeeds');
+    is(seen('revoked'), 'app 5MB', 'it ran once, with its own settings');
+    must($admin, 'GRANT EXECUTE ON FUNCTION set_config TO PUBLIC');
 };
 
 subtest 'pg_cancel_backend() hits a PREPARE that is repeated' => sub {

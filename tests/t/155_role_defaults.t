@@ -97,7 +97,8 @@ subtest 'a new default of a role' => sub {
 
     my @strict = sessions('strict');
     $c->sql('pg1', 'ALTER ROLE strict RESET ALL');
-    eventually_ok(sub { lend_reads(@strict) }, 'so does that role after RESET');
+    eventually_ok(sub { lend_reads(sessions('strict')) }, 'so do new sessions of that role after RESET');
+    is(see_later_commits('BEGIN', @strict), 0, 'its open sessions keep their level');
 };
 
 subtest 'a default that the replica has not replayed' => sub {

@@ -11,6 +11,9 @@ use TestEnv qw(eventually_ok poll_until);
 use PostgreSQL::Test::Cluster;
 use Test::More;
 
+# liar() executes a command that it does not spell out, and is to pin no session.
+Tanist->always(routing => { stateless_functions => 'liar' });
+
 my $c = TanistCluster->new(replicas => 2);
 # here() is declared STABLE: a call of it is a read. Its answer is the port of the node that ran it.
 $c->sql('pg1', <<'SQL', 'app');

@@ -9,6 +9,9 @@ use Wire;
 use Routes qw(role_of wait_catalog);
 use Test::More;
 
+# run() executes a command that it does not spell out, and is to pin no session.
+Tanist->always(routing => { stateless_functions => 'run' });
+
 my $c = TanistCluster->new(replicas => 1);
 $c->node('pg1')->append_conf('postgresql.conf', "site.name = 'a'");
 $c->node('pg1')->reload;

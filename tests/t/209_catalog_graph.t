@@ -11,7 +11,7 @@ use PostgreSQL::Test::Utils qw(slurp_file);
 use Test::More;
 
 # The node of a statement is to depend on its code, and not on a pin.
-Tanist->always(routing => { stateless_functions => 'pg_backend_pid, ask' });
+Tanist->always(routing => { stateless_functions => 'pg_backend_pid, ask, plpgsql' });
 
 # The WAL writer is slow, so that a commit that does not wait for it stays unflushed.
 # A new database must read on the replica.

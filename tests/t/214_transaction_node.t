@@ -10,6 +10,9 @@ use Wire;
 use TestEnv qw(eventually_ok poll_until);
 use Test::More;
 
+# liar() executes a command that it does not spell out, and is to pin no session.
+Tanist->always(routing => { stateless_functions => 'liar' });
+
 my $c = TanistCluster->new(replicas => 1, conf => "max_prepared_transactions = 10\n");
 $c->sql('pg1', <<'SQL', 'app');
 CREATE TABLE t (a int);

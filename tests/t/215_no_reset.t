@@ -1,19 +1,17 @@
-# Sessions take turns on a server connection without a reset while the database's code is known to set nothing. Code that is
-# changed directly on a node leaks nothing after two seconds.
+# Sessions take turns on a server connection without a reset while the WAL stream proves that their code sets nothing. Code that
+# is changed directly on a node leaks nothing.
 use strict;
 use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/../lib";
+use Current;
 use TanistCluster;
 use Tanist;
 use Wire;
-use List::Util qw(max);
 use PostgreSQL::Test::Utils qw(slurp_file);
 use TestEnv qw(eventually_ok poll_until);
-use Time::HiRes qw(clock_gettime CLOCK_MONOTONIC);
 use Test::More;
 
-my $BOUND = 2;
 my $SETS  = q(set_config('search_path', 'elsewhere', false));
 my $UPDATES = q(UPDATE pg_settings SET setting = 'elsewhere' WHERE name = 'search_path');
 
@@ -68,14 +66,13 @@ for my $node (qw(pg1 pg2)) {
 }
 $c->wait_catchup;
 
-# Level eventual lets a replica that has not replayed new code serve reads. The WAL stream would find changed code before the checks do.
+# Level eventual lets a replica that has not replayed new code serve reads.
 my $t = Tanist->new(cluster => $c, settings => {
         tanist   => { workers          => 1 },
         'pool *' => { pool_size        => 1 },
-        routing  => { read_write_split => 'off', consistency => 'eventual', max_lag => '1h', wal_stream => 'off' } });
+        routing  => { read_write_split => 'off', consistency => 'eventual', max_lag => '1h' } });
 $t->start;
 
-sub now { return clock_gettime(CLOCK_MONOTONIC) }
 sub must { my ($w, @sql) = @_; for (@sql) { my $r = $w->query($_); die "$_: $r->{error}{M}\n" if $r->{error} } return }
 
 # How many resets the node has received while the code ran.
@@ -88,20 +85,32 @@ sub resets
     return scalar(() = slurp_file($log, $from) =~ /: RESET ALL/g);
 }
 
-my @many = map { $t->wire } 1 .. 8;
+my @many = map { $t->wire } 1 .. 3;
+
+# Nothing in tanist waits for the stream or for a sample, so this test does.
+sub await_proof
+{
+    $c->sql('pg1', 'SELECT pg_logical_emit_message(true, current_user, current_user)');
+    my $lsn = $c->sql('pg1', 'SELECT pg_current_wal_flush_lsn()');
+    poll_until(sub { !Current::stream($t, $lsn) && Current::reaches(($t->console('SHOW LAG'))[0]{writer_lsn}, $lsn) }) or die "no proof comes\n";
+    return;
+}
 
 sub take_turns
 {
     must($_, 'SELECT b FROM t WHERE a = 0') for @many;
-    must($_, 'BEGIN', 'UPDATE t SET a = a WHERE a = 0', 'SELECT b FROM t WHERE a = 0', 'INSERT INTO t VALUES (1, CURRENT_TIMESTAMP)', 'END') for @many;
+    for my $w (@many) {
+        await_proof();
+        must($w, 'BEGIN', 'UPDATE t SET a = a WHERE a = 0', 'SELECT b FROM t WHERE a = 0', 'INSERT INTO t VALUES (1, CURRENT_TIMESTAMP)', 'END');
+    }
+    await_proof();
     return;
 }
 
 subtest 'at the defaults' => sub {
     eventually_ok(sub { resets('pg1', \&take_turns) == 0 }, 'sessions take turns without a reset');
     my $loaded = () = $t->events('catalog.loaded');
-    my $after  = now() + $BOUND;
-    eventually_ok(sub { resets('pg1', \&take_turns) == 0 && now() > $after }, 'and go on so');
+    eventually_ok(sub { resets('pg1', \&take_turns) == 0 }, 'and go on so');
     is(scalar(() = $t->events('catalog.loaded')), $loaded, 'the catalog is not read again for that');
 
     must($many[0], 'SELECT loud(1, 1)');
@@ -114,14 +123,14 @@ subtest 'tenants' => sub {
     my @w       = map { $t->wire('app', user => 'tenant') } @tenants;
     my $ask     = q(SELECT current_setting('my.tenant'));
     $w[$_]->extended(q(SELECT set_config('my.tenant', $1, false)), $tenants[$_]) for 0 .. $#w;
-    eventually_ok(sub { resets('pg1', sub { must($_, $ask) for @w[ 0, 1, 0, 1 ] }) == 0 }, 'take turns without a reset');
+    eventually_ok(sub { resets('pg1', sub { await_proof(), must($_, $ask) for @w[ 0, 1, 0, 1 ] }) == 0 }, 'take turns without a reset');
     for my $sql ('SELECT 1', 'SELECT 1 / 0', 'BEGIN ISOLATION LEVEL SERIALIZABLE; ROLLBACK', 'DEALLOCATE ALL') {
         is_deeply([ map { $_->query($sql); $_->value($ask) } @w ], \@tenants, "each has its own value after $sql");
     }
     my @local   = map { $t->wire('app', user => 'tenant') } 1, 2;
     my @request = ('BEGIN', q(SET LOCAL my.tenant = 'b'), $ask, 'COMMIT');
     my $log     = $c->node('pg1')->logfile;
-    my $no_setup = sub { my $from = -s $log; must($_, @request) for @local; slurp_file($log, $from) !~ /set_config[(][\$]1|: RESET ALL/ };
+    my $no_setup = sub { my $from = -s $log; await_proof(), must($_, @request) for @local; slurp_file($log, $from) !~ /set_config[(][\$]1|: RESET ALL/ };
     eventually_ok($no_setup, 'local settings need no setup') if $c->sql('pg1', 'SHOW server_version_num') >= 150_000;
     must($local[0], @request);
     must($w[0], $ask);
@@ -134,27 +143,14 @@ subtest 'tenants' => sub {
     $_->terminate for @w;
 };
 
-sub kept { return $c->sql('pg1', q(SELECT string_agg(datname, ',' ORDER BY datname) FROM pg_stat_activity WHERE usename = 'tanist' AND query LIKE '%pg_event_trigger%' AND query NOT LIKE '%pg_stat_get%' AND pid <> pg_backend_pid())) }
-
-subtest 'the checks lapse' => sub {
+subtest 'code comes and goes' => sub {
     my ($one, $other) = @many;
-    eventually_ok(sub { take_turns(); kept() eq 'app' }, 'the checks keep a connection');
-    $t->console('PAUSE app');
-    eventually_ok(sub { kept() eq '' }, 'a paused database has none');
-    $t->console('RESUME app');
-
-    my $after = now() + $BOUND;
-    poll_until(sub { must($one, 'UPDATE t SET a = a WHERE a = 0'); $after = now() + $BOUND if kept() ne ''; now() > $after });
     $c->sql('pg1', 'CREATE TRIGGER sets BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION loud_trigger()', 'app');
     must($one, 'INSERT INTO t VALUES (1)');
     $c->sql('pg1', 'DROP TRIGGER sets ON t', 'app');
-
-    # Sessions of another pool have the checks resumed.
-    my @others = map { $t->wire('app', user => 'second') } 1 .. 2;
-    eventually_ok(sub { resets('pg1', sub { must($_, 'SELECT 1') for @others, @others }) == 0 }, 'they resume on demand');
-    is($other->value('SELECT name FROM place'), 'here', 'code that came and went meanwhile leaks nothing');
+    $t->wait_current;
+    is($other->value('SELECT name FROM place'), 'here', 'it leaks nothing');
     must($one, 'RESET search_path');
-    $_->terminate for @others;
 };
 
 subtest 'server_reset_query_always = on' => sub {
@@ -167,34 +163,14 @@ subtest 'server_reset_query_always = on' => sub {
 };
 
 subtest 'code is changed directly on the primary' => sub {
-    my %pairs = map { $_ => [ $t->wire($_), $t->wire($_) ] } keys %cases;
-    my %leaks;
-    my $turn = sub {
-        for my $db (@_ ? @_ : keys %cases) {
-            $pairs{$db}[0]->query($cases{$db}[0]);
-            $leaks{$db} = 1 if $pairs{$db}[1]->value('SELECT name FROM place') ne 'here';
-        }
-    };
-    my $n_kept = sub { $turn->(); scalar(my @names = split /,/, kept()) };
-    eventually_ok(sub { max(map { $n_kept->() } 1 .. 3) == 2 }, 'two databases are checked at the default node_headroom');
-    $t->set('tanist', node_headroom => 20);
-    $t->reload;
-    eventually_ok(sub { $n_kept->() == keys %cases }, 'all are checked with a larger one');
-    my $mark = $t->log_offset;
     for my $db (sort keys %cases) {
-        # A late check rightly causes resets, and on a busy machine one of so many is nearly always late.
-        eventually_ok(sub { $turn->(); resets('pg1', sub { $turn->(($db) x 20) }) == 0 }, "$db: there are no resets before");
+        my ($one, $other) = map { $t->wire($db) } 1, 2;
+        my $reads = sub { must($_, 'SELECT name FROM place') for $one, $other, $one };
+        eventually_ok(sub { resets('pg1', $reads) == 0 }, "$db: there are no resets before");
         $c->sql('pg1', $cases{$db}[1], $db);
-        $turn->() for 1 .. 10;
-    }
-    my $after = now() + $BOUND;
-    $turn->() while now() < $after;
-    %leaks = ();
-    $turn->() while now() < $after + $BOUND;
-    eventually_ok(sub { $turn->(); grep { $_->{msg} =~ /database by_schema:/ } $t->events('catalog.loaded', $mark) }, 'a renamed schema has the catalog read again');
-    for my $db (sort keys %cases) {
-        ok(!$leaks{$db}, "$db: nothing leaks after the bound");
-        $_->terminate for @{ $pairs{$db} };
+        my @places = map { must($one, 'RESET search_path', $cases{$db}[0]); $other->value('SELECT name FROM place') } 1 .. 10;
+        is(scalar(grep { $_ ne 'here' } @places), 0, "$db: nothing leaks");
+        $_->terminate for $one, $other;
     }
 };
 
@@ -210,26 +186,15 @@ subtest 'a replica still has code that the primary has lost' => sub {
 
     $t->set('routing', read_write_split => 'on');
     $t->reload;
-    poll_until(sub { take_turns(); $one->value('SELECT f(1, 1)') eq 'elsewhere' });
-    my @places = map { must($one, 'SELECT f(1, 1)'); $other->value('SELECT name FROM place') } 1 .. 10;
+    poll_until(sub { take_turns(); $one->value('SELECT public.f(1, 1)') eq 'elsewhere' });
+    my @places = map { must($one, 'SELECT public.f(1, 1)'); $other->value('SELECT name FROM place') } 1 .. 10;
     is(scalar(grep { $_ ne 'here' } @places), 0, 'what it sets on the replica reaches no other session');
 
     $c->sql('pg2', 'SELECT pg_wal_replay_resume()');
-    eventually_ok(sub { $one->value('SELECT f(1, 1)') eq 'quiet' && resets('pg2', \&take_turns) == 0 }, 'a replica that has caught up needs no resets');
-};
-
-subtest 'the check fails' => sub {
-    my $mark = $t->log_offset;
-    my $lock = Wire->connect(port => $c->node('pg1')->port, user => 'tanist', password => 'tanist-secret', database => 'app');
-    must($lock, 'BEGIN', 'LOCK pg_event_trigger');
-    my $after = now() + $BOUND;
-    my $reads = sub { must($_, 'SELECT 1') for @many };
-    $reads->() while now() < $after;
-    my $on_replica;
-    my $on_primary = resets('pg1', sub { $on_replica = resets('pg2', $reads) });
-    is($on_primary + $on_replica, scalar @many, 'there is a reset at every change of session');
-    must($lock, 'ROLLBACK');
-    eventually_ok(sub { resets('pg2', $reads) == 0 }, 'until it succeeds again');
+    $c->wait_catchup;
+    must($one, 'RESET search_path');
+    my $reads = sub { await_proof(), must($_, 'SELECT b FROM t WHERE a = 0') for @many };
+    eventually_ok(sub { $one->value('SELECT f(1, 1)') eq 'quiet' && resets('pg2', $reads) == 0 }, 'a replica that has caught up needs no resets');
 };
 
 $t->stop;

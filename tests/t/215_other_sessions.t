@@ -11,7 +11,7 @@ use PostgreSQL::Test::Utils qw(slurp_file);
 use Test::More;
 
 # Sessions that ask for their backend, or pass a command, are to stay pooled.
-Tanist->always(routing => { stateless_functions => 'pg_backend_pid, runs' });
+Tanist->always(routing => { stateless_functions => 'pg_backend_pid, plpgsql' });
 
 my $c = TanistCluster->new(replicas => 1);
 my @databases = qw(bound computed constant dedicated flushed late_reset numbers first_simple first_bound first_block first_nextval unasked cached_simple cached_extended cached_failed cached_function cached_dynamic cached_stale);
@@ -75,7 +75,8 @@ subtest 'the first lastval() of a pool' => sub {
         cached_function => Q('SELECT last_id()'), cached_dynamic => Q('SELECT composed()'));
     for my $database (sort keys %asks) {
         ($one, $two) = pair($database);
-        is(join(' ', map { $_->value($NEXT) } $two, $one, $two), '1 2 3', "$database: a change of session wastes no cached numbers");
+        $one->value('DELETE FROM t');
+        is(join(' ', map { $_->value($NEXT) } $two, $one, $two, $one, $two), '1 101 102 103 104', "$database: only a session's first draw fills a new cache");
         is(send_all($one, Q('BEGIN'), Q('DELETE FROM t'), $asks{$database}), '55000', "$database: no foreign number");
         $one->query('ROLLBACK');
 
@@ -87,7 +88,7 @@ subtest 'the first lastval() of a pool' => sub {
     }
     ($one, $two) = pair('cached_failed');
     $two->value($NEXT);
-    send_all($one, Q('BEGIN'), Q('INSERT INTO t VALUES (1/0)'));
+    send_all($one, Q('BEGIN'), Q('SELECT 1/0'));
     is(send_all($one, Q('ROLLBACK; SELECT lastval()')), '25P02', 'a text that leaves a failed transaction is refused');
     is(send_all($one, Q('ROLLBACK'), Q('SELECT lastval()')), '55000', 'and the session goes on');
 

@@ -6,6 +6,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use Wire;
+use TestEnv qw(poll_until);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 0);
@@ -89,14 +90,58 @@ subtest 'encodings' => sub {
 
     $sjis->value('SET client_encoding = EUC_JP');
     $utf8->value(qq(NOTIFY news, 'plain'; NOTIFY news, '\xe8\xa1\xa8'));
-    is_deeply([ next_payloads($sjis, 3) ], [ 'plain', 'E' ], 'after a change of its encoding a listener gets ASCII, and is closed by anything else');
+    is_deeply([ next_payloads($sjis, 2) ], [ 'plain', "\xc9\xbd" ], 'and in one that it sets later');
+
+    $sjis->value('BEGIN; SELECT txid_current()');
+    $utf8->value(qq(NOTIFY news, '\xe8\xa1\xa8'));
+    my $late = $sjis->query('SET client_encoding = SJIS; COMMIT');
+    like(join('', payloads(@{ $late->{notifications} })) || $sjis->result->{error}{C}, qr/^(\x95\x5c|08006)\z/, 'but never in one that it has left');
+    $sjis->close;
+
+    my ($hit, $spared, $other) = map { listener("LISTEN $_", 'unicode', 'LATIN1') } qw(menu orders orders);
+    $utf8->value(qq(NOTIFY menu, '\xc3\xa4'; NOTIFY menu, '\xe8\xa1\xa8'; NOTIFY orders, '\xc3\xb6'; NOTIFY menu, 'later'));
+    is_deeply([ next_payloads($hit, 3) ], [ "\xe4", 'E' ], 'a character that its encoding lacks closes a listener');
+    is_deeply([ next_payloads($_, 1) ], ["\xf6"], 'but none of another channel') for $spared, $other;
+    my $own = $spared->query(qq(SELECT count(pg_notify('orders', '\xfc' || n)) FROM generate_series(1, 5000) n))->{notifications};
+    is_sequence([ map { s/^\xfc//r } @$_ ], 5000, 'a burst is converted in order') for [ payloads(@$own) ], [ next_payloads($other, 5000) ];
+    is($spared->value('SHOW tanist.pin'), '', 'such listeners share the connection');
 
     is(scalar @{ $utf8->query(qq(NOTIFY "caf\xc3\xa9", '\xe8\xa1\xa8'))->{notifications} }, 1, 'a character that LATIN1 lacks reaches UTF8');
-    is($latin->result->{error}{C}, '08006', 'and closes the listener in LATIN1');
+    is($latin->result->{error}{C}, '22P05', 'a channel in another encoding is on a backend of its own, which reports that');
 
-    my $raw = listener('LISTEN news', 'bytes', 'SQL_ASCII');
+    my ($raw, $strict) = map { listener('LISTEN news', 'bytes', $_) } qw(SQL_ASCII UTF8);
     is_deeply([ payloads(@{ $raw->query("NOTIFY news, '\xff'")->{notifications} }) ], ["\xff"], 'SQL_ASCII passes any byte');
-    $_->terminate for $utf8, $raw;
+    is($strict->result->{error}{C}, '08006', 'which closes a listener for which it is invalid');
+    $_->terminate for $utf8, $raw, $spared, $other;
+    $latin->close;
+};
+
+subtest 'a LISTEN whose session goes on at once' => sub {
+    my $sender = Wire->connect(port => $c->node('pg1')->port, user => 'tanist', database => 'app', password => 'tanist-secret');
+    my $w      = $t->wire;
+    $sender->value('SELECT pg_advisory_lock(1)');
+    $w->send_message('Q', Wire::cstr('LISTEN jobs; COMMIT; SELECT pg_advisory_xact_lock(1)'));
+    poll_until(sub { $sender->value('SELECT count(*) FROM pg_locks WHERE NOT granted') });
+    $sender->value($_) for q(NOTIFY jobs, 'early'), 'SELECT pg_advisory_unlock(1)';
+    is_deeply([ payloads(@{ $w->result->{notifications} }) ], ['early'], 'gets what is sent during its next statement');
+    is($w->value('SHOW tanist.pin') . $w->value('SELECT array(SELECT pg_listening_channels())'), '{jobs}', 'and then shares the connection');
+    $w->terminate;
+
+    $sender->value('SET synchronous_commit = off; CREATE SEQUENCE ticks');
+    $sender->send_message('Q', Wire::cstr(q(DO $$ BEGIN LOOP PERFORM pg_notify('tick', nextval('ticks')::text); COMMIT; END LOOP; END $$)));
+    for my $statements ([ 'BEGIN', 'LISTEN tick', 'COMMIT' ], [ 'BEGIN', 'LISTEN tick', 'COMMIT AND CHAIN', 'SELECT 1', 'COMMIT' ]) {
+        my $faults = 0;
+        for (1 .. 20) {
+            $w = $t->wire;
+            my @got = map { payloads(@{ $w->query($_)->{notifications} }) } @$statements;
+            push @got, next_payloads($w, 50);
+            $faults += grep { $got[$_] != $got[0] + $_ } 0 .. $#got;
+            $w->terminate;
+        }
+        is($faults, 0, join(', ', @$statements) . ': nothing of a stream is lost or repeated');
+    }
+    $sender->cancel;
+    $sender->result;
 };
 
 subtest 'restarts amid notifications' => sub {

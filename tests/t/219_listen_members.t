@@ -13,7 +13,7 @@ use Test::More;
 plan skip_all => EtcdCluster::missing() if EtcdCluster::missing();
 
 my $etcd = EtcdCluster->new(members => 1);
-my $c = TanistCluster->new(replicas => 3);
+my $c = TanistCluster->new(replicas => 4);
 my @t = map {
     Tanist->new(cluster => $c, settings => { failover => { drain_timeout => '120s' }, coordination => { etcd => $etcd->urls, name => "t$_" } })
 } 1 .. 2;
@@ -60,6 +60,26 @@ subtest 'writers that are held on both members' => sub {
     is($console->result->{error}, undef, 'the switchover succeeds');
     is($_->result->{error}, undef, 'a held writer goes on') for @writers;
     is(received($listeners[$_]), 'last new0 new1', "member $_: the commits of both members on both primaries are announced") for 0, 1;
+};
+
+subtest 'a member whose connection is slow after the last commit' => sub {
+    $leader->wait_candidates('pg5');
+    my $old  = Wire->connect(port => $c->node('pg3')->port, user => 'tanist', password => 'tanist-secret', database => 'app',
+        parameters => { application_name => 'tanist' });    # The fence spares this name.
+    my $open = $leader->wire;
+    $open->value(q(BEGIN; NOTIFY news, 'last'));
+    $console->send_message('Q', Wire::cstr('SWITCHOVER TO pg5'));
+    # Only the other member has drained, and asks for snapshots.
+    my $pid = poll_until(sub { $old->value(q(SELECT pid FROM pg_stat_activity WHERE query LIKE 'SELECT pg_catalog.txid_current_snapshot()%')) });
+    my $since = $old->value('SELECT now()');
+    poll_until(sub { $old->value("SELECT query_start > '$since' FROM pg_stat_activity WHERE pid = $pid") eq 't' });
+    TestEnv::suspend($pid);
+    $open->value('COMMIT');
+    my $waits_for_it = q(SELECT count(*) FROM pg_stat_activity WHERE query LIKE '%AS behind%' AND pid <> pg_backend_pid());
+    poll_until(sub { $old->value($waits_for_it) || !$console->silent_for(0.01) });
+    kill CONT => $pid;
+    is($console->result->{error}, undef, 'the switchover succeeds');
+    is(received($listeners[$_]), 'last', "member $_ keeps its listener") for 0, 1;
 };
 
 subtest 'a member that has no listener waits for one that is late' => sub {

@@ -203,8 +203,8 @@ for my $how (qw(close reset)) {
     $w->$how;
     reused($pid, "$how while a query runs in a transaction: it is cancelled");
     $w = $t->wire;
-    send_query($w, "INSERT INTO t SELECT 1, pg_sleep(600)::text /* $how-auto */");
-    ok(runs("$how-auto"), "$how: a statement without a transaction");
+    send_query($w, "/* tanist: primary */ SELECT pg_sleep(600) /* $how-auto */");
+    ok(runs("$how-auto"), "$how: a read without a transaction");
     $w->$how;
     reused($pid, "$how while it runs");
     $w = $t->wire;

@@ -40,7 +40,7 @@ sub send_at_once
     kill 'CONT', $t->pid;
 }
 
-# Reads share only while a recent check vouches for the database's code. So a scene is played until the counter proves that it met
+# Reads share only while the WAL stream vouches for the database's code. So a scene is played until the counter proves that it met
 # sharing; each time it must end as expected.
 sub shared_ok
 {
@@ -164,7 +164,7 @@ sub blocked_ok
         sub {
             # Without this, a read that has waited for some time moves to the primary.
             $_->value("SET tanist.route = 'replica'") for @$clients;
-            # The check of the database's code lapses during a long scene.
+            # A pool shares no reads for a while after one was abandoned without its proof.
             my $before = counted('reads');
             poll_until(sub { send_at_once($clients, $by_value); outcomes(@$clients); counted('reads') > $before });
             $holder->query('BEGIN; LOCK locked');

@@ -18,7 +18,7 @@ my @clients = map { $t->wire } 1 .. 6;
 
 sub column { my ($name) = @_; return join ' ', map { $_->{$name} // '' } $t->console('SHOW NODES') }
 
-# Returns the plans and the searches of pg_settings until the probe, the configuration, the roles, the code and pg_hba.conf have each been queried twice.
+# Returns the plans and the searches of pg_settings until the probe, the configuration, the roles and pg_hba.conf have each been queried twice.
 sub avoidable_work
 {
     my $own = q(FROM pg_stat_statements WHERE userid = 'tanist'::regrole);
@@ -26,7 +26,7 @@ sub avoidable_work
     poll_until(
         sub {
             $_->value('SELECT 1') for @clients;
-            $c->sql('pg1', "SELECT count(*) $own AND calls >= 2 AND query ~ 'pg_stat_wal_receiver|files_version|fingerprint|pg_event_trigger|before_16'") >= 5;
+            $c->sql('pg1', "SELECT count(*) $own AND calls >= 2 AND query ~ 'pg_stat_wal_receiver|files_version|fingerprint|before_16'") >= 4;
         });
     return $c->sql('pg1', "SELECT sum(plans) + count(*) FILTER (WHERE query ~ 'pg_settings') $own AND query !~ 'tanist-peer|tanist-wal'");
 }

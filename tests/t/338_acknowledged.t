@@ -46,7 +46,7 @@ my @precise = (
     [ reading => q(CREATE FUNCTION #_f() RETURNS bigint STABLE LANGUAGE plpgsql AS 'BEGIN RETURN (SELECT count(*) FROM #); END'), 'INSERT INTO # VALUES (1)', 'SELECT #_f()' ],
     [ computed => q(CREATE TABLE #_r AS SELECT 1 AS i; CREATE FUNCTION #_f(#_r) RETURNS bigint STABLE LANGUAGE sql AS 'SELECT count(*) FROM #'),
         'INSERT INTO # VALUES (1)', 'SELECT r.#_f FROM #_r r' ],
-    [ dynamic => q(CREATE FUNCTION #_f(t text) RETURNS bigint STABLE LANGUAGE plpgsql AS $$DECLARE n bigint; BEGIN EXECUTE 'SELECT count(*) FROM ' || t INTO n; RETURN n; END$$),
+    [ dynamic => q(CREATE FUNCTION #_f(t text) RETURNS bigint STABLE LANGUAGE plpgsql AS $$DECLARE n bigint; BEGIN EXECUTE 'SELECT count(*) FROM ' || t::regclass INTO n; RETURN n; END$$),
         'INSERT INTO # VALUES (1)', q(SELECT #_f('#')) ],
     [ policy => 'CREATE TABLE #_s AS SELECT 1 AS i; ALTER TABLE #_s ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY; CREATE POLICY p ON #_s USING (i IN (TABLE #))',
         'INSERT INTO # VALUES (1)', "${count}_s" ],

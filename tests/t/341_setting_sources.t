@@ -86,10 +86,10 @@ subtest 'transactions' => sub {
     my $w = $t->wire;
     $w->query($_) for 'BEGIN', q{SELECT set_config('tanist.consistency', 'primary', false)}, 'ROLLBACK';
     is(level($w), 'eventual', 'ROLLBACK undoes set_config()');
-    $w->query($_) for 'BEGIN', 'UPDATE kv SET v = 0', q{SET tanist.consistency = 'primary'}, 'SET work_mem = 5000', 'ROLLBACK', 'RESET ALL';
-    is_level($w, 'primary', 'a SET that is sent alone survives ROLLBACK and RESET ALL');
-    $w->query($_) for 'BEGIN', 'UPDATE kv SET v = 0', 'RESET tanist.consistency', 'SET work_mem = 5000', 'ROLLBACK';
-    is(node($w), 'pg2', 'a RESET that is sent alone survives ROLLBACK');
+    $w->query($_) for 'BEGIN', 'UPDATE kv SET v = 0', q{SET tanist.consistency = 'primary'}, 'SET work_mem = 5000', 'ROLLBACK';
+    is(node($w), 'pg2', 'ROLLBACK undoes a SET that is sent alone');
+    $w->query($_) for q{SET tanist.consistency = 'primary'}, 'BEGIN', 'UPDATE kv SET v = 0', 'RESET tanist.consistency', 'SET work_mem = 5000', 'ROLLBACK';
+    is_level($w, 'primary', 'and a RESET');
     $w->query($_) for q{SELECT set_config('tanist.consistency', 'primary', false)}, 'RESET ALL';
     is(node($w), 'pg2', 'RESET ALL undoes set_config()');
     $w->query('BEGIN');

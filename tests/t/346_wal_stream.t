@@ -45,14 +45,12 @@ subtest 'at default settings' => sub {
 };
 
 subtest 'settings' => sub {
-    for my $case ([ wal_stream => 'off', 'every-commit' ], [ read_write_split => 'unused', 'every-commit' ]) {
-        my ($setting, @expected) = @$case;
-        set_routing($setting => 'off');
-        is_deeply([ @{ cluster_row($t) }{qw(wal_stream promise)} ], \@expected, "$setting = off");
-        eventually_ok(sub { !streams($c, 'pg1', 'count(*)') }, 'ends the walsender');
-        set_routing($setting => undef);
-        reaches_state_ok($t, 'streaming', 'until it is on again');
-    }
+    set_routing(wal_stream => 'off');
+    is_deeply([ @{ cluster_row($t) }{qw(wal_stream promise)} ], [ 'off', 'every-commit' ], 'wal_stream = off');
+    eventually_ok(sub { !streams($c, 'pg1', 'count(*)') }, 'ends the walsender');
+    set_routing(wal_stream => undef, read_write_split => 'off');
+    reaches_state_ok($t, 'streaming', 'until it is on again, even if no read uses a replica');
+    set_routing(read_write_split => undef);
     set_routing(consistency_scope => 'local');
     is(cluster_row($t)->{promise}, 'this-tanist', 'consistency_scope = local');
     set_routing(consistency => 'global');
@@ -103,7 +101,7 @@ subtest q(synchronous_standby_names = '*') => sub {
 
 subtest 'without a replica' => sub {
     $t->drop_section('node pg2')->reload;
-    reaches_state_ok($t, 'unused', 'there is no stream');
+    reaches_state_ok($t, 'streaming', 'the stream goes on, because it saves resets');
 };
 
 done_testing();

@@ -225,7 +225,7 @@ my $report = report_on('t');
 send_query($ddl, 'TRUNCATE t');
 await_waiters($direct, 1);
 $ddl->close;
-eventually_ok(sub { !$direct->value(q(SELECT count(*) FROM pg_locks WHERE relation = 't'::regclass)) }, 'a client that has gone leaves no lock');
 $report->close;
+eventually_ok(sub { !$direct->value(q(SELECT count(*) FROM pg_locks WHERE relation = 't'::regclass)) }, 'clients that have gone leave no lock');
 $t->stop;
 done_testing;

@@ -49,7 +49,7 @@ is(slow_write()->result->{error}{C}, '57014', 'query_timeout cancels a write tha
 my $w = slow_write();
 $w->cancel;
 like($w->result->{error}{M}, qr/user request/, 'so does its client');
-eventually_ok(sub { backends('PgSleep') == 0 }, 'and tanist does after the client has left');
+eventually_ok(sub { backends('PgSleep') == 0 }, 'query_timeout also ends the write of a client that has left');
 is(backends('SyncRep'), 3, 'the commits still wait');
 is(rows(), '', 'and are invisible');
 

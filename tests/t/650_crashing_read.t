@@ -21,6 +21,9 @@ CREATE FUNCTION patient() RETURNS int LANGUAGE plpgsql STABLE SECURITY DEFINER A
     \$\$BEGIN WHILE (pg_stat_file('$release', true)).size IS NULL LOOP PERFORM pg_sleep(0.1); END LOOP; RETURN 7; END\$\$;
 CREATE FUNCTION hungry(armed text) RETURNS int LANGUAGE plpgsql STABLE SECURITY DEFINER AS
     \$\$BEGIN IF inet_server_port() <> @{[ $c->node('pg1')->port ]} OR (pg_stat_file(armed, true)).size = 0 THEN PERFORM pg_sleep(600); END IF; RETURN 0; END\$\$;
+-- The call of a user's function is never shared.
+ALTER EXTENSION plpgsql ADD FUNCTION hungry();
+ALTER EXTENSION plpgsql ADD FUNCTION hungry(text);
 CREATE TABLE big AS SELECT generate_series(1, 100000) AS a;
 GRANT ALL ON t, big TO app;
 SQL
@@ -167,7 +170,7 @@ subtest 'a shared read' => sub {
     my $shared = sub { sum0 map { $_->{total_shared_reads} } $t->console('SHOW STATS') };
     scene(
         sub {
-            # Reads share while the pool is busy, and only while a recent check vouches for the database's code.
+            # Reads share while the pool is busy, and only while the WAL stream vouches for the database's code.
             my $busy = session('BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY', 'TABLE t');
             poll_until(
                 sub {

@@ -5,12 +5,13 @@ use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
+use PlPerl;
 use Wire;
 use TestEnv qw(eventually_ok poll_until);
 use Test::More;
 
-my $c          = TanistCluster->new(replicas => 1, conf => 'max_connections = 50');
-my $has_plperl = $c->sql('pg1', q(SELECT count(*) FROM pg_available_extensions WHERE name = 'plperl'));
+my $c         = TanistCluster->new(replicas => 1, conf => 'max_connections = 50');
+my $no_plperl = PlPerl::missing($c);
 $c->sql('pg1', <<'SQL', 'app');
 CREATE ROLE boss SUPERUSER; CREATE ROLE scripted LOGIN PASSWORD 'scripted-secret'; CREATE ROLE stranger LOGIN PASSWORD 'stranger-secret';
 GRANT boss TO app;
@@ -19,13 +20,13 @@ CREATE EXTENSION pgstattuple;
 CREATE TABLE orders AS SELECT generate_series(1, 9) AS id; GRANT ALL ON orders TO PUBLIC;
 CREATE FUNCTION load_mode(text) RETURNS text SECURITY DEFINER LANGUAGE sql AS $$SELECT set_config('session_replication_role', $1, false)$$;
 CREATE FUNCTION runs(command text) RETURNS void LANGUAGE plpgsql AS 'BEGIN EXECUTE command; END';
+CREATE FUNCTION joins(rest text) RETURNS void LANGUAGE plpgsql AS $$BEGIN EXECUTE 'SELECT 1'; EXECUTE 'SELECT ' || rest; END$$;
+CREATE FUNCTION counts(OUT n bigint, t regclass, c text, "Most" int, int) LANGUAGE plpgsql
+    AS $$BEGIN EXECUTE format('SELECT count(%I) FROM %s LIMIT %s', c, t, "Most" + $5) INTO n; END$$;
 CREATE FUNCTION homemade(text) RETURNS text STRICT LANGUAGE c AS '$libdir/fuzzystrmatch', 'soundex';
 CREATE TABLE sounds (sound text DEFAULT homemade('a')); GRANT ALL ON sounds TO PUBLIC;
 SQL
-$c->sql('pg1', <<'SQL', 'app') if $has_plperl;
-CREATE EXTENSION plperl;
-CREATE FUNCTION remember(text) RETURNS text LANGUAGE plperl AS 'return $_SHARED{kept} .= $_[0]';
-SQL
+PlPerl::create_remember($c, 'app') unless $no_plperl;
 $c->wait_catchup;
 
 # With one worker, sessions that take turns get the same server connection.
@@ -93,6 +94,8 @@ subtest 'functions' => sub {
     my %causes = (
         q(SELECT homemade('a'))             => 'homemade',
         q(SELECT runs('SELECT 1'))          => 'runs',
+        q(SELECT joins('1'))                => 'joins',
+        q(SELECT counts('orders', 'id', 1, 1)) => undef,
         'SELECT pg_backend_pid()'           => 'pg_backend_pid',
         'INSERT INTO sounds DEFAULT VALUES' => undef,
         q(SELECT pg_relpages('orders') WHERE false)                  => undef,
@@ -104,11 +107,11 @@ subtest 'functions' => sub {
         leave($w);
     }
     my $err = ($t->cli('check', '--live', '--set', 'routing.stateless_functions=remember'))[2];
-    is(join(' ', sort $err =~ /^warning: in database app, (\S+) pins/mg), 'public.homemade() public.runs()', 'check --live lists them');
+    is(join(' ', sort $err =~ /^warning: in database app, (\S+) pins/mg), 'public.homemade() public.joins() public.runs()', 'check --live lists them');
 };
 
 subtest 'the state of an interpreter' => sub {
-    plan skip_all => 'this server has no PL/Perl' unless $has_plperl;
+    plan skip_all => $no_plperl if $no_plperl;
     my ($ann, $bob) = ($t->wire, $t->wire);
     is(join(' ', map { $_->[0]->value("SELECT remember('$_->[1]')") } [ $ann, 'a' ], [ $bob, 'b' ], [ $ann, 'c' ]), 'a b ac', 'each session has its own');
     leave($ann, $bob);

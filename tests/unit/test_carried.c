@@ -142,6 +142,29 @@ static void a_place_among_notifications_is_optional(void **)
     assert_true(place.marker == 3 && place.skip == UINT64_C(1) << 40);
 }
 
+static void the_defaults_may_be_missing(void **state)
+{
+    static const char pairs[] = "asearch_path\0next";
+    uint8_t out[ROOM];
+    struct err e = {0};
+    const struct carried c = sample();
+    const size_t n = write_all(out, &c);
+    (void)state;
+    for (size_t length = 0; length <= sizeof(pairs); length += sizeof(pairs)) {
+        struct writer w = writer_of(out + n, sizeof(out) - n);
+        carried_write_defaults(&w, (struct slice){pairs, length});
+        for (size_t i = 0; i <= w.n; i++)
+            assert_int_equal(carried_check(out, n + i, &e), i == 0 || i == w.n ? 0 : ERR_PROTO);
+        carried_write_place(&w, &(struct carried_place){.marker = 3});
+        assert_int_equal(carried_check(out, n + w.n, &e), 0);
+        struct reader r = reader_of(out + n, w.n);
+        const struct slice record = carried_read_defaults(&r);
+        assert_int_equal(record.n, length);
+        assert_memory_equal(record.p, pairs, length);
+        assert_int_equal(carried_read_place(&r).marker, 3);
+    }
+}
+
 static void anything_else_is_refused(void **state)
 {
     (void)state;
@@ -206,6 +229,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_is_written_is_read),
         cmocka_unit_test(a_place_among_notifications_is_optional),
+        cmocka_unit_test(the_defaults_may_be_missing),
         cmocka_unit_test(anything_else_is_refused),
         cmocka_unit_test(damage_does_no_harm),
     };

@@ -75,24 +75,18 @@ static void test_life(void **state)
     assert_true(catalog_watch_is_over(&w, 701 * S));
 }
 
-static void test_code(void **state)
+/* A commit that may have been DDL has the catalog loaded at a pace that fits its cost. */
+static void test_doubt(void **state)
 {
     (void)state;
     struct catalog_watch w = {.used_at = 100 * S, .checked_at = 100 * S, .loaded_at = 100 * S};
-    assert_true(catalog_watch_code_due(&w));
-    assert_int_equal(catalog_watch_kept_max(0), 1);
-    assert_int_equal(catalog_watch_kept_max(5), 2);
-    assert_int_equal(catalog_watch_kept_max(100), 16);
-    assert_true(catalog_watch_displaces(1, 0));
-    assert_false(catalog_watch_displaces(20, 10));
-    assert_true(catalog_watch_displaces(21, 10));
-
-    /* Other code ends the checks, and has the catalog loaded at a pace that fits its cost. */
-    w.code_differs = true;
     w.took = S;
-    assert_false(catalog_watch_code_due(&w));
+    assert_false(catalog_watch_due(&w, 117 * S));
+    w.doubted = true;
     assert_false(catalog_watch_due(&w, 116 * S));
     assert_true(catalog_watch_due(&w, 117 * S));
+    w.stream_load_at = 118 * S;
+    assert_false(catalog_watch_due(&w, 117 * S));
 }
 
 /* Returns the percentage of 1,000 s in which one backend loads n catalogs that are always outdated. */
@@ -139,7 +133,7 @@ static void test_replayed(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_due), cmocka_unit_test(test_life), cmocka_unit_test(test_code),
+        cmocka_unit_test(test_due), cmocka_unit_test(test_life), cmocka_unit_test(test_doubt),
         cmocka_unit_test(test_steady_ddl), cmocka_unit_test(test_replayed)};
     return cmocka_run_group_tests_name("catalog_watch", tests, NULL, NULL);
 }

@@ -739,16 +739,18 @@ static void test_options(void **state)
 
     /* With backslashes in ordinary strings the same bytes are another statement. */
     struct slice sql = slice_of("select '\\'; delete from t; --'");
-    struct classify_opts backslash = {.backslash = true};
+    struct classify_opts backslash = {.syntax = LEX_BACKSLASH};
     classify_sql(sql, classify_test_catalog(), &backslash, &c);
     assert_int_equal(c.bits, CLASS_READ);
     classify_sql(sql, classify_test_catalog(), NULL, &c);
     assert_int_equal(c.bits, CLASS_WRITE);
 
-    struct classify_opts sjis = {.unsafe_encoding = true};
-    classify_sql(slice_of("select '\x83\x5c'"), classify_test_catalog(), &sjis, &c);
-    assert_int_equal(c.bits, CLASS_UNKNOWN);
-    classify_sql(slice_of("select 'a'"), classify_test_catalog(), &sjis, &c);
+    struct classify_opts sjis = {.syntax = LEX_PAIRS | LEX_KATAKANA};
+    classify_sql(slice_of("select E'\x83\x5c'; delete from t; --'"), classify_test_catalog(), &sjis,
+                 &c);
+    assert_int_equal(c.bits, CLASS_WRITE);
+    classify_sql(slice_of("select 1 as \x83\x5c, E'\x83\x5c' from t"), classify_test_catalog(),
+                 &sjis, &c);
     assert_int_equal(c.bits, CLASS_READ);
 
     static alignas(16) char mem[4096];

@@ -153,7 +153,8 @@ static void look_at_variant(struct prng *r, struct slice sql, const struct catal
 static void look_at_variants(struct prng *r, struct slice sql)
 {
     const struct catalog *cat = classify_test_catalog();
-    const struct classify_opts plain = {.path = slice_of("public")}, old = {.backslash = true};
+    const struct classify_opts plain = {.path = slice_of("public")},
+                               old = {.syntax = LEX_BACKSLASH};
     look(sql, cat, &plain);
     for (int i = 0; i < VARIANTS; i++)
         look_at_variant(r, sql, cat, &plain);

@@ -259,10 +259,14 @@ static void answers(void **state)
     assert_int_equal(doubt_status_of(slice_of("in progress")), DOUBT_IN_PROGRESS);
     assert_int_equal(doubt_status_of((struct slice){NULL, 0}), DOUBT_FORGOTTEN);
     strbuf_init(&b, sql, sizeof(sql));
-    assert_true(doubt_sql(UINT64_MAX, &b));
+    assert_true(doubt_sql(UINT64_MAX, true, &b));
     assert_non_null(strstr(sql, "'18446744073709551615'"));
+    strbuf_reset(&b);
+    assert_true(doubt_sql(1, false, &b));
+    assert_null(strstr(sql, "set_config"));
+    assert_non_null(strstr(sql, "SET LOCAL synchronous_commit = remote_apply; COMMIT"));
     strbuf_init(&b, sql, 20);
-    assert_false(doubt_sql(1, &b));
+    assert_false(doubt_sql(1, true, &b));
 }
 
 /* -- a random history --------------------------------------------------------------------------------------------------- */

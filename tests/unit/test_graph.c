@@ -97,11 +97,12 @@ static const struct {
     {"DROP TABLE IF EXISTS t; CREATE TEMP TABLE t (); CREATE INDEX ON t (i)", SESSION},
     {"CREATE TABLE t ()", SESSION | NAMES},
     {"CREATE VIEW v AS SELECT 1", SESSION | CODE},
-    {"EXECUTE 'UPDATE ' || t || ' SET ' || c; RAISE 'create view failed'", OPAQUE},
+    {"EXECUTE 'UPDATE ' || t::regclass || ' SET a = 1'; RAISE 'create view failed'", OPAQUE},
+    {"EXECUTE E'SELECT\\nsetseed(0)'", OPAQUE | STATEFUL | EFFECT_SEED},
     {"EXECUTE format('SET a.%I = 1', n)", OPAQUE | STATEFUL | UNNAMED},
     {"EXECUTE 'SELECT set_config(''a.b'', $1, false), setseed(0)'",
      OPAQUE | STATEFUL | EFFECT_SEED},
-    {"EXECUTE $q$ALTER TABLE $q$ || t", OPAQUE | CODE | EFFECT_EXCLUDES_READERS},
+    {"EXECUTE $q$ALTER TABLE $q$ || t::regclass", OPAQUE | CODE | EFFECT_EXCLUDES_READERS},
     {"EXECUTE command", OPAQUE | CODE | EFFECT_PINS},
 };
 

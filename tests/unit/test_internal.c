@@ -23,13 +23,17 @@ static size_t n_sent;
 static char calls[256];
 static struct strbuf trace;
 
-void stream_sendv(struct stream *s, const struct iovec *iov, int n)
+void stream_send(struct stream *s, const void *p, size_t n)
 {
     assert_ptr_equal(s, &server.st);
-    for (int i = 0; i < n; i++) {
-        memcpy(sent + n_sent, iov[i].iov_base, iov[i].iov_len);
-        n_sent += iov[i].iov_len;
-    }
+    memcpy(sent + n_sent, p, n);
+    n_sent += n;
+}
+
+void stream_sendv(struct stream *s, const struct iovec *iov, int n)
+{
+    for (int i = 0; i < n; i++)
+        stream_send(s, iov[i].iov_base, iov[i].iov_len);
 }
 
 void reports_settle(struct server *s)

@@ -1,5 +1,4 @@
-/* Start-up parameters: sets stay sorted and free of duplicates, options as PostgreSQL splits them, limits, and the SQL that
- * leads from one set to another (checked by applying it to a model of the settings). */
+/* Start-up parameters: sets stay sorted and free of duplicates, options as PostgreSQL splits them, and limits. */
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -206,122 +205,6 @@ static void test_long_option(void **state)
     assert_int_equal(params_set_options(&p, long_one, &e), ERR_INVALID);
 }
 
-/* -- from one set to another ---------------------------------------------------------------------------------------- */
-
-static const struct {
-    const char *have, *want, *sql; /* sets as options */
-} diffs[] = {
-    {"", "", ""},
-    {"-c a=1", "-c a=1", ""},
-    {"", "-c a=1", "SELECT pg_catalog.set_config('a','1',false)"},
-    {"-c a=1", "", "RESET \"a\";"},
-    {"-c a=1", "-c a=2", "SELECT pg_catalog.set_config('a','2',false)"},
-    {"-c a=1 -c c=3", "-c b=2 -c c=3", "RESET \"a\";SELECT pg_catalog.set_config('b','2',false)"},
-    {"", "-c a=1 -c b=2",
-     "SELECT pg_catalog.set_config('a','1',false),pg_catalog.set_config('b','2',false)"},
-    {"-c a=1 -c b=1 -c x.y=1", "", "RESET \"a\";RESET \"b\";RESET \"x.y\";"},
-    {"", "-c a=it\\'s", "SELECT pg_catalog.set_config('a','it''s',false)"},
-    {"", "-c a=\\\\\\'", "SELECT pg_catalog.set_config('a',E'\\\\''',false)"},
-    {"", "-c a\\'b=1", "SELECT pg_catalog.set_config('a''b','1',false)"},
-    {"-c a\\\"b=1", "", "RESET \"a\"\"b\";"},
-    {"", "-c a=", "SELECT pg_catalog.set_config('a','',false)"},
-    {"-c x.y=1", "-c x.y= -c a=1",
-     "RESET \"x.y\";SELECT pg_catalog.set_config(n,'',false) FROM (VALUES ('x.y')) e(n) WHERE "
-     "CASE WHEN pg_catalog.current_setting(n,true) OPERATOR(pg_catalog.<>) '' THEN n "
-     "OPERATOR(pg_catalog.<>) ALL(ARRAY(SELECT name FROM pg_catalog.pg_show_all_settings())) END;"
-     "SELECT pg_catalog.set_config('a','1',false)"},
-    {"-c x.y=", "-c x.y=", ""},
-    {"-c a=", "-c a=", ""},
-};
-
-static void test_diff(void **state)
-{
-    (void)state;
-    for (size_t i = 0; i < ARRAY_LEN(diffs); i++) {
-        struct params have, want;
-        struct strbuf b;
-        struct err e;
-        char buf[512];
-        params_init(&have);
-        params_init(&want);
-        assert_int_equal(params_set_options(&have, diffs[i].have, &e), 0);
-        assert_int_equal(params_set_options(&want, diffs[i].want, &e), 0);
-        strbuf_init(&b, buf, sizeof(buf));
-        assert_true(params_diff_sql(&have, &want, &b));
-        assert_string_equal(buf, diffs[i].sql);
-        if (!*diffs[i].sql)
-            continue;
-        strbuf_init(&b, buf, strlen(diffs[i].sql)); /* one byte too few */
-        assert_false(params_diff_sql(&have, &want, &b));
-    }
-}
-
-/* From nothing to as many settings as there may be, and from there to others: it fits into what the callers have. */
-static void test_diff_of_many(void **state)
-{
-    (void)state;
-    static struct params none, a, b;
-    static char sql[32 * 1024];
-    struct strbuf out;
-    char name[16], value[24];
-    params_init(&none);
-    params_init(&a);
-    params_init(&b);
-    memset(value, '\'', sizeof(value));
-    value[14] = 0;
-    for (unsigned i = 0; i < PARAMS_MAX; i++) {
-        snprintf(name, sizeof(name), "a.%04u", i);
-        set(&a, name, i % 2 ? value : "1");
-        name[0] = 'b';
-        set(&b, name, "2");
-    }
-    strbuf_init(&out, sql, sizeof(sql));
-    assert_true(params_diff_sql(&none, &a, &out));
-    assert_int_equal(
-        strncmp(sql, "SELECT pg_catalog.set_config(n,v,false) FROM (VALUES ('a.0000','1'),", 68),
-        0);
-    assert_non_null(strstr(sql, ")) s(n,v)"));
-    strbuf_init(&out, sql, sizeof(sql));
-    assert_true(params_diff_sql(&a, &b, &out));
-    assert_non_null(strstr(sql, "RESET \"a.0000\";"));
-    assert_non_null(strstr(sql, "('b.0001','2')"));
-}
-
-/* Whatever two sets: what the SQL names is exactly what differs. */
-static void test_diff_names_what_differs(void **state)
-{
-    (void)state;
-    static const char *const names[] = {"a", "b", "c", "d.e", "f", "g"};
-    struct prng r;
-    prng_init(&r, 9);
-    for (unsigned round = 0; round < 5000; round++) {
-        struct params have, want;
-        struct strbuf b;
-        char buf[2048], piece[64];
-        params_init(&have);
-        params_init(&want);
-        for (size_t i = 0; i < ARRAY_LEN(names); i++) {
-            const char *const values[] = {"1", "2", ""};
-            if (prng_below(&r, 3))
-                set(&have, names[i], values[prng_below(&r, 3)]);
-            if (prng_below(&r, 3))
-                set(&want, names[i], values[prng_below(&r, 3)]);
-        }
-        strbuf_init(&b, buf, sizeof(buf));
-        assert_true(params_diff_sql(&have, &want, &b));
-        assert_int_equal(b.n == 0, params_equal(&have, &want));
-        for (size_t i = 0; i < ARRAY_LEN(names); i++) {
-            const char *old = params_get(&have, names[i]), *new = params_get(&want, names[i]);
-            const bool changes = new && (!old || strcmp(old, new) != 0);
-            const bool resets = changes && !*new &&strchr(names[i], '.');
-            snprintf(piece, sizeof(piece), "RESET \"%s\";", names[i]);
-            assert_int_equal(strstr(buf, piece) != NULL, (old && !new) || resets);
-            snprintf(piece, sizeof(piece), "set_config('%s','%s',false)", names[i], new ? new : "");
-            assert_int_equal(strstr(buf, piece) != NULL, changes && !resets);
-        }
-    }
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -331,9 +214,6 @@ int main(void)
         cmocka_unit_test(test_limits),
         cmocka_unit_test(test_options),
         cmocka_unit_test(test_long_option),
-        cmocka_unit_test(test_diff),
-        cmocka_unit_test(test_diff_of_many),
-        cmocka_unit_test(test_diff_names_what_differs),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -30,12 +30,14 @@ static void add_functions(struct graph *g)
     add_function(g, "f6", "stamp", "c packaged volatile handler extension:ids", "");
     add_function(g, "f7", "new_key", plpgsql, "BEGIN RETURN next_id(); END");
     add_function(g, "f8", "runs", plpgsql, "BEGIN EXECUTE $1; END");
-    add_function(g, "f9", "counts", plpgsql, "BEGIN EXECUTE 'SELECT count(*) FROM ' || $1; END");
+    add_function(g, "f9", "counts", "plpgsql volatile language:plpgsql arguments:$1,regclass",
+                 "BEGIN EXECUTE 'SELECT count(*) FROM ' || $1; END");
     add_function(g, "f10", "audit", plpgsql, "BEGIN NEW.pid = pg_backend_pid(); END");
     add_function(g, "f11", "others", "sql", "SELECT 1 FROM a WHERE pid <> pg_backend_pid()");
     add_function(g, "f12", "pg_backend_pid", "builtin", "");
     add_function(g, "f13", "dblink_connect", "c packaged volatile extension:dblink", "");
     add_function(g, "f14", "lookup", "c packaged extension:ids", "");
+    add_function(g, "f15", "run_job", "c packaged volatile extension:timescaledb", "");
 }
 
 /* stateless may be NULL. */
@@ -98,6 +100,10 @@ static void causes_are_named_and_can_be_listed(void **state)
         {"SELECT runs($1)", "runs", "plpgsql"},
         {"DO $$ BEGIN EXECUTE r.command; END $$", "plpgsql", NULL},
         {"DO $$ BEGIN EXECUTE '' || r.command; END $$", "plpgsql", NULL},
+        {"DO $$ BEGIN EXECUTE 'SELECT 1'; EXECUTE r.command; END $$", "plpgsql", NULL},
+        {"DO 'BEGIN EXECUTE ''SELECT '' || r.rest; END'", "plpgsql", NULL},
+        {"DO $$ BEGIN DO 'BEGIN EXECUTE x; END'; END $$", "plpgsql", NULL},
+        {"CALL run_job(1)", "run_job", "timescaledb"},
         {"DELETE FROM audited", "audit", "pg_backend_pid"},
         {"INSERT INTO jobs DEFAULT VALUES", "pg_backend_pid", NULL},
         {"SELECT pg_backend_pid()", "pg_backend_pid", NULL},
@@ -137,9 +143,9 @@ static void other_code_does_not_pin(void **state)
     load(NULL);
     for (size_t i = 0; i < ARRAY_LEN(texts); i++)
         check(texts[i], NULL);
-    assert_string_equal(listed, "dblink_connect pg_backend_pid audit runs next_id who ");
+    assert_string_equal(listed, "run_job dblink_connect pg_backend_pid audit runs next_id who ");
     load("pg_backend_pid");
-    assert_string_equal(listed, "dblink_connect runs next_id who ");
+    assert_string_equal(listed, "run_job dblink_connect runs next_id who ");
 }
 
 static void only_a_comparison_with_pid_is_free(void **state)

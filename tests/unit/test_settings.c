@@ -69,7 +69,7 @@ static void outcomes(void **state)
         {{.after = ""}, SETTINGS_UNCHANGED},
         {{.after = "a", .named = true}, SETTINGS_WAS_SET},
         /* A function has set it. */
-        {{.before = "a", .after = "b", .survives_reset_all = true}, SETTINGS_WAS_SET},
+        {{.before = "a", .after = "b"}, SETTINGS_WAS_SET},
         /* The statement that named it was rolled back. */
         {{.before = "a", .after = "a", .resets = true, .named = true}, SETTINGS_UNCHANGED},
         /* A query for all settings finds the role's default. */
@@ -77,10 +77,9 @@ static void outcomes(void **state)
         {{.before = "a", .after = "r", .initial = "r", .named = true}, SETTINGS_WAS_SET},
         {{.before = "a", .after = "r", .initial = "r", .resets = true}, SETTINGS_WAS_RESET},
         {{.before = "a", .resets = true}, SETTINGS_WAS_RESET},
-        {{.before = "a", .resets = true, .survives_reset_all = true}, SETTINGS_UNCHANGED},
-        {{.before = "a", .named = true, .survives_reset_all = true}, SETTINGS_WAS_RESET},
+        {{.before = "a", .named = true}, SETTINGS_WAS_RESET},
         /* The server connection had not got the session's value yet. */
-        {{.resets = true, .named = true, .survives_reset_all = true}, SETTINGS_WAS_RESET},
+        {{.resets = true, .named = true}, SETTINGS_WAS_RESET},
     };
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
         if (settings_outcome(&rows[i].change) != rows[i].outcome)

@@ -40,12 +40,11 @@ static void answers_are_swallowed(void **state)
     pipeline_init(&p, ring, 4);
     pipeline_push(&p, PL_SETUP, 0, 0);
     pipeline_push(&p, PL_QUERY, 0, 0);
-    for (const char *type = "12C12DC"; *type; type++) {
+    for (const char *type = "12CZ12DC"; *type; type++) {
         assert_true(pipeline_hidden(&p));
         assert_int_equal(pipeline_reply(&p, (uint8_t)*type, &done), PL_SWALLOW);
         assert_int_equal(done.kind, PL_NONE);
     }
-    assert_int_equal(pipeline_reply(&p, 'Z', &done), PL_BROKEN);
     assert_int_equal(pipeline_reply(&p, '3', &done), PL_SWALLOW);
     assert_int_equal(done.kind, PL_SETUP);
     assert_int_equal(pipeline_reply(&p, 'C', &done), PL_FORWARD);

@@ -141,14 +141,16 @@ static void some_statements_see_no_data(void **state)
     static const char *const blind[] = {
         "",
         "SELECT 1",
+        "SELECT 'a', text 'b'",
         "SET a = 1; SHOW a",
         "DISCARD ALL",
         "BEGIN; COMMIT",
         "SELECT pg_catalog.set_config('a', $1::text, false)",
         "SELECT pg_advisory_unlock_all(); CLOSE ALL; UNLISTEN *; RESET ALL"};
-    static const char *const seeing[] = {"SELECT 1 FROM t", "SELECT (TABLE t)",     "SELECT f()",
-                                         "SELECT 1 ## 2",   "SELECT 't'::regclass", "LISTEN c",
-                                         "FETCH c",         "SET a = 1; VACUUM"};
+    static const char *const seeing[] = {
+        "SELECT 1 FROM t",      "SELECT (TABLE t)",  "SELECT f()", "SELECT 1 ## 2",
+        "SELECT 't'::regclass", "LISTEN c",          "FETCH c",    "SET a = 1; VACUUM",
+        "SELECT 1::s.checked",  "SELECT checked '1'"};
     struct footprint f;
     for (size_t i = 0; i < ARRAY_LEN(blind); i++) {
         footprint_of(slice_of(blind[i]), NULL, false, &f);

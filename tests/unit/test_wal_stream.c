@@ -79,8 +79,6 @@ static void need(void **state)
     static struct topology t = {.n_nodes = 2, .nodes = {{.role = ROLE_PRIMARY, .incarnation = 1}}};
     (void)state;
     assert_int_equal(wal_stream_need(NULL), WAL_STREAM_NO_PRIMARY);
-    assert_int_equal(wal_stream_need(&t), WAL_STREAM_UNUSED);
-    t.nodes[1].role = ROLE_REPLICA;
     assert_int_equal(wal_stream_need(&t), WAL_STREAM_STARTING);
     t.nodes[0].unreadable = READ_DOWN;
     assert_int_equal(wal_stream_need(&t), WAL_STREAM_NO_PRIMARY);

@@ -143,10 +143,10 @@ static void a_freed_watch_gets_no_answer(void **state)
 }
 
 /* One slow check changes nothing; two do. */
-static void slow_checks_of_code_run_less_often(void **state)
+static void slow_checks_run_less_often(void **state)
 {
     (void)state;
-    const struct watch_pause *pause = &watch_table[WATCH_CODE].pause;
+    const struct watch_pause *pause = &(struct watch_pause){.after_failure = 5 * S, .duty = 16};
     struct watch k = {0};
     assert_true(watch_is_ready(&k, 100 * S));
     k.pace = watch_pace_after(k.pace, pause, 100 * S, 100 * S + S / 2, false);
@@ -166,7 +166,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_period_keeps_limit_order_and_pause, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_poll_ends_if_queries_fail_at_once, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_freed_watch_gets_no_answer, set_up, tear_down),
-        cmocka_unit_test(slow_checks_of_code_run_less_often),
+        cmocka_unit_test(slow_checks_run_less_often),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -14,6 +14,7 @@
 #include "proxy/pool/group_role.h"
 #include "proxy/pool/home.h"
 #include "proxy/pool/server.h"
+#include "proxy/session/kept_defaults.h"
 #include "proxy/session/login_settings.h"
 #include "proxy/session/setup.h"
 #include "proxy/wire/decode.h"
@@ -167,6 +168,7 @@ void client_login_enter(struct client *c)
     client_role_learn(c, role.oid);
     if (role.known)
         roles_expect(g, role.oid);
+    roles_follow_stream(g);
     if (l->creds.kind != CRED_NONE)
         role_key_set(g, &l->creds);
     if (!session_join(&c->session, g, &l->params)) {
@@ -241,7 +243,8 @@ static void on_verified(struct server *s, const struct err *refused);
 
 static void send_params(struct client *c)
 {
-    static const struct internal verify = {.at_once = true, .answer.then = on_verified};
+    static const struct internal verify = {INTERNAL_STATEMENTS, .at_once = true,
+                                           .answer.then = on_verified};
     if (!session_verify(&c->session, &verify))
         client_fatal(c, ERRRESP_INVALID_PARAMETER_VALUE, "too many start-up parameters", NULL);
 }
@@ -250,6 +253,10 @@ static void send_params(struct client *c)
 static void verify_params(struct client *c)
 {
     client_move(c, CLIENT_VERIFYING);
+    if (!login_settings_init_check(&c->session)) {
+        client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory for the session's parameters", NULL);
+        return;
+    }
     struct pool *p = pool_of_any(c->group);
     if (!p) {
         wait_begin(&c->session.lease.wait, WAIT_STARTUP, &c->group->welcome_waiters);
@@ -270,6 +277,11 @@ static void go_on_arrived(struct client *c)
 {
     if (client_role_replaced(c))
         return;
+    kept_defaults_begin(&c->session);
+    if (!login_settings_init(&c->session)) {
+        client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory for the session's parameters", NULL);
+        return;
+    }
     client_move(c, CLIENT_READY);
     wait_reset(&c->session.lease.wait);
     client_wake(c);
@@ -300,7 +312,7 @@ static bool dedicated_seek(struct client *c)
     c->session.lease.homing = HOMING_DONE;
     const bool may = t && t->writer >= 0 && !(c->group->forbidden >> t->writer & 1);
     struct pool *p = may ? pool_of(c->group, t->writer) : NULL;
-    if (!p || home_all_taken(p) || worker_now() < p->retry_at || !login_settings_init(&c->session))
+    if (!p || home_all_taken(p) || worker_now() < p->retry_at || !session_begin(&c->session))
         return true;
     c->session.lease.homing = HOMING;
     if (!pool_checkout(p, &c->session.lease))
@@ -337,6 +349,7 @@ void client_login_welcome(struct client *c)
     }
     /* Another client may have verified the same parameters meanwhile. */
     client_move(c, CLIENT_WELCOME);
+    kept_defaults_begin(&c->session);
     if (!dedicated_seek(c))
         return;
     if (!session_begin(&c->session) || !client_rules_refresh(c)) {

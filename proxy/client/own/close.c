@@ -21,6 +21,7 @@
 #include "proxy/client/state/track_writes.h"
 #include "proxy/client/transaction/transaction_replay.h"
 #include "proxy/client/transaction/machine.h"
+#include "setting_undo.h"
 
 static void leave_backend(struct client *c)
 {
@@ -72,6 +73,7 @@ void client_close(struct client *c, const char *why)
     loop_unschedule(&w->loop, &c->links.task);
     stream_close(&c->st);
     tls_ctx_unref(c->entry.tls);
+    setting_undo_free(c);
     client_request_end(c);
     inbuf_free(&c->answers.notes);
     session_free(&c->session);

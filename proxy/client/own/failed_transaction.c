@@ -9,6 +9,7 @@
 #include "proxy/wire/msgtype.h"
 #include "proxy/client/state/client.h"
 #include "own_answers.h"
+#include "setting_undo.h"
 #include "proxy/client/transaction/machine.h"
 #include "proxy/client/transaction/transaction.h"
 
@@ -21,7 +22,9 @@ enum exit {
     EXIT_CHAIN = 4,
     EXIT_TO_SAVEPOINT = 8,
     /* Further statements follow in the same Query. */
-    EXIT_MORE = 16
+    EXIT_MORE = 16,
+    /* The text is empty, as in a driver's ping. */
+    EXIT_PING = 32
 };
 
 static void refuse(struct client *c)
@@ -33,20 +36,32 @@ static void refuse(struct client *c)
     client_say(c, txn_report_loss(c) ? &client_lost_transaction : &failed);
 }
 
+/* A ping would fail on a direct connection, and its program may believe that it holds a lock. Drivers
+ * hide this error, so it does not count as the report of the loss. */
+static void fail_ping(struct client *c)
+{
+    if (c->tx.end == TX_REFUSED)
+        refuse(c);
+    else
+        client_say(c, &client_lost_transaction);
+}
+
 static void classify(const struct client *c, struct slice sql, struct classification *k)
 {
-    const struct classify_opts opts = {.backslash = params_backslash(c->session.reported)};
+    const struct classify_opts opts = {.syntax = params_syntax(c->session.reported)};
     classify_sql(sql, NULL, &opts, k);
 }
 
 /* Returns the bits of enum exit for the text's first statement. */
 static unsigned exit_of(struct slice sql, const struct classification *k)
 {
+    if (k->empty)
+        return EXIT_PING;
     const unsigned rest = k->n_statements > 1 ? EXIT_MORE : k->tx.chain ? EXIT_CHAIN : 0U;
     if (k->first & (CLASS_TX_COMMIT | CLASS_TX_ROLLBACK))
         return (k->first & CLASS_TX_COMMIT ? EXIT_COMMIT : EXIT_ROLLBACK) | rest;
     struct lexer lx;
-    lex_init(&lx, sql, false);
+    lex_init(&lx, sql, LEX_STANDARD);
     const struct lex_token word = lex_next(&lx);
     return k->first == CLASS_TX_SAVEPOINT && lex_is(&word, "rollback") ? EXIT_TO_SAVEPOINT
                                                                        : EXIT_NONE;
@@ -56,7 +71,7 @@ static unsigned exit_of_text(const struct client *c, struct slice sql)
 {
     struct classification k;
     classify(c, sql, &k);
-    return k.n_statements == 1 ? exit_of(sql, &k) : EXIT_NONE;
+    return k.empty || k.n_statements == 1 ? exit_of(sql, &k) : EXIT_NONE;
 }
 
 static unsigned exit_of_statement(struct client *c, struct slice name)
@@ -68,7 +83,9 @@ static unsigned exit_of_statement(struct client *c, struct slice name)
 static bool defer_again(struct client *c)
 {
     c->answers.bound = EXIT_NONE;
+    c->answers.awaits_sync = false;
     client_say_undone(c);
+    setting_undo_abort(c);
     if (txn_defer_lost(c))
         return true;
     client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory to begin the transaction", NULL);
@@ -80,6 +97,8 @@ bool client_end_lost(struct client *c, bool chains)
     BUG_ON(c->tx.end == TX_KEPT);
     if (!chains) {
         c->answers.bound = EXIT_NONE;
+        c->answers.awaits_sync = false;
+        setting_undo_abort(c);
         txn_end_lost(c);
         return true;
     }
@@ -127,8 +146,10 @@ static bool on_query(struct client *c, const uint8_t *body, size_t n)
         classify(c, sql, &k);
         kind = exit_of(sql, &k);
     }
-    if (k.empty) {
+    if (kind == EXIT_PING && c->tx.end == TX_REFUSED) {
         client_say_empty(c, MSG_B_EMPTY_QUERY_RESPONSE);
+    } else if (kind == EXIT_PING) {
+        fail_ping(c);
     } else if (may_end(c, kind)) {
         if (kind & EXIT_MORE) {
             (void)defer_again(c);
@@ -147,15 +168,26 @@ static void skip(struct client *c)
     c->answers.skip = SKIP_TO_SYNC;
 }
 
+/* Returns true if a failed transaction takes such a statement. Otherwise fails the batch. */
+static bool admit(struct client *c, unsigned kind)
+{
+    if (kind != EXIT_NONE && kind != EXIT_PING)
+        return true;
+    if (kind == EXIT_PING)
+        fail_ping(c);
+    else
+        refuse(c);
+    c->answers.skip = SKIP_TO_SYNC;
+    return false;
+}
+
 static int on_parse(struct client *c, const uint8_t *body, size_t n)
 {
     struct msg_parse m;
     if (decode_parse(body, n, &m) < 0)
         return ERR_PROTO;
-    if (exit_of_text(c, m.sql) == EXIT_NONE) {
-        skip(c);
+    if (!admit(c, exit_of_text(c, m.sql)))
         return 0;
-    }
     if (!session_parse_locally(&c->session, &m))
         return ERR_NOMEM;
     client_say_empty(c, MSG_B_PARSE_COMPLETE);
@@ -167,11 +199,10 @@ static int on_bind(struct client *c, const uint8_t *body, size_t n)
     struct msg_bind m;
     if (decode_bind(body, n, n, &m) < 0)
         return ERR_PROTO;
-    c->answers.bound = (uint8_t)exit_of_statement(c, m.statement);
+    const unsigned kind = exit_of_statement(c, m.statement);
+    c->answers.bound = admit(c, kind) ? (uint8_t)kind : EXIT_NONE;
     if (c->answers.bound != EXIT_NONE)
         client_say_empty(c, MSG_B_BIND_COMPLETE);
-    else
-        skip(c);
     return 0;
 }
 
@@ -180,10 +211,8 @@ static int on_describe(struct client *c, const uint8_t *body, size_t n)
     struct msg_target m;
     if (decode_target(body, n, &m) < 0)
         return ERR_PROTO;
-    if ((m.kind == 'S' ? exit_of_statement(c, m.name) : c->answers.bound) == EXIT_NONE) {
-        skip(c);
+    if (!admit(c, m.kind == 'S' ? exit_of_statement(c, m.name) : c->answers.bound))
         return 0;
-    }
     if (m.kind == 'S')
         client_say_no_parameters(c);
     client_say_empty(c, MSG_B_NO_DATA);
@@ -261,7 +290,12 @@ struct step client_lost_request(struct client *c, const struct frame *f)
     }
     if (skipping)
         return step_used(f->total);
+    /* Some drivers ping with a lone Sync. Others send one ahead of the ROLLBACK that follows an error. */
+    const bool pings = !c->answers.awaits_sync && !c->answers.skip && c->tx.end == TX_LOST;
+    c->answers.awaits_sync = f->type != MSG_F_SYNC && f->type != MSG_F_QUERY;
     if (f->type == MSG_F_SYNC) {
+        if (pings)
+            fail_ping(c);
         c->answers.skip = SKIP_NOTHING;
         client_send_ready(c);
     } else if (f->type == MSG_F_QUERY) {

@@ -7,11 +7,14 @@
 #include "proxy/wire/msgtype.h"
 #include "proxy/context/worker.h"
 #include "proxy/client/state/client.h"
+#include "proxy/client/state/server_lease.h"
 #include "forward.h"
 
 static const usec_t GRACE = 2 * USEC_PER_SEC;
 static const usec_t PROBE_FIRST = 100 * USEC_PER_MS;
 static const usec_t PROBE_EVERY = USEC_PER_SEC;
+/* A backend ends when it cannot send, so a statement with an endless answer must end here too. */
+enum { UNSENT_ANSWER_MAX = 1024 * 1024 };
 
 /* What the client has sent and no server has got. */
 struct unsent {
@@ -38,7 +41,41 @@ static struct unsent find_unsent(const struct client *c)
     return u;
 }
 
-/* For a client that is gone. A request that a server has is left to client_release_server, which gives a write time to finish. */
+/* Returns true if the server waits for the rest of a message, or for the data of a COPY. */
+static bool is_within_request(const struct client *c)
+{
+    return client_copies_in(c) || c->input.forward_left > 0;
+}
+
+/* Returns true if the running batch may commit, or requests follow that may commit its transaction. */
+static bool may_lead_to_commit(const struct client *c)
+{
+    const struct batch *b = c->batch;
+    const struct unsent u = find_unsent(c);
+    const bool continues = u.requests > 0 || u.unread;
+    if (is_within_request(c))
+        return continues;
+    if (b->facts & (BATCH_COMMITS | BATCH_PARTIAL))
+        return true;
+    if (c->session.tx == TX_IDLE && !(b->first & CLASS_TX_BEGIN))
+        return b->sent == BATCH_WHOLE && client_may_commit(c);
+    return b->sent == BATCH_WHOLE && (b->block == BLOCK_LEFT || continues);
+}
+
+/* Returns true if the primary runs a write that it would finish for a direct client that has left.
+ * It would not if the session has a client_connection_check_interval of its own. */
+static bool runs_write(const struct client *c)
+{
+    const struct server *s = c->session.server;
+    if (c->state != CLIENT_READY || !s || c->on_replica || c->doubt || !batch_opened(c->batch) ||
+        pipeline_empty(&s->pl))
+        return false;
+    return c->links.keepalive.values[KEEPALIVE_CHECK] == 0 &&
+           c->batch->answer_bytes <= c->hangup.answer_bytes + UNSENT_ANSWER_MAX &&
+           may_lead_to_commit(c);
+}
+
+/* For a client that is gone. */
 static bool has_effects_to_send(const struct client *c)
 {
     const struct unsent u = find_unsent(c);
@@ -59,7 +96,7 @@ static bool is_owed_answers(const struct client *c, usec_t now)
         return false;
     if (phase_waits(c->phase) || client_woken(c))
         return true;
-    if (!s || client_copies_in(c) || c->input.forward_left > 0)
+    if (!s || is_within_request(c))
         return false;
     /* Without a Sync, the server may never answer. */
     return c->batch->sent == BATCH_WHOLE || (!pipeline_empty(&s->pl) && now - c->hangup.at < GRACE);
@@ -84,6 +121,10 @@ static bool has_work(struct client *c, usec_t now)
                            c->state == CLIENT_WELCOME || c->state == CLIENT_VERIFYING;
     if (!logged_in || c->id.replication)
         return false;
+    if (runs_write(c)) {
+        c->hangup.at = gone ? now : c->hangup.at;
+        return true;
+    }
     return gone ? now - c->hangup.at < GRACE && has_effects_to_send(c) : is_owed_answers(c, now);
 }
 
@@ -109,7 +150,12 @@ void hangup_notice(struct client *c, const char *why)
     const usec_t now = worker_now();
     BUG_ON(c->input.view != NULL);
     if (c->hangup.at == 0)
-        c->hangup.at = now;
+        c->hangup = (struct hangup){.at = now, .answer_bytes = c->batch->answer_bytes};
+    /* Without a Sync, the server would keep the answer that shows the end of the write. */
+    if (runs_write(c) && c->batch->sent == BATCH_OPEN && !is_within_request(c)) {
+        forward_flush(c);
+        gather_flush(&c->w->gather);
+    }
     if (!has_work(c, now))
         client_close(c, why);
 }

@@ -1,5 +1,7 @@
 /* A client that has closed its connection, or only its writing side. As in PostgreSQL, the requests that it sent before still run.
  * A client that can still read gets all answers. One that is gone has two seconds for requests that no server has yet.
+ * While the primary runs a write that may commit, the client stays, so limits, timeouts, a pause and a switchover treat that write like
+ * any other. The two seconds then count from its end.
  *
  * TCP shows the difference only to a sender, so a client that waits is sent a ParameterStatus that changes nothing. Worker's thread. */
 #ifndef TANIST_CLIENT_HANGUP_H

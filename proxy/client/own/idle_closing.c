@@ -235,7 +235,7 @@ void idle_closing_begin(struct client *c, struct slice sql)
     struct worker *w = c->w;
     struct dbcommand command;
     if (c->session.tx != TX_IDLE ||
-        !dbcommand_parse(sql, params_backslash(c->session.reported), &command))
+        !dbcommand_parse(sql, params_syntax(c->session.reported), &command))
         return; /* in a transaction it is refused */
     LIST_FOR_EACH (n, &w->idle_closings) {
         const struct idle_closing *v = LIST_ENTRY(n, struct idle_closing, node);

@@ -42,6 +42,11 @@ static uint32_t pid_for(const struct client *c, uint32_t pid)
     return c->id.key_pid;
 }
 
+static uint32_t hash_of(const char *encoding)
+{
+    return (uint32_t)slice_hash(slice_of(encoding)) | 1;
+}
+
 bool client_on_notified(struct session *ss, const struct listen_notification *m)
 {
     struct client *c = client_with(ss);
@@ -49,6 +54,8 @@ bool client_on_notified(struct session *ss, const struct listen_notification *m)
     uint8_t *to = inbuf_room(&c->answers.notes, n + FRAME_HEADER);
     if (!to)
         return false;
+    if (c->answers.notes.n == 0 || !c->answers.notes_encoding)
+        c->answers.notes_encoding = m->encoding ? hash_of(m->encoding) : 0;
     struct writer w = writer_of(to, n + FRAME_HEADER);
     encode_header(&w, 'A', (uint32_t)n);
     write_u32(&w, m->after_claim ? pid_for(c, m->pid) : m->pid);
@@ -99,6 +106,11 @@ void client_send_notes_after_batch(struct client *c)
 {
     if (c->answers.notes.n == 0)
         return;
+    const char *encoding = params_get(params_said(c->session.server->reports), "client_encoding");
+    if (c->answers.notes_encoding && encoding && c->answers.notes_encoding != hash_of(encoding)) {
+        c->answers.notes.n = 0;
+        listen_miss(&c->session, LISTEN_ENCODING);
+    }
     if (!(c->session.pinned & TOUCH_LISTEN))
         drop_unlistened(c);
     client_send_notes(c);
@@ -109,8 +121,8 @@ void client_deliver_notes(struct client *c)
     static const char *const reasons[LISTEN_LOSS_NR] = {
         [LISTEN_GAP] = "terminating connection because notifications may have been missed",
         [LISTEN_OVERFLOW] = "terminating connection because too many notifications wait for it",
-        [LISTEN_ENCODING] = "terminating connection because a notification cannot be converted: "
-                            "client_encoding was changed after LISTEN"};
+        [LISTEN_ENCODING] = "terminating connection because a notification cannot be converted to "
+                            "its client_encoding"};
     if (!may_receive(c))
         return;
     if (c->answers.notes.n > 0)
@@ -122,15 +134,15 @@ void client_deliver_notes(struct client *c)
 
 bool client_receives(struct client *c, struct slice channel, uint32_t *pid)
 {
-    const struct session *ss = &c->session;
-    if (ss->listen_answered ? listen_hears(ss, channel) : listen_has(ss, channel))
-        return false; /* it comes from the hub */
-    const bool own = *pid == c->session.server->pid, bound = (ss->pinned & TOUCH_LISTEN) != 0;
+    struct session *ss = &c->session;
+    if (listen_comes_from_hub(ss, channel))
+        return false;
+    const bool own = *pid == c->session.server->pid;
     if (own)
         *pid = c->id.key_pid;
     freshness_notified(&c->session.floor, worker_now());
-    /* Its LISTEN has not been answered yet: what others send counts from then on, its own from the commit. */
-    return own || bound || ss->listen_answered || c->group->conf.pool_mode == POOL_SESSION ||
+    /* Otherwise the notifications of other sessions count from the answer to its commit on. */
+    return own || listen_is_on_backend(ss) || c->group->conf.pool_mode == POOL_SESSION ||
            c->session.lease.home == c->session.server;
 }
 

@@ -16,10 +16,11 @@
 #include "proxy/client/state/failed_runs.h"
 #include "proxy/client/state/kept_request.h"
 #include "proxy/client/state/server_lease.h"
-#include "proxy/client/transaction/lent_reads.h"
+#include "proxy/client/transaction/machine.h"
 #include "proxy/client/state/track_writes.h"
 #include "proxy/client/transaction/transaction.h"
 #include "proxy/client/transaction/transaction_replay.h"
+#include "setting_undo.h"
 
 void client_say(struct client *c, const struct errresp *e)
 {
@@ -106,6 +107,8 @@ void client_send_ready(struct client *c)
 {
     if (UNLIKELY(c->session.reported_before != NULL) && txn_is_undone(c, c->session.tx))
         client_say_undone(c);
+    if (UNLIKELY(c->own.undo != NULL) && c->session.tx == TX_IDLE)
+        setting_undo_abort(c);
     client_say_ready(c, c->session.tx);
 }
 
@@ -157,6 +160,12 @@ void client_skip_request(struct client *c)
 void client_say_error(struct client *c, int code, const char *message, const char *hint)
 {
     send_error(c, code, ERRRESP_SEV_ERROR, message, hint);
+}
+
+void client_raise(struct client *c, int code, const char *message, const char *hint)
+{
+    send_error(c, code, ERRRESP_SEV_ERROR, message, hint);
+    txn_abort(c);
 }
 
 const struct errresp client_lost_transaction = {
@@ -213,14 +222,9 @@ void client_error(struct client *c, int code, const char *message, const char *h
             return;
     }
     client_ready_since(c, worker_now());
-    send_error(c, code, ERRRESP_SEV_ERROR, message, hint);
     failed_runs_forget(c);
     session_set_loan(&c->session, LOAN_NONE);
-    if (c->session.parked)
-        lent_reads_fail_parked(c);
-    else if (c->session
-                 .deferred) /* as any error in a block, it stays failed until the client ends it */
-        client_lose_transaction(c, TX_LOST_REPORTED);
+    client_raise(c, code, message, hint);
     if (batch_opened(c->batch))
         answer_and_skip(c, true);
     else
@@ -231,7 +235,10 @@ void client_error(struct client *c, int code, const char *message, const char *h
 /* Without a transaction its server knows nothing of the batch yet. A session that is bound cannot go on elsewhere. */
 void client_refuse(struct client *c, int code, const char *message, const char *hint)
 {
-    const bool opened = batch_opened(c->batch), in_tx = c->session.tx != TX_IDLE;
+    const struct batch *b = c->batch;
+    const bool opened = batch_opened(b);
+    /* The client may have got the answer to a BEGIN of this batch. */
+    const bool in_tx = c->session.tx != TX_IDLE || (b->block == BLOCK_OPEN && b->completed > 0);
     if (c->session.server && !opened && !in_tx) {
         send_error(c, code, ERRRESP_SEV_ERROR, message, hint);
         client_batch_reset(c, false);
@@ -246,7 +253,7 @@ void client_refuse(struct client *c, int code, const char *message, const char *
         session_forget(&c->session);
         client_release_server(c);
         if (in_tx)
-            client_lose_transaction(c, TX_LOST_REPORTED);
+            client_lose_transaction(c, TX_REFUSED);
     }
     client_error(c, code, message, hint);
 }

@@ -55,7 +55,11 @@ void client_say_in_doubt(struct client *c);
 COLD void client_disconnect_in_doubt(struct client *c);
 COLD void client_disconnect_lost(struct client *c);
 extern const struct errresp client_lost_transaction;
-/* An ErrorResponse, and nothing else. */
+/* Sends an ErrorResponse, and aborts the open transaction as an error of PostgreSQL does. No server
+ * may have a part of the batch. */
+COLD void client_raise(struct client *c, int code, const char *message, const char *hint);
+/* Sends an ErrorResponse and nothing else. The transaction must be over or have failed, or the
+ * caller must make it fail. */
 void client_say_error(struct client *c, int code, const char *message, const char *hint);
 /* Ends a batch that tanist has answered in place of a lost server, and wakes the client. If the
  * batch's Sync is still to come, the messages up to it are skipped if `failed`, and otherwise

@@ -93,7 +93,6 @@ static void apply(struct client *c, enum settings_name name, const char *value)
         value = default_value(c, name);
     if (value)
         (void)parse(name, value, &c->own, &c->session.floor);
-    c->own.answered &= (uint8_t) ~(1U << name);
 }
 
 /* With value NULL, removes the setting. Returns false if there is no room. */
@@ -120,16 +119,19 @@ bool setting_values_set(struct client *c, enum settings_name name, const char *v
     if (name != SETTINGS_FLOOR && !put_in_session(c, name, next))
         return false;
     apply(c, name, next);
-    if (value && name != SETTINGS_FLOOR)
-        c->own.answered |= (uint8_t)(1U << name);
     return true;
+}
+
+void setting_values_force(struct client *c, enum settings_name name, const char *value)
+{
+    if (!setting_values_set(c, name, value))
+        apply(c, name, value ? value : startup_value(c, name));
 }
 
 void setting_values_discard(struct client *c)
 {
     for (int i = FIRST; i <= LAST; i++)
-        if (!setting_values_set(c, (enum settings_name)i, NULL))
-            apply(c, (enum settings_name)i, startup_value(c, (enum settings_name)i));
+        setting_values_force(c, (enum settings_name)i, NULL);
 }
 
 void setting_values_arrive(struct client *c, const struct carried *k)
@@ -138,10 +140,6 @@ void setting_values_arrive(struct client *c, const struct carried *k)
                                    .route = k->route,
                                    .has_max_lag = k->has_max_lag,
                                    .max_lag = k->max_lag};
-    /* The carried state does not say how a value was set. */
-    c->own.answered = (uint8_t)((c->own.level ? 1U << SETTINGS_CONSISTENCY : 0) |
-                                (c->own.route ? 1U << SETTINGS_ROUTE : 0) |
-                                (c->own.has_max_lag ? 1U << SETTINGS_MAX_LAG : 0));
 }
 
 /* -- warnings ------------------------------------------------------------------------------------- */
@@ -212,20 +210,23 @@ static void warn(struct client *c, enum errresp_code code, const char *message, 
 }
 
 /* Returns true if the transaction changed the setting. */
-static bool review_one(struct client *c, enum settings_name name, struct params *seen)
+static bool review_one(struct client *c, enum settings_name name, struct params *seen,
+                       bool was_reset)
 {
     const struct session *ss = &c->session;
+    const char *after = value_in(seen, name), *startup = startup_value(c, name);
+    /* A reset leads to the server's default, or to the start-up parameter if that was set again. */
+    const char *after_reset = after && startup && strcmp(after, startup) == 0 ? startup : NULL;
     const struct settings_change change = {
-        .before = value_in(params_said(ss->server->params), name),
-        .after = value_in(seen, name),
+        .before = was_reset ? after_reset : value_in(params_said(ss->server->params), name),
+        .after = after,
         .initial = value_in(params_said(ss->server->reports), name),
         .resets = (ss->facts & FACT_RESETS) != 0,
-        .named = look_names_have(ss->names, settings_full_name(name)),
-        .survives_reset_all = (c->own.answered & 1U << name) != 0};
+        .named = !was_reset && look_names_have(ss->names, settings_full_name(name))};
     const enum settings_outcome outcome = settings_outcome(&change);
     const char *wanted = value_in(&ss->params->p, name);
     if (outcome == SETTINGS_WAS_RESET) {
-        wanted = startup_value(c, name);
+        wanted = startup;
         apply(c, name, wanted);
     } else if (outcome == SETTINGS_WAS_SET) {
         const char *value = change.after ? change.after : change.initial;
@@ -245,14 +246,14 @@ static bool review_one(struct client *c, enum settings_name name, struct params 
     return outcome != SETTINGS_UNCHANGED;
 }
 
-void setting_values_review(struct session *ss, struct params *seen)
+void setting_values_review(struct client *c, struct params *seen, bool was_reset)
 {
-    struct client *c = client_with(ss);
+    const struct session *ss = &c->session;
     char message[MESSAGE_MAX];
     bool changed = false;
     BUG_ON(!ss->server);
     for (int i = FIRST; i <= LAST; i++)
-        changed |= review_one(c, (enum settings_name)i, seen);
+        changed |= review_one(c, (enum settings_name)i, seen, was_reset);
     if (find_unknown(seen, &ss->params->p, message))
         warn(c, ERRRESP_UNDEFINED_OBJECT, message, setting_values_hint);
     else if (ss->local_tanist_setting && !changed)

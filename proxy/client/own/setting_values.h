@@ -13,7 +13,6 @@
 struct carried;
 struct client;
 struct params;
-struct session;
 struct writer;
 
 /* The hint of an error about a name that cannot be set. */
@@ -27,15 +26,17 @@ const char *setting_values_route_name(int route);
 /* Runs a SET without a server; with value NULL, a RESET. The value must have passed the check. Servers
  * get it with the session's other settings. Returns false, with nothing changed, without memory. */
 bool setting_values_set(struct client *c, enum settings_name name, const char *value) MUST_CHECK;
+/* Does the same, but routing uses the value even if there is no memory. */
+void setting_values_force(struct client *c, enum settings_name name, const char *value);
 
 /* Applies start-up parameters and defaults, after session_begin. Warnings go to w. Returns false if a
  * start-up parameter is invalid: the client was refused. */
 bool setting_values_login(struct client *c, struct writer *w) MUST_CHECK;
 /* Call when a session of another process has arrived, with client.own as it was carried. */
 void setting_values_arrive(struct client *c, const struct carried *k);
-/* session_ops.review_settings: applies what a transaction has set, and undoes invalid values with a
- * warning. */
-void setting_values_review(struct session *ss, struct params *seen);
+/* Applies what a transaction has set on its server, and undoes invalid values with a warning.
+ * was_reset: the session's values already show the effect of the transaction's RESET ALL. */
+void setting_values_review(struct client *c, struct params *seen, bool was_reset);
 /* Call after DISCARD ALL. */
 void setting_values_discard(struct client *c);
 

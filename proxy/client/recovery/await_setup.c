@@ -12,6 +12,7 @@
 #include "proxy/client/state/client.h"
 #include "proxy/client/state/failed_runs.h"
 #include "proxy/client/state/kept_request.h"
+#include "proxy/client/own/old_defaults.h"
 #include "proxy/client/own/own_answers.h"
 #include "retry.h"
 #include "proxy/client/state/server_lease.h"
@@ -283,7 +284,12 @@ bool await_setup_on_settings(struct client *c, const struct err *refused)
     const struct errresp error = refused ? request_error(c, refused) : cancel_error(c);
     /* Settings may take two queries, and an interruption leaves it unknown which of them counts. */
     c->session.server->close_after |= refused && setup_interrupted(slice_of(refused->sqlstate));
+    const bool loses_default = refused && c->session.defaults.outdated && !c->batch->cancel_sent &&
+                               !setup_interrupted(slice_of(refused->sqlstate));
     client_release_server(c);
-    fail_request(c, &error);
+    if (loses_default && c->state != CLIENT_CLOSED)
+        old_defaults_close(c, NULL);
+    else
+        fail_request(c, &error);
     return false;
 }

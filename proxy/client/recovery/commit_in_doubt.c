@@ -14,6 +14,7 @@
 #include "proxy/client/state/client.h"
 #include "proxy/client/state/kept_request.h"
 #include "proxy/client/own/own_answers.h"
+#include "proxy/client/own/setting_undo.h"
 #include "proxy/client/state/server_lease.h"
 #include "proxy/client/transaction/transaction.h"
 #include "owed_answers.h"
@@ -92,6 +93,8 @@ static void end(struct client *c, enum doubt_verdict v)
         return;
     }
     tell_end(c, &d, v);
+    if (v == DOUBT_IS_COMMITTED && c->own.undo)
+        setting_undo_settle(c, TX_IDLE);
     txn_set_status(c, TX_IDLE, 0);
     if (d.whole)
         c->batch->sent = BATCH_WHOLE;
@@ -168,7 +171,8 @@ static bool send_question(struct client *c)
     struct strbuf b;
     struct doubt *d = c->doubt;
     strbuf_init(&b, sql, sizeof(sql));
-    if (!doubt_sql(d->on_server ? 0 : d->fact.xid, &b) || !internal_send(s, &status_query, sql))
+    if (!doubt_sql(d->on_server ? 0 : d->fact.xid, s->set_config == SET_CONFIG_PUBLIC, &b) ||
+        !internal_send(s, &status_query, sql))
         return false;
     d->fact.status = DOUBT_NOT_ASKED;
     d->fact.node = s->pool->node;

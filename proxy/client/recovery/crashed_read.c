@@ -63,7 +63,7 @@ void crashed_read_log(struct client *c)
             break;
         const struct slice sql = text_of(c, &f, kept->p + at + FRAME_HEADER);
         if (sql.n > 0)
-            add_id(ids, statements_id(sql, params_backslash(c->session.reported)));
+            add_id(ids, statements_id(sql, params_syntax(c->session.reported)));
     }
     if (last)
         add_id(ids, last->id);

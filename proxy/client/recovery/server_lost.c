@@ -19,6 +19,7 @@
 #include "proxy/client/own/failed_transaction.h"
 #include "proxy/client/state/kept_request.h"
 #include "proxy/client/own/own_answers.h"
+#include "proxy/client/own/setting_undo.h"
 #include "proxy/client/route/inspect.h"
 #include "owed_answers.h"
 #include "retry.h"
@@ -126,6 +127,8 @@ static void go_on(struct client *c, enum loss_verdict a, bool plain, bool wrote)
             client_wait(c, WAIT_SECOND_RUN, QUEUE_OTHER);
         return;
     case LOSS_DONE:
+        if (c->own.undo)
+            setting_undo_settle(c, TX_IDLE);
         txn_set_status(c, TX_IDLE, 0);
         client_answered(c, c->batch->error != BATCH_FINE);
         return;

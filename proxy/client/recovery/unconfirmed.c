@@ -2,6 +2,7 @@
 
 #include "replication/base/bug.h"
 #include "proxy/client/own/own_answers.h"
+#include "proxy/client/route/changed_code.h"
 #include "proxy/client/route/choose_node.h"
 #include "proxy/client/route/equal_settings.h"
 #include "proxy/client/route/lone_parse.h"
@@ -58,7 +59,7 @@ static void confirm(struct client *c)
 
 static enum confirmation judge_without_gate(struct client *c, usec_t now)
 {
-    return equal_settings_confirm(c, lone_parse_confirm(c, now), now);
+    return changed_code_confirm(c, equal_settings_confirm(c, lone_parse_confirm(c, now), now));
 }
 
 static enum confirmation judge(struct client *c, usec_t now)

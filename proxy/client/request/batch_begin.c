@@ -7,10 +7,12 @@
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
 #include "proxy/pool/spread.h"
+#include "proxy/session/marks.h"
 #include "proxy/session/setup.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/context/worker.h"
 #include "proxy/client/recovery/unconfirmed.h"
+#include "proxy/client/route/changed_code.h"
 #include "proxy/client/route/choose_node.h"
 #include "proxy/client/route/lone_parse.h"
 #include "proxy/client/state/client.h"
@@ -18,6 +20,7 @@
 #include "proxy/client/own/forward.h"
 #include "proxy/client/route/inspect.h"
 #include "proxy/client/state/kept_request.h"
+#include "proxy/client/own/old_defaults.h"
 #include "proxy/client/own/own_answers.h"
 #include "proxy/client/own/role_changed.h"
 #include "proxy/client/route/rule_limits.h"
@@ -93,7 +96,9 @@ static enum step_stop link_ready(struct client *c, struct scanned scanned)
     const usec_t now = worker_now();
     if (UNLIKELY(c->batch->ruled) && !client_rules_admit_linked(c))
         return STEP_RESTART;
-    const enum step_stop stop = client_route_linked(c);
+    enum step_stop stop = client_route_linked(c);
+    if (!stop)
+        stop = old_defaults_at_link(c);
     if (stop)
         return stop;
     /* The write lease may have run out while the client waited for the connection. */
@@ -113,13 +118,21 @@ static enum step_stop link_ready(struct client *c, struct scanned scanned)
     c->batch->held_whole = c->batch->was_held =
         gated || (c->session.loan && (c->batch->facts & BATCH_FETCHES));
     c->batch->lists_locks = c->session.loan && lent_reads_lists_locks(c);
-    if (!session_claims(&c->session)) {
+    if (scanned.end == 0)
+        session_note_partial(&c->session);
+    const enum types_verdict types = marks_link(&c->session, c->id.connected_at, txn_may_try(c));
+    if (UNLIKELY(types == TYPES_STALE)) {
+        client_release_unused(c);
+        return STEP_RESTART;
+    }
+    if (UNLIKELY(types == TYPES_ASK) || !session_claims(&c->session)) {
         phase_move(c, PHASE_PREPARING);
         return STEP_AWAITS_SERVER;
     }
+    const bool tentative = changed_code_link(c, unconfirmed_allows(c, scanned));
+    if (tentative)
+        c->batch->confirmation = BATCH_UNCONFIRMED;
     client_aim(c);
-    if (scanned.end == 0)
-        session_note_partial(&c->session);
     switch (session_send(&c->session, client_next(c))) {
     case SESSION_WAIT:
         c->batch->started = now;
@@ -135,7 +148,7 @@ static enum step_stop link_ready(struct client *c, struct scanned scanned)
         return give_up(c, "cannot begin the transaction");
     if (scanned.end > 0 && (!scanned.flush || s->setups > 0) && client_retain(c, scanned.end))
         c->batch->retained_for_setup = scanned.flush;
-    else if (UNLIKELY(unconfirmed || c->session.loan))
+    else if (UNLIKELY(unconfirmed || tentative || c->session.loan))
         return give_up(c, "no memory for the request");
     client_batch_starts(c, now, true);
     /* The pool's window does not limit writes: concurrent commits share a flush and a message to each replica. */
@@ -231,6 +244,7 @@ void client_batch_tick(struct client *c, usec_t now)
 enum step_stop client_batch_scan(struct client *c, struct scanned *out)
 {
     BUG_ON(c->session.server != NULL);
+    old_defaults_before_request(c);
     client_batch_reset(c, c->batch->retry);
     spread_give(c->w, &c->session.lease);
     session_set_loan(&c->session, LOAN_NONE);

@@ -1,7 +1,8 @@
 /* TXN_STARTING: a transaction begins on the primary without a request of its client. That happens at
- * the BEGIN of one that lends all reads, and when DDL needs its locks (table_locks.h). A BEGIN queues
- * like any request, also through a switchover. The transaction goes on without a backend only if the
- * primary cannot be used, or its queue stalls. Worker's thread. */
+ * the BEGIN of one that lends all reads, again if that backend's marks do not fit (session/marks.h),
+ * and when DDL needs its locks (table_locks.h). A BEGIN queues like any request, also through a
+ * switchover. The transaction goes on without a backend only if the primary cannot be used, or its
+ * queue stalls. Worker's thread. */
 #ifndef TANIST_CLIENT_PRIMARY_BEGIN_H
 #define TANIST_CLIENT_PRIMARY_BEGIN_H
 

@@ -32,6 +32,7 @@
 #include "proxy/client/state/kept_request.h"
 #include "proxy/client/own/notifications.h"
 #include "proxy/client/own/own_answers.h"
+#include "proxy/client/own/setting_undo.h"
 #include "proxy/client/state/route_options.h"
 #include "proxy/client/route/rule_limits.h"
 #include "proxy/client/route/set_statements.h"
@@ -94,6 +95,8 @@ static void on_left(struct server *s, const struct err *refused)
     c->requests.continues_pipeline &= c->batch->completed > 0;
     if (c->session.tx != TX_IDLE)
         client_route_settle(c, c->session.server, worker_now());
+    if (UNLIKELY(c->own.undo != NULL))
+        setting_undo_settle(c, c->session.tx);
     txn_settle_part(c);
     client_batch_reset(c, false);
     if (c->session.tx != TX_FAILED)

@@ -1,5 +1,6 @@
 #include "shared_reads.h"
 
+#include "proxy/client/route/changed_code.h"
 #include "proxy/client/route/choose_node.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/own/forward.h"
@@ -7,9 +8,10 @@
 #include "proxy/client/state/rules.h"
 #include "proxy/context/worker.h"
 #include "proxy/core/route/sharing.h"
-#include "proxy/pool/group_catalog.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
+#include "proxy/session/kept_defaults.h"
+#include "proxy/session/backend_proof.h"
 #include "proxy/session/custom_settings.h"
 #include "proxy/wire/encode.h"
 #include "proxy/wire/frame.h"
@@ -50,13 +52,14 @@ void shared_reads_note(struct client *c, usec_t now)
                                                   .failed = b->error != BATCH_FINE});
 }
 
-/* Returns false if the request needs more of a connection than equal settings, or counts against a limit. */
+/* Returns false if the request needs more of a connection than equal settings, or counts against a
+ * limit. The call of a user's function may need a query behind it (session/new_code.h). */
 static bool needs_nothing(const struct client *c)
 {
     const struct session *ss = &c->session;
     return !(ss->touches | ss->releases | ss->asks) && ss->subs.count == 0 && !ss->sql->naming &&
            !ss->lease.home && !ss->lease.place && !client_rules_matched(c) &&
-           !c->requests.continues_pipeline && !c->tx.replay;
+           !c->requests.continues_pipeline && !c->tx.replay && ss->code.reach == CODE_REACH_NONE;
 }
 
 static struct shared_queue *find_queue(const struct client *c, int node, uint32_t best_us)
@@ -120,10 +123,8 @@ bool shared_reads_join(struct client *c, struct pool *p, size_t end)
     const struct share_history *h = cost_short_calls(c);
     if (!h || !share_request_read(c->input.view, end, &request))
         return false;
-    /* Without a check of the database's code, each change of session needs a reset. The demand for checks is counted
-     * when the read is sent, or here if it cannot be. */
-    if (!catalog_is_verified(c->group->catalog, USEC_NEVER, c->reads.began) &&
-        !group_catalog_verified(c->group, USEC_NEVER))
+    /* Without a proof, each change of session needs a reset. */
+    if (!backend_proof_is_expected(p))
         return false;
 
     const uint32_t best_us = share_history_allows(h) ? h->best_us : 0;
@@ -154,9 +155,10 @@ static bool add_request(struct client *c, struct server *s)
     struct gather *g = &c->w->gather;
     struct share_request request;
     char name[PSTMT_NAME_MAX];
-    if (c->session.params != s->params || !session_can_share(&c->session, s) ||
-        !share_request_read(c->in.p, c->in.n, &request) || !client_route_enter(c, s) ||
-        !table_checks_plan_shared(c, s))
+    if (c->session.params != s->params ||
+        !kept_defaults_suit(&c->session, &s->own_defaults.login) ||
+        !session_can_share(&c->session, s) || !share_request_read(c->in.p, c->in.n, &request) ||
+        !client_route_enter(c, s) || !table_checks_plan_shared(c, s))
         return false;
     if (request.statement.n > 0) {
         if (!session_statement_ready(&c->session, s, request.statement, name))
@@ -218,7 +220,9 @@ static void account_request(struct client *c, usec_t sent_at)
     wait_reset(&c->session.lease.wait);
     input_inspect_anew(&c->input);
     c->batch->sent = BATCH_OPEN;
-    c->batch->confirmation = c->reads.proof == PROOF_DEFERRED ? BATCH_UNCONFIRMED : BATCH_CONFIRMED;
+    const bool tentative = changed_code_follow(c);
+    c->batch->confirmation =
+        tentative || c->reads.proof == PROOF_DEFERRED ? BATCH_UNCONFIRMED : BATCH_CONFIRMED;
     phase_move(c, PHASE_SENT);
     client_aim(c);
     input_view(&c->input, request.p, request.n);
@@ -232,6 +236,9 @@ static void account_request(struct client *c, usec_t sent_at)
     gather_drop(&c->w->gather);
     BUG_ON(c->state != CLIENT_CLOSED && c->input.view_n > 0);
     input_view(&c->input, NULL, 0);
+    /* The position is on its way while the server runs the read. */
+    if (tentative && c->state != CLIENT_CLOSED)
+        (void)backend_proof_judge(&c->session);
 }
 
 void shared_reads_pass_on(struct client *head, usec_t now)

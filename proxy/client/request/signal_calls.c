@@ -125,7 +125,7 @@ enum step_stop signal_calls_search(struct client *c, const struct frame *f)
 static bool prepare_replacement(struct client *c, const struct pstmt *original, const char *sql)
 {
     struct pstmt *p = pstmt_get(&c->w->pstmts, slice_of(sql), pstmt_types(original),
-                                original->n_types, original->backslash);
+                                original->n_types, original->syntax);
     const bool done = p && session_prepare_aside(&c->session, p);
     pstmt_unref(p);
     return done;

@@ -15,7 +15,9 @@
 #include "proxy/client/state/client.h"
 #include "proxy/client/own/own_answers.h"
 #include "proxy/client/state/route_options.h"
+#include "proxy/client/own/setting_undo.h"
 #include "proxy/client/own/setting_values.h"
+#include "proxy/client/transaction/transaction_replay.h"
 
 static const usec_t MIN_LSN_WAIT = USEC_PER_SEC; /* SHOW tanist.floor waits for a sample so long */
 
@@ -41,7 +43,7 @@ static void apply(struct client *c, const struct settings_command *k, struct ans
     const char *wrong = k->is_default ? NULL : setting_values_check(k->name, k->value);
     if (wrong)
         fail(a, ERRRESP_INVALID_PARAMETER_VALUE, wrong, NULL);
-    else if (!setting_values_set(c, k->name, k->is_default ? NULL : k->value))
+    else if (!setting_undo_set(c, k->name, k->is_default ? NULL : k->value))
         fail(a, ERRRESP_OUT_OF_MEMORY, "no memory for the session's settings", NULL);
 }
 
@@ -117,7 +119,7 @@ static bool run(struct client *c, const struct settings_command *k, enum part pa
     else if (part & PART_RUN)
         apply(c, k, &a);
     if (a.code != ERRRESP_NONE) {
-        client_say_error(c, (int)a.code, a.text, a.hint);
+        client_raise(c, (int)a.code, a.text, a.hint);
         return false;
     }
     const char *column = k->column;
@@ -207,7 +209,7 @@ static bool prepare(struct client *c, const struct msg_parse *m)
     if (done)
         client_say_empty(c, MSG_B_PARSE_COMPLETE);
     else
-        client_say_error(c, ERRRESP_OUT_OF_MEMORY, "no memory for the prepared statement", NULL);
+        client_raise(c, ERRRESP_OUT_OF_MEMORY, "no memory for the prepared statement", NULL);
     return done;
 }
 
@@ -265,7 +267,7 @@ static bool must_settle(struct client *c, const struct settings_command *k)
 
 static bool is_setting(const struct pstmt *p, struct settings_command *k)
 {
-    return p && settings_parse((struct slice){p->sql, p->sql_len}, p->backslash, k);
+    return p && settings_parse((struct slice){p->sql, p->sql_len}, p->syntax, k);
 }
 
 void client_settings_arrive(struct client *c)
@@ -307,11 +309,11 @@ static NOINLINE bool uses_prepared(const struct client *c, const struct frame *f
 static bool read_request(const struct client *c, const struct frame *f, struct request *r)
 {
     const uint8_t *body = c->input.view + FRAME_HEADER;
-    const bool backslash = params_backslash(c->session.reported);
+    const enum lex_syntax syntax = params_syntax(c->session.reported);
     struct slice sql;
     if (f->type == MSG_F_QUERY)
         return f->body_len > 0 &&
-               settings_parse((struct slice){(const char *)body, f->body_len - 1}, backslash,
+               settings_parse((struct slice){(const char *)body, f->body_len - 1}, syntax,
                               &r->command) &&
                decode_string(body, f->body_len, &sql) == 0;
     if (f->type != MSG_F_PARSE)
@@ -319,14 +321,15 @@ static bool read_request(const struct client *c, const struct frame *f, struct r
     if (decode_parse(body, f->body_len, &r->parse) < 0)
         return false;
     r->name = r->parse.name;
-    return settings_parse(r->parse.sql, backslash, &r->command) && may_prepare(c, &r->parse);
+    return settings_parse(r->parse.sql, syntax, &r->command) && may_prepare(c, &r->parse);
 }
 
 bool client_settings(struct client *c, const struct frame *f, struct step *out)
 {
     struct request r;
     size_t end = f->total;
-    if (f->total > c->input.view_n || LIKELY(!read_request(c, f, &r)))
+    /* An error would end a transaction without a BEGIN, which only its server can do. */
+    if (f->total > c->input.view_n || LIKELY(!read_request(c, f, &r)) || c->tx.implicit)
         return false;
     r.bound = false;
     r.portal = (struct slice){0};
@@ -336,6 +339,9 @@ bool client_settings(struct client *c, const struct frame *f, struct step *out)
         *out = step_stops(end == 0 ? STEP_NEEDS_INPUT : STEP_QUEUED);
         return true;
     }
+    /* A replay would answer the request again. */
+    if (c->session.server)
+        client_replay_free(c);
     if (f->type == MSG_F_QUERY) {
         (void)run(c, &r.command, PART_ALL);
         client_send_ready(c);

@@ -8,6 +8,7 @@
 #include "proxy/wire/errresp.h"
 #include "proxy/context/worker.h"
 #include "proxy/client/state/async_commits.h"
+#include "proxy/client/route/changed_code.h"
 #include "proxy/client/route/choose_node.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/state/failed_runs.h"
@@ -21,6 +22,7 @@
 #include "proxy/client/state/route_options.h"
 #include "proxy/client/route/rule_limits.h"
 #include "proxy/client/state/server_lease.h"
+#include "proxy/client/own/setting_undo.h"
 #include "proxy/client/own/setting_values.h"
 #include "proxy/client/request/shared_reads.h"
 #include "proxy/client/state/statement_costs.h"
@@ -55,6 +57,8 @@ static void settle_batch(struct client *c, uint8_t status)
         client_rules_done(c);
     if (UNLIKELY(c->tx.lock_request != NULL))
         replica_locks_settle(c, status == TX_IDLE);
+    if (UNLIKELY(c->own.undo != NULL))
+        setting_undo_settle(c, status);
     txn_note_batch(c, status);
     client_ready_since(c, now);
     if (!c->on_replica)
@@ -114,6 +118,8 @@ void client_on_state_read(struct session *ss)
     if (UNLIKELY(status == TX_FAILED) && c->batch->error == BATCH_FINE && answers)
         client_say_error(c, ERRRESP_QUERY_CANCELED, "the transaction was cancelled",
                          "Run it again.");
+    if (answers)
+        changed_code_report(c);
     struct writer w = writer_of(out, sizeof(out));
     if (UNLIKELY(c->answers.notes.n > 0) && status == TX_IDLE)
         client_send_notes_after_batch(c);

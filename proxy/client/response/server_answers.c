@@ -12,6 +12,7 @@
 #include "proxy/wire/msgtype.h"
 #include "proxy/wire/frame.h"
 #include "batch_end.h"
+#include "proxy/client/route/changed_code.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/recovery/commit_in_doubt.h"
 #include "proxy/client/transaction/commit_xid.h"
@@ -150,7 +151,8 @@ static void on_ready(struct chunk *k, const struct frame *f, const uint8_t *msg)
         replica_locks_settle(k->c, true);
     reply_release(k);
     if (!reply_moves(k) && k->c->state == CLIENT_READY &&
-        session_must_query(&k->c->session, status)) {
+        ((status == TX_IDLE && changed_code_ends(k->c)) ||
+         session_must_query(&k->c->session, status))) {
         k->settles = true; /* The client gets ReadyForQuery afterwards. */
         return;
     }
@@ -441,7 +443,7 @@ static void after_scan(struct chunk *k)
         client_retry(c);
     } else if (k->settles) {
         phase_move(c, PHASE_SETTLING);
-        session_query_state(&c->session);
+        changed_code_query_state(c);
     } else if (k->ready && reply_moves(k)) {
         client_retry(c);
     } else if (k->ready) {

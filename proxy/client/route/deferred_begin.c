@@ -12,6 +12,7 @@
 #include "proxy/client/state/kept_request.h"
 #include "proxy/client/transaction/local_statements.h"
 #include "proxy/client/own/own_answers.h"
+#include "proxy/client/own/setting_undo.h"
 #include "proxy/client/transaction/transaction.h"
 #include "proxy/client/transaction/transaction_replay.h"
 #include "proxy/client/transaction/machine.h"
@@ -58,7 +59,7 @@ static void answer(struct client *c, const struct own_command *command, const ch
     c->group->stats.queries++;
     client_batch_reset(c, false);
     if (tx == TX_OPEN && txn_starts_at_once(c))
-        txn_start(c, (struct slice){(const char *)out, w.n});
+        txn_start(c, START_AT_BEGIN, (struct slice){(const char *)out, w.n});
     else
         stream_send(&c->st, out, w.n);
 }
@@ -70,7 +71,7 @@ static bool defer(struct client *c, const struct own_command *command)
         return false;
     if (!command->leads)
         client_replay_begin(c);
-    lex_init(&lx, command->sql, false);
+    lex_init(&lx, command->sql, LEX_STANDARD);
     const struct lex_token t = lex_next(&lx);
     answer(c, command, lex_is(&t, "start") ? "START TRANSACTION" : "BEGIN", TX_OPEN);
     return true;
@@ -94,6 +95,8 @@ static bool end_deferred(struct client *c, const struct own_command *command)
     const bool commits = b->bits == CLASS_TX_COMMIT && c->session.tx == TX_OPEN;
     if (txn_has(&c->txn, TXN_LENT_LAST))
         txn_count(c, worker_now() - c->tx.since);
+    if (UNLIKELY(c->own.undo != NULL))
+        setting_undo_settle(c, TX_IDLE);
     txn_learn(c, TX_IDLE);
     txn_note_batch(c, TX_IDLE);
     txn_forget(c);
@@ -130,7 +133,7 @@ static size_t answer_leading(struct client *c, size_t end)
     const bool named = command.messages.name.n > 0;
     struct pstmt *stmt = named ? session_statement(&c->session, command.messages.name)
                                : pstmt_get(&c->w->pstmts, parse->sql, parse->types, parse->n_types,
-                                           params_backslash(c->session.reported));
+                                           params_syntax(c->session.reported));
     if (stmt && !named)
         client_classify(c, stmt);
     const bool answered = stmt && stmt->cls.bits == CLASS_TX_BEGIN &&

@@ -38,7 +38,7 @@ void function_pins_note(struct client *c, size_t at, struct slice sql)
     const bool is_first = !has_pin(&c->session) && c->group->conf.pool_mode != POOL_SESSION;
     b->pin_cause[0] = '\0';
     if (is_first && sql.n <= CLIENT_INSPECT_MAX)
-        pin_cause_find(sql, params_backslash(c->session.reported),
+        pin_cause_find(sql, params_syntax(c->session.reported),
                        c->group->catalog ? &c->group->catalog->cat : NULL, b->pin_cause);
 }
 

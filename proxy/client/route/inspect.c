@@ -6,8 +6,10 @@
 #include "proxy/core/sql/txlocal.h"
 #include "proxy/pool/group_catalog.h"
 #include "proxy/pool/pool.h"
+#include "proxy/session/marks.h"
 #include "proxy/session/modules.h"
 #include "proxy/session/named_settings.h"
+#include "proxy/session/new_code.h"
 #include "proxy/wire/decode.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/wire/frame.h"
@@ -19,6 +21,7 @@
 #include "proxy/client/state/kept_request.h"
 #include "proxy/client/transaction/local_statements.h"
 #include "proxy/client/own/own_answers.h"
+#include "proxy/client/own/setting_undo.h"
 #include "proxy/client/state/route_options.h"
 #include "proxy/client/state/rules.h"
 #include "proxy/client/state/statement_costs.h"
@@ -137,11 +140,12 @@ static void assume_new_code(const struct client *c, struct classification *k)
     if (on_replica || !c->group || !c->group->catalog)
         return;
     k->touches |= reads || only_defines ? 0U : TOUCH_ANY;
-    if (!track_writes_saw_ddl(c))
-        return;
-    k->defines |= k->reason == REASON_UNKNOWN_FUNCTION ? DEFINES_NAMES : 0;
-    /* A new view may show what only the primary has. It stays a read, which can run again. */
-    if (reads && client_route_mode(c) != ROUTE_REPLICA) {
+    const bool saw_ddl = track_writes_saw_ddl(c);
+    k->defines |= saw_ddl && k->reason == REASON_UNKNOWN_FUNCTION ? DEFINES_NAMES : 0;
+    /* A new view may show what only the primary has, and a function may have begun to take a lock.
+     * It stays a read, which can run again. */
+    if (reads && (saw_ddl || (k->footprint.facts & FOOTPRINT_USER_CODE)) &&
+        client_route_mode(c) != ROUTE_REPLICA) {
         if (!c->batch->primary)
             c->batch->primary = RR_CATALOG;
         group_catalog_miss(c->group);
@@ -186,7 +190,23 @@ static bool may_assign_xid(const struct classification *k)
            (k->each & (CLASS_WRITE | CLASS_UNKNOWN)) && !(k->facts & FACT_BY_VALUE);
 }
 
-static void batch_add(struct client *c, const struct classification *text)
+/* Returns true if the statement may reach C code or new code that takes an advisory lock. New code
+ * counts only where the statement calls it, because a guess about triggers would close every writer
+ * in a failover just after DDL. */
+static bool may_lock_unseen(const struct client *c, const struct classification *k)
+{
+    const bool calls = k->reason == REASON_VOLATILE_FUNCTION ||
+                       (k->reason == REASON_UTILITY && commits_in_between(k->token));
+    if (k->reason == REASON_UNKNOWN_FUNCTION || (calls && runs_new_code(c)))
+        return true;
+    return (k->touches & TOUCH_LOCKS) && c->group && c->group->catalog &&
+           (c->group->catalog->cat.facts & CATALOG_FACT_UNSEEN_LOCKERS) &&
+           ((k->footprint.facts & FOOTPRINT_OPAQUE_CODE) ||
+            slotset_has(&k->footprint.writes, SLOT_ANY_TABLE));
+}
+
+/* sql is empty if the text is not known. */
+static void batch_add(struct client *c, const struct classification *text, struct slice sql)
 {
     struct batch *b = c->batch;
     struct classification copy;
@@ -201,6 +221,7 @@ static void batch_add(struct client *c, const struct classification *text)
         b->facts = (b->facts & ~(unsigned)BATCH_CHAINED) | (k->tx.chain ? BATCH_CHAINED : 0U);
     b->facts |= facts_of(k);
     b->may_assign_xid |= k->bits != CLASS_READ && may_assign_xid(k);
+    b->may_lock_unseen |= UNLIKELY(k->touches & TOUCH_LOCKS) && may_lock_unseen(c, text);
     b->shows |= k->shows;
     b->n_statements += k->n_statements;
     b->block = classify_block_after(b->block, k->block);
@@ -214,6 +235,8 @@ static void batch_add(struct client *c, const struct classification *text)
     /* In a transaction that has failed nothing is run before its end. */
     const bool runs = c->session.tx != TX_FAILED || (b->first & CLASS_TX_EXIT) || text == &anything;
     session_note_statement(&c->session, k, runs);
+    if (runs)
+        new_code_note(&c->session, text, sql);
     b->facts |= (k->touches & TOUCH_FUNCTION) && runs ? BATCH_PINS : 0U;
     if (UNLIKELY(k->facts & FACT_SYNC_COMMIT)) {
         client_async_begin(c);
@@ -231,11 +254,12 @@ static void batch_add(struct client *c, const struct classification *text)
 }
 
 /* n_local: the batch had that many local statements before this text. */
-static void batch_add_text(struct client *c, const struct classification *k, unsigned n_local)
+static void batch_add_text(struct client *c, const struct classification *k, struct slice sql,
+                           unsigned n_local)
 {
     struct batch *b = c->batch;
     const unsigned others = b->others, changes = b->changes;
-    batch_add(c, k);
+    batch_add(c, k, sql);
     if (UNLIKELY(b->n_local > n_local)) {
         b->others = others;
         b->changes = changes;
@@ -262,14 +286,22 @@ static const struct catalog *catalog_of(const struct client *c)
 
 static struct classify_opts opts_of(const struct client *c)
 {
-    return (struct classify_opts){.backslash = params_backslash(c->session.reported),
+    return (struct classify_opts){.syntax = params_syntax(c->session.reported),
                                   .path =
                                       slice_of(c->session.params ? c->session.params->path : NULL),
                                   .override = config_functions(c->w->conf),
                                   .tables = c->group->catalog ? c->group->catalog->tables : NULL};
 }
 
-static void inspect_sql(struct client *c, struct slice sql)
+/* Returns false without memory. */
+static bool note_for_undo(struct client *c, struct slice sql, const struct classification *k,
+                          enum lex_syntax syntax)
+{
+    return LIKELY(!c->own.undo && !(k->facts & FACT_RESETS)) ||
+           setting_undo_note(c, sql, k, syntax);
+}
+
+static int inspect_sql(struct client *c, struct slice sql)
 {
     struct classification fresh;
     const struct classify_opts opts = opts_of(c);
@@ -280,6 +312,9 @@ static void inspect_sql(struct client *c, struct slice sql)
         fresh.bits = fresh.each = CLASS_UNKNOWN;
         k = &fresh;
     }
+    if (!note_for_undo(c, sql, k, opts.syntax))
+        return ERR_NOMEM;
+    marks_note(&c->session, k, sql, (struct slice){0});
     const bool sets = named_settings_matter(k);
     const unsigned n_local = c->batch->n_local;
     if (UNLIKELY(k->bits & (CLASS_TX | CLASS_SESSION)))
@@ -293,20 +328,21 @@ static void inspect_sql(struct client *c, struct slice sql)
     if (UNLIKELY(k->touches))
         k = sets_note_query(c, sql, k, &fresh);
     if (txn_is_kept(&c->txn) && (k->each & CLASS_READ))
-        table_locks_note(c, sql, opts.backslash);
+        table_locks_note(c, sql, opts.syntax);
     if (k->bits != CLASS_READ)
-        replica_locks_note(c, sql, k, opts.backslash);
+        replica_locks_note(c, sql, k, opts.syntax);
     cost_begin(c, k, sql);
     c->batch->asked = k->empty ? 1 : k->n_statements;
-    batch_add_text(c, k, n_local);
+    batch_add_text(c, k, sql, n_local);
     if (UNLIKELY(sets))
         named_settings_note(&c->session, k, sql, (struct slice){0});
+    return 0;
 }
 
 void client_inspect_nothing(struct client *c, uint8_t type)
 {
     if (type == 'Q' || type == 'F')
-        batch_add(c, type == 'Q' ? &anything : &call);
+        batch_add(c, type == 'Q' ? &anything : &call, slice_of(""));
     if (type == 'Q') {
         session_note_any_name(&c->session);
         named_settings_begin_long(&c->session);
@@ -343,7 +379,7 @@ void client_classify(const struct client *c, struct pstmt *p)
         const uint8_t *types = (const uint8_t *)p->sql + p->sql_len + 1;
         for (size_t i = 0; i < p->n_types; i++)
             classify_parameter(cat, be32(types + 4 * i), &p->cls);
-        p->cls.shape = statements_shape(sql, opts.backslash);
+        p->cls.shape = statements_shape(sql, opts.syntax);
         p->classified_by = analysis_key(&p->cls, cat, &opts);
     }
     const bool refused = p->learned_until && worker_now() < p->learned_until;
@@ -366,7 +402,7 @@ static void note_made(struct client *c)
                                      .each = CLASS_UNKNOWN | CLASS_SESSION,
                                      .touches = TOUCH_EXECUTE,
                                      .reason = REASON_PREPARED};
-    batch_add(c, &k);
+    batch_add(c, &k, slice_of(""));
     named_settings_note(&c->session, &k, slice_of(""), (struct slice){0});
 }
 
@@ -380,6 +416,7 @@ static void note_transaction(struct client *c, const struct pstmt *st)
 static void note_bound_text(struct client *c, const struct pstmt *st, struct slice values)
 {
     const struct slice sql = {st->sql, st->sql_len};
+    marks_note(&c->session, &st->cls, sql, values);
     if (UNLIKELY(named_settings_matter(&st->cls)))
         named_settings_note(&c->session, &st->cls, sql, values);
     if (UNLIKELY(sql.n > CLIENT_INSPECT_MAX))
@@ -393,7 +430,7 @@ static int inspect_parse(struct client *c, const struct frame *f, const uint8_t 
     if (rc < 0)
         return rc;
     struct pstmt *st =
-        pstmt_get(&c->w->pstmts, p.sql, p.types, p.n_types, params_backslash(c->session.reported));
+        pstmt_get(&c->w->pstmts, p.sql, p.types, p.n_types, params_syntax(c->session.reported));
     if (!st)
         return ERR_NOMEM;
     client_classify(c, st);
@@ -414,7 +451,7 @@ static int inspect_parse(struct client *c, const struct frame *f, const uint8_t 
     pstmt_assign(&c->batch->parsed, st);
     /* Too many statements to tell apart count as if all were executed. */
     if (!session_foresee(&c->session, p.name, st)) {
-        batch_add(c, &st->cls);
+        batch_add(c, &st->cls, (struct slice){st->sql, st->sql_len});
         note_bound_text(c, st, (struct slice){0});
     }
     pstmt_unref(st);
@@ -430,6 +467,8 @@ static int inspect_bind(struct client *c, const struct frame *f, const uint8_t *
     struct pstmt *st = session_foreseen(&c->session, b.statement);
     if (st) {
         client_classify(c, st);
+        if (!note_for_undo(c, (struct slice){st->sql, st->sql_len}, &st->cls, st->syntax))
+            return ERR_NOMEM;
         if (UNLIKELY(st->cls.bits & CLASS_TX_BEGIN))
             note_transaction(c, st);
         if (UNLIKELY(st->cls.defines & DEFINES_DATABASE))
@@ -452,10 +491,10 @@ static int inspect_bind(struct client *c, const struct frame *f, const uint8_t *
         if (UNLIKELY(k->touches) && have == f->body_len)
             k = sets_note_bind(c, st, rest, k, &local);
         if (txn_is_kept(&c->txn) && (k->each & CLASS_READ))
-            table_locks_note(c, (struct slice){st->sql, st->sql_len}, st->backslash);
+            table_locks_note(c, (struct slice){st->sql, st->sql_len}, st->syntax);
         if (k->bits != CLASS_READ)
-            replica_locks_note(c, (struct slice){st->sql, st->sql_len}, k, st->backslash);
-        batch_add_text(c, k, n_local);
+            replica_locks_note(c, (struct slice){st->sql, st->sql_len}, k, st->syntax);
+        batch_add_text(c, k, (struct slice){st->sql, st->sql_len}, n_local);
         note_bound_text(c, st, rest);
         cost_begin(c, k, (struct slice){st->sql, st->sql_len});
         if (UNLIKELY(c->batch->values != NULL) && have == f->body_len)
@@ -509,9 +548,7 @@ static int inspect(struct client *c, const struct frame *f, const uint8_t *body,
     switch (f->type) {
     case 'Q':
         rc = decode_string(body, f->body_len, &sql);
-        if (rc == 0)
-            inspect_sql(c, sql);
-        return rc;
+        return rc == 0 ? inspect_sql(c, sql) : rc;
     case 'P':
         return inspect_parse(c, f, body);
     case 'B':
@@ -529,10 +566,10 @@ static int inspect(struct client *c, const struct frame *f, const uint8_t *body,
     case 'F':
         if (txn_is_at(&c->txn, TXN_REPLICA) && have >= 4 &&
             txlocal_reads_large_object(be32(body))) {
-            batch_add(c, &large_object_call);
+            batch_add(c, &large_object_call, slice_of(""));
             return 0;
         }
-        batch_add(c, &call);
+        batch_add(c, &call, slice_of(""));
         named_settings_note_call(&c->session, (struct slice){(const char *)body, have});
         return 0;
     default:
@@ -596,6 +633,9 @@ void client_learn(struct client *c)
 /* The messages behind it go to the same server, and run what was parsed. */
 static void end_with_flush(struct client *c)
 {
+    const struct pstmt *st = c->batch->parsed;
+    if (st && st != c->batch->stmt && !(st->cls.facts & FACT_LATER))
+        marks_note(&c->session, &st->cls, (struct slice){st->sql, st->sql_len}, (struct slice){0});
     c->batch->facts |= BATCH_FLUSH;
     c->batch->bits |= c->batch->parsed_bits;
     session_note_touches(&c->session, (c->batch->facts & BATCH_PARSES_LISTEN) ? TOUCH_LISTEN : 0);

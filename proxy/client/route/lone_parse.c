@@ -7,6 +7,7 @@
 #include "proxy/core/session/lone_parse_shape.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
+#include "proxy/session/quick_reset.h"
 
 void lone_parse_routed(struct client *c, size_t end)
 {
@@ -24,7 +25,8 @@ bool lone_parse_passes(struct client *c, const uint8_t *p, size_t n)
         return false;
     BUG_ON(!c->session.server || c->session.unproven_batch);
     r->is_lone_parse = false;
-    if (!lone_parse_is_success(p, n, c->session.server->pl.turns))
+    if (quick_reset_is_next(c->session.server) ||
+        !lone_parse_is_success(p, n, c->session.server->pl.turns))
         return false;
     r->unproven = (struct unproven_parse){.shown_at = r->demand.cutoffs.shown_at,
                                           .replayed = r->progress.lsn,

@@ -73,7 +73,7 @@ const struct classification *sets_note_query(struct client *c, struct slice sql,
 {
     struct plain_sets found;
     if (!may_be_plain(c, k) ||
-        !plain_sets_read(sql, params_backslash(c->session.reported), NULL, &found))
+        !plain_sets_read(sql, params_syntax(c->session.reported), NULL, &found))
         return k;
     return note_sets(c, &found, k, copy);
 }
@@ -96,7 +96,7 @@ const struct classification *sets_note_bind(struct client *c, const struct pstmt
     struct msg_bind_rest values;
     if (!may_be_plain(c, k) || !takes_strings(st) ||
         decode_bind_rest((const uint8_t *)rest.p, rest.n, &values) < 0 ||
-        !plain_sets_read((struct slice){st->sql, st->sql_len}, st->backslash, &values, &found))
+        !plain_sets_read((struct slice){st->sql, st->sql_len}, st->syntax, &values, &found))
         return k;
     return note_sets(c, &found, k, copy);
 }
@@ -142,7 +142,7 @@ static bool read_bound_set(const struct client *c, size_t end, struct lone_comma
     if (!st || !lone_statement_read(c->input.view, end, command))
         return false;
     const struct slice sql = {st->sql, st->sql_len};
-    return slice_is_ascii(sql) && plain_sets_read(sql, st->backslash, v, found) &&
+    return slice_is_ascii(sql) && plain_sets_read(sql, st->syntax, v, found) &&
            found->n_params == v->n_params && st->n_types <= v->n_params &&
            formats_are_valid(v->formats, v->n_formats, v->n_params) &&
            formats_are_valid(v->result_formats, v->n_result_formats, 1) &&
@@ -154,7 +154,7 @@ static bool read_simple_set(const struct client *c, size_t end, struct plain_set
     struct slice sql;
     return decode_string(c->input.view + FRAME_HEADER, end - FRAME_HEADER, &sql) == 0 &&
            slice_is_ascii(sql) &&
-           plain_sets_read(sql, params_backslash(c->session.reported), NULL, found);
+           plain_sets_read(sql, params_syntax(c->session.reported), NULL, found);
 }
 
 /* command is NULL for a Query. */

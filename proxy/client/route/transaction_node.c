@@ -7,6 +7,7 @@
 #include "proxy/metadata/catalogs.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
+#include "proxy/session/marks.h"
 #include "proxy/wire/encode.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/wire/msgtype.h"
@@ -25,6 +26,7 @@
 #include "proxy/client/transaction/check_choice.h"
 #include "proxy/client/transaction/loan_choice.h"
 #include "proxy/client/transaction/lent_reads.h"
+#include "proxy/client/transaction/transaction_replay.h"
 #include "proxy/client/transaction/transaction_time.h"
 #include "proxy/client/transaction/machine.h"
 
@@ -425,12 +427,47 @@ static enum step_stop check_primary(struct client *c)
     return c->batch->gates && l.closes_portal ? park(c) : stop;
 }
 
+/* A Parse of a read may be lent, and a parked backend is not judged. */
+bool txn_may_try(const struct client *c)
+{
+    const struct batch *b = c->batch;
+    return txn_is_repeatable(&c->txn) && c->txn.progress < TXN_QUERIED && !c->session.loan &&
+           !(b->others & ~(unsigned)CLASS_TX_BEGIN) && !(b->parsed_bits & CLASS_READ) &&
+           !(b->facts & BATCH_FLUSH) && !c->session.marks.batch.asks && !client_replay_runs(c) &&
+           c->group->conf.pool_mode == POOL_TRANSACTION && !txn_starts_after_try(&c->txn);
+}
+
+/* A transaction that leaves the backend which it has tried begins again. If it lends all reads, it
+ * first takes a backend that fits, or else it would have no now(). */
+static COLD enum step_stop check_try(struct client *c)
+{
+    struct lendable l;
+    struct scanned scanned;
+    const unsigned touches = c->session.touches;
+    client_batch_reset(c, false);
+    const enum step_stop stop = client_scan(c, &scanned);
+    if (stop)
+        return stop;
+    const struct batch *b = c->batch;
+    const bool only_ends = b->n_statements == 1 && !(b->each & ~(unsigned)ENDS) &&
+                           !(b->facts & (BATCH_CHAINS | BATCH_FLUSH)) &&
+                           !(c->session.facts & FACT_ALL_SETTINGS);
+    if (txn_may_try(c) || only_ends || !txn_is_repeatable(&c->txn) || marks_end_try(&c->session))
+        return STEP_GOES_ON;
+    release_server(c, touches);
+    if (txn_starts_at_once(c) && lendable_read(c->input.view, c->input.view_n, &l))
+        txn_start(c, START_AFTER_TRY, slice_of(""));
+    return STEP_RESTART;
+}
+
 enum step_stop txn_check_linked(struct client *c)
 {
     BUG_ON(!c->session.server || c->session.tx == TX_IDLE);
     if (c->session.deferred)
         return STEP_GOES_ON;
-    const enum step_stop stop = txn_is_at(&c->txn, TXN_PRIMARY) ? check_primary(c) : STEP_GOES_ON;
+    enum step_stop stop = UNLIKELY(c->session.marks.tries) ? check_try(c) : STEP_GOES_ON;
+    if (!stop && txn_is_at(&c->txn, TXN_PRIMARY))
+        stop = check_primary(c);
     if (LIKELY(!c->on_replica && !txn_lost_time(&c->txn)) || stop)
         return stop;
     return is_on_replica(c) || replica_wait_since(c) || txn_lost_time(&c->txn) ? check_replica(c)

@@ -15,9 +15,11 @@
 #include "proxy/net/inbuf.h"
 
 struct hangup {
-    /* 0: the client has not hung up. */
+    /* When the client hung up, or its write was last seen running since. 0: it has not hung up. */
     usec_t at;
     usec_t probed_at;
+    /* The value of batch.answer_bytes when it hung up. */
+    uint64_t answer_bytes;
 };
 
 /* What a session chose for its reads. Zero is: as configured. */
@@ -26,8 +28,8 @@ struct own_settings {
     int route;      /* enum route_mode */
     usec_t max_lag; /* a promise, as in level bounded; 0: none */
     bool has_max_lag;
-    /* Bit 1 << enum settings_name: the value comes from a SET that was answered here. */
-    uint8_t answered;
+    /* See own/setting_undo.h. It is owned, and may be NULL. */
+    struct setting_undo *undo;
 };
 
 /* What the session had on the terminated server connection. */
@@ -127,8 +129,9 @@ struct client_admission {
 };
 
 /* A transaction that was lost with its server stays failed until the client ends it, which has heard of it or not.
- * With TX_LOST_DISCONNECTS, the client's next request ends the session. */
-enum client_tx_end { TX_KEPT = 0, TX_LOST, TX_LOST_REPORTED, TX_LOST_DISCONNECTS };
+ * With TX_LOST_DISCONNECTS, the client's next request ends the session. With TX_REFUSED no server was lost: an error of
+ * tanist's own has aborted the transaction. */
+enum client_tx_end { TX_KEPT = 0, TX_LOST, TX_LOST_REPORTED, TX_LOST_DISCONNECTS, TX_REFUSED };
 
 /* What the client's transaction has done, wherever it runs. */
 struct client_tx {
@@ -174,12 +177,16 @@ enum client_skip {
 struct client_answers {
     /* These notifications wait for the end of the transaction. */
     struct inbuf notes;
+    /* A hash of their client_encoding, or 0 if all are ASCII. */
+    uint32_t notes_encoding;
     /* An enum listen_loss. Unless it is 0, the client is closed when it is next idle. */
     uint8_t listen_loss;
     /* An enum client_skip, stored in one byte. */
     uint8_t skip;
     /* The kind of statement that was last bound in a lost transaction (own/failed_transaction.c). */
     uint8_t bound;
+    /* There, the last message was of the extended protocol and no Sync. */
+    bool awaits_sync;
     /* The transaction's enum classify_commit is kept only while worker.weak is set. */
     uint8_t commit_level;
 };

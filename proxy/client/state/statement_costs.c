@@ -24,7 +24,7 @@ void cost_begin(struct client *c, const struct classification *k, struct slice s
                                           .database = g->database,
                                           .user = g->user,
                                           .sql = sql,
-                                          .backslash = params_backslash(c->session.reported),
+                                          .syntax = params_syntax(c->session.reported),
                                           .classification = k};
     struct batch *b = c->batch;
     const uint64_t cost = statements_find(&c->w->costs, k->shape, &from);

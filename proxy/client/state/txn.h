@@ -42,6 +42,15 @@ enum txn_request {
     REQUEST_BLOCKS_REPLAY
 };
 
+/* Why a transaction is in TXN_STARTING. */
+enum txn_start : uint8_t {
+    START_AT_BEGIN = 0,
+    /* Its first read has found the backend unfit that it had tried (session/marks.h). */
+    START_AFTER_TRY,
+    /* DDL needs its locks. The client does not wait for that. */
+    START_FOR_LOCKS
+};
+
 struct txn {
     /* enum txn_place, enum txn_progress, enum txn_request, and bits of enum txn_fact */
     uint8_t place, progress, request, facts;
@@ -102,6 +111,7 @@ struct txn_kept {
     usec_t backend_used_at;
     /* The primary showed every commit up to here before the BEGIN. */
     lsn_t shown;
+    enum txn_start start;
     /* The client gets this answer when the primary has the BEGIN. */
     uint8_t answer_n, answer[BEGIN_ANSWER_MAX];
     /* The BEGIN, and the statements behind it that have changed the modes. */
@@ -148,7 +158,12 @@ static inline bool txn_is_at(const struct txn *t, enum txn_place place)
 /* Returns true if the client waits for the end of TXN_STARTING. */
 static inline bool txn_owes_answer(const struct txn *t)
 {
-    return t->kept->answer_n > 0;
+    return t->kept->start != START_FOR_LOCKS;
+}
+/* Returns true if the transaction is looking for a backend in place of one that it has tried. */
+static inline bool txn_starts_after_try(const struct txn *t)
+{
+    return t->place == TXN_STARTING && t->kept->start == START_AFTER_TRY;
 }
 static inline bool txn_lost_time(const struct txn *t)
 {

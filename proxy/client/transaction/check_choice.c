@@ -121,7 +121,7 @@ static bool has_no_place_for_checks(const struct client *c)
         decode_string(p + FRAME_HEADER, be32(p + 1) - 4, &sql) < 0)
         return false;
     const struct check_points points =
-        check_points_of(sql, params_backslash(c->session.reported), b->facts & BATCH_CHAINS);
+        check_points_of(sql, params_syntax(c->session.reported), b->facts & BATCH_CHAINS);
     const bool is_within = points.n > (points.keeps_locks && check_choice_takes_request_behind(c));
     return points.overflowed ||
            (is_within && ((b->changes & TOUCH_NAMES) || (b->each & CLASS_UNKNOWN)));
@@ -177,9 +177,9 @@ static unsigned find_tables(const struct client *c, struct slice query, struct c
     struct table_names names = {0};
     struct strbuf out;
     if (query.p)
-        table_names_add(&names, query, params_backslash(c->session.reported));
+        table_names_add(&names, query, params_syntax(c->session.reported));
     else if (b->stmt)
-        table_names_add(&names, (struct slice){b->stmt->sql, b->stmt->sql_len}, b->stmt->backslash);
+        table_names_add(&names, (struct slice){b->stmt->sql, b->stmt->sql_len}, b->stmt->syntax);
     strbuf_init(&out, p->names, sizeof(p->names));
     const bool complete = seen_tables_write_names(&names, &out) && !reads_unnamed_tables(b) &&
                           (query.p || b->n_statements == 1) && !(fetches(b) && n_seen > 0) &&

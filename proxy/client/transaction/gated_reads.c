@@ -138,7 +138,7 @@ static bool send_locks(struct client *c)
     }
     if (!l.query.p)
         return session_prepare_aside(ss, c->batch->stmt);
-    struct pstmt *p = pstmt_get(&c->w->pstmts, l.query, NULL, 0, params_backslash(ss->reported));
+    struct pstmt *p = pstmt_get(&c->w->pstmts, l.query, NULL, 0, params_syntax(ss->reported));
     const bool sent = p && session_prepare_aside(ss, p);
     pstmt_unref(p);
     return sent;

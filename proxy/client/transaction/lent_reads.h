@@ -24,7 +24,7 @@ struct client;
 struct lendable;
 
 /* This statement fails an open transaction. Its text is for the server's log. */
-#define TXN_FAILS_SQL "ROLLBACK TO SAVEPOINT \"tanist: the transaction failed on a replica\""
+#define TXN_FAILS_SQL "ROLLBACK TO SAVEPOINT \"tanist: the transaction has failed\""
 
 /* Returns true if the form of the inspected batch allows a loan. It begins at `from` in the view.
  * *l then describes it. */

@@ -47,7 +47,8 @@ static const struct slice no_parameters = {"\0\0\0\0\0\0", ENCODE_BIND_REST_EMPT
 struct statement_text {
     enum txlocal kind;
     struct slice sql;
-    bool backslash, limits_rows;
+    enum lex_syntax syntax;
+    bool limits_rows;
     /* A prepared statement has its Bind behind the names, as bytes and decoded. */
     const struct pstmt *st;
     struct slice rest;
@@ -58,11 +59,11 @@ static struct local_entry entry_of(const struct statement_text *t)
 {
     struct txlimits limits = {0};
     struct slice value = {0};
-    const bool sets_timeout = t->kind != TXLOCAL_SAVEPOINT &&
-                              txlocal_sets_timeout(t->sql, t->backslash, t->values, &value);
+    const bool sets_timeout =
+        t->kind != TXLOCAL_SAVEPOINT && txlocal_sets_timeout(t->sql, t->syntax, t->values, &value);
     if (value.n > 0)
         txlimits_take(&limits, slice_of("statement_timeout"), value);
-    return (struct local_entry){.step = local_step_of(t->kind, t->sql, t->backslash, t->values),
+    return (struct local_entry){.step = local_step_of(t->kind, t->sql, t->syntax, t->values),
                                 .timeout = sets_timeout ? limits.statement : -1};
 }
 
@@ -151,9 +152,8 @@ const struct classification *local_note_query(struct client *c, struct slice sql
     uint32_t index = b->executes;
     bool selects = false;
     struct lexer lx;
-    struct statement_text t = {.backslash = params_backslash(c->session.reported),
-                               .rest = no_parameters};
-    lex_init(&lx, sql, t.backslash);
+    struct statement_text t = {.syntax = params_syntax(c->session.reported), .rest = no_parameters};
+    lex_init(&lx, sql, t.syntax);
     while ((t.kind = txlocal_next(&lx, NULL, &t.sql)) != TXLOCAL_END) {
         if (!is_local(t.kind, k) || !note(c, &t, index++)) {
             b->n_local = before;
@@ -195,12 +195,12 @@ const struct classification *local_note_bind(struct client *c, const struct pstm
         return k;
 
     struct lexer lx;
-    struct statement_text t = {.backslash = st->backslash,
+    struct statement_text t = {.syntax = st->syntax,
                                .limits_rows = execute.max_rows > 0,
                                .st = st,
                                .rest = {body.p + bind.rest_off, bind.rest_len},
                                .values = &values};
-    lex_init(&lx, (struct slice){st->sql, st->sql_len}, st->backslash);
+    lex_init(&lx, (struct slice){st->sql, st->sql_len}, st->syntax);
     t.kind = txlocal_next(&lx, &values, &t.sql);
     if (!is_local(t.kind, k) || !note(c, &t, c->batch->executes))
         return k;

@@ -21,6 +21,7 @@
 #include "read_history.h"
 #include "table_locks.h"
 #include "transaction.h"
+#include "transaction_replay.h"
 #include "proxy/metadata/roles.h"
 
 static_assert(BEGIN_TEXT_MAX <= UINT8_MAX, "txn.len holds it");
@@ -384,13 +385,14 @@ bool txn_precede(struct client *c)
 
 /* -- the backend on the primary ---------------------------------------------------------------- */
 
-void txn_start(struct client *c, struct slice answer)
+void txn_start(struct client *c, enum txn_start why, struct slice answer)
 {
     struct txn_kept *k = c->txn.kept;
     BUG_ON(c->session.server || !k || answer.n > sizeof(k->answer));
     memcpy(k->answer, answer.p, answer.n);
     k->answer_n = (uint8_t)answer.n;
-    c->session.lease.needs_no_place = answer.n == 0;
+    k->start = why;
+    c->session.lease.needs_no_place = why == START_FOR_LOCKS;
     txn_move_to(c, TXN_STARTING);
 }
 
@@ -429,6 +431,24 @@ void txn_unpark(struct client *c)
     session_set_loan(&c->session, LOAN_NONE);
     session_unpark(&c->session);
     txn_move_to(c, TXN_PRIMARY);
+}
+
+void txn_abort(struct client *c)
+{
+    struct server *s = c->session.server;
+    if (c->session.parked) {
+        lent_reads_fail_parked(c);
+    } else if (!s && c->session.deferred) {
+        client_lose_transaction(c, TX_REFUSED);
+    } else if (s && c->session.tx == TX_OPEN) {
+        client_replay_free(c);
+        table_locks_release(c);
+        c->txn.facts &= (uint8_t)~TXN_TIMER_STOPPED;
+        /* Between two batches the pipeline has room. */
+        const bool sent = internal_send(s, &internal_query, TXN_FAILS_SQL);
+        BUG_ON(!sent);
+        txn_set_status(c, TX_FAILED, 0);
+    }
 }
 
 /* -- beginning again --------------------------------------------------------------------------- */

@@ -60,13 +60,17 @@ void txn_set_request(struct client *c, enum txn_request request);
 
 /* Makes a deferred transaction begin on the primary. The client gets `answer`, which may be empty,
  * at txn_end_start: then the transaction has its backend if one is linked, or else is deferred. */
-void txn_start(struct client *c, struct slice answer);
+void txn_start(struct client *c, enum txn_start why, struct slice answer);
 void txn_end_start(struct client *c);
 /* Takes in that the linked connection to the primary has answered the BEGIN and a gate. */
 void txn_on_gate(struct client *c);
 /* Sets the connection to the primary aside, and links it again. */
 void txn_park(struct client *c);
 void txn_unpark(struct client *c);
+
+/* Makes the open transaction fail, if there is one. Its backend keeps the savepoints; without a
+ * backend they are lost. No server may have a part of the batch. */
+void txn_abort(struct client *c);
 
 /* Makes the transaction begin again. The caller gives up the linked connection, and this function
  * gives back a parked one. */

@@ -47,11 +47,11 @@ static bool names_private_tables(const struct client *c, const struct exclusive_
     return false;
 }
 
-static void announce_tables(struct client *c, struct slice sql, bool backslash)
+static void announce_tables(struct client *c, struct slice sql, enum lex_syntax syntax)
 {
     struct lock_request *r = c->tx.lock_request;
     struct exclusive_locks locks = {.map = c->group->catalog ? c->group->catalog->tables : NULL};
-    exclusive_locks_add(&locks, sql, backslash);
+    exclusive_locks_add(&locks, sql, syntax);
     if (slotset_empty(&locks.tables) || names_private_tables(c, &locks))
         return;
     slotset_add(&locks.tables, SLOT_ANY_WRITE);
@@ -61,22 +61,22 @@ static void announce_tables(struct client *c, struct slice sql, bool backslash)
 }
 
 /* Returns true if the text reaches DDL in a function or trigger. A CREATE defines names itself. */
-static bool code_may_lock(struct slice sql, const struct classification *k, bool backslash)
+static bool code_may_lock(struct slice sql, const struct classification *k, enum lex_syntax syntax)
 {
     if (k->footprint.facts & FOOTPRINT_EXCLUDES_READERS)
         return true;
     if (LIKELY(!(k->defines & DEFINES_NAMES)))
         return false;
     struct lexer lx;
-    lex_init(&lx, sql, backslash);
+    lex_init(&lx, sql, syntax);
     const struct lex_token first = lex_next(&lx);
     return k->n_statements > 1 || first.kind != LEX_IDENT || !lex_is(&first, "create");
 }
 
 void replica_locks_note(struct client *c, struct slice sql, const struct classification *k,
-                        bool backslash)
+                        enum lex_syntax syntax)
 {
-    const bool by_code = code_may_lock(sql, k, backslash);
+    const bool by_code = code_may_lock(sql, k, syntax);
     if (LIKELY(!by_code && k->n_statements == 1 &&
                (k->reason == REASON_DML || k->reason == REASON_TRANSACTION ||
                 k->reason == REASON_LOCKING || k->reason == REASON_VOLATILE_FUNCTION)))
@@ -87,7 +87,7 @@ void replica_locks_note(struct client *c, struct slice sql, const struct classif
     strbuf_init(&names, reindexed, sizeof(reindexed));
     strbuf_adds(&names, c->tx.lock_request ? c->tx.lock_request->reindexed : "");
     if (!t || t->n_nodes < 2 || c->w->conf->routing.table_lock_wait == 0 ||
-        !(lock_commands_find(sql, backslash, &names) || by_code))
+        !(lock_commands_find(sql, syntax, &names) || by_code))
         return;
     if (!c->tx.lock_request) {
         c->tx.lock_request = calloc(1, sizeof(*c->tx.lock_request));
@@ -100,7 +100,7 @@ void replica_locks_note(struct client *c, struct slice sql, const struct classif
     c->tx.lock_request->code_locks |= (k->footprint.facts & FOOTPRINT_EXCLUDES_READERS) != 0;
     (void)str_copy(c->tx.lock_request->reindexed, sizeof(reindexed),
                    names.truncated ? LOCK_COMMANDS_ALL : reindexed);
-    announce_tables(c, sql, backslash);
+    announce_tables(c, sql, syntax);
 }
 
 static void let_run(struct client *c)

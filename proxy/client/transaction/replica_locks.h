@@ -8,6 +8,7 @@
 
 #include "replication/base/str.h"
 #include "proxy/pool/standins.h"
+#include "proxy/core/sql/lex_syntax.h"
 
 struct classification;
 struct client;
@@ -15,7 +16,7 @@ struct lease;
 
 /* Notes a text that the batch runs. It makes client.lock_request if the text may lock a table. */
 void replica_locks_note(struct client *c, struct slice sql, const struct classification *k,
-                        bool backslash);
+                        enum lex_syntax syntax);
 
 /* Returns true if the inspected batch must not begin on a replica, because it might overtake DDL. */
 bool replica_locks_divert(const struct client *c);

@@ -305,8 +305,7 @@ static enum check_role role_of_bind(const struct client *c, const struct frame *
         return CHECK_READS;
     const struct pstmt *st =
         m.statement.n > 0 ? session_statement(&c->session, m.statement) : c->session.unnamed;
-    return st ? check_points_role((struct slice){st->sql, st->sql_len}, st->backslash)
-              : CHECK_READS;
+    return st ? check_points_role((struct slice){st->sql, st->sql_len}, st->syntax) : CHECK_READS;
 }
 
 static bool precede_bind(struct client *c, const struct frame *f)
@@ -425,7 +424,7 @@ static NOINLINE enum checked_query send_query(struct client *c, struct slice sql
     if (p.checks == 0)
         return QUERY_UNCHECKED;
     struct check_points points =
-        check_points_of(sql, params_backslash(c->session.reported), beyond_end);
+        check_points_of(sql, params_syntax(c->session.reported), beyond_end);
     if (points.n == 0)
         return QUERY_UNCHECKED;
     const bool follows =
@@ -449,7 +448,7 @@ static bool ends_first(const struct client *c)
         return c->batch->first & (CLASS_TX_COMMIT | CLASS_TX_ROLLBACK);
     const size_t n = MIN(c->input.view_n - FRAME_HEADER, be32(c->input.view + 1) - 4);
     const struct slice head = {(const char *)c->input.view + FRAME_HEADER, n};
-    return check_points_role(head, params_backslash(c->session.reported)) == CHECK_ENDS;
+    return check_points_role(head, params_syntax(c->session.reported)) == CHECK_ENDS;
 }
 
 bool table_checks_send_ahead(struct client *c)
@@ -507,7 +506,7 @@ void table_checks_add_shared(struct client *c, struct server *s, size_t from)
     struct check_plan p;
     k->is_shared = true;
     if (k->shared && sql.p)
-        points = check_points_of(sql, params_backslash(c->session.reported), false);
+        points = check_points_of(sql, params_syntax(c->session.reported), false);
     if (LIKELY(!k->shared) || (sql.p && points.n == 0)) {
         gather_ref(g, c->in.p + from, c->in.n - from);
         return;

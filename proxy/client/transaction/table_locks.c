@@ -30,10 +30,10 @@ static uint32_t database_of(const struct client *c)
 
 /* -- counting ---------------------------------------------------------------------------------- */
 
-void table_locks_note(struct client *c, struct slice sql, bool backslash)
+void table_locks_note(struct client *c, struct slice sql, enum lex_syntax syntax)
 {
     if (txn_lending(c) == LENDS_FRESH && c->w->conf->routing.table_lock_wait > 0)
-        table_names_add(&c->txn.kept->tables.names, sql, backslash);
+        table_names_add(&c->txn.kept->tables.names, sql, syntax);
 }
 
 static uint16_t n_listed(const struct txn_tables *t)
@@ -375,7 +375,7 @@ static void lock_now(struct client *c)
         lent_reads_stop_timer(c);
     if (txn_is_at(&c->txn, TXN_DEFERRED) && c->phase == PHASE_IDLE && !client_woken(c) &&
         c->answers.skip == SKIP_NOTHING) {
-        txn_start(c, slice_of(""));
+        txn_start(c, START_FOR_LOCKS, slice_of(""));
         client_wake(c);
     }
 }

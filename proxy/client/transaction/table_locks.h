@@ -13,6 +13,7 @@
 #include "replication/base/str.h"
 #include "proxy/core/session/local_log.h"
 #include "proxy/core/sql/locked_relations.h"
+#include "proxy/core/sql/lex_syntax.h"
 
 struct client;
 struct internal;
@@ -26,7 +27,7 @@ struct slotset;
 #define TABLE_LOCKS_UNDO  "ROLLBACK TO tanist_locks;RELEASE tanist_locks"
 
 /* Notes the relations of a read that is being inspected. */
-void table_locks_note(struct client *c, struct slice sql, bool backslash);
+void table_locks_note(struct client *c, struct slice sql, enum lex_syntax syntax);
 /* Counts the transaction as a holder of those, ahead of a loan. Returns false if the read should
  * run on the primary instead. */
 bool table_locks_take(struct client *c) MUST_CHECK;

@@ -52,7 +52,9 @@ static bool makes_lasting_changes(const struct client *c)
     const bool commits = (b->bits & CLASS_TX_COMMIT) && c->session.tx != TX_FAILED;
     const bool prepares =
         c->session.ran_prepare && (b->changes & TOUCH_PREPARED) && !(b->facts & FACT_DEALLOCATES);
-    return b->completed > 0 && (prepares || (b->changes & LOSS_SURVIVES_ROLLBACK) ||
+    /* Only the query at the transaction's end would find such a lock. */
+    const bool may_lock = b->may_lock_unseen && !(b->facts & FACT_LOCKS) && !c->on_replica;
+    return b->completed > 0 && (prepares || may_lock || (b->changes & LOSS_SURVIVES_ROLLBACK) ||
                                 (commits && (session_unread_changes(&c->session) & TOUCH_ANY)));
 }
 
@@ -139,8 +141,9 @@ bool txn_loss_disconnects(const struct client *c)
 
 bool txn_report_loss(struct client *c)
 {
-    const bool first = c->tx.end != TX_LOST_REPORTED;
-    c->tx.end = TX_LOST_REPORTED;
+    const bool first = c->tx.end == TX_LOST;
+    if (first)
+        c->tx.end = TX_LOST_REPORTED;
     return first;
 }
 

@@ -34,7 +34,7 @@ const struct classification *txn_time_reclassify(const struct client *c, struct 
         sql.n > CLIENT_INSPECT_MAX)
         return k;
     const struct catalog *cat = &c->group->catalog->cat;
-    const bool nodal = !txn_lasts(t) && txlocal_asks_node_setting(sql, opts->backslash);
+    const bool nodal = !txn_lasts(t) && txlocal_asks_node_setting(sql, opts->syntax);
     const bool harmless = txlocal_is_harmless(sql, k, cat, opts, false);
     /* A descriptor of a large object lasts to the end of the transaction. */
     const bool ties = !harmless && on_replica && txlocal_is_harmless(sql, k, cat, opts, true);

@@ -28,18 +28,21 @@ enum doubt_verdict doubt_judge(const struct doubt_case *d, const struct topology
 }
 
 /* A logical message needs no table. Sessions that do not wait for replicas do here: what was lost may have. */
-bool doubt_sql(uint64_t xid, struct strbuf *b)
+bool doubt_sql(uint64_t xid, bool has_set_config, struct strbuf *b)
 {
     strbuf_adds(b, "BEGIN READ WRITE; SELECT ");
     if (xid)
         strbuf_addf(b, "pg_catalog.pg_xact_status('%llu')", (unsigned long long)xid);
     else
         strbuf_adds(b, "'committed'");
-    strbuf_adds(b,
-                ", CASE WHEN pg_catalog.current_setting('synchronous_standby_names') <> '' THEN "
-                "pg_catalog.pg_logical_emit_message(true, 'tanist', '') END, "
-                "CASE WHEN pg_catalog.current_setting('synchronous_commit') <> 'remote_apply' THEN "
-                "pg_catalog.set_config('synchronous_commit', 'on', true) END; COMMIT");
+    strbuf_adds(b, ", CASE WHEN pg_catalog.current_setting('synchronous_standby_names') <> '' THEN "
+                   "pg_catalog.pg_logical_emit_message(true, 'tanist', '') END");
+    strbuf_adds(
+        b,
+        has_set_config
+            ? ", CASE WHEN pg_catalog.current_setting('synchronous_commit') <> 'remote_apply' THEN "
+              "pg_catalog.set_config('synchronous_commit', 'on', true) END; COMMIT"
+            : "; SET LOCAL synchronous_commit = remote_apply; COMMIT");
     return !b->truncated;
 }
 

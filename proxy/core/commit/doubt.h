@@ -53,8 +53,8 @@ enum doubt_verdict {
 enum doubt_verdict doubt_judge(const struct doubt_case *d, const struct topology *t);
 
 /* The question for the writer, which also waits until its synchronous replicas have what it has: a transaction of our own
- * commits behind the one that is asked for. False: no room. */
-bool doubt_sql(uint64_t xid, struct strbuf *b) MUST_CHECK;
+ * commits behind the one that is asked for. has_set_config: the role may call that function. False: no room. */
+bool doubt_sql(uint64_t xid, bool has_set_config, struct strbuf *b) MUST_CHECK;
 /* What it answers: the text of pg_xact_status, p NULL for NULL. */
 enum doubt_status doubt_status_of(struct slice text);
 

@@ -72,9 +72,14 @@ void gate_commits_add(struct gate_commits *c, uint32_t xid, lsn_t end)
         c->horizon = c->next == GATE_COMMITS_MAX ? 1 : c->next - GATE_COMMITS_MAX;
 }
 
+bool gate_commits_have(const struct gate_commits *c, uint32_t xid)
+{
+    return xid != 0 && c->ring[xid % GATE_COMMITS_MAX].xid == xid;
+}
+
 static lsn_t lower_to_commit(const struct gate_commits *c, uint32_t xid, lsn_t first)
 {
-    const bool committed = xid != 0 && c->ring[xid % GATE_COMMITS_MAX].xid == xid;
+    const bool committed = gate_commits_have(c, xid);
     const lsn_t end = c->ring[xid % GATE_COMMITS_MAX].end;
     return committed && end < first ? end : first;
 }

@@ -50,6 +50,8 @@ void gate_commits_reset(struct gate_commits *c, lsn_t from, uint32_t next_xid);
 /* Records a commit. xid is 0 if the transaction's id is not known; it then counts as older than the
  * table's ids. */
 void gate_commits_add(struct gate_commits *c, uint32_t xid, lsn_t end);
+/* Returns true if the table has the commit of this id. */
+bool gate_commits_have(const struct gate_commits *c, uint32_t xid);
 /* Returns the end of the first streamed commit that the snapshot does not see. Returns UINT64_MAX if
  * there is none, and 0 if the snapshot is older than the table. The snapshot sees each commit up to `shown`, which clears a
  * transaction that has been running for longer than the table reaches back. */

@@ -30,8 +30,10 @@ static void check_commit(struct map_verdict *v, const struct ddl_commit *c,
 {
     if ((c->database != 0 && c->database != m->database) || file_map_sees(m, c->xid, c->end))
         return;
-    if (c->lowest != 0 && !file_map_has_relation(m, c->lowest, c->highest))
+    if (c->lowest != 0 && !file_map_has_relation(m, c->lowest, c->highest)) {
+        v->doubt = v->doubt > c->end ? v->doubt : c->end;
         return;
+    }
     const enum map_state state = c->lowest != 0 ? MAP_LACKS_DDL : c->state;
     v->state = state > v->state ? state : v->state;
     v->lacks = v->lacks && v->lacks < c->end ? v->lacks : c->end;
@@ -42,7 +44,7 @@ struct map_verdict recent_ddl_check(const struct recent_ddl *r, const struct fil
     const lsn_t dropped = r->dropped_upto[m->database % RECENT_DDL_BUCKETS];
     const struct ddl_commit unknown = {.end = dropped > r->unknown_upto ? dropped : r->unknown_upto,
                                        .state = MAP_UNPROVEN};
-    struct map_verdict v = {MAP_CURRENT, 0};
+    struct map_verdict v = {.state = MAP_CURRENT};
     check_commit(&v, &unknown, m);
     for (size_t i = 0; i < r->n_added && i < RECENT_DDL_MAX; i++)
         check_commit(&v, &r->ring[i], m);

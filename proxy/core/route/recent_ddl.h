@@ -21,6 +21,9 @@ struct map_verdict {
     enum map_state state;
     /* This is the lowest position that the map is not known to have, or 0 if it is current. */
     lsn_t lacks;
+    /* The last commit that the map lacks, and that was taken for one of temporary tables, ends here.
+     * It may also have changed a composite type or a domain. */
+    lsn_t doubt;
 };
 
 /* Forgets all commits. Nothing is known of the DDL up to `from`. */

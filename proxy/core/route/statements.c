@@ -31,19 +31,19 @@ static int oldest(const struct statements *s, size_t set)
 }
 
 /* FNV-1a. */
-uint64_t statements_id(struct slice sql, bool backslash)
+uint64_t statements_id(struct slice sql, enum lex_syntax syntax)
 {
     char text[STATEMENT_ID_TEXT_MAX];
-    size_t n = sqlnorm(sql, backslash, text, sizeof(text));
+    size_t n = sqlnorm(sql, syntax, text, sizeof(text));
     while (n > 0 && (text[n - 1] == ';' || text[n - 1] == ' '))
         n--;
     return fnv64((struct slice){text, n});
 }
 
-uint64_t statements_shape(struct slice sql, bool backslash)
+uint64_t statements_shape(struct slice sql, enum lex_syntax syntax)
 {
     const uint64_t shape = memo_shape_hash(sql);
-    return shape ? shape : statements_id(sql, backslash) | 1;
+    return shape ? shape : statements_id(sql, syntax) | 1;
 }
 
 static void note_class(struct statement *row, const struct classification *k)
@@ -62,7 +62,7 @@ static void note_class(struct statement *row, const struct classification *k)
 uint64_t statements_find(struct statements *s, uint64_t shape, const struct statement_source *from)
 {
     const uint64_t mixed =
-        (shape ? shape : statements_shape(from->sql, from->backslash)) ^ from->owner;
+        (shape ? shape : statements_shape(from->sql, from->syntax)) ^ from->owner;
     const uint64_t key = mixed ? mixed : 1;
     const size_t set = set_of(key);
     int way = way_of(s, set, key);
@@ -71,10 +71,10 @@ uint64_t statements_find(struct statements *s, uint64_t shape, const struct stat
         struct statement *row = &s->rows[set][way];
         memset(row, 0, sizeof(*row));
         s->keys[set][way] = key;
-        row->id = statements_id(from->sql, from->backslash);
+        row->id = statements_id(from->sql, from->syntax);
         str_copy(row->database, sizeof(row->database), from->database);
         str_copy(row->user, sizeof(row->user), from->user);
-        (void)sqlnorm(from->sql, from->backslash, row->text, sizeof(row->text));
+        (void)sqlnorm(from->sql, from->syntax, row->text, sizeof(row->text));
     }
     s->used[set][way] = ++s->uses;
     note_class(&s->rows[set][way], from->classification);

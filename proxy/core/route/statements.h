@@ -9,6 +9,7 @@
 #include "gate_history.h"
 #include "primary_advice.h"
 #include "sharing.h"
+#include "proxy/core/sql/lex_syntax.h"
 
 enum {
     STATEMENTS_SETS = 256,
@@ -51,7 +52,7 @@ struct statement_source {
     uint64_t owner; /* a number for database and user */
     const char *database, *user;
     struct slice sql;
-    bool backslash; /* standard_conforming_strings is off */
+    enum lex_syntax syntax;
     /* NULL: a read. */
     const struct classification *classification;
 };
@@ -67,9 +68,9 @@ struct statement_run {
 
 /* The id in SHOW STATEMENTS: a hash of the text without its values and without a final semicolon. Configuration files name it, so it
  * must be the same in every version. */
-uint64_t statements_id(struct slice sql, bool backslash);
+uint64_t statements_id(struct slice sql, enum lex_syntax syntax);
 /* Never 0. */
-uint64_t statements_shape(struct slice sql, bool backslash);
+uint64_t statements_shape(struct slice sql, enum lex_syntax syntax);
 /* shape: a hash of the text that is the same whatever its values are; 0: not known, then it is made here. Returns the key of its row, never 0. */
 uint64_t statements_find(struct statements *s, uint64_t shape, const struct statement_source *from);
 /* They are over. Nothing happens if its row has gone meanwhile. */

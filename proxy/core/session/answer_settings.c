@@ -4,15 +4,15 @@
 
 #include "replication/base/bug.h"
 
-/* These built-in settings of PostgreSQL 13 to 19 change no answer of a read that succeeds. */
-static const char BUILT_IN_MAY_DIFFER[] =
+/* These built-in settings of PostgreSQL 13 to 19 change no answer of a statement that succeeds. */
+static const char BUILT_IN_HARMLESS[] =
     /* They choose a plan. */
     "enable_*, geqo*, jit*, min_parallel_*, max_parallel_*, parallel_*, *_cost, *_collapse_limit, "
     "constraint_exclusion, cursor_tuple_fraction, effective_cache_size, force_parallel_mode, "
     "min_eager_agg_group_size, plan_cache_mode, recursive_worktable_factor, synchronize_seqscans, "
     /* They share out a host's resources, or limit a wait. */
     "*work_mem, hash_mem_multiplier, max_stack_depth, temp_*, io_*, *_io_concurrency, "
-    "backend_flush_after, deadlock_timeout, idle_*, lock_timeout, transaction_timeout, tcp_*, "
+    "backend_flush_after, deadlock_timeout, idle_*, transaction_timeout, tcp_*, "
     "client_connection_check_interval, "
     /* They concern logs and statistics. */
     "log_*, debug_*, trace_*, track_*, application_name, backtrace_functions, compute_query_id, "
@@ -20,14 +20,19 @@ static const char BUILT_IN_MAY_DIFFER[] =
     /* They name a host's files. */
     "*_preload_libraries, dynamic_library_path, extension_control_path, extension_destdir, "
     "output_plugin_libraries, "
-    /* They concern only statements that run on the primary. */
-    "commit_*, vacuum_*, wal_*, allow_in_place_tablespaces, allow_system_table_mods, "
-    "check_function_bodies, createrole_self_grant, default_statistics_target, "
-    "default_table_access_method, default_tablespace, default_toast_compression, event_triggers, "
-    "file_copy_method, gin_pending_list_limit, icu_validation_level, md5_password_warnings, "
-    "password_encryption, scram_iterations, session_replication_role, synchronous_commit, "
-    /* They follow from the node's role, or from the present transaction. */
-    "*transaction_read_only, *transaction_deferrable, transaction_isolation";
+    /* They pace writes and maintenance. */
+    "commit_*, vacuum_*, wal_*, file_copy_method, gin_pending_list_limit, "
+    /* They belong to the present transaction. */
+    "transaction_read_only, transaction_deferrable, transaction_isolation";
+
+/* These concern only statements that run on the primary, or follow from the node's role. */
+static const char BUILT_IN_OF_WRITES[] =
+    "allow_in_place_tablespaces, allow_system_table_mods, check_function_bodies, "
+    "createrole_self_grant, default_statistics_target, default_table_access_method, "
+    "default_tablespace, default_toast_compression, default_transaction_deferrable, "
+    "default_transaction_read_only, event_triggers, icu_validation_level, lock_timeout, "
+    "md5_password_warnings, password_encryption, scram_iterations, session_replication_role, "
+    "synchronous_commit";
 
 /* These modules only observe, or belong to a managed service. */
 static const char MODULES_MAY_DIFFER[] =
@@ -56,14 +61,18 @@ static bool is_listed(struct slice name, const char *list)
     return false;
 }
 
-bool answer_settings_include(struct slice name, const char *may_differ)
+bool answer_settings_matter(struct slice name, const char *may_differ)
 {
     BUG_ON(name.n == 0);
+    return !is_listed(name, memchr(name.p, '.', name.n) ? MODULES_MAY_DIFFER : BUILT_IN_HARMLESS) &&
+           !is_listed(name, may_differ);
+}
+
+bool answer_settings_include(struct slice name, const char *may_differ)
+{
     if (slice_eq(name, ANSWER_DATABASE) || slice_eq(name, ANSWER_ALL_SETTINGS))
         return true;
-    return !is_listed(name,
-                      memchr(name.p, '.', name.n) ? MODULES_MAY_DIFFER : BUILT_IN_MAY_DIFFER) &&
-           !is_listed(name, may_differ);
+    return answer_settings_matter(name, may_differ) && !is_listed(name, BUILT_IN_OF_WRITES);
 }
 
 static bool can_see(struct answer_request request, const char *name)

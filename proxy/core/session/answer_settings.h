@@ -26,6 +26,8 @@ struct answer_request {
 /* Returns true unless the setting is known to change no answer, or the operator's list `may_differ`
  * has it. That list has commas, and a name in it may begin or end with an asterisk. */
 bool answer_settings_include(struct slice name, const char *may_differ);
+/* Does the same for any statement, and not only for a read. */
+bool answer_settings_matter(struct slice name, const char *may_differ);
 
 /* Returns the name of a default that the request could tell apart on two connections, borrowed from
  * one of them, or NULL. */

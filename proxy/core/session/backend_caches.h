@@ -8,6 +8,8 @@
 
 #include <stdint.h>
 
+#include "replication/base/clock.h"
+
 #define CACHE_SEVERAL UINT64_MAX
 
 /* This key stands for settings that are not known. It equals no key, not even itself. */
@@ -18,6 +20,8 @@ struct cached_numbers {
     uint64_t written_by;
     /* The backend may also have numbers that this session must not get. */
     bool mixed;
+    /* All numbers were drawn after this time. */
+    usec_t since;
 };
 
 struct cached_plans {
@@ -38,6 +42,14 @@ static inline uint64_t cache_add_user(uint64_t users, uint64_t session)
 static inline bool numbers_are_foreign(const struct cached_numbers *n, bool owns)
 {
     return n->mixed || (n->written_by != 0 && !owns);
+}
+
+/* Returns true if a session must not go on with the rest of a sequence's CACHE. It may if it could
+ * have cached these numbers itself, as it has drawn such numbers since drew_at. A setval() does not
+ * reach the cache of another backend on one server either. */
+static inline bool numbers_are_older(const struct cached_numbers *n, bool owns, usec_t drew_at)
+{
+    return numbers_are_foreign(n, owns) && n->since < drew_at;
 }
 
 /* Records a write of the session. owns is as above, before that write. */

@@ -117,6 +117,8 @@ struct batch {
     bool sets_on_primary;
     /* A statement may give its transaction an id, and certainly takes a snapshot. */
     bool may_assign_xid;
+    /* A statement runs unreadable code, which may take a session-level advisory lock. */
+    bool may_lock_unseen;
     /* A statement is a SHOW. */
     bool shows;
     /* This many statements, of any class, are plain SETs of custom settings and so write nothing. */
@@ -125,6 +127,7 @@ struct batch {
     unsigned others, changes;
     uint32_t executes;           /* Execute messages that were inspected */
     uint8_t n_local;             /* statements noted by client/transaction/local_statements.h */
+    uint32_t n_undo_steps;       /* statements noted by client/own/setting_undo.h */
     enum classify_reason reason; /* why it is not a read */
     struct classify_tx tx;
     struct footprint footprint;

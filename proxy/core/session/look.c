@@ -6,6 +6,7 @@
 #include "replication/base/embed_sql.h"
 #include "proxy/wire/decode.h"
 #include "proxy/core/sql/classify.h"
+#include "params_sql.h"
 #include "settings.h"
 #include "proxy/core/sql/sqllex.h"
 
@@ -24,6 +25,7 @@ static const char *const pins[PIN_NR] = {
     [PIN_ROLE] = "role",
     [PIN_SETTING] = "custom-setting",
     [PIN_PRIVILEGE] = "privileged-setting",
+    [PIN_NEW_CODE] = "new-code",
 };
 
 const char *pin_name(enum pin p)
@@ -38,12 +40,19 @@ enum pin look_pin(unsigned found)
         unsigned bit;
         enum pin pin;
     } rows[] = {
-        {TOUCH_TEMP, PIN_TEMP},           {TOUCH_LOCKS, PIN_ADVISORY},
-        {TOUCH_CURSORS, PIN_CURSOR_HOLD}, {TOUCH_LISTEN, PIN_LISTEN},
-        {TOUCH_PREPARED, PIN_PREPARE},    {TOUCH_LOAD, PIN_LOAD},
-        {TOUCH_SEED, PIN_SEED},           {TOUCH_FUNCTION, PIN_FUNCTION},
-        {LOOK_SETTING, PIN_SETTING},      {TOUCH_SEQUENCE, PIN_SEQUENCE},
-        {LOOK_STATE, PIN_STATE},          {LOOK_ROLE, PIN_ROLE},
+        {TOUCH_TEMP, PIN_TEMP},
+        {TOUCH_LOCKS, PIN_ADVISORY},
+        {TOUCH_CURSORS, PIN_CURSOR_HOLD},
+        {TOUCH_LISTEN, PIN_LISTEN},
+        {TOUCH_PREPARED, PIN_PREPARE},
+        {TOUCH_LOAD, PIN_LOAD},
+        {TOUCH_SEED, PIN_SEED},
+        {TOUCH_FUNCTION, PIN_FUNCTION},
+        {LOOK_SETTING, PIN_SETTING},
+        {LOOK_NEW_CODE, PIN_NEW_CODE},
+        {TOUCH_SEQUENCE, PIN_SEQUENCE},
+        {LOOK_STATE, PIN_STATE},
+        {LOOK_ROLE, PIN_ROLE},
         {LOOK_PRIVILEGE, PIN_PRIVILEGE},
     };
     for (size_t i = 0; i < sizeof(rows) / sizeof(*rows); i++)
@@ -177,16 +186,19 @@ static bool is_custom(const char *name)
     return strchr(name, '.') != NULL;
 }
 
-/* Names that other sessions have used: '' is what those leave behind, and what an extension defined is among the settings. */
+/* Names that any session has used: '' is what a local setting leaves behind, and what an extension defined is among the settings. */
 static void add_custom(struct strbuf *out, const struct look_names *custom)
 {
     uint16_t at = 0;
     bool first = true;
     const char *n;
     next_part(out);
-    strbuf_adds(out, "SELECT n,CASE WHEN pg_catalog.current_setting(n,true) "
-                     "OPERATOR(pg_catalog.<>) '' THEN pg_catalog.current_setting(n) END "
-                     "FROM pg_catalog.unnest(ARRAY[");
+    strbuf_adds(out,
+                "SELECT CASE WHEN pg_catalog.current_setting(n,true) OPERATOR(pg_catalog.=) '' "
+                "THEN '" LOOK_EMPTY "' OPERATOR(pg_catalog.||) n ELSE n END,"
+                "CASE WHEN pg_catalog.current_setting(n,true) "
+                "OPERATOR(pg_catalog.<>) '' THEN pg_catalog.current_setting(n) END "
+                "FROM pg_catalog.unnest(ARRAY[");
     while (look_name_next(custom, &at, &n))
         add_name(out, n, &first);
     strbuf_adds(out, "]::pg_catalog.text[]) n WHERE n OPERATOR(pg_catalog.<>) "
@@ -378,22 +390,25 @@ void look_restore_base(struct look_seen *seen, const struct params *base)
             seen->found |= LOOK_STATE;
 }
 
-bool look_prepare_text(struct slice text, struct slice name, bool backslash, struct slice *out)
+bool look_prepare_text(struct slice text, struct slice name, enum lex_syntax syntax,
+                       struct slice *out)
 {
     struct lexer lx;
     struct slice plain;
     char buf[LEX_NAME_MAX + 1];
     bool found = false;
     int statements = 0;
-    lex_init(&lx, text, backslash);
+    lex_init(&lx, text, syntax);
     for (struct lex_token t = lex_next(&lx); t.kind != LEX_END && t.kind != LEX_ERROR;) {
         statements++;
         const char *begin = t.text.p;
         const bool prepares = t.kind == LEX_IDENT && lex_is(&t, "prepare");
         if (prepares)
             t = lex_next(&lx);
-        const bool it = prepares && lex_name(&t, buf, &plain) && plain.n == name.n &&
-                        memcmp(plain.p, name.p, name.n) == 0;
+        const bool it = prepares &&
+                        ((syntax & LEX_PAIRS) ? lex_name_written(t.text, buf, &plain)
+                                              : lex_name(&t, buf, &plain)) &&
+                        plain.n == name.n && memcmp(plain.p, name.p, name.n) == 0;
         while (t.kind != LEX_SEMI && t.kind != LEX_END && t.kind != LEX_ERROR)
             t = lex_next(&lx);
         if (it) { /* the last one counts: it was dropped in between */

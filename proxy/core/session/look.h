@@ -13,6 +13,7 @@
 #include "replication/base/attrs.h"
 #include "replication/base/str.h"
 #include "params.h"
+#include "proxy/core/sql/lex_syntax.h"
 
 /* Why a session keeps its server. */
 enum pin {
@@ -31,6 +32,8 @@ enum pin {
     PIN_SETTING, /* it may have a custom setting whose name is not known */
     /* It has a setting that the role of its login may not set. */
     PIN_PRIVILEGE,
+    /* It may have run code that only the next catalog describes. */
+    PIN_NEW_CODE,
     PIN_NR
 };
 
@@ -40,7 +43,8 @@ enum {
     LOOK_STATE = 1 << 30,
     LOOK_ROLE = 1 << 29,
     LOOK_SETTING = 1 << 28,
-    LOOK_PRIVILEGE = 1 << 27
+    LOOK_PRIVILEGE = 1 << 27,
+    LOOK_NEW_CODE = 1 << 24
 };
 enum pin look_pin(unsigned found);
 
@@ -69,6 +73,9 @@ bool look_name_next(const struct look_names *l, uint16_t *at, const char **name)
 
 #define LOOK_STATEMENT \
     "?text " /* a row of the answer with a prepared statement: its name is behind that */
+
+/* A row with this prefix names a custom setting that the backend has, without a value. */
+#define LOOK_EMPTY "?empty "
 
 /* The name in the name of a row that begins with `what`. False: it is another row. */
 bool look_named(struct slice row, const char *what, struct slice *name);
@@ -119,8 +126,8 @@ bool look_read_row(struct look_seen *seen, const uint8_t *body, size_t n, struct
 void look_row(struct look_seen *seen, struct slice name, struct slice value, const char *user);
 
 /* The PREPARE of that name within the text that it came with. False: it is not there. */
-bool look_prepare_text(struct slice text, struct slice name, bool backslash, struct slice *out)
-    MUST_CHECK;
+bool look_prepare_text(struct slice text, struct slice name, enum lex_syntax syntax,
+                       struct slice *out) MUST_CHECK;
 
 /* The session's own start-up parameters come back where a RESET took a setting away. */
 void look_restore_base(struct look_seen *seen, const struct params *base);

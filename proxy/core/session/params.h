@@ -1,4 +1,4 @@
-/* A session's settings, and what makes a server's equal to them. Pure; storage is the caller's.
+/* A session's settings; params_sql.h makes a server's equal to them. Pure; storage is the caller's.
  *
  * A set is name\0value\0 pairs, sorted by name (ASCII, case folded to lower), later duplicates win. Servers log in
  * mostly without any (session/login_settings.h), so RESET leads back to the defaults of role and database. */
@@ -52,33 +52,7 @@ uint64_t params_plan_key(const struct params *set, const struct params *reported
  * the same there, and makes it known to a server that has not heard of it. */
 bool params_left_behind(const char *name, const char *value);
 
-/* SQL that leads from the settings `have` to `want`, as one simple query of RESET and set_config(); empty if equal. All or
- * nothing, as a simple query is one transaction. Role and session authorization are given up first, since others may
- * need the rights of the user who logged in, and taken last. false if it did not fit. */
-bool params_diff_sql(const struct params *have, const struct params *want, struct strbuf *out)
-    MUST_CHECK;
-/* Does the same. has_flags: the server has pg_settings_get_flags(), which allows cheaper SQL. */
-bool params_diff_sql_for(const struct params *have, const struct params *want, bool has_flags,
-                         struct strbuf *out) MUST_CHECK;
-
-/* SQL that sets, for the transaction or the session, those of base that are not what the session has set; role: the role, too, if
- * there is none. False if it did not fit. */
-bool params_refill_sql(const struct params *base, bool local, bool role, struct strbuf *out)
-    MUST_CHECK;
-
-/* Adds `select` and a FROM clause with a row for each custom setting of base, if it has any: its
- * name n, its value v in base, its current value c, and is_reset. Only a comparison with the default
- * shows a RESET of these, so each has its default for the rest of the transaction. Returns
- * false if nothing was added. */
-bool params_add_reset_check(const struct params *base, const char *select, struct strbuf *out);
-
 bool params_plain_ascii(const struct params *p);
-
-/* Values are spelled in the client_encoding of their session, and a server reads a query by its own. If that matters, SQL that
- * makes client_encoding equal, for a query of its own in front of params_diff_sql from `between`, which is `have` then; else empty.
- * False if it did not fit. */
-bool params_encoding_sql(const struct params *have, const struct params *want,
-                         struct params *between, struct strbuf *out) MUST_CHECK;
 
 /* May a server refuse one of the values, although a server accepted it before? Roles and tablespaces can be dropped. */
 bool params_fragile(const struct params *want);

@@ -153,6 +153,10 @@ enum pl_verdict pipeline_reply(struct pipeline *p, uint8_t type, struct pl_entry
     const uint8_t head = pipeline_at(p, 0)->kind;
     if (p->skipping && (type != 'Z' || !is_sync(head)))
         return PL_BROKEN;
+    if (type == 'Z' && head == PL_SETUP) {
+        done->ops = NULL;
+        return PL_SWALLOW;
+    }
     if (type == 'Z') {
         if (!ends_turn(head))
             return PL_BROKEN;

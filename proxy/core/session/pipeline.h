@@ -30,7 +30,7 @@ enum pl_kind {
     PL_CLOSE_FAKE,
     PL_SYNC,
     PL_SYNC_HIDDEN, /* ours: ends what the client has not ended yet */
-    PL_SETUP, /* ours: any number of Parse, Bind and Execute, then one Close (session/setup.h) */
+    PL_SETUP, /* ours: any number of Parse, Bind, Execute and Sync, then one Close (session/setup.h) */
     PL_NR
 };
 

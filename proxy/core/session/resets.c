@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "replication/base/bug.h"
+#include "login_defaults.h"
 #include "settings.h"
 
 /* A start-up packet has 10000 bytes, and names the user and the database too. */
@@ -87,17 +88,36 @@ const struct params *resets_select(struct resets *r, const struct params *base,
     return &r->selected;
 }
 
-void resets_select_for_login(const struct params *base, struct params *out)
+/* Most drivers send these with the server's own values, and then share backends with all others. */
+static bool is_usual(const struct params *record, const char *name, const char *value)
+{
+    static const char *const names[] = {"client_encoding", "datestyle",
+                                        "standard_conforming_strings"};
+    const char *usual = slice_ieq_any(slice_of(name), names, ARRAY_LEN(names))
+                            ? login_defaults_value(record, name)
+                            : NULL;
+    return usual && strcmp(usual, value) == 0;
+}
+
+static bool needs_login(const struct params *base, const char *name)
+{
+    /* The right to a role depends on the session user, which is not set at a login. */
+    if (strcmp(name, "role") == 0 || strcmp(name, "session_authorization") == 0)
+        return !params_get(base, "session_authorization");
+    /* Programs put their process id into application_name, so each would need its own backends. */
+    return !login_defaults_omit(name) && strcmp(name, "application_name") != 0;
+}
+
+void resets_select_for_login(const struct params *base, const struct params *record,
+                             struct params *out)
 {
     BUG_ON(!base || base == out);
-    /* The right to a role depends on the session user, which is not set at a login. */
-    const bool with_role = !params_get(base, "session_authorization");
     bool has_protocol_option = false;
     uint32_t at = 0;
     params_copy(out, base);
     for (const char *n, *v; params_next(base, &at, &n, &v);) {
         has_protocol_option |= slice_starts(slice_of(n), "_pq_.");
-        if (!is_tracked_as(n, slice_of(NULL)) && !(with_role && strcmp(n, "role") == 0))
+        if (!needs_login(base, n) || is_usual(record, n, v))
             params_remove(out, n);
     }
     if (has_protocol_option || out->len > LOGIN_BYTES_MAX)

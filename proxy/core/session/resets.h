@@ -31,8 +31,10 @@ void resets_forget(struct resets *r);
  * settings at the transaction's start; ended says that its local settings are gone. */
 const struct params *resets_select(struct resets *r, const struct params *base,
                                    const struct params *before, bool ended);
-/* Fills out with the entries of base whose reset no query shows: custom settings and the role. It
- * is empty if a start-up packet cannot take them. */
-void resets_select_for_login(const struct params *base, struct params *out);
+/* Fills out with the entries of base that a backend must have logged in with before it runs a RESET:
+ * nearly all. It is empty if a start-up packet cannot take them. record has the
+ * defaults of every backend (login_defaults.h), or is empty. */
+void resets_select_for_login(const struct params *base, const struct params *record,
+                             struct params *out);
 
 #endif

@@ -46,9 +46,7 @@ enum settings_outcome settings_outcome(const struct settings_change *change)
         return SETTINGS_WAS_RESET;
     if (strcmp(before, after) == 0)
         return SETTINGS_UNCHANGED;
-    if (!is_reset)
-        return SETTINGS_WAS_SET;
-    return change->survives_reset_all && !change->named ? SETTINGS_UNCHANGED : SETTINGS_WAS_RESET;
+    return is_reset ? SETTINGS_WAS_RESET : SETTINGS_WAS_SET;
 }
 
 /* Most statements end here: they do not begin with S-E-T, S-H-O-W or R-E-S-E-T. */
@@ -78,7 +76,7 @@ static enum settings_verb verb_of(const struct lex_token *t)
                                 : SETTINGS_NONE;
 }
 
-bool settings_parse(struct slice sql, bool backslash, struct settings_command *out)
+bool settings_parse(struct slice sql, enum lex_syntax syntax, struct settings_command *out)
 {
     static const enum set_verb verbs[] = {[SETTINGS_SET] = SET_VERB_SET,
                                           [SETTINGS_SHOW] = SET_VERB_SHOW,
@@ -88,7 +86,7 @@ bool settings_parse(struct slice sql, bool backslash, struct settings_command *o
     if (LIKELY(!may_begin(sql)))
         return false;
     memset(out, 0, sizeof(*out));
-    lex_init(&lx, sql, backslash);
+    lex_init(&lx, sql, syntax);
     struct lex_token t = lex_next(&lx);
     out->verb = verb_of(&t);
     if (out->verb == SETTINGS_NONE)

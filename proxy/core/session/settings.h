@@ -5,6 +5,7 @@
 
 #include "replication/base/clock.h"
 #include "replication/base/str.h"
+#include "proxy/core/sql/lex_syntax.h"
 
 enum settings_name {
     SETTINGS_UNKNOWN = 0,
@@ -60,7 +61,7 @@ struct settings_command {
 
 /* Returns true if the text is one SET, SHOW or RESET of tanist.* in a plain form, and nothing else.
  * Cheap for all other texts, which a server runs. */
-bool settings_parse(struct slice sql, bool backslash, struct settings_command *out);
+bool settings_parse(struct slice sql, enum lex_syntax syntax, struct settings_command *out);
 
 /* One setting at the end of a transaction. NULL and "" both mean: not set. */
 struct settings_change {
@@ -72,8 +73,6 @@ struct settings_change {
     bool resets;
     /* Its SQL named this setting. */
     bool named;
-    /* The session's value comes from a SET that tanist answered. RESET ALL does not undo that. */
-    bool survives_reset_all;
 };
 
 enum settings_outcome { SETTINGS_UNCHANGED = 1, SETTINGS_WAS_SET, SETTINGS_WAS_RESET };

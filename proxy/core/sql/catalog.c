@@ -65,6 +65,17 @@ const struct catalog_slot *catalog_probe(const struct catalog *c, const uint64_t
     return s->hash ? s : NULL;
 }
 
+struct slice catalog_next(const struct catalog *c, uint32_t *at, uint64_t *bits)
+{
+    while (*at <= c->mask) {
+        const struct catalog_slot *s = &c->slots[(*at)++];
+        *bits = s->flags;
+        if (s->hash && s->len > 0)
+            return (struct slice){(const char *)(c->text + s->at), s->len};
+    }
+    return slice_of("");
+}
+
 /* The slot of a name, new or not; NULL if there is no room. */
 static struct catalog_slot *put(struct catalog *c, struct slice name)
 {

@@ -47,6 +47,8 @@ enum catalog_fact {
     CATALOG_FACT_NO_GATE = 4096,
     /* Some roles may lack the right to list their locks (locked_relations.h). */
     CATALOG_FACT_HIDDEN_LOCKS = 8192,
+    /* A volatile function in C or another unreadable language may take an advisory lock. */
+    CATALOG_FACT_UNSEEN_LOCKERS = 16384,
 };
 
 struct catalog {
@@ -109,6 +111,8 @@ int catalog_init_plain(struct catalog *c, void *mem, size_t cap) MUST_CHECK;
 #define CATALOG_BIT_PORTABLE CATALOG_WRITTEN(EFFECT_PRIMARY)
 /* A name without a dot: stateless_functions lists the function, language or extension. */
 #define CATALOG_BIT_STATELESS CATALOG_WRITTEN(EFFECT_PRIMARY)
+/* "function=name": each call of the function sets the custom setting (set_order.h). */
+#define CATALOG_BIT_SETTER CATALOG_WRITTEN(EFFECT_PRIMARY)
 /* "prefix.": a library of the database may define settings with this prefix when it is loaded. */
 #define CATALOG_BIT_MODULE CATALOG_WRITTEN(EFFECT_NODAL)
 /* "#oid": the code of this type reads or writes tables. */
@@ -145,6 +149,9 @@ int catalog_add_cause(struct catalog *c, struct slice name, struct slice cause) 
 void catalog_seal(struct catalog *c);
 /* Sealed ones that had the same rows, in the same order. */
 bool catalog_equal(const struct catalog *a, const struct catalog *b);
+
+/* Returns the next name from slot *at on, with its bits, or an empty slice at the end; borrowed. */
+struct slice catalog_next(const struct catalog *c, uint32_t *at, uint64_t *bits);
 
 /* All of it at once; 0: not known. */
 uint64_t catalog_lookup(const struct catalog *c, struct slice name);

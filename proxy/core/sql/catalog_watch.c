@@ -6,11 +6,8 @@ enum {
     MISSED_DOUBLED_MAX = 3,
     FAILED_SEC_MAX = 600,
     KEPT_SEC = 600,
-    /* The loads that checks of code cause keep a backend busy for at most this part of the time. */
-    CODE_PAUSE_FACTOR = 16,
-    /* The part of node_headroom that is left to the control connections and an administrator. */
-    HEADROOM_LEFT = 3,
-    KEPT_MAX = 16,
+    /* The loads that a doubt causes keep a backend busy for at most this part of the time. */
+    DOUBT_PAUSE_FACTOR = 16,
     /* An empty database has about 3,500 rows. */
     SMALL_ROWS = 10000,
     TOO_EARLY_SEC_MAX = 4,
@@ -85,8 +82,8 @@ bool catalog_watch_due(const struct catalog_watch *w, usec_t now)
         return true;
     if (w->changed || (w->behind_stream && now >= w->stream_load_at))
         return catalog_watch_may_load(w, now);
-    if (w->code_differs &&
-        now - w->loaded_at >= CHANGED_SEC * USEC_PER_SEC + CODE_PAUSE_FACTOR * w->took)
+    if (w->doubted && now >= w->stream_load_at &&
+        now - w->loaded_at >= CHANGED_SEC * USEC_PER_SEC + DOUBT_PAUSE_FACTOR * w->took)
         return true;
     if (w->missed)
         return since >= doubled(USEC_PER_SEC, w->vain, USEC_PER_SEC << MISSED_DOUBLED_MAX);
@@ -96,23 +93,6 @@ bool catalog_watch_due(const struct catalog_watch *w, usec_t now)
 bool catalog_watch_is_over(const struct catalog_watch *w, usec_t now)
 {
     return now - w->used_at > KEPT_SEC * USEC_PER_SEC;
-}
-
-bool catalog_watch_code_due(const struct catalog_watch *w)
-{
-    return !w->code_differs;
-}
-
-int catalog_watch_kept_max(int headroom)
-{
-    const int room = headroom - HEADROOM_LEFT;
-    return room < 1 ? 1 : room > KEPT_MAX ? KEPT_MAX : room;
-}
-
-/* A change of places costs a login and a reset of every connection, so databases that are about as busy do not take turns. */
-bool catalog_watch_displaces(unsigned demand, unsigned demand_of_kept)
-{
-    return demand > 2 * demand_of_kept;
 }
 
 bool catalog_watch_replayed(usec_t code_at, usec_t fresh_at, usec_t complete_at)

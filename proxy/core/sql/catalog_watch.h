@@ -7,15 +7,6 @@
 /* A catalog that was known to be right so long ago must be looked at before it is used again. */
 #define CATALOG_WATCH_FRESH (30 * USEC_PER_SEC)
 
-/* A check of a database's code holds for so long from the moment it was asked: the bound of doc/guarantees.md. */
-#define CATALOG_WATCH_BOUND (2 * USEC_PER_SEC)
-
-/* A check that holds for less than this may run out before the next tick has had its answer. */
-#define CATALOG_WATCH_RENEW (CATALOG_WATCH_BOUND * 5 / 8)
-
-/* Databases with more demand than this in a tick count as equally busy. */
-enum { CATALOG_WATCH_DEMAND_MAX = 1024 };
-
 struct catalog_watch {
     usec_t used_at;    /* a session used the database then, or wanted to */
     usec_t checked_at; /* it was asked last, or known to be as it was; 0: never */
@@ -27,7 +18,8 @@ struct catalog_watch {
     bool changed;      /* a command that came through the port may have changed it */
     bool missed;       /* a session names a function that it has not got */
     bool moved;        /* rows of the database have changed, in whatever table */
-    bool code_differs; /* a check has found other code than the catalog describes */
+    /* The stream has brought a commit that may have been DDL, and no further one for a while. */
+    bool doubted;
     /* The catalog is not known to have all DDL that the WAL stream has brought. */
     bool behind_stream;
     /* That alone causes no load before this moment, which all databases of a cluster share. */
@@ -55,12 +47,6 @@ bool catalog_watch_is_fresh(const struct catalog_watch *w, usec_t now);
 /* Has nobody used the database for long? */
 bool catalog_watch_is_over(const struct catalog_watch *w, usec_t now);
 
-/* May a check of its code begin? */
-bool catalog_watch_code_due(const struct catalog_watch *w);
-/* How many databases of a cluster may be checked at a time. Each keeps a connection, which comes out of node_headroom. */
-int catalog_watch_kept_max(int headroom);
-/* Does a database take the place of one that is checked? Demand is the number of resets that a check could save in a tick. */
-bool catalog_watch_displaces(unsigned demand, unsigned demand_of_kept);
 /* Has a replica with these times (struct topo_node) replayed the code that was committed before code_at? */
 bool catalog_watch_replayed(usec_t code_at, usec_t fresh_at, usec_t complete_at);
 

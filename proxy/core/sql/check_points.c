@@ -31,10 +31,10 @@ static enum check_role role_of(const struct lex_token *first, struct lexer rest)
                                                                                    : CHECK_READS;
 }
 
-enum check_role check_points_role(struct slice sql, bool backslash)
+enum check_role check_points_role(struct slice sql, enum lex_syntax syntax)
 {
     struct lexer lx;
-    lex_init(&lx, sql, backslash);
+    lex_init(&lx, sql, syntax);
     const struct lex_token first = lex_next(&lx);
     return role_of(&first, lx);
 }
@@ -60,7 +60,7 @@ static void count_characters(struct check_points *points, struct slice sql)
     }
 }
 
-struct check_points check_points_of(struct slice sql, bool backslash, bool beyond_end)
+struct check_points check_points_of(struct slice sql, enum lex_syntax syntax, bool beyond_end)
 {
     struct check_points points = {0};
     struct lexer lx;
@@ -68,7 +68,7 @@ struct check_points check_points_of(struct slice sql, bool backslash, bool beyon
     uint32_t statements = 0;
     /* The last point moves on with each read, until a statement has released locks. */
     bool moves = false, ended = false;
-    lex_init(&lx, sql, backslash);
+    lex_init(&lx, sql, syntax);
     do {
         t = lex_next(&lx);
         const enum check_role role = role_of(&t, lx);

@@ -8,6 +8,7 @@
 #include <stdint.h>
 
 #include "replication/base/str.h"
+#include "lex_syntax.h"
 
 enum check_role {
     /* The statement may read a table. */
@@ -40,13 +41,13 @@ struct check_points {
     } at[CHECK_POINTS_MAX];
 };
 
-/* Returns the role of the first statement of sql. backslash: standard_conforming_strings is off. */
-enum check_role check_points_role(struct slice sql, bool backslash);
+/* Returns the role of the first statement of sql. */
+enum check_role check_points_role(struct slice sql, enum lex_syntax syntax);
 
 /* Returns the points of a Query in their order. Of too many, the first ones and the last are kept.
  * A text with a lexical error has none, since the server runs nothing of it. Statements behind the
  * end of the transaction count only with beyond_end. */
-struct check_points check_points_of(struct slice sql, bool backslash, bool beyond_end);
+struct check_points check_points_of(struct slice sql, enum lex_syntax syntax, bool beyond_end);
 
 struct check_position {
     uint64_t position;

@@ -238,7 +238,7 @@ static bool only_names_objects(struct slice statement)
     static const char *const objects[] = {"function", "procedure", "trigger", "view",
                                           "policy",   "rule",      "or"};
     struct lexer lx;
-    lex_init(&lx, statement, false);
+    lex_init(&lx, statement, LEX_STANDARD);
     const struct lex_token command = lex_next(&lx), object = lex_next(&lx);
     return lex_is_any(&command, commands, ARRAY_LEN(commands)) ||
            ((lex_is(&command, "create") || lex_is(&command, "alter")) &&
@@ -261,7 +261,7 @@ static void add_code(struct scan *sc, struct slice statement, struct classificat
         v->effects |= scan_pins_of_body(sc, statement);
     if (sc->first == WORD_CREATE || sc->first == WORD_DO) {
         char language[LEX_NAME_MAX + 1];
-        if (pin_cause_language(statement, sc->lx.backslash, sc->cat, language))
+        if (pin_cause_language(statement, sc->lx.syntax, sc->cat, language))
             v->effects |= EFFECT_PINS;
     }
     /* What the statement defines passes these effects on to its own users. */
@@ -345,7 +345,8 @@ void classify_sql(struct slice sql, const struct catalog *cat, const struct clas
 {
     BUG_ON(!out);
     memset(out, 0, sizeof(*out));
-    footprint_of(sql, opts ? opts->tables : NULL, opts && opts->backslash, &out->footprint);
+    footprint_of(sql, opts ? opts->tables : NULL, opts ? opts->syntax : LEX_STANDARD,
+                 &out->footprint);
     struct scan sc;
     scan_init(&sc, sql, cat, opts);
     for (;;) {
@@ -367,8 +368,6 @@ void classify_sql(struct slice sql, const struct catalog *cat, const struct clas
         out->bits = CLASS_READ; /* every node answers it */
     if (sc.cur->lex.kind == LEX_ERROR)
         not_a_read(out, REASON_LEX_ERROR, sc.cur->lex.text);
-    if (opts && opts->unsafe_encoding && !slice_is_ascii(sql))
-        not_a_read(out, REASON_NAME, nothing);
     if (!cat && !out->empty && out->bits == CLASS_READ)
         not_a_read(out, REASON_NO_CATALOG, nothing);
     if (cat && (cat->facts & CATALOG_FACT_UNSAFE) && !out->empty && out->bits == CLASS_READ)

@@ -12,6 +12,7 @@
 #include "replication/base/str.h"
 #include "catalog.h"
 #include "table_map.h"
+#include "lex_syntax.h"
 
 /* Bits, over all statements of the text. CLASS_READ is set only if every statement is a read, and then alone; so
  * `bits == CLASS_READ` is the test for a replica. */
@@ -176,9 +177,7 @@ enum classify_defines {
 };
 
 struct classify_opts {
-    bool backslash; /* the session's standard_conforming_strings is off */
-    bool
-        unsafe_encoding; /* client_encoding may hold ASCII bytes within a character (SJIS, BIG5, GBK, ...) */
+    enum lex_syntax syntax;
     struct slice path; /* the session's search_path, as the server spells it; empty: not known */
     const struct catalog *
         override; /* read_functions and write_functions of the settings; asked first; may be NULL */

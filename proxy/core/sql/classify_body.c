@@ -46,10 +46,8 @@ static void on_pin(void *arg, struct slice name)
 static struct slice body_of(const struct lex_token *t)
 {
     const struct slice s = t->text;
-    if (t->kind == LEX_DOLLAR) {
-        const size_t tag = (size_t)((const char *)memchr(s.p + 1, '$', s.n - 1) - s.p) + 1;
-        return (struct slice){s.p + tag, s.n - 2 * tag};
-    }
+    if (t->kind == LEX_DOLLAR)
+        return code_string_inner(t);
     if (t->kind == LEX_STRING && !memchr(s.p + 1, '\'', s.n - 2) && !memchr(s.p, '\\', s.n))
         return (struct slice){s.p + 1, s.n - 2};
     return (struct slice){NULL, 0};
@@ -73,7 +71,9 @@ void scan_do_block(struct scan *sc)
     const struct slice body = body_of(&code);
     struct code_summary own = {.effects = EFFECTS_OF_OPAQUE, .facts = MENTIONS_UNREADABLE};
     if (plpgsql && body.p)
-        own = code_scan(body, MENTIONS_PLPGSQL, sc->lx.backslash, &sink);
+        own = code_scan(body, NULL, MENTIONS_PLPGSQL, sc->lx.syntax, &sink);
+    else if (plpgsql)
+        own.effects = code_unreadable(code.text, &sink);
     else
         own.effects |= code_search_text(code.text, &sink).effects;
     /* The session finds the names of settings in a client's own text (setting_names.h). */
@@ -89,7 +89,7 @@ void scan_do_block(struct scan *sc)
 void scan_strings(struct scan *sc, struct slice statement)
 {
     const struct code_sink sink = {on_name, on_operator, on_setting, on_pin, sc};
-    const unsigned found = code_search_strings(statement, sc->lx.backslash, &sink).effects;
+    const unsigned found = code_search_strings(statement, sc->lx.syntax, &sink).effects;
     sc->v.effects |= found;
     sc->v.facts |= FACT_BY_VALUE;
     /* read_functions lists the function, but not the SQL that it is given. */

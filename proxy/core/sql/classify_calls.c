@@ -76,7 +76,7 @@ static uint64_t find_in_path(const struct scan *sc, int n)
     struct slice schema;
     char name[LEX_NAME_MAX + 1];
     uint64_t bits = find(sc, slice_of("pg_catalog"), n);
-    lex_init(&lx, sc->path, false);
+    lex_init(&lx, sc->path, LEX_STANDARD);
     for (;;) {
         struct lex_token t = lex_next_raw(&lx); /* a comment would be a part of the name */
         if (t.kind == LEX_END)
@@ -92,10 +92,18 @@ static uint64_t find_in_path(const struct scan *sc, int n)
     }
 }
 
+/* This keeps the time for a text with many calls linear. */
+enum { PAIRS_BEFORE_MAX = 4096 };
+
 uint64_t scan_call_bits(struct scan *sc, uint64_t bits)
 {
     const uint64_t both = CATALOG_BIT_SAFE | CATALOG_BIT_UNSAFE;
     if ((bits & both) != both || (sc->override && catalog_lookup(sc->override, sc->cur->name)))
+        return bits;
+    /* The names of schemas are read without regard to the encoding. */
+    const struct slice before = {sc->text, (size_t)(sc->cur->lex.text.p - sc->text)};
+    if (UNLIKELY(sc->lx.syntax & LEX_PAIRS) &&
+        (!slice_is_ascii(sc->path) || before.n > PAIRS_BEFORE_MAX || !slice_is_ascii(before)))
         return bits;
     const struct slice any = {NULL, 0};
     const int n = count_arguments(sc);

@@ -3,6 +3,8 @@
 
 #include "replication/base/bug.h"
 
+enum { FIRST_USER_OID = 16384 };
+
 static const struct {
     unsigned effect, touches, facts, footprint;
     uint8_t defines;
@@ -58,6 +60,8 @@ void classify_parameter(const struct catalog *cat, uint32_t type, struct classif
     BUG_ON(!k);
     const uint64_t bits = cat ? catalog_type(cat, type) : 0;
     classify_add_effects(k, catalog_if_named(bits));
+    /* A user's type may be a domain, to which a migration can add a check. */
+    k->footprint.facts |= type >= FIRST_USER_OID ? FOOTPRINT_SEES_DATA : 0U;
     if (bits & CATALOG_BIT_TABLES)
         footprint_add_all(&k->footprint);
     if ((bits & CATALOG_BIT_PRIMARY) && k->bits == CLASS_READ) {

@@ -201,8 +201,7 @@ const struct classification *classify_again(struct classify_memo *m, struct slic
 {
     struct memo_shape shape;
     const uint64_t key = memo_key(cat, opts);
-    if (!cat || (opts && (opts->backslash || opts->unsafe_encoding)) ||
-        !memo_shape_of(sql, &shape)) {
+    if (!cat || (opts && opts->syntax != LEX_STANDARD) || !memo_shape_of(sql, &shape)) {
         classify_sql(sql, cat, opts, fresh);
         return fresh;
     }

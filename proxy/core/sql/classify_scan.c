@@ -147,7 +147,7 @@ static ALWAYS_INLINE void read_token(struct scan *sc, struct scan_token *t, bool
         return;
     }
     if (class & LEX_CLASS_IDENT_START) {
-        if (!read_short(sc, t, p))
+        if (UNLIKELY(lx->syntax & LEX_PAIRS) || !read_short(sc, t, p))
             read_slowly(sc, t);
     } else {
         const enum lex_kind kind = kind_alone(p, end, class);
@@ -177,7 +177,7 @@ void scan_init(struct scan *sc, struct slice sql, const struct catalog *cat,
     sc->next = &sc->tokens[1];
     sc->cur->name.p = (const char *)sc->cur->words;
     sc->next->name.p = (const char *)sc->next->words;
-    lex_init(&sc->lx, sql, opts && opts->backslash);
+    lex_init(&sc->lx, sql, opts ? opts->syntax : LEX_STANDARD);
     read_token(sc, sc->cur, false);
     read_token(sc, sc->next, scan_is_dot(sc->cur));
     scan_start_statement(sc);

@@ -5,6 +5,7 @@
 #include "replication/base/bug.h"
 #include "catalog_names.h"
 #include "code_strings.h"
+#include "dynamic_sql.h"
 #include "pid_call.h"
 #include "set_parse.h"
 #include "sqlwords.h"
@@ -19,8 +20,8 @@ struct code {
     bool creates_table;
     /* It has EXPLAIN or CREATE, behind which EXECUTE runs a prepared statement. */
     bool wraps_query;
-    /* An EXECUTE runs another text than one constant. */
-    bool executes_value;
+    /* The body has a DO, whose code is a string. */
+    bool has_block;
     /* The commands for cursors. */
     int opens, closes, fetches;
 };
@@ -182,18 +183,13 @@ static unsigned command_effects(struct code *c, const struct mention *m)
         return setting_command(c, m, SET_VERB_SHOW);
     if (slice_eq(m->name, "load") && string_follows)
         return EFFECTS_OF_CHANGE | EFFECT_LOAD;
-    if (slice_eq(m->name, "do") && (string_follows || lex_is(&m->next, "language")))
+    if (slice_eq(m->name, "do") && (string_follows || lex_is(&m->next, "language"))) {
+        c->has_block = true;
         return EFFECTS_OF_OPAQUE;
+    }
     if (count_cursor_command(c, m->name))
         return EFFECT_PRIMARY;
     return code_command(m->name) | definition_command(c, m);
-}
-
-/* The token is EXECUTE, which may be the privilege of a GRANT. */
-static bool executes_value(const struct mention *m)
-{
-    struct lexer ahead = m->lexer;
-    return lex_is_string(&m->next) ? lex_next(&ahead).kind == LEX_OP : !lex_is_word(&m->next, "on");
 }
 
 static void on_key_word(struct code *c, const struct mention *m)
@@ -206,8 +202,6 @@ static void on_key_word(struct code *c, const struct mention *m)
     c->wraps_query |= slice_eq(m->name, "explain") || slice_eq(m->name, "create");
     if (c->wraps_query && slice_eq(m->name, "execute"))
         c->out.effects |= EFFECT_PREPARED_NAMES;
-    else if (slice_eq(m->name, "execute"))
-        c->executes_value |= executes_value(m);
     /* EXPLAIN can stand in front of CREATE. */
     if ((m->roles & MENTION_COMMAND) || slice_eq(m->name, "create"))
         c->out.effects |= command_effects(c, m);
@@ -254,13 +248,22 @@ static void on_mention(void *arg, const struct mention *m)
         c->out.effects |= EFFECT_TIME | EFFECT_FOLDS;
 }
 
-struct code_summary code_scan(struct slice body, enum mentions_language language, bool backslash,
+unsigned code_unreadable(struct slice body, const struct code_sink *sink)
+{
+    const struct code_hints hints = code_search_text(body, sink);
+    if (hints.has_execute)
+        sink->on_pin(sink->arg, slice_of(NULL));
+    return EFFECTS_OF_OPAQUE | hints.effects;
+}
+
+struct code_summary code_scan(struct slice body, const char *arguments,
+                              enum mentions_language language, enum lex_syntax syntax,
                               const struct code_sink *sink)
 {
     BUG_ON(language == MENTIONS_STATEMENTS);
     struct code c = {.sink = sink, .body = body};
     const unsigned facts =
-        mentions_scan(body, language, backslash, (struct mentions_sink){on_mention, &c});
+        mentions_scan(body, language, syntax, (struct mentions_sink){on_mention, &c});
     c.out.facts = facts;
     c.out.effects |= c.out.creates_temporary ? 0U : c.unless_temporary;
     /* read_functions may list code that closes the cursors which it opens. */
@@ -269,19 +272,21 @@ struct code_summary code_scan(struct slice body, enum mentions_language language
     if (facts & MENTIONS_SELECT_INTO)
         c.out.effects |= EFFECTS_OF_CHANGE | EFFECT_DEFINES_NAMES;
     if (facts & MENTIONS_UNREADABLE) {
-        c.out.effects |= EFFECTS_OF_OPAQUE | code_search_text(body, sink).effects;
+        c.out.effects |= code_unreadable(body, sink);
     } else if ((facts & MENTIONS_EXECUTES) || (c.out.effects & EFFECT_OPAQUE)) {
-        const struct code_hints hints = code_search_strings(body, backslash, sink);
+        const struct code_hints hints = code_search_strings(body, syntax, sink);
         c.out.effects |= EFFECTS_OF_OPAQUE | hints.effects;
         /* In SQL, EXECUTE runs a prepared statement. In PL/pgSQL, the whole command may come from
          * an argument or a table. */
-        if ((facts & MENTIONS_EXECUTES) && language == MENTIONS_SQL) {
+        const bool executes = facts & MENTIONS_EXECUTES;
+        if (executes && language == MENTIONS_SQL)
             c.out.effects |= EFFECT_PREPARED_NAMES;
-        } else if ((facts & MENTIONS_EXECUTES) && !hints.has_command) {
+        else if (executes && !hints.has_command)
             c.out.effects |= EFFECT_DEFINES_NAMES | EFFECT_DEFINES_CODE;
-            if (c.executes_value)
-                sink->on_pin(sink->arg, slice_of(NULL));
-        }
+        if ((c.has_block && hints.has_execute) ||
+            (executes && language == MENTIONS_PLPGSQL &&
+             !dynamic_sql_is_spelled_out(body, arguments, syntax)))
+            sink->on_pin(sink->arg, slice_of(NULL));
     }
     return c.out;
 }

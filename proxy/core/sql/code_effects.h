@@ -6,6 +6,7 @@
 #define TANIST_CORE_CODE_EFFECTS_H
 
 #include "mentions.h"
+#include "lex_syntax.h"
 
 enum setting_use { SETTING_ASKED = 1, SETTING_SET_LOCAL, SETTING_SET };
 
@@ -36,9 +37,13 @@ struct code_summary {
     bool names_session;
 };
 
-/* Scans a body in SQL or PL/pgSQL. backslash: standard_conforming_strings is off. */
-struct code_summary code_scan(struct slice body, enum mentions_language language, bool backslash,
+/* Scans a body in SQL or PL/pgSQL. dynamic_sql.h describes `arguments`. */
+struct code_summary code_scan(struct slice body, const char *arguments,
+                              enum mentions_language language, enum lex_syntax syntax,
                               const struct code_sink *sink);
+
+/* Returns the effects of a body in SQL or PL/pgSQL that cannot be cut into tokens. */
+unsigned code_unreadable(struct slice body, const struct code_sink *sink);
 
 /* Returns the effects of a use of a setting, and reports a custom one to the sink. An empty or
  * malformed name stands for one that is computed. */

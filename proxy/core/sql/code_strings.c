@@ -10,6 +10,7 @@
 enum { CALL_BYTES_MAX = 512 };
 
 struct search {
+    enum lex_syntax syntax;
     const struct code_sink *sink;
     /* The text or string that is being searched. */
     struct slice text;
@@ -33,11 +34,18 @@ static bool begins_with_any(struct slice s, const char *bytes)
     return s.n > 0 && s.p[0] != '\0' && strchr(bytes, s.p[0]);
 }
 
+/* White space may be written as an escape, such as \n. */
+static bool begins_with_blank(struct slice s)
+{
+    return begins_with_any(s, " \t\r\n") ||
+           (begins_with_any(s, "\\") && begins_with_any(behind(s, 1), "trn"));
+}
+
 /* Skips white space and these bytes. */
 static struct slice skip(struct slice s, const char *bytes)
 {
-    while (begins_with_any(s, bytes) || begins_with_any(s, " \t\r\n"))
-        s = behind(s, 1);
+    while (begins_with_any(s, bytes) || begins_with_blank(s))
+        s = behind(s, s.p[0] == '\\' && begins_with_blank(s) ? 2 : 1);
     return s;
 }
 
@@ -86,7 +94,7 @@ static unsigned search_command(struct search *s, struct slice word, struct slice
         "copy",   "explain", "set",    "reset",   "show",    "listen",     "unlisten", "declare",
         "fetch",  "move",    "close",  "prepare", "execute", "deallocate", "discard",  "load"};
     /* A word alone is a value, as in TG_OP = 'UPDATE'. */
-    if (!begins_with_any(rest, " \t\r\n"))
+    if (!begins_with_blank(rest))
         return 0;
     s->out.has_command |= (word_find(word).flags & WORD_UTILITY) != 0;
     for (size_t i = 0; i < ARRAY_LEN(commands); i++)
@@ -111,6 +119,7 @@ static void search_word(struct search *s, struct slice word, struct slice rest, 
     else
         s->out.effects |=
             call ? code_call(word, s->text, written, s->sink) : catalog_names_use(word);
+    s->out.has_execute |= slice_eq(word, "execute");
     /* The method execute() of other languages is no command. */
     if (!call && slice_eq(word, "execute"))
         s->out.effects |= EFFECT_PREPARED_NAMES;
@@ -118,8 +127,7 @@ static void search_word(struct search *s, struct slice word, struct slice rest, 
         s->out.effects |= EFFECT_SYNC_COMMIT;
     if (slice_eq(word, "set"))
         s->awaits_set = false;
-    else if ((slice_eq(word, "update") || slice_eq(word, "alter")) &&
-             begins_with_any(rest, " \t\r\n"))
+    else if ((slice_eq(word, "update") || slice_eq(word, "alter")) && begins_with_blank(rest))
         s->awaits_set = true;
 }
 
@@ -156,15 +164,21 @@ static void on_mention(void *arg, const struct mention *m)
         sink->on_operator(sink->arg, m->token.text);
 }
 
-/* Most strings are whole enough for the scanner, which also finds names that are no plain words. */
-static void search_string(struct search *s, const struct lex_token *t)
+struct slice code_string_inner(const struct lex_token *t)
 {
     const bool dollar = t->kind == LEX_DOLLAR;
     const char *open = memchr(t->text.p + dollar, dollar ? '$' : '\'', t->text.n - dollar);
     BUG_ON(!open);
     const size_t head = (size_t)(open + 1 - t->text.p);
-    const struct slice inner = {open + 1, t->text.n - head - (dollar ? head : 1)};
-    (void)mentions_scan(inner, MENTIONS_PLPGSQL, false, (struct mentions_sink){on_mention, s});
+    return (struct slice){open + 1, t->text.n - head - (dollar ? head : 1)};
+}
+
+/* Most strings are whole enough for the scanner, which also finds names that are no plain words. */
+static void search_string(struct search *s, const struct lex_token *t)
+{
+    (void)mentions_scan(code_string_inner(t), MENTIONS_PLPGSQL,
+                        s->syntax & ~(unsigned)LEX_BACKSLASH,
+                        (struct mentions_sink){on_mention, s});
     search_text(s, t->text);
 }
 
@@ -176,14 +190,14 @@ struct code_hints code_search_text(struct slice text, const struct code_sink *si
     return s.out;
 }
 
-struct code_hints code_search_strings(struct slice sql, bool backslash,
+struct code_hints code_search_strings(struct slice sql, enum lex_syntax syntax,
                                       const struct code_sink *sink)
 {
     BUG_ON(!sink);
-    struct search s = {.sink = sink};
+    struct search s = {.syntax = syntax, .sink = sink};
     struct lexer lx;
     bool in_message = false;
-    lex_init(&lx, sql, backslash);
+    lex_init(&lx, sql, syntax);
     for (struct lex_token t = lex_next(&lx); t.kind > LEX_ERROR; t = lex_next(&lx)) {
         in_message = t.kind != LEX_SEMI && (in_message || slice_ieq(t.text, "raise"));
         if (lex_is_string(&t) && !in_message)

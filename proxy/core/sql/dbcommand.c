@@ -80,10 +80,10 @@ static bool parse_create(struct lexer *lx, struct dbcommand *out)
     return true;
 }
 
-bool dbcommand_parse(struct slice sql, bool backslash, struct dbcommand *out)
+bool dbcommand_parse(struct slice sql, enum lex_syntax syntax, struct dbcommand *out)
 {
     struct lexer lx;
-    lex_init(&lx, sql, backslash);
+    lex_init(&lx, sql, syntax);
     *out = (struct dbcommand){.force = false};
     struct lex_token verb = lex_next(&lx);
     while (verb.kind == LEX_SEMI)

@@ -12,6 +12,6 @@ struct dbcommand {
 
 /* Of the first statement of the text: DROP DATABASE, CREATE DATABASE (its template), ALTER DATABASE ... RENAME and SET TABLESPACE.
  * False: it is none of them, or its database's name is not known without decoding (U&""). */
-bool dbcommand_parse(struct slice sql, bool backslash, struct dbcommand *out) MUST_CHECK;
+bool dbcommand_parse(struct slice sql, enum lex_syntax syntax, struct dbcommand *out) MUST_CHECK;
 
 #endif

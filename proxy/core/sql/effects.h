@@ -61,6 +61,8 @@ enum effect {
     EFFECTS_OF_STATE = EFFECT_STATEFUL | EFFECT_PINS | EFFECT_SEED | EFFECT_LOAD | EFFECT_LOCKS |
                        EFFECT_SEQUENCE | EFFECT_SYNC_COMMIT | EFFECT_RESETS |
                        EFFECT_UNNAMED_SETTING | EFFECT_PREPARED_NAMES,
+    /* No command undoes these. */
+    EFFECTS_OF_LASTING_STATE = EFFECT_PINS | EFFECT_SEED | EFFECT_LOAD,
     /* Code that cannot be read has every effect whose cost ends with the transaction. The others
      * pin a session or concern the whole database, and need a sign in the code. So does
      * EFFECT_TIME, for which a READ ONLY transaction can be refused. */

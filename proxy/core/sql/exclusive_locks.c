@@ -109,10 +109,10 @@ static void on_mention(void *arg, const struct mention *m)
         s->place = next_place(s, m);
 }
 
-void exclusive_locks_add(struct exclusive_locks *out, struct slice sql, bool backslash)
+void exclusive_locks_add(struct exclusive_locks *out, struct slice sql, enum lex_syntax syntax)
 {
     BUG_ON(!out);
     struct statement s = {.out = out};
-    (void)mentions_scan(sql, MENTIONS_SQL, backslash, (struct mentions_sink){on_mention, &s});
+    (void)mentions_scan(sql, MENTIONS_SQL, syntax, (struct mentions_sink){on_mention, &s});
     end_statement(&s);
 }

@@ -6,6 +6,7 @@
 
 #include "replication/base/str.h"
 #include "table_map.h"
+#include "lex_syntax.h"
 
 struct exclusive_locks {
     /* Set by the caller, or NULL. It leads from a partition to its root. */
@@ -16,7 +17,7 @@ struct exclusive_locks {
     bool any_known;
 };
 
-/* Adds those of sql to *out. backslash: standard_conforming_strings is off. */
-void exclusive_locks_add(struct exclusive_locks *out, struct slice sql, bool backslash);
+/* Adds those of sql to *out. */
+void exclusive_locks_add(struct exclusive_locks *out, struct slice sql, enum lex_syntax syntax);
 
 #endif

@@ -18,11 +18,11 @@ static bool has_time_word(struct slice text)
     return false;
 }
 
-unsigned literals_of(struct slice sql, bool backslash)
+unsigned literals_of(struct slice sql, enum lex_syntax syntax)
 {
     struct lexer lx;
     unsigned found = LITERALS_KNOWN;
-    lex_init(&lx, sql, backslash);
+    lex_init(&lx, sql, syntax);
     for (struct lex_token t = lex_next(&lx); t.kind > LEX_ERROR; t = lex_next(&lx)) {
         if (t.kind >= LEX_STRING && t.kind <= LEX_DOLLAR && has_time_word(t.text))
             found |= LITERALS_TIME;

@@ -3,6 +3,7 @@
 #define TANIST_CORE_LITERALS_H
 
 #include "replication/base/str.h"
+#include "lex_syntax.h"
 
 enum literals {
     /* A string has a word such as "now" or "today", which becomes a constant. */
@@ -15,7 +16,7 @@ enum literals {
     LITERALS_KNOWN = 8
 };
 
-/* Returns bits of enum literals. backslash: standard_conforming_strings is off. */
-unsigned literals_of(struct slice sql, bool backslash);
+/* Returns bits of enum literals. */
+unsigned literals_of(struct slice sql, enum lex_syntax syntax);
 
 #endif

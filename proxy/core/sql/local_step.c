@@ -65,14 +65,14 @@ static struct local_step select_step(struct lexer *lx, const struct msg_bind_res
     return step;
 }
 
-struct local_step local_step_of(enum txlocal kind, struct slice text, bool backslash,
+struct local_step local_step_of(enum txlocal kind, struct slice text, enum lex_syntax syntax,
                                 const struct msg_bind_rest *values)
 {
     struct lexer lx;
     BUG_ON(kind <= TXLOCAL_OTHER);
     if (kind == TXLOCAL_COMPUTED)
         return (struct local_step){.traits = LOCAL_CUSTOM | LOCAL_RELATIVE};
-    lex_init(&lx, text, backslash);
+    lex_init(&lx, text, syntax);
     if (kind == TXLOCAL_SAVEPOINT)
         return savepoint_step(&lx);
     return kind == TXLOCAL_SET ? set_step(&lx) : select_step(&lx, values);

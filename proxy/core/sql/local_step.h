@@ -3,6 +3,7 @@
 #define TANIST_CORE_SQL_LOCAL_STEP_H
 
 #include "txlocal.h"
+#include "lex_syntax.h"
 
 enum local_verb { LOCAL_SETS = 0, LOCAL_SAVEPOINT, LOCAL_RELEASE, LOCAL_ROLLBACK };
 
@@ -26,7 +27,7 @@ struct local_step {
 };
 
 /* Describes a statement for which txlocal_next has returned `kind`. */
-struct local_step local_step_of(enum txlocal kind, struct slice text, bool backslash,
+struct local_step local_step_of(enum txlocal kind, struct slice text, enum lex_syntax syntax,
                                 const struct msg_bind_rest *values);
 
 #endif

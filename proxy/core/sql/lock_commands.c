@@ -51,13 +51,13 @@ static void add_reindexed(struct lexer rest, struct strbuf *out)
         strbuf_addf(out, "%02x", (uint8_t)name.p[i]);
 }
 
-bool lock_commands_find(struct slice sql, bool backslash, struct strbuf *reindexed)
+bool lock_commands_find(struct slice sql, enum lex_syntax syntax, struct strbuf *reindexed)
 {
     BUG_ON(!reindexed);
     bool found = false;
     struct lexer lx;
     struct lex_token t;
-    lex_init(&lx, sql, backslash);
+    lex_init(&lx, sql, syntax);
     do {
         t = lex_next(&lx);
         found |= may_lock(&t, lx);

@@ -5,13 +5,14 @@
 #define TANIST_CORE_LOCK_COMMANDS_H
 
 #include "replication/base/str.h"
+#include "lex_syntax.h"
 
 /* The entry in a list of names that stands for every index. */
 #define LOCK_COMMANDS_ALL ",*"
 
 /* Returns true if sql has such a command. REINDEX locks only indexes that strongly; the name of its
  * index, table or schema is appended to `reindexed` as a comma and hexadecimal digits, or
- * LOCK_COMMANDS_ALL. backslash: standard_conforming_strings is off. */
-bool lock_commands_find(struct slice sql, bool backslash, struct strbuf *reindexed);
+ * LOCK_COMMANDS_ALL. */
+bool lock_commands_find(struct slice sql, enum lex_syntax syntax, struct strbuf *reindexed);
 
 #endif

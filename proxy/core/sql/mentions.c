@@ -59,9 +59,11 @@ static void decode_odd_name(struct scanner *s)
     const bool quoted = s->m.token.kind == LEX_QIDENT;
     char *name = memset(s->name_words, 0, sizeof(s->name_words));
     size_t n = 0;
-    for (size_t i = quoted; i < text.n - quoted && n < LEX_NAME_MAX; i += 1U + (text.p[i] == '"')) {
+    for (size_t i = quoted; i < text.n - quoted && n < LEX_NAME_MAX; i++) {
         const char c = text.p[i];
         name[n++] = quoted ? c : str_lower(c);
+        /* The second byte of a pair is left out, because the key would take it for ASCII. */
+        i += c == '"' || lex_syntax_step(s->m.lexer.syntax, text.p + i, text.p + text.n) > 1;
     }
     s->m.name.n = utf8_prefix((struct slice){name, n});
     s->m.key = mentions_key((struct slice){name, n});
@@ -130,7 +132,8 @@ static void advance(struct scanner *s)
         m->begin = m->token.text.p;
     if (UNLIKELY(m->token.kind == LEX_UIDENT)) {
         s->facts |= MENTIONS_UNREADABLE;
-    } else if (UNLIKELY(!lex_name_words(&m->token, m->lexer.end, s->name_words, &m->name.n))) {
+    } else if ((UNLIKELY(m->lexer.syntax & LEX_PAIRS) && !slice_is_ascii(m->token.text)) ||
+               UNLIKELY(!lex_name_words(&m->token, m->lexer.end, s->name_words, &m->name.n))) {
         decode_odd_name(s);
     } else {
         hash_name(s);
@@ -330,8 +333,13 @@ static bool may_see_data(const struct scanner *s)
     static const char *const local[] = {
         "select",         "set_config", "current_setting",       "version",
         "pg_backend_pid", "now",        "pg_advisory_unlock_all"};
+    /* Any other type may be a domain, to which a migration can add a check. */
+    static const char *const types[] = {"text", "varchar", "name",   "int",  "integer", "int2",
+                                        "int4", "int8",    "bigint", "bool", "boolean", "uuid"};
     if (s->m.token.kind == LEX_OP)
-        return !slice_eq(s->m.token.text, "::");
+        return !slice_eq(s->m.token.text, "::") || !lex_is_any(&s->m.next, types, ARRAY_LEN(types));
+    if (is_name(&s->m.token) && lex_is_string(&s->m.next) && s->word != WORD_SELECT)
+        return !lex_is_any(&s->m.token, types, ARRAY_LEN(types));
     if (s->word == WORD_FROM || s->word == WORD_TABLE || slice_starts(s->m.name, "reg"))
         return true;
     return is_name(&s->m.token) && lex_is_punct(&s->m.next, '(') &&
@@ -394,13 +402,13 @@ static void scan_body(struct scanner *s)
     }
 }
 
-unsigned mentions_scan(struct slice text, enum mentions_language language, bool backslash,
+unsigned mentions_scan(struct slice text, enum mentions_language language, enum lex_syntax syntax,
                        struct mentions_sink sink)
 {
     BUG_ON(!sink.on_mention);
     struct scanner s = {.language = language, .sink = sink, .m.begin = text.p};
     s.m.name.p = (const char *)s.name_words;
-    lex_init(&s.m.lexer, text, backslash);
+    lex_init(&s.m.lexer, text, syntax);
     s.m.next = lex_next(&s.m.lexer);
     advance(&s);
     if (language != MENTIONS_STATEMENTS)

@@ -83,9 +83,8 @@ static inline uint64_t mentions_call_key(uint64_t key)
     return key ^ UINT64_C(0x9e3779b97f4a7c15);
 }
 
-/* Reports the text to the sink, and returns enum mentions_fact.
- * backslash: standard_conforming_strings is off. */
-unsigned mentions_scan(struct slice text, enum mentions_language language, bool backslash,
+/* Reports the text to the sink, and returns enum mentions_fact. */
+unsigned mentions_scan(struct slice text, enum mentions_language language, enum lex_syntax syntax,
                        struct mentions_sink sink);
 
 #endif

@@ -36,13 +36,13 @@ static bool begins_code(const struct lex_token *before, const struct lex_token *
            (lex_is_word(before, "create") || lex_is_word(before, "replace"));
 }
 
-static void search_languages(struct search *s, struct slice sql, bool backslash)
+static void search_languages(struct search *s, struct slice sql, enum lex_syntax syntax)
 {
     struct lexer lx;
     struct lex_token before = {.kind = LEX_SEMI}, t, language = {0};
     bool in_clauses = false;
     int depth = 0;
-    lex_init(&lx, sql, backslash);
+    lex_init(&lx, sql, syntax);
     for (; before.kind > LEX_ERROR; before = t) {
         t = lex_next(&lx);
         depth += lex_is_punct(&t, '(') - lex_is_punct(&t, ')');
@@ -65,11 +65,11 @@ static void search_languages(struct search *s, struct slice sql, bool backslash)
     }
 }
 
-bool pin_cause_language(struct slice sql, bool backslash, const struct catalog *cat,
+bool pin_cause_language(struct slice sql, enum lex_syntax syntax, const struct catalog *cat,
                         char out[LEX_NAME_MAX + 1])
 {
     out[0] = '\0';
-    search_languages(&(struct search){.cat = cat, .out = out}, sql, backslash);
+    search_languages(&(struct search){.cat = cat, .out = out}, sql, syntax);
     return out[0] != '\0';
 }
 
@@ -97,20 +97,20 @@ static void on_setting(void *arg, struct slice name, enum setting_use use)
 static void on_pin(void *arg, struct slice name)
 {
     const struct search *s = arg;
-    if (!catalog_is_stateless(s->cat, name))
+    if (name.n > 0 && !catalog_is_stateless(s->cat, name))
         take(s, name);
 }
 
-void pin_cause_find(struct slice sql, bool backslash, const struct catalog *cat,
+void pin_cause_find(struct slice sql, enum lex_syntax syntax, const struct catalog *cat,
                     char out[LEX_NAME_MAX + 1])
 {
     BUG_ON(!out);
     struct search s = {.cat = cat, .out = out};
     const struct code_sink sink = {on_name, on_operator, on_setting, on_pin, &s};
     out[0] = '\0';
-    search_languages(&s, sql, backslash);
-    (void)code_scan(sql, MENTIONS_SQL, backslash, &sink);
-    (void)code_search_strings(sql, backslash, &sink);
+    search_languages(&s, sql, syntax);
+    (void)code_scan(sql, NULL, MENTIONS_SQL, syntax, &sink);
+    (void)code_search_strings(sql, syntax, &sink);
     if (cat)
         take(&s, catalog_cause(cat, slice_of(NULL)));
     /* The block executes a command that it does not spell out. */

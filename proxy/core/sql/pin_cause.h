@@ -8,11 +8,11 @@
 
 /* Returns true, and the language in out, if a DO or a CREATE FUNCTION of the text gives an interpreter
  * code that pins. cat may be NULL. */
-bool pin_cause_language(struct slice sql, bool backslash, const struct catalog *cat,
+bool pin_cause_language(struct slice sql, enum lex_syntax syntax, const struct catalog *cat,
                         char out[LEX_NAME_MAX + 1]);
 
 /* Writes the first cause of a text that has TOUCH_FUNCTION, or "" if none has a name. cat may be NULL. */
-void pin_cause_find(struct slice sql, bool backslash, const struct catalog *cat,
+void pin_cause_find(struct slice sql, enum lex_syntax syntax, const struct catalog *cat,
                     char out[LEX_NAME_MAX + 1]);
 
 #endif

@@ -158,13 +158,13 @@ static bool read_set_statement(struct set_parser *p)
     return lex_ends_statement(&p->at);
 }
 
-bool plain_sets_read(struct slice sql, bool backslash, const struct msg_bind_rest *values,
+bool plain_sets_read(struct slice sql, enum lex_syntax syntax, const struct msg_bind_rest *values,
                      struct plain_sets *out)
 {
     BUG_ON(!out);
     struct set_parser p = {.values = values, .out = out};
     out->n = out->n_params = 0;
-    lex_init(&p.lx, sql, backslash);
+    lex_init(&p.lx, sql, syntax);
     for (p.at = lex_next(&p.lx); p.at.kind != LEX_END;)
         if (!skip_if(&p, p.at.kind == LEX_SEMI) && !read_set_statement(&p))
             return false;

@@ -11,6 +11,7 @@
 #define TANIST_CORE_PLAIN_SET_H
 
 #include "replication/base/str.h"
+#include "lex_syntax.h"
 
 struct msg_bind_rest;
 
@@ -46,7 +47,7 @@ struct plain_sets {
 /* Returns true, and fills *out, if the text has plain SETs and nothing else. `values` has the
  * text's parameters, which must be of string types; it is NULL for a Query. A syntax error can go
  * unnoticed in a bare name, and in a SET with neither `value` nor `resets`. */
-bool plain_sets_read(struct slice sql, bool backslash, const struct msg_bind_rest *values,
+bool plain_sets_read(struct slice sql, enum lex_syntax syntax, const struct msg_bind_rest *values,
                      struct plain_sets *out);
 
 /* Returns true if a replica checks a value of this setting as the primary does, whatever it has

@@ -144,7 +144,7 @@ static void enter_string(struct walk *w, const struct lex_token *t)
     }
     struct level *l = &w->levels[++w->depth];
     *l = (struct level){.doubled = t->kind != LEX_DOLLAR};
-    lex_init(&l->lx, content, w->search->backslash);
+    lex_init(&l->lx, content, w->search->syntax);
     l->has_dynamic_sql = has_execute(l->lx);
 }
 
@@ -197,7 +197,7 @@ void setting_names_scan(const struct setting_search *search, struct slice sql)
 {
     BUG_ON(!search->found);
     struct walk w = {.search = search};
-    lex_init(&w.levels[0].lx, sql, search->backslash);
+    lex_init(&w.levels[0].lx, sql, search->syntax);
     for (;;) {
         struct lexer *lx = &w.levels[w.depth].lx;
         const struct slice rest = {lx->p, (size_t)(lx->end - lx->p)};

@@ -6,6 +6,7 @@
 #include <stdint.h>
 
 #include "replication/base/str.h"
+#include "lex_syntax.h"
 
 struct msg_bind_rest;
 
@@ -32,7 +33,7 @@ struct setting_step {
 
 struct setting_search {
     /* The session's standard_conforming_strings is off. */
-    bool backslash;
+    enum lex_syntax syntax;
     /* The text reaches code that may set any setting. */
     bool runs_code;
     /* The parameters of the text; NULL if they are not known. */

@@ -41,7 +41,7 @@ static bool read_argument(struct lexer *lx, struct signal_call *k)
 bool signal_call_parse(struct slice sql, struct signal_call *out)
 {
     struct lexer lx;
-    lex_init(&lx, sql, false);
+    lex_init(&lx, sql, LEX_STANDARD);
     struct lex_token t = lex_next(&lx);
     if (!lex_is_word(&t, "select"))
         return false;

@@ -44,13 +44,13 @@ static bool is_class(char c, unsigned mask)
     return (lex_classes[(uint8_t)c] & mask) != 0;
 }
 
-void lex_init(struct lexer *lx, struct slice text, bool backslash)
+void lex_init(struct lexer *lx, struct slice text, enum lex_syntax syntax)
 {
     BUG_ON(!lx);
     BUG_ON(text.n && !text.p);
     static const char nothing[1] = "";
     const char *p = text.p ? text.p : nothing;
-    *lx = (struct lexer){.p = p, .end = p + text.n, .backslash = backslash};
+    *lx = (struct lexer){.p = p, .end = p + text.n, .syntax = syntax};
 }
 
 /* The token ends at `to`; NULL is "unterminated", and the lexer stays where the error began. */
@@ -63,18 +63,18 @@ static enum lex_kind take(struct lexer *lx, enum lex_kind kind, const char *to)
     return kind;
 }
 
-static const char *skip_line(const char *p, const char *end)
+static const char *skip_line(const struct lexer *lx, const char *p)
 {
-    while (p < end && *p != '\n' && *p != '\r')
-        p++;
+    while (p < lx->end && *p != '\n' && *p != '\r')
+        p += lex_syntax_step(lx->syntax, p, lx->end);
     return p;
 }
 
 /* Past the end of a comment that starts at p, or NULL. Comments nest. */
-static const char *skip_block_comment(const char *p, const char *end)
+static const char *skip_block_comment(const struct lexer *lx, const char *p)
 {
     unsigned depth = 0;
-    while (end - p >= 2) {
+    while (lx->end - p >= 2) {
         if (p[0] == '/' && p[1] == '*') {
             depth++;
             p += 2;
@@ -83,16 +83,24 @@ static const char *skip_block_comment(const char *p, const char *end)
             if (--depth == 0)
                 return p;
         } else {
-            p++;
+            p += lex_syntax_step(lx->syntax, p, lx->end);
         }
     }
     return NULL;
 }
 
-/* Past the closing quote; p is behind the opening one. A doubled quote does not close. */
-static const char *skip_quoted(const char *p, const char *end, char quote, bool backslash)
+/* p < lx->end. */
+static bool is_backslash(const struct lexer *lx, const char *p)
 {
-    if (!backslash) {
+    return *p == '\\' || (UNLIKELY(lx->syntax & LEX_WIDE_BACKSLASH) && lx->end - p >= 2 &&
+                          (uint8_t)p[0] == 0x81 && p[1] == 0x5f);
+}
+
+/* Past the closing quote; p is behind the opening one. A doubled quote does not close. */
+static const char *skip_quoted(const struct lexer *lx, const char *p, char quote, bool backslash)
+{
+    const char *const end = lx->end;
+    if (!backslash && LIKELY(!(lx->syntax & LEX_PAIRS))) {
         while ((p = memchr(p, quote, (size_t)(end - p)))) {
             if (end - p < 2 || p[1] != quote)
                 return p + 1;
@@ -100,9 +108,10 @@ static const char *skip_quoted(const char *p, const char *end, char quote, bool 
         }
         return NULL;
     }
-    for (; p < end; p++) {
-        if (*p == '\\') {
-            if (++p == end)
+    for (; p < end; p += lex_syntax_step(lx->syntax, p, end)) {
+        if (backslash && is_backslash(lx, p)) {
+            p += lex_syntax_step(lx->syntax, p, end);
+            if (p == end)
                 return NULL;
         } else if (*p == quote) {
             if (end - p < 2 || p[1] != quote)
@@ -116,15 +125,16 @@ static const char *skip_quoted(const char *p, const char *end, char quote, bool 
 /* A string goes on in the same style if white space with a line end in it, and then a quote, follows (scan.l:
  * quotecontinue). It must not be taken for a new string: E'a' <newline> '\' is not closed yet. Returns the place behind
  * the reopening quote, or NULL. */
-static const char *string_continues(const char *p, const char *end)
+static const char *string_continues(const struct lexer *lx, const char *p)
 {
+    const char *const end = lx->end;
     bool line = false;
     while (p < end) {
         if (is_class(*p, LEX_CLASS_SPACE)) {
             line |= *p == '\n' || *p == '\r';
             p++;
         } else if (*p == '-' && end - p >= 2 && p[1] == '-') {
-            p = skip_line(p, end);
+            p = skip_line(lx, p);
         } else {
             break;
         }
@@ -133,15 +143,32 @@ static const char *string_continues(const char *p, const char *end)
 }
 
 /* p is behind the first quote. */
-static const char *skip_string(const char *p, const char *end, bool backslash)
+static const char *skip_string(const struct lexer *lx, const char *p, bool backslash)
 {
     while (p) {
-        const char *closed = skip_quoted(p, end, '\'', backslash);
+        const char *closed = skip_quoted(lx, p, '\'', backslash);
         if (!closed)
             return NULL;
-        p = string_continues(closed, end);
+        p = string_continues(lx, closed);
         if (!p)
             return closed;
+    }
+    return NULL;
+}
+
+/* Past the next such tag from p on, or NULL. A tag has no $ within, so the time is linear. */
+static const char *skip_tag(const struct lexer *lx, const char *p, struct slice tag)
+{
+    if (LIKELY(!(lx->syntax & LEX_PAIRS))) {
+        p = memmem(p, (size_t)(lx->end - p), tag.p, tag.n);
+        return p ? p + tag.n : NULL;
+    }
+    for (; (size_t)(lx->end - p) >= tag.n; p += lex_syntax_step(lx->syntax, p, lx->end)) {
+        size_t n = 0;
+        while (n < tag.n && p[n] == tag.p[n])
+            n++;
+        if (n == tag.n)
+            return p + n;
     }
     return NULL;
 }
@@ -157,13 +184,12 @@ static enum lex_kind lex_dollar(struct lexer *lx)
     }
     if (p < lx->end && is_class(*p, LEX_CLASS_IDENT_START)) {
         while (p < lx->end && is_class(*p, LEX_CLASS_IDENT) && *p != '$')
-            p++;
+            p += lex_syntax_step(lx->syntax, p, lx->end);
     }
     if (p == lx->end || *p != '$')
         return take(lx, LEX_ERROR, NULL);
-    size_t tag_n = (size_t)(++p - lx->p);
-    const char *close = memmem(p, (size_t)(lx->end - p), lx->p, tag_n);
-    return take(lx, LEX_DOLLAR, close ? close + tag_n : NULL);
+    p++;
+    return take(lx, LEX_DOLLAR, skip_tag(lx, p, (struct slice){lx->p, (size_t)(p - lx->p)}));
 }
 
 /* Digits, fraction, exponent. "1..2" is 1 and then dots, and "1else" is 1 and then a word. */
@@ -212,23 +238,24 @@ static enum lex_kind lex_prefixed(struct lexer *lx)
     switch (*p | 0x20) {
     case 'e':
         if (quote)
-            return take(lx, LEX_ESTRING, skip_string(p + 2, end, true));
+            return take(lx, LEX_ESTRING, skip_string(lx, p + 2, true));
         break;
     case 'n':
         if (quote)
-            return take(lx, LEX_STRING, skip_string(p + 2, end, lx->backslash));
+            return take(lx, LEX_STRING, skip_string(lx, p + 2, lx->syntax & LEX_BACKSLASH));
         break;
     case 'b':
     case 'x':
         if (quote)
-            return take(lx, LEX_BITS, skip_string(p + 2, end, false));
+            return take(lx, LEX_BITS, skip_string(lx, p + 2, false));
         break;
     case 'u':
         if (n >= 3 && p[1] == '&' && p[2] == '"')
-            return take(lx, LEX_UIDENT, skip_quoted(p + 3, end, '"', false));
+            return take(lx, LEX_UIDENT, skip_quoted(lx, p + 3, '"', false));
         if (n >= 3 && p[1] == '&' &&
             p[2] == '\'') /* the server refuses it when backslashes are special */
-            return take(lx, LEX_USTRING, lx->backslash ? NULL : skip_string(p + 3, end, false));
+            return take(lx, LEX_USTRING,
+                        (lx->syntax & LEX_BACKSLASH) ? NULL : skip_string(lx, p + 3, false));
         break;
     default:
         break;
@@ -245,8 +272,9 @@ static enum lex_kind lex_word(struct lexer *lx)
             return kind;
     }
     const char *end = lx->end;
+    const enum lex_syntax syntax = lx->syntax;
     do
-        p++;
+        p += lex_syntax_step(syntax, p, end);
     while (p < end && is_class(*p, LEX_CLASS_IDENT));
     lx->p = p;
     return LEX_IDENT;
@@ -258,9 +286,9 @@ static enum lex_kind lex_rest(struct lexer *lx)
     char next = end - p >= 2 ? p[1] : '\0';
     switch (*p) {
     case '\'':
-        return take(lx, LEX_STRING, skip_string(p + 1, end, lx->backslash));
+        return take(lx, LEX_STRING, skip_string(lx, p + 1, lx->syntax & LEX_BACKSLASH));
     case '"':
-        return take(lx, LEX_QIDENT, skip_quoted(p + 1, end, '"', false));
+        return take(lx, LEX_QIDENT, skip_quoted(lx, p + 1, '"', false));
     case '$':
         return lex_dollar(lx);
     case ';':
@@ -300,9 +328,9 @@ static enum lex_kind lex_kind_next(struct lexer *lx, const char **from)
         return lex_number(lx);
     if (c & LEX_CLASS_OP) {
         if (end - p >= 2 && p[0] == '-' && p[1] == '-')
-            return take(lx, LEX_COMMENT, skip_line(p, end));
+            return take(lx, LEX_COMMENT, skip_line(lx, p));
         if (end - p >= 2 && p[0] == '/' && p[1] == '*')
-            return take(lx, LEX_COMMENT, skip_block_comment(p, end));
+            return take(lx, LEX_COMMENT, skip_block_comment(lx, p));
         return lex_operator(lx);
     }
     return lex_rest(lx);
@@ -460,7 +488,12 @@ bool lex_name(const struct lex_token *t, char buf[LEX_NAME_MAX + 1], struct slic
 bool lex_name_written(struct slice written, char buf[LEX_NAME_MAX + 1], struct slice *name)
 {
     struct lexer lx;
-    lex_init(&lx, written, false);
+    lex_init(&lx, written, LEX_STANDARD);
     const struct lex_token t = lex_next(&lx);
+    for (size_t i = 1; t.kind == LEX_IDENT && i < written.n; i++) {
+        const char c = written.p[i];
+        if ((uint8_t)written.p[i - 1] > 127 && (c != str_lower(c) || !is_class(c, LEX_CLASS_IDENT)))
+            return false;
+    }
     return lex_name(&t, buf, name);
 }

@@ -1,7 +1,7 @@
 /* A lexer for PostgreSQL's SQL, the same for every server version. Pure; allocates nothing; linear time, no recursion.
  *
  * It follows the server's lexical rules where they decide where a token ends (nested comments, string continuation over
- * lines, E'' and dollar quotes, standard_conforming_strings) and is only as exact elsewhere as classification needs: an
+ * lines, E'' and dollar quotes, the settings of lex_syntax.h) and is only as exact elsewhere as classification needs: an
  * operator is a run of operator bytes, a number may be followed by an identifier without a gap as up to version 14.
  * Tokens borrow from the text. Anything unterminated, and any byte that no SQL text may contain, is LEX_ERROR. */
 #ifndef TANIST_CORE_SQLLEX_H
@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "replication/base/str.h"
+#include "lex_syntax.h"
 
 enum lex_kind {
     LEX_END = 0,
@@ -40,13 +41,13 @@ struct lex_token {
 
 struct lexer {
     const char *p, *end;
-    bool backslash; /* standard_conforming_strings is off: '...' has backslash escapes */
+    enum lex_syntax syntax;
     struct slice
         hint; /* what follows "tanist:" in the first comment that begins so, trimmed; n is 0 if none */
 };
 
 /* Lends text until the last use of its tokens. */
-void lex_init(struct lexer *lx, struct slice text, bool backslash);
+void lex_init(struct lexer *lx, struct slice text, enum lex_syntax syntax);
 /* The next token, comments skipped (a hint in them is remembered). */
 struct lex_token lex_next(struct lexer *lx);
 void lex_next_to(struct lexer *lx, struct lex_token *t);
@@ -85,7 +86,8 @@ static inline bool lex_is_punct(const struct lex_token *t, char c)
 enum { LEX_NAME_MAX = 63, LEX_NAME_WORDS = (LEX_NAME_MAX + 1) / 8 };
 bool lex_name(const struct lex_token *t, char buf[LEX_NAME_MAX + 1], struct slice *name);
 
-/* The same of an identifier that was cut out of its text. */
+/* The same of an identifier that was cut out of its text. It is also false if the name depends on the
+ * encoding, because a byte that looks like ASCII may be the second one of a character. */
 bool lex_name_written(struct slice written, char buf[LEX_NAME_MAX + 1], struct slice *name);
 
 /* The same as whole words padded with NUL; *n is its length. end: of the text that t is in. */

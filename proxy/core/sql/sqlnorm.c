@@ -43,14 +43,14 @@ static bool is_constant(enum lex_kind kind)
 /* "?, ?": the second one and the comma are left out. What follows a comma is known only with the next token, so the comma waits. */
 enum list { LIST_NONE = 0, LIST_CONSTANT, LIST_COMMA };
 
-size_t sqlnorm(struct slice sql, bool backslash, char *out, size_t cap)
+size_t sqlnorm(struct slice sql, enum lex_syntax syntax, char *out, size_t cap)
 {
     struct norm w = {.out = out, .cap = cap};
     struct lexer lx;
     struct lex_token t;
     const char *end = sql.p; /* of the token before */
     enum list list = LIST_NONE;
-    lex_init(&lx, sql, backslash);
+    lex_init(&lx, sql, syntax);
     for (t = lex_next(&lx); t.kind != LEX_END && t.kind != LEX_ERROR && !w.full;
          t = lex_next(&lx)) {
         const bool constant = is_constant(t.kind), gap = t.text.p > end && w.n > 0;

@@ -8,9 +8,10 @@
 #include <stddef.h>
 
 #include "replication/base/str.h"
+#include "lex_syntax.h"
 
 /* Into out, which has room for cap bytes with the NUL; what is longer ends with "...", never within a character of UTF-8. Returns the
- * length. backslash: standard_conforming_strings is off. */
-size_t sqlnorm(struct slice sql, bool backslash, char *out, size_t cap);
+ * length. */
+size_t sqlnorm(struct slice sql, enum lex_syntax syntax, char *out, size_t cap);
 
 #endif

@@ -1,6 +1,7 @@
 #include "table_map.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "replication/base/bug.h"
 #include "mentions.h"
@@ -80,6 +81,73 @@ void table_map_add_facts(struct table_map *m, uint64_t key, unsigned facts)
             filter_add(m->overflowed, spread_bits(key + fact));
 }
 
+/* The entry for all marks together spares most names the search for each. */
+static void add_marks(struct table_map *m, uint64_t key, unsigned facts)
+{
+    if (!(facts & FOOTPRINTS_OF_MARKS))
+        return;
+    m->has_marks = true;
+    filter_add(m->overflowed, spread_bits(key + FOOTPRINTS_OF_MARKS));
+    for (unsigned fact = FOOTPRINT_DECLARES_TYPES; fact & FOOTPRINTS_OF_MARKS; fact <<= 1)
+        if (facts & fact)
+            filter_add(m->overflowed, spread_bits(key + fact));
+}
+
+static unsigned find_marks(const struct table_map *m, uint64_t key)
+{
+    unsigned facts = 0;
+    if (!filter_has(m->overflowed, spread_bits(key + FOOTPRINTS_OF_MARKS)))
+        return 0;
+    for (unsigned fact = FOOTPRINT_DECLARES_TYPES; fact & FOOTPRINTS_OF_MARKS; fact <<= 1)
+        facts |= filter_has(m->overflowed, spread_bits(key + fact)) ? fact : 0U;
+    return facts;
+}
+
+void table_map_add_marks(struct table_map *m, uint64_t key, unsigned of_use, unsigned of_target)
+{
+    BUG_ON(m->id != 0);
+    add_marks(m, key, of_use);
+    add_marks(m, ~key, of_target);
+}
+
+void table_map_add_user_code(struct table_map *m, uint64_t key, bool as_target)
+{
+    BUG_ON(m->id != 0);
+    const uint64_t hash = spread_bits(key + as_target);
+    m->user_code[hash % TABLE_MAP_CODE_WORDS] |= filter_bits(hash);
+}
+
+void table_map_add_user_operator(struct table_map *m, struct slice name)
+{
+    size_t at = 0;
+    BUG_ON(m->id != 0);
+    while (m->user_operators[at])
+        at += strlen(m->user_operators + at) + 1;
+    if (at + name.n + 1 < sizeof(m->user_operators))
+        memcpy(m->user_operators + at, name.p, name.n);
+    else
+        m->hidden_user_code = true;
+}
+
+static bool hides_user_code(const struct table_map *m, struct slice sql)
+{
+    for (const char *op = m->user_operators; *op; op += strlen(op) + 1)
+        if (memmem(sql.p, sql.n, op, strlen(op)))
+            return true;
+    return m->hidden_user_code;
+}
+
+static bool reaches_user_code(const struct table_map *m, uint64_t key, bool as_target)
+{
+    const uint64_t hash = spread_bits(key + as_target);
+    return (m->user_code[hash % TABLE_MAP_CODE_WORDS] & filter_bits(hash)) == filter_bits(hash);
+}
+
+bool table_map_knows(const struct table_map *m, uint64_t key)
+{
+    return filter_has(m->known, spread_bits(key));
+}
+
 static int compare_entries(const void *a, const void *b)
 {
     const uint32_t x = *(const uint32_t *)a, y = *(const uint32_t *)b;
@@ -116,6 +184,10 @@ struct lookup {
 static bool add_name(struct footprint *f, const struct table_map *m, uint64_t key, bool is_target)
 {
     const uint64_t hash = spread_bits(key);
+    if (m && UNLIKELY(m->has_marks))
+        f->facts |= find_marks(m, key) | (is_target ? find_marks(m, ~key) : 0U);
+    if (m && (reaches_user_code(m, key, false) || (is_target && reaches_user_code(m, key, true))))
+        f->facts |= FOOTPRINT_USER_CODE;
     if (!m || !filter_has(m->known, hash))
         return false;
     if (filter_has(m->overflowed, hash))
@@ -161,14 +233,15 @@ void footprint_add_all(struct footprint *f)
     f->facts |= FOOTPRINT_KNOWN | FOOTPRINT_SEES_DATA;
 }
 
-void footprint_of(struct slice sql, const struct table_map *m, bool backslash,
+void footprint_of(struct slice sql, const struct table_map *m, enum lex_syntax syntax,
                   struct footprint *out)
 {
     BUG_ON(m && m->id == 0);
     struct lookup lookup = {m, out};
     *out = (struct footprint){.map_id = m ? m->id : 0, .facts = FOOTPRINT_KNOWN};
-    const unsigned facts = mentions_scan(sql, MENTIONS_STATEMENTS, backslash,
+    const unsigned facts = mentions_scan(sql, MENTIONS_STATEMENTS, syntax,
                                          (struct mentions_sink){on_mention, &lookup});
+    out->facts |= m ? m->hidden_marks : 0U;
     out->facts |= facts & MENTIONS_ODD_NAME ? FOOTPRINT_ODD_NAME : 0U;
     /* A cast to a domain can read tables. */
     if (!(facts & MENTIONS_SEES_DATA) && slotset_empty(&out->reads)) {
@@ -180,6 +253,7 @@ void footprint_of(struct slice sql, const struct table_map *m, bool backslash,
     out->facts |= FOOTPRINT_SEES_DATA | (facts & MENTIONS_MAINTENANCE ? FOOTPRINT_MAINTENANCE : 0U);
     if (facts & MENTIONS_SHARED)
         slotset_add(&out->writes, SLOT_SHARED);
+    out->facts |= m && hides_user_code(m, sql) ? FOOTPRINT_USER_CODE : 0U;
     if (!m || (facts & MENTIONS_OPAQUE)) {
         footprint_add_all(out);
         return;

@@ -10,6 +10,7 @@
 
 #include "replication/base/str.h"
 #include "proxy/core/slotset.h"
+#include "lex_syntax.h"
 
 enum table_effect {
     /* What a statement reads, and what it writes, if it uses the name. */
@@ -20,7 +21,7 @@ enum table_effect {
     TABLE_EFFECT_NR
 };
 
-enum { TABLE_MAP_FILTER_WORDS = 1024, TABLE_MAP_ENTRIES_MAX = 9216 };
+enum { TABLE_MAP_FILTER_WORDS = 1024, TABLE_MAP_CODE_WORDS = 256, TABLE_MAP_ENTRIES_MAX = 9216 };
 
 /* Zeroed at first. */
 struct table_map {
@@ -28,10 +29,18 @@ struct table_map {
     uint64_t id;
     /* Bloom filters of keys. The second one also has the facts of table_map_add_facts. */
     uint64_t known[TABLE_MAP_FILTER_WORDS], overflowed[TABLE_MAP_FILTER_WORDS];
+    /* A Bloom filter of the names that reach a user's function; and whether any statement may. */
+    uint64_t user_code[TABLE_MAP_CODE_WORDS];
+    bool hidden_user_code;
+    /* The operators that reach one, each with a NUL. Any statement counts if they do not fit. */
+    char user_operators[63];
     /* What any statement may read and write through operators, casts and domains. */
     struct slotset hidden_reads, hidden_writes;
     /* The catalog has its names in the database's encoding, so a name in UTF-8 may be any of them. */
     bool unconverted;
+    /* Some name has FOOTPRINTS_OF_MARKS, and any statement has these. */
+    bool has_marks;
+    unsigned hidden_marks;
     uint32_t n_entries;
     /* A part of the key, the effect and a slot; sorted. A table's own slot needs no entry. */
     uint32_t entries[TABLE_MAP_ENTRIES_MAX];
@@ -40,8 +49,16 @@ struct table_map {
 /* Adds a name, by its mentions_key(), with the slots of each effect. */
 void table_map_add(struct table_map *m, uint64_t key,
                    const struct slotset effects[TABLE_EFFECT_NR]);
-/* Adds to a name the facts from FOOTPRINT_BY_CODE on, as far as `facts` has them. */
+/* Adds to a name the facts from FOOTPRINT_BY_CODE to FOOTPRINT_BY_VIEW, as far as `facts` has them. */
 void table_map_add_facts(struct table_map *m, uint64_t key, unsigned facts);
+/* Adds to any name the FOOTPRINTS_OF_MARKS of its use, and those of a write to it. */
+void table_map_add_marks(struct table_map *m, uint64_t key, unsigned of_use, unsigned of_target);
+/* Records that a statement reaches a user's function if it uses the name, or has it as its target. */
+void table_map_add_user_code(struct table_map *m, uint64_t key, bool as_target);
+/* The same for a statement that has this operator. */
+void table_map_add_user_operator(struct table_map *m, struct slice name);
+/* Returns whether the map may have the name. */
+bool table_map_knows(const struct table_map *m, uint64_t key);
 /* Ends the building. */
 void table_map_seal(struct table_map *m);
 
@@ -69,6 +86,16 @@ enum footprint_fact {
     FOOTPRINT_CHILDREN = 1024,
     /* It reads tables through a view or a policy. */
     FOOTPRINT_BY_VIEW = 2048,
+    /* It reaches a function that has declared_types.h; one that may change search_path; one with a
+     * SET clause for a custom setting; and setval(), if a sequence has a cache. */
+    FOOTPRINT_DECLARES_TYPES = 4096,
+    FOOTPRINT_SETS_PATH = 8192,
+    FOOTPRINT_SET_CLAUSE = 16384,
+    FOOTPRINT_MOVES_SEQUENCE = 32768,
+    FOOTPRINTS_OF_MARKS = FOOTPRINT_DECLARES_TYPES | FOOTPRINT_SETS_PATH | FOOTPRINT_SET_CLAUSE |
+                          FOOTPRINT_MOVES_SEQUENCE,
+    /* It reaches a function that is neither built in nor part of an extension. */
+    FOOTPRINT_USER_CODE = 65536,
 };
 
 /* The tables that a text may read and write. */
@@ -81,7 +108,7 @@ struct footprint {
 };
 
 /* Finds the footprint of SQL text. Without a map (NULL), a text that sees data reads and writes every table. */
-void footprint_of(struct slice sql, const struct table_map *m, bool backslash,
+void footprint_of(struct slice sql, const struct table_map *m, enum lex_syntax syntax,
                   struct footprint *out);
 /* Adds to f what the use of one name reads and writes. key: its mentions_key(). m may be NULL.
  * Returns false if the map lacks the name. */

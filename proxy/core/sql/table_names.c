@@ -31,7 +31,7 @@ static void on_mention(void *arg, const struct mention *m)
         return;
     const char *end = m->token.text.p + m->token.text.n;
     strbuf_init(&name, buf, sizeof(buf));
-    lex_init(&lx, (struct slice){m->begin, (size_t)(end - m->begin)}, false);
+    lex_init(&lx, (struct slice){m->begin, (size_t)(end - m->begin)}, m->lexer.syntax);
     for (struct lex_token t = lex_next(&lx); t.kind > LEX_ERROR && !name.truncated;
          t = lex_next(&lx))
         strbuf_add(&name, t.text.p, t.text.n);
@@ -39,10 +39,10 @@ static void on_mention(void *arg, const struct mention *m)
         append(arg, &name);
 }
 
-void table_names_add(struct table_names *names, struct slice sql, bool backslash)
+void table_names_add(struct table_names *names, struct slice sql, enum lex_syntax syntax)
 {
     BUG_ON(names->len > sizeof(names->text));
-    (void)mentions_scan(sql, MENTIONS_STATEMENTS, backslash,
+    (void)mentions_scan(sql, MENTIONS_STATEMENTS, syntax,
                         (struct mentions_sink){on_mention, names});
 }
 
@@ -133,5 +133,5 @@ void table_names_lock_sql(const struct late_locks *l, struct strbuf *out)
         write_comparison(l, out);
         strbuf_adds(out, " IF changed[1] IS NOT NULL OR NOT is_whole THEN" UNLOCK " END IF;");
     }
-    strbuf_adds(out, " PERFORM pg_catalog.set_config('lock_timeout', w, true); END$$");
+    strbuf_adds(out, " EXECUTE pg_catalog.format('SET LOCAL lock_timeout = %L', w); END$$");
 }

@@ -9,6 +9,7 @@
 
 #include "replication/base/str.h"
 #include "locked_relations.h"
+#include "lex_syntax.h"
 
 enum {
     TABLE_NAMES_MAX = 1000,
@@ -26,8 +27,8 @@ struct table_names {
     char text[TABLE_NAMES_MAX];
 };
 
-/* Appends the names of sql that the list lacks. backslash: standard_conforming_strings is off. */
-void table_names_add(struct table_names *names, struct slice sql, bool backslash);
+/* Appends the names of sql that the list lacks. */
+void table_names_add(struct table_names *names, struct slice sql, enum lex_syntax syntax);
 
 /* The relations that a statement is to lock. */
 struct late_locks {

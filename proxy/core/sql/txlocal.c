@@ -315,14 +315,14 @@ static struct set_value value_given(const struct lex_token *t, struct lexer lx,
     return (struct set_value){0};
 }
 
-bool txlocal_sets_timeout(struct slice text, bool backslash, const struct msg_bind_rest *values,
-                          struct slice *value)
+bool txlocal_sets_timeout(struct slice text, enum lex_syntax syntax,
+                          const struct msg_bind_rest *values, struct slice *value)
 {
     const struct slice name = slice_of("statement_timeout");
     struct lexer lx;
     struct slice next = {0};
     bool found = false;
-    lex_init(&lx, text, backslash);
+    lex_init(&lx, text, syntax);
     for (struct lex_token t = lex_next(&lx); t.kind > LEX_ERROR; t = lex_next(&lx)) {
         if (!next.p)
             next = value_given(&t, lx, values, name.p).text;
@@ -370,10 +370,10 @@ static bool describes_node(struct slice name)
     return false;
 }
 
-bool txlocal_asks_node_setting(struct slice sql, bool backslash)
+bool txlocal_asks_node_setting(struct slice sql, enum lex_syntax syntax)
 {
     struct lexer lx;
-    lex_init(&lx, sql, backslash);
+    lex_init(&lx, sql, syntax);
     for (struct parser p = {.lx = &lx, .at = lex_next(&lx)}; p.at.kind > LEX_ERROR; advance(&p)) {
         if (!accept_word(&p, "show") &&
             !(accept_word(&p, "current_setting") && accept_punct(&p, '(')))
@@ -386,10 +386,10 @@ bool txlocal_asks_node_setting(struct slice sql, bool backslash)
     return false;
 }
 
-static bool is_show(struct slice sql, bool backslash)
+static bool is_show(struct slice sql, enum lex_syntax syntax)
 {
     struct lexer lx;
-    lex_init(&lx, sql, backslash);
+    lex_init(&lx, sql, syntax);
     const struct lex_token first = lex_next(&lx);
     return lex_is(&first, "show");
 }
@@ -414,7 +414,7 @@ bool txlocal_is_harmless(struct slice sql, const struct classification *k,
     struct catalog harmless;
     BUG_ON(!cat || !opts);
     if (k->reason != REASON_VOLATILE_FUNCTION)
-        return k->n_statements == 1 && is_show(sql, opts->backslash);
+        return k->n_statements == 1 && is_show(sql, opts->syntax);
     /* The operator's write_functions may name one of the text's functions. */
     if (opts->override || (k->touches & ~(unsigned)TOUCH_CUSTOM) ||
         catalog_init_plain(&harmless, memory, sizeof(memory)) < 0)

@@ -7,6 +7,7 @@
 
 #include "replication/base/str.h"
 #include "classify.h"
+#include "lex_syntax.h"
 
 struct lexer;
 struct msg_bind_rest;
@@ -28,11 +29,11 @@ enum txlocal txlocal_next(struct lexer *lx, const struct msg_bind_rest *values, 
 
 /* Returns true if a local statement may set statement_timeout. *value is then the new value, or is
  * empty if that is not known. */
-bool txlocal_sets_timeout(struct slice text, bool backslash, const struct msg_bind_rest *values,
-                          struct slice *value);
+bool txlocal_sets_timeout(struct slice text, enum lex_syntax syntax,
+                          const struct msg_bind_rest *values, struct slice *value);
 
 /* Returns true if the text asks for a setting that describes the server, such as its port. */
-bool txlocal_asks_node_setting(struct slice sql, bool backslash);
+bool txlocal_asks_node_setting(struct slice sql, enum lex_syntax syntax);
 
 /* Returns true if the built-in function with this OID only opens, reads or closes a large object. */
 bool txlocal_reads_large_object(uint32_t oid);

@@ -180,6 +180,27 @@ struct slice carried_read_channel(struct reader *r)
     return s;
 }
 
+/* It begins with 0, which no place does. */
+void carried_write_defaults(struct writer *w, struct slice record)
+{
+    if (record.n == 0)
+        return;
+    write_u32(w, 0);
+    text(&(struct form){.w = w}, &record);
+}
+
+struct slice carried_read_defaults(struct reader *r)
+{
+    struct slice record = {"", 0};
+    struct reader ahead = *r;
+    if (read_u32(&ahead) != 0 || ahead.bad)
+        return record;
+    *r = ahead;
+    text(&(struct form){.r = r}, &record);
+    r->bad |= record.n == 0;
+    return record;
+}
+
 static void place_form(const struct form *f, struct carried_place *place)
 {
     u32(f, &place->marker);
@@ -275,6 +296,8 @@ int carried_check(const void *p, size_t n, struct err *e)
     for (uint32_t i = 0; i < c.n_channels; i++)
         if (!is_text(carried_read_channel(&r), 1, CHANNEL_MAX))
             return err_set(e, ERR_PROTO, "invalid session state: channel %u is wrong", i);
+    if (!is_pairs(carried_read_defaults(&r)))
+        return err_set(e, ERR_PROTO, "invalid session state: the defaults are wrong");
     (void)carried_read_place(&r);
     return reader_done(&r)
                ? 0

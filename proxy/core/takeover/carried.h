@@ -3,7 +3,7 @@
  * The form is binary, big-endian, and belongs to one version of it: who reads another one refuses it, and the session stays where it is.
  * Numbers whose meaning is the program's (facts of statements, hashes of results) go as they are, so the version grows with any change of
  * these, too. First comes struct carried; then its statements, named ones before those made by PREPARE, and the unnamed one; then the channels,
- * and the place among their notifications if the session has one. */
+ * the record of the session's defaults, and the place among the notifications. A session may lack the last two. */
 #ifndef TANIST_CORE_CARRIED_H
 #define TANIST_CORE_CARRIED_H
 
@@ -69,6 +69,8 @@ struct carried_place {
 void carried_write(struct writer *w, const struct carried *c);
 void carried_write_statement(struct writer *w, const struct carried_statement *s);
 void carried_write_channel(struct writer *w, const char *name);
+/* The record has the form of the settings. An empty one takes no bytes. */
+void carried_write_defaults(struct writer *w, struct slice record);
 void carried_write_place(struct writer *w, const struct carried_place *place);
 
 /* Is all of it right, to the last byte? ERR_PROTO says what is not. The functions below are for what has passed. */
@@ -76,6 +78,7 @@ int carried_check(const void *p, size_t n, struct err *e) MUST_CHECK;
 void carried_read(struct reader *r, struct carried *out);
 void carried_read_statement(struct reader *r, struct carried_statement *out);
 struct slice carried_read_channel(struct reader *r); /* with a NUL behind it */
+struct slice carried_read_defaults(struct reader *r);
 struct carried_place carried_read_place(struct reader *r);
 
 #endif

@@ -27,7 +27,14 @@ SELECT 'function' AS kind, pg_catalog.concat('f', p.oid) AS node, p.proname::tex
         CASE WHEN p.prorettype = ANY ('{trigger,event_trigger,language_handler,fdw_handler}'::regtype[])
             OR p.oid IN (SELECT lanvalidator FROM pg_catalog.pg_language) THEN 'handler' END,
         'language:' || pg_catalog.replace(l.lanname, ' ', '_'),
-        'extension:' || pg_catalog.replace(m.extname, ' ', '_')
+        'extension:' || pg_catalog.replace(m.extname, ' ', '_'),
+        -- Dynamic SQL is judged by the types of its arguments, which have a number and may have a name.
+        CASE WHEN l.lanname = 'plpgsql' AND pg_catalog.lower(p.prosrc COLLATE pg_catalog."C") LIKE '%execute%' THEN
+            (SELECT 'arguments:' || pg_catalog.string_agg(pg_catalog.concat(a.name, ',', y.typname), ',')
+             FROM pg_catalog.unnest(coalesce(p.proallargtypes, p.proargtypes::oid[])) WITH ORDINALITY x(type, n)
+             JOIN pg_catalog.pg_type y ON y.oid = x.type AND y.oid < 16384,
+             pg_catalog.unnest(ARRAY[pg_catalog.concat('$', x.n), p.proargnames[x.n]]) a(name)
+             WHERE a.name COLLATE pg_catalog."C" ~ '^[$A-Za-z0-9_]+$') END
     ) AS traits,
     pg_catalog.concat_ws(' ', p.pronargs - p.pronargdefaults, p.pronargs,
         coalesce(m.extension, 0), t.oid) AS numbers,

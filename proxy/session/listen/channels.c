@@ -58,7 +58,7 @@ static bool read_query(const struct session *ss, struct slice next, struct lexer
     if (frame_next(msg, next.n, FRAME_FRONTEND, &f) != FRAME_OK || f.type != MSG_F_QUERY ||
         f.total > next.n || decode_string(msg + FRAME_HEADER, f.body_len, &sql) < 0)
         return false;
-    lex_init(lx, sql, params_backslash(ss->reported));
+    lex_init(lx, sql, params_syntax(ss->reported));
     return true;
 }
 
@@ -111,8 +111,7 @@ static bool unlistens_only(const struct session *ss, struct slice next, char buf
         ss->releases != TOUCH_LISTEN)
         return false;
     if (b->stmt)
-        lex_init(&lx, (struct slice){b->stmt->sql, b->stmt->sql_len},
-                 params_backslash(ss->reported));
+        lex_init(&lx, (struct slice){b->stmt->sql, b->stmt->sql_len}, params_syntax(ss->reported));
     else if (!read_query(ss, next, &lx))
         return false;
     struct lex_token t = lex_next(&lx);
@@ -121,7 +120,7 @@ static bool unlistens_only(const struct session *ss, struct slice next, char buf
     t = lex_next(&lx);
     if (t.kind == LEX_OP && slice_eq(t.text, "*"))
         *name = t.text;
-    else if (!lex_name(&t, buf, name))
+    else if (!lex_name_written(t.text, buf, name))
         return false;
     for (t = lex_next(&lx); t.kind == LEX_SEMI;)
         t = lex_next(&lx);

@@ -16,8 +16,8 @@ bool session_take_channels(struct session *ss, const struct look_seen *seen) MUS
 
 /* A command of a transaction in which its channels were put on the server is complete: that may have ended it. */
 void session_on_tag(struct session *ss, const char *tag, size_t n);
-/* A linked session is about to send a batch. If it listens and may write, what came from that server before must have been heard, so that it knows
- * its own. False: it waits, and the batch goes on then. */
+/* Call this before a linked session sends a batch. If the session listens and may write, the backlog must have the backend's earlier
+ * notifications first, so that the session knows its own. Returns false if the batch waits for that. */
 bool session_claims(struct session *ss) MUST_CHECK;
 
 #endif

@@ -1,17 +1,19 @@
 #include "listen.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "proxy/core/takeover/carried.h"
 #include "proxy/pool/pool.h"
+#include "proxy/wire/crypto.h"
 #include "proxy/context/worker.h"
 #include "listen_private.h"
 #include "proxy/session/state/session_state.h"
 
 enum { SUBS_MAX = 16384 };
 
-/* A session that waits for a marker asks for one so often. */
+/* The interval at which a session of a restart asks for a marker. */
 static const usec_t MARKER_AGAIN = 50 * USEC_PER_MS;
 
 static bool ask_for(struct worker *w, note_fn *fn, const struct topic *t)
@@ -54,22 +56,29 @@ static struct topic *topic_get(struct worker *w, const struct channels_source *s
     return t;
 }
 
-static const char *encoding_in(const struct params_ref *reports)
+/* While a session's state is read, its server knows of a change that the client does not yet. */
+static const char *encoding_of(const struct session *ss, const char *setting)
 {
-    const char *name = params_get(params_said(reports), "client_encoding");
+    const struct params_ref *r = ss->server && ss->reads_state ? ss->server->reports : ss->reported;
+    const char *name = params_get(params_said(r), setting);
     return name ? name : "UTF8";
 }
 
-/* While a session's state is read, its server knows of a change that the client does not yet. */
-static const char *encoding_of(const struct session *ss)
+const char *listen_encoding(const struct session *ss)
 {
-    return encoding_in(ss->server && ss->reads_state ? ss->server->reports : ss->reported);
+    return encoding_of(ss, "client_encoding");
 }
 
-bool listen_changed_encoding(const struct session *ss)
+/* Source: pg_server_to_any in mbutils.c. */
+bool listen_takes_payload(const struct session *ss)
 {
-    return ss->reader && strcmp(encoding_of(ss), ss->reader->source.encoding) != 0 &&
-           strcmp(encoding_in(ss->reported), ss->reader->source.encoding) != 0;
+    const char *own = listen_encoding(ss);
+    return strcmp(own, encoding_of(ss, "server_encoding")) == 0 || strcmp(own, "SQL_ASCII") == 0;
+}
+
+bool listen_takes_name(const struct session *ss)
+{
+    return listen_takes_payload(ss) || strcmp(encoding_of(ss, "server_encoding"), "SQL_ASCII") == 0;
 }
 
 static struct listen_reader *reader_get(struct session *ss)
@@ -82,7 +91,7 @@ static struct listen_reader *reader_get(struct session *ss)
     r->session = ss;
     r->source.cluster = ss->group->cluster;
     str_copy(r->source.dbname, sizeof(r->source.dbname), ss->group->dbname);
-    str_copy(r->source.encoding, sizeof(r->source.encoding), encoding_of(ss));
+    str_copy(r->source.encoding, sizeof(r->source.encoding), encoding_of(ss, "server_encoding"));
     ss->reader = r;
     return r;
 }
@@ -100,6 +109,8 @@ static void sub_free(struct sub *s)
 {
     struct topic *t = s->topic;
     struct worker *w = s->session->w;
+    if (s->session->reader->marker == s)
+        s->session->reader->marker = NULL;
     HASH_DEL(t->by_session, s);
     list_remove(&t->subs, &s->of_topic);
     list_remove(&s->session->subs, &s->of_session);
@@ -134,10 +145,42 @@ bool listen_has(const struct session *ss, struct slice channel)
     return find(ss, channel) != NULL;
 }
 
-bool listen_hears(const struct session *ss, struct slice channel)
+static struct sub *subscribe(struct session *ss, const char *channel)
 {
-    const struct sub *s = find(ss, channel);
-    return s && s->live;
+    struct listen_reader *r = reader_get(ss);
+    struct sub *s = r ? calloc(1, sizeof(*s)) : NULL;
+    struct topic *t = s ? topic_get(ss->w, &r->source, channel) : NULL;
+    if (!t) {
+        free(s);
+        reader_review(ss);
+        return NULL;
+    }
+    r->key_bits |= backlog_key_bit(slice_of(t->key));
+    s->topic = t;
+    s->session = ss;
+    s->on_backend = ss->listen_answered;
+    HASH_ADD_PTR(t->by_session, session, s);
+    list_push_back(&t->subs, &s->of_topic);
+    list_push_back(&ss->subs, &s->of_session);
+    return s;
+}
+
+static bool add_marker(struct session *ss)
+{
+    char channel[CHANNELS_NAME_MAX];
+    uint64_t name;
+    if (ss->reader && ss->reader->marker)
+        return true;
+    if (crypto_random(&name, sizeof(name)) < 0)
+        return false;
+    snprintf(channel, sizeof(channel), "tanist_%llx", (unsigned long long)name);
+    struct sub *s = subscribe(ss, channel);
+    if (!s)
+        return false;
+    s->topic->is_marker = true;
+    ss->reader->marker = s;
+    ss->reader->sent_marker = false;
+    return true;
 }
 
 bool listen_add(struct session *ss, const char *channel)
@@ -148,24 +191,9 @@ bool listen_add(struct session *ss, const char *channel)
         return true;
     }
     if (ss->subs.count >= SUBS_MAX || strlen(channel) >= CHANNELS_NAME_MAX ||
-        (ss->reader && strcmp(encoding_of(ss), ss->reader->source.encoding) != 0 &&
-         !slice_is_ascii(slice_of(channel))))
+        (!slice_is_ascii(slice_of(channel)) && !listen_takes_name(ss)))
         return false;
-    struct listen_reader *r = reader_get(ss);
-    struct sub *s = r ? calloc(1, sizeof(*s)) : NULL;
-    struct topic *t = s ? topic_get(ss->w, &r->source, channel) : NULL;
-    if (!t) {
-        free(s);
-        reader_review(ss);
-        return false;
-    }
-    r->key_bits |= backlog_key_bit(slice_of(t->key));
-    s->topic = t;
-    s->session = ss;
-    HASH_ADD_PTR(t->by_session, session, s);
-    list_push_back(&t->subs, &s->of_topic);
-    list_push_back(&ss->subs, &s->of_session);
-    return true;
+    return (!ss->listen_answered || add_marker(ss)) && subscribe(ss, channel);
 }
 
 /* The last one if it is new, or the new one in front of n; else NULL. */
@@ -179,7 +207,7 @@ static struct sub *new_before(const struct session *ss, const struct sub *s)
     return x->live ? NULL : x;
 }
 
-bool listen_ready(const struct session *ss)
+static bool hub_listens(const struct session *ss)
 {
     for (const struct sub *s = new_before(ss, NULL); s; s = new_before(ss, s))
         if (!s->topic->heard)
@@ -187,12 +215,22 @@ bool listen_ready(const struct session *ss)
     return true;
 }
 
+bool listen_ready(const struct session *ss)
+{
+    return !(ss->reader && ss->reader->marker) && hub_listens(ss);
+}
+
 void listen_live(struct session *ss)
+{
+    listen_live_from(ss, ss->w->listen.head);
+}
+
+void listen_live_from(struct session *ss, uint64_t at)
 {
     struct sub *s;
     while ((s = new_before(ss, NULL)) != NULL) {
         s->live = true;
-        s->live_from = ss->w->listen.head;
+        s->live_from = s == ss->reader->marker ? UINT64_MAX : at;
         list_remove(&ss->subs, &s->of_session);
         list_push_front(&ss->subs, &s->of_session);
     }
@@ -246,6 +284,56 @@ void listen_drop(struct session *ss)
 {
     LIST_FOR_EACH (n, &ss->subs)
         sub_free(LIST_ENTRY(n, struct sub, of_session));
+}
+
+/* -- from the backend to the hub -------------------------------------------------------------------------------------- */
+
+bool listen_is_on_backend(const struct session *ss)
+{
+    const struct batch *b = ss->batch;
+    const bool commits_amid = (b->facts & (BATCH_PARTIAL | BATCH_CHAINS)) ||
+                              ((b->bits & CLASS_TX_COMMIT) && b->n_statements > 1);
+    return ss->listen_answered || (ss->pinned & TOUCH_LISTEN) ||
+           ((ss->touches & TOUCH_LISTEN) && commits_amid);
+}
+
+bool listen_comes_from_hub(struct session *ss, struct slice channel)
+{
+    const struct sub *s = find(ss, channel);
+    if (s && s == ss->reader->marker)
+        LIST_FOR_EACH (n, &ss->subs)
+            LIST_ENTRY(n, struct sub, of_session)->on_backend = false;
+    return s && !s->on_backend;
+}
+
+bool listen_send_marker(struct session *ss, const struct internal *last)
+{
+    struct listen_reader *r = ss->reader;
+    char notify[sizeof(CHANNELS_BEFORE_NOTIFY) + 3 * (size_t)CHANNELS_NAME_MAX];
+    char unlisten[2 * CHANNELS_NAME_MAX];
+    if (!r || !r->marker || r->sent_marker || !hub_listens(ss))
+        return false;
+    const char *channel = r->marker->topic->channel;
+    snprintf(notify, sizeof(notify), CHANNELS_BEFORE_NOTIFY "LISTEN %s; NOTIFY %s", channel,
+             channel);
+    snprintf(unlisten, sizeof(unlisten), "UNLISTEN %s", channel);
+    /* The pipeline is empty, and has room for two entries. */
+    r->sent_marker = internal_send(ss->server, &internal_query, notify) &&
+                     internal_send(ss->server, last, unlisten);
+    BUG_ON(!r->sent_marker);
+    return true;
+}
+
+bool listen_end_marker(struct session *ss)
+{
+    struct sub *marker = ss->reader ? ss->reader->marker : NULL;
+    if (!marker)
+        return true;
+    const bool backend_passed = !marker->on_backend;
+    if (backend_passed != marker->live)
+        listen_miss(ss, LISTEN_GAP);
+    sub_free(marker);
+    return backend_passed;
 }
 
 /* -- being up to date ------------------------------------------------------------------------------------------------- */

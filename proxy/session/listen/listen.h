@@ -1,11 +1,14 @@
 /* LISTEN that costs no server. A listener gets every notification, or loses its connection.
  *
- * One connection for each database and client encoding listens for all sessions
- * (replication/service/channels.h). The hub always reads it, into one backlog (core/backlog.h). A
+ * One connection for each database listens for all sessions (replication/service/channels.h). The hub always reads it, into one backlog (core/backlog.h). A
  * session that meets a gap there, or falls behind by more than the bound, is closed.
  *
  * A session's channels are learned from the server on which it ran LISTEN (session.c); when the shared connection has them
- * too, the session needs that server no more. Worker's thread, but for the hub's functions. */
+ * too, the session needs that server no more. If the session has already relied on its backend's
+ * notifications, the backend sends a marker on a private channel. PostgreSQL delivers in one order to
+ * all, so the backend supplies the notifications before the marker, and the hub the rest.
+ *
+ * Worker's thread, but for the hub's functions. */
 #ifndef TANIST_SESSION_LISTEN_H
 #define TANIST_SESSION_LISTEN_H
 
@@ -18,6 +21,7 @@
 
 struct carried_place;
 struct hub;
+struct internal;
 struct proxy;
 struct session;
 struct worker;
@@ -49,16 +53,20 @@ enum listen_loss : uint8_t {
 
 struct listen_notification {
     struct slice channel, payload;
+    /* The encoding of both, or NULL if they are ASCII. */
+    const char *encoding;
     uint32_t pid;
     /* The notification came after listen_claim. */
     bool after_claim;
 };
 
-/* The session wants the channel. False: no memory, or too many. */
+/* Subscribes the session to the channel. Returns false without memory, for too many channels, or for
+ * a name beyond ASCII that the database spells in another encoding. */
 bool listen_add(struct session *ss, const char *channel) MUST_CHECK;
 /* session.synced follows when the session has all that was sent until now: what it sent itself, what others sent that were
  * done before. Outside of a transaction, its client may be sent those meanwhile, in front of ReadyForQuery.
- * New channels are heard then, if they can be (listen_ready). False: it does not. */
+ * By then the shared connection listens on the new channels, if it can (listen_ready).
+ * Returns false if session.synced does not follow. */
 bool listen_sync(struct session *ss) MUST_CHECK;
 /* Returns true while listen_sync waits for the client to take its notifications. */
 bool listen_flushes(const struct session *ss);
@@ -67,24 +75,34 @@ bool listen_flushes(const struct session *ss);
 bool listen_claim(struct session *ss) MUST_CHECK;
 /* The client has room for notifications again. They come after the present callback. */
 void listen_resume(struct session *ss);
-/* Returns true if the session's client_encoding is no longer that of its first LISTEN. */
-bool listen_changed_encoding(const struct session *ss);
+/* Makes the session lose its connection, because it cannot get every notification. */
+void listen_miss(struct session *ss, enum listen_loss why);
+
+/* Returns true if the session relies on the notifications of its backend: it is pinned there, or has
+ * gone on after a commit that may have had a LISTEN. */
+bool listen_is_on_backend(const struct session *ss);
+/* Takes in a notification of the linked backend. Returns true if the client must not get it from there. */
+bool listen_comes_from_hub(struct session *ss, struct slice channel);
+/* Call this after listen_sync. Sends the marker by the query `last` if one is due, and returns true
+ * if it did. Another listen_sync must follow the answer. */
+bool listen_send_marker(struct session *ss, const struct internal *last) MUST_CHECK;
+/* Drops the marker's channel. Returns false if the backend must go on supplying the new channels. */
+bool listen_end_marker(struct session *ss) MUST_CHECK;
 
 /* Returns true if the session can go on in the new process of a restart now, and sets its place
  * among the notifications. Otherwise this prepares a later call. */
 bool listen_place(const struct session *ss, struct carried_place *out) MUST_CHECK;
-/* A session of the old process hears its channels from that place on. It must have channels. */
+/* A session of the old process gets its notifications from that place on. It must have channels. */
 void listen_arrive(struct session *ss, const struct carried_place *place);
 
 /* Ends the wait of listen_sync or listen_claim. Idempotent. */
 void listen_sync_end(struct session *ss);
-/* From now on it hears its channels. */
+/* From now on the session gets the notifications of all its channels from the hub. */
 void listen_live(struct session *ss);
-/* All of its channels are heard. */
+/* Returns true if the shared connection listens on all of its channels, and no marker is under way. */
 bool listen_ready(const struct session *ss);
 bool listen_any(const struct session *ss);
 bool listen_has(const struct session *ss, struct slice channel);
-bool listen_hears(const struct session *ss, struct slice channel); /* live */
 /* All of its channels, one after the other; *at is NULL first. NULL: there are no more. */
 const char *listen_next(const struct session *ss, struct list_node **at);
 /* Channels that are put on the session's server, to see there what a request does with them. Those that are seen again

@@ -7,10 +7,11 @@
 #include "proxy/context/worker.h"
 #include "proxy/core/takeover/carried.h"
 #include "listen.h"
+#include "listen_convert.h"
 #include "listen_private.h"
 #include "proxy/session/state/session_state.h"
 
-/* So many chunks are delivered before the loop polls its sockets again. */
+/* The number of chunks that are delivered before the loop polls its sockets again. */
 enum { TURN_CHUNKS = 32 };
 
 static size_t read_chunk(struct worker *w, uint64_t from, uint64_t to)
@@ -68,12 +69,24 @@ static void extend_subscribers(struct worker *w, struct topic *t, uint64_t from,
     }
 }
 
+/* The hub supplies the session's new channels from its marker on. */
+static void pass_marker(const struct topic *t, uint64_t at)
+{
+    LIST_FOR_EACH (n, &t->subs) {
+        const struct sub *s = LIST_ENTRY(n, struct sub, of_topic);
+        if (s == s->session->reader->marker)
+            listen_live_from(s->session, at);
+    }
+}
+
 static void note_entry(struct worker *w, const struct backlog_entry *e, uint64_t at, uint64_t head)
 {
     if (e->kind == BACKLOG_NOTIFICATION) {
         struct topic *t = topic_of(w, e->key);
         if (t) {
             t->since_marker++;
+            if (t->is_marker)
+                pass_marker(t, at);
             extend_subscribers(w, t, at, head);
         }
         return;
@@ -124,6 +137,14 @@ static void miss(struct listen_reader *r, enum listen_loss why)
     r->session->ops->missed(r->session, why);
 }
 
+void listen_miss(struct session *ss, enum listen_loss why)
+{
+    if (ss->reader)
+        miss(ss->reader, why);
+    else
+        ss->ops->missed(ss, why);
+}
+
 static void overflow(struct listen_reader *r)
 {
     log_error("listen.dropped",
@@ -151,28 +172,69 @@ static const struct sub *sub_for(const struct listen_reader *r, const struct bac
     return s && s->live && s->live_from <= at ? s : nullptr;
 }
 
+/* Makes the reader wait for the conversion of its payloads in the rest of the chunk, which begins
+ * at its cursor. If another query is under way, the reader asks after that one. */
+static void await_conversion(struct listen_reader *r, struct reader rest)
+{
+    struct worker *w = r->session->w;
+    const uint64_t end = r->cursor.at + reader_left(&rest);
+    const struct sub *s = nullptr;
+    struct backlog_entry e;
+    if (convert_begin(w, &r->source, listen_encoding(r->session))) {
+        for (uint64_t at = r->cursor.at; backlog_next(&rest, &e); at = end - reader_left(&rest)) {
+            s = e.kind == BACKLOG_NOTIFICATION ? sub_for(r, &e, at, s) : nullptr;
+            if (s && !slice_is_ascii(e.payload) && !convert_add(w, at, e.payload))
+                break;
+        }
+        convert_send(w);
+    }
+    if (w->listen.conversion)
+        enqueue(r, &w->listen.converting);
+    else
+        miss(r, LISTEN_ENCODING);
+}
+
+/* Gives the notification at that position the session's encoding. */
+static enum convert_result recode(const struct session *ss, uint64_t at,
+                                  struct listen_notification *m)
+{
+    const bool is_plain_name = slice_is_ascii(m->channel), is_plain = slice_is_ascii(m->payload);
+    if (is_plain_name && is_plain)
+        return CONVERT_DONE;
+    m->encoding = listen_encoding(ss);
+    if (!is_plain_name && !listen_takes_name(ss))
+        return CONVERT_IMPOSSIBLE;
+    return is_plain || listen_takes_payload(ss) ? CONVERT_DONE
+                                                : convert_find(ss->w, at, m->encoding, &m->payload);
+}
+
 static void stage_chunk(struct listen_reader *r, size_t n)
 {
     struct session *ss = r->session;
     struct reader copy = reader_of(ss->w->listen.chunk, n);
+    const uint64_t end = r->cursor.at + n;
     struct backlog_entry e;
     const struct sub *s = nullptr;
-    const bool recoded = listen_changed_encoding(ss);
-    for (const uint64_t end = r->cursor.at + n; !r->has_missed && backlog_next(&copy, &e);) {
+    for (struct reader rest = copy; !r->has_missed && backlog_next(&copy, &e); rest = copy) {
         const uint64_t at = r->cursor.at;
-        r->cursor.at = end - reader_left(&copy);
         s = e.kind == BACKLOG_NOTIFICATION ? sub_for(r, &e, at, s) : nullptr;
+        struct listen_notification m = {.channel = slice_of(s ? s->topic->channel : ""),
+                                        .payload = e.payload,
+                                        .pid = e.number,
+                                        .after_claim = at >= r->claimed_at};
+        const enum convert_result recoded = s ? recode(ss, at, &m) : CONVERT_DONE;
+        if (recoded == CONVERT_UNKNOWN) {
+            await_conversion(r, rest);
+            return;
+        }
+        r->cursor.at = end - reader_left(&copy);
         const bool is_own = s || (e.kind != BACKLOG_NOTIFICATION && is_source(&r->source, e.key));
         const enum backlog_verdict verdict = backlog_judge(&r->cursor, &e, is_own);
         if (verdict == BACKLOG_MISSED)
             miss(r, LISTEN_GAP);
         if (verdict != BACKLOG_DELIVER || !s)
             continue;
-        const struct listen_notification m = {.channel = slice_of(s->topic->channel),
-                                              .payload = e.payload,
-                                              .pid = e.number,
-                                              .after_claim = at >= r->claimed_at};
-        if (recoded && !(slice_is_ascii(m.channel) && slice_is_ascii(m.payload)))
+        if (recoded == CONVERT_IMPOSSIBLE)
             miss(r, LISTEN_ENCODING);
         else if (!ss->ops->notified(ss, &m))
             miss(r, LISTEN_OVERFLOW);
@@ -230,7 +292,7 @@ static void feed(struct session *ss)
     const bool unread = backlog_has_unread(&r->cursor);
     if (!unread)
         enqueue(r, nullptr);
-    else
+    else if (r->queue != &l->converting)
         enqueue(r, ss->ops->has_room(ss) ? &l->due : &l->blocked);
     if (!r->flush_to || (unread && r->cursor.at < r->flush_to))
         return;
@@ -250,6 +312,14 @@ void feed_on_entries(void *owner, const void *)
 {
     feed_catch_up(owner);
     feed_turn(owner);
+}
+
+void feed_on_converted(struct worker *w)
+{
+    struct list_node *n;
+    while ((n = list_first(&w->listen.converting)) != nullptr)
+        enqueue(LIST_ENTRY(n, struct listen_reader, node), &w->listen.due);
+    feed_turn(w);
 }
 
 void listen_resume(struct session *ss)
@@ -301,7 +371,9 @@ void listen_tick(struct worker *w)
             enqueue(r, &l->due);
     }
     post_turn(w);
+    convert_tick(w, worker_now());
     uint64_t oldest = oldest_in(&l->due, oldest_in(&l->blocked, l->head));
+    oldest = oldest_in(&l->converting, oldest);
     uv_mutex_lock(&h->lock);
     h->needed[w->id] = oldest;
     for (int i = 0; i < w->proxy->n_workers; i++)
@@ -340,9 +412,11 @@ void listen_worker_init(struct worker *w)
     list_init(&w->listen.synced);
     list_init(&w->listen.due);
     list_init(&w->listen.blocked);
+    list_init(&w->listen.converting);
 }
 
 void listen_worker_fini(struct worker *w)
 {
+    convert_fini(w);
     free(w->listen.chunk);
 }

@@ -1,4 +1,4 @@
-/* The hub: what all workers' sessions listen to, and what is heard for them. Manager's thread. */
+/* The hub: what all workers' sessions listen to, and the notifications that arrive for them. Manager's thread. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,7 +8,7 @@
 #include "listen.h"
 #include "listen_private.h"
 
-/* Workers that want to have heard everything of a database. One question serves all that asked before it. */
+/* The workers that wait for a database's earlier notifications. One query serves all that asked before it. */
 struct meeting {
     UT_hash_handle hh;
     char key[LISTEN_KEY_MAX];

@@ -28,13 +28,16 @@ struct topic {
     char key[LISTEN_KEY_MAX];
     struct channels_source source;
     char channel[CHANNELS_NAME_MAX];
+    /* The shared connection listens on the channel. */
     bool heard;
+    /* The channel is that of a session's marker. */
+    bool is_marker;
     struct list subs;
     /* The same subscriptions, by session. */
     struct sub *by_session;
     /* The cursors of the subscribers were last extended to this position. */
     uint64_t extended_to;
-    /* In a restart: the hub's number of offers when the channel was heard, the last marker of a
+    /* In a restart: the hub's number of offers when it began to listen, the last marker of a
      * later offer or 0, the number of notifications since, and when a marker was last asked for. */
     uint32_t offers_before, marker;
     uint64_t since_marker;
@@ -50,6 +53,8 @@ struct sub {
     /* The LISTEN is answered, and the client gets the entries from that position on. */
     bool live;
     uint64_t live_from;
+    /* The session's backend supplies the notifications, until it has passed the marker. */
+    bool on_backend;
     /* See listen_put. */
     bool put;
 };
@@ -61,7 +66,7 @@ struct listen_reader {
     /* The backlog_key_bit of every channel that the session has had. */
     uint64_t key_bits;
     struct backlog_cursor cursor;
-    /* With unread entries, the reader is in the worker's list `due` or `blocked`. */
+    /* With unread entries, the reader is in the worker's list `due`, `blocked` or `converting`. */
     struct list *queue;
     struct list_node node;
     /* Whether the last sync was one of listen_claim, and the position at which such a sync last ended. */
@@ -70,7 +75,20 @@ struct listen_reader {
     /* listen_sync waits for this position; 0: it does not wait. */
     uint64_t flush_to;
     bool has_missed;
+    /* The subscription for the marker (listen.h) or NULL, and whether the marker was sent. The
+     * subscription's on_backend and live tell whether the backend and the hub have passed it. */
+    struct sub *marker;
+    bool sent_marker;
 };
+
+/* listen.c. Returns the client_encoding of the session. */
+const char *listen_encoding(const struct session *ss);
+/* Returns true if the session gets text beyond ASCII as the database has it: a channel's name, or
+ * a payload, which must also be valid. */
+bool listen_takes_name(const struct session *ss);
+bool listen_takes_payload(const struct session *ss);
+/* Makes the session's new channels live from that position on. */
+void listen_live_from(struct session *ss, uint64_t at);
 
 /* listen_feed.c. Extends the cursors by what is new in the backlog. It calls no session. */
 void feed_catch_up(struct worker *w);
@@ -78,6 +96,8 @@ void feed_catch_up(struct worker *w);
 void feed_turn(struct worker *w);
 /* Ends a sync: calls session.synced, at once or when the client has got its notifications. */
 void feed_end_sync(struct session *ss);
+/* Gives the readers that have waited for a conversion their turn. */
+void feed_on_converted(struct worker *w);
 /* Takes a reader out of its queue. */
 void feed_forget(struct listen_reader *r);
 
@@ -91,6 +111,7 @@ struct wish {
     char channel[CHANNELS_NAME_MAX];
     /* Bit w: worker w wants the channel. */
     uint64_t workers;
+    /* A restart wants the channel, and the shared connection listens on it. */
     bool for_restart, heard;
     /* Of a marker's channel: a worker waits for an offer, and when the last unanswered one was made. */
     bool offer_due;
@@ -142,7 +163,7 @@ struct hub_msg {
 /* These go to the hub. The worker wants a channel, or no longer; it asks for a note when the backlog
  * has all that was sent until now; it needs a marker. */
 note_fn hub_on_want, hub_on_drop, hub_on_sync, hub_on_marker_wanted;
-/* These go to workers. The channel is heard; the syncs up to that number are done; the backlog has grown. */
+/* These go to workers. The hub listens on the channel; the syncs up to that number are done; the backlog has grown. */
 note_fn listen_on_heard, listen_on_synced, feed_on_entries;
 
 #endif

@@ -170,7 +170,7 @@ void session_close_locally(struct session *ss, struct slice name)
 bool session_parse_locally(struct session *ss, const struct msg_parse *m)
 {
     struct pstmt *p =
-        pstmt_get(&ss->w->pstmts, m->sql, m->types, m->n_types, params_backslash(ss->reported));
+        pstmt_get(&ss->w->pstmts, m->sql, m->types, m->n_types, params_syntax(ss->reported));
     if (!p)
         return false;
     session_close_locally(ss, m->name);

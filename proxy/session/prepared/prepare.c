@@ -177,7 +177,7 @@ bool session_would_misread(const struct session *ss, const struct named *n)
 {
     const unsigned literals = pstmt_literals(n->stmt);
     return ((literals & LITERALS_BACKSLASH) &&
-            n->stmt->backslash != params_backslash(ss->reported)) ||
+            ((n->stmt->syntax ^ params_syntax(ss->reported)) & LEX_BACKSLASH)) ||
            ((literals & LITERALS_ENCODING) && n->encoding && n->encoding != session_encoding(ss));
 }
 

@@ -39,8 +39,14 @@ enum {
     SID_NO_ROWS,
     SID_CHECK_SNAPSHOT,
     SID_CHECK_NAMED,
-    SID_CHECK_LOCKED
+    SID_CHECK_LOCKED,
+    SID_RESET
 };
+/* Returns the id for a statement of our own whose text varies. */
+static inline uint64_t session_sid_of_text(struct slice sql)
+{
+    return UINT64_C(1) << 62 | slice_hash(sql) >> 2;
+}
 bool session_prepare_ours(struct session *ss, uint64_t sid, const char *sql,
                           char name[PSTMT_NAME_MAX]) MUST_CHECK;
 

@@ -68,7 +68,7 @@ static bool deallocates(const struct session *ss, struct slice sql, char buf[LEX
     struct lexer lx;
     if (sql.n == 0 || (sql.p[0] | 32) != 'd')
         return false;
-    lex_init(&lx, sql, params_backslash(ss->reported));
+    lex_init(&lx, sql, params_syntax(ss->reported));
     struct lex_token t = lex_next(&lx);
     if (!lex_is(&t, "deallocate"))
         return false;
@@ -175,9 +175,9 @@ static struct named *seen_made(struct session *ss, struct slice name, struct sli
 {
     struct slice own;
     if (ss->sql->seen.bytes + text.n > NAMES_BYTES_MAX || ss->sql->seen_on_server.n >= NAMES_MAX ||
-        !look_prepare_text(text, name, params_backslash(ss->reported), &own))
+        !look_prepare_text(text, name, params_syntax(ss->reported), &own))
         return NULL;
-    struct pstmt *p = pstmt_get(&ss->w->pstmts, own, NULL, 0, params_backslash(ss->reported));
+    struct pstmt *p = pstmt_get(&ss->w->pstmts, own, NULL, 0, params_syntax(ss->reported));
     struct named *n = p ? named_add(&ss->sql->seen, name, p) : NULL;
     pstmt_unref(p);
     if (!n)

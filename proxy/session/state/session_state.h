@@ -19,6 +19,7 @@ struct batch_names;
 struct keepalive_sets;
 struct listen_notification;
 struct listen_reader;
+struct new_code;
 struct pool_group;
 struct params_ref;
 struct resets;
@@ -113,11 +114,76 @@ struct discards {
     uint64_t key, key_of;
 };
 
+/* What a transaction has done to its search_path or role. */
+struct path_changes {
+    /* A hash of the changes, or 0 if there are none. */
+    uint64_t hash;
+    bool unknown;
+    /* The last statement may have undone them. */
+    bool may_have_ended;
+};
+
+struct batch_marks {
+    /* A statement may ask for a custom setting; may call a function; and is a DO block. */
+    bool asks, ran_query, is_code;
+    /* These include the changes of earlier batches. */
+    struct path_changes path;
+};
+
+/* These belong to marks.h. */
+struct own_marks {
+    /* See session_marks.names. They include those of the `params` with this hash. */
+    struct key_set *names;
+    uint64_t params_hash;
+    /* The transaction sets names that no text shows; and has run DDL. */
+    bool computes_names, ran_ddl;
+    /* The transaction tries its backend; and an earlier one has had a backend that fitted. */
+    bool tries, was_judged;
+    struct path_changes path;
+    struct batch_marks batch;
+    /* The kinds of writes that it has run, or NULL. It could have cached numbers for all of them
+     * since that time. */
+    struct key_set *draws;
+    usec_t drew_at;
+};
+
 struct temp_buffers {
     /* A hash of the size with which the session has used temporary buffers, or 0. */
     uint64_t size;
     /* The session has marked its present connection, and has not yet asked for the size there. */
     bool marked, size_due;
+};
+
+/* The code that the session runs, and that the catalog may not describe. */
+struct session_code {
+    /* These belong to backend_proof.h. The batch has been tentative since this moment, or with 0 is
+     * not; and it has failed to be. */
+    usec_t tentative_at;
+    bool was_refuted;
+    /* The rest belongs to new_code.h. */
+    enum code_reach reach;
+    enum code_check check;
+    /* The session-state query asks for all settings, although no statement is known to set any. */
+    bool reads_settings;
+    /* The transaction's statement may fail, and has. */
+    bool may_fail, has_failed;
+    /* The session keeps its backend until the next catalog; and `kept` lacks a statement. */
+    bool awaits_catalog, lacks_texts;
+    /* When the last statement with a reach was inspected, and by which catalog the first one was. */
+    usec_t reached_at;
+    uint64_t catalog_id;
+    /* Owned. It may be NULL. */
+    struct new_code *kept;
+};
+
+/* These belong to kept_defaults.h. */
+struct session_defaults {
+    /* The record of the session's login, or NULL. */
+    struct params_ref *record;
+    /* The key of the last record that the session was made to suit. */
+    uint64_t suited_key;
+    /* The session has met a record that differs from its own. */
+    bool outdated;
 };
 
 struct session {
@@ -133,6 +199,7 @@ struct session {
     struct params_ref *params;   /* its settings, beyond the defaults of role and database */
     struct params_ref *base;     /* the start-up parameters: what RESET leads to */
     struct params_ref *reported; /* the values sent to the client: reports.h */
+    struct session_defaults defaults;
     struct freshness floor;
     struct named_map named; /* statements that it has by Parse */
     struct named_map made;  /* by PREPARE */
@@ -179,7 +246,9 @@ struct session {
     struct batch_sets *sets;
     /* The keepalive values of the session's SETs (keepalive_sets.h). May be NULL. */
     struct keepalive_sets *keepalive_sets;
+    struct session_code code;
     struct discards discards;
+    struct own_marks marks;
     struct temp_buffers temp_buffers;
     /* See login_settings.h. NULL if it has none. */
     struct params_ref *login_settings;
@@ -207,9 +276,10 @@ struct session {
     bool ran_prepare;
 
     /* Its channels (channels.c). */
-    bool unlistens;       /* the transaction may do more with them than add some */
-    bool unlisten;        /* the server listens to what is heard elsewhere now */
-    bool listen_answered; /* a LISTEN was answered; the server tells until the transaction ends */
+    bool unlistens; /* the transaction may do more with them than add some */
+    bool unlisten;  /* the server listens to what is heard elsewhere now */
+    /* The session has gone on after a commit that may have had a LISTEN. */
+    bool listen_answered;
     uint8_t replayed;     /* enum session_replayed: they are on the server too, until then */
     uint8_t undo;         /* enum session_undo: does a rollback take them away? */
     struct list *sync_in; /* it waits for all that was sent before (listen_sync); NULL: not */

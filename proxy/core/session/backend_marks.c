@@ -1,0 +1,68 @@
+#include "backend_marks.h"
+
+#include "replication/base/bug.h"
+#include "backend_caches.h"
+
+enum { HOLD_PER_QUERY_TIME = 100 };
+
+/* This is FNV-1a. */
+uint32_t marks_name_key(struct slice name)
+{
+    uint32_t key = 2166136261U;
+    for (size_t i = 0; i < name.n; i++)
+        key = (key ^ (uint8_t)str_lower(name.p[i])) * 16777619U;
+    return key;
+}
+
+void marks_add_name(struct backend_marks *b, uint64_t serial, uint32_t key)
+{
+    if (key_set_add(&b->names, key))
+        b->named_by = cache_add_user(b->named_by, serial);
+}
+
+void marks_add_path(struct backend_marks *b, const struct session_marks *s)
+{
+    b->path = b->compiled_by == 0 || b->path == s->path ? s->path : MARK_PATH_UNKNOWN;
+    b->compiled_by = cache_add_user(b->compiled_by, s->serial);
+}
+
+static bool has_same_path(const struct backend_marks *b, const struct session_marks *s)
+{
+    return b->types.unambiguous || b->compiled_by == s->serial ||
+           (b->path != MARK_PATH_UNKNOWN && b->path == s->path);
+}
+
+bool marks_are_foreign(const struct backend_marks *b, const struct session_marks *s)
+{
+    return (b->named_by != s->serial && !key_set_contains(s->names, &b->names)) ||
+           (s->may_compile && b->compiled_by != 0 && !has_same_path(b, s));
+}
+
+bool marks_would_grow(const struct backend_marks *b, const struct session_marks *s)
+{
+    return (b->named_by != s->serial && !key_set_contains(&b->names, s->names)) ||
+           (s->compiles && !has_same_path(b, s));
+}
+
+enum types_verdict marks_judge_types(const struct backend_marks *b, struct types_question q)
+{
+    const struct seen_types *t = &b->types;
+    if (q.list == 0)
+        return TYPES_CURRENT;
+    if (t->list != q.list)
+        return b->may_have_compiled ? TYPES_STALE : TYPES_ASK;
+    const usec_t age = q.now - t->asked_at;
+    const bool holds = age < MARKS_TYPES_HOLD || age < HOLD_PER_QUERY_TIME * t->took;
+    return holds && t->asked_at > q.since ? TYPES_CURRENT : TYPES_ASK;
+}
+
+bool marks_see_types(struct backend_marks *b, const struct seen_types *seen)
+{
+    BUG_ON(seen->list == 0);
+    const bool same = seen->list == b->types.list && seen->definitions != 0 &&
+                      seen->definitions == b->types.definitions;
+    if (b->may_have_compiled && !same)
+        return false;
+    b->types = *seen;
+    return true;
+}
