@@ -12,6 +12,7 @@ use Test::More;
 
 my $c = TanistCluster->new(replicas => 1);
 $c->sql('pg1', 'CREATE TABLE t (a int PRIMARY KEY, b text); GRANT ALL ON t TO app', 'app');
+$c->sql('pg1', "CREATE FUNCTION here() RETURNS int LANGUAGE sql STABLE AS 'SELECT inet_server_port()'", 'app');
 $c->wait_catchup;
 my $t = Tanist->new(cluster => $c, settings => { 'pool *' => { max_prepared_statements => 4 } });
 $t->start;
@@ -138,16 +139,19 @@ same('a name that is not known', be('s') . $sync, 1);
 }
 
 # What an error skips binds nobody, least of all to the replica that read in front of it: a table can be made afterwards.
+# At the default level the read would use the primary whenever the replica is slow to replay the last round's table.
 {
     my $seed = pbe('', 'SELECT setseed(0.5)') . $sync;
-    my $read = pbe('', 'SELECT 1') . pbe('', 'SELECT 1; SELECT 2') . Wire::flush();
+    my $replica = $c->node('pg2')->port;
+    my $read = pbe('', 'SELECT here()') . pbe('', 'SELECT 1; SELECT 2') . Wire::flush();
     for my $known (1, 0) {
         my $what = $known ? 'skipped when the error is known' : 'skipped right behind the Flush';
-        my $p = $t->wire;
+        my $p = $t->wire('app', parameters => { 'tanist.consistency' => 'eventual' });
+        poll_until(sub { $p->value('SELECT here()') == $replica });
         $p->send_raw($read . ($known ? '' : $seed));
         my @got;
         push @got, $p->read_message until @got && $got[-1][0] eq 'E';
-        is(summary(@got), '1 2 D:1 C:SELECT 1 E:42601', "$what: a read, an error");
+        is(summary(@got), "1 2 D:$replica C:SELECT 1 E:42601", "$what: a read on the replica, an error");
         is(talk($p, $known ? $seed : '', 1), 'Z:I', "$what: the rest is not run");
         is(talk($p, pbe('', 'SELECT 3') . $sync, 1), '1 2 D:3 C:SELECT 1 Z:I', "$what: the session reads");
         eventually_ok(sub { my @pins = $t->console("SHOW PINS"); !@pins }, "$what: nobody is bound");
