@@ -38,7 +38,9 @@ void watch_end(struct watch *k, const struct err *e)
         watch_set_poll(s);
 }
 
-static void on_watch_result(void *arg, const struct query_result *r, const struct err *failure)
+/* Inlined where k is a member of another struct, it makes GCC warn of the free(). */
+static NOINLINE void on_watch_result(void *arg, const struct query_result *r,
+                                     const struct err *failure)
 {
     struct watch *k = arg;
     struct err e = *failure;
