@@ -27,6 +27,7 @@
     X(INVALID_AUTHORIZATION, "28000", FATAL)                                          \
     X(INVALID_PASSWORD, "28P01", FATAL)                                               \
     X(INVALID_CURSOR_NAME, "34000", ERROR)                                            \
+    X(INVALID_SAVEPOINT, "3B001", ERROR)                                              \
     X(INVALID_CATALOG_NAME, "3D000", FATAL)  /* no such database */                   \
     X(SERIALIZATION_FAILURE, "40001", ERROR) /* certainly not committed: try again */ \
     X(DEADLOCK_DETECTED, "40P01", ERROR)                                              \

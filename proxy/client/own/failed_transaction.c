@@ -111,6 +111,12 @@ bool client_end_lost(struct client *c, bool chains)
 /* Returns true if the statement may end the lost transaction. Otherwise sends an error. */
 static bool may_end(struct client *c, unsigned kind)
 {
+    static const struct errresp no_savepoint = {.code = ERRRESP_INVALID_SAVEPOINT,
+                                                .message = "savepoint does not exist"};
+    if (kind == EXIT_TO_SAVEPOINT && c->tx.end == TX_REFUSED && !c->tx.is_nested) {
+        client_say(c, &no_savepoint);
+        return false;
+    }
     /* The savepoint is lost too. Frameworks report this error in place of the first one, so it must
      * name the loss again. */
     if (kind == EXIT_TO_SAVEPOINT) {
