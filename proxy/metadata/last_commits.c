@@ -382,11 +382,6 @@ lsn_t last_commits_seen(const struct proxy *p, int cluster)
     return atomic_load(&commits_of(p, cluster)->seen);
 }
 
-lsn_t last_commits_shared(const struct proxy *p, int cluster)
-{
-    return atomic_load(&commits_of(p, cluster)->shared);
-}
-
 void last_commits_end(struct proxy *p, int cluster)
 {
     atomic_store(&commits_of(p, cluster)->seen, 0);

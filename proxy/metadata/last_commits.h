@@ -64,8 +64,6 @@ void last_commits_end(struct proxy *p, int cluster);
 struct table_commits last_commits_of(const struct proxy *p, int cluster,
                                      const struct catalog_ref *catalog,
                                      const struct table_reads *reads);
-/* Returns the end of the last commit that may have changed a role or a database, or 0. */
-lsn_t last_commits_shared(const struct proxy *p, int cluster);
 /* Returns gate_first_unseen() for the commits of the stream. It takes a lock. */
 lsn_t last_commits_first_unseen(const struct proxy *p, int cluster, const struct gate_snapshot *s,
                                 lsn_t shown);

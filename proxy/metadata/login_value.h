@@ -26,6 +26,8 @@ struct login_value {
     bool reusable;
     /* The OID of the role is 0 if there is none, or if it is not known. */
     uint32_t oid;
+    /* The hash of ROLES_DEFAULTS_SQL for that role, or 0 if it was not read. */
+    uint64_t defaults;
     /* Each kind fills one member. Pointers lead to the extra bytes. */
     union {
         struct {

@@ -13,27 +13,31 @@
 
 enum { ROLE_QUERIES_MAX = 512, THREADS_MAX = 256 };
 enum { QUERY_SEC = 10, OID_QUERY_SEC = 2, PASSWD_ROOM = 16 * 1024 };
-enum { COL_RECOVERY, COL_CAN_LOGIN, COL_MEMBER_OF, COL_OID, COL_NR };
+enum { COL_RECOVERY, COL_CAN_LOGIN, COL_MEMBER_OF, COL_OID, COL_DEFAULTS };
 
 /* Every grant counts, with or without INHERIT and SET, and a superuser has no others: is_member_of_role_nosuper() in acl.c. */
 /* clang-format off */
-#define ROLE_SQL(condition)                                                                        \
+#define ROLE_SQL(condition, more)                                                                  \
     "WITH RECURSIVE u AS (SELECT oid, rolcanlogin FROM pg_roles WHERE " condition "),"             \
     " m(oid) AS (SELECT oid FROM u UNION SELECT roleid FROM pg_auth_members a, m"                  \
     "  WHERE a.member = m.oid)"                                                                    \
     " SELECT pg_is_in_recovery(), (SELECT rolcanlogin FROM u),"                                    \
     " (SELECT " RAW_NAME_SQL("rolname") " FROM pg_roles r WHERE r.oid = m.oid)"                    \
-    ", (SELECT oid FROM u) FROM (SELECT) one LEFT JOIN m ON true"
-#define OID_SQL(condition)                                                                         \
-    "SELECT pg_is_in_recovery(), rolcanlogin, NULL, oid FROM (SELECT) one"                         \
+    ", (SELECT oid FROM u)" more " FROM (SELECT) one LEFT JOIN m ON true"
+#define OID_SQL(condition, more)                                                                   \
+    "SELECT pg_is_in_recovery(), rolcanlogin, NULL, oid" more " FROM (SELECT) one"                 \
     " LEFT JOIN pg_roles ON " condition
+/* The first index says whether the query reads memberships, the second whether it reads defaults. */
+#define VARIANTS(condition)                                                                        \
+    {{OID_SQL(condition, ""), OID_SQL(condition, ROLES_DEFAULTS_SQL("pg_roles.oid"))},             \
+     {ROLE_SQL(condition, ""), ROLE_SQL(condition, ROLES_DEFAULTS_SQL("(SELECT oid FROM u)"))}}
 /* clang-format on */
 
 /* Only a name in ASCII is the same in every encoding, and can use the index. */
 #define BY_ASCII "rolname = $1::name"
 #define BY_BYTES RAW_NAME_SQL("rolname") " = $1"
-static const char *const ascii_sql[] = {OID_SQL(BY_ASCII), ROLE_SQL(BY_ASCII)};
-static const char *const raw_sql[] = {OID_SQL(BY_BYTES), ROLE_SQL(BY_BYTES)};
+static const char *const ascii_sql[][2] = VARIANTS(BY_ASCII);
+static const char *const raw_sql[][2] = VARIANTS(BY_BYTES);
 
 static const struct check_kind members_check = {.name = "memberships",
                                                 .effect = "logins that need it are refused"};
@@ -41,7 +45,7 @@ static const struct check_kind members_check = {.name = "memberships",
 static struct login_value *role_of(const struct query_result *r, struct err *e)
 {
     const int n = query_n_rows(r);
-    if (n < 1 || query_n_cols(r) != COL_NR) {
+    if (n < 1 || query_n_cols(r) <= COL_OID) {
         err_set(e, ERR_PROTO, "the query for a role gave an unexpected result");
         return NULL;
     }
@@ -53,6 +57,7 @@ static struct login_value *role_of(const struct query_result *r, struct err *e)
     v->from_replica = slice_eq(slice_of(query_text(r, 0, COL_RECOVERY)), "t");
     v->reusable = !v->from_replica;
     v->exists = identity_parse_oid(slice_of(query_text(r, 0, COL_OID)), &v->oid);
+    v->defaults = roles_parse_defaults(r, COL_DEFAULTS);
     v->can_login = slice_eq(slice_of(query_text(r, 0, COL_CAN_LOGIN)), "t");
     v->roles.names = names;
     for (int row = 0; row < n; row++, name += RAW_NAME_MAX + 1)
@@ -78,11 +83,12 @@ static void read_role(struct login_entry *e, const struct login_request *first)
 {
     const char *user = first->key.subject.user;
     const bool ascii = slice_is_ascii(slice_of(user)), memberships = e->key.kind == LOOKUP_ROLE;
+    const bool defaults = roles_read_defaults(&e->read_terms);
     struct err why = {0};
     char hex[RAW_NAME_HEX_ROOM];
     raw_name_encode(user, hex);
     const struct query_spec spec = {.cluster = e->key.subject.cluster,
-                                    .sql = (ascii ? ascii_sql : raw_sql)[memberships],
+                                    .sql = (ascii ? ascii_sql : raw_sql)[memberships][defaults],
                                     .params = {ascii ? user : hex},
                                     .n_params = 1,
                                     .timeout =

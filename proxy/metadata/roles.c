@@ -103,6 +103,12 @@ const struct roles_status *roles_status_of(const struct worker *w, int cluster)
     return &w->proxy->metadata->copies[w->id][cluster].roles;
 }
 
+uint64_t roles_parse_defaults(const struct query_result *r, int column)
+{
+    const bool has_column = query_n_rows(r) > 0 && query_n_cols(r) > column;
+    return has_column ? slice_hash(slice_of(query_text(r, 0, column))) | 1 : 0;
+}
+
 bool roles_primary_is_up(const struct topology *t)
 {
     return t && t->writer >= 0 && t->nodes[t->writer].unreadable != READ_DOWN;

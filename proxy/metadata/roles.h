@@ -63,6 +63,22 @@ struct roles {
     } run;
 };
 
+/* A further column for the query of a login. It changes with each ALTER ROLE or ALTER DATABASE ... SET
+ * that may concern the role with this OID. */
+#define ROLES_DEFAULTS_SQL(oid)                                                          \
+    ", (SELECT concat('#', sum(hashtextextended(s.xmin::text, setdatabase::int8 << 32 |" \
+    " setrole::int8))) FROM pg_db_role_setting s WHERE setrole IN (0, " oid "))"
+
+/* Returns true if a query that begins under these terms should have that column. The monitor may lack
+ * the right to it, which must fail no login, and the watch shows that it has the right. */
+static inline bool roles_read_defaults(const struct login_terms *t)
+{
+    return t->now < t->watched_until;
+}
+
+/* Returns the hash of that column, or 0 if the result lacks it. */
+uint64_t roles_parse_defaults(const struct query_result *r, int column);
+
 /* The second query reads pg_roles. It has no rows if pg_authid may be read. */
 extern const char roles_sql[], roles_sql_public[];
 /* These give only the first column, and take no parameters. */

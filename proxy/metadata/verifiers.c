@@ -15,10 +15,12 @@ static const struct check_kind auth_check = {.name = "auth_query",
 
 /* This runs in place of the default auth_query. It gives the same verifiers, and what else PostgreSQL checks at a login. It reads no
  * further column of pg_authid, because a grant may name the columns. */
-static const char STANDING_SQL[] =
-    "SELECT rolname, rolpassword, rolcanlogin, expired, role FROM pg_authid,"
-    " (SELECT rolvaliduntil < now(), oid FROM pg_roles WHERE rolname = $1) r(expired, role)"
-    " WHERE rolname = $1";
+#define STANDING_SQL(more)                                                                   \
+    "SELECT rolname, rolpassword, rolcanlogin, expired, role" more " FROM pg_authid,"        \
+    " (SELECT rolvaliduntil < now(), oid FROM pg_roles WHERE rolname = $1) r(expired, role)" \
+    " WHERE rolname = $1"
+static const char *const standing_sql[] = {STANDING_SQL(""),
+                                           STANDING_SQL(ROLES_DEFAULTS_SQL("role"))};
 
 bool verifiers_by_default_query(const struct config *c)
 {
@@ -57,8 +59,10 @@ static void parse_verifier(struct login_value *v, const struct query_result *r, 
     v->exists = verifier && v->standing != STANDING_EXPIRED &&
                 str_copy(v->verifier, sizeof(v->verifier), verifier);
     v->reusable = v->exists && v->standing == STANDING_GOOD;
-    if (has_row && is_default)
-        (void)identity_parse_oid(slice_of(query_text(r, 0, 4)), &v->oid);
+    if (!has_row || !is_default)
+        return;
+    (void)identity_parse_oid(slice_of(query_text(r, 0, 4)), &v->oid);
+    v->defaults = roles_parse_defaults(r, 5);
 }
 
 static bool all_may_do_without(const struct login_entry *e)
@@ -111,7 +115,9 @@ void verifiers_read(struct login_entry *e, const struct login_request *first)
     const struct proxy *p = e->cache->proxy;
     const bool is_default = verifiers_by_default_query(p->conf);
     const struct query_spec spec = {.cluster = first->key.subject.cluster,
-                                    .sql = is_default ? STANDING_SQL : p->conf->auth.auth_query,
+                                    .sql = is_default
+                                               ? standing_sql[roles_read_defaults(&e->read_terms)]
+                                               : p->conf->auth.auth_query,
                                     .params = {first->key.subject.user},
                                     .n_params = 1,
                                     .timeout = 10 * USEC_PER_SEC,

@@ -44,8 +44,8 @@ struct group_role {
     /* A client has found another role at this time, so logins wait for a later answer. */
     usec_t expected_at;
     uint32_t expected;
-    /* The result of last_commits_shared that a login has last waited for. */
-    lsn_t shared_commit;
+    /* The login_value.defaults that a login has last waited for, or 0. */
+    uint64_t expected_defaults;
     /* Older server connections have other defaults, and are not used if there can be new ones. */
     usec_t since;
     usec_t altered_at; /* the last change of the role or its defaults was learned then; 0: none */
@@ -75,9 +75,9 @@ bool roles_known(struct pool_group *g);
 /* Takes the OID that a client has read for the group's user, or 0 for no role. If the group knows
  * otherwise, roles_known() is false until the manager has asked again. */
 void roles_expect(struct pool_group *g, uint32_t oid);
-/* Call this for each login. If the WAL stream has shown a change of any role or database since the
- * last one, roles_known() is false until the manager has asked again. */
-void roles_follow_stream(struct pool_group *g);
+/* Takes the login_value.defaults that a client has read. Unless the last one has read the same,
+ * roles_known() is false until the manager has asked again. */
+void roles_expect_defaults(struct pool_group *g, uint64_t defaults);
 /* Returns true if a connection that has just logged in has the group's role. While the manager
  * gets no answers, one to the primary gives the group its role instead. */
 bool roles_admit(struct server *s);

@@ -1,6 +1,5 @@
 /* Is a worker's knowledge of roles up to date? If not, it asks the manager. */
 #include "pool.h"
-#include "proxy/metadata/last_commits.h"
 #include "proxy/metadata/roles.h"
 #include "proxy/context/worker.h"
 
@@ -18,15 +17,15 @@ bool roles_known(struct pool_group *g)
     return false;
 }
 
-/* A session keeps its defaults for life, so it must not begin with outdated ones. Clients that keep
- * coming must not put off those that wait. */
-void roles_follow_stream(struct pool_group *g)
+/* A session keeps its defaults for life, so it must not begin with outdated ones. A login reads none
+ * while the watch is overdue, which one run ends, or while the watch fails. */
+void roles_expect_defaults(struct pool_group *g, uint64_t defaults)
 {
-    const lsn_t commit = last_commits_shared(g->w->proxy, g->cluster);
-    if (g->replication || commit == 0 || commit == g->role.shared_commit ||
-        g->role.expected_at > roles_status_of(g->w, g->cluster)->asked_at)
+    const bool is_expected =
+        defaults ? defaults == g->role.expected_defaults : roles_status_of(g->w, g->cluster)->blind;
+    if (g->replication || is_expected)
         return;
-    g->role.shared_commit = commit;
+    g->role.expected_defaults = defaults;
     g->role.expected_at = worker_now();
 }
 

@@ -11,6 +11,8 @@
 static void renew(struct pool_group *g)
 {
     g->role.since = worker_now();
+    /* A RESET can bring the former hash back. */
+    g->role.expected_defaults = 0;
     LIST_FOR_EACH (n, &g->params)
         params_become(&LIST_ENTRY(n, struct params_ref, node)->told, NULL);
 }

@@ -5,7 +5,6 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
-use Current;
 use Tanist;
 use TestEnv qw(true_within);
 use Test::More;
@@ -42,7 +41,7 @@ sub answers
 
 sub are_alike { my ($twins, $name) = @_; return is_deeply(answers($twins->[1]), answers($twins->[0]), $name) }
 
-# The WAL stream shows a direct change. The value of work_mem tells the changes apart.
+# The value of work_mem tells the changes apart.
 my $changes = 0;
 
 sub alter
@@ -51,8 +50,6 @@ sub alter
     my $mark = (5 + $changes++) . 'MB';
     $sql .= "; ALTER DATABASE app SET work_mem = '$mark'";
     $how eq 'directly' ? $c->sql('pg1', $sql) : $t->safe_psql('app', $sql, user => 'tanist');
-    my $lsn = $c->sql('pg1', 'SELECT pg_current_wal_flush_lsn()');
-    true_within(sub { !Current::stream($t, $lsn) }) or die "the WAL stream has not reached $lsn\n";
     is($t->wire->value('SELECT current_setting($$work_mem$$) WHERE txid_current() > 0'), $mark, "a new session gets the defaults that were changed $how");
     $c->wait_catchup;
     return;
@@ -113,6 +110,16 @@ alter('directly', 'ALTER ROLE app SET role = worker');
 $idle = $t->wire;
 alter('directly', 'ALTER ROLE app RESET role; REVOKE worker FROM app');
 is_closed($idle, 'role', 'worker', 'a setting');
+
+# A login reads the verifier of its role, or with another auth_query only the OID.
+my $admin = $t->wire('app', user => 'tanist', port => $c->node('pg1')->port);
+$t->set(routing => wal_stream => 'off');
+for my $query (undef, q('SELECT rolname, rolpassword FROM pg_authid WHERE rolname = $1')) {
+    $t->set(auth => auth_query => $query)->reload;
+    my @sizes = map { (5 + $changes++) . 'MB' } 1 .. 4;
+    my @seen  = map { $admin->value("ALTER DATABASE app SET work_mem = '$_'"); $t->wire->value('SHOW work_mem') } @sizes;
+    is("@seen", "@sizes", 'without the stream, the very next login gets a new default' . ($query ? ', also by another auth_query' : ''));
+}
 
 $t->stop;
 done_testing();

@@ -22,7 +22,7 @@ static void apply_verifier(struct client *c, const struct login_request *r)
     c->login->standing = v ? v->standing : STANDING_UNKNOWN;
     c->login->creds.read_at = v ? v->read_at : 0;
     if (v && v->oid)
-        c->login->role = (struct role_seen){.known = true, .oid = v->oid};
+        c->login->role = (struct role_seen){.known = true, .oid = v->oid, .defaults = v->defaults};
     client_auth_on_verifier(c, v && v->exists ? v->verifier : NULL, &r->err);
 }
 

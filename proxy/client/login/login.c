@@ -166,9 +166,10 @@ void client_login_enter(struct client *c)
     g->stats.logins++;
     const struct role_seen role = g->forced ? l->forced_role : l->role;
     client_role_learn(c, role.oid);
-    if (role.known)
+    if (role.known) {
         roles_expect(g, role.oid);
-    roles_follow_stream(g);
+        roles_expect_defaults(g, role.defaults);
+    }
     if (l->creds.kind != CRED_NONE)
         role_key_set(g, &l->creds);
     if (!session_join(&c->session, g, &l->params)) {

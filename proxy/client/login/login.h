@@ -33,6 +33,8 @@ struct role_seen {
     bool known;
     /* The OID is 0 if there was no such role, or if that is not known. */
     uint32_t oid;
+    /* See login_value.defaults. */
+    uint64_t defaults;
 };
 
 /* What is needed only until the client is in. It begins with what is secret, and only that is wiped. */

@@ -293,7 +293,7 @@ static bool find_oid(const struct attempt *a, const char *user, struct role_seen
     const struct login_value *role =
         lookups_get(c, by_rules ? LOOKUP_ROLE : LOOKUP_ROLE_OID, user, &e);
     if (role && !role->from_replica)
-        *out = (struct role_seen){.known = true, .oid = role->oid};
+        *out = (struct role_seen){.known = true, .oid = role->oid, .defaults = role->defaults};
     return role || e.code != 0;
 }
 
