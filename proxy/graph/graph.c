@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "replication/base/bug.h"
+#include "proxy/core/sql/code_effects.h"
 #include "graph_private.h"
 
 /* A row makes about this many nodes. */
@@ -32,6 +33,7 @@ static const struct phase {
     {.on_row = graph_pin_row},
     {.on_row = graph_mark_clause},
     {.on_row = graph_mark_function},
+    {.on_row = graph_mark_namesake},
     {.on_row = graph_scan},
     {.on_node = graph_list_setting},
     {.on_node = graph_list_asked, .asks = true},
@@ -126,12 +128,20 @@ void graph_add_row(struct graph *g, const char *const cells[GRAPH_COLUMNS])
     g->n_rows++;
 }
 
+static void begin_nodes(struct graph *g)
+{
+    g->n_buckets = NODES_OF_ROW * g->n_rows + 1;
+    g->buckets = graph_alloc(g, g->n_buckets * sizeof(struct node *));
+    if (!g->buckets)
+        return;
+    g->any_read = graph_name(g, NAME_USED, slice_of(CODE_ANY_RELATION));
+    g->any_write = graph_name(g, NAME_WRITTEN, slice_of(CODE_ANY_RELATION));
+}
+
 enum graph_state graph_step(struct graph *g)
 {
-    if (!g->buckets) {
-        g->n_buckets = NODES_OF_ROW * g->n_rows + 1;
-        g->buckets = graph_alloc(g, g->n_buckets * sizeof(struct node *));
-    }
+    if (!g->buckets)
+        begin_nodes(g);
     if (g->out_of_memory)
         return GRAPH_NO_MEMORY;
     if (g->phase == ARRAY_LEN(phases))

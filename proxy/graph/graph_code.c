@@ -37,6 +37,8 @@ static void on_name(void *arg, struct slice name, unsigned roles)
 {
     struct body *b = arg;
     struct node *used = graph_find(b->g, NAME_USED, name);
+    if (used == b->g->any_read && graph_is_harmless(b->g, b->row))
+        return;
     /* These system columns change without a commit. */
     if (slice_eq(name, "xmax") || slice_eq(name, "cmin") || slice_eq(name, "cmax"))
         slotset_add(&b->node->reads, SLOT_ANY_WRITE);
@@ -68,6 +70,10 @@ static void on_setting(void *arg, struct slice written, enum setting_use use)
     const struct body *b = arg;
     char buf[LEX_NAME_MAX + 1];
     struct slice name;
+    if (written.n == 0) {
+        b->node->facts |= FOOTPRINT_COMPUTES_NAMES;
+        return;
+    }
     if (!lex_name(&(struct lex_token){LEX_IDENT, written}, buf, &name))
         return;
     struct node *setting = graph_name(b->g, use == SETTING_ASKED ? NAME_ASKED : NAME_SET, name);
@@ -173,6 +179,9 @@ static void scan_function(struct body *b, const struct code_sink *sink)
     own.effects &= is_volatile ? EFFECTS_ALL : ~(unsigned)EFFECTS_OF_DDL;
     n->varies |= own.names_session;
     n->effects |= own.effects & ~n->ignored;
+    /* crosstab() and its like get their query as a value. */
+    if ((r->traits & TRAIT_C) && (r->traits & TRAIT_PACKAGED) && (own.effects & EFFECT_OPAQUE))
+        graph_use(b->g, n, b->g->any_read);
     const bool opaque = (own.facts & MENTIONS_OPAQUE) || (own.effects & EFFECT_OPAQUE);
     if (opaque)
         slotset_add(&n->reads, SLOT_ANY_WRITE);

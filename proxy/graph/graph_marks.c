@@ -19,7 +19,7 @@ void graph_mark_clause(struct graph *g, struct row *r)
     const struct slice prefix = {r->name, strcspn(r->name, ".")};
     function->has_path |= strcmp(r->name, "search_path") == 0;
     if (r->name[prefix.n] && !graph_find(g, NAME_MODULE, prefix))
-        add_facts(g, function, FOOTPRINT_SET_CLAUSE);
+        add_facts(g, function, table_map_add_clause(g->map, slice_of(r->name)));
 }
 
 void graph_mark_function(struct graph *g, struct row *r)
@@ -31,10 +31,17 @@ void graph_mark_function(struct graph *g, struct row *r)
         add_facts(g, graph_name(g, NAME_CALLED, slice_of(r->name)), FOOTPRINT_MOVES_SEQUENCE);
     if (!(r->traits & TRAIT_IMMUTABLE) && strcasestr(r->body, "search_path"))
         add_facts(g, n, FOOTPRINT_SETS_PATH);
-    /* An extension's own types change only with its functions, which are then compiled anew. */
-    if ((r->traits & (TRAIT_PLPGSQL | TRAIT_PACKAGED)) == TRAIT_PLPGSQL &&
-        declared_types_scan(&g->types, slice_of(r->body), n->has_path))
+    const unsigned traits = (n->has_path ? DECLARED_WITH_PATH : 0U) |
+                            (r->traits & TRAIT_PACKAGED ? DECLARED_BY_EXTENSION : 0U);
+    if ((r->traits & TRAIT_PLPGSQL) && declared_types_scan(&g->types, slice_of(r->body), traits))
         add_facts(g, n, FOOTPRINT_DECLARES_TYPES);
+}
+
+void graph_mark_namesake(struct graph *g, struct row *r)
+{
+    if (r->kind == ROW_FUNCTION && (r->traits & TRAIT_VOLATILE) && g->types.id != 0 &&
+        declared_types_may_hide(&g->types, slice_of(r->body)))
+        add_facts(g, graph_node(g, 'f', r->oid), FOOTPRINT_HIDES_TYPE);
 }
 
 void graph_mark_setter(struct graph *g, const struct row *r, struct slice name, const char *place)

@@ -132,6 +132,24 @@ bool graph_add_cause(struct node *n, enum pin_reach reach, const char *cause)
     return true;
 }
 
+static bool pass_causes(struct node *user, const struct node *n)
+{
+    const bool pins = graph_add_cause(user, REACH_ALL, n->pins[REACH_ALL]);
+    return graph_add_cause(user, REACH_CALLERS, n->pins[REACH_CALLERS]) || pins;
+}
+
+/* Dynamic SQL has all other effects anyway (EFFECTS_OF_OPAQUE). */
+static void pass_to_any(struct graph *g, struct node *any, const struct node *relation)
+{
+    const unsigned effects =
+        relation->effects & (EFFECTS_OF_LASTING_STATE | EFFECT_UNNAMED_SETTING) & ~any->effects;
+    const unsigned facts = relation->facts & FOOTPRINTS_OF_NAMES & ~any->facts;
+    any->effects |= effects;
+    any->facts |= facts;
+    if (pass_causes(any, relation) || effects || facts)
+        graph_enqueue(g, any);
+}
+
 /* A node returns to the queue only with a further bit or an earlier cause, so the closure ends, also with circles. */
 void graph_propagate(struct graph *g)
 {
@@ -139,6 +157,8 @@ void graph_propagate(struct graph *g)
     BUG_ON(!n);
     g->queue = n->next_queued;
     n->queued = false;
+    if (n->letter == 'r' || n->letter == 'w')
+        pass_to_any(g, n->letter == 'r' ? g->any_read : g->any_write, n);
     for (const struct edge *e = n->users; e; e = e->next) {
         struct node *user = e->user;
         const unsigned added = n->effects & ~user->ignored & ~user->effects;
@@ -146,12 +166,11 @@ void graph_propagate(struct graph *g)
         const bool writes = slotset_merge(&user->writes, &n->writes);
         const bool varies = n->varies && !user->varies && !user->ignored;
         const unsigned facts = facts_by_use(user, n) & ~user->facts;
-        const bool pins = graph_add_cause(user, REACH_ALL, n->pins[REACH_ALL]);
-        const bool calls = graph_add_cause(user, REACH_CALLERS, n->pins[REACH_CALLERS]);
+        const bool pins = pass_causes(user, n);
         user->facts |= facts;
         user->varies |= varies;
         user->effects |= added;
-        if (added || facts || varies || reads || writes || pins || calls)
+        if (added || facts || varies || reads || writes || pins)
             graph_enqueue(g, user);
     }
 }

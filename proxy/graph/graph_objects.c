@@ -28,7 +28,7 @@ static bool reads_without_slot(const struct row *r)
              strcmp(r->name, "loread") == 0));
 }
 
-/* The scanner knows these functions by their names, so the name gets no edge to the node. */
+/* The scanner knows these functions by their names, so the name needs no edge for their effects. */
 static void declare_builtin(struct graph *g, const struct row *r, struct node *n, struct node *name)
 {
     if ((r->traits & TRAIT_VOLATILE) &&
@@ -45,6 +45,9 @@ static void declare_builtin(struct graph *g, const struct row *r, struct node *n
     name->varies |= n->varies;
     if (n->effects & EFFECT_OPAQUE) {
         slotset_add(&n->reads, SLOT_ANY_WRITE);
+        /* The function gets its query or table as a value, and may run only reads. */
+        graph_use(g, n, r->traits & TRAIT_IMMUTABLE ? NULL : g->any_read);
+        graph_use(g, name, n);
         if (r->traits & TRAIT_VOLATILE)
             slotset_add(&n->writes, SLOT_ANY_TABLE);
     }

@@ -35,8 +35,7 @@ static bool is_of_harmless_extension(const struct row *r)
            strcmp(r->name, "run_job") != 0;
 }
 
-/* Returns whether the function's own code is known to keep nothing. What it calls still counts. */
-static bool is_harmless(const struct graph *g, const struct row *r)
+bool graph_is_harmless(const struct graph *g, const struct row *r)
 {
     return is_of_harmless_extension(r) || is_listed(g, slice_of(r->extension_name)) ||
            is_listed(g, slice_of(r->language));
@@ -67,7 +66,7 @@ void graph_pin_row(struct graph *g, struct row *r)
         pin(g, r, REACH_ALL, "is used by a view, a default or the like");
     else if ((r->traits &
               (TRAIT_BUILTIN | TRAIT_INTERNAL | TRAIT_SQL | TRAIT_PLPGSQL | TRAIT_IMMUTABLE)) ||
-             is_harmless(g, r))
+             graph_is_harmless(g, r))
         return;
     else if (!(r->traits & TRAIT_C))
         pin(g, r, REACH_ALL, "runs in an interpreter");
@@ -78,7 +77,7 @@ void graph_pin_row(struct graph *g, struct row *r)
 void graph_pin_body(struct graph *g, struct row *r, struct slice called)
 {
     BUG_ON(r->kind != ROW_FUNCTION);
-    if (graph_is_trusted(r) || (called.n > 0 ? is_listed(g, called) : is_harmless(g, r)))
+    if (graph_is_trusted(r) || (called.n > 0 ? is_listed(g, called) : graph_is_harmless(g, r)))
         return;
     pin(g, r, REACH_ALL,
         called.n == 0                     ? "executes a command that it does not spell out"

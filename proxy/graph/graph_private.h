@@ -156,6 +156,8 @@ struct graph {
     bool out_of_memory;
     /* This node is returned when there is no memory for another one. */
     struct node spare;
+    /* These are NAME_USED and NAME_WRITTEN of CODE_ANY_RELATION. */
+    struct node *any_read, *any_write;
 
     struct row *rows;
     size_t n_rows;
@@ -217,13 +219,16 @@ bool graph_is_plain(const struct row *r);
  * as reported by code_sink.on_pin. */
 void graph_pin_row(struct graph *g, struct row *r);
 void graph_pin_body(struct graph *g, struct row *r, struct slice called);
+/* Returns whether the function's own code is known to keep nothing. What it calls still counts. */
+bool graph_is_harmless(const struct graph *g, const struct row *r);
 /* Gives the node EFFECT_PINS if a pin has reached it. */
 void graph_pin_node(struct graph *g, struct node *n);
 
-/* graph_marks.c. The first two give a function the FOOTPRINTS_OF_MARKS that its SET clauses and its
- * body show. The third records that a body sets the folded name at that place. */
+/* graph_marks.c. The first three give a function the FOOTPRINTS_OF_MARKS that its SET clauses and its
+ * body show. The last records that a body sets the folded name at that place. */
 void graph_mark_clause(struct graph *g, struct row *r);
 void graph_mark_function(struct graph *g, struct row *r);
+void graph_mark_namesake(struct graph *g, struct row *r);
 void graph_mark_setter(struct graph *g, const struct row *r, struct slice name, const char *place);
 
 /* graph_files.c. Returns the slot of a relation's rows, which for a partition is that of its root. */

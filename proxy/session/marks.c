@@ -5,6 +5,7 @@
 #include "proxy/core/sql/declared_types.h"
 #include "proxy/metadata/catalog_ref.h"
 #include "proxy/metadata/last_commits.h"
+#include "proxy/pool/group_catalog.h"
 #include "proxy/pool/last_writes.h"
 #include "proxy/pool/pool.h"
 #include "proxy/wire/decode.h"
@@ -29,11 +30,19 @@ static bool wants_number_of(const struct session *ss, const struct server *s)
     return (ss->asks & TOUCH_SEQUENCE) && !ss->touches && session_owns(ss, s);
 }
 
+/* A migration that the catalog lacks may have made a function, a view or a policy ask for a name. */
+static bool may_ask_unseen(const struct session *ss)
+{
+    const unsigned facts = ss->batch->footprint.facts;
+    return (facts & FOOTPRINT_USER_CODE) ||
+           ((facts & FOOTPRINT_SEES_DATA) && !group_catalog_is_vouched(ss->group));
+}
+
 /* The session-state query notices names too, if it asks for all settings. */
 static bool may_notice(const struct session *ss, const struct server *s)
 {
     return ss->marks.batch.asks || (ss->asks & TOUCH_CUSTOM) ||
-           (session_may_change_backend(ss) && !wants_number_of(ss, s)) ||
+           ((session_may_change_backend(ss) || may_ask_unseen(ss)) && !wants_number_of(ss, s)) ||
            (ss->loan && (ss->batch->facts & FACT_ALL_SETTINGS));
 }
 

@@ -19,6 +19,8 @@ struct session;
  * far as that has arrived, or {0}. */
 void marks_note(struct session *ss, const struct classification *k, struct slice sql,
                 struct slice values);
+/* Notes a statement that the batch has only parsed. Its Bind will be noted with its values. */
+void marks_note_parsed(struct session *ss, const struct classification *k, struct slice sql);
 
 enum marks_fit {
     MARKS_UNFIT = 0,

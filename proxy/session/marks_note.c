@@ -3,6 +3,7 @@
 
 #include "replication/base/bug.h"
 #include "proxy/context/worker.h"
+#include "proxy/core/sql/declared_types.h"
 #include "proxy/core/sql/set_order.h"
 #include "proxy/core/sql/set_parse.h"
 #include "proxy/metadata/catalog_ref.h"
@@ -34,10 +35,7 @@ struct statement_note {
 static void on_found(void *arg, struct slice name, enum setting_scope scope)
 {
     const struct statement_note *n = arg;
-    if (name.n > 0 || scope == SETTING_DEFINED)
-        return;
-    n->ss->marks.computes_names = true;
-    (void)marks_add_key(&n->ss->marks.names, MARK_COMPUTED_NAMES);
+    n->ss->marks.computes_names |= name.n == 0 && scope != SETTING_DEFINED;
 }
 
 static void note_path_step(const struct statement_note *n, const struct setting_step *step)
@@ -109,6 +107,25 @@ static NOINLINE void note_statements(struct session *ss, const struct classifica
     }
 }
 
+static bool is_do_block(const struct classification *k)
+{
+    return k->reason == REASON_UTILITY && slice_ieq(k->token, "do");
+}
+
+/* The footprint of DO and EXECUTE does not show what they call. */
+static NOINLINE void note_unseen_code(struct session *ss, const struct classification *k,
+                                      struct slice sql)
+{
+    const struct declared_types *types = marks_types_of(ss);
+    const bool calls_any =
+        is_do_block(k) || (k->reason == REASON_PREPARED && (k->touches & TOUCH_EXECUTE));
+    const unsigned unseen = calls_any ? ss->group->catalog->tables->named_marks : 0U;
+    ss->marks.computes_names |= (unseen & FOOTPRINTS_OF_NAMES) != 0;
+    if (((k->footprint.facts | unseen) & FOOTPRINT_HIDES_TYPE) ||
+        (types && (k->touches & TOUCH_TEMP) && declared_types_may_hide(types, sql)))
+        (void)marks_add_key(&ss->marks.names, MARK_TEMP_TYPES);
+}
+
 /* -- cached numbers ---------------------------------------------------------------------------- */
 
 /* Returns a key that writes share if they draw from the same sequences. */
@@ -129,7 +146,7 @@ static NOINLINE void note_write(struct session *ss, const struct classification 
 {
     struct own_marks *m = &ss->marks;
     const uint32_t key = draw_key(k, sql, values);
-    m->batch.is_code |= k->reason == REASON_UTILITY && slice_ieq(k->token, "do");
+    m->batch.is_code |= is_do_block(k);
     if (!marks_add_key(&m->draws, key))
         return;
     m->drew_at = worker_now();
@@ -156,9 +173,18 @@ void marks_note(struct session *ss, const struct classification *k, struct slice
     ss->marks.ran_ddl |= (k->defines & DEFINES_NAMES) && k->reason == REASON_UTILITY;
     b->asks |= (k->touches & TOUCH_CUSTOM) != 0;
     b->path.unknown |= (k->footprint.facts & FOOTPRINT_SETS_PATH) != 0;
-    if (UNLIKELY(k->footprint.facts & FOOTPRINT_SET_CLAUSE))
-        (void)marks_add_key(&ss->marks.names, MARK_CLAUSE_NAMES);
+    if (UNLIKELY(k->footprint.facts & FOOTPRINTS_OF_NAMES))
+        marks_note_code(ss, &k->footprint, NULL);
+    if (k->each != CLASS_READ && ref && UNLIKELY(ref->tables->named_marks != 0))
+        note_unseen_code(ss, k, sql);
     if ((k->each & (CLASS_WRITE | CLASS_UNKNOWN)) && ref &&
         (ref->cat.facts & CATALOG_FACT_CACHED_SEQUENCES))
         note_write(ss, k, sql, values);
+}
+
+void marks_note_parsed(struct session *ss, const struct classification *k, struct slice sql)
+{
+    const bool computes_names = ss->marks.computes_names;
+    marks_note(ss, k, sql, (struct slice){0});
+    ss->marks.computes_names = computes_names;
 }

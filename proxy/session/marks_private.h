@@ -17,6 +17,9 @@ static inline const struct declared_types *marks_types_of(const struct session *
 bool marks_add_key(struct key_set **set, uint32_t key);
 /* Notes that the session has set this name. */
 void marks_note_name(struct session *ss, const char *name);
+/* Notes the names that the code of a footprint sets by SET clauses, or computes. Unless s is NULL, the
+ * session has left them there. */
+void marks_note_code(struct session *ss, const struct footprint *f, struct server *s);
 /* Returns true if code of other sessions may have set a name on s that the group has learned since,
  * and that this session lacks. */
 bool marks_has_unlisted_names(const struct session *ss, const struct server *s);

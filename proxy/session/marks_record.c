@@ -73,7 +73,7 @@ uint64_t marks_path_key(const struct session *ss)
 
 bool marks_allow_sharing(const struct session *ss)
 {
-    return !marks_batch_compiles(ss) && !(ss->batch->footprint.facts & FOOTPRINT_SET_CLAUSE);
+    return !marks_batch_compiles(ss) && !(ss->batch->footprint.facts & FOOTPRINTS_OF_NAMES);
 }
 
 /* -- recording --------------------------------------------------------------------------------- */
@@ -85,17 +85,41 @@ void marks_add_unlisted(const struct session *ss, struct server *s)
     s->unlisted_by = cache_add_user(s->unlisted_by, ss->serial);
 }
 
+static void leave_name(const struct session *ss, struct server *s, const char *name)
+{
+    if (is_mark(ss, &s->own_defaults.login, name))
+        marks_add_name(&s->marks, ss->serial, marks_name_key(slice_of(name)));
+}
+
+/* The bits of an earlier table map stand for names that are no longer known. */
+void marks_note_code(struct session *ss, const struct footprint *f, struct server *s)
+{
+    const struct table_map *map = ss->group->catalog ? ss->group->catalog->tables : NULL;
+    const bool is_current = map && map->id == f->map_id;
+    ss->marks.computes_names |= !is_current || (f->facts & FOOTPRINT_COMPUTES_NAMES);
+    for (unsigned i = 0; is_current && i < TABLE_MAP_CLAUSES; i++) {
+        if (!(f->facts & (unsigned)FOOTPRINT_FIRST_CLAUSE << i))
+            continue;
+        marks_note_name(ss, map->clauses[i]);
+        if (s)
+            leave_name(ss, s, map->clauses[i]);
+    }
+}
+
 static void leave_batch(struct session *ss, struct server *s)
 {
     const unsigned facts = ss->batch->footprint.facts;
-    if (UNLIKELY(facts & FOOTPRINT_SET_CLAUSE))
-        marks_add_name(&s->marks, ss->serial, MARK_CLAUSE_NAMES);
-    if (UNLIKELY(ss->marks.computes_names))
-        marks_add_name(&s->marks, ss->serial, MARK_COMPUTED_NAMES);
+    if (UNLIKELY(facts & FOOTPRINTS_OF_NAMES))
+        marks_note_code(ss, &ss->batch->footprint, s);
+    if (UNLIKELY(ss->marks.computes_names)) {
+        (void)marks_add_key(&ss->marks.names, marks_computed_key(ss->serial));
+        marks_add_name(&s->marks, ss->serial, marks_computed_key(ss->serial));
+    }
     if (LIKELY(!marks_batch_compiles(ss)))
         return;
-    marks_add_path(&s->marks,
-                   &(struct session_marks){.serial = ss->serial, .path = marks_path_key(ss)});
+    marks_add_path(&s->marks, &(struct session_marks){.serial = ss->serial,
+                                                      .names = ss->marks.names,
+                                                      .path = marks_path_key(ss)});
     /* The function may have seen DDL that is then rolled back. */
     if ((facts & FOOTPRINT_DECLARES_TYPES) && ss->marks.ran_ddl)
         s->marks.types.list = 0;
@@ -108,12 +132,6 @@ void marks_batch_ends(struct session *ss)
     ss->marks.path = ss->marks.batch.path;
     if (UNLIKELY(ss->batch->footprint.facts & FOOTPRINT_MOVES_SEQUENCE) || ss->marks.batch.is_code)
         ss->marks.drew_at = worker_now();
-}
-
-static void leave_name(const struct session *ss, struct server *s, const char *name)
-{
-    if (is_mark(ss, &s->own_defaults.login, name))
-        marks_add_name(&s->marks, ss->serial, marks_name_key(slice_of(name)));
 }
 
 /* On a backend that fitted, the name can only be the session's own. */

@@ -30,7 +30,7 @@ PlPerl::create_remember($c, 'app') unless $no_plperl;
 $c->wait_catchup;
 
 # With one worker, sessions that take turns get the same server connection.
-my $t = Tanist->new(cluster => $c, settings => { tanist => { workers => 1 }, 'pool *' => { pool_size => 5 } });
+my $t = Tanist->new(cluster => $c, env => { TANIST_CURRENT_CATALOG => 1 }, settings => { tanist => { workers => 1 }, 'pool *' => { pool_size => 5 } });
 $t->start;
 $t->wait_current;
 
@@ -108,6 +108,27 @@ subtest 'functions' => sub {
     }
     my $err = ($t->cli('check', '--live', '--set', 'routing.stateless_functions=remember'))[2];
     is(join(' ', sort $err =~ /^warning: in database app, (\S+) pins/mg), 'public.homemade() public.joins() public.runs()', 'check --live lists them');
+};
+
+subtest 'code behind a computed name' => sub {
+    my @reads  = (q(SELECT counts('heard', 'sound', 1, 1)), q(SELECT query_to_xml('TABLE he' || 'ard', false, false, '')));
+    my $write  = q(SELECT empties('stamped'));
+    my $causes = sub {
+        $t->wait_current;
+        return join ' ', map { my $w = login('tanist'); $w->value($_); my $pin = pins(); leave($w); $pin || 'none' } @reads, $write;
+    };
+    $c->sql('pg1', <<'SQL', 'app');
+CREATE VIEW heard AS SELECT 'a'::text AS sound FROM pg_stat_activity a WHERE pid <> pg_backend_pid() OR pg_backend_pid() = a.pid;
+CREATE TABLE stamped (pid int);
+CREATE FUNCTION empties(t text) RETURNS void LANGUAGE plpgsql AS $$BEGIN EXECUTE format('DELETE FROM %I', t); END$$;
+SQL
+    is($causes->(), 'none none none', 'nothing pins while a view only compares the pid');
+    $c->sql('pg1', 'ALTER TABLE stamped ALTER pid SET DEFAULT pg_backend_pid()', 'app');
+    is($causes->(), 'none none function:pg_backend_pid', 'only a write reaches the code of a table');
+    $c->sql('pg1', q(DROP TABLE stamped; CREATE TABLE stamped (); CREATE OR REPLACE VIEW heard AS SELECT homemade('a') AS sound), 'app');
+    is($causes->(), join(' ', ('function:homemade') x 3), 'any command reaches that of a view');
+    $c->sql('pg1', 'DROP VIEW heard', 'app');
+    $t->wait_current;
 };
 
 subtest 'the state of an interpreter' => sub {

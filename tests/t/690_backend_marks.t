@@ -17,6 +17,9 @@ SET ROLE app;
 CREATE TABLE log (n int);
 CREATE FUNCTION enter(t text) RETURNS void LANGUAGE plpgsql AS $$BEGIN PERFORM set_config('app.tenant', t, true); END$$;
 CREATE FUNCTION bypass() RETURNS int LANGUAGE sql AS 'SELECT 1';
+CREATE FUNCTION audit() RETURNS int LANGUAGE sql AS 'SELECT 1';
+CREATE FUNCTION put(name text) RETURNS void LANGUAGE plpgsql AS $$BEGIN PERFORM set_config('app.' || name, 'a', true); END$$;
+CREATE FUNCTION changing() RETURNS text STABLE LANGUAGE sql AS 'SELECT NULL';
 CREATE FUNCTION here() RETURNS int STABLE LANGUAGE sql AS 'SELECT inet_server_port()';
 CREATE SCHEMA whole; CREATE TABLE whole.orders AS SELECT 7 AS amount;
 CREATE SCHEMA cents; CREATE TABLE cents.orders AS SELECT 19.99 AS amount;
@@ -26,7 +29,13 @@ CREATE PROCEDURE skip_to(n int) LANGUAGE sql AS $$SELECT setval('items_id_seq', 
 SET check_function_bodies = off;
 CREATE FUNCTION due() RETURNS text STABLE LANGUAGE plpgsql AS $$DECLARE o orders%ROWTYPE; BEGIN SELECT * INTO o FROM orders; RETURN o.amount; END$$;
 CREATE FUNCTION rounded(sum numeric) RETURNS text STABLE LANGUAGE plpgsql AS $$DECLARE v public.payments.amount%TYPE := sum; BEGIN RETURN v; END$$;
+CREATE FUNCTION staged() RETURNS text LANGUAGE plpgsql AS $$DECLARE v stage.amount%TYPE := 19.99; BEGIN RETURN v; END$$;
+CREATE FUNCTION paid() RETURNS text LANGUAGE plpgsql AS $$DECLARE v payments.amount%TYPE := 19.99; BEGIN RETURN v; END$$;
+CREATE FUNCTION stages() RETURNS void LANGUAGE plpgsql AS $$BEGIN CREATE TEMP TABLE stage (amount int) ON COMMIT DROP; END$$;
+CREATE FUNCTION packaged() RETURNS text LANGUAGE plpgsql AS $$DECLARE v orders.amount%TYPE := 7.5; BEGIN RETURN v; END$$;
 RESET ROLE;
+ALTER EXTENSION plpgsql ADD FUNCTION packaged();
+ALTER FUNCTION audit() SET app.audit = on;
 ALTER DATABASE app SET app.preset = '';
 ALTER FUNCTION bypass() SET app.bypass = on;
 SQL
@@ -36,7 +45,7 @@ $c->wait_catchup;
 my %pools = (
     'pool app.few'   => { pool_size => 4, reserve_pool_size => 0 },
     'pool app.homed' => { pool_size => 1, reserve_pool_size => 0, backend_pid => 'server' });
-my $t = Tanist->new(cluster => $c, settings => { tanist => { workers => 1 }, %pools });
+my $t = Tanist->new(cluster => $c, env => { TANIST_CURRENT_CATALOG => 1 }, settings => { tanist => { workers => 1 }, %pools });
 $t->start;
 $t->wait_current;
 
@@ -91,6 +100,30 @@ subtest 'a setting that the session has never made is NULL' => sub {
     }
     once('SELECT bypass()');
     is(once('BEGIN', $WRITE, ask('app.bypass')), 'null', "after a function's SET clause");
+    my $by_value = q(SELECT current_setting('app.' || lower('%s'), true));
+    my %others   = (
+        'another SET clause'                  => [ 'SELECT bypass()', 'SELECT audit()', 'BYPASS' ],
+        'another computed name'               => [ map({ "SELECT set_config('app.' || lower('$_'), 'a', true)" } qw(A B)), 'A' ],
+        'another name that a function computes' => [ q(SELECT put('c')), q(SELECT put('d')), 'C' ]);
+    for my $how (sort keys %others) {
+        my ($first, $own, $name) = @{ $others{$how} };
+        close_backends();
+        once('BEGIN', $WRITE, $first);
+        is(once('BEGIN', "$own; $WRITE", sprintf($by_value, $name)), 'null', "in a session with $how");
+    }
+
+    close_backends();
+    once('DO $$BEGIN PERFORM bypass(); END$$');
+    is(once('BEGIN', $WRITE, ask('app.bypass')), 'null', 'after a DO block has called such a function');
+
+    $t->wait_current;
+    close_backends();
+    my ($direct, $reader) = map { $t->wire('app', port => $_) } $c->node('pg1')->port, $t->port;
+    once('BEGIN', $SET, $WRITE);
+    run($direct, "CREATE OR REPLACE FUNCTION changing() RETURNS text STABLE LANGUAGE sql AS \$\$$TENANT\$\$");
+    is(run($reader, '/* tanist: primary */ SELECT changing()'), 'null', 'in a function that the catalog does not describe yet');
+    $_->terminate for $direct, $reader;
+    $t->wait_current;
 
     close_backends();
     my $w = $t->wire('app');
@@ -208,6 +241,15 @@ subtest "a variable has the type of the session's own search_path" => sub {
         $ways{$how}->($_) for (qw(whole cents)) x 5;
         cmp_ok(logins('app') - $before, '<=', 2, "$how: each tenant keeps a backend on each node");
     }
+};
+
+subtest 'a variable has the type of no other session\'s temporary table' => sub {
+    my $stage = 'CREATE TEMP TABLE stage (amount numeric) ON COMMIT DROP';
+    close_backends();
+    is(join(' ', map { once('BEGIN', $_, 'SELECT staged()') } 'SELECT stages()', $stage, 'SELECT stages()'), '20 19.99 20', 'each has its own table');
+    my @hides = ('BEGIN', 'CREATE TEMP TABLE payments (amount numeric) ON COMMIT DROP', 'SELECT paid()');
+    is(join(' ', map { once(@$_) } \@hides, ['SELECT paid()'], \@hides), '19.99 20 19.99', 'one hides a real table');
+    is(join(' ', map { once("SET search_path = $_, public", 'SELECT packaged()') } qw(whole cents)), '8 7.5', "an extension's function counts too");
 };
 
 subtest 'a new session has the types of the last migration' => sub {

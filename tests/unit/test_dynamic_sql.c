@@ -10,10 +10,14 @@
 #include "proxy/core/sql/dynamic_sql.h"
 #include "replication/base/attrs.h"
 
+static enum dynamic_sql judge(struct slice body)
+{
+    return dynamic_sql_judge(body, "$1,text,x,text,$2,regclass,t,regclass,$3,int4,n,int4", false);
+}
+
 static bool is_spelled_out(struct slice body)
 {
-    return dynamic_sql_is_spelled_out(body, "$1,text,x,text,$2,regclass,t,regclass,$3,int4,n,int4",
-                                      false);
+    return judge(body) != DYNAMIC_UNKNOWN;
 }
 
 /* clang-format off */
@@ -128,6 +132,27 @@ static void each_execute_counts(void **state)
     }
 }
 
+static void only_a_constant_shows_its_relations(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *body;
+        enum dynamic_sql kind;
+    } rows[] = {
+        {"EXECUTE 'TABLE a'; EXECUTE 'SELECT $1' USING x", DYNAMIC_CONSTANT},
+        {"EXECUTE format('DELETE FROM a WHERE b = %L', x)", DYNAMIC_CONSTANT},
+        {"EXECUTE CASE WHEN a THEN 'TABLE a' ELSE 'TABLE b' END", DYNAMIC_CONSTANT},
+        {"EXECUTE 'TABLE a'; EXECUTE format('TABLE %I', x)", DYNAMIC_JOINED},
+        {"EXECUTE format('TABLE log_%s', n)", DYNAMIC_JOINED},
+        {"EXECUTE 'TABLE ' || t", DYNAMIC_JOINED},
+        {"EXECUTE 'TABLE le' || 'tters'", DYNAMIC_JOINED},
+        {"EXECUTE format('DELETE FROM %s', 'a')", DYNAMIC_JOINED},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+        if (judge(slice_of(rows[i].body)) != rows[i].kind)
+            fail_msg("[%s]", rows[i].body);
+}
+
 /* Each copy has exactly its length, so that a sanitizer sees a read behind it. */
 static void a_cut_string_is_unknown(void **state)
 {
@@ -170,6 +195,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(everyday_forms_are_spelled_out),
         cmocka_unit_test(each_execute_counts),
+        cmocka_unit_test(only_a_constant_shows_its_relations),
         cmocka_unit_test(a_cut_string_is_unknown),
         cmocka_unit_test(depth_and_steps_are_bounded),
     };

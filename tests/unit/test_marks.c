@@ -136,14 +136,51 @@ static void declarations_are_found(void **state)
     (void)state;
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         d = (struct declared_types){0};
-        assert_int_equal(declared_types_scan(&d, slice_of(rows[i].body), false),
-                         *rows[i].names != 0);
+        assert_int_equal(declared_types_scan(&d, slice_of(rows[i].body), 0), *rows[i].names != 0);
         assert_string_equal(d.names.text, rows[i].names);
         assert_string_equal(d.by_path.text, rows[i].by_path);
         assert_int_equal(d.id != 0, *rows[i].names != 0);
     }
-    assert_true(declared_types_scan(&d, slice_of("DECLARE o orders; BEGIN END"), true));
+    assert_true(
+        declared_types_scan(&d, slice_of("DECLARE o orders; BEGIN END"), DECLARED_WITH_PATH));
     assert_int_equal(d.by_path.len, 0);
+    assert_false(declared_types_scan(&d, slice_of("DECLARE g geometry;"), DECLARED_BY_EXTENSION));
+    assert_true(declared_types_scan(&d, slice_of("DECLARE c t%ROWTYPE;"), DECLARED_BY_EXTENSION));
+}
+
+static void namesakes_are_found(void **state)
+{
+    static const struct {
+        const char *text;
+        bool hides;
+    } rows[] = {
+        {"CREATE TEMP TABLE Orders ()", true},
+        {"create local temporary table if not exists \"orders\"()", true},
+        {"CREATE OR REPLACE VIEW pg_temp.orders AS SELECT", true},
+        {"EXECUTE 'CREATE TABLE orders ()'", true},
+        {"SELECT 1 INTO TEMP orders", true},
+        {"CREATE TEMP TABLE copy AS TABLE orders", false},
+        {"CREATE INDEX ON orders (a); ALTER TABLE orders ADD b int", false},
+    };
+    static struct declared_types d;
+    (void)state;
+    assert_true(declared_types_scan(&d, slice_of("DECLARE o orders%ROWTYPE;"), 0));
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+        if (declared_types_may_hide(&d, slice_of(rows[i].text)) != rows[i].hides)
+            fail_msg("%s", rows[i].text);
+}
+
+static void a_further_clause_counts_as_computed(void **state)
+{
+    static struct table_map map;
+    unsigned facts = 0;
+    (void)state;
+    for (int i = 0; i < 2 * TABLE_MAP_CLAUSES; i++) {
+        const char name[] = {'a', '.', (char)('a' + i / 2)};
+        facts |= table_map_add_clause(&map, (struct slice){name, sizeof(name)});
+    }
+    assert_int_equal(facts, FOOTPRINTS_OF_CLAUSES);
+    assert_int_equal(table_map_add_clause(&map, slice_of("a.z")), FOOTPRINT_COMPUTES_NAMES);
 }
 
 static void odd_and_many_names_stand_for_all_types(void **state)
@@ -153,13 +190,13 @@ static void odd_and_many_names_stand_for_all_types(void **state)
     char body[64];
     struct strbuf b;
     (void)state;
-    assert_true(declared_types_scan(&odd, slice_of("DECLARE a \"it's\"; BEGIN END"), false));
+    assert_true(declared_types_scan(&odd, slice_of("DECLARE a \"it's\"; BEGIN END"), 0));
     strbuf_init(&b, sql, sizeof(sql));
     assert_true(declared_types_sql(&odd, &b) && !strstr(sql, "it's") && !strstr(sql, "ANY"));
     for (int i = 0; !many.names.all; i++) {
         assert_true(i < DECLARED_NAMES_BYTES);
         snprintf(body, sizeof(body), "DECLARE a table_with_a_rather_long_name_%d;", i);
-        assert_true(declared_types_scan(&many, slice_of(body), false));
+        assert_true(declared_types_scan(&many, slice_of(body), 0));
         strbuf_reset(&b);
         assert_true(declared_types_sql(&many, &b));
     }
@@ -223,7 +260,8 @@ static void marks_reach_their_statements(void **state)
         {"SELECT plain(1) FROM orders", 0},
         {"SELECT outer_call()", FOOTPRINT_DECLARES_TYPES},
         {"INSERT INTO orders VALUES (1)", FOOTPRINT_DECLARES_TYPES},
-        {"SELECT bypass()", FOOTPRINT_SET_CLAUSE},
+        {"SELECT put('a')", FOOTPRINT_COMPUTES_NAMES},
+        {"SELECT stages()", FOOTPRINT_HIDES_TYPE},
         {"SELECT enter('a')", FOOTPRINT_SETS_PATH},
         {"SELECT setval('s', 1)", FOOTPRINT_MOVES_SEQUENCE},
         {"SELECT repair()", FOOTPRINT_MOVES_SEQUENCE},
@@ -240,6 +278,8 @@ static void marks_reach_their_statements(void **state)
                  "BEGIN SET LOCAL App.Tenant = 1; SET LOCAL search_path = t; END");
     add_function(g, "f6", "setval", "builtin volatile", "");
     add_function(g, "f7", "repair", "sql volatile", "SELECT setval('s', 1)");
+    add_function(g, "f8", "put", "sql volatile", "SELECT set_config('a.' || $1, '', true)");
+    add_function(g, "f9", "stages", "sql volatile", "CREATE TEMP TABLE orders ()");
     ADD_ROW(g, "clause", "f4", "app.bypass");
     ADD_ROW(g, "relation", "r1", "orders");
     ADD_ROW(g, "database", "D1", [GRAPH_TRAITS] = "cached");
@@ -256,6 +296,12 @@ static void marks_reach_their_statements(void **state)
         if ((f.facts & FOOTPRINTS_OF_MARKS) != rows[i].facts)
             fail_msg("%s: %u", rows[i].sql, f.facts);
     }
+    struct footprint f;
+    footprint_of(slice_of("SELECT bypass()"), map, LEX_STANDARD, &f);
+    assert_true(f.facts & FOOTPRINTS_OF_CLAUSES);
+    for (unsigned i = 0; i < TABLE_MAP_CLAUSES; i++)
+        assert_string_equal(map->clauses[i],
+                            f.facts / FOOTPRINT_FIRST_CLAUSE >> i & 1 ? "app.bypass" : "");
     free(map);
     graph_free(g);
 }
@@ -269,6 +315,8 @@ int main(void)
         cmocka_unit_test(types_are_asked_for_again),
         cmocka_unit_test(cached_numbers_are_shared_unless_older),
         cmocka_unit_test(declarations_are_found),
+        cmocka_unit_test(namesakes_are_found),
+        cmocka_unit_test(a_further_clause_counts_as_computed),
         cmocka_unit_test(odd_and_many_names_stand_for_all_types),
         cmocka_unit_test(statements_are_told_apart),
         cmocka_unit_test(only_a_certain_set_is_reached),

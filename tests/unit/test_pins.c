@@ -30,8 +30,7 @@ static void add_functions(struct graph *g)
     add_function(g, "f6", "stamp", "c packaged volatile handler extension:ids", "");
     add_function(g, "f7", "new_key", plpgsql, "BEGIN RETURN next_id(); END");
     add_function(g, "f8", "runs", plpgsql, "BEGIN EXECUTE $1; END");
-    add_function(g, "f9", "counts", "plpgsql volatile language:plpgsql arguments:$1,regclass",
-                 "BEGIN EXECUTE 'SELECT count(*) FROM ' || $1; END");
+    add_function(g, "f9", "counts", plpgsql, "BEGIN EXECUTE 'SELECT count(*) FROM jobs'; END");
     add_function(g, "f10", "audit", plpgsql, "BEGIN NEW.pid = pg_backend_pid(); END");
     add_function(g, "f11", "others", "sql", "SELECT 1 FROM a WHERE pid <> pg_backend_pid()");
     add_function(g, "f12", "pg_backend_pid", "builtin", "");
@@ -148,6 +147,57 @@ static void other_code_does_not_pin(void **state)
     assert_string_equal(listed, "run_job dblink_connect runs next_id who ");
 }
 
+/* The one relation has the function f1 at this node, unless that is NULL. */
+static void load_one_relation(const char *node, const char *stateless)
+{
+    static uint64_t mem[64 * 1024];
+    const char *const plpgsql = "plpgsql volatile language:plpgsql arguments:$1,regclass";
+    struct graph *g = graph_new();
+    ADD_ROW(g, "stateless", [GRAPH_NAME] = stateless);
+    add_function(g, "f1", "who", "language:plperl", "return $_SHARED{who}");
+    add_function(g, "f2", "reads", plpgsql, "BEGIN EXECUTE 'TABLE ' || $1; END");
+    add_function(g, "f3", "writes", plpgsql, "BEGIN EXECUTE 'DELETE FROM ' || $1; END");
+    add_function(g, "f4", "query_to_xml", "builtin volatile", "");
+    add_function(g, "f5", "exports", plpgsql, "BEGIN RETURN query_to_xml(q); END");
+    add_function(g, "f6", "crosstab", "c packaged extension:tablefunc", "");
+    ADD_ROW(g, "relation", "r1", "letters");
+    if (node)
+        add_uses(g, node, "", "f1");
+    finish_graph(g);
+    assert_int_equal(graph_write_catalog(g, &cat, mem), 0);
+    graph_free(g);
+}
+
+static void a_computed_name_may_be_any_relation(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *sql, *vouched;
+        bool writes;
+    } rows[] = {
+        {"SELECT reads($1)", "reads", false},
+        {"SELECT writes($1)", "plpgsql", true},
+        {"SELECT query_to_xml($1)", "query_to_xml", false},
+        {"SELECT exports()", "query_to_xml", false},
+        {"SELECT * FROM crosstab($1)", "crosstab", false},
+    };
+    static const char block[] = "DO $$ BEGIN EXECUTE format('DELETE FROM %I', t); END $$";
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        load_one_relation(NULL, "unrelated");
+        check(rows[i].sql, NULL);
+        check(block, NULL);
+        load_one_relation("w1", "unrelated");
+        check(rows[i].sql, rows[i].writes ? "who" : NULL);
+        check(block, "plpgsql");
+        load_one_relation("p1", "unrelated");
+        check(rows[i].sql, "who");
+        load_one_relation("p1", rows[i].vouched);
+        check(rows[i].sql, NULL);
+    }
+    load_one_relation("p1", "plpgsql");
+    check(block, NULL);
+}
+
 static void only_a_comparison_with_pid_is_free(void **state)
 {
     (void)state;
@@ -206,6 +256,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(causes_are_named_and_can_be_listed),
         cmocka_unit_test(other_code_does_not_pin),
+        cmocka_unit_test(a_computed_name_may_be_any_relation),
         cmocka_unit_test(only_a_comparison_with_pid_is_free),
         cmocka_unit_test(pins_leave_room),
     };

@@ -635,7 +635,7 @@ static void end_with_flush(struct client *c)
 {
     const struct pstmt *st = c->batch->parsed;
     if (st && st != c->batch->stmt && !(st->cls.facts & FACT_LATER))
-        marks_note(&c->session, &st->cls, (struct slice){st->sql, st->sql_len}, (struct slice){0});
+        marks_note_parsed(&c->session, &st->cls, (struct slice){st->sql, st->sql_len});
     c->batch->facts |= BATCH_FLUSH;
     c->batch->bits |= c->batch->parsed_bits;
     session_note_touches(&c->session, (c->batch->facts & BATCH_PARSES_LISTEN) ? TOUCH_LISTEN : 0);

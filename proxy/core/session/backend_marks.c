@@ -14,22 +14,35 @@ uint32_t marks_name_key(struct slice name)
     return key;
 }
 
+uint32_t marks_computed_key(uint64_t serial)
+{
+    return (uint32_t)(marks_mix(serial, 0) >> 32);
+}
+
 void marks_add_name(struct backend_marks *b, uint64_t serial, uint32_t key)
 {
     if (key_set_add(&b->names, key))
         b->named_by = cache_add_user(b->named_by, serial);
 }
 
+static bool has_temp_types(const struct session_marks *s)
+{
+    return s->names && (s->names->overflowed || key_set_has(s->names, MARK_TEMP_TYPES));
+}
+
 void marks_add_path(struct backend_marks *b, const struct session_marks *s)
 {
     b->path = b->compiled_by == 0 || b->path == s->path ? s->path : MARK_PATH_UNKNOWN;
     b->compiled_by = cache_add_user(b->compiled_by, s->serial);
+    b->has_temp_types |= has_temp_types(s);
 }
 
 static bool has_same_path(const struct backend_marks *b, const struct session_marks *s)
 {
-    return b->types.unambiguous || b->compiled_by == s->serial ||
-           (b->path != MARK_PATH_UNKNOWN && b->path == s->path);
+    if (b->compiled_by == s->serial)
+        return true;
+    return !b->has_temp_types && !has_temp_types(s) &&
+           (b->types.unambiguous || (b->path != MARK_PATH_UNKNOWN && b->path == s->path));
 }
 
 bool marks_are_foreign(const struct backend_marks *b, const struct session_marks *s)

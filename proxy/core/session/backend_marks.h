@@ -13,8 +13,9 @@
 #include "replication/base/str.h"
 #include "proxy/core/key_set.h"
 
-/* These keys stand for all names that no text shows, and for those of functions' SET clauses. */
-enum { MARK_COMPUTED_NAMES = 0, MARK_CLAUSE_NAMES = 1 };
+/* A session has this key among its names once it may have created a temporary object with the name
+ * of a declared type. It stays, because a backend keeps the types of a dropped table. */
+enum { MARK_TEMP_TYPES = 0 };
 
 /* This key of a search_path equals no key, not even itself. */
 enum { MARK_PATH_UNKNOWN = 0 };
@@ -40,6 +41,8 @@ struct backend_marks {
     uint64_t path;
     /* A request has run that may have called such a function. */
     bool may_have_compiled;
+    /* One of those calls may have found a type among the temporary objects of its session. */
+    bool has_temp_types;
     struct seen_types types;
 };
 
@@ -60,6 +63,8 @@ static inline uint64_t marks_mix(uint64_t hash, uint64_t value)
 
 /* Returns the key of a custom setting's name, which may have any case. */
 uint32_t marks_name_key(struct slice name);
+/* Returns the key that stands for all names which this session computes. No other session has it. */
+uint32_t marks_computed_key(uint64_t serial);
 /* Records a name that the session has left. */
 void marks_add_name(struct backend_marks *b, uint64_t serial, uint32_t key);
 /* Records that the session has called a function with declared types. */

@@ -8,6 +8,8 @@
 static void on_name(void *arg, struct slice name, unsigned roles)
 {
     struct scan *sc = arg;
+    if (slice_eq(name, CODE_ANY_RELATION) && catalog_is_stateless(sc->cat, slice_of("plpgsql")))
+        return;
     const uint64_t bits = sc->cat ? catalog_lookup(sc->cat, name) : 0;
     const bool known = bits & (CATALOG_BIT_SAFE | CATALOG_BIT_UNSAFE);
     sc->v.effects |= catalog_if_named(bits) |
@@ -26,6 +28,8 @@ static void on_operator(void *arg, struct slice run)
 static void on_setting(void *arg, struct slice name, enum setting_use use)
 {
     struct scan *sc = arg;
+    if (name.n == 0)
+        return;
     for (unsigned i = 0; i < sc->v.n_settings; i++)
         if (slice_same(sc->v.settings[i], name))
             return;

@@ -65,8 +65,8 @@ static bool is_setting_name(struct slice s)
 unsigned code_setting(struct slice name, enum setting_use use, const struct code_sink *sink)
 {
     const bool named = is_setting_name(name), custom = named && memchr(name.p, '.', name.n);
-    if (custom)
-        sink->on_setting(sink->arg, name, use);
+    if (custom || (!named && use != SETTING_ASKED))
+        sink->on_setting(sink->arg, named ? name : slice_of(NULL), use);
     if (use == SETTING_ASKED)
         return (custom ? 0U : EFFECT_PRIMARY) | (custom || !named ? EFFECT_ASKS : 0U);
     return EFFECTS_OF_CHANGE | (slice_ieq(name, "seed") ? EFFECT_SEED : 0U) |
@@ -224,7 +224,7 @@ static void on_name(struct code *c, const struct mention *m)
     } else if (call && slice_eq(m->name, "set_config")) {
         c->out.effects |= setting_call(c, m->lexer, SETTING_SET);
     } else if ((m->roles & MENTION_TARGET) && slice_eq(m->name, "pg_settings")) {
-        c->out.effects |= code_setting(slice_of(NULL), SETTING_SET_LOCAL, c->sink);
+        c->out.effects |= EFFECTS_OF_CHANGE | EFFECT_SYNC_COMMIT;
     } else if (!slice_starts(m->name, "inet_server_")) {
         /* No node has the address that the client knows. A STABLE function around it is the way to
          * ask which node has run a read. */
@@ -283,10 +283,14 @@ struct code_summary code_scan(struct slice body, const char *arguments,
             c.out.effects |= EFFECT_PREPARED_NAMES;
         else if (executes && !hints.has_command)
             c.out.effects |= EFFECT_DEFINES_NAMES | EFFECT_DEFINES_CODE;
-        if ((c.has_block && hints.has_execute) ||
-            (executes && language == MENTIONS_PLPGSQL &&
-             !dynamic_sql_is_spelled_out(body, arguments, syntax)))
+        const enum dynamic_sql commands = executes && language == MENTIONS_PLPGSQL
+                                              ? dynamic_sql_judge(body, arguments, syntax)
+                                              : DYNAMIC_CONSTANT;
+        if ((c.has_block && hints.has_execute) || commands == DYNAMIC_UNKNOWN)
             sink->on_pin(sink->arg, slice_of(NULL));
+        else if (commands == DYNAMIC_JOINED)
+            sink->on_name(sink->arg, slice_of(CODE_ANY_RELATION),
+                          CODE_IN_STRING | (hints.has_write ? MENTION_TARGET : 0U));
     }
     return c.out;
 }

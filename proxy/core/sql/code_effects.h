@@ -13,12 +13,16 @@ enum setting_use { SETTING_ASKED = 1, SETTING_SET_LOCAL, SETTING_SET };
 /* A name stands in a string that may become SQL. This role goes with enum mention_role. */
 enum { CODE_IN_STRING = 256 };
 
+/* This name stands for one that dynamic SQL computes. It has what any relation has that pins. */
+#define CODE_ANY_RELATION "(any relation)"
+
 struct code_sink {
     /* The name is lent for the call. roles: enum mention_role. */
     void (*on_name)(void *arg, struct slice name, unsigned roles);
     /* The run of operator characters may hold several operators. */
     void (*on_operator)(void *arg, struct slice run);
-    /* The name of a custom setting is a part of the text, in any case, of at most 63 bytes. */
+    /* The name of a custom setting is a part of the text, in any case, of at most 63 bytes. It is
+     * empty if the code sets one whose name it computes. */
     void (*on_setting)(void *arg, struct slice name, enum setting_use use);
     /* The code calls a function that is known to pin; the name is lent for the call. With an empty
      * name, it executes a command that it does not spell out. The sink decides on EFFECT_PINS, since

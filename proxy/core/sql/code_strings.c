@@ -110,6 +110,8 @@ static unsigned search_command(struct search *s, struct slice word, struct slice
 /* The word is in lower case. */
 static void search_word(struct search *s, struct slice word, struct slice rest, bool first)
 {
+    static const char *const writes[] = {"insert", "update",   "delete", "merge",
+                                         "copy",   "truncate", "refresh"};
     const bool call = begins_with_any(skip(rest, "\""), "(");
     const struct slice written = {rest.p - word.n, word.n};
     if (first)
@@ -120,6 +122,7 @@ static void search_word(struct search *s, struct slice word, struct slice rest, 
         s->out.effects |=
             call ? code_call(word, s->text, written, s->sink) : catalog_names_use(word);
     s->out.has_execute |= slice_eq(word, "execute");
+    s->out.has_write |= slice_eq_any(word, writes, ARRAY_LEN(writes));
     /* The method execute() of other languages is no command. */
     if (!call && slice_eq(word, "execute"))
         s->out.effects |= EFFECT_PREPARED_NAMES;

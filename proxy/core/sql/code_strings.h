@@ -16,6 +16,8 @@ struct code_hints {
     bool has_command;
     /* The text has the word EXECUTE. */
     bool has_execute;
+    /* It has a word such as INSERT, with which a command can reach triggers and defaults. */
+    bool has_write;
 };
 
 /* Returns the text between the quotes of a string constant, as it is written. */

@@ -1,5 +1,7 @@
 #include "declared_types.h"
 
+#include <strings.h>
+
 #include "replication/base/bug.h"
 #include "sqllex.h"
 
@@ -61,7 +63,7 @@ static bool is_name(const struct lex_token *t)
 }
 
 /* The lexer stands behind the name of a variable. Returns true if its type was added. */
-static bool scan_type(struct declared_types *d, struct lexer lx, bool has_path)
+static bool scan_type(struct declared_types *d, struct lexer lx, unsigned traits)
 {
     struct lex_token parts[PARTS_MAX], t = lex_next(&lx);
     size_t n = 0;
@@ -79,13 +81,14 @@ static bool scan_type(struct declared_types *d, struct lexer lx, bool has_path)
     /* The last part of such a type is a column, or another variable. */
     if (n > 0 && copies && lex_is_word(&t, "type"))
         n--;
-    if (n == 0 || (n == 1 && !copies && lex_is_any(parts, fixed_words, ARRAY_LEN(fixed_words))))
+    if (n == 0 || (!copies && (traits & DECLARED_BY_EXTENSION)) ||
+        (n == 1 && !copies && lex_is_any(parts, fixed_words, ARRAY_LEN(fixed_words))))
         return false;
-    add_type(d, &parts[n - 1], n == 1 && !has_path);
+    add_type(d, &parts[n - 1], n == 1 && !(traits & DECLARED_WITH_PATH));
     return true;
 }
 
-bool declared_types_scan(struct declared_types *d, struct slice body, bool has_path)
+bool declared_types_scan(struct declared_types *d, struct slice body, unsigned traits)
 {
     BUG_ON(!d);
     enum { IN_CODE, AT_DECLARATION, IN_DECLARATION } place = IN_CODE;
@@ -98,11 +101,44 @@ bool declared_types_scan(struct declared_types *d, struct slice body, bool has_p
         } else if (place == AT_DECLARATION && lex_is_word(&t, "begin")) {
             place = IN_CODE;
         } else if (place == AT_DECLARATION) {
-            found |= scan_type(d, lx, has_path);
+            found |= scan_type(d, lx, traits);
             place = IN_DECLARATION;
         }
     }
     return found;
+}
+
+static bool has_name(const struct declared_names *l, struct slice name)
+{
+    bool found = l->all;
+    for (size_t at = 0, n; at < l->len && !found; at += n + 1) {
+        n = strcspn(l->text + at, ",");
+        found = n == name.n && strncasecmp(l->text + at, name.p, n) == 0;
+    }
+    return found;
+}
+
+bool declared_types_may_hide(const struct declared_types *d, struct slice text)
+{
+    static const char *const openers[] = {"create", "temp", "temporary", "pg_temp"};
+    static const char *const kinds[] = {"table", "view", "type", "domain"};
+    static const char *const fillers[] = {"if", "not", "exists", "or", "replace", "recursive"};
+    enum { ELSEWHERE, AT_KIND, AT_NAME } place = ELSEWHERE;
+    for (size_t at = 0; at < text.n; at++) {
+        struct slice word = {text.p + at, 0};
+        for (; at < text.n && (lex_classes[(uint8_t)text.p[at]] & LEX_CLASS_IDENT); at++)
+            word.n++;
+        if (word.n == 0 || slice_ieq_any(word, fillers, ARRAY_LEN(fillers)))
+            continue;
+        if (place == AT_NAME && has_name(&d->names, word))
+            return true;
+        if (slice_ieq_any(word, openers, ARRAY_LEN(openers)))
+            place = slice_ieq(word, "create") ? AT_KIND : AT_NAME;
+        else
+            place = place != ELSEWHERE && slice_ieq_any(word, kinds, ARRAY_LEN(kinds)) ? AT_NAME
+                                                                                       : ELSEWHERE;
+    }
+    return false;
 }
 
 static void add_filter(const struct declared_names *l, struct strbuf *sql)

@@ -26,9 +26,21 @@ struct declared_types {
     struct declared_names names, by_path;
 };
 
-/* Adds the declarations of a body, except those of common built-in types. has_path: the function
- * sets its own search_path. Returns true if the body has any. */
-bool declared_types_scan(struct declared_types *d, struct slice body, bool has_path);
+enum declared_trait {
+    /* The function sets its own search_path. */
+    DECLARED_WITH_PATH = 1,
+    /* It belongs to an extension, whose own types change only with its functions. So only %TYPE and
+     * %ROWTYPE count. */
+    DECLARED_BY_EXTENSION = 2
+};
+
+/* Adds the declarations of a body, except those of common built-in types. traits: enum
+ * declared_trait. Returns true if the body has any. */
+bool declared_types_scan(struct declared_types *d, struct slice body, unsigned traits);
+
+/* Returns true if the text may create a temporary object with one of the names. Strings count as
+ * code, and search_path can make any new object temporary. */
+bool declared_types_may_hide(const struct declared_types *d, struct slice text);
 
 /* Writes a Query for any role. Its one row has a text that changes with the definitions of the
  * types, and whether each name of by_path has one meaning. Returns false if it does not fit. */

@@ -40,7 +40,7 @@ struct walk {
     struct slice body;
     const char *arguments;
     enum lex_syntax syntax;
-    bool unknown;
+    bool unknown, joins;
     size_t steps_left;
     unsigned depth;
     struct position at;
@@ -141,6 +141,7 @@ static void move_to(struct walk *w, unsigned state)
 
 static void add_token(struct walk *w)
 {
+    w->joins = true;
     move_to(w, pieces_add_token(w->at.state));
 }
 
@@ -191,7 +192,9 @@ static const char *walk_specifier(struct walk *w, const char *p, const char *end
     else if (type != 'I' && type != 'L')
         w->unknown = true;
     /* The search of strings takes a word behind the specifier for a longer one. */
-    if (type != 's' || (p < end && (lex_classes[(uint8_t)*p] & LEX_CLASS_IDENT)))
+    if (type == 'L')
+        move_to(w, pieces_add_token(w->at.state));
+    else if (type != 's' || (p < end && (lex_classes[(uint8_t)*p] & LEX_CLASS_IDENT)))
         add_token(w);
     w->at.argument = number > 0 ? number + 1 : 0;
     return p;
@@ -218,6 +221,7 @@ static void walk_string(struct walk *w, const struct lex_token *t)
     const bool quotes = t->kind != LEX_DOLLAR,
                escapes = t->kind == LEX_ESTRING || (quotes && (w->syntax & LEX_BACKSLASH));
     w->unknown |= t->kind == LEX_USTRING;
+    w->joins |= w->at.state != PIECES_START;
     for (const char *p = inner.p, *end = inner.p + inner.n; !w->unknown;) {
         const char *const begin = p;
         while (p < end && !(*p == '%' && w->format_arguments) && !(*p == '\'' && quotes) &&
@@ -482,7 +486,7 @@ static void walk_expression(struct walk *w, struct slice expression)
     w->depth--;
 }
 
-bool dynamic_sql_is_spelled_out(struct slice body, const char *arguments, enum lex_syntax syntax)
+enum dynamic_sql dynamic_sql_judge(struct slice body, const char *arguments, enum lex_syntax syntax)
 {
     struct walk w = {.body = body, .arguments = arguments, .syntax = syntax};
     w.steps_left = body.n < STEPS_MAX / STEPS_PER_BYTE ? (body.n + 1) * STEPS_PER_BYTE : STEPS_MAX;
@@ -496,5 +500,5 @@ bool dynamic_sql_is_spelled_out(struct slice body, const char *arguments, enum l
         walk_expression(&w, take_until(&w, &rest, WORDS("into", "using", "loop"), NULL));
     }
     BUG_ON(w.depth != 0 || w.variable);
-    return !w.unknown;
+    return w.unknown ? DYNAMIC_UNKNOWN : w.joins ? DYNAMIC_JOINED : DYNAMIC_CONSTANT;
 }

@@ -11,11 +11,20 @@
 #include "replication/base/str.h"
 #include "lex_syntax.h"
 
-/* Returns true if the body spells out the command of each EXECUTE. A body whose expressions are too
- * deep or take too many steps gives false.
+enum dynamic_sql {
+    DYNAMIC_UNKNOWN = 0,
+    /* The commands are spelled out, but one is put together, and so may name any relation. */
+    DYNAMIC_JOINED,
+    /* Each command is one string constant, into which format() puts at most literals. */
+    DYNAMIC_CONSTANT
+};
+
+/* Judges the commands of all EXECUTE in a body. One whose expressions are too deep or take too many
+ * steps is unknown.
  *
  * arguments has the names and types of the function's arguments, as in "$1,int4,n,int4"; it may be
  * NULL. */
-bool dynamic_sql_is_spelled_out(struct slice body, const char *arguments, enum lex_syntax syntax);
+enum dynamic_sql dynamic_sql_judge(struct slice body, const char *arguments,
+                                   enum lex_syntax syntax);
 
 #endif

@@ -86,7 +86,7 @@ static void add_marks(struct table_map *m, uint64_t key, unsigned facts)
 {
     if (!(facts & FOOTPRINTS_OF_MARKS))
         return;
-    m->has_marks = true;
+    m->named_marks |= facts & FOOTPRINTS_OF_MARKS;
     filter_add(m->overflowed, spread_bits(key + FOOTPRINTS_OF_MARKS));
     for (unsigned fact = FOOTPRINT_DECLARES_TYPES; fact & FOOTPRINTS_OF_MARKS; fact <<= 1)
         if (facts & fact)
@@ -99,7 +99,8 @@ static unsigned find_marks(const struct table_map *m, uint64_t key)
     if (!filter_has(m->overflowed, spread_bits(key + FOOTPRINTS_OF_MARKS)))
         return 0;
     for (unsigned fact = FOOTPRINT_DECLARES_TYPES; fact & FOOTPRINTS_OF_MARKS; fact <<= 1)
-        facts |= filter_has(m->overflowed, spread_bits(key + fact)) ? fact : 0U;
+        if ((m->named_marks & fact) && filter_has(m->overflowed, spread_bits(key + fact)))
+            facts |= fact;
     return facts;
 }
 
@@ -108,6 +109,21 @@ void table_map_add_marks(struct table_map *m, uint64_t key, unsigned of_use, uns
     BUG_ON(m->id != 0);
     add_marks(m, key, of_use);
     add_marks(m, ~key, of_target);
+}
+
+/* The place depends on the name, so that equal databases mostly get equal maps. */
+unsigned table_map_add_clause(struct table_map *m, struct slice name)
+{
+    BUG_ON(m->id != 0 || name.n == 0);
+    const size_t first = slice_hash(name) % TABLE_MAP_CLAUSES;
+    for (size_t i = 0; i < TABLE_MAP_CLAUSES && name.n < TABLE_MAP_CLAUSE_BYTES; i++) {
+        const size_t at = (first + i) % TABLE_MAP_CLAUSES;
+        if (!m->clauses[at][0])
+            memcpy(m->clauses[at], name.p, name.n);
+        if (slice_eq(name, m->clauses[at]))
+            return (unsigned)FOOTPRINT_FIRST_CLAUSE << at;
+    }
+    return FOOTPRINT_COMPUTES_NAMES;
 }
 
 void table_map_add_user_code(struct table_map *m, uint64_t key, bool as_target)
@@ -184,7 +200,7 @@ struct lookup {
 static bool add_name(struct footprint *f, const struct table_map *m, uint64_t key, bool is_target)
 {
     const uint64_t hash = spread_bits(key);
-    if (m && UNLIKELY(m->has_marks))
+    if (m && UNLIKELY(m->named_marks != 0))
         f->facts |= find_marks(m, key) | (is_target ? find_marks(m, ~key) : 0U);
     if (m && (reaches_user_code(m, key, false) || (is_target && reaches_user_code(m, key, true))))
         f->facts |= FOOTPRINT_USER_CODE;

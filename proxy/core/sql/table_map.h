@@ -21,7 +21,10 @@ enum table_effect {
     TABLE_EFFECT_NR
 };
 
-enum { TABLE_MAP_FILTER_WORDS = 1024, TABLE_MAP_CODE_WORDS = 256, TABLE_MAP_ENTRIES_MAX = 9216 };
+enum { TABLE_MAP_FILTER_WORDS = 1024, TABLE_MAP_CODE_WORDS = 256, TABLE_MAP_ENTRIES_MAX = 9024 };
+
+/* The map tells this many names of SET clauses apart. */
+enum { TABLE_MAP_CLAUSES = 12, TABLE_MAP_CLAUSE_BYTES = 64 };
 
 /* Zeroed at first. */
 struct table_map {
@@ -38,9 +41,10 @@ struct table_map {
     struct slotset hidden_reads, hidden_writes;
     /* The catalog has its names in the database's encoding, so a name in UTF-8 may be any of them. */
     bool unconverted;
-    /* Some name has FOOTPRINTS_OF_MARKS, and any statement has these. */
-    bool has_marks;
-    unsigned hidden_marks;
+    /* The FOOTPRINTS_OF_MARKS that some name has, and those that any statement has. */
+    unsigned named_marks, hidden_marks;
+    /* The custom setting of each bit of FOOTPRINTS_OF_CLAUSES, or "". */
+    char clauses[TABLE_MAP_CLAUSES][TABLE_MAP_CLAUSE_BYTES];
     uint32_t n_entries;
     /* A part of the key, the effect and a slot; sorted. A table's own slot needs no entry. */
     uint32_t entries[TABLE_MAP_ENTRIES_MAX];
@@ -53,6 +57,9 @@ void table_map_add(struct table_map *m, uint64_t key,
 void table_map_add_facts(struct table_map *m, uint64_t key, unsigned facts);
 /* Adds to any name the FOOTPRINTS_OF_MARKS of its use, and those of a write to it. */
 void table_map_add_marks(struct table_map *m, uint64_t key, unsigned of_use, unsigned of_target);
+/* Returns the fact of code that has a SET clause for this custom setting. A name that finds no room
+ * counts as computed. */
+unsigned table_map_add_clause(struct table_map *m, struct slice name);
 /* Records that a statement reaches a user's function if it uses the name, or has it as its target. */
 void table_map_add_user_code(struct table_map *m, uint64_t key, bool as_target);
 /* The same for a statement that has this operator. */
@@ -86,16 +93,22 @@ enum footprint_fact {
     FOOTPRINT_CHILDREN = 1024,
     /* It reads tables through a view or a policy. */
     FOOTPRINT_BY_VIEW = 2048,
-    /* It reaches a function that has declared_types.h; one that may change search_path; one with a
-     * SET clause for a custom setting; and setval(), if a sequence has a cache. */
-    FOOTPRINT_DECLARES_TYPES = 4096,
-    FOOTPRINT_SETS_PATH = 8192,
-    FOOTPRINT_SET_CLAUSE = 16384,
-    FOOTPRINT_MOVES_SEQUENCE = 32768,
-    FOOTPRINTS_OF_MARKS = FOOTPRINT_DECLARES_TYPES | FOOTPRINT_SETS_PATH | FOOTPRINT_SET_CLAUSE |
-                          FOOTPRINT_MOVES_SEQUENCE,
+    /* It reaches a function that has declared_types.h; one that may change search_path; one that
+     * may create a temporary namesake of a declared type; and setval(), if a sequence has a cache. */
+    FOOTPRINT_DECLARES_TYPES = 1 << 12,
+    FOOTPRINT_SETS_PATH = 1 << 13,
+    FOOTPRINT_HIDES_TYPE = 1 << 14,
+    FOOTPRINT_MOVES_SEQUENCE = 1 << 15,
+    /* It reaches code that computes the name of a setting; and a SET clause for one of
+     * table_map.clauses. */
+    FOOTPRINT_COMPUTES_NAMES = 1 << 16,
+    FOOTPRINT_FIRST_CLAUSE = 1 << 17,
+    FOOTPRINTS_OF_CLAUSES = (FOOTPRINT_FIRST_CLAUSE << TABLE_MAP_CLAUSES) - FOOTPRINT_FIRST_CLAUSE,
+    FOOTPRINTS_OF_NAMES = FOOTPRINT_COMPUTES_NAMES | FOOTPRINTS_OF_CLAUSES,
+    FOOTPRINTS_OF_MARKS = FOOTPRINT_DECLARES_TYPES | FOOTPRINT_SETS_PATH | FOOTPRINT_HIDES_TYPE |
+                          FOOTPRINT_MOVES_SEQUENCE | FOOTPRINTS_OF_NAMES,
     /* It reaches a function that is neither built in nor part of an extension. */
-    FOOTPRINT_USER_CODE = 65536,
+    FOOTPRINT_USER_CODE = FOOTPRINT_FIRST_CLAUSE << TABLE_MAP_CLAUSES,
 };
 
 /* The tables that a text may read and write. */

@@ -6,7 +6,14 @@
 WITH stored(letter, oid, class, id, tree) AS (
     -- The query of a materialized view runs when that is written.
     SELECT CASE WHEN r.ev_type = '1' AND c.relkind = 'v' THEN 'r' ELSE 'w' END, c.oid, r.tableoid, r.oid,
-        r.ev_qual::text || r.ev_action::text
+        r.ev_qual::text ||
+        -- pg_backend_pid() (2026) does not pin where a query with a column pid compares it with a column
+        -- by = (96) or <> (518). pg_postmaster_start_time() (2560) has its other effects, and stands in.
+        CASE WHEN r.ev_action::text NOT LIKE '%:funcid 2026 %'
+               OR r.ev_action::text NOT LIKE '%"pid"%' THEN r.ev_action::text
+             ELSE pg_catalog.regexp_replace(pg_catalog.regexp_replace(r.ev_action::text,
+                 '( :opno (?:96|518) [^{}]*[{]VAR [^{}]*[}] [{]FUNCEXPR :funcid) 2026 ', E'\\1 2560 ', 'g'),
+                 '( :opno (?:96|518) [^{}]*[{]FUNCEXPR :funcid) 2026 ([^{}]*[}] [{]VAR )', E'\\1 2560 \\2', 'g') END
     FROM pg_catalog.pg_rewrite r JOIN pg_catalog.pg_class c ON c.oid = r.ev_class WHERE c.oid >= 16384
     UNION ALL SELECT 'p', c.oid, p.tableoid, p.oid, pg_catalog.concat(p.polqual, p.polwithcheck)
     FROM pg_catalog.pg_policy p JOIN pg_catalog.pg_class c ON c.oid = p.polrelid AND c.relrowsecurity
