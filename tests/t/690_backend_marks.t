@@ -298,6 +298,8 @@ subtest 'cached numbers' => sub {
         }
     }
 
+    # Under an outdated catalog, a session that has run DO can get a backend of its own.
+    $t->wait_current;
     close_backends();
     for my $draw ($insert, q(SELECT nextval('tickets'))) {
         my $used = sub { my @ids = map { run($_, $draw) } ($idle, $holder) x 20; $ids[-1] - $ids[0] };

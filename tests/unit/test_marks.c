@@ -62,6 +62,25 @@ static void too_many_names_suit_only_their_session(void **state)
     assert_true(marks_are_foreign(&b, &(struct session_marks){.serial = ME, .names = &own}));
 }
 
+static void computed_names_and_temporary_types_tie_a_backend(void **state)
+{
+    struct key_set own = {0}, others = {0};
+    const struct session_marks me = {ME, &own, 1, .may_compile = true},
+                               other = {OTHER, &others, 1, .may_compile = true};
+    struct backend_marks named = {0}, mine = {.types.unambiguous = true}, theirs = mine;
+    (void)state;
+    (void)key_set_add(&own, marks_computed_key(ME));
+    (void)key_set_add(&own, MARK_TEMP_TYPES);
+    (void)key_set_add(&others, marks_computed_key(OTHER));
+    assert_false(marks_would_grow(&named, &me));
+    marks_add_name(&named, ME, marks_computed_key(ME));
+    assert_true(!marks_are_foreign(&named, &me) && marks_are_foreign(&named, &other));
+    marks_add_path(&mine, &me);
+    marks_add_path(&theirs, &other);
+    assert_true(!marks_are_foreign(&mine, &me) && marks_are_foreign(&mine, &other));
+    assert_true(marks_are_foreign(&theirs, &me));
+}
+
 static void a_path_matters_only_for_ambiguous_types(void **state)
 {
     const struct session_marks first = {.serial = OTHER, .path = 1, .compiles = true};
@@ -311,6 +330,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(names_must_be_the_sessions_own),
         cmocka_unit_test(too_many_names_suit_only_their_session),
+        cmocka_unit_test(computed_names_and_temporary_types_tie_a_backend),
         cmocka_unit_test(a_path_matters_only_for_ambiguous_types),
         cmocka_unit_test(types_are_asked_for_again),
         cmocka_unit_test(cached_numbers_are_shared_unless_older),

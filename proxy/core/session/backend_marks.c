@@ -51,10 +51,21 @@ bool marks_are_foreign(const struct backend_marks *b, const struct session_marks
            (s->may_compile && b->compiled_by != 0 && !has_same_path(b, s));
 }
 
+/* The keys that are no names show what the session has once done, not what it will do again. */
+static bool lacks_names(const struct backend_marks *b, const struct session_marks *s)
+{
+    for (unsigned i = 0; s->names && i < s->names->n; i++) {
+        const uint32_t key = s->names->keys[i];
+        if (!key_set_has(&b->names, key) && key != MARK_TEMP_TYPES &&
+            key != marks_computed_key(s->serial))
+            return true;
+    }
+    return s->names && s->names->overflowed;
+}
+
 bool marks_would_grow(const struct backend_marks *b, const struct session_marks *s)
 {
-    return (b->named_by != s->serial && !key_set_contains(&b->names, s->names)) ||
-           (s->compiles && !has_same_path(b, s));
+    return (b->named_by != s->serial && lacks_names(b, s)) || (s->compiles && !has_same_path(b, s));
 }
 
 enum types_verdict marks_judge_types(const struct backend_marks *b, struct types_question q)
