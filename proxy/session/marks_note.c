@@ -146,7 +146,6 @@ static NOINLINE void note_write(struct session *ss, const struct classification 
 {
     struct own_marks *m = &ss->marks;
     const uint32_t key = draw_key(k, sql, values);
-    m->batch.is_code |= is_do_block(k);
     if (!marks_add_key(&m->draws, key))
         return;
     m->drew_at = worker_now();
@@ -172,6 +171,7 @@ void marks_note(struct session *ss, const struct classification *k, struct slice
     }
     ss->marks.ran_ddl |= (k->defines & DEFINES_NAMES) && k->reason == REASON_UTILITY;
     b->asks |= (k->touches & TOUCH_CUSTOM) != 0;
+    b->is_code |= is_do_block(k);
     b->path.unknown |= (k->footprint.facts & FOOTPRINT_SETS_PATH) != 0;
     if (UNLIKELY(k->footprint.facts & FOOTPRINTS_OF_NAMES))
         marks_note_code(ss, &k->footprint, NULL);

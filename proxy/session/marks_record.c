@@ -121,7 +121,8 @@ static void leave_batch(struct session *ss, struct server *s)
                                                       .names = ss->marks.names,
                                                       .path = marks_path_key(ss)});
     /* The function may have seen DDL that is then rolled back. */
-    if ((facts & FOOTPRINT_DECLARES_TYPES) && ss->marks.ran_ddl)
+    if (ss->marks.ran_ddl &&
+        ((facts & (FOOTPRINT_DECLARES_TYPES | FOOTPRINT_OPAQUE_CODE)) || ss->marks.batch.is_code))
         s->marks.types.list = 0;
 }
 

@@ -266,6 +266,12 @@ subtest 'a new session has the types of the last migration' => sub {
     close_backends();
     is(once('BEGIN', 'ALTER TABLE payments ALTER amount TYPE numeric', "$call; ROLLBACK"), '19.99', 'a migration is tried');
     is(once('BEGIN', $WRITE, $call), '20.0', 'and leaves nothing when it is rolled back');
+    # With these functions, any DO block would tie its backend to its session.
+    once('DROP FUNCTION bypass, audit, put, stages');
+    $t->wait_current;
+    close_backends();
+    once('BEGIN', 'ALTER TABLE payments ALTER amount TYPE numeric', 'DO $$BEGIN PERFORM rounded(1); END$$', 'ROLLBACK');
+    is(once('BEGIN', $WRITE, $call), '20.0', 'nor if a DO block has made the call');
 };
 
 subtest 'cached numbers' => sub {
@@ -298,7 +304,6 @@ subtest 'cached numbers' => sub {
         }
     }
 
-    # Under an outdated catalog, a session that has run DO can get a backend of its own.
     $t->wait_current;
     close_backends();
     for my $draw ($insert, q(SELECT nextval('tickets'))) {
