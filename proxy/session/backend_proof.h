@@ -2,9 +2,9 @@
  * Worker's thread.
  *
  * The proof needs a position of the primary from after the backend's last statement, and on a busy
- * backend there is none yet. A read that can run again is then sent tentatively: its answer is held
+ * backend there is none yet. A batch that can run again is then sent tentatively: its answer is held
  * (client/recovery/unconfirmed.h) until the position has come, and is discarded if the stream has
- * not reached it. The pool then resets for a while, so that few reads run twice. */
+ * not reached it. The pool then resets for a while, so that few batches run twice. */
 #ifndef TANIST_SESSION_BACKEND_PROOF_H
 #define TANIST_SESSION_BACKEND_PROOF_H
 

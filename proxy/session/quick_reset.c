@@ -1,7 +1,5 @@
 #include "quick_reset.h"
 
-#include <string.h>
-
 #include "replication/base/bug.h"
 #include "proxy/pool/pool.h"
 #include "proxy/session/prepared/prepare.h"
@@ -13,7 +11,7 @@
 #include "setup.h"
 
 enum {
-    SQL_MAX = 2048,
+    SQL_MAX = 8192,
     /* The messages take at most this many bytes besides that text and the values. */
     FRAMING_MAX = 512 + sizeof(uint32_t) * PARAMS_MAX
 };
@@ -21,27 +19,6 @@ enum {
 static const struct internal reset = {
     .form = INTERNAL_MESSAGES,
     .answer = {.ended = setup_on_ended, .error = ANSWER_ERROR_FAILS_SETUP}};
-
-/* Writes the second statement. Returns false unless the settings take one SELECT of set_config(). */
-static bool write_restore(const struct session *ss, struct strbuf *out, struct bound_values *values)
-{
-    static const char select[] = "SELECT ";
-    char text[SQL_MAX];
-    struct strbuf sql;
-    strbuf_init(&sql, text, sizeof(text));
-    if (!settings_sql_add_difference(ss, params_said(NULL), &sql, values))
-        return false;
-    if (sql.n == 0) {
-        strbuf_adds(out, "RESET role");
-        return true;
-    }
-    if (values->n == 0 || strchr(text, ';') != text + sql.n - 1 ||
-        ss->server->set_config != SET_CONFIG_PUBLIC)
-        return false;
-    strbuf_addf(out, "%spg_catalog.set_config('role',NULL,false),%s", select,
-                text + sizeof(select) - 1);
-    return !out->truncated;
-}
 
 /* The guard needs the unnamed statement, so both of these must have names. */
 static bool has_room(const struct session *ss, uint64_t restore_sid)
@@ -62,8 +39,10 @@ enum quick_reset quick_reset_send(struct session *ss)
     BUG_ON(!s);
     strbuf_init(&restore, text, sizeof(text));
     values.n = 0;
-    if (ss->setup_failures > 0 || params_fragile(&ss->params->p) ||
-        params_get(params_said(s->login_settings), "role") || !write_restore(ss, &restore, &values))
+    strbuf_adds(&restore, "SELECT ");
+    /* A failure closes the connection, so settings that were refused go the long way. */
+    if (ss->setup_failures > 0 || ss->has_refused_settings ||
+        !settings_sql_add_restore(ss, &restore, &values))
         return QUICK_RESET_UNFIT;
     const uint64_t sid = session_sid_of_text(slice_of(text));
     if (!has_room(ss, sid))

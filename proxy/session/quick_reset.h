@@ -19,8 +19,8 @@ struct session;
 enum quick_reset { QUICK_RESET_SENT = 1, QUICK_RESET_UNFIT, QUICK_RESET_NO_MEMORY };
 
 /* Sends it to the newly linked connection as pipelined setup. That must have the session user of
- * its login. With QUICK_RESET_UNFIT nothing was
- * sent, because the connection or the session needs more than those two statements. */
+ * its login. With QUICK_RESET_UNFIT nothing was sent, because the connection or the session needs
+ * more than those two statements. */
 enum quick_reset quick_reset_send(struct session *ss) MUST_CHECK;
 /* Returns true if the next answer is that of such a reset, and so has a ReadyForQuery of its own. */
 bool quick_reset_is_next(const struct server *s);

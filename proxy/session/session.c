@@ -442,6 +442,7 @@ static bool gives_up(const struct session *ss)
 static void on_applied(struct server *s, const struct err *refused)
 {
     struct session *ss = session_of(s->lease);
+    ss->has_refused_settings = refused != NULL;
     /* The right to set_config() may have been revoked since the login. */
     s->close_after |= refused && strcmp(refused->sqlstate, "42501") == 0;
     if (!refused) {

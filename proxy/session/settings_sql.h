@@ -15,6 +15,11 @@ struct session;
 bool settings_sql_add_difference(const struct session *ss, const struct params *have,
                                  struct strbuf *sql, struct bound_values *values) MUST_CHECK;
 
+/* Adds the list of a SELECT that restores the session's settings behind a RESET ALL. Returns false
+ * if one statement cannot do that. */
+bool settings_sql_add_restore(const struct session *ss, struct strbuf *sql,
+                              struct bound_values *values) MUST_CHECK;
+
 /* Adds the one that sets these start-up parameters again, where a RESET has taken them away. It adds
  * nothing if the connection's own login had them all. role: the role too may have been reset. */
 bool settings_sql_add_refill(const struct session *ss, const struct params *base, bool role,

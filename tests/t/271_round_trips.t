@@ -22,7 +22,7 @@ my @workloads = (
     [ 'write',            [$WRITE], '1 1', '1 1' ],
     [ 'write-read',       [ $WRITE, $READ ], '2 1', '2 1' ],
     [ 'TPC-B',            [ 'BEGIN', $WRITE, $READ, $WRITE, $WRITE, 'INSERT INTO history VALUES (%d)', 'END' ], '6 1', '6 1' ],
-    [ 'search_path-read', [ 'SET search_path = tenant%d, public', $READ ], '2 2', '2 10' ],
+    [ 'search_path-read', [ 'SET search_path = tenant%d, public', $READ ], '2 2', '2 7' ],
     [ 'set-read',         [ q(SELECT set_config('app.user', %d::text, false)), $READ ], '1 3', '1 3' ],
     [ 'set-local-read',   [ 'BEGIN', q(SELECT set_config('app.user', %d::text, true)), $READ, 'COMMIT' ], '3 0', '3 0' ],
 );

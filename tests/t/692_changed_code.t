@@ -25,6 +25,7 @@ CREATE OR REPLACE VIEW banner AS SELECT 'quiet'::text AS a;
 SQL
 $c->sql('pg1', <<"SQL", 'app');
 CREATE SCHEMA acme AUTHORIZATION app;
+CREATE ROLE clerk ROLE app;
 SET ROLE app;
 CREATE TABLE visits (n int); CREATE TYPE pair AS (a int);
 CREATE FUNCTION locks() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_advisory_lock(7); RETURN NEW; END';
@@ -74,6 +75,36 @@ sub check_view
     return;
 }
 
+# The stranger's transaction begins on the backend before it is known that the proof is missing.
+sub check_local_tenant
+{
+    my ($user, $stranger) = @_;
+    my @begin = ('BEGIN', q(SELECT set_config('shop.tenant', 'own', true)));
+    for my $w (($stranger, $user) x 3) { $w->query($_) for @begin, 'COMMIT' }
+    migrate(q(CREATE OR REPLACE VIEW banner AS SELECT set_config('search_path', 'acme, public', false) AS a));
+    $user->query('/* tanist: primary */ SELECT * FROM banner');
+    my $set = (map { $stranger->query($_) } @begin)[-1];
+    is_deeply([ @$set{qw(rows status)} ], [ [ ['own'] ], 'T' ], 'a transaction that begins with its tenant gets one answer');
+    is($stranger->value(q(/* tanist: primary */ SELECT current_schema || current_setting('shop.tenant'))), 'publicown', 'and only its own settings');
+    is(sqlstate($stranger->query('COMMIT')), 'none', 'and commits');
+    return;
+}
+
+sub check_short_reset
+{
+    my ($setting, @sessions) = @_;
+    my $read = q(/* tanist: primary */ SELECT concat_ws('|', current_user, current_setting('application_name'), current_setting('shop.tenant', true)));
+    $_->query($setting) for @sessions;
+    my @before = map { $_->value($read) } @sessions;
+    my ($sent, @after);
+    # A new catalog causes one longer reset.
+    my $is_short = sub { $traffic->take; @after = map { $_->value($read) } @sessions; $sent = $traffic->take; @{ $sent->{statements} } == 2 * 3 };
+    eventually_ok($is_short, "after $setting, a reset takes two statements") or diag(explain($sent));
+    is($sent->{round_trips}, 2, 'and no round trip');
+    is_deeply(\@after, \@before, 'and restores the settings of the session');
+    return $after[0];
+}
+
 sub check_pin
 {
     my ($user, $stranger) = @_;
@@ -121,7 +152,7 @@ sub start
 start();
 for my $is_stalled (0, 1) {
     subtest $is_stalled ? 'the stream stands still' : 'with the stream' => sub {
-        with_sessions($is_stalled, $_) for \&check_settings, \&check_view, \&check_pin, \&check_lock;
+        with_sessions($is_stalled, $_) for \&check_settings, \&check_view, \&check_local_tenant, \&check_pin, \&check_lock;
     };
 }
 subtest 'a composite type changes' => sub {
@@ -144,13 +175,11 @@ subtest 'without the stream' => sub {
     });
     with_sessions(0, sub {
         my (@sessions) = @_;
-        my $read = '/* tanist: primary */ SELECT count(*) FROM visits';
-        my $sent;
-        # A new catalog causes one longer reset.
-        my $is_short = sub { $traffic->take; $_->query($read) for @sessions; $sent = $traffic->take; @{ $sent->{statements} } == 2 * 3 };
-        eventually_ok($is_short, 'a reset takes two statements') or diag(explain($sent));
-        is($sent->{round_trips}, 2, 'and no round trip');
-        is($sessions[0]->value('SHOW application_name'), 'shop', 'and restores the settings of the session');
+        is(check_short_reset(q(SET shop.tenant = 'a'), @sessions), 'app|shop|a', 'the session has its tenant');
+        is(check_short_reset(q(SET shop.tenant = ''),  @sessions), 'app|shop|',  'it has an empty tenant');
+        is(check_short_reset('SET ROLE clerk',         @sessions), 'clerk|shop|', 'it has its role');
+        $sessions[1]->query('RESET ROLE');
+        is(check_short_reset('SELECT 1', reverse @sessions), 'app|shop|', 'which the other session does not get');
     });
 };
 $t->stop;

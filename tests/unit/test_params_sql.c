@@ -109,6 +109,45 @@ static void test_differences(void **state)
     }
 }
 
+#define NO_ROLE "pg_catalog.set_config('role',NULL,false)"
+
+static void test_restores_in_one_statement(void **state)
+{
+    (void)state;
+    /* sql is NULL if one statement cannot do it. */
+    static const struct {
+        const char *want, *login, *base, *sql;
+    } rows[] = {
+        {"", .sql = NO_ROLE},
+        {"-c role=r -c z=1", .sql = NO_ROLE "," CALL("z", 1) "," CALL("role", 2)},
+        {"-c role=r", "-c role=r",
+         .sql = "pg_catalog.set_config('role','none',false)," CALL("role", 1)},
+        {"-c x.y=", .sql = NO_ROLE
+                    ",pg_catalog.set_config('x.y',CASE WHEN 'NO_SHOW_ALL' OPERATOR(pg_catalog.=) "
+                    "ANY(pg_catalog.pg_settings_get_flags('x.y')) THEN '' END,false)"},
+        {"-c a.b=\xe9 -c client_encoding=LATIN1", "-c client_encoding=LATIN1",
+         .sql = NO_ROLE "," CALL("a.b", 1) "," CALL("client_encoding", 2)},
+        {"-c a.b=\xe9 -c client_encoding=LATIN1", .sql = NULL},
+        {"-c a.b=\xc3\xa9", .base = "-c a.b=\xc3\xa9"},
+        {"-c session_authorization=u", .sql = NULL},
+    };
+    static struct params want, login, base;
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        const struct params_change change = {.want = from_options(&want, rows[i].want),
+                                             .base = from_options(&base, rows[i].base),
+                                             .has_flags = true};
+        struct bound_values values = {0};
+        struct strbuf b;
+        char text[512];
+        strbuf_init(&b, text, sizeof(text));
+        assert_int_equal(
+            params_restore_calls(&change, from_options(&login, rows[i].login), &b, &values),
+            rows[i].sql != NULL);
+        if (rows[i].sql)
+            assert_string_equal(text, rows[i].sql);
+    }
+}
+
 /* The callers have 42 kB. */
 static void test_most_settings_fit(void **state)
 {
@@ -196,6 +235,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_differences),
+        cmocka_unit_test(test_restores_in_one_statement),
         cmocka_unit_test(test_most_settings_fit),
         cmocka_unit_test(test_names_what_differs),
         cmocka_unit_test(test_refill_without_set_config),

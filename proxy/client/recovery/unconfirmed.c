@@ -6,6 +6,7 @@
 #include "proxy/client/route/choose_node.h"
 #include "proxy/client/route/equal_settings.h"
 #include "proxy/client/route/lone_parse.h"
+#include "proxy/client/route/transaction_node.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/state/kept_request.h"
 #include "proxy/client/state/rules.h"
@@ -26,20 +27,34 @@ static const usec_t FINISH_WAIT = 50 * USEC_PER_MS;
 /* The worker's buffer must have room for what comes next. */
 enum { WHOLE_MAX = WORKER_BUF - 1024 };
 
-bool unconfirmed_allows(const struct client *c, struct scanned scanned)
+static bool can_be_held(const struct client *c, struct scanned scanned)
 {
     const struct batch *b = c->batch;
-    const struct session *ss = &c->session;
-    if (!b->read || b->retry || (b->bits & ~(unsigned)CLASS_READ))
-        return false;
     /* A Close may be answered without the server, and so could not be held. */
     if (scanned.end == 0 || scanned.end > RETAINED_MAX || scanned.flush || scanned.closes)
         return false;
     /* A rule's cap may stop a batch between its statements, and a client has only one wait. */
     if (b->n_statements > 1 && client_rules_matched(c))
         return false;
-    return (ss->loan || (ss->tx == TX_IDLE && !ss->touches)) && !c->tx.replay &&
-           !c->requests.continues_pipeline && c->group->conf.pool_mode != POOL_SESSION;
+    return !b->retry && !c->tx.replay && !c->requests.continues_pipeline &&
+           c->group->conf.pool_mode != POOL_SESSION;
+}
+
+bool unconfirmed_allows(const struct client *c, struct scanned scanned)
+{
+    const struct batch *b = c->batch;
+    const struct session *ss = &c->session;
+    return b->read && !(b->bits & ~(unsigned)CLASS_READ) &&
+           (ss->loan || (ss->tx == TX_IDLE && !ss->touches)) && can_be_held(c, scanned);
+}
+
+bool unconfirmed_allows_locals(const struct client *c, struct scanned scanned)
+{
+    const struct batch *b = c->batch;
+    const struct session *ss = &c->session;
+    return b->n_custom_sets > 0 && b->n_custom_sets == b->n_statements &&
+           txn_is_at(&c->txn, TXN_DEFERRED) && ss->tx == TX_OPEN && !ss->touches &&
+           txn_may_try(c) && can_be_held(c, scanned);
 }
 
 void unconfirmed_await(struct client *c)

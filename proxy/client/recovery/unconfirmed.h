@@ -24,6 +24,8 @@
 
 /* Returns true if the inspected batch could run again without a trace. Others must ask first. */
 bool unconfirmed_allows(const struct client *c, struct scanned scanned);
+/* The same for a batch that begins a transaction by setting custom settings, such as its tenant. */
+bool unconfirmed_allows_locals(const struct client *c, struct scanned scanned);
 
 /* Begins the wait of a linked client whose batch is BATCH_UNCONFIRMED, unless it waits already. */
 void unconfirmed_await(struct client *c);

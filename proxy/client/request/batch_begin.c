@@ -129,7 +129,8 @@ static enum step_stop link_ready(struct client *c, struct scanned scanned)
         phase_move(c, PHASE_PREPARING);
         return STEP_AWAITS_SERVER;
     }
-    const bool tentative = changed_code_link(c, unconfirmed_allows(c, scanned));
+    const bool tentative = changed_code_link(c, unconfirmed_allows(c, scanned) ||
+                                                    unconfirmed_allows_locals(c, scanned));
     if (tentative)
         c->batch->confirmation = BATCH_UNCONFIRMED;
     client_aim(c);

@@ -10,7 +10,7 @@
 struct client;
 
 /* Takes in a newly linked connection. Returns true if the batch is tentative, and so must be sent
- * unconfirmed. can_repeat is the result of unconfirmed_allows(). */
+ * unconfirmed. can_repeat: unconfirmed.h allows that. */
 bool changed_code_link(struct client *c, bool can_repeat) MUST_CHECK;
 /* The same for a read that was sent behind those of other clients. */
 bool changed_code_follow(struct client *c) MUST_CHECK;

@@ -154,6 +154,15 @@ static void use_spelling(struct builder *b, enum spelling spelling)
         add_reset(b->out, ENCODING);
 }
 
+static void add_call(struct builder *b, const char *name, const char *value)
+{
+    BUG_ON(b->values->n == ARRAY_LEN(b->values->texts));
+    b->values->texts[b->values->n++] = value;
+    strbuf_adds(b->out, "pg_catalog.set_config(");
+    strbuf_add_sql_literal(b->out, name);
+    strbuf_addf(b->out, ",$%u,false)", ++b->n_calls);
+}
+
 static void add_value(struct builder *b, const char *name, const char *value)
 {
     const struct params_change *c = b->change;
@@ -163,11 +172,8 @@ static void add_value(struct builder *b, const char *name, const char *value)
         add_set(b->out, "SET ", name, value, b->unconverted ? LEX_STANDARD : c->syntax);
         return;
     }
-    BUG_ON(b->values->n == ARRAY_LEN(b->values->texts));
-    b->values->texts[b->values->n++] = value;
-    strbuf_adds(b->out, b->n_calls ? ",pg_catalog.set_config(" : "SELECT pg_catalog.set_config(");
-    strbuf_add_sql_literal(b->out, name);
-    strbuf_addf(b->out, ",$%u,false)", ++b->n_calls);
+    strbuf_adds(b->out, b->n_calls ? "," : "SELECT ");
+    add_call(b, name, value);
 }
 
 /* Returns the spellings of all changed values, as bits. */
@@ -209,16 +215,23 @@ static void add_emptied(struct strbuf *out, const struct params *have, const str
                          "SELECT name FROM pg_catalog.pg_show_all_settings())) END;");
 }
 
-/* Has the effect of RESET and add_emptied, without the time that planning their subquery takes. */
-static void add_emptied_by_flags(struct strbuf *out, const char *name)
+/* Adds a call with the effect of RESET and add_emptied. The flags spare the server a subquery. */
+static void add_emptying_call(struct strbuf *out, const char *name, bool has_flags)
 {
-    strbuf_adds(out, "SELECT pg_catalog.set_config(");
+    strbuf_adds(out, "pg_catalog.set_config(");
     strbuf_add_sql_literal(out, name);
-    strbuf_adds(
-        out,
-        ",CASE WHEN 'NO_SHOW_ALL' OPERATOR(pg_catalog.=) ANY(pg_catalog.pg_settings_get_flags(");
+    if (settings_has_prefix(slice_of(name))) {
+        strbuf_adds(out, ",NULL,false)");
+        return;
+    }
+    strbuf_adds(out, has_flags ? ",CASE WHEN 'NO_SHOW_ALL' OPERATOR(pg_catalog.=) "
+                                 "ANY(pg_catalog.pg_settings_get_flags("
+                               : ",CASE WHEN (SELECT ");
     strbuf_add_sql_literal(out, name);
-    strbuf_adds(out, ")) THEN '' END,false);");
+    strbuf_adds(out, has_flags ? "))"
+                               : " OPERATOR(pg_catalog.<>) ALL(ARRAY(SELECT name FROM "
+                                 "pg_catalog.pg_show_all_settings())))");
+    strbuf_adds(out, " THEN '' END,false)");
 }
 
 static unsigned count_left_behind(const struct params *p)
@@ -247,12 +260,15 @@ static void add_left_behind(const struct params_change *c, struct strbuf *out)
         if (!params_left_behind(n, v) || (old && !*old))
             continue;
         const bool may_empty = !settings_has_prefix(slice_of(n));
-        if (may_empty && c->lacks_set_config && !is_of_module(c->modules, n))
+        if (may_empty && c->lacks_set_config && !is_of_module(c->modules, n)) {
             add_set(out, "SET ", n, "", LEX_STANDARD);
-        else if (may_empty && !c->lacks_set_config && by_flags)
-            add_emptied_by_flags(out, n);
-        else
+        } else if (may_empty && !c->lacks_set_config && by_flags) {
+            strbuf_adds(out, "SELECT ");
+            add_emptying_call(out, n, true);
+            strbuf_addc(out, ';');
+        } else {
             add_reset(out, n);
+        }
     }
     if (!by_flags && !c->lacks_set_config)
         add_emptied(out, c->have, c->want);
@@ -283,6 +299,45 @@ bool params_diff_sql(const struct params_change *change, struct strbuf *out,
         if ((v = params_get(want, identity[i])) != NULL)
             add_value(&b, identity[i], v);
     use_spelling(&b, SPELLED_AS_CLIENT);
+    return !out->truncated;
+}
+
+/* A parameter is converted before its statement runs, and so by the encoding of the login. */
+static bool can_be_bound(const struct params_change *c, const struct params *login,
+                         const char *name, const char *value)
+{
+    const enum spelling spelling = spelling_of(c, name, value);
+    const char *wanted = params_get(c->want, ENCODING), *used = params_get(login, ENCODING);
+    return spelling == SPELLED_IN_ASCII ||
+           (spelling == SPELLED_AS_CLIENT && slice_is_ascii(slice_of(name)) &&
+            (!wanted || (used && strcmp(wanted, used) == 0)));
+}
+
+bool params_restore_calls(const struct params_change *change, const struct params *login,
+                          struct strbuf *out, struct bound_values *values)
+{
+    struct builder b = {.change = change, .out = out, .values = values};
+    const char *role = params_get(change->want, "role"), *n, *v;
+    if (change->lacks_set_config || params_get(change->want, "session_authorization"))
+        return false;
+    /* The role of the login may lack the right to the other settings. */
+    strbuf_addf(out, "pg_catalog.set_config('role',%s,false)",
+                params_get(login, "role") ? "'none'" : "NULL");
+    for (uint32_t at = 0; params_next(change->want, &at, &n, &v);) {
+        if (!can_be_bound(change, login, n, v))
+            return false;
+        if (is_identity(n))
+            continue;
+        strbuf_addc(out, ',');
+        if (params_left_behind(n, v))
+            add_emptying_call(out, n, change->has_flags);
+        else
+            add_call(&b, n, v);
+    }
+    if (role) {
+        strbuf_addc(out, ',');
+        add_call(&b, "role", role);
+    }
     return !out->truncated;
 }
 

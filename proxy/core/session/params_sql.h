@@ -31,6 +31,12 @@ struct params_change {
 bool params_diff_sql(const struct params_change *change, struct strbuf *out,
                      struct bound_values *values) MUST_CHECK;
 
+/* Adds the list of one SELECT that gives a connection `want` and its role behind a RESET ALL. `have`
+ * is not used, and login has the connection's start-up parameters. Returns false if one statement
+ * cannot do that, or the text did not fit. */
+bool params_restore_calls(const struct params_change *change, const struct params *login,
+                          struct strbuf *out, struct bound_values *values) MUST_CHECK;
+
 struct params_refill {
     /* The start-up parameters that a RESET may have taken away. */
     const struct params *base;

@@ -222,6 +222,8 @@ struct session {
     uint8_t cancelled; /* so often a cancel has hit our question */
     /* Server connections on which the setup of its current request has failed (setup.h). */
     uint8_t setup_failures;
+    /* The last server that was asked to take its settings has refused them. */
+    bool has_refused_settings;
     struct lease lease; /* of a server, or of whatever else it waits for */
     struct server *server;
     /* The connection that has its transaction, while `server` is NULL or runs a lent read. */
