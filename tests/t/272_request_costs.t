@@ -3,13 +3,14 @@ use strict;
 use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/../lib";
+use Current;
 use TanistCluster;
 use EtcdCluster;
 use Tanist;
 use Traffic;
 use Wire;
 use List::Util qw(all sum0);
-use TestEnv qw(true_within);
+use TestEnv qw(poll_until true_within);
 use Test::More;
 
 plan skip_all => EtcdCluster::missing() if EtcdCluster::missing();
@@ -72,12 +73,12 @@ libpq: read                 |  0  0  0  0 |  2  2  0  1
 libpq: prepared read        |  0  0  0  0 |  2  2  0  1
 libpq: write                |  1  0  0  2 |  1  0  0  2
 libpq: write, read it       |  3  2  0  3 |  3  2  0  3
-libpq: tenant, read         | 12  1  0  7 | 14  3  0  8
+libpq: tenant, read         |  7  1  0  4 |  9  3  0  5
 psycopg2: reads             |  0 -1  0  4 |  0 -1  0  4
 psycopg2: read, write       |  1 -1  0  5 |  1 -1  0  5
 psycopg 3: read, write      |  1 -1  0  5 |  1 -1  0  5
 SQLAlchemy: pool ping, read |  0 -1  0  4 |  2  1  0  5
-Django: connect, reads      |  7  0  0  0 | 11  4  0  2
+Django: connect, reads      |  4  0  0  0 |  8  4  0  2
 Django: savepoint, write    |  1 -1  0  7 |  1 -1  0  7
 asyncpg: read, pool reset   |  8  2  0 12 | 10  4  0 13
 JDBC: ping, read            |  0  0  0  0 |  4  4  0  2
@@ -97,6 +98,8 @@ END
 
 my $c = TanistCluster->new(replicas => 1, conf => 'synchronous_commit = remote_apply');
 $c->sql('pg1', 'SET ROLE app; CREATE TABLE item AS SELECT 1 id, 0 v; CREATE TABLE account AS TABLE item', 'app');
+my $direct  = Wire->connect(host => '127.0.0.1', port => $c->node('pg1')->port, database => 'app', user => 'tanist', password => 'tanist-secret');
+my $console;
 my %traffic = map { $_ => Traffic->new($c->node($_)->port) } $c->names;
 
 # In quorum mode with remote_apply, the replica has replayed each commit before its answer, so no count depends on the lag. Two sessions
@@ -138,6 +141,18 @@ sub open_session
     return $w;
 }
 
+# A request that overtakes the last commit in the WAL stream gets a reset, since tanist never waits for the stream. So the test does.
+sub await_stream
+{
+    my $lsn = $direct->value('SELECT pg_current_wal_flush_lsn()');
+    poll_until(sub {
+        my $r = $console->query('SHOW CLUSTERS');
+        my ($at) = grep { $r->{names}[$_] eq 'wal_stream_lsn' } 0 .. $#{ $r->{names} };
+        Current::reaches($r->{rows}[0][$at], $lsn);
+    });
+    return;
+}
+
 # Runs the shape twice in each session. Returns the mean cost of a run, and notes the statements in $$sent.
 sub measure
 {
@@ -148,6 +163,7 @@ sub measure
         my $w = $shape->{connects} ? open_session($t, $shape) : $session;
         exchange($w, $_) for @{ $shape->{packets} };
         $w->terminate if $shape->{connects};
+        await_stream() if grep { /UPDATE|write\0/ } @{ $shape->{packets} };
     }
     my %at    = map { $_ => $traffic{$_}->take } $c->names;
     my @own   = Traffic::statements_of({ bytes => join '', @{ $shape->{packets} } });
@@ -163,6 +179,7 @@ sub check_shapes
     my ($t, $column, $title) = @_;
     my (undef, @rows) = map { [ split /\s*[|]\s*/ ] } split /\n/, $LIMITS;
     is_deeply([ sort map { $_->[0] } @rows ], [ sort keys %shapes ], 'each shape has a row');
+    $console = $t->wire('tanist', user => 'tanist');
     for my $row (@rows) {
         my ($shape, @limits) = ($shapes{ $row->[0] }, split ' ', $row->[$column]);
         my @sessions = map { open_session($t, $shape) } 1, 2;
@@ -172,6 +189,7 @@ sub check_shapes
         ok($keeps, "$title, $row->[0]: costs @cost, at most @limits") ? note($sent) : diag("four runs have sent:\n$sent");
         $_->terminate for @sessions;
     }
+    $console->terminate;
     return;
 }
 
