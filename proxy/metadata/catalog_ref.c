@@ -54,9 +54,22 @@ const char *catalog_slot_names(const struct catalog_ref *r, unsigned slot)
     return r ? r->files->names + r->files->slot_names[slot] : "";
 }
 
-static bool pins_unless_called(uint64_t bits)
+/* A backend that nobody takes over would keep such state, and a reset does not find all of it. */
+enum { EFFECTS_THAT_STAY = EFFECTS_OF_LASTING_STATE | EFFECT_LOCKS | EFFECT_PREPARED_NAMES };
+
+static unsigned effects_of_relation(uint64_t bits)
 {
-    return (catalog_if_named(bits) | catalog_if_written(bits)) & EFFECTS_OF_LASTING_STATE;
+    return (catalog_if_named(bits) | catalog_if_written(bits)) & EFFECTS_THAT_STAY;
+}
+
+static bool gains_state(struct slice name, uint64_t bits, const struct catalog_ref *before)
+{
+    const uint64_t old = catalog_lookup(&before->cat, name);
+    /* A call is asked about its code, except in a lent read. */
+    if (old && (catalog_if_called(bits) & ~catalog_if_called(old) & EFFECTS_OF_LASTING_STATE))
+        return true;
+    return (effects_of_relation(bits) & ~effects_of_relation(old)) &&
+           table_map_knows(before->tables, mentions_key(name));
 }
 
 bool catalog_gains_pins(const struct catalog_ref *r, const struct catalog_ref *before)
@@ -64,10 +77,9 @@ bool catalog_gains_pins(const struct catalog_ref *r, const struct catalog_ref *b
     uint64_t bits;
     uint32_t at = 0;
     for (struct slice name; (name = catalog_next(&r->cat, &at, &bits)).n > 0;)
-        if (pins_unless_called(bits) && !pins_unless_called(catalog_lookup(&before->cat, name)) &&
-            table_map_knows(before->tables, mentions_key(name)))
+        if (gains_state(name, bits, before))
             return true;
-    return r->cat.hidden_effects & ~before->cat.hidden_effects & EFFECTS_OF_LASTING_STATE;
+    return r->cat.hidden_effects & ~before->cat.hidden_effects & EFFECTS_THAT_STAY;
 }
 
 struct catalog_ref *catalog_ref_new(struct graph *g, const struct graph_source *source,

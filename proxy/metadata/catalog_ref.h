@@ -34,7 +34,7 @@ struct catalog_ref {
      * by the transaction functions_horizon or a later one. That is 0 if sessions cannot ask. */
     uint64_t functions_version;
     uint32_t functions_horizon;
-    /* A relation or type last got code that pins before this moment, or 0. */
+    /* catalog_gains_pins() last held before this moment, or 0. */
     usec_t pins_gained_at;
     /* The code that it describes was committed before this moment. */
     usec_t code_at;
@@ -60,7 +60,7 @@ struct catalog_ref *catalog_take(struct catalog_ref *r); /* NULL is fine */
 void catalog_unref(struct catalog_ref *r);               /* NULL is fine */
 /* r uses the names of `other` from now on, if they are the same. Before anybody else has r. */
 bool catalog_share(struct catalog_ref *r, const struct catalog_ref *other);
-/* Returns true if a statement that calls no function may pin by r, and not by the earlier catalog. */
+/* Returns true if r shows code that may have left state on backends under the earlier catalog. */
 bool catalog_gains_pins(const struct catalog_ref *r, const struct catalog_ref *before);
 /* Returns the first tables of a slot as "a, b", or "" if it has none; borrowed. r may be NULL. */
 const char *catalog_slot_names(const struct catalog_ref *r, unsigned slot);

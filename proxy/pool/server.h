@@ -105,6 +105,8 @@ struct server {
     usec_t fresh_at;     /* likewise, of a replica; USEC_NEVER: it was the primary */
     enum server_identity identity;
     enum set_config_right set_config;
+    /* Not every role could run the check of session/leftovers.h when it logged in. */
+    bool hides_leftovers;
     enum login_order order; /* of the messages of its login */
     uint8_t misses;         /* logins that reached another server */
     uint32_t role;          /* OID of the role that it logged in as */

@@ -28,6 +28,13 @@
     "SELECT '" SET_CONFIG_ROW "'," MAY_SET_CONFIG("session_user") " AND " MAY_SET_CONFIG( \
         "current_user") " WHERE NOT " MAY_SET_CONFIG("'public'::pg_catalog.name") ";"
 
+/* These are the functions and the table of session/leftovers.c. */
+#define LEFTOVERS_ROW "?leftovers"
+#define LEFTOVERS_SQL                                                                            \
+    "SELECT '" LEFTOVERS_ROW "','' FROM (VALUES (2510),(2511),(2854),(2892),(3035)) v(f) WHERE " \
+    "NOT (pg_catalog.has_function_privilege('public',f::pg_catalog.oid,'execute') AND "          \
+    "pg_catalog.has_table_privilege('public',2608::pg_catalog.oid,'select'));"
+
 /* The role's default isolation level may be one that a replica refuses. The defaults of tanist.* are read in the same round trip;
  * the statements behind these may be denied without harm. */
 #define ISOLATION_SQL "SET TRANSACTION ISOLATION LEVEL READ COMMITTED;"
@@ -47,7 +54,8 @@ void server_identity_ask(struct server *s)
     struct writer w = writer_of(out, sizeof(out));
     BUG_ON(s->state != SERVER_LOGIN || s->identity != IDENTITY_NOT_ASKED);
     strbuf_init(&sql, text, sizeof(text));
-    strbuf_addf(&sql, ISOLATION_SQL "%s;" IDENTITY_SQL SET_CONFIG_SQL, server_defaults_sql);
+    strbuf_addf(&sql, ISOLATION_SQL "%s;" IDENTITY_SQL SET_CONFIG_SQL LEFTOVERS_SQL,
+                server_defaults_sql);
     login_record_ask_altered(s, &sql);
     server_defaults_begin(s, equal_defaults_version(s->pool), &sql);
     login_record_ask_values(s, &sql);
@@ -95,6 +103,7 @@ static void take_default(struct server *s, struct reader row)
         return;
     if (slice_eq(name, SET_CONFIG_ROW))
         s->set_config = slice_eq(value, "t") ? SET_CONFIG_GRANTED : SET_CONFIG_DENIED;
+    s->hides_leftovers |= slice_eq(name, LEFTOVERS_ROW);
     role_defaults_take(s, name, value);
     keepalive_take(&s->keepalive.of_role, name, value);
 }

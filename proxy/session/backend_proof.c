@@ -21,15 +21,18 @@ void backend_proof_note_batch(struct session *ss)
     const bool ends = s->tx == TX_IDLE;
     const bool passes_an_end = (b->each & (CLASS_TX_COMMIT | CLASS_TX_ROLLBACK)) ||
                                (b->facts & (BATCH_COMMITS | BATCH_PARTIAL));
-    code_runs_add(
-        &s->runs,
-        &(struct code_batch){.session = ss->serial,
-                             .runs_code = (b->footprint.facts & FOOTPRINT_SEES_DATA) ||
-                                          (b->bits & (CLASS_WRITE | CLASS_UNKNOWN)),
-                             .may_commit = b->bits != CLASS_TX_ROLLBACK && (ends || passes_an_end),
-                             .ends_transaction = ends,
-                             .ended_at = s->received_at,
-                             .xid = ends ? (uint32_t)b->xid : 0});
+    /* A rollback undoes all but locks, prepared statements and the state of interpreters. For those
+     * the stream is believed while it keeps up. */
+    const bool is_undone = b->bits == CLASS_TX_ROLLBACK &&
+                           group_catalog_judge(s->pool, worker_now(), 0) != CODE_UNWATCHED;
+    code_runs_add(&s->runs,
+                  &(struct code_batch){.session = ss->serial,
+                                       .runs_code = (b->footprint.facts & FOOTPRINT_SEES_DATA) ||
+                                                    (b->bits & (CLASS_WRITE | CLASS_UNKNOWN)),
+                                       .may_commit = !is_undone && (ends || passes_an_end),
+                                       .ends_transaction = ends,
+                                       .ended_at = s->received_at,
+                                       .xid = ends ? (uint32_t)b->xid : 0});
     ss->code.tentative_at = 0;
     ss->code.was_refuted = false;
 }

@@ -35,8 +35,10 @@ static const char PREAMBLE[] =
 /* Lets the session-state query ask for all that a function can leave. On a replica that would pin. */
 static void note_any_change(struct session *ss)
 {
-    ss->touches |=
-        TOUCH_SETTINGS | (ss->code.may_fail ? 0U : TOUCH_TEMP | TOUCH_LOCKS | TOUCH_CURSORS);
+    /* Names that were not matched before the statement could be taken for the session's. */
+    const bool has_names = ss->made.all || ss->server->sqlnames.n > 0;
+    const unsigned all = TOUCH_ANY & ~(has_names ? (unsigned)TOUCH_PREPARED : 0U);
+    ss->touches |= ss->code.may_fail ? (unsigned)TOUCH_SETTINGS : all;
     ss->facts |= FACT_ALL_SETTINGS;
 }
 

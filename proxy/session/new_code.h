@@ -22,6 +22,9 @@ struct session;
 enum code_reach new_code_reach_of(const struct classification *k);
 /* Notes a statement of the batch. sql is empty if its text is not known. */
 void new_code_note(struct session *ss, const struct classification *k, struct slice sql);
+/* Lets a transaction that has only read count like a write, if the catalog is known to lack code: a
+ * view or a policy may have got a function. It precedes new_code_plan(). */
+void new_code_note_reads(struct session *ss);
 
 /* Takes in the end of a transaction on the linked connection. Returns true if new_code_ask()
  * must follow. may_fail: the session must not stay on this node, so its statement fails instead. */

@@ -68,8 +68,14 @@ static bool keep_text(struct session *ss, struct slice sql)
 void new_code_note(struct session *ss, const struct classification *k, struct slice sql)
 {
     const enum code_reach reach = new_code_reach_of(k);
-    if (LIKELY(reach == CODE_REACH_NONE) || !ss->group)
+    if (!ss->group)
         return;
+    if (LIKELY(reach == CODE_REACH_NONE)) {
+        if (UNLIKELY(group_catalog_lacks_code(ss->group)) &&
+            (k->footprint.facts & FOOTPRINT_SEES_DATA) && k->bits == CLASS_READ)
+            ss->code.lacks_texts |= !keep_text(ss, sql);
+        return;
+    }
     if (ss->code.reach == CODE_REACH_NONE)
         ss->code.catalog_id = ss->group->catalog ? ss->group->catalog->cat.id : 0;
     ss->code.reach = MAX(ss->code.reach, reach);
@@ -77,6 +83,19 @@ void new_code_note(struct session *ss, const struct classification *k, struct sl
     /* While the stream vouches for the catalog, hardly any write needs its text again. */
     const bool is_needed = reach == CODE_REACH_CALLS || !group_catalog_is_vouched(ss->group);
     ss->code.lacks_texts |= !is_needed || !keep_text(ss, sql);
+}
+
+void new_code_note_reads(struct session *ss)
+{
+    const struct batch *b = ss->batch;
+    const bool has_read = (b->each & CLASS_READ) && (b->footprint.facts & FOOTPRINT_SEES_DATA);
+    if (LIKELY(!group_catalog_lacks_code(ss->group)) || ss->code.reach != CODE_REACH_NONE ||
+        !(has_read || ss->code.kept))
+        return;
+    ss->code.reach = CODE_REACH_WRITES;
+    ss->code.reached_at = worker_now();
+    ss->code.catalog_id = ss->group->catalog->cat.id;
+    ss->code.lacks_texts |= !ss->code.kept;
 }
 
 void new_code_free(struct session *ss)

@@ -5,6 +5,7 @@
 #include "proxy/session/prepared/prepare.h"
 #include "proxy/wire/encode.h"
 #include "proxy/wire/msgtype.h"
+#include "leftovers.h"
 #include "own_messages.h"
 #include "session.h"
 #include "settings_sql.h"
@@ -44,8 +45,9 @@ enum quick_reset quick_reset_send(struct session *ss)
     if (ss->setup_failures > 0 || ss->has_refused_settings ||
         !settings_sql_add_restore(ss, &restore, &values))
         return QUICK_RESET_UNFIT;
+    leftovers_add_checks(ss, &restore);
     const uint64_t sid = session_sid_of_text(slice_of(text));
-    if (!has_room(ss, sid))
+    if (restore.truncated || !has_room(ss, sid))
         return QUICK_RESET_UNFIT;
 
     struct writer w = writer_of(messages, sizeof(messages));

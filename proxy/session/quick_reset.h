@@ -1,8 +1,8 @@
 /* The reset of a backend for which only a proof is missing (backend_proof.h). Worker's thread.
  *
  * It goes in the packet of the session's request, and takes two prepared statements: RESET ALL, and
- * one that resets the role and restores the session's settings. A Sync commits them, so that no
- * rollback of the request brings the other session's settings back.
+ * one that restores the session's settings and role, and looks for other state (leftovers.h). A Sync
+ * commits them, so that no rollback of the request brings the other session's settings back.
  *
  * A Sync also ends the skipping after an error, so a guard keeps the request from running if the reset
  * has failed. The unnamed statement is made empty twice: with a parameter before the reset, and

@@ -6,6 +6,7 @@
 #include "proxy/core/raw_name.h"
 #include "proxy/core/session/settings.h"
 #include "proxy/core/session/setup_retry.h"
+#include "proxy/pool/group_catalog.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/reports.h"
 #include "proxy/pool/server.h"
@@ -15,6 +16,7 @@
 #include "proxy/session/listen/channels.h"
 #include "custom_settings.h"
 #include "proxy/session/listen/listen.h"
+#include "leftovers.h"
 #include "login_settings.h"
 #include "marks.h"
 #include "modules.h"
@@ -468,15 +470,20 @@ static const struct internal apply = {INTERNAL_STATEMENTS, .at_once = true,
 static const struct internal apply_afresh = {INTERNAL_STATEMENTS, .at_once = true,
                                              .answer.then = on_applied_afresh};
 
-/* Code can change the session user that RESET leads to (set_session_auth). This statement fails then. */
-static void add_user_check(const struct session *ss, struct strbuf *sql)
+/* Code can change the session user that RESET leads to (set_session_auth). This statement fails then,
+ * and with `afresh` also if others have left state. */
+static void add_checks(const struct session *ss, bool afresh, struct strbuf *sql)
 {
     char user[RAW_NAME_HEX_ROOM];
     raw_name_encode(ss->group->user, user);
     strbuf_addf(sql,
-                "SELECT '\"tanist: RESET did not restore the session user\"'::pg_catalog.text"
-                "::pg_catalog.regclass WHERE %s OPERATOR(pg_catalog.<>) '%s';",
+                "SELECT CASE WHEN %s OPERATOR(pg_catalog.<>) '%s' THEN "
+                "'\"tanist: RESET did not restore the session user\"'::pg_catalog.text"
+                "::pg_catalog.regclass END",
                 RAW_NAME_SQL("session_user"), user);
+    if (afresh)
+        leftovers_add_checks(ss, sql);
+    strbuf_addc(sql, ';');
 }
 
 /* Adds the statements that give the server the session's settings. afresh: it forgets first whatever others have set there. */
@@ -490,8 +497,9 @@ static bool add_settings(struct session *ss, bool afresh, struct strbuf *sql,
     if (afresh || has_login_role) {
         strbuf_adds(sql, session_reset_sql(ss->server));
         strbuf_adds(sql, has_login_role ? "SET ROLE NONE;" : "");
-        if (ss->server->unsure)
-            add_user_check(ss, sql);
+        if (ss->server->unsure || code_runs_are_foreign(&ss->server->runs, ss->serial) ||
+            group_catalog_lacks_code(ss->group))
+            add_checks(ss, afresh, sql);
         have = &nothing;
     }
     return settings_sql_add_difference(ss, have, sql, values);

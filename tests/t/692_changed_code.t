@@ -93,16 +93,72 @@ sub check_local_tenant
 sub check_short_reset
 {
     my ($setting, @sessions) = @_;
-    my $read = q(/* tanist: primary */ SELECT concat_ws('|', current_user, current_setting('application_name'), current_setting('shop.tenant', true)));
+    my $read = '/* tanist: primary */ SELECT count(*) FROM visits';
+    my $sent;
     $_->query($setting) for @sessions;
-    my @before = map { $_->value($read) } @sessions;
-    my ($sent, @after);
     # A new catalog causes one longer reset.
-    my $is_short = sub { $traffic->take; @after = map { $_->value($read) } @sessions; $sent = $traffic->take; @{ $sent->{statements} } == 2 * 3 };
+    my $is_short = sub { $traffic->take; $_->query($read) for @sessions; $sent = $traffic->take; @{ $sent->{statements} } == 2 * 3 };
     eventually_ok($is_short, "after $setting, a reset takes two statements") or diag(explain($sent));
     is($sent->{round_trips}, 2, 'and no round trip');
-    is_deeply(\@after, \@before, 'and restores the settings of the session');
-    return $after[0];
+    return $sessions[0]->value(q(SELECT concat_ws('|', current_user, current_setting('application_name'), current_setting('shop.tenant', true))));
+}
+
+# Each has the code that leaves it, and a query that counts it on the backend.
+my %LEFTOVERS = (
+    'lock'    => [ 'PERFORM pg_advisory_lock(8)', q(pg_locks WHERE locktype = 'advisory' AND pid = pg_backend_pid()) ],
+    'table'   => [ 'CREATE TEMP TABLE left_over (n int)', q(pg_class WHERE relname = 'left_over' AND pg_table_is_visible(oid)) ],
+    'cursor'  => [ q(EXECUTE 'DECLARE c CURSOR WITH HOLD FOR SELECT 1'), 'pg_cursors WHERE is_holdable' ],
+    'channel' => [ 'LISTEN left_over', 'pg_listening_channels()' ],
+    'prepared statement' => [ q(EXECUTE 'PREPARE left_over AS SELECT 1'), 'pg_prepared_statements WHERE from_sql' ],
+);
+
+sub count_leftovers { my ($w, $kind) = @_; return $w->value("/* tanist: primary */ SELECT count(*) FROM $LEFTOVERS{$kind}[1]") }
+
+sub check_leftovers
+{
+    my ($is_stalled) = @_;
+    for my $kind (sort keys %LEFTOVERS) {
+        with_sessions($is_stalled, sub {
+            my ($user, $stranger) = @_;
+            migrate(function('leaves', $LEFTOVERS{$kind}[0]) . q(CREATE OR REPLACE VIEW banner AS SELECT leaves('left') AS a));
+            is($user->value('/* tanist: primary */ SELECT * FROM banner'), 'left', "a changed view leaves a $kind");
+            is(count_leftovers($stranger, $kind), 0, 'which a stranger does not get');
+        });
+    }
+    return;
+}
+
+sub check_rollback
+{
+    my ($user, $stranger) = @_;
+    migrate(q(CREATE OR REPLACE VIEW banner AS SELECT pg_try_advisory_lock(8)::text AS a));
+    $user->query($_) for 'BEGIN', '/* tanist: primary */ SELECT * FROM banner', 'ROLLBACK';
+    is(count_leftovers($stranger, 'lock'), 0, 'a lock that outlasts a rollback reaches no stranger');
+    return;
+}
+
+sub check_own_leftovers
+{
+    my ($user, $stranger) = @_;
+    migrate(function('sign_in', join ';', map { $LEFTOVERS{$_}[0] } 'channel', 'prepared statement'));
+    $user->query(q(SELECT sign_in('a')));
+    is(count_leftovers($stranger, $_), 0, "a stranger lacks the $_ of a changed function") for 'channel', 'prepared statement';
+    is(count_leftovers($user,     $_), 1, "its caller keeps the $_") for 'channel', 'prepared statement';
+    return;
+}
+
+# The stream shows the migration, and the lock keeps the next catalog from loading.
+sub check_known_change
+{
+    my ($user, $stranger) = @_;
+    my $blocker = Wire->connect(host => '127.0.0.1', port => $c->node('pg1')->port, database => 'app', user => 'tanist', password => 'tanist-secret');
+    $blocker->value('BEGIN; LOCK pg_extension');
+    migrate(function('leaves', $LEFTOVERS{lock}[0]) . q(CREATE OR REPLACE VIEW banner AS SELECT leaves('left') AS a));
+    my $keeps = sub { $user->query('/* tanist: primary */ SELECT * FROM banner'); pins() eq 'advisory-lock:' };
+    eventually_ok($keeps, 'a read keeps the lock of a changed view before the catalog has it');
+    is(count_leftovers($stranger, 'lock'), 0, 'a stranger lacks it');
+    $blocker->terminate;
+    return;
 }
 
 sub check_pin
@@ -155,6 +211,8 @@ for my $is_stalled (0, 1) {
         with_sessions($is_stalled, $_) for \&check_settings, \&check_view, \&check_local_tenant, \&check_pin, \&check_lock;
     };
 }
+subtest 'other state than settings, while the stream stands still' => sub { check_leftovers(1) };
+subtest 'the catalog is known to be outdated' => sub { with_sessions(0, \&check_known_change) };
 subtest 'a composite type changes' => sub {
     with_sessions(0, sub {
         my $mark = $t->log_offset;
@@ -166,7 +224,8 @@ $t->stop;
 
 start(wal_stream => 'off');
 subtest 'without the stream' => sub {
-    with_sessions(0, $_) for \&check_settings, \&check_view, \&check_pin, \&check_harmless, \&check_lock;
+    with_sessions(0, $_) for \&check_settings, \&check_view, \&check_pin, \&check_harmless, \&check_lock, \&check_rollback, \&check_own_leftovers;
+    check_leftovers(0);
     with_sessions(0, sub {
         my ($user) = @_;
         migrate('CREATE TRIGGER locks BEFORE INSERT ON visits FOR EACH ROW EXECUTE FUNCTION locks()');
@@ -179,7 +238,8 @@ subtest 'without the stream' => sub {
         is(check_short_reset(q(SET shop.tenant = ''),  @sessions), 'app|shop|',  'it has an empty tenant');
         is(check_short_reset('SET ROLE clerk',         @sessions), 'clerk|shop|', 'it has its role');
         $sessions[1]->query('RESET ROLE');
-        is(check_short_reset('SELECT 1', reverse @sessions), 'app|shop|', 'which the other session does not get');
+        $sessions[0]->query('/* tanist: primary */ SELECT count(*) FROM visits');
+        is($sessions[1]->value('/* tanist: primary */ SELECT current_user'), 'app', 'which the other session does not get');
     });
 };
 $t->stop;

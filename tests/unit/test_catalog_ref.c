@@ -1,4 +1,4 @@
-/* When a new catalog lets a statement pin that calls no function. */
+/* When a new catalog shows code that may have left state on backends unnoticed. */
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -34,7 +34,12 @@ static void test_gains_pins(void **state)
         {"orders", CATALOG_BIT_PRIMARY, CATALOG_WRITTEN(EFFECT_PINS), true},
         {"orders", CATALOG_BIT_PRIMARY, CATALOG_NAMED(EFFECT_SEED), true},
         {"orders", CATALOG_BIT_PRIMARY, CATALOG_WRITTEN(EFFECT_SESSION), false},
-        {"orders", CATALOG_BIT_PRIMARY, CATALOG_CALLED(EFFECT_PINS), false},
+        {"orders", CATALOG_BIT_PRIMARY, CATALOG_CALLED(EFFECT_PINS), true},
+        {"orders", CATALOG_BIT_PRIMARY, CATALOG_CALLED(EFFECT_LOCKS), false},
+        {"a_new_function", CATALOG_BIT_PRIMARY, CATALOG_CALLED(EFFECT_PINS), false},
+        {"orders", CATALOG_BIT_PRIMARY, CATALOG_NAMED(EFFECT_LOCKS), true},
+        {"orders", CATALOG_WRITTEN(EFFECT_LOCKS), CATALOG_WRITTEN(EFFECT_LOCKS | EFFECT_PINS),
+         true},
         {"orders", CATALOG_WRITTEN(EFFECT_PINS), CATALOG_WRITTEN(EFFECT_PINS), false},
         {"a_new_table", CATALOG_BIT_PRIMARY, CATALOG_WRITTEN(EFFECT_PINS), false},
     };

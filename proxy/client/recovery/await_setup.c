@@ -6,6 +6,7 @@
 #include "proxy/core/route/error_meaning.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
+#include "proxy/session/leftovers.h"
 #include "proxy/session/setup.h"
 #include "proxy/wire/errresp.h"
 #include "proxy/context/worker.h"
@@ -72,6 +73,7 @@ static void retry_request(struct client *c, const struct err *e)
                   {"database", c->id.database}, {"sqlstate", e->sqlstate}),
            "server connection closed, the request goes to another one: %s", e->text);
     setup_count_failure(&c->session);
+    leftovers_on_error(&c->session, e);
     close_server(c);
     if (c->state == CLIENT_CLOSED)
         return;

@@ -65,6 +65,9 @@ enum confirmation changed_code_confirm(struct client *c, enum confirmation so_fa
 bool changed_code_ends(struct client *c)
 {
     const struct session_code *code = &c->session.code;
+    /* A replica would have to fail every such read. */
+    if (!c->on_replica && !c->shared)
+        new_code_note_reads(&c->session);
     return (code->reach != CODE_REACH_NONE || UNLIKELY(code->awaits_catalog)) &&
            new_code_plan(&c->session, may_leave_replica(c));
 }
