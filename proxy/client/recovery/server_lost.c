@@ -175,13 +175,15 @@ static void stop_crashing_read(struct client *c, enum loss_verdict a)
     client_answered(c, true);
 }
 
-/* Returns true for a single read that has succeeded, unless it has changed a setting. */
+/* Returns true for a single read that has succeeded, unless it has changed a setting or run new code. */
 static bool is_answered_read(const struct client *c)
 {
     const struct batch *b = c->batch;
+    const bool is_guess =
+        c->session.code.reach != CODE_REACH_NONE && !(b->changes & ~(unsigned)TOUCH_SETTINGS);
     return b->bits == CLASS_READ && b->n_statements == 1 && b->sent == BATCH_WHOLE &&
            loss_batch_done(b, c->session.tx) && client_request(c)->retained.n > 0 &&
-           session_unread_changes(&c->session) == TOUCH_SETTINGS;
+           (is_guess || session_unread_changes(&c->session) == TOUCH_SETTINGS);
 }
 
 static bool catalog_describes_read(const struct client *c)
