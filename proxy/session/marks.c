@@ -60,10 +60,9 @@ static bool is_foreign(const struct session *ss, const struct server *s,
 enum marks_fit marks_fit(const struct session *ss, const struct server *s, bool may_try)
 {
     const struct session_marks m = describe(ss);
-    const bool guesses = may_try && !ss->marks.was_judged;
     if (UNLIKELY(is_foreign(ss, s, &m)))
-        return guesses ? MARKS_FIT : may_try ? MARKS_SECOND_CHOICE : MARKS_UNFIT;
-    const bool keeps_unmarked = guesses && s->marks.names.n == 0 && ss->group->custom.len > 0;
+        return may_try ? MARKS_FIT : MARKS_UNFIT;
+    const bool keeps_unmarked = may_try && s->marks.names.n == 0 && ss->group->custom.len > 0;
     return keeps_unmarked || marks_would_grow(&s->marks, &m) ? MARKS_SECOND_CHOICE : MARKS_FIT;
 }
 
@@ -71,7 +70,6 @@ bool marks_end_try(struct session *ss)
 {
     BUG_ON(!ss->server || !ss->marks.tries);
     const struct session_marks m = describe(ss);
-    ss->marks.was_judged = true;
     ss->marks.tries = is_foreign(ss, ss->server, &m);
     return !ss->marks.tries;
 }
@@ -153,6 +151,5 @@ enum types_verdict marks_link(struct session *ss, usec_t login_at, bool may_try)
         return verdict;
     const bool is_marked = s->marks.named_by || s->marks.compiled_by || s->unlisted_by;
     ss->marks.tries = may_try && is_marked && ss->lease.home != s;
-    ss->marks.was_judged |= session_begins_block(ss) && !ss->marks.tries;
     return verdict;
 }

@@ -2,8 +2,8 @@
  * make, ranks the connections of a pool for it, and records what it leaves there. Worker's thread.
  *
  * Nobody knows what a transaction will go on to read, so its backend must fit from the start. But a
- * transaction that has only made local settings can begin again elsewhere. It may *try* any backend,
- * and is judged at its first other statement, when its settings are known. */
+ * session's first transaction has yet to show which settings it makes. It may *try* any backend for its
+ * BEGIN and SET LOCAL, and is judged before its first query. It then begins again if it must. */
 #ifndef TANIST_SESSION_MARKS_H
 #define TANIST_SESSION_MARKS_H
 

@@ -63,8 +63,8 @@ sub _stays_on_replica { my ($self, $job) = @_; return !$self->{direct} && $job->
 # With transaction_reads = replica, the transaction begins on the primary only when a statement needs it.
 sub _begins_late { my ($self, $job) = @_; return !$self->{direct} && $job->{replica_reads} && !$job->{read_only} && !$job->{repeatable} }
 
-# Other transactions take their BEGIN to the server with their first statement.
-sub _begins_at_once { my ($self, $job) = @_; return $self->{direct} || $job->{read_only} && !$job->{repeatable} }
+# Other transactions take their BEGIN to the server with their first statement. A session's first one may begin again before its first query.
+sub _begins_at_once { my ($self, $job) = @_; return $self->{direct} || $job->{read_only} && !$job->{repeatable} && !$job->{is_first} }
 
 # An ordinary transaction has its locks on the primary from the start.
 sub _locks_at_once
@@ -274,8 +274,8 @@ sub sending
     my ($job, $request) = ($session->{job}, $step->{request}[0]);
     $step->{sent_at} = time;
     push @{ $job->{story} }, "> @{ $step->{request} }";
-    @$session{qw(seen locked_at)} = ({}, {}) if $request eq 'connect';
-    @$job{qw(began_after from)} = (time, $self->_floors($session)) if $request eq 'begin';
+    @$session{qw(seen locked_at begins)} = ({}, {}, 0) if $request eq 'connect';
+    @$job{qw(began_after from is_first)} = (time, $self->_floors($session), !$session->{begins}++) if $request eq 'begin';
     $step->{read}{from} //= $self->_floors($session)->{ $step->{read}{book} } if $step->{read};
     $job->{has_read}{$_} = 1 for $step->{outside} ? () : @{ $step->{tables} // [] };
     $self->_count_changes_met($job, $step);

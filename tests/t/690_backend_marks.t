@@ -159,6 +159,30 @@ subtest 'a transaction that leaves the backend which it has tried still reads on
     }
 };
 
+subtest 'a backend with other marks changes neither the snapshot nor now()' => sub {
+    my $count = 'SELECT count(*) FROM log';
+    my $actor = q(SELECT set_config('app.actor', 'u', true));
+    my $clock = sub { $c->sql('pg1', 'SELECT clock_timestamp()') };
+    close_backends();
+    once('BEGIN', $SET, $WRITE);
+    my $w      = $t->wire('app');
+    my $before = once($count);
+    run($w, 'BEGIN ISOLATION LEVEL REPEATABLE READ', $actor);
+    my $at = $clock->();
+    once($WRITE);
+    is(run($w, $count), $before, 'set_config() has taken the snapshot');
+    is(run($w, "SELECT now() < '$at'"), 't', 'and now() is no later');
+    run($w, 'COMMIT');
+
+    close_backends();
+    once('BEGIN', $SET, $WRITE);
+    run($w, 'BEGIN READ ONLY');
+    $at = $clock->();
+    is(run($w, "SELECT now() < '$at' AND ($TENANT) IS NULL"), 't', 'a later READ ONLY transaction has the now() of its BEGIN');
+    run($w, 'COMMIT');
+    $w->terminate;
+};
+
 subtest 'a program that connects for each request needs no new login' => sub {
     my $prepare  = sub { my ($w, $end) = @_; $w->send_raw(Wire::parse('s', $CALL) . Wire::describe('S', 's') . $end) };
     my $bind     = Wire::bind('', 's', 'a') . Wire::execute('') . Wire::sync();

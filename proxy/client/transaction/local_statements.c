@@ -112,6 +112,7 @@ static bool note(struct client *c, const struct statement_text *t, uint32_t inde
 static const struct classification *for_routing(struct client *c, const struct classification *k,
                                                 bool selects, struct classification *copy)
 {
+    c->batch->local_selects |= selects;
     if (!txn_may_use_replica(c))
         return k;
     c->tx.changed_settings |= (k->each & CLASS_SESSION) != 0;

@@ -58,6 +58,8 @@ void txn_forget(struct client *c)
         lent_reads_end_parked(c);
     session_set_loan(&c->session, LOAN_NONE);
     if (c->txn.kept) {
+        /* A BEGIN that was only inspected will be inspected again. */
+        c->session.marks.had_block |= c->txn.place != TXN_OPENING || c->batch->completed > 0;
         table_locks_release(c);
         read_history_forget(c);
         lent_portals_forget(c);

@@ -119,6 +119,8 @@ struct batch {
     bool may_assign_xid;
     /* A statement runs unreadable code, which may take a session-level advisory lock. */
     bool may_lock_unseen;
+    /* A local statement calls set_config(), and so takes a snapshot. */
+    bool local_selects;
     /* A statement is a SHOW. */
     bool shows;
     /* This many statements, of any class, are plain SETs of custom settings and so write nothing. */

@@ -137,8 +137,8 @@ struct own_marks {
     uint64_t params_hash;
     /* The transaction sets names that no text shows; and has run DDL. */
     bool computes_names, ran_ddl;
-    /* The transaction tries its backend; and an earlier one has had a backend that fitted. */
-    bool tries, was_judged;
+    /* The transaction tries its backend; and the session has had a transaction block before. */
+    bool tries, had_block;
     struct path_changes path;
     struct batch_marks batch;
     /* The kinds of writes that it has run, or NULL. It could have cached numbers for all of them
