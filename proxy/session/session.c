@@ -498,7 +498,7 @@ static bool add_settings(struct session *ss, bool afresh, struct strbuf *sql,
         strbuf_adds(sql, session_reset_sql(ss->server));
         strbuf_adds(sql, has_login_role ? "SET ROLE NONE;" : "");
         if (ss->server->unsure || code_runs_are_foreign(&ss->server->runs, ss->serial) ||
-            group_catalog_lacks_code(ss->group))
+            group_catalog_lacks_code(ss->group) || ss->group->conf.server_reset_query_always)
             add_checks(ss, afresh, sql);
         have = &nothing;
     }

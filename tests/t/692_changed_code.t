@@ -243,4 +243,12 @@ subtest 'without the stream' => sub {
     });
 };
 $t->stop;
+
+migrate('REVOKE ALL ON pg_depend FROM PUBLIC; GRANT SELECT ON pg_depend TO tanist');
+start(wal_stream => 'off');
+subtest 'a role may not look for leftovers' => sub {
+    with_sessions(0, \&check_view);
+    is(scalar(() = $t->events('server.setup.failed', 0)), 0, 'no reset fails for that');
+};
+$t->stop;
 done_testing();
