@@ -330,9 +330,9 @@ bool sim_excuse_read(struct sim *s, const struct sim_daemon *d, int replica, int
     struct sim_excuses *x = &s->excuses;
     const bool hidden = (x->unidentified & BIT(replica)) &&
                         sim_excuses_mistaken(s, replica, d->cluster->view.nodes[replica].timeline);
-    /* A found node gets no mark. It may have followed a node that was promoted by hand, and be pointed at that node's twin now. */
-    const bool unmarked =
-        replica == s->found && s->by_hand && n->timeline == s->nodes[primary].timeline;
+    /* A found node gets no mark. It has followed a node that was promoted by hand, and is pointed at that node's twin now. */
+    const bool unmarked = replica == s->found && x->begun_by_hand[n->branch] &&
+                          n->timeline == s->nodes[primary].timeline;
     if (!n->spliced && !hidden && !unmarked && !sim_excuses_same_timeline(s, primary, n->branch))
         return false;
     const enum sim_excuse e = n->spliced ? EXCUSE_SPLICE

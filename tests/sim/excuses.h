@@ -63,6 +63,10 @@ struct sim_excuses {
     usec_t deleted_unseen_at[SIM_DAEMONS_MAX][SIM_DAEMONS_MAX];
     /* By daemon: the time on its own clock at which that clock last stood still; 0: it never did. */
     usec_t clock_stood_at[SIM_DAEMONS_MAX];
+    /* By node: the last incarnation that a daemon has told to promote. */
+    uint64_t ordered[SIM_NODES_MAX];
+    /* By branch: a promotion by hand has begun it. */
+    bool begun_by_hand[SIM_BRANCHES_MAX];
 };
 
 struct sim_node;

@@ -261,6 +261,7 @@ static void promoted(struct sim *s, struct sim_node *n)
     fork_branch(s, n);
     n->replay = n->flush;
     s->timeline_of[n->branch] = ++n->timeline;
+    s->excuses.begun_by_hand[n->branch] = s->excuses.ordered[n - s->nodes] != n->incarnation;
     n->limit_in_wal = 0;
     n->start_checkpoint = 0;
     n->misled = false;

@@ -188,6 +188,7 @@ static bool promote(struct sim *s, struct sim_action *a)
                                  .replayed = n->replay,
                                  .at = a->sent_at};
     (void)str_copy(a->fork.node, sizeof(a->fork.node), a->what.node.name);
+    s->excuses.ordered[i] = n->incarnation;
     return sim_pg_act(s, &a->fx);
 }
 
