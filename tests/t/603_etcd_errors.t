@@ -147,4 +147,34 @@ subtest 'the quota is full' => sub {
     is($t->safe_psql('app', 'SELECT txid_current() > 0'), 't', 'and writes go on');
     $t->stop;
 };
+
+my $pair = TanistCluster->new(name => 'pair', replicas => 1);
+for my $failsafe (qw(on off)) {
+    subtest "a member starts in quorum mode while the quota is full, with failsafe = $failsafe" => sub {
+        my $small = EtcdCluster->new(members => 1, args => [ '--quota-backend-bytes', 1 << 20 ]);
+        my $t     = Tanist->new(cluster => $pair, name => "pair_$failsafe",
+            settings => { failover => { mode => 'automatic' }, coordination => { name => 't', etcd => $small->urls, failsafe => $failsafe } });
+        my $writes = sub { ($t->psql('app', 'SELECT txid_current()'))[0] == 0 };
+        $t->start;
+        $t->wait_for_event('quorum.safe', 0);
+        poll_until(sub { own($t)->{failsafe} eq 'ready' }) if $failsafe eq 'on';
+        poll_until(sub { !$small->ask('m1', '/v3/kv/put', { key => 'eA==', value => 'AAAA' x 100_000 }) && $small->{error} =~ /space exceeded/ });
+        $t->stop;
+        $t->start(topology => 0);
+        eventually_ok(sub { (own($t)->{reason} // '') =~ /quota is full/ }, 'the status names the quota');
+        if ($failsafe eq 'on') {
+            eventually_ok($writes, 'the roster confirms the member, which takes writes');
+        }
+        else {
+            ok(!$writes->(), 'the member takes no writes');
+            my $revision = $small->ask('m1', '/v3/kv/deleterange', { key => 'eA==' })->{header}{revision};
+            $small->ask('m1', '/v3/kv/compaction', { revision => $revision, physical => JSON::PP::true });
+            $small->ask('m1', '/v3/maintenance/defragment', {});
+            $small->ask('m1', '/v3/maintenance/alarm', { action => 'DEACTIVATE', %$_ })
+                for @{ $small->ask('m1', '/v3/maintenance/alarm', { action => 'GET' })->{alarms} };
+            eventually_ok($writes, 'until etcd has room for its key');
+        }
+        $t->stop;
+    };
+}
 done_testing();
