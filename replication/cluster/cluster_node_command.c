@@ -83,7 +83,9 @@ static bool may_have_lost_timeline(const struct cluster *c, const struct cluster
 
 static int check_proof(const struct cluster *c, const struct cluster_node_request *r, struct err *e)
 {
-    const bool overwrites = r->action == NODE_ACTION_REWIND || r->action == NODE_ACTION_CLONE;
+    /* The stop before a copy makes the node a standby. */
+    const bool overwrites = r->action == NODE_ACTION_REWIND || r->action == NODE_ACTION_CLONE ||
+                            (r->action == NODE_ACTION_STOP && r->copy);
     const bool follows = r->action == NODE_ACTION_START_REPLICA && r->primary >= 0;
     const struct proof_request request = {.verb = overwrites ? PROOF_OVERWRITE : PROOF_FOLLOW,
                                           .node = r->node,

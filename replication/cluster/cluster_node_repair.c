@@ -106,7 +106,7 @@ static void on_ended(struct cluster *c, int node, const struct node_report *repo
     const struct node_repair *r = &c->nodes[node]->repair;
     const bool is_primary = r->action == NODE_ACTION_STATUS && report->result == NODE_RESULT_DONE &&
                             strcmp(report->role, "primary") == 0;
-    /* A rewind names the timeline if it refuses a twin, which it has made a standby by then. */
+    /* A rewind names the timeline if it refuses a twin. */
     const bool is_twin = r->action == NODE_ACTION_REWIND &&
                          report->result == NODE_RESULT_NEEDS_COPY &&
                          report->timeline == c->memory.timeline;

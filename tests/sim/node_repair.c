@@ -124,6 +124,9 @@ static enum node_result rewind_node(struct sim *s, int i, int primary)
         return NODE_RESULT_DONE;
     }
     check_replaceable(s, i);
+    /* A twin stays a primary, unless it runs behind a fence. */
+    if (!n->recovery && n->timeline == p->timeline && !(n->up && n->read_only))
+        return n->up ? NODE_RESULT_REFUSED : NODE_RESULT_NEEDS_COPY;
     make_standby(s, i);
     if (n->timeline == p->timeline || goes_wrong(s, 15))
         return NODE_RESULT_NEEDS_COPY;

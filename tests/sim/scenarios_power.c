@@ -356,7 +356,7 @@ static bool show_node_2_after_4_s(struct sim *s)
     return true;
 }
 
-/* ---- A replica is promoted by hand and crashes, both unseen. Its rewind makes it a standby, and then finds a twin. ---- */
+/* ---- A replica is promoted by hand and crashes, both unseen. Its rewind finds a twin. ---- */
 
 static bool promote_node_2_unseen(struct sim *s)
 {
@@ -376,10 +376,15 @@ static bool lose_primary_and_node_2(struct sim *s)
 
 static bool start_node_2_after_its_rewind(struct sim *s)
 {
-    if (!s->nodes[2].recovery)
+    if (s->repair.jobs[s->script.leader][2].action != NODE_ACTION_NONE)
         return false;
     sim_pg_start(s, 2);
     return true;
+}
+
+static bool node_2_is_being_rewound(struct sim *s)
+{
+    return s->repair.jobs[s->script.leader][2].action == NODE_ACTION_REWIND;
 }
 
 static bool node_2_is_refused(struct sim *s)
@@ -398,8 +403,13 @@ const struct sim_scenario sim_power_scenarios[] = {
     {.name = "twin-that-only-a-rewind-finds",
      .nodes = 3,
      .daemons = 1,
-     .steps = {promote_node_2_unseen, lose_primary_and_node_2, node_1_is_announced,
+     .steps = {promote_node_2_unseen, lose_primary_and_node_2, node_2_is_being_rewound,
                start_node_2_after_its_rewind, node_2_is_refused}},
+    {.name = "rewind-of-a-twin-outlasts-its-leader",
+     .nodes = 3,
+     .daemons = 1,
+     .steps = {promote_node_2_unseen, lose_primary_and_node_2, node_2_is_being_rewound,
+               crash_leader, start_node_2_after_its_rewind, node_2_is_refused}},
     {.name = "cold-boot-after-a-failover",
      .nodes = 3,
      .daemons = 3,

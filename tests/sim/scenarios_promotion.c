@@ -413,6 +413,36 @@ static bool promote_node_0_by_hand(struct sim *s)
     return sim_pg_act(s, &(struct failover_effect){.kind = FX_PROMOTE, .node = 0, .to = -1});
 }
 
+/* ---- Node 1 succeeds node 0 and is lost. Node 0 is promoted by hand to the same timeline number, and node 2 follows it. ---- */
+
+static bool lose_primary_and_node_2(struct sim *s)
+{
+    power_off(s, 2);
+    return lose_primary(s);
+}
+
+static bool lose_node_1_and_start_the_others(struct sim *s)
+{
+    if (!primary_is_announced(s, 1) || !has_waited(s, 6 * SIM_SEC))
+        return false;
+    power_off(s, 1);
+    s->history.tampered = true;
+    s->nodes[0].recovery = true;
+    s->nodes[0].upstream = -1;
+    s->nodes[0].replay = s->nodes[0].flush;
+    s->nodes[2].use_slot = false;
+    sim_pg_start(s, 0);
+    sim_pg_start(s, 2);
+    return crash_leader(s);
+}
+
+static bool replica_of_the_twin_is_refused(struct sim *s)
+{
+    if (s->nodes[2].promoting)
+        sim_check_fail(s, "a replica of a twin timeline is not promoted", "node 2");
+    return view_is_refused(seen_by(first_leader(s), 2));
+}
+
 /* ---- The replica of a twin returns only after the failover, and the twin is down by then. ---- */
 
 static bool lose_twin_and_show_node_3(struct sim *s)
@@ -888,6 +918,12 @@ const struct sim_scenario sim_promotion_scenarios[] = {
      .daemons = 1,
      .steps = {snapshot_node_1_and_lose_primary, set_back_node_1_behind_a_cascade,
                promote_node_0_by_hand}},
+    {.name = "twin-of-a-primary-that-was-never-seen",
+     .nodes = 3,
+     .daemons = 1,
+     .configure = do_without_node_command,
+     .steps = {lose_primary_and_node_2, lose_node_1_and_start_the_others, promote_node_0_by_hand,
+               replica_of_the_twin_is_refused}},
     {.name = "replica-of-a-stopped-twin",
      .nodes = 4,
      .daemons = 1,

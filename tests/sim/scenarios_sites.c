@@ -876,6 +876,15 @@ static bool node_2_is_fenced(struct sim *s)
     return s->nodes[2].read_only;
 }
 
+static bool node_2_is_refused_after_the_abort(struct sim *s)
+{
+    if (s->daemons[EAST].cluster->topo.writer != 0)
+        return false;
+    if (!view_is_refused(seen_by(&s->daemons[EAST], 2)))
+        sim_check_fail(s, "a target that may have been promoted unseen has a mark", "node 2");
+    return true;
+}
+
 const struct sim_scenario sim_site_scenarios[] = {
     {.name = "takeover-behind-a-cut-link",
      .nodes = 4,
@@ -1166,7 +1175,7 @@ const struct sim_scenario sim_site_scenarios[] = {
      .daemons = 1,
      .quorum = 1,
      .configure = make_sites_with_daemon_in_the_east,
-     .steps = {move_to_node_2, cut_link_at_the_promotion, mend_link_after_the_abort,
-               node_2_is_fenced}},
+     .steps = {move_to_node_2, cut_link_at_the_promotion, node_2_is_refused_after_the_abort,
+               mend_link_after_the_abort, node_2_is_fenced}},
     {0},
 };

@@ -272,5 +272,23 @@ $program->ends(77, 'start refuses a standby on a later timeline', 'start', 'pg1'
 $program->ends(0, 'but not during a takeover', 'start', 'pg1', %earlier, ABANDONED => 'yes');
 $program->ends(77, 'a node that was promoted meanwhile stays refused', 'start', 'pg2', %earlier, ABANDONED => 'yes');
 $program->ends(77, 'also if the lost site had a timeline of its number', 'start', 'pg2', %earlier, TIMELINE => $earlier{TIMELINE} + 1);
+
+# ---- Both nodes begin a timeline with the same number ----
+
+$program->ends(0, 'start', 'start', 'pg2', ROLE => 'primary');
+adopt();
+streams('pg1', 'pg2');
+$c->node('pg2')->stop;
+append_to_file("$data{pg2}/standby.signal", '');
+$program->ends(0, 'start', 'start', 'pg2', ROLE => 'replica');
+adopt();
+$c->sql('pg1', $_) for "ALTER SYSTEM SET primary_conninfo = ''", 'SELECT pg_reload_conf()';
+$c->poll_sql('pg1', 'SELECT count(*) = 0 FROM pg_stat_wal_receiver');
+$c->promote($_) for qw(pg1 pg2);
+$c->sql($_, 'CHECKPOINT') for qw(pg1 pg2);
+$c->node('pg1')->stop('immediate');
+$r = $program->ends(65, 'a twin needs a new copy', 'rewind', 'pg1', from => 'pg2');
+is($r->{timeline}, $program->run('status', 'pg2')->{timeline}, 'the answer names its timeline');
+is($program->run('status', 'pg1')->{role}, 'primary', 'and the twin cannot pass for a replica');
 adopt();
 done_testing();

@@ -841,6 +841,87 @@ static void twin_of_the_primary_is_refused(void **state)
     }
 }
 
+/* This process has never seen pg1, the primary of timeline 2. pg3 is a primary with that number, and pg2 follows it. */
+static void follow_twin_of_an_unseen_primary(void)
+{
+    m.timeline = 2;
+    m.writer_start = 1;
+    coreview_down(&v, 0, SEC);
+    v.nodes[0].seen = false;
+    v.nodes[0].timeline = 0;
+    v.nodes[0].obs = (struct observation){0};
+    promote(2, 10 * MB);
+    v.nodes[2].obs.promoted_lsn = 0;
+    v.nodes[2].obs.postmaster_start = 2;
+    v.nodes[2].incarnation_since = now;
+    coreview_replica(&v, 1, 2, 50 * MB, 50 * MB);
+    v.nodes[1].timeline = 2;
+}
+
+static void replica_of_a_twin_is_no_candidate(void **state)
+{
+    for (int has_streamed = 0; has_streamed <= 1; has_streamed++) {
+        assert_int_equal(setup(state), 0);
+        follow_twin_of_an_unseen_primary();
+        if (has_streamed)
+            v.nodes[2].obs.promoted_lsn = 10 * MB;
+        else
+            v.nodes[2].incarnation_since -= SEC;
+        assert_int_equal(round_of_probes(), DECIDE_DOWN_NO_CANDIDATE);
+        assert_int_equal(v.nodes[2].history, HISTORY_PROMOTED);
+        assert_int_equal(v.nodes[1].history, HISTORY_DIVERGED);
+    }
+}
+
+/* pg2 shows the twin's timeline before a probe has found pg3 promoted. */
+static void failover_waits_for_the_source_of_a_replica(void **state)
+{
+    assert_int_equal(setup(state), 0);
+    follow_twin_of_an_unseen_primary();
+    coreview_replica(&v, 2, -1, 10 * MB, 10 * MB);
+    v.nodes[2].timeline = 1;
+    v.nodes[1].upstream_since = now + SEC;
+    assert_int_equal(round_of_probes(), DECIDE_NONE);
+    assert_false(d.start);
+    assert_int_equal(round_of_probes(), DECIDE_FAILOVER);
+}
+
+/* pg3 has restarted, so it may have the disk of pg1. It may also be another address of that server. */
+static void target_beside_a_possible_twin_is_uncompared(void **state)
+{
+    for (int same_server = 0; same_server <= 1; same_server++) {
+        assert_int_equal(setup(state), 0);
+        follow_twin_of_an_unseen_primary();
+        if (same_server)
+            m.writer_start = v.nodes[2].obs.postmaster_start;
+        assert_int_equal(round_of_probes(), DECIDE_FAILOVER);
+        coreview_unfollow(&v, 1);
+        history_doubt_target(&m, &v, 1);
+        (void)history_mark_nodes(&v, &m);
+        assert_int_equal(v.nodes[1].history, same_server ? HISTORY_SHARED : HISTORY_UNCOMPARED);
+    }
+}
+
+static void lost_target_at_another_site_is_protected_once_promoted(void **state)
+{
+    for (int on_disk = 0; on_disk <= 1; on_disk++) {
+        assert_int_equal(setup(state), 0);
+        v.nodes[1].site = v.nodes[0].site + 1;
+        coreview_down(&v, 1, SEC);
+        history_mark_lost_target(&m, "pg2");
+        (void)round_of_probes();
+        assert_int_equal(v.nodes[1].history, HISTORY_PROMOTED);
+        if (on_disk) {
+            v.nodes[1].disk_timeline = 2;
+        } else {
+            promote(1, 10 * MB);
+            coreview_ok(&v, 1, now);
+        }
+        (void)round_of_probes();
+        assert_int_equal(v.nodes[1].history, HISTORY_DIVERGED);
+    }
+}
+
 static void snapshot_is_marked_after_its_crash(void **state)
 {
     (void)state;
@@ -968,6 +1049,10 @@ int main(void)
         cmocka_unit_test(twin_of_an_uncompared_successor_is_protected),
         cmocka_unit_test(lost_target_is_compared_when_it_returns),
         cmocka_unit_test(twin_of_the_primary_is_refused),
+        cmocka_unit_test(replica_of_a_twin_is_no_candidate),
+        cmocka_unit_test(failover_waits_for_the_source_of_a_replica),
+        cmocka_unit_test(target_beside_a_possible_twin_is_uncompared),
+        cmocka_unit_test(lost_target_at_another_site_is_protected_once_promoted),
         cmocka_unit_test_setup(snapshot_is_marked_after_its_crash, setup),
         cmocka_unit_test(copy_with_an_unknown_fork_is_protected),
         cmocka_unit_test(silent_uncompared_replica_is_not_read),

@@ -49,6 +49,7 @@ static void each_mark_forbids_its_verbs(void **state)
     for (int h = 0; h < HISTORY_NR; h++) {
         history_set_mark(&memory, "pg2", (enum node_history)h, 0);
         history_mark_nodes(&v, &memory);
+        stored = memory;
         assert_int_equal(!CHECK(PROOF_SERVE, 1, .decided = true), rows[h].leads);
         assert_int_equal(!CHECK(PROOF_PROMOTE, 1, .accept_loss = true), rows[h].leads);
         assert_int_equal(!CHECK(PROOF_FOLLOW, 2, .source = 1), rows[h].leads);
@@ -146,6 +147,16 @@ static void a_failover_with_a_full_disk_waives_nothing(void **state)
     assert_int_equal(CHECK(PROOF_OVERWRITE, 0, .source = 1), PROOF_UNRECORDED);
 }
 
+static void a_promoted_node_is_repaired_once_its_mark_is_recorded(void **state)
+{
+    (void)state;
+    history_set_mark(&memory, "pg2", HISTORY_PROMOTED, 0);
+    history_mark_nodes(&v, &memory);
+    assert_int_equal(CHECK(PROOF_OVERWRITE, 1, .source = 0), PROOF_UNRECORDED);
+    stored = memory;
+    assert_int_equal(CHECK(PROOF_OVERWRITE, 1, .source = 0), PROOF_OK);
+}
+
 static void an_uncompared_primary_overwrites_nothing(void **state)
 {
     (void)state;
@@ -185,6 +196,7 @@ int main(void)
         cmocka_unit_test_setup(a_restarted_primary_is_compared_first, start),
         cmocka_unit_test_setup(a_restore_serves_when_it_is_recorded, start),
         cmocka_unit_test_setup(a_failover_with_a_full_disk_waives_nothing, start),
+        cmocka_unit_test_setup(a_promoted_node_is_repaired_once_its_mark_is_recorded, start),
         cmocka_unit_test_setup(an_uncompared_primary_overwrites_nothing, start),
         cmocka_unit_test_setup(a_promotion_needs_the_wal_of_its_mode, start),
     };

@@ -156,6 +156,21 @@ static bool stepped_down(const struct decide_memory *m)
     return m->demoted[0] && !strcmp(m->demoted, m->writer);
 }
 
+/* A replica has got the announced timeline's number from a node that was last seen on an older timeline. That node may have been
+ * promoted to the same number since, which its next probe shows. A failover would detach the replica, and so hide its source. */
+static bool awaits_source(const struct scene *s)
+{
+    for (int i = 0; i < s->v->n_nodes; i++) {
+        const struct view_node *n = &s->v->nodes[i];
+        const int k = view_upstream(s->v, i);
+        const struct view_node *source = k < 0 ? NULL : &s->v->nodes[k];
+        if (source && n->timeline == s->m->timeline && source->timeline < n->timeline &&
+            source->health.verdict == HEALTH_OK && source->obs.sent_at <= n->upstream_since)
+            return true;
+    }
+    return false;
+}
+
 /* The announced writer does not serve (down, or a replica, or replaced by another cluster's node). */
 static void announced_gone(const struct scene *s, const struct decide_policy *p, usec_t now,
                            struct decision *d)
@@ -213,8 +228,8 @@ static void announced_gone(const struct scene *s, const struct decide_policy *p,
         answer(d, DECIDE_DOWN_NO_CANDIDATE, TOPO_NO_WRITER, true);
         return;
     }
-    answer(d, DECIDE_FAILOVER, TOPO_NO_WRITER, true);
-    d->start = true;
+    d->start = !awaits_source(s);
+    answer(d, d->start ? DECIDE_FAILOVER : DECIDE_NONE, TOPO_NO_WRITER, true);
 }
 
 /* The announced writer answers with another history. Its commits are as far out of reach as if it were down. */

@@ -163,6 +163,20 @@ void history_mark_uncompared(struct decide_memory *m, const char *node, uint32_t
         (struct history_mark){.history = HISTORY_UNCOMPARED, .lsn = start, .timeline = timeline});
 }
 
+bool history_keep_earlier_mark(struct decide_memory *m, const char *node, uint32_t timeline,
+                               lsn_t start)
+{
+    const struct history_mark *old = history_mark_of(m, node);
+    if (old && old->history == HISTORY_UNCOMPARED) {
+        if (old->timeline <= timeline && old->lsn <= start)
+            return false;
+        timeline = MIN(old->timeline, timeline);
+        start = MIN(old->lsn, start);
+    }
+    history_mark_uncompared(m, node, timeline, start);
+    return true;
+}
+
 /* HISTORY_UNCOMPARED says only that a comparison is due, so any finding replaces it. */
 bool history_is_judged(const struct decide_memory *m, const char *node)
 {
@@ -312,10 +326,9 @@ static bool is_past_twin(const struct view *v, int i, int primary)
            n->obs.replay_lsn > w->obs.flush_lsn;
 }
 
-int history_twin_behind(const struct view *v, int i, int primary)
+int history_twin_on(const struct view *v, int i, int primary, uint32_t timeline)
 {
     BUG_ON(i < 0 || i >= v->n_nodes || primary < 0 || primary >= v->n_nodes);
-    const uint32_t timeline = v->nodes[primary].timeline;
     if (v->nodes[i].found || v->nodes[i].timeline != timeline)
         return -1;
     for (int hops = 0; hops < v->n_nodes && v->nodes[i].obs.role == ROLE_REPLICA; hops++) {
@@ -326,6 +339,21 @@ int history_twin_behind(const struct view *v, int i, int primary)
             return i;
     }
     return -1;
+}
+
+int history_twin_behind(const struct view *v, int i, int primary)
+{
+    BUG_ON(primary < 0 || primary >= v->n_nodes);
+    return history_twin_on(v, i, primary, v->nodes[primary].timeline);
+}
+
+bool history_may_be_twin(const struct view *v, const struct decide_memory *m, int i)
+{
+    const struct view_node *n = &v->nodes[i];
+    const int announced = view_find(v, m->writer);
+    return announced >= 0 && i != announced && view_of_cluster(n, m->system_identifier) &&
+           n->obs.role == ROLE_PRIMARY && n->timeline == m->timeline &&
+           n->obs.postmaster_start != m->writer_start && !alias_of(v, i, announced);
 }
 
 bool history_follows_twin(const struct view *v, int i, int primary)

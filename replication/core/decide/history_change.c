@@ -1,7 +1,6 @@
 #include "history_change.h"
 
 #include <string.h>
-#include <sys/param.h>
 
 #include "history_private.h"
 #include "replication/base/bug.h"
@@ -11,23 +10,30 @@
 bool history_inherit_mark(struct decide_memory *m, const char *candidate, const char *source)
 {
     const struct history_mark *of = history_mark_of(m, source);
-    const struct history_mark *own = history_mark_of(m, candidate);
-    if (!of || of->history != HISTORY_UNCOMPARED)
-        return false;
-    if (!own || own->history != HISTORY_UNCOMPARED)
-        own = of;
-    else if (own->lsn <= of->lsn && own->timeline <= of->timeline)
-        return false;
-    history_mark_uncompared(m, candidate, MIN(own->timeline, of->timeline), MIN(own->lsn, of->lsn));
-    return true;
+    return of && of->history == HISTORY_UNCOMPARED &&
+           history_keep_earlier_mark(m, candidate, of->timeline, of->lsn);
 }
 
-void history_doubt_target(struct decide_memory *m, const struct view_node *target)
+/* The failover has detached the replica, so nothing shows its source. The replicas of a twin that was judged in time have marks. */
+static bool may_have_followed_twin(const struct decide_memory *m, const struct view *v, int i)
 {
-    const struct history_mark *mark = history_mark_of(m, target->name);
-    if (mark && mark->history == HISTORY_UNCOMPARED &&
-        target->obs.replay_lsn < target->obs.receive_lsn)
-        history_mark_uncompared(m, target->name, mark->timeline, 0);
+    for (int k = 0; k < v->n_nodes && v->nodes[i].timeline == m->timeline; k++)
+        if (history_may_be_twin(v, m, k) &&
+            (!history_is_judged(m, v->nodes[k].name) ||
+             history_twin_on(v, i, view_find(v, m->writer), m->timeline) == k))
+            return true;
+    return false;
+}
+
+void history_doubt_target(struct decide_memory *m, const struct view *v, int target)
+{
+    BUG_ON(target < 0 || target >= v->n_nodes);
+    const struct view_node *n = &v->nodes[target];
+    const struct history_mark *mark = history_mark_of(m, n->name);
+    if (mark && mark->history == HISTORY_UNCOMPARED && n->obs.replay_lsn < n->obs.receive_lsn)
+        history_mark_uncompared(m, n->name, mark->timeline, 0);
+    if (!view_is_refused(n) && may_have_followed_twin(m, v, target))
+        (void)history_keep_earlier_mark(m, n->name, m->timeline, 0);
 }
 
 void history_protect_other_sites(struct decide_memory *m, const struct view *v, int candidate)

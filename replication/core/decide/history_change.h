@@ -16,11 +16,11 @@
  * `source` is yet to be compared with a restarted primary (HISTORY_UNCOMPARED), the candidate gets
  * that mark too. Returns true if m has changed. */
 bool history_inherit_mark(struct decide_memory *m, const char *candidate, const char *source);
-/* Call this before `target` is promoted. If it is marked HISTORY_UNCOMPARED and has not replayed
- * all WAL that it has received, the old primary may have restarted from a disk snapshot, and their
- * WAL may diverge at any LSN. The mark's LSN is then set to 0, and the promotion passes the mark on
- * to the other nodes. */
-void history_doubt_target(struct decide_memory *m, const struct view_node *target);
+/* Call this before `target` is promoted. Its WAL may diverge from the old primary's at any LSN in
+ * two cases: it is marked HISTORY_UNCOMPARED and has not replayed all WAL that it has received, or
+ * it may have followed a twin of the old primary. It is then marked HISTORY_UNCOMPARED from LSN 0
+ * on, and the promotion passes that mark on to the other nodes. */
+void history_doubt_target(struct decide_memory *m, const struct view *v, int target);
 /* Marks the unmarked nodes outside the site of `candidate` as HISTORY_UNVERIFIED. */
 void history_protect_other_sites(struct decide_memory *m, const struct view *v, int candidate);
 /* Marks a node that was told to promote and has been unreachable since as HISTORY_PROMOTED, unless

@@ -19,6 +19,8 @@ struct trial {
     int announced;
     /* The announced node was last seen as the primary of its timeline, and is not refused. */
     bool rightful;
+    /* Nothing speaks against the announced node: it is rightful, or this process has never seen it. */
+    bool unchallenged;
     bool all_asked;
 };
 
@@ -110,14 +112,8 @@ static bool mark_uncompared(const struct trial *t, uint32_t timeline, lsn_t star
         /* The mark keeps its timeline, because the node may yet show that it is a replica there. */
         else if (promoted && may_have_copied(t, i, &due))
             t->m->marks[old - t->m->marks].history = HISTORY_DIVERGED;
-        /* If the primary has restarted twice, the mark keeps the earlier timeline and LSN. */
-        else if (old && old->history == HISTORY_UNCOMPARED &&
-                 (old->timeline > timeline || old->lsn > start))
-            history_mark_uncompared(t->m, n->name, MIN(old->timeline, timeline),
-                                    MIN(old->lsn, start));
-        else if (!old && !is_compared(t, i, &due))
-            history_put_mark(t->m, n->name, due);
-        else
+        else if ((old ? old->history != HISTORY_UNCOMPARED : is_compared(t, i, &due)) ||
+                 !history_keep_earlier_mark(t->m, n->name, timeline, start))
             continue;
         marked = true;
     }
@@ -209,23 +205,16 @@ static bool has_rejoined(const struct trial *t, int i)
            history_replays_from(t->v, i, t->announced, extended ? 0 : UINT64_MAX);
 }
 
-/* The node is a replica on the timeline that it was marked for leaving, and that timeline still goes on. So it was never promoted,
- * or has got a new copy. Until a replica has replayed its own WAL, it may show too old a timeline. */
-static bool is_back_on_timeline(const struct trial *t, int i, const struct history_mark *mark)
-{
-    const struct view_node *n = &t->v->nodes[i];
-    return mark->timeline && mark->timeline == t->m->timeline && n->timeline == mark->timeline &&
-           n->health.verdict == HEALTH_OK && n->obs.role == ROLE_REPLICA && !n->obs.unread_wal;
-}
-
-/* The same for a timeline that another node's promotion has ended. Only proof counts here, because a twin of that node would show the
- * ended timeline too. */
-static bool has_stayed_on_ended_timeline(const struct trial *t, int i,
-                                         const struct history_mark *mark)
+/* The node is a replica on the timeline that it was marked for leaving. So it was never promoted, or has got a new copy. Until a
+ * replica has replayed its own WAL, it may show too old a timeline. Once another node's promotion has ended that timeline, only proof
+ * counts, because a twin of that node would show the ended timeline too. */
+static bool is_on_marked_timeline(const struct trial *t, int i, const struct history_mark *mark)
 {
     const struct view_node *n = &t->v->nodes[i];
     return mark->timeline && n->timeline == mark->timeline && n->health.verdict == HEALTH_OK &&
-           n->obs.role == ROLE_REPLICA && replica_timeline_precedes(t->v, i, mark->timeline + 1);
+           n->obs.role == ROLE_REPLICA && !n->obs.unread_wal &&
+           (mark->timeline == t->m->timeline ||
+            replica_timeline_precedes(t->v, i, mark->timeline + 1));
 }
 
 /* Such a node still needs its comparison if a restart has protected it. The mark does not say where that restart was. */
@@ -233,8 +222,7 @@ static bool judge_returned(const struct trial *t, int i)
 {
     const char *name = t->v->nodes[i].name;
     const struct history_mark *mark = history_mark_of(t->m, name);
-    if (!mark || mark->history != HISTORY_DIVERGED ||
-        !(is_back_on_timeline(t, i, mark) || has_stayed_on_ended_timeline(t, i, mark)))
+    if (!mark || mark->history != HISTORY_DIVERGED || !is_on_marked_timeline(t, i, mark))
         return false;
     history_mark_uncompared(t->m, name, mark->timeline, 0);
     return true;
@@ -257,7 +245,8 @@ static bool has_ended(const struct trial *t, const struct history_mark *mark)
     if (end == MARK_END_VERIFICATION)
         return t->rightful && is_verified(t, i);
     /* Neither a lost target nor its substitute was promoted, so the node is a candidate again. */
-    if (end == MARK_END_REWIND && !mark->lsn && is_back_on_timeline(t, i, mark))
+    if (end == MARK_END_REWIND && !mark->lsn && mark->timeline == t->m->timeline &&
+        is_on_marked_timeline(t, i, mark))
         return true;
     /* A snapshot that was admitted may lack the recorded position, and cannot get there while its quorum waits for this node. */
     return has_rejoined(t, i) && (n->obs.replay_lsn >= t->m->writer_lsn ||
@@ -295,16 +284,24 @@ static bool began_elsewhere(const struct trial *t, int i)
            !history_begins_like(&a->obs.lineage, &n->obs.lineage);
 }
 
-/* Node i is a primary whose timeline has the number of the announced one's, and other WAL: the timelines begin differently, or both
- * servers have run at once. When the node runs as a replica, nothing shows that any more. */
+/* The present postmaster of node i, a primary, has run as a replica. So it has begun its timeline itself. */
+static bool was_promoted(const struct trial *t, int i)
+{
+    const struct view_node *n = &t->v->nodes[i];
+    return n->obs.promoted_lsn || n->primary_since > n->incarnation_since;
+}
+
+/* Node i is a primary whose timeline has the number of the announced one's, and other WAL: it has begun that timeline itself, the
+ * timelines begin differently, or both servers have run at once. When the node runs as a replica, nothing shows that any more. */
 static bool is_twin(const struct trial *t, int i)
 {
     const struct view_node *n = &t->v->nodes[i], *a = &t->v->nodes[t->announced];
-    if (!t->rightful || t->p->mode == FAILOVER_FOLLOW || n->timeline != t->m->timeline)
+    if (!t->unchallenged || t->p->mode == FAILOVER_FOLLOW || n->timeline != t->m->timeline)
         return false;
-    if (began_elsewhere(t, i))
+    if ((t->m->writer_start && history_may_be_twin(t->v, t->m, i) && was_promoted(t, i)) ||
+        began_elsewhere(t, i))
         return true;
-    return n->obs.postmaster_start != t->m->writer_start &&
+    return t->rightful && n->obs.postmaster_start != t->m->writer_start &&
            a->obs.postmaster_start == t->m->writer_start && a->obs.sent_at > n->incarnation_since &&
            n->obs.sent_at > a->incarnation_since;
 }
@@ -436,10 +433,32 @@ static bool find_late_target(const struct trial *t, int i)
     return true;
 }
 
-static bool follows_refused_twin(const struct trial *t, int i)
+/* A replica of a refused twin has that twin's WAL. */
+static bool judge_follower(const struct trial *t, int i)
 {
-    const int twin = t->rightful && t->m->n_marks ? history_twin_behind(t->v, i, t->announced) : -1;
-    return twin >= 0 && history_is_judged(t->m, t->v->nodes[twin].name);
+    const struct view_node *n = &t->v->nodes[i];
+    if (!t->unchallenged || !t->m->n_marks || history_is_judged(t->m, n->name))
+        return false;
+    const int twin = history_twin_on(t->v, i, t->announced, t->m->timeline);
+    if (twin < 0 || !history_is_judged(t->m, t->v->nodes[twin].name))
+        return false;
+    history_set_mark(t->m, n->name, HISTORY_DIVERGED, n->obs.replay_lsn);
+    return true;
+}
+
+/* The mark of a lost target protects nothing. A far node needs that protection once its promotion shows. */
+static bool judge_lost_target(const struct trial *t, int i)
+{
+    const struct view_node *n = &t->v->nodes[i];
+    const struct history_mark *mark = history_mark_of(t->m, n->name);
+    if (!mark || mark->history != HISTORY_PROMOTED || mark->lsn || !mark->timeline ||
+        !view_is_remote(t->v, t->announced, i))
+        return false;
+    const bool shows = history_answers_as_primary(n, t->m) && n->timeline > mark->timeline;
+    if (!shows && n->disk_timeline <= mark->timeline)
+        return false;
+    mark_promoted(t, i, shows ? history_shared(t->v, i, mark->timeline) : 0);
+    return true;
 }
 
 /* Node i was promoted unseen, to the number of the announced timeline. Only node_command has found that. */
@@ -455,8 +474,7 @@ static bool judge_other(const struct trial *t, int i)
 {
     const struct view_node *n = &t->v->nodes[i];
     const bool has_lost_wal = n->slot == NODE_SLOT_DIVERGED && history_mark_of(t->m, n->name);
-    if ((has_lost_wal || is_ahead(t, i) || follows_refused_twin(t, i)) &&
-        !history_is_judged(t->m, n->name)) {
+    if ((has_lost_wal || is_ahead(t, i)) && !history_is_judged(t->m, n->name)) {
         history_set_mark(t->m, n->name, HISTORY_DIVERGED, n->obs.replay_lsn);
         return true;
     }
@@ -545,6 +563,7 @@ enum history_finding history_judge(struct decide_memory *m, const struct view *v
     }
     t.rightful = !own && view_of_cluster(a, m->system_identifier) && a->obs.role == ROLE_PRIMARY &&
                  a->timeline == m->timeline;
+    t.unchallenged = t.rightful || (!own && !a->seen);
     for (int k = m->n_marks - 1; k >= 0; k--) {
         if (has_ended(&t, &m->marks[k])) {
             history_set_mark(m, m->marks[k].node, HISTORY_SHARED, 0);
@@ -552,10 +571,15 @@ enum history_finding history_judge(struct decide_memory *m, const struct view *v
         }
     }
     for (int i = 0; i < v->n_nodes; i++)
+        changed |= judge_lost_target(&t, i);
+    for (int i = 0; i < v->n_nodes; i++)
         changed |= i != s.announced &&
                    (find_late_target(&t, i) || judge_source(&t, i) || judge_returned(&t, i) ||
                     judge_other(&t, i) || learn_from_replica(&t, i) || judge_replica(&t, i) ||
                     judge_position(&t, i));
+    /* A failover may begin before the next pass, so a twin that was marked just now counts too. */
+    for (int i = 0; i < v->n_nodes; i++)
+        changed |= i != s.announced && judge_follower(&t, i);
     changed |= judge_restart(&t);
     return changed ? HISTORY_MARKED : HISTORY_UNCHANGED;
 }

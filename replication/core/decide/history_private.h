@@ -1,4 +1,4 @@
-/* What history_judge.c and proof.c use of history.c. Pure. */
+/* What history_judge.c, history_change.c and proof.c use of history.c. Pure. */
 #ifndef TANIST_CORE_HISTORY_PRIVATE_H
 #define TANIST_CORE_HISTORY_PRIVATE_H
 
@@ -13,6 +13,15 @@ bool history_begins_like(const struct timeline_history *descendant,
 bool history_is_within(lsn_t has, lsn_t of, uint64_t allowed);
 /* Like history_set_mark(), with all fields of the mark. */
 void history_put_mark(struct decide_memory *m, const char *node, struct history_mark mark);
+/* Like history_mark_uncompared(), but a node that is uncompared already keeps the earlier timeline and the earlier LSN. Returns true if
+ * m has changed. */
+bool history_keep_earlier_mark(struct decide_memory *m, const char *node, uint32_t timeline,
+                               lsn_t start);
+/* Like history_twin_behind(), for a `primary` that need not have been seen on its `timeline`. */
+int history_twin_on(const struct view *v, int i, int primary, uint32_t timeline);
+/* Returns true if node i was last seen as a primary with the number of the announced timeline, and as another server than the announced
+ * one. It is a twin, unless it has got that server's disk. */
+bool history_may_be_twin(const struct view *v, const struct decide_memory *m, int i);
 /* Returns true if the node has a mark that is a finding. */
 bool history_is_judged(const struct decide_memory *m, const char *node);
 /* Returns the mark of the abandoned node that replica i is pointed at, also by way of other replicas, or NULL. */

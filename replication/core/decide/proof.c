@@ -174,7 +174,10 @@ static enum proof_reason check_overwrite(const struct proof_facts *f, const stru
     if (protects(n->history, n, r->data))
         return PROOF_PROTECTED;
     const struct history_mark *stored = history_mark_of(f->stored, n->name);
-    if ((stored && protects(stored->history, n, r->data)) ||
+    /* The repair makes a promoted node a replica, which only its mark then tells from a replica of the primary. */
+    const bool mark_may_be_lost =
+        !stored && view_may(n, MARK_OVERWRITE) && !view_may(n, MARK_TESTIFY);
+    if (mark_may_be_lost || (stored && protects(stored->history, n, r->data)) ||
         (r->source >= 0 && !is_primary_of(f->stored, &f->view->nodes[r->source])))
         return PROOF_UNRECORDED;
     return PROOF_OK;

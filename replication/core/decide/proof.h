@@ -31,7 +31,7 @@
  *
  * So a node of another history has a mark, or only WAL that a failover has given up. The table in observe/mark.c says what a node with
  * each mark may do, and what ends the mark. A mark applies as soon as it is found. One that forbids overwriting applies until its end is
- * recorded.
+ * recorded, and a refused node is not overwritten before its mark is recorded.
  *
  * An example in asynchronous mode. Primary A and replica B have WAL up to 900 MB, and both stop. A is started from a snapshot that ends
  * at 500 MB. The record has 900 MB, so A is marked as diverged and serves nothing, even when it has written past 900 MB again. B returns

@@ -4,6 +4,7 @@
 
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
+#include "replication/core/decide/history_change.h"
 #include "replication/core/decide/proof.h"
 #include "replication/core/observe/replica_timeline.h"
 
@@ -162,7 +163,7 @@ static void begin_abort(const struct failover_ctx *c)
     if (keep) {
         f->announce_epoch = failover_run_next_epoch(c);
         f->memory.epoch = f->announce_epoch;
-        f->memory.target[0] = '\0';
+        history_drop_target(&f->memory, c->in->view);
     }
     failover_run_journal(c, keep              ? FAILOVER_ABORTING
                             : f->attempted    ? FAILOVER_PROMOTING

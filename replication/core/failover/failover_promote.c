@@ -393,7 +393,7 @@ static void set_target(const struct failover_ctx *c)
     if (view_mark(failover_run_node(c, f->old_writer))->site_lost && n->obs.role == ROLE_REPLICA &&
         n->timeline > f->memory.timeline)
         f->memory.timeline = n->timeline;
-    history_doubt_target(&f->memory, n);
+    history_doubt_target(&f->memory, c->in->view, f->candidate);
 }
 
 /* Returns true if the run has stopped waiting for the promotion, and has moved. */

@@ -160,6 +160,11 @@ action_restart() {
     launch
 }
 
+refuse_twin() {
+    say timeline "$timeline"
+    fail "$NEEDS_COPY" "the node and $primary both began a timeline $timeline, which pg_rewind cannot tell apart. Make a new copy with tanist rebuild"
+}
+
 action_rewind() {
     local rewound=no
     resume
@@ -167,16 +172,15 @@ action_rewind() {
     expect_whole
     read_primary
     expect_replaced
+    # As a standby, a twin would pass for a replica of the primary. tanist may not live to record this answer.
+    if ((timeline == primary_timeline)) && ! runs && starts_as_primary && was_primary; then refuse_twin; fi
     if runs_as_primary; then expect_rewind_works; fi
     if was_primary && { ! runs || runs_as_primary; }; then retire; fi
     runs || clear_remains
     need_streaming
     record_timeline
     find_fork
-    if ((timeline == primary_timeline)) && { ((fork_timeline != timeline)) || { was_primary && ! runs; }; }; then
-        say timeline "$timeline"
-        fail "$NEEDS_COPY" "the node and $primary both began a timeline $timeline, which pg_rewind cannot tell apart. Make a new copy with tanist rebuild"
-    fi
+    if ((timeline == primary_timeline)) && { ((fork_timeline != timeline)) || { was_primary && ! runs; }; }; then refuse_twin; fi
     reserve_wal
     if has_diverged; then
         expect_rewind_works
