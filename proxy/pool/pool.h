@@ -197,6 +197,8 @@ struct pool_group {
         uses_sequences; /* somebody asked for currval() or lastval(): who writes keeps its server */
     /* How often the statements of each slot were not followed by such a call. */
     uint8_t unasked[RESERVATION_SLOTS];
+    /* A session has changed its search_path, or hidden a table, on a backend with other types. */
+    bool changes_paths_late, hides_types_late;
     usec_t snapshots_leave_until; /* REPEATABLE READ transactions begin on the primary until then */
     usec_t checks_denied_until;   /* the role is taken to lack a right that table_checks.h needs */
     bool paused, disabled;        /* by the console */

@@ -20,8 +20,12 @@ static struct session_marks describe(const struct session *ss)
     if (LIKELY(!marks_types_of(ss)))
         return m;
     m.compiles = marks_batch_compiles(ss);
-    m.may_compile = m.compiles || session_may_change_backend(ss);
-    m.path = m.may_compile ? marks_path_key(ss) : MARK_PATH_UNKNOWN;
+    const bool open_ended = session_may_change_backend(ss);
+    const bool may_change_path =
+        open_ended && (ss->group->changes_paths_late || ss->group->conf.pool_mode == POOL_SESSION);
+    m.may_compile = m.compiles || open_ended;
+    m.path = m.may_compile && !may_change_path ? marks_path_key(ss) : MARK_PATH_UNKNOWN;
+    m.may_hide_types = open_ended && ss->group->hides_types_late;
     return m;
 }
 
@@ -74,7 +78,26 @@ bool marks_end_try(struct session *ss)
     return !ss->marks.tries;
 }
 
+void marks_block_ends(struct session *ss)
+{
+    ss->marks.had_block = true;
+}
+
 /* -- declared types ---------------------------------------------------------------------------- */
+
+bool marks_refuse_types(struct session *ss)
+{
+    struct server *s = ss->server;
+    BUG_ON(!s);
+    const struct session_marks m = {
+        .serial = ss->serial, .names = ss->marks.names, .path = marks_path_key(ss)};
+    if (ss->loan || !marks_have_other_types(&s->marks, &m))
+        return false;
+    ss->group->changes_paths_late = true;
+    ss->group->hides_types_late |= marks_have_temp_types(&m);
+    s->close_after = true;
+    return true;
+}
 
 static void on_types_row(struct server *s, const uint8_t *body, size_t n)
 {

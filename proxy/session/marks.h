@@ -40,6 +40,12 @@ bool marks_allow_sharing(const struct session *ss);
 enum types_verdict marks_link(struct session *ss, usec_t login_at, bool may_try) MUST_CHECK;
 /* Returns true, and ends the try, if the linked connection fits the inspected batch. */
 bool marks_end_try(struct session *ss) MUST_CHECK;
+/* Records that a transaction block has ended. No later one tries a backend. */
+void marks_block_ends(struct session *ss);
+/* Returns true if the inspected batch must fail: its session has changed the search_path, or hidden a
+ * table, since the link, and would get another session's types. The backend then ends with its lease,
+ * and the group's later transactions get backends without such types. */
+bool marks_refuse_types(struct session *ss) MUST_CHECK;
 
 /* The linked connection has run code that may have set names which its group does not know yet. */
 void marks_add_unlisted(const struct session *ss, struct server *s);

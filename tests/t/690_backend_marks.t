@@ -12,7 +12,9 @@ use Test::More;
 
 my $c = TanistCluster->new(replicas => 1, conf => "log_connections = on\nsynchronous_commit = remote_apply");
 $c->sql('pg1', <<'SQL', 'app');
-CREATE ROLE few LOGIN PASSWORD 'few-secret' IN ROLE app; CREATE ROLE homed LOGIN PASSWORD 'homed-secret';
+CREATE ROLE few LOGIN PASSWORD 'few-secret' IN ROLE app;
+CREATE ROLE late LOGIN PASSWORD 'late-secret' IN ROLE app;
+CREATE ROLE homed LOGIN PASSWORD 'homed-secret';
 SET ROLE app;
 CREATE TABLE log (n int);
 CREATE FUNCTION enter(t text) RETURNS void LANGUAGE plpgsql AS $$BEGIN PERFORM set_config('app.tenant', t, true); END$$;
@@ -296,6 +298,24 @@ subtest 'a new session has the types of the last migration' => sub {
     close_backends();
     once('BEGIN', 'ALTER TABLE payments ALTER amount TYPE numeric', 'DO $$BEGIN PERFORM rounded(1); END$$', 'ROLLBACK');
     is(once('BEGIN', $WRITE, $call), '20.0', 'nor if a DO block has made the call');
+};
+
+# What the pool learns here lasts, so these have a role of their own.
+subtest 'a transaction that changes its types late gets an error once, and no wrong answer' => sub {
+    my $call = sub {
+        my ($function, @texts) = @_;
+        my $w = $t->wire('app', user => 'late');
+        run($w, 'SET search_path = whole, public', 'BEGIN', $WRITE, @texts);
+        my $result = $w->query("SELECT $function()");
+        run($w, 'ROLLBACK');
+        $w->terminate;
+        return $result->{error} ? $result->{error}{C} : $result->{rows}[0][0];
+    };
+    my @hides = ('paid', 'CREATE TEMP TABLE payments (amount numeric)');
+    my @cents = ('due',  'SET LOCAL search_path = cents, public');
+    is(join(' ', map { $call->(@$_) } (['due'], \@cents) x 3), '7 40001 7 19.99 7 19.99', 'search_path');
+    close_backends();
+    is(join(' ', map { $call->(@$_) } (['paid'], \@hides) x 3), '20.0 19.99 20.0 19.99 20.0 19.99', 'and then none for a temporary table');
 };
 
 subtest 'cached numbers' => sub {

@@ -79,6 +79,10 @@ static void computed_names_and_temporary_types_tie_a_backend(void **state)
     marks_add_path(&theirs, &other);
     assert_true(!marks_are_foreign(&mine, &me) && marks_are_foreign(&mine, &other));
     assert_true(marks_are_foreign(&theirs, &me));
+    struct session_marks third = {.serial = OTHER + ME, .path = 1};
+    assert_false(marks_have_other_types(&theirs, &third));
+    third.may_hide_types = true;
+    assert_true(marks_have_other_types(&theirs, &third));
 }
 
 static void a_path_matters_only_for_ambiguous_types(void **state)

@@ -16,6 +16,7 @@
 #include "proxy/client/own/forward.h"
 #include "proxy/client/own/own_answers.h"
 #include "proxy/client/route/function_pins.h"
+#include "proxy/client/route/other_types.h"
 #include "proxy/client/route/rule_limits.h"
 
 bool client_server_skips(const struct client *c, uint8_t type)
@@ -32,13 +33,16 @@ static struct step use_checked(struct client *c, const struct frame *f, enum che
     return step_used(n);
 }
 
-/* Returns true if a rule or the lack of a pin refuses the statement. *out is then the step. */
+/* Returns true if a rule, a mark or the lack of a pin refuses the statement. *out is then the step. */
 static bool is_refused(struct client *c, const struct frame *f, struct step *out)
 {
     if (UNLIKELY(c->batch->ruled) && client_rules_refuse(c)) {
         *out = client_rules_fail_instead(c, f);
         return true;
     }
+    if (UNLIKELY(c->batch->footprint.facts & FOOTPRINT_DECLARES_TYPES) &&
+        other_types_refuse(c, f, out))
+        return true;
     return UNLIKELY(c->batch->facts & BATCH_PINS) && function_pins_refuse(c, f, out);
 }
 

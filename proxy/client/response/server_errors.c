@@ -18,6 +18,7 @@
 #include "proxy/client/route/inspect.h"
 #include "proxy/client/state/kept_request.h"
 #include "proxy/client/route/function_pins.h"
+#include "proxy/client/route/other_types.h"
 #include "proxy/client/route/rule_limits.h"
 #include "proxy/client/request/signal_calls.h"
 #include "server_answers_private.h"
@@ -207,6 +208,8 @@ static void pass_error(struct chunk *k, const uint8_t *msg, size_t total)
     const struct errresp *own =
         ops->own_error ? ops->own_error
                        : signal_calls_error(k->s, (struct slice){(const char *)msg, total});
+    if (!own && (k->c->batch->footprint.facts & FOOTPRINT_DECLARES_TYPES))
+        own = other_types_error((struct slice){(const char *)msg, total});
     if (own) {
         pass_own(k, own);
         return;

@@ -7,6 +7,7 @@
 #include "proxy/context/worker.h"
 #include "proxy/metadata/catalogs.h"
 #include "proxy/pool/pool.h"
+#include "proxy/session/marks.h"
 #include "proxy/pool/server.h"
 #include "proxy/session/setup.h"
 #include "proxy/wire/decode.h"
@@ -59,7 +60,8 @@ void txn_forget(struct client *c)
     session_set_loan(&c->session, LOAN_NONE);
     if (c->txn.kept) {
         /* A BEGIN that was only inspected will be inspected again. */
-        c->session.marks.had_block |= c->txn.place != TXN_OPENING || c->batch->completed > 0;
+        if (c->txn.place != TXN_OPENING || c->batch->completed > 0)
+            marks_block_ends(&c->session);
         table_locks_release(c);
         read_history_forget(c);
         lent_portals_forget(c);

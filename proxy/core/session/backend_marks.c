@@ -25,30 +25,36 @@ void marks_add_name(struct backend_marks *b, uint64_t serial, uint32_t key)
         b->named_by = cache_add_user(b->named_by, serial);
 }
 
-static bool has_temp_types(const struct session_marks *s)
+bool marks_have_temp_types(const struct session_marks *s)
 {
-    return s->names && (s->names->overflowed || key_set_has(s->names, MARK_TEMP_TYPES));
+    return s->may_hide_types ||
+           (s->names && (s->names->overflowed || key_set_has(s->names, MARK_TEMP_TYPES)));
 }
 
 void marks_add_path(struct backend_marks *b, const struct session_marks *s)
 {
     b->path = b->compiled_by == 0 || b->path == s->path ? s->path : MARK_PATH_UNKNOWN;
     b->compiled_by = cache_add_user(b->compiled_by, s->serial);
-    b->has_temp_types |= has_temp_types(s);
+    b->has_temp_types |= marks_have_temp_types(s);
 }
 
 static bool has_same_path(const struct backend_marks *b, const struct session_marks *s)
 {
     if (b->compiled_by == s->serial)
         return true;
-    return !b->has_temp_types && !has_temp_types(s) &&
+    return !b->has_temp_types && !marks_have_temp_types(s) &&
            (b->types.unambiguous || (b->path != MARK_PATH_UNKNOWN && b->path == s->path));
+}
+
+bool marks_have_other_types(const struct backend_marks *b, const struct session_marks *s)
+{
+    return b->compiled_by != 0 && !has_same_path(b, s);
 }
 
 bool marks_are_foreign(const struct backend_marks *b, const struct session_marks *s)
 {
     return (b->named_by != s->serial && !key_set_contains(s->names, &b->names)) ||
-           (s->may_compile && b->compiled_by != 0 && !has_same_path(b, s));
+           (s->may_compile && marks_have_other_types(b, s));
 }
 
 /* The keys that are no names show what the session has once done, not what it will do again. */

@@ -53,6 +53,8 @@ struct session_marks {
     uint64_t path;
     /* Its request calls a function with declared types; and it may go on to call one. */
     bool compiles, may_compile;
+    /* It may first create a temporary object with the name of a declared type. */
+    bool may_hide_types;
 };
 
 /* Returns a hash of a hash and a further value, which depends on their order. */
@@ -70,6 +72,10 @@ void marks_add_name(struct backend_marks *b, uint64_t serial, uint32_t key);
 /* Records that the session has called a function with declared types. */
 void marks_add_path(struct backend_marks *b, const struct session_marks *s);
 
+/* Returns true if the session may find declared types among its temporary objects. */
+bool marks_have_temp_types(const struct session_marks *s);
+/* Returns true if a function may have other types on the backend than the session would give it. */
+bool marks_have_other_types(const struct backend_marks *b, const struct session_marks *s);
 /* Returns true if the backend has a mark that the session could not have made. */
 bool marks_are_foreign(const struct backend_marks *b, const struct session_marks *s);
 /* Returns true if the session would leave a mark there that the backend lacks. */
