@@ -49,8 +49,8 @@ is(sql("SELECT /* tanist: primary */ 1;\nSHOW tanist.node"), "1\npg1", 'the hint
 eventually_ok(sub { sql("SELECT /* tanist: replica */ random();\nSHOW tanist.node") =~ /\npg2$/ }, 'the hint replica');
 
 my $eventual = q{SET tanist.consistency = 'eventual';};
-is(sql("BEGIN; $eventual ROLLBACK; RESET ALL; SHOW tanist.consistency"), 'eventual', 'ROLLBACK and RESET ALL do not undo a setting');
-is(sql("$eventual DISCARD ALL; SHOW tanist.consistency"),                'session',  'DISCARD ALL does');
+is(sql("BEGIN; $eventual $_; SHOW tanist.consistency"), $_ eq 'COMMIT' ? 'eventual' : 'session', "a setting after $_") for qw(COMMIT ROLLBACK);
+is(sql("$eventual $_; SHOW tanist.consistency"), 'session', "$_ undoes it") for 'RESET ALL', 'DISCARD ALL';
 is(sql('SHOW tanist.consistency', options => '-c tanist.consistency=eventual'), 'eventual', 'options come before the pool section');
 
 sql('CREATE FUNCTION price(int) RETURNS int LANGUAGE plpgsql AS $$BEGIN INSERT INTO orders VALUES ($1); RETURN 1; END$$');
