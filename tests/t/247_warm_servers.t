@@ -51,7 +51,9 @@ eventually_ok(sub { $_->value('SELECT 1') for @w; return backends('true') == 1 }
 
 # ---- cleaning ----
 
+# Outside of a transaction the block could commit, and would run to its end.
 my $left = $t->wire;
+$left->query('BEGIN');
 send_query($left, 'DO $$ BEGIN BEGIN PERFORM pg_sleep(600); EXCEPTION WHEN query_canceled THEN NULL; END; PERFORM pg_sleep(600); END $$');
 poll_until(sub { backends(q(wait_event = 'PgSleep')) == 1 });
 $left->close;
