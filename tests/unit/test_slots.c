@@ -794,6 +794,10 @@ static void withheld_slot_returns_after_the_comparison(void **state)
     v.nodes[1].obs.restores = true;
     assert_true(renames());
     v.nodes[1].obs.restores = false;
+    /* It has got its slot only while that was being renamed. */
+    look.repointed = BIT(1);
+    assert_int_equal(slots_withheld_state(&look, 1), NODE_SLOT_FREE);
+    look.repointed = 0;
     v.nodes[1].obs.replay_lsn = END - 50;
     v.nodes[1].obs.unread_wal = true;
     assert_false(renames());

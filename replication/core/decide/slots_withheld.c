@@ -20,7 +20,8 @@ static bool depends_on_slot(const struct slots_look *l, int node)
            n->timeline <= primary->timeline &&
            !replica_timeline_precedes(l->view, node, primary->timeline) &&
            n->streamed_at <= primary->incarnation_since && !n->obs.restores &&
-           strcmp(n->obs.primary_slot, l->names[node]) == 0 && (source < 0 || source == l->primary);
+           !(l->repointed & BIT(node)) && strcmp(n->obs.primary_slot, l->names[node]) == 0 &&
+           (source < 0 || source == l->primary);
 }
 
 static bool commits_wait(const struct slots_look *l)
