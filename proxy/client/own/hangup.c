@@ -55,11 +55,13 @@ static bool may_lead_to_commit(const struct client *c)
     const bool continues = u.requests > 0 || u.unread;
     if (is_within_request(c))
         return continues;
-    if (b->facts & (BATCH_COMMITS | BATCH_PARTIAL))
+    if (b->facts & BATCH_COMMITS)
         return true;
+    /* DO and CALL can commit without a Sync, but not within a transaction block. */
+    const bool may_end = b->sent == BATCH_WHOLE || (b->facts & BATCH_PARTIAL);
     if (c->session.tx == TX_IDLE && !(b->first & CLASS_TX_BEGIN))
-        return b->sent == BATCH_WHOLE && client_may_commit(c);
-    return b->sent == BATCH_WHOLE && (b->block == BLOCK_LEFT || continues);
+        return may_end && client_may_commit(c);
+    return may_end && (b->block == BLOCK_LEFT || continues);
 }
 
 /* Returns true if the primary runs a write that it would finish for a direct client that has left.
