@@ -137,10 +137,11 @@ $gate->terminate;
 
 # ---- While the server is given the session's settings ----
 
-# One server is left, and it changes hands. It has never called set_config(), so a lock on pg_proc stops it there.
+# One server is left, and it changes hands. It is new and has never called set_config(), so a lock on pg_proc stops it there.
 $hold[0]->query('BEGIN; INSERT INTO t VALUES (7)');
 my $tuned = $t->wire;
 $tuned->query("SET work_mem = '5MB'");
+$t->console('RECONNECT');
 $other->query('INSERT INTO t VALUES (7)');
 my $locker = Wire->connect(port => $c->node('pg1')->port, user => 'tanist', password => 'tanist-secret', database => 'app');
 $locker->query('BEGIN; LOCK pg_proc');
