@@ -54,7 +54,7 @@ bool unconfirmed_allows_locals(const struct client *c, struct scanned scanned)
     const struct session *ss = &c->session;
     return b->n_custom_sets > 0 && b->n_custom_sets == b->n_statements &&
            txn_is_at(&c->txn, TXN_DEFERRED) && ss->tx == TX_OPEN && !ss->touches &&
-           txn_may_try(c) && can_be_held(c, scanned);
+           txn_may_move(c) && can_be_held(c, scanned);
 }
 
 void unconfirmed_await(struct client *c)

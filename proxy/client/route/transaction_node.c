@@ -427,17 +427,23 @@ static enum step_stop check_primary(struct client *c)
     return c->batch->gates && l.closes_portal ? park(c) : stop;
 }
 
-/* A move would change the now() and the snapshot of a query, even of set_config(). A Parse takes a
- * snapshot too. That of a read may be lent, and a parked backend is not judged. */
+/* A Parse of a read may be lent, and a parked backend is not judged. */
+bool txn_may_move(const struct client *c)
+{
+    const struct batch *b = c->batch;
+    return txn_is_repeatable(&c->txn) && c->txn.progress < TXN_QUERIED && !c->session.loan &&
+           !(b->others & ~(unsigned)CLASS_TX_BEGIN) && !(b->parsed_bits & CLASS_READ) &&
+           !(b->facts & BATCH_FLUSH) && !c->session.marks.batch.asks && !client_replay_runs(c) &&
+           c->group->conf.pool_mode == POOL_TRANSACTION && !txn_starts_after_try(&c->txn);
+}
+
+/* The client gets the answers of a try. A later move would change the now() and the snapshot of a
+ * query, even of set_config(). A Parse takes a snapshot too. */
 bool txn_may_try(const struct client *c)
 {
     const struct batch *b = c->batch;
-    const unsigned telling = txn_lasts(&c->txn) ? QUERIES : CLASS_READ;
-    return !c->session.marks.had_block && txn_is_repeatable(&c->txn) &&
-           c->txn.progress < TXN_QUERIED && !c->session.loan && !b->local_selects &&
-           !(b->others & ~(unsigned)CLASS_TX_BEGIN) && !(b->parsed_bits & telling) &&
-           !(b->facts & BATCH_FLUSH) && !c->session.marks.batch.asks && !client_replay_runs(c) &&
-           c->group->conf.pool_mode == POOL_TRANSACTION && !txn_starts_after_try(&c->txn);
+    return !c->session.marks.had_block && !b->local_selects &&
+           !(txn_lasts(&c->txn) && (b->parsed_bits & QUERIES)) && txn_may_move(c);
 }
 
 /* A transaction that leaves the backend which it has tried begins again. If it lends all reads, it

@@ -27,12 +27,15 @@ bool txn_lends_behind(struct client *c, size_t n);
 /* Sets batch.gates if the inspected batch, whose connection to the primary is linked, gets a gate. */
 void txn_plan_gate(struct client *c);
 
+/* Returns true if the inspected batch can run again in a transaction that begins elsewhere. */
+bool txn_may_move(const struct client *c);
+/* Returns true if the transaction may then also try a backend (session/marks.h). */
+bool txn_may_try(const struct client *c);
+
 /* Looks at a further batch of a transaction on its linked connection. Returns STEP_GOES_ON if it is
  * for that one, STEP_AWAITS_REPLICA while it waits for its replica, and STEP_RESTART if the
  * connection was parked or given back. Else as client_scan. */
 enum step_stop txn_check_linked(struct client *c);
-/* Returns true if the inspected batch leaves its transaction free to try a backend (session/marks.h). */
-bool txn_may_try(const struct client *c);
 /* The same for a message in the middle of a batch, whose sent part did `before` (enum class_bits,
  * and perhaps opened portals). With AMID_REFUSED it has answered with an error. */
 enum { BEGIN_BEFORE_PORTALS = 1 << 30 };
