@@ -278,6 +278,8 @@ $program->ends(77, 'also if the lost site had a timeline of its number', 'start'
 $program->ends(0, 'start', 'start', 'pg2', ROLE => 'primary');
 adopt();
 streams('pg1', 'pg2');
+# An archive would tell each node which number the other has taken.
+$c->sql($_, "ALTER SYSTEM SET restore_command = ''") for qw(pg1 pg2);
 $c->node('pg2')->stop;
 append_to_file("$data{pg2}/standby.signal", '');
 $program->ends(0, 'start', 'start', 'pg2', ROLE => 'replica');
