@@ -172,6 +172,23 @@ void sim_excuses_set_back(struct sim *s, const struct sim_node *before,
         s->excuses.snapshot_is_evident = all_saw_more(s, (int)(before - s->nodes), after->flush);
 }
 
+/* A server tells only of its last start. If no probe has reached the snapshot, and it has written past what a daemon knows, its next
+ * start looks like an ordinary one. */
+void sim_excuses_started(struct sim *s, int node)
+{
+    struct sim_excuses *x = &s->excuses;
+    if (!x->snapshot_is_evident || set_backs[0].now != &s->nodes[node])
+        return;
+    bool has_passed = false;
+    for (const struct sim_daemon *d = s->daemons; d < s->daemons + s->n_daemons; d++) {
+        const struct observation *o = &d->cluster->view.nodes[node].obs;
+        if (o->postmaster_start > (int64_t)set_backs[0].before.incarnation)
+            return;
+        has_passed |= o->flush_lsn < s->nodes[node].flush + SET_BACK_MIN;
+    }
+    x->snapshot_is_evident = !has_passed;
+}
+
 /* ---- commits ---- */
 
 static bool is_falsely_confirmed(const struct sim *s, int node, lsn_t lsn)

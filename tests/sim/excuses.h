@@ -78,6 +78,8 @@ void sim_excuses_tick(struct sim *s);
 /* A node's disk is replaced by a snapshot. `before` is the node itself, in s->nodes. */
 void sim_excuses_set_back(struct sim *s, const struct sim_node *before,
                           const struct sim_node *after);
+/* A stopped node begins to start. */
+void sim_excuses_started(struct sim *s, int node);
 /* A server has acknowledged a commit in quorum mode, to anybody. */
 void sim_excuses_served(struct sim *s, int node, uint32_t branch, lsn_t lsn);
 /* The primary's quorum has changed, so its present replicas stand for the earlier commits too. */

@@ -75,6 +75,7 @@ void sim_pg_start(struct sim *s, int i)
     struct sim_node *n = &s->nodes[i];
     if (n->up)
         return;
+    sim_excuses_started(s, i);
     n->up = n->starting = true;
     n->dead_host = n->stopped = false;
     sim_push(s, (100 + (usec_t)sim_below(s, 3000)) * SIM_MS,
