@@ -76,6 +76,8 @@ for my $between ([ 'somebody else in between', \&thief ], [ 'another server in b
         Q('COMMIT'));
     $same->('behind a transaction that failed', Q('PREPARE p AS SELECT 1'), $x, Q('BEGIN'), Q('SELECT 1/0'), Q('COMMIT; EXECUTE p'), Q('BEGIN'), Q('SELECT 1/0'), Q('COMMIT; SELECT name FROM pg_prepared_statements'),
         Q('BEGIN'), Q('SELECT 1/0'), Q('ROLLBACK AND CHAIN; EXECUTE p'), Q('ROLLBACK'));
+    $same->('no statement of tanist behind a failure', P('s', 'SELECT 1') . B('', 's') . E('') . S, Q('DEALLOCATE s'), Q('BEGIN'), P('s', 'SELECT 2') . B('', 's') . E('') . C('S', 's') . S,
+        Q('SELECT 1/0'), Q('ROLLBACK; SELECT name FROM pg_prepared_statements'));
     $same->('within one that goes on', Q('PREPARE p AS SELECT 1; PREPARE s AS SELECT 2'), $x, Q('BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY'), Q('SELECT 1/0'),
         Q('COMMIT AND CHAIN; EXECUTE s; SHOW transaction_isolation; SHOW transaction_read_only'), Q('SAVEPOINT "A b"'), Q('SELECT 1/0'), Q('ROLLBACK TO "A b"; EXECUTE p'),
         Q('SELECT 1/0'), Q('ROLLBACK TO nowhere; EXECUTE s'), Q('ROLLBACK; EXECUTE s'));

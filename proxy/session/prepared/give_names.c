@@ -149,10 +149,12 @@ static bool put_guarded(struct session *ss)
            internal_send(s, &internal_setup, "ROLLBACK TO tanist_names; RELEASE tanist_names");
 }
 
-/* Behind a failure its server has what it had before the transaction. */
+/* Behind a failure its server has what it had before the transaction. A Close works there too. */
 bool session_send_names(struct session *ss)
 {
-    return session_failed(ss) || put_guarded(ss);
+    if (session_failed(ss))
+        return ss->sql->naming != NAMES_VIEWED || session_prepare_close_all(ss);
+    return put_guarded(ss);
 }
 
 bool session_names_within(struct session *ss)
