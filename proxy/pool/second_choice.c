@@ -29,6 +29,7 @@ static bool is_overdue(struct pool *p, const struct lease *l)
 {
     struct second_choice *c = &p->second_choice;
     const usec_t now = worker_now();
+    BUG_ON(!p);
     if (lease_pool(l) != p)
         return false;
     if (c->waits_since != l->wait.since) {

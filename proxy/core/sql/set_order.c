@@ -41,7 +41,8 @@ bool set_order_next(struct lexer *lx, struct ordered_statement *out)
     *out = (struct ordered_statement){.kind = kind_of_command(&t), .text = t.text};
     if (selects || lex_is_word(&t, "call"))
         out->callee = first_callee(*lx);
-    for (struct lex_token prev = t; t = lex_next(lx), !lex_ends_statement(&t); prev = t) {
+    struct lex_token prev = t;
+    for (t = lex_next(lx); !lex_ends_statement(&t); prev = t, t = lex_next(lx)) {
         const bool calls = lex_is_punct(&t, '(') && is_name(&prev) && !lex_is(&prev, "set_config");
         const bool depends = selects && lex_is_any(&t, conditions, ARRAY_LEN(conditions));
         if (depends || (selects && calls))
