@@ -59,6 +59,22 @@ sub lent
 }
 sub lent_query { my ($sql, @begin) = @_; return lent(sub { $w->query($sql) }, @begin ? @begin : 'BEGIN') }
 
+# Begins transactions until the replica runs a read that does not end there. A read that is not lent, as beside a new catalog, ends at once.
+sub lend_endless_read
+{
+    my $read = sub { report("(SELECT count(*) FROM big x, big y WHERE x.a <= 1 OR here() = $replica AND x.a <= $_[0])") };
+    my $runs = sub { $c->sql('pg2', q(SELECT count(*) FROM pg_stat_activity WHERE state = 'active' AND query ~ '<= [1]00000')) };
+    poll_until(sub { !$runs->() });
+    poll_until(sub {
+        lent_query($read->(1), 'BEGIN');
+        $w->send_message('Q', Wire::cstr($read->(100000)));
+        return 1 if poll_until(sub { $runs->() ? 'lent' : !$w->silent_for(0) }) eq 'lent';
+        $w->result;
+        return 0;
+    });
+    return;
+}
+
 # Returns how many of twenty transactions lend the read.
 sub loans
 {
@@ -203,10 +219,7 @@ subtest 'errors' => sub {
     is("$r->{error}{C} $r->{types} $r->{status}", '57014 EZ E', 'a cancel request at the gate');
     run($direct, 'ROLLBACK');
 
-    my $long = sub { report("(SELECT count(*) FROM big x, big y WHERE x.a <= $_[0])") };
-    lent_query($long->(1), 'BEGIN');
-    $w->send_message('Q', Wire::cstr($long->(100000)));
-    poll_until(sub { $c->sql('pg2', q(SELECT count(*) FROM pg_stat_activity WHERE state = 'active' AND query ~ '<= [1]00000')) });
+    lend_endless_read();
     $w->cancel;
     is(sqlstate($w->result) . $w->{status}, '57014E', 'and on the replica');
     is(sqlstate($w->query('SELECT 1')), '25P02', 'fails the transaction');
@@ -220,10 +233,7 @@ subtest 'a view of xmax, which a lock changes without a commit' => sub {
 };
 
 subtest 'the replica dies during the read' => sub {
-    my $long = sub { report("(SELECT count(*) FROM big x, big y WHERE x.a <= $_[0] OR here() = $replica AND x.a <= $_[1])") };
-    lent_query($long->(1, 1), 'BEGIN');
-    $w->send_message('Q', Wire::cstr($long->(1, 100000)));
-    poll_until(sub { $c->sql('pg2', q(SELECT count(*) FROM pg_stat_activity WHERE state = 'active' AND query ~ '<= [1]00000')) });
+    lend_endless_read();
     $c->stop('pg2', 'immediate');
     is($w->result->{rows}[0][0], $primary, 'the primary runs it');
     is_deeply($w->query('COMMIT')->{tags}, ['COMMIT'], 'and commits');
