@@ -318,8 +318,11 @@ static void set_transport(struct etcd_call *c, const struct etcd_post *p)
         SET(CURLOPT_LOW_SPEED_LIMIT, 1L);
         SET(CURLOPT_LOW_SPEED_TIME, (long)ETCD_SILENCE_S);
     }
-    if (files->ca[0])
+    if (files->ca[0]) {
         SET(CURLOPT_CAINFO, files->ca);
+        /* The system's folder would count beside the file. A libcurl that has none refuses this. */
+        (void)curl_easy_setopt(c->easy, CURLOPT_CAPATH, (const char *)NULL);
+    }
     if (files->cert[0])
         SET(CURLOPT_SSLCERT, files->cert);
     if (files->key[0])

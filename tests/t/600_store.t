@@ -19,11 +19,13 @@ plan skip_all => EtcdCluster::missing() if EtcdCluster::missing();
 
 my $questions = 0;
 
+# A list in front of the arguments is a command that starts the program.
 sub client
 {
     my (@args) = @_;
+    my @starter = ref $args[0] ? @{ shift @args } : ();
     my %c = (in => '', out => '');
-    $c{run} = IPC::Run::start([ "$build/store", @args ], '<', \$c{in}, '>', \$c{out}, '2>&1', IPC::Run::timeout($TestEnv::test_max));
+    $c{run} = IPC::Run::start([ @starter, "$build/store", @args ], '<', \$c{in}, '>', \$c{out}, '2>&1', IPC::Run::timeout($TestEnv::test_max));
     return \%c;
 }
 
@@ -261,6 +263,20 @@ SKIP: {
     poll_until(sub { $r = txn($tls{stranger}, 'prod'); $r->{text} !~ /timed out|timeout/i });
     like($r->{text}, qr/^unknown .*certificate/, 'a member whose authority is not known');
     is(txn($tls{nobody}, 'prod')->{outcome}, 'unknown', 'a client without a certificate');
+
+    SKIP: {
+        skip 'this user may not make namespaces', 2 if system('unshare -Urm true 2>/dev/null') != 0;
+        mkdir "$dir/system";
+        append_to_file("$dir/system/ca-certificates.crt", slurp_file("$dir/ca.crt"));
+        $openssl->("rehash $dir/system");
+        $openssl->('req -x509 -days 2 ' . $key->('other') . " -out $dir/other.crt");
+        my $trusts_ca = [ qw(unshare -Urm sh -c), 'mount --bind "$0" /etc/ssl/certs && exec "$@"', "$dir/system" ];
+        $tls{system} = client($trusts_ca, $s->tls_urls, @own);
+        $tls{named}  = client($trusts_ca, $s->tls_urls, "ca_file=$dir/other.crt", @own);
+        eventually_ok(sub { txn($tls{system}, 'prod')->{outcome} eq 'done' }, "without ca_file the system's authorities count");
+        poll_until(sub { $r = txn($tls{named}, 'prod'); $r->{text} !~ /timed out|timeout/i });
+        like($r->{text}, qr/^unknown .*certificate/, 'but not beside it');
+    }
 
     # A distant etcd: the watch takes the kept connection, and the next handshake takes longer than an answer did.
     my $link = Relay->new(port => $s->tls_urls =~ /(\d+)$/);
