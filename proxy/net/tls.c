@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "replication/base/bug.h"
+#include "replication/base/str.h"
 #include "tls_context.h"
 #include "tls_revocation.h"
 
@@ -15,6 +16,8 @@ struct tls {
     bool needs_alpn;
     bool broken;  /* after a fatal error OpenSSL forbids SSL_shutdown */
     bool starved; /* the last read consumed all that was there */
+    /* The host that the certificate must name, if that is an address. */
+    char address[INET6_ADDRSTRLEN];
 };
 
 static struct tls *tls_new(struct tls_ctx *ctx, int fd)
@@ -53,7 +56,42 @@ static bool tls_is_ip(const char *host)
     return inet_pton(AF_INET, host, raw) == 1 || inet_pton(AF_INET6, host, raw) == 1;
 }
 
-/* RFC 6066 forbids addresses in SNI; verification compares them with the certificate's iPAddress names. */
+static bool names_an_address(const X509 *cert)
+{
+    GENERAL_NAMES *names = X509_get_ext_d2i(cert, NID_subject_alt_name, NULL, NULL);
+    bool found = false;
+    for (int i = 0; i < sk_GENERAL_NAME_num(names); i++)
+        found |= sk_GENERAL_NAME_value(names, i)->type == GEN_IPADD;
+    GENERAL_NAMES_free(names);
+    return found;
+}
+
+/* OpenSSL looks for an address only among the iPAddress names. libpq also accepts its text as a
+ * dNSName, and as the common name if there is no iPAddress. Source: fe-secure-openssl.c. */
+static int on_verify_address(int ok, X509_STORE_CTX *store)
+{
+    if (ok || X509_STORE_CTX_get_error(store) != X509_V_ERR_IP_ADDRESS_MISMATCH)
+        return ok;
+    const SSL *ssl = X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx());
+    const struct tls *t = SSL_get_app_data(ssl);
+    X509 *cert = X509_STORE_CTX_get0_cert(store);
+    const unsigned subject = names_an_address(cert) ? X509_CHECK_FLAG_NEVER_CHECK_SUBJECT
+                                                    : X509_CHECK_FLAG_ALWAYS_CHECK_SUBJECT;
+    if (X509_check_host(cert, t->address, 0, subject | X509_CHECK_FLAG_NO_WILDCARDS, NULL) != 1)
+        return 0;
+    X509_STORE_CTX_set_error(store, X509_V_OK);
+    return 1;
+}
+
+static bool tls_set_address(struct tls *t, const char *address)
+{
+    str_copy(t->address, sizeof(t->address), address);
+    SSL_set_verify(t->ssl, SSL_get_verify_mode(t->ssl), on_verify_address);
+    return SSL_set_app_data(t->ssl, t) == 1 &&
+           X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(t->ssl), address) == 1;
+}
+
+/* RFC 6066 forbids addresses in SNI. */
 static bool tls_set_name(struct tls *t, const char *hostname, bool verify)
 {
     bool ip = tls_is_ip(hostname);
@@ -63,9 +101,9 @@ static bool tls_set_name(struct tls *t, const char *hostname, bool verify)
         return false;
     if (!verify)
         return true;
-    X509_VERIFY_PARAM *param = SSL_get0_param(t->ssl);
     if (ip)
-        return X509_VERIFY_PARAM_set1_ip_asc(param, hostname) == 1;
+        return tls_set_address(t, hostname);
+    X509_VERIFY_PARAM *param = SSL_get0_param(t->ssl);
     X509_VERIFY_PARAM_set_hostflags(param, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
     return X509_VERIFY_PARAM_set1_host(param, hostname, 0) == 1;
 }

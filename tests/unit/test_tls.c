@@ -249,6 +249,52 @@ static void write_own(X509 *x)
     EVP_PKEY_free(key);
 }
 
+/* libpq gives the same verdicts, except that it would match the wildcard with an address. */
+static void test_address_as_a_name(void **state)
+{
+    static const struct {
+        const char *common, *alternative, *host;
+        bool is_of_our_ca;
+        int result;
+    } rows[] = {
+        {"127.0.0.1", NULL, "127.0.0.1", true, 1},
+        {"127.0.0.1", NULL, "127.0.0.1", false, ERR_AUTH},
+        {"127.0.0.1", NULL, "127.0.0.2", true, ERR_AUTH},
+        {"::1", NULL, "::1", true, 1},
+        {"127.0.0.1", "DNS:db.example", "127.0.0.1", true, 1},
+        {"127.0.0.1", "IP:127.0.0.2", "127.0.0.1", true, ERR_AUTH},
+        {"server", "DNS:127.0.0.1,IP:127.0.0.2", "127.0.0.1", true, 1},
+        {"*.0.0.1", NULL, "127.0.0.1", true, ERR_AUTH},
+        {"db.example", "IP:127.0.0.1", "db.example", true, 1},
+        {"db.example", "DNS:other.example", "db.example", true, ERR_AUTH},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        X509 *x = begin_cert();
+        X509_EXTENSION_free(X509_delete_ext(x, 0));
+        add_name(x, "CN", rows[i].common, -1);
+        if (rows[i].alternative) {
+            X509_EXTENSION *names =
+                X509V3_EXT_conf_nid(NULL, NULL, NID_subject_alt_name, rows[i].alternative);
+            assert_int_equal(X509_add_ext(x, names, -1), 1);
+            X509_EXTENSION_free(names);
+        }
+        write_own(x);
+
+        struct listen_conf l = {.tls = TLS_REQUIRE};
+        struct tls_ctx *listener = NULL;
+        struct pair p = {0};
+        snprintf(l.tls_cert_file, sizeof l.tls_cert_file, "%s", own_file);
+        snprintf(l.tls_key_file, sizeof l.tls_key_file, "%s", key_file);
+        assert_int_equal(tls_ctx_listen(&l, &listener, &p.error), 0);
+        const char *ca = rows[i].is_of_our_ca ? other_ca_file : ca_file;
+        const int rc = shake(&p, listener, server_ctx(TLS_VERIFY_FULL, ca, false), rows[i].host);
+        if (rc != rows[i].result)
+            fail_msg("row %zu: %d, %s", i, rc, p.error.text);
+        pair_close(&p);
+    }
+}
+
 static struct listen_conf listen_with(const char *cert, const char *ca)
 {
     struct listen_conf l = {.tls = TLS_REQUIRE};
@@ -726,6 +772,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_modes),
+        cmocka_unit_test(test_address_as_a_name),
         cmocka_unit_test(test_off_and_bad_files),
         cmocka_unit_test(test_bulk),
         cmocka_unit_test(test_one_read),
