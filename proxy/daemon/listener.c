@@ -377,7 +377,9 @@ static int open_unix(struct listeners *l, const struct want *w, struct err *e)
         close(fd);
         return err_errno(e, saved, "cannot listen on %s", w->place);
     }
-    (void)chmod(w->place, w->door.listen_index < 0 ? 0600 : 0777);
+    /* The folder's owner may have put a link in its place. Some file systems have no modes for sockets. */
+    [[maybe_unused]] const int rc =
+        fchmodat(AT_FDCWD, w->place, w->door.listen_index < 0 ? 0600 : 0777, AT_SYMLINK_NOFOLLOW);
     return take(l, fd, w, e);
 }
 

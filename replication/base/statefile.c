@@ -21,11 +21,11 @@ static const char *user_name(uid_t uid, char out[USER_SIZE])
 }
 
 /* A new, empty file for writing, which belongs to whom the folder belongs to: a start as root must not lock out the service's user.
- * Returns the descriptor, or ERR_IO. */
+ * That user may have put a link there, so an existing name is refused. Returns the descriptor, or ERR_IO. */
 static int statefile_create(const char *dir, const char *path, struct err *e)
 {
     struct stat folder;
-    const int fd = open(path, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    const int fd = open(path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (fd < 0)
         return statefile_error(dir, path, errno, e);
     if (geteuid() == 0 && stat(dir, &folder) == 0 && folder.st_uid != 0 &&
@@ -63,11 +63,14 @@ int statefile_lock(const char *dir, const char *name, int *held, struct err *e)
     const int n = snprintf(path, sizeof(path), "%s/%s.lock", dir, name);
     if (n < 0 || (size_t)n >= sizeof(path))
         return err_set(e, ERR_LIMIT, "state_dir is too long a path");
-    const int fd = statefile_create(dir, path, e);
-    if (fd < 0) {
-        err_clear(e);
+    int fd = statefile_create(dir, path, e);
+    err_clear(e);
+    if (fd < 0)
+        fd = open(path, O_RDWR | O_NOFOLLOW | O_CLOEXEC);
+    if (fd < 0 && errno == ELOOP)
+        return err_set(e, ERR_IO, "%s is a symbolic link: remove it", path);
+    if (fd < 0)
         return 0;
-    }
     /* Not flock: this lock tells who has it, and commands that we start do not keep it. It ends with the process, or when any of its
      * descriptors of the file is closed; so this one stays open. */
     struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
@@ -125,6 +128,7 @@ int statefile_replace(const char *dir, const char *path, struct slice text, stru
     char temp[1024];
     if ((size_t)snprintf(temp, sizeof(temp), "%s.new", path) >= sizeof(temp))
         return err_set(e, ERR_LIMIT, "state_dir is too long a path");
+    (void)unlink(temp);
     const int fd = statefile_create(dir, temp, e);
     if (fd < 0)
         return fd;

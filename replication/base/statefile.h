@@ -12,8 +12,8 @@ int statefile_replace(const char *dir, const char *path, struct slice text, stru
 /* ERR_IO for what the system said of a file; a refusal names the owner and what to do. */
 int statefile_error(const char *dir, const char *path, int errnum, struct err *e);
 
-/* Keeps other processes from the files of `name` until *lock is closed, or this one ends. ERR_STATE when one has them. Without a lock
- * file (a full or read-only disk) there is nothing to keep either: 0, and *lock is -1. */
+/* Keeps other processes from the files of `name` until *lock is closed, or this one ends. ERR_STATE when one has them, and ERR_IO if the
+ * lock file is a symbolic link. Without a lock file (a full or read-only disk) there is nothing to keep either: 0, and *lock is -1. */
 int statefile_lock(const char *dir, const char *name, int *lock, struct err *e) MUST_CHECK;
 
 #endif

@@ -302,6 +302,31 @@ static void one_process_has_it(void **state)
     assert_int_equal(statefile_lock(dir, "prod", &lock, &e), 0); /* no folder, nothing to keep */
 }
 
+/* The folder's owner must not make a start as root write to a file of root's. */
+static void links_are_not_followed(void **state)
+{
+    (void)state;
+    char dir[] = "/tmp/test_journal_XXXXXX", command[256], path[64];
+    struct err e = {0};
+    int lock;
+    assert_non_null(mkdtemp(dir));
+    snprintf(command, sizeof(command),
+             "cd %s && echo kept >own && ln -s own soft.new && ln own hard.new && "
+             "ln -s own soft.lock && ln own hard.lock",
+             dir);
+    assert_int_equal(system(command), 0);
+    for (int hard = 0; hard < 2; hard++) {
+        const char *name = hard ? "hard" : "soft";
+        snprintf(path, sizeof(path), "%s/%s", dir, name);
+        assert_int_equal(statefile_replace(dir, path, slice_of("new"), &e), 0);
+        assert_int_equal(statefile_lock(dir, name, &lock, &e), hard ? 0 : ERR_IO);
+    }
+    close(lock);
+    snprintf(command, sizeof(command), "grep -qx kept %s/own && grep -qx new %s/soft && rm -r %s",
+             dir, dir, dir);
+    assert_int_equal(system(command), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -314,6 +339,7 @@ int main(void)
         cmocka_unit_test(belongs_to_the_folders_owner),
         cmocka_unit_test(root_left_a_journal),
         cmocka_unit_test(one_process_has_it),
+        cmocka_unit_test(links_are_not_followed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
