@@ -345,7 +345,7 @@ TLS towards the nodes\.
 	TLS towards the nodes: off, allow or prefer (use it if the node has it), require, verify-ca (the node's certificate must be signed by ca\_file), verify-full (and carry the node's host name)\.
 
 *ca_file* (text)
-	CA certificates in PEM for verify-ca and verify-full\. Empty: those of the system\.
+	CA certificates in PEM for verify-ca and verify-full\. Empty: those of the system, which only verify-full allows\.
 
 *crl_file* (text)
 	Revocation lists in PEM for the nodes' certificates, with verify-ca and verify-full\.

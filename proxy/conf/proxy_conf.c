@@ -364,7 +364,8 @@ static const struct conf_setting server_tls_rows[] = {
          "verify-ca (the node's "
          "certificate must be signed by ca_file), verify-full (and carry the node's host name)."},
     {ROW(struct server_tls_conf, ca_file), .type = CONF_STRING, .flags = CONF_RELOAD,
-     .doc = "CA certificates in PEM for verify-ca and verify-full. Empty: those of the system."},
+     .doc = "CA certificates in PEM for verify-ca and verify-full. Empty: those of the system, "
+            "which only verify-full allows."},
     {ROW(struct server_tls_conf, crl_file), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc = "Revocation lists in PEM for the nodes' certificates, with verify-ca and verify-full."},
     {ROW(struct server_tls_conf, crl_dir), .type = CONF_STRING, .flags = CONF_RELOAD,

@@ -271,6 +271,10 @@ static void config_check(struct config *c, struct conf_diags *diags)
         config_check_pool(&c->pools[i], diags);
     config_check_http(c, diags);
     config_check_server_lists(c, diags);
+    if (c->server_tls.mode == TLS_VERIFY_CA && !*c->server_tls.ca_file)
+        conf_diag_add(diags, false, "server_tls", "ca_file",
+                      "is needed with mode verify-ca, or any certificate of a public authority "
+                      "would pass: name the nodes' authority, or use verify-full");
     config_check_file(diags, "server_tls", "ca_file", c->server_tls.ca_file);
     config_check_file(diags, "server_tls", "cert_file", c->server_tls.cert_file);
     config_check_file(diags, "server_tls", "key_file", c->server_tls.key_file);

@@ -94,6 +94,7 @@ like(check('--set', "listen file.tls_crl_file=$dir/ca.crt"), qr/\A[1-9].*cannot 
 write_file("$dir/cut.crl", slurp_file($list), substr slurp_file($list), 0, 100);
 like(check('--set', "listen file.tls_crl_file=$dir/cut.crl"), qr/\A[1-9].*cannot load revocation list/s, 'so is a damaged second list');
 like(check('--set', "server_tls.crl_dir=$dir"), qr/\A[1-9].*openssl rehash/s, 'a directory without lists');
+like(check('--set', 'server_tls.ca_file='), qr/\A[1-9].*ca_file.*is needed with mode verify-ca/s, 'verify-ca with the authorities of the system');
 like(check('--set', 'server_tls.mode=require'), qr/\A[1-9].*needs mode verify-ca/s, 'and a list that would not be used');
 
 revoke('later');
