@@ -7,7 +7,6 @@
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
-#include <openssl/x509v3.h>
 #undef ERR_STATE
 
 #include "replication/base/err.h"
