@@ -8,6 +8,8 @@ SELECT fingerprint, p.d, p.u, coalesce(r.oid, 0),
         pg_conf_load_time()), 0),
     hashtextextended(concat_ws(' ', b.oid, s1.setconfig, '/', s2.setconfig, '/', s3.setconfig, '/',
         s4.setconfig, '/',
+        -- A backend may have logged in between a change and its reversal.
+        s1.xmin, s2.xmin, s3.xmin, s4.xmin, '/',
         -- The server's isolation level. If this session's role or database hides it, any reload
         -- may have changed it.
         (SELECT CASE WHEN EXISTS (SELECT FROM pg_db_role_setting, unnest(setconfig) v
