@@ -101,7 +101,7 @@ static void group_free(struct pool_group *g, const char *why)
     }
     params_unref(g->welcome);
     equal_defaults_forget(&g->on_primary);
-    login_record_forget(&g->defaults.login);
+    role_defaults_forget(&g->defaults);
     catalog_unref(g->catalog);
     last_writes_put(g->last_writes);
     creds_clear(&g->creds);

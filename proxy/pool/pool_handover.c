@@ -84,7 +84,7 @@ static void on_answer(struct loop_msg *m, struct loop *on)
             server_destroy(o->server);
         params_unref(o->welcome);
         equal_defaults_forget(&o->on_primary);
-        login_record_forget(&o->defaults.login);
+        role_defaults_forget(&o->defaults);
         free(o);
         return;
     }
@@ -100,7 +100,7 @@ static void on_answer(struct loop_msg *m, struct loop *on)
         pool_welcome_offered(p->group, o->welcome, o->proven);
     params_unref(o->welcome);
     equal_defaults_forget(&o->on_primary);
-    login_record_forget(&o->defaults.login);
+    role_defaults_forget(&o->defaults);
     free(o);
 }
 

@@ -41,19 +41,28 @@ void role_defaults_take_login(const struct server *s)
     const struct topology *t = worker_topo(g->w, g->cluster);
     if (s->connected_at >= d->as_of && shows_defaults(s->pool))
         d->keepalive = s->keepalive.of_role;
-    /* A start-up packet hides some defaults, so a connection without one is the better source. */
-    if (t && t->writer == s->pool->node &&
-        (!s->login_settings || s->own_defaults.login.key != d->login.key))
-        login_record_adopt(&d->login, &s->own_defaults.login);
+    if (!t || t->writer != s->pool->node)
+        return;
+    login_record_adopt(&d->login, &s->own_defaults.login);
+    if (!s->login_settings)
+        login_record_adopt(&d->plain_login, &s->own_defaults.login);
 }
 
 void role_defaults_adopt(struct role_defaults *to, const struct role_defaults *from)
 {
-    struct login_record login = to->login;
+    struct login_record login = to->login, plain_login = to->plain_login;
     login_record_adopt(&login, &from->login);
+    login_record_adopt(&plain_login, &from->plain_login);
     if (from->as_of > to->as_of)
         *to = *from;
     to->login = login;
+    to->plain_login = plain_login;
+}
+
+void role_defaults_forget(struct role_defaults *d)
+{
+    login_record_forget(&d->login);
+    login_record_forget(&d->plain_login);
 }
 
 enum classify_isolation role_defaults_isolation(const struct pool_group *g)

@@ -18,8 +18,9 @@ struct role_defaults {
     enum classify_isolation isolation;
     /* The keepalive settings that ALTER ROLE or ALTER DATABASE has set. */
     struct keepalive keepalive;
-    /* The record of the latest login to the primary. */
-    struct login_record login;
+    /* The record of the latest login to the primary; and of the latest one without settings in its
+     * start-up packet, which would hide their defaults. */
+    struct login_record login, plain_login;
 };
 
 /* Takes a row of TXLIMITS_SQL from a connection that logs in. Other names are ignored. */
@@ -27,8 +28,10 @@ void role_defaults_take(const struct server *s, struct slice name, struct slice 
 /* Copies the role's keepalive settings and the record from a connection whose login is over. */
 void role_defaults_take_login(const struct server *s);
 /* Makes *to a copy of the same group's defaults on another worker, as far as those are newer. The
- * copy has its own reference to the record. */
+ * copy has its own references to the records. */
 void role_defaults_adopt(struct role_defaults *to, const struct role_defaults *from);
+/* Ends the references to the records. */
+void role_defaults_forget(struct role_defaults *d);
 /* Returns ISOLATION_UNSPECIFIED if no login has shown the level since the defaults last changed. */
 enum classify_isolation role_defaults_isolation(const struct pool_group *g);
 

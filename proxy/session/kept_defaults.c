@@ -10,11 +10,12 @@
 void kept_defaults_begin(struct session *ss)
 {
     BUG_ON(!ss->group);
+    const struct login_record *plain = &ss->group->defaults.plain_login;
     /* After a change, a replica may have given the startup response. */
-    if (ss->defaults.record || ss->group->defaults.login.connected_at < ss->group->role.prove_after)
+    if (ss->defaults.record || plain->connected_at < ss->group->role.prove_after)
         return;
-    ss->defaults.record = params_take(ss->group->defaults.login.defaults);
-    ss->defaults.suited_key = ss->group->defaults.login.key;
+    ss->defaults.record = params_take(plain->defaults);
+    ss->defaults.suited_key = plain->key;
 }
 
 /* A value that the session has set stays. Returns false, with nothing changed, if there is no room. */

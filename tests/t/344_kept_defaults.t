@@ -74,6 +74,29 @@ are_alike($unused, 'a session that has run nothing since its login');
 alter('directly', 'ALTER ROLE app IN DATABASE app RESET ALL; ALTER ROLE app RESET search_path; ALTER DATABASE app RESET ALL');
 are_alike($open[$_], "session $_ after the restart and another change") for 0 .. $#open;
 
+# A start-up packet hides the default of a setting. Such a login may be the latest, and the only one since a change.
+subtest 'a default changes back and forth beside a client that has its own value' => sub {
+    my $owner  = $t->wire('app', user => 'tanist', port => $c->node('pg1')->port);
+    my $hiding = $t->wire('app', parameters => { TimeZone => 'America/Lima' });
+    my $zone   = q(SELECT current_setting('TimeZone') WHERE txid_current() > 0);
+    my $change = sub {
+        $owner->value("ALTER ROLE app $_[0]");
+        $t->console('RECONNECT');
+        $hiding->value($_) for 'BEGIN', $zone, 'COMMIT';
+    };
+    my @got;
+    for (1 .. 10) {
+        $change->($_) for 'RESET TimeZone', q(SET TimeZone = 'UTC'), 'RESET TimeZone';
+        my $w = $t->wire;
+        $change->($_) for q(SET TimeZone = 'UTC'), 'RESET TimeZone';
+        my $later = $t->wire;
+        $change->(q(SET TimeZone = 'UTC'));
+        push @got, map { eval { $_->value($zone) } // 'closed' } $w, $later;
+    }
+    $owner->value('ALTER ROLE app RESET TimeZone');
+    is("@got", join(' ', ('Asia/Tokyo') x 20), 'each session keeps the value of the file');
+};
+
 my $idle = $t->wire;
 alter('directly', q{ALTER ROLE app SET TimeZone = 'UTC'});
 is($idle->query('BEGIN')->{error}, undef, 'a transaction begins');
