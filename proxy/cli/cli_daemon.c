@@ -35,6 +35,7 @@
 #include "proxy/daemon/takeover.h"
 #include "proxy/net/certificates.h"
 #include "proxy/net/inherited.h"
+#include "proxy/net/node_tls.h"
 #include "proxy/net/tls.h"
 
 /* Commands that need no running daemon: serve, check, config. */
@@ -213,11 +214,12 @@ static int check_tls(const struct config *c)
         tls_ctx_unref(ctx);
     }
     struct err e = {0};
-    if (tls_ctx_server(&c->server_tls, &ctx, &e) != 0) {
-        fprintf(stderr, "error: [server_tls]: %s\n", e.text);
+    struct node_tls *nodes;
+    if (node_tls_new(c, &nodes, &e) != 0) {
+        fprintf(stderr, "error: %s\n", e.text);
         bad++;
     }
-    tls_ctx_unref(ctx);
+    node_tls_unref(nodes);
     return bad;
 }
 

@@ -32,7 +32,7 @@ struct publish;
 struct shares;
 struct successor;
 struct takeover;
-struct tls_ctx;
+struct node_tls;
 struct worker;
 
 enum { PROXY_WORKERS_MAX = 64 };
@@ -68,8 +68,8 @@ struct proxy {
     struct standins *standins;
     struct control *control;
     struct listeners *listeners;
-    /* The context of conf->server_tls, which the workers share; NULL if TLS is off. */
-    struct tls_ctx *server_tls;
+    /* That of conf, which the workers share. */
+    struct node_tls *node_tls;
     struct certificates *certificates;
     struct inherited *inherited; /* sockets that we were given, until they are used */
     struct takeover *takeover;   /* NULL: we have not taken over from anybody */

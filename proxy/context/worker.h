@@ -19,6 +19,7 @@
 #include "worker_parts.h"
 
 struct pool_watch;
+struct node_tls;
 struct tls_ctx;
 
 /* Mailbox slots of a worker's loop above the topologies'. */
@@ -48,7 +49,7 @@ struct worker {
     int id; /* its index for publish, in cancel keys, in limit.wanted */
     struct config *conf;
     int weak; /* client_weak_policy */
-    struct tls_ctx *server_tls;
+    struct node_tls *node_tls;
     struct topo_snapshot *topo[REPL_CLUSTERS_MAX]; /* NULL until the first one came */
     int n_topos;                                   /* the entries from this index on are NULL */
     const struct pool_watch *watch;

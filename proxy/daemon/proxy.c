@@ -20,7 +20,7 @@
 #include "proxy/http/http.h"
 #include "proxy/net/inherited.h"
 #include "proxy/net/certificates.h"
-#include "proxy/net/tls.h"
+#include "proxy/net/node_tls.h"
 #include "proxy/session/listen/listen.h"
 #include "proxy/pool/last_writes.h"
 #include "proxy/metadata/metadata.h"
@@ -214,7 +214,7 @@ static int proxy_init(struct proxy *p, struct err *e)
     p->certificates = calloc(1, sizeof(*p->certificates));
     if (!p->hub || !p->shares || !p->standins || !p->certificates)
         return err_set(e, ERR_NOMEM, "no memory to start");
-    rc = tls_ctx_server(&p->conf->server_tls, &p->server_tls, e);
+    rc = node_tls_new(p->conf, &p->node_tls, e);
     if (rc == 0)
         rc = start_workers(p, e);
     if (rc < 0)
@@ -253,7 +253,7 @@ static void proxy_fini(struct proxy *p)
         manager_free(p->manager);
     publish_free(p->publish);
     listeners_free(p->listeners);
-    tls_ctx_unref(p->server_tls);
+    node_tls_unref(p->node_tls);
     free(p->certificates);
     console_free(p->console);
     control_free(p->control);

@@ -19,6 +19,7 @@
 #include "service.h"
 #include "successor.h"
 #include "takeover.h"
+#include "proxy/net/node_tls.h"
 #include "proxy/net/tls.h"
 #include "worker.h"
 
@@ -137,8 +138,8 @@ static int check_etcd_tls_files(const struct coordination_conf *c, struct err *e
 /* Takes c, if nobody refuses it. */
 static int apply(struct proxy *p, struct config *c, struct err *e)
 {
-    struct tls_ctx *server_tls = NULL;
-    int rc = tls_ctx_server(&c->server_tls, &server_tls, e);
+    struct node_tls *node_tls = NULL;
+    int rc = node_tls_new(c, &node_tls, e);
     if (rc == 0)
         rc = check_etcd_tls_files(&c->repl.coordination, e);
     if (rc == 0)
@@ -149,15 +150,15 @@ static int apply(struct proxy *p, struct config *c, struct err *e)
         listeners_abort(p->listeners);
     if (rc < 0) {
         http_abort(p->http);
-        tls_ctx_unref(server_tls);
+        node_tls_unref(node_tls);
         return rc;
     }
     listeners_commit(p->listeners);
     http_commit(p->http);
     config_unref(p->conf);
     p->conf = c;
-    tls_ctx_unref(p->server_tls);
-    p->server_tls = server_tls;
+    node_tls_unref(p->node_tls);
+    p->node_tls = node_tls;
     control_reloaded(p->control);
     metadata_configure(p);
     resources_allow_core_dumps(c->tanist.core_dumps);

@@ -6,6 +6,7 @@
 #include "replication/base/str.h"
 #include "proxy/context/proxy.h"
 #include "proxy/net/certificates.h"
+#include "proxy/net/node_tls.h"
 #include "proxy/net/tls.h"
 #include "listener.h"
 
@@ -21,6 +22,19 @@ static void renew_section(struct tls_ctx *ctx, const char *section)
             LOG_ERROR, "tls.failed", LOG_KV({"section", section}),
             "%s; the old files stay in service until the new ones are complete and belong together",
             e.text);
+}
+
+/* Clusters may share a context, which must be checked only once in a tick. */
+static void renew_node_contexts(const struct proxy *p)
+{
+    for (int i = 0; i < p->conf->repl.n_clusters; i++) {
+        struct tls_ctx *ctx = node_tls_context(p->node_tls, i);
+        int first = 0;
+        while (node_tls_context(p->node_tls, first) != ctx)
+            first++;
+        if (first == i)
+            renew_section(ctx, "server_tls");
+    }
 }
 
 /* One line a day for each file. */
@@ -39,7 +53,7 @@ static void warn_of_end(struct certificate *c, usec_t wall)
 
 void tls_renewal_tick(struct proxy *p)
 {
-    struct certificate_contexts contexts = {.server = p->server_tls};
+    struct certificate_contexts contexts = {.server = node_tls_context(p->node_tls, 0)};
     const usec_t wall = clock_wall();
     for (int i = 0; i < p->conf->n_listens; i++) {
         char section[sizeof("listen ") + CONF_NAME_MAX];
@@ -47,7 +61,7 @@ void tls_renewal_tick(struct proxy *p)
         renew_section(listeners_tls(p->listeners, i), section);
         contexts.listeners[i] = listeners_tls(p->listeners, i);
     }
-    renew_section(p->server_tls, "server_tls");
+    renew_node_contexts(p);
     certificates_update(p->certificates, p->conf, &contexts, wall);
     for (int i = 0; i < p->certificates->n; i++)
         warn_of_end(&p->certificates->files[i], wall);

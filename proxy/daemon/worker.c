@@ -29,6 +29,7 @@
 #include "proxy/pool/password_queue.h"
 #include "proxy/pool/rule_state.h"
 #include "proxy/pool/spread.h"
+#include "proxy/net/node_tls.h"
 #include "proxy/net/tls.h"
 #include "proxy/session/listen/listen.h"
 #include "proxy/client/own/idle_closing.h"
@@ -65,7 +66,7 @@ static void end_moved(struct worker *w)
 /* A configuration travels with its TLS context, so that no login uses the mode of one and the certificates of another. */
 struct config_mail {
     struct config *conf;
-    struct tls_ctx *server_tls;
+    struct node_tls *node_tls;
 };
 
 static void config_mail_free(struct config_mail *m)
@@ -73,7 +74,7 @@ static void config_mail_free(struct config_mail *m)
     if (!m)
         return;
     config_unref(m->conf);
-    tls_ctx_unref(m->server_tls);
+    node_tls_unref(m->node_tls);
     free(m);
 }
 
@@ -81,9 +82,9 @@ void worker_configure(struct worker *w)
 {
     struct config_mail *m = malloc(sizeof(*m));
     BUG_ON(!m);
-    *m = (struct config_mail){.conf = w->proxy->conf, .server_tls = w->proxy->server_tls};
+    *m = (struct config_mail){.conf = w->proxy->conf, .node_tls = w->proxy->node_tls};
     config_ref(m->conf);
-    tls_ctx_ref(m->server_tls);
+    node_tls_ref(m->node_tls);
     config_mail_free(loop_mail(&w->loop, WORKER_SLOT_CONFIG, m));
 }
 
@@ -92,8 +93,8 @@ static void adopt_config(struct worker *w, struct config_mail *m)
     struct config *c = m->conf;
     config_unref(w->conf);
     w->conf = c;
-    tls_ctx_unref(w->server_tls);
-    w->server_tls = m->server_tls;
+    node_tls_unref(w->node_tls);
+    w->node_tls = m->node_tls;
     free(m);
     w->weak = client_weak_policy(c);
     rule_states_configure(w);
@@ -265,8 +266,8 @@ struct worker *worker_new(struct proxy *p, int id, struct err *e)
     w->life.successor_fd = -1;
     w->weak = client_weak_policy(p->conf);
     config_ref(w->conf);
-    w->server_tls = p->server_tls;
-    tls_ctx_ref(w->server_tls);
+    w->node_tls = p->node_tls;
+    node_tls_ref(w->node_tls);
     prng_init(&w->prng, seed);
     w->clients.pid_mask = (uint32_t)seed;
     list_init(&w->clients.all);
@@ -416,7 +417,7 @@ void worker_free(struct worker *w)
     slab_fini(&w->requests.slab);
     slab_fini(&w->shared.slab);
     free(w->clients.slots);
-    tls_ctx_unref(w->server_tls);
+    node_tls_unref(w->node_tls);
     config_unref(w->conf);
     loop_fini(&w->loop);
     position_query_fini(w);

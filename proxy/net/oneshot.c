@@ -3,6 +3,8 @@
 #include <netdb.h>
 
 #include "replication/base/bug.h"
+#include "proxy/wire/startup.h"
+#include "tls.h"
 
 static void on_timer_closed(uv_handle_t *h)
 {
@@ -30,15 +32,48 @@ void oneshot_end(struct oneshot *c)
     end(c, NULL);
 }
 
+static bool awaits_tls(const struct oneshot *c)
+{
+    return c->tls && !c->st.tls && !c->tls_declined;
+}
+
 static void on_ready(struct stream *st)
 {
     const struct oneshot *c = CONTAINER_OF(st, struct oneshot, st);
-    stream_send(st, c->message.p, c->message.n);
+    uint8_t request[16];
+    struct writer w = c->message;
+    if (awaits_tls(c)) {
+        w = writer_of(request, sizeof(request));
+        startup_write_ssl(&w);
+    }
+    stream_send(st, w.p, w.n);
+}
+
+static void read_tls_answer(struct oneshot *c)
+{
+    uint8_t answer = 0;
+    struct err e;
+    if (stream_recv(&c->st, &answer, 1, NULL) == ERR_AGAIN)
+        return;
+    struct tls *tls = answer == 'S' ? tls_connect_new(c->tls, c->st.fd, c->tls_host) : NULL;
+    if (tls) {
+        stream_start_tls(&c->st, tls);
+    } else if (answer == 'N' && c->tls_optional) {
+        c->tls_declined = true;
+        on_ready(&c->st);
+    } else {
+        err_set(&e, ERR_TLS, "it does not begin TLS");
+        end(c, &e);
+    }
 }
 
 static void on_readable(struct stream *st)
 {
     struct oneshot *c = CONTAINER_OF(st, struct oneshot, st);
+    if (awaits_tls(c)) {
+        read_tls_answer(c);
+        return;
+    }
     const long got =
         stream_recv(st, c->answer + c->answer_n, sizeof(c->answer) - c->answer_n, NULL);
     if (got > 0)

@@ -8,10 +8,17 @@
 
 enum { ONESHOT_MAX = 512 };
 
+struct tls_ctx;
+
 struct oneshot {
     uint8_t bytes[ONESHOT_MAX];
     struct writer message; /* of bytes; written before the start */
     int timeout_ms;        /* for the lookup of a name, and for each address */
+    /* With a context, the message follows an SSLRequest and a handshake with this host. Both are
+     * lent until on_end. If the other side declines, it is sent only if tls_optional is set. */
+    struct tls_ctx *tls;
+    const char *tls_host;
+    bool tls_optional;
     /* Once. Why it could not be sent; NULL: it was taken, or took too long, or was ended. */
     void (*on_end)(struct oneshot *c, const struct err *why);
     void (*on_closed)(struct oneshot *c); /* later: the memory may go */
@@ -23,7 +30,7 @@ struct oneshot {
     uv_timer_t timer;
     uv_getaddrinfo_t resolve;
     struct addrinfo *addresses, *untried; /* the name's list, and the rest of it */
-    bool resolving, ended;
+    bool resolving, ended, tls_declined;
 };
 
 /* If they fail, no callback comes. */

@@ -13,6 +13,7 @@
 #include "replication/base/err.h"
 
 struct listen_conf;
+struct monitor_tls;
 struct server_tls_conf;
 struct tls_ctx;
 struct tls;
@@ -25,6 +26,10 @@ enum { TLS_WANT_READ = -100, TLS_WANT_WRITE = -101 };
 int tls_ctx_listen(const struct listen_conf *conf, struct tls_ctx **out, struct err *e) MUST_CHECK;
 int tls_ctx_server(const struct server_tls_conf *conf, struct tls_ctx **out, struct err *e)
     MUST_CHECK;
+/* The same for a cluster whose monitor insists on TLS. A node's certificate must satisfy both: each
+ * that verifies does so with its own authorities and lists. */
+int tls_ctx_server_above(const struct server_tls_conf *conf, const struct monitor_tls *floor,
+                         struct tls_ctx **out, struct err *e) MUST_CHECK;
 void tls_ctx_ref(struct tls_ctx *ctx); /* NULL (TLS is off) is fine, here too: */
 void tls_ctx_unref(struct tls_ctx *ctx);
 

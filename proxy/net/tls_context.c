@@ -6,6 +6,7 @@
 
 #include "replication/base/file_stamps.h"
 #include "replication/base/str.h"
+#include "replication/pg/monitor_tls.h"
 #include "proxy/conf/proxy_conf.h"
 #include "tls.h"
 #include "tls_revocation.h"
@@ -14,11 +15,24 @@
  * socket would say nothing. libpq has room for so much at least. Source: pqReadData in fe-misc.c. */
 enum { RECORD_MAX = 8192 };
 
-enum tls_file { FILE_CERT, FILE_KEY, FILE_CA, FILE_CRL, FILE_CRL_DIR, FILE_NR };
+/* The last three are a second set of authorities and lists, in the order of the first. */
+enum tls_file {
+    FILE_CERT,
+    FILE_KEY,
+    FILE_CA,
+    FILE_CRL,
+    FILE_CRL_DIR,
+    FILE_CA_2,
+    FILE_CRL_2,
+    FILE_CRL_DIR_2,
+    FILE_NR
+};
 
 struct tls_settings {
     bool listener;
     bool verify_name;
+    /* The second set of authorities must accept the peer too. */
+    bool verify_twice;
     /* SSL_VERIFY_ flags. */
     int verify;
     enum tls_version min_version;
@@ -145,6 +159,57 @@ static int tls_load_ca(SSL_CTX *s, const char *ca, struct err *e)
     return 0;
 }
 
+/* files: the authorities, a file of lists and a directory of lists. */
+static int tls_load_trust(SSL_CTX *s, const char files[][CONF_PATH_MAX], struct err *e)
+{
+    if (tls_load_ca(s, files[0], e) != 0)
+        return e->code;
+    return tls_revocation_load(s, (struct tls_revocation){files[1], files[2]}, e);
+}
+
+static int on_verify_twice(X509_STORE_CTX *first, void *second_store)
+{
+    if (X509_verify_cert(first) != 1)
+        return 0;
+    X509_STORE_CTX *second = X509_STORE_CTX_new();
+    const bool begun = second &&
+                       X509_STORE_CTX_init(second, second_store, X509_STORE_CTX_get0_cert(first),
+                                           X509_STORE_CTX_get0_untrusted(first)) == 1 &&
+                       X509_STORE_CTX_set_default(second, "ssl_server") == 1;
+    const bool verified = begun && X509_verify_cert(second) == 1;
+    if (!verified)
+        X509_STORE_CTX_set_error(first,
+                                 begun ? X509_STORE_CTX_get_error(second) : X509_V_ERR_OUT_OF_MEM);
+    X509_STORE_CTX_free(second);
+    return verified;
+}
+
+/* The place in a context that owns the context with its second set of authorities. */
+static int second_index;
+
+static void free_second(void *, void *second, CRYPTO_EX_DATA *, int, long, void *)
+{
+    SSL_CTX_free(second);
+}
+
+static void make_second_index(void)
+{
+    second_index = SSL_CTX_get_ex_new_index(0, NULL, NULL, NULL, free_second);
+}
+
+static int tls_load_second_trust(SSL_CTX *s, const struct tls_settings *set, struct err *e)
+{
+    static uv_once_t once = UV_ONCE_INIT;
+    uv_once(&once, make_second_index);
+    SSL_CTX *second = SSL_CTX_new(TLS_client_method());
+    if (!second || second_index < 0 || SSL_CTX_set_ex_data(s, second_index, second) != 1) {
+        SSL_CTX_free(second);
+        return tls_error(e, ERR_NOMEM, "cannot make a TLS context");
+    }
+    SSL_CTX_set_cert_verify_callback(s, on_verify_twice, SSL_CTX_get_cert_store(second));
+    return tls_load_trust(second, &set->files[FILE_CA_2], e);
+}
+
 /* Returns an owned context, or NULL with e set. */
 static SSL_CTX *tls_load(const struct tls_settings *set, struct err *e)
 {
@@ -159,10 +224,9 @@ static SSL_CTX *tls_load(const struct tls_settings *set, struct err *e)
     if (set->listener || *set->files[FILE_CERT])
         rc = tls_load_pair(s, set->files[FILE_CERT], set->files[FILE_KEY], e);
     if (rc == 0 && set->verify != SSL_VERIFY_NONE)
-        rc = tls_load_ca(s, ca, e);
-    if (rc == 0 && set->verify != SSL_VERIFY_NONE)
-        rc = tls_revocation_load(
-            s, (struct tls_revocation){set->files[FILE_CRL], set->files[FILE_CRL_DIR]}, e);
+        rc = tls_load_trust(s, &set->files[FILE_CA], e);
+    if (rc == 0 && set->verify_twice)
+        rc = tls_load_second_trust(s, set, e);
     if (rc != 0) {
         SSL_CTX_free(s);
         return NULL;
@@ -177,8 +241,9 @@ static uint64_t tls_stamp(const struct tls_settings *set)
 {
     uint64_t stamps[FILE_NR];
     for (int i = 0; i < FILE_NR; i++)
-        stamps[i] = i == FILE_CRL_DIR ? tls_revocation_stamp(set->files[i], file_stamp)
-                                      : file_stamp(set->files[i]);
+        stamps[i] = i == FILE_CRL_DIR || i == FILE_CRL_DIR_2
+                        ? tls_revocation_stamp(set->files[i], file_stamp)
+                        : file_stamp(set->files[i]);
     return slice_hash((struct slice){(const char *)stamps, sizeof(stamps)});
 }
 
@@ -224,23 +289,38 @@ int tls_ctx_listen(const struct listen_conf *conf, struct tls_ctx **out, struct 
     return tls_ctx_new(&set, out, e);
 }
 
-int tls_ctx_server(const struct server_tls_conf *conf, struct tls_ctx **out, struct err *e)
+static void add_trust(struct tls_settings *set, const char *ca, struct tls_revocation lists)
 {
-    struct tls_settings set = {.min_version = (enum tls_version)conf->min_version,
-                               .verify_name = conf->mode == TLS_VERIFY_FULL};
+    set->verify_twice = set->verify != SSL_VERIFY_NONE;
+    set->verify = SSL_VERIFY_PEER;
+    char(*files)[CONF_PATH_MAX] = &set->files[set->verify_twice ? FILE_CA_2 : FILE_CA];
+    str_copy(files[0], CONF_PATH_MAX, ca);
+    str_copy(files[1], CONF_PATH_MAX, lists.file);
+    str_copy(files[2], CONF_PATH_MAX, lists.dir);
+}
+
+int tls_ctx_server_above(const struct server_tls_conf *conf, const struct monitor_tls *floor,
+                         struct tls_ctx **out, struct err *e)
+{
+    struct tls_settings set = {
+        .min_version = floor->needs_tls13 ? TLS_V1_3 : (enum tls_version)conf->min_version,
+        .verify_name = conf->mode == TLS_VERIFY_FULL || floor->mode == SSLMODE_VERIFY_FULL};
     *out = NULL;
-    if (conf->mode == TLS_OFF)
-        return 0;
     str_copy(set.files[FILE_CERT], CONF_PATH_MAX, conf->cert_file);
     str_copy(set.files[FILE_KEY], CONF_PATH_MAX,
              *conf->key_file ? conf->key_file : conf->cert_file);
-    if (conf->mode >= TLS_VERIFY_CA) {
-        set.verify = SSL_VERIFY_PEER;
-        str_copy(set.files[FILE_CA], CONF_PATH_MAX, conf->ca_file);
-        str_copy(set.files[FILE_CRL], CONF_PATH_MAX, conf->crl_file);
-        str_copy(set.files[FILE_CRL_DIR], CONF_PATH_MAX, conf->crl_dir);
-    }
+    if (conf->mode >= TLS_VERIFY_CA)
+        add_trust(&set, conf->ca_file, (struct tls_revocation){conf->crl_file, conf->crl_dir});
+    if (floor->mode >= SSLMODE_VERIFY_CA)
+        add_trust(&set, floor->ca_file, (struct tls_revocation){floor->crl_file, floor->crl_dir});
     return tls_ctx_new(&set, out, e);
+}
+
+int tls_ctx_server(const struct server_tls_conf *conf, struct tls_ctx **out, struct err *e)
+{
+    static const struct monitor_tls no_floor = {.mode = SSLMODE_DISABLE};
+    *out = NULL;
+    return conf->mode == TLS_OFF ? 0 : tls_ctx_server_above(conf, &no_floor, out, e);
 }
 
 int tls_ctx_renew(struct tls_ctx *ctx, struct err *e)

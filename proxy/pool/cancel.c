@@ -8,7 +8,9 @@
 #include "pool.h"
 #include "server.h"
 #include "proxy/metadata/commit_waits.h"
+#include "proxy/net/node_tls.h"
 #include "proxy/net/oneshot.h"
+#include "proxy/net/tls.h"
 #include "proxy/wire/startup.h"
 #include "proxy/context/proxy.h"
 #include "proxy/context/worker.h"
@@ -35,11 +37,18 @@ struct cancel {
     struct commit_wait lookup;
     struct sockaddr_storage addr;
     socklen_t addr_len;
+    char host[TOPO_HOST_MAX];
 };
+
+static void cancel_free(struct cancel *k)
+{
+    tls_ctx_unref(k->oneshot.tls);
+    free(k);
+}
 
 static void on_closed(struct oneshot *c)
 {
-    free(CONTAINER_OF(c, struct cancel, oneshot));
+    cancel_free(CONTAINER_OF(c, struct cancel, oneshot));
 }
 
 /* The server goes on, which may change the worker's list in any way. */
@@ -59,14 +68,16 @@ static void release_server(struct cancel *k)
 
 static void on_end(struct oneshot *c, const struct err *why)
 {
-    (void)why;
-    release_server(CONTAINER_OF(c, struct cancel, oneshot));
+    struct cancel *k = CONTAINER_OF(c, struct cancel, oneshot);
+    if (why && (why->code == ERR_TLS || why->code == ERR_AUTH))
+        log_warning("cancel.failed", "cannot reach node %s: %s", k->lookup.node, why->text);
+    release_server(k);
 }
 
 static void drop_unsent(struct cancel *k)
 {
     release_server(k);
-    free(k);
+    cancel_free(k);
 }
 
 static bool send_request(struct cancel *k)
@@ -183,6 +194,20 @@ static struct cancel *find_unsent(const struct server *s)
     return NULL;
 }
 
+/* The request holds the backend's key, so it is encrypted if the connection is, or has to be by now. */
+static void choose_tls(struct cancel *k, const struct server *s)
+{
+    const int cluster = s->pool->group->cluster;
+    const struct topo_node *node = worker_node(s->w, cluster, s->pool->node);
+    (void)str_copy(k->host, sizeof(k->host), node ? node->host : "");
+    k->oneshot.tls_optional = node_tls_mode(s->w->node_tls, cluster, k->host) < TLS_REQUIRE;
+    if (!s->st.tls && k->oneshot.tls_optional)
+        return;
+    k->oneshot.tls = node_tls_context(s->w->node_tls, cluster);
+    k->oneshot.tls_host = k->host;
+    tls_ctx_ref(k->oneshot.tls);
+}
+
 void cancel_server(struct server *s, enum cancel_target target)
 {
     const usec_t now = worker_now();
@@ -205,13 +230,14 @@ void cancel_server(struct server *s, enum cancel_target target)
                    .cluster = s->pool->group->cluster,
                    .pid = s->pid}};
     (void)str_copy(k->lookup.node, sizeof(k->lookup.node), s->pool->name);
+    choose_tls(k, s);
     k->addr_len = server_address(s->pool, &k->addr);
     k->oneshot.message = writer_of(k->oneshot.bytes, sizeof(k->oneshot.bytes));
     startup_write_cancel(&k->oneshot.message, s->pid, s->key, s->key_len);
     if (k->addr_len > 0 && target != CANCEL_NO_COMMIT && may_await_replicas(s)) {
         start_lookup(k, now);
     } else if (k->addr_len == 0 || !send_request(k)) {
-        free(k);
+        cancel_free(k);
         return;
     }
     s->cancels++;

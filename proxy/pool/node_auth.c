@@ -11,19 +11,8 @@
 #include "proxy/net/tls.h"
 #include "proxy/wire/decode.h"
 #include "proxy/wire/encode.h"
-#include "proxy/context/worker.h"
 
 enum { OUT_MAX = 16 * 1024 };
-
-enum tls_mode node_auth_tls_mode(const struct worker *w, const struct topo_node *node)
-{
-    const struct server_tls_conf *conf = &w->conf->server_tls;
-    if (!w->server_tls || node->host[0] == '/')
-        return TLS_OFF;
-    return conf->mode < TLS_REQUIRE && conf->channel_binding == BINDING_REQUIRE
-               ? TLS_REQUIRE
-               : (enum tls_mode)conf->mode;
-}
 
 bool node_auth_wants_tls(enum tls_mode mode, bool other_way)
 {

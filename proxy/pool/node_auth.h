@@ -8,11 +8,7 @@
 
 struct msg_auth;
 struct stream;
-struct topo_node;
-struct worker;
 
-/* Returns what [server_tls] means for connections to this node. */
-enum tls_mode node_auth_tls_mode(const struct worker *w, const struct topo_node *node);
 /* Does the first connection of a login ask for TLS, or the one that tries the other way? */
 bool node_auth_wants_tls(enum tls_mode mode, bool other_way);
 /* May a failure on the first connection, st, be tried the other way, as libpq does? */

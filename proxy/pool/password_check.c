@@ -9,6 +9,7 @@
 #include "proxy/metadata/password.h"
 #include "server.h"
 #include "proxy/core/login_order.h"
+#include "proxy/net/node_tls.h"
 #include "proxy/net/tls.h"
 #include "proxy/wire/decode.h"
 #include "proxy/wire/encode.h"
@@ -218,12 +219,12 @@ static void on_tls_answer(struct password_check *l, uint8_t answer)
         return;
     }
     if (answer != 'S') {
-        fail_with(l, ERR_TLS, "it does not offer TLS, which server_tls requires");
+        fail_with(l, ERR_TLS, "it does not offer TLS, which monitor or server_tls requires");
         return;
     }
     /* A reload may have turned TLS off meanwhile. */
-    struct tls *tls =
-        l->w->server_tls ? tls_connect_new(l->w->server_tls, l->st.fd, l->node.host) : NULL;
+    struct tls *tls = tls_connect_new(node_tls_context(l->w->node_tls, l->subject.cluster),
+                                      l->st.fd, l->node.host);
     if (!tls) {
         fail_with(l, ERR_TLS, "cannot begin TLS");
         return;
@@ -423,7 +424,7 @@ struct password_check *password_check_start(const struct password_check_spec *sp
     l->done = done;
     l->arg = arg;
     l->deadline = worker_now() + (timeout ? timeout : CONNECT_TIMEOUT_S * USEC_PER_SEC);
-    l->tls_mode = node_auth_tls_mode(spec->w, spec->node);
+    l->tls_mode = node_tls_mode(l->w->node_tls, l->subject.cluster, l->node.host);
     l->binding = (enum channel_binding)conf->server_tls.channel_binding;
     if (open_connection(l, e) < 0) {
         err_wrap(e, "node %s", l->node.name);

@@ -16,6 +16,7 @@
 #include "reports.h"
 #include "role_servers.h"
 #include "server.h"
+#include "proxy/net/node_tls.h"
 #include "proxy/net/tls.h"
 #include "proxy/wire/decode.h"
 #include "proxy/wire/encode.h"
@@ -38,10 +39,11 @@ static enum channel_binding binding_setting(const struct server *s)
                                                                               : setting;
 }
 
-static enum tls_mode node_tls_mode(const struct server *s)
+static enum tls_mode tls_mode_of(const struct server *s)
 {
-    const struct topology *t = worker_topo(s->w, s->pool->group->cluster);
-    return t ? node_auth_tls_mode(s->w, &t->nodes[s->pool->node]) : TLS_OFF;
+    const int cluster = s->pool->group->cluster;
+    const struct topology *t = worker_topo(s->w, cluster);
+    return node_tls_mode(s->w->node_tls, cluster, t ? t->nodes[s->pool->node].host : "");
 }
 
 static void send_startup(struct server *s)
@@ -74,7 +76,7 @@ static void send_startup(struct server *s)
 /* As libpq does: a node whose pg_hba.conf has no line for this kind of connection may have one for the other. True: it is tried. */
 static bool try_other_way(struct server *s, const struct err *e)
 {
-    const enum tls_mode mode = node_tls_mode(s);
+    const enum tls_mode mode = tls_mode_of(s);
     const bool refused =
         s->state == SERVER_LOGIN && e->code == ERR_SERVER && strcmp(e->sqlstate, "28000") == 0;
     const bool broken = s->state == SERVER_TLS && e->code == ERR_TLS;
@@ -108,7 +110,7 @@ static bool try_unbound(struct server *s, const struct err *e)
 
 void server_login_begin(struct server *s)
 {
-    if (s->state == SERVER_CONNECTING && node_auth_wants_tls(node_tls_mode(s), s->other_way)) {
+    if (s->state == SERVER_CONNECTING && node_auth_wants_tls(tls_mode_of(s), s->other_way)) {
         uint8_t out[16];
         struct writer w = writer_of(out, sizeof(out));
         startup_write_ssl(&w);
@@ -210,10 +212,11 @@ static void fail(struct server *s, int code, const char *sqlstate, const char *t
 /* The one byte that answers SSLRequest. */
 static void on_tls_answer(struct server *s, uint8_t answer)
 {
-    const enum tls_mode mode = node_tls_mode(s);
+    const enum tls_mode mode = tls_mode_of(s);
     const struct topology *t = worker_topo(s->w, s->pool->group->cluster);
     if (answer == 'S') {
-        struct tls *tls = tls_connect_new(s->w->server_tls, s->st.fd, t->nodes[s->pool->node].host);
+        struct tls_ctx *ctx = node_tls_context(s->w->node_tls, s->pool->group->cluster);
+        struct tls *tls = tls_connect_new(ctx, s->st.fd, t->nodes[s->pool->node].host);
         if (!tls) {
             fail(s, ERR_TLS, "08001", "cannot begin TLS: no memory, or a reload turned it off");
             return;
@@ -226,7 +229,7 @@ static void on_tls_answer(struct server *s, uint8_t answer)
         /* The text of an error is not read: before TLS, anybody could have sent it. */
         fail(s, ERR_AUTH, "08001", "node answered the request for TLS with an error; see its log");
     } else {
-        fail(s, ERR_AUTH, "08001", "node does not offer TLS, which server_tls requires");
+        fail(s, ERR_AUTH, "08001", "node does not offer TLS, which monitor or server_tls requires");
     }
 }
 
