@@ -105,7 +105,7 @@ static int apply_plan(struct cli_init *in, const struct init_plan *p, struct str
     return !done ? CLI_USAGE : p->incomplete ? CLI_NOT_RUNNING : CLI_OK;
 }
 
-static int change_nothing(int exit_code)
+int cli_init_change_nothing(int exit_code)
 {
     fputs("Nothing was changed.\n", stderr);
     return exit_code;
@@ -115,11 +115,11 @@ static int plan_and_apply(struct cli_init *in, struct strbuf *b)
 {
     char *rest = NULL;
     if (!cli_init_locate(in) || !cli_init_look(in))
-        return change_nothing(CLI_REFUSED);
+        return cli_init_change_nothing(CLI_REFUSED);
     if (init_refusal(&in->facts, b)) {
         for (char *why = strtok_r(b->p, "\n", &rest); why; why = strtok_r(NULL, "\n", &rest))
             cli_init_fail("%s", why);
-        return change_nothing(CLI_REFUSED);
+        return cli_init_change_nothing(CLI_REFUSED);
     }
     const struct init_plan plan = init_plan_make(&in->facts);
     init_report_plan(&in->facts, &plan, b);
@@ -127,16 +127,16 @@ static int plan_and_apply(struct cli_init *in, struct strbuf *b)
     strbuf_reset(b);
     for (int i = 0; i < plan.n; i++)
         if (plan.steps[i].kind == INIT_STEP_SWITCHOVER && !cli_init_switch_over(in, true))
-            return change_nothing(CLI_REFUSED);
+            return cli_init_change_nothing(CLI_REFUSED);
     init_report_remaining(&in->facts, &plan, b);
     if (in->cli.dry_run) {
         cli_text_printf(stdout, "%s", b->p);
-        return change_nothing(CLI_OK);
+        return cli_init_change_nothing(CLI_OK);
     }
     if (plan.n > 0 &&
         !cli_ask_user(&in->cli, in->facts.command == INIT_SET_UP ? "init" : "this plan",
                       "\nGo on?"))
-        return change_nothing(CLI_REFUSED);
+        return cli_init_change_nothing(CLI_REFUSED);
     return apply_plan(in, &plan, b);
 }
 

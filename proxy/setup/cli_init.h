@@ -10,6 +10,7 @@
 
 #include "replication/base/err.h"
 #include "proxy/setup/core/init_plan.h"
+#include "proxy/wire/scram.h"
 #include "proxy/cli/cli.h"
 
 /* A file reaches hooks/setup in one environment variable, which has at most 128 kB. */
@@ -37,6 +38,9 @@ struct cli_init {
     /* The administrator's connections, if the primary was named by a connection string. */
     struct cli_conn *admin[INIT_HOSTS_MAX];
 };
+
+/* Says that nothing was changed, and returns the exit code. */
+int cli_init_change_nothing(int exit_code);
 
 /* ---- cli_init_host.c: work on one host ---- */
 
@@ -68,6 +72,11 @@ bool cli_init_locate(struct cli_init *in) MUST_CHECK;
 bool cli_init_read(const char *path, char text[CLI_INIT_FILE_MAX]) MUST_CHECK;
 /* Sets in->password from the password file, if that has one. */
 bool cli_init_read_password(struct cli_init *in) MUST_CHECK;
+/* Puts a random password into in->password. */
+bool cli_init_make_password(struct cli_init *in) MUST_CHECK;
+/* Writes a SCRAM verifier of in->password. Statements have only that, because the server may log them. */
+bool cli_init_make_verifier(const struct cli_init *in, char out[SCRAM_VERIFIER_TEXT_MAX])
+    MUST_CHECK;
 /* Makes a random password, and appends it to the password file. */
 bool cli_init_store_password(struct cli_init *in) MUST_CHECK;
 /* Replaces tanist.conf by the planned text, unless it was edited since the look. */

@@ -149,22 +149,42 @@ bool cli_init_read_password(struct cli_init *in)
            cli_init_fail("the password in %s is too long. Choose a shorter one", path);
 }
 
-bool cli_init_store_password(struct cli_init *in)
+bool cli_init_make_password(struct cli_init *in)
 {
-    char path[PATH_MAX], old[CLI_INIT_FILE_MAX], line[2 * INIT_VALUE_MAX];
     uint8_t bytes[PASSWORD_BYTES];
     struct strbuf b;
-    BUG_ON(*in->password);
     if (crypto_random(bytes, sizeof bytes) != 0)
         return cli_init_fail("OpenSSL gives no random numbers");
     strbuf_init(&b, in->password, sizeof in->password);
     for (size_t i = 0; i < sizeof bytes; i++)
         strbuf_addf(&b, "%02x", bytes[i]);
+    crypto_wipe(bytes, sizeof bytes);
+    return true;
+}
+
+bool cli_init_make_verifier(const struct cli_init *in, char out[SCRAM_VERIFIER_TEXT_MAX])
+{
+    char salt[SCRAM_SALT_DEFAULT];
+    struct scram_verifier v;
+    BUG_ON(!*in->password);
+    if (crypto_random(salt, sizeof salt) != 0 ||
+        scram_verifier_make(slice_of(in->password), (struct slice){salt, sizeof salt},
+                            SCRAM_ITERATIONS_DEFAULT, &v) != 0)
+        return cli_init_fail("OpenSSL cannot hash the password");
+    scram_verifier_format(&v, out);
+    return true;
+}
+
+bool cli_init_store_password(struct cli_init *in)
+{
+    char path[PATH_MAX], old[CLI_INIT_FILE_MAX], line[2 * INIT_VALUE_MAX];
+    BUG_ON(*in->password);
+    if (!cli_init_make_password(in))
+        return false;
     (void)snprintf(path, sizeof path, "%s/pgpass", in->facts.folder);
     (void)snprintf(line, sizeof line, "*:*:*:tanist:%s\n", in->password);
     const struct stat rights = {.st_uid = in->uid, .st_gid = in->gid, .st_mode = 0600};
     const bool stored = cli_init_read(path, old) && replace_file(path, old, line, rights);
-    crypto_wipe(bytes, sizeof bytes);
     crypto_wipe(old, sizeof old);
     crypto_wipe(line, sizeof line);
     return stored;

@@ -20,17 +20,11 @@ enum { LOGIN_TRIES = 40, LOGIN_PAUSE_MS = 250 };
 
 /* ---- Steps ---- */
 
-/* The statement has only the verifier, because the server may log it. */
 static bool create_role(struct cli_init *in, struct init_host *h)
 {
-    char salt[SCRAM_SALT_DEFAULT], verifier[SCRAM_VERIFIER_TEXT_MAX], sql[CLI_SQL_MAX];
-    struct scram_verifier v;
-    BUG_ON(!*in->password);
-    if (crypto_random(salt, sizeof salt) != 0 ||
-        scram_verifier_make(slice_of(in->password), (struct slice){salt, sizeof salt},
-                            SCRAM_ITERATIONS_DEFAULT, &v) != 0)
-        return cli_init_fail("OpenSSL cannot hash the password");
-    scram_verifier_format(&v, verifier);
+    char verifier[SCRAM_VERIFIER_TEXT_MAX], sql[CLI_SQL_MAX];
+    if (!cli_init_make_verifier(in, verifier))
+        return false;
     (void)snprintf(sql, sizeof sql, "CREATE ROLE tanist LOGIN %s PASSWORD '%s'",
                    h->server.superuser ? "SUPERUSER" : "IN ROLE pg_monitor", verifier);
     if (cli_init_sql(in, h, sql))

@@ -13,7 +13,8 @@ enum init_command {
     INIT_REMOVE,
     INIT_UNDO,
     INIT_PUSH,
-    INIT_UPGRADE
+    INIT_UPGRADE,
+    INIT_KEYS
 };
 
 enum init_file {

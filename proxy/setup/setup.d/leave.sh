@@ -114,15 +114,24 @@ remove_ssh_key() {
     if grep -qs ' tanist$' "$key.pub"; then rm -f "$key" "$key.pub"; fi
 }
 
+is_own_certificate() { [[ $(openssl x509 -in "${given[DIR]}/server.crt" -noout -issuer 2>/dev/null) =~ ^issuer=CN\ ?=\ ?tanist$ ]]; }
+
+# An interrupted `tanist keys renew` leaves these.
+remove_unused_keys() {
+    local folders=("${given[DIR]}"/.renewal.*)
+    ((${#folders[@]} == 0)) || rm -rf "${folders[@]}"
+}
+
 # The operator may have added other passwords, and may have no other copy of a key.
 remove_secrets() {
     local dir=${given[DIR]} others
     others=$(grep -sv '^\*:\*:\*:tanist:' "$dir/pgpass") || true
     if [[ $others ]]; then put_file "$dir/pgpass" "${given[OWNER]}" 600 "$others"; else rm -f "$dir/pgpass"; fi
-    if cmp -s "$dir/server.crt" "$dir/.copied.crt" || [[ $(openssl x509 -in "$dir/server.crt" -noout -issuer 2>/dev/null) =~ ^issuer=CN\ ?=\ ?tanist$ ]]; then
+    if cmp -s "$dir/server.crt" "$dir/.copied.crt" || is_own_certificate; then
         rm -f "$dir"/{server.key,server.crt,.copied.crt}
     fi
     [[ $(look_at_own_authority) != *own_authority* ]] || rm -f "$dir"/etcd-{client,ca}.{key,crt}
+    remove_unused_keys
 }
 
 purge_tanist() {

@@ -71,9 +71,10 @@ on_host() {
     ((status == 0)) || pass_on "$status"
 }
 
-# Tries the login that node_command uses. If it fails, REPLY says why.
+# tanist_logs_in [OPTION...]: tries the login that node_command uses, with further options of ssh. If it fails, REPLY says why.
+# shellcheck disable=SC2120 # renew.sh gives options
 tanist_logs_in() {
-    REPLY=$(run_as "${given[OWNER]}" env -u SSH_AUTH_SOCK ssh "${SSH_OPTIONS[@]}" "postgres@${given[NODE_HOST]}" true 2>&1 </dev/null) && return
+    REPLY=$(run_as "${given[OWNER]}" env -u SSH_AUTH_SOCK ssh "${SSH_OPTIONS[@]}" "$@" "postgres@${given[NODE_HOST]}" true 2>&1 </dev/null) && return
     last_line "$REPLY"
     return 1
 }

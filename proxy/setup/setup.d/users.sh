@@ -37,6 +37,9 @@ collect() {
     done <<<"$collected"
 }
 
+# words_of KIND: prints the rest of each line of TEXT that begins with that word.
+words_of() { sed -n "s/^$1 //p" <<<"${given[TEXT]}"; }
+
 has_user() { (id -u "$1" >/dev/null 2>&1); }
 has_postgres() { [[ ${given[PORT]} ]] && { ((EUID != 0)) || has_user postgres; }; }
 has_listener() { grep -qsE "$(printf ':%04X 0+:0000 0A ' "$((10#$1))")" /proc/net/tcp{,6}; }

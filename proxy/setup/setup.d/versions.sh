@@ -4,9 +4,6 @@
 # ~/.tanist-upgrade-PORT has the places of both, the stage (core/upgrade_plan.h), and the sockets of servers that clients must not reach.
 # shellcheck shell=bash disable=SC2034 # the other parts use the variables
 
-# words_of KIND: prints the rest of each line of TEXT that begins with that word.
-words_of() { sed -n "s/^$1 //p" <<<"${given[TEXT]}"; }
-
 # say_whole KEY TEXT: reports a long text in several lines, because `say` would truncate it.
 say_whole() {
     local line lines
