@@ -36,6 +36,8 @@ struct monitor_login {
     int cluster;
     char password[MONITOR_PASSWORD_MAX], previous[MONITOR_PASSWORD_MAX];
     bool uses_previous;
+    /* How many of the passfile's passwords were considered after refusals. */
+    int passfile_tries;
     struct monitor_file passfile, sslkey;
 };
 

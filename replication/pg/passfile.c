@@ -108,3 +108,59 @@ uint64_t passfile_login_stamp(const char *conninfo, const char *password_file)
                               file_stamp(*password_file ? password_file : path)};
     return slice_hash((struct slice){(const char *)parts, sizeof(parts)});
 }
+
+/* Appends one field without its backslashes. Returns what follows the field. */
+static const char *read_field(const char *p, struct strbuf *b)
+{
+    for (; *p && *p != ':'; p++) {
+        p += *p == '\\' && p[1];
+        strbuf_addc(b, *p);
+    }
+    return p;
+}
+
+/* Returns the length of the line's first four fields if they match the login, else 0. */
+static size_t match_login(const char *line, const struct passfile_login *login)
+{
+    const char *const wanted[] = {login->host, login->port, login->database, login->user};
+    const char *p = line;
+    for (size_t i = 0; i < ARRAY_LEN(wanted); i++) {
+        char field[CONNINFO_TEXT_MAX];
+        struct strbuf b;
+        const bool any = strncmp(p, "*:", 2) == 0;
+        strbuf_init(&b, field, sizeof field);
+        p = read_field(p, &b);
+        if (*p++ != ':' || !(any || strcmp(field, wanted[i]) == 0))
+            return 0;
+    }
+    return (size_t)(p - line);
+}
+
+void passfile_read(const char *path, const struct passfile_login *login,
+                   struct passfile_passwords *out)
+{
+    char text[PASSFILE_BYTES_MAX], *rest = NULL;
+    const char *first = NULL;
+    struct stat st;
+    FILE *f = fopen(path, "re");
+    out->n = 0;
+    if (!f)
+        return;
+    const bool usable = fstat(fileno(f), &st) == 0 && S_ISREG(st.st_mode) &&
+                        !secret_file_mode_advice(st.st_mode, false) &&
+                        setvbuf(f, NULL, _IONBF, 0) == 0;
+    text[usable ? fread(text, 1, sizeof(text) - 1, f) : 0] = '\0';
+    (void)fclose(f);
+    for (const char *line = strtok_r(text, "\r\n", &rest); line && out->n < PASSFILE_PASSWORDS_MAX;
+         line = strtok_r(NULL, "\r\n", &rest)) {
+        const size_t n = *line == '#' ? 0 : match_login(line, login);
+        struct strbuf b;
+        if (n == 0 || (first && strncmp(first, line, n) != 0))
+            continue;
+        first = first ? first : line;
+        strbuf_init(&b, out->at[out->n], PASSFILE_PASSWORD_MAX);
+        (void)read_field(line + n, &b);
+        out->n += b.n > 0 && !b.truncated;
+    }
+    explicit_bzero(text, sizeof(text));
+}

@@ -18,4 +18,21 @@ void passfile_find(const char *conninfo, char path[CONNINFO_TEXT_MAX]);
  * password_file or, if that is empty, libpq's passfile. The file is not read. */
 uint64_t passfile_login_stamp(const char *conninfo, const char *password_file);
 
+enum { PASSFILE_PASSWORDS_MAX = 4, PASSFILE_PASSWORD_MAX = 1024 };
+
+struct passfile_login {
+    const char *host, *port, *database, *user;
+};
+
+struct passfile_passwords {
+    int n;
+    char at[PASSFILE_PASSWORDS_MAX][PASSFILE_PASSWORD_MAX];
+};
+
+/* Reads the password of the first line that matches the login, and those of later lines with the very
+ * same first four fields. libpq reads only the first; the others serve while the role's password
+ * changes. A file that libpq would refuse has none. The caller wipes `out`. */
+void passfile_read(const char *path, const struct passfile_login *login,
+                   struct passfile_passwords *out);
+
 #endif

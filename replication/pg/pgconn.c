@@ -308,7 +308,7 @@ static void login_failed(struct pgconn *c)
     struct err e = {0};
     const enum pgconn_fail fail = pgconn_why(c->pq, c->unix_socket, &e);
     const bool wrong_password = fail == PGCONN_AUTH && PQconnectionUsedPassword(c->pq);
-    const char *previous = wrong_password ? monitor_login_refused(&c->login) : NULL;
+    const char *previous = wrong_password ? pgconn_next_password(c->pq, &c->login) : NULL;
     if (previous)
         begin_login(c, pgconn_start_again(c->pq, previous));
     else

@@ -4,6 +4,7 @@
 
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
+#include "passfile.h"
 #include "pgconn_private.h"
 
 /* libpq 18 knows about 50 keywords. */
@@ -59,6 +60,40 @@ PGconn *pgconn_start(const struct pgconn_target *t, const struct monitor_login *
                                   login->sslkey.path,
                                   NULL};
     return PQconnectStartParams(keys, values, has_conninfo);
+}
+
+/* libpq shows a password among the options only if it does not come from the passfile. */
+static void read_passfile(PGconn *pq, bool first_refusal, struct passfile_passwords *out)
+{
+    const struct passfile_login login = {PQhost(pq), PQport(pq), PQdb(pq), PQuser(pq)};
+    const char *path = NULL;
+    bool given = false;
+    PQconninfoOption *options = PQconninfo(pq);
+    for (const PQconninfoOption *o = options; o && o->keyword; o++) {
+        if (strcmp(o->keyword, "passfile") == 0)
+            path = o->val;
+        given |= first_refusal && strcmp(o->keyword, "password") == 0 && o->val && *o->val;
+    }
+    if (path && !given)
+        passfile_read(path, &login, out);
+    PQconninfoFree(options);
+}
+
+/* The first line is also the last to be tried, because the role may get its password meanwhile. */
+const char *pgconn_next_password(PGconn *refused, struct monitor_login *login)
+{
+    struct passfile_passwords known = {0};
+    bool found = false;
+    if (login->password[0])
+        return monitor_login_refused(login);
+    read_passfile(refused, login->passfile_tries == 0, &known);
+    while (!found && known.n > 0 && login->passfile_tries <= known.n) {
+        const char *next = known.at[login->passfile_tries++ % known.n];
+        found = strcmp(next, PQpass(refused)) != 0 &&
+                str_copy(login->previous, sizeof(login->previous), next);
+    }
+    explicit_bzero(&known, sizeof(known));
+    return found ? login->previous : NULL;
 }
 
 PGconn *pgconn_start_again(PGconn *refused, const char *password)

@@ -15,6 +15,8 @@ struct pgresult {
 
 /* NULL for want of memory; see PQconnectStartParams. Ends with PQfinish. */
 PGconn *pgconn_start(const struct pgconn_target *t, const struct monitor_login *login);
+/* Returns the password to try after a node has refused one, borrowed from login, or NULL. */
+const char *pgconn_next_password(PGconn *refused, struct monitor_login *login);
 /* Like pgconn_start, with the options of a refused login and another password. */
 PGconn *pgconn_start_again(PGconn *refused, const char *password);
 

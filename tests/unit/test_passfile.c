@@ -58,10 +58,39 @@ static void saved(void **state)
     assert_non_null(strstr(passfile_problem(path, false, out, sizeof(out)), "No such file"));
 }
 
+static void repeated_lines(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *text;
+        mode_t mode;
+        const char *passwords;
+    } t[] = {
+        {"*:*:*:tanist:new\n# note\n*:*:*:tanist:old\r\n", 0600, "new old "},
+        {"*:*:*:tanist:new\n*:*:*:tanist:old\n", 0640, ""},
+        {"*:*:*:tanist:new\n*:*:*:*:other\n*:*:*:app:third\n", 0600, "new "},
+        {"b:*:*:tanist:other\n\\:\\:1:5432:db:tanist:a\\:b\n*:*:*:tanist:c\n", 0600, "a:b "},
+        {"#*:*:*:tanist:a\n*:*:*:tanist\n*:*:*:tanist:\n*:5433:*:tanist:b", 0600, ""},
+        {"*:*:*:*:1\n*:*:*:*:2\n*:*:*:*:3\n*:*:*:*:4\n*:*:*:*:5\n", 0600, "1 2 3 4 "},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(t); i++) {
+        char got[64];
+        struct strbuf b;
+        struct passfile_passwords found;
+        (void)problem_of(t[i].text, strlen(t[i].text), t[i].mode);
+        passfile_read(path, &(struct passfile_login){"::1", "5432", "db", "tanist"}, &found);
+        strbuf_init(&b, got, sizeof got);
+        for (int k = 0; k < found.n; k++)
+            strbuf_addf(&b, "%s ", found.at[k]);
+        assert_string_equal(got, t[i].passwords);
+    }
+    assert_int_equal(unlink(path), 0);
+}
+
 int main(void)
 {
     const char *tmp = getenv("TMPDIR");
     snprintf(path, sizeof(path), "%s/test_passfile.%d", tmp ? tmp : "/tmp", (int)getpid());
-    const struct CMUnitTest tests[] = {cmocka_unit_test(saved)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(saved), cmocka_unit_test(repeated_lines)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
