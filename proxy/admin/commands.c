@@ -345,6 +345,26 @@ void commands_takeover(struct console_call *call)
     commands_on_result(call, &e);
 }
 
+void commands_dashboard(struct console_call *call)
+{
+    static const char *const columns[] = {"link", "advice"};
+    char link_text[TABLE_CELL_MAX], advice_text[TABLE_CELL_MAX];
+    struct strbuf link, advice;
+    struct err e = {};
+    strbuf_init(&link, link_text, sizeof link_text);
+    strbuf_init(&advice, advice_text, sizeof advice_text);
+    if (call->console->link(call->proxy, &link, &advice, &e) != 0) {
+        commands_on_result(call, &e);
+        return;
+    }
+    struct table *t = table_new(columns, (int)ARRAY_LEN(columns));
+    if (t) {
+        table_cell(t, link_text);
+        table_cell(t, advice.n ? advice_text : NULL);
+    }
+    console_answer_rows(call, t, call->command->words);
+}
+
 /* ---- EXPLAIN ROUTE ------------------------------------------------------------------------------------------------ */
 
 static void commands_run_explain(void *arg, const struct query_result *found, const struct err *e)

@@ -10,6 +10,8 @@ struct console_call;
 void commands_shutdown(struct console_call *call);
 void commands_restart(struct console_call *call);
 void commands_takeover(struct console_call *call);
+/* Answers DASHBOARD with one row: the link, and advice on its use or NULL. */
+void commands_dashboard(struct console_call *call);
 void commands_manager(
     struct console_call *call); /* SWITCHOVER, FAILOVER, DRAIN, UNDRAIN, MAINTENANCE */
 void commands_control(struct console_call *call); /* PAUSE and the like */

@@ -174,6 +174,7 @@ static const struct handler {
     [CONSOLE_KILL_CLIENT] = {.run = commands_control},
     [CONSOLE_SHUTDOWN] = {.run = commands_shutdown},
     [CONSOLE_RESTART] = {.run = commands_restart},
+    [CONSOLE_DASHBOARD] = {.run = commands_dashboard},
     [CONSOLE_TAKEOVER] = {.run = commands_takeover},
     [CONSOLE_SELECT_VERSION] = {.run = console_noise_value},
     [CONSOLE_SELECT_DATABASE] = {.run = console_noise_value},
@@ -231,6 +232,11 @@ static void console_refuse(struct console_call *call)
                          call->command->access == CONSOLE_LOOK
                              ? "The role must be listed in admin.admin_users or admin.stats_users."
                              : "The role must be listed in admin.admin_users.");
+}
+
+void console_set_link(struct console *c, console_link_fn link)
+{
+    c->link = link;
 }
 
 void console_run(struct console *c, const struct console_req *req)

@@ -16,6 +16,7 @@
 
 struct console;
 struct proxy;
+struct strbuf;
 struct table;
 
 /* An answer as it is, for whoever does not speak PostgreSQL's protocol. Lent during the call. */
@@ -45,6 +46,12 @@ struct console_req {
 /* Lends p and daemon until console_free. NULL without memory. */
 struct console *console_new(struct proxy *p, const struct daemon_ops *daemon) MUST_CHECK;
 void console_free(struct console *c); /* no call may be under way */
+
+/* Appends the link to the dashboard, and advice on its use, which may be empty. */
+typedef int (*console_link_fn)(struct proxy *p, struct strbuf *link, struct strbuf *advice,
+                               struct err *e);
+/* Names the function that answers DASHBOARD. HTTP calls this once, before any command runs. */
+void console_set_link(struct console *c, console_link_fn link);
 
 void console_run(struct console *c, const struct console_req *req);
 

@@ -10,6 +10,7 @@
 struct console {
     struct proxy *proxy;
     const struct daemon_ops *daemon;
+    console_link_fn link;
     /* The number of calls without an answer. */
     uint32_t calls;
     struct averages averages;

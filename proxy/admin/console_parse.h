@@ -86,6 +86,7 @@ enum console_args_kind {
       "(USER name [, DATABASE name] [, ADDRESS 'address'] [, LISTENER name] [, TLS] "              \
       "[, REPLICATION])",                                                                          \
       INSPECT, LOGIN, "which rule decides about a login")                                          \
+    X(DASHBOARD, "DASHBOARD", "", INSPECT, NONE, "a link to the dashboard that can only read")     \
     X(RELOAD, "RELOAD", "", CHANGE, NONE, "read the configuration again")                          \
     X(SWITCHOVER, "SWITCHOVER", "[CLUSTER name] [TO node] [AT time] [ACCEPT DATA LOSS] [DRY RUN]", \
       CHANGE, CHANGE, "make another node the primary, planned")                                    \

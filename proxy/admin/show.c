@@ -68,7 +68,7 @@ static void show_config_section(struct table *t, const struct conf_section *s, c
                 table_cellf(t, "%s %s.%s", s->kind, name, row->name);
             else
                 table_cellf(t, "%s.%s", s->kind, row->name);
-            table_cell(t, value);
+            table_cell(t, (row->flags & CONF_HOOK) && *value ? "********" : value);
             table_cell(t, row->def ? row->def : "");
             table_cell(t, row->flags & CONF_RELOAD ? "yes" : "no");
         }

@@ -165,6 +165,8 @@ static const struct command commands[] = {
      "which rule decides about a login of --user. Exit code 4: it would be refused"},
     {"top", "", 0, 0, OPT_DAEMON | OPT_WATCH, cli_top,
      "what goes on now, on the whole screen: nodes, pools, clients, events"},
+    {"dashboard", "", 0, 0, OPT_DAEMON, cli_dashboard,
+     "a link that opens the dashboard in a browser, with a token that can only read"},
     {"switchover", "", 0, 0,
      OPT_DAEMON | OPT_TO | OPT_AT | OPT_CLUSTER | OPT_DRY_RUN | OPT_ACCEPT | OPT_YES,
      cli_switchover, "make another node the primary, planned, without losing anything"},

@@ -61,6 +61,8 @@ int cli_pools(const struct cli *cli);
 int cli_explain(const struct cli *cli);
 int cli_explain_login(const struct cli *cli);
 int cli_top(const struct cli *cli);
+/* Prints a link to the dashboard, and advice on stderr. */
+int cli_dashboard(const struct cli *cli);
 int cli_switchover(const struct cli *cli);
 int cli_roll(const struct cli *cli);
 int cli_postgres_set(const struct cli *cli);

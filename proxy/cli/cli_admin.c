@@ -411,6 +411,24 @@ int cli_maintenance(const struct cli *cli)
     return turn(cli, "maintenance", "MAINTENANCE ON", "MAINTENANCE OFF");
 }
 
+int cli_dashboard(const struct cli *cli)
+{
+    struct cli_conn *conn;
+    struct table *t = NULL;
+    int rc = cli_ask_connect(cli, &conn);
+    if (rc == CLI_OK)
+        rc = cli_ask(cli, conn, "DASHBOARD", CLI_SHOW_TIMEOUT_S, &t);
+    if (t && table_n_rows(t) == 1) {
+        const char *advice = table_value(t, 0, "advice");
+        cli_text_printf(stdout, "%s\n", table_value(t, 0, "link"));
+        if (advice)
+            cli_text_printf(stderr, "%s\n", advice);
+    }
+    table_free(t);
+    cli_conn_close(conn);
+    return rc;
+}
+
 int cli_reload(const struct cli *cli)
 {
     return change(cli, "RELOAD");

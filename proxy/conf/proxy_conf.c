@@ -34,7 +34,7 @@ static const char *const transaction_reads[] = {"primary", "replica", NULL};
 static const char *const own_transaction_reads[] = {"auto", "primary", "replica", NULL};
 static const char *const no_replicas[] = {"primary", "wait", "error", NULL};
 static const char *const own_no_replicas[] = {"auto", "primary", "wait", "error", NULL};
-static const char *const http_readings[] = {"open", "token", NULL};
+static const char *const http_readings[] = {"open", "token", "metrics", NULL};
 static const char *const hba_sources[] = {"off", "server", NULL};
 static const char *const auth_methods[] = {"scram-sha-256", "md5",    "password", "trust",
                                            "trust-listed",  "server", NULL};
@@ -620,19 +620,26 @@ static const struct conf_setting admin_rows[] = {
 
 static const struct conf_setting http_rows[] = {
     {ROW(struct http_conf, address), .type = CONF_STRING, .def = "127.0.0.1", .flags = CONF_RELOAD,
-     .doc = "IPv4 or IPv6 address to listen on; * is all addresses. HTTP is not encrypted: outside "
-            "of a trusted network put a proxy with TLS in front."},
+     .doc = "IPv4 or IPv6 address to listen on; * is all addresses."},
     {ROW(struct http_conf, port), .type = CONF_INT, .def = "0", .min = 0, .max = 65535,
      .flags = CONF_RELOAD, .doc = "TCP port, for example 8432. 0: no HTTP."},
     {ROW(struct http_conf, token_file), .type = CONF_STRING, .flags = CONF_RELOAD,
-     .doc = "File whose first line is the token, 16 characters or more, that requests must send to "
-            "change anything (Authorization: Bearer TOKEN). Only its owner may have access to it "
-            "(mode 0600), unless group_readable_secrets is on. A reload reads it again. Empty: "
-            "nothing can be changed by HTTP."},
-    {ROW(struct http_conf, reading), .type = CONF_ENUM, .def = "open", .values = http_readings,
+     .doc = "File whose first line is the token, 16 characters or more, that requests send as "
+            "Authorization: Bearer TOKEN. Only its owner may have access to it (mode 0600), unless "
+            "group_readable_secrets is on. A reload reads it again. Empty: tanist makes the file "
+            "http.token in state_dir."},
+    {ROW(struct http_conf, reading), .type = CONF_ENUM, .def = "metrics", .values = http_readings,
      .flags = CONF_RELOAD,
-     .doc = "Access to status, metrics and events. open: any client that reaches the port. token: "
-            "only requests with the token. Health checks need no token."},
+     .doc = "What a client without a token may read. metrics: health checks and /metrics. token: "
+            "only the status of health checks. open: everything, including statements and the "
+            "addresses of clients."},
+    {ROW(struct http_conf, tls), .type = CONF_BOOL, .def = "off", .flags = CONF_RELOAD,
+     .doc = "Speak HTTPS with TLS 1.2 or later, and no plain HTTP. Health checks must then use "
+            "HTTPS too."},
+    {ROW(struct http_conf, tls_cert_file), .type = CONF_STRING, .flags = CONF_RELOAD,
+     .doc = "Certificate chain for HTTPS, in PEM. Changed files are read again."},
+    {ROW(struct http_conf, tls_key_file), .type = CONF_STRING, .flags = CONF_RELOAD,
+     .doc = "Its private key, in PEM."},
     {ROW(struct http_conf, host_names), .type = CONF_STRING, .flags = CONF_RELOAD | CONF_REPEAT,
      .doc = "Comma-separated names by which browsers and other clients may call this server, "
             "besides localhost and IP addresses. Requests for other names are refused, because a "

@@ -177,7 +177,7 @@ struct admin_conf { /* [admin] */
     char admin_users[1024], stats_users[1024];
 };
 
-enum http_reading { HTTP_READING_OPEN = 1, HTTP_READING_TOKEN };
+enum http_reading { HTTP_READING_OPEN = 1, HTTP_READING_TOKEN, HTTP_READING_METRICS };
 
 struct http_conf { /* [http] */
     char address[TOPO_HOST_MAX];
@@ -185,6 +185,8 @@ struct http_conf { /* [http] */
     char token_file[CONF_PATH_MAX];
     int reading; /* enum http_reading */
     char host_names[1024];
+    bool tls;
+    char tls_cert_file[CONF_PATH_MAX], tls_key_file[CONF_PATH_MAX];
     char node[CONF_NAME_MAX];
 };
 

@@ -254,8 +254,15 @@ static void config_check_http(const struct config *c, struct conf_diags *diags)
     if (advice)
         conf_diag_add(diags, false, "http", "token_file",
                       "others than its owner have access to \"%.150s\": %s", h->token_file, advice);
-    if (h->port && h->reading == HTTP_READING_TOKEN && !*h->token_file)
-        conf_diag_add(diags, false, "http", "token_file", "is needed because reading is token");
+    if (!h->tls) {
+        if (*h->tls_cert_file || *h->tls_key_file)
+            conf_diag_add(diags, true, "http", "tls", "is off, so the certificate is not used");
+        return;
+    }
+    if (!*h->tls_cert_file || !*h->tls_key_file)
+        conf_diag_add(diags, false, "http", "tls", "needs tls_cert_file and tls_key_file");
+    config_check_file(diags, "http", "tls_cert_file", h->tls_cert_file);
+    config_check_file(diags, "http", "tls_key_file", h->tls_key_file);
 }
 
 static void config_check(struct config *c, struct conf_diags *diags)

@@ -5,15 +5,14 @@
 #include "replication/base/log.h"
 #include "replication/base/str.h"
 #include "proxy/context/proxy.h"
+#include "proxy/http/http.h"
 #include "proxy/net/certificates.h"
 #include "proxy/net/node_tls.h"
 #include "proxy/net/tls.h"
 #include "listener.h"
 
-static void renew_section(struct tls_ctx *ctx, const char *section)
+static void log_renewal(int rc, const char *section, const struct err *e)
 {
-    struct err e = {0};
-    const int rc = ctx ? tls_ctx_renew(ctx, &e) : 0;
     if (rc > 0)
         LOG_AT(LOG_NOTICE, "tls.renewed", LOG_KV({"section", section}),
                "TLS files have changed; new connections use them");
@@ -21,7 +20,13 @@ static void renew_section(struct tls_ctx *ctx, const char *section)
         LOG_AT(
             LOG_ERROR, "tls.failed", LOG_KV({"section", section}),
             "%s; the old files stay in service until the new ones are complete and belong together",
-            e.text);
+            e->text);
+}
+
+static void renew_section(struct tls_ctx *ctx, const char *section)
+{
+    struct err e = {0};
+    log_renewal(ctx ? tls_ctx_renew(ctx, &e) : 0, section, &e);
 }
 
 /* Clusters may share a context, which must be checked only once in a tick. */
@@ -62,6 +67,9 @@ void tls_renewal_tick(struct proxy *p)
         contexts.listeners[i] = listeners_tls(p->listeners, i);
     }
     renew_node_contexts(p);
+    struct err e = {};
+    log_renewal(http_renew_tls(p->http, &e), "http", &e);
+    contexts.https_is_behind = !http_tls_is_current(p->http);
     certificates_update(p->certificates, p->conf, &contexts, wall);
     for (int i = 0; i < p->certificates->n; i++)
         warn_of_end(&p->certificates->files[i], wall);

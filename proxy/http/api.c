@@ -14,8 +14,8 @@ static void api_call(const struct exchange *x, const struct console_parsed *pars
                                     .parsed = parsed,
                                     .user = "http",
                                     .database = "tanist",
-                                    .admin = x->may_change,
-                                    .stats = x->may_read,
+                                    .admin = x->right >= RIGHT_CHANGE,
+                                    .stats = x->right >= RIGHT_READ,
                                     .arg = x->r,
                                     .result = reply_console};
     console_run(x->proxy->console, &req);
@@ -47,7 +47,7 @@ void api_run(const struct exchange *x)
         api_unknown(x);
         return;
     }
-    if (console_command(id)->access == CONSOLE_CHANGE ? !x->may_change : !x->may_read) {
+    if (x->right < (console_command(id)->access == CONSOLE_CHANGE ? RIGHT_CHANGE : RIGHT_READ)) {
         routes_need_token(x);
         return;
     }

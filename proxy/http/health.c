@@ -14,7 +14,7 @@
 #include "http_private.h"
 
 /* Health checks: of tanist itself, as Kubernetes asks, and of nodes and clusters, as those ask who know Patroni. Everybody may ask for the
- * status; the words behind it are for those who may read. */
+ * status; the words behind it are for those who may get metrics. */
 
 /* Which cluster, or one node of it, a check is about. */
 struct subject {
@@ -66,7 +66,10 @@ static void health_add_node(struct outbuf *b, const struct exchange *x, const st
     if (n->role == ROLE_REPLICA && n->unreadable != READ_NOT_STREAMING)
         outbuf_adds(b, "\"replication_state\": \"streaming\", ");
     health_add_sync(b, status_sync_nodes(x->proxy->manager, s->cluster), node);
-    outbuf_addf(b, "\"database_system_identifier\": \"%" PRIu64 "\", ", s->topo->system_identifier);
+    /* The salts of unknown users derive from it. */
+    if (x->right >= RIGHT_READ)
+        outbuf_addf(b, "\"database_system_identifier\": \"%" PRIu64 "\", ",
+                    s->topo->system_identifier);
     if (status_maintenance(x->proxy->manager, s->cluster))
         outbuf_adds(b, "\"pause\": true, ");
     outbuf_adds(b, "\"patroni\": {\"version\": \"tanist " TANIST_VERSION "\", ");
@@ -82,7 +85,8 @@ static void health_add_member(struct outbuf *b, const struct exchange *x, const 
     const struct topo_node *n = &t->nodes[node];
     const char *host = httpd_header(x->r, "Host");
     char url[512];
-    snprintf(url, sizeof url, "http://%s/nodes/%s/patroni", host ? host : "localhost", n->name);
+    snprintf(url, sizeof url, "%s://%s/nodes/%s/patroni",
+             x->proxy->conf->http.tls ? "https" : "http", host ? host : "localhost", n->name);
     outbuf_adds(b, node ? ", {" : "{");
     health_add(b, "name", n->name);
     outbuf_adds(b, ", ");
@@ -200,7 +204,7 @@ static uint64_t health_untagged(const struct exchange *x, const struct topology 
 static void health_answer(const struct exchange *x, const struct subject *s, int status, int node)
 {
     struct outbuf b = {0};
-    if (!x->may_read || strcmp(httpd_method(x->r), "OPTIONS") == 0)
+    if (x->right < RIGHT_MONITOR || strcmp(httpd_method(x->r), "OPTIONS") == 0)
         ;
     else if (node >= 0)
         health_add_node(&b, x, s, node);

@@ -14,13 +14,19 @@ struct proxy;
 /* Listens if the configuration asks for it, and answers from http_commit and http_move on. ERR_IO says which address and why. */
 int http_new(struct proxy *p, struct http **out, struct err *e) MUST_CHECK;
 
-/* A reload, in two steps because others may refuse it: opens a new port and reads the token; then takes them over. */
+/* A reload, in two steps because others may refuse it: opens a new port and reads the token and the TLS files; then takes them over. */
 int http_prepare(struct http *h, const struct config *c, struct err *e) MUST_CHECK;
 void http_commit(struct http *h);
 void http_abort(struct http *h);
-/* If a commit has changed the address or port, the loop's next turn closes the present socket, with
+/* If a commit has changed the address, port or certificate, the loop's next turn closes the present socket, with
  * the requests that have no answer by then. Clients of the new socket wait in its backlog so long. */
 void http_move(struct http *h);
+
+/* Takes a certificate and key whose files have changed. Returns 1 if it did, 0 if nothing has changed,
+ * or an error, once for each change; the old ones then stay in service. */
+int http_renew_tls(struct http *h, struct err *e) MUST_CHECK;
+/* Returns false while the server does not use the present content of its TLS files. */
+bool http_tls_is_current(const struct http *h);
 
 /* Its socket, for another process; -1: none. And: that one answers from now on. */
 int http_fd(const struct http *h);

@@ -4,25 +4,34 @@
 
 #include "replication/base/clock.h"
 #include "proxy/admin/console.h"
-#include "listener.h"
 #include "httpd.h"
 #include "outbuf.h"
+#include "token.h"
 
 struct history;
 struct page;
 struct proxy;
 struct streams;
 
+/* What a request may do. Each right includes those above it. */
+enum right {
+    RIGHT_CHECK = 0, /* get the status of health checks */
+    RIGHT_MONITOR,   /* get their bodies and metrics, which name no statement, table or client */
+    RIGHT_READ,
+    RIGHT_CHANGE,
+};
+
 /* Lent during the handler; only r stays until the answer. */
 struct exchange {
     struct proxy *proxy;
-    const struct token *token;
+    const struct tokens *tokens;
     struct streams *streams;
     const struct history *history;
     struct pulse *pulse;
     struct httpd_request *r;
     const char *rest; /* of the path, behind that of the route */
-    bool may_read, may_change;
+    enum token_verdict token;
+    enum right right;
 };
 
 /* Whether the workers have answered. */
@@ -36,7 +45,7 @@ enum { PULSE_MAX_US = 5000000 };
 void routes_run(struct exchange *x);
 /* JSON objects, as api_list has them. */
 void routes_list(struct outbuf *b);
-/* Answers that the request lacks the token. */
+/* Answers that the request lacks the token, or has one that can only read. */
 void routes_need_token(const struct exchange *x);
 
 /* ---- reply.c ---- */

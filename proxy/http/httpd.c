@@ -430,19 +430,26 @@ void httpd_stream(struct httpd_request *r, const char *type, void (*closed)(void
     request_answered(r, REQUEST_STREAM);
 }
 
+void httpd_cut(struct httpd_request *r)
+{
+    r->broken = true;
+    shutdown(r->link->fd, SHUT_RDWR);
+    if (list_linked(&r->node))
+        request_resume(r);
+}
+
 void httpd_send(struct httpd_request *r, const char *p, size_t n)
 {
     char *unsent = r->broken || n > HTTPD_UNSENT_MAX - r->n_unsent
                        ? NULL
                        : realloc(r->unsent, r->n_unsent + n);
-    if (unsent) {
-        r->unsent = unsent;
-        memcpy(unsent + r->n_unsent, p, n);
-        r->n_unsent += n;
-    } else {
-        r->broken = true;
-        shutdown(r->link->fd, SHUT_RDWR);
+    if (!unsent) {
+        httpd_cut(r);
+        return;
     }
+    r->unsent = unsent;
+    memcpy(unsent + r->n_unsent, p, n);
+    r->n_unsent += n;
     if (list_linked(&r->node))
         request_resume(r);
 }
@@ -461,29 +468,51 @@ static void on_library_log(void *arg, const char *fmt, va_list ap)
     log_debug("http.library", "%s", text);
 }
 
-static struct MHD_Daemon *daemon_start(struct httpd *h, int fd)
+/* Without a socket (-1) the daemon only shows that it can start. */
+static struct MHD_Daemon *daemon_start(struct httpd *h, int fd, const struct httpd_tls *tls)
 {
-    return MHD_start_daemon(MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME | MHD_USE_ERROR_LOG, 0, NULL,
-                            NULL, on_request, h, MHD_OPTION_EXTERNAL_LOGGER, on_library_log, NULL,
-                            MHD_OPTION_LISTEN_SOCKET, fd, MHD_OPTION_CONNECTION_LIMIT,
+    /* The library's default also allows TLS 1.0 and 1.1. */
+    static char versions[] = "NORMAL:-VERS-ALL:+VERS-TLS1.3:+VERS-TLS1.2";
+    const struct MHD_OptionItem secure[] = {{MHD_OPTION_HTTPS_MEM_CERT, 0, tls->certificate},
+                                            {MHD_OPTION_HTTPS_MEM_KEY, 0, tls->key},
+                                            {MHD_OPTION_HTTPS_PRIORITIES, 0, versions},
+                                            {MHD_OPTION_END, 0, NULL}};
+    const struct MHD_OptionItem plain[] = {{MHD_OPTION_END, 0, NULL}};
+    const unsigned flags = MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME | MHD_USE_ERROR_LOG |
+                           (tls->key ? MHD_USE_TLS : 0) | (fd < 0 ? MHD_USE_NO_LISTEN_SOCKET : 0);
+    const struct MHD_OptionItem listening[] = {
+        {fd < 0 ? MHD_OPTION_END : MHD_OPTION_LISTEN_SOCKET, fd, NULL}, {MHD_OPTION_END, 0, NULL}};
+    return MHD_start_daemon(flags, 0, NULL, NULL, on_request, h, MHD_OPTION_EXTERNAL_LOGGER,
+                            on_library_log, NULL, MHD_OPTION_ARRAY, listening, MHD_OPTION_ARRAY,
+                            tls->key ? secure : plain, MHD_OPTION_CONNECTION_LIMIT,
                             (unsigned)HTTPD_CONNECTIONS_MAX, MHD_OPTION_CONNECTION_MEMORY_LIMIT,
                             (size_t)HTTPD_HEAD_MAX, MHD_OPTION_NOTIFY_CONNECTION, on_connection, h,
                             MHD_OPTION_NOTIFY_COMPLETED, on_completed, h, MHD_OPTION_END);
 }
 
-int httpd_start(struct loop *loop, int fd, httpd_handler handler, void *arg, struct httpd **out,
-                struct err *e)
+bool httpd_can_use(const struct httpd_tls *tls)
 {
+    struct MHD_Daemon *trial = daemon_start(NULL, -1, tls);
+    if (!trial)
+        return false;
+    MHD_stop_daemon(trial);
+    return true;
+}
+
+int httpd_start(struct loop *loop, const struct httpd_options *o, struct httpd **out, struct err *e)
+{
+    const int fd = o->fd;
     loop_assert_owner(loop);
     struct httpd *h = calloc(1, sizeof(*h));
     if (!h) {
         close(fd);
         return err_set(e, ERR_NOMEM, "no memory for the HTTP server");
     }
-    *h = (struct httpd){.loop = loop, .handler = handler, .arg = arg, .open_handles = HANDLES};
+    *h =
+        (struct httpd){.loop = loop, .handler = o->handler, .arg = o->arg, .open_handles = HANDLES};
     list_init(&h->links);
     list_init(&h->waiting);
-    h->daemon = daemon_start(h, fd);
+    h->daemon = daemon_start(h, fd, &o->tls);
     if (!h->daemon) {
         close(fd);
         free(h);

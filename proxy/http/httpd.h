@@ -27,9 +27,25 @@ enum {
 /* The handler must answer r, now or later. */
 typedef void (*httpd_handler)(void *arg, struct httpd_request *r);
 
-/* Takes fd, which listens, even if it fails. */
-int httpd_start(struct loop *loop, int fd, httpd_handler handler, void *arg, struct httpd **out,
-                struct err *e) MUST_CHECK;
+/* A certificate with its chain, and its key, as PEM text. Both are NULL for plain HTTP. */
+struct httpd_tls {
+    char *certificate, *key;
+};
+
+struct httpd_options {
+    /* It listens. */
+    int fd;
+    /* Lent until httpd_stop. */
+    struct httpd_tls tls;
+    httpd_handler handler;
+    void *arg;
+};
+
+/* Returns true if a server can start with this certificate and key. */
+bool httpd_can_use(const struct httpd_tls *tls);
+/* Takes the socket, even if it fails. */
+int httpd_start(struct loop *loop, const struct httpd_options *o, struct httpd **out, struct err *e)
+    MUST_CHECK;
 /* Sends what is answered as far as it goes at once, closes all connections, and frees itself. Requests under way may still be answered:
  * nobody receives it. Not from within the handler. */
 void httpd_stop(struct httpd *h);
@@ -64,5 +80,7 @@ void httpd_answer(struct httpd_request *r, const struct httpd_answer *a);
 void httpd_stream(struct httpd_request *r, const char *type, void (*closed)(void *arg), void *arg);
 /* Copied. A client that does not read its stream is disconnected. */
 void httpd_send(struct httpd_request *r, const char *p, size_t n);
+/* Disconnects the client of a stream, which gets nothing more. `closed` comes later. */
+void httpd_cut(struct httpd_request *r);
 
 #endif

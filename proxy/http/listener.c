@@ -5,74 +5,10 @@
 #include <netinet/in.h>
 #include <stdio.h>
 #include <string.h>
-#include <strings.h>
 #include <sys/socket.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
-#include "replication/base/secret_file.h"
-#include "replication/base/str.h"
 #include "proxy/net/inherited.h"
-#include "proxy/wire/crypto.h"
-
-/* ---- The token ---------------------------------------------------------------------------------------------------- */
-
-static int token_take(const char *file, bool group_readable, FILE *in, struct token *out,
-                      struct err *e)
-{
-    struct stat st;
-    if (fstat(fileno(in), &st) != 0)
-        return err_errno(e, errno, "cannot read http.token_file %.120s", file);
-    const char *advice = secret_file_mode_advice(st.st_mode, group_readable);
-    if (advice)
-        return err_set(e, ERR_INVALID,
-                       "http.token_file %.120s: others than its owner have access: %s", file,
-                       advice);
-    char line[TOKEN_MAX + 3] = "";
-    if (!fgets(line, sizeof line, in))
-        line[0] = '\0';
-    const struct slice text = slice_trim(slice_of(line));
-    if (text.n < TOKEN_MIN || text.n > TOKEN_MAX)
-        return err_set(e, ERR_INVALID,
-                       "http.token_file %.120s: the first line must have %d to %d characters", file,
-                       TOKEN_MIN, TOKEN_MAX);
-    memcpy(out->text, text.p, text.n);
-    crypto_wipe(line, sizeof line);
-    return 0;
-}
-
-int token_read(const char *file, bool group_readable, struct token *out, struct err *e)
-{
-    *out = (struct token){0};
-    if (!*file)
-        return 0;
-    FILE *in = fopen(file, "re");
-    if (!in)
-        return err_errno(e, errno, "cannot read http.token_file %.120s", file);
-    /* A buffer of stdio would be freed without being wiped. */
-    (void)setvbuf(in, NULL, _IONBF, 0);
-    const int rc = token_take(file, group_readable, in, out, e);
-    fclose(in);
-    return rc;
-}
-
-enum token_verdict token_check(const struct token *t, const char *authorization)
-{
-    static const char scheme[] = "Bearer ";
-    struct token given = {0};
-    if (!authorization)
-        return TOKEN_ABSENT;
-    if (strncasecmp(authorization, scheme, strlen(scheme)) != 0)
-        return TOKEN_WRONG;
-    const struct slice text = slice_trim(slice_of(authorization + strlen(scheme)));
-    const bool fits = text.n <= TOKEN_MAX && text.n >= TOKEN_MIN;
-    memcpy(given.text, text.p, fits ? text.n : 0);
-    /* An empty token equals nothing that fits. */
-    return (crypto_equal(given.text, t->text, sizeof given.text) & fits) ? TOKEN_RIGHT
-                                                                         : TOKEN_WRONG;
-}
-
-/* ---- The socket --------------------------------------------------------------------------------------------------- */
 
 /* Only for the moment of bind: Linux would let any process of ours in that asks for it, too. */
 static void share_port(int fd, int on)

@@ -36,6 +36,8 @@ struct metrics_query {
 
 struct scrape {
     struct httpd_request *r;
+    /* The client may read statements, and so the names of their tables and functions. */
+    bool names_objects;
     int waiting;
     struct metrics_query queries[FROM_NR];
     struct table *tables[FROM_NR];
@@ -252,7 +254,7 @@ static void metrics_on_answer(void *arg, struct table *t)
         s->tables[FROM_ROUTE_SUMS] = metrics_route_sums(merged);
         table_free(merged);
     } else if (merged && q->to == FROM_READ_OBJECTS) {
-        s->tables[FROM_READ_OBJECTS] = metrics_read_objects(merged);
+        s->tables[FROM_READ_OBJECTS] = s->names_objects ? metrics_read_objects(merged) : NULL;
         s->tables[FROM_READ_REASONS] = merge_rows(merged, 2);
         table_free(merged);
     } else if (merged && q->to == FROM_POOLS) {
@@ -288,6 +290,7 @@ void metrics_show(const struct exchange *x)
         return;
     }
     s->r = x->r;
+    s->names_objects = x->right >= RIGHT_READ;
     s->waiting = 1;
     s->tables[FROM_DAEMON] = metrics_daemon(p);
     s->tables[FROM_CERTIFICATES] = certificates_table(p->certificates, clock_wall());

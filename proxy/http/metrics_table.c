@@ -251,7 +251,8 @@ const struct metric metrics[] = {
           .help = "Reads that the primary answered, by the reason of SHOW PRIMARY_READS."),
     GAUGE("tanist_primary_reads_recent", READ_OBJECTS, "cluster,reason,database,object",
           .column = "recent_reads",
-          .help = "Those of the last minute, for the 20 tables, functions or pins with the most."),
+          .help = "Those of the last minute, for the 20 tables, functions or pins with the most. "
+                  "Only with a token, or with reading = open."),
     COUNT("tanist_routes_total", ROUTES, "reason", .column = "count",
           .help = "Requests by the reason that decided where they went, as in SHOW ROUTES."),
     COUNT("tanist_classes_total", CLASSES, "class", .column = "count",

@@ -11,21 +11,15 @@
 
 enum { GET = 1, POST = 2, OPTIONS = 4 }; /* GET includes HEAD */
 
-enum access {
-    ACCESS_ALL = 1, /* health checks */
-    ACCESS_READ,    /* http.reading */
-    ACCESS_COMMAND, /* the command says */
-};
-
 struct route {
     const char *path; /* with a slash at its end: everything below it */
     unsigned methods;
-    enum access access;
+    enum right needs;
     void (*run)(const struct exchange *x);
     const char *doc; /* NULL: api.c lists what is below it */
 };
 
-#define CHECK (GET | OPTIONS), ACCESS_ALL
+#define CHECK (GET | OPTIONS), RIGHT_CHECK
 
 /* The first match wins. */
 static const struct route routes[] = {
@@ -53,13 +47,13 @@ static const struct route routes[] = {
     {"/readiness", CHECK, health_check, "is it the primary, or does it run and keep up"},
     {"/patroni", CHECK, health_check, "what the node is"},
     {"/nodes/", CHECK, health_node, "any of these checks for one node: /nodes/NAME/primary"},
-    {"/cluster", GET | OPTIONS, ACCESS_READ, health_cluster, "nodes with role, state and lag"},
-    {"/metrics", GET, ACCESS_READ, metrics_show, "metrics for Prometheus"},
-    {"/api/v1", GET, ACCESS_READ, api_list, "this list"},
-    {"/api/v1/stream", GET, ACCESS_READ, api_stream, "events as they happen"},
-    {"/api/v1/history", GET, ACCESS_READ, history_show, "traffic counters of the last hour"},
-    {"/api/v1/", GET, ACCESS_READ, api_show, NULL},
-    {"/api/v1/", POST, ACCESS_COMMAND, api_run, NULL},
+    {"/cluster", GET | OPTIONS, RIGHT_READ, health_cluster, "nodes with role, state and lag"},
+    {"/metrics", GET, RIGHT_MONITOR, metrics_show, "metrics for Prometheus"},
+    {"/api/v1", GET, RIGHT_READ, api_list, "this list"},
+    {"/api/v1/stream", GET, RIGHT_READ, api_stream, "events as they happen"},
+    {"/api/v1/history", GET, RIGHT_READ, history_show, "traffic counters of the last hour"},
+    {"/api/v1/", GET, RIGHT_READ, api_show, NULL},
+    {"/api/v1/", POST, RIGHT_READ, api_run, NULL},
 };
 
 void routes_list(struct outbuf *b)
@@ -130,7 +124,7 @@ static enum site_verdict routes_site(const struct exchange *x)
                                    .reads = routes_method(httpd_method(x->r)) == GET};
     const enum site_verdict v = site_check(&h, x->proxy->conf->http.host_names);
     /* Browsers do not send the token by themselves, and a page that has it needs no trick. */
-    return v == SITE_BAD_HOST && x->may_change ? SITE_OK : v;
+    return v == SITE_BAD_HOST && x->token >= TOKEN_READING ? SITE_OK : v;
 }
 
 static void routes_refuse_site(const struct exchange *x, enum site_verdict v)
@@ -146,26 +140,24 @@ static void routes_refuse_site(const struct exchange *x, enum site_verdict v)
                                                .error = "the request comes from another web site"});
 }
 
-static void routes_refuse_token(const struct exchange *x)
-{
-    routes_refuse(x, &(struct reply_error){.status = 401,
-                                           .error = "the token is wrong",
-                                           .hint = "It is the first line of http.token_file, sent "
-                                                   "as Authorization: Bearer TOKEN.",
-                                           .code = ERRRESP_INVALID_AUTHORIZATION});
-}
-
 void routes_need_token(const struct exchange *x)
 {
-    const bool exists = *x->token->text;
-    routes_refuse(x,
-                  &(struct reply_error){
-                      .status = exists ? 401 : 403,
-                      .error = exists ? "this needs the token" : "nothing can be changed by HTTP",
-                      .hint = exists ? "Send Authorization: Bearer TOKEN; the token is the first "
-                                       "line of http.token_file."
-                                     : "Set http.token_file, then reload.",
-                      .code = ERRRESP_INSUFFICIENT_PRIVILEGE});
+    struct reply_error e = {
+        .status = 401,
+        .error = "this needs the token",
+        .hint = "Send Authorization: Bearer TOKEN. The token is in http.token_file, or else in "
+                "http.token in state_dir. tanist dashboard prints a link for browsers.",
+        .code = ERRRESP_INSUFFICIENT_PRIVILEGE};
+    if (!*x->tokens->full) {
+        e.hint = "tanist could not make a token; its log says why.";
+    } else if (x->token == TOKEN_WRONG) {
+        e.error = "the token is wrong";
+        e.code = ERRRESP_INVALID_AUTHORIZATION;
+    } else if (x->token == TOKEN_READING) {
+        e.status = 403;
+        e.error = "this token can only read";
+    }
+    routes_refuse(x, &e);
 }
 
 static void routes_none(const struct exchange *x, unsigned others)
@@ -178,26 +170,32 @@ static void routes_none(const struct exchange *x, unsigned others)
         reply_error(x->r, &(struct reply_error){.status = 404, .error = "there is no such path"});
 }
 
+static enum right routes_right(const struct exchange *x)
+{
+    static const enum right without_token[] = {[HTTP_READING_OPEN] = RIGHT_READ,
+                                               [HTTP_READING_TOKEN] = RIGHT_CHECK,
+                                               [HTTP_READING_METRICS] = RIGHT_MONITOR};
+    if (x->token == TOKEN_FULL)
+        return RIGHT_CHANGE;
+    return x->token == TOKEN_READING ? RIGHT_READ : without_token[x->proxy->conf->http.reading];
+}
+
 void routes_run(struct exchange *x)
 {
-    const enum token_verdict token = token_check(x->token, httpd_header(x->r, "Authorization"));
-    x->may_change = token == TOKEN_RIGHT;
+    x->token = tokens_check(x->tokens, httpd_header(x->r, "Authorization"));
     const enum site_verdict site = routes_site(x);
-    x->may_read =
-        site == SITE_OK && (x->may_change || x->proxy->conf->http.reading == HTTP_READING_OPEN);
+    x->right = site == SITE_OK ? routes_right(x) : RIGHT_CHECK;
     unsigned others;
     const struct route *route = routes_find(x, &others);
     const struct page *page = route || others ? NULL : page_find(httpd_path(x->r));
-    const bool open = route && route->access == ACCESS_ALL;
+    const bool open = route && route->needs == RIGHT_CHECK;
     if (!open && site != SITE_OK)
         routes_refuse_site(x, site);
     else if (page)
         page_show(x, page);
     else if (!route)
         routes_none(x, others);
-    else if (!open && token == TOKEN_WRONG)
-        routes_refuse_token(x);
-    else if (route->access == ACCESS_READ && !x->may_read)
+    else if (x->right < route->needs || (!open && x->token == TOKEN_WRONG))
         routes_need_token(x);
     else
         route->run(x);

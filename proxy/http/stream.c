@@ -116,3 +116,9 @@ void streams_open(struct streams *all, const struct exchange *x)
     if (!uv_is_active((uv_handle_t *)&all->tick))
         uv_timer_start(&all->tick, streams_on_tick, 0, TICK_MS);
 }
+
+void streams_cut(struct streams *all)
+{
+    LIST_FOR_EACH (n, &all->all)
+        httpd_cut(LIST_ENTRY(n, struct stream, node)->r);
+}

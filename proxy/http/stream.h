@@ -23,5 +23,7 @@ struct streams {
 
 void streams_init(struct streams *s, uv_loop_t *loop, struct manager *m);
 void streams_open(struct streams *s, const struct exchange *x);
+/* Disconnects all clients, so that each has to prove its right again. */
+void streams_cut(struct streams *all);
 
 #endif

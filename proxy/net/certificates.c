@@ -21,6 +21,8 @@ struct pass {
     /* The section that the pass is in, and its context or NULL. */
     char section[sizeof(((struct certificate *)NULL)->section)];
     const struct tls_ctx *ctx;
+    /* A section without a context does not use its changed files. */
+    bool behind;
 };
 
 static void enter_section(struct pass *p, const char *kind, const char *name,
@@ -28,11 +30,12 @@ static void enter_section(struct pass *p, const char *kind, const char *name,
 {
     snprintf(p->section, sizeof(p->section), "%s%s%s", kind, *name ? " " : "", name);
     p->ctx = ctx;
+    p->behind = false;
 }
 
 static bool is_in_service(const struct pass *p)
 {
-    return !p->ctx || tls_ctx_is_current(p->ctx);
+    return p->ctx ? tls_ctx_is_current(p->ctx) : !p->behind;
 }
 
 static void take_file(struct pass *p, const char *setting, const char *path,
@@ -86,6 +89,11 @@ void certificates_update(struct certificates *list, const struct config *conf,
         enter_section(&p, "server_tls", "", contexts->server);
         take_file(&p, "cert_file", conf->server_tls.cert_file, TLS_EXPIRY_CHAIN);
         take_file(&p, "ca_file", conf->server_tls.ca_file, TLS_EXPIRY_AUTHORITIES);
+    }
+    if (conf->http.port && conf->http.tls) {
+        enter_section(&p, "http", "", NULL);
+        p.behind = contexts->https_is_behind;
+        take_file(&p, "tls_cert_file", conf->http.tls_cert_file, TLS_EXPIRY_CHAIN);
     }
     if (conf->repl.coordination.etcd[0]) {
         enter_section(&p, "coordination", "", NULL);

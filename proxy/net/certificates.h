@@ -10,8 +10,8 @@ struct strbuf;
 struct table;
 struct tls_ctx;
 
-/* Two for each listener, for [server_tls] and for [coordination]; three for each cluster. */
-enum { CERTIFICATES_MAX = 2 * (CONF_LISTENS_MAX + 2) + 3 * REPL_CLUSTERS_MAX };
+/* Two for each listener, for [server_tls] and for [coordination]; one for [http]; three for each cluster. */
+enum { CERTIFICATES_MAX = 2 * (CONF_LISTENS_MAX + 2) + 1 + 3 * REPL_CLUSTERS_MAX };
 
 struct certificate {
     /* "listen main", and a constant such as "tls_cert_file". */
@@ -35,6 +35,8 @@ struct certificates {
 /* The contexts in service, each of which may be NULL. */
 struct certificate_contexts {
     const struct tls_ctx *listeners[CONF_LISTENS_MAX], *server;
+    /* HTTPS has no context. True while it does not use the present content of its files. */
+    bool https_is_behind;
 };
 
 /* Makes the list that of `conf`, and reads the files that have changed. While a context does not

@@ -21,6 +21,7 @@ struct node_command {
     struct err canceled;
     node_command_cb cb;
     void *arg;
+    char command[];
 };
 
 struct environment {
@@ -88,6 +89,16 @@ static void set_all(struct environment *env, const struct node_command_spec *s)
         set_text(env, "END_SENDERS", s->end_senders);
 }
 
+/* A shell quotes a command that it cannot run, and the line becomes an event that HTTP shows. */
+static void hide_command(const char *command, const char *line, char out[HOOK_LINE_MAX])
+{
+    struct strbuf b;
+    strbuf_init(&b, out, HOOK_LINE_MAX);
+    for (const char *found; (found = strstr(line, command)); line = found + strlen(command))
+        strbuf_addf(&b, "%.*snode_command", (int)(found - line), line);
+    strbuf_adds(&b, line);
+}
+
 static void on_line(void *arg, const char *line)
 {
     struct node_command *n = arg;
@@ -100,8 +111,10 @@ static void on_line(void *arg, const char *line)
     if (n->action == NODE_ACTION_REWIND || n->action == NODE_ACTION_CLONE)
         hook_renew(n->hook);
     if (!node_report_take(&n->report, line)) {
-        (void)str_copy(n->last_text, sizeof(n->last_text), line);
-        log_event(LOG_INFO, "node.output", kv, 3, "%s", line);
+        char text[HOOK_LINE_MAX];
+        hide_command(n->command, line, text);
+        (void)str_copy(n->last_text, sizeof(n->last_text), text);
+        log_event(LOG_INFO, "node.output", kv, 3, "%s", text);
     } else if (!was_kept && n->report.wal_kept[0]) {
         log_event(LOG_WARNING, "rejoin.wal_kept", kv, 4,
                   "the WAL that only %s had is kept in %s on its host", n->node,
@@ -141,11 +154,13 @@ struct node_command *node_command_start(uv_loop_t *loop, const struct node_comma
                                         node_command_cb cb, void *arg, struct err *e)
 {
     BUG_ON(!spec->command[0] || !spec->node.name || !cb);
-    struct node_command *n = calloc(1, sizeof(*n));
+    const size_t size = strlen(spec->command) + 1;
+    struct node_command *n = calloc(1, sizeof(*n) + size);
     if (!n) {
         err_set(e, ERR_NOMEM, "out of memory");
         return NULL;
     }
+    memcpy(n->command, spec->command, size);
     n->action = spec->action;
     n->cb = cb;
     n->arg = arg;

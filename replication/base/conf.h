@@ -40,6 +40,8 @@ enum {
     CONF_NEVER = 1 << 5, /* "off"/"0" accepted for CONF_DURATION and stored as 0 (no limit) */
     CONF_REPEAT =
         1 << 6, /* may be given several times; later ones are appended with a comma (CONF_STRING) */
+    /* A shell command, which may hold a password. The daemon never shows it; `config dump` does. */
+    CONF_HOOK = 1 << 7,
 };
 
 struct conf_setting {

@@ -63,7 +63,7 @@ static int bad_value(const struct conf_setting *s, const char *text, struct err 
     va_start(ap, fmt);
     vsnprintf(why, sizeof(why), fmt, ap);
     va_end(ap);
-    if (s->flags & CONF_SECRET)
+    if (s->flags & (CONF_SECRET | CONF_HOOK))
         return err_set(e, ERR_INVALID, "%s: invalid value: %s", s->name, why);
     return err_set(e, ERR_INVALID, "%s: invalid value \"%.64s\"%s: %s", s->name, text,
                    strlen(text) > 64 ? "..." : "", why);

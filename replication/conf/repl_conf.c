@@ -232,17 +232,20 @@ static const struct conf_setting failover_rows[] = {
      .min = USEC_PER_SEC, .max = 3600 * USEC_PER_SEC, .flags = CONF_RELOAD,
      .doc = "How long fence_command, pre_promote_command and notify_command may take; then they "
             "are killed and count as failed."},
-    {ROW(struct failover_conf, fence_command), .type = CONF_STRING, .flags = CONF_RELOAD,
+    {ROW(struct failover_conf, fence_command), .type = CONF_STRING,
+     .flags = CONF_RELOAD | CONF_HOOK,
      .doc = "Shell command that fences the old primary of a failover (power, network, the "
             "container's supervisor). It runs while the replicas are detached. In asynchronous "
             "mode its failure ends the failover; in quorum mode nothing depends on it."},
-    {ROW(struct failover_conf, pre_promote_command), .type = CONF_STRING, .flags = CONF_RELOAD,
+    {ROW(struct failover_conf, pre_promote_command), .type = CONF_STRING,
+     .flags = CONF_RELOAD | CONF_HOOK,
      .doc = "Shell command that runs before a node is promoted; if it fails, the attempt ends and "
             "nothing is promoted."},
-    {ROW(struct failover_conf, notify_command), .type = CONF_STRING, .flags = CONF_RELOAD,
+    {ROW(struct failover_conf, notify_command), .type = CONF_STRING,
+     .flags = CONF_RELOAD | CONF_HOOK,
      .doc = "Shell command that runs at the end of each failover and switchover (TANIST_RESULT: "
             "promoted, kept or gave-up). Nothing waits for it."},
-    {ROW(struct failover_conf, node_command), .type = CONF_STRING, .flags = CONF_RELOAD,
+    {ROW(struct failover_conf, node_command), .type = CONF_STRING, .flags = CONF_RELOAD | CONF_HOOK,
      .doc = "Shell command that starts, stops, rewinds and copies a node, as TANIST_ACTION says. "
             "With it, stopped nodes are started and old primaries become replicas, unless they are "
             "drained. contrib/hooks/node is ready to use. Empty: an operator does that."},
@@ -250,7 +253,8 @@ static const struct conf_setting failover_rows[] = {
      .values = rebuild_values, .flags = CONF_RELOAD,
      .doc = "When a node that cannot catch up gets a new copy by node_command. manual: on `tanist "
             "rebuild`. automatic: at once."},
-    {ROW(struct failover_conf, rejoin_command), .type = CONF_STRING, .flags = CONF_RELOAD,
+    {ROW(struct failover_conf, rejoin_command), .type = CONF_STRING,
+     .flags = CONF_RELOAD | CONF_HOOK,
      .doc =
          "Shell command that makes a returned old primary a replica of the new one. It finds "
          "TANIST_REWIND=yes when the node has WAL that the new primary does not have, no when it "
@@ -266,7 +270,8 @@ static const struct conf_setting failover_rows[] = {
          "cleanly and started again as a replica, without a rewind, by pg_ctl, which it runs "
          "itself (COPY TO PROGRAM). That needs a superuser, and a server that no supervisor "
          "(systemd, a container) owns."},
-    {ROW(struct failover_conf, demote_command), .type = CONF_STRING, .flags = CONF_RELOAD,
+    {ROW(struct failover_conf, demote_command), .type = CONF_STRING,
+     .flags = CONF_RELOAD | CONF_HOOK,
      .doc =
          "Shell command that is run after a switchover, to make the old primary a replica: stop "
          "it, "

@@ -56,7 +56,7 @@ for my $t (@daemons) {
 }
 
 my ($with) = grep { $_->{name} eq 'with1' } @daemons;
-my $h = Http->new(port => $port);
+my $h = Http->new(port => $port, daemon => $with);
 $with->safe_psql('app', 'SELECT 1');
 for my $path (qw(/metrics /api/v1/nodes /nodes/pg1/primary /livez)) {
     is($h->get($path)->{status}, 200, $path);

@@ -14,6 +14,9 @@ use TestEnv qw($top $build);
 use IPC::Open2 qw(open2);
 use JSON::PP ();
 
+# The browser takes this name for another host, although it leads to 127.0.0.1.
+our $OTHER_HOST = 'other.test';
+
 sub _find
 {
     my ($name) = @_;

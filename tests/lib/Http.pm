@@ -1,6 +1,7 @@
 # Asks a daemon by HTTP:  my $h = Http->new(port => 8432, token => '...');
 #   my $r = $h->get('/api/v1/nodes');     # status, headers, content, and json if it is some
 #   $h->post('/api/v1/drain', { node => 'pg2' });
+# With `daemon => $t` in place of a token, it sends the one that is in that daemon's file at the time.
 # Options of each request: headers, token (undef: none), method.
 package Http;
 
@@ -16,11 +17,21 @@ sub new
     return bless { host => '127.0.0.1', ua => HTTP::Tiny->new(timeout => 60, keep_alive => 1, max_redirect => 0), %o }, $class;
 }
 
+# The token that a daemon has made.
+sub token_of
+{
+    my ($t) = @_;
+    open my $in, '<', $t->dir . '/http.token' or return;
+    my $token = <$in>;
+    close $in;
+    return $token =~ s/\n//r;
+}
+
 sub request
 {
     my ($self, $method, $path, %o) = @_;
     my %headers = %{ $o{headers} // {} };
-    my $token = exists $o{token} ? $o{token} : $self->{token};
+    my $token = exists $o{token} ? $o{token} : $self->{token} // ($self->{daemon} && token_of($self->{daemon}));
     $headers{Authorization} = "Bearer $token" if defined $token;
     my %content = defined $o{content} ? (content => $o{content}) : ();
     my $r = $self->{ua}->request($method, "http://$self->{host}:$self->{port}$path", { headers => \%headers, %content });

@@ -7,6 +7,7 @@ package Readiness;
 use strict;
 use warnings;
 use Http;
+use Scalar::Util qw(weaken);
 use Tanist;
 use TestEnv qw(true_within);
 use PostgreSQL::Test::Cluster;
@@ -19,7 +20,8 @@ sub daemon
 {
     my (%options) = @_;
     my $t = Tanist->new(%options);
-    $t->{http}  = Http->new(port => PostgreSQL::Test::Cluster::get_free_port());
+    $t->{http}  = Http->new(port => PostgreSQL::Test::Cluster::get_free_port(), daemon => $t);
+    weaken($t->{http}{daemon});
     $t->{reads} = PostgreSQL::Test::Cluster::get_free_port();
     # login() polls with a wrong password.
     $t->set(auth => auth_failure_delay => 'off');

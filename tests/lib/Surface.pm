@@ -184,7 +184,7 @@ sub observe
     # A table without rows has no JSON keys, and a metric without samples has no labels.
     my $pinned = $t->wire;
     $pinned->query($_) for 'CREATE TEMP TABLE pin ()', 'SELECT 1';
-    my $http = Http->new(port => $port);
+    my $http = Http->new(port => $port, daemon => $t);
     poll_until(sub { $http->get('/replica')->{status} == 200 && $t->console('SHOW STATEMENTS') });
     my @facts = (settings(), commands(), events(), session_settings($t), console($t), routes($http), metrics($http));
     $pinned->terminate;

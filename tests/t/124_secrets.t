@@ -118,7 +118,7 @@ my %shown = (
     'the log'     => $t->log_text(0),
     'the console' => join(' ', map { $_ // '' } map { values %$_ } map { $t->console("SHOW $_") } qw(CONFIG DATABASES USERS CLIENTS SERVERS EVENTS)),
     'config dump' => (Tanist::run_cli('config', 'dump', '-c', $t->conf_file))[1],
-    'HTTP'        => join(' ', map { $http->get($_)->{content} } qw(/metrics /api/v1/clusters /api/v1/events)),
+    'HTTP'        => join(' ', map { $http->get($_, token => secret('token'))->{content} } qw(/metrics /api/v1/config /api/v1/clusters /api/v1/events)),
     'state_dir'   => join(' ', map { slurp_file($_) } grep { -f && !/(?:tanist\.conf|pgpass)$/ } glob $t->dir . '/*'));
 for my $where (sort keys %shown) {
     ok(length $shown{$where}, "$where has content");

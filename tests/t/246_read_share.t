@@ -79,7 +79,7 @@ subtest 'a busy table is named' => sub {
     like($json, qr/"object": "42"/,               'and each name as text');
     is(decode_json($json)->{primary_reads}[0]{object}, 'busy', 'the main reason comes first');
 
-    my %metrics = Http->new(port => $port)->get('/metrics')->{content} =~ /^(tanist_\w+\{.*\}) (\S+)$/mg;
+    my %metrics = Http->new(port => $port, daemon => $t)->get('/metrics')->{content} =~ /^(tanist_\w+\{.*\}) (\S+)$/mg;
     my ($all, $replica) = @{ share() }{qw(total_reads total_replica_reads)};
     is_deeply([ map { $metrics{qq(tanist_${_}_total{database="app"})} } qw(reads replica_reads) ], [ $all, $replica ], 'the metrics agree');
     is(sum0(@metrics{ grep { /^tanist_primary_reads_total/ } keys %metrics }), $all - $replica, 'each read on the primary has a reason');

@@ -205,7 +205,7 @@ subtest 'a statement moved to the primary' => sub {
     is($other->value('SHOW tanist.node'), 'pg1', 'a transaction leaves its replica for it');
 
     rules(moved => { statement => $id, groups => 'primary' });
-    my $http = Http->new(port => $http_port);
+    my $http = Http->new(port => $http_port, daemon => $t);
     my ($row) = $t->console('SHOW RULES');
     is_deeply([ @$row{qw(rule matches actions requests primary)} ], [ 'moved', "statement = $id", 'groups = primary', 13, 13 ], 'SHOW RULES counts across a reload');
     is($http->get('/api/v1/rules')->{json}[0]{requests}, 13, 'the JSON API');

@@ -42,7 +42,7 @@ is(livez(), 200, 'after all connections have ended at once');
 eventually_ok(sub { $t->fds < $fds + 10 }, 'their descriptors are closed');
 
 my $stream = connection();
-print $stream "GET /api/v1/stream HTTP/1.1\r\nHost: localhost\r\n\r\n";
+print $stream "GET /api/v1/stream HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer ${\ Http::token_of($t) }\r\n\r\n";
 like(scalar <$stream>, qr/ 200 /, 'a stream is open');
 @idle = fill($LIMIT - 1);
 is(livez(), 200, 'while idle clients hold all connections') for 1 .. 3;

@@ -36,7 +36,8 @@ $t->start;
 is((grep { $_->{key} eq 'http.port' } $t->console('SHOW CONFIG'))[0]{value}, '0', 'no HTTP by default');
 ok(!$t->find_event('http.listening', 0), 'nobody listens');
 my $h = Http->new(port => $port);
-$t->set('http', port => $port);
+# 506 has the default, with which reading needs the token.
+$t->set('http', port => $port, reading => 'open');
 is(($t->reload)[0], 0, 'HTTP comes with a reload');
 my $r;
 eventually_ok(sub { ($r = $h->get('/api/v1'))->{success} }, 'it listens');
@@ -98,8 +99,8 @@ for my $bad ([ '{', 'not JSON' ], [ '[]', 'no object' ], [ '{}', 'an argument is
 # ---- Changing ----
 
 $r = $h->post('/api/v1/drain', { node => 'pg2' });
-is($r->{status}, 403, 'without a token file nothing can be changed');
-like($r->{json}{hint}, qr/http\.token_file/, 'and what to set is named');
+is($r->{status}, 401, 'without the token nothing can be changed');
+like($r->{json}{hint}, qr/http\.token_file/, 'and its place is named');
 write_token($token, '640');
 $t->set('http', token_file => $token_file);
 isnt(($t->reload)[0], 0, 'a token that others can read is refused');

@@ -16,14 +16,14 @@ my $c = TanistCluster->new(replicas => 1);
 my $port = PostgreSQL::Test::Cluster::get_free_port();
 my $t = Tanist->new(cluster => $c, settings => { http => { port => $port } });
 $t->start;
-my $h = Http->new(port => $port);
+my $h = Http->new(port => $port, daemon => $t);
 
 # A client that stays. next_event gives the next one as a hash, with the id of the stream as `stream_id`.
 sub follow
 {
     my ($path, @headers) = @_;
     my $s = IO::Socket::INET->new(PeerAddr => '127.0.0.1', PeerPort => $port) or die "connect: $@\n";
-    print $s join("\r\n", "GET $path HTTP/1.0", 'Accept: text/event-stream', @headers, '', '');
+    print $s join("\r\n", "GET $path HTTP/1.0", 'Accept: text/event-stream', 'Authorization: Bearer ' . Http::token_of($t), @headers, '', '');
     my $f = { socket => $s, text => '' };
     poll_until(sub { more($f); $f->{text} =~ /\r\n\r\n.*\n\n/s });
     ($f->{head}, $f->{text}) = split /\r\n\r\n/, $f->{text}, 2;
@@ -91,6 +91,4 @@ for my $command (qw(drain undrain)) {
 }
 eventually_ok(sub { $held->() == 0 }, 'who has gone is found out');
 like(follow('/api/v1/stream')->{head}, qr/ 200 /, 'and there is room again');
-$t->set('http', reading => 'token', token_file => undef);
-isnt(($t->reload)[0], 0, 'reading by token without a token is refused');
 done_testing();

@@ -75,14 +75,14 @@ is(status("/$_"), 200, "/$_") for '', qw(primary leader master read-write replic
 is(status('/primary?cluster=prod'), 200, 'a cluster by name');
 is(status('/primary?cluster=other'), 404, 'and none of that name');
 is($h->get('/primary')->{json}{patroni}{name}, 'pg1', 'it says which node');
-my $cluster = $h->get('/cluster')->{json};
+my $cluster = $h->get('/cluster', token => Http::token_of($t))->{json};
 is($cluster->{scope}, 'prod', '/cluster');
 is_deeply([ map { "$_->{name} $_->{role} $_->{state}" } @{ $cluster->{members} } ],
     [ 'pg1 leader running', 'pg2 replica streaming', 'pg3 replica streaming' ], 'has the members');
 is($h->get(($cluster->{members}[1]{api_url} =~ m{^http://[^/]+(/.*)})[0])->{json}{patroni}{name}, 'pg2', 'with an address for each');
 ok(!exists $cluster->{pause}, 'no pause');
 is(($t->cli('maintenance', 'on'))[0], 0, 'maintenance');
-is($h->get('/cluster')->{json}{pause}, JSON::PP::true, 'is a pause');
+is($h->get('/cluster', token => Http::token_of($t))->{json}{pause}, JSON::PP::true, 'is a pause');
 is(($t->cli('maintenance', 'off'))[0], 0, 'which ends');
 
 # ---- Lag ----

@@ -22,7 +22,7 @@ my $text;
 
 # Three that take their time; what becomes of them is looked at in the end.
 my ($slow, $dripping, $gone) = map { IO::Socket::INET->new(PeerAddr => '127.0.0.1', PeerPort => $port) // die "connect: $@\n" } 1 .. 3;
-print $gone "GET /api/v1/stream HTTP/1.0\r\n\r\n";
+print $gone "GET /api/v1/stream HTTP/1.0\r\nAuthorization: Bearer ${\ Http::token_of($t) }\r\n\r\n";
 print $_ "GET /metrics HTTP/1.1\r\nHost: localhost\r\nX: " for $slow, $dripping;
 
 # Name with labels => value.

@@ -62,8 +62,10 @@ sub accessible
 
 # ---- Looking ----
 
-$b->run('await page.goto(args.url)', url => "$url/");
+my ($link, $reading) = ($t->cli('dashboard'))[1] =~ /^(.*=(\w+))$/;
+$b->run('await page.goto(args.url)', url => $link);
 shows('#verdict', 'All is well', 'all is well');
+is($b->run('return page.url()'), "$url/", 'the token of the link has left the address bar');
 # 525 to 528 bring these columns about on real servers.
 for my $column (qw(two_primaries refused_sessions lost_commits last_primary_because archive_backlog)) {
     my $first = $b->run(q{return await page.evaluate(async (column) => {
@@ -76,7 +78,7 @@ for my $column (qw(two_primaries refused_sessions lost_commits last_primary_beca
 shows("#nodes tr", $_, "$_ is shown") for qw(pg1primary pg2replica pg3replica);
 shows('#pools', $evil, 'a name is text');
 shows('#timeline', 'tanist is ready', 'events are shown');
-my $past = Http->new(port => $port)->get('/api/v1/history')->{json};
+my $past = Http->new(port => $port, token => $token)->get('/api/v1/history')->{json};
 is_deeply([ sort keys %{ $past->[0]{counters} } ], [qw(cluster queries query_time reads waiting writes)], 'the past is known');
 shows('#statements tr', $_, "a statement on the primary: $_") for $evil, 'volatile-function', 'Nothing to change: the statement may write';
 unlike($b->run('return await page.locator("#statements").innerText()'), qr/written/, 'writes are hidden');
@@ -210,7 +212,7 @@ shows('#verdict', "$replica is down", 'a replica is down');
 shows('#verdict', 'Start PostgreSQL on 127.0.0.1, port ' . $c->node($replica)->port, 'and what to do');
 accessible('with trouble');
 
-eventually_ok(sub { ($past = Http->new(port => $port)->get('/api/v1/history')->{json}) && @$past > 2 }, 'and grows');
+eventually_ok(sub { ($past = Http->new(port => $port, token => $token)->get('/api/v1/history')->{json}) && @$past > 2 }, 'and grows');
 cmp_ok($past->[-1]{counters}{writes}, '>=', 1, 'with what came through');
 ok((grep { defined $_->{lag_ms} } @$past), 'the past has the lag');
 cmp_ok($past->[-1]{at}, '>', $past->[0]{at}, 'in its order');
@@ -219,7 +221,7 @@ is_deeply($b->run('return seen.console'), [], 'no complaints in the browser');
 is_deeply($b->run('return seen.dialogs'), [], 'and no program from a name');
 my @requests = @{ $b->run('return seen.requests') };
 is_deeply([ grep { !/^(?:\Q$url\E|data:)/ } @requests ], [], 'nothing comes from elsewhere');
-ok(!(grep { /\Q$token\E/ } @requests), 'the token is in no address');
+ok(!(grep { /\Q$token\E|$reading/ } @requests), 'the token is in no address');
 my $h = Http->new(port => $port);
 my %files = map { $_ => 1 } grep { m{^\Q$url\E/(?!api/)} } @requests;
 my $size = 0;
@@ -232,10 +234,24 @@ shows('#verdict', 'tanist has not answered since', 'the daemon is away');
 $t->start;
 shows('#verdict', "$replica is down", 'and the page goes on by itself');
 
+# ---- In clear to another host ----
+
+$t->set('http', host_names => $Browser::OTHER_HOST);
+is(($t->reload)[0], 0, 'tanist has a name');
+my $sent = $b->run(q{
+    const headers = [];
+    const note = (request) => headers.push(request.headers().authorization ?? 'none');
+    page.on('request', note);
+    await page.goto(args.url);
+    await page.locator('#verdict').filter({ hasText: 'no token in clear' }).waitFor();
+    page.off('request', note);
+    return [...new Set(headers)]}, url => $link =~ s/127\.0\.0\.1/$Browser::OTHER_HOST/r);
+is_deeply($sent, ['none'], 'by that name, the page does not send the token of a link');
+is($b->run('return await page.getByRole("button", { name: "Enter the token" }).count()'), 0, 'and asks for none');
+
 # ---- Reading by token ----
 
-$t->set('http', reading => 'token');
-is(($t->reload)[0], 0, 'reading needs the token');
+$b->run('await page.goto(args.url)', url => "$url/");
 $b->run('await page.evaluate("sessionStorage.clear()"); await page.reload()');
 shows('#verdict', 'Reading needs the token', 'who has none is told');
 for my $try ([ "not-$token", 'That was not the token' ], [ $token, "$replica is down" ]) {

@@ -28,8 +28,8 @@ sub demo
 my $out = demo('start');
 my ($line) = $out =~ /^\s+(psql '\S+')$/m;
 is(`$line -XAtc "SELECT count(*) FROM orders"`, "1000\n", 'the psql line that it prints works');
-my ($page) = $out =~ m{^\s+(http://127\.0\.0\.1:\d+/)$}m;
-my $http = HTTP::Tiny->new(timeout => 10);
+my ($page, $token) = $out =~ m{^\s+(http://127\.0\.0\.1:\d+/)#token=(\w+)$}m;
+my $http = HTTP::Tiny->new(timeout => 10, default_headers => { Authorization => "Bearer $token" });
 my $r = $http->get($page, { headers => { Accept => 'text/html' } });
 like($r->{content}, qr{<title>.*tanist}, 'the dashboard is at the address that it prints') or diag("$r->{status} $r->{content}");
 sub cluster { return decode_json($http->get("${page}api/v1/clusters")->{content})->[0] }

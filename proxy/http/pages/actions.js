@@ -1,6 +1,6 @@
 // What changes something: asks for the token when it is needed, and says what came of it.
 
-import { Refused, run, setToken, show as ask, token } from './api.js';
+import { change, CLEAR_ADVICE, maySendToken, Refused, setToken, token } from './api.js';
 import { byId, h, render } from './dom.js';
 import { sentence } from './format.js';
 import { lookNow, state } from './state.js';
@@ -53,7 +53,7 @@ export function askToken(why, then) {
       h(
         'label',
         null,
-        'The first line of http.token_file ',
+        'The first line of http.token_file, or of http.token in state_dir ',
         h('input', {
           name: 'token',
           type: 'password',
@@ -72,15 +72,14 @@ export function askToken(why, then) {
 /** Runs a command; asks for the token first if it is needed. @param {string} command @param {object} args @returns {Promise<any[] | null>} */
 async function attempt(command, args) {
   let why = 'Changing something needs the token.';
+  if (!maySendToken) throw new Refused(403, 'Changing something needs the token', CLEAR_ADVICE);
   for (;;) {
     try {
-      if (token()) return await run(command, args);
-      const config = await ask('config');
-      if (!config.find((c) => c.key === 'http.token_file')?.value)
-        throw new Refused(403, 'Nothing can be changed here', 'Set http.token_file, then reload.');
+      if (token()) return await change(command, args);
     } catch (e) {
-      if (/** @type {Refused} */ (e).status !== 401) throw e;
-      why = 'That was not the token.';
+      const { status, message } = /** @type {Refused} */ (e);
+      if (status !== 401 && status !== 403) throw e;
+      why = status === 401 ? 'That was not the token.' : sentence(message);
     }
     const given = await new Promise((resolve) => {
       askToken(why, () => resolve(true));

@@ -1,6 +1,13 @@
-// Requests to the daemon. The token stays in this tab's session storage and goes into a header, never into a URL.
+// Requests to the daemon. Tokens stay in this tab's session storage and go into a header, never into the URL of a request.
 
-const KEY = 'tanist.token';
+/** Where the token is kept that the user has typed, and the one from the link of `tanist dashboard`, which can only read. */
+const TYPED = 'tanist.token';
+const LINKED = 'tanist.linked';
+
+/** False if a token would cross the network in clear: the browser says true only for HTTPS and for its own host. */
+export const maySendToken = window.isSecureContext;
+export const CLEAR_ADVICE =
+  'This page sends no token in clear to another host. Open it through a tunnel, as “tanist dashboard” explains, or set “tls = on” in [http].';
 
 /** What the daemon answered instead of doing it; status 0: it did not answer. */
 export class Refused extends Error {
@@ -13,18 +20,25 @@ export class Refused extends Error {
 }
 
 export function token() {
-  return sessionStorage.getItem(KEY);
+  return sessionStorage.getItem(TYPED);
 }
 
-/** @param {string | null} value */
+/** @param {string} value */
 export function setToken(value) {
-  if (value) sessionStorage.setItem(KEY, value);
-  else sessionStorage.removeItem(KEY);
+  sessionStorage.setItem(TYPED, value);
 }
 
-/** @param {string} path @param {RequestInit} init */
-async function request(path, init) {
-  const known = token();
+/** Moves a token out of the address bar, so that it is neither bookmarked nor copied with the address. */
+export function takeLinkedToken() {
+  const value = /^#token=(\w+)$/.exec(location.hash)?.[1];
+  if (!value) return;
+  history.replaceState(null, '', location.pathname + location.search);
+  if (maySendToken) sessionStorage.setItem(LINKED, value);
+}
+
+/** @param {string} path @param {RequestInit} init @param {string} [key] which token is sent */
+async function request(path, init, key = sessionStorage.getItem(LINKED) ? LINKED : TYPED) {
+  const known = maySendToken ? sessionStorage.getItem(key) : null;
   const headers = { Accept: 'application/json', ...(known ? { Authorization: `Bearer ${known}` } : {}) };
   let r;
   try {
@@ -34,7 +48,7 @@ async function request(path, init) {
   }
   if (r.ok) return r;
   const e = await r.json().catch(() => ({}));
-  if (r.status === 401 && known) setToken(null);
+  if (r.status === 401 && known === sessionStorage.getItem(key)) sessionStorage.removeItem(key);
   throw new Refused(r.status, e.error ?? `HTTP ${r.status}`, e.hint);
 }
 
@@ -43,9 +57,14 @@ export async function show(what) {
   return (await request(what, { signal: AbortSignal.timeout(10000) })).json();
 }
 
-/** Runs a command and returns the lines of its report. @param {string} what @param {object} args @returns {Promise<any[]>} */
+/** Runs a command that only reads, and returns its rows. @param {string} what @param {object} args @returns {Promise<any[]>} */
 export async function run(what, args) {
   return (await request(what, { method: 'POST', body: JSON.stringify(args) })).json();
+}
+
+/** Runs a command with the typed token, and returns the lines of its report. @param {string} what @param {object} args @returns {Promise<any[]>} */
+export async function change(what, args) {
+  return (await request(what, { method: 'POST', body: JSON.stringify(args) }, TYPED)).json();
 }
 
 /**

@@ -1,6 +1,7 @@
 // The head of the page: is all well, and if not, what to do. Starts the rest.
 
 import { act, askToken, openSwitchover } from './actions.js';
+import { CLEAR_ADVICE, maySendToken, takeLinkedToken } from './api.js';
 import * as charts from './charts.js';
 import { byId, h, render } from './dom.js';
 import { findings } from './findings.js';
@@ -61,7 +62,8 @@ function away() {
     };
     return [
       h('p', { key: 'away', class: 'head' }, h('span', { class: 'mark warn' }, why)),
-      h('button', { key: 'open', type: 'button', onclick: () => askToken(why, onToken) }, 'Enter the token…'),
+      h('p', { key: 'how', class: 'advice' }, maySendToken ? 'On its host, “tanist dashboard” prints a link that opens this page.' : CLEAR_ADVICE),
+      maySendToken && h('button', { key: 'open', type: 'button', onclick: () => askToken(why, onToken) }, 'Enter the token…'),
     ];
   }
   return [
@@ -157,6 +159,11 @@ function draw() {
   timeline.draw();
 }
 
+takeLinkedToken();
+addEventListener('hashchange', () => {
+  takeLinkedToken();
+  lookNow();
+});
 charts.start();
 topology.start(draw);
 routes.start();
