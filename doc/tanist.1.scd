@@ -26,6 +26,8 @@ tanist - replication middleware for PostgreSQL: one port in front of a primary a
 
 *tanist* *top* [*--watch*=_seconds_] [*-c* _file_]
 
+*tanist* *dashboard* [*-c* _file_]
+
 *tanist* *explain* '_sql_' [*-c* _file_]
 
 *tanist* *explain-login* *--user* _name_ [*--database* _name_] [*--address* _address_] [*--tls*] [*--replication*] [*-c* _file_]
@@ -106,6 +108,9 @@ from the servers, and failover is manual. A file (see *tanist.conf*(5)) says eve
 *top*
 	What goes on now, on the whole screen, every 2 seconds. Keys: *n* nodes with what they read and write in a second, *p* pools, *c*
 	clients (who waits longest comes first), *e* events, *q* ends it.
+
+*dashboard*
+	Prints a link that opens the dashboard in a browser, with a token that can only read.
 
 *explain* '_sql_'
 	Says where the statement would go now, and why. It is not run.

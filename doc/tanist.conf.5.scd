@@ -710,16 +710,25 @@ Access to the console (database tanist)\.
 Status, health checks, metrics and commands by HTTP\.
 
 *address* (text; default 127\.0\.0\.1)
-	IPv4 or IPv6 address to listen on; \* is all addresses\. HTTP is not encrypted: outside of a trusted network put a proxy with TLS in front\.
+	IPv4 or IPv6 address to listen on; \* is all addresses\.
 
 *port* (number, 0 \.\. 65535; default 0)
 	TCP port, for example 8432\. 0: no HTTP\.
 
 *token_file* (text)
-	File whose first line is the token, 16 characters or more, that requests must send to change anything (Authorization: Bearer TOKEN)\. Only its owner may have access to it (mode 0600), unless group\_readable\_secrets is on\. A reload reads it again\. Empty: nothing can be changed by HTTP\.
+	File whose first line is the token, 16 characters or more, that requests send as Authorization: Bearer TOKEN\. Only its owner may have access to it (mode 0600), unless group\_readable\_secrets is on\. A reload reads it again\. Empty: tanist makes the file http\.token in state\_dir\.
 
-*reading* (open \| token; default open)
-	Access to status, metrics and events\. open: any client that reaches the port\. token: only requests with the token\. Health checks need no token\.
+*reading* (open \| token \| metrics; default metrics)
+	What a client without a token may read\. metrics: health checks and /metrics\. token: only the status of health checks\. open: everything, including statements and the addresses of clients\.
+
+*tls* (on or off; default off)
+	Speak HTTPS with TLS 1\.2 or later, and no plain HTTP\. Health checks must then use HTTPS too\.
+
+*tls_cert_file* (text)
+	Certificate chain for HTTPS, in PEM\. Changed files are read again\.
+
+*tls_key_file* (text)
+	Its private key, in PEM\.
 
 *host_names* (text; may be repeated)
 	Comma-separated names by which browsers and other clients may call this server, besides localhost and IP addresses\. Requests for other names are refused, because a web site could have made its own name point here\. Health checks and requests with the token may use any name\.
