@@ -65,6 +65,8 @@ static bool exposition_number(const struct metric *m, const struct table *t, int
                               char *out, size_t cap)
 {
     const char *text = table_get(t, row, col);
+    if (m->if_ok && strcmp(table_value(t, row, m->if_ok), "ok") != 0)
+        text = NULL;
     if (m->is)
         snprintf(out, cap, "%d", text && (!*m->is || strcmp(text, m->is) == 0));
     else if (!text)

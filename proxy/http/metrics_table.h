@@ -44,6 +44,8 @@ struct metric {
     double scale;       /* 0: none */
     /* The sample is 1 if the column has this text, else 0; "": if it has any. NULL: the column is a number, or t or f. */
     const char *is;
+    /* With `is`: a column that must also say "ok" for the sample to be 1, or NULL. */
+    const char *if_ok;
     const char *help;
 };
 
