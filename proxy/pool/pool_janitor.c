@@ -179,6 +179,8 @@ static void watch_logins(struct pool *p, usec_t now)
         return;
     if (n->no_logins)
         avoid_replica(p);
+    if (!list_empty(&p->idle) || now - p->linked_at < LOGIN_SLOW)
+        outage_check_hint(w->proxy->manager, p->group->cluster, p->node, OUTAGE_HINT_POOLED);
     if (pool_find(&p->login, login_is_slow, now))
         outage_check_hint(w->proxy->manager, p->group->cluster, p->node, OUTAGE_HINT_TROUBLE);
     if (p->tls_failed && now >= p->retry_at + LOGIN_SLOW) {

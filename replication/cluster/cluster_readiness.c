@@ -85,7 +85,7 @@ static enum login_scope refused_scope(const struct cluster *c, int primary)
     return primary < 0 ? REFUSES_NONE : c->nodes[primary]->logins.refusal.scope;
 }
 
-static enum readiness_primary primary_state(const struct cluster *c, int primary)
+static enum readiness_primary primary_state(const struct cluster *c, int primary, usec_t now)
 {
     if (primary < 0) {
         if (c->coord && c->coord->state.primary[0])
@@ -109,7 +109,8 @@ static enum readiness_primary primary_state(const struct cluster *c, int primary
     if (h->verdict == HEALTH_OK && n->stall.length > stall_limit(c) + 3 * n->obs.wal_writer_delay)
         return PRIMARY_STALLED;
     if (h->verdict == HEALTH_OK)
-        return n->shutdown != SHUTDOWN_NONE || c->nodes[primary]->outage.kind != LOGIN_OUTAGE_NONE
+        return n->shutdown != SHUTDOWN_NONE ||
+                       login_outage_stops_clients(&c->nodes[primary]->outage.seen, now)
                    ? PRIMARY_REFUSES_SESSIONS
                    : PRIMARY_ANSWERS;
     if (h->reason == HEALTH_AUTH || h->reason == HEALTH_TOO_MANY || h->reason == HEALTH_BROKEN)
@@ -168,14 +169,15 @@ static struct readiness_facts gather_facts(struct cluster *c, usec_t now)
         .others_reach_primary = others_reach_primary(c, primary, now),
         .differs = c->coord && coord_difference(c->coord),
         .writes_refused = c->coord && coord_writes_refused(c->coord),
-        .primary = primary_state(c, primary),
+        .primary = primary_state(c, primary, now),
         .published = c->topo.writer >= 0,
         .disk_full = cluster_check_confirmed(c, WRITE_CHECK_DISK),
         .xid_limit = primary >= 0 && c->nodes[primary]->probe.config.xid_limit,
         .read_only = cluster_check_confirmed(c, WRITE_CHECK_READ_ONLY),
         .commits_wait = sync_commits_wait(&s->sync, &c->view, c->topo.writer,
                                           c->memory.quorum.secret, stall_limit(c)),
-        .refuses_some = refused_scope(c, primary) == REFUSES_SOME,
+        .refuses_some = refused_scope(c, primary) == REFUSES_SOME ||
+                        (primary >= 0 && c->nodes[primary]->outage.kind != LOGIN_OUTAGE_NONE),
         .has_rival = split_brain_rival(&c->view, c->topo.writer) >= 0,
         .n_nodes = c->n_nodes,
         .quorum_yielded = quorum_yielded(&c->memory.quorum),

@@ -9,7 +9,9 @@
 #include "manager_private.h"
 #include "query.h"
 
-static const usec_t TIMEOUT = 5 * USEC_PER_SEC;
+/* Reads can avoid a slow replica. Writers have no other node, and their pools wait this long for a
+ * login by default. */
+static const usec_t REPLICA_TIMEOUT = 5 * USEC_PER_SEC, PRIMARY_TIMEOUT = 15 * USEC_PER_SEC;
 static const char POOL_TLS_TEXT[] = "TLS with the settings of [server_tls] fails. Check the node's "
                                     "certificate, and the event server.login.failed";
 
@@ -77,6 +79,7 @@ static void on_test_login(void *arg, const struct query_result *r, const struct 
 
 static void start_test_login(struct manager *m, struct cluster *c, struct node *n)
 {
+    const usec_t timeout = n->index == c->topo.writer ? PRIMARY_TIMEOUT : REPLICA_TIMEOUT;
     /* Setting dbname makes the query use a new connection, which ends with it. An empty name means
      * the monitor's database. */
     const struct query_spec spec = {.cluster = c->index,
@@ -84,7 +87,8 @@ static void start_test_login(struct manager *m, struct cluster *c, struct node *
                                     .dbname = "",
                                     .tests_login = true,
                                     .sql = "SELECT 1",
-                                    .timeout = TIMEOUT};
+                                    .timeout = timeout,
+                                    .login_timeout = timeout};
     struct test_login *login = calloc(1, sizeof(*login));
     struct err ignored = {0};
     BUG_ON(!login);
@@ -117,6 +121,8 @@ void outage_check_tick(struct manager *m, struct cluster *c)
         o->seen.hinted |= (hints[OUTAGE_HINT_TROUBLE] & BIT(i)) || n->access.failed;
         login_outage_take_pools(&o->seen, hints[OUTAGE_HINT_TLS] & BIT(i),
                                 hints[OUTAGE_HINT_CONNECTED] & BIT(i), now);
+        if (hints[OUTAGE_HINT_POOLED] & BIT(i))
+            o->seen.pooled_at = now;
         report_outage(c, n);
         /* If postmaster.pid cannot be read, only a login shows that a replica is shutting down. */
         const enum observe_postmaster postmaster = n->probe.config.postmaster;

@@ -6,11 +6,13 @@
 struct cluster;
 struct manager;
 
-/* The outcome of a pool's login. */
+/* The outcome of a pool's login, or that it needs none. */
 enum outage_hint {
     OUTAGE_HINT_TROUBLE = 0,
     OUTAGE_HINT_TLS,
     OUTAGE_HINT_CONNECTED,
+    /* The pool has an idle connection, or has just given one to a client. */
+    OUTAGE_HINT_POOLED,
     OUTAGE_HINT_NR
 };
 

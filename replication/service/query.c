@@ -53,6 +53,7 @@ struct line {
     char dbname[DBNAME_MAX];
     /* query_spec.node, or empty. */
     char only[TOPO_NAME_MAX];
+    struct pgcontrol_kind kind;
     struct pgcontrol control;
     usec_t connected_at;
     /* The session has the search_path of its role now. */
@@ -462,6 +463,11 @@ static void on_timer(uv_timer_t *t)
     look_in(s, rests && s->pending == 0);
 }
 
+static usec_t login_timeout(const struct query_spec *spec)
+{
+    return spec->login_timeout ? spec->login_timeout : line_kind.connect_timeout;
+}
+
 static struct line *line_find(struct query_service *s, const struct query_spec *spec)
 {
     LIST_FOR_EACH (n, &s->lines) {
@@ -469,7 +475,7 @@ static struct line *line_find(struct query_service *s, const struct query_spec *
         const bool same_db =
             spec->dbname ? l->has_dbname && strcmp(l->dbname, spec->dbname) == 0 : !l->has_dbname;
         if (l->cluster == spec->cluster && l->on_replica == (spec->replica_at != 0) && same_db &&
-            l->tests_login == spec->tests_login &&
+            l->tests_login == spec->tests_login && l->kind.connect_timeout == login_timeout(spec) &&
             strcmp(l->only, spec->node ? spec->node : "") == 0)
             return l;
     }
@@ -488,8 +494,10 @@ static struct line *line_new(struct query_service *s, const struct query_spec *s
         return NULL;
     }
     l->service = s;
+    l->kind = line_kind;
+    l->kind.connect_timeout = login_timeout(spec);
     l->control = (struct pgcontrol){
-        .kind = &line_kind, .loop = &s->m->loop->uv, .clock = s->m->clock, .arg = l};
+        .kind = &l->kind, .loop = &s->m->loop->uv, .clock = s->m->clock, .arg = l};
     l->cluster = spec->cluster;
     l->on_replica = spec->replica_at != 0;
     l->has_dbname = spec->dbname != NULL;

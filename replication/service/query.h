@@ -33,6 +33,8 @@ struct query_spec {
     const char *node;
     /* The time for waiting and running, but a query that is sent has at least half of it. */
     usec_t timeout;
+    /* The time for one attempt to connect and log in; 0: five seconds. */
+    usec_t login_timeout;
     /* sql is a constant that runs often, so each connection prepares it. */
     bool repeated;
     /* sql is the operator's, and runs with the search_path that the monitoring role usually has. */

@@ -7,6 +7,7 @@ use Readiness;
 use TanistCluster;
 use TestEnv qw(poll_until);
 use TlsWire;
+use IPC::Run ();
 use PostgreSQL::Test::Utils;
 use Test::More;
 use Wire;
@@ -50,10 +51,39 @@ sub write_without_pool
     return $w;
 }
 
+sub delay_logins
+{
+    my ($seconds) = @_;
+    $node->append_conf('postgresql.conf', "pre_auth_delay = $seconds");
+    $node->reload;
+    $c->poll_sql('pg1', "SELECT setting::int = $seconds FROM pg_settings WHERE name = 'pre_auth_delay'");
+}
+
+subtest 'logins are slow' => sub {
+    my $w = $t->wire;
+    $w->value('INSERT INTO t VALUES (0)');
+    my $mark = $t->log_offset;
+    delay_logins(6);
+    # The logins of the pool cause test logins, of which two have ended by the third round.
+    for my $round (1 .. 3) {
+        $t->console('RECONNECT');
+        is($w->value("INSERT INTO t VALUES ($round) RETURNING a"), $round, 'a write waits for its login');
+        is($t->{http}->get('/readyz')->{status}, 200, 'and tanist is ready');
+    }
+    is($t->find_event('node.logins.fail', $mark), undef, 'that is no outage');
+    delay_logins(0);
+};
+
 subtest 'the postmaster hangs' => sub {
     my $w = $t->wire;
     $w->value('INSERT INTO t VALUES (0)');
     TestEnv::suspend($node->{_pid});
+    # Its pool has no connection, so its login makes tanist look.
+    my $other = IPC::Run::start([ 'psql', '-X', $t->conninfo('postgres'), '-c', 'SELECT txid_current()' ], \undef, \my $out, \my $err);
+    Readiness::prints($t, qr/pg1 takes no new connections/, 'status warns');
+    is(Readiness::summary($t), 'ok: status 6, readyz 200, login ok, metric 1', 'but tanist is ready while a pool has a connection');
+    is($t->safe_psql('app', 'INSERT INTO t VALUES (1) RETURNING a'), 1, 'because a new client writes');
+    $other->kill_kill;
     write_without_pool($w);
     Readiness::says($t, $REFUSES, 'clients cannot write');
     Readiness::prints($t, qr/pg1 takes no new connections: a login gets no answer/, 'status says why');

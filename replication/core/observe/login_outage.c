@@ -10,6 +10,8 @@ static const usec_t PERIOD = 60 * USEC_PER_SEC;
 /* A TLS failure is forgotten after this time. A pool retries a failed handshake by itself, so a
  * longer silence means that the pool is gone. */
 static const usec_t TLS_REMEMBERED = 60 * USEC_PER_SEC;
+/* Pools report about once a second, and a busy worker may be late. */
+static const usec_t POOLED_REMEMBERED = 3 * USEC_PER_SEC;
 
 bool login_outage_counts(const char *sqlstate)
 {
@@ -51,4 +53,10 @@ enum login_outage_kind login_outage_of(const struct login_outage *o)
     if (o->failures == FAILURES_MIN)
         return LOGIN_OUTAGE_OF_LOGINS;
     return o->tls_failures == FAILURES_MIN ? LOGIN_OUTAGE_OF_POOL_TLS : LOGIN_OUTAGE_NONE;
+}
+
+bool login_outage_stops_clients(const struct login_outage *o, usec_t now)
+{
+    const bool pooled = o->pooled_at && now - o->pooled_at <= POOLED_REMEMBERED;
+    return login_outage_of(o) != LOGIN_OUTAGE_NONE && !pooled;
 }

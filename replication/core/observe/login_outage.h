@@ -21,6 +21,8 @@ struct login_outage {
      * pools have their own TLS settings. */
     int tls_failures;
     usec_t tls_failed_at;
+    /* When a pool last had a connection to the node for a new client; 0: never. */
+    usec_t pooled_at;
 };
 
 enum login_outage_kind { LOGIN_OUTAGE_NONE = 0, LOGIN_OUTAGE_OF_LOGINS, LOGIN_OUTAGE_OF_POOL_TLS };
@@ -37,5 +39,7 @@ void login_outage_take_pools(struct login_outage *o, bool tls_failed, bool conne
  * only after a hint or a failure. */
 bool login_outage_is_due(const struct login_outage *o, bool periodic, usec_t now);
 enum login_outage_kind login_outage_of(const struct login_outage *o);
+/* Returns true if a new client would meet the outage, because the pools have no connection for it. */
+bool login_outage_stops_clients(const struct login_outage *o, usec_t now);
 
 #endif
