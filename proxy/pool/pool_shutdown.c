@@ -3,6 +3,7 @@
 #include "replication/core/observe/shutdown.h"
 #include "replication/service/shutdown_check.h"
 #include "proxy/context/worker.h"
+#include "cancel.h"
 #include "pool.h"
 #include "server.h"
 
@@ -28,6 +29,24 @@ static void report_backends(const struct list *servers, usec_t now)
     }
 }
 
+static bool is_held_too_long(const struct server *s, usec_t now)
+{
+    return s->state == SERVER_LINKED && now - s->linked_at > SHUTDOWN_GRACE;
+}
+
+/* Closing one connection may change the list in any way. No new one can be opened. */
+static void break_held(struct pool *p, usec_t now)
+{
+    struct server *s;
+    struct err e;
+    err_set(&e, ERR_STATE, "node %s is shutting down", p->name);
+    while ((s = pool_find(&p->busy, is_held_too_long, now)) != NULL) {
+        if (!pipeline_empty(&s->pl))
+            cancel_server(s, CANCEL_MAY_COMMIT);
+        server_broken(s, &e, false);
+    }
+}
+
 bool pool_shutdown_tick(struct pool *p, usec_t now)
 {
     const enum topo_shutdown state = shutdown_of_node(p);
@@ -37,6 +56,9 @@ bool pool_shutdown_tick(struct pool *p, usec_t now)
     } else if (state == SHUTDOWN_DRAINING) {
         LIST_FOR_EACH (n, &p->busy)
             LIST_ENTRY(n, struct server, node)->close_after = true;
+        const struct topology *t = worker_topo(p->group->w, p->group->cluster);
+        if (t && t->writer == p->node)
+            break_held(p, now);
     }
     return state == SHUTDOWN_DRAINING;
 }

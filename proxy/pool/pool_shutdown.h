@@ -11,7 +11,8 @@ struct pool;
  * opened. */
 bool pool_shutdown_waits(const struct pool *p);
 /* While the shutdown waits, reports the pool's backends to the manager. Once the node drains, marks
- * the busy connections for closing and returns true; the caller then closes the idle ones. */
+ * the busy connections for closing and returns true; the caller then closes the idle ones. On the
+ * primary, it also breaks those that clients hold for too long. */
 bool pool_shutdown_tick(struct pool *p, usec_t now);
 
 #endif

@@ -194,16 +194,18 @@ static void on_sessions_counted(void *arg, const struct pgresult *r, const struc
 {
     struct probe *p = arg;
     struct shutdown_sessions *s = &p->shutdown.sessions;
-    const char *fields[3] = {0};
+    const char *fields[4] = {0};
     uint64_t all, others;
     (void)e;
     (void)fail;
     if (r && pgresult_rows(r) == 1)
-        (void)row_of(r, 0, fields, 3);
-    if (fields[0] && fields[1] && fields[2] && str_to_u64(fields[0], &all) &&
+        (void)row_of(r, 0, fields, 4);
+    if (fields[0] && fields[1] && fields[2] && fields[3] && str_to_u64(fields[0], &all) &&
         str_to_u64(fields[1], &others)) {
-        *s = (struct shutdown_sessions){
-            .asked_at = p->result.obs.received_at, .all = (int)all, .others = (int)others};
+        *s = (struct shutdown_sessions){.asked_at = p->result.obs.received_at,
+                                        .all = (int)all,
+                                        .others = (int)others,
+                                        .drains = fields[3][0] == 't'};
         str_copy(s->names, sizeof(s->names), fields[2]);
     }
     end_extra_query(p);
@@ -227,12 +229,12 @@ static void on_sessions_ended(void *arg, const struct pgresult *r, const struct 
  * a shutdown. */
 static void run_shutdown_task(struct probe *p)
 {
-    const bool ends = p->shutdown.task == PROBE_END_SESSIONS;
-    const struct pgconn_query q = {.sql = ends ? SHUTDOWN_END_SQL : SHUTDOWN_SESSIONS_SQL,
+    const bool ends = p->shutdown.task == SHUTDOWN_END_CONTROL;
+    const struct pgconn_query q = {.sql = shutdown_task_sql(p->shutdown.task),
                                    .params = &p->shutdown.backends,
                                    .n_params = ends ? 0 : 1,
                                    .timeout = p->deadline - p->result.obs.sent_at};
-    p->shutdown.task = PROBE_NO_TASK;
+    p->shutdown.task = SHUTDOWN_NO_TASK;
     p->state = PROBE_SHUTDOWN;
     pgcontrol_query(&p->control, &q, ends ? on_sessions_ended : on_sessions_counted);
 }
@@ -277,7 +279,7 @@ static void take_config(struct probe *p)
 {
     const usec_t now = clock_now(p->clock);
     p->result.obs.received_at = now;
-    if (p->shutdown.task != PROBE_NO_TASK) {
+    if (p->shutdown.task != SHUTDOWN_NO_TASK) {
         run_shutdown_task(p);
         return;
     }

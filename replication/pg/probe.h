@@ -98,9 +98,9 @@ enum probe_wal { PROBE_WAL_ALLOWED = 0, PROBE_WAL_FAILED, PROBE_WAL_RETRIED, PRO
 /* The probe's task during a smart shutdown, when no other connection can be opened. It is zeroed
  * for each new connection. */
 struct probe_shutdown {
-    /* Set by the owner for one probe. PROBE_END_SESSIONS also ends the probe's own connection. */
-    enum { PROBE_NO_TASK = 0, PROBE_COUNT_SESSIONS, PROBE_END_SESSIONS } task;
-    /* Lent by the owner: the parameter of SHUTDOWN_SESSIONS_SQL. */
+    /* Set by the owner for one probe. SHUTDOWN_END_CONTROL also ends the probe's own connection. */
+    enum shutdown_task task;
+    /* Lent by the owner: the parameter of the task's query. */
     const char *backends;
     struct shutdown_sessions sessions;
 };

@@ -23,9 +23,7 @@ void shutdown_check_report(struct manager *m, int cluster, uint32_t pid)
     }
 }
 
-/* Replaces the node's list of backends by the pids reported since the last call. A draining primary
- * keeps its last list, because other tanists may still need the advisory locks that mark those
- * backends. */
+/* Replaces the node's list of backends by the pids reported since the last call. */
 static void take_reports(struct manager *m, const struct cluster *c, struct node *n)
 {
     struct strbuf b;
@@ -88,9 +86,8 @@ void shutdown_check_tick(struct manager *m, struct cluster *c)
         }
         if (v->shutdown == SHUTDOWN_WAITING)
             take_reports(m, c, n);
-        else if (!p->backends)
-            p->backends = "{}";
-        p->task = shutdown_may_end(&n->shutdown, &p->sessions) ? PROBE_END_SESSIONS
-                                                               : PROBE_COUNT_SESSIONS;
+        else
+            p->backends = SHUTDOWN_DRAIN_MARK;
+        p->task = shutdown_next_task(&n->shutdown, is_primary, &p->sessions);
     }
 }

@@ -83,6 +83,21 @@ subtest 'the primary' => sub {
     Readiness::says($_, $Readiness::WELL, "$_->{name}: all is well after its start") for @t;
     is($writers[0]->value('SELECT count(*) FROM t WHERE a = 0'), 1, 'the commit is there');
 };
+
+subtest 'a session that outlasts the drain' => sub {
+    my ($job, $frozen) = map { $_->wire } @t;
+    # This session plays a third tanist, which has begun to drain.
+    my $third = Wire->connect(port => $c->node('pg1')->port, user => 'tanist', password => 'tanist-secret', database => 'postgres');
+    $third->value(q{SET application_name = 'tanist'; SELECT pg_advisory_lock_shared(1952542323, 0)});
+    $_->value('BEGIN; INSERT INTO t VALUES (6)') for $job, $frozen;
+    TestEnv::suspend($t[1]->pid);
+    begin_shutdown('pg1');
+    stops('pg1', 'the primary stops beside an open transaction, and beside the connections of a tanist that stands still');
+    kill 'CONT', $t[1]->pid;
+    $c->node('pg1')->start;
+    like($job->query('COMMIT')->{error}{M}, qr/\blost\b/, 'the transaction is lost');
+    Readiness::says($_, $Readiness::WELL, "$_->{name}: all is well after its start") for @t;
+};
 $_->stop for @t;
 
 subtest 'a monitoring role that may not read postmaster.pid' => sub {

@@ -73,30 +73,48 @@ static enum topo_shutdown step(struct shutdown *s, bool is_primary, struct shutd
 
 static void a_primary_waits_for_others(void **state)
 {
+    static const struct {
+        const char *story;
+        struct shutdown_sessions seen;
+        enum topo_shutdown state;
+        enum shutdown_task task;
+    } steps[] = {
+        {"nothing is counted", {0}, SHUTDOWN_WAITING, SHUTDOWN_COUNT},
+        {"an early count", {.asked_at = 101 * SEC}, SHUTDOWN_WAITING, SHUTDOWN_COUNT},
+        {"a job runs", {110 * SEC, .all = 3, .others = 1}, SHUTDOWN_WAITING, SHUTDOWN_COUNT},
+        {"it begins again", {112 * SEC, .all = 3}, SHUTDOWN_WAITING, SHUTDOWN_COUNT},
+        {"and counts again", {114 * SEC, .all = 3, .others = 1}, SHUTDOWN_WAITING, SHUTDOWN_COUNT},
+        {"it has ended", {118 * SEC, .all = 3}, SHUTDOWN_DRAINING, SHUTDOWN_COUNT},
+        {"a session stays", {122 * SEC, .all = 1, .others = 1}, SHUTDOWN_DRAINING, SHUTDOWN_COUNT},
+        {"too long", {123 * SEC, .all = 1, .others = 1}, SHUTDOWN_DRAINING, SHUTDOWN_END_CLIENTS},
+        {"none is left", {.asked_at = 124 * SEC}, SHUTDOWN_DRAINING, SHUTDOWN_END_CONTROL},
+    };
+    struct shutdown s = {0};
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(steps); i++)
+        if (step(&s, true, steps[i].seen) != steps[i].state ||
+            shutdown_next_task(&s, true, &steps[i].seen) != steps[i].task)
+            fail_msg("%s", steps[i].story);
+    shutdown_step(&s, false, true, &steps[0].seen, 125 * SEC);
+    assert_int_equal(s.state, SHUTDOWN_NONE);
+}
+
+static void all_tanists_drain_together(void **state)
+{
     (void)state;
     struct shutdown s = {0};
-    const struct shutdown_sessions unknown = {0}, early = {.asked_at = 101 * SEC},
-                                   shared = {.asked_at = 110 * SEC, .all = 3, .others = 1},
-                                   ours = {.asked_at = 111 * SEC, .all = 2},
-                                   none = {.asked_at = 112 * SEC};
-    assert_int_equal(step(&s, true, unknown), SHUTDOWN_WAITING);
-    assert_int_equal(step(&s, true, early), SHUTDOWN_WAITING);
-    assert_false(shutdown_may_end(&s, &early));
-    assert_int_equal(step(&s, true, shared), SHUTDOWN_WAITING);
-    assert_int_equal(step(&s, true, ours), SHUTDOWN_DRAINING);
-    assert_false(shutdown_may_end(&s, &ours));
-    assert_true(shutdown_may_end(&s, &none));
-    shutdown_step(&s, false, true, &none, 113 * SEC);
-    assert_int_equal(s.state, SHUTDOWN_NONE);
+    const struct shutdown_sessions seen = {101 * SEC, .all = 1, .others = 1, .drains = true};
+    assert_int_equal(step(&s, true, seen), SHUTDOWN_DRAINING);
 }
 
 static void a_replica_drains_at_once(void **state)
 {
     (void)state;
     struct shutdown s = {0};
-    const struct shutdown_sessions unknown = {0};
+    const struct shutdown_sessions unknown = {0}, report = {900 * SEC, .all = 1, .others = 1};
     assert_int_equal(step(&s, false, unknown), SHUTDOWN_DRAINING);
-    assert_false(shutdown_may_end(&s, &unknown));
+    assert_int_equal(shutdown_next_task(&s, false, &unknown), SHUTDOWN_COUNT);
+    assert_int_equal(shutdown_next_task(&s, false, &report), SHUTDOWN_COUNT);
 }
 
 int main(void)
@@ -105,6 +123,7 @@ int main(void)
         cmocka_unit_test(only_unjudged_logins_count), cmocka_unit_test(logins_are_rare),
         cmocka_unit_test(two_failures_are_an_outage), cmocka_unit_test(only_a_pool_ends_its_outage),
         cmocka_unit_test(a_primary_waits_for_others), cmocka_unit_test(a_replica_drains_at_once),
+        cmocka_unit_test(all_tanists_drain_together),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

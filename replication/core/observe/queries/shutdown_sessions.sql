@@ -13,5 +13,6 @@ SELECT (SELECT count(*) FROM backends WHERE NOT control), (SELECT count(*) FROM 
     array_to_string(array(SELECT concat('pid ', pid, ' (', concat_ws(', ',
             CASE WHEN usename ~ '^[ -~]+$' THEN 'role ' || usename END,
             nullif(application_name, ''), 'from ' || host(client_addr)), ')')
-        FROM others ORDER BY backend_start, pid LIMIT 3), ', ')
+        FROM others ORDER BY backend_start, pid LIMIT 3), ', '),
+    0 = ANY (pids)
 FROM marks
