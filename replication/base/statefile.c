@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { PATH_SIZE = 1024, USER_SIZE = 64 };
+enum { PATH_SIZE = 1024, USER_SIZE = 64, ROOM_EXTRA = 8192 };
 
 static const char *user_name(uid_t uid, char out[USER_SIZE])
 {
@@ -107,7 +107,7 @@ static int write_whole(int fd, const char *p, size_t n)
         p += put;
         n -= (size_t)put;
     }
-    return fsync(fd);
+    return 0;
 }
 
 /* The rename is durable only when the directory is. */
@@ -123,24 +123,73 @@ static int sync_dir(const char *dir, struct err *e)
     return rc;
 }
 
+/* Lets a later text be twice as long, and more. Without that room, the file still has the blocks
+ * of its present text. */
+static void reserve_room(int fd, size_t n)
+{
+    (void)!fallocate(fd, FALLOC_FL_KEEP_SIZE, 0, (off_t)(2 * n + ROOM_EXTRA));
+}
+
+/* Opens the spare file, or replaces it if it is not one that statefile_create could have made.
+ * Returns the descriptor, or ERR_IO. */
+static int open_spare(const char *dir, const char *path, struct err *e)
+{
+    struct stat st, folder;
+    const int fd = open(path, O_RDWR | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    const uid_t owner = geteuid() == 0 && stat(dir, &folder) == 0 ? folder.st_uid : geteuid();
+    if (fd >= 0 && fstat(fd, &st) == 0 && S_ISREG(st.st_mode) && st.st_nlink == 1 &&
+        st.st_uid == owner && !(st.st_mode & (S_IRWXG | S_IRWXO)))
+        return fd;
+    if (fd >= 0)
+        close(fd);
+    /* A lack of descriptors says nothing against the file. */
+    else if (errno == EMFILE || errno == ENFILE)
+        return statefile_error(dir, path, errno, e);
+    (void)unlink(path);
+    return statefile_create(dir, path, e);
+}
+
+/* Overwrites the file in place, because a truncation would give its blocks away. */
+static int fill(int fd, struct slice text)
+{
+    struct stat st;
+    if (write_whole(fd, text.p, text.n) != 0 || fstat(fd, &st) != 0 ||
+        (st.st_size > (off_t)text.n && ftruncate(fd, (off_t)text.n) != 0))
+        return -1;
+    reserve_room(fd, text.n);
+    return fsync(fd);
+}
+
+/* Gives the spare file the name `path`, and leaves another spare one if it can. */
+static int swap(const char *dir, const char *spare, const char *path, size_t n, struct err *e)
+{
+    if (renameat2(AT_FDCWD, spare, AT_FDCWD, path, RENAME_EXCHANGE) == 0)
+        return 0;
+    /* There is no such file yet, or the file system cannot exchange two. */
+    if (rename(spare, path) != 0)
+        return err_errno(e, errno, "%s: rename", spare);
+    const int fd = statefile_create(dir, spare, &(struct err){0});
+    if (fd >= 0) {
+        reserve_room(fd, n);
+        close(fd);
+    }
+    return 0;
+}
+
 int statefile_replace(const char *dir, const char *path, struct slice text, struct err *e)
 {
-    char temp[1024];
-    if ((size_t)snprintf(temp, sizeof(temp), "%s.new", path) >= sizeof(temp))
+    char spare[PATH_SIZE];
+    if ((size_t)snprintf(spare, sizeof(spare), "%s.new", path) >= sizeof(spare))
         return err_set(e, ERR_LIMIT, "state_dir is too long a path");
-    (void)unlink(temp);
-    const int fd = statefile_create(dir, temp, e);
+    const int fd = open_spare(dir, spare, e);
     if (fd < 0)
         return fd;
-    int rc = 0;
-    if (write_whole(fd, text.p, text.n) != 0)
-        rc = err_errno(e, errno, "%s: write", temp);
+    /* If the last exchange was interrupted, the disk may still have the spare file under `path`. */
+    int rc = sync_dir(dir, e);
+    if (rc == 0 && fill(fd, text) != 0)
+        rc = err_errno(e, errno, "%s: write", spare);
     close(fd);
-    if (rc == 0 && rename(temp, path) != 0)
-        rc = err_errno(e, errno, "%s: rename", temp);
-    if (rc != 0) {
-        unlink(temp);
-        return rc;
-    }
-    return sync_dir(dir, e);
+    if (rc == 0)
+        rc = swap(dir, spare, path, text.n, e);
+    return rc == 0 ? sync_dir(dir, e) : rc;
 }

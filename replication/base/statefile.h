@@ -5,7 +5,8 @@
 #include "err.h"
 #include "str.h"
 
-/* Replaces the file `path` in `dir` durably and at once: by a temporary file, fsync, rename, and fsync of the directory. */
+/* Replaces the file `path` in `dir` durably and at once: the text goes into the spare file `path`.new, and the two
+ * exchange their names. So only the first call needs free space, unless the file system copies on write. */
 int statefile_replace(const char *dir, const char *path, struct slice text, struct err *e)
     MUST_CHECK;
 

@@ -1,5 +1,5 @@
-/* What must survive a restart, on disk: one small file for each cluster in state_dir, written whole (temporary file,
- * fsync, rename, fsync of the directory) before the step that it announces is taken. Encoding and decoding are pure.
+/* What must survive a restart, on disk: one small file for each cluster in state_dir, written whole (base/statefile.h)
+ * before the step that it announces is taken. Encoding and decoding are pure.
  *
  * Manager thread. A store blocks the loop for the fsyncs, deliberately: nothing may be published before. */
 #ifndef TANIST_JOURNAL_H

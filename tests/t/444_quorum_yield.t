@@ -41,7 +41,7 @@ poll_until(\&protected);
 # ---- no record, no yield ----
 $mark = $t->log_offset;
 my ($journal) = glob $t->dir . '/*.journal';
-mkdir "$journal.new" or die "$journal.new: $!\n";
+poll_until(sub { unlink "$journal.new"; mkdir "$journal.new" });
 $c->stop('pg2');
 $t->wait_for_event('journal.failed', $mark);
 eventually_ok(sub { cluster()->{write_reason} eq 'no-quorum' }, 'without a journal commits wait');

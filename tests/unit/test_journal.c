@@ -175,6 +175,13 @@ static void another_format_is_refused(void **state)
     assert_int_equal(journal_decode("hello\n", 6, &out, &e), ERR_PROTO);
 }
 
+static void remove_folder(const char *dir)
+{
+    char command[64];
+    snprintf(command, sizeof(command), "rm -r %s", dir);
+    assert_int_equal(system(command), 0);
+}
+
 static void on_disk(void **state)
 {
     (void)state;
@@ -191,7 +198,12 @@ static void on_disk(void **state)
     assert_int_equal(journal_store(dir, &in, &e), 0);
     assert_int_equal(journal_load(dir, "prod", &out, &e), 0);
     assert_int_equal(out.memory.epoch, 43);
-    /* Nobody else may read it, and no temporary file stays. */
+    /* A shorter record leaves nothing of the one that the spare file had. */
+    in.n_drained = 0;
+    assert_int_equal(journal_store(dir, &in, &e), 0);
+    assert_int_equal(journal_load(dir, "prod", &out, &e), 0);
+    assert_same(&in, &out);
+    /* Nobody else may read it. */
     snprintf(path, sizeof(path), "%s/prod.journal", dir);
     assert_int_equal(stat(path, &st), 0);
     assert_int_equal(st.st_mode & 0777, 0600);
@@ -200,8 +212,7 @@ static void on_disk(void **state)
     snprintf(other, sizeof(other), "%s/other.journal", dir);
     assert_int_equal(rename(path, other), 0);
     assert_int_equal(journal_load(dir, "other", &out, &e), ERR_PROTO);
-    assert_int_equal(unlink(other), 0);
-    assert_int_equal(rmdir(dir), 0);
+    remove_folder(dir);
     assert_int_equal(journal_store(dir, &in, &e), ERR_IO);
 }
 
@@ -223,8 +234,7 @@ static void belongs_to_the_folders_owner(void **state)
     assert_int_equal(stat(path, &st), 0);
     assert_int_equal(st.st_uid, SOMEBODY);
     assert_int_equal(st.st_gid, SOMEBODY);
-    assert_int_equal(unlink(path), 0);
-    assert_int_equal(rmdir(dir), 0);
+    remove_folder(dir);
 }
 
 /* Each in a process of its own; the result is its exit status. */
@@ -253,7 +263,7 @@ static int is_told_whose_it_is(const char *dir)
 static void root_left_a_journal(void **state)
 {
     (void)state;
-    char dir[] = "/tmp/test_journal_XXXXXX", path[128];
+    char dir[] = "/tmp/test_journal_XXXXXX";
     struct err e = {0};
     struct journal_record in = sample();
     if (geteuid() != 0)
@@ -262,9 +272,7 @@ static void root_left_a_journal(void **state)
     assert_int_equal(journal_store(dir, &in, &e), 0);
     assert_int_equal(chmod(dir, 0755), 0);
     assert_int_equal(as_user(12345, is_told_whose_it_is, dir), 0);
-    snprintf(path, sizeof(path), "%s/prod.journal", dir);
-    assert_int_equal(unlink(path), 0);
-    assert_int_equal(rmdir(dir), 0);
+    remove_folder(dir);
 }
 
 static int is_refused(const char *dir)
@@ -288,7 +296,7 @@ static int is_free(const char *dir)
 static void one_process_has_it(void **state)
 {
     (void)state;
-    char dir[] = "/tmp/test_journal_XXXXXX", command[64];
+    char dir[] = "/tmp/test_journal_XXXXXX";
     struct err e = {0};
     int lock, again;
     assert_non_null(mkdtemp(dir));
@@ -297,8 +305,7 @@ static void one_process_has_it(void **state)
     assert_int_equal(statefile_lock(dir, "prod", &again, &e), 0);
     assert_int_equal(as_user(geteuid(), is_refused, dir), 0);
     assert_int_equal(as_user(geteuid(), is_free, dir), 0); /* the one that had it is gone */
-    snprintf(command, sizeof(command), "rm -r %s", dir);
-    assert_int_equal(system(command), 0);
+    remove_folder(dir);
     assert_int_equal(statefile_lock(dir, "prod", &lock, &e), 0); /* no folder, nothing to keep */
 }
 
