@@ -67,13 +67,14 @@ static void log_verdict(struct cluster *c, const struct decision *d)
               4, "%s%s%s", decide_verdict_text(d->verdict), b.n ? ": " : "", why);
 }
 
-/* Anti-flap. Another pause after a command said no: it is not asked ten times in a second. */
+/* Anti-flap. An aborted run is followed by a pause too, and by a longer one if a command or the disk may refuse the next. */
 static bool too_soon(const struct cluster *c)
 {
-    static const usec_t AFTER_VETO = 5 * USEC_PER_SEC;
-    const bool hooks = c->policy.failover.has_veto || c->policy.failover.has_fence;
+    static const usec_t AFTER_ABORT = USEC_PER_SEC, AFTER_VETO = 5 * USEC_PER_SEC;
+    const bool refused =
+        c->policy.failover.has_veto || c->policy.failover.has_fence || c->journal.broken;
     const bool flaps = c->past.promoted && !site_takeover_is_pending(&c->memory);
-    const usec_t pause = flaps ? c->failover_conf.min_interval : hooks ? AFTER_VETO : 0;
+    const usec_t pause = flaps ? c->failover_conf.min_interval : refused ? AFTER_VETO : AFTER_ABORT;
     return c->past.ended_at && clock_now(c->clock) - c->past.ended_at < pause;
 }
 
@@ -90,7 +91,7 @@ static bool abandon(struct cluster *c, const struct decision *d)
               LOG_KV({"cluster", c->conf.name}, {"node", was.target}), 2,
               "the promotion of %s was not seen and %s is back: %s stays the primary", was.target,
               was.writer, was.writer);
-    if (cluster_journal(c, &c->memory, &e) == 0)
+    if (cluster_journal(c, &c->memory, &e) == 0 || c->coord)
         return cluster_recorded(c, &c->memory);
     c->memory = was;
     return false;

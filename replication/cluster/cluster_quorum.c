@@ -124,7 +124,8 @@ static bool take(struct cluster *c, const struct quorum_step *s)
     struct err e = {0};
     struct quorum_record was = c->memory.quorum;
     c->memory.quorum = s->record;
-    if (cluster_journal(c, &c->memory, &e) != 0) {
+    /* With etcd, the journal is not the record. */
+    if (cluster_journal(c, &c->memory, &e) != 0 && !c->coord) {
         c->memory.quorum = was;
         return false;
     }

@@ -25,7 +25,8 @@ static const struct {
                             "detached: a promotion could lose acknowledged writes"},
     [DECIDE_DOWN_TOO_SOON] =
         {"down-too-soon",
-         "the primary is down so soon after the last failover that min_interval is waited for"},
+         "the primary is down, but a failover waits for min_interval after the last one, or for "
+         "a few seconds after one that was aborted"},
     [DECIDE_DOWN_STARTING] =
         {"down-starting", "the primary is being started, or may be restarting: a failover waits"},
     [DECIDE_REFILLING] =
