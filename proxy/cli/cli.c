@@ -45,6 +45,7 @@ enum option_id {
     OPT_WITNESS = 1 << 27,
     OPT_SITE = 1 << 28,
     OPT_FORCE = 1 << 29,
+    OPT_CA = 1 << 30,
     OPT_PLAN = OPT_CONFIG | OPT_DRY_RUN | OPT_YES,
     OPT_DAEMON = OPT_CONFIG | OPT_SET | OPT_TIMEOUT, /* of every command that talks to the daemon */
     OPT_LOOK = OPT_DAEMON | OPT_FORMAT | OPT_WIDE | OPT_WATCH,
@@ -99,6 +100,7 @@ static const struct option options[] = {
      "remove the old data first, where two copies do not fit"},
     {"clients", 0, "NETWORK", OPT_CLIENTS, AT(clients),
      "admit all roles from this network, unless pg_hba.conf has rules for it"},
+    {"ca", 0, "FILE", OPT_CA, AT(ca), "the authority that has signed the servers' certificates"},
     {"members", 0, NULL, OPT_MEMBERS, AT(members), "run a tanist and an etcd member on each host"},
     {"witness", 0, "HOST", OPT_WITNESS, AT(witness),
      "a host with tanist and etcd, but no PostgreSQL; implies --members"},
@@ -126,7 +128,7 @@ static int cli_version(const struct cli *cli);
 
 static const struct command commands[] = {
     {"init", "HOST...", 1, CLI_ARGS_MAX,
-     OPT_PLAN | OPT_CLUSTER | OPT_CLIENTS | OPT_MEMBERS | OPT_WITNESS | OPT_SITE, cli_init,
+     OPT_PLAN | OPT_CLUSTER | OPT_CLIENTS | OPT_CA | OPT_MEMBERS | OPT_WITNESS | OPT_SITE, cli_init,
      "set up a cluster from a running primary. It prints a plan and asks; --yes also allows a "
      "restart of the primary.\n"
      "A HOST may be HOST:PORT. The first is the primary, and the others are replicas or empty. "
@@ -134,9 +136,10 @@ static const struct command commands[] = {
      "For a managed service, name the primary by its administrator's connection string: init then "
      "uses only SQL.\n"
      "With --site, name only the new hosts, as for host add"},
-    {"host add", "[HOST]...", 0, CLI_ARGS_MAX, OPT_PLAN | OPT_WITNESS | OPT_SITE, cli_host_add,
+    {"host add", "[HOST]...", 0, CLI_ARGS_MAX, OPT_PLAN | OPT_CA | OPT_WITNESS | OPT_SITE,
+     cli_host_add,
      "make a replica of an empty host. In a cluster of members it also gets a tanist and etcd"},
-    {"host replace", "OLD [NEW]", 1, CLI_ARGS_MAX, OPT_PLAN | OPT_WITNESS | OPT_SITE,
+    {"host replace", "OLD [NEW]", 1, CLI_ARGS_MAX, OPT_PLAN | OPT_CA | OPT_WITNESS | OPT_SITE,
      cli_host_replace,
      "put an empty host in the place of a dead one. Without NEW, it has the same address.\n"
      "With --site, name all hosts that a lost site has from now on. They get a new etcd"},

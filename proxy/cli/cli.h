@@ -33,6 +33,7 @@ struct cli {
     const char *database; /* --database NAME */
     const char *user;     /* --user NAME */
     const char *clients;  /* --clients NETWORK */
+    const char *ca;       /* --ca FILE */
     const char *witness;  /* --witness HOST */
     const char *site;     /* --site ZONE */
     const char *application, *address, *listener;

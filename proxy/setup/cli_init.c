@@ -1,8 +1,11 @@
 /* `tanist init` and the commands for hosts: their arguments, their questions and their course. */
 #include "cli_init.h"
 
+#include <errno.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "replication/base/bug.h"
 #include "replication/base/networks.h"
@@ -60,6 +63,16 @@ static bool take_site(const struct cli *cli, struct init_facts *f)
     return !cli->clients ||
            cli_init_fail(
                "--site adds hosts to a cluster, and they get its rules. Leave out --clients");
+}
+
+static bool take_ca(const char *given, struct init_facts *f)
+{
+    char path[PATH_MAX];
+    if (!realpath(given, path) || access(path, R_OK) != 0)
+        return cli_init_fail("--ca takes a file with the certificates of authorities. %s: %s",
+                             given, strerror(errno));
+    return str_copy(f->ca, sizeof f->ca, path) ||
+           cli_init_fail("the path of --ca is too long. Copy the file to a shorter one");
 }
 
 /* libpq would prefer PGPASSWORD to the password file of the role tanist. */
@@ -158,6 +171,8 @@ static int run_command(const struct cli *cli, enum init_command command)
         return CLI_USAGE;
     if (cli->site && !take_site(cli, &in.facts))
         return CLI_USAGE;
+    if (cli->ca && !take_ca(cli->ca, &in.facts))
+        return CLI_USAGE;
     resources_allow_core_dumps(false);
     take_admin_password(&in);
     /* Progress must also show through a pipe, in order with the errors. */
@@ -180,6 +195,12 @@ int cli_init(const struct cli *cli)
 {
     BUG_ON(cli->n_args < 1);
     return run_command(cli, cli->site ? INIT_ADD : INIT_SET_UP);
+}
+
+int cli_init_complete(const struct cli *cli)
+{
+    BUG_ON(cli->n_args > 0);
+    return run_command(cli, INIT_ADD);
 }
 
 int cli_host_add(const struct cli *cli)

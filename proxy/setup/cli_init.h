@@ -42,6 +42,10 @@ struct cli_init {
 /* Says that nothing was changed, and returns the exit code. */
 int cli_init_change_nothing(int exit_code);
 
+/* Plans and applies what a cluster of an earlier init lacks, as `host add` without a host. Returns the
+ * exit code. */
+int cli_init_complete(const struct cli *cli);
+
 /* ---- cli_init_host.c: work on one host ---- */
 
 /* Prints the message as an error, and returns false. */
@@ -114,6 +118,12 @@ bool cli_init_etcd_members(struct cli_init *in) MUST_CHECK;
 /* Makes h a learner, starts its etcd, and lets it vote when it has caught up. */
 bool cli_init_etcd_add(struct cli_init *in, struct init_host *h) MUST_CHECK;
 bool cli_init_etcd_remove(const struct cli_init *in, const struct init_host *h) MUST_CHECK;
+
+/* ---- cli_init_named.c ---- */
+
+struct file_stamps;
+/* Notes the files, the hooks and the TLS of in->conf. `read` has the files that were loaded with it. */
+void cli_init_take_named(struct cli_init *in, const struct file_stamps *read);
 
 /* ---- cli_init_roster.c ---- */
 

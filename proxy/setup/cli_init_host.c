@@ -13,6 +13,8 @@
 #include "replication/base/table.h"
 #include "proxy/conf/proxy_conf.h"
 #include "proxy/setup/core/init_files.h"
+#include "proxy/setup/core/init_links.h"
+#include "proxy/setup/core/init_needs.h"
 #include "proxy/cli/cli_ask.h"
 #include "proxy/cli/cli_conn.h"
 #include "proxy/cli/cli_text.h"
@@ -78,6 +80,43 @@ static void export_list(const struct init_facts *f, const struct init_host *to, 
     export_text(name, text);
 }
 
+static void export_flag(const char *name, bool value)
+{
+    export_text(name, value ? "yes" : "");
+}
+
+/* A host that belongs to the cluster already has done without the files that it lacks. */
+static const char *files_for(const struct init_facts *f, const struct init_host *h)
+{
+    if (!init_facts_grows(f) || h == &f->local || h->machine.here || !init_facts_owns_machines(f))
+        return "";
+    if (init_needs_member(f, h) && !init_facts_lists(h->machine.done, "member"))
+        return init_host_text(&f->local, INIT_TEXT_MEMBER_FILES);
+    if (h->port && h->fate == INIT_FATE_JOINS && (!h->listed || init_needs_copy(f, h)))
+        return init_host_text(&f->local, INIT_TEXT_SERVER_FILES);
+    return "";
+}
+
+static void export_protection(const struct init_facts *f, const struct init_host *h)
+{
+    char sources[INIT_HOSTS_MAX * (INIT_PATH_MAX + 2 * INIT_NAME_MAX)];
+    const struct init_host *primary = f->n_hosts > 0 ? init_facts_primary(f) : NULL;
+    const bool copies = primary && init_needs_copy(f, h);
+    struct strbuf b;
+    strbuf_init(&b, sources, sizeof sources);
+    init_links_ssh_sources(f, &b);
+    export_text("TANIST_SSH_FROM", sources);
+    export_flag("TANIST_SSH_SHELL", f->own_hooks);
+    export_text("TANIST_NAMED_CA", f->ca);
+    export_text("TANIST_ROOTS_FILE", f->roots);
+    export_flag("TANIST_ANY_NAME", f->any_name);
+    export_text("TANIST_PRIMARY_CERT", copies ? primary->machine.certificate_file : "");
+    export_text("TANIST_PRIMARY_KEY", copies ? primary->machine.key_file : "");
+    export_flag("TANIST_RUNS_TANIST", h->runs_tanist);
+    export_flag("TANIST_OWN_KEYS", f->command != INIT_SET_UP);
+    export_text("TANIST_FILES", files_for(f, h));
+}
+
 static void export_facts(const struct cli_init *in, const struct init_host *h)
 {
     const struct init_facts *f = &in->facts;
@@ -96,6 +135,7 @@ static void export_facts(const struct cli_init *in, const struct init_host *h)
     export_list(f, h, "TANIST_ADDRESSES", offsetof(struct init_host, address));
     export_number("TANIST_MAJOR", f->hosts[0].server.major);
     export_text("TANIST_CLUSTER", f->hosts[0].machine.cluster);
+    export_protection(f, h);
 }
 
 static const char *value_behind(const char *line, const char *prefix)

@@ -13,6 +13,7 @@
 #include "proxy/setup/core/init_conf.h"
 #include "proxy/setup/core/init_files.h"
 #include "proxy/setup/core/init_hba.h"
+#include "proxy/setup/core/init_links.h"
 #include "proxy/setup/core/init_needs.h"
 #include "proxy/setup/core/init_roster.h"
 #include "proxy/setup/core/init_sites.h"
@@ -225,29 +226,39 @@ static bool find_old_lines(struct cli_init *in, struct init_host *h)
     return true;
 }
 
-/* Each tanist judges its new file before any gets one. */
-static bool plan_conf(struct cli_init *in, struct init_host *h)
+static bool compose_conf(const struct init_facts *f, struct init_host *h)
 {
-    const struct init_facts *f = &in->facts;
-    const char *own = init_host_text(&f->local, INIT_TEXT_CONF);
     char text[CLI_INIT_FILE_MAX];
     struct strbuf b;
     strbuf_init(&b, text, sizeof text);
-    if (f->command == INIT_UNDO || f->file == INIT_FILE_FOREIGN || h->fate == INIT_FATE_LEAVES)
-        return true;
     if (f->file == INIT_FILE_NONE)
         init_files_conf(f, &b);
     else if (f->command != INIT_PUSH)
         init_conf_edit(f, h, &b);
-    else if (h != &f->local)
-        init_conf_share(f, h, own, &b);
     else
-        return cli_init_action(in, h, "try", own);
+        init_conf_share(f, h, init_host_text(&f->local, INIT_TEXT_CONF), &b);
     if (b.truncated)
         return cli_init_fail("%s is too long. Move a part of it into an included file", f->path);
     replace_text(h, INIT_TEXT_NEW_CONF, text);
-    return f->file == INIT_FILE_NONE || !init_conf_changes(h) ||
-           cli_init_action(in, h, "try", text);
+    return true;
+}
+
+/* Each tanist judges its new file before any gets one. It judges the file without nodes-ca.crt, which
+ * may not exist yet. */
+static bool plan_conf(struct cli_init *in, struct init_host *h)
+{
+    struct init_facts *f = &in->facts;
+    if (f->command == INIT_UNDO || f->file == INIT_FILE_FOREIGN || h->fate == INIT_FATE_LEAVES)
+        return true;
+    if (f->command == INIT_PUSH && h == &f->local)
+        return cli_init_action(in, h, "try", init_host_text(h, INIT_TEXT_CONF));
+    f->verifies = false;
+    if (!compose_conf(f, h) ||
+        (f->file != INIT_FILE_NONE && init_conf_changes(h) &&
+         !cli_init_action(in, h, "try", init_host_text(h, INIT_TEXT_NEW_CONF))))
+        return false;
+    f->verifies = init_facts_grows(f) && init_links_verified(f);
+    return compose_conf(f, h);
 }
 
 /* ---- What would fail later ---- */
@@ -289,6 +300,8 @@ static bool check_host_needs(struct cli_init *in, struct init_host *h)
         }
         strbuf_adds(&b, primary->texts[INIT_TEXT_NEEDS]);
     }
+    if (h->port && init_links_issues(f, h))
+        strbuf_adds(&b, "issued certificate\n");
     if (h->port && h->server.running && (init_needs_hba(f, h) || init_needs_settings(f, h)))
         strbuf_adds(&b, "reload\n");
     /* init refuses a server that is not one of Debian's clusters, so sshd would not help there. */
@@ -301,9 +314,27 @@ static bool check_host_needs(struct cli_init *in, struct init_host *h)
     return !b.n || cli_init_action(in, h, "check", text);
 }
 
+/* These facts depend on those of all other hosts, so the action look cannot report them. */
+static bool inspect_hosts(struct cli_init *in)
+{
+    struct init_facts *f = &in->facts;
+    if (f->sql_only || f->command == INIT_UNDO || f->command == INIT_PUSH)
+        return true;
+    for (struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++) {
+        if (*h->failure || h->fate == INIT_FATE_LEAVES)
+            continue;
+        if (!cli_init_action(in, h, "inspect", ""))
+            return false;
+        replace_text(h, INIT_TEXT_NEW_FILES, in->answer);
+    }
+    return true;
+}
+
 static bool look_ahead(struct cli_init *in)
 {
     struct init_facts *f = &in->facts;
+    if (!inspect_hosts(in))
+        return false;
     if (init_facts_grows(f)) {
         f->password = judge_password(in);
         if (!plan_rules(f))

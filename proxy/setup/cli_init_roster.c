@@ -6,6 +6,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "replication/base/file_stamps.h"
 #include "replication/conf/repl_conf_quorum.h"
 #include "replication/conf/repl_conf_sites.h"
 #include "replication/pg/resolver.h"
@@ -154,13 +155,21 @@ static bool take_own_conf(struct cli_init *in)
 {
     static struct conf_diags diags;
     struct init_facts *f = &in->facts;
-    if (config_load(&in->cli.src, NULL, &in->conf, &diags) != 0) {
+    struct file_stamps read = {0};
+    struct conf_source src = in->cli.src;
+    src.read = &read;
+    const bool loaded = config_load(&src, NULL, &in->conf, &diags) == 0;
+    if (loaded)
+        cli_init_take_named(in, &read);
+    file_stamps_clear(&read);
+    if (!loaded) {
         conf_diags_print(&diags, stderr);
         return cli_init_fail("%s has the errors above. Correct them", f->path);
     }
     const struct repl_conf *repl = &in->conf->repl;
     f->file = *repl->coordination.etcd ? INIT_FILE_MEMBER : INIT_FILE_OURS;
     f->listen_port = (unsigned)in->conf->listens[0].port;
+    f->listens_locally = strcmp(in->conf->listens[0].address, "127.0.0.1") == 0;
     if (f->command == INIT_PUSH)
         return fits_all_members(f, repl);
     if (repl->n_clusters != 1 ||

@@ -5,6 +5,7 @@
 #include <uv.h>
 
 #include "replication/base/bug.h"
+#include "replication/base/embed_sql.h"
 #include "proxy/setup/core/init_conf.h"
 #include "proxy/setup/core/init_files.h"
 #include "proxy/setup/core/init_hba.h"
@@ -15,6 +16,8 @@
 #include "proxy/cli/cli_ask.h"
 #include "proxy/cli/cli_conn.h"
 #include "proxy/cli/cli_text.h"
+
+EMBED_SQL(cli_sql_init_grants, SQL_FILE("init_grants"));
 
 enum { LOGIN_TRIES = 40, LOGIN_PAUSE_MS = 250 };
 
@@ -103,6 +106,36 @@ static bool forget_member(struct cli_init *in, const struct init_host *gone)
     return cli_init_action(in, at, "forget", *gone->member ? gone->member : gone->node);
 }
 
+static bool verify_stream(struct cli_init *in, struct init_host *h)
+{
+    const struct init_host *primary = init_facts_primary(&in->facts);
+    char place[2 * INIT_VALUE_MAX];
+    (void)snprintf(place, sizeof place, "%s %u", primary->host, primary->port);
+    return cli_init_action(in, h, init_plan_action(INIT_STEP_STREAM), place);
+}
+
+/* No tanist demands verification before that works. A server loads its certificate a moment after the
+ * signal. */
+static bool await_verified_logins(const struct cli_init *in)
+{
+    const struct init_facts *f = &in->facts;
+    int tries = 0;
+    if (!f->verifies || f->links != INIT_LINKS_OPEN)
+        return true;
+    for (const struct init_host *h = f->hosts; h < f->hosts + f->n_servers; h++) {
+        /* The first run on the servers of another manager leaves pg_hba.conf to the operator. */
+        if (init_facts_owns_machines(f) ? !init_facts_in_cluster(f, h) : !h->admits)
+            continue;
+        for (struct err e = {0}; cli_init_try_login(in, h, &e) != 0; e = (struct err){0}) {
+            if (++tries >= LOGIN_TRIES)
+                return cli_init_fail("tanist cannot log in to %s with sslmode=verify-full: %s",
+                                     h->node, e.text);
+            uv_sleep(LOGIN_PAUSE_MS);
+        }
+    }
+    return true;
+}
+
 static bool apply_at(struct cli_init *in, enum init_step_kind kind, struct init_host *h)
 {
     switch ((unsigned)kind) {
@@ -110,10 +143,17 @@ static bool apply_at(struct cli_init *in, enum init_step_kind kind, struct init_
         return cli_init_store_password(in);
     case INIT_STEP_ROLE:
         return create_role(in, h);
+    case INIT_STEP_GRANT:
+        return cli_init_sql(in, h, cli_sql_init_grants);
+    case INIT_STEP_FILES:
+        return cli_init_action(in, h, init_plan_action(kind),
+                               init_host_text(h, INIT_TEXT_NEW_FILES));
+    case INIT_STEP_STREAM:
+        return verify_stream(in, h);
     case INIT_STEP_SETTINGS:
         return change_settings(in, h);
     case INIT_STEP_CONF:
-        return cli_init_write_conf(in);
+        return await_verified_logins(in) && cli_init_write_conf(in);
     case INIT_STEP_RELOAD:
         return cli_init_daemon_command(in, "RELOAD", NULL);
     case INIT_STEP_COPY:
@@ -146,8 +186,8 @@ static bool apply_at(struct cli_init *in, enum init_step_kind kind, struct init_
         return cli_init_action(in, h, init_plan_action(kind),
                                init_host_text(h, INIT_TEXT_OLD_LINES));
     case INIT_STEP_CONF_OTHERS:
-        return cli_init_action(in, h, init_plan_action(kind),
-                               init_host_text(h, INIT_TEXT_NEW_CONF));
+        return await_verified_logins(in) && cli_init_action(in, h, init_plan_action(kind),
+                                                            init_host_text(h, INIT_TEXT_NEW_CONF));
     default:
         BUG_ON(!init_plan_action(kind));
         return cli_init_action(in, h, init_plan_action(kind), "");

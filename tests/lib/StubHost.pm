@@ -147,7 +147,7 @@ sub _execute
 {
     my ($self, $script, $variables, %more) = @_;
     my %given = (HOST => '127.0.0.1', PORT => $self->{port}, $script eq 'setup'
-        ? (CONF_FILE => $self->path('etc/tanist/tanist.conf'), OWNER => 'tanist')
+        ? (CONF_FILE => $self->path('etc/tanist/tanist.conf'), OWNER => 'tanist', SSH_FROM => '10.0.0.11')
         : (NODE => 'pg1', NEW_HOST => 'pg2', NEW_PORT => 5432, SYSTEM_ID => 700, SLOT => 'tanist_pg1', MONITOR => 'user=tanist password=secret'), %$variables);
     my @config = grep { -e } $self->path("etc/tanist/$script.conf");
     my $pid = fork() // die "fork: $!\n";

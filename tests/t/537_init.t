@@ -118,6 +118,7 @@ subtest 'a managed service' => sub {
     my $before = server_files();
     my $said   = init_ok('init needs no superuser', $admin, $replica);
     like(slurp_file("$etc/tanist.conf"), qr/^method = server\n.*^wal_stream = off\n.*^mode = verify-full\n.*^mode = follow$/ms, 'the file suits a service');
+    like(slurp_file("$etc/tanist.conf") . $said, qr/^auth_hba = off\n.*init writes auth_hba = off/ms, 'it applies no rules, and init says so');
     is_deeply([ slurp_file("$etc/tanist.conf") =~ /^(#?)consistency_scope = local$/mg ], ['#'], 'it offers the local scope, and leaves it off');
     like($said, qr/If readers may miss\s+commits that bypass this tanist, turn on consistency_scope = local/, 'so does the report');
     my ($hold) = slurp_file("$TestEnv::top/doc/managed.md") =~ /^(client_hold = .*)/m;
@@ -160,7 +161,12 @@ subtest 'a primary, and later its replica' => sub {
     app_logs_in();
     eventually_ok(sub { as_app('SELECT here()') eq $c->node('pg2')->port . "\n" }, 'no setting of init keeps reads off the replica');
     like(init_ok('a further run', $superuser, $replica), qr/^Nothing to do\.$/m, 'it has nothing to do');
+    $c->sql('pg1', 'ALTER ROLE tanist NOSUPERUSER; GRANT pg_monitor TO tanist');
+    like(init_ok('a role with fewer rights', $superuser, $replica, '--dry-run'), qr/read the rules of pg_hba\.conf/, 'needs grants');
     $t->stop;
+    init($superuser, $replica, '--yes');
+    ok($c->sql('pg1', 'SET ROLE tanist; SELECT count(*) FROM pg_hba_file_rules()'), 'and gets them');
+    $c->sql('pg1', 'DROP OWNED BY tanist');
 };
 
 subtest "the operator's rules, and an undo" => sub {
@@ -175,13 +181,15 @@ local all all trust
 host all,replication postgres 127.0.0.1/32 trust
 # B\xfcro
 hostssl "my shop",app +admin 192.0.2.0 255.255.255.0 $method
-hostssl app app 2001:db8::/32 scram-sha-256
+hostssl app app 2001:db8::/32 reject
+hostssl app app 192.0.2.128/25 scram-sha-256
 host all all samehost reject
 host all all all reject
 END
     unlink $file;
     append_to_file($file, $rules);
     $c->node('pg1')->reload;
+    refused('a rule that only listen_addresses has hidden', 'listens only on.*192\.0\.2\.0/24', $primary, '--clients', '192.0.2.128/25', '--yes');
     my ($status, $out, $err) = init($primary, '--clients', '192.0.2.0/24', '--yes');
     is($status, 1, 'init notices that an earlier line hides its own');
     like($err, qr/refuses tanist's login for a client/, 'by a real login');

@@ -207,6 +207,18 @@ story 'setup: a replica leaves, over ssh', 'replica', sub {
     setup('halt', HOST => 'pg2');
 };
 
+story 'setup: the links of a replica', 'replica', sub {
+    my ($authority, $included) = map { $host->path("etc/tanist/$_") } qw(company.crt more.conf);
+    $host->add('etc/tanist/company.crt' => "-----BEGIN CERTIFICATE-----\nof the company\n-----END CERTIFICATE-----\n", 'etc/tanist/more.conf' => "[routing]\n",
+        'DATA/postgresql.auto.conf' => "primary_conninfo = 'host=pg2 user=tanist'\n");
+    setup($_, @PLACE, HOST => '', NAMED_CA => $authority) for qw(key nodes_found);
+    setup($_, @PLACE) for qw(nodes_share issue restrict);
+    setup('stream', TEXT => 'pg2 5432');
+    setup('files', FILES => "shared $included", TEXT => $included);
+    setup('halt');
+    setup('revoke', @PLACE, ADDRESSES => '');
+};
+
 story 'setup: a new host', undef, sub { setup('vacate', MAJOR => 15, @HBA) };
 
 story 'setup: a member', undef, sub {
@@ -256,7 +268,7 @@ story 'upgrade: a replica that gets a copy', 'replica', sub {
 note "tolerated $_->{used} times: $_->{function} $_->{what}" for grep { $_->{used} } @tolerated;
 if (!@ARGV) {
     my @actions = map { slurp_file($_) =~ /^(?:action|upgrade)_(\w+)\(\)/mg } glob "$top/contrib/hooks/{setup,*.d/*}";
-    is(join(' ', uniq sort grep { !$covered{$_} } @actions), 'check lines look needs status verify', 'only what changes nothing has no story');
+    is(join(' ', uniq sort grep { !$covered{$_} } @actions), 'check inspect lines look needs status verify', 'only what changes nothing has no story');
     is(join(', ', map { "$_->{function} $_->{what}" } grep { !$_->{used} } @tolerated), '', 'each tolerated failure has occurred');
 }
 done_testing();

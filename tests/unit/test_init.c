@@ -10,6 +10,7 @@
 
 #include "proxy/setup/core/init_conf.h"
 #include "proxy/setup/core/init_files.h"
+#include "proxy/setup/core/init_links.h"
 #include "proxy/setup/core/init_refusal.h"
 #include "proxy/setup/core/init_report.h"
 #include "proxy/setup/core/init_roster.h"
@@ -57,6 +58,7 @@ static void debian(int n)
             .source = "10.0.0.1", .fate = INIT_FATE_JOINS, .texts[INIT_TEXT_NEW_RULES] = new_rule};
         snprintf(h->address, sizeof h->address, "10.0.0.%d", i + 1);
         assert_true(init_host_parse(h, h->address));
+        report(h, "tls=none");
         report(h, "installed=15 tanist=yes etcd=unused etcd_version=3.4.23 conf=packaged");
         report(h, i ? "running=yes major=15 system_id=2 data=unused" : DEFAULTS " here=yes");
     }
@@ -70,16 +72,20 @@ static void finish(int n)
     struct strbuf b;
     strbuf_init(&b, conf, sizeof conf);
     f.n_servers = n;
+    f.verifies = n > 1;
+    f.links = n > 1 ? INIT_LINKS_VERIFIED : INIT_LINKS_OPEN;
     init_files_conf(&f, &b);
     f.n_servers = f.n_hosts;
     f.local.texts[INIT_TEXT_CONF] = conf;
     for (int i = 0; i < n; i++) {
         report(&f.hosts[i], DEFAULTS " " PREPARED " done=access");
+        report(&f.hosts[i], n > 1 ? "tls=issued knows_nodes_authority=yes" : "");
         f.hosts[i].server.in_recovery = i > 0;
         f.hosts[i].listed = true;
         f.hosts[i].texts[INIT_TEXT_NEW_RULES] = NULL;
     }
     report(&f.local, "done=key done=certificate");
+    report(&f.local, n > 1 ? "nodes_key=yes knows_nodes_authority=yes" : "");
     f.password = INIT_PASSWORD_STORED;
     f.file = INIT_FILE_OURS;
     f.daemon = n == f.n_servers ? INIT_DAEMON_HAS_NODES : INIT_DAEMON_RUNS;
@@ -90,6 +96,7 @@ static void look_ahead(void)
     struct strbuf b;
     strbuf_init(&b, new_conf, sizeof new_conf);
     init_roster_finish(&f);
+    f.verifies = init_facts_primary(&f) && init_facts_grows(&f) && init_links_verified(&f);
     if (f.file == INIT_FILE_NONE)
         init_files_conf(&f, &b);
     else
@@ -105,12 +112,13 @@ static void look_ahead(void)
 static const char *plan(void)
 {
     static const char *const names[INIT_STEP_NR] = {
-        "password",    "role",         "hba",    "settings", "restart", "RESTART",     "roll",
-        "certificate", "borrow",       "key",    "vacate",   "access",  "trust",       "found",
-        "authority",   "switchover",   "drain",  "purge",    "stop",    "reset",       "drop",
-        "halt",        "slots",        "unlist", "erase",    "revoke",  "unhba",       "list",
-        "site",        "forget",       "push",   "conf",     "start",   "reload",      "copy",
-        "etcd",        "coordination", "join",   "member",   "prevote", "needrestart", "PURGE"};
+        "password",   "role",         "grant",  "hba",    "settings", "restart",     "RESTART",
+        "roll",       "certificate",  "borrow", "key",    "vacate",   "files",       "ca",
+        "share",      "issue",        "stream", "access", "trust",    "found",       "authority",
+        "switchover", "drain",        "purge",  "stop",   "reset",    "drop",        "halt",
+        "slots",      "unlist",       "erase",  "revoke", "unhba",    "restrict",    "list",
+        "site",       "forget",       "push",   "conf",   "start",    "reload",      "copy",
+        "etcd",       "coordination", "join",   "member", "prevote",  "needrestart", "PURGE"};
     look_ahead();
     struct strbuf *b = empty_text();
     if (init_refusal(&f, b))
@@ -148,7 +156,7 @@ static void test_new_cluster(void **state)
     (void)state;
     debian(3);
     assert_string_equal(plan(), "password role1 hba1 settings1 RESTART1 certificate key vacate23 "
-                                "access123 conf start copy23");
+                                "ca share23 issue123 access123 conf start copy23");
     for (int n = 2; n <= INIT_HOSTS_MAX; n++) {
         debian(n);
         assert_has(printed(), "mode = automatic\n      node_command = /hooks/node\n");
@@ -169,7 +177,7 @@ static void test_cluster_grows(void **state)
     assert_null(strstr(printed(), "quorum"));
     debian(2);
     finish(1);
-    assert_string_equal(plan(), "vacate2 access2 conf reload copy2");
+    assert_string_equal(plan(), "vacate2 ca share2 issue12 access2 conf reload copy2");
     assert_has(printed(), "[failover] mode = automatic");
     debian(3);
     finish(2);
@@ -227,7 +235,8 @@ static void test_add(void **state)
 {
     (void)state;
     members(INIT_ADD, 3, 4);
-    assert_string_equal(plan(), "vacate4 access4 trust23 list4 push23 conf reload copy4 member4");
+    assert_string_equal(
+        plan(), "vacate4 share4 issue4 access4 trust23 list4 push23 conf reload copy4 member4");
     f.hosts[3].etcd_id = f.hosts[3].etcd_learner = true;
     report(&f.local, "authority_key=no");
     assert_has(plan(), "found authority123 unlist4 list4");
@@ -235,9 +244,82 @@ static void test_add(void **state)
     assert_has(plan(), "settings1234 roll vacate5");
     members(INIT_ADD, 3, 4);
     f.hosts[3].port = 0;
-    assert_string_equal(plan(), "list4 reload member4");
+    assert_string_equal(plan(), "share4 list4 reload member4");
     cut_power(&f.hosts[1]);
     assert_has(plan(), "tanist host remove pg2");
+}
+
+/* The facts of a cluster that init of 0.6.0 has made. */
+static void unverified_members(void)
+{
+    struct strbuf b;
+    members(INIT_ADD, 3, 3);
+    f.verifies = false;
+    f.links = INIT_LINKS_OPEN;
+    f.file = INIT_FILE_NONE;
+    strbuf_init(&b, conf, sizeof conf);
+    init_files_conf(&f, &b);
+    f.file = INIT_FILE_MEMBER;
+    report(&f.local, "nodes_key=no knows_nodes_authority=no");
+    for (int i = 0; i < 3; i++) {
+        report(&f.hosts[i], "tls=none ssl=true knows_nodes_authority=no key_outdated=yes");
+        f.hosts[i].machine.streams_unverified = i > 0;
+    }
+}
+
+static void test_links(void **state)
+{
+    (void)state;
+    static char plain[] = "1\thostnossl\tall\tall\t10.0.0.0/24\tmd5\t\n";
+    unverified_members();
+    assert_string_equal(plan(), "ca share23 issue123 stream23 restrict123 push23 conf reload");
+    assert_has(new_conf, "/pgpass sslmode=verify-full sslrootcert=/etc/t/nodes-ca.crt'\n");
+    report(&f.hosts[0], "tls=signed lacks_grants=true");
+    assert_has(plan(), "grant1 ca share23 issue23 stream23");
+    report(&f.hosts[0], "tls=foreign lacks_grants=false");
+    assert_string_equal(plan(), "ca share23 issue23 restrict123");
+    assert_has(printed(), "the links to pg1 stay unverified");
+    unverified_members();
+    f.hosts[1].texts[INIT_TEXT_RULES] = plain;
+    assert_string_equal(plan(), "ca share23 issue13 restrict123");
+    unverified_members();
+    f.links = INIT_LINKS_OWN;
+    assert_string_equal(plan(), "restrict123");
+
+    members(INIT_ADD, 3, 4);
+    report(&f.local, "nodes_key=no");
+    assert_has(plan(), "ca share234 issue4");
+    report(&f.hosts[3], "tls=foreign");
+    assert_has(plan(), "the links of this cluster are verified, but the server on 10.0.0.4");
+    f.links = INIT_LINKS_OWN_VERIFIED;
+    assert_has(plan(), "the server on 10.0.0.4 lacks a certificate for that name");
+    report(&f.hosts[3], "tls=signed");
+    assert_has(plan(), "vacate4 access4");
+}
+
+static void test_ssh_sources(void **state)
+{
+    (void)state;
+    members(INIT_REMOVE, 3, 3);
+    init_host_take(&f.hosts[1], "tanist: addresses=10.0.0.2 fd00::2 ...");
+    f.hosts[0].fate = INIT_FATE_LEAVES;
+    init_links_ssh_sources(&f, empty_text());
+    assert_string_equal(text, "10.0.0.2 10.0.0.2 fd00::2 10.0.0.3");
+}
+
+static void test_listener(void **state)
+{
+    (void)state;
+    debian(1);
+    assert_has(printed(), "address = 127.0.0.1\n      port = 6432");
+    finish(1);
+    f.listens_locally = true;
+    assert_string_equal(plan(), "");
+    str_copy(f.clients, sizeof f.clients, "10.0.0.0/24");
+    assert_has(printed(), "+ [listen main] address = *\n");
+    debian(1);
+    report(&f.hosts[0], "listen_addresses=*");
+    assert_has(printed(), "address = *\n");
 }
 
 static void test_other_libraries(void **state)
@@ -261,9 +343,8 @@ static void test_replace(void **state)
     f.hosts[1].fate = INIT_FATE_LEAVES;
     assert_has(plan(), "pg2 still works");
     cut_power(&f.hosts[3]);
-    assert_string_equal(
-        plan(),
-        "vacate4 access4 trust3 drain2 unlist2 list4 forget2 push3 conf reload copy4 member4");
+    assert_string_equal(plan(), "vacate4 share4 issue4 access4 trust3 drain2 unlist2 list4 forget2 "
+                                "push3 conf reload copy4 member4");
     assert_has(printed(), "- [node pg2] host = 10.0.0.2\n      + [node pg4] host = 10.0.0.4\n");
     f.hosts[3].answers = true;
     assert_string_equal(plan(), "no route\n");
@@ -541,9 +622,8 @@ static void test_existing_replicas(void **state)
     debian(2);
     report(&f.hosts[0], "replicas=10.0.0.9 other_slots=true");
     report(&f.hosts[1], DEFAULTS " in_recovery=true");
-    assert_string_equal(
-        plan(),
-        "password role1 hba12 settings12 restart2 RESTART1 certificate key access12 conf start");
+    assert_string_equal(plan(), "password role1 hba12 settings12 restart2 RESTART1 certificate key "
+                                "ca share2 issue12 access12 conf start");
     assert_has(printed(), "streams from the address 10.0.0.9");
     assert_null(strstr(text, "max_slot_wal_keep_size"));
     f.sql_only = true;
@@ -648,6 +728,9 @@ int main(void)
         cmocka_unit_test(test_second_run_plans_the_rest),
         cmocka_unit_test(test_members),
         cmocka_unit_test(test_add),
+        cmocka_unit_test(test_links),
+        cmocka_unit_test(test_ssh_sources),
+        cmocka_unit_test(test_listener),
         cmocka_unit_test(test_replace),
         cmocka_unit_test(test_other_libraries),
         cmocka_unit_test(test_remove),

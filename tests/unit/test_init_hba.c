@@ -54,8 +54,9 @@ static const struct row {
      "", "", "meets \"host all all all reject\""},
     {"replicas need no copy", ROLE "2 host replication all 10.9.0.0/16 md5", "", "",
      "admits no client"},
-    {"a rule that listen_addresses has hidden", ROLE "2 host all all 0.0.0.0/0 md5", "", "",
-     "listens only on localhost, but clients of \"host all all 0.0.0.0/0 md5\""},
+    {"a rule that listen_addresses may have hidden", ROLE "2 host all all 10.9.0.0/16 md5", "",
+     "0 host all all 10.0.0.1/32 md5 \n",
+     "listens only on 10.0.0.1, but clients of \"host all all 10.9.0.0/16 md5\""},
 };
 
 static void translate(char *text, char from, char to)
@@ -73,13 +74,13 @@ static void test_rules(void **state)
     f.hosts[0] =
         (struct init_host){.address = "10.0.0.1",
                            .source = "10.0.0.1",
-                           .machine.addresses = "10.0.0.1",
+                           .machine.addresses = "10.0.0.1 192.0.2.1",
                            .server = {.running = true,
                                       .system_id = 1,
                                       .superuser = true,
                                       .ssl = true,
                                       .md5_passwords = true,
-                                      .listen_addresses = "localhost"},
+                                      .listen_addresses = "10.0.0.1"},
                            .texts = {[INIT_TEXT_RULES] = rules, [INIT_TEXT_NEW_RULES] = added}};
     for (const struct row *r = rows; r < rows + ARRAY_LEN(rows); r++) {
         str_copy(rules, sizeof rules, r->rules);
@@ -97,8 +98,52 @@ static void test_rules(void **state)
     }
 }
 
+static void test_rules_that_would_wake(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *listens, *address, *rule, *clients;
+        bool refused;
+    } cases[] = {
+        {"localhost", "127.0.0.1", "host all all 0.0.0.0/0 trust", "", false},
+        {"localhost", "127.0.0.1", "host all all 0.0.0.0/0 trust", "10.0.0.0/24", true},
+        {"localhost", "10.0.0.1", "host all all 0.0.0.0/0 md5", "", true},
+        {"", "10.0.0.1", "host all all samenet md5", "", true},
+        {"127.0.0.1, ::1", "10.0.0.1", "host replication all 10.9.0.0/16 md5", "", true},
+        {"localhost", "10.0.0.1", "host all all 10.0.0.0/25 md5", "10.0.0.0/24", false},
+        {"localhost", "10.0.0.1", "host all all 10.0.0.1/32 md5", "", false},
+        {"localhost", "10.0.0.1", "host all all 127.0.0.0/8 trust", "", false},
+        {"localhost", "10.0.0.1", "hostssl all all all md5", "", false},
+        {"localhost", "10.0.0.1", "host all all all reject\n2 host all all all trust", "", false},
+        {"localhost,10.0.0.1", "10.0.0.1", "host all all 0.0.0.0/0 md5", "", true},
+        {"localhost,10.0.0.1", "10.0.0.1", "host all all 10.0.0.0/24 md5", "", false},
+        {"*", "10.0.0.1", "host all all 0.0.0.0/0 trust", "", false},
+    };
+    static struct init_facts f = {.n_hosts = 1, .n_servers = 1};
+    static char rules[256], said[1024];
+    struct init_host *h = f.hosts;
+    struct strbuf b;
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        *h = (struct init_host){.machine.addresses = "10.0.0.1 192.0.2.1",
+                                .server = {.running = true, .system_id = 1, .superuser = true},
+                                .texts[INIT_TEXT_RULES] = rules};
+        str_copy(h->address, sizeof h->address, cases[i].address);
+        str_copy(h->source, sizeof h->source, cases[i].address);
+        str_copy(h->server.listen_addresses, INIT_PATH_MAX, cases[i].listens);
+        str_copy(f.clients, sizeof f.clients, cases[i].clients);
+        strbuf_init(&b, rules, sizeof rules);
+        strbuf_addf(&b, "1 %s", cases[i].rule);
+        translate(rules, ' ', '\t');
+        strbuf_init(&b, said, sizeof said);
+        init_hba_refusal(&f, h, &b);
+        if ((b.n > 0) != cases[i].refused)
+            fail_msg("'%s' with %s: %s", cases[i].listens, cases[i].rule, said);
+    }
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_rules)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_rules),
+                                       cmocka_unit_test(test_rules_that_would_wake)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -4,6 +4,7 @@
 
 #include "replication/base/bug.h"
 #include "init_files.h"
+#include "init_settings.h"
 #include "init_sites.h"
 
 /* ---- Reading ---- */
@@ -77,6 +78,60 @@ static void add_line(struct strbuf *b, struct slice line)
 {
     strbuf_add(b, line.p, line.n);
     strbuf_addc(b, '\n');
+}
+
+/* ---- Protection ---- */
+
+/* Returns the length of a line of `monitor` up to its closing quote. Returns 0 unless it is a quoted list
+ * of keywords, none of which chooses the TLS. */
+static size_t open_monitor_length(struct slice line)
+{
+    const char *end = line.p + line.n, *p = memchr(line.p, '\'', line.n);
+    if (!p || p[-1 - (p[-1] == ' ')] != '=')
+        return 0;
+    for (p++; p < end; p++) {
+        const struct slice rest = {p, (size_t)(end - p)};
+        if (slice_starts(rest, "://") || slice_starts(rest, "sslmode"))
+            return 0;
+        if (*p == '\\' || slice_starts(rest, "''"))
+            p++;
+        else if (*p == '\'')
+            return (size_t)(p - line.p);
+    }
+    return 0;
+}
+
+bool init_conf_can_verify(const char *text)
+{
+    return open_monitor_length(find_setting(text, "cluster", "monitor")) > 0;
+}
+
+static void add_verifying_monitor(const struct init_facts *f, struct slice line, struct strbuf *b)
+{
+    char keywords[4 * INIT_PATH_MAX];
+    struct strbuf added;
+    const size_t n = open_monitor_length(line);
+    strbuf_init(&added, keywords, sizeof keywords);
+    if (n > 0)
+        init_files_verification(f, &added);
+    strbuf_add(b, line.p, n);
+    init_files_quoted(keywords, b);
+    add_line(b, (struct slice){line.p + n, line.n - n});
+}
+
+static bool is_loopback_listener(const struct conf_line *l)
+{
+    return sets(l, "listen", "address") && slice_eq(l->name, "main") &&
+           slice_eq(l->word, "127.0.0.1");
+}
+
+/* Without this setting, tanist would admit no client of another machine. */
+static bool lacks_auth_hba(const struct init_facts *f, const char *text)
+{
+    return init_facts_grows(f) && !f->hosts[0].server.superuser &&
+           slice_eq(slice_trim(find_setting(text, "auth", "method")), "method = server") &&
+           !find_setting(text, "auth", "auth_hba").n &&
+           !find_setting(text, "auth", "auth_hba_file").n;
 }
 
 /* ---- Hosts come and go ---- */
@@ -201,6 +256,10 @@ void init_conf_edit(const struct init_facts *f, const struct init_host *h, struc
         if (node && node->machine.loopback && init_facts_grows(f) && sets(&l, "node", "host") &&
             !slice_eq(l.word, node->host))
             strbuf_addf(b, "host = %s\n", node->host);
+        else if (f->verifies && sets(&l, "cluster", "monitor"))
+            add_verifying_monitor(f, l.text, b);
+        else if (is_loopback_listener(&l) && init_settings_opens_listener(f))
+            strbuf_adds(b, "address = *\n");
         else if (site && is_outdated_etcd(f, site, &l))
             init_files_etcd(f, site, b);
         else if (sets(&l, "failover", "standby_zones") && init_sites_exist(f))
@@ -211,6 +270,8 @@ void init_conf_edit(const struct init_facts *f, const struct init_host *h, struc
             strbuf_adds(b, "zone = " INIT_SITES_MAIN "\n");
     }
     add_new_sections(f, text, b);
+    if (lacks_auth_hba(f, text))
+        strbuf_adds(b, "\n[auth]\n" INIT_FILES_NO_RULES);
     if (init_facts_grows(f) && init_sites_exist(f))
         add_new_sites(f, h, b);
 }

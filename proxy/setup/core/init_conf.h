@@ -14,6 +14,9 @@ void init_conf_edit(const struct init_facts *f, const struct init_host *h, struc
 void init_conf_share(const struct init_facts *f, const struct init_host *h, const char *own,
                      struct strbuf *b);
 
+/* Returns true if the text has a `monitor` to which init can append keywords. */
+bool init_conf_can_verify(const char *text);
+
 /* Returns true if the command changes the file of h. */
 bool init_conf_changes(const struct init_host *h);
 

@@ -27,6 +27,17 @@ enum init_file {
     INIT_FILE_FOREIGN
 };
 
+/* What tanist.conf says of TLS towards the servers. */
+enum init_links {
+    /* Nothing, so init may let it verify. */
+    INIT_LINKS_OPEN = 0,
+    /* `monitor` verifies by nodes-ca.crt. */
+    INIT_LINKS_VERIFIED,
+    /* The operator has chosen, and init keeps to that. */
+    INIT_LINKS_OWN,
+    INIT_LINKS_OWN_VERIFIED
+};
+
 enum init_password { INIT_PASSWORD_NONE = 0, INIT_PASSWORD_STORED, INIT_PASSWORD_WRONG };
 
 /* The daemon on this machine. Each state includes what the one before it has. */
@@ -46,12 +57,23 @@ struct init_facts {
     /* The options --members, --clients, --cluster and --site. */
     bool members;
     char clients[INIT_NAME_MAX], cluster[INIT_NAME_MAX], site[INIT_NAME_MAX];
+    /* The absolute path of --ca. */
+    char ca[INIT_PATH_MAX];
     /* The absolute paths of tanist.conf, of its folder and of the hooks. */
     char path[INIT_PATH_MAX], folder[INIT_PATH_MAX], hooks[INIT_PATH_MAX];
     enum init_file file;
     /* [coordination] names an etcd that init has not set up. */
     bool foreign_etcd;
     unsigned listen_port;
+    /* tanist.conf listens only on the loopback; it has a hook other than the shipped node_command. */
+    bool listens_locally, own_hooks;
+    enum init_links links;
+    /* For INIT_LINKS_OWN_VERIFIED, the file of the authorities, or "system". */
+    char roots[INIT_PATH_MAX];
+    /* tanist.conf verifies a server's authority, but not its name. */
+    bool any_name;
+    /* The planned `monitor` verifies by nodes-ca.crt. */
+    bool verifies;
     /* These two settings of [failover]. The quorum is 0 if commits wait for no replica. */
     char standby_zones[INIT_VALUE_MAX];
     int quorum;

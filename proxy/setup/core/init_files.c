@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "replication/base/bug.h"
+#include "init_settings.h"
 #include "init_sites.h"
 
 enum { VALUE_BYTES = 4096 };
@@ -30,15 +31,20 @@ void init_files_shell_word(const char *text, struct strbuf *b)
     strbuf_adds(b, quote);
 }
 
-static void add_setting(struct strbuf *b, const char *name, const char *value)
+void init_files_quoted(const char *text, struct strbuf *b)
 {
-    const char *quote = needs_quotes(value) ? "'" : "";
-    strbuf_addf(b, "%s = %s", name, quote);
-    for (const char *p = value; *p; p++) {
+    for (const char *p = text; *p; p++) {
         if (*p == '\'' || *p == '\\' || (*p == '$' && p[1] == '{'))
             strbuf_addc(b, *p);
         strbuf_addc(b, *p);
     }
+}
+
+static void add_setting(struct strbuf *b, const char *name, const char *value)
+{
+    const char *quote = needs_quotes(value) ? "'" : "";
+    strbuf_addf(b, "%s = %s", name, quote);
+    init_files_quoted(value, b);
     strbuf_addf(b, "%s\n", quote);
 }
 
@@ -78,6 +84,14 @@ static const char *server_tls_mode(const struct init_facts *f)
     return !s->superuser && s->encrypted ? "require" : "";
 }
 
+void init_files_verification(const struct init_facts *f, struct strbuf *b)
+{
+    char path[INIT_PATH_MAX + INIT_NAME_MAX];
+    (void)snprintf(path, sizeof path, "%s/nodes-ca.crt", f->folder);
+    add_keyword(b, "sslmode", "verify-full");
+    add_keyword(b, "sslrootcert", path);
+}
+
 void init_files_monitor(const struct init_facts *f, struct strbuf *b)
 {
     char path[INIT_PATH_MAX + INIT_NAME_MAX];
@@ -87,18 +101,22 @@ void init_files_monitor(const struct init_facts *f, struct strbuf *b)
     add_keyword(b, "passfile", path);
     add_keyword(b, "sslmode", server_tls_mode(f));
     add_keyword(b, "sslrootcert", f->sslrootcert);
+    if (f->verifies)
+        init_files_verification(f, b);
 }
 
 static void add_client_sections(const struct init_facts *f, struct strbuf *b)
 {
     const bool superuser = f->hosts[0].server.superuser;
+    const bool local = init_settings_keeps_loopback(f);
     strbuf_addf(b,
-                "\n# Applications connect here.\n"
+                "\n# Applications connect here.%s\n"
                 "[listen main]\n"
-                "address = *\n"
+                "address = %s\n"
                 "port = %u\n"
                 "tls = %s\n",
-                f->listen_port, superuser ? "prefer" : "require");
+                local ? " The server listened only on the loopback, so tanist does too." : "",
+                local ? "127.0.0.1" : "*", f->listen_port, superuser ? "prefer" : "require");
     add_file_setting(f, b, "tls_cert_file", "server.crt");
     add_file_setting(f, b, "tls_key_file", "server.key");
     if (superuser)
@@ -108,7 +126,7 @@ static void add_client_sections(const struct init_facts *f, struct strbuf *b)
     else
         strbuf_adds(b, "\n# The service hides the passwords, so a real login checks each.\n"
                        "[auth]\n"
-                       "method = server\n"
+                       "method = server\n" INIT_FILES_NO_RULES
                        "\n# The service offers no physical replication.\n"
                        "[routing]\n"
                        "wal_stream = off\n"
@@ -153,6 +171,12 @@ void init_files_node(const struct init_facts *f, const struct init_host *h, stru
     }
 }
 
+void init_files_node_command(const struct init_facts *f, struct strbuf *b)
+{
+    init_files_shell_word(f->hooks, b);
+    strbuf_adds(b, "/node");
+}
+
 void init_files_failover(const struct init_facts *f, struct strbuf *b)
 {
     char text[VALUE_BYTES];
@@ -162,8 +186,7 @@ void init_files_failover(const struct init_facts *f, struct strbuf *b)
     if (f->sql_only)
         return;
     strbuf_init(&command, text, sizeof text);
-    init_files_shell_word(f->hooks, &command);
-    strbuf_adds(&command, "/node");
+    init_files_node_command(f, &command);
     strbuf_adds(b, "# This program starts, rewinds and copies the servers over ssh.\n");
     add_setting(b, "node_command", text);
 }

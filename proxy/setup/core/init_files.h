@@ -10,6 +10,11 @@
 /* This comment and a name take the place of a node that was removed. */
 #define INIT_FILES_REMOVED "# Do not use the name of this removed node again: "
 
+/* The lines of [auth] for a managed service. */
+#define INIT_FILES_NO_RULES                                                              \
+    "# The service hides its rules too, so whoever reaches tanist may try a password.\n" \
+    "auth_hba = off\n"
+
 /* This many bytes hold any text below. */
 enum { INIT_FILES_TEXT_MAX = 24 * 1024 };
 
@@ -37,6 +42,15 @@ void init_files_etcd(const struct init_facts *f, const char *site, struct strbuf
 
 /* Writes a URL of the host's etcd. */
 void init_files_etcd_url(const struct init_host *h, enum init_etcd_port port, struct strbuf *b);
+
+/* Writes the value of node_command that runs the shipped program. */
+void init_files_node_command(const struct init_facts *f, struct strbuf *b);
+
+/* Writes text as it stands between the quotes of a setting. */
+void init_files_quoted(const char *text, struct strbuf *b);
+
+/* Writes the keywords by which a connection string verifies the servers, each behind a space. */
+void init_files_verification(const struct init_facts *f, struct strbuf *b);
 
 /* Writes the monitor's connection string. */
 void init_files_monitor(const struct init_facts *f, struct strbuf *b);

@@ -339,19 +339,58 @@ static void explain_obstacle(const struct hba_view *v, const struct init_rule *r
     strbuf_adds(b, ". See doc/authentication.md before you move them.\n");
 }
 
-/* listen_addresses may be all that has kept a wide rule from having an effect. */
-static bool opens_addresses(const struct init_facts *f, const struct init_host *h)
+/* ---- Rules that listen_addresses has kept from having an effect ---- */
+
+/* Returns true if the command lets the server of h, or a tanist in front of it, listen everywhere. */
+static bool listens_everywhere(const struct init_facts *f, const struct init_host *h)
+{
+    if (init_facts_owns_machines(f) && !h->admits && !init_settings_listens_at(h, h->address))
+        return true;
+    return h == init_facts_primary(f) &&
+           (f->file == INIT_FILE_NONE ? !init_settings_keeps_loopback(f)
+                                      : init_settings_opens_listener(f));
+}
+
+/* Returns true if the host has an address at which its server does not listen. Unless r is NULL, the
+ * address must lie in that rule's network. */
+static bool is_deaf(const struct init_host *h, const struct init_rule *r)
 {
     char address[INIT_NAME_MAX];
-    if (f->file != INIT_FILE_NONE && (h->admits || init_settings_listens_at(h, h->address)))
-        return false;
     for (const char *p = h->machine.addresses; *p; p += strspn(p, " ")) {
         const struct slice word = {p, strcspn(p, " ")};
-        if (slice_copy(address, sizeof address, word) && !init_settings_listens_at(h, address))
+        if (slice_copy(address, sizeof address, word) && !init_settings_listens_at(h, address) &&
+            (!r || init_rule_contains(r, word) || slice_eq(r->network, "samenet")))
             return true;
         p += word.n;
     }
     return false;
+}
+
+static bool admits_strangers(const struct hba_view *v, const struct init_rule *r)
+{
+    return init_rule_method(r) != INIT_METHOD_REJECT && (v->tls || !slice_eq(r->type, "hostssl")) &&
+           !is_local(r) && !networks_contain("127.0.0.0/8", r->network) &&
+           !is_own_network(v, r->network) && !networks_contain(v->facts->clients, r->network) &&
+           !is_hidden(v->rules, r);
+}
+
+void init_hba_refusal(const struct init_facts *f, const struct init_host *h, struct strbuf *why)
+{
+    if (!init_facts_in_cluster(f, h) || !h->server.running || !listens_everywhere(f, h))
+        return;
+    const struct hba_view v = view_rules(f, h);
+    const char *list = v.rules;
+    for (struct init_rule r; init_rule_next(&list, &r);) {
+        if (!admits_strangers(&v, &r) || !(init_settings_is_local(h) || is_deaf(h, &r)))
+            continue;
+        strbuf_addf(why,
+                    "the server on %s listens only on '%s', which alone keeps out clients of \"",
+                    h->host, h->server.listen_addresses);
+        init_rule_format(&r, why);
+        strbuf_adds(why, "\". They would get in at every address. Remove that line of pg_hba.conf, "
+                         "narrow it to the network of --clients, or set listen_addresses = '*' "
+                         "yourself\n");
+    }
 }
 
 void init_hba_explain(const struct init_facts *f, struct strbuf *b)
@@ -368,7 +407,8 @@ void init_hba_explain(const struct init_facts *f, struct strbuf *b)
         if (is_local(&r) || is_own_network(&v, r.network))
             continue;
         remote = true;
-        if (!opens_addresses(f, primary) || networks_contain("127.0.0.0/8", r.network))
+        if (!listens_everywhere(f, primary) || !is_deaf(primary, NULL) ||
+            networks_contain("127.0.0.0/8", r.network))
             continue;
         strbuf_addf(b, "Warning: the server listens only on %s, but clients of \"",
                     primary->server.listen_addresses);
@@ -378,6 +418,10 @@ void init_hba_explain(const struct init_facts *f, struct strbuf *b)
     if (*f->clients && has_client_rules(&v))
         strbuf_addf(b, "pg_hba.conf has rules for %s already, so --clients adds none.\n",
                     f->clients);
+    else if (f->file == INIT_FILE_NONE && init_settings_keeps_loopback(f))
+        strbuf_adds(b,
+                    "The server listens only on the loopback, so tanist does too. To admit other "
+                    "machines, name their network with --clients.\n");
     else if (!remote && f->file == INIT_FILE_NONE)
         strbuf_adds(b, "pg_hba.conf admits no client of another machine. To admit some, add a "
                        "rule, or name their network with --clients.\n");

@@ -15,6 +15,10 @@ void init_hba_missing(const struct init_facts *f, const struct init_host *h, str
  * a paragraph. The hosts must have their INIT_TEXT_NEW_RULES. */
 void init_hba_explain(const struct init_facts *f, struct strbuf *b);
 
+/* Writes a line for each rule of h whose clients the command would let in, although listen_addresses has
+ * kept them out so far. */
+void init_hba_refusal(const struct init_facts *f, const struct init_host *h, struct strbuf *why);
+
 /* Writes logins from this machine for which the server of h must ask for a password. Each line is a
  * connection string. */
 void init_hba_probes(const struct init_facts *f, const struct init_host *h, struct strbuf *b);

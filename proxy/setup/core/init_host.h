@@ -39,6 +39,22 @@ struct init_machine {
     char certificate[INIT_VALUE_MAX];
     /* The key of that certificate has no passphrase. */
     bool certificate_usable;
+    /* The paths of that certificate and its key. */
+    char certificate_file[INIT_PATH_MAX], key_file[INIT_PATH_MAX];
+    /* The certificate that its server has, or would have after a copy: none (or only Debian's), issued
+     * (by init), signed (by an authority of the operator), or outdated and foreign for such ones that do
+     * not verify. */
+    char tls[INIT_NAME_MAX];
+    /* Its server is a replica that does not verify the primary. */
+    bool streams_unverified;
+    /* The owner of its server cannot enter the folder of tanist.conf. */
+    bool hides_folder;
+    /* It has all that this machine has of nodes-ca; this machine has a key of that authority. */
+    bool knows_nodes_authority, nodes_key;
+    /* authorized_keys has tanist's key with other limits than it should have. */
+    bool key_outdated;
+    /* init has made or copied this machine's server.crt. */
+    bool own_certificate;
     /* The server would stream with the role tanist. */
     bool streams_as_tanist;
     /* The server is a replica that undo has stopped. */
@@ -90,6 +106,8 @@ struct init_server {
     /* The role tanist exists. Its stored password is known only to a superuser. */
     bool has_role;
     char verifier[INIT_VALUE_MAX];
+    /* That role exists, and may not read the rules of pg_hba.conf. */
+    bool lacks_grants;
     bool md5_passwords;
     /* The database for the monitor's connections. */
     char database[INIT_NAME_MAX];
@@ -119,6 +137,12 @@ enum init_text {
     INIT_TEXT_OLD_LINES,
     /* What a copy of this server needs on its host, for hooks/setup. */
     INIT_TEXT_NEEDS,
+    /* The files that tanist.conf names, which a member and a server need, as hooks/setup.d/named.sh
+     * reads them. Only this machine has these two. */
+    INIT_TEXT_MEMBER_FILES,
+    INIT_TEXT_SERVER_FILES,
+    /* The paths of those that the host lacks, and that init can bring. */
+    INIT_TEXT_NEW_FILES,
     /* Reasons for a refusal, one in a line. */
     INIT_TEXT_PROBLEMS,
     INIT_TEXT_NR

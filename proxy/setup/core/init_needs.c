@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "init_conf.h"
+#include "init_links.h"
 #include "init_settings.h"
 #include "init_sites.h"
 
@@ -17,6 +18,11 @@ bool init_needs_password(const struct init_facts *f, const struct init_host *h)
 bool init_needs_role(const struct init_facts *f, const struct init_host *h)
 {
     return h == init_facts_primary(f) && !h->server.has_role;
+}
+
+bool init_needs_grants(const struct init_facts *f, const struct init_host *h)
+{
+    return h == init_facts_primary(f) && h->server.lacks_grants;
 }
 
 bool init_needs_hba(const struct init_facts *f, const struct init_host *h)
@@ -86,7 +92,46 @@ bool init_needs_needrestart_rule(const struct init_facts *f, const struct init_h
     return h->machine.lacks_needrestart_rule && !init_facts_departs(f, h);
 }
 
+/* ---- The links ---- */
+
+/* This machine's file lacks an authority of --ca, or it needs a key to sign with. */
+bool init_needs_nodes_authority(const struct init_facts *f, const struct init_host *h)
+{
+    const struct init_machine *here = &f->local.machine;
+    bool signs = false;
+    for (h = f->hosts; h < f->hosts + f->n_servers; h++)
+        signs |= init_links_issues(f, h);
+    return init_links_use_authority(f) &&
+           (!here->knows_nodes_authority || (signs && !here->nodes_key));
+}
+
+/* The servers of another manager stream as that one says. */
+bool init_needs_nodes_share(const struct init_facts *f, const struct init_host *h)
+{
+    return init_links_use_authority(f) && init_facts_owns_machines(f) && !h->machine.here &&
+           h->fate != INIT_FATE_LEAVES && (h->port || h->runs_tanist) &&
+           (!h->machine.knows_nodes_authority || init_needs_nodes_authority(f, h));
+}
+
+bool init_needs_verified_stream(const struct init_facts *f, const struct init_host *h)
+{
+    return init_facts_owns_machines(f) && init_links_verified(f) && h->machine.streams_unverified;
+}
+
+/* The step that gives access sets the limits too. */
+bool init_needs_restricting(const struct init_facts *f, const struct init_host *h)
+{
+    return h->machine.key_outdated && (!init_facts_grows(f) || !init_needs_ssh(f, h) ||
+                                       init_facts_lists(h->machine.done, "access"));
+}
+
 /* ---- The tanists ---- */
+
+bool init_needs_files(const struct init_facts *f, const struct init_host *h)
+{
+    (void)f;
+    return *init_host_text(h, INIT_TEXT_NEW_FILES);
+}
 
 bool init_needs_certificate(const struct init_facts *f, const struct init_host *h)
 {

@@ -9,6 +9,7 @@
 
 bool init_needs_password(const struct init_facts *f, const struct init_host *h);
 bool init_needs_role(const struct init_facts *f, const struct init_host *h);
+bool init_needs_grants(const struct init_facts *f, const struct init_host *h);
 bool init_needs_hba(const struct init_facts *f, const struct init_host *h);
 bool init_needs_settings(const struct init_facts *f, const struct init_host *h);
 bool init_needs_replica_restart(const struct init_facts *f, const struct init_host *h);
@@ -19,8 +20,16 @@ bool init_needs_copy(const struct init_facts *f, const struct init_host *h);
 bool init_needs_vacating(const struct init_facts *f, const struct init_host *h);
 bool init_needs_needrestart_rule(const struct init_facts *f, const struct init_host *h);
 
+/* ---- The links ---- */
+
+bool init_needs_nodes_authority(const struct init_facts *f, const struct init_host *h);
+bool init_needs_nodes_share(const struct init_facts *f, const struct init_host *h);
+bool init_needs_verified_stream(const struct init_facts *f, const struct init_host *h);
+bool init_needs_restricting(const struct init_facts *f, const struct init_host *h);
+
 /* ---- The tanists ---- */
 
+bool init_needs_files(const struct init_facts *f, const struct init_host *h);
 bool init_needs_certificate(const struct init_facts *f, const struct init_host *h);
 bool init_needs_server_certificate(const struct init_facts *f, const struct init_host *h);
 bool init_needs_host_keys(const struct init_facts *f, const struct init_host *h);

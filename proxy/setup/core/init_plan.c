@@ -1,6 +1,7 @@
 #include "init_plan.h"
 
 #include "replication/base/bug.h"
+#include "init_links.h"
 #include "init_needs.h"
 
 enum place { HERE = 1, SERVERS, REACHED_HOSTS, ALL_HOSTS };
@@ -24,6 +25,8 @@ static const struct step_rule {
         "store a random password for the role tanist"},
     [INIT_STEP_ROLE] = {GROW, SERVERS, init_needs_role, NULL,
         "create the role tanist"},
+    [INIT_STEP_GRANT] = {GROW, SERVERS, init_needs_grants, NULL,
+        "let the role tanist read the rules of pg_hba.conf"},
     [INIT_STEP_HBA] = {GROW, SERVERS, init_needs_hba, "hba",
         "add lines to pg_hba.conf"},
     [INIT_STEP_SETTINGS] = {GROW, SERVERS, init_needs_settings, NULL,
@@ -42,6 +45,16 @@ static const struct step_rule {
         "make an ssh key for tanist"},
     [INIT_STEP_VACATE] = {GROW, SERVERS, init_needs_vacating, "vacate",
         "prepare for a copy, and stop the unused server"},
+    [INIT_STEP_FILES] = {GROW, REACHED_HOSTS, init_needs_files, "files",
+        "copy files that the configuration names"},
+    [INIT_STEP_NODES_AUTHORITY] = {GROW, HERE, init_needs_nodes_authority, "nodes_found",
+        "set up the authority nodes-ca, by which the hosts verify the servers"},
+    [INIT_STEP_NODES_SHARE] = {GROW, REACHED_HOSTS, init_needs_nodes_share, "nodes_share",
+        "share nodes-ca; only a host with a tanist gets its key"},
+    [INIT_STEP_ISSUE] = {GROW, SERVERS, init_links_issues, "issue",
+        "turn TLS on in the server, with a key of its own and a certificate of nodes-ca"},
+    [INIT_STEP_STREAM] = {GROW, SERVERS, init_needs_verified_stream, "stream",
+        "let the replica verify the primary"},
     [INIT_STEP_ACCESS] = {GROW, SERVERS, init_needs_ssh, "access",
         "let tanist log in as postgres, and start the server after a reboot"},
     [INIT_STEP_HOST_KEYS] = {GROW, REACHED_HOSTS, init_needs_host_keys, "trust",
@@ -74,6 +87,8 @@ static const struct step_rule {
         "end tanist's login as postgres, and remove the sudo rule"},
     [INIT_STEP_HBA_REMOVE] = {LEAVE | UNDO, REACHED_HOSTS, init_needs_hba_removed, "unhba",
         "remove lines from pg_hba.conf"},
+    [INIT_STEP_RESTRICT] = {GROW | LEAVE, SERVERS, init_needs_restricting, "restrict",
+        "limit tanist's ssh key to the cluster's hosts"},
     [INIT_STEP_ETCD_ADD] = {GROW, REACHED_HOSTS, init_needs_etcd_added, NULL,
         "add it to etcd's members"},
     [INIT_STEP_SITE_ETCD] = {GROW, REACHED_HOSTS, init_needs_site_etcd, NULL,

@@ -11,6 +11,7 @@ enum init_step_kind {
     /* The password is stored before the role gets it, so that no interruption can lose it. */
     INIT_STEP_PASSWORD = 0,
     INIT_STEP_ROLE,
+    INIT_STEP_GRANT,
     INIT_STEP_HBA,
     INIT_STEP_SETTINGS,
     /* A replica must raise its limits before the primary does. */
@@ -21,6 +22,12 @@ enum init_step_kind {
     INIT_STEP_SERVER_CERTIFICATE,
     INIT_STEP_KEY,
     INIT_STEP_VACATE,
+    INIT_STEP_FILES,
+    /* All hosts trust an authority before a server shows its certificate. */
+    INIT_STEP_NODES_AUTHORITY,
+    INIT_STEP_NODES_SHARE,
+    INIT_STEP_ISSUE,
+    INIT_STEP_STREAM,
     INIT_STEP_ACCESS,
     /* Any member may be the leader, which makes the copies. */
     INIT_STEP_HOST_KEYS,
@@ -41,6 +48,8 @@ enum init_step_kind {
     INIT_STEP_ETCD_ERASE,
     INIT_STEP_REVOKE,
     INIT_STEP_HBA_REMOVE,
+    /* A tanist that leaves may have led until now, and one that joins may lead soon. */
+    INIT_STEP_RESTRICT,
     INIT_STEP_ETCD_ADD,
     /* The leader makes no copy at a site whose etcd does not answer. */
     INIT_STEP_SITE_ETCD,

@@ -5,6 +5,8 @@
 #include <string.h>
 
 #include "replication/base/bug.h"
+#include "init_hba.h"
+#include "init_links.h"
 #include "init_needs.h"
 #include "init_sites.h"
 
@@ -64,6 +66,12 @@ static void check_options(const struct init_facts *f, struct strbuf *why)
     if (*f->clients && !f->hosts[0].server.superuser)
         strbuf_adds(why, "--clients needs pg_hba.conf, which only a superuser may read. Leave it "
                          "out, and limit the clients by a firewall");
+    else if (*f->ca && f->sql_only)
+        strbuf_adds(why,
+                    "--ca must read the servers' certificates on their hosts. Name the authority "
+                    "as sslrootcert in the connection string, with sslmode=verify-full");
+    else if (*f->ca && f->links >= INIT_LINKS_OWN)
+        strbuf_addf(why, "%s has its own settings for TLS to the servers. Leave out --ca", f->path);
     else if (*f->site && manager)
         strbuf_addf(why, "the servers belong to %s. Leave out --site", manager);
     else if (f->members && manager)
@@ -391,9 +399,10 @@ static void check_host(const struct init_facts *f, const struct init_host *h, st
     const struct {
         bool applies;
         void (*check)(const struct init_facts *, const struct init_host *, struct strbuf *);
-    } rows[] = {{grows, check_place},   {server, check_major},      {server, check_replica},
-                {server, check_layout}, {server, check_empty_host}, {true, check_member},
-                {grows, check_etcd},    {true, check_leaving}};
+    } rows[] = {{grows, check_place},        {server, check_major},      {server, check_replica},
+                {server, check_layout},      {server, check_empty_host}, {true, check_member},
+                {grows, check_etcd},         {true, check_leaving},      {server, init_hba_refusal},
+                {server, init_links_refusal}};
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         if (rows[i].applies)
             rows[i].check(f, h, why);

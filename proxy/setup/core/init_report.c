@@ -7,6 +7,7 @@
 #include "init_conf.h"
 #include "init_files.h"
 #include "init_hba.h"
+#include "init_links.h"
 #include "init_needs.h"
 #include "init_rule.h"
 #include "init_settings.h"
@@ -48,6 +49,8 @@ static void add_lines_of(const struct init_facts *f, enum init_step_kind kind,
     strbuf_init(&lines, text, sizeof text);
     if (kind == INIT_STEP_HBA)
         add_new_rules(h, shown, b);
+    else if (kind == INIT_STEP_FILES)
+        add_indented(init_host_text(h, INIT_TEXT_NEW_FILES), shown, b);
     else if (kind == INIT_STEP_HBA_REMOVE)
         add_indented(init_host_text(h, INIT_TEXT_OLD_LINES), shown, b);
     else if (kind == INIT_STEP_CONF && f->file == INIT_FILE_NONE)
@@ -80,6 +83,10 @@ static void add_step(const struct init_facts *f, struct init_step step, struct s
         strbuf_adds(b, f->hosts[0].server.superuser ? ", a superuser" : ", a member of pg_monitor");
     else if (step.kind == INIT_STEP_CONF)
         strbuf_addf(b, " to %s", f->path);
+    else if (step.kind == INIT_STEP_RESTRICT && !f->own_hooks)
+        strbuf_adds(b, ", and to tanist's own commands");
+    else if (step.kind == INIT_STEP_NODES_AUTHORITY && *f->ca)
+        strbuf_addf(b, ", and add %s to it", f->ca);
     else if (step.kind == INIT_STEP_COPY)
         strbuf_addf(b, " (about %llu MB)", (unsigned long long)f->hosts[0].server.size_kb / 1024);
     strbuf_addc(b, '\n');
@@ -151,6 +158,10 @@ static void add_findings(const struct init_facts *f, struct strbuf *b)
         add_unnamed_replicas(f, primary->server.replicas, b);
     else if (!*primary->server.manager)
         strbuf_adds(b, "This user is no superuser. If the servers are your own, log in as one.\n");
+    if (!primary->server.superuser && f->file == INIT_FILE_NONE)
+        strbuf_adds(b, "It cannot read pg_hba.conf, so init writes auth_hba = off: whoever reaches "
+                       "tanist may try a\npassword, and the servers see only this machine's "
+                       "address. Limit the clients by a firewall.\n");
     if (manager)
         strbuf_addf(b, "Failovers are left to %s, and tanist follows them.\n", manager);
     else if (f->n_servers == 1)
@@ -166,11 +177,14 @@ static void add_findings(const struct init_facts *f, struct strbuf *b)
                "Otherwise it starts no failover, and tanist status says which lines to write.\n");
 }
 
-static void add_logins(const struct init_facts *f, struct strbuf *b)
+/* Breaks the paragraphs of `explain` into lines. */
+static void add_wrapped(const struct init_facts *f,
+                        void (*explain)(const struct init_facts *, struct strbuf *),
+                        struct strbuf *b)
 {
     enum { WIDTH = 100 };
     char *line = b->p + b->n, *space = NULL;
-    init_hba_explain(f, b);
+    explain(f, b);
     for (char *p = line; *p; p++) {
         if (*p == ' ' || *p == '\n')
             space = p;
@@ -270,7 +284,9 @@ void init_report_plan(const struct init_facts *f, const struct init_plan *p, str
         add_step(f, p->steps[i], b);
     }
     if (p->n && init_facts_grows(f) && f->hosts[0].server.superuser)
-        add_logins(f, b);
+        add_wrapped(f, init_hba_explain, b);
+    if (init_facts_grows(f))
+        add_wrapped(f, init_links_explain, b);
     for (int i = 0; i < f->n_servers && init_facts_grows(f); i++)
         if (init_needs_copy(f, &f->hosts[i]))
             add_copy_warnings(f, &f->hosts[i], b);
@@ -341,6 +357,13 @@ static void add_certificate_task(const struct init_facts *f, const struct init_p
             "  * Give clients that verify the certificate %s/server.crt as their sslrootcert,\n"
             "    or replace that file and server.key by your own.\n",
             f->folder);
+    else if (init_plan_find(p, INIT_STEP_MEMBER) && f->command != INIT_SET_UP &&
+             f->local.machine.own_certificate)
+        strbuf_addf(b,
+                    "  * A new tanist gets a self-signed certificate, unless its host has one. If "
+                    "clients verify\n"
+                    "    it, replace server.crt and server.key in %s there.\n",
+                    f->folder);
 }
 
 static void add_host_tasks(const struct init_facts *f, const struct init_host *h, struct strbuf *b)
@@ -361,6 +384,10 @@ static void add_host_tasks(const struct init_facts *f, const struct init_host *h
 
 static void add_cluster_tasks(const struct init_facts *f, struct strbuf *b)
 {
+    if (f->command == INIT_PUSH && f->own_hooks &&
+        strstr(init_host_text(&f->local, INIT_TEXT_CONF), INIT_FILES_MARK))
+        strbuf_adds(b, "  * If a new hook logs in with tanist's ssh key, run tanist init again. "
+                       "That lets the key run it.\n");
     if (f->command == INIT_REMOVE && !init_sites_exist(f) && init_sites_etcd_members(f, "") == 2)
         strbuf_adds(b, "  * Add a host or a witness. With two members of etcd, there is no "
                        "failover after the loss of one.\n");

@@ -13,6 +13,37 @@ bool init_settings_listens_at(const struct init_host *h, const char *address)
            (init_facts_lists("127.0.0.1 ::1", address) && init_facts_lists(list, "localhost"));
 }
 
+bool init_settings_is_local(const struct init_host *h)
+{
+    char name[INIT_VALUE_MAX];
+    const char *list = h->server.listen_addresses, *between = ", \t\"";
+    for (const char *p = list + strspn(list, between); *p; p += strspn(p, between)) {
+        const struct slice word = {p, strcspn(p, between)};
+        if (!slice_copy(name, sizeof name, word) ||
+            !(slice_ieq(word, "localhost") || init_facts_is_loopback(name) ||
+              (h->machine.loopback && slice_eq(word, h->name))))
+            return false;
+        p += word.n;
+    }
+    return true;
+}
+
+static bool asks_for_network(const struct init_facts *f)
+{
+    return *f->clients || (f->members && f->file != INIT_FILE_MEMBER);
+}
+
+bool init_settings_keeps_loopback(const struct init_facts *f)
+{
+    const struct init_host *primary = init_facts_primary(f);
+    return primary && init_settings_is_local(primary) && !asks_for_network(f);
+}
+
+bool init_settings_opens_listener(const struct init_facts *f)
+{
+    return f->listens_locally && asks_for_network(f);
+}
+
 static unsigned count_staying(const struct init_facts *f)
 {
     unsigned n = 0;

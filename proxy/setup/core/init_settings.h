@@ -23,4 +23,14 @@ struct init_settings init_settings_missing(const struct init_facts *f, const str
 /* Returns true if listen_addresses of the host's server covers that numeric address. */
 bool init_settings_listens_at(const struct init_host *h, const char *address);
 
+/* Returns true if the host's server takes no connection from another machine. */
+bool init_settings_is_local(const struct init_host *h);
+
+/* Returns true if a new tanist.conf listens only on the loopback: the primary does, and the operator has
+ * asked neither for clients of a network nor for members. */
+bool init_settings_keeps_loopback(const struct init_facts *f);
+
+/* Returns true if the operator asks for one of those, and tanist.conf listens only on the loopback. */
+bool init_settings_opens_listener(const struct init_facts *f);
+
 #endif

@@ -9,6 +9,7 @@ SELECT true AS running,
     EXISTS (SELECT FROM pg_roles WHERE rolname = 'tanist') AS has_role,
     coalesce((SELECT datname FROM pg_database WHERE datname = 'postgres' AND datallowconn AND rolsuper),
         current_database()) AS database,
+    current_setting('listen_addresses') AS listen_addresses,
     current_setting('ssl') = 'on' AS ssl,
     (SELECT ssl FROM pg_stat_ssl WHERE pid = pg_backend_pid()) AS encrypted
 FROM pg_roles WHERE rolname = current_user

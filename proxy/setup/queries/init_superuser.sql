@@ -7,7 +7,9 @@ SELECT (SELECT rolpassword FROM pg_authid WHERE rolname = 'tanist') AS verifier,
         FROM pg_stat_replication r JOIN pg_stat_activity a USING (pid)
         WHERE r.replay_lsn IS NOT NULL AND a.datid IS NULL) AS replicas,
     pg_tablespace_size('pg_default') / 1024 AS size_kb,
-    current_setting('listen_addresses') AS listen_addresses,
+    EXISTS (SELECT FROM pg_roles r, pg_proc p WHERE rolname = 'tanist'
+        AND proname IN ('pg_hba_file_rules', 'pg_ident_file_mappings') AND pronamespace = 'pg_catalog'::regnamespace
+        AND NOT has_function_privilege(r.oid, p.oid, 'EXECUTE')) AS lacks_grants,
     current_setting('max_wal_senders') AS wal_senders,
     current_setting('max_replication_slots') AS slots,
     current_setting('wal_level') = 'minimal' AS minimal_wal,

@@ -1,5 +1,7 @@
-# The authority that signs the certificates of etcd. Each host of etcd has its key, so that any of them can add a member. If the key is lost,
-# a second authority joins the first one in etcd-ca.crt.
+# init's authorities: etcd-ca signs the certificates of etcd, and nodes-ca those of the servers. Each member has their keys, so that any of
+# them can add a host. If a key is lost, a second authority joins the first one in its file.
+#
+# KIND is etcd, which is the default, or nodes. The certificates are in given[ETCD_CA] and given[NODES_CA].
 # shellcheck shell=bash
 
 readonly AUTHORITY='tanist etcd authority'
@@ -7,9 +9,10 @@ readonly AUTHORITY='tanist etcd authority'
 # Prints the certificates of the standard input, each in one line with | for a newline.
 split_certificates() { awk '{ printf "%s%s", $0, /^-----END/ ? "\n" : "|" }'; }
 
-# Sets `signer` to the certificate that fits this machine's key.
+# find_signer [KIND]: sets `signer_key` to the path of this machine's key, and `signer` to the certificate that fits it.
 find_signer() {
-    local ca=${given[DIR]}/etcd-ca public
+    local ca=${given[DIR]}/${1:-etcd}-ca public
+    signer_key=$ca.key
     [[ -f $ca.crt ]] && public=$(openssl pkey -in "$ca.key" -pubout 2>/dev/null) || return 1
     while IFS= read -r signer; do
         signer=${signer//|/$'\n'}
@@ -18,34 +21,39 @@ find_signer() {
     return 1
 }
 
-has_authorities() { [[ -f $1 ]] && ! grep -qvxFf "$1" <<<"${given[ETCD_CA]}"; }
+# has_authorities FILE [KIND]
+has_authorities() {
+    local kind=${2:-etcd}
+    [[ -f $1 ]] && ! grep -qvxFf "$1" <<<"${given[${kind^^}_CA]}"
+}
 
-# add_authorities FILE
+# add_authorities FILE [KIND]
 add_authorities() {
-    local text=''
-    ! has_authorities "$1" || return 0
+    local text='' kind=${2:-etcd}
+    ! has_authorities "$1" "$kind" || return 0
     [[ ! -f $1 ]] || text=$(<"$1")$'\n'
-    text=$(split_certificates <<<"$text${given[ETCD_CA]}" | awk '!seen[$0]++' | tr '|' '\n')
+    text=$(split_certificates <<<"$text${given[${kind^^}_CA]}" | awk '!seen[$0]++' | tr '|' '\n')
     put_file "$1" root 644 "$text"
 }
 
-# Two authorities with one name would be taken for each other.
+# make_authority [KIND]. Two authorities with one name would be taken for each other.
 make_authority() {
-    local key
-    ! find_signer || return 0
+    local key kind=${1:-etcd}
+    ! find_signer "$kind" || return 0
     new_key
     key=$REPLY
-    sign "$key" '' "/CN=$AUTHORITY $(openssl rand -hex 4)" "$ETCD_DAYS" basicConstraints=critical,CA:TRUE keyUsage=critical,keyCertSign
-    given[ETCD_CA]=$REPLY
-    add_authorities "${given[DIR]}/etcd-ca.crt"
-    put_file "${given[DIR]}/etcd-ca.key" root 600 "$key"
+    sign "$key" '' "/CN=${AUTHORITY/etcd/$kind} $(openssl rand -hex 4)" "$ETCD_DAYS" basicConstraints=critical,CA:TRUE keyUsage=critical,keyCertSign
+    given[${kind^^}_CA]=$REPLY
+    add_authorities "${given[DIR]}/$kind-ca.crt" "$kind"
+    put_file "${given[DIR]}/$kind-ca.key" root 600 "$key"
 }
 
+# read_authority [KIND]
 read_authority() {
-    local ca=${given[DIR]}/etcd-ca
-    given+=([ETCD_CA]='' [ETCD_CA_KEY]='')
-    [[ ! -r $ca.crt ]] || given[ETCD_CA]=$(cat "$ca.crt")
-    [[ ! -r $ca.key ]] || given[ETCD_CA_KEY]=$(cat "$ca.key")
+    local kind=${1:-etcd} ca=${given[DIR]}/${1:-etcd}-ca
+    given+=([${kind^^}_CA]='' [${kind^^}_CA_KEY]='')
+    [[ ! -r $ca.crt ]] || given[${kind^^}_CA]=$(cat "$ca.crt")
+    [[ ! -r $ca.key ]] || given[${kind^^}_CA_KEY]=$(cat "$ca.key")
 }
 
 look_at_own_authority() {

@@ -38,17 +38,6 @@ add_known_hosts() {
     write_file "$folder/known_hosts" <<<"$text"
 }
 
-is_authorized() {
-    local key
-    read -r _ key _ <<<"${given[KEY]-}"
-    [[ $key ]] && grep -sv '^#' "$(ssh_folder "$EUID")/authorized_keys" | grep -F -- "$key" >/dev/null
-}
-
-authorize_key() {
-    make_ssh_folder
-    is_authorized || add_lines "$folder/authorized_keys" "restrict ${given[KEY]%%$'\n'*}"
-}
-
 # ---- TLS ----
 
 new_key() {
@@ -67,10 +56,10 @@ alternative_names() {
     echo "subjectAltName=${list#,}"
 }
 
-# sign KEY SIGNER SUBJECT DAYS EXTENSION...: the certificate for the text KEY. SIGNER is the certificate of etcd-ca.key, or empty.
+# sign KEY SIGNER SUBJECT DAYS EXTENSION...: the certificate for the text KEY. SIGNER is what find_signer has found, or empty.
 sign() {
     local by=(-signkey /dev/fd/3)
-    [[ ! $2 ]] || by=(-CA /dev/fd/3 -CAkey "${given[DIR]}/etcd-ca.key")
+    [[ ! $2 ]] || by=(-CA /dev/fd/3 -CAkey "${signer_key:-${given[DIR]}/etcd-ca.key}")
     REPLY=$(openssl req -new -key <(echo "$1") -subj "$3" |
         openssl x509 -req "${by[@]}" -days "$4" -set_serial "0x$(openssl rand -hex 16)" -extfile <(printf '%s\n' "${@:5}") 3< <(echo "${2:-$1}"))
 }
@@ -91,6 +80,16 @@ make_server_certificate() {
     local names
     read -r -a names <<<"$HOSTNAME localhost 127.0.0.1 ${given[HOSTS]} ${given[ADDRESSES]} $(hostname -I 2>/dev/null)"
     make_pair "${given[DIR]}/server" "${given[OWNER]}" '' /CN=tanist "$SERVER_DAYS" "$(alternative_names "${names[@]}")"
+}
+
+# Sets given[server.key] and given[server.crt] to a new pair for the host, in place of this machine's.
+make_member_certificate() {
+    local names
+    read -r -a names <<<"${given[HOST]} ${given[ADDRESS]} localhost 127.0.0.1 ${given[HOSTS]} ${given[ADDRESSES]}"
+    new_key
+    given+=([server.key]=$REPLY [.copied.crt]='')
+    sign "$REPLY" '' /CN=tanist "$SERVER_DAYS" "$(alternative_names "${names[@]}")"
+    given[server.crt]=$REPLY
 }
 
 # .copied.crt tells an undo that the original is elsewhere.

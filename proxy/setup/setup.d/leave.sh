@@ -60,15 +60,12 @@ release_server() {
 
 # Another server of the cluster may stay on this machine.
 revoke_key() {
-    local key text file
     find_server
+    withdraw_certificate
     rm -f "$HOME/.tanist-upgrade-${given[PORT]}/settings"
     [[ ! $data ]] || rm -f "$data.tanist/pgpass" "$HOME/.tanist/${data//\//_}/pgpass"
     [[ " ${given[ADDRESSES]} " != *" ${given[ADDRESS]} "* ]] && is_authorized || return 0
-    read -r _ key _ <<<"${given[KEY]}"
-    file=$(ssh_folder "$EUID")/authorized_keys
-    text=$(KEY=$key awk '!($1 == "restrict" && $3 == ENVIRON["KEY"])' "$file")
-    write_file "$file" <<<"$text"
+    remove_key
 }
 
 revoke_access() {
@@ -79,6 +76,7 @@ revoke_access() {
     ((EUID != 0)) || rm -f "/etc/sudoers.d/tanist-${unit//[^[:alnum:]]/-}"
     remove_needrestart_rule "$unit"
     as_postgres revoke_key
+    [[ " ${given[ADDRESSES]} " == *" ${given[ADDRESS]} "* ]] || remove_nodes_authority
 }
 
 # ---- etcd and tanist ----
@@ -116,6 +114,8 @@ remove_ssh_key() {
 
 is_own_certificate() { [[ $(openssl x509 -in "${given[DIR]}/server.crt" -noout -issuer 2>/dev/null) =~ ^issuer=CN\ ?=\ ?tanist$ ]]; }
 
+is_made_by_init() { cmp -s "${given[DIR]}"/{server,.copied}.crt || is_own_certificate; }
+
 # An interrupted `tanist keys renew` leaves these.
 remove_unused_keys() {
     local folders=("${given[DIR]}"/.renewal.*)
@@ -127,9 +127,8 @@ remove_secrets() {
     local dir=${given[DIR]} others
     others=$(grep -sv '^\*:\*:\*:tanist:' "$dir/pgpass") || true
     if [[ $others ]]; then put_file "$dir/pgpass" "${given[OWNER]}" 600 "$others"; else rm -f "$dir/pgpass"; fi
-    if cmp -s "$dir/server.crt" "$dir/.copied.crt" || is_own_certificate; then
-        rm -f "$dir"/{server.key,server.crt,.copied.crt}
-    fi
+    if is_made_by_init; then rm -f "$dir"/{server.key,server.crt,.copied.crt}; fi
+    rm -f "$dir/nodes-ca.key"
     [[ $(look_at_own_authority) != *own_authority* ]] || rm -f "$dir"/etcd-{client,ca}.{key,crt}
     remove_unused_keys
 }
@@ -147,4 +146,5 @@ purge_tanist() {
     rm -f "$written" "$written.new"
     mv -f "$file" "$file.former"
     if has_service; then put_file "$file" root 644 "${given[PACKAGED]}"; fi
+    remove_nodes_authority
 }

@@ -100,6 +100,17 @@ expect_same_or_none() {
     [[ ! $2 || ! -e $1 || $(<"$1") == "$2" ]] || fail "$REFUSED" "${given[HOST]} has another $1 than this machine. Move it away"
 }
 
+# The files of FILES are the operator's. A host that is added to the cluster gets a key of its own for the clients.
+read_member_files() {
+    local name
+    for name in "${MEMBER_FILES[@]}"; do
+        given[$name]=''
+        [[ ${given[FILES]}$'\n' == *" ${given[DIR]}/$name"$'\n'* ]] || read_as_owner "$name" "${given[DIR]}/$name"
+    done
+    [[ ${given[OWN_KEYS]} ]] || return 0
+    if [[ ${given[server.key]} ]] && is_made_by_init; then make_member_certificate; else given+=([server.key]='' [server.crt]='' [.copied.crt]=''); fi
+}
+
 install_ssh_key() {
     make_ssh_folder
     expect_same_or_none "$folder/id_ed25519" "${given[PRIVATE_KEY]}"
@@ -114,6 +125,8 @@ install_member_files() {
     # A host may have a certificate of its own for the clients.
     [[ ! -e $dir/server.crt || ! -e $dir/server.key ]] || given+=([server.crt]='' [server.key]='' [.copied.crt]='')
     [[ ! -f $ETCD_UNIT ]] || given[etcd-ca.crt]=''
+    # Without its certificate, a key is the remainder of an interrupted call, which had another new pair.
+    [[ ! ${given[OWN_KEYS]} || ! ${given[server.crt]} || -e $dir/server.crt ]] || rm -f "$dir/server.key"
     for name in "${MEMBER_FILES[@]}"; do expect_same_or_none "$dir/$name" "${given[$name]}"; done
     for name in "${MEMBER_FILES[@]}"; do
         if [[ $name == *.crt ]]; then mode=644; else mode=600; fi

@@ -77,6 +77,7 @@ server_needs_tablespace() {
 }
 
 server_needs_tls() {
+    [[ ! $(words_of issued) ]] || return 0
     if [[ $data ]]; then [[ $(setting ssl) != on ]]; else [[ ! -r /etc/ssl/private/ssl-cert-snakeoil.key ]]; fi || return 0
     is_on_node "$1" || lacks "a certificate, but pg_hba.conf demands TLS. Put one at the primary's paths, with its key in $1"
 }

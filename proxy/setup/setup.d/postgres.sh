@@ -81,7 +81,9 @@ look_at_logins() {
     local certificate key names
     parse_conninfo "$(setting primary_conninfo)"
     [[ ${option[user]:-tanist} != tanist ]] || say streams_as_tanist yes
-    find_certificate && [[ $certificate != *snakeoil* ]] || return 0
+    find_certificate && ! is_debians "$certificate" && ! is_issued "$certificate" || return 0
+    say certificate_file "$certificate"
+    say key_file "$key"
     names=$(openssl x509 -in "$certificate" -noout -ext subjectAltName 2>/dev/null | sed -nE '2{s/^ +|DNS:|IP Address://g; p}') || return 0
     say certificate "${names:-its common name}"
     if openssl pkey -in "$key" -passin pass: -noout 2>/dev/null; then say certificate_usable yes; fi
@@ -136,7 +138,7 @@ end_start_at_boot() {
 
 admit_tanist() {
     need_server
-    authorize_key
+    restrict_key
     end_start_at_boot
 }
 

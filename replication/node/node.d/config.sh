@@ -10,7 +10,7 @@ readonly FITTED='listen_addresses|log_directory|ssl|ssl_[a-z_]+_file'
 # initdb and pg_createcluster write these lines.
 readonly PACKAGED="($OF_HOST|dynamic_shared_memory_type|(log_)?timezone|datestyle|lc_[a-z]+|default_text_search_config|ssl) = .*|\
 max_connections = 100|shared_buffers = 128MB|max_wal_size = 1GB|min_wal_size = 80MB|autovacuum_worker_slots = 16|include_dir = 'conf.d'|\
-ssl_(cert|key)_file = '.*snakeoil.*'|log_line_prefix = '%m \[%p\] %q%u@%d '"
+ssl_(cert|key)_file = '.*(snakeoil.*|/tanist-server[.]pem)'|log_line_prefix = '%m \[%p\] %q%u@%d '"
 readonly BROUGHT='00-tanist-primary.conf' NAMED_FILES_MAX=100
 
 # ---- Files ----
@@ -52,7 +52,8 @@ fit_addresses() {
 # A relative path leads into the data directory, which is copied.
 is_on_node() { [[ $1 != /* || -r $1 ]]; }
 
-# Changes in `offered` what would keep the server from starting here. Sets `authorities`, the settings whose files have to be brought.
+# fit_settings LINES: changes in `offered` what would keep the server from starting here. Sets `authorities`, the settings whose files have to
+# be brought. If LINES, the node's settings, name a certificate, that stays, and `needless_key` is the primary's key.
 fit_settings() {
     local name key
     authorities=()
@@ -61,7 +62,12 @@ fit_settings() {
     for name in ssl_{ca,crl,dh_params}_file; do
         is_on_node "${offered[$name]-}" || { authorities+=("$name") && offered[$name]=${config%/*}/tanist-$name.pem; }
     done
-    key=${offered[ssl_key_file]-}
+    key=${offered[ssl_key_file]-} needless_key=''
+    if grep '^ssl_cert_file[ =]' <<<"$1" | grep -v snakeoil >/dev/null; then
+        needless_key=${key:-server.key}
+        unset 'offered[ssl_key_file]' 'offered[ssl_cert_file]'
+        return
+    fi
     if is_on_node "$key" && is_on_node "${offered[ssl_cert_file]-}"; then return; fi
     [[ ${offered[ssl]-off} == off ]] || notes+=("the primary's private key $key is not copied. Give the node a certificate, in $config")
     unset 'offered[ssl]' 'offered[ssl_key_file]' 'offered[ssl_cert_file]'
@@ -84,9 +90,10 @@ choose_settings() {
     while IFS= read -r value; do
         [[ ! $value =~ ^([[:alnum:]_.]+)\|(.*)$ ]] || offered[${BASH_REMATCH[1]}]=${BASH_REMATCH[2]}
     done <<<"$rows"
-    fit_settings
     for file in "${config%/*}"/conf.d/*.conf; do [[ $file == */$BROUGHT ]] || files+=("$file"); done
-    own=$(awk 1 "${files[@]}" | active_lines | grep -vxE "$PACKAGED") || true
+    own=$(awk 1 "${files[@]}" | active_lines)
+    fit_settings "$own"
+    own=$(grep -vxE "$PACKAGED" <<<"$own") || true
     for name in "${!offered[@]}"; do
         value=${offered[$name]}
         [[ $value =~ ^([0-9]+([kMG]B)?|[a-z]+)$ ]] || value="'$value'"
@@ -224,6 +231,13 @@ bring_rules() {
     fi
 }
 
+# drop_needless_key COPY: pg_basebackup also copies a private key that lies in the primary's data directory.
+drop_needless_key() {
+    local key=${needless_key-} place
+    if [[ $key == /* ]] && place=$(sql 'SHOW data_directory' 2>/dev/null); then key=${key#"$place"/}; fi
+    [[ ! $key || $key == /* || $key == *..* || -e $data/$key ]] || rm -f "$1/$key"
+}
+
 # bring_config COPY. It comes last before the swap: the package's cluster must not run with the primary's archive_command.
 bring_config() {
     takes_config || return 0
@@ -231,4 +245,5 @@ bring_config() {
     bring_rules hba
     bring_settings
     fit_altered_settings "$1"
+    drop_needless_key "$1"
 }
