@@ -6,7 +6,7 @@ tanist - replication middleware for PostgreSQL: one port in front of a primary a
 
 # SYNOPSIS
 
-*tanist* *init* _primary_ [_host_]... [*--clients* _network_] [*--members*] [*--witness* _host_] [*--cluster* _name_] [*--dry-run*] [*--yes*] [*-c* _file_]
+*tanist* *init* _primary_ [_host_]... [*--clients* _network_] [*--ca* _file_] [*--members*] [*--witness* _host_] [*--cluster* _name_] [*--dry-run*] [*--yes*] [*-c* _file_]
 
 *tanist* *host* *add* [*--witness*] _host_|*replace* _old_ [_new_]|*remove* _host_... [*--dry-run*] [*--yes*] [*-c* _file_]
 
@@ -227,6 +227,11 @@ missing. The exit code is 4 if it refuses, 1 if a step fails, and 3 if you must 
 
 *--clients* _network_
 	Lets all roles log in from this network with their passwords, unless pg_hba.conf admits a client from there already.
+	Without it and *--members*, tanist listens only on the loopback if the server does.
+
+*--ca* _file_
+	Names the authority that has signed the servers' certificates, so that the links to them can be verified. A server that
+	has none, or only Debian's, gets one from *init*. *host add* and *host replace* take this option too.
 
 *--members*
 	Runs a tanist and an etcd member on each of three to nine hosts. Install both packages there first.
