@@ -8,8 +8,10 @@ use TanistCluster;
 use Tanist;
 use TestEnv qw($top eventually_ok poll_until);
 use Wire;
+use Digest::SHA qw(hmac_sha256);
 use HTTP::Tiny;
 use IPC::Run ();
+use MIME::Base64 qw(decode_base64 encode_base64);
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils qw(append_to_file slurp_file);
 use Test::More;
@@ -83,9 +85,24 @@ subtest 'pg_cancel_backend() and pg_terminate_backend() reach another member' =>
     $cluster = ($cluster ^ $_) * 16_777_619 % 2**32 for unpack 'C*', 'prod';
     my $role     = $c->sql('pg1', q(SELECT 'app'::regrole::oid));
     my $unsigned = as_proxy($by_login);
-    $unsigned->send_raw(Wire::request(Wire::CANCEL_REQUEST(), pack('NCNNx32', $pid + 2**31, 3, $cluster, $role)));
+    $unsigned->send_raw(Wire::request(Wire::CANCEL_REQUEST(), pack('NCNNx48', $pid + 2**31, 3, $cluster, $role)));
     $unsigned->result;
     is($target->value('SELECT 1'), 1, 'a signal with a wrong signature does nothing');
+
+    my $keys   = $etcd->ask('m1', '/v3/kv/range', { key => encode_base64('/tanist/', ''), range_end => encode_base64('/tanist0', '') });
+    my %secret = map { decode_base64($_->{value} // '') =~ /^member\ (\w+)\n .* ^note\.secret\ (\w+)/msx ? ($1 => $2) : () } @{ $keys->{kvs} };
+    my $search = sub {
+        my ($signed_for, $serial) = @_;
+        my $key = pack 'CNNQ>Q>', 1, $cluster, 0, 7, $serial;
+        my $w   = as_proxy($by_login);
+        $w->send_raw(Wire::request(Wire::CANCEL_REQUEST(), pack('N', $pid + 2**31) . $key . hmac_sha256(pack('N', $pid) . $key, $secret{$signed_for})));
+        $w->closed_in($TestEnv::timeout);
+        return unpack('N', $w->{in}) // 'nothing';
+    };
+    is($search->('stays',    1), 'nothing', 'nor does one that was signed for another member');
+    is($search->('by_login', 1), $role,     'a signed request is answered');
+    is($search->('by_login', 1), 'nothing', 'only once');
+    is($search->('by_login', 2), $role,     'and the next one again');
 
     $target->send_message('Q', Wire::cstr('SELECT pg_sleep(30)'));
     poll_until(sub { $c->sql('pg1', q(SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep')) });

@@ -14,6 +14,7 @@
 #include "replication/base/table.h"
 #include "replication/service/member_secrets.h"
 #include "proxy/core/cancel_key.h"
+#include "proxy/core/once.h"
 #include "proxy/core/peer_addresses.h"
 #include "proxy/net/oneshot.h"
 #include "proxy/net/fdpass.h"
@@ -21,6 +22,10 @@
 #include "proxy/wire/startup.h"
 
 enum { SENDERS_MAX = 256, TIMEOUT_MS = 5000, ADDRESS_MAX = 256, SIGNED_KEY_MAX = 32 };
+
+/* A seal is a stamp, and then the signature. */
+enum { STAMP_BYTES = 8 + 8 };
+static_assert(MEMBERS_SEAL_BYTES == STAMP_BYTES + CRYPTO_KEY);
 
 /* A cancel request goes to every peer, so a peer that has vanished delays each request by this
  * time. */
@@ -34,6 +39,11 @@ struct members {
     int old_process;
     /* These hexadecimal digits never change. */
     char secret[CRYPTO_KEY + 1];
+    /* That of our last signed request. */
+    struct once_stamp stamp;
+    /* The requests that were signed with our secret. Workers take them under the mutex. */
+    uv_mutex_t mutex;
+    struct once taken;
     /* Set by members_close. */
     void (*closed)(void *arg);
     void *closed_arg;
@@ -68,7 +78,16 @@ struct members *members_new(struct loop *l, struct table *(*rows)(void *arg), vo
     struct members *m = crypto_random(&random, sizeof(random)) < 0 ? NULL : calloc(1, sizeof(*m));
     if (!m)
         return NULL;
-    *m = (struct members){.loop = l, .rows = rows, .arg = arg, .old_process = -1};
+    if (crypto_random(&m->stamp.sender, sizeof(m->stamp.sender)) < 0 ||
+        uv_mutex_init(&m->mutex) != 0) {
+        free(m);
+        return NULL;
+    }
+    /* The memory of `taken` costs nothing until it is written to. */
+    m->loop = l;
+    m->rows = rows;
+    m->arg = arg;
+    m->old_process = -1;
     list_init(&m->senders);
     for (int i = 0; i < CRYPTO_KEY; i++)
         m->secret[i] = "0123456789abcdef"[random.b[i] % 16];
@@ -288,28 +307,45 @@ void members_announce(const struct members *m, struct manager *manager)
     member_secrets_announce(manager, m->secret);
 }
 
-static bool sign_request(const char *secret, const struct members_cancel *k, uint8_t *signature)
+static void put_be64(uint8_t *p, uint64_t value)
+{
+    put_be32(p, (uint32_t)(value >> 32));
+    put_be32(p + 4, (uint32_t)value);
+}
+
+static uint64_t be64(const uint8_t *p)
+{
+    return (uint64_t)be32(p) << 32 | be32(p + 4);
+}
+
+static bool sign_request(const char *secret, const struct members_cancel *k, const uint8_t *stamp,
+                         uint8_t *signature)
 {
     struct crypto_key key;
-    uint8_t text[4 + SIGNED_KEY_MAX];
+    uint8_t text[4 + SIGNED_KEY_MAX + STAMP_BYTES];
     BUG_ON(k->key_len > SIGNED_KEY_MAX);
     if (!secret || strlen(secret) != sizeof(key.b))
         return false;
     memcpy(key.b, secret, sizeof(key.b));
     put_be32(text, k->pid);
     memcpy(text + 4, k->key, k->key_len);
-    return crypto_hmac(&key, text, 4 + k->key_len, signature) == 0;
+    memcpy(text + 4 + k->key_len, stamp, STAMP_BYTES);
+    return crypto_hmac(&key, text, 4 + k->key_len + STAMP_BYTES, signature) == 0;
 }
 
 void members_signal(struct members *m, const struct manager *manager,
                     const struct members_cancel *k, void (*done)(void *arg), void *arg)
 {
-    uint8_t key[SIGNED_KEY_MAX + CRYPTO_KEY];
+    uint8_t key[SIGNED_KEY_MAX + MEMBERS_SEAL_BYTES];
     struct members_cancel with_signature = *k;
     BUG_ON(k->key_len > SIGNED_KEY_MAX);
     memcpy(key, k->key, k->key_len);
+    uint8_t *stamp = key + k->key_len;
+    m->stamp.serial++;
+    put_be64(stamp, m->stamp.sender);
+    put_be64(stamp + 8, m->stamp.serial);
     with_signature.key = key;
-    with_signature.key_len += CRYPTO_KEY;
+    with_signature.key_len += MEMBERS_SEAL_BYTES;
     struct request *r = request_new(m, &with_signature, done, arg);
     if (!r)
         return;
@@ -317,18 +353,23 @@ void members_signal(struct members *m, const struct manager *manager,
     for (int i = 0; t && i < table_n_rows(t); i++) {
         const char *address = table_value(t, i, "address");
         if (address && members_number(table_value(t, i, "member")) == k->number &&
-            sign_request(table_value(t, i, "secret"), k, key + k->key_len))
+            sign_request(table_value(t, i, "secret"), k, stamp, stamp + STAMP_BYTES))
             send_to(m, address, r, start_to_member);
     }
     table_free(t);
     release(r);
 }
 
-bool members_verify(const struct members *m, const struct members_cancel *k,
-                    const uint8_t *signature)
+bool members_accept(struct members *m, const struct members_cancel *k, const uint8_t *seal)
 {
     uint8_t right[CRYPTO_KEY];
-    return sign_request(m->secret, k, right) && crypto_equal(right, signature, sizeof(right));
+    if (!sign_request(m->secret, k, seal, right) ||
+        !crypto_equal(right, seal + STAMP_BYTES, sizeof(right)))
+        return false;
+    uv_mutex_lock(&m->mutex);
+    const bool is_new = once_take(&m->taken, (struct once_stamp){be64(seal), be64(seal + 8)});
+    uv_mutex_unlock(&m->mutex);
+    return is_new;
 }
 
 void members_set_old_process(struct members *m, int fd)
@@ -340,6 +381,8 @@ void members_set_old_process(struct members *m, int fd)
 
 void members_free(struct members *m)
 {
+    if (m)
+        uv_mutex_destroy(&m->mutex);
     free(m);
 }
 

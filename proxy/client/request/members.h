@@ -59,12 +59,13 @@ void members_cancel(struct members *m, const struct members_cancel *k, void (*do
 
 /* Gives the other members our secret, through etcd. */
 void members_announce(const struct members *m, struct manager *manager);
+enum { MEMBERS_SEAL_BYTES = 48 };
 /* Like members_cancel, but only to the other members with k->number. Behind the key, of at most 32
- * bytes, each gets an HMAC of the process id and the key, made with its own secret. */
+ * bytes, each gets a seal: a stamp (core/once.h), and an HMAC of the process id, the key and the
+ * stamp, made with its own secret. Each process has a new secret, so a seal fits no other. */
 void members_signal(struct members *m, const struct manager *manager,
                     const struct members_cancel *k, void (*done)(void *arg), void *arg);
-/* Returns true if the 32 bytes of the signature are that HMAC with our secret. Any thread. */
-bool members_verify(const struct members *m, const struct members_cancel *k,
-                    const uint8_t *signature);
+/* Returns true if the seal was made with our secret, and comes for the first time. Any thread. */
+bool members_accept(struct members *m, const struct members_cancel *k, const uint8_t *seal);
 
 #endif

@@ -197,8 +197,8 @@ bool signals_receive(struct client *c, uint32_t pid, const struct cancel_key *ke
 {
     const struct members_cancel request = {
         .pid = pid & ~KEY_PID_PASSED_ON, .key = key->bytes, .key_len = PAYLOAD_BYTES};
-    if (key->len != PAYLOAD_BYTES + CRYPTO_KEY ||
-        !members_verify(c->w->proxy->members, &request, key->bytes + PAYLOAD_BYTES))
+    if (key->len != PAYLOAD_BYTES + MEMBERS_SEAL_BYTES ||
+        !members_accept(c->w->proxy->members, &request, key->bytes + PAYLOAD_BYTES))
         return false;
     struct signal *s = signal_from(c, request.pid);
     if (!s)
