@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "replication/base/guarded_open.h"
 #include "replication/base/map.h"
 #include "replication/base/str.h"
 
@@ -41,7 +42,7 @@ const char *auth_file_first_secret(const struct auth_file *f)
 
 static struct auth_file *read_text(const char *path, struct conf_diags *diags)
 {
-    FILE *in = fopen(path, "r");
+    FILE *in = guarded_fopen(path);
     struct stat st = {0};
     struct auth_file *f = NULL;
     /* A buffer of stdio would be freed without being wiped. */

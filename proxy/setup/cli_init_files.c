@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "replication/base/bug.h"
+#include "replication/base/guarded_open.h"
 #include "replication/pg/passfile.h"
 #include "proxy/conf/system_paths.h"
 #include "proxy/setup/core/init_files.h"
@@ -86,7 +87,7 @@ bool cli_init_locate(struct cli_init *in)
 
 bool cli_init_read(const char *path, char text[CLI_INIT_FILE_MAX])
 {
-    FILE *file = fopen(path, "re");
+    FILE *file = guarded_fopen(path);
     text[0] = '\0';
     if (!file)
         return errno == ENOENT || cli_init_fail("cannot read %s: %s", path, strerror(errno));

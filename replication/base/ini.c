@@ -9,6 +9,7 @@
 
 #include "err.h"
 #include "file_stamps.h"
+#include "guarded_open.h"
 #include "ini_private.h"
 #include "str.h"
 
@@ -267,7 +268,7 @@ void ini_read_string(const char *name, const char *text, size_t n, const struct 
 /* The whole file, at most INI_FILE_BYTES_MAX; NULL with errno set (EFBIG when longer). Returns owned. */
 static char *slurp(const char *path, size_t *n)
 {
-    FILE *f = fopen(path, "re");
+    FILE *f = guarded_fopen(path);
     if (!f)
         return NULL;
     char *text = malloc(INI_FILE_BYTES_MAX + 1);

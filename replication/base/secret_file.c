@@ -8,6 +8,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "guarded_open.h"
+
 enum { COPY_BYTES_MAX = 1024 * 1024 };
 
 const char *secret_file_mode_advice(mode_t mode, bool group_readable)
@@ -43,7 +45,7 @@ static int read_first_line(int fd, const char *path, char *out, size_t cap, stru
 int secret_file_line(const char *path, bool group_readable, char *out, size_t cap, struct err *e)
 {
     struct stat st;
-    const int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    const int fd = guarded_open(path, O_RDONLY | O_NONBLOCK);
     int rc;
     if (fd < 0 || fstat(fd, &st) != 0)
         rc = err_errno(e, errno, "cannot read \"%.150s\"", path);
@@ -73,7 +75,7 @@ static int copy_to_memory(int from, size_t size)
 int secret_file_private_copy(const char *path)
 {
     struct stat st;
-    const int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    const int fd = guarded_open(path, O_RDONLY | O_NONBLOCK);
     if (fd < 0)
         return -1;
     const bool needs_copy =

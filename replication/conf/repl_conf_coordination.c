@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "replication/base/guarded_open.h"
 #include "replication/base/str.h"
 
 #define ROW(member)                                                        \
@@ -143,7 +144,7 @@ int coordination_password(const struct coordination_conf *c,
         password[0] = '\0';
         return 0;
     }
-    FILE *f = fopen(c->password_file, "re");
+    FILE *f = guarded_fopen(c->password_file);
     if (!f)
         return err_errno(e, errno, "cannot be read: \"%.150s\"", c->password_file);
     /* A buffer of stdio would be freed without being wiped. */

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 
 #include "replication/base/file_stamps.h"
+#include "replication/base/guarded_open.h"
 #include "replication/base/secret_file.h"
 #include "replication/base/str.h"
 
@@ -62,7 +63,7 @@ const char *passfile_problem(const char *path, bool group_readable, char *out, s
 {
     char text[PASSFILE_BYTES_MAX];
     struct stat st;
-    FILE *f = fopen(path, "re");
+    FILE *f = guarded_fopen(path);
     if (!f || fstat(fileno(f), &st) != 0) {
         (void)snprintf(out, cap, "cannot read \"%.200s\": %s", path, strerror(errno));
         if (f)
@@ -142,7 +143,7 @@ void passfile_read(const char *path, const struct passfile_login *login,
     char text[PASSFILE_BYTES_MAX], *rest = NULL;
     const char *first = NULL;
     struct stat st;
-    FILE *f = fopen(path, "re");
+    FILE *f = guarded_fopen(path);
     out->n = 0;
     if (!f)
         return;

@@ -42,4 +42,21 @@ replace_conf
 END
 is(slurp_file("$dir/stage.former"), "old\n", 'that copy has the former text');
 
+subtest 'root follows no link that another user can have made' => sub {
+    plan skip_all => 'no user namespaces' if system('unshare -r true 2>/dev/null') != 0;
+    mkdir "$dir/$_" or die "$_: $!\n" for qw(open private);
+    chmod 0777, "$dir/open";
+    symlink "$dir/private", "$dir/$_" or die "$_: $!\n" for qw(open/link link);
+    my $as_root = sub {
+        my ($commands) = @_;
+        IPC::Run::run([ qw(unshare -r bash -c), qq(dir=\$1; for part in "\${\@:2}"; do . "\$part"; done; $commands), 'bash', $dir, @parts ], '>&', \my $out);
+        return ($? >> 8) . " $out";
+    };
+    like($as_root->('put_file "$dir/open/link/new/key" root 600 x'), qr{\A1 root does not follow the link \Q$dir\E/open/link}, 'one in a folder of others');
+    ok(!-e "$dir/private/new", 'nothing is made behind it');
+    is($as_root->('put_file "$dir/link/new/key" root 640 x && stat -c %a "$dir/private/new/key"'), "0 640\n", 'but its own');
+    like($as_root->('given=([HOST]= [OWNER]=tanist [DIR]=$dir/open [CONF_FILE]=$dir/open/tanist.conf); expect_folder_of_root'),
+        qr/\A77 .*others than root may change/, 'it refuses a configuration in a folder of others');
+};
+
 done_testing();

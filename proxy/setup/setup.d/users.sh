@@ -14,6 +14,7 @@ cd / || exit 1
 program_of() {
     printf '%s\n' "$library"
     declare -p library given
+    echo expect_folder_of_root
     printf '%q ' "$@"
     echo '# end'
 }
@@ -47,12 +48,48 @@ has_systemd() { [[ -d /run/systemd/system ]]; }
 ssh_folder() { echo "$(getent passwd "$1" | cut -d : -f 6)/.ssh"; }
 make_folder() { (umask 022 && mkdir -p "$1"); }
 
-# put_file FILE OWNER[:GROUP] MODE TEXT: all of it or nothing, durably.
+# enter_folder FOLDER [LINKS]: makes it, and changes to it. Root goes name by name, and follows only its own links in its own folders.
+enter_folder() {
+    local name names before target
+    ((UID == 0)) || { make_folder "$1" && cd "$1"; return; }
+    [[ $1 != /* ]] || cd / || return
+    IFS=/ read -r -a names <<<"$1"
+    for name in "${names[@]}"; do
+        [[ $name && $name != . ]] || continue
+        before=${PWD%/}
+        if [[ -L $name ]]; then
+            target=$(find . -maxdepth 0 -user 0 ! -perm /022 -exec find "./$name" -maxdepth 0 -user 0 -printf %l \;) || return
+            [[ $target && ${2:-0} -lt 40 ]] || { echo "root does not follow the link $before/$name, which another user can have made" >&2 && return 1; }
+            enter_folder "$target" $((${2:-0} + 1)) || return
+        else
+            { [[ -d $name ]] || make_folder "./$name"; } && cd -P "./$name" && [[ $name == .. || $(pwd -P) == "$before/$name" ]] || return
+        fi
+    done
+}
+
+# put_file FILE OWNER[:GROUP] MODE TEXT: all of it or nothing, durably. The new file is changed through its descriptor, because the
+# folder's owner could put a link in its place.
 put_file() {
     local new='' owner=$2
     [[ $owner == *:* ]] || owner+=:
-    make_folder "${1%/*}" && new=$(mktemp "${1%/*}/.tanist.XXXXXX") && printf '%s\n' "$4" >"$new" && chmod "$3" "$new" &&
-        { ((EUID != 0)) || chown -h "$owner" "$new"; } && sync "$new" && mv -fT "$new" "$1" && sync "${1%/*}" || fail_to_write "$1" "$new"
+    new=$(mktemp -u .tanist.XXXXXXXXXXXX) && (
+        set -C
+        enter_folder "${1%/*}/" && { printf '%s\n' "$4" >&3 && chmod "$3" /dev/fd/3 && { ((EUID != 0)) || chown "$owner" /dev/fd/3; } &&
+            sync /dev/fd/3; } 3>"$new" && mv -fT "$new" "./${1##*/}" && sync .
+    ) || fail_to_write "$1" "${new:+${1%/*}/$new}"
+}
+
+# Root reads and replaces the files beside the service's configuration, so that user must not be able to put a link there.
+expect_folder_of_root() {
+    local path folders=() open
+    [[ $UID == 0 && ${given[OWNER]} == tanist ]] || return 0
+    for path in "${given[CONF_FILE]}" "$(realpath -m "${given[CONF_FILE]}")"; do
+        while path=${path%/*} && [[ $path ]]; do [[ ! -d $path ]] || folders+=("$path/"); done
+    done
+    open=$(guarded 0 find / "${folders[@]}" -maxdepth 0 \( ! -user 0 -o -perm /022 ! -perm -1000 \) -print -quit)
+    [[ ! $open ]] || fail "$REFUSED" "others than root may change $open${given[HOST]:+ on ${given[HOST]}}. Run: chown root $open && chmod go-w $open"
+    [[ ! -d ${given[DIR]} ]] || open=$(guarded 0 find "${given[DIR]}/" -type l ! -user 0 -print -quit)
+    [[ ! $open ]] || fail "$REFUSED" "root does not follow the link $open${given[HOST]:+ on ${given[HOST]}}, which another user has made. Check it, and make it again as root"
 }
 
 # add_lines FILE TEXT: appends the lines that the file lacks.
