@@ -12,7 +12,9 @@ int64_t action_order_key(const struct action *a)
     if (a->kind == FX_FENCE || a->kind == FX_UNFENCE || a->kind == FX_UNFENCE_NEW)
         return FENCE_KEY;
     const bool sets_names = a->kind == FX_SET_SYNC || (a->kind == FX_PROMOTE && a->counted);
-    return sets_names || a->kind == FX_REPOINT || a->kind == FX_STOP_RECEIVER ? REPLICATION_KEY : 0;
+    const bool sets_conninfo =
+        a->kind == FX_REPOINT || a->kind == FX_STOP_RECEIVER || a->kind == FX_RAISE_TLS;
+    return sets_names || sets_conninfo ? REPLICATION_KEY : 0;
 }
 
 bool action_order_cancels(const struct action *later, const struct action *earlier)

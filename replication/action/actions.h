@@ -50,6 +50,7 @@ struct action {
     bool blocks_commits;                    /* FENCE: with core/decide/fence_list.h */
     bool archive; /* STOP_RECEIVER: cut off the archive as well; REPOINT: leave it cut off */
     char command[ACTION_CONNINFO_MAX]; /* hooks: the operator's command */
+    char tls[ACTION_CONNINFO_MAX];     /* RAISE_TLS: the keywords */
     char result[16];                   /* NOTIFY: how the run ended; REJOIN: is a rewind needed */
     uint64_t epoch;
     uint32_t

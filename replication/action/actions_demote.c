@@ -5,6 +5,7 @@
 
 #include "replication/base/str.h"
 #include "replication/core/conninfo.h"
+#include "replication/core/sslmode.h"
 
 /* The old primary of a switchover. With demote = sql it is asked, in SQL, to restart itself as a replica of the candidate. */
 
@@ -34,6 +35,22 @@ static enum actions_verdict alter(struct actions_run *r, const char *setting, co
     strbuf_addf(&b, "ALTER SYSTEM SET %s = ", setting);
     strbuf_add_sql_literal(&b, value);
     return b.truncated ? STEP_FAIL : STEP_SQL;
+}
+
+/* The node takes the candidate's login, but keeps its own TLS if that is stricter. */
+static enum actions_verdict alter_login(struct actions_run *r, const struct pgresult *prev)
+{
+    char raised[sizeof(r->kept)];
+    const char *own = pgresult_rows(prev) == 1 ? pgresult_text(prev, 0, 0) : NULL;
+    const struct protection mine = sslmode_protection(own), theirs = sslmode_protection(r->kept);
+    if (mine.mode < SSLMODE_REQUIRE || mine.mode < theirs.mode || !sslmode_is_weaker(theirs, mine))
+        return alter(r, "primary_conninfo", r->kept);
+    const enum actions_verdict v =
+        conninfo_with_tls(r->kept, own, raised, sizeof(raised), &r->err) == 0
+            ? alter(r, "primary_conninfo", raised)
+            : STEP_FAIL;
+    explicit_bzero(raised, sizeof(raised));
+    return v;
 }
 
 static void assign(struct strbuf *b, const char *name, const char *value)
@@ -141,19 +158,22 @@ enum actions_verdict actions_demote_step(struct actions_run *r, const struct pgr
     case 2: /* at the old primary */
         return actions_step_quiet(r);
     case 3:
-        return alter(r, "primary_conninfo", r->kept);
-    case 4: /* its slot is made when it is pointed at the new primary for good */
+        str_copy(r->sql, sizeof(r->sql), ACTIONS_READ_CONNINFO);
+        return STEP_SQL;
+    case 4:
+        return alter_login(r, prev);
+    case 5: /* its slot is made when it is pointed at the new primary for good */
         return alter(r, "primary_slot_name", "");
-    case 5:
+    case 6:
         str_copy(r->sql, sizeof(r->sql), "ALTER SYSTEM RESET default_transaction_read_only");
         return STEP_SQL;
-    case 6:
+    case 7:
         str_copy(r->sql, sizeof(r->sql),
                  "SELECT setting, pg_catalog.current_setting('data_directory'), "
                  "pg_catalog.current_setting('archive_mode') "
                  "FROM pg_catalog.pg_config WHERE name = 'BINDIR'");
         return STEP_SQL;
-    case 7:
+    case 8:
         return restart(r, prev);
     default:
         return STEP_DONE;

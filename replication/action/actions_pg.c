@@ -8,6 +8,7 @@
 #include "advisory_lock.h"
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
+#include "replication/core/conninfo.h"
 #include "replication/core/control_session.h"
 #include "fencing_lock.h"
 
@@ -318,6 +319,13 @@ static void start_hook(struct actions_run *r)
     struct hook_spec spec = {.command = w->command, .timeout = w->timeout, .grace = HOOK_GRACE};
     for (size_t i = 0; i < ARRAY_LEN(env); i++)
         spec.env[i] = env[i];
+    char tls[ACTION_CONNINFO_MAX + 32] = "TANIST_MONITOR_TLS=";
+    const size_t at = strlen(tls);
+    spec.env[ARRAY_LEN(env)] = tls;
+    if (conninfo_with_tls("", w->node.conninfo, tls + at, sizeof(tls) - at, &r->err) != 0) {
+        run_end(r);
+        return;
+    }
     r->hook = hook_start(r->owner->loop, &spec, on_hook_done, r, &r->err);
     if (!r->hook)
         run_end(r);

@@ -87,7 +87,7 @@ static enum actions_verdict step_checkpoint(struct actions_run *r, const struct 
     }
 }
 
-/* r->sql = ALTER SYSTEM SET primary_conninfo = the rewritten one. */
+/* r->sql = ALTER SYSTEM SET primary_conninfo = the rewritten one. Without `to`, only its TLS changes. */
 static enum actions_verdict alter_conninfo(struct actions_run *r, const struct pgresult *prev,
                                            const struct conninfo_place *to)
 {
@@ -99,7 +99,8 @@ static enum actions_verdict alter_conninfo(struct actions_run *r, const struct p
                 "primary_conninfo cannot be read: the role needs pg_read_all_settings");
         return STEP_FAIL;
     }
-    if (conninfo_repoint(old, to, conninfo, sizeof(conninfo), &r->err) != 0)
+    if ((to ? conninfo_repoint(old, to, conninfo, sizeof(conninfo), &r->err)
+            : conninfo_with_tls(old, r->what.tls, conninfo, sizeof(conninfo), &r->err)) != 0)
         return STEP_FAIL;
     strbuf_init(&b, r->sql, sizeof(r->sql));
     strbuf_adds(&b, "ALTER SYSTEM SET primary_conninfo = ");
@@ -151,6 +152,22 @@ static enum actions_verdict step_repoint(struct actions_run *r, const struct pgr
         strbuf_add_sql_literal(&b, r->what.slot);
         return STEP_SQL;
     case 6:
+        return sql(r, "SELECT pg_catalog.pg_reload_conf()");
+    default:
+        return STEP_DONE;
+    }
+}
+
+static enum actions_verdict step_raise_tls(struct actions_run *r, const struct pgresult *prev)
+{
+    switch (r->at++) {
+    case 0:
+        return actions_step_quiet(r);
+    case 1:
+        return sql(r, ACTIONS_READ_CONNINFO);
+    case 2:
+        return alter_conninfo(r, prev, NULL);
+    case 3:
         return sql(r, "SELECT pg_catalog.pg_reload_conf()");
     default:
         return STEP_DONE;
@@ -343,6 +360,8 @@ actions_step_fn actions_sql_step(enum failover_effect_kind kind)
         return step_set_sync;
     case FX_REPOINT:
         return step_repoint;
+    case FX_RAISE_TLS:
+        return step_raise_tls;
     case FX_CHECKPOINT:
         return step_checkpoint;
     case FX_WITNESS:

@@ -443,6 +443,7 @@ static void do_effect(struct cluster *c, const struct failover_effect *fx)
     case FX_CLEAR_TARGET:
     case FX_END_READERS:
     case FX_RESET_WITNESS:
+    case FX_RAISE_TLS:
     case FX_SLOTS:
     case FX_NR:
         break;

@@ -144,7 +144,8 @@ int cluster_node_command(struct cluster *c, const struct cluster_node_request *r
         (struct cluster_node_run){.c = c,
                                   .place = place,
                                   .action = r->action,
-                                  .harmless = r->only_checks || r->action == NODE_ACTION_PASSWORD,
+                                  .harmless = r->only_checks || r->action == NODE_ACTION_PASSWORD ||
+                                              r->action == NODE_ACTION_TLS,
                                   .done = r->done};
     str_copy(run->node, sizeof(run->node), spec.node.name);
     run->command = node_command_start(&c->loop->uv, &spec, on_ended, run, e);

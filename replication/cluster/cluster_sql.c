@@ -27,6 +27,7 @@ void cluster_sql(struct cluster *c, const struct cluster_sql *q)
     *w = (struct sql_wait){.c = c, .q = *q};
     str_copy(w->q.name, sizeof(w->q.name), cluster_node_name(c, q->node));
     a->statement = q->statement;
+    (void)str_copy(a->tls, sizeof(a->tls), q->tls ? q->tls : "");
     a->answer = w->q.answer;
     if (cluster_start_action(c, a, on_sql, w, &e) != 0)
         on_sql(w, &e);

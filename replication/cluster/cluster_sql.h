@@ -18,6 +18,8 @@ struct cluster_sql {
     /* FX_STATEMENT: a constant, which is repeated until it gives a row; and then its first value. */
     const char *statement;
     char answer[ACTION_ANSWER_MAX];
+    /* FX_RAISE_TLS: the keywords, which are copied at the start. */
+    const char *tls;
     /* The caller's own, to tell a late result from the awaited one. */
     uint64_t serial;
     cluster_sql_cb done;

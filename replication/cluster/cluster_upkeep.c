@@ -10,6 +10,7 @@ static const usec_t CLEAR_TIMEOUT = 10 * USEC_PER_SEC;
 static const usec_t RESTART_TIMEOUT = 300 * USEC_PER_SEC;
 static const usec_t RESTARTPOINT_TIMEOUT = 30 * USEC_PER_SEC;
 static const usec_t PASSWORD_TIMEOUT = 30 * USEC_PER_SEC;
+static const usec_t TLS_TIMEOUT = 30 * USEC_PER_SEC;
 
 /* ---- recovery targets ---- */
 
@@ -66,10 +67,15 @@ static void restart_replica(struct cluster *c, int node)
                   name);
 }
 
+static bool is_left_alone(const struct cluster *c, int node)
+{
+    return c->maintenance || c->planned.state != PLANNED_NONE || c->roll ||
+           c->preparing.command.active || cluster_node_command_running(c, node) != NODE_ACTION_NONE;
+}
+
 static void keep_recovery_target(struct cluster *c, const struct slots_look *l, int node)
 {
-    if (c->maintenance || c->planned.state != PLANNED_NONE || c->roll ||
-        c->preparing.command.active || cluster_node_command_running(c, node) != NODE_ACTION_NONE)
+    if (is_left_alone(c, node))
         return;
     switch (recovery_target_next(&c->nodes[node]->recovery_target, l, node)) {
     case RECOVERY_TARGET_CLEAR:
@@ -127,6 +133,72 @@ static void keep_password(struct cluster *c, const struct slots_look *l, int nod
         end_password(c, node, NODE_RESULT_FAILED, e.text);
 }
 
+/* ---- streams that verify too little ---- */
+
+/* error is NULL if the step has worked. */
+static void end_stream_step(struct cluster *c, int node, const char *tried, const char *error)
+{
+    struct weak_stream *w = &c->nodes[node]->weak_stream;
+    const char *name = cluster_node_name(c, node);
+    const struct log_kv kv[] = {{"cluster", c->conf.name}, {"node", name}};
+    if (error)
+        log_event(w->failures ? LOG_DEBUG : LOG_WARNING, "stream.weak", kv, 2,
+                  "%s streams with less protection than the sslmode of monitor gives: %s", name,
+                  error);
+    else if (w->running == WEAK_STREAM_WRITE)
+        log_event(LOG_NOTICE, "stream.raised", kv, 2, "%s now streams with %s", name, w->tried);
+    weak_stream_ended(w, !error, tried, clock_now(c->clock));
+}
+
+static void on_tls_tried(struct cluster *c, int node, const struct node_report *r,
+                         const struct err *e)
+{
+    const bool suffices =
+        !sslmode_is_weaker(sslmode_protection(r->tls), sslmode_protection(c->conf.monitor));
+    if (node >= 0)
+        end_stream_step(c, node, r->tls,
+                        r->result != NODE_RESULT_DONE ? e->text
+                        : suffices                    ? NULL
+                                   : "node_command has reported no stricter login");
+}
+
+static void on_tls_written(struct cluster *c, const struct cluster_sql *q, const struct err *e)
+{
+    const int node = view_find(&c->view, q->name);
+    if (node >= 0)
+        end_stream_step(c, node, "", e->code ? e->text : NULL);
+}
+
+static void keep_stream(struct cluster *c, const struct slots_look *l, int node,
+                        struct protection floor)
+{
+    struct err e = {0};
+    struct weak_stream *w = &c->nodes[node]->weak_stream;
+    const struct cluster_node_request trial = {.action = NODE_ACTION_TLS,
+                                               .node = node,
+                                               .primary = l->primary,
+                                               .timeout = TLS_TIMEOUT,
+                                               .done = on_tls_tried};
+    /* The write would cancel a repointing that is under way. */
+    if (node == l->primary || is_left_alone(c, node) || (c->repairs.busy & BIT(node)))
+        return;
+    switch (weak_stream_next(w, l, node, floor)) {
+    case WEAK_STREAM_TRY:
+        if (cluster_node_command(c, &trial, &e) != 0)
+            end_stream_step(c, node, "", e.text);
+        break;
+    case WEAK_STREAM_WRITE:
+        cluster_sql(c, &(struct cluster_sql){.kind = FX_RAISE_TLS,
+                                             .node = node,
+                                             .timeout = TLS_TIMEOUT,
+                                             .tls = w->tried,
+                                             .done = on_tls_written});
+        break;
+    case WEAK_STREAM_NOTHING:
+        break;
+    }
+}
+
 /* ---- restartpoints ---- */
 
 /* The next probe shows whether it was made. The server goes on with it after a timeout. */
@@ -162,9 +234,11 @@ void cluster_upkeep(struct cluster *c)
     if (l.primary < 0 || l.primary != c->decision.kept ||
         c->view.nodes[l.primary].health.verdict != HEALTH_OK)
         return;
+    const struct protection floor = sslmode_protection(c->conf.monitor);
     for (int i = 0; i < c->view.n_nodes; i++) {
         keep_recovery_target(c, &l, i);
         keep_password(c, &l, i);
+        keep_stream(c, &l, i, floor);
         keep_restartpoint(c, &l, i);
     }
 }

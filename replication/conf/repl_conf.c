@@ -29,10 +29,11 @@ static const char *const weak_values[] = {"mark", "refuse", "allow", NULL};
 static const struct conf_setting cluster_rows[] = {
     {ROW(struct cluster_conf, monitor), .type = CONF_STRING, .def = "dbname=postgres",
      .flags = CONF_RELOAD | CONF_SECRET,
-     .doc = "Connection string, without host and port, for the control connections to every node: "
-            "user, dbname, passfile, "
-            "sslmode and so on. The role needs pg_monitor; failover needs more (see the manual), "
-            "or a superuser."},
+     .doc =
+         "Connection string, without host and port, for the control connections to every node: "
+         "user, dbname, passfile, "
+         "sslmode and so on. The role needs pg_monitor; failover needs more (see the manual), "
+         "or a superuser. From require on, its sslmode is the least that any link to a node gets."},
     {ROW(struct cluster_conf, password_file), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc = "File whose first line is the password of the role in monitor. It takes precedence "
             "over all other passwords of that role. A reload reads it again, and ends no "
@@ -259,6 +260,7 @@ static const struct conf_setting failover_rows[] = {
          "Shell command that makes a returned old primary a replica of the new one. It finds "
          "TANIST_REWIND=yes when the node has WAL that the new primary does not have, no when it "
          "only needs standby.signal, unknown when that could not be found out. "
+         "TANIST_MONITOR_TLS has the sslmode, sslrootcert, sslcrl and sslcrldir of monitor. "
          "contrib/hooks/rejoin is ready to use. Empty: node_command brings the node back. "
          "Without either, it stays fenced."},
     {ROW(struct failover_conf, demote), .type = CONF_ENUM, .def = "off", .values = demote_values,

@@ -7,10 +7,13 @@
 
 static const char SPACES[] = " \t\n\r\f\v";
 
+static const char *const TLS_KEYWORDS[] = {"sslmode", "sslrootcert", "sslcrl", "sslcrldir"};
+
 /* One rewrite: the pair that was read last, and the result so far. */
 struct rewrite {
     /* Each pair is kept, as a line of a service file. */
     bool as_lines;
+    /* NULL: only the keywords of TLS are replaced. */
     const struct conninfo_place *to;
     /* Not NULL: the result is only the last value of this keyword. */
     const char *wanted;
@@ -29,6 +32,8 @@ static bool is_given(const char *text)
 static bool is_replaced(const struct rewrite *w)
 {
     static const char *const place[] = {"host", "hostaddr", "port", "target_session_attrs"};
+    if (!w->to)
+        return slice_eq_any(slice_of(w->keyword), TLS_KEYWORDS, ARRAY_LEN(TLS_KEYWORDS));
     if (slice_eq_any(slice_of(w->keyword), place, ARRAY_LEN(place)))
         return true;
     return (is_given(w->to->user) && strcmp(w->keyword, "user") == 0) ||
@@ -160,6 +165,14 @@ static const char *uri_body(const char *text)
     return NULL;
 }
 
+static int check_length(const struct strbuf *out, struct err *e)
+{
+    if (out->truncated || out->n >= CONNINFO_TEXT_MAX)
+        return err_set(e, ERR_LIMIT, "primary_conninfo is too long: PostgreSQL reads %d bytes",
+                       CONNINFO_TEXT_MAX - 1);
+    return 0;
+}
+
 int conninfo_repoint(const char *old, const struct conninfo_place *to, char *out, size_t cap,
                      struct err *e)
 {
@@ -180,10 +193,20 @@ int conninfo_repoint(const char *old, const struct conninfo_place *to, char *out
         strbuf_add_conninfo(&w.out, "application_name", to->application_name);
     strbuf_add_conninfo(&w.out, "host", to->host);
     strbuf_addf(&w.out, " port='%u'", (unsigned)to->port);
-    if (w.out.truncated || w.out.n >= CONNINFO_TEXT_MAX)
-        return err_set(e, ERR_LIMIT, "primary_conninfo is too long: PostgreSQL reads %d bytes",
-                       CONNINFO_TEXT_MAX - 1);
-    return 0;
+    return check_length(&w.out, e);
+}
+
+int conninfo_with_tls(const char *old, const char *other, char *out, size_t cap, struct err *e)
+{
+    BUG_ON(old == out);
+    struct rewrite w = {0};
+    strbuf_init(&w.out, out, cap);
+    if (uri_body(old) || !read_keywords(&w, old))
+        return err_set(e, ERR_INVALID, "primary_conninfo is no list of keywords");
+    for (size_t i = 0; i < ARRAY_LEN(TLS_KEYWORDS); i++)
+        if (conninfo_value(other, TLS_KEYWORDS[i], w.value))
+            strbuf_add_conninfo(&w.out, TLS_KEYWORDS[i], w.value);
+    return check_length(&w.out, e);
 }
 
 bool conninfo_value(const char *conninfo, const char *keyword, char out[CONNINFO_TEXT_MAX])

@@ -26,6 +26,10 @@ struct conninfo_place {
  * password. */
 int conninfo_repoint(const char *old, const struct conninfo_place *to, char *out, size_t cap,
                      struct err *e) MUST_CHECK;
+/* Writes `old`, a list of keywords, with the sslmode, authority and revocation lists of `other` in
+ * place of its own. Returns as conninfo_repoint does. */
+int conninfo_with_tls(const char *old, const char *other, char *out, size_t cap, struct err *e)
+    MUST_CHECK;
 /* Returns true if `conninfo` gives the keyword a value, which is in out then. The hosts of a URI are not found. */
 bool conninfo_value(const char *conninfo, const char *keyword, char out[CONNINFO_TEXT_MAX])
     MUST_CHECK;

@@ -13,6 +13,18 @@ enum sslmode {
     SSLMODE_VERIFY_FULL
 };
 
+/* What a connection string demands of a server. Zeroed: unknown. */
+struct protection {
+    enum sslmode mode;
+    /* The certificate is checked against revocation lists. */
+    bool lists;
+};
+
+/* Returns the protection that the keywords of a connection string give, or zeroed if it is NULL. */
+struct protection sslmode_protection(const char *conninfo);
+/* Returns true if `has` lacks anything that `floor` demands. */
+bool sslmode_is_weaker(struct protection has, struct protection floor);
+
 /* Returns libpq's word for the mode. */
 const char *sslmode_name(enum sslmode mode);
 

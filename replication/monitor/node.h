@@ -12,6 +12,7 @@
 #include "replication/core/decide/last_primary.h"
 #include "replication/core/decide/node_repair.h"
 #include "replication/core/decide/password_copy.h"
+#include "replication/core/decide/weak_stream.h"
 #include "replication/core/decide/recovery_target.h"
 #include "replication/core/decide/restartpoint.h"
 #include "replication/core/decide/blocked_replay.h"
@@ -159,6 +160,7 @@ struct node {
     usec_t disk_ask_at;
     struct recovery_target_work recovery_target;
     struct password_copy password_copy;
+    struct weak_stream weak_stream;
     struct restartpoint restartpoint;
     struct blocked_replay blocked_replay;
     struct hung_restore restore;

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "replication/core/conninfo.h"
+#include "replication/core/sslmode.h"
 
 static void a_timeout_of_the_operator_stays(void **state)
 {
@@ -93,6 +94,41 @@ static void values(void **state)
     assert_false(conninfo_value("passfile='/a", "passfile", out));
 }
 
+static void only_the_tls_is_replaced(void **state)
+{
+    (void)state;
+    char out[512];
+    assert_int_equal(conninfo_with_tls("host=a sslmode=prefer sslcrl=/old sslcert=/own",
+                                       "host=b user=u sslmode=verify-full sslrootcert='/a b'", out,
+                                       sizeof(out), NULL),
+                     0);
+    assert_string_equal(out, "host='a' sslcert='/own' sslmode='verify-full' sslrootcert='/a b'");
+    assert_int_equal(conninfo_with_tls("postgres://a/d", "", out, sizeof(out), NULL), ERR_INVALID);
+}
+
+static void which_login_is_weaker(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *has, *floor;
+        bool weaker;
+    } t[] = {
+        {"", "sslmode=require", true},
+        {"sslmode=require", "sslmode=require", false},
+        {"sslmode=require", "sslmode=require sslrootcert=/a", true},
+        {"sslmode=require sslrootcert=/b", "sslmode=verify-ca", false},
+        {"sslmode=prefer sslrootcert=/b", "sslmode=verify-ca", true},
+        {"sslmode=verify-ca", "sslrootcert=system", true},
+        {"sslmode=verify-full", "sslmode=verify-ca sslcrldir=/d", true},
+        {"sslmode=verify-full sslcrl=/l", "sslmode=verify-ca sslcrldir=/d", false},
+        {"sslmode=require", "sslmode=require sslcrl=/unused", false},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(t); i++)
+        if (sslmode_is_weaker(sslmode_protection(t[i].has), sslmode_protection(t[i].floor)) !=
+            t[i].weaker)
+            fail_msg("%s against %s", t[i].has, t[i].floor);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -100,6 +136,8 @@ int main(void)
         cmocka_unit_test(a_timeout_of_the_operator_stays),
         cmocka_unit_test(refusals),
         cmocka_unit_test(values),
+        cmocka_unit_test(only_the_tls_is_replaced),
+        cmocka_unit_test(which_login_is_weaker),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

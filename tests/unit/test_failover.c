@@ -148,6 +148,7 @@ static void do_effect(const struct failover_effect *e)
     case FX_CLEAR_TARGET:
     case FX_END_READERS:
     case FX_RESET_WITNESS:
+    case FX_RAISE_TLS:
     case FX_SLOTS:
     case FX_UNFENCE_NEW:
     case FX_REPORT_LOSS:

@@ -9,6 +9,7 @@
 #include "replication/core/decide/password_copy.h"
 #include "replication/core/decide/recovery_target.h"
 #include "replication/core/decide/restartpoint.h"
+#include "replication/core/decide/weak_stream.h"
 #include "coreview.h"
 
 enum { NODES = 2 };
@@ -186,6 +187,36 @@ static void a_restartpoint_follows_a_diverged_primary(void **state)
     assert_false(restartpoint_due(&r[1], &look, 1));
 }
 
+static void only_a_login_that_has_worked_is_written(void **state)
+{
+    (void)state;
+    const struct protection floor = {.mode = SSLMODE_VERIFY_FULL};
+    struct weak_stream w = {0};
+    make();
+    assert_int_equal(weak_stream_next(&w, &look, 1, floor), WEAK_STREAM_NOTHING);
+    lists[1].server.stream.mode = SSLMODE_DISABLE;
+    assert_int_equal(weak_stream_next(&w, &look, 1, (struct protection){.mode = SSLMODE_PREFER}),
+                     WEAK_STREAM_NOTHING);
+    assert_int_equal(weak_stream_next(&w, &look, 1, floor), WEAK_STREAM_TRY);
+    assert_int_equal(weak_stream_next(&w, &look, 1, floor), WEAK_STREAM_NOTHING);
+    weak_stream_ended(&w, false, "sslmode=require", look.now);
+    assert_int_equal(weak_stream_next(&w, &look, 1, floor), WEAK_STREAM_NOTHING);
+    look.now = w.not_before;
+    assert_int_equal(weak_stream_next(&w, &look, 1, floor), WEAK_STREAM_TRY);
+    weak_stream_ended(&w, true, "sslmode=verify-full", look.now);
+
+    /* A replica that has stopped streaming may follow another server afterwards. */
+    struct weak_stream interrupted = w;
+    v.nodes[1].obs.streaming = false;
+    assert_int_equal(weak_stream_next(&interrupted, &look, 1, floor), WEAK_STREAM_NOTHING);
+    v.nodes[1].obs.streaming = true;
+    assert_int_equal(weak_stream_next(&interrupted, &look, 1, floor), WEAK_STREAM_TRY);
+
+    assert_int_equal(weak_stream_next(&w, &look, 1, floor), WEAK_STREAM_WRITE);
+    weak_stream_ended(&w, true, "", look.now);
+    assert_int_equal(weak_stream_next(&w, &look, 1, floor), WEAK_STREAM_NOTHING);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -195,6 +226,7 @@ int main(void)
         cmocka_unit_test(retries_of_a_refused_replica_renew_nothing),
         cmocka_unit_test(when_a_copy_is_renewed),
         cmocka_unit_test(a_restartpoint_follows_a_diverged_primary),
+        cmocka_unit_test(only_a_login_that_has_worked_is_written),
     };
     return cmocka_run_group_tests_name("upkeep", tests, NULL, NULL);
 }

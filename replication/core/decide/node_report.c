@@ -41,6 +41,8 @@ bool node_report_take(struct node_report *r, const char *line)
         (void)str_copy(r->state, sizeof(r->state), value);
     else if (slice_eq(key, "role"))
         (void)str_copy(r->role, sizeof(r->role), value);
+    else if (slice_eq(key, "link"))
+        (void)str_copy(r->link, sizeof(r->link), value);
     else if (slice_eq(key, "checkpoint") && !lsn_parse(value, &r->checkpoint))
         r->checkpoint = 0;
     else if (slice_eq(key, "timeline"))
@@ -53,6 +55,8 @@ bool node_report_take(struct node_report *r, const char *line)
         (void)str_copy(r->old_data, sizeof(r->old_data), value);
     else if (slice_eq(key, "replaced"))
         (void)str_copy(r->replaced, sizeof(r->replaced), value);
+    else if (slice_eq(key, "tls"))
+        (void)str_copy(r->tls, sizeof(r->tls), value);
     else if (slice_eq(key, "error"))
         (void)str_copy(r->error, sizeof(r->error), value);
     else if (slice_eq(key, "warning") && r->n_warnings < NODE_REPORT_WARNINGS_MAX)
@@ -89,11 +93,17 @@ enum node_result node_report_result(int exit_status)
 const char *node_report_action_name(enum node_action a)
 {
     static const char *const names[NODE_ACTION_NR] = {
-        [NODE_ACTION_CHECK] = "check",         [NODE_ACTION_STATUS] = "status",
-        [NODE_ACTION_START_REPLICA] = "start", [NODE_ACTION_START_PRIMARY] = "start",
-        [NODE_ACTION_STOP] = "stop",           [NODE_ACTION_RESTART] = "restart",
-        [NODE_ACTION_REWIND] = "rewind",       [NODE_ACTION_CLONE] = "clone",
-        [NODE_ACTION_DISCARD] = "discard",     [NODE_ACTION_PASSWORD] = "password",
+        [NODE_ACTION_CHECK] = "check",
+        [NODE_ACTION_STATUS] = "status",
+        [NODE_ACTION_START_REPLICA] = "start",
+        [NODE_ACTION_START_PRIMARY] = "start",
+        [NODE_ACTION_STOP] = "stop",
+        [NODE_ACTION_RESTART] = "restart",
+        [NODE_ACTION_REWIND] = "rewind",
+        [NODE_ACTION_CLONE] = "clone",
+        [NODE_ACTION_DISCARD] = "discard",
+        [NODE_ACTION_PASSWORD] = "password",
+        [NODE_ACTION_TLS] = "tls",
     };
     BUG_ON(a <= NODE_ACTION_NONE || a >= NODE_ACTION_NR);
     return names[a];

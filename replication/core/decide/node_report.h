@@ -16,6 +16,7 @@ enum node_action {
     NODE_ACTION_CLONE,
     NODE_ACTION_DISCARD,
     NODE_ACTION_PASSWORD,
+    NODE_ACTION_TLS,
     NODE_ACTION_NR
 };
 
@@ -35,6 +36,8 @@ struct node_report {
     char step[16];
     char state[16]; /* running, stopped, empty or unfinished */
     char role[16];
+    /* How the action "check" has reached the node. */
+    char link[16];
     uint32_t timeline; /* 0: not said */
     lsn_t checkpoint;  /* the start of the shutdown checkpoint; 0: not said */
     uint64_t done_kb, total_kb;
@@ -42,6 +45,8 @@ struct node_report {
     /* The names of the server's executable and libraries that were replaced on disk after the
      * running server loaded them. */
     char replaced[NODE_REPORT_TEXT_MAX];
+    /* The keywords of TLS with which the action "tls" has logged in. */
+    char tls[NODE_REPORT_TEXT_MAX];
     char error[NODE_REPORT_TEXT_MAX];
     int n_warnings;
     char warnings[NODE_REPORT_WARNINGS_MAX][NODE_REPORT_TEXT_MAX];

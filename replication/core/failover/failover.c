@@ -399,6 +399,7 @@ const char *failover_effect_name(enum failover_effect_kind k)
         [FX_CLEAR_TARGET] = "clear-target",
         [FX_END_READERS] = "end-readers",
         [FX_RESET_WITNESS] = "reset-witness",
+        [FX_RAISE_TLS] = "raise-tls",
     };
     return (unsigned)k < FX_NR ? names[k] : "invalid";
 }

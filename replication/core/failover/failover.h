@@ -66,6 +66,8 @@ enum failover_effect_kind {
     /* Resets the wal_receiver_timeout that FX_WITNESS has lowered, once the node is the primary.
      * Only the repairs between failovers use this effect. */
     FX_RESET_WITNESS,
+    /* Replaces the keywords of TLS in the primary_conninfo of `node` (decide/weak_stream.h). */
+    FX_RAISE_TLS,
     FX_NR
 };
 

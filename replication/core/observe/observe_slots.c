@@ -34,6 +34,7 @@ enum column {
     COL_RECOVERY_TARGET,
     COL_FIXED_TIMELINE,
     COL_COPIED_PASSWORD,
+    COL_STREAM_TLS,
     COL_NR
 };
 static_assert((int)COL_NR == (int)OBSERVE_SLOTS_COLUMNS, "columns of SLOTS_SQL");
@@ -77,7 +78,8 @@ static bool parse_server(const char *const *f, struct observe_slot_server *out)
                                     .lacks_dbname = is_true(f[COL_LACKS_DBNAME]),
                                     .recovery_target = is_true(f[COL_RECOVERY_TARGET]),
                                     .fixed_timeline = is_true(f[COL_FIXED_TIMELINE]),
-                                    .copied_password = is_true(f[COL_COPIED_PASSWORD])};
+                                    .copied_password = is_true(f[COL_COPIED_PASSWORD]),
+                                    .stream = sslmode_protection(f[COL_STREAM_TLS])};
     if (!parse_lsn(f[COL_CHECKPOINT], &s.checkpoint_lsn) || !parse_lsn(f[COL_REDO], &s.redo_lsn) ||
         !parse_number(f[COL_SEGMENT_SIZE], &s.segment_size) || s.segment_size == 0 ||
         !parse_number(f[COL_MAX_SLOTS], &max_slots))

@@ -4,11 +4,12 @@
 
 #include <stdint.h>
 
+#include "replication/core/sslmode.h"
 #include "replication/core/topology.h"
 
 enum {
     OBSERVE_SLOTS_MAX = 2 * TOPO_NODES_MAX,
-    OBSERVE_SLOTS_COLUMNS = 24,
+    OBSERVE_SLOTS_COLUMNS = 25,
     OBSERVE_STANDBY_SLOTS_MAX = 1024,
     /* The first version whose replicas synchronize logical slots. */
     OBSERVE_SLOT_SYNC_VERSION = 170000
@@ -54,6 +55,8 @@ struct observe_slot_server {
     bool recovery_target, fixed_timeline;
     /* primary_conninfo names the file in which the shipped node_command keeps the monitor's password. */
     bool copied_password;
+    /* That of the WAL receiver; zeroed if there is none, or if the role may not see it. */
+    struct protection stream;
     /* The node has synchronized_standby_slots, and the monitoring role may change it. */
     bool may_set_standby_slots;
     char standby_slots[OBSERVE_STANDBY_SLOTS_MAX];

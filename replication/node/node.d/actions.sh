@@ -291,12 +291,12 @@ main() {
     umask 077
     declare -F "action_${given[ACTION]}" >/dev/null || fail "$REFUSED" "there is no action ${given[ACTION]}"
     locate
-    if [[ ! ${given[ACTION]} =~ ^(check|status|password)$ ]]; then
+    if [[ ! ${given[ACTION]} =~ ^(check|status|password|tls)$ ]]; then
         exec {lock}>"$work/lock"
         flock -n "$lock" || fail "$AGAIN" "another action runs on $data"
     fi
     [[ ! ${given[ACTION]} =~ ^(start|restart|rewind|clone)$ ]] || expect_package_settled
     [[ ${given[ACTION]} == stop ]] || remember_log
     "action_${given[ACTION]}"
-    [[ ${given[ACTION]} =~ ^(check|status|stop|password)$ ]] || archive_kept
+    [[ ${given[ACTION]} =~ ^(check|status|stop|password|tls)$ ]] || archive_kept
 }

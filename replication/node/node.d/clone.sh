@@ -48,6 +48,7 @@ expect_copy_works() {
     expect_same_programs
     can_copy || fail "$REFUSED" "$REPLY"
     need_streaming
+    [[ ! $weak ]] || fail "$REFUSED" "the copy would have less protection than monitor has, because $weak"
     expect_readable '^[.]/pg_(wal|tblspc)$'
 }
 

@@ -22,29 +22,37 @@ read_primary() {
     primary_timeline=$((16#$primary_timeline))
 }
 
-# Sets `streaming`, the connection string with which the node streams. Fails if no login works; `refusal` then says why.
+# Sets `streaming`, the connection string with which the node streams, and `chosen`, the login that it was made from. It is protected at
+# least as monitor and the node's own login are. If only that own login works, it stays, and `weak` says why. Fails if no login works;
+# `refusal` then says why.
 choose_streaming() {
-    local mine='' theirs each choices=("${given[REPLICATION]-}")
+    local mine='' own='' theirs each status first='' choices=("${given[REPLICATION]-}") untried=()
+    if [[ -f $data/PG_VERSION ]]; then mine=$(setting primary_conninfo) || true; fi
     if [[ ! ${given[REPLICATION]-} ]]; then
-        if [[ -f $data/PG_VERSION ]]; then mine=$(setting primary_conninfo) || true; fi
         parse_conninfo ''
         option+=([user]=${given[REPLICATION_USER]})
         format_conninfo
-        each=$REPLY
+        each=$REPLY own=$mine
         theirs=$(sql 'SHOW primary_conninfo' 2>/dev/null) || true
         choices=("$mine" "$theirs" "$each" "${given[SOURCE]:-user=postgres}")
     fi
-    streaming=''
-    for each in "${choices[@]}"; do
-        [[ $each ]] || continue
-        : "${streaming:=$each}"
-        if refusal=$(query IDENTIFY_SYSTEM "$each" replication 2>&1); then
-            streaming=$each
-            return 0
-        fi
-        [[ $refusal != *'timeout expired'* ]] || break
+    set_floor "$own"
+    weak=''
+    for chosen in "${choices[@]}"; do
+        [[ $chosen ]] || continue
+        strict_forms "$chosen" "${given[SOURCE]-}" "${given[FLOOR]-}" "$own"
+        [[ ${untried[1]-} ]] || untried=("$chosen" "${forms[0]-}")
+        first_that_streams "${forms[@]}" && return 0 || status=$?
+        : "${first:=$refusal}"
+        ((status == 1)) || break
     done
-    return 1
+    chosen=${untried[0]} streaming=${untried[1]}
+    [[ $refusal == "$first" ]] || refusal="$first; and at last: $refusal"
+    [[ $mine && $streaming != "$chosen" ]] || return 1
+    chosen=$mine streaming=$mine
+    ((status == 1)) && ! meets_floor "$mine" && first_that_streams "$mine" || return 1
+    weak="a login with sslmode=${sslmodes[floor_rank]} fails on the node: $first"
+    say warning "the node keeps a stream with less protection than monitor has, because $weak"
 }
 
 need_streaming() {
@@ -67,7 +75,7 @@ follow() {
     to_primary "$streaming"
     option[application_name]=$name
     # PostgreSQL logs primary_conninfo when it changes, so tanist's own password goes into a file.
-    if [[ $streaming == "${given[SOURCE]-}" && ${option[password]-} ]]; then
+    if [[ $chosen == "${given[SOURCE]-}" && ${option[password]-} ]]; then
         line=${option[password]//\\/\\\\}
         write_file "$work/pgpass" <<<"*:*:*:*:${line//:/\\:}"
         option+=([password]='' [passfile]=$work/pgpass)

@@ -22,6 +22,8 @@ SELECT s.slot_name, s.slot_type = 'physical', s.active, s.temporary, s.wal_statu
         || pg_catalog.current_setting('recovery_target_xid') <> ''),
     pg_catalog.current_setting('recovery_target_timeline') <> 'latest',
     CASE WHEN pg_catalog.pg_has_role('pg_read_all_settings', 'usage')
-        THEN pg_catalog.current_setting('primary_conninfo') ~ '[.]tanist/(.*/)?pgpass' END
+        THEN pg_catalog.current_setting('primary_conninfo') ~ '[.]tanist/(.*/)?pgpass' END,
+    (SELECT pg_catalog.string_agg(m[1], ' ') FROM pg_catalog.pg_stat_get_wal_receiver() r,
+        pg_catalog.regexp_matches(r.conninfo, ' (ssl(?:mode|rootcert|crl|crldir)=[^ '']+)', 'g') m)
 FROM pg_catalog.pg_control_checkpoint() c
 LEFT JOIN pg_catalog.pg_replication_slots s ON true ORDER BY s.slot_name
