@@ -136,7 +136,7 @@ A port for clients; several may be given\. The first one is also the port of the
 A primary and its replicas\.
 
 *monitor* (text; default dbname=postgres)
-	Connection string, without host and port, for the control connections to every node: user, dbname, passfile, sslmode and so on\. The role needs pg\_monitor; failover needs more (see the manual), or a superuser\.
+	Connection string, without host and port, for the control connections to every node: user, dbname, passfile, sslmode and so on\. The role needs pg\_monitor; failover needs more (see the manual), or a superuser\. From require on, its sslmode is the least that any link to a node gets\.
 
 *password_file* (text)
 	File whose first line is the password of the role in monitor\. It takes precedence over all other passwords of that role\. A reload reads it again, and ends no connection\. If a node refuses the new password, tanist tries the previous one\. Only its owner may have access to the file, unless group\_readable\_secrets is on\.
@@ -603,7 +603,7 @@ What happens when the primary is down\.
 	When a node that cannot catch up gets a new copy by node\_command\. manual: on \`tanist rebuild\`\. automatic: at once\.
 
 *rejoin_command* (text)
-	Shell command that makes a returned old primary a replica of the new one\. It finds TANIST\_REWIND=yes when the node has WAL that the new primary does not have, no when it only needs standby\.signal, unknown when that could not be found out\. contrib/hooks/rejoin is ready to use\. Empty: node\_command brings the node back\. Without either, it stays fenced\.
+	Shell command that makes a returned old primary a replica of the new one\. It finds TANIST\_REWIND=yes when the node has WAL that the new primary does not have, no when it only needs standby\.signal, unknown when that could not be found out\. TANIST\_MONITOR\_TLS has the sslmode, sslrootcert, sslcrl and sslcrldir of monitor\. contrib/hooks/rejoin is ready to use\. Empty: node\_command brings the node back\. Without either, it stays fenced\.
 
 *demote* (off \| sql; default off)
 	How a switchover demotes the old primary\. off: node\_command stops it and starts it as a replica\. With demote\_command or without node\_command it is fenced, and a hook or an operator makes it a replica\. sql: before the new one is promoted it is stopped cleanly and started again as a replica, without a rewind, by pg\_ctl, which it runs itself (COPY TO PROGRAM)\. That needs a superuser, and a server that no supervisor (systemd, a container) owns\.
