@@ -284,8 +284,10 @@ $c->node('pg2')->stop;
 append_to_file("$data{pg2}/standby.signal", '');
 $program->ends(0, 'start', 'start', 'pg2', ROLE => 'replica');
 adopt();
-$c->sql('pg1', $_) for "ALTER SYSTEM SET primary_conninfo = ''", 'SELECT pg_reload_conf()';
-$c->poll_sql('pg1', 'SELECT count(*) = 0 FROM pg_stat_wal_receiver');
+for my $name (qw(pg1 pg2)) {
+    $c->sql($name, $_) for "ALTER SYSTEM SET primary_conninfo = ''", 'SELECT pg_reload_conf()';
+    $c->poll_sql($name, 'SELECT count(*) = 0 FROM pg_stat_wal_receiver');
+}
 $c->promote($_) for qw(pg1 pg2);
 $c->sql($_, 'CHECKPOINT') for qw(pg1 pg2);
 $c->node('pg1')->stop('immediate');
