@@ -17,6 +17,9 @@
  * we end connections that take too long ourselves, because its own timeout begins anew with every byte. */
 
 enum { SWEEP_MS = 5000, FINAL_RUNS = 3, HANDLES = 3 };
+/* While a TLS handshake waits for its client, libmicrohttpd 0.9.75 always asks to run again at once.
+ * libuv 1.44 would then run that timer and nothing else. So after some runs in a row there is a pause. */
+enum { RUNS_IN_A_ROW_MAX = 16, PAUSE_MS = 2 };
 
 struct httpd {
     struct MHD_Daemon *daemon;
@@ -29,6 +32,8 @@ struct httpd {
     int open_handles;
     /* A connection was closed in the present MHD_run. */
     bool closed_one;
+    /* The runs without a pause since the library last had nothing to do. */
+    int runs_in_a_row;
     bool stopping;
 };
 
@@ -74,18 +79,22 @@ static void on_again(uv_timer_t *t);
 
 static void run(struct httpd *h)
 {
-    MHD_UNSIGNED_LONG_LONG ms;
+    MHD_UNSIGNED_LONG_LONG ms = 0;
     h->closed_one = false;
     MHD_run(h->daemon);
     /* At its limit of connections or descriptors the library stops watching the listening socket.
      * It resumes only at the start of a run, and no event may be left to cause one. Data that it
      * has read already causes no event either. */
-    if (h->closed_one)
-        uv_timer_start(&h->again, on_again, 0, 0);
-    else if (MHD_get_timeout(h->daemon, &ms) == MHD_YES)
-        uv_timer_start(&h->again, on_again, ms, 0);
-    else
+    if (!h->closed_one && MHD_get_timeout(h->daemon, &ms) != MHD_YES) {
+        h->runs_in_a_row = 0;
         uv_timer_stop(&h->again);
+        return;
+    }
+    if (ms == 0 && h->runs_in_a_row == RUNS_IN_A_ROW_MAX)
+        ms = PAUSE_MS;
+    else if (ms == 0)
+        h->runs_in_a_row++;
+    uv_timer_start(&h->again, on_again, ms, 0);
 }
 
 static void on_readable(uv_poll_t *p, int status, int events)

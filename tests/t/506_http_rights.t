@@ -154,6 +154,12 @@ is($stranger->get('/livez')->{status}, 599, 'plain HTTP is gone');
 is(join(' ', map { handshake(SSL_version => $_, SSL_cipher_list => 'DEFAULT:@SECLEVEL=0') ? 'yes' : 'no' } qw(TLSv1_1 TLSv1_2 TLSv1_3)),
     'no yes yes', 'TLS 1.2 is the lowest version');
 
+my $slow = IO::Socket::INET->new(PeerAddr => '127.0.0.1', PeerPort => $port) or die "connect: $!\n";
+print $slow "\x16\x03\x01\x02\x00\x01";
+Http::held_by($t->pid, $slow);
+is(HTTP::Tiny->new(verify_SSL => 0, timeout => 20)->get("${link}livez")->{status}, 200, 'half of a handshake holds up nobody');
+close $slow;
+
 rename "$dir/second.crt", "$dir/first.crt";
 is($t->wait_for_event('tls.failed', $mark)->{section}, 'http', 'half of a renewal is logged');
 is(subject(), 'first', 'and the old certificate stays');
