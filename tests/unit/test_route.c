@@ -775,6 +775,8 @@ static void test_shown(void **state)
                                                                : ROUTE_TO_NODE);
         assert_int_equal(out.reason, rows[i].reason);
         assert_true(out.want_sample || !waits);
+        t.writer = TOPO_NO_WRITER;
+        assert_false(route_waits(&in));
     }
 }
 

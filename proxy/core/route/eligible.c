@@ -268,7 +268,9 @@ bool eligible_waits(const struct demand *d, const struct eligible_in *in, const 
     /* A wait for a replica ends when the read falls back. The wait for the primary is a new one. */
     if (e->basis == ELIGIBLE_FALLBACK && (in->time.for_replica || in->time.for_position))
         return e->kind == ROUTE_WAIT && e->reason != RR_SHOWN;
-    return e->basis != ELIGIBLE_REPLICAS && primary_is_behind(d, in) && in->time.for_primary;
+    /* Without a primary, the wait for its position gives way to a hold. */
+    return e->basis != ELIGIBLE_REPLICAS && eligible_primary_obstacle(in) == RR_NONE &&
+           primary_is_behind(d, in) && in->time.for_primary;
 }
 
 /* A connection never shows less than it has shown, even if the minimum LSN that bounds those reads
