@@ -147,18 +147,24 @@ static void refused(struct lease *l, const struct err *e)
         client_wake(c);
         return;
     }
-    if (!c->batch->retry) {
+    const bool must_reconnect = e->code == ERR_AUTH && strcmp(e->sqlstate, "57P01") == 0;
+    if (!c->batch->retry && !must_reconnect) {
         /* A replica that takes no logins now: another node. One that has an older password yet: the primary. */
         c->batch->retry = pool_error_is_final(e);
         client_wake(c);
         return;
     }
     const int code = (int)errresp_code_of(e->sqlstate, ERRRESP_CANNOT_CONNECT);
-    if (role_key_is_wiped(c->group) && strncmp(e->sqlstate, "28", 2) == 0)
-        client_fatal(c, code, e->text, "The password has expired or was changed. Connect again.");
-    else if (code ==
-             ERRRESP_INVALID_PASSWORD) /* only who logs in anew brings the key that is needed */
-        client_fatal(c, code, e->text, "The role's password was set anew. Connect again.");
+    const bool lacks_key = code == ERRRESP_INVALID_PASSWORD ||
+                           (role_key_is_wiped(c->group) && strncmp(e->sqlstate, "28", 2) == 0);
+    /* Only a new login brings the key. Programs retry 57P01, and give up on a wrong password. */
+    if (must_reconnect || (lacks_key && !c->group->key_given))
+        client_fatal(
+            c, ERRRESP_ADMIN_SHUTDOWN,
+            "terminating connection because the role's password has expired or was set anew",
+            "Connect again.");
+    else if (lacks_key)
+        client_fatal(c, code, e->text, "Correct the role's password in tanist's configuration.");
     else
         client_error(c, code, e->text, NULL);
 }

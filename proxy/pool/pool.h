@@ -121,6 +121,8 @@ struct pool {
     uint32_t keepalive_refused;
     usec_t keepalive_refused_until;
     struct key_test key_test;
+    /* A session was ended to replace the key with this group_role.key_no; 0: none was. */
+    uint32_t replaced_key_no;
     struct other_defaults other_defaults;
     /* No read is tentative before this time (session/backend_proof.h). */
     usec_t resets_until;

@@ -1,5 +1,7 @@
 #include "role_servers.h"
 
+#include <string.h>
+
 #include "proxy/metadata/failed_checks.h"
 #include "lease.h"
 #include "pool_private.h"
@@ -11,6 +13,9 @@ static const usec_t TEST_HOLDS = USEC_PER_SEC, REPORT_EVERY = USEC_PER_SEC;
 
 /* Another worker can hand over a suitable connection within this time. */
 static const usec_t HANDOVER_WAIT = USEC_PER_SEC;
+
+/* A pool whose clients wait so long for a busy connection needs more. */
+static const usec_t SHORTAGE_AFTER = 100 * USEC_PER_MS;
 
 /* After RECONNECT, a worker without clients keeps connections so long for those of other workers. */
 static const usec_t ELSEWHERE_MAX = 60 * USEC_PER_SEC;
@@ -118,6 +123,23 @@ static void refuse_unsuited(struct pool *p, usec_t now)
     l->ops->refused(l, &e);
 }
 
+/* The same password with a new salt cannot be told from another password. If it is the same, the next login
+ * brings the pool its key. So one waiting session is ended for each refused key, and the others stay. */
+static void provoke_login(struct pool *p, usec_t now)
+{
+    const struct pool_group *g = p->group;
+    struct list_node *first = list_first(&p->waiters);
+    struct lease *l = first ? lease_at(first) : NULL;
+    if (!l || now - l->wait.since < SHORTAGE_AFTER || list_empty(&p->busy) || g->key_given ||
+        g->creds.kind != CRED_SCRAM || p->replaced_key_no == g->role.key_no ||
+        strcmp(p->last_error.sqlstate, "28P01") != 0)
+        return;
+    const struct err e = {.code = ERR_AUTH, .sqlstate = "57P01"};
+    p->replaced_key_no = g->role.key_no;
+    wait_end(&l->wait);
+    l->ops->refused(l, &e);
+}
+
 void role_servers_tick(struct pool *p, usec_t now)
 {
     struct pool_group *g = p->group;
@@ -129,4 +151,6 @@ void role_servers_tick(struct pool *p, usec_t now)
         report_refusal(p);
     }
     refuse_unsuited(p, now);
+    if (p == g->welcome_at)
+        provoke_login(p, now);
 }

@@ -208,6 +208,8 @@ sub promote
     ($self->{primary}) = sort { $received{$b} <=> $received{$a} } @replicas;
     $self->sql($self->primary, 'SELECT pg_promote()') eq 't' or die "the promotion did not end\n";
     $self->sql($self->primary, 'CHECKPOINT');
+    # The operator sets the owner's password on each new primary, which gives it another salt.
+    $self->sql($self->primary, q(ALTER ROLE app PASSWORD 'app-secret'));
     $self->create_slots;
     $self->mark_ready($self->primary);
     return $self->wait_streaming($self->replicas);

@@ -145,7 +145,7 @@ $w = try_login('app', user => 'moving', password => 'second');
 $c->sql('pg1', q(ALTER ROLE moving PASSWORD 'second'));
 end_backends();
 my $refused = $w->query('SELECT txid_current()')->{error};
-is("$refused->{S} $refused->{C}", 'FATAL 28P01', 'a session without a server is ended, so that its driver connects again');
+is("$refused->{S} $refused->{C}", 'FATAL 57P01', 'a session without a server is ended, so that its driver connects again');
 is_in(try_login('app', user => 'moving', password => 'second'), 'and gets in');
 # A change that tanist has seen is known at once.
 $w = try_login('app', user => 'moving', password => 'second');

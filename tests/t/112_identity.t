@@ -8,7 +8,7 @@ use TanistCluster;
 use Tanist;
 use Wire;
 use IO::Select;
-use TestEnv qw(poll_until);
+use TestEnv qw(eventually_ok poll_until);
 use Test::More;
 
 # Sessions that ask for their backend are to stay pooled.
@@ -199,6 +199,21 @@ becomes(sub { my %now = map { $_ => 1 } split / /, pids('rotated') // ''; (grep 
 is(join(' ', map { $_->value('SELECT 1 FROM txid_current()') } @old), join(' ', (1) x 6), 'for the old clients, too');
 is(once('SELECT 1', 'rotated'), '28P01 password authentication failed for user "rotated"', 'the old password is no good any more');
 
+# ---- The same password gets a new salt, and the pool is too small ----
+
+$t->stop;
+# Another worker would have a pool of its own, without any connection.
+$t->set(tanist => workers => 1)->start;
+$c->sql('pg1', q(CREATE ROLE salted LOGIN PASSWORD 'salted-secret'));
+my ($occupant, @waiters) = map { $t->wire('app', user => 'salted') } 1 .. 4;
+$occupant->value('BEGIN; SELECT txid_current()');
+$c->sql('pg1', q(ALTER ROLE salted PASSWORD 'salted-secret'));
+poll_until(sub { !$c->sql('pg1', q(SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity WHERE usename = 'salted' AND backend_xid IS NULL)) });
+$_->send_message('Q', Wire::cstr('SELECT 1 FROM txid_current()')) for @waiters;
+eventually_ok(sub { grep { !$_->silent_for(0.01) } @waiters }, 'a waiting session is ended');
+$t->wire('app', user => 'salted');
+is(join(' ', sort map { ($_->result->{error} // { C => 'ok' })->{C} } @waiters), '57P01 ok ok', 'its new login brings the key for the others');
+$occupant->value('COMMIT');
 
 # ---- Without the right to read pg_authid ----
 

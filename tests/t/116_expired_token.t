@@ -67,7 +67,7 @@ $c->sql('pg1', q(ALTER ROLE app PASSWORD 'new'));
 $t->wait_for_event('roles.changed', $mark, user => 'app');
 lifetime('1s');
 eventually_ok(sub { status() =~ /user "app" has 1 server connections/ }, 'the status also shows a changed password');
-is($plain->query(q(SELECT current_setting('my.tenant', true)))->{error}{C}, '28P01', 'a session that the connection does not suit must reconnect');
+is($plain->query(q(SELECT current_setting('my.tenant', true)))->{error}{C}, '57P01', 'a session that the connection does not suit must reconnect');
 is($tenant->value('SELECT 1 FROM txid_current()'), '1', 'and the other one keeps it');
 $t->stop;
 done_testing();

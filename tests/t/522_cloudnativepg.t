@@ -235,7 +235,7 @@ sub under_load
 }
 
 # The stand-in dies if a smart shutdown does not end by itself.
-my @lost_transaction = (errors => [qw(08006 08007)]);
+my @lost_transaction = (errors => [qw(08006 08007 57P01)]);
 under_load('the start', sub { });
 under_load('the replicas get new pods', sub { $c->replace_pod($_) for reverse $c->replicas });
 under_load('the primary restarts', sub { $c->restart_primary }, @lost_transaction);
