@@ -157,8 +157,39 @@ static void take_setting(struct bouncer *b, const struct pair *p)
         draft_take(b->d, f, section, p->value, p->at);
 }
 
+/* Each default of pgbouncer that differs from tanist's is written, or else named. */
+static void take_defaults(struct bouncer *b)
+{
+    static const struct {
+        const char *name, *value;
+        /* A comment above this section says what applies instead. NULL: the value is written. */
+        const char *section, *instead;
+    } defaults[] = {
+        {"client_tls_sslmode", "disable", NULL, NULL},
+        {"log_connections", "1", NULL, NULL},
+        {"log_disconnections", "1", NULL, NULL},
+        {"query_wait_timeout", "120", NULL, NULL},
+        {"max_client_conn", "100", "tanist", "tanist admits 10000 clients"},
+        {"reserve_pool_size", "0", "pool *",
+         "a pool grows by the connections that are idle or blocked"},
+        {"server_login_retry", "15", "pool *",
+         "tanist tries again after 500ms, so that a failover is short"},
+        {"unix_socket_dir", "/tmp", "tanist", "tanist has no Unix socket for applications"},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(defaults); i++) {
+        if (pairs_find(&b->settings, defaults[i].name))
+            continue;
+        if (defaults[i].instead)
+            draft_comment(b->d, defaults[i].section, "pgbouncer's default is %s = %s; %s.",
+                          defaults[i].name, defaults[i].value, defaults[i].instead);
+        else if (!pairs_put(&b->settings, defaults[i].name, defaults[i].value, NULL))
+            draft_out_of_memory(b->d);
+    }
+}
+
 static void take_all(struct bouncer *b)
 {
+    take_defaults(b);
     const struct pair *addresses = pairs_find(&b->settings, "listen_addr");
     (void)draft_set(b->d, "listen main", "address", "127.0.0.1", NULL);
     for (int i = 0; i < b->settings.n; i++)
