@@ -104,14 +104,14 @@ A port for clients; several may be given\. The first one is also the port of the
 *route* (auto \| primary \| replica; default auto)
 	auto: reads may go to replicas, all else to the primary\. primary: everything goes to the primary\. replica: everything goes to replicas, and writes are refused there\.
 
-*tls* (off \| allow \| prefer \| require \| verify-ca \| verify-full; default off)
+*tls* (off \| allow \| prefer \| require \| verify-ca \| verify-full; default prefer)
 	TLS towards clients: off, allow or prefer (if the client asks), require (refuse clients without), verify-ca or verify-full (also ask for a client certificate signed by tls\_ca\_file)\.
 
 *tls_cert_file* (text)
-	Certificate chain in PEM; needed with TLS\. Changed files are read again\.
+	Certificate chain in PEM\. Changed files are read again\. Empty: a self-signed certificate, which allow and prefer offer only if the primary offers TLS\.
 
 *tls_key_file* (text)
-	Private key in PEM; needed with TLS\.
+	Private key of tls\_cert\_file in PEM\.
 
 *tls_ca_file* (text)
 	CA certificates in PEM that client certificates must be signed by; for verify-ca and verify-full, and for login rules with cert or clientcert\.

@@ -101,6 +101,9 @@ static void on_woken(struct loop_task *t)
     struct client *c = CONTAINER_OF(t, struct client, links.task);
     if (c->state >= CLIENT_READY) {
         client_process(c);
+    } else if (c->session.lease.wait.reason == WAIT_FIRST_PROBE) {
+        wait_end(&c->session.lease.wait);
+        client_startup_resume(c);
     } else if (c->state == CLIENT_RULES) {
         client_rules_apply(c);
         /* Input that came during the wait causes no further read event. */

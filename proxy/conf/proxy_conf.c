@@ -198,15 +198,16 @@ static const struct conf_setting listen_rows[] = {
      .doc = "auto: reads may go to replicas, all else to the primary. primary: everything goes to "
             "the primary. replica: "
             "everything goes to replicas, and writes are refused there."},
-    {ROW(struct listen_conf, tls), .type = CONF_ENUM, .def = "off", .values = tls_modes,
+    {ROW(struct listen_conf, tls), .type = CONF_ENUM, .def = "prefer", .values = tls_modes,
      .flags = CONF_RELOAD,
      .doc = "TLS towards clients: off, allow or prefer (if the client asks), require (refuse "
             "clients without), verify-ca or "
             "verify-full (also ask for a client certificate signed by tls_ca_file)."},
     {ROW(struct listen_conf, tls_cert_file), .type = CONF_STRING, .flags = CONF_RELOAD,
-     .doc = "Certificate chain in PEM; needed with TLS. Changed files are read again."},
+     .doc = "Certificate chain in PEM. Changed files are read again. Empty: a self-signed "
+            "certificate, which allow and prefer offer only if the primary offers TLS."},
     {ROW(struct listen_conf, tls_key_file), .type = CONF_STRING, .flags = CONF_RELOAD,
-     .doc = "Private key in PEM; needed with TLS."},
+     .doc = "Private key of tls_cert_file in PEM."},
     {ROW(struct listen_conf, tls_ca_file), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc = "CA certificates in PEM that client certificates must be signed by; for verify-ca and "
             "verify-full, and for login rules with cert or clientcert."},

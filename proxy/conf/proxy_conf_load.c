@@ -135,10 +135,10 @@ static void config_check_listen(const struct config *c, int at, struct conf_diag
             conf_diag_add(diags, true, label, "tls", "is off, so the certificate is not used");
         return;
     }
-    if (!*l->tls_cert_file)
-        conf_diag_add(diags, false, label, "tls_cert_file", "is needed because tls is not off");
-    if (!*l->tls_key_file)
-        conf_diag_add(diags, false, label, "tls_key_file", "is needed because tls is not off");
+    if (*l->tls_key_file && !*l->tls_cert_file)
+        conf_diag_add(diags, false, label, "tls_cert_file", "is needed with tls_key_file");
+    if (*l->tls_cert_file && !*l->tls_key_file)
+        conf_diag_add(diags, false, label, "tls_key_file", "is needed with tls_cert_file");
     if ((l->tls >= TLS_VERIFY_CA || *l->tls_crl_file || *l->tls_crl_dir) && !*l->tls_ca_file)
         conf_diag_add(diags, false, label, "tls_ca_file",
                       "is needed to verify client certificates");

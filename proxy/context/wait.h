@@ -23,6 +23,7 @@
 
 enum wait_reason {
     WAIT_NONE = 0,
+    WAIT_FIRST_PROBE, /* It is not known yet whether the primary offers TLS. */
     WAIT_LOGIN_RULES, /* The rules of pg_hba.conf, or a name that they need, are not known. */
     WAIT_STARTUP,     /* The pool lacks its startup response, its role or its catalog. */
     WAIT_CONNECTION,  /* The pool has no free server connection. */

@@ -41,7 +41,7 @@ enum {
 struct door {
     int listen_index; /* -1: only the control socket */
     bool control;     /* open to the daemon's owner even when the house is full */
-    bool needs_tls, offers_binding;
+    bool needs_tls, tls_like_primary, offers_binding;
     int route_mode;
     struct tls_ctx *tls;
     char proxies[CONF_NETWORKS_MAX]; /* proxy_protocol_from */
@@ -171,6 +171,7 @@ static bool accept_one(struct sock *s)
                            .tls = s->door.tls,
                            .route_mode = s->door.route_mode,
                            .needs_tls = s->door.needs_tls,
+                           .tls_like_primary = s->door.tls_like_primary,
                            .offers_binding = s->door.offers_binding,
                            .local_admin = admin,
                            .forwarded = networks_have(s->door.proxies, (struct sockaddr *)&from),
@@ -234,6 +235,7 @@ static int want_all(struct wants *w, const struct config *c, const char *control
         new->door.listen_index = i;
         new->door.route_mode = l->route;
         new->door.needs_tls = l->tls >= TLS_REQUIRE;
+        new->door.tls_like_primary = !new->door.needs_tls && !*l->tls_cert_file;
         new->door.offers_binding = l->channel_binding == LISTEN_BINDING_OFFER;
         str_copy(new->door.proxies, sizeof(new->door.proxies), l->proxy_protocol_from);
         snprintf(new->place, sizeof(new->place), "%s port %lld", l->address, (long long)l->port);

@@ -370,8 +370,8 @@ static void take_all(struct haproxy *h)
                      "take over");
     if (h->passes_tls)
         draft_note(h->d, h->passes_tls->at, false,
-                   "HAProxy passed TLS through to PostgreSQL; now it ends at tanist, which has no "
-                   "certificate yet. If clients use TLS, set tls = require, tls_cert_file and "
+                   "HAProxy passed TLS through to PostgreSQL; now it ends at tanist, with a "
+                   "self-signed certificate. If clients verify the server's, set tls_cert_file and "
                    "tls_key_file in each section [listen], and mode in [server_tls].");
     haproxy_backends_write(&h->backends, f, h->d);
     if (maxconn)

@@ -222,6 +222,7 @@ static void take_tls(struct pgpool *p)
     const struct pair *ssl = active(p, "ssl"), *cert = active(p, "ssl_cert");
     const struct pair *key = active(p, "ssl_key"), *ca = active(p, "ssl_ca_cert");
     const struct pair *ca_dir = active(p, "ssl_ca_cert_dir"), *crl = active(p, "ssl_crl_file");
+    (void)draft_set(p->d, "listen main", "tls", "off", NULL);
     if (!ssl)
         return;
     if (cert && key) {

@@ -8,6 +8,7 @@
 #include "replication/base/str.h"
 #include "replication/pg/monitor_tls.h"
 #include "proxy/conf/proxy_conf.h"
+#include "certificate_make.h"
 #include "tls.h"
 #include "tls_revocation.h"
 
@@ -147,6 +148,37 @@ static int tls_load_pair(SSL_CTX *s, const char *cert, const char *key, struct e
     return 0;
 }
 
+static bool tls_use_texts(SSL_CTX *s, const struct strbuf *cert, const struct strbuf *key)
+{
+    BIO *cert_in = BIO_new_mem_buf(cert->p, -1), *key_in = BIO_new_mem_buf(key->p, -1);
+    X509 *x = cert_in ? PEM_read_bio_X509(cert_in, NULL, NULL, NULL) : NULL;
+    EVP_PKEY *k = key_in ? PEM_read_bio_PrivateKey(key_in, NULL, NULL, NULL) : NULL;
+    const bool ok = x && k && SSL_CTX_use_cert_and_key(s, x, k, NULL, 1) == 1;
+    EVP_PKEY_free(k);
+    X509_free(x);
+    BIO_free(key_in);
+    BIO_free(cert_in);
+    return ok;
+}
+
+/* A listener's own certificate. No client can verify it, so it is stored nowhere. */
+static int tls_make_pair(SSL_CTX *s, struct err *e)
+{
+    char key_text[CERTIFICATE_KEY_MAX], cert_text[1024];
+    struct strbuf key, cert;
+    strbuf_init(&key, key_text, sizeof(key_text));
+    strbuf_init(&cert, cert_text, sizeof(cert_text));
+    const struct certificate_request request = {
+        .key = key_text, .common_name = "tanist", .uses = CERTIFICATE_SERVER, .days = 36500};
+    int rc = certificate_make_key(&key, e);
+    if (rc == 0)
+        rc = certificate_make(&request, &cert, e);
+    if (rc == 0 && !tls_use_texts(s, &cert, &key))
+        rc = tls_error(e, ERR_TLS, "cannot use a new certificate");
+    OPENSSL_cleanse(key_text, sizeof(key_text));
+    return rc;
+}
+
 static int tls_load_ca(SSL_CTX *s, const char *ca, struct err *e)
 {
     if (!*ca) {
@@ -221,8 +253,10 @@ static SSL_CTX *tls_load(const struct tls_settings *set, struct err *e)
     }
     tls_set_options(s, set);
     int rc = 0;
-    if (set->listener || *set->files[FILE_CERT])
+    if (*set->files[FILE_CERT])
         rc = tls_load_pair(s, set->files[FILE_CERT], set->files[FILE_KEY], e);
+    else if (set->listener)
+        rc = tls_make_pair(s, e);
     if (rc == 0 && set->verify != SSL_VERIFY_NONE)
         rc = tls_load_trust(s, &set->files[FILE_CA], e);
     if (rc == 0 && set->verify_twice)

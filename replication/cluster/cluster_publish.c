@@ -168,7 +168,8 @@ static bool same_numbers(const struct topology *a, const struct topology *b)
         s->visible_lsn != t->visible_lsn || s->flush_covers != t->flush_covers ||
         a->lineage_known != b->lineage_known || a->commit_hash != b->commit_hash ||
         a->switchover_since != b->switchover_since || a->held_until != b->held_until ||
-        a->covers_acknowledged != b->covers_acknowledged || a->n_databases != b->n_databases ||
+        a->tls != b->tls || a->covers_acknowledged != b->covers_acknowledged ||
+        a->n_databases != b->n_databases ||
         memcmp(a->databases, b->databases, a->n_databases * sizeof(a->databases[0])) != 0)
         return false;
     for (int i = 0; i < a->n_nodes; i++) {

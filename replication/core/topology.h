@@ -66,6 +66,9 @@ enum topo_shutdown {
     SHUTDOWN_DRAINING
 };
 
+/* Whether the primary offers TLS, or any node while there is no primary. */
+enum topo_tls { TOPO_TLS_UNKNOWN = 0, TOPO_TLS_NONE, TOPO_TLS_OFFERED };
+
 /* The bounds of one clock minus another (observe/clock_offset.h). */
 struct topo_skew {
     usec_t least, most;
@@ -198,6 +201,7 @@ struct topology {
     bool covers_acknowledged;
     /* Some node's collation versions may differ from the primary's. */
     bool other_collations;
+    enum topo_tls tls;
     uint16_t n_nodes, n_databases;
     struct topo_sample sample;
     /* What synchronous_commit is at first: lines of role, database and value between tabs; an empty role or database is any.

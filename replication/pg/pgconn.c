@@ -342,6 +342,7 @@ static void step_connect(struct pgconn *c)
     char sql[PGCONN_IDENTITY_SQL_MAX];
     const struct pgconn_query q = {.sql = sql, .timeout = left > 0 ? left : 0};
     c->peer.version = PQserverVersion(c->pq);
+    c->peer.has_tls = PQsslInUse(c->pq);
     pgconn_identity_sql(c->peer.version, sql);
     str_copy(c->peer.role, sizeof(c->peer.role), PQuser(c->pq));
     if (c->walsender)

@@ -53,6 +53,7 @@ struct pgconn_peer {
     int64_t server;
     /* When the connection was made. */
     bool in_recovery;
+    bool has_tls;
     /* The server_version_num, and the role that has logged in. */
     int version;
     char role[64];

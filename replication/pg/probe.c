@@ -524,6 +524,7 @@ static int parse_observation(struct probe *p, const struct pgresult *r, struct o
     char *record = strdup(text ? text : "");
     BUG_ON(!record);
     const int rc = observe_parse(fields, observe_split(record, fields), parts, o, e);
+    o->offers_tls |= p->control.peer.has_tls && parts.settings;
     o->clock_read_by = clock_now(p->clock);
     if (rc == 0)
         exposed_copy_snapshot(observe_snapshot(fields, parts), p->result.exposed.snapshot);

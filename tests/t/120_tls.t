@@ -5,6 +5,7 @@ use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
+use TlsWire;
 use Wire;
 use TestEnv qw(eventually_ok);
 use PostgreSQL::Test::Cluster;
@@ -52,11 +53,13 @@ for my $n ($c->nodes) {
 }
 $c->poll_sql($_, 'SHOW ssl', 'on') for $c->names;
 
-my %port = map { $_ => PostgreSQL::Test::Cluster::get_free_port() } qw(allow require verify full);
+my %port = map { $_ => PostgreSQL::Test::Cluster::get_free_port() } qw(off own allow require verify full);
 my %files = (tls_cert_file => "$dir/server.crt", tls_key_file => "$dir/server.key");
 my $t = Tanist->new(
     cluster  => $c,
     settings => {
+        'listen off'     => { address => '127.0.0.1', port => $port{off}, tls => 'off' },
+        'listen own'     => { address => '127.0.0.1', port => $port{own}, tls => 'require' },
         'listen allow'   => { address => '127.0.0.1', port => $port{allow}, tls => 'allow', %files },
         'listen require' => { address => '127.0.0.1', port => $port{require}, tls => 'require', %files },
         'listen verify'  => { address => '127.0.0.1', port => $port{verify}, tls => 'verify-ca', tls_ca_file => "$dir/ca.crt", %files },
@@ -84,8 +87,23 @@ sub is_refused
     like($err, $like, "$what: and told why");
 }
 
-is((psql($t->port, 'SELECT 1', sslmode => 'prefer'))[1], '1', 'tls = off: prefer falls back to plain');
-is_refused($t->port, qr/server does not support SSL/, 'tls = off, sslmode = require', sslmode => 'require');
+sub primary_offers_tls
+{
+    my ($value) = @_;
+    $c->sql('pg1', $_) for "ALTER SYSTEM SET ssl = $value", 'SELECT pg_reload_conf()';
+    return;
+}
+
+is_tls($t->port, 'by default', sslmode => 'prefer', channel_binding => 'require');
+is((psql($t->port, 'SELECT 1', sslmode => 'disable'))[1], '1', 'by default: plain');
+primary_offers_tls('off');
+eventually_ok(sub { (psql($t->port, 'SELECT 1', sslmode => 'require'))[2] =~ /server does not support SSL/ }, 'by default: no TLS if the primary has none');
+ok(TlsWire->handshake($port{allow}), 'but a named certificate is offered');
+is(TlsWire->handshake($port{own})->common_name, 'tanist', 'and the own one with tls = require');
+primary_offers_tls('on');
+eventually_ok(sub { (psql($t->port, 'SELECT 1', sslmode => 'require'))[1] eq '1' }, 'by default: TLS again with the primary');
+is((psql($port{off}, 'SELECT 1', sslmode => 'prefer'))[1], '1', 'tls = off: prefer falls back to plain');
+is_refused($port{off}, qr/server does not support SSL/, 'tls = off, sslmode = require', sslmode => 'require');
 is((psql($port{allow}, 'SELECT 1', sslmode => 'disable'))[1], '1', 'tls = allow: plain');
 is_tls($port{allow}, 'tls = allow, sslmode = prefer', sslmode => 'prefer');
 is_tls($port{require}, 'tls = require', sslmode => 'require');
@@ -170,7 +188,7 @@ sub direct
 }
 like(direct($port{allow}, -alpn => 'postgresql'), qr/^R.*SCRAM-SHA-256/s, 'direct: a client of PostgreSQL 17 gets as far as its password');
 is(direct($port{allow}), '', 'direct: without ALPN nothing is answered');
-is(direct($t->port, -alpn => 'postgresql'), '', 'direct: nor on a port without TLS');
+is(direct($port{off}, -alpn => 'postgresql'), '', 'direct: nor on a port without TLS');
 ok($t->wait_for_event('client.startup.tls', 0), 'direct: the log tells why');
 
 # ---- Hostile handshakes ----

@@ -62,10 +62,10 @@ $c->poll_sql('pg1', 'SHOW ssl', 'on');
 
 subtest 'check --live' => sub {
     my $warning = qr/\Awarning: the nodes offer TLS, but \[listen main\] does not.*\z/;
-    like(check_says('listen main.address=*'),                     $warning, 'a listener for other hosts gets a warning');
-    like(check_says('listen main.proxy_protocol_from=127.0.0.1'), $warning, 'so does one behind a proxy');
+    like(check_says('listen main.tls=off', 'listen main.address=*'), $warning, 'a listener for other hosts gets a warning');
+    like(check_says('listen main.tls=off', 'listen main.proxy_protocol_from=127.0.0.1'), $warning, 'so does one behind a proxy');
     is(check_says('listen certbot.address=*'), '', 'one on loopback beside those with TLS gets none');
-    my ($rc, undef, $err) = Tanist->new(cluster => $c)->cli('check', '--live');
+    my ($rc, undef, $err) = Tanist->new(cluster => $c, settings => { 'listen main' => { tls => 'off' } })->cli('check', '--live');
     like($err, qr/^note: the nodes offer TLS/m, 'only loopback, and no TLS at all: a note');
     is($rc, 0, 'which is no error');
 };

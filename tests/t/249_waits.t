@@ -71,6 +71,23 @@ sub begin_login
     return $w;
 }
 
+# Restarts the daemon while no node answers. The servers have no TLS, and a daemon that does not know that offers it.
+sub ask_for_tls_at_start
+{
+    my $answer = sub { Wire->open($t->host, $t->port)->negotiate(Wire::SSL_REQUEST) };
+    $t->stop;
+    freeze($_) for $c->names;
+    my $began = time;
+    $t->start(topology => 0);
+    my $leaving = Wire->open($t->host, $t->port);
+    $leaving->send_raw(Wire::request(Wire::SSL_REQUEST));
+    $leaving->reset;
+    is($answer->(), 'S', 'its limit ends it');
+    cmp_ok(time - $began, '>=', 2, 'and not early');
+    $_->() for splice @undo;
+    return eventually_ok(sub { $answer->() eq 'N' }, 'a node that answers decides');
+}
+
 sub leave_replica_behind
 {
     $c->pause_replay('pg2');
@@ -233,6 +250,7 @@ my %queued = (enter => $READ, limit => [ 'pool *' => 'query_wait_timeout' ], lat
 my %capped = (obstacle => \&fill_rule, enter => $GATED, limit => [ 'rule cap' => 'max_in_flight_wait' ], late => '53400');
 my $occupy = sub { push @others, session('BEGIN', $WRITE) };
 my %cases  = (
+    FIRST_PROBE => { instead => \&ask_for_tls_at_start },
     LOGIN_RULES => { %login, obstacle => sub { freeze('pg1') }, enter => sub { begin_login('other') } },
     STARTUP     => { %login, obstacle => sub { $t->console('PAUSE') }, enter => sub { begin_login('app') } },
     CONNECTION  => { %queued, obstacle => sub { $t->console('PAUSE') }, shown => qr/^waiting paused$/, reloads => 1 },

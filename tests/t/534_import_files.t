@@ -92,6 +92,9 @@ imports('trust with a query that selects users', 'pgbouncer', ini("auth_type = t
     has => { 'auth/method' => 'trust-listed' }, notes => [qr/does not use auth_query/]);
 imports('trust with auth_user', 'pgbouncer', ini("auth_type = trust\nauth_user = lookup"), has => { 'auth/method' => 'trust-listed' });
 imports('trust without users', 'pgbouncer', ini("auth_type = trust\nauth_file ="), has => { 'auth/method' => 'scram-sha-256' });
+imports('the defaults of pgbouncer', 'pgbouncer', ini(''), has => { 'pool */query_wait_timeout' => '120s', 'tanist/log_connections' => 'on' });
+imports('a line overrides its default', 'pgbouncer', ini("query_wait_timeout = 7\nlog_connections = 0\nlog_disconnections = 0"),
+    has => { 'pool */query_wait_timeout' => '7s', 'tanist/log_connections' => 'off' });
 imports('trust on a Unix socket only', 'pgbouncer', ini("auth_type = trust\nlisten_addr =\nunix_socket_dir = /run/a\nunix_socket_mode = 0770"),
     has => { %$local, 'auth/method' => 'scram-sha-256', 'tanist/unix_socket_dir' => undef }, notes => [ qr/TCP port/, qr/unix_socket_mode/ ]);
 imports('any serves only databases with a user', 'pgbouncer', ini('auth_type = any', "a = host=db1 user=low\n* = host=db1"), database => 'a');
@@ -160,6 +163,7 @@ imports('raw mode', 'pgpool', "${pool}backend_clustering_mode = raw\n", has => {
 imports('one server as two backends', 'pgpool', "${pool}backend_hostname2 = 'db1'\nbackend_port2 = 5432\n", node => 'db1 db2', notes => [qr/same server/]);
 imports('ssl_ca_cert verifies the servers', 'pgpool', "${pool}ssl = on\nssl_cert = 'a.crt'\nssl_key = 'a.key'\nssl_ca_cert = 'a.crt'\n",
     has => { 'listen main/tls' => 'allow', 'server_tls/mode' => 'verify-ca', 'server_tls/ca_file' => qr/a\.crt/ });
+imports("$_->[0] offered no TLS", @$_, has => { 'listen main/tls' => 'off' }) for [ pgpool => $pool ], [ pgbouncer => ini('') ];
 imports('a pool_passwd that cannot be read', 'pgpool', "${pool}pool_passwd = '/no/list'\n", has => $local, notes => [qr/users of pool_passwd/]);
 file('pool_passwd', "app:md5hidden\no'neil:AEShidden\n");
 imports('only the users of pool_passwd get in', 'pgpool', $pool,

@@ -333,8 +333,8 @@ static void test_complaints(void **state)
 {
     (void)state;
     assert_true(complains("", "there is no cluster"));
-    assert_true(complains(NODES "[listen x]\ntls = require\n", "tls_cert_file is needed"));
-    assert_true(complains(NODES "[listen x]\ntls = require\n", "tls_key_file is needed"));
+    assert_true(complains(NODES "[listen x]\ntls_key_file = /b\n", "tls_cert_file is needed"));
+    assert_true(complains(NODES "[listen x]\ntls_cert_file = /a\n", "tls_key_file is needed"));
     assert_true(complains(NODES
                           "[listen x]\ntls = verify-full\ntls_cert_file = /a\ntls_key_file = /b\n",
                           "tls_ca_file is needed"));

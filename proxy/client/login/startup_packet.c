@@ -17,6 +17,7 @@
 #include "proxy/client/request/cancel_request.h"
 #include "proxy/client/request/signals.h"
 #include "proxy/client/state/client.h"
+#include "proxy/client/state/tls_offer.h"
 #include "proxy/client/own/hangup.h"
 #include "login.h"
 #include "proxy/client/own/own_answers.h"
@@ -154,15 +155,6 @@ static void begin_tls(struct client *c, bool direct)
     stream_start_tls(&c->st, t);
 }
 
-static void on_ssl_request(struct client *c)
-{
-    const uint8_t answer = c->entry.tls && !c->st.tls ? 'S' : 'N';
-    stream_send(&c->st, &answer, 1);
-    if (answer != 'S')
-        return;
-    begin_tls(c, false);
-}
-
 /* sslnegotiation=direct: the client's first bytes are those of a TLS handshake, which reads them itself. */
 static bool is_direct_tls(const struct client *c)
 {
@@ -180,6 +172,22 @@ static bool asks_again(struct client *c)
         return false;
     client_fatal(c, ERRRESP_PROTOCOL_VIOLATION, "encryption requested again after it was refused",
                  NULL);
+    return true;
+}
+
+/* Returns false if the request waits for its answer, or the client is gone. */
+static bool on_ssl_request(struct client *c)
+{
+    const enum tls_offer offer = tls_offer(c);
+    if (offer == TLS_OFFER_LATER) {
+        wait_begin(&c->session.lease.wait, WAIT_FIRST_PROBE, &c->w->waits.queues[0][QUEUE_OTHER]);
+        return false;
+    }
+    if (asks_again(c))
+        return false;
+    stream_send(&c->st, offer == TLS_OFFER_YES ? "S" : "N", 1);
+    if (offer == TLS_OFFER_YES)
+        begin_tls(c, false);
     return true;
 }
 
@@ -208,10 +216,7 @@ static size_t on_first_packet(struct client *c, const uint8_t *p, size_t n)
                          "received unencrypted data after SSL request", NULL);
             return 0;
         }
-        if (asks_again(c))
-            return 0;
-        on_ssl_request(c);
-        return s.total;
+        return on_ssl_request(c) ? s.total : 0;
     case STARTUP_GSSENC: {
         const uint8_t no = 'N';
         if (asks_again(c))

@@ -247,6 +247,8 @@ static void time_out(struct client *c, int error)
 /* A wait without `expire` goes on at its deadline. A new row needs a case in tests/t/249_waits.t. */
 /* clang-format off */
 static const struct reason reasons[WAIT_NR] = {
+    /* tls_offer() decides within two seconds. */
+    [WAIT_FIRST_PROBE] = {.go_on = client_wake, .period = 10 * USEC_PER_MS},
     [WAIT_LOGIN_RULES] = {
         .deadline = client_login_timeout, .expire = fail_login, .error = ERRRESP_CANNOT_CONNECT_NOW},
     [WAIT_STARTUP] = {

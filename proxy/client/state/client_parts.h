@@ -77,6 +77,8 @@ struct client_entry {
     struct tls_ctx *tls; /* NULL: no TLS */
     int route_mode;      /* enum route_mode */
     bool needs_tls, offers_binding, local_admin;
+    /* `tls` is offered only where the primary offers TLS (tls_offer.h). */
+    bool tls_like_primary;
     bool exempt;    /* no limit on clients applies to it */
     bool forwarded; /* it begins with a header of the PROXY protocol */
 };

@@ -121,6 +121,15 @@ static bool is_replaced(const struct topo_node *n, const struct decide_memory *m
     return t->writer == TOPO_NO_WRITER && n->role == ROLE_PRIMARY && n->timeline < m->timeline;
 }
 
+static enum topo_tls tls_of(const struct view *v, int primary)
+{
+    enum topo_tls tls = TOPO_TLS_UNKNOWN;
+    for (int i = 0; i < v->n_nodes && tls != TOPO_TLS_OFFERED; i++)
+        if (v->nodes[i].seen && (primary < 0 || i == primary))
+            tls = v->nodes[i].obs.offers_tls ? TOPO_TLS_OFFERED : TOPO_TLS_NONE;
+    return tls;
+}
+
 static void fill_node(const struct view *v, int i, const struct topology *prev, uint64_t next_epoch,
                       struct topology *out)
 {
@@ -257,6 +266,7 @@ bool decide_topology(const struct view *v, const struct decide_memory *m,
         }
     }
     fill_lineage(v, prev, out);
+    out->tls = tls_of(v, is_primary ? what->writer : -1);
     for (int i = 0; i < v->n_nodes; i++)
         out->no_positions |=
             view_of_cluster(&v->nodes[i], out->system_identifier) && v->nodes[i].obs.no_positions;

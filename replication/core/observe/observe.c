@@ -111,6 +111,7 @@ enum settings_column {
     COL_LIMITS,
     COL_KEEPALIVE = COL_LIMITS + OBSERVE_LIMITS,
     COL_DEFAULTS_HASH,
+    COL_SSL,
     COL_DATABASES_HASH,
     SETTINGS_COLUMNS
 };
@@ -324,6 +325,7 @@ static void parse_settings(struct row *r, struct observation *o)
         o->limits[i] = (uint32_t)row_u64(r, COL_LIMITS + i, INT32_MAX);
     o->keepalive = keepalive_parse(r->f[COL_KEEPALIVE]);
     o->defaults_hash = (uint64_t)row_i64(r, COL_DEFAULTS_HASH);
+    o->offers_tls = row_bool(r, COL_SSL);
     o->databases_hash = (uint64_t)row_i64(r, COL_DATABASES_HASH);
     row_list(r, COL_PENDING_RESTART, o->pending_restart, sizeof(o->pending_restart));
     row_text(r, COL_LISTEN_PORT, o->listen_port, sizeof(o->listen_port));

@@ -59,6 +59,8 @@ struct observation {
     uint64_t defaults_hash;
     /* This changes when a database is made, renamed or dropped (database_names.h). */
     uint64_t databases_hash;
+    /* The server has ssl = on, or something in front of it encrypts the probe's connection. */
+    bool offers_tls;
     uint64_t system_identifier;
     uint32_t
         timeline; /* primary: current; replica: received, or the best that its control file knows */
@@ -155,7 +157,7 @@ static inline lsn_t observe_position(const struct observation *o)
 struct observe_parts {
     bool wal, settings;
 };
-enum { OBSERVE_COLUMNS = 60 };
+enum { OBSERVE_COLUMNS = 61 };
 
 /* Returns the constant query for a row with these parts. Every member of pg_monitor may run it. A role that may not call one of
  * its functions gets no row, even where a CASE skips the call. */

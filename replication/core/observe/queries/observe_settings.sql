@@ -48,7 +48,8 @@ SELECT (pg_control_system()).system_identifier,
                 hashtextextended(concat(string_agg(name || chr(61) || setting, chr(10) ORDER BY name)), 0)::text])
             FROM (SELECT DISTINCT ON (1) lower(name) COLLATE "C" AS name, setting FROM pg_show_all_file_settings()
                 WHERE strpos(name, chr(46)) > 0 OR lower(name) = ANY (%L) ORDER BY 1, seqno DESC) f', p.names)))
-        ELSE pg_conf_load_time()::text END, 0)
+        ELSE pg_conf_load_time()::text END, 0),
+    current_setting('ssl')
 FROM (SELECT max(setting) FILTER (WHERE name = 'primary_conninfo') AS setting,
     -- PostgreSQL keeps the flag for a setting that was added to the files and taken out again.
     -- A primary ignores the recovery target that a restore has left, so no restart is due when that is removed.
