@@ -12,7 +12,12 @@ const say = (answer) => process.stdout.write(`${JSON.stringify(answer)}\n`);
 const browser = await chromium.launch({
   executablePath,
   chromiumSandbox: false,
-  args: ['--disable-gpu', '--disable-dev-shm-usage', '--no-proxy-server', '--host-resolver-rules=MAP other.test 127.0.0.1'],
+  args: [
+    '--disable-gpu',
+    '--disable-dev-shm-usage',
+    '--no-proxy-server',
+    '--host-resolver-rules=MAP other.test 127.0.0.1',
+  ],
 });
 const page = await browser.newPage({ viewport: { width: 1280, height: 900 } });
 page.setDefaultTimeout(Number(process.env.PG_TEST_TIMEOUT_DEFAULT ?? 60) * 1000);

@@ -227,7 +227,7 @@ my %files = map { $_ => 1 } grep { m{^\Q$url\E/(?!api/)} } @requests;
 my $size = 0;
 $size += length $h->get(substr($_, length $url), headers => { Accept => 'text/html' })->{content} for keys %files;
 cmp_ok($size, '>', 50_000, 'all of the page');
-cmp_ok($size, '<', 150_000, 'is small');
+cmp_ok($size, '<', 155_000, 'is small');
 
 $t->stop;
 shows('#verdict', 'tanist has not answered since', 'the daemon is away');

@@ -62,8 +62,13 @@ function away() {
     };
     return [
       h('p', { key: 'away', class: 'head' }, h('span', { class: 'mark warn' }, why)),
-      h('p', { key: 'how', class: 'advice' }, maySendToken ? 'On its host, “tanist dashboard” prints a link that opens this page.' : CLEAR_ADVICE),
-      maySendToken && h('button', { key: 'open', type: 'button', onclick: () => askToken(why, onToken) }, 'Enter the token…'),
+      h(
+        'p',
+        { key: 'how', class: 'advice' },
+        maySendToken ? 'On its host, “tanist dashboard” prints a link that opens this page.' : CLEAR_ADVICE,
+      ),
+      maySendToken &&
+        h('button', { key: 'open', type: 'button', onclick: () => askToken(why, onToken) }, 'Enter the token…'),
     ];
   }
   return [
