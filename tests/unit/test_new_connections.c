@@ -49,6 +49,18 @@ static void two_failures_are_an_outage(void **state)
     assert_int_equal(login_outage_of(&o), LOGIN_OUTAGE_NONE);
 }
 
+static void pooled_connections_hide_an_outage(void **)
+{
+    struct login_outage o = {};
+    assert_false(login_outage_stops_clients(&o, SEC));
+    login_outage_take(&o, true, SEC);
+    login_outage_take(&o, true, 2 * SEC);
+    assert_true(login_outage_stops_clients(&o, 2 * SEC));
+    o.pooled_at = 10 * SEC;
+    assert_false(login_outage_stops_clients(&o, 13 * SEC));
+    assert_true(login_outage_stops_clients(&o, 14 * SEC));
+}
+
 static void only_a_pool_ends_its_outage(void **state)
 {
     (void)state;
@@ -120,9 +132,13 @@ static void a_replica_drains_at_once(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(only_unjudged_logins_count), cmocka_unit_test(logins_are_rare),
-        cmocka_unit_test(two_failures_are_an_outage), cmocka_unit_test(only_a_pool_ends_its_outage),
-        cmocka_unit_test(a_primary_waits_for_others), cmocka_unit_test(a_replica_drains_at_once),
+        cmocka_unit_test(only_unjudged_logins_count),
+        cmocka_unit_test(logins_are_rare),
+        cmocka_unit_test(two_failures_are_an_outage),
+        cmocka_unit_test(only_a_pool_ends_its_outage),
+        cmocka_unit_test(pooled_connections_hide_an_outage),
+        cmocka_unit_test(a_primary_waits_for_others),
+        cmocka_unit_test(a_replica_drains_at_once),
         cmocka_unit_test(all_tanists_drain_together),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
