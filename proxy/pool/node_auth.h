@@ -9,6 +9,10 @@
 struct msg_auth;
 struct stream;
 
+/* Nodes are asked for protocol 3.0, as libpq does by default. A pooler before a node may refuse a
+ * later version instead of negotiating. */
+enum { NODE_AUTH_MINOR = 0 };
+
 /* Does the first connection of a login ask for TLS, or the one that tries the other way? */
 bool node_auth_wants_tls(enum tls_mode mode, bool other_way);
 /* May a failure on the first connection, st, be tried the other way, as libpq does? */

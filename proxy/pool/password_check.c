@@ -192,7 +192,7 @@ static void send_startup(struct password_check *l)
         l->subject.physical ? (struct startup_pair){"replication", "true"}
                             : (struct startup_pair){"database", l->subject.database},
         {"application_name", "tanist password check"}};
-    startup_write(&w, STARTUP_MINOR, pairs, ARRAY_LEN(pairs));
+    startup_write(&w, NODE_AUTH_MINOR, pairs, ARRAY_LEN(pairs));
     BUG_ON(w.bad);
     l->state = LOGIN_STARTED;
     stream_send(&l->st, out, w.n);

@@ -63,7 +63,7 @@ static void send_startup(struct server *s)
     if (s->lease)
         s->lease->ops->startup(s->lease, s, &w);
     else
-        startup_write(&w, STARTUP_MINOR, pairs, n);
+        startup_write(&w, NODE_AUTH_MINOR, pairs, n);
     BUG_ON(w.bad);
     s->state = SERVER_LOGIN;
     /* This may be a second attempt on a new connection. */

@@ -68,6 +68,8 @@ my %step = (
         my ($n) = @_;
         $n->send_raw('N');
         $n->fill(4) && $n->fill(unpack 'N', $n->{in}) or die "no start-up packet\n";
+        # A pooler before a node may know no later protocol.
+        unpack('x4 N', $n->{in}) == Wire::PROTOCOL_30() or die "another protocol than 3.0\n";
         $n->take(unpack 'N', $n->{in}) =~ /user\0$n->{role}\0/ or die "a connection of another role\n";
     },
     password => sub { $_[0]->send_raw($messages{CleartextPassword}); $_[0]->read_message },

@@ -6,6 +6,7 @@
 #include "replication/base/log.h"
 #include "replication/conf/repl_conf_quorum.h"
 #include "proxy/core/route/route.h"
+#include "proxy/pool/node_auth.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/reports.h"
 #include "proxy/pool/server.h"
@@ -59,7 +60,7 @@ static void startup(const struct lease *l, const struct server *s, struct writer
         (struct startup_pair){"replication", g->replication == RELAY_LOGICAL ? "database" : "true"};
     while (p && n < PARAMS_MAX + 3 && params_next(p, &at, &pairs[n].name, &pairs[n].value))
         n++;
-    startup_write(w, STARTUP_MINOR, pairs, n);
+    startup_write(w, NODE_AUTH_MINOR, pairs, n);
 }
 
 static void granted(struct lease *l, struct server *s)
