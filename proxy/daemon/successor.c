@@ -11,6 +11,7 @@
 
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
+#include "replication/base/no_inherit.h"
 #include "replication/base/str.h"
 #include "replication/manager.h"
 #include "proxy/admin/control.h"
@@ -477,6 +478,7 @@ void successor_start(struct proxy *p, daemon_done done, void *arg)
     s->arg = arg;
     s->child = c;
     c->of = s;
+    no_inherit();
     rc = uv_spawn(&s->proxy->loop.uv, &c->process, &options);
     if (rc == 0)
         return;
