@@ -183,7 +183,9 @@ sub observe
 
     # A table without rows has no JSON keys, and a metric without samples has no labels.
     my $pinned = $t->wire;
-    $pinned->query($_) for 'CREATE TEMP TABLE pin ()', 'SELECT 1';
+    $pinned->query('CREATE TEMP TABLE pin ()');
+    # Until the catalog is loaded, a read has another reason, and no object.
+    poll_until(sub { $pinned->query('SELECT 1'); grep { $_->{object} } $t->console('SHOW PRIMARY_READS') });
     my $http = Http->new(port => $port, daemon => $t);
     poll_until(sub { $http->get('/replica')->{status} == 200 && $t->console('SHOW STATEMENTS') });
     my @facts = (settings(), commands(), events(), session_settings($t), console($t), routes($http), metrics($http));
