@@ -27,6 +27,12 @@ bool login_reuse_serves(enum login_reuse reuse, const struct login_terms *then,
     return reuse == REUSE_BRIEFLY || is_confirmed(then, t);
 }
 
+usec_t login_reuse_password_ttl(const struct login_terms *t, bool in_clear)
+{
+    const bool changes_unseen = t->primary_up && (in_clear || t->hides_passwords);
+    return changes_unseen && t->ttl > USEC_PER_SEC ? USEC_PER_SEC : t->ttl;
+}
+
 /* A primary without free connections must not lock out a user who knows the password. */
 bool login_reuse_after_failure(enum login_reuse reuse, const struct login_terms *then,
                                const struct login_terms *t)

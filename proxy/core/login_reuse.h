@@ -27,6 +27,8 @@ struct login_terms {
     /* This is proxy.defaults, which counts the commands that may change a role. */
     uint64_t defaults;
     bool primary_up;
+    /* The watch sees no change of a password. */
+    bool hides_passwords;
 };
 
 /* Below, `then` has the terms under which the read began, and t the present ones. */
@@ -36,6 +38,9 @@ bool login_reuse_unchanged(const struct login_terms *then, const struct login_te
 /* Returns true if the value serves without another read. overdue says that such a read hangs. */
 bool login_reuse_serves(enum login_reuse reuse, const struct login_terms *then,
                         const struct login_terms *t, bool overdue);
+/* Returns how long a node's acceptance of a password serves. in_clear: the node has asked for the password itself, which may be that of
+ * a directory. A change that the watch cannot see must count within a second too, unless the primary is down. */
+usec_t login_reuse_password_ttl(const struct login_terms *t, bool in_clear);
 /* Returns true if the value, however old, replaces a read that has failed for a passing reason. */
 bool login_reuse_after_failure(enum login_reuse reuse, const struct login_terms *then,
                                const struct login_terms *t);

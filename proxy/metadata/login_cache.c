@@ -133,9 +133,12 @@ static bool value_serves(const struct login_entry *e, const struct login_request
     const bool overdue = e->reading && t->now - e->read_terms.now > OVERDUE_AFTER;
     if (!e->value || (r->role && r->role != e->value->oid))
         return false;
+    struct login_terms terms = *t;
+    if (e->key.kind == LOOKUP_PASSWORD)
+        terms.ttl = login_reuse_password_ttl(t, e->value->check.creds.kind == CRED_PASSWORD);
     return e->value_terms.now >= r->since ||
            (e->value->reusable && !r->uncached &&
-            login_reuse_serves(source_of(e)->reuse, &e->value_terms, t, overdue));
+            login_reuse_serves(source_of(e)->reuse, &e->value_terms, &terms, overdue));
 }
 
 static void answer_served(struct login_entry *e, const struct login_terms *t)

@@ -9,7 +9,7 @@
  * - a role and its memberships: only while the primary does not answer, and until a role
  *   changes.
  * - an accepted password, as a keyed hash: for auth_cache_ttl, until a role changes or a node
- *   refuses the pool's key.
+ *   refuses the pool's key; only for a second while the primary is up and a change would not be seen.
  * - this host's interfaces and users: for one second. */
 #ifndef TANIST_METADATA_LOGIN_CACHE_H
 #define TANIST_METADATA_LOGIN_CACHE_H

@@ -123,6 +123,7 @@ struct login_terms roles_terms(const struct proxy *p, int cluster)
         .changed_at = s->changed_at,
         .watched_until = s->status.distrusted_at ? 0 : s->status.fresh_until,
         .defaults = atomic_load_explicit(&p->defaults, memory_order_relaxed),
+        .hides_passwords = s->is_public,
         .primary_up = roles_primary_is_up(publish_current(p->publish, cluster))};
 }
 
@@ -253,8 +254,9 @@ void roles_done(struct watch *k, const struct err *e, enum check_verdict verdict
     else if (!status->distrusted_at || now - status->distrusted_at >= DISTRUST_EVERY)
         status->distrusted_at = now;
     status->asked_at = k->sent_at;
-    status->fresh_until =
-        (k->pace.next_at > now + period ? k->pace.next_at : now + period) + period / 2;
+    /* A slow query runs less often by itself, but a login does not rely on its old answer. */
+    status->fresh_until = now + period + period / 2;
+    status->hides_passwords = s->is_public;
     status->blind = e->code != 0;
     status->defaults = status->blind ? 0 : s->run.defaults;
     struct role_update *u = status->blind ? update_new(NULL) : s->run.update;

@@ -27,6 +27,8 @@ struct roles_status {
     usec_t distrusted_at;
     /* The run has failed, so what was known before stays in use. */
     bool blind;
+    /* The monitor may not read pg_authid, so it sees no change of a password. */
+    bool hides_passwords;
 };
 
 struct role_row {

@@ -78,6 +78,9 @@ void roles_expect(struct pool_group *g, uint32_t oid);
 /* Takes the login_value.defaults that a client has read. Unless the last one has read the same,
  * roles_known() is false until the manager has asked again. */
 void roles_expect_defaults(struct pool_group *g, uint64_t defaults);
+/* A client has given the password of auth_file. If a change on the primary would not be seen, a login to a node must have proven
+ * that password within the last second. */
+void roles_expect_password(struct pool_group *g);
 /* Returns true if a connection that has just logged in has the group's role. While the manager
  * gets no answers, one to the primary gives the group its role instead. */
 bool roles_admit(struct server *s);

@@ -29,6 +29,14 @@ void roles_expect_defaults(struct pool_group *g, uint64_t defaults)
     g->role.expected_at = worker_now();
 }
 
+void roles_expect_password(struct pool_group *g)
+{
+    if (roles_status_of(g->w, g->cluster)->hides_passwords && g->welcome && !g->forced &&
+        !g->replication && worker_now() - g->role.proven > USEC_PER_SEC &&
+        roles_primary_is_up(worker_topo(g->w, g->cluster)))
+        role_key_doubt(g);
+}
+
 void roles_changed(struct worker *w, int cluster)
 {
     roles_request(w, cluster, "", "");

@@ -154,10 +154,8 @@ subtest 'a verdict is believed for a bounded time' => sub {
 
     is(login('alice', 'alice-ldap'), 'alice', 'the LDAP password');
     $ldap->set(alice => 'alice-new');
-    $t->set(auth => auth_cache_ttl => '100ms')->reload;
-    eventually_ok(sub { login('alice', 'alice-ldap') eq '28000' }, 'is refused after auth_cache_ttl, when LDAP has another one');
+    eventually_ok(sub { login('alice', 'alice-ldap') eq '28000' }, 'is refused long before auth_cache_ttl, when LDAP has another one');
     is(login('alice', 'alice-new'), 'alice', 'which gets in');
-    $t->set(auth => auth_cache_ttl => '1h')->reload;
 };
 
 subtest 'logins to the node are joined and bounded' => sub {
@@ -192,7 +190,7 @@ subtest 'tokens' => sub {
     my $binds = $ldap->binds;
     close_pools('cloud');
     my $error = (shift @old)->query('SELECT txid_current()')->{error};
-    is("$error->{S} $error->{C}", 'FATAL 28P01', 'without a connection a session is ended');
+    is("$error->{S} $error->{C}", 'FATAL 57P01', 'without a connection a session is ended');
     like($error->{H}, qr/Connect again/, 'and told what to do');
     cmp_ok($ldap->binds - $binds, '<=', 2, 'each of the two workers has offered the refused token at most once');
     is(login('cloud', $tokens[2]), '28000', 'the verdict on the refused token is over');
@@ -229,6 +227,11 @@ subtest 'without the right to read pg_authid' => sub {
     is(login('app'), 'app', 'method password lets the node judge');
     is(login('app', 'wrong'), '28P01', 'a wrong password');
     ok(!$failing->(), 'status shows no failure');
+    my $w = session('app');
+    $c->sql('pg1', q(ALTER ROLE app PASSWORD 'changed'));
+    eventually_ok(sub { login('app') eq '28P01' }, 'a changed password counts although tanist cannot see the change');
+    $c->sql('pg1', q(ALTER ROLE app PASSWORD 'app-secret'));
+    $w->terminate;
     $t->set(auth => auth_query => q('SELECT rolname, rolpassword FROM pg_authid WHERE rolname = $1 AND rolsuper'))->reload;
     is(login('app'), '57P03', 'but not in place of a query that may choose among the users');
     $t->set(auth => auth_query => undef)->reload;
