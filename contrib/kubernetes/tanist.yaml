@@ -25,6 +25,11 @@ data:
     address = *
     port = 8432
 
+    [auth]
+    # The primary's pg_hba.conf must admit the clients' addresses, and the role tanist needs the grants of doc/servers.md to read it.
+    # For a service that hides its rules, write off.
+    auth_hba = remote
+
     [cluster main]
     monitor = 'user=tanist dbname=postgres'
 

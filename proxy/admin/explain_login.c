@@ -70,22 +70,6 @@ static const char *refusal_by_listener(const struct login_case *q)
                : NULL;
 }
 
-static const char *refusal_by_rule(const struct login_case *q, const struct hba_result *r)
-{
-    if (r->outcome == HBA_NO_MATCH)
-        return "no line matches";
-    if (r->outcome == HBA_UNSUPPORTED)
-        return r->reason;
-    BUG_ON(r->outcome != HBA_MATCH);
-    if (r->rule->method == HBA_REJECT)
-        return "the line rejects it";
-    if (r->rule->clientcert != HBA_CLIENTCERT_OFF && !*q->listener->tls_ca_file)
-        return "the line needs a client certificate: set tls_ca_file in [listen]";
-    if (r->rule->needs_crl && tls_listen_lacks_lists(q->listener))
-        return "the primary checks revocation lists: set tls_crl_file in [listen]";
-    return NULL;
-}
-
 /* What stops a login that the rules admit. */
 static const char *refusal_by_settings(const struct config *c, const struct login_case *q,
                                        enum auth_method method)
@@ -175,11 +159,11 @@ static void on_choice(void *arg, const struct hba_choice *choice, const struct e
         return;
     if (choice) {
         const struct hba_rule *rule = choice->result.rule;
-        x.refusal = refusal_by_rule(&q, &choice->result);
+        x.refusal = hba_choice_refusal(choice, q.listener);
         x.method_name = rule ? rule->method_name : NULL;
-        x.method = x.refusal ? 0 : hba_choice_method(c, rule);
+        x.method = x.refusal ? 0 : choice->method;
     } else if (e->code == ERR_NOTFOUND) {
-        x.no_rules = "neither auth_hba nor auth_hba_file is set, so [auth] method applies";
+        x.no_rules = e->text;
         x.method = (enum auth_method)c->auth.method;
         x.method_name = methods[x.method].name;
     } else {

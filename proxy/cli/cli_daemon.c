@@ -11,7 +11,6 @@
 #include "replication/base/embed_sql.h"
 #include "replication/base/file_stamps.h"
 #include "replication/base/log.h"
-#include "replication/base/networks.h"
 #include "replication/base/str.h"
 #include "replication/conf/repl_conf_quorum.h"
 #include "replication/base/table.h"
@@ -27,6 +26,7 @@
 #include "cli_slots.h"
 #include "cli_text.h"
 #include "cli_user.h"
+#include "proxy/conf/hba_files.h"
 #include "proxy/conf/system_paths.h"
 #include "proxy/daemon/resources.h"
 #include "proxy/daemon/proxy.h"
@@ -140,6 +140,11 @@ static int meet_daemon(const struct cli *cli, const struct config *c, struct pro
     struct table *t = NULL;
     struct err e = {0};
     int rc = cli_ask_connect(cli, &conn);
+    if (rc == CLI_OK && cli_hba_check_clients(c, conn, CLI_SHOW_TIMEOUT_S) > 0) {
+        log_error("daemon.failed", "cannot take over, because connected clients could not log in "
+                                   "again: \"tanist check --live\" names them");
+        rc = CLI_REFUSED;
+    }
     if (rc == CLI_OK && takeover_new(c, &h->takeover, &e) != 0)
         rc = cli_ask_complain(&e, NULL);
     if (rc == CLI_OK)
@@ -357,13 +362,6 @@ static int check_section(const struct config *c, const struct node_conf *section
     return answer.n > 0 ? bad : check_node(c, section, timeout_s, out, any_tls);
 }
 
-/* A proxy on this host brings clients from other hosts. */
-static bool serves_only_this_host(const struct listen_conf *l)
-{
-    return !*l->proxy_protocol_from && (strcmp(l->address, "localhost") == 0 ||
-                                        networks_contain("127.0.0.0/8, ::1", slice_of(l->address)));
-}
-
 /* Warns of listeners without TLS. Call it only if a node has ssl = on. */
 static void check_plain_listeners(const struct config *c)
 {
@@ -372,7 +370,7 @@ static void check_plain_listeners(const struct config *c)
         const struct listen_conf *l = &c->listens[i];
         if (l->tls != TLS_OFF)
             continue;
-        if (serves_only_this_host(l))
+        if (hba_files_serves_only_this_host(l))
             local++;
         else
             fprintf(stderr,

@@ -4,19 +4,24 @@
 #include <string.h>
 
 #include "replication/base/embed_sql.h"
-#include "replication/base/networks.h"
 #include "replication/base/str.h"
 #include "replication/base/table.h"
 #include "replication/conf/repl_conf_discover.h"
+#include "replication/pg/resolver.h"
+#include "proxy/conf/hba_files.h"
 #include "proxy/conf/proxy_conf.h"
 #include "proxy/core/hba/hba.h"
 #include "proxy/metadata/server_hba_sql.h"
 #include "proxy/net/tls.h"
 #include "cli_conn.h"
+#include "cli_find.h"
+#include "cli_lockout.h"
 
 struct hba_check {
     const struct config *conf;
     const struct table *nodes;
+    /* The console of the daemon that runs; NULL: there is none. */
+    struct cli_conn *daemon;
     int timeout_s;
 };
 
@@ -69,8 +74,7 @@ EMBED_SQL(cli_sql_address_lines, SQL_FILE("address_lines"));
 static bool serves_own_host_only(const struct config *c)
 {
     for (int i = 0; i < c->n_listens; i++)
-        if (*c->listens[i].proxy_protocol_from ||
-            !networks_contain("127.0.0.0/8, ::1", slice_of(c->listens[i].address)))
+        if (!hba_files_serves_only_this_host(&c->listens[i]))
             return false;
     return true;
 }
@@ -93,52 +97,78 @@ static void warn_of_address_rules(const struct hba_check *k, int primary)
     cli_conn_close(conn);
 }
 
-/* ---- With auth_hba = server --------------------------------------------------------------------------------------- */
+/* ---- With the primary's rules ------------------------------------------------------------------------------------- */
 
-/* pg_hba_file_rules does not show the quotes around a keyword; only the file itself has them. */
-static const char hidden_lines_sql[] =
-    "SELECT pg_catalog.string_agg(n::text, ', ') FROM pg_catalog.regexp_split_to_table("
-    "pg_catalog.pg_read_file(pg_catalog.current_setting('hba_file')), E'\\n')"
-    " WITH ORDINALITY l(line, n) WHERE line ~"
-    " '^[^#]*(\"(all|sameuser|samerole|samegroup|replication|[+][^\"]*)\")'";
-
-static void warn_of_hidden_lines(const struct hba_check *k, struct cli_conn *conn, const char *node)
-{
-    struct table *t = NULL;
-    struct err e = {0};
-    if (cli_conn_query(conn, hidden_lines_sql, k->timeout_s, &t, &e) == 0 && table_get(t, 0, 0))
-        fprintf(stderr,
-                "warning: node %s, pg_hba.conf:%s: tanist cannot see the quotes "
-                "around a keyword, and reads the line without them: use auth_hba_file\n",
-                node, table_get(t, 0, 0));
-    table_free(t);
-}
-
-/* Returns the rows of server_hba_files_sql (owned), or NULL and e. */
-static struct table *read_files(const struct hba_check *k, int row, struct err *e)
+/* Returns the rows of server_hba_files_sql (owned), or NULL and e. *conn may be open in both cases. */
+static struct table *read_files(const struct hba_check *k, int row, struct cli_conn **conn,
+                                struct err *e)
 {
     char sql[SERVER_HBA_SQL_MAX];
-    struct cli_conn *conn = NULL;
     struct table *facts = NULL, *rows = NULL;
     struct server_hba_state state;
-    if (connect_to_row(k, row, &conn, e) != 0 ||
-        cli_conn_query(conn, server_hba_state_sql, k->timeout_s, &facts, e) != 0)
-        goto out;
-    if (!server_hba_state_parse(facts, &state)) {
+    if (connect_to_row(k, row, conn, e) != 0 ||
+        cli_conn_query(*conn, server_hba_state_sql, k->timeout_s, &facts, e) != 0)
+        return NULL;
+    const bool understood = server_hba_state_parse(facts, &state);
+    table_free(facts);
+    if (!understood) {
         err_set(e, ERR_INVALID, "its answer about the rules is incomplete");
-        goto out;
+        return NULL;
     }
     *e = state.denied;
     if (e->code != 0)
-        goto out;
+        return NULL;
     server_hba_files_sql(&state, true, sql);
-    if (cli_conn_query(conn, sql, k->timeout_s, &rows, e) == 0 && state.superuser &&
-        node_has(k, row, "role", "primary"))
-        warn_of_hidden_lines(k, conn, table_value(k->nodes, row, "node"));
-out:
-    table_free(facts);
-    cli_conn_close(conn);
-    return rows;
+    return cli_conn_query(*conn, sql, k->timeout_s, &rows, e) == 0 ? rows : NULL;
+}
+
+/* A primary's rules as the daemon would read them. */
+struct primary_rules {
+    struct cli_conn *conn;
+    struct table *rows;
+    struct server_hba_files files;
+    /* NULL: the error says why. */
+    struct hba *rules;
+    struct err error;
+};
+
+static void primary_rules_read(struct primary_rules *p, const struct hba_check *k, int row)
+{
+    char host[TOPO_HOST_MAX];
+    struct resolver_answer answer = {0};
+    *p = (struct primary_rules){0};
+    p->rows = read_files(k, row, &p->conn, &p->error);
+    if (!p->rows)
+        return;
+    if (!server_hba_files_parse(p->rows, &p->files))
+        err_set(&p->error, ERR_INVALID, "the rules were not read completely");
+    else
+        p->error = p->files.rules;
+    if (p->error.code != 0)
+        return;
+    cli_conn_option(p->conn, "host", host, sizeof(host));
+    if (host[0] != '/')
+        resolver_lookup(host, &answer);
+    p->rules = server_hba_build(p->rows, p->files.maps.code ? NULL : p->rows,
+                                server_hba_place_of(&p->files, host, answer.addrs[0]), &p->error);
+}
+
+static void primary_rules_fini(struct primary_rules *p)
+{
+    hba_unref(p->rules);
+    table_free(p->rows);
+    cli_conn_close(p->conn);
+    *p = (struct primary_rules){0};
+}
+
+static int check_clients(const struct hba_check *k, int cluster, const struct primary_rules *p)
+{
+    return cli_lockout_check(&(struct cli_lockout){.conf = k->conf,
+                                                   .daemon = k->daemon,
+                                                   .cluster = cluster,
+                                                   .primary = p->conn,
+                                                   .rules = p->rules,
+                                                   .timeout_s = k->timeout_s});
 }
 
 static void warn_of_unsupported(const char *node, const char *file, int line, const char *reason)
@@ -148,40 +178,58 @@ static void warn_of_unsupported(const char *node, const char *file, int line, co
                 file, line, reason);
 }
 
-static int print_hba_error(const char *node, const struct err *e)
+static int print_hba_error(const struct hba_check *k, const char *node, const struct err *e)
 {
     if (e->code != 0)
-        fprintf(stderr, "error: node %s, auth_hba = server: %s\n", node, e->text);
+        fprintf(stderr, "error: node %s, auth_hba = %s: %s\n", node,
+                k->conf->auth.auth_hba == AUTH_HBA_SERVER ? "server" : "remote", e->text);
     return e->code != 0;
 }
 
-static int check_lines(const char *node, const struct table *rows)
+static void warn_of_lines(const char *node, const struct primary_rules *p)
 {
-    struct server_hba_files files;
-    struct err e = {0};
-    if (!server_hba_files_parse(rows, &files))
-        return print_hba_error(
-            node, &(struct err){.code = ERR_INVALID, .text = "the rules were not read completely"});
-    if (files.rules.code != 0 || files.maps.code != 0)
-        return print_hba_error(node, &files.rules) + print_hba_error(node, &files.maps);
-    if (files.edited)
-        fprintf(stderr, "warning: node %s: %s\n", node, server_hba_edited.text);
-    struct hba *h = server_hba_build(rows, rows, false, &e);
     const struct hba_rule *rule;
     const struct hba_mapping *mapping;
-    for (int i = 0; h && (rule = hba_rule_at(h, i)) != NULL; i++)
+    if (p->files.edited)
+        fprintf(stderr,
+                "warning: node %s: %s. Until then, a tanist that starts may have no rules\n", node,
+                server_hba_edited.text);
+    for (int i = 0; (rule = hba_rule_at(p->rules, i)) != NULL; i++)
         warn_of_unsupported(node, rule->file, rule->line, rule->unsupported);
-    for (int i = 0; h && (mapping = hba_mapping_at(h, i)) != NULL; i++)
+    for (int i = 0; (mapping = hba_mapping_at(p->rules, i)) != NULL; i++)
         warn_of_unsupported(node, mapping->file, mapping->line, mapping->unsupported);
-    hba_unref(h);
-    return print_hba_error(node, &e);
+}
+
+EMBED_SQL(cli_sql_remote_addresses, SQL_FILE("remote_addresses"));
+
+/* This concerns the clients that are not connected now, too. */
+static void name_admitted_networks(const struct hba_check *k, const char *node,
+                                   struct cli_conn *conn)
+{
+    struct table *t = NULL;
+    struct err e = {0};
+    if (cli_conn_query(conn, cli_sql_remote_addresses, k->timeout_s, &t, &e) != 0)
+        return;
+    if (table_n_rows(t) > 0 && table_get(t, 0, 0))
+        fprintf(stderr,
+                "note: by pg_hba.conf of node %s, tanist admits clients on other hosts only from "
+                "%s\n",
+                node, table_get(t, 0, 0));
+    else if (table_n_rows(t) > 0)
+        fprintf(stderr,
+                "warning: by pg_hba.conf of node %s, tanist refuses all clients on other hosts: "
+                "add lines for their addresses, or set auth_hba = off in section [auth]\n",
+                node);
+    table_free(t);
 }
 
 static void compare_replica(const struct hba_check *k, int row, const struct table *of_primary)
 {
     const char *node = table_value(k->nodes, row, "node");
     struct err e = {0};
-    struct table *rows = read_files(k, row, &e);
+    struct cli_conn *conn = NULL;
+    struct table *rows = read_files(k, row, &conn, &e);
+    cli_conn_close(conn);
     if (!rows)
         fprintf(stderr, "warning: the rules of node %s cannot be read: %s\n", node, e.text);
     else if (!server_hba_same_lines(rows, of_primary))
@@ -195,16 +243,50 @@ static void compare_replica(const struct hba_check *k, int row, const struct tab
 static int check_server_rules(const struct hba_check *k, int primary)
 {
     const char *node = table_value(k->nodes, primary, "node");
+    const char *cluster = table_value(k->nodes, primary, "cluster");
+    struct primary_rules p;
+    primary_rules_read(&p, k, primary);
+    int errors = print_hba_error(k, node, &p.error) + print_hba_error(k, node, &p.files.maps);
+    if (p.rules) {
+        warn_of_lines(node, &p);
+        if (k->conf->auth.auth_hba == AUTH_HBA_REMOTE)
+            name_admitted_networks(k, node, p.conn);
+    }
+    if (k->daemon)
+        errors += check_clients(k, repl_conf_cluster_index(&k->conf->repl, cluster), &p);
+    for (int row = 0; p.rows && row < table_n_rows(k->nodes); row++)
+        if (node_has(k, row, "role", "replica") && node_has(k, row, "cluster", cluster))
+            compare_replica(k, row, p.rows);
+    primary_rules_fini(&p);
+    return errors;
+}
+
+int cli_hba_check_clients(const struct config *c, struct cli_conn *daemon, int timeout_s)
+{
+    struct table *nodes = NULL;
     struct err e = {0};
-    struct table *rows = read_files(k, primary, &e);
-    if (!rows)
-        return print_hba_error(node, &e);
-    const int errors = check_lines(node, rows);
-    for (int row = 0; row < table_n_rows(k->nodes); row++)
-        if (node_has(k, row, "role", "replica") &&
-            node_has(k, row, "cluster", table_value(k->nodes, primary, "cluster")))
-            compare_replica(k, row, rows);
-    table_free(rows);
+    if (!c->reads_server_rules)
+        return 0;
+    if (cli_conn_query(daemon, "SHOW NODES", timeout_s, &nodes, &e) != 0) {
+        fprintf(stderr, "error: the daemon does not name its primary: %s\n", e.text);
+        return 1;
+    }
+    const struct hba_check k = {c, nodes, daemon, timeout_s};
+    int errors = 0;
+    for (int cluster = 0; cluster < c->repl.n_clusters; cluster++) {
+        struct primary_rules p = {0};
+        for (int row = 0; !p.rules && row < table_n_rows(nodes); row++) {
+            if (!node_has(&k, row, "cluster", c->repl.clusters[cluster].name) ||
+                !node_has(&k, row, "role", "primary") || node_has(&k, row, "state", "down"))
+                continue;
+            primary_rules_fini(&p);
+            primary_rules_read(&p, &k, row);
+            (void)print_hba_error(&k, table_value(nodes, row, "node"), &p.error);
+        }
+        errors += check_clients(&k, cluster, &p);
+        primary_rules_fini(&p);
+    }
+    table_free(nodes);
     return errors;
 }
 
@@ -228,8 +310,7 @@ static bool holds(const struct hba_check *k, struct cli_conn *conn, const char *
 static int check_listeners(const struct hba_check *k, struct cli_conn *conn, const char *node)
 {
     const bool has_crl = holds(k, conn, SERVER_HBA_HAS_CRL_SQL);
-    const bool refuses =
-        has_crl && k->conf->auth.auth_hba == AUTH_HBA_SERVER && holds(k, conn, CERT_RULES_SQL);
+    const bool refuses = has_crl && k->conf->reads_server_rules && holds(k, conn, CERT_RULES_SQL);
     const bool only_tls13 =
         holds(k, conn, "current_setting('ssl_min_protocol_version') = 'TLSv1.3'");
     int errors = 0;
@@ -263,7 +344,7 @@ static bool demands_certificates(const struct config *c)
 static int check_other_demands(const struct hba_check *k, int primary)
 {
     const char *node = table_value(k->nodes, primary, "node");
-    const bool by_server = k->conf->auth.auth_hba == AUTH_HBA_SERVER;
+    const bool by_server = k->conf->reads_server_rules;
     const struct {
         bool applies;
         const char *condition, *text;
@@ -271,9 +352,6 @@ static int check_other_demands(const struct hba_check *k, int primary)
         {!by_server && !*k->conf->auth.auth_hba_file && !demands_certificates(k->conf),
          CERT_RULES_SQL,
          "demands client certificates, but tanist does not: set auth_hba = server in [auth]"},
-        {by_server, "current_setting('is_superuser') = 'off' AND " CERT_RULES_SQL,
-         "shows clientname=DN only to a superuser, so tanist compares the CN: if pg_hba.conf has "
-         "that option, use auth_hba_file"},
         {true, "EXISTS (SELECT FROM pg_database d WHERE to_jsonb(d) ->> 'dathasloginevt' = 'true')",
          "has login triggers, which fire for server connections and not for each client: do not "
          "rely on them to refuse clients"}};
@@ -292,19 +370,25 @@ static int check_other_demands(const struct hba_check *k, int primary)
 
 int cli_hba_check(const struct config *c, const struct table *nodes, int timeout_s)
 {
-    const struct hba_check k = {.conf = c, .nodes = nodes, .timeout_s = timeout_s};
+    struct hba_check k = {.conf = c, .nodes = nodes, .timeout_s = timeout_s};
+    struct err e = {0};
     int errors = 0;
+    if (c->reads_server_rules && cli_find_daemon(c, timeout_s, &k.daemon, &e) != 0 &&
+        e.code != ERR_NOTFOUND)
+        fprintf(stderr, "warning: the daemon's clients cannot be compared with pg_hba.conf: %s\n",
+                e.text);
     for (int row = 0; row < table_n_rows(nodes); row++) {
         const bool primary = node_has(&k, row, "role", "primary");
         if (primary || node_has(&k, row, "role", "replica"))
             warn_of_wide_init_lines(&k, row);
         if (!primary)
             continue;
-        if (c->auth.auth_hba == AUTH_HBA_SERVER)
+        if (c->reads_server_rules)
             errors += check_server_rules(&k, row);
         else if (!*c->auth.auth_hba_file)
             warn_of_address_rules(&k, row);
         errors += check_other_demands(&k, row);
     }
+    cli_conn_close(k.daemon);
     return errors;
 }

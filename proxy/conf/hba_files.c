@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "replication/base/file_stamps.h"
+#include "replication/base/networks.h"
 #include "proxy_conf.h"
 
 static const char section[] = "auth", rules_setting[] = "auth_hba_file",
@@ -133,11 +134,22 @@ static void warn_of_lines(const struct config *c, struct conf_diags *diags)
                           mapping->file, mapping->line, mapping->unsupported);
 }
 
+bool hba_files_serves_only_this_host(const struct listen_conf *l)
+{
+    return !*l->proxy_protocol_from && (strcmp(l->address, "localhost") == 0 ||
+                                        networks_contain("127.0.0.0/8, ::1", slice_of(l->address)));
+}
+
 void hba_files_load(struct config *c, struct conf_diags *diags)
 {
     const struct auth_conf *a = &c->auth;
-    for (int i = 0; i < c->n_listens; i++)
-        c->listens[i].has_login_rules = a->auth_hba == AUTH_HBA_SERVER || *a->auth_hba_file;
+    for (int i = 0; i < c->n_listens; i++) {
+        struct listen_conf *l = &c->listens[i];
+        l->has_login_rules =
+            a->auth_hba == AUTH_HBA_SERVER || *a->auth_hba_file ||
+            (a->auth_hba == AUTH_HBA_REMOTE && !hba_files_serves_only_this_host(l));
+        c->reads_server_rules |= l->has_login_rules && !*a->auth_hba_file;
+    }
     if (a->auth_hba == AUTH_HBA_SERVER && (*a->auth_hba_file || *a->auth_ident_file)) {
         conf_diag_add(diags, false, section, *a->auth_hba_file ? rules_setting : maps_setting,
                       "cannot be used with auth_hba = server; remove one of them");

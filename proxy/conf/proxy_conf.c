@@ -35,7 +35,7 @@ static const char *const own_transaction_reads[] = {"auto", "primary", "replica"
 static const char *const no_replicas[] = {"primary", "wait", "error", NULL};
 static const char *const own_no_replicas[] = {"auto", "primary", "wait", "error", NULL};
 static const char *const http_readings[] = {"open", "token", "metrics", NULL};
-static const char *const hba_sources[] = {"off", "server", NULL};
+static const char *const hba_sources[] = {"off", "server", "remote", NULL};
 static const char *const auth_methods[] = {"scram-sha-256", "md5",    "password", "trust",
                                            "trust-listed",  "server", NULL};
 static const char *const cleartext_policies[] = {"tls-only", "allow", NULL};
@@ -581,10 +581,12 @@ static const struct conf_setting auth_rows[] = {
      .values = cleartext_policies, .flags = CONF_RELOAD,
      .doc = "Where a password that a node judges may travel in clear. tls-only: over TLS, Unix "
             "sockets, and to nodes on the loopback. allow: on every connection."},
-    {ROW(struct auth_conf, auth_hba), .type = CONF_ENUM, .def = "off", .values = hba_sources,
+    {ROW(struct auth_conf, auth_hba), .type = CONF_ENUM, .def = "remote", .values = hba_sources,
      .flags = CONF_RELOAD,
-     .doc = "server: apply the primary's pg_hba.conf and pg_ident.conf to the client's address. "
-            "The matching line then sets the method."},
+     .doc =
+         "Whom the primary's pg_hba.conf and pg_ident.conf concern. remote: a client that is "
+         "not on the loopback or a Unix socket must satisfy both its line and method, unless "
+         "auth_hba_file is set. server: all clients, and the line sets the method. off: nobody."},
     {ROW(struct auth_conf, auth_hba_file), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc = "File in the format of pg_hba.conf, instead of auth_hba = server. A line that tanist "
             "cannot honour refuses its logins. A reload reads it again."},

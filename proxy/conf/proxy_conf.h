@@ -44,7 +44,7 @@ enum auth_method {
 };
 enum cleartext_passwords { CLEARTEXT_TLS_ONLY = 1, CLEARTEXT_ALLOW };
 
-enum auth_hba { AUTH_HBA_OFF = 1, AUTH_HBA_SERVER };
+enum auth_hba { AUTH_HBA_OFF = 1, AUTH_HBA_SERVER, AUTH_HBA_REMOTE };
 
 struct tanist_conf { /* [tanist] */
     int64_t workers; /* -1: auto, one for two cores */
@@ -216,6 +216,8 @@ struct config {
     struct auth_conf auth;
     struct auth_file *secrets; /* of auth.auth_file; NULL: none */
     struct hba *hba;           /* of auth.auth_hba_file and auth_ident_file; NULL: none */
+    /* The primary's pg_hba.conf applies to some client that the listeners can have. */
+    bool reads_server_rules;
     struct admin_conf admin;
     struct http_conf http;
     struct catalog functions; /* read_functions and write_functions, sealed */

@@ -13,7 +13,7 @@
 
 enum { ROLE_QUERIES_MAX = 512, THREADS_MAX = 256 };
 enum { QUERY_SEC = 10, OID_QUERY_SEC = 2, PASSWD_ROOM = 16 * 1024 };
-enum { COL_RECOVERY, COL_CAN_LOGIN, COL_MEMBER_OF, COL_OID, COL_DEFAULTS };
+enum { COL_RECOVERY, COL_CAN_LOGIN, COL_MEMBER_OF = LOOKUP_COL_MEMBER_OF, COL_OID, COL_DEFAULTS };
 
 /* Every grant counts, with or without INHERIT and SET, and a superuser has no others: is_member_of_role_nosuper() in acl.c. */
 /* clang-format off */
@@ -38,6 +38,11 @@ enum { COL_RECOVERY, COL_CAN_LOGIN, COL_MEMBER_OF, COL_OID, COL_DEFAULTS };
 #define BY_BYTES RAW_NAME_SQL("rolname") " = $1"
 static const char *const ascii_sql[][2] = VARIANTS(BY_ASCII);
 static const char *const raw_sql[][2] = VARIANTS(BY_BYTES);
+
+const char *lookup_memberships_sql(void)
+{
+    return raw_sql[1][0];
+}
 
 static const struct check_kind members_check = {.name = "memberships",
                                                 .effect = "logins that need it are refused"};

@@ -18,6 +18,10 @@ struct host_threads *host_threads_new(void) MUST_CHECK;
 /* Manager's thread. Drops the answers of the threads from now on. The last one frees the object. */
 void host_threads_abandon(struct host_threads *all);
 
+/* Returns the query for the memberships of the role $1. The names in $1 and in this column of its rows are those of raw_name.h. */
+const char *lookup_memberships_sql(void);
+enum { LOOKUP_COL_MEMBER_OF = 2 };
+
 /* Any thread but a worker's, because it may block. Returns a reference, or NULL and e. */
 struct login_value *lookup_interfaces(struct err *e) MUST_CHECK;
 

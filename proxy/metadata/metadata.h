@@ -35,7 +35,7 @@ struct metadata {
     struct roles roles[REPL_CLUSTERS_MAX];
     struct server_hba hba[REPL_CLUSTERS_MAX];
     struct verifiers verifiers[REPL_CLUSTERS_MAX];
-    /* The texts of server_hba_files_sql(), indexed by whether the role is a superuser and by
+    /* The texts of server_hba_files_sql(), indexed by whether the role reads the files and by
      * with_maps. Each is written once. */
     char hba_files_sql[2][2][SERVER_HBA_SQL_MAX];
     struct peers peers[REPL_CLUSTERS_MAX];

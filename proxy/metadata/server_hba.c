@@ -9,6 +9,7 @@
 #include "proxy/core/hba/hba.h"
 #include "proxy/core/hba/hba_rows.h"
 #include "metadata.h"
+#include "server_hba_store.h"
 
 /* Logins wait FIRST_SEC for the first answer, which is asked for every FIRST_PERIOD_MS. */
 enum { FIRST_PERIOD_MS = 50, FIRST_SEC = 5 };
@@ -19,7 +20,7 @@ enum { COMPARE_SEC = 2, PAUSE_FACTOR = 16 };
 static const char hint_status[] = "Run \"tanist status\" to see why.";
 static const char hint_grant[] =
     "Run GRANT EXECUTE ON FUNCTION pg_hba_file_rules(), pg_ident_file_mappings() TO the monitoring "
-    "role; \"tanist status\" gives the command.";
+    "role, or set auth_hba = off; \"tanist status\" gives the command.";
 
 static const struct check_kind files_check = {
     .name = "hba_files", .effect = "the lines that tanist has loaded stay in use"};
@@ -54,8 +55,7 @@ const struct hba_offer *server_hba_of(const struct worker *w, int cluster)
 const char *server_hba_missing(const struct proxy *p, bool *lasting)
 {
     *lasting = false;
-    for (int i = 0; p->conf->auth.auth_hba == AUTH_HBA_SERVER && i < p->conf->repl.n_clusters;
-         i++) {
+    for (int i = 0; p->conf->reads_server_rules && i < p->conf->repl.n_clusters; i++) {
         const struct server_hba *s = &p->metadata->hba[i];
         const struct err *why = s->failure.code ? &s->failure : &s->invalid;
         if (s->offer.rules)
@@ -162,15 +162,19 @@ static bool is_usable(bool understood, const struct server_hba_load *load, struc
     return e->code == 0;
 }
 
-/* Two results may be one table. */
-static void keep_rows(struct server_hba *s, struct table *rule_rows, struct table *map_rows)
+static bool has_table(const struct server_hba_rows *rows, const struct table *t)
 {
-    struct table *const old[] = {s->rule_rows, s->map_rows != s->rule_rows ? s->map_rows : NULL};
+    return t == rows->rules || t == rows->maps || t == rows->on_disk;
+}
+
+static void keep_rows(struct server_hba *s, struct server_hba_rows rows)
+{
+    struct table *const old[] = {s->rows.rules, s->rows.maps != s->rows.rules ? s->rows.maps : NULL,
+                                 s->rows.on_disk};
     for (size_t i = 0; i < ARRAY_LEN(old); i++)
-        if (old[i] != rule_rows && old[i] != map_rows)
+        if (!has_table(&rows, old[i]))
             table_free(old[i]);
-    s->rule_rows = rule_rows;
-    s->map_rows = map_rows;
+    s->rows = rows;
 }
 
 static void log_loaded(const struct watch *k)
@@ -189,67 +193,116 @@ static void log_loaded(const struct watch *k)
                unsupported, first->file, first->line, first->unsupported);
 }
 
-/* Both ends must agree: a container's port may be on the loopback, and a forwarder may stand beside a remote server. */
-static bool is_on_other_host(const struct watch *k, const struct server_hba_files *files)
+static struct server_hba_place place_of(const struct watch *k, const struct server_hba_files *files)
 {
     const struct topology *t = publish_current(k->proxy->publish, k->cluster);
-    struct hba_address address;
-    if (!t || t->writer < 0 || !files->from_own_host)
-        return true;
-    const struct topo_node *n = &t->nodes[t->writer];
-    return n->host[0] != '/' && strcmp(n->addr, files->own_address) != 0 &&
-           !(hba_address_parse(n->addr, &address) && hba_address_is_loopback(&address));
+    const struct topo_node *n = t && t->writer >= 0 ? &t->nodes[t->writer] : NULL;
+    return server_hba_place_of(files, n ? n->host : "", n ? n->addr : "");
 }
 
-/* Returns true if the files that were read are to replace those in use. */
-static bool is_new_load(const struct server_hba *s, const struct server_hba_load *load)
+static bool same_place(const struct server_hba_place *a, const struct server_hba_place *b)
 {
-    return !s->rules || server_hba_reloaded(&s->seen, load);
+    return a->on_other_host == b->on_other_host &&
+           memcmp(&a->address, &b->address, sizeof(a->address)) == 0;
 }
 
-/* PostgreSQL loads each of the two files by itself, and keeps the old lines of one that is invalid. Takes rows, which are NULL if
- * neither file could be read. */
-static int adopt(struct watch *k, struct table *rows, const struct server_hba_files *files,
+/* A new process goes on from the rules of the one before it, if the primary has not reloaded since. */
+static void recall_rows(const struct watch *k, const struct server_hba_load *load)
+{
+    const struct config *c = k->proxy->conf;
+    struct server_hba *s = hba_of(k);
+    struct server_hba_files files;
+    struct table *rows = server_hba_stored(c->tanist.state_dir, c->repl.clusters[k->cluster].name);
+    if (rows && server_hba_files_parse(rows, &files) && !files.rules.code && !files.maps.code &&
+        !server_hba_reloaded(&files.load, load)) {
+        keep_rows(s, (struct server_hba_rows){.rules = rows, .maps = rows});
+        s->seen = *load;
+    } else {
+        table_free(rows);
+    }
+}
+
+/* PostgreSQL loads each of the two files by itself, and keeps the old lines of one that is invalid. */
+static struct server_hba_rows rows_with(const struct server_hba *s, struct table *read,
+                                        const struct server_hba_files *files)
+{
+    struct server_hba_rows rows = s->rows;
+    const bool loaded =
+        !files->edited && (!rows.rules || server_hba_reloaded(&s->seen, &files->load));
+    /* Invalid rules may have hidden the use of a map, and then the maps were not read. */
+    if (loaded && !files->maps.code && (!files->rules.code || files->has_maps))
+        rows.maps = read;
+    if (files->rules.code)
+        return rows;
+    if (loaded)
+        rows.rules = read;
+    if (!rows.rules || server_hba_same_lines(read, rows.rules)) {
+        rows.on_disk = NULL;
+    } else if (!rows.on_disk || !server_hba_same_lines(read, rows.on_disk)) {
+        rows.on_disk = read;
+        rows.disk_has_valid_maps = !files->maps.code;
+    }
+    return rows;
+}
+
+static struct hba *build_rules(const struct server_hba_rows *rows, struct server_hba_place place,
+                               struct err *e)
+{
+    struct hba *rules = server_hba_build(rows->rules, rows->maps, place, e);
+    if (!rules || !rows->on_disk)
+        return rules;
+    struct hba *on_disk = server_hba_build(
+        rows->on_disk, rows->disk_has_valid_maps ? rows->on_disk : rows->maps, place, e);
+    if (!on_disk) {
+        hba_unref(rules);
+        return NULL;
+    }
+    hba_restrict(rules, on_disk);
+    return rules;
+}
+
+/* Takes `read`, which is NULL if neither file could be read. */
+static int adopt(struct watch *k, struct table *read, const struct server_hba_files *files,
                  struct err *e)
 {
+    const struct config *c = k->proxy->conf;
     struct server_hba *s = hba_of(k);
-    const bool loaded = is_new_load(s, &files->load);
-    /* Invalid rules may have hidden the use of a map, and then the maps were not read. */
-    const bool unread = files->rules.code && !files->has_maps;
-    struct table *rule_rows = !loaded || files->rules.code ? s->rule_rows : rows;
-    struct table *map_rows = !loaded || files->maps.code || unread ? s->map_rows : rows;
-    const bool on_other_host = rows ? is_on_other_host(k, files)
-                                    : s->on_other_host || s->seen.server != files->load.server;
-    const bool kept = rule_rows && (rule_rows == rows || (rows && map_rows == rows));
-    const bool changed = kept || (rule_rows && on_other_host != s->on_other_host);
-    struct hba *rules = changed ? server_hba_build(rule_rows, map_rows, on_other_host, e) : NULL;
+    const struct server_hba_rows rows = rows_with(s, read, files);
+    const bool same_server = s->rules && s->seen.server == files->load.server;
+    const struct server_hba_place place = !read && same_server ? s->place : place_of(k, files);
+    const bool kept = read && rows.rules && has_table(&rows, read);
+    const bool changed = rows.rules && (kept || !s->rules || rows.on_disk != s->rows.on_disk ||
+                                        !same_place(&place, &s->place));
+    struct hba *rules = changed ? build_rules(&rows, place, e) : NULL;
+    if (rules && rows.rules == read && rows.maps == read)
+        server_hba_store(c->tanist.state_dir, c->repl.clusters[k->cluster].name, read);
     if (!rules || !kept)
-        table_free(rows);
+        table_free(read);
     if (!rules)
         return changed ? e->code : 0;
-    keep_rows(s, rule_rows, map_rows);
+    keep_rows(s, rows);
     hba_unref(s->rules);
     s->rules = rules;
-    s->on_other_host = on_other_host;
+    s->place = place;
     log_loaded(k);
     return 0;
 }
 
-/* Takes rows, as adopt() does. */
-static void end_reading(struct watch *k, struct table *rows, const struct server_hba_files *files,
+/* Takes `read`, as adopt() does. */
+static void end_reading(struct watch *k, struct table *read, const struct server_hba_files *files,
                         struct err *e)
 {
     struct server_hba *s = hba_of(k);
-    struct err invalid = files->rules.code ? files->rules : files->maps;
-    if (!invalid.code && (files->edited || (!is_new_load(s, &files->load) &&
-                                            !server_hba_same_lines(rows, s->rule_rows))))
-        invalid = server_hba_edited;
-    if (adopt(k, rows, files, e) < 0)
+    if (!s->rows.rules)
+        recall_rows(k, &files->load);
+    if (adopt(k, read, files, e) < 0)
         return;
     const usec_t now = worker_now();
     s->next_read_at = now + COMPARE_SEC * USEC_PER_SEC + PAUSE_FACTOR * (now - s->read_at);
     s->seen = files->load;
-    s->invalid = invalid;
+    s->invalid = files->rules.code ? files->rules : files->maps;
+    if (!s->invalid.code && (files->edited || s->rows.on_disk))
+        s->invalid = server_hba_edited;
 }
 
 /* The codes are those of errcode_for_file_access(). The right to the functions was checked before. */
@@ -270,7 +323,7 @@ static enum watch_step read_files(struct watch *k, bool with_maps)
 {
     struct server_hba *s = hba_of(k);
     const bool maps = with_maps && s->state.version >= HBA_VERSION_WITH_MAPS;
-    char *sql = k->proxy->metadata->hba_files_sql[s->state.superuser][maps];
+    char *sql = k->proxy->metadata->hba_files_sql[s->state.reads_files][maps];
     s->with_maps = with_maps;
     s->read_at = worker_now();
     if (!sql[0])
@@ -318,7 +371,7 @@ enum watch_step server_hba_parse(struct watch *k, const struct query_result *r, 
 
 void server_hba_reset(struct server_hba *s)
 {
-    keep_rows(s, NULL, NULL);
+    keep_rows(s, (struct server_hba_rows){0});
     hba_unref(s->rules);
     hba_unref(s->offer.rules);
     *s = (struct server_hba){0};
@@ -327,7 +380,7 @@ void server_hba_reset(struct server_hba *s)
 bool server_hba_wanted(const struct watch *k, usec_t now)
 {
     (void)now;
-    return k->proxy->conf->auth.auth_hba == AUTH_HBA_SERVER;
+    return k->proxy->conf->reads_server_rules;
 }
 
 void server_hba_tick(struct proxy *p, usec_t now)

@@ -1,6 +1,7 @@
-/* auth_hba = server: the rules of each cluster's primary. Twice a second the manager asks whether the primary has reloaded or is
- * another server. Then it reads the files, and sends each worker a reference to the new rules. In between it reads them every few
- * seconds, only to warn of a difference: a reload that fails on postgresql.conf loads pg_hba.conf, but cannot be seen.
+/* The rules of each cluster's primary, for auth_hba. Twice a second the manager asks whether the primary has reloaded or is another
+ * server. Then it reads the files, and sends each worker a reference to the new rules. In between it reads them every few seconds,
+ * because a reload that fails on postgresql.conf loads pg_hba.conf, but cannot be seen. So while the files differ from those that are
+ * known to be loaded, a login must pass both. A file that was edited since the reload gives no rules by itself.
  *
  * The last rules stay in use while no primary answers in time, and when PostgreSQL has not loaded the files either. They are not used
  * while the primary refuses the queries (failed_checks.h). */
@@ -29,11 +30,16 @@ struct server_hba {
     struct server_hba_state state;
     bool with_maps;
     usec_t read_at, next_read_at;
-    /* These are the last results in which the rules, and the maps, were valid, or NULL. */
-    struct table *rule_rows, *map_rows;
+    struct server_hba_rows {
+        /* These are the last loaded results in which the rules, and the maps, were valid, or NULL. They may be one table. */
+        struct table *rules, *maps;
+        /* This result has other valid rules, which the primary may have loaded since, or it is NULL. */
+        struct table *on_disk;
+        bool disk_has_valid_maps;
+    } rows;
     struct hba *rules;
-    /* The rules were built for a primary on another host. */
-    bool on_other_host;
+    /* The rules were built for a primary in this place. */
+    struct server_hba_place place;
     /* The first says why the files on disk may not be those in use, the second why the last run failed. */
     struct err invalid, failure;
     struct hba_offer offer;

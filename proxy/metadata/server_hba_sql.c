@@ -17,15 +17,15 @@ enum { LOAD_SERVER, LOAD_PID, LOAD_TIME, LOAD_RECOVERY, LOAD_NR };
 
 enum {
     STATE_VERSION = LOAD_NR,
-    STATE_SUPERUSER,
+    STATE_READS_FILES,
     STATE_DENIED,
     STATE_ROLE,
     STATE_DATABASE,
     STATE_NR
 };
 
-/* The files' rows have a kind, a file, a line and up to seven values. A row of kind crl, which
- * follows that of the server, says that it has revocation lists. */
+/* The files' rows have a kind, a file, a line and up to seven values. Two kinds may follow the row
+ * of the server: source says that the files themselves were read, and crl that it has revocation lists. */
 enum { COL_KIND, COL_FILE, COL_LINE, COL_VALUES };
 /* The row of the server has its own address as the file, its version as the line, and these values. */
 enum { COL_EDITED = COL_VALUES + LOAD_NR, COL_KEYWORD_DATABASES, COL_KEYWORD_ROLES };
@@ -62,12 +62,12 @@ bool server_hba_state_parse(const struct table *rows, struct server_hba_state *o
         !read_load(rows, 0, &out->load))
         return false;
     out->version = (int)table_number(rows, 0, STATE_VERSION);
-    out->superuser = is_true(table_get(rows, 0, STATE_SUPERUSER));
+    out->reads_files = is_true(table_get(rows, 0, STATE_READS_FILES));
     const char *denied = table_get(rows, 0, STATE_DENIED);
     if (denied) {
         err_set(&out->denied, ERR_SERVER,
-                "the monitoring role may not read the rules; in database %s, run GRANT EXECUTE ON "
-                "FUNCTION %s TO %s",
+                "the monitoring role may not read pg_hba.conf; set auth_hba = off, or in database "
+                "%s, run GRANT EXECUTE ON FUNCTION %s TO %s",
                 table_get(rows, 0, STATE_DATABASE), denied, table_get(rows, 0, STATE_ROLE));
         str_copy(out->denied.sqlstate, sizeof(out->denied.sqlstate), "42501");
     }
@@ -95,7 +95,7 @@ void server_hba_files_sql(const struct server_hba_state *state, bool with_maps,
     for (const char *p = server_hba_files_script, *end; (end = strchr(p, '\n')); p = end + 1) {
         const struct slice line = {p, (size_t)(end - p)};
         if (*p == '\\')
-            skips = (slice_eq(line, "\\if :superuser") && !state->superuser) ||
+            skips = (slice_eq(line, "\\if :reads_files") && !state->reads_files) ||
                     (slice_eq(line, "\\if :maps") && !maps);
         else if (!skips)
             strbuf_addf(&b, "%.*s\n", (int)line.n, p);
@@ -126,6 +126,14 @@ static bool add_decoded(struct table *t, const char *hex)
 static bool is_kind(const struct table *t, int row, const char *kind)
 {
     return slice_eq(slice_of(table_get(t, row, COL_KIND)), kind);
+}
+
+static bool has_note(const struct table *t, const char *kind)
+{
+    for (int row = 1; row <= 2 && row < table_n_rows(t); row++)
+        if (is_kind(t, row, kind))
+            return true;
+    return false;
 }
 
 /* Returns owned; NULL if the rows are incomplete or no result of the query. */
@@ -172,7 +180,7 @@ bool server_hba_files_parse(const struct table *rows, struct server_hba_files *o
     }
     for (int row = 1; valid && row < table_n_rows(t); row++)
         out->has_maps |= is_kind(t, row, "map");
-    if (valid && table_n_rows(t) == 1)
+    if (valid && table_n_rows(t) == 1 + has_note(t, "source"))
         err_set(&out->rules, ERR_INVALID,
                 "pg_hba.conf on the primary has no entries; add some, then run SELECT "
                 "pg_reload_conf()");
@@ -195,14 +203,30 @@ bool server_hba_same_lines(const struct table *a, const struct table *b)
     return same;
 }
 
-static int add_line(struct hba *h, const struct table *t, int row, bool on_other_host,
+/* Both ends must agree: a container's port may be on the loopback, and a forwarder may stand beside a remote server. */
+struct server_hba_place server_hba_place_of(const struct server_hba_files *files, const char *host,
+                                            const char *address)
+{
+    struct server_hba_place place = {0};
+    const bool known = hba_address_parse(address, &place.address);
+    const bool here = host[0] == '/' || (known && (strcmp(address, files->own_address) == 0 ||
+                                                   hba_address_is_loopback(&place.address)));
+    place.on_other_host = !here || !files->from_own_host;
+    if (!known)
+        place.address = (struct hba_address){0};
+    return place;
+}
+
+static int add_line(struct hba *h, const struct table *t, int row, struct server_hba_place place,
                     struct err *e)
 {
     const struct hba_server server = {.version = (int)table_number(t, 0, COL_LINE),
                                       .keyword_databases = table_get(t, 0, COL_KEYWORD_DATABASES),
                                       .keyword_roles = table_get(t, 0, COL_KEYWORD_ROLES),
-                                      .on_other_host = on_other_host,
-                                      .has_crl = is_kind(t, 1, "crl")};
+                                      .on_other_host = place.on_other_host,
+                                      .address = place.address,
+                                      .hides_clientname = !has_note(t, "source"),
+                                      .has_crl = has_note(t, "crl")};
     const char *file = table_get(t, row, COL_FILE), *v[SERVER_HBA_COLUMNS - COL_VALUES];
     const int line = (int)table_number(t, row, COL_LINE);
     for (int i = 0; i < (int)ARRAY_LEN(v); i++)
@@ -224,26 +248,25 @@ static int add_line(struct hba *h, const struct table *t, int row, bool on_other
     return hba_add_row(h, &server, &rule, e);
 }
 
-static int add_lines(struct hba *h, const struct table *rows, const char *kind, bool on_other_host,
-                     struct err *e)
+static int add_lines(struct hba *h, const struct table *rows, const char *kind,
+                     struct server_hba_place place, struct err *e)
 {
     struct table *t = decode_rows(rows);
     int rc = t ? 0 : err_set(e, ERR_PROTO, "the server's rules cannot be decoded");
     for (int row = 1; rc == 0 && row < table_n_rows(t); row++)
         if (is_kind(t, row, kind))
-            rc = add_line(h, t, row, on_other_host, e);
+            rc = add_line(h, t, row, place, e);
     table_free(t);
     return rc;
 }
 
 struct hba *server_hba_build(const struct table *rules, const struct table *maps,
-                             bool on_other_host, struct err *e)
+                             struct server_hba_place place, struct err *e)
 {
     struct hba *h = hba_new();
-    int rc =
-        h ? add_lines(h, rules, "rule", on_other_host, e) : err_set(e, ERR_NOMEM, "out of memory");
+    int rc = h ? add_lines(h, rules, "rule", place, e) : err_set(e, ERR_NOMEM, "out of memory");
     if (rc == 0 && maps)
-        rc = add_lines(h, maps, "map", on_other_host, e);
+        rc = add_lines(h, maps, "map", place, e);
     if (rc == 0)
         return h;
     hba_unref(h);

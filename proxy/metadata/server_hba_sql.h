@@ -6,8 +6,8 @@
 #include <stdint.h>
 
 #include "replication/base/err.h"
+#include "proxy/core/hba/hba.h"
 
-struct hba;
 struct table;
 
 enum { SERVER_HBA_SQL_MAX = 8192, SERVER_HBA_COLUMNS = 10 };
@@ -27,7 +27,8 @@ struct server_hba_load {
 struct server_hba_state {
     struct server_hba_load load;
     int version;
-    bool superuser;
+    /* The monitoring role may read the files themselves, as a superuser may. */
+    bool reads_files;
     /* Code 0, or SQLSTATE 42501 and a text with the GRANT that the monitoring role lacks. */
     struct err denied;
 };
@@ -49,7 +50,7 @@ struct server_hba_files {
     struct server_hba_load load;
     /* The file is invalid, so the server has not loaded it. */
     struct err rules, maps;
-    /* A file was written after the last reload, which only a superuser can see. */
+    /* A file was written after the last reload, which only a role that reads the files can see. */
     bool edited;
     /* The server sees the session come over a Unix socket, or from its own address. That address; empty for the socket. */
     bool from_own_host;
@@ -65,9 +66,18 @@ bool server_hba_files_parse(const struct table *rows, struct server_hba_files *o
 /* Returns true if two such results have the same rules and maps, wherever their lines stand. */
 bool server_hba_same_lines(const struct table *a, const struct table *b);
 
-/* Builds a set from the rules of one such result and the maps of another, or of the same. maps may be NULL: none. on_other_host is
- * that of hba_rows.h. Returns the set with one reference, or NULL and e. */
+/* Where a server is, for hba_rows.h. */
+struct server_hba_place {
+    bool on_other_host;
+    struct hba_address address;
+};
+/* host is the node's, and address its numeric one. Either may be empty. */
+struct server_hba_place server_hba_place_of(const struct server_hba_files *files, const char *host,
+                                            const char *address);
+
+/* Builds a set from the rules of one such result and the maps of another, or of the same. maps may be NULL: none.
+ * Returns the set with one reference, or NULL and e. */
 struct hba *server_hba_build(const struct table *rules, const struct table *maps,
-                             bool on_other_host, struct err *e);
+                             struct server_hba_place place, struct err *e);
 
 #endif

@@ -618,12 +618,14 @@ void stream_name(int fd, bool own, char *out, size_t cap)
     struct sockaddr_storage a;
     socklen_t n = sizeof(a);
     char ip[INET6_ADDRSTRLEN] = "";
-    str_copy(out, cap, "unix");
+    str_copy(out, cap, "unknown");
     const int rc = own ? getsockname(fd, (struct sockaddr *)&a, &n)
                        : getpeername(fd, (struct sockaddr *)&a, &n);
     if (rc < 0)
         return;
-    if (a.ss_family == AF_INET) {
+    if (a.ss_family == AF_UNIX) {
+        str_copy(out, cap, "unix");
+    } else if (a.ss_family == AF_INET) {
         const struct sockaddr_in *in4 = (const struct sockaddr_in *)(const void *)&a;
         inet_ntop(AF_INET, &in4->sin_addr, ip, sizeof(ip));
         snprintf(out, cap, "%s:%u", ip, ntohs(in4->sin_port));

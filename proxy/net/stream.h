@@ -99,7 +99,8 @@ static inline void stream_expect_any(struct stream *s)
 /* Something has come that on_readable was not told of. */
 bool stream_holds_back(const struct stream *s);
 
-/* "address:port" of one end of a connected socket, the peer's or our own; "unix" if it has no address. */
+/* "address:port" of one end of a connected socket, the peer's or our own; "unix" for a Unix socket, and "unknown" if the system
+ * does not tell, as after a reset. */
 void stream_name(int fd, bool own, char *out, size_t cap);
 
 /* Has the peer sent bytes that stream_recv has not returned? */

@@ -10,6 +10,7 @@
 #include "replication/manager.h"
 #include "proxy/metadata/metadata.h"
 #include "proxy/metadata/peer_query.h"
+#include "proxy/metadata/server_hba_store.h"
 #include "replication/service/channels.h"
 #include "replication/service/member_secrets.h"
 #include "replication/service/collation_check.h"
@@ -318,6 +319,8 @@ WRAP(login_check_hint); void __wrap_login_check_hint(struct manager *m, int clus
 WRAP(outage_check_hint); void __wrap_outage_check_hint(struct manager *m, int cluster, int node, enum outage_hint hint) {}
 WRAP(shutdown_check_report); void __wrap_shutdown_check_report(struct manager *m, int cluster, uint32_t pid) {}
 WRAP(status_note_no_rules); void __wrap_status_note_no_rules(struct manager *m, int cluster, bool no_rules) {}
+WRAP(server_hba_store); void __wrap_server_hba_store(const char *state_dir, const char *cluster, const struct table *rows) {}
+WRAP(server_hba_stored); struct table *__wrap_server_hba_stored(const char *state_dir, const char *cluster) { return NULL; }
 WRAP(manager_check_writes); void __wrap_manager_check_writes(struct manager *m) {}
 WRAP(manager_query_leave); void __wrap_manager_query_leave(struct manager *m, int cluster, const char *dbname) {}
 WRAP(manager_unlisten); void __wrap_manager_unlisten(struct manager *m, const struct channels_source *source, const char *channel) {}

@@ -36,7 +36,7 @@ my %frozen;    # postmaster pid -> all pids
 # The shared memory of killed servers, by the process that killed them: ids of System V segments, and files.
 my (%left_segments, %left_files);
 
-# Options: name, replicas (2), slots (1: replicas use a slot each), conf (lines for every node), log_statement (none),
+# Options: name, clients (further networks that pg_hba.conf admits), replicas (2), slots (1: replicas use a slot each), conf (lines for every node), log_statement (none),
 # fresh (the traits of a lived-in server that the test cannot have), seed (of such a server, instead of the usual one).
 sub new
 {
@@ -54,7 +54,7 @@ sub new
     my $p = $self->_new_node(1);
     $self->{name} eq 'main' ? system_or_bail('cp', '-a', _template($lived), $p->data_dir) : _initdb($p->data_dir, $lived);
     $p->append_conf('postgresql.conf', _address($p) . $lived->conf . _conf(%o));
-    _write_hba($p, $lived);
+    _write_hba($p, $lived, @{ $o{clients} // [] });
     $p->start;
     # In other databases, the tests use the role tanist as a client.
     $self->sql($p, $_) for $lived->sql('postgres');
@@ -135,10 +135,11 @@ END
 
 sub _write_hba
 {
-    my ($node, $lived) = @_;
+    my ($node, $lived, @clients) = @_;
     my $file = $node->data_dir . '/pg_hba.conf';
     open my $out, '>', $file or die "$file: $!\n";
     print $out +($lived // LivedIn->new(seed => 0))->hba('127.0.0.1/32');
+    print $out "host all all $_ md5\n" for @clients;
     close $out;
 }
 

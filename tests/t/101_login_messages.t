@@ -13,7 +13,7 @@ use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils qw(append_to_file);
 use Test::More;
 
-my $c = TanistCluster->new(replicas => 0);
+my $c = TanistCluster->new(replicas => 0, clients => ['all']);
 my $pg = $c->node('pg1');
 $c->sql('pg1', q(SET password_encryption = md5; CREATE ROLE old LOGIN PASSWORD 'old-secret'));
 unlink $pg->data_dir . '/pg_hba.conf';

@@ -176,7 +176,13 @@ subtest 'an edited file counts after a reload' => sub {
     my $conf = $c->node('pg1')->data_dir . '/postgresql.conf';
     my $size = -s $conf;
     $c->node('pg1')->append_conf('postgresql.conf', 'no_such_setting = 1');
+    write_rules('pg1', 'host all all 192.0.2.2/32 reject', @rules, $new_rule);
     reload_node('pg1');
+    eventually_ok(sub { login('192.0.2.2') =~ /^28000/ }, 'but a line that refuses counts, since the reload may be unseen');
+    $t->restart;
+    like(login('192.0.2.9'), qr/^28000/, 'a new process knows which rules were loaded');
+    is(login('192.0.2.1'), 'ok', 'and goes on with them');
+    write_rules('pg1', @rules, $new_rule);
     eventually_ok(sub { status() =~ /check hba_files fails.*postgresql\.conf/s }, 'status warns of the file, also after a failed reload');
     truncate $conf, $size or die "$!\n";
     reload_node('pg1');
@@ -226,6 +232,10 @@ subtest 'a new process' => sub {
     $t->restart(topology => 0);
     is(login('192.0.2.9'), 'ok', 'a valid file that was touched since the reload is used');
     like(status(), qr/check hba_files fails.*changed\s+after\s+the\s+last\s+reload/s, 'with a warning');
+    $t->stop;
+    is(unlink(glob $t->dir . '/*.hba'), 1, 'if the loaded rules are not remembered');
+    $t->start(topology => 0);
+    like(login('192.0.2.9'), qr/^57P03 .*pg_reload_conf/, 'that file admits nobody');
     utime undef, undef, $file or die "$!\n";
     reload_node('pg1');
     eventually_ok(sub { status() !~ /check hba/ }, 'a reload ends that');
@@ -247,13 +257,16 @@ subtest 'another primary' => sub {
     is(login('127.0.0.10'), 'ok', 'which admits');
     like(($t->cli(qw(explain-login -U app --address 127.0.0.10)))[1], qr/password.*primary is on another host/, 'explain-login says why');
     is(login('192.0.2.12', password => 'wrong'), 'ok', 'trust for other addresses stays');
+    utime undef, undef, $c->node('pg2')->data_dir . '/pg_hba.conf' or die "$!\n";
+    reload_node('pg2');
+    eventually_ok(sub { status() !~ /check hba/ }, 'a reload ends the doubt about its file');
 };
 
 subtest 'the setting' => sub {
     $t->set('auth', method => 'server')->reload;
     is(login('192.0.2.1'), 'ok', 'the line gives the method, not [auth]');
     $t->set('auth', method => undef);
-    $t->set('auth', auth_hba => undef)->reload;
+    $t->set('auth', auth_hba => 'off')->reload;
     is(login('192.0.2.9'), 'ok', 'off');
     $t->set('auth', auth_hba => 'server')->reload;
     like(login('192.0.2.9'), qr/^28000/, 'on again');

@@ -34,13 +34,18 @@ sub live
     return join "\n", $rc, grep { /hba|rules/ } split /\n/, $err;
 }
 
-subtest 'check --live without rules' => sub {
-    my $open = 'listen main.address=0.0.0.0';
+subtest 'check --live by default, and without rules' => sub {
+    my ($open, $off) = ('listen main.address=0.0.0.0', 'auth.auth_hba=off');
+    my $only_local = qr/^0\nwarning: by pg_hba.conf of node pg1, tanist refuses all clients on other hosts: .*auth_hba = off/;
     is(live(), '0', 'lines for the loopback make no difference while tanist listens only there');
-    like(live($open), qr/^0\nwarning: node pg1 has rules by address .* line 3, 4\): set auth_hba = server/, 'on all addresses they do');
-    like(live('listen main.proxy_protocol_from=127.0.0.2'), qr/rules by address/, 'and behind a proxy');
-    load_rules('pg1', 'host all all all scram-sha-256');
+    like(live($open), $only_local, 'on all addresses they admit nobody else');
+    like(live('listen main.proxy_protocol_from=127.0.0.2'), $only_local, 'nor behind a proxy');
+    like(live($open, $off), qr/^0\nwarning: node pg1 has rules by address .* line 3, 4\): set auth_hba = server/, 'auth_hba = off ignores them');
+    load_rules($_, 'host all all 192.0.2.0/24 md5', 'host all tanist 10.0.0.0/8 md5') for $c->names;
+    like(live($open), qr{^0\nnote: .* only from 192.0.2.0/255.255.255.0$}, 'the networks of other clients are named');
+    load_rules($_, 'host all all all scram-sha-256') for $c->names;
     is(live($open), '0', 'but not if everybody is admitted from everywhere');
+    is(live($open, $off), '0', 'which needs no rules either');
     load_rules('pg1', 'host all app 127.0.0.9/32 reject', 'host all all 0.0.0.0/0 scram-sha-256');
     like(live(), qr/rules by address .* line 3\)/, 'a line for another address is named');
     is(live('auth.auth_hba_file=' . $c->node('pg2')->data_dir . '/pg_hba.conf'), '0', 'not if tanist has a file of its own');
@@ -80,7 +85,7 @@ subtest 'check --live with auth_hba = server' => sub {
     load_rules('pg1', @rules, 'host all "all" 127.0.0.7/32 md5');
     my $said = live($server);
     like($said, qr/^warning: node pg1, \S*pg_hba.conf:5 refuses the logins that reach it: .*host name/m, 'a line that cannot be honoured');
-    like($said, qr/^warning: node pg1, pg_hba.conf:7: .*quotes/m, 'a line that the view does not show as it is');
+    like($said, qr/^warning: node pg1, \S*pg_hba.conf:7 refuses .*quotes/m, 'a line that the view does not show as it is');
 };
 
 # The exit code, and the values of line, method and verdict. In list context also all that was printed.

@@ -114,11 +114,11 @@ logins(from => '127.0.4.4', user => 'chief', database => 'staff');
 rules('host all "Two, Words" 127.0.4.6/32 scram-sha-256', 'host all @names 127.0.4.7/32 scram-sha-256');
 logins(from => [qw(127.0.4.6 127.0.4.7)], user => [ 'alice', 'Two, Words' ]);
 
-# The view pg_hba_file_rules shows neither quotes nor the option clientname, so these need auth_hba_file.
+# The view pg_hba_file_rules shows neither quotes nor the option clientname. Only auth_hba_file honours the quotes.
 rules('host all "all","+staff" 127.0.4.8/32 scram-sha-256', 'host "sameuser" all 127.0.4.8/32 scram-sha-256',
     'hostssl all all 127.0.4.9/32 cert map=certs clientname=DN');
 logins(from => '127.0.4.8', user => 'alice', database => 'alice', needs_file => 1);
-logins(from => '127.0.4.9', user => 'guest', tls => 1, cert => [qw(guest mail unit)], needs_file => 1);
+logins(from => '127.0.4.9', user => 'guest', tls => 1, cert => [qw(guest mail unit)]);
 
 # Before 16, a name that begins with a slash is no regular expression.
 if ($c->version >= 16) {

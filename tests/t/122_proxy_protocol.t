@@ -12,7 +12,7 @@ use PostgreSQL::Test::Utils;
 use POSIX ();
 use Test::More;
 
-my $c = TanistCluster->new(replicas => 0);
+my $c = TanistCluster->new(replicas => 0, clients => ['all']);
 my $t = Tanist->new(cluster => $c);
 my ($behind, @front) = map { PostgreSQL::Test::Cluster::get_free_port() } 1 .. 4;
 my $dir = PostgreSQL::Test::Utils::tempdir();

@@ -14,7 +14,7 @@ use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
 use Test::More;
 
-my $c = TanistCluster->new(replicas => 0);
+my $c = TanistCluster->new(replicas => 0, clients => ['all']);
 my $iterations = $c->version >= 16 ? 300 : 4096;
 $c->sql('pg1', "ALTER SYSTEM SET scram_iterations = $iterations") if $c->version >= 16;
 $c->sql('pg1', q(ALTER SYSTEM SET log_statement = 'all'));

@@ -12,7 +12,7 @@ use TestEnv qw(eventually_ok poll_until);
 use PostgreSQL::Test::Utils qw(append_to_file);
 use Test::More;
 
-my $c = TanistCluster->new(replicas => 2);
+my $c = TanistCluster->new(replicas => 2, clients => ['10.9.0.0/16']);
 $c->sql('pg1', 'CREATE TABLE t (a int); INSERT INTO t VALUES (0); GRANT ALL ON t TO app, other', 'app');
 $c->wait_catchup;
 my ($http_port, $second_port) = map { PostgreSQL::Test::Cluster::get_free_port() } 1, 2;

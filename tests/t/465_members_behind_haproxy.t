@@ -23,7 +23,7 @@ plan skip_all => EtcdCluster::missing()                             if EtcdClust
 sub free_port { return PostgreSQL::Test::Cluster::get_free_port() }
 
 my $etcd = EtcdCluster->new(members => 1);
-my $c    = TanistCluster->new(replicas => 0);
+my $c    = TanistCluster->new(replicas => 0, clients => ['192.0.2.0/24']);
 
 # HAProxy runs on the hosts of the members, so proxy_protocol_from covers these.
 sub member

@@ -322,8 +322,20 @@ static void test_maps(void **state)
 static void test_rows(void **state)
 {
     static const struct hba_server old = {.version = 150000}, mapless = {.version = 140000},
-                                   plain = {160000, "{}", "{}", false, false},
-                                   odd = {160000, "{replication}", "{all,+x}", false, false};
+                                   plain = {.version = 160000},
+                                   blind = {.version = 140000, .hides_clientname = true},
+                                   before_dn = {.version = 130000, .hides_clientname = true},
+                                   odd = {.version = 160000,
+                                          .keyword_databases = "{replication}",
+                                          .keyword_roles = "{all,+x}"};
+    static const struct hba_server beside = {.version = 160000,
+                                             .on_other_host = true,
+                                             .address = {HBA_IPV4, {192, 0, 2, 9}}},
+                                   far = {.version = 160000,
+                                          .on_other_host = true,
+                                          .address = {HBA_IPV4, {10, 0, 0, 9}}};
+#define ALL(address, method, options) \
+    ROW("hostssl", "{all}", "{all}", address, NULL, method, options)
 #define ROW(type, database, user, ...)             \
     {                                              \
         NULL, 1, type, database, user, __VA_ARGS__ \
@@ -355,6 +367,16 @@ static void test_rows(void **state)
          "u d 10.1.1.1", 1},
         {&plain, ROW("host", "{all}", "{u}", "all", NULL, "cloud", NULL), "u d ::1", REFUSED},
         {&plain, ROW("host", "{all}", "{u}", "all", NULL, "cloud", NULL), "v d ::1", NONE},
+        {&plain, ALL("all", "md5", "{quoted}"), "u d ::1 s", REFUSED},
+        {&blind, ALL("all", "cert", "{clientcert=verify-full}"), "u d ::1 s", REFUSED},
+        {&blind, ALL("all", "md5", "{clientcert=verify-ca}"), "u d ::1 s", 1},
+        {&before_dn, ALL("all", "cert", "{clientcert=verify-full}"), "u d ::1 s", 1},
+        {&beside, ALL("samenet", "md5", NULL), "u d 192.0.2.7 s", 1},
+        {&far, ALL("samenet", "md5", NULL), "u d 192.0.2.7 s", NONE},
+        {&far, ALL("samenet", "reject", NULL), "u d 192.0.2.7 s", 1},
+        {&beside, ALL("samehost", "md5", NULL), "u d 192.0.2.1 s", NONE},
+        {&far, ALL("samehost", "md5", NULL), "u d 10.0.0.9 s", 1},
+        {&far, ALL("samehost", "reject", NULL), "u d 10.0.0.9 s", 1},
     };
     struct err e = {0};
     (void)state;
@@ -405,6 +427,77 @@ static void test_trust_of_another_host(void **state)
         assert_int_equal(hba_add_row(h, &server, &rows[i].row, NULL), 0);
         assert_int_equal(hba_rule_at(h, 0)->method, rows[i].want);
         assert_int_equal(hba_rule_at(h, 0)->trust_withheld, rows[i].want == HBA_MD5);
+        hba_unref(h);
+    }
+}
+
+static void test_two_sets(void **state)
+{
+    /* The second set's rule is in line 2. */
+    static const struct {
+        const char *loaded, *on_disk;
+        int want;
+    } rows[] = {
+        {"all all md5", "all all scram-sha-256", 2},
+        {"all all scram-sha-256", "all all md5", 1},
+        {"all all md5", "all all trust", 1},
+        {"all all trust", "all all cert", 2},
+        {"all all md5", "all all reject", 2},
+        {"all all reject", "all all md5", 1},
+        {"v all md5", "all all md5", NONE},
+        {"all all md5", "v all md5", NONE},
+        {"all all md5", "+staff all md5", 2},
+        {"all all md5 clientcert=verify-ca", "all all md5", 1},
+        {"all all md5", "all all cert", REFUSED},
+        {"all all md5", "all all pam", REFUSED},
+        {"all all cert map=a", "all all cert map=b", REFUSED},
+    };
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        char loaded[128], on_disk[128];
+        snprintf(loaded, sizeof(loaded), "hostssl all %s", rows[i].loaded);
+        snprintf(on_disk, sizeof(on_disk), "\nhostssl all %s", rows[i].on_disk);
+        struct hba *h = set_of(HBA_FILE_RULES, loaded);
+        hba_restrict(h, set_of(HBA_FILE_RULES, on_disk));
+        assert_int_equal(hba_needs_roles(h), strchr(on_disk, '+') != NULL);
+        if (number_of(match_login(h, "u d ::1 s")) != rows[i].want)
+            fail_msg("row %zu: not %d", i, rows[i].want);
+        hba_unref(h);
+    }
+    struct hba *h = set_of(HBA_FILE_MAPS, "m a u\nm b u");
+    const struct hba_login login = {.user = "u"};
+    hba_restrict(h, set_of(HBA_FILE_MAPS, "m b u\nm c u"));
+    assert_int_equal(hba_map_user(h, "m", "a", &login).outcome, HBA_NO_MATCH);
+    assert_int_equal(hba_map_user(h, "m", "b", &login).outcome, HBA_MATCH);
+    assert_int_equal(hba_map_user(h, "m", "c", &login).outcome, HBA_NO_MATCH);
+    hba_unref(h);
+}
+
+static void test_any_database(void **state)
+{
+    static const struct {
+        const char *rules;
+        int want;
+    } rows[] = {
+        {"host shop u 10.0.0.0/8 md5", 1},
+        {"host shop v 10.0.0.0/8 md5", NONE},
+        {"host shop u 11.0.0.0/8 md5", NONE},
+        {"host sameuser all all md5", 1},
+        {"host replication all all md5", NONE},
+        {"host shop +staff all md5", ROLES},
+        {"host all u all reject\nhost shop all all md5", 1},
+        {"host shop u all reject\nhost shop all all md5", NONE},
+        {"host shop u all md5\nhost all all all reject", 1},
+        {"host tanist u all reject\nhost all all all md5", 2},
+        {"hostssl a u all cert\nhost b u all md5\nhost all u all pam", 2},
+    };
+    const struct hba_login login = {
+        .user = "u", .database = "tanist", .address = {HBA_IPV4, {10, 0, 0, 1}}, .tls = true};
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct hba *h = set_of(HBA_FILE_RULES, rows[i].rules);
+        if (number_of(hba_match_any_database(h, &login)) != rows[i].want)
+            fail_msg("row %zu: not %d", i, rows[i].want);
         hba_unref(h);
     }
 }
@@ -515,6 +608,8 @@ int main(void)
         cmocka_unit_test(test_maps),
         cmocka_unit_test(test_rows),
         cmocka_unit_test(test_trust_of_another_host),
+        cmocka_unit_test(test_two_sets),
+        cmocka_unit_test(test_any_database),
         cmocka_unit_test(test_socket_addresses),
         cmocka_unit_test(test_random_rules),
     };

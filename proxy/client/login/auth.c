@@ -42,6 +42,7 @@ static bool judge_by_file(struct client *c)
     const char *secret = auth_file_secret(conf->secrets, c->id.user);
     if (!secret && *conf->auth.auth_query)
         return false;
+    c->login->by_file = true;
     c->login->creds.read_at = worker_now();
     c->login->standing = !secret   ? STANDING_UNKNOWN
                          : *secret ? STANDING_GOOD

@@ -41,7 +41,14 @@ static void client_auth_refuse_password(struct client *c, const char *reason)
 
 void client_auth_on_mismatch(struct client *c)
 {
-    client_auth_refuse_password(c, mismatch_reason(c->login));
+    const typeof(c->login->refusal) refusal = c->login->refusal;
+    if (!refusal.code) {
+        client_auth_refuse_password(c, mismatch_reason(c->login));
+        return;
+    }
+    /* This was no guess, so it must not delay the users at this address whom the rules admit. */
+    failure_delay_refund(c);
+    client_auth_refuse(c, refusal.code, refusal.text, refusal.reason[0] ? refusal.reason : NULL);
 }
 
 static void ask_md5(struct client *c)
@@ -71,7 +78,7 @@ static bool use_verifier(struct login *l, const char *verifier)
 {
     if (!md5auth_is_hash(verifier))
         return scram_verifier_parse(verifier, &l->verifier) == 0;
-    return !(l->by_rule && l->method == METHOD_SCRAM) && str_copy(l->md5, sizeof(l->md5), verifier);
+    return l->line != HBA_SCRAM && str_copy(l->md5, sizeof(l->md5), verifier);
 }
 
 /* NULL, or one that is no verifier: a made-up one, so that the exchange looks the same. */
@@ -112,6 +119,17 @@ void client_auth_on_verifier(struct client *c, const char *verifier, const struc
         ask_md5(c);
     else
         client_sasl_begin(c);
+}
+
+void client_auth_refuse_later(struct client *c, int code, const char *text, const char *reason)
+{
+    struct login *l = c->login;
+    BUG_ON(code == 0);
+    l->refusal.code = code;
+    (void)str_copy(l->refusal.text, sizeof(l->refusal.text), text);
+    (void)str_copy(l->refusal.reason, sizeof(l->refusal.reason), reason ? reason : "");
+    client_move(c, CLIENT_AUTH);
+    client_auth_on_verifier(c, NULL, NULL);
 }
 
 void client_auth_without_verifier(struct client *c)
@@ -231,11 +249,11 @@ static void on_password_checked(void *owner, struct login_request *r)
 /* The node's line for tanist's address must check the same password as the client's rule does. */
 static uint8_t methods_of(const struct login *l)
 {
-    if (!l->by_rule || l->method == METHOD_PASSWORD)
-        return PASSWORD_BY_ANY;
-    if (l->method == METHOD_SERVER)
+    if (l->line == HBA_SERVER)
         return PASSWORD_BY_CLEARTEXT;
-    return l->method == METHOD_MD5 ? PASSWORD_BY_SCRAM | PASSWORD_BY_MD5 : PASSWORD_BY_SCRAM;
+    if (l->line == HBA_MD5)
+        return PASSWORD_BY_SCRAM | PASSWORD_BY_MD5;
+    return l->line == HBA_SCRAM ? PASSWORD_BY_SCRAM : PASSWORD_BY_ANY;
 }
 
 /* Returns false if a reload has removed the database or moved it to another cluster. */

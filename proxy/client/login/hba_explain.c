@@ -80,12 +80,20 @@ static void choose(struct explanation *x)
 static struct hba *rules_for(const struct proxy *p, const struct hba_request *request,
                              struct err *e)
 {
-    if (!hba_choice_applies(p->conf)) {
-        err_set(e, ERR_NOTFOUND, "neither auth_hba nor auth_hba_file is set");
+    const enum hba_use use = hba_choice_use(p->conf, request);
+    if (use == HBA_USE_NONE) {
+        err_set(e, ERR_NOTFOUND, "%s, so [auth] method applies",
+                p->conf->auth.auth_hba == AUTH_HBA_OFF
+                    ? "auth_hba is off"
+                    : "by default, rules are only for clients on other hosts");
         return NULL;
     }
-    if (p->conf->auth.auth_hba != AUTH_HBA_SERVER)
+    if (use == HBA_USE_FILE)
         return p->conf->hba;
+    if (!p->conf->reads_server_rules) {
+        err_set(e, ERR_STATE, "tanist listens only on the loopback");
+        return NULL;
+    }
     const struct hba_offer *offer = &p->metadata->hba[hba_choice_cluster(p->conf, request)].offer;
     if (!offer->rules)
         err_set(e, ERR_STATE, "the primary's rules are not known. %s",

@@ -7,7 +7,7 @@
 
 struct proxy;
 
-/* Either the choice, whose outcome is never HBA_NEEDS_ROLES, or NULL and e: ERR_NOTFOUND if no rules are configured; any other code
+/* Either the choice, whose outcome is never HBA_NEEDS_ROLES, or NULL and e: ERR_NOTFOUND if no rules apply to this client; any other code
  * if the rules or the memberships cannot be read, so that the login would get 57P03. Both are lent for the call. */
 typedef void (*hba_explain_cb)(void *arg, const struct hba_choice *choice, const struct err *e);
 

@@ -124,6 +124,10 @@ static void refuse_no_login(struct client *c)
 void client_login_enter(struct client *c)
 {
     struct login *l = c->login;
+    if (l->refusal.code) {
+        client_auth_on_mismatch(c);
+        return;
+    }
     if (l->standing == STANDING_NO_LOGIN) {
         refuse_no_login(c);
         return;
@@ -172,6 +176,8 @@ void client_login_enter(struct client *c)
     }
     if (l->creds.kind != CRED_NONE)
         role_key_set(g, &l->creds);
+    if (l->by_file)
+        roles_expect_password(g);
     if (!session_join(&c->session, g, &l->params)) {
         client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory for the session's parameters", NULL);
         return;

@@ -46,11 +46,15 @@ struct login {
     enum auth_method method;
     /* A rule has chosen the method, not [auth] method. */
     bool by_rule;
-    /* With by_rule: a hash of the [database] section that the rules were applied to. */
+    /* The method of the rule that has admitted the login; 0: no rules apply. */
+    enum hba_method line;
+    /* With a line: a hash of the [database] section that the rules were applied to. */
     uint64_t section;
     enum login_expect expect;
     enum role_standing standing;
     bool console, mock;
+    /* auth_file has given the verifier. */
+    bool by_file;
     /* The monitor may not read pg_authid, so a node judges the password. */
     bool without_verifier;
     /* The roles behind the client's name and behind the user of [database]. They are read before
@@ -62,11 +66,11 @@ struct login {
     struct login_delay delay;
     /* lookups.c keeps its answers here. */
     struct login_request *lookups;
-    /* A refusal is held back since `at`, unless that is 0. */
+    /* A refusal is held back since `at`, unless that is 0. One with a code but no time waits for the client's password. */
     struct {
         usec_t at;
         int code;
-        char text[ERR_TEXT_MAX];
+        char text[ERR_TEXT_MAX], reason[ERR_TEXT_MAX];
     } refusal;
     struct params params; /* allocated only as far as its len */
 };
@@ -85,7 +89,11 @@ void client_sasl_on_response(struct client *c, const uint8_t *body, size_t n);
 /* refusal.c: ends a failed authentication. The client gets the SQLSTATE and text; reason, which may be NULL, is only logged. */
 void client_auth_refuse(struct client *c, int code, const char *text, const char *reason);
 
-/* authentication.c: the same for an answer that does not fit the verifier. */
+/* authentication.c: the same, but only after the client has answered a request for its password, because a balancer's health check
+ * ends with that request. The answer is not checked, so the client cannot learn whether it is right. */
+void client_auth_refuse_later(struct client *c, int code, const char *text, const char *reason);
+
+/* authentication.c: the same as client_auth_refuse() for an answer that does not fit the verifier. */
 void client_auth_on_mismatch(struct client *c);
 
 /* refusal.c: sends a refusal that is held back, if auth_failure_delay has passed. */

@@ -26,14 +26,37 @@ enum { TEXT_MAX = 384 };
 /* One run of the step. Its functions return false or NULL if the client was refused, or waits. */
 struct attempt {
     struct client *c;
+    enum hba_use use;
     const struct hba *rules;
     struct hba_request request;
     struct hba_choice choice;
     /* The client's address without its port, as PostgreSQL writes it. */
-    char host[64];
+    char host[HBA_HOST_ROOM];
 };
 
 /* -- refusals --------------------------------------------------------------------------------------------------------- */
+
+/* Another member may serve the client better, and 57P03 makes drivers try their next host. */
+static bool member_serves(struct client *c)
+{
+    const struct publish *publish = c->w->proxy->publish;
+    const char *reason = publish_refusal(publish, c->login->cluster, worker_now());
+    if (!reason ||
+        (c->entry.route_mode == ROUTE_REPLICA && !publish_is_cut_off(publish, c->login->cluster)))
+        return true;
+    client_fatal(c, ERRRESP_CANNOT_CONNECT_NOW, reason,
+                 "Connect to another tanist. \"tanist status\" on this one says what to repair.");
+    return false;
+}
+
+/* By default a balancer's health check needs no line, and sees what an admitted client would. */
+static void refuse(const struct attempt *a, int code, const char *text, const char *reason)
+{
+    if (a->use != HBA_USE_RESTRICTS)
+        client_auth_refuse(a->c, code, text, reason);
+    else if (a->c->login->console || member_serves(a->c))
+        client_auth_refuse_later(a->c, code, text, reason);
+}
 
 /* The text has the names that the client sent, so it tells nothing of the configuration. */
 static void refuse_by_line(const struct attempt *a)
@@ -58,10 +81,10 @@ static void refuse_by_line(const struct attempt *a)
     if (!replication)
         strbuf_addf(&b, ", database \"%s\"", a->c->id.database);
     strbuf_adds(&b, a->request.tls ? ", SSL encryption" : ", no encryption");
-    client_auth_refuse(a->c, ERRRESP_INVALID_AUTHORIZATION, text,
-                       r->outcome == HBA_UNSUPPORTED ? r->reason
-                       : a->choice.forced            ? "this applies to the user of [database]"
-                                                     : NULL);
+    refuse(a, ERRRESP_INVALID_AUTHORIZATION, text,
+           r->outcome == HBA_UNSUPPORTED ? r->reason
+           : a->choice.forced            ? "this applies to the user of [database]"
+                                         : NULL);
 }
 
 /* PostgreSQL names the line's method, also if only the certificate's name is wrong. */
@@ -80,29 +103,10 @@ static void refuse_identity(const struct attempt *a, const char *reason)
             words = names[i].words;
     snprintf(text, sizeof(text), "%s authentication failed for user \"%s\"",
              words ? words : "password", a->c->id.user);
-    client_auth_refuse(a->c, words ? ERRRESP_INVALID_AUTHORIZATION : ERRRESP_INVALID_PASSWORD, text,
-                       reason);
+    refuse(a, words ? ERRRESP_INVALID_AUTHORIZATION : ERRRESP_INVALID_PASSWORD, text, reason);
 }
 
 /* -- the line --------------------------------------------------------------------------------------------------------- */
-
-/* client.id.peer is "ADDRESS:PORT" or "[ADDRESS]:PORT", after a PROXY header too. It is "unix" also for a TCP connection that was reset
- * before it had a name, so only the socket can say that it is local. */
-static bool read_address(struct attempt *a)
-{
-    const char *peer = a->c->id.peer, *port = strrchr(peer, ':');
-    if (!port) {
-        int domain = 0;
-        socklen_t n = sizeof(domain);
-        str_copy(a->host, sizeof(a->host), "[local]");
-        a->request.address = (struct hba_address){.family = HBA_UNIX};
-        return getsockopt(a->c->st.fd, SOL_SOCKET, SO_DOMAIN, &domain, &n) == 0 &&
-               domain == AF_UNIX;
-    }
-    const int bracket = peer[0] == '[';
-    snprintf(a->host, sizeof(a->host), "%.*s", (int)(port - peer) - 2 * bracket, peer + bracket);
-    return hba_address_parse(a->host, &a->request.address);
-}
 
 static void refuse_without_rules(struct client *c, const char *hint)
 {
@@ -117,10 +121,17 @@ static void refuse_without_rules(struct client *c, const char *hint)
                      "Check that PostgreSQL runs; \"tanist status\" shows each node.");
 }
 
-static const struct hba *find_rules(struct client *c)
+static const struct hba *find_rules(const struct attempt *a)
 {
-    if (c->w->conf->auth.auth_hba != AUTH_HBA_SERVER)
+    struct client *c = a->c;
+    if (a->use == HBA_USE_FILE)
         return c->w->conf->hba;
+    if (!c->w->conf->reads_server_rules) {
+        client_fatal(c, ERRRESP_INVALID_AUTHORIZATION,
+                     "tanist listens only on the loopback, but this client has another address",
+                     "Connect from the loopback, or set auth_hba in section [auth].");
+        return NULL;
+    }
     const struct hba_offer *offer = server_hba_of(c->w, c->login->cluster);
     if (!offer->rules && offer->hint[0])
         refuse_without_rules(c, offer->hint);
@@ -169,7 +180,7 @@ static bool find_line(struct attempt *a)
         snprintf(c->login->rule, sizeof(c->login->rule), "%.80s:%d", slash ? slash + 1 : r->file,
                  r->line);
     }
-    if (r->outcome == HBA_MATCH && r->rule->method != HBA_REJECT)
+    if (hba_result_admits(r))
         return true;
     refuse_by_line(a);
     return false;
@@ -212,22 +223,21 @@ static bool check_certificate(const struct attempt *a)
     if (rule->clientcert == HBA_CLIENTCERT_OFF && rule->method != HBA_CERT)
         return true;
     if (!tls || !tls_requests_certificate(tls)) {
-        client_auth_refuse(a->c, ERRRESP_CONFIG_FILE_ERROR,
-                           "client certificates can only be checked if a root certificate store is "
-                           "available",
-                           "set tls_ca_file in [listen]");
+        refuse(a, ERRRESP_CONFIG_FILE_ERROR,
+               "client certificates can only be checked if a root certificate store is "
+               "available",
+               "set tls_ca_file in [listen]");
         return false;
     }
     if (!tls_peer_verified(tls)) {
-        client_auth_refuse(a->c, ERRRESP_INVALID_AUTHORIZATION,
-                           "connection requires a valid client certificate", NULL);
+        refuse(a, ERRRESP_INVALID_AUTHORIZATION, "connection requires a valid client certificate",
+               NULL);
         return false;
     }
     if (rule->needs_crl && !tls_checks_revocation(tls)) {
-        client_auth_refuse(
-            a->c, ERRRESP_CONFIG_FILE_ERROR,
-            "client certificates can only be checked if a revocation list is available",
-            "the primary has one; set tls_crl_file or tls_crl_dir in [listen]");
+        refuse(a, ERRRESP_CONFIG_FILE_ERROR,
+               "client certificates can only be checked if a revocation list is available",
+               "the primary has one; set tls_crl_file or tls_crl_dir in [listen]");
         return false;
     }
     if (rule->clientcert == HBA_CLIENTCERT_VERIFY_CA && rule->method != HBA_CERT)
@@ -327,44 +337,38 @@ static uint64_t section_hash(const struct client *c)
 
 bool client_rules_still_hold(const struct client *c)
 {
-    return !c->login->by_rule || c->login->section == section_hash(c);
+    return !c->login->line || c->login->section == section_hash(c);
 }
 
 static bool pass_rules(struct attempt *a)
 {
     struct client *c = a->c;
-    if (!read_address(a)) {
+    struct login *l = c->login;
+    if (!hba_choice_read_peer(c->id.peer, a->host, &a->request.address)) {
         client_close(c, "the client's address is not known");
         return false;
     }
-    a->rules = find_rules(c);
+    a->use = hba_choice_use(c->w->conf, &a->request);
+    if (a->use == HBA_USE_NONE)
+        return true;
+    a->rules = find_rules(a);
     if (!a->rules || !find_line(a) || !check_certificate(a) || !check_peer(a))
         return false;
-    const struct hba_rule *rule = a->choice.result.rule;
-    c->login->method = hba_choice_method(c->w->conf, rule);
-    c->login->by_rule = true;
-    c->login->section = section_hash(c);
-    return (c->login->method != METHOD_TRUST && c->login->method != METHOD_TRUST_LISTED) ||
-           check_role(a);
+    l->method = a->choice.method;
+    l->by_rule = a->choice.by_rule;
+    l->line = a->choice.result.rule->method;
+    l->section = section_hash(c);
+    return !auth_method_trusts(l->method) || check_role(a);
 }
 
 /* Only a client that the rules admit may learn whether its database is configured. */
 static bool is_served(struct client *c)
 {
     char text[160];
-    if (!client_login_database(c)) {
-        snprintf(text, sizeof(text), "no database \"%s\" is configured", c->id.database);
-        client_fatal(c, ERRRESP_INVALID_CATALOG_NAME, text, NULL);
-        return false;
-    }
-    const struct publish *publish = c->w->proxy->publish;
-    const char *reason = publish_refusal(publish, c->login->cluster, worker_now());
-    if (!reason ||
-        (c->entry.route_mode == ROUTE_REPLICA && !publish_is_cut_off(publish, c->login->cluster)))
-        return true;
-    /* Another member may serve the client better, and 57P03 makes drivers try their next host. */
-    client_fatal(c, ERRRESP_CANNOT_CONNECT_NOW, reason,
-                 "Connect to another tanist. \"tanist status\" on this one says what to repair.");
+    if (client_login_database(c))
+        return member_serves(c);
+    snprintf(text, sizeof(text), "no database \"%s\" is configured", c->id.database);
+    client_fatal(c, ERRRESP_INVALID_CATALOG_NAME, text, NULL);
     return false;
 }
 
@@ -376,15 +380,17 @@ void client_rules_apply(struct client *c)
                         .request = {.user = c->id.user,
                                     .database = c->id.database,
                                     .tls = c->st.tls != NULL,
-                                    .replication = (enum relay_kind)c->id.replication}};
+                                    .replication = (enum relay_kind)c->id.replication,
+                                    .unnamed = c->entry.unnamed}};
     client_move(c, CLIENT_RULES);
     l->console = hba_choice_is_console(c->id.database);
     l->cluster = hba_choice_cluster(conf, &a.request);
     l->method = (enum auth_method)conf->auth.method;
     l->by_rule = false;
+    l->line = 0;
     l->rule[0] = '\0';
     const bool local_admin = l->console && c->id.rights == RIGHTS_ADMIN;
-    if (hba_choice_applies(conf) && !local_admin && !pass_rules(&a))
+    if (!local_admin && !pass_rules(&a))
         return;
     if (local_admin || ((l->console || is_served(c)) && find_oids(&a)))
         client_auth_begin(c);

@@ -19,6 +19,7 @@
 #include "proxy/client/state/client.h"
 #include "proxy/client/state/tls_offer.h"
 #include "proxy/client/own/hangup.h"
+#include "hba_choice.h"
 #include "login.h"
 #include "proxy/client/own/own_answers.h"
 
@@ -255,6 +256,13 @@ static bool has_ended(int fd)
     return poll(&p, 1, 0) > 0;
 }
 
+static bool is_on_loopback(const char *peer)
+{
+    char host[HBA_HOST_ROOM];
+    struct hba_address address;
+    return hba_choice_read_peer(peer, host, &address) && hba_address_is_loopback(&address);
+}
+
 /* Whom does the proxy speak for? False: not all of that has come, or the client is gone. Nothing behind it is read: that may be TLS. */
 static bool read_forwarded(struct client *c)
 {
@@ -277,7 +285,10 @@ static bool read_forwarded(struct client *c)
         return false;
     }
     client_move(c, CLIENT_STARTUP);
-    if (client_set_names(c, kind == FORWARDED_CLIENT ? f.peer : c->id.peer, "", "", ""))
+    c->entry.unnamed = kind != FORWARDED_CLIENT;
+    /* The loopback of a proxy on another host is not ours, so such a client has the proxy's address. */
+    const bool keeps = c->entry.unnamed || (is_on_loopback(f.peer) && !is_on_loopback(c->id.peer));
+    if (client_set_names(c, keeps ? c->id.peer : f.peer, "", "", ""))
         return true;
     client_close(c, "no memory");
     return false;

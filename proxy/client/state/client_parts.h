@@ -81,6 +81,7 @@ struct client_entry {
     bool tls_like_primary;
     bool exempt;    /* no limit on clients applies to it */
     bool forwarded; /* it begins with a header of the PROXY protocol */
+    bool unnamed;   /* that header has named no client */
 };
 
 enum client_rights { RIGHTS_NONE = 0, RIGHTS_STATS, RIGHTS_ADMIN };

@@ -21,10 +21,8 @@ void hba_ref(struct hba *h)
     atomic_fetch_add_explicit(&h->refs, 1, memory_order_relaxed);
 }
 
-void hba_unref(struct hba *h)
+static void free_set(struct hba *h)
 {
-    if (!h || atomic_fetch_sub_explicit(&h->refs, 1, memory_order_acq_rel) != 1)
-        return;
     while (h->blocks) {
         struct hba_block *b = h->blocks;
         h->blocks = b->next;
@@ -35,6 +33,23 @@ void hba_unref(struct hba *h)
     free(h->entries);
     free(h->maps);
     free(h);
+}
+
+void hba_unref(struct hba *h)
+{
+    if (!h || atomic_fetch_sub_explicit(&h->refs, 1, memory_order_acq_rel) != 1)
+        return;
+    if (h->other)
+        free_set(h->other);
+    free_set(h);
+}
+
+void hba_restrict(struct hba *h, struct hba *other)
+{
+    BUG_ON(h->other || other->other);
+    h->other = other;
+    h->needs_roles |= other->needs_roles;
+    h->needs_interfaces |= other->needs_interfaces;
 }
 
 void *hba_alloc(struct hba *h, size_t bytes)

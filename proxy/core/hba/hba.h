@@ -95,6 +95,13 @@ struct hba_result {
 /* Finds the first rule that applies to a login. */
 struct hba_result hba_match(const struct hba *h, const struct hba_login *login);
 
+/* Does the same for the first database that admits the login, if login->database does not. A line that only needs the role's password
+ * is preferred. Without such a database, the result is that of login->database. */
+struct hba_result hba_match_any_database(const struct hba *h, const struct hba_login *login);
+
+/* Returns true if a line applies, and does not reject. */
+bool hba_result_admits(const struct hba_result *r);
+
 /* May system_user (a certificate's name, or the peer's user) log in as login->user? Without a map (NULL) the two names must be
  * equal. Only the user and the roles of the login are read. */
 struct hba_result hba_map_user(const struct hba *h, const char *map, const char *system_user,
@@ -112,6 +119,10 @@ struct hba *hba_new(void);
 void hba_ref(struct hba *h);
 /* h may be NULL. */
 void hba_unref(struct hba *h);
+
+/* From now on a login must pass both sets, because either may be the one that a server uses. Takes `other`. Neither set may be shared
+ * or restricted yet. hba_rule_at() and hba_mapping_at() still show only h. */
+void hba_restrict(struct hba *h, struct hba *other);
 
 /* Does any line have +group or samerole? samehost or samenet? */
 bool hba_needs_roles(const struct hba *h);

@@ -98,9 +98,22 @@ static bool interface_has(const struct hba_interface *i, const struct hba_addres
     return true;
 }
 
-static enum answer match_hosts(struct matching *m, enum hba_hosts hosts)
+/* Of a server on another host, only one address is known. Its network is that of an interface of this host which contains it. */
+static bool is_beside_server(const struct hba_entry *entry, const struct hba_login *login)
+{
+    if (interface_has(&(struct hba_interface){.address = entry->server}, &login->address, false))
+        return true;
+    for (int i = 0; entry->hosts == HBA_HOSTS_SAMENET && i < login->n_interfaces; i++)
+        if (interface_has(&login->interfaces[i], &login->address, true) &&
+            interface_has(&login->interfaces[i], &entry->server, true))
+            return true;
+    return false;
+}
+
+static enum answer match_hosts(struct matching *m, const struct hba_entry *entry)
 {
     const struct hba_login *login = m->login;
+    const enum hba_hosts hosts = entry->hosts;
     if (hosts == HBA_HOSTS_ANY)
         return ANSWER_YES;
     if (hosts == HBA_HOSTS_LOOPBACK)
@@ -108,6 +121,11 @@ static enum answer match_hosts(struct matching *m, enum hba_hosts hosts)
     if (!login->interfaces)
         return answer_undecided(m, "the network interfaces for samehost and samenet are not "
                                    "known; write the addresses");
+    if (entry->of_other_host && !hba_address_is_loopback(&login->address)) {
+        const bool beside = is_beside_server(entry, login);
+        if (beside || entry->rule.method != HBA_REJECT)
+            return answer_of(beside);
+    }
     for (int i = 0; i < login->n_interfaces; i++)
         if (interface_has(&login->interfaces[i], &login->address, hosts == HBA_HOSTS_SAMENET))
             return ANSWER_YES;
@@ -125,7 +143,7 @@ static enum answer answer_all(enum answer a, enum answer b)
 static enum answer match_entry(struct matching *m, const struct hba_entry *entry)
 {
     const char *database = m->login->physical_replication ? NULL : m->login->database;
-    enum answer a = match_hosts(m, entry->hosts);
+    enum answer a = match_hosts(m, entry);
     if (a != ANSWER_NO)
         a = answer_all(a, match_names(m, &entry->databases, database));
     if (a != ANSWER_NO)
@@ -148,7 +166,7 @@ static void set_outcome(struct hba_result *r, const struct matching *m, enum ans
     }
 }
 
-struct hba_result hba_match(const struct hba *h, const struct hba_login *login)
+static struct hba_result match_set(const struct hba *h, const struct hba_login *login)
 {
     BUG_ON(!login->user);
     BUG_ON(!login->database && !login->physical_replication);
@@ -170,6 +188,104 @@ struct hba_result hba_match(const struct hba *h, const struct hba_login *login)
     }
     hba_regex_memory_fini(&m.memory);
     return r;
+}
+
+bool hba_result_admits(const struct hba_result *r)
+{
+    return r->outcome == HBA_MATCH && r->rule->method != HBA_REJECT;
+}
+
+/* Returns true if whoever satisfies rule a also satisfies b. */
+static bool implies(const struct hba_rule *a, const struct hba_rule *b)
+{
+    const bool by_scram =
+        a->method == HBA_SCRAM && (b->method == HBA_MD5 || b->method == HBA_PASSWORD);
+    const bool checks_name = b->method == HBA_PEER || b->clientcert == HBA_CLIENTCERT_VERIFY_FULL;
+    const bool same_name = a->clientname_dn == b->clientname_dn &&
+                           (a->map && b->map ? strcmp(a->map, b->map) == 0 : a->map == b->map);
+    return (a->method == b->method || b->method == HBA_TRUST || by_scram) &&
+           a->clientcert >= b->clientcert && (a->needs_crl || !b->needs_crl) &&
+           (same_name || !checks_name);
+}
+
+struct hba_result hba_match(const struct hba *h, const struct hba_login *login)
+{
+    struct hba_result own = match_set(h, login);
+    if (!h->other || !hba_result_admits(&own))
+        return own;
+    const struct hba_result other = match_set(h->other, login);
+    if (!hba_result_admits(&other) || implies(other.rule, own.rule))
+        return other;
+    if (!implies(own.rule, other.rule)) {
+        own.outcome = HBA_UNSUPPORTED;
+        own.reason = "the line's method was changed after the last reload; run SELECT "
+                     "pg_reload_conf() on the primary";
+    }
+    return own;
+}
+
+/* A search for a database tries this many names at most. */
+enum { DATABASES_TRIED_MAX = 256 };
+
+struct database_search {
+    const struct hba *rules;
+    struct hba_login login;
+    struct hba_result best;
+    int tried;
+};
+
+static bool needs_only_password(const struct hba_result *r)
+{
+    return hba_result_admits(r) && r->rule->clientcert == HBA_CLIENTCERT_OFF &&
+           r->rule->method != HBA_SERVER;
+}
+
+static bool search_goes_on(const struct database_search *s)
+{
+    return s->tried < DATABASES_TRIED_MAX && s->best.outcome != HBA_NEEDS_ROLES &&
+           !needs_only_password(&s->best);
+}
+
+/* Returns a database that the item matches, or NULL if none can be named. */
+static const char *example_of(const struct hba_name *name, const char *user)
+{
+    if (name->kind == HBA_NAME_SAMEUSER || name->kind == HBA_NAME_SAMEROLE)
+        return user;
+    return name->kind == HBA_NAME_LITERAL ? name->text
+           : name->kind == HBA_NAME_ALL   ? "postgres"
+                                          : NULL;
+}
+
+static void try_databases(struct database_search *s, const struct hba_names *names)
+{
+    for (int i = 0; i < names->n && search_goes_on(s); i++) {
+        s->login.database = example_of(&names->all[i], s->login.user);
+        if (!s->login.database)
+            continue;
+        const struct hba_result r = hba_match(s->rules, &s->login);
+        s->tried++;
+        if (r.outcome == HBA_NEEDS_ROLES || needs_only_password(&r) ||
+            (hba_result_admits(&r) && !hba_result_admits(&s->best)))
+            s->best = r;
+    }
+}
+
+struct hba_result hba_match_any_database(const struct hba *h, const struct hba_login *login)
+{
+    BUG_ON(login->physical_replication);
+    struct database_search s = {.rules = h, .login = *login, .best = hba_match(h, login)};
+    struct matching m = {.login = login};
+    for (int i = 0; i < h->n_entries && search_goes_on(&s); i++) {
+        const struct hba_entry *entry = &h->entries[i];
+        const struct hba_interface network = {entry->network, entry->mask};
+        const bool has_address =
+            entry->network.family == HBA_UNIX || interface_has(&network, &login->address, true);
+        if (has_address && entry->rule.method != HBA_REJECT &&
+            match_names(&m, &entry->users, login->user) != ANSWER_NO)
+            try_databases(&s, &entry->databases);
+    }
+    hba_regex_memory_fini(&m.memory);
+    return s.best;
 }
 
 /* The user must be the mapped name with the captured text in place of its \1. The result is never a keyword. */
@@ -201,8 +317,8 @@ static enum answer match_mapping(struct matching *m, const struct hba_map_entry 
     return answer_all(a, match_name(m, &entry->user, m->login->user));
 }
 
-struct hba_result hba_map_user(const struct hba *h, const char *map, const char *system_user,
-                               const struct hba_login *login)
+static struct hba_result map_in_set(const struct hba *h, const char *map, const char *system_user,
+                                    const struct hba_login *login)
 {
     BUG_ON(!system_user);
     BUG_ON(!login->user);
@@ -225,4 +341,11 @@ struct hba_result hba_map_user(const struct hba *h, const char *map, const char 
     }
     hba_regex_memory_fini(&m.memory);
     return r;
+}
+
+struct hba_result hba_map_user(const struct hba *h, const char *map, const char *system_user,
+                               const struct hba_login *login)
+{
+    const struct hba_result r = map_in_set(h, map, system_user, login);
+    return h->other && r.outcome == HBA_MATCH ? map_in_set(h->other, map, system_user, login) : r;
 }

@@ -128,9 +128,21 @@ static bool is_for_own_host(const struct hba_entry *entry)
            (entry->rule.by_address && hba_address_is_loopback(&entry->network));
 }
 
-static void adapt_to_server(struct hba_entry *entry, const struct hba_server *server)
+static void adapt_to_server(struct hba_entry *entry, const struct hba_server *server,
+                            const struct hba_row *row)
 {
     struct hba_rule *rule = &entry->rule;
+    entry->of_other_host = server->on_other_host;
+    entry->server = server->address;
+    if (!rule->unsupported && array_may_have(row->options, "quoted"))
+        rule->unsupported = "a keyword is in quotes, which make it a name; remove them, or use "
+                            "auth_hba_file";
+    if (!rule->unsupported && rule->clientcert == HBA_CLIENTCERT_VERIFY_FULL &&
+        server->hides_clientname && server->version >= HBA_VERSION_WITH_CLIENTNAME)
+        rule->unsupported = "only the file shows which name of a certificate counts; grant the "
+                            "monitoring role pg_read_server_files, and EXECUTE on "
+                            "pg_read_binary_file(text) and pg_stat_file(text, boolean), or use "
+                            "auth_hba_file";
     rule->needs_crl = server->has_crl && rule->clientcert != HBA_CLIENTCERT_OFF;
     if (rule->map && !rule->unsupported && server->version < HBA_VERSION_WITH_MAPS)
         rule->unsupported = "PostgreSQL shows its user name maps only since version 15; use "
@@ -155,7 +167,7 @@ int hba_add_row(struct hba *h, const struct hba_server *server, const struct hba
     if (rc == 0)
         rc = hba_line_add_rule(h, &l, e);
     if (rc == 0)
-        adapt_to_server(&h->entries[h->n_entries - 1], server);
+        adapt_to_server(&h->entries[h->n_entries - 1], server, row);
     if (rc == ERR_INVALID)
         rc = add_unreadable_rule(h, &l, e);
     hba_line_fini(&l);

@@ -42,6 +42,9 @@ struct hba_entry {
     uint32_t via;
     struct hba_address network, mask;
     enum hba_hosts hosts;
+    /* The line is that of a server on another host, whose address this is; HBA_UNIX if that is not known. */
+    bool of_other_host;
+    struct hba_address server;
     struct hba_rule rule;
 };
 
@@ -61,6 +64,7 @@ struct hba {
     bool needs_roles, needs_interfaces;
     struct hba_regex *regexes;
     struct hba_block *blocks;
+    struct hba *other; /* see hba_restrict(); NULL: none */
 };
 
 /* Zeroed memory, and a copy of a string, that live as long as the set. NULL without memory. */

@@ -1,15 +1,32 @@
 -- The rows are the server, and the lines of pg_hba.conf and pg_ident.conf on its disk. In psql,
--- \set superuser and maps to on or off. The views would need more rights than their functions.
+-- \set reads_files and maps to on or off. The views would need more rights than their functions.
 WITH before_16 AS (SELECT NULL::text AS file_name),
 rules AS (SELECT r.* FROM before_16,
     LATERAL (SELECT *, file_name AS file FROM pg_hba_file_rules() WITH ORDINALITY) r),
 mapped AS (SELECT FROM rules, unnest(options) o WHERE starts_with(o, 'map=')),
+\if :reads_files
+texts AS MATERIALIZED (
+    SELECT path, string_to_array(encode(pg_read_binary_file(coalesce(path, current_setting('hba_file'))),
+        'escape'), chr(10)) AS source FROM (SELECT DISTINCT file FROM rules) f(path)),
+-- A rule's text ends where the next rule of its file begins. This joins continued lines.
+sources AS MATERIALIZED (
+    SELECT ordinality AS rule, regexp_replace(array_to_string(source[line_number:greatest(line_number,
+        coalesce(next_line - 1, cardinality(source)))], chr(10)), $$\\\\\r?\n$$, '', 'g') AS source
+    FROM (SELECT ordinality, file, line_number,
+        lead(line_number) OVER (PARTITION BY file ORDER BY line_number) AS next_line FROM rules) r
+    JOIN texts ON path IS NOT DISTINCT FROM file),
+-- Only the file has these two. The patterns skip quoted text and comments.
+hidden(rule, option) AS (
+    SELECT rule, option FROM sources JOIN (VALUES ('clientname=DN', '"?clientname"?="?DN'),
+        ('quoted', '"(all"|same(user|role|group|host|net)"|replication"|[+])')) o(option, pattern)
+    ON source ~ ($$^([^#"\n]|"[^"\n]*")*[ \t,]$$ || pattern) WHERE source ~ '"|clientname'),
+\endif
 lines(n, kind, file, line, v) AS (
     SELECT 0::int8, 'server', CASE WHEN inet_client_addr() IS NOT DISTINCT FROM inet_server_addr()
         THEN concat(host(inet_client_addr())) END, current_setting('server_version_num')::int, ARRAY[
         (date_part('epoch', pg_postmaster_start_time()) * 1e6)::int8::text, pg_backend_pid()::text,
         (date_part('epoch', pg_conf_load_time()) * 1e6)::int8::text, pg_is_in_recovery()::text, (false
-\if :superuser
+\if :reads_files
             OR (pg_stat_file(current_setting('hba_file'), true)).modification > pg_conf_load_time()
             OR EXISTS (TABLE mapped)
             AND (pg_stat_file(current_setting('ident_file'), true)).modification > pg_conf_load_time()
@@ -21,12 +38,8 @@ lines(n, kind, file, line, v) AS (
         ARRAY[type, database::text, user_name::text, address, netmask, auth_method,
         -- Options may hold passwords, so only two of them leave the server.
         (ARRAY(SELECT o FROM unnest(options) o WHERE split_part(o, '=', 1) IN ('map', 'clientcert'))
-\if :superuser
-            -- Only the file has clientname. This joins continued lines, and skips quoted text.
-            || CASE WHEN options::text !~ 'clientcert=' THEN NULL WHEN regexp_replace(array_to_string(
-                (string_to_array(encode(pg_read_binary_file(coalesce(file, current_setting('hba_file'))),
-                'escape'), chr(10)))[line_number:], chr(10)), $$\\\\\r?\n$$, '', 'g')
-                ~ $$^([^#"\n]|"[^"\n]*")*[ \t,]"?clientname"?="?DN$$ THEN ARRAY['clientname=DN'] END
+\if :reads_files
+            || ARRAY(SELECT option FROM hidden WHERE rule = ordinality)
 \endif
         )::text] FROM rules
 \if :maps
@@ -34,6 +47,9 @@ lines(n, kind, file, line, v) AS (
     UNION ALL SELECT m.* FROM before_16, LATERAL (
         SELECT ordinality, 'map', file_name, line_number, ARRAY[map_name, sys_name, pg_username]
         FROM pg_ident_file_mappings() WITH ORDINALITY WHERE EXISTS (TABLE mapped)) m
+\endif
+\if :reads_files
+    UNION ALL SELECT 0, 'source', NULL, 0, NULL
 \endif
     UNION ALL SELECT 1, 'crl', NULL, 0, NULL
     WHERE concat(current_setting('ssl_crl_file'), current_setting('ssl_crl_dir', true)) <> ''
