@@ -9,11 +9,23 @@
 static const struct {
     const char *name, *include;
     void (*read)(struct draft *d, const struct source *s);
+    /* The program decides who may log in from where, and the servers know only its address. */
+    bool has_own_rules;
 } programs[] = {
-    {"pgbouncer", "%include", import_bouncer},
-    {"pgpool", "include", import_pgpool},
-    {"haproxy", NULL, import_haproxy},
+    {"pgbouncer", "%include", import_bouncer, true},
+    {"pgpool", "include", import_pgpool, true},
+    {"haproxy", NULL, import_haproxy, false},
 };
+
+static void keep_own_rules(struct draft *d)
+{
+    if (draft_get(d, "auth", "auth_hba_file"))
+        return;
+    draft_comment(d, "auth",
+                  "As before, the servers' pg_hba.conf does not see the clients' addresses. Remove "
+                  "auth_hba to apply it to them.");
+    (void)draft_set(d, "auth", "auth_hba", "off", NULL);
+}
 
 /* Returns the file that is made from `path`, or the notes alone if path is NULL. NULL without
  * memory. */
@@ -55,6 +67,8 @@ int import_file(const char *program, const char *path, struct import_result *out
         int rc = d ? source_read(&s, path, e) : err_set(e, ERR_NOMEM, "out of memory");
         if (rc == 0) {
             programs[i].read(d, &s);
+            if (programs[i].has_own_rules)
+                keep_own_rules(d);
             rc = draft_check(d, e);
         }
         if (rc == 0)

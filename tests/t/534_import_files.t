@@ -106,6 +106,7 @@ imports('TLS 1.3 only', 'pgbouncer', ini("$tls\nclient_tls_protocols = tlsv1.3\n
 imports('connect_query that changes the role', 'pgbouncer', ini('', "* = host=db1 connect_query='SET ROLE low'"), has => $local);
 imports('* is no wildcard for the console', 'pgbouncer', ini('stats_users = *'), has => { 'admin/stats_users' => undef }, notes => [qr/stats_users/]);
 
+imports("the servers' pg_hba.conf stays out", 'pgbouncer', ini(''), has => { 'auth/auth_hba' => 'off' });
 imports('ldap', 'pgbouncer', ini('auth_type = ldap'), has => { %$local, 'auth/method' => 'server' }, notes => [qr/Set up ldap for/]);
 
 sub rules
