@@ -7,6 +7,7 @@ use TanistCluster;
 use Tanist;
 use Wire;
 use TestEnv qw(eventually_ok poll_until);
+use IO::Socket::SSL ();
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
 use POSIX ();
@@ -50,6 +51,12 @@ like($t->wait_for_event('client.proxy.bad', $mark)->{peer}, qr/^127\.0\.0\.1:/, 
 $w = $t->wire;
 is($w->value('SELECT 6'), '6', 'a listener without the setting knows nothing of it');
 $w->terminate;
+
+$w = Wire->open('127.0.0.1', $behind);
+$w->send_raw("PROXY TCP4 192.0.2.7 10.0.0.1 56324 6432\r\n");
+$w->{socket}->blocking(1);
+ok(IO::Socket::SSL->start_SSL($w->{socket}, SSL_verify_mode => 0, SSL_alpn_protocols => ['postgresql']), 'direct TLS follows a header');
+$w->close;
 
 # ---- HAProxy ----
 

@@ -332,7 +332,8 @@ static void use_input(struct client *c, size_t got)
 void client_startup_on_bytes(struct client *c)
 {
     struct err e = {0};
-    if (c->state == CLIENT_FORWARDED && !read_forwarded(c))
+    /* The next bytes may not be there yet, and must be looked at before they are read. */
+    if (c->state == CLIENT_FORWARDED && (!read_forwarded(c) || !stream_has_unread(&c->st)))
         return;
     if (is_direct_tls(c)) {
         begin_tls(c, true);
