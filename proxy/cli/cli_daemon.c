@@ -21,6 +21,7 @@
 #include "cli_ask.h"
 #include "cli_conn.h"
 #include "cli_hba_check.h"
+#include "cli_links.h"
 #include "cli_pins_check.h"
 #include "cli_replication_check.h"
 #include "cli_slots.h"
@@ -434,7 +435,9 @@ static int check_live(const struct cli *cli, const struct config *c)
     bad += cli_hba_check(c, t, cli->timeout_s ? cli->timeout_s : 5);
     bad += cli_passfile_check(c, t, cli->timeout_s ? cli->timeout_s : 5);
     cli_stream_check(c, t, cli->timeout_s ? cli->timeout_s : 5);
-    bad += node_check(&c->repl, t, stderr);
+    struct node_reach reach = {0};
+    bad += node_check(&c->repl, t, &reach, stderr);
+    cli_links_check(c, &reach, cli->timeout_s ? cli->timeout_s : 5);
     table_free(t);
     return bad;
 }
@@ -446,7 +449,7 @@ int cli_check(const struct cli *cli)
         return CLI_USAGE;
     /* With another file, root may be the one who will run the daemon. */
     const bool as_service = cli->live && slice_eq(slice_of(cli->src.file), SYSTEM_CONF_FILE);
-    int bad = as_service && !cli_user_become_daemon(c->tanist.state_dir);
+    int bad = as_service && !cli_user_become_daemon(c->tanist.state_dir, cli->src.file);
     bad += check_tls(c);
     check_certificates(c);
     if (cli->live)

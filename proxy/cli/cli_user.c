@@ -9,10 +9,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-bool cli_user_become_daemon(const char *state_dir)
+bool cli_user_become_daemon(const char *state_dir, const char *conf_file)
 {
     struct stat st;
-    if (geteuid() != 0 || stat(state_dir, &st) != 0 || st.st_uid == 0)
+    const bool by_file = conf_file && stat(conf_file, &st) == 0 && st.st_uid != 0;
+    if (geteuid() != 0 || (!by_file && (stat(state_dir, &st) != 0 || st.st_uid == 0)))
         return true;
     const struct passwd *user = getpwuid(st.st_uid);
     if (!user || (setenv("HOME", user->pw_dir, 1) == 0 && unsetenv("SSH_AUTH_SOCK") == 0 &&

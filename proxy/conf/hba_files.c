@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "replication/base/file_stamps.h"
+#include "replication/base/guarded_open.h"
 #include "replication/base/networks.h"
 #include "proxy_conf.h"
 
@@ -40,7 +41,7 @@ static int read_rules_file(void *arg, const char *path, struct hba_bytes *out, s
     file_stamps_add(arg, path);
     struct stat st;
     int rc;
-    const int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    const int fd = guarded_open(path, O_RDONLY | O_NONBLOCK);
     if (fd < 0 || fstat(fd, &st) != 0)
         rc = err_set(e, errno == ENOENT ? ERR_NOTFOUND : ERR_IO, "cannot read \"%.150s\": %s", path,
                      strerror(errno));

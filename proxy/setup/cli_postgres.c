@@ -159,7 +159,7 @@ int cli_postgres_open(const struct cli *cli, struct cli_postgres **out)
     if (rc == CLI_OK)
         rc = choose_cluster(p);
     if (rc == CLI_OK)
-        rc = cli_user_become_daemon(p->conf->repl.state_dir) ? CLI_OK : CLI_REFUSED;
+        rc = cli_user_become_daemon(p->conf->repl.state_dir, NULL) ? CLI_OK : CLI_REFUSED;
     if (rc == CLI_OK)
         rc = add_nodes(p, nodes);
     table_free(nodes);

@@ -15,6 +15,8 @@ struct check {
     const char *node;
     FILE *out;
     bool failed;
+    struct node_reach *reach;
+    int index;
 };
 
 /* Text from another machine must not control the terminal. */
@@ -38,6 +40,7 @@ static void on_checked(void *arg, const struct node_report *r, const struct err 
     for (int i = 0; i < r->n_warnings; i++)
         print_line(k, "warning", r->warnings[i]);
     k->failed = e->code != 0;
+    (void)str_copy(k->reach->link[k->index], sizeof(k->reach->link[0]), r->link);
     if (k->failed)
         print_line(k, "error", r->error[0] ? r->error : e->text);
     else
@@ -80,11 +83,12 @@ static void list_sources(const struct repl_conf *conf, const struct node_conf *n
 }
 
 static bool check_one(uv_loop_t *loop, const struct repl_conf *conf, const struct table *nodes,
-                      const struct node_conf *n, FILE *out)
+                      int index, struct node_reach *reach, FILE *out)
 {
+    const struct node_conf *n = &conf->nodes[index];
     struct err e = {0};
     char sources[NODE_COMMAND_SOURCES_MAX];
-    struct check k = {.node = n->name, .out = out, .failed = true};
+    struct check k = {.node = n->name, .out = out, .failed = true, .reach = reach, .index = index};
     struct node_command_spec spec = {.command = conf->failover.node_command,
                                      .action = NODE_ACTION_CHECK,
                                      .cluster = n->cluster,
@@ -98,6 +102,7 @@ static bool check_one(uv_loop_t *loop, const struct repl_conf *conf, const struc
         spec.password_file = conf->clusters[i].password_file;
         spec.replication_user = conf->clusters[i].replication_user;
     }
+    reach->checked[index] = true;
     add_source(conf, nodes, &spec);
     list_sources(conf, n, sources);
     uv_update_time(loop);
@@ -107,7 +112,8 @@ static bool check_one(uv_loop_t *loop, const struct repl_conf *conf, const struc
     return !k.failed;
 }
 
-int node_check(const struct repl_conf *conf, const struct table *nodes, FILE *out)
+int node_check(const struct repl_conf *conf, const struct table *nodes, struct node_reach *reach,
+               FILE *out)
 {
     uv_loop_t loop;
     int bad = 0;
@@ -115,7 +121,7 @@ int node_check(const struct repl_conf *conf, const struct table *nodes, FILE *ou
         return 0;
     BUG_ON(uv_loop_init(&loop) != 0);
     for (int i = 0; i < conf->n_nodes; i++)
-        bad += !conf->nodes[i].discover && !check_one(&loop, conf, nodes, &conf->nodes[i], out);
+        bad += !conf->nodes[i].discover && !check_one(&loop, conf, nodes, i, reach, out);
     BUG_ON(uv_loop_close(&loop) != 0);
     return bad;
 }

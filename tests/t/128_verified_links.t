@@ -79,5 +79,10 @@ is($w->result->{error}{C}, '57014', 'but to the node');
 
 my ($rc, undef, $err) = $t->cli('check', '--set', "cluster prod.monitor=$login sslmode=verify-ca sslrootcert=$dir/none");
 like("$rc $err", qr/\A[1-9].*monitor of \[cluster prod\]: cannot load CA file/s, 'check names an authority that is missing');
+
+my $links = ($t->cli('check', '--live', map { ('--set', $_) } 'listen main.address=*', 'listen main.tls=off', 'http.port=9'))[2];
+like($links, qr/^\W*$_ pg1\W+127\.0\.0\.1\W+TLS, authority and name \(verify-full\)\W+yes/m, "check --live lists the $_ pg1") for 'pools to', 'probes of';
+like($links, qr/^\W*HTTP\W.*no TLS\W+local/m, 'a link within the host needs no proof');
+like($links, qr/^note: these links are not verified: clients of main\./m, 'the others are named');
 $t->stop;
 done_testing();

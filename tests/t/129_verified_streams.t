@@ -91,6 +91,10 @@ subtest 'a stream that cannot be stricter' => sub {
     $t->start;
     like($t->wait_for_event('stream.weak', 0, node => 'pg2')->{msg}, qr/sslmode=verify-full fails on the node.*pg_hba/, 'tanist names it too');
     is(stream('pg2'), 'replicator prefer -', 'the stream stays');
+    my $links = ($t->cli('check', '--live'))[2];
+    like($links, qr/^\W*stream of pg2\W.*\(prefer\)/m,              'check --live lists it');
+    like($links, qr/^warning: node pg2 streams with less protection/m, 'with a warning');
+    like($links, qr/^\W*node_command on pg2\W.*runs on this host/m,  'and the link of node_command');
     hba('');
     eventually_ok(sub { stream('pg2') eq 'replicator verify-full node.crt' }, 'it is raised once that works');
     ok($t->wait_for_event('stream.raised', 0, node => 'pg2'), 'and that is logged');
