@@ -279,6 +279,8 @@ static void test_links(void **state)
     report(&f.hosts[0], "tls=foreign lacks_grants=false");
     assert_string_equal(plan(), "ca share23 issue23 restrict123");
     assert_has(printed(), "the links to pg1 stay unverified");
+    report(&f.hosts[2], "has_own_roots=yes");
+    assert_string_equal(plan(), "restrict123");
     unverified_members();
     f.hosts[1].texts[INIT_TEXT_RULES] = plain;
     assert_string_equal(plan(), "ca share23 issue13 restrict123");

@@ -39,6 +39,7 @@ static const struct fact {
     MACHINE(key_file, FACT_TEXT),
     MACHINE(tls, FACT_TEXT),
     MACHINE(streams_unverified, FACT_FLAG),
+    MACHINE(has_own_roots, FACT_FLAG),
     MACHINE(hides_folder, FACT_FLAG),
     MACHINE(knows_nodes_authority, FACT_FLAG),
     MACHINE(nodes_key, FACT_FLAG),

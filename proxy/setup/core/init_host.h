@@ -45,8 +45,8 @@ struct init_machine {
      * (by init), signed (by an authority of the operator), or outdated and foreign for such ones that do
      * not verify. */
     char tls[INIT_NAME_MAX];
-    /* Its server is a replica that does not verify the primary. */
-    bool streams_unverified;
+    /* Its server is a replica that does not verify the primary by nodes-ca; it does so by another file. */
+    bool streams_unverified, has_own_roots;
     /* The owner of its server cannot enter the folder of tanist.conf. */
     bool hides_folder;
     /* It has all that this machine has of nodes-ca; this machine has a key of that authority. */

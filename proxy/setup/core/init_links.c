@@ -86,6 +86,10 @@ bool init_links_issues(const struct init_facts *f, const struct init_host *h)
         return false;
     if (!init_facts_in_cluster(f, h) && init_facts_primary(f)->server.ssl)
         return true;
+    /* A replica may verify even Debian's certificate, and its stream would stay as it is. */
+    for (int i = 0; i < f->n_servers && !init_links_verified(f); i++)
+        if (f->hosts[i].machine.has_own_roots)
+            return false;
     return f->links != INIT_LINKS_OWN && crosses_hosts(f) && obstacle_at(f, h) == LINK_CLEAR;
 }
 
@@ -119,7 +123,7 @@ void init_links_explain(const struct init_facts *f, struct strbuf *b)
     if (f->sql_only) {
         if (!slice_starts(slice_of(f->sslmode), "verify"))
             strbuf_adds(b, "Warning: the links to the servers are not verified. To verify them, "
-                           "add sslmode=verify-full and sslrootcert to the connection string.\n");
+                           "give monitor sslmode=verify-full and sslrootcert. A new file takes them from the connection string.\n");
         return;
     }
     for (const struct init_host *h = f->hosts; h < f->hosts + f->n_servers; h++)

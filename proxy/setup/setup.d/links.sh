@@ -180,11 +180,11 @@ withdraw_certificate() {
 
 # ---- The stream of a replica, as postgres ----
 
-# Sets `mine`, the replica's primary_conninfo.
+# Sets `mine`, the replica's primary_conninfo. Another file of authorities would lack that of the certificates which init issues.
 streams_unverified() {
     [[ $data ]] && runs && ! starts_as_primary && mine=$(setting primary_conninfo) && [[ $mine ]] || return 1
     parse_conninfo "$mine"
-    [[ ${option[sslmode]-} != verify-* ]]
+    [[ ${option[sslmode]-} != verify-* || ${option[sslrootcert]-} != "${given[DIR]}/nodes-ca.crt" ]]
 }
 
 # A later keyword overrides an earlier one. The statement does nothing if a failover has changed the setting meanwhile.
@@ -201,7 +201,7 @@ verify_stream() {
         new+="sslmode=verify-full&sslrootcert=${file// /%20}"
     fi
     if ! why=$(query IDENTIFY_SYSTEM "$new" replication 2>&1); then
-        say warning "the stream from ${given[NEW_HOST]} stays unverified, because the replica cannot log in with sslmode=verify-full: $why"
+        say warning "the stream from ${given[NEW_HOST]} stays as it is, because the replica cannot log in with sslmode=verify-full and $file: $why"
         return
     fi
     own_sql "SELECT format('ALTER SYSTEM SET primary_conninfo = %L', '${new//\'/\'\'}')
@@ -216,7 +216,10 @@ inspect_server() {
     find_server
     judge_certificate
     say tls "$tls"
-    if streams_unverified; then say streams_unverified yes; fi
+    if streams_unverified; then
+        say streams_unverified yes
+        [[ ${option[sslmode]-} != verify-* && ! ${option[sslrootcert]-} ]] || say has_own_roots yes
+    fi
     while [[ ! -e $folder ]]; do folder=$(dirname "$folder"); done
     [[ -x $folder ]] || say hides_folder yes
     if is_authorized && ! has_key_line; then say key_outdated yes; fi

@@ -56,7 +56,7 @@ has_key_line() {
 
 # Writes the line of KEY with the present limits. The lines of other keys stay.
 authorize_key() {
-    local line others
+    local line others folder
     ! is_authorized_by_operator || return 0
     make_key_line
     make_ssh_folder
@@ -65,7 +65,7 @@ authorize_key() {
 }
 
 remove_key() {
-    local others
+    local others folder
     make_ssh_folder
     others=$(key_lines others)
     write_file "$folder/authorized_keys" <<<"$others"

@@ -125,8 +125,6 @@ install_member_files() {
     # A host may have a certificate of its own for the clients.
     [[ ! -e $dir/server.crt || ! -e $dir/server.key ]] || given+=([server.crt]='' [server.key]='' [.copied.crt]='')
     [[ ! -f $ETCD_UNIT ]] || given[etcd-ca.crt]=''
-    # Without its certificate, a key is the remainder of an interrupted call, which had another new pair.
-    [[ ! ${given[OWN_KEYS]} || ! ${given[server.crt]} || -e $dir/server.crt ]] || rm -f "$dir/server.key"
     for name in "${MEMBER_FILES[@]}"; do expect_same_or_none "$dir/$name" "${given[$name]}"; done
     for name in "${MEMBER_FILES[@]}"; do
         if [[ $name == *.crt ]]; then mode=644; else mode=600; fi
