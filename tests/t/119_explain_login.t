@@ -106,7 +106,7 @@ sub explains
 }
 
 explains('-U app', '3', qr/not running/, 'explain-login needs the daemon');
-$t->start;
+$t->set('listen main', tls => 'off')->start;
 explains('-U app', '0 - scram-sha-256 authenticate', qr/\[auth\] method/, 'without rules, [auth] method applies');
 explains('-U app --tls', '4 - scram-sha-256 refuse', qr/listener has no TLS/, 'the listener counts');
 explains('', '1', qr/needs --user/, 'the user is required');

@@ -155,6 +155,7 @@ imports('server_lifetime = 0 is not "for ever"', 'pgbouncer', ini('server_lifeti
 
 my $pool = "backend_clustering_mode = 'streaming_replication'\nlisten_addresses = '*'\nbackend_hostname0 = 'db1'\nbackend_hostname1 = 'db2'\n";
 
+imports("the servers' pg_hba.conf stays out here too", 'pgpool', $pool, has => { 'auth/auth_hba' => 'off' });
 imports('a delay without a unit', 'pgpool', "${pool}delay_threshold_by_time = 500\n", has => { 'routing/max_lag' => '500ms' }, notes => [qr/milliseconds/]);
 imports('a delay with a unit', 'pgpool', "${pool}delay_threshold_by_time = '2s'\n", has => { 'routing/max_lag' => '2s' }, never => qr/milliseconds/);
 imports("no streaming replication: $_", 'pgpool', "backend_hostname0 = 'db1'\n$_\n", refused => qr/source:\d: tanist needs PostgreSQL's streaming/)
