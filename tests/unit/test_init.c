@@ -294,7 +294,7 @@ static void test_links(void **state)
     report(&f.hosts[3], "tls=foreign");
     assert_has(plan(), "the links of this cluster are verified, but the server on 10.0.0.4");
     f.links = INIT_LINKS_OWN_VERIFIED;
-    assert_has(plan(), "the server on 10.0.0.4 lacks a certificate for that name");
+    assert_has(plan(), "the server on 10.0.0.4 lacks a certificate with that name");
     report(&f.hosts[3], "tls=signed");
     assert_has(plan(), "vacate4 access4");
 }

@@ -106,10 +106,11 @@ void init_links_refusal(const struct init_facts *f, const struct init_host *h, s
     if (f->sql_only || (h->listed && init_facts_in_cluster(f, h)))
         return;
     if (f->links == INIT_LINKS_OWN_VERIFIED && !init_facts_lists("issued signed", h->machine.tls))
-        strbuf_addf(why,
-                    "the server on %s lacks a certificate%s that %s verifies. Give it its own, at "
-                    "the paths of the primary's or by its postgresql.conf",
-                    h->host, f->any_name ? "" : " for that name", f->roots);
+        strbuf_addf(
+            why,
+            "the server on %s lacks a certificate%s from an authority of %s. Give it its own, at "
+            "the paths of the primary's or by its postgresql.conf",
+            h->host, f->any_name ? "" : " with that name", f->roots);
     else if (f->links == INIT_LINKS_VERIFIED && obstacle_at(f, h) != LINK_CLEAR)
         strbuf_addf(why, "the links of this cluster are verified, but the server on %s %s", h->host,
                     obstacles[obstacle_at(f, h)]);
@@ -123,7 +124,8 @@ void init_links_explain(const struct init_facts *f, struct strbuf *b)
     if (f->sql_only) {
         if (!slice_starts(slice_of(f->sslmode), "verify"))
             strbuf_adds(b, "Warning: the links to the servers are not verified. To verify them, "
-                           "give monitor sslmode=verify-full and sslrootcert. A new file takes them from the connection string.\n");
+                           "give monitor sslmode=verify-full and sslrootcert. A new file takes "
+                           "them from the connection string.\n");
         return;
     }
     for (const struct init_host *h = f->hosts; h < f->hosts + f->n_servers; h++)

@@ -72,14 +72,15 @@ remove_key() {
     remove_unused_gates
 }
 
-# The program comes last, because it shows that the folder is complete.
+# The program becomes executable last, because that shows that the folder is complete.
 install_gate() {
     local name place=$HOME/.tanist/${given[GATE]}
     [[ ${given[GATE]} && ! -x $place/gate ]] || return 0
     mkdir -p "$place/node.d"
     for name in "${!given[@]}"; do
-        [[ $name != gate/* ]] || write_file "$place/${name#gate/}" <<<"${given[$name]}"
+        [[ $name != gate/* ]] || printf '%s\n' "${given[$name]}" >"$place/${name#gate/}"
     done
+    sync "$place"/node.d/* "$place"/* "$place"
     chmod +x "$place/gate"
     sync "$place/gate" "$HOME/.tanist" "$HOME"
 }
