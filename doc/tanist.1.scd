@@ -14,6 +14,8 @@ tanist - replication middleware for PostgreSQL: one port in front of a primary a
 
 *tanist* *undo*|*config push* [*--dry-run*] [*--yes*] [*-c* _file_]
 
+*tanist* *keys renew* [*--all*] [*--dry-run*] [*--yes*] [*-c* _file_]
+
 *tanist* *forget* _member_ [*-c* _file_]
 
 *tanist* *serve* [*-c* _file_] [*--set* _section.name=value_]... [_conninfo_]
@@ -74,7 +76,7 @@ from the servers, and failover is manual. A file (see *tanist.conf*(5)) says eve
 
 *host add* _host_..., *host add --witness* _host_
 	Makes a replica of an empty host. In a cluster of members it also gets a tanist and an etcd member. This command and the
-	next four work as *init* does, and have its exit codes.
+	next five work as *init* does, and have its exit codes.
 
 *host replace* _old_ [_new_]
 	Puts an empty host in the place of a dead one. Without _new_, the empty host has the old address.
@@ -88,6 +90,10 @@ from the servers, and failover is manual. A file (see *tanist.conf*(5)) says eve
 
 *config push*
 	Lets all members check this member's tanist.conf, gives it to them, and reloads them. The exit code is 3 if one is away.
+
+*keys renew* [*--all*]
+	Replaces the authorities, certificates, ssh key, password and tokens that *init* has made, while clients go on. The
+	certificate that clients see is renewed only with *--all*. The exit code is 3 if a node still accepts the old password.
 
 *forget* _member_
 	Stops waiting for a member that is gone. It is refused while that member may still write.

@@ -14,7 +14,7 @@
 
 /* ---- Tables ------------------------------------------------------------------------------------------------------- */
 
-enum option_id {
+enum option_id : unsigned {
     OPT_CONFIG = 1 << 0,
     OPT_SET = 1 << 1,
     OPT_FORMAT = 1 << 2,
@@ -46,6 +46,7 @@ enum option_id {
     OPT_SITE = 1 << 28,
     OPT_FORCE = 1 << 29,
     OPT_CA = 1 << 30,
+    OPT_ALL = 1U << 31,
     OPT_PLAN = OPT_CONFIG | OPT_DRY_RUN | OPT_YES,
     OPT_DAEMON = OPT_CONFIG | OPT_SET | OPT_TIMEOUT, /* of every command that talks to the daemon */
     OPT_LOOK = OPT_DAEMON | OPT_FORMAT | OPT_WIDE | OPT_WATCH,
@@ -106,6 +107,8 @@ static const struct option options[] = {
      "a host with tanist and etcd, but no PostgreSQL; implies --members"},
     {"site", 0, "ZONE", OPT_SITE, AT(site),
      "the site of the new hosts; a new name adds a standby site"},
+    {"all", 0, NULL, OPT_ALL, AT(all),
+     "also the self-signed certificate, which clients may verify"},
     {"yes", 'y', NULL, OPT_YES, AT(yes), "do not ask"},
     {"takeover", 0, NULL, OPT_TAKEOVER, AT(takeover),
      "take over from the daemon that runs, without a pause"},
@@ -147,6 +150,9 @@ static const struct command commands[] = {
      "take a living or dead host out of the cluster. Its data stays"},
     {"undo", "", 0, 0, OPT_PLAN, cli_undo,
      "undo init, so that the primary is an ordinary server again. No data directory is removed"},
+    {"keys renew", "", 0, 0, OPT_PLAN | OPT_ALL, cli_keys_renew,
+     "replace the keys, the password and the tokens that init has made, while clients go on. "
+     "Afterwards the old ones open nothing"},
     {"serve", "[CONNINFO]", 0, 1, OPT_CONFIG | OPT_SET | OPT_TAKEOVER | OPT_CRASH_AT, cli_serve,
      "run the daemon in the foreground. With CONNINFO (many hosts) and no file it needs no "
      "configuration: it listens on "
@@ -512,6 +518,8 @@ int cli_main(int argc, char **argv)
         return cli_help(&cli);
     if (strcmp(argv[1], "--version") == 0 || strcmp(argv[1], "-V") == 0)
         return cli_version(&cli);
+    if (strcmp(argv[1], "--pem") == 0)
+        return cli_pem(argc - 2, argv + 2);
     int n_words;
     const struct command *c = find_command(argv[1], argv[2], &n_words);
     if (!c)

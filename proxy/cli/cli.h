@@ -39,7 +39,7 @@ struct cli {
     const char *application, *address, *listener;
     bool tls, replication;
     int timeout_s; /* --timeout SECONDS; 0: the command's own */
-    bool dry_run, accept_data_loss, force, in_place, yes, live, takeover, members;
+    bool dry_run, accept_data_loss, force, in_place, yes, live, takeover, members, all;
     struct cli_style style; /* of stdout */
     int watch_s;            /* --watch: again after so many seconds; 0: once */
     bool wide, follow;
@@ -90,11 +90,19 @@ int cli_host_replace(const struct cli *cli);
 int cli_host_remove(const struct cli *cli);
 int cli_undo(const struct cli *cli);
 int cli_config_push(const struct cli *cli);
+int cli_keys_renew(const struct cli *cli);
 int cli_forget(const struct cli *cli);
 int cli_site_move(const struct cli *cli);
 int cli_site_takeover(const struct cli *cli);
 int cli_site_release(const struct cli *cli);
 int cli_site_rejoin(const struct cli *cli);
+
+/* `tanist --pem` is how hooks/setup makes keys and certificates, and no part of the manual. Without
+ * arguments it prints a new private key, and with SUBJECT DAYS USES NAMES a certificate. SUBJECT is
+ * CN=TEXT or O=TEXT. USES and NAMES are lists with commas; a use is server, client or authority. The
+ * standard input has the key and, unless the certificate is self-signed, the authority's key and its
+ * certificate. A zero byte ends each. Returns the exit code. */
+int cli_pem(int argc, char **argv);
 
 /* Rebuilds a node without asking, and prints each line of progress behind `indent`. Returns the exit
  * code. */

@@ -17,6 +17,7 @@
 #include "proxy/cli/cli_ask.h"
 #include "proxy/cli/cli_conn.h"
 #include "proxy/cli/cli_text.h"
+#include "cli_keys.h"
 #include "cli_upgrade.h"
 
 static_assert((int)CLI_ARGS_MAX <= (int)INIT_HOSTS_MAX, "each argument is a host");
@@ -124,32 +125,43 @@ int cli_init_change_nothing(int exit_code)
     return exit_code;
 }
 
+static int stop_unchanged(const struct cli_init *in, int exit_code)
+{
+    if (!in->facts.completes || in->cli.dry_run)
+        return cli_init_change_nothing(exit_code);
+    fputs("The keys are renewed, but nothing else was changed.\n", stderr);
+    return exit_code;
+}
+
 static int plan_and_apply(struct cli_init *in, struct strbuf *b)
 {
     char *rest = NULL;
     if (!cli_init_locate(in) || !cli_init_look(in))
-        return cli_init_change_nothing(CLI_REFUSED);
+        return stop_unchanged(in, CLI_REFUSED);
     if (init_refusal(&in->facts, b)) {
         for (char *why = strtok_r(b->p, "\n", &rest); why; why = strtok_r(NULL, "\n", &rest))
             cli_init_fail("%s", why);
-        return cli_init_change_nothing(CLI_REFUSED);
+        return stop_unchanged(in, CLI_REFUSED);
     }
     const struct init_plan plan = init_plan_make(&in->facts);
-    init_report_plan(&in->facts, &plan, b);
+    if (in->facts.completes && plan.n > 0)
+        strbuf_adds(b, "\nThe cluster lacks a part of what init sets up today.\n");
+    if (!in->facts.completes || plan.n > 0)
+        init_report_plan(&in->facts, &plan, b);
     cli_text_printf(stdout, "%s", b->p);
     strbuf_reset(b);
     for (int i = 0; i < plan.n; i++)
         if (plan.steps[i].kind == INIT_STEP_SWITCHOVER && !cli_init_switch_over(in, true))
-            return cli_init_change_nothing(CLI_REFUSED);
+            return stop_unchanged(in, CLI_REFUSED);
     init_report_remaining(&in->facts, &plan, b);
     if (in->cli.dry_run) {
         cli_text_printf(stdout, "%s", b->p);
-        return cli_init_change_nothing(CLI_OK);
+        return stop_unchanged(in, CLI_OK);
     }
     if (plan.n > 0 &&
         !cli_ask_user(&in->cli, in->facts.command == INIT_SET_UP ? "init" : "this plan",
                       "\nGo on?"))
-        return cli_init_change_nothing(CLI_REFUSED);
+        return stop_unchanged(in, CLI_REFUSED);
     return apply_plan(in, &plan, b);
 }
 
@@ -166,6 +178,7 @@ static int run_command(const struct cli *cli, enum init_command command)
     struct strbuf b;
     in.cli = *cli;
     in.facts.command = command;
+    in.facts.completes = command == INIT_ADD && cli->n_args == 0 && !cli->witness;
     in.facts.members = cli->members || cli->witness;
     if (command == INIT_SET_UP && !take_arguments(cli, &in.facts))
         return CLI_USAGE;
@@ -178,7 +191,9 @@ static int run_command(const struct cli *cli, enum init_command command)
     /* Progress must also show through a pipe, in order with the errors. */
     (void)setvbuf(stdout, NULL, _IOLBF, 0);
     strbuf_init(&b, report, sizeof report);
-    const int rc = command == INIT_UPGRADE ? cli_upgrade_run(&in, &b) : plan_and_apply(&in, &b);
+    const int rc = command == INIT_UPGRADE ? cli_upgrade_run(&in, &b)
+                   : command == INIT_KEYS  ? cli_keys_run(&in, &b)
+                                           : plan_and_apply(&in, &b);
     for (int i = 0; i < in.facts.n_hosts; i++) {
         cli_conn_close(in.admin[i]);
         free_texts(&in.facts.hosts[i]);
@@ -197,10 +212,11 @@ int cli_init(const struct cli *cli)
     return run_command(cli, cli->site ? INIT_ADD : INIT_SET_UP);
 }
 
-int cli_init_complete(const struct cli *cli)
+/* The renewal comes first, so that no refusal of the second plan keeps old keys valid. */
+int cli_keys_renew(const struct cli *cli)
 {
-    BUG_ON(cli->n_args > 0);
-    return run_command(cli, INIT_ADD);
+    const int rc = run_command(cli, INIT_KEYS);
+    return rc == CLI_KEYS_COMPLETE ? run_command(cli, INIT_ADD) : rc;
 }
 
 int cli_host_add(const struct cli *cli)

@@ -42,10 +42,6 @@ struct cli_init {
 /* Says that nothing was changed, and returns the exit code. */
 int cli_init_change_nothing(int exit_code);
 
-/* Plans and applies what a cluster of an earlier init lacks, as `host add` without a host. Returns the
- * exit code. */
-int cli_init_complete(const struct cli *cli);
-
 /* ---- cli_init_host.c: work on one host ---- */
 
 /* Prints the message as an error, and returns false. */

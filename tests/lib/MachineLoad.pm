@@ -18,7 +18,7 @@ sub start_pgbench
     return IPC::Run::start([ qw(unshare --pid --kill-child bash -c), $loop, 'load', $script, @arguments ], \undef, '>&', "$script.log");
 }
 
-# Starts pgbench through the tanist of a host, or another `port`. A client notes the number of a row in a file once its commit is acknowledged.
+# Starts pgbench through the tanist of a host, or another `port`, with further `options`. A client notes the number of a row in a file once its commit is acknowledged.
 sub start_load
 {
     my ($host, %o) = @_;
@@ -30,7 +30,7 @@ INSERT INTO written VALUES (:id);
 \\shell echo :id >>$dir/acknowledged
 END
     my $uri = 'postgresql://app:app-secret@' . address($host) . ':' . ($o{port} // 6432) . '/app?sslmode=require&connect_timeout=5';
-    return { process => start_pgbench("$dir/script", qw(-c 4 -j 4 -R), $o{rate} // 200, $uri), dir => $dir, host => $host, rate => $o{rate} // 200 };
+    return { process => start_pgbench("$dir/script", qw(-c 4 -j 4 -R), $o{rate} // 200, @{ $o{options} // [] }, $uri), dir => $dir, host => $host, rate => $o{rate} // 200 };
 }
 
 sub acknowledged { my (@loads) = @_; return map { read_file("$_->{dir}/acknowledged") =~ /^(\d+)\n/mg } @loads }

@@ -1,10 +1,12 @@
-# hosts.pl OLD-TREE, run by check-upgrade: init of the previous release makes a cluster. The upgrade removes quorum_yield from its files.
+# hosts.pl OLD-TREE, run by check-upgrade: init of the previous release makes a cluster. The upgrade removes quorum_yield from its files,
+# and `tanist keys renew` brings verified links.
 # Then the host on which it ran dies for good and is replaced, and an undo leaves the server's rules as they were.
 use strict;
 use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/../lib";
-use Machines qw(@hosts as_root machine power sql succeeds wait_well);
+use Machines qw(@hosts as_root machine power read_file sql succeeds wait_well);
+use MachineKeys qw(copy_keys opened_by);
 use MachineLoad qw(acknowledged missing start_load stop_loads wait_commits);
 use Test::More;
 
@@ -25,6 +27,15 @@ as_root('pg1', 'sed -i /^quorum_yield/d /etc/tanist/tanist.conf');
 succeeds('pg1', 'sudo tanist config push');
 unlike(as_root($_, 'cat /etc/tanist/tanist.conf'), qr/^quorum_yield/m, "$_ has the new file") for @hosts;
 wait_well(@hosts);
+my $old = copy_keys('pg1');
+like(opened_by($old), qr/pg2:etcd pg2:peer pg2:password pg2:ssh/, "a copy of a host's keys opens the others");
+like(succeeds('pg3', 'sudo tanist keys renew'), qr/open nothing.*lacks a part of what init sets up/s, 'the renewal has a second plan');
+is(opened_by($old), '', 'the copy opens nothing');
+for my $host (@hosts) {
+    like(as_root($host, 'cat /etc/tanist/tanist.conf'), qr/^monitor = .*sslmode=verify-full/m, "the tanist of $host verifies the servers");
+    like(as_root($host, 'cat ~postgres/.ssh/authorized_keys'), qr/\Arestrict,from=.*,command=.* tanist\z/, 'its ssh key is limited');
+}
+is(read_file("$_->{dir}/script.log") =~ s/^pgbench \(.*\n//mgr, '', "no client of $_->{host} has had an error") for @loads;
 like(succeeds('pg2', "sudo tanist init @hosts --members"), qr/Nothing to do/, 'init accepts what the previous release has made');
 wait_well(@hosts);
 wait_commits(@loads);

@@ -234,6 +234,22 @@ story 'setup: a member', undef, sub {
     setup('purge', STATE_DIR => $host->path('var/lib/tanist'), NAME => 'main');
 };
 
+story 'setup: a renewal', 'replica', sub {
+    my $facts = "run 1\nrole tanist\nrole server\nserver pg1\nformer ssh-ed25519 AAAA tanist\npassword new\npresent secret";
+    $host->add('etc/tanist/pgpass' => "*:*:*:tanist:secret\n*:*:*:operator:other\n", 'DATA.tanist/pgpass' => "*:*:*:*:secret\n",
+        'home/postgres/.ssh/authorized_keys' => "ssh-ed25519 OTHER operator\n");
+    $host->run('setup', ACTION => $_, @PLACE, HOST => '') for qw(certificate key found nodes_found);
+    $host->run('setup', ACTION => $_, @PLACE) for qw(etcd issue restrict);
+    setup('renew', @PLACE, TEXT => "step $_\n$facts") for qw(begin make_folder make_etcd make_nodes make_ssh make_certificate accept_ssh accept_nodes
+        accept_etcd use_ssh use_nodes_key use_nodes use_etcd use_tokens use_certificate store_password copy_password refuse_ssh refuse_nodes
+        refuse_etcd drop_password end);
+    my $files = $host->files;
+    like($files->{'/home/postgres/.ssh/authorized_keys'}, qr/\Assh-ed25519 OTHER operator\nrestrict,from=.* BBBB tanist\n\z/, 'the new ssh key has the limits of the old one');
+    is($files->{'/etc/tanist/pgpass'}, "*:*:*:tanist:new\n*:*:*:operator:other\n", 'the password is replaced');
+    $host->run('setup', ACTION => 'renew', TEXT => "step begin\nrun 2");
+    like($host->run('setup', ACTION => 'renew', TEXT => "step drop_password\n$facts")->{error}, qr/another renewal has begun/, 'an overtaken run stops');
+};
+
 # ---- The major upgrade ----
 
 my @SETTINGS = ('set work_mem=6MB', 'set restore_command=false');

@@ -51,6 +51,8 @@ enum init_daemon {
 
 struct init_facts {
     enum init_command command;
+    /* INIT_ADD has no new host, and only sets up what an older init has left out. */
+    bool completes;
     /* The primary was named by a connection string, so init logs in to no machine. */
     bool sql_only;
     char sslmode[INIT_NAME_MAX], sslrootcert[INIT_PATH_MAX];

@@ -137,6 +137,14 @@ static unsigned hosts_that_miss(const struct step_rule *r, const struct init_fac
     return hosts;
 }
 
+/* These steps would disturb clients, or take back what the operator has changed since init. */
+static bool needs_new_host(enum init_step_kind kind)
+{
+    return kind == INIT_STEP_SETTINGS || kind == INIT_STEP_RESTART_REPLICA ||
+           kind == INIT_STEP_RESTART_PRIMARY || kind == INIT_STEP_ROLL ||
+           kind == INIT_STEP_VACATE || kind == INIT_STEP_COPY;
+}
+
 struct init_plan init_plan_make(const struct init_facts *f)
 {
     const bool lacks_daemon =
@@ -146,7 +154,7 @@ struct init_plan init_plan_make(const struct init_facts *f)
     BUG_ON(f->command != INIT_PUSH && !init_facts_primary(f));
     for (enum init_step_kind kind = 0; kind < INIT_STEP_NR; kind++) {
         const struct step_rule *r = &rules[kind];
-        if (!(r->commands >> f->command & 1))
+        if (!(r->commands >> f->command & 1) || (f->completes && needs_new_host(kind)))
             continue;
         const struct init_step step = {kind, r->place == HERE ? 0 : hosts_that_miss(r, f)};
         if (r->place == HERE ? !is_missing(r, f, &f->local) : !step.hosts)

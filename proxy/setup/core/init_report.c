@@ -371,7 +371,10 @@ static void add_host_tasks(const struct init_facts *f, const struct init_host *h
     if (*h->failure && f->command == INIT_PUSH)
         strbuf_addf(b, "  * Run this command again when %s is back.\n", h->node);
     else if (*h->failure)
-        strbuf_addf(b, "  * Erase %s, or keep it off: it still has tanist's keys.\n", h->host);
+        strbuf_addf(b, "  * Erase %s, or keep it off: it still has tanist's keys.\n%s", h->host,
+                    f->command == INIT_UNDO
+                        ? ""
+                        : "    To make those useless, run: sudo tanist keys renew\n");
     else if (init_facts_departs(f, h) && init_facts_in_cluster(f, h) &&
              !init_needs_slots_dropped(f, h))
         strbuf_addf(b, "  * Remove %s on %s when you no longer need it.\n",

@@ -42,7 +42,7 @@ make_authority() {
     ! find_signer "$kind" || return 0
     new_key
     key=$REPLY
-    sign "$key" '' "/CN=${AUTHORITY/etcd/$kind} $(openssl rand -hex 4)" "$ETCD_DAYS" basicConstraints=critical,CA:TRUE keyUsage=critical,keyCertSign
+    sign "$key" '' "CN=${AUTHORITY/etcd/$kind} $(openssl rand -hex 4)" "$ETCD_DAYS" authority
     given[${kind^^}_CA]=$REPLY
     add_authorities "${given[DIR]}/$kind-ca.crt" "$kind"
     put_file "${given[DIR]}/$kind-ca.key" root 600 "$key"
@@ -56,8 +56,23 @@ read_authority() {
     [[ ! -r $ca.key ]] || given[${kind^^}_CA_KEY]=$(cat "$ca.key")
 }
 
+# is_own_authority LINE KIND: LINE is one of split_certificates.
+is_own_authority() { [[ $(openssl x509 -noout -subject <<<"${1//|/$'\n'}" 2>/dev/null) == *"${AUTHORITY/etcd/$2}"* ]]; }
+
+# has_own_authority KIND
+has_own_authority() {
+    local file=${given[DIR]}/$1-ca.crt all one
+    [[ -f $file ]] || return 1
+    all=$(split_certificates <"$file")
+    while IFS= read -r one; do
+        ! is_own_authority "$one" "$1" || return 0
+    done <<<"$all"
+    return 1
+}
+
+# The etcd that init has set up here stays init's, also with an authority that the operator has put in place of the first.
 look_at_own_authority() {
-    [[ $(openssl x509 -in "${given[DIR]}/etcd-ca.crt" -noout -subject 2>/dev/null) != *"$AUTHORITY"* ]] || say own_authority yes
+    if has_own_authority etcd || { [[ -f $ETCD_UNIT ]] && cmp -s "$ETCD_KEYS/ca.crt" "${given[DIR]}/etcd-ca.crt"; }; then say own_authority yes; fi
     if find_signer; then say authority_key yes; fi
 }
 
@@ -67,11 +82,10 @@ make_etcd_certificates() {
     make_authority
     find_signer
     read_authority
-    make_pair "${given[DIR]}/etcd-client" "${given[OWNER]}" "$signer" /O=tanist "$ETCD_DAYS" extendedKeyUsage=clientAuth
+    make_pair "${given[DIR]}/etcd-client" "${given[OWNER]}" "$signer" O=tanist "$ETCD_DAYS" client
     new_key
     given[ETCD_KEY]=$REPLY
-    sign "$REPLY" "$signer" /O=etcd "$ETCD_DAYS" extendedKeyUsage=serverAuth,clientAuth \
-        "$(alternative_names "${given[ADDRESS]}" "${given[HOST]}" localhost 127.0.0.1)"
+    sign "$REPLY" "$signer" O=etcd "$ETCD_DAYS" server,client "${given[ADDRESS]}" "${given[HOST]}" localhost 127.0.0.1
     given[ETCD_CERTIFICATE]=$REPLY
 }
 

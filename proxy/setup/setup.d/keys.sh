@@ -1,7 +1,7 @@
 # Keys and certificates. None that exists is replaced. A key is written before its certificate, so that a second call can complete the pair.
 # shellcheck shell=bash
 
-# Nothing renews the certificates of etcd, and there would be no failover after their end.
+# No one reports the end of etcd's own certificates, so they do not end before their authority.
 readonly SERVER_DAYS=3650 ETCD_DAYS=36500
 
 # ---- ssh ----
@@ -42,29 +42,21 @@ add_known_hosts() {
 
 new_key() {
     has_program openssl || fail "$REFUSED" "openssl is missing. Install it"
-    REPLY=$(openssl genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256)
+    REPLY=$("${given[PROGRAM]}" --pem)
 }
 
-# alternative_names HOST...: prints that extension.
-alternative_names() {
-    local name list=''
-    for name in "$@"; do
-        [[ $name != */* ]] || continue
-        if [[ $name =~ ^[0-9.]+$|: ]]; then name=IP:$name; else name=DNS:$name; fi
-        [[ $list, == *",$name,"* ]] || list+=,$name
-    done
-    echo "subjectAltName=${list#,}"
-}
-
-# sign KEY SIGNER SUBJECT DAYS EXTENSION...: the certificate for the text KEY. SIGNER is what find_signer has found, or empty.
+# sign KEY SIGNER SUBJECT DAYS USES [HOST...]: the certificate for the text KEY, as cli_pem makes it. SIGNER is what find_signer has
+# found, or empty. Sockets are no names.
 sign() {
-    local by=(-signkey /dev/fd/3)
-    [[ ! $2 ]] || by=(-CA /dev/fd/3 -CAkey "${signer_key:-${given[DIR]}/etcd-ca.key}")
-    REPLY=$(openssl req -new -key <(echo "$1") -subj "$3" |
-        openssl x509 -req "${by[@]}" -days "$4" -set_serial "0x$(openssl rand -hex 16)" -extfile <(printf '%s\n' "${@:5}") 3< <(echo "${2:-$1}"))
+    local name names='' authority=''
+    for name in "${@:6}"; do
+        [[ ! $name || $name == */* || $names, == *",$name,"* ]] || names+=,$name
+    done
+    [[ ! $2 ]] || authority=$(cat "$signer_key")
+    REPLY=$(printf '%s\0' "$1" "$authority" "$2" | "${given[PROGRAM]}" --pem "$3" "$4" "$5" "${names#,}")
 }
 
-# make_pair PATH OWNER SIGNER SUBJECT DAYS EXTENSION...: makes PATH.key and PATH.crt.
+# make_pair PATH OWNER SIGNER SUBJECT DAYS USES [HOST...]: makes PATH.key and PATH.crt.
 make_pair() {
     if [[ ! -e $1.key ]]; then
         [[ ! -e $1.crt ]] || fail "$REFUSED" "$1.crt lacks its key. Bring $1.key from the machine that has it"
@@ -79,7 +71,7 @@ make_pair() {
 make_server_certificate() {
     local names
     read -r -a names <<<"$HOSTNAME localhost 127.0.0.1 ${given[HOSTS]} ${given[ADDRESSES]} $(hostname -I 2>/dev/null)"
-    make_pair "${given[DIR]}/server" "${given[OWNER]}" '' /CN=tanist "$SERVER_DAYS" "$(alternative_names "${names[@]}")"
+    make_pair "${given[DIR]}/server" "${given[OWNER]}" '' CN=tanist "$SERVER_DAYS" server "${names[@]}"
 }
 
 # Sets given[server.key] and given[server.crt] to a new pair for the host, in place of this machine's.
@@ -88,7 +80,7 @@ make_member_certificate() {
     read -r -a names <<<"${given[HOST]} ${given[ADDRESS]} localhost 127.0.0.1 ${given[HOSTS]} ${given[ADDRESSES]}"
     new_key
     given+=([server.key]=$REPLY [.copied.crt]='')
-    sign "$REPLY" '' /CN=tanist "$SERVER_DAYS" "$(alternative_names "${names[@]}")"
+    sign "$REPLY" '' CN=tanist "$SERVER_DAYS" server "${names[@]}"
     given[server.crt]=$REPLY
 }
 

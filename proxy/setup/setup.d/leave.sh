@@ -58,14 +58,31 @@ release_server() {
     if has_systemd && ((EUID == 0)); then systemctl daemon-reload; fi
 }
 
+# During a renewal, this file beside authorized_keys lists all keys of the cluster. One of an interrupted run may be known only to a lost host.
+readonly FORMER_KEYS=tanist-keys
+
+# Removes the lines of the listed keys other than KEY, whatever their options.
+remove_former_keys() {
+    local folder others
+    folder=$(ssh_folder "$EUID")
+    [[ -f $folder/$FORMER_KEYS ]] || return 0
+    others=$(KEY=${given[KEY]} awk 'NR == FNR { if ($2 != "" && $0 != ENVIRON["KEY"]) former[$2]; next }
+        { for (i = 1; i <= NF; i++) if ($i in former) next; print }' "$folder/$FORMER_KEYS" "$folder/authorized_keys")
+    write_file "$folder/authorized_keys" <<<"$others"
+    rm "$folder/$FORMER_KEYS"
+    remove_unused_gates
+}
+
 # Another server of the cluster may stay on this machine.
 revoke_key() {
     find_server
     withdraw_certificate
     rm -f "$HOME/.tanist-upgrade-${given[PORT]}/settings"
     [[ ! $data ]] || rm -f "$data.tanist/pgpass" "$HOME/.tanist/${data//\//_}/pgpass"
-    [[ " ${given[ADDRESSES]} " != *" ${given[ADDRESS]} "* ]] && is_authorized || return 0
-    remove_key
+    [[ " ${given[ADDRESSES]} " != *" ${given[ADDRESS]} "* ]] || return 0
+    if is_authorized; then remove_key; fi
+    given[KEY]=''
+    remove_former_keys
 }
 
 revoke_access() {
@@ -110,6 +127,7 @@ remove_ssh_key() {
     local key
     key=$(ssh_folder "$EUID")/id_ed25519
     if grep -qs ' tanist$' "$key.pub"; then rm -f "$key" "$key.pub"; fi
+    [[ ! -d ${key%/*}/.renewal.pair ]] || rm -r "${key%/*}/.renewal.pair"
 }
 
 is_own_certificate() { [[ $(openssl x509 -in "${given[DIR]}/server.crt" -noout -issuer 2>/dev/null) =~ ^issuer=CN\ ?=\ ?tanist$ ]]; }
@@ -129,7 +147,7 @@ remove_secrets() {
     if [[ $others ]]; then put_file "$dir/pgpass" "${given[OWNER]}" 600 "$others"; else rm -f "$dir/pgpass"; fi
     if is_made_by_init; then rm -f "$dir"/{server.key,server.crt,.copied.crt}; fi
     rm -f "$dir/nodes-ca.key"
-    [[ $(look_at_own_authority) != *own_authority* ]] || rm -f "$dir"/etcd-{client,ca}.{key,crt}
+    if has_own_authority etcd; then rm -f "$dir"/etcd-{client,ca}.{key,crt}; fi
     remove_unused_keys
 }
 

@@ -40,7 +40,7 @@ make_node_certificate() {
     read -r -a names <<<"${given[NODE_HOST]} ${given[HOST]} ${given[ADDRESS]} localhost 127.0.0.1"
     new_key
     key=$REPLY
-    sign "$key" "$signer" /O=PostgreSQL "$SERVER_DAYS" extendedKeyUsage=serverAuth "$(alternative_names "${names[@]}")"
+    sign "$key" "$signer" O=PostgreSQL "$SERVER_DAYS" server "${names[@]}"
     given[SERVER_PEM]=$REPLY$'\n'$key
 }
 
