@@ -4,9 +4,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
+#include "replication/base/log_queue.h"
 #include "replication/manager.h"
 #include "replication/publish/publish.h"
 #include "replication/service/status.h"
@@ -116,6 +118,7 @@ static void on_tick(uv_timer_t *t)
     struct proxy *p = t->data;
     manager_check_writes(p->manager);
     resources_measure(p);
+    log_queue_report();
     tls_renewal_tick(p);
     reload_tick(p);
     test_switches_tick(p);
@@ -291,6 +294,7 @@ int proxy_run(struct config *c, const struct conf_source *src, const char *conni
     struct proxy *p = calloc(1, sizeof(*p));
     if (!p)
         return 1;
+    log_queue_start(STDERR_FILENO);
     p->conf = c;
     p->src = src;
     p->conninfo = conninfo;

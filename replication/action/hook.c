@@ -4,6 +4,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -203,11 +204,11 @@ static int spawn(uv_loop_t *loop, struct hook *h, const struct hook_spec *spec, 
 {
     char shell[] = "/bin/sh", flag[] = "-c";
     char *args[] = {shell, flag, (char *)(uintptr_t)spec->command, NULL};
-    uv_stdio_container_t io[3] = {
-        {.flags = UV_IGNORE},
-        {.flags = UV_INHERIT_FD, .data.fd = output},
-        {.flags = UV_INHERIT_FD, .data.fd = output},
-    };
+    /* A log that nobody reads would stop the command at its first line. */
+    const bool is_full = poll(&(struct pollfd){.fd = output, .events = POLLOUT}, 1, 0) == 0;
+    const uv_stdio_container_t out = {.flags = is_full ? UV_IGNORE : UV_INHERIT_FD,
+                                      .data.fd = output};
+    uv_stdio_container_t io[3] = {{.flags = UV_IGNORE}, out, out};
     const uv_process_options_t options = {.exit_cb = on_exit_status,
                                           .file = shell,
                                           .args = args,

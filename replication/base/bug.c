@@ -7,6 +7,8 @@
 #include <execinfo.h>
 #endif
 
+#include "log_queue.h"
+
 enum { BUG_FRAMES_MAX = 64 };
 
 static bug_hook hook_now;
@@ -24,7 +26,7 @@ void bug_report(const char *file, int line, const char *what)
 
     if (hook) {
         hook(file, line, what);
-    } else {
+    } else if (log_queue_flush()) { /* A log that nobody reads must not hold up the abort. */
         dprintf(STDERR_FILENO, "BUG at %s:%d: %s\n", file, line, what);
 #ifdef __GLIBC__
         void *frames[BUG_FRAMES_MAX];

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "clock.h"
+#include "log_queue.h"
 #include "str.h"
 
 enum {
@@ -216,6 +217,7 @@ void log_event(enum log_level level, const char *event, const struct log_kv *kv,
     if (sink_tap)
         sink_tap(level, event, text, sink_tap_arg);
     strbuf_addc(&b, '\n');
-    write_line(b.p, b.n);
+    if (!log_queue_put((struct slice){b.p, b.n}))
+        write_line(b.p, b.n);
     errno = saved_errno;
 }
