@@ -230,11 +230,11 @@ groups:
           runbook: /usr/share/doc/tanist/doc/runbook.md#tanistmanyclients
 
       - alert: TanistFewFileDescriptors
-        expr: process_open_fds > 0.9 * process_max_fds and on (instance, job) tanist_build_info
+        expr: process_open_fds > 0.8 * process_max_fds and on (instance, job) tanist_build_info
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: tanist on {{ $labels.instance }} has used over 90 % of its file descriptors
+          summary: tanist on {{ $labels.instance }} has used over 80 % of its file descriptors
           action: Raise LimitNOFILE of the service (`systemctl edit tanist`) and restart it.
           runbook: /usr/share/doc/tanist/doc/runbook.md#tanistfewfiledescriptors
 

@@ -27,6 +27,17 @@ int64_t admission_reserve_waived(int64_t cgroup_bytes)
     return ADMISSION_RESERVE_BYTES - MIN(ADMISSION_RESERVE_BYTES, cgroup_bytes / LIMIT_PER_RESERVE);
 }
 
+int64_t admission_descriptors(int64_t limit, int nodes, enum descriptor_user user)
+{
+    enum { OWN = 64, OWN_PER_NODE = 8, POOLS_MAX = 256 };
+    const int64_t own = MIN(OWN + (int64_t)nodes * OWN_PER_NODE, limit / 4);
+    const int64_t pools = MIN(POOLS_MAX, limit / 16);
+    const int64_t left[] = {[DESCRIPTORS_OF_CLIENTS] = own + pools,
+                            [DESCRIPTORS_OF_REPLICAS] = own + pools / 2,
+                            [DESCRIPTORS_OF_PRIMARY] = own};
+    return limit - left[user];
+}
+
 int admission_open_workers(int workers, int64_t clients)
 {
     BUG_ON(workers < 1);
@@ -38,7 +49,7 @@ bool admission_drops_login(const struct admission *a, int64_t own_logins)
 {
     BUG_ON(a->workers < 1);
     const int64_t by_setting = a->max_client_conn + ADMISSION_LOGINS_EXTRA - a->sessions;
-    /* The other half is for server connections and the manager. */
+    /* The other half is for server connections. */
     const int64_t by_descriptors = (a->descriptors - a->sessions) / 2;
     const int64_t room =
         MIN(MIN(by_setting, by_descriptors), fitting_memory(a, ADMISSION_LOGIN_BYTES));

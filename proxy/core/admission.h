@@ -26,7 +26,7 @@ struct admission {
     int64_t max_client_conn;
     int64_t workers;
     int64_t sessions, logins; /* of the process, now */
-    int64_t descriptors;      /* RLIMIT_NOFILE */
+    int64_t descriptors;      /* those that clients may use */
     /* Bytes that could still be allocated at the last measurement, and the sessions at that time. */
     int64_t memory_bytes, sessions_measured;
 };
@@ -42,6 +42,18 @@ bool admission_drops_login(const struct admission *a, int64_t own_logins);
 /* Returns the part of ADMISSION_RESERVE_BYTES that clients may use under this memory limit of a
  * cgroup. The whole reserve would leave a small container no room for any client. */
 int64_t admission_reserve_waived(int64_t cgroup_bytes);
+
+/* Each user of descriptors leaves a reserve for the next one. The last reserve is for tanist's own
+ * work: probes, failovers, the journal, etcd and the console. */
+enum descriptor_user {
+    DESCRIPTORS_OF_CLIENTS = 0,
+    DESCRIPTORS_OF_REPLICAS,
+    DESCRIPTORS_OF_PRIMARY
+};
+
+/* Returns the first descriptor that the user must not take, under this RLIMIT_NOFILE. The kernel
+ * gives out the lowest free one. */
+int64_t admission_descriptors(int64_t limit, int nodes, enum descriptor_user user);
 
 enum { ADMISSION_WORKERS_MIN = 4, ADMISSION_CLIENTS_PER_WORKER = 16 };
 

@@ -22,6 +22,7 @@
 #include "proxy/net/inherited.h"
 #include "proxy/net/stream.h"
 #include "proxy/net/tls.h"
+#include "proxy/context/descriptors.h"
 #include "proxy/wire/errresp.h"
 #include "worker.h"
 
@@ -29,7 +30,6 @@ enum {
     SOCKETS_MAX = 64,
     BACKLOG = 1024,
     ACCEPT_MAX = 64,
-    DESCRIPTORS_KEPT = 16,
     WANTS_MAX = 2 * CONF_LISTENS_MAX + 1,
     PLACE_MAX = TOPO_HOST_MAX + 16
 };
@@ -116,13 +116,6 @@ static struct worker *least_loaded(const struct proxy *p)
     return best;
 }
 
-/* The kernel gives out the lowest free descriptor. The last ones are kept for server connections, probes and accept() itself. */
-static bool lacks_descriptors(const struct proxy *p, int fd)
-{
-    return fd >=
-           atomic_load_explicit(&p->room.descriptors, memory_order_relaxed) - DESCRIPTORS_KEPT;
-}
-
 /* A client that asks for TLS first does not understand this answer. All other refusals wait for the start-up packet. */
 static void refuse(int fd)
 {
@@ -161,7 +154,7 @@ static bool accept_one(struct sock *s)
     const bool admin = is_local_admin(s, fd);
     /* The control socket stays open to its owner when the house is full. */
     const bool exempt = admin && s->door.control;
-    if (!exempt && lacks_descriptors(p, fd)) {
+    if (!exempt && fd >= descriptors_end(s->w, DESCRIPTORS_OF_CLIENTS)) {
         refuse(fd);
         return true;
     }

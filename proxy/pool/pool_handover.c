@@ -353,7 +353,7 @@ static bool evict_here(struct worker *w, const struct limit *at, const struct li
     struct server *best = NULL;
     LIST_FOR_EACH (n, &w->pools.all) {
         const struct pool *p = LIST_ENTRY(n, struct pool, all);
-        if (p->limit == of || pool_demand(p) > 0 || !pool_shares(p, at))
+        if (p->limit == of || pool_demand(p) > 0 || (at && !pool_shares(p, at)))
             continue;
         struct list_node *last = list_last(&p->idle);
         struct server *s = last ? LIST_ENTRY(last, struct server, node) : NULL;
@@ -399,12 +399,12 @@ static void on_eviction(struct loop_msg *m, struct loop *on)
     loop_post(&next->loop, &v->msg);
 }
 
-void pool_make_room(struct pool *p)
+/* at: the limit that is full, or NULL for the descriptors of the process. */
+static void evict(struct pool *p, struct limit *at)
 {
     struct worker *w = p->group->w;
     struct proxy *x = w->proxy;
-    struct limit *at = p->claim.at;
-    if (!at || p->evicting)
+    if (p->evicting)
         return;
     p->evicting = true; /* closing one kicks pools */
     const bool done = evict_here(w, at, p->limit);
@@ -420,6 +420,17 @@ void pool_make_room(struct pool *p)
     str_copy(v->node, sizeof(v->node), p->name);
     p->evicting = true;
     loop_post(&x->workers[(w->id + 1) % x->n_workers]->loop, &v->msg);
+}
+
+void pool_make_room(struct pool *p)
+{
+    if (p->claim.at)
+        evict(p, p->claim.at);
+}
+
+void pool_free_descriptor(struct pool *p)
+{
+    evict(p, NULL);
 }
 
 static bool has_room(const struct limit *at)

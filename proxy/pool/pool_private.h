@@ -53,6 +53,8 @@ bool pool_offer_away(struct pool *p, struct server *s);
 bool pool_shares(const struct pool *p, const struct limit *at);
 /* A shared limit is full: an idle server of another pool below it is closed, here or on another worker. */
 void pool_make_room(struct pool *p);
+/* The same when descriptors are short: the idle server may be of any other pool. */
+void pool_free_descriptor(struct pool *p);
 /* A token came free: those that have waited longest for it are told. */
 void pool_wake_claimants(struct pool *p);
 /* Clients of another pool that have waited longer for a shared limit get the place of this server. */

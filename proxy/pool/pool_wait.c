@@ -190,6 +190,14 @@ static int count_unserved(const struct pool *p)
     return places_for_waiters(p) + pool_needs_welcome(p) - (int)(p->login.count + p->idle.count);
 }
 
+/* Without a descriptor, a pool makes do with the connections that it has. A replica's pool that has
+ * none lets another node serve its reads. */
+static bool can_await_descriptor(const struct pool *p)
+{
+    const struct topology *t = worker_topo(p->group->w, p->group->cluster);
+    return limit_servers(p->limit) > 0 || (t && t->writer == p->node);
+}
+
 void pool_grow(struct pool *p)
 {
     const usec_t now = worker_now();
@@ -212,8 +220,14 @@ void pool_grow(struct pool *p)
         struct server *s = server_open(p, &e);
         if (!s) {
             limit_give(p->limit);
-            pool_login_failed(p, &e);
-            return;
+            if (e.code != ERR_LIMIT || !can_await_descriptor(p)) {
+                pool_login_failed(p, &e);
+                return;
+            }
+            if (limit_servers(p->limit) == 0)
+                pool_free_descriptor(p);
+            full = p->limit;
+            break;
         }
         s->login_settings = params_take(settings);
         opened = true;

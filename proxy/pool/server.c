@@ -25,6 +25,7 @@
 #include "proxy/wire/encode.h"
 #include "proxy/wire/msgtype.h"
 #include "proxy/wire/scram.h"
+#include "proxy/context/descriptors.h"
 #include "proxy/context/worker.h"
 #include "spread.h"
 #include "places.h"
@@ -219,6 +220,12 @@ struct server *server_open(struct pool *p, struct err *e)
     const socklen_t len = server_address(p, &addr);
     if (len == 0) {
         err_set(e, ERR_NOTFOUND, "address of node %s is not known", p->name);
+        return NULL;
+    }
+    if (!descriptors_left(w, p->node == t->writer ? DESCRIPTORS_OF_PRIMARY
+                                                  : DESCRIPTORS_OF_REPLICAS)) {
+        err_set(e, ERR_LIMIT, "no connection to node %s can be opened: raise LimitNOFILE of tanist",
+                p->name);
         return NULL;
     }
     struct server *s =

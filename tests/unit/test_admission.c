@@ -97,10 +97,30 @@ static void small_container(void **state)
     assert_int_equal(admission_reserve_waived(INT64_MAX), 0);
 }
 
+static void descriptors(void **state)
+{
+    static const struct {
+        int64_t limit;
+        int nodes;
+        int64_t clients, replicas, primary;
+    } rows[] = {
+        {64, 1, 44, 46, 48},
+        {256, 3, 176, 184, 192},
+        {1024, 3, 872, 904, 936},
+        {65536, 20, 65056, 65184, 65312},
+    };
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        const int64_t ends[] = {rows[i].clients, rows[i].replicas, rows[i].primary};
+        for (enum descriptor_user u = DESCRIPTORS_OF_CLIENTS; u <= DESCRIPTORS_OF_PRIMARY; u++)
+            assert_int_equal(admission_descriptors(rows[i].limit, rows[i].nodes, u), ends[u]);
+    }
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(sessions), cmocka_unit_test(logins),
-                                       cmocka_unit_test(open_workers),
-                                       cmocka_unit_test(small_container)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(sessions), cmocka_unit_test(logins), cmocka_unit_test(open_workers),
+        cmocka_unit_test(descriptors), cmocka_unit_test(small_container)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

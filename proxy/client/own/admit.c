@@ -4,6 +4,7 @@
 #include "replication/base/log.h"
 #include "proxy/core/admission.h"
 #include "proxy/wire/errresp.h"
+#include "proxy/context/descriptors.h"
 #include "proxy/context/worker.h"
 #include "proxy/client/state/client.h"
 #include "own_answers.h"
@@ -19,7 +20,7 @@ static struct admission admission_now(const struct worker *w)
         .workers = p->n_workers,
         .sessions = sessions,
         .logins = atomic_load_explicit(&p->n_clients, memory_order_relaxed) - sessions,
-        .descriptors = atomic_load_explicit(&p->room.descriptors, memory_order_relaxed),
+        .descriptors = descriptors_end(w, DESCRIPTORS_OF_CLIENTS),
         .memory_bytes = atomic_load_explicit(&p->room.memory_bytes, memory_order_relaxed),
         .sessions_measured = atomic_load_explicit(&p->room.sessions, memory_order_relaxed)};
 }
