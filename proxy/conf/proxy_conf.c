@@ -150,6 +150,12 @@ static const struct conf_setting tanist_rows[] = {
      .doc = "A client is disconnected if it does not acknowledge data for this long. That also "
             "ends a client that only stops reading a large answer. 0: PostgreSQL's value, else "
             "no limit of its own."},
+    {ROW(struct tanist_conf, max_host_pause), .type = CONF_DURATION, .def = "16s", .unit = "s",
+     .flags = CONF_RELOAD, .min = 16 * USEC_PER_SEC, .max = 600 * USEC_PER_SEC,
+     .doc = "Sessions survive a pause of tanist's host, or a cut towards a node, that is shorter "
+            "than this. Raise it if a snapshot or a migration pauses the virtual machine for "
+            "longer. The price: a lost host's locks stay for up to 9/8 of this time plus 14 s. "
+            "A node's own keepalive settings count only where they are shorter."},
     {ROW(struct tanist_conf, stop_timeout), .type = CONF_DURATION, .def = "10s", .unit = "s",
      .flags = CONF_RELOAD, .min = 0, .max = 3600 * USEC_PER_SEC,
      .doc = "How long transactions may take to end when tanist is stopped (tanist stop, SHUTDOWN, "

@@ -56,6 +56,7 @@ struct tanist_conf { /* [tanist] */
         [CONF_PATH_MAX]; /* for clients besides the control socket in state_dir; empty: none */
     usec_t client_login_timeout;
     /* These apply to the sockets of clients. 0: tanist sets no limit of its own. */
+    usec_t max_host_pause;
     usec_t tcp_keepalives_idle, tcp_keepalives_interval, tcp_user_timeout;
     int64_t tcp_keepalives_count;
     usec_t stop_timeout;

@@ -13,17 +13,29 @@
 EMBED_SQL(server_keepalive_sql, SQL_FILE("keepalive"));
 
 static const usec_t REFUSED_TIME = 600 * USEC_PER_SEC;
-/* This allows for seven retransmissions: the kernel sends the seventh after 25.4 s. */
-static const usec_t UNACKNOWLEDGED_MAX = 26 * USEC_PER_SEC;
+/* How often a request that is acknowledged, but not answered, is looked at again. */
+static const usec_t RECHECK = 2 * USEC_PER_SEC;
+
+static int32_t interval_of(const struct server *s)
+{
+    return keepalive_interval(s->w->conf->tanist.max_host_pause);
+}
+
+/* Returns a time by which the backend has given up. The default of 26 s allows for seven
+ * retransmissions: the kernel sends the seventh after 25.4 s. */
+static usec_t unacknowledged_max(const struct server *s)
+{
+    enum { MARGIN_S = 3 };
+    return (KEEPALIVE_IDLE_S + KEEPALIVE_PROBES * interval_of(s) + MARGIN_S) * USEC_PER_SEC;
+}
 
 void server_keepalive_tune(const struct server *s)
 {
     /* tanist sends one more keepalive probe than the backend, so that the backend gives up
      * first. */
-    static const struct keepalive none,
-        own = {.values = {[KEEPALIVE_IDLE] = KEEPALIVE_IDLE_S,
-                          [KEEPALIVE_INTERVAL] = KEEPALIVE_INTERVAL_S,
-                          [KEEPALIVE_COUNT] = KEEPALIVE_PROBES + 1}};
+    const struct keepalive none = {0}, own = {.values = {[KEEPALIVE_IDLE] = KEEPALIVE_IDLE_S,
+                                                         [KEEPALIVE_INTERVAL] = interval_of(s),
+                                                         [KEEPALIVE_COUNT] = KEEPALIVE_PROBES + 1}};
     tcp_keepalive_apply(s->st.fd, &none, &own);
 }
 
@@ -36,7 +48,7 @@ static struct keepalive wanted_settings(const struct server *s)
         return (struct keepalive){0};
     struct keepalive own = n->keepalive;
     keepalive_override(&own, &s->keepalive.of_role);
-    return keepalive_for_backend(&own);
+    return keepalive_for_backend(&own, s->w->conf->tanist.max_host_pause);
 }
 
 size_t server_keepalive_startup(struct server *s, struct server_keepalive_texts *texts,
@@ -105,12 +117,12 @@ bool server_keepalive_vanished(struct server *s, usec_t now)
         k->silent_since = now;
         k->received = s->st.received;
     }
-    if (now - k->silent_since < UNACKNOWLEDGED_MAX)
+    if (now - k->silent_since < unacknowledged_max(s))
         return false;
-    if (tcp_keepalive_unacknowledged(s->st.fd, UNACKNOWLEDGED_MAX))
+    if (tcp_keepalive_unacknowledged(s->st.fd, unacknowledged_max(s)))
         return true;
     /* The server has acknowledged the request, so the statement is merely slow. Check again in a
      * few seconds. */
-    k->silent_since += KEEPALIVE_INTERVAL_S * USEC_PER_SEC;
+    k->silent_since += RECHECK;
     return false;
 }

@@ -172,7 +172,8 @@ static void add_begin(const struct standins_primary *p, struct strbuf *s)
     const struct topology *t = publish_current(p->proxy->publish, p->cluster);
     const struct keepalive unknown = {0};
     const struct keepalive k =
-        keepalive_for_backend(t && t->writer >= 0 ? &t->nodes[t->writer].keepalive : &unknown);
+        keepalive_for_backend(t && t->writer >= 0 ? &t->nodes[t->writer].keepalive : &unknown,
+                              p->proxy->conf->tanist.max_host_pause);
     strbuf_adds(s, " BEGIN ISOLATION LEVEL READ COMMITTED;");
     for (enum keepalive_setting i = 0; i <= KEEPALIVE_COUNT; i++)
         strbuf_addf(s, " SET LOCAL %s = %d;", keepalive_name(i), k.values[i]);

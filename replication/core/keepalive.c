@@ -64,8 +64,16 @@ static void take_value(struct keepalive *k, enum keepalive_setting setting, stru
         keepalive_give(k, setting, (int32_t)rounded);
 }
 
+/* PostgreSQL accepts each prefix of true and yes. */
+static bool is_on(struct slice value)
+{
+    return slice_ieq(value, "on") || (value.n > 0 && strchr("tTyY1", value.p[0]));
+}
+
 void keepalive_take(struct keepalive *k, struct slice name, struct slice value)
 {
+    if (slice_ieq(name, "log_lock_waits"))
+        k->lock_log = is_on(value) ? LOCK_LOG_ON : LOCK_LOG_OFF;
     for (enum keepalive_setting i = 0; i < KEEPALIVE_NR; i++)
         if (slice_ieq(name, settings[i].name))
             take_value(k, i, value);
@@ -99,6 +107,8 @@ void keepalive_override(struct keepalive *k, const struct keepalive *over)
     for (enum keepalive_setting i = 0; over->given >> i; i++)
         if (keepalive_gives(over, i))
             keepalive_give(k, i, over->values[i]);
+    if (over->lock_log)
+        k->lock_log = over->lock_log;
 }
 
 /* Returns the shorter value. 0, the operating system's default, counts as longer than any other. */
@@ -116,24 +126,35 @@ void keepalive_shorten(struct keepalive *k, const struct keepalive *other)
 
 bool keepalive_equal(const struct keepalive *a, const struct keepalive *b)
 {
-    return a->given == b->given && memcmp(a->values, b->values, sizeof(a->values)) == 0;
+    return a->given == b->given && a->lock_log == b->lock_log &&
+           memcmp(a->values, b->values, sizeof(a->values)) == 0;
+}
+
+int32_t keepalive_interval(usec_t pause)
+{
+    /* The first probe may be lost at the very beginning of the silence, and the last must arrive. */
+    const usec_t step = (KEEPALIVE_PROBES - 1) * USEC_PER_SEC;
+    BUG_ON(pause <= 0);
+    return (int32_t)((pause + step - 1) / step);
 }
 
 /* If the node allows only few probes, they are spread over the whole time, so that a short network
  * outage does not lose them all. */
-struct keepalive keepalive_for_backend(const struct keepalive *own)
+struct keepalive keepalive_for_backend(const struct keepalive *own, usec_t pause)
 {
-    enum { PROBING_S = KEEPALIVE_INTERVAL_S * KEEPALIVE_PROBES };
+    const int32_t interval = keepalive_interval(pause), probing = interval * KEEPALIVE_PROBES;
+    const int32_t check =
+        own->lock_log == LOCK_LOG_ON ? KEEPALIVE_CHECK_LOGGED_MS : KEEPALIVE_CHECK_MS;
     const int32_t *v = own->values;
-    const int32_t count = shorter(v[KEEPALIVE_COUNT],
-                                  PROBING_S / shorter(v[KEEPALIVE_INTERVAL], KEEPALIVE_INTERVAL_S));
+    const int32_t count =
+        shorter(v[KEEPALIVE_COUNT], probing / shorter(v[KEEPALIVE_INTERVAL], interval));
     struct keepalive k = {0};
     keepalive_give(&k, KEEPALIVE_IDLE, shorter(v[KEEPALIVE_IDLE], KEEPALIVE_IDLE_S));
-    keepalive_give(&k, KEEPALIVE_INTERVAL, shorter(v[KEEPALIVE_INTERVAL], PROBING_S / count));
+    keepalive_give(&k, KEEPALIVE_INTERVAL, shorter(v[KEEPALIVE_INTERVAL], probing / count));
     /* If the node uses the system's default count, the count given here must not exceed that
      * default. */
     keepalive_give(&k, KEEPALIVE_COUNT, v[KEEPALIVE_COUNT] ? count : KEEPALIVE_PROBES);
     if (keepalive_gives(own, KEEPALIVE_CHECK))
-        keepalive_give(&k, KEEPALIVE_CHECK, shorter(v[KEEPALIVE_CHECK], KEEPALIVE_CHECK_MS));
+        keepalive_give(&k, KEEPALIVE_CHECK, shorter(v[KEEPALIVE_CHECK], check));
     return k;
 }

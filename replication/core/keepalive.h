@@ -9,6 +9,7 @@
 
 #include <stdint.h>
 
+#include "replication/base/clock.h"
 #include "replication/base/str.h"
 
 /* IDLE and INTERVAL are in seconds, USER_TIMEOUT and CHECK in milliseconds. */
@@ -22,14 +23,15 @@ enum keepalive_setting {
     KEEPALIVE_NR
 };
 
-/* With these values an idle backend ends 23 s after the last packet, and survives any network
- * outage of less than 16 s. */
 enum {
     KEEPALIVE_IDLE_S = 5,
-    KEEPALIVE_INTERVAL_S = 2,
     KEEPALIVE_PROBES = 9,
-    KEEPALIVE_CHECK_MS = 2000
+    KEEPALIVE_CHECK_MS = 2000,
+    /* With log_lock_waits, PostgreSQL before 19 logs a wait for a lock again after each check. */
+    KEEPALIVE_CHECK_LOGGED_MS = 30000
 };
+
+enum keepalive_lock_log : uint8_t { LOCK_LOG_NOT_GIVEN = 0, LOCK_LOG_OFF, LOCK_LOG_ON };
 
 /* A set of keepalive settings. A zeroed one is empty. */
 struct keepalive {
@@ -37,6 +39,8 @@ struct keepalive {
     uint32_t given;
     /* 0 is the default of the operating system, or off. */
     int32_t values[KEEPALIVE_NR];
+    /* The value of log_lock_waits, which is read but never sent. */
+    enum keepalive_lock_log lock_log;
 };
 
 /* Returns PostgreSQL's name of a setting. */
@@ -63,10 +67,14 @@ void keepalive_override(struct keepalive *k, const struct keepalive *over);
 void keepalive_shorten(struct keepalive *k, const struct keepalive *other);
 bool keepalive_equal(const struct keepalive *a, const struct keepalive *b);
 
+/* Returns the seconds between probes with which a connection survives a silence of less than
+ * `pause`, which must be positive. It ends KEEPALIVE_IDLE_S and KEEPALIVE_PROBES such intervals
+ * after the last packet: with a pause of 16 s, after 23 s. */
+int32_t keepalive_interval(usec_t pause);
 /* Returns the settings to send to a backend that would otherwise have `own`. No value is longer
  * than in `own`. KEEPALIVE_CHECK is given only if `own` has it, because PostgreSQL 13 lacks that
  * setting. tcp_user_timeout is never given: it would also end a backend whose client merely pauses
  * reading. */
-struct keepalive keepalive_for_backend(const struct keepalive *own);
+struct keepalive keepalive_for_backend(const struct keepalive *own, usec_t pause);
 
 #endif

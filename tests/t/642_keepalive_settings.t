@@ -67,6 +67,18 @@ socket_has($other, "2 $interval $count 0", 'and its client has it');
 $other->query('SET tcp_keepalives_count = 6');
 socket_has($other, "2 $interval 6 0", 'a SET counts in session pooling');
 
+$t->set('tanist', max_host_pause => '1min')->reload;
+eventually_ok(sub { backend_of($w) eq '9 5 8 0' }, 'max_host_pause spreads the probes of backends');
+$t->set('tanist', max_host_pause => undef)->reload;
+
+if ($c->version >= 14) {
+    my $check = $c->version < 19 ? '30s' : '2s';
+    configure('SET log_lock_waits = on');
+    eventually_ok(sub { $w->value('SHOW client_connection_check_interval') eq $check }, 'a backend that would log a lock wait at each check checks seldom');
+    $c->sql('pg1', 'ALTER ROLE app SET log_lock_waits = off');
+    eventually_ok(sub { $t->wire->value('SHOW client_connection_check_interval') eq '2s' }, "the role's log_lock_waits counts");
+}
+
 configure('SET tcp_keepalives_idle = 60', 'SET tcp_keepalives_interval = 10', 'SET tcp_keepalives_count = 3');
 socket_has($w, '60 10 3 0', "a connected client gets the node's new values");
 eventually_ok(sub { backend_of($w) eq '3 5 6 0' }, 'backends keep its shorter count, and spread the probes');

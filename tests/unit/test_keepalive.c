@@ -8,6 +8,8 @@
 #include "replication/base/attrs.h"
 #include "replication/core/keepalive.h"
 
+static const usec_t PAUSE = 16 * USEC_PER_SEC;
+
 static void spellings(void **state)
 {
     static const struct {
@@ -58,7 +60,7 @@ static void backend_ends_in_time(void **state)
         const struct keepalive own = {
             .given = (1U << KEEPALIVE_CHECK) - 1,
             .values = {values[i % n], values[i / n % n], values[i / n / n], 60000}};
-        const struct keepalive k = keepalive_for_backend(&own);
+        const struct keepalive k = keepalive_for_backend(&own, PAUSE);
         assert_int_equal(k.given, (1U << KEEPALIVE_USER_TIMEOUT) - 1);
         for (int s = 0; s <= KEEPALIVE_COUNT; s++)
             assert_in_range(k.values[s], 1, own.values[s] ? own.values[s] : 18);
@@ -73,14 +75,41 @@ static void backend_checks_its_client(void **state)
     const struct keepalive off = keepalive_parse("client_connection_check_interval=0"),
                            often = keepalive_parse("client_connection_check_interval=100");
     (void)state;
-    assert_int_equal(keepalive_for_backend(&off).values[KEEPALIVE_CHECK], KEEPALIVE_CHECK_MS);
-    assert_int_equal(keepalive_for_backend(&often).values[KEEPALIVE_CHECK], 100);
+    assert_int_equal(keepalive_for_backend(&off, PAUSE).values[KEEPALIVE_CHECK],
+                     KEEPALIVE_CHECK_MS);
+    assert_int_equal(keepalive_for_backend(&often, PAUSE).values[KEEPALIVE_CHECK], 100);
+}
+
+static void lock_waits_are_logged_seldom(void **state)
+{
+    struct keepalive own = keepalive_parse("client_connection_check_interval=0,log_lock_waits=Yes");
+    const struct keepalive role = keepalive_parse("log_lock_waits=of"), silent = {0};
+    (void)state;
+    keepalive_override(&own, &silent);
+    assert_int_equal(keepalive_for_backend(&own, PAUSE).values[KEEPALIVE_CHECK], 30000);
+    keepalive_override(&own, &role);
+    assert_int_equal(keepalive_for_backend(&own, PAUSE).values[KEEPALIVE_CHECK], 2000);
+}
+
+static void backend_survives_a_pause(void **state)
+{
+    const struct keepalive slow = keepalive_parse(
+        "tcp_keepalives_idle=7200,tcp_keepalives_interval=900,tcp_keepalives_count=20");
+    (void)state;
+    for (int pause = 16; pause <= 600; pause++) {
+        const struct keepalive k = keepalive_for_backend(&slow, pause * USEC_PER_SEC);
+        assert_in_range(k.values[KEEPALIVE_INTERVAL] * (k.values[KEEPALIVE_COUNT] - 1), pause,
+                        pause + 7);
+    }
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(spellings), cmocka_unit_test(order),
+    const struct CMUnitTest tests[] = {cmocka_unit_test(spellings),
+                                       cmocka_unit_test(order),
                                        cmocka_unit_test(backend_ends_in_time),
+                                       cmocka_unit_test(backend_survives_a_pause),
+                                       cmocka_unit_test(lock_waits_are_logged_seldom),
                                        cmocka_unit_test(backend_checks_its_client)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -69,7 +69,8 @@ FROM (SELECT max(setting) FILTER (WHERE name = 'primary_conninfo') AS setting,
             FROM pg_show_all_file_settings() WHERE lower(name) = %L AND applied ORDER BY seqno DESC LIMIT 1', name))),
             '0')
         ELSE '0' END, ',')
-        FILTER (WHERE starts_with(name, 'tcp_') OR name = 'client_connection_check_interval') AS keepalive,
+        FILTER (WHERE starts_with(name, 'tcp_') OR name = 'client_connection_check_interval'
+            OR name = 'log_lock_waits' AND current_setting('server_version_num')::int < 190000) AS keepalive,
     string_agg(name || '=' || reset_val, ',') FILTER (WHERE shapes_answers) AS defaults,
     array_agg(lower(name)) FILTER (WHERE shapes_answers) AS names,
     max(of_server) FILTER (WHERE name = 'default_transaction_read_only') AS read_only,
