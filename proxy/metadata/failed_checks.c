@@ -6,6 +6,7 @@
 #include "replication/base/log.h"
 #include "replication/base/table.h"
 #include "replication/publish/publish.h"
+#include "replication/service/status.h"
 #include "proxy/context/worker.h"
 #include "metadata.h"
 
@@ -140,5 +141,7 @@ struct table *failed_checks_table(const struct proxy *p)
         table_cell(t, f->error.text);
         table_cell(t, effect_of(f));
     }
+    if (t)
+        status_add_failed_journals(p->manager, t);
     return t;
 }

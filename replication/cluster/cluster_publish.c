@@ -59,7 +59,10 @@ static int write_journal(struct cluster *c, const struct decide_memory *m, struc
     else if (rc == 0 && c->journal.broken)
         log_event(LOG_NOTICE, "journal.works", LOG_KV({"cluster", c->conf.name}), 1,
                   "the journal is written again");
+    if (!c->journal.broken)
+        c->journal.broken_since = clock_wall();
     c->journal.broken = rc != 0;
+    c->journal.error = *e;
     c->journal.tried_at = clock_now(c->clock);
     return rc;
 }

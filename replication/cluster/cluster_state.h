@@ -273,6 +273,9 @@ struct cluster_journal {
     char dir[512]; /* empty: nothing is kept */
     int lock;      /* keeps other processes from our files there; -1: none */
     bool broken;   /* the last write has failed */
+    /* While it is broken: the error, and the wall clock's time of the first one. */
+    struct err error;
+    usec_t broken_since;
     /* The last note could not be written. */
     bool note_failed;
     uint64_t version_reserved;

@@ -378,6 +378,25 @@ void status_note_failed_checks(struct manager *m, uint64_t clusters)
         m->clusters[i]->checks.check_fails = (clusters >> i) & 1;
 }
 
+void status_add_failed_journals(struct manager *m, struct table *t)
+{
+    for (int i = 0; i < m->n_clusters; i++) {
+        const struct cluster *c = m->clusters[i];
+        if (!c->journal.broken)
+            continue;
+        table_cell(t, c->conf.name);
+        table_cell(t, "journal");
+        table_cell(t, NULL);
+        table_cell_time(t, c->journal.broken_since);
+        table_cell(t, c->journal.error.text);
+        table_cell(t, c->coord || !c->policy.quorum.k
+                          ? "a restart of tanist would read an outdated journal; free space in "
+                            "state_dir, or repair it"
+                          : "no failover starts, and the quorum does not change; free space in "
+                            "state_dir, or repair it");
+    }
+}
+
 void status_note_no_rules(struct manager *m, int cluster, bool no_rules)
 {
     BUG_ON(cluster < 0 || cluster >= m->n_clusters);

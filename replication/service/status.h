@@ -66,6 +66,8 @@ struct table *status_reindex(struct manager *m);
 /* Gives later assessments a fact that only the proxy has. Bit i: a background query of cluster i
  * fails although its primary runs. */
 void status_note_failed_checks(struct manager *m, uint64_t clusters);
+/* Adds a row of SHOW FAILED_CHECKS for each journal that cannot be written. */
+void status_add_failed_journals(struct manager *m, struct table *t);
 /* The same for one cluster whose logins are refused because its rules are not known. */
 void status_note_no_rules(struct manager *m, int cluster, bool no_rules);
 /* The assessment behind these columns, of one configured cluster. */

@@ -319,6 +319,7 @@ WRAP(login_check_hint); void __wrap_login_check_hint(struct manager *m, int clus
 WRAP(outage_check_hint); void __wrap_outage_check_hint(struct manager *m, int cluster, int node, enum outage_hint hint) {}
 WRAP(shutdown_check_report); void __wrap_shutdown_check_report(struct manager *m, int cluster, uint32_t pid) {}
 WRAP(status_note_no_rules); void __wrap_status_note_no_rules(struct manager *m, int cluster, bool no_rules) {}
+WRAP(status_add_failed_journals); void __wrap_status_add_failed_journals(struct manager *m, struct table *t) {}
 WRAP(server_hba_store); void __wrap_server_hba_store(const char *state_dir, const char *cluster, const struct table *rows) {}
 WRAP(server_hba_stored); struct table *__wrap_server_hba_stored(const char *state_dir, const char *cluster) { return NULL; }
 WRAP(manager_check_writes); void __wrap_manager_check_writes(struct manager *m) {}
