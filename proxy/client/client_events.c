@@ -25,6 +25,7 @@
 #include "proxy/client/transaction/machine.h"
 #include "proxy/client/transaction/replica_locks.h"
 #include "proxy/client/recovery/commit_in_doubt.h"
+#include "proxy/client/recovery/crashed_read.h"
 #include "proxy/client/recovery/owed_answers.h"
 #include "proxy/client/recovery/retry.h"
 #include "proxy/client/own/hangup.h"
@@ -233,7 +234,7 @@ static void lost(struct lease *l, struct server *s, const struct err *e, bool ab
         client_close(c, why);
     else if (l->homing == HOMING) /* The login gets no dedicated backend. */
         client_wake(c);
-    else if (!termination_awaits(c, aborted))
+    else if (!termination_awaits(c, aborted) && !crashed_read_awaits(c))
         client_on_server_lost(c, aborted, why);
 }
 

@@ -154,7 +154,8 @@ static void look(struct client *c, usec_t now)
         return;
     if (UNLIKELY(c->hangup.at))
         hangup_tick(c, now);
-    if (c->state == CLIENT_CLOSED || UNLIKELY(c->doubt != NULL))
+    if (c->state == CLIENT_CLOSED || UNLIKELY(c->doubt != NULL) ||
+        UNLIKELY(c->session.lease.wait.reason == WAIT_CRASH))
         return;
     /* A session whose dedicated backend was terminated may be busy elsewhere, and then does not wait. */
     if (UNLIKELY(c->termination.event.at)) {

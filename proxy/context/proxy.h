@@ -97,6 +97,8 @@ struct proxy {
      * Both are relaxed. See client/state/failed_runs.h. */
     _Atomic int32_t second_runs[REPL_CLUSTERS_MAX];
     _Atomic int64_t crashed_at[REPL_CLUSTERS_MAX][TOPO_NODES_MAX];
+    /* Per cluster, relaxed: when a server last warned a read of a crash. */
+    _Atomic int64_t warned_at[REPL_CLUSTERS_MAX];
     uv_signal_t signals[4];
     uv_timer_t tick;
     struct stop stop;

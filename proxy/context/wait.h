@@ -39,6 +39,7 @@ enum wait_reason {
     WAIT_COMMIT,      /* The outcome of a commit is in doubt. */
     WAIT_TERMINATION, /* A backend was terminated, by an operator or by a shutdown. */
     WAIT_CATALOG,     /* A read was answered, its server is lost, and the catalog is outdated. */
+    WAIT_CRASH,       /* The read has lost two servers, and the probes may show crashes. */
     WAIT_SECOND_RUN,  /* After a crash, the read waits for its turn to run again. */
 
     /* In the following waits the client keeps its server connection. They end if it loses that. */

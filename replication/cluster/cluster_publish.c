@@ -181,7 +181,7 @@ static bool same_numbers(const struct topology *a, const struct topology *b)
             x->replay_lsn != y->replay_lsn || x->replay_at != y->replay_at ||
             x->incarnation != y->incarnation || x->timeline != y->timeline ||
             x->unreadable != y->unreadable || x->connections_max != y->connections_max ||
-            x->well != y->well || x->covers_at != y->covers_at ||
+            x->well != y->well || x->stopped != y->stopped || x->covers_at != y->covers_at ||
             x->settings_version != y->settings_version || x->shutdown != y->shutdown ||
             x->no_logins != y->no_logins || x->other_collations != y->other_collations ||
             x->sorts_otherwise != y->sorts_otherwise || x->senders_version != y->senders_version ||

@@ -101,6 +101,8 @@ struct topo_node {
     bool deposed;
     /* Its last probe succeeded and found no fence (a primary with default_transaction_read_only). */
     bool well;
+    /* Its last probe found that the server does not run, or is starting or stopping. Silence shows neither. */
+    bool stopped;
     enum topo_shutdown shutdown;
     /* The node is a replica that accepts no new connections. Only pools that already have
      * connections can use it. */

@@ -137,6 +137,17 @@ sub lose_commit
     return $w;
 }
 
+sub lose_read_twice
+{
+    my ($w) = @_;
+    my $id = 'read ' . $w->{socket}->sockport;
+    start($w, "SELECT pg_sleep(60), '$id'");
+    for my $node (qw(pg2 pg1)) {
+        poll_until(sub { $c->cut_connections($node, "wait_event = 'PgSleep' AND query ~ '$id'") });
+    }
+    return $w;
+}
+
 # A read of the table loses its connection while it waits for a lock. The function gets the code that releases that lock.
 sub lose_read
 {
@@ -296,10 +307,14 @@ my %cases  = (
     CATALOG => {
         settings => { $c->relayed }, obstacle => \&outdate_catalog, enter => \&lose_answered_read, cancel => 'ignored',
         shown    => qr/^waiting/, limit => [ failover => 'client_hold' ], late => '08007' },
+    CRASH => {
+        settings => { $c->relayed, routing => { read_functions => 'pg_sleep' }, failover => { lost_transaction => 'error' } }, client => \&on_replica, obstacle => sub { },
+        enter    => \&lose_read_twice, cancel => 'ignored', shown => qr/^waiting retry$/, seconds => 10, late => '40001' },
+    # Without a crash, the wait for a turn ends when the probes would have shown one.
     SECOND_RUN => {
         settings => { $c->relayed }, client => sub { session('SET client_min_messages = error') },
         obstacle => sub { push @others, lose_read($t->wire, 'gate', sub { push @undo, @_ }) }, enter => sub { lose_read($_[0], 'other', sub { $_[0]->() }) },
-        shown    => qr/^waiting retry$/, seconds => 10, late => 'ok' },
+        shown    => qr/^waiting retry$/, seconds => 2, late => 'ok' },
     OWN_REPLICA => {
         client => sub { on_replica('SET tanist.route = replica', 'BEGIN READ ONLY') }, obstacle => \&leave_replica_behind,
         enter  => $READ, shown => qr/^read recent-write$/, limit => [ failover => 'client_hold' ], late => '40001' },

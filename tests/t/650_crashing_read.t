@@ -1,4 +1,4 @@
-# A read whose backend is killed crashes at most two servers, and the reads beside it are answered.
+# A read whose backend is killed crashes at most two servers, and the reads beside it are answered. A pause is no crash.
 use strict;
 use warnings;
 use FindBin;
@@ -8,7 +8,7 @@ use Tanist;
 use Wire;
 use List::Util qw(sum0);
 use PostgreSQL::Test::Utils;
-use TestEnv qw(poll_until);
+use TestEnv qw(poll_until true_within);
 use Test::More;
 
 my $c       = TanistCluster->new(replicas => 2, conf => 'restart_after_crash = on');
@@ -129,6 +129,35 @@ sub stopped_ok
     $w->value('ROLLBACK') if $status eq 'E';
     return is($w->value('TABLE t'), 7, 'the session goes on');
 }
+
+subtest 'two servers pause in turn' => sub {
+    my $w = scene(sub { start(session(), $HUNGRY) });
+    for my $node (qw(pg2 pg3)) {
+        poll_until(sub { running($node, 'hungry') });
+        $c->freeze($node);
+    }
+    poll_until(sub { running('pg1', 'hungry') || !$w->silent_for(0) });
+    $c->thaw($_) for qw(pg2 pg3);
+    $w->cancel;
+    is(outcome($w), '57014', 'the read runs a third time');
+    $c->sql($_, q{SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE wait_event = 'PgSleep'}) for qw(pg2 pg3);
+};
+
+subtest 'a server is lost as a whole' => sub {
+    my $quiet = session('SET client_min_messages = error');
+    my $w     = scene(sub { beside($quiet); start(session(), $HUNGRY) });
+    my @ended = running('pg2', '(hungry|patient)');
+    $c->freeze('pg2');
+    poll_until(sub { running('pg3', 'hungry') || running('pg1', 'hungry') });
+    ok(true_within(sub { !grep { $_->{waits_for} eq 'retry' } $t->console('SHOW CLIENTS') }, 5),
+        'a session without warnings does not wait for the second run of a report');
+    append_to_file($release, '');
+    is(outcome($quiet), 'TDCZ 7', 'it is answered');
+    $c->thaw('pg2');
+    $c->sql('pg2', "SELECT pg_terminate_backend($_)") for @ended;
+    $w->cancel;
+    is(outcome($w), '57014', 'while the report still runs');
+};
 
 subtest 'a backend is killed' => sub {
     my @innocent = (session(), session('BEGIN READ ONLY'), session('SET client_min_messages = error'));

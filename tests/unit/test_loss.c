@@ -7,6 +7,7 @@
 
 #include "proxy/core/session/batch.h"
 #include "proxy/core/commit/crashes.h"
+#include "replication/core/topology.h"
 #include "proxy/core/commit/loss.h"
 
 /* How a case differs from a Query that was sent to the primary, is kept, and has no answer yet. */
@@ -229,26 +230,59 @@ static void test_promises(void **state)
 static void test_crashes(void **state)
 {
     enum { SECOND_US = USEC_PER_SEC, MINUTE_US = 60 * SECOND_US };
+    enum { STOPPED = 0, RESTARTED, RUNS, PAUSED, STARTED_AT = 5 };
+    enum verdict { AGAIN, UNPROVEN, STOPS };
+    static const struct topology found = {
+        .n_nodes = 4,
+        .nodes = {[STOPPED] = {.stopped = true},
+                  [RESTARTED] = {.incarnation = STARTED_AT + 1},
+                  [RUNS] = {.incarnation = STARTED_AT},
+                  [PAUSED] = {.unreadable = READ_DOWN, .incarnation = STARTED_AT}}};
     static const struct {
         const char *story;
         struct crash first, second;
-        bool stops;
+        enum verdict verdict;
     } rows[] = {
-        {"two nodes", {.node = 1}, {.node = 0, .ran = SECOND_US}, true},
-        {"two warnings", {1, CRASH_WARNED, 0}, {2, CRASH_WARNED, 0}, true},
-        {"one node twice", {.node = 1}, {.node = 1}, false},
-        {"a shutdown, then a crash", {1, CRASH_NONE, 0}, {.node = 2}, false},
-        {"a crash, then a shutdown", {.node = 1}, {2, CRASH_NONE, 0}, false},
-        {"a minute between them", {.node = 1}, {.node = 2, .ran = MINUTE_US}, false},
-        {"a minute for each", {.node = 1, .ran = MINUTE_US}, {.node = 2, .ran = MINUTE_US}, true},
+        {"two crashes", {.node = RESTARTED}, {.node = STOPPED, .ran = SECOND_US}, STOPS},
+        {"two warnings",
+         {.node = RUNS, .sign = CRASH_WARNED},
+         {.node = PAUSED, .sign = CRASH_REPORTED},
+         STOPS},
+        {"two resets", {.node = RUNS}, {.node = PAUSED}, UNPROVEN},
+        {"a reset and a pause", {.node = RUNS}, {.node = PAUSED, .sign = CRASH_SILENT}, AGAIN},
+        {"a pause, then a crash", {.node = PAUSED, .sign = CRASH_SILENT}, {.node = STOPPED}, AGAIN},
+        {"silence, then a restart",
+         {.node = RESTARTED, .sign = CRASH_SILENT},
+         {.node = STOPPED},
+         STOPS},
+        {"a crash, then a reset", {.node = STOPPED}, {.node = RUNS}, UNPROVEN},
+        {"one node twice", {.node = STOPPED}, {.node = STOPPED}, AGAIN},
+        {"a shutdown, then a crash",
+         {.node = RESTARTED, .sign = CRASH_NONE},
+         {.node = STOPPED},
+         AGAIN},
+        {"a crash, then a shutdown",
+         {.node = RESTARTED},
+         {.node = STOPPED, .sign = CRASH_NONE},
+         AGAIN},
+        {"a minute between them", {.node = RESTARTED}, {.node = STOPPED, .ran = MINUTE_US}, AGAIN},
+        {"a minute for each",
+         {.node = RESTARTED, .ran = MINUTE_US},
+         {.node = STOPPED, .ran = MINUTE_US},
+         STOPS},
     };
     (void)state;
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         struct crashes all = {0};
-        crashes_add(&all, rows[i].first);
-        assert_false(crashes_stop_read(&all));
-        crashes_add(&all, rows[i].second);
-        if (crashes_stop_read(&all) != rows[i].stops)
+        struct crash first = rows[i].first, second = rows[i].second;
+        first.incarnation = second.incarnation = STARTED_AT;
+        crashes_add(&all, first);
+        crashes_observe(&all, &found);
+        assert_false(crashes_stop_read(&all) || crashes_are_unproven(&all));
+        crashes_add(&all, second);
+        crashes_observe(&all, &found);
+        if (crashes_stop_read(&all) != (rows[i].verdict == STOPS) ||
+            crashes_are_unproven(&all) != (rows[i].verdict == UNPROVEN))
             fail_msg("%s", rows[i].story);
     }
 }

@@ -14,6 +14,7 @@
 #include "proxy/wire/errresp.h"
 #include "proxy/wire/frame.h"
 #include "proxy/wire/msgtype.h"
+#include "server_lost.h"
 
 enum { ID_SIZE = 17, IDS_MAX = 16 };
 
@@ -70,14 +71,34 @@ void crashed_read_log(struct client *c)
     LOG_AT(LOG_ERROR, "statement.crashed",
            LOG_KV({"client", c->id.peer}, {"user", c->id.user}, {"database", c->id.database},
                   {"id", ids}),
-           "nodes %s and %s both crashed or were lost while they ran a read; it does not run again",
-           node_name(c, c->failed.crashes.before - 1), node_name(c, c->failed.crashes.last - 1));
+           "nodes %s and %s both crashed while they ran a read; it does not run again",
+           node_name(c, c->failed.crashes.before.node - 1),
+           node_name(c, c->failed.crashes.last.node - 1));
 }
 
 void crashed_read_say(struct client *c)
 {
-    client_say_error(c, ERRRESP_INTERNAL_ERROR,
-                     "two servers crashed or were lost while they ran this statement",
+    client_say_error(c, ERRRESP_INTERNAL_ERROR, "two servers crashed while they ran this statement",
                      "Find the cause in the servers' logs before you repeat the statement: it may "
                      "crash the next server too.");
+}
+
+bool crashed_read_awaits(struct client *c)
+{
+    BUG_ON(c->session.server != NULL);
+    if (LIKELY(!crashes_are_unproven(&c->failed.crashes)))
+        return false;
+    client_wait(c, WAIT_CRASH, QUEUE_OTHER);
+    return true;
+}
+
+void crashed_read_check(struct client *c)
+{
+    struct wait *w = &c->session.lease.wait;
+    BUG_ON(w->reason != WAIT_CRASH);
+    crashes_observe(&c->failed.crashes, worker_topo(c->w, c->group->cluster));
+    if (crashes_are_unproven(&c->failed.crashes) && worker_now() - w->since < CRASHES_AWAITED)
+        return;
+    wait_end(w);
+    client_on_server_lost(c, false, "the connection was lost");
 }

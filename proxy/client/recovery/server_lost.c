@@ -59,7 +59,8 @@ static enum loss_verdict judge(const struct client *c, bool aborted)
                                      .tx = c->session.tx,
                                      .implicit = c->tx.implicit,
                                      .runs = c->activity.lost_runs,
-                                     .crashes = crashes_stop_read(&c->failed.crashes),
+                                     .crashes = crashes_stop_read(&c->failed.crashes) ||
+                                                crashes_are_unproven(&c->failed.crashes),
                                      .deferred = c->session.deferred,
                                      .retained = client_request(c)->retained.n > 0,
                                      .on_replica = cannot_write(c),

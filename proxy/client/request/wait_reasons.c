@@ -7,6 +7,7 @@
 #include "replication/manager.h"
 #include "proxy/client/own/own_answers.h"
 #include "proxy/client/recovery/commit_in_doubt.h"
+#include "proxy/client/recovery/crashed_read.h"
 #include "proxy/client/recovery/server_lost.h"
 #include "proxy/client/recovery/termination.h"
 #include "proxy/client/recovery/unconfirmed.h"
@@ -292,6 +293,8 @@ static const struct reason reasons[WAIT_NR] = {
     [WAIT_CATALOG] = {
         .deadline = client_hold_answered, .blocked = server_lost_awaits_catalog,
         .go_on = server_lost_end_read, .period = 100 * USEC_PER_MS},
+    /* CRASHES_AWAITED limits this wait. */
+    [WAIT_CRASH] = {.go_on = crashed_read_check, .period = 10 * USEC_PER_MS, .name = RR_RETRY},
     [WAIT_SECOND_RUN] = {
         .deadline = second_run_wait, .blocked = failed_runs_awaits_turn, .go_on = begin_second_run,
         .period = 10 * USEC_PER_MS, .cancel = cancel_unsent, .name = RR_RETRY, .timed = true},

@@ -102,7 +102,7 @@ bool reply_crash_warning(struct chunk *k, const uint8_t *body, size_t n)
     if (decode_error(body, n, &m) < 0 || !slice_eq(m.routine, "quickdie"))
         return false;
     decode_error_to(&m, &e);
-    failed_runs_note_sign(k->c, slice_eq(m.sqlstate, "57P02") ? CRASH_WARNED : CRASH_UNEXPLAINED);
+    failed_runs_note_sign(k->c, slice_eq(m.sqlstate, "57P02") ? CRASH_WARNED : CRASH_REPORTED);
     lose_server(k, &e, false);
     return true;
 }
@@ -135,7 +135,7 @@ static void on_fatal(struct chunk *k, const struct msg_error *m, const uint8_t *
         s->close_after = true;
         return;
     }
-    failed_runs_note_sign(k->c, error_meaning_of(m) & MEANS_CRASH ? CRASH_UNEXPLAINED : CRASH_NONE);
+    failed_runs_note_sign(k->c, error_meaning_of(m) & MEANS_CRASH ? CRASH_REPORTED : CRASH_NONE);
     lose_server(k, &e, nothing_done);
 }
 

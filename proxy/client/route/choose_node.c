@@ -405,7 +405,7 @@ struct route_out client_route(struct client *c, bool asks_first)
                         false);
     /* After a crash the read is not sent ahead of its freshness proof: if a discarded run crashed a
      * further server, that crash would not be counted. */
-    if (asks_first || c->reads.proof == PROOF_FAILED || c->failed.crashes.last ||
+    if (asks_first || c->reads.proof == PROOF_FAILED || c->failed.crashes.last.node ||
         route_wait_is_strict(c->group->rules.freshness_wait))
         nodes.time.for_confirmation = false;
     const bool is_read = c->batch->read;

@@ -57,6 +57,7 @@ static void add_crash(struct client *c, struct crash crash)
     c->failed.any = true;
     c->activity.runs_alone = true;
     crashes_add(&c->failed.crashes, crash);
+    crashes_observe(&c->failed.crashes, worker_topo(c->w, c->group->cluster));
 }
 
 void failed_runs_on_lost(struct client *c, const struct server *s, const struct err *e)
@@ -65,11 +66,17 @@ void failed_runs_on_lost(struct client *c, const struct server *s, const struct 
     if (!runs_read(c) || is_ended_on_purpose(s, e))
         failed_runs_note_sign(c, CRASH_NONE);
     else if (e->code != ERR_SERVER)
-        failed_runs_note_sign(c, CRASH_UNEXPLAINED);
+        failed_runs_note_sign(c, e->code == ERR_STATE ? CRASH_SILENT : CRASH_UNEXPLAINED);
     if (c->failed.sign == CRASH_NONE)
         return;
-    const struct crash crash = {
-        .node = s->pool->node, .sign = c->failed.sign, .ran = now - c->batch->started};
+    const struct topo_node *node = worker_node(s->w, c->group->cluster, s->pool->node);
+    const struct crash crash = {.node = s->pool->node,
+                                .sign = c->failed.sign,
+                                .ran = now - c->batch->started,
+                                .incarnation = node ? node->incarnation : 0};
+    if (crash.sign == CRASH_WARNED)
+        atomic_store_explicit(&c->w->proxy->warned_at[c->group->cluster], now,
+                              memory_order_relaxed);
     atomic_store_explicit(&c->w->proxy->crashed_at[c->group->cluster][crash.node], now,
                           memory_order_relaxed);
     end_turn(c);
@@ -92,7 +99,7 @@ static bool gets_no_warnings(const struct client *c)
 
 bool failed_runs_must_wait(struct client *c)
 {
-    if (c->failed.sign == CRASH_NONE || c->failed.crashes.last == 0)
+    if (c->failed.sign == CRASH_NONE || c->failed.crashes.last.node == 0)
         return false;
     if (c->failed.sign == CRASH_WARNED || gets_no_warnings(c)) {
         c->failed.turn_since = worker_now();
@@ -102,14 +109,32 @@ bool failed_runs_must_wait(struct client *c)
     return false;
 }
 
+/* Returns true if a single backend may have crashed the read's server. A server that is down, and
+ * has warned nobody, was lost as a whole. */
+static bool may_follow_culprit(struct client *c, usec_t now)
+{
+    struct failed_runs *f = &c->failed;
+    const int cluster = c->group->cluster;
+    const struct topo_node *n = worker_node(c->w, cluster, f->crashes.last.node - 1);
+    const usec_t warned_at =
+        atomic_load_explicit(&c->w->proxy->warned_at[cluster], memory_order_relaxed);
+    if (warned_at && warned_at >= f->turn_since - CRASHES_SHOWN_WITHIN)
+        return true;
+    crashes_observe(&f->crashes, worker_topo(c->w, cluster));
+    return n && n->unreadable != READ_DOWN &&
+           (f->crashes.last.crashed || now - f->turn_since < CRASHES_SHOWN_WITHIN);
+}
+
 bool failed_runs_awaits_turn(struct client *c, usec_t now)
 {
     int32_t none = 0;
     BUG_ON(c->failed.counted);
-    c->failed.counted =
-        now - c->failed.turn_since >= NOTICE_WAIT &&
-        atomic_compare_exchange_strong_explicit(second_runs_of(c), &none, 1, memory_order_relaxed,
-                                                memory_order_relaxed);
+    if (now - c->failed.turn_since < NOTICE_WAIT)
+        return true;
+    if (!may_follow_culprit(c, now))
+        return false;
+    c->failed.counted = atomic_compare_exchange_strong_explicit(
+        second_runs_of(c), &none, 1, memory_order_relaxed, memory_order_relaxed);
     return !c->failed.counted;
 }
 
@@ -125,7 +150,7 @@ void failed_runs_begin_turn(struct client *c)
 uint64_t failed_runs_crashed_nodes(const struct client *c)
 {
     const struct failed_runs *f = &c->failed;
-    uint64_t nodes = f->crashes.last ? route_bit(f->crashes.last - 1) : 0;
+    uint64_t nodes = f->crashes.last.node ? route_bit(f->crashes.last.node - 1) : 0;
     for (int i = 0; f->turn_since && i < TOPO_NODES_MAX; i++)
         if (atomic_load_explicit(&c->w->proxy->crashed_at[c->group->cluster][i],
                                  memory_order_relaxed) >= f->turn_since)

@@ -152,6 +152,9 @@ static void fill_node(const struct view *v, int i, const struct topology *prev, 
     t->deposed = is_deposed(v, i, out);
     t->well = n->seen && n->health.verdict == HEALTH_OK &&
               !(n->obs.role == ROLE_PRIMARY && n->obs.read_only);
+    const enum health_reason reason = n->health.reason;
+    t->stopped = reason == HEALTH_REFUSED_ONCE || reason == HEALTH_REFUSED ||
+                 reason == HEALTH_STARTING || reason == HEALTH_STARTING_LONG;
     /* A replica that refuses the probe's new connection may be shutting down and waiting for the
      * pooled connections, so the pools are told to close them. */
     t->shutdown =
