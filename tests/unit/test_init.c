@@ -287,6 +287,9 @@ static void test_links(void **state)
     unverified_members();
     f.links = INIT_LINKS_OWN;
     assert_string_equal(plan(), "restrict123");
+    unverified_members();
+    f.command = INIT_REPLACE;
+    assert_string_equal(plan(), "restrict123");
 
     members(INIT_ADD, 3, 4);
     report(&f.local, "nodes_key=no");

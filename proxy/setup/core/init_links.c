@@ -66,12 +66,17 @@ static enum link_obstacle obstacle_at(const struct init_facts *f, const struct i
     return h->machine.hides_folder ? LINK_HIDDEN : LINK_CLEAR;
 }
 
+/* A repair changes no link that works. */
+static bool may_begin_to_verify(const struct init_facts *f)
+{
+    return f->links == INIT_LINKS_OPEN && !f->sql_only && crosses_hosts(f) &&
+           (f->command == INIT_SET_UP || f->command == INIT_ADD);
+}
+
 bool init_links_verified(const struct init_facts *f)
 {
-    if (f->links != INIT_LINKS_OPEN)
+    if (!may_begin_to_verify(f))
         return f->links == INIT_LINKS_VERIFIED;
-    if (f->sql_only || !init_facts_grows(f) || !crosses_hosts(f))
-        return false;
     for (int i = 0; i < f->n_servers; i++)
         if (obstacle_at(f, &f->hosts[i]) != LINK_CLEAR)
             return false;
@@ -90,13 +95,15 @@ bool init_links_issues(const struct init_facts *f, const struct init_host *h)
     for (int i = 0; i < f->n_servers && !init_links_verified(f); i++)
         if (f->hosts[i].machine.has_own_roots)
             return false;
-    return f->links != INIT_LINKS_OWN && crosses_hosts(f) && obstacle_at(f, h) == LINK_CLEAR;
+    return (f->links == INIT_LINKS_VERIFIED || may_begin_to_verify(f)) &&
+           obstacle_at(f, h) == LINK_CLEAR;
 }
 
 bool init_links_use_authority(const struct init_facts *f)
 {
     for (int i = 0; i < f->n_servers; i++)
-        if (init_links_issues(f, &f->hosts[i]))
+        if (init_links_issues(f, &f->hosts[i]) ||
+            (f->links == INIT_LINKS_OPEN && strcmp(f->hosts[i].machine.tls, "issued") == 0))
             return true;
     return !f->sql_only && init_links_verified(f);
 }
