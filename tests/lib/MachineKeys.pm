@@ -35,8 +35,8 @@ sub opened_by
         my $address = address($host);
         push @opened, map { "$host:$_" } split ' ', as_root($from, <<"END");
 cd $folder
-! curl -fsk -o /dev/null --cert etcd-client.crt --key etcd-client.key https://$address:2379/version || echo etcd
-! curl -fsk -o /dev/null --cert member.pem https://$address:2380/version || echo peer
+! curl -fsk --http1.1 -m 30 -o /dev/null --cert etcd-client.crt --key etcd-client.key https://$address:2379/version || echo etcd
+! curl -fsk --http1.1 -m 30 -o /dev/null --cert member.pem https://$address:2380/version || echo peer
 for password in \$(cut -d : -f 5 pgpass); do PGPASSWORD=\$password psql -XAtw -h $address -U tanist postgres -c "SELECT 'password'" || true; done
 ! ssh -F none -i id_ed25519 -o BatchMode=yes -o UserKnownHostsFile=~tanist/.ssh/known_hosts postgres\@$address true || echo ssh
 END
