@@ -34,6 +34,7 @@
 #include "proxy/pool/standins.h"
 #include "listener.h"
 #include "proxy/client/request/members.h"
+#include "node_certificates.h"
 #include "reload.h"
 #include "resources.h"
 #include "service.h"
@@ -82,6 +83,7 @@ void proxy_shutdown(struct proxy *p)
     successor_close(p->successor);
     takeover_close(p->takeover);
     shares_close(p->shares);
+    node_certificates_close(p);
     standins_close(p->standins);
     control_stop(p->control);
     metadata_close(p);

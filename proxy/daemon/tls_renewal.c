@@ -10,6 +10,7 @@
 #include "proxy/net/node_tls.h"
 #include "proxy/net/tls.h"
 #include "listener.h"
+#include "node_certificates.h"
 
 static void log_renewal(int rc, const char *section, const struct err *e)
 {
@@ -58,7 +59,8 @@ static void warn_of_end(struct certificate *c, usec_t wall)
 
 void tls_renewal_tick(struct proxy *p)
 {
-    struct certificate_contexts contexts = {.server = node_tls_context(p->node_tls, 0)};
+    struct certificate_contexts contexts = {.nodes = p->node_tls,
+                                            .server = node_tls_context(p->node_tls, 0)};
     const usec_t wall = clock_wall();
     for (int i = 0; i < p->conf->n_listens; i++) {
         char section[sizeof("listen ") + CONF_NAME_MAX];
@@ -71,6 +73,7 @@ void tls_renewal_tick(struct proxy *p)
     log_renewal(http_renew_tls(p->http, &e), "http", &e);
     contexts.https_is_behind = !http_tls_is_current(p->http);
     certificates_update(p->certificates, p->conf, &contexts, wall);
+    node_certificates_tick(p);
     for (int i = 0; i < p->certificates->n; i++)
         warn_of_end(&p->certificates->files[i], wall);
 }

@@ -8,6 +8,7 @@
 #include "replication/base/str.h"
 #include "replication/base/table.h"
 #include "replication/pg/pgconn.h"
+#include "node_tls.h"
 #include "tls.h"
 
 static const usec_t HOUR = 3600 * USEC_PER_SEC;
@@ -38,11 +39,9 @@ static bool is_in_service(const struct pass *p)
     return p->ctx ? tls_ctx_is_current(p->ctx) : !p->behind;
 }
 
-static void take_file(struct pass *p, const char *setting, const char *path,
-                      enum tls_expiry_kind kind)
+/* Returns the next entry, which keeps what it knows if it is still the same. */
+static struct certificate *take_entry(struct pass *p, const char *setting, const char *path)
 {
-    if (!*path)
-        return;
     BUG_ON(p->n >= CERTIFICATES_MAX);
     struct certificate *c = &p->list->files[p->n++];
     if (c->setting != setting || strcmp(c->section, p->section) != 0 ||
@@ -51,6 +50,15 @@ static void take_file(struct pass *p, const char *setting, const char *path,
         (void)str_copy(c->section, sizeof(c->section), p->section);
         (void)str_copy(c->path, sizeof(c->path), path);
     }
+    return c;
+}
+
+static void take_file(struct pass *p, const char *setting, const char *path,
+                      enum tls_expiry_kind kind)
+{
+    if (!*path)
+        return;
+    struct certificate *c = take_entry(p, setting, path);
     const uint64_t stamp = file_stamp(path);
     /* Another authority of the file counts once this one has ended. */
     const bool outlived = kind == TLS_EXPIRY_AUTHORITIES && c->read_at < c->expiry.ends_at &&
@@ -71,6 +79,24 @@ static int take_keyword(void *arg, const char *keyword, const char *value, struc
     else if (strcmp(keyword, "sslrootcert") == 0 && strcmp(value, "system") != 0)
         take_file(arg, "sslrootcert", value, TLS_EXPIRY_AUTHORITIES);
     return 0;
+}
+
+static void take_nodes(struct pass *p, const struct repl_conf *repl, const struct node_tls *tls)
+{
+    for (int i = 0; tls && i < repl->n_nodes; i++) {
+        const struct node_conf *n = &repl->nodes[i];
+        const enum tls_mode mode =
+            node_tls_mode(tls, repl_conf_cluster_index(repl, n->cluster), n->host);
+        char place[CONF_PATH_MAX];
+        if (mode != TLS_VERIFY_CA && mode != TLS_VERIFY_FULL)
+            continue;
+        (void)snprintf(place, sizeof(place), strchr(n->host, ':') ? "[%s]:%d" : "%s:%d", n->host,
+                       (int)n->port);
+        enter_section(p, "node", n->name, NULL);
+        struct certificate *c = take_entry(p, "ssl_cert_file", place);
+        c->of_node = true;
+        c->node = i;
+    }
 }
 
 void certificates_update(struct certificates *list, const struct config *conf,
@@ -109,7 +135,16 @@ void certificates_update(struct certificates *list, const struct config *conf,
         if (pgconn_conninfo_each(c->monitor, take_keyword, &p, &ignored) != 0)
             break;
     }
+    take_nodes(&p, &conf->repl, contexts->nodes);
     list->n = p.n;
+}
+
+bool certificates_needs_look(const struct certificate *c, usec_t wall)
+{
+    const usec_t pause = !c->expiry.ends_at                                    ? 60 * USEC_PER_SEC
+                         : c->expiry.ends_at - wall < WARNING_DAYS * 24 * HOUR ? 10 * USEC_PER_SEC
+                                                                               : HOUR;
+    return c->of_node && (wall < c->read_at || wall - c->read_at >= pause);
 }
 
 bool certificates_warn(const struct certificate *c, usec_t wall, struct strbuf *out)
@@ -118,8 +153,8 @@ bool certificates_warn(const struct certificate *c, usec_t wall, struct strbuf *
     const long long hours = left / HOUR;
     if (!c->expiry.ends_at || hours / 24 >= WARNING_DAYS)
         return false;
-    strbuf_addf(out, "the certificate %s in %s (%s of [%s]) ", c->expiry.subject, c->path,
-                c->setting, c->section);
+    strbuf_addf(out, "the certificate %s %s %s (%s of [%s]) ", c->expiry.subject,
+                c->of_node ? "at" : "in", c->path, c->setting, c->section);
     if (left <= 0)
         strbuf_adds(out, "has ended");
     else if (hours < 2)

@@ -39,12 +39,16 @@ static bool awaits_tls(const struct oneshot *c)
 
 static void on_ready(struct stream *st)
 {
-    const struct oneshot *c = CONTAINER_OF(st, struct oneshot, st);
+    struct oneshot *c = CONTAINER_OF(st, struct oneshot, st);
     uint8_t request[16];
     struct writer w = c->message;
     if (awaits_tls(c)) {
         w = writer_of(request, sizeof(request));
         startup_write_ssl(&w);
+    } else if (w.n == 0 && st->tls) {
+        c->presented = tls_expiry_of_peer(st->tls);
+        end(c, NULL);
+        return;
     }
     stream_send(st, w.p, w.n);
 }

@@ -5,6 +5,7 @@
 
 #include "replication/base/bytes.h"
 #include "stream.h"
+#include "tls_expiry.h"
 
 enum { ONESHOT_MAX = 512 };
 
@@ -25,6 +26,8 @@ struct oneshot {
     /* The other side may answer with these bytes before it closes. */
     uint8_t answer[4];
     size_t answer_n;
+    /* With an empty message, the connection ends after the handshake. This is its chain then. */
+    struct tls_expiry presented;
     /* its own */
     struct stream st;
     uv_timer_t timer;

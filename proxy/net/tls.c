@@ -287,6 +287,11 @@ static int tls_distinguished_name(const X509_NAME *subject, char *out, struct er
     return rc;
 }
 
+const SSL *tls_ssl(const struct tls *t)
+{
+    return t->ssl;
+}
+
 bool tls_peer_verified(const struct tls *t)
 {
     /* OpenSSL's result is X509_V_OK also if no certificate was sent. */

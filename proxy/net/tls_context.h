@@ -11,7 +11,11 @@
 
 #include "replication/base/err.h"
 
+struct tls;
 struct tls_ctx;
+
+/* Returns OpenSSL's side of the connection, borrowed. */
+const SSL *tls_ssl(const struct tls *t);
 
 /* Returns an owned connection with the certificates now in service, or NULL without memory. */
 SSL *tls_ctx_new_ssl(struct tls_ctx *ctx) MUST_CHECK;

@@ -40,12 +40,11 @@ static void read_certificates(const char *path, STACK_OF(X509) * all)
     BIO_free(file);
 }
 
-struct tls_expiry tls_expiry_read(const char *path, enum tls_expiry_kind kind, usec_t wall)
+/* `all` may be NULL. */
+static struct tls_expiry first_to_end(const STACK_OF(X509) * all, enum tls_expiry_kind kind,
+                                      usec_t wall)
 {
     struct tls_expiry first = {0};
-    STACK_OF(X509) *all = sk_X509_new_null();
-    if (all)
-        read_certificates(path, all);
     for (int i = 0; i < sk_X509_num(all); i++) {
         const X509 *x = sk_X509_value(all, i);
         if ((first.ends_at && end_of(x) >= first.ends_at) ||
@@ -54,6 +53,20 @@ struct tls_expiry tls_expiry_read(const char *path, enum tls_expiry_kind kind, u
         first = (struct tls_expiry){.ends_at = end_of(x)};
         (void)X509_NAME_oneline(X509_get_subject_name(x), first.subject, sizeof(first.subject));
     }
+    return first;
+}
+
+struct tls_expiry tls_expiry_of_peer(const struct tls *t)
+{
+    return first_to_end(SSL_get0_verified_chain(tls_ssl(t)), TLS_EXPIRY_CHAIN, 0);
+}
+
+struct tls_expiry tls_expiry_read(const char *path, enum tls_expiry_kind kind, usec_t wall)
+{
+    STACK_OF(X509) *all = sk_X509_new_null();
+    if (all)
+        read_certificates(path, all);
+    const struct tls_expiry first = first_to_end(all, kind, wall);
     sk_X509_pop_free(all, X509_free);
     ERR_clear_error();
     return first;

@@ -22,4 +22,8 @@ struct tls_expiry {
  * subject, if it has ended by `wall` while another has not, or if the file is a public bundle. */
 struct tls_expiry tls_expiry_read(const char *path, enum tls_expiry_kind kind, usec_t wall);
 
+struct tls;
+/* After the handshake: returns the certificate that ends first in the peer's verified chain. */
+struct tls_expiry tls_expiry_of_peer(const struct tls *t);
+
 #endif

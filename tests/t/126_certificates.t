@@ -35,7 +35,8 @@ concatenate('rotated', qw(soon.crt renewed.crt));
 concatenate('bundle',  'soon.crt', ('late.crt') x 20);
 concatenate('root',    'soon.crt');
 
-my $t = Readiness::daemon(cluster => TanistCluster->new(replicas => 0), settings => {
+my $cluster = TanistCluster->new(replicas => 0);
+my $t = Readiness::daemon(cluster => $cluster, settings => {
         'listen main' => { tls => 'prefer', tls_cert_file => "$dir/soon.crt", tls_key_file => "$dir/soon.key" },
         server_tls    => { cert_file => "$dir/late.crt", key_file => "$dir/late.key" } });
 
@@ -74,6 +75,23 @@ subtest 'the daemon' => sub {
     concatenate('root', 'renewed.crt');
     eventually_ok(sub { Readiness::text($t) !~ /ca_file of/ }, 'a renewal ends the warning');
     is(scalar $t->events('tls.expiring', 0, section => 'listen main'), 1, 'the log has it once a day');
+};
+
+subtest "a node's own certificate" => sub {
+    my $node = $cluster->node('pg1');
+    concatenate('node', qw(soon.crt soon.key));
+    chmod 0600, "$dir/node";
+    $node->append_conf('postgresql.conf', "ssl = on\nssl_cert_file = '$dir/node'\nssl_key_file = '$dir/node'");
+    $node->reload;
+    $cluster->poll_sql('pg1', 'SHOW ssl', 'on');
+    $t->stop;
+    $t->set(server_tls => ca_file => "$dir/both")->set(server_tls => mode => 'verify-ca')->start;
+    Readiness::prints($t, qr{warning: the certificate /CN=soon at 127\.0\.0\.1:\d+ \(ssl_cert_file of \[node pg1\]\) ends in 2[89] days}, 'status');
+    like($t->{http}->get('/metrics')->{content}, qr/^tanist_certificate_end_timestamp_seconds\{section="node pg1"/m, 'the metric');
+    concatenate('node', qw(late.crt late.key));
+    chmod 0600, "$dir/node";
+    $node->reload;
+    eventually_ok(sub { Readiness::text($t) !~ /node pg1\]/ }, 'a renewal ends the warning');
 };
 
 $t->stop;
