@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "replication/base/bug.h"
+#include "replication/base/no_inherit.h"
 
 /* How often a group that was told to end is looked at. A process that the kernel does not let go after SIGKILL runs no line of its program
  * any more: it is awaited for a while only. */
@@ -216,6 +217,7 @@ static int spawn(uv_loop_t *loop, struct hook *h, const struct hook_spec *spec, 
                                           .stdio_count = 3,
                                           .stdio = io,
                                           .flags = UV_PROCESS_DETACHED}; /* leads a group */
+    no_inherit();
     return uv_spawn(loop, &h->process, &options);
 }
 

@@ -207,10 +207,29 @@ static void large_environment(void **state)
     assert_string_equal(l.last, "5432 80");
 }
 
+static void no_descriptor_is_inherited(void **state)
+{
+    (void)state;
+    uv_loop_t loop;
+    struct lines l = {0};
+    const struct hook_spec spec = {
+        .command = "echo $(ls /proc/self/fd)", .timeout = 60 * USEC_PER_SEC, .on_line = on_line};
+    const int open_across_exec = dup(STDIN_FILENO);
+    assert_true(open_across_exec > STDERR_FILENO);
+    assert_int_equal(uv_loop_init(&loop), 0);
+    l.hook = hook_start(&loop, &spec, on_last_line, &l, NULL);
+    assert_non_null(l.hook);
+    uv_run(&loop, UV_RUN_DEFAULT);
+    assert_int_equal(uv_loop_close(&loop), 0);
+    /* The fourth is the folder that ls reads. */
+    assert_string_equal(l.last, "0 1 2 3");
+    assert_int_equal(close(open_across_exec), 0);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(ends), cmocka_unit_test(closed),
-                                       cmocka_unit_test(output),
-                                       cmocka_unit_test(large_environment)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(ends), cmocka_unit_test(closed), cmocka_unit_test(output),
+        cmocka_unit_test(large_environment), cmocka_unit_test(no_descriptor_is_inherited)};
     return cmocka_run_group_tests(tests, make_dir, remove_dir);
 }
