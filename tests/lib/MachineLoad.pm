@@ -8,7 +8,7 @@ use File::Temp qw(tempdir);
 use IPC::Run ();
 use Machines qw(address append_to_file read_file sql wait_until);
 
-our @EXPORT_OK = qw(acknowledged missing start_load start_pgbench stop_loads wait_commits);
+our @EXPORT_OK = qw(acknowledged errors_of missing start_load start_pgbench stop_loads wait_commits);
 
 # pgbench does not connect again after an error, so a loop does.
 sub start_pgbench
@@ -34,6 +34,9 @@ END
 }
 
 sub acknowledged { my (@loads) = @_; return map { read_file("$_->{dir}/acknowledged") =~ /^(\d+)\n/mg } @loads }
+
+# Returns all that pgbench has printed besides its version and seed.
+sub errors_of { my ($load) = @_; return read_file("$load->{dir}/script.log") =~ s/^pgbench(?: \(|: setting random seed).*\n//mgr }
 
 sub wait_commits
 {

@@ -5,9 +5,9 @@ use strict;
 use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/../lib";
-use Machines qw(@hosts as_root machine power read_file sql succeeds wait_well);
+use Machines qw(@hosts as_root machine power sql succeeds wait_well);
 use MachineKeys qw(copy_keys opened_by);
-use MachineLoad qw(acknowledged missing start_load stop_loads wait_commits);
+use MachineLoad qw(acknowledged errors_of missing start_load stop_loads wait_commits);
 use Test::More;
 
 my $hba = as_root('pg1', 'cat /etc/postgresql/*/main/pg_hba.conf');
@@ -35,7 +35,7 @@ for my $host (@hosts) {
     like(as_root($host, 'cat /etc/tanist/tanist.conf'), qr/^monitor = .*sslmode=verify-full/m, "the tanist of $host verifies the servers");
     like(as_root($host, 'cat ~postgres/.ssh/authorized_keys'), qr/\Arestrict,from=.*,command=.* tanist\z/, 'its ssh key is limited');
 }
-is(read_file("$_->{dir}/script.log") =~ s/^pgbench \(.*\n//mgr, '', "no client of $_->{host} has had an error") for @loads;
+is(errors_of($_), '', "no client of $_->{host} has had an error") for @loads;
 like(succeeds('pg2', "sudo tanist init @hosts --members"), qr/Nothing to do/, 'init accepts what the previous release has made');
 wait_well(@hosts);
 wait_commits(@loads);

@@ -5,7 +5,7 @@ use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use MachineKeys qw(copy_keys opened_by);
-use MachineLoad qw(acknowledged missing start_load stop_loads wait_commits);
+use MachineLoad qw(acknowledged errors_of missing start_load stop_loads wait_commits);
 use Machines qw(@hosts as_root commands machine plan_in power read_file sql succeeds type wait_until wait_well);
 use Test::More;
 
@@ -59,7 +59,7 @@ is(as_root($_, 'grep -c " tanist$" ~postgres/.ssh/authorized_keys; grep -c . /et
     "1\n1", "$_ has one ssh key, one password, and no key of an interrupted run") for @hosts;
 
 wait_commits(@loads);
-is(read_file("$_->{dir}/script.log") =~ s/^pgbench \(.*\n//mgr, '', "no client of $_->{host} has had an error") for @loads;
+is(errors_of($_), '', "no client of $_->{host} has had an error") for @loads;
 my $logs = join '', map { as_root($_, 'journalctl -q; cat /var/log/postgresql/*.log') } @hosts;
 like($logs, qr/ALTER ROLE tanist PASSWORD 'SCRAM-SHA-256\$/, 'the server has logged the change of the role');
 is(join(' ', grep { index($logs, $_) >= 0 } map { read_file("$_/pgpass") =~ /:(\w+)$/mg } @old), '', 'no log has a password');

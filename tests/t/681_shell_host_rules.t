@@ -59,6 +59,18 @@ setup($_) for qw(access needrestart);
 is(join('', map { slurp_file($_) } rules()), '', 'files that the operator has emptied stay empty');
 
 $host->restore('managed');
+subtest "an authority of the operator in place of init's" => sub {
+    $host->save('own');
+    my $company = "-----BEGIN CERTIFICATE-----\nof the company\n-----END CERTIFICATE-----\n";
+    my $replace = sub { my ($file) = @_; unlink $host->path($file) or die "$file: $!\n"; $host->add($file => $company) };
+    ok(setup('look', HOST => '')->{own_authority}, "the etcd is init's");
+    $replace->('etc/tanist/etcd-ca.crt');
+    ok(!setup('look', HOST => '')->{own_authority}, 'one with another authority than that of this host is not');
+    $replace->('etc/etcd/tanist/ca.crt');
+    ok(setup('look', HOST => '')->{own_authority}, 'after a renewal by hand it is');
+    $host->restore('own');
+};
+
 setup('erase');
 is(exempt(), 'postgresql@15-main', "erase removes etcd's rule");
 setup('revoke', ADDRESSES => '');
