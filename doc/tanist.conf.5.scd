@@ -70,6 +70,9 @@ The daemon\.
 *tcp_user_timeout* (duration, at most 24d, or off; default 0)
 	A client is disconnected if it does not acknowledge data for this long\. That also ends a client that only stops reading a large answer\. 0: PostgreSQL's value, else no limit of its own\.
 
+*max_host_pause* (duration, 16s \.\. 10min; default 16s)
+	Sessions survive a pause of tanist's host, or a cut towards a node, that is shorter than this\. Raise it if a snapshot or a migration pauses the virtual machine for longer\. The price: a lost host's locks stay for up to 9/8 of this time plus 14 s\. A node's own keepalive settings count only where they are shorter\.
+
 *stop_timeout* (duration, 0 \.\. 1h; default 10s)
 	How long transactions may take to end when tanist is stopped (tanist stop, SHUTDOWN, SIGTERM)\. Sessions between two transactions end at once (57P01), and new ones are refused (57P03), so that clients go on to the next host\. 0: everything ends at once, as with SIGINT\. After a restart, clients that cannot move to the new process have this time, and their open transactions 60 times as long\.
 
@@ -677,8 +680,8 @@ Authentication of clients\.
 *cleartext_passwords* (tls-only \| allow; default tls-only)
 	Where a password that a node judges may travel in clear\. tls-only: over TLS, Unix sockets, and to nodes on the loopback\. allow: on every connection\.
 
-*auth_hba* (off \| server; default off)
-	server: apply the primary's pg\_hba\.conf and pg\_ident\.conf to the client's address\. The matching line then sets the method\.
+*auth_hba* (off \| server \| remote; default remote)
+	Whom the primary's pg\_hba\.conf and pg\_ident\.conf concern\. remote: a client that is not on the loopback or a Unix socket must satisfy both its line and method, unless auth\_hba\_file is set\. server: all clients, and the line sets the method\. off: nobody\.
 
 *auth_hba_file* (text)
 	File in the format of pg\_hba\.conf, instead of auth\_hba = server\. A line that tanist cannot honour refuses its logins\. A reload reads it again\.
