@@ -48,12 +48,12 @@ new_key() {
 # sign KEY SIGNER SUBJECT DAYS USES [HOST...]: the certificate for the text KEY, as cli_pem makes it. SIGNER is what find_signer has
 # found, or empty. Sockets are no names.
 sign() {
-    local name names='' authority=''
+    local name list='' authority=''
     for name in "${@:6}"; do
-        [[ ! $name || $name == */* || $names, == *",$name,"* ]] || names+=,$name
+        [[ ! $name || $name == */* || $list, == *",$name,"* ]] || list+=,$name
     done
     [[ ! $2 ]] || authority=$(cat "$signer_key")
-    REPLY=$(printf '%s\0' "$1" "$authority" "$2" | "${given[PROGRAM]}" --pem "$3" "$4" "$5" "${names#,}")
+    REPLY=$(printf '%s\0' "$1" "$authority" "$2" | "${given[PROGRAM]}" --pem "$3" "$4" "$5" "${list#,}")
 }
 
 # make_pair PATH OWNER SIGNER SUBJECT DAYS USES [HOST...]: makes PATH.key and PATH.crt.
