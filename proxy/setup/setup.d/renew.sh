@@ -283,9 +283,9 @@ renew_use_tokens() { change_host replace_token; }
 
 # Clients may call a host by a name that only the old certificate has.
 renew_make_certificate() {
-    local names=''
-    ! is_own_certificate || names=$(openssl x509 -in "${given[DIR]}/server.crt" -noout -ext subjectAltName | sed -nE '2{s/^ +|DNS:|IP Address:|,//g; p}')
-    given[HOSTS]+=" $names"
+    local old=''
+    ! is_own_certificate || old=$(openssl x509 -in "${given[DIR]}/server.crt" -noout -ext subjectAltName | sed -nE '2{s/^ +|DNS:|IP Address:|,//g; p}')
+    given[HOSTS]+=" $old"
     in_next make_server_certificate
 }
 
