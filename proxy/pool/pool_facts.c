@@ -10,6 +10,17 @@ bool pool_needs_welcome(const struct pool *p)
     return g->welcome_at == p && !g->welcome && (!list_empty(&g->welcome_waiters) || g->role.due);
 }
 
+enum topo_shutdown pool_node_shutdown(const struct pool *p)
+{
+    const struct topo_node *n = worker_node(p->group->w, p->group->cluster, p->node);
+    return n ? n->shutdown : SHUTDOWN_NONE;
+}
+
+bool pool_shutdown_waits(const struct pool *p)
+{
+    return pool_node_shutdown(p) == SHUTDOWN_WAITING;
+}
+
 size_t pool_demand(const struct pool *p)
 {
     return p->waiters.count + (pool_needs_welcome(p) ? 1 : 0);

@@ -18,6 +18,11 @@ bool pool_needs_welcome(const struct pool *p);
 size_t pool_demand(const struct pool *p);
 usec_t pool_demand_since(const struct pool *p, usec_t now);
 struct poolpolicy_size pool_sizes(const struct pool *p);
+/* Returns the state of a smart shutdown of the pool's node. */
+enum topo_shutdown pool_node_shutdown(const struct pool *p);
+/* Returns true if the node's shutdown is waiting: its connections still work, but no new one can be
+ * opened. */
+bool pool_shutdown_waits(const struct pool *p);
 
 /* How many could use a server of it now: those who wait here, else 1 if somebody does elsewhere. */
 size_t pool_wanted(const struct pool *p);

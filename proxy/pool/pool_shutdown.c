@@ -4,19 +4,8 @@
 #include "replication/service/shutdown_check.h"
 #include "proxy/context/worker.h"
 #include "cancel.h"
-#include "pool.h"
+#include "pool_private.h"
 #include "server.h"
-
-static enum topo_shutdown shutdown_of_node(const struct pool *p)
-{
-    const struct topo_node *n = worker_node(p->group->w, p->group->cluster, p->node);
-    return n ? n->shutdown : SHUTDOWN_NONE;
-}
-
-bool pool_shutdown_waits(const struct pool *p)
-{
-    return shutdown_of_node(p) == SHUTDOWN_WAITING;
-}
 
 /* Reports the backends that the pool could close soon. A connection that a client has held for long
  * is left out: the client may keep it for hours, and the node would stay up for it. */
@@ -49,7 +38,7 @@ static void break_held(struct pool *p, usec_t now)
 
 bool pool_shutdown_tick(struct pool *p, usec_t now)
 {
-    const enum topo_shutdown state = shutdown_of_node(p);
+    const enum topo_shutdown state = pool_node_shutdown(p);
     if (state == SHUTDOWN_WAITING) {
         report_backends(&p->idle, now);
         report_backends(&p->busy, now);

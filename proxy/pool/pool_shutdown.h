@@ -7,9 +7,6 @@
 
 struct pool;
 
-/* Returns true if the node's shutdown is waiting: its connections still work, but no new one can be
- * opened. */
-bool pool_shutdown_waits(const struct pool *p);
 /* While the shutdown waits, reports the pool's backends to the manager. Once the node drains, marks
  * the busy connections for closing and returns true; the caller then closes the idle ones. On the
  * primary, it also breaks those that clients hold for too long. */

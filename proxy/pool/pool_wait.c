@@ -6,7 +6,6 @@
 #include "home.h"
 #include "lease.h"
 #include "pool_private.h"
-#include "pool_shutdown.h"
 #include "pooled_sample.h"
 #include "server.h"
 #include "proxy/context/worker.h"
