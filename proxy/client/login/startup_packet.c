@@ -161,7 +161,7 @@ static bool is_direct_tls(const struct client *c)
 {
     uint8_t first = 0;
     struct startup s;
-    return c->state == CLIENT_STARTUP && c->entry.tls && !c->st.tls && c->in.n == 0 &&
+    return c->state == CLIENT_STARTUP && tls_offer(c) != TLS_OFFER_NO && c->in.n == 0 &&
            c->id.encryption_asked == 0 && recv(c->st.fd, &first, 1, MSG_PEEK | MSG_DONTWAIT) == 1 &&
            startup_parse(&first, 1, &s) == STARTUP_DIRECT_TLS;
 }
