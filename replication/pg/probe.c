@@ -524,7 +524,10 @@ static int parse_observation(struct probe *p, const struct pgresult *r, struct o
     char *record = strdup(text ? text : "");
     BUG_ON(!record);
     const int rc = observe_parse(fields, observe_split(record, fields), parts, o, e);
-    o->offers_tls |= p->control.peer.has_tls && parts.settings;
+    if (rc == 0 && parts.settings) {
+        p->had_ssl |= o->offers_tls;
+        o->offers_tls |= p->control.peer.has_tls && !p->had_ssl;
+    }
     o->clock_read_by = clock_now(p->clock);
     if (rc == 0)
         exposed_copy_snapshot(observe_snapshot(fields, parts), p->result.exposed.snapshot);
@@ -683,7 +686,7 @@ static void probe_connect(struct probe *p)
     p->state = PROBE_CONNECTING;
     p->connects++;
     p->config.postmaster = POSTMASTER_UNREAD;
-    p->pid_file_failed = false;
+    p->pid_file_failed = p->had_ssl = false;
     p->shutdown = (struct probe_shutdown){0};
     p->details = (struct details){0};
     p->history_of = 0;

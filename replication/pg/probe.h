@@ -144,6 +144,8 @@ struct probe {
     bool config_damaged;
     /* The query that reads postmaster.pid has failed on this connection. */
     bool pid_file_failed;
+    /* The server has had ssl = on during this connection, so the connection's TLS may be its own. */
+    bool had_ssl;
     /* The number of connection attempts so far. It identifies the present connection. */
     uint64_t connects;
     struct probe_shutdown shutdown;
