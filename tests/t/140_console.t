@@ -224,7 +224,7 @@ for my $e (
     [ "[listen main]\nport = 70000\n",                 qr/:2:8: .*port/,            'a port out of range' ],
     [ "[listen a]\nport = 7001\n[listen b]\nport = 7001\n", qr/listen b.*port.*7001.*listen a/, 'a port twice' ],
     [ "[node b]\ncluster = none\nhost = x\n",          qr/node b.*cluster.*none/,    'a cluster that does not exist' ],
-    [ "[listen main]\ntls = require\n",                qr/tls_cert_file/,           'TLS without a certificate' ])
+    [ "[listen main]\ntls_key_file = a.key\n",         qr/tls_cert_file/,           'a key without a certificate' ])
 {
     my ($rc, $out, $err, $file) = check_of($e->[0] . $head);
     is($rc, 1, "check: $e->[2]");
