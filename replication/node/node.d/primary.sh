@@ -26,21 +26,21 @@ read_primary() {
 # least as monitor and the node's own login are. If only that own login works, it stays, and `weak` says why. Fails if no login works;
 # `refusal` then says why.
 choose_streaming() {
-    local mine='' own='' theirs each status first='' choices=("${given[REPLICATION]-}") untried=()
+    local mine='' own_login='' theirs each status first='' choices=("${given[REPLICATION]-}") untried=()
     if [[ -f $data/PG_VERSION ]]; then mine=$(setting primary_conninfo) || true; fi
     if [[ ! ${given[REPLICATION]-} ]]; then
         parse_conninfo ''
         option+=([user]=${given[REPLICATION_USER]})
         format_conninfo
-        each=$REPLY own=$mine
+        each=$REPLY own_login=$mine
         theirs=$(sql 'SHOW primary_conninfo' 2>/dev/null) || true
         choices=("$mine" "$theirs" "$each" "${given[SOURCE]:-user=postgres}")
     fi
-    set_floor "$own"
+    set_floor "$own_login"
     weak=''
     for chosen in "${choices[@]}"; do
         [[ $chosen ]] || continue
-        strict_forms "$chosen" "${given[SOURCE]-}" "${given[FLOOR]-}" "$own"
+        strict_forms "$chosen" "${given[SOURCE]-}" "${given[FLOOR]-}" "$own_login"
         [[ ${untried[1]-} ]] || untried=("$chosen" "${forms[0]-}")
         first_that_streams "${forms[@]}" && return 0 || status=$?
         : "${first:=$refusal}"
