@@ -15,8 +15,9 @@ my $crowd = Crowd->new(cluster => $c, tanists => [$t]);
 $crowd->long_readers('reserve_pool_size = 0');
 $crowd->finish;
 
-# Only with one worker does SHOW SERVERS show a single moment.
-$t = Tanist->new(cluster => $c, env => { TANIST_STRETCH => 20 }, settings => { tanist => { workers => 1 } });
+# Only with one worker does SHOW SERVERS show a single moment. The new primary has no replica, so with a quorum its commits would wait for
+# five seconds, and a pool whose queue stands still for so long may exceed pool_size.
+$t = Tanist->new(cluster => $c, env => { TANIST_STRETCH => 200 }, settings => { tanist => { workers => 1 }, failover => { synchronous => 'off' } });
 $t->start;
 $crowd = Crowd->new(cluster => $c, tanists => [$t]);
 $crowd->all_kinds(rounds => 2);
