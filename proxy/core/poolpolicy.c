@@ -26,7 +26,11 @@ enum poolpolicy_stuck poolpolicy_stuck(struct poolpolicy_use use,
     if (use.kind == USE_RUNNING) {
         const bool waits =
             w->blockers && w->first_seen >= use.since && now - w->last_seen < BLOCKERS_VALID_FOR;
-        return waits && w->last_seen - w->first_seen >= WAIT_STUCK_AFTER ? STUCK_WAITER : STUCK_NOT;
+        if (!waits || w->last_seen - w->first_seen < WAIT_STUCK_AFTER)
+            return STUCK_NOT;
+        if (w->blockers != POOLPOLICY_ASLEEP)
+            return STUCK_WAITER;
+        return use.excuses_sleep ? STUCK_EXCUSED_SLEEPER : STUCK_SLEEPER;
     }
     /* Any pause counts then: a pinned session that polls often is never idle for long. */
     if (use.kind != USE_UNKNOWN && use.held_up_queue)
@@ -83,12 +87,29 @@ static int stuck_by_locks(const struct poolpolicy_size *s)
     return s->stuck[STUCK_WAITER] > 0 ? s->stuck[STUCK_WAITER] + s->stuck[STUCK_WRITER] : 0;
 }
 
+static int idle_or_excused(const struct poolpolicy_size *s)
+{
+    return s->stuck[STUCK_IDLE] + s->stuck[STUCK_EXCUSED_SLEEPER];
+}
+
+int poolpolicy_read_room(int size)
+{
+    return size < 4 ? 1 : size / 4;
+}
+
+bool poolpolicy_lets_reads_pass(const struct poolpolicy_size *s)
+{
+    return s->reserve == POOLPOLICY_RESERVE_AUTO &&
+           s->stuck[STUCK_SLEEPER] + s->stuck[STUCK_EXCUSED_SLEEPER] > 0;
+}
+
 int poolpolicy_most(const struct poolpolicy_size *s)
 {
     const int size = s->size + s->stuck[STUCK_LENDING];
-    if (s->reserve == POOLPOLICY_RESERVE_AUTO)
-        return size + s->stuck[STUCK_IDLE] + stuck_by_locks(s);
-    return size + s->reserve;
+    if (s->reserve != POOLPOLICY_RESERVE_AUTO)
+        return size + s->reserve;
+    return size + idle_or_excused(s) + stuck_by_locks(s) +
+           (poolpolicy_lets_reads_pass(s) ? poolpolicy_read_room(s->size) : 0);
 }
 
 /* Returns true if less than a tenth of the node's connections is left. */
@@ -107,18 +128,21 @@ int poolpolicy_capacity(const struct poolpolicy_size *s, usec_t waited)
     const bool crowded = is_crowded(s);
     const int locks = crowded && stuck_by_locks(s) > s->size ? s->size : stuck_by_locks(s);
     const int base = s->size + s->stuck[STUCK_LENDING] + locks;
-    int capacity = base + s->stuck[STUCK_IDLE];
+    int capacity = base + idle_or_excused(s);
     if (s->ceiling > 0 && capacity > s->ceiling)
         capacity = base > s->ceiling ? base : s->ceiling;
     return capacity < most ? capacity : most;
 }
 
-/* A reserve that is open serves everybody. Connections that readers have left are no such reserve. */
+/* A reserve that is open serves everybody. Connections that readers have left, or that are open for
+ * reads that pass, are no such reserve. */
 int poolpolicy_places(const struct poolpolicy_size *s, usec_t waited)
 {
     struct poolpolicy_size others = *s;
     others.stuck[STUCK_LENDING] = 0;
-    return s->stuck[STUCK_LENDING] > 0 ? poolpolicy_capacity(&others, waited) : poolpolicy_most(s);
+    return s->stuck[STUCK_LENDING] > 0 || poolpolicy_lets_reads_pass(s)
+               ? poolpolicy_capacity(&others, waited)
+               : poolpolicy_most(s);
 }
 
 int poolpolicy_warm(const struct poolpolicy_size *s)

@@ -23,11 +23,16 @@ struct poolpolicy_use {
     usec_t since;
     /* The client has kept this connection while the pool's queue stood still. */
     bool held_up_queue;
+    /* The pool has made a client wait for reserve_pool_timeout, or has grown for that reason. */
+    bool excuses_sleep;
 };
+
+/* The request waits for no backend, but for time, replicas, its client or another server. */
+enum { POOLPOLICY_ASLEEP = 2 };
 
 /* What the node has said about the request of a server connection. All zero: nothing. */
 struct poolpolicy_lock_wait {
-    /* A hash of the backends that it waits for; 0: none. */
+    /* An odd hash of the backends that it waits for, POOLPOLICY_ASLEEP, or 0 if it works. */
     uint64_t blockers;
     usec_t first_seen, last_seen;
 };
@@ -47,6 +52,10 @@ enum poolpolicy_stuck {
      * lasted long or has kept other clients waiting. Unlike the other kinds, this one needs no
      * reserve connection. */
     STUCK_LENDING,
+    /* It sleeps (POOLPOLICY_ASLEEP). It counts against the size, but reads may pass the queue. */
+    STUCK_SLEEPER,
+    /* The same in a pool with poolpolicy_use.excuses_sleep, where it counts like STUCK_IDLE. */
+    STUCK_EXCUSED_SLEEPER,
     STUCK_NR
 };
 
@@ -67,7 +76,7 @@ struct poolpolicy_size {
     int stuck[STUCK_NR];
     /* The connections of all pools to its node, and their limit; 0: none. */
     int node_servers, node_max;
-    /* Idle clients let it grow to this number at most, because other pools need the rest. 0: no limit. */
+    /* Idle clients and sleepers let it grow to this number at most, because other pools need the rest. 0: no limit. */
     int ceiling;
 };
 
@@ -89,6 +98,8 @@ struct poolpolicy_members {
 };
 /* Returns how many connections other pools must leave to this one when they exceed their size. */
 int poolpolicy_need(struct poolpolicy_members m);
+/* Returns how many connections a pool of this size keeps for reads while others sleep. */
+int poolpolicy_read_room(int size);
 /* Returns how many of its node's connections a pool leaves for clients that have yet to connect. */
 int poolpolicy_spare(int size, int node_max);
 
@@ -109,6 +120,8 @@ bool poolpolicy_pins_fit(struct poolpolicy_pins p);
 int poolpolicy_capacity(const struct poolpolicy_size *s, usec_t waited);
 /* Returns how many of them may be in use then, apart from those with STUCK_LENDING. */
 int poolpolicy_places(const struct poolpolicy_size *s, usec_t waited);
+/* Returns true if reads that find no place may have connections beside the pool's places. */
+bool poolpolicy_lets_reads_pass(const struct poolpolicy_size *s);
 /* How many it may keep. */
 int poolpolicy_most(const struct poolpolicy_size *s);
 /* How many are kept open for clients that ask for nothing. */

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "metadata.h"
+#include "proxy/core/poolpolicy.h"
 
 enum { PID_TEXT_MAX = 12 };
 
@@ -45,7 +46,10 @@ enum watch_step lock_waits_parse(struct watch *k, const struct query_result *r, 
         return WATCH_ENDS;
     for (int i = 0; i < waits->n; i++) {
         const char *blockers = query_text(r, i, 0);
-        waits->backends[i].blockers = blockers ? slice_hash(slice_of(blockers)) | 1 : 0;
+        const bool sleeps = query_text(r, i, 1) != NULL;
+        waits->backends[i].blockers = blockers ? slice_hash(slice_of(blockers)) | 1
+                                      : sleeps ? POOLPOLICY_ASLEEP
+                                               : 0;
     }
     note_send(waits->from, waits->on_answer, waits, sizeof(*waits));
     return WATCH_ENDS;

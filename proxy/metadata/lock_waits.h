@@ -1,4 +1,4 @@
-/* Which backends of a pool wait for locks. The pool's worker requests each run of WATCH_LOCKS. */
+/* Which backends of a pool wait for locks, or sleep. The pool's worker requests each run of WATCH_LOCKS. */
 #ifndef TANIST_METADATA_LOCK_WAITS_H
 #define TANIST_METADATA_LOCK_WAITS_H
 

@@ -77,6 +77,9 @@ struct lease {
     enum lease_homing homing;
     /* DDL, which may have the last place (places.h), waits until this lease has a connection. */
     bool needs_no_place;
+    /* It wants a connection for a single read or for tanist's own question, so it may pass clients
+     * that wait behind sleepers (places.h). */
+    bool may_pass;
 };
 
 /* Returns the lease of a node in a queue of waits. */

@@ -354,12 +354,12 @@ int limit_left_to_others(const struct limit *l, int size, int which)
     return others > 0 ? spare + others : spare;
 }
 
-int limit_ceiling(const struct limit *l, int size)
+int limit_ceiling(const struct limit *l, int size, int kept)
 {
     int ceiling = 0;
     BUG_ON(size < 1);
     for (int i = 0; i < LIMIT_SHARED_NR; i++) {
-        const int max = limit_max(l->shared[i]), left = limit_left_to_others(l, size, i);
+        const int max = limit_max(l->shared[i]), left = limit_left_to_others(l, size, i) + kept;
         /* With nothing to leave, the shared limit itself stops the pool, and its clients see that name. */
         if (max > 0 && left > 0 && (ceiling == 0 || max - left < ceiling))
             ceiling = max - left > size ? max - left : size;

@@ -137,8 +137,8 @@ void limit_give(struct limit *l);
 void limit_update_need(struct limit *l, int size, int more_clients);
 /* Returns what a pool that exceeds this size leaves to other pools of its limit shared[which]. */
 int limit_left_to_others(const struct limit *l, int size, int which);
-/* Returns poolpolicy_size.ceiling for a pool of this size. */
-int limit_ceiling(const struct limit *l, int size);
+/* Returns poolpolicy_size.ceiling for a pool of this size, which keeps so many for its own reads. */
+int limit_ceiling(const struct limit *l, int size, int kept);
 
 /* Counts a connection of a pool as pinned for a function, until limit_give_pin, whatever the result.
  * Returns false if that leaves other clients too little. `max` is the most connections that the pool

@@ -55,8 +55,10 @@ struct poolpolicy_size pool_sizes(const struct pool *p)
                                        atomic_load_explicit(&node->max, memory_order_relaxed)};
     for (int kind = 0; kind < STUCK_NR; kind++)
         size.stuck[kind] = atomic_load_explicit(&p->limit->stuck[kind], memory_order_relaxed);
-    if (size.stuck[STUCK_IDLE] > 0)
-        size.ceiling = limit_ceiling(p->limit, size.size);
+    if (size.stuck[STUCK_EXCUSED_SLEEPER] > 0)
+        size.ceiling = limit_ceiling(p->limit, size.size, poolpolicy_read_room(size.size));
+    else if (size.stuck[STUCK_IDLE] > 0)
+        size.ceiling = limit_ceiling(p->limit, size.size, 0);
     return size;
 }
 

@@ -16,6 +16,7 @@
 #include "replication/base/bug.h"
 #include "lease.h"
 #include "home.h"
+#include "places.h"
 #include "pool_private.h"
 #include "server.h"
 #include "proxy/context/worker.h"
@@ -128,7 +129,7 @@ static void give(struct offer *o, struct pool *p, struct server *s)
 static struct server *find_spare(const struct pool *p, bool for_home)
 {
     struct server *s = list_empty(&p->waiters) ? home_spare(p, for_home) : NULL;
-    if (!s || reservation_delays(s, NULL))
+    if (!s || reservation_delays(s, NULL) || places_clogged(p))
         return NULL;
     return pool_keeps(s, worker_now()) && s->in.n == 0 && stream_kept(&s->st) == 0 ? s : NULL;
 }
@@ -321,7 +322,7 @@ void pool_ask_others(struct pool *p)
 bool pool_offer_away(struct pool *p, struct server *s)
 {
     /* It has just logged in for a certain client of this worker. */
-    if (s->login_settings && s->links == 0 && !list_empty(&p->waiters))
+    if ((s->login_settings && s->links == 0 && !list_empty(&p->waiters)) || places_clogged(p))
         return false;
     struct offer *o = offer_for_next(p);
     if (!o)

@@ -1,4 +1,5 @@
 /* Who gets a server: checkout and release, the queue, logins, and what a failed login means for those that wait. */
+#include <limits.h>
 #include <string.h>
 
 #include "replication/base/bug.h"
@@ -126,7 +127,7 @@ static bool wants(const struct pool *p, usec_t now)
 static bool make_way(struct pool *p)
 {
     struct list_node *n = list_first(&p->waiters), *last = list_last(&p->idle);
-    if (!n || !last || !list_empty(&p->login))
+    if (!n || !last || !list_empty(&p->login) || places_clogged(p))
         return false;
     const struct lease *l = lease_at(n);
     struct server *s = LIST_ENTRY(last, struct server, node);
@@ -205,14 +206,16 @@ void pool_grow(struct pool *p)
     bool opened = false;
     while (wants(p, now)) {
         struct err e;
-        if (!pool_needs_welcome(p) && places_for_waiters(p) == 0) {
+        const bool beside = places_want_side_login(p);
+        if (!beside && !pool_needs_welcome(p) && places_for_waiters(p) == 0) {
             full = p->limit;
             break;
         }
         /* A pool that is at a limit goes on asking for its share. */
-        if ((!p->full || p->withheld == WITHHELD_IDLE || opened) && !window_allows_login(p))
+        if (!beside && (!p->full || p->withheld == WITHHELD_IDLE || opened) &&
+            !window_allows_login(p))
             break;
-        full = limit_take(p->limit, capacity(p, now - since), since);
+        full = limit_take(p->limit, beside ? INT_MAX : capacity(p, now - since), since);
         if (full)
             break;
         struct params_ref *settings = next_login_settings(p);
@@ -364,7 +367,8 @@ bool pool_checkout(struct pool *p, struct lease *l)
     struct server *s;
     /* Nobody overtakes the clients that the window holds back. */
     if (!list_empty(&p->idle) && !has_reserved(p, l) &&
-        ((p->withheld == WITHHELD_IDLE && !list_empty(&p->waiters)) || !holds_admit(p))) {
+        ((p->withheld == WITHHELD_IDLE && !list_empty(&p->waiters)) || !holds_admit(p)) &&
+        !(l->may_pass && places_clogged(p))) {
         withhold(p, WITHHELD_IDLE);
         pool_wait(p, l);
         return false;
@@ -450,11 +454,13 @@ void pool_release(struct pool *p, struct server *s)
         pool_announce(p);
         return;
     }
-    if (!holds_admit(p)) {
+    const bool clogged = places_clogged(p);
+    struct lease *l = UNLIKELY(clogged) ? places_first_to_pass(p) : NULL;
+    if (clogged ? !l : !holds_admit(p)) {
         withhold(p, WITHHELD_IDLE);
         return;
     }
-    struct lease *l = home_first_waiter(p, s);
+    l = l ? l : home_first_waiter(p, s);
     if (UNLIKELY(reservation_delays(s, l))) {
         withhold(p, WITHHELD_RESERVED);
         return;

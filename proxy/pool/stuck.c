@@ -38,7 +38,7 @@ static void record_blockers(struct pool *p, const struct lock_wait *b, usec_t be
         if (use.kind != USE_RUNNING || use.since >= began)
             return;
         poolpolicy_note_blockers(&s->lock_wait, use, b->blockers, began);
-        if (b->blockers)
+        if (b->blockers && b->blockers != POOLPOLICY_ASLEEP)
             s->lease->ops->blocked(s->lease);
         return;
     }
@@ -152,6 +152,10 @@ void stuck_tick(struct pool *p, usec_t now)
     p->released = false;
     struct poolpolicy_queue queue = queue_of(p, pool_waits_since(p, now));
     const bool stands_still = poolpolicy_stands_still(queue, now);
+    /* Short polls keep a queue moving, however long its clients wait. */
+    const bool excuses_sleep =
+        (queue.timeout > 0 && now - queue.waits_since >= queue.timeout) ||
+        atomic_load_explicit(&p->limit->stuck[STUCK_EXCUSED_SLEEPER], memory_order_relaxed) > 0;
     queue.timeout = test_switches_stretch(READERS_HOLD_UP_AFTER);
     const bool pauses = poolpolicy_stands_still(queue, now);
     LIST_FOR_EACH (n, &p->busy) {
@@ -163,16 +167,28 @@ void stuck_tick(struct pool *p, usec_t now)
         if (use.kind == USE_LENDING ? pauses && !s->parked : stands_still)
             s->held_up_link = s->links;
         use.held_up_queue = s->links > 0 && s->held_up_link == s->links;
+        use.excuses_sleep = excuses_sleep;
+        slow += is_slow(use, now);
+        /* A read that has passed the queue gets no place later, or further ones would follow it. */
+        if (s->state == SERVER_LINKED && !s->has_place && s->lease->may_pass && places_clogged(p))
+            continue;
         const enum poolpolicy_stuck kind = poolpolicy_stuck(use, &s->lock_wait, now);
         places_set(s, s->state == SERVER_LINKED && kind != STUCK_LENDING);
         counts[kind]++;
-        slow += is_slow(use, now);
     }
     LIST_FOR_EACH (n, &p->waiters)
         counts[STUCK_LENDING] += lease_at(n)->needs_no_place;
     (void)set_count(p, STUCK_LENDING, recent_peak(&p->lending, counts[STUCK_LENDING], now));
     (void)set_count(p, STUCK_IDLE, counts[STUCK_IDLE]);
     (void)set_count(p, STUCK_WRITER, counts[STUCK_WRITER]);
+    (void)set_count(p, STUCK_SLEEPER, counts[STUCK_SLEEPER]);
+    if (set_count(p, STUCK_EXCUSED_SLEEPER, counts[STUCK_EXCUSED_SLEEPER]))
+        LOG_AT(
+            LOG_INFO, "pool.stuck",
+            LOG_KV({"database", p->group->dbname}, {"user", p->group->user}),
+            "server connections to node %s only sleep, or wait for replicas, a client or another "
+            "server: the pool uses its reserve",
+            p->name);
     if (set_count(p, STUCK_WAITER, counts[STUCK_WAITER]) && lacks_connections(p))
         LOG_AT(LOG_INFO, "pool.stuck",
                LOG_KV({"database", p->group->dbname}, {"user", p->group->user}),

@@ -1,7 +1,7 @@
 /* Server connections that are in use but give their node no work. They do not count against
  * pool_size (core/poolpolicy.h), so they cannot starve the other clients of their pool.
  *
- * A client that is idle is known to the worker. A wait for a lock is known
+ * A client that is idle is known to the worker. A wait for a lock, or a sleep, is known
  * only to the node, so the manager asks it about slow requests: those of a full pool, and those on
  * a replica, where the lease may prefer another node. Worker's thread. */
 #ifndef TANIST_POOL_STUCK_H

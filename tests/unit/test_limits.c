@@ -56,18 +56,19 @@ static void test_ceiling(void **state)
     (void)state;
     struct limit *a = pool("n1", "db", "a"), *b = pool("n1", "db", "b");
     limit_update_need(a, 20, 500);
-    assert_int_equal(limit_ceiling(a, 20), 0);
+    assert_int_equal(limit_ceiling(a, 20, 0), 0);
     limit_set_max(a->shared[LIMIT_NODE], 100);
-    assert_int_equal(limit_ceiling(a, 20), 80);
-    assert_int_equal(limit_ceiling(a, 40), 75);
+    assert_int_equal(limit_ceiling(a, 20, 0), 80);
+    assert_int_equal(limit_ceiling(a, 40, 0), 75);
+    assert_int_equal(limit_ceiling(a, 20, 5), 75);
     limit_update_need(b, 10, 3);
-    assert_int_equal(limit_ceiling(a, 20), 77);
+    assert_int_equal(limit_ceiling(a, 20, 0), 77);
     limit_update_need(b, 10, 47);
-    assert_int_equal(limit_ceiling(a, 20), 70);
+    assert_int_equal(limit_ceiling(a, 20, 0), 70);
     limit_set_max(a->shared[LIMIT_DB], 25);
-    assert_int_equal(limit_ceiling(a, 20), 20);
+    assert_int_equal(limit_ceiling(a, 20, 0), 20);
     limit_update_need(b, 10, -50);
-    assert_int_equal(limit_ceiling(a, 20), 80);
+    assert_int_equal(limit_ceiling(a, 20, 0), 80);
 }
 
 static void test_tokens(void **state)

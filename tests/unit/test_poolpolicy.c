@@ -46,6 +46,31 @@ static void test_stuck(void **state)
     assert_int_equal(poolpolicy_stuck(next, &w, 6 * SEC), STUCK_NOT);
 }
 
+static void test_sleepers(void **state)
+{
+    (void)state;
+    struct poolpolicy_use use = {.kind = USE_RUNNING, .since = SEC};
+    struct poolpolicy_lock_wait w = {0};
+    poolpolicy_note_blockers(&w, use, POOLPOLICY_ASLEEP, 2 * SEC);
+    assert_int_equal(poolpolicy_stuck(use, &w, 2 * SEC), STUCK_NOT);
+    poolpolicy_note_blockers(&w, use, POOLPOLICY_ASLEEP, 3 * SEC);
+    assert_int_equal(poolpolicy_stuck(use, &w, 3 * SEC), STUCK_SLEEPER);
+    use.excuses_sleep = true;
+    assert_int_equal(poolpolicy_stuck(use, &w, 3 * SEC), STUCK_EXCUSED_SLEEPER);
+
+    struct poolpolicy_size s = {
+        .size = 20, .reserve = POOLPOLICY_RESERVE_AUTO, .stuck[STUCK_SLEEPER] = 20};
+    assert_true(poolpolicy_lets_reads_pass(&s));
+    assert_int_equal(poolpolicy_places(&s, 0), 20);
+    assert_int_equal(poolpolicy_most(&s), 25);
+    s.stuck[STUCK_EXCUSED_SLEEPER] = 60;
+    s.ceiling = 67;
+    assert_int_equal(poolpolicy_places(&s, 0), 67);
+    s.reserve = 0;
+    assert_false(poolpolicy_lets_reads_pass(&s));
+    assert_int_equal(poolpolicy_capacity(&s, 0), 20);
+}
+
 static void test_standstill(void **state)
 {
     (void)state;
@@ -423,7 +448,7 @@ int main(void)
         cmocka_unit_test(test_yields),    cmocka_unit_test(test_yields_settle),
         cmocka_unit_test(test_wait_over), cmocka_unit_test(test_client_over),
         cmocka_unit_test(test_clean),     cmocka_unit_test(test_hands_over),
-
+        cmocka_unit_test(test_sleepers),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -269,6 +269,7 @@ static void verify_params(struct client *c)
         wait_begin(&c->session.lease.wait, WAIT_STARTUP, &c->group->welcome_waiters);
         return;
     }
+    c->session.lease.may_pass = true;
     if (pool_checkout(p, &c->session.lease))
         send_params(c);
 }
@@ -322,6 +323,7 @@ static bool dedicated_seek(struct client *c)
     if (!p || home_all_taken(p) || worker_now() < p->retry_at || !session_begin(&c->session))
         return true;
     c->session.lease.homing = HOMING;
+    c->session.lease.may_pass = false;
     if (!pool_checkout(p, &c->session.lease))
         return false;
     dedicated_found(c);

@@ -262,6 +262,8 @@ static void on_answered(struct server *s, const struct err *refused)
 static void ask(struct client *c, const struct topology *t)
 {
     struct pool *p = pool_of(c->group, t->writer);
+    /* The question ends with a commit, which may wait for replicas. */
+    c->session.lease.may_pass = false;
     if (!p)
         end(c, DOUBT_IS_UNKNOWN);
     else if (pool_checkout(p, &c->session.lease))

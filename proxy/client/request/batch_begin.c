@@ -300,6 +300,8 @@ static enum step_stop link_node(struct client *c, const struct route_out *r, str
         client_fatal(c, ERRRESP_OUT_OF_MEMORY, "no memory for a pool", NULL);
         return STEP_CLOSED;
     }
+    c->session.lease.may_pass =
+        c->batch->read && c->batch->bits == CLASS_READ && c->session.tx == TX_IDLE;
     if (shared_reads_join(c, p, scanned.end))
         return STEP_QUEUED;
     if (scanned.end == 0)

@@ -96,6 +96,7 @@ enum step_stop primary_begin_step(struct client *c)
         txn_give_up_start(c);
         return STEP_RESTART;
     }
+    l->may_pass = false;
     if (pool_checkout(p, l))
         return send_setup(c);
     if (l->needs_no_place && lease_pool(l))
