@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "cluster_action.h"
+#include "cluster_adopt.h"
 #include "cluster_clean_stop.h"
 #include "cluster_command.h"
 #include "cluster_configure.h"
@@ -222,6 +223,7 @@ static void cluster_decide(struct cluster *c)
         cluster_node_repair_tick(c, true);
     } else {
         cluster_journal_retry(c);
+        cluster_adopt_tick(c);
         const bool recorded = decide_steady(c);
         cluster_node_repair_tick(c, recorded);
     }

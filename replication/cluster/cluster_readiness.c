@@ -6,6 +6,7 @@
 #include "replication/base/bug.h"
 #include "replication/base/log.h"
 #include "replication/core/coordination/member_status.h"
+#include "replication/core/decide/adopt.h"
 #include "replication/core/decide/forecast.h"
 #include "replication/core/decide/quorum_in_force.h"
 #include "replication/core/decide/split_brain.h"
@@ -169,6 +170,7 @@ static struct readiness_facts gather_facts(struct cluster *c, usec_t now)
         .others_reach_primary = others_reach_primary(c, primary, now),
         .differs = c->coord && coord_difference(c->coord),
         .writes_refused = c->coord && coord_writes_refused(c->coord),
+        .other_cluster = adopt_newcomer(&c->view, &c->memory) >= 0,
         .primary = primary_state(c, primary, now),
         .published = c->topo.writer >= 0,
         .disk_full = cluster_check_confirmed(c, WRITE_CHECK_DISK),

@@ -43,6 +43,27 @@ static void who(void **state)
     refused(TOPO_NO_WRITER, 2, "both primaries");
 }
 
+static void newcomer(void **state)
+{
+    (void)state;
+    const struct decide_memory m = coreview_memory();
+    coreview_make(&v, 3, 10 * SEC);
+    assert_int_equal(adopt_newcomer(&v, &m), -1);
+    v.nodes[0].obs.system_identifier = v.nodes[1].obs.system_identifier = 99;
+    assert_int_equal(adopt_newcomer(&v, &m), -1);
+    v.nodes[2].obs.system_identifier = 98;
+    assert_int_equal(adopt_newcomer(&v, &m), -1);
+    v.nodes[2].health =
+        (struct health){.verdict = HEALTH_DOWN, .reason = HEALTH_REFUSED, .since = 10 * SEC};
+    assert_int_equal(adopt_newcomer(&v, &m), 0);
+    assert_false(adopt_others_are_gone(&v, 14 * SEC));
+    assert_true(adopt_others_are_gone(&v, 15 * SEC));
+    v.nodes[2].health.reason = HEALTH_SILENT;
+    assert_false(adopt_others_are_gone(&v, 3600 * SEC));
+    v.nodes[2].leaving = true;
+    assert_true(adopt_others_are_gone(&v, 15 * SEC));
+}
+
 static void what_is_remembered(void **state)
 {
     struct decide_memory m = coreview_memory();
@@ -124,7 +145,8 @@ static void replica_of_a_moved_primary_is_kept(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(who), cmocka_unit_test(what_is_remembered),
+    const struct CMUnitTest tests[] = {cmocka_unit_test(who), cmocka_unit_test(newcomer),
+                                       cmocka_unit_test(what_is_remembered),
                                        cmocka_unit_test(replica_of_a_twin_is_refused),
                                        cmocka_unit_test(replica_of_a_moved_primary_is_kept)};
     return cmocka_run_group_tests(tests, NULL, NULL);

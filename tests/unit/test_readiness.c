@@ -84,6 +84,7 @@ static const struct {
     {"a second node takes writes", {ALONE, .has_rival = true}, "ok", "ok", "write ready logins"},
     {"Patroni has promoted another node", {ALONE, .mode = FAILOVER_FOLLOW, .published = false, .verdict = DECIDE_SUPERSEDED}, "awaits-manager", "follow", "ready logins"},
     {"the data disk is full", {ALONE, .disk_full = true}, "disk-full", "ok", "logins"},
+    {"all nodes belong to another cluster", {ALONE, .published = false, .other_cluster = true}, "other-cluster", "ok", ""},
     {"the primary assigns no transaction ids", {ALONE, .xid_limit = true}, "xid-limit", "ok", "logins"},
     {"the primary is read-only by default", {ALONE, .read_only = true}, "read-only", "ok", "logins"},
     {"a lone tanist cannot reach the primary", {ALONE, .verdict = DECIDE_DOWN_VETOED, .primary = PRIMARY_DOWN}, "primary-down", "ok", "logins"},

@@ -3,6 +3,39 @@
 #include "history_change.h"
 #include "replication/base/str.h"
 
+/* A server that is only restarted is back within this time. */
+static const usec_t GONE_AFTER = 5 * USEC_PER_SEC;
+
+int adopt_newcomer(const struct view *v, const struct decide_memory *m)
+{
+    int primary = -1;
+    uint64_t identifier = 0;
+    for (int i = 0; i < v->n_nodes; i++) {
+        const struct view_node *n = &v->nodes[i];
+        if (!n->seen || n->health.verdict != HEALTH_OK)
+            continue;
+        if (view_of_cluster(n, m->system_identifier) || !view_of_cluster(n, identifier))
+            return -1;
+        identifier = n->obs.system_identifier;
+        primary = n->obs.role == ROLE_PRIMARY ? i : primary;
+    }
+    return primary;
+}
+
+bool adopt_others_are_gone(const struct view *v, usec_t now)
+{
+    for (int i = 0; i < v->n_nodes; i++) {
+        const struct view_node *n = &v->nodes[i];
+        const struct health *h = &n->health;
+        const bool is_gone =
+            h->verdict == HEALTH_DOWN && now - h->since >= GONE_AFTER &&
+            (h->reason == HEALTH_REFUSED || (h->reason == HEALTH_SILENT && n->leaving));
+        if (h->verdict != HEALTH_OK && !is_gone)
+            return false;
+    }
+    return true;
+}
+
 static int refuse(const struct view *v, int primary, int node, const struct decide_memory *m,
                   struct err *e)
 {

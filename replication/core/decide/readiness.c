@@ -49,6 +49,11 @@ static const struct {
          "see tanist events; with several members, run tanist status on the leader"},
     [WRITE_PRIMARY_DOWN] = {"primary-down", EFFECT_READS_ONLY, "the primary does not answer",
                             "check the primary and the network to it"},
+    [WRITE_OTHER_CLUSTER] = {"other-cluster", EFFECT_REFUSED,
+                             "the servers belong to another cluster than before, and await "
+                             "tanist adopt",
+                             "if they were upgraded or made anew on purpose, run tanist adopt with "
+                             "the name of their primary"},
     [WRITE_STALLED] = {"stalled", EFFECT_READS_ONLY,
                        "the primary cannot commit: its WAL does not reach the disk",
                        "check the storage of the primary"},
@@ -133,6 +138,8 @@ static enum write_reason without_primary(const struct readiness_facts *f)
     const bool down = f->primary == PRIMARY_DOWN || f->primary == PRIMARY_SUSPECT;
     if (f->changing || f->verdict == DECIDE_FAILOVER || f->verdict == DECIDE_SUCCEEDED)
         return WRITE_CHANGING;
+    if (f->other_cluster)
+        return WRITE_OTHER_CLUSTER;
     if (f->primary == PRIMARY_STALLED)
         return WRITE_STALLED;
     if (f->primary == PRIMARY_REFUSES_SESSIONS)

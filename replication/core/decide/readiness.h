@@ -79,6 +79,8 @@ struct readiness_facts {
     /* This member's configuration is not the cluster's, so it does not lead; it may not even write. */
     bool differs, writes_refused;
 
+    /* All nodes that answer belong to another cluster, which has a primary (adopt.h). */
+    bool other_cluster;
     enum readiness_primary primary;
     /* Workers send writes to it. */
     bool published;
@@ -137,6 +139,7 @@ enum write_reason {
     WRITE_ON_HOLD,
     WRITE_ON_HOLD_NO_RULES,
     WRITE_XID_LIMIT,
+    WRITE_OTHER_CLUSTER,
     WRITE_NR
 };
 
