@@ -160,6 +160,9 @@ static void some_statements_see_no_data(void **state)
         footprint_of(slice_of(seeing[i]), NULL, false, &f);
         assert_true(f.facts & FOOTPRINT_SEES_DATA);
     }
+    /* Opaque DDL would keep every read off the replicas until the next catalog. */
+    footprint_of(slice_of("REPACK t"), NULL, false, &f);
+    assert_true(f.facts & FOOTPRINT_MAINTENANCE);
 }
 
 /* Twice the partitions that the map has room for: each still concerns its root, and most plain tables keep their precision. */

@@ -307,8 +307,8 @@ static unsigned facts_of_command(const struct scanner *s)
     static const char *const plain[] = {
         "with", "values",  "table", "insert", "update", "delete", "merge", "copy",    "explain",
         "call", "declare", "fetch", "move",   "listen", "notify", "lock",  "prepare", "refresh"};
-    static const char *const maintenance[] = {"vacuum",  "analyze", "analyse",
-                                              "reindex", "cluster", "checkpoint"};
+    static const char *const maintenance[] = {"vacuum",  "analyze", "analyse",   "reindex",
+                                              "cluster", "repack",  "checkpoint"};
     static const char *const grants[] = {"grant", "revoke", "reassign", "do"};
     static const char *const shared[] = {"role", "user", "group", "database", "tablespace"};
     const struct lex_token *t = &s->m.token, *what = &s->m.next;

@@ -31,10 +31,12 @@ const char *observe_sql(struct observe_parts parts)
 /* A tiny WAL record that needs no table, no transaction id and no flush of its own (the WAL writer flushes it within
  * wal_writer_delay). It gives an otherwise idle primary something to send: replicas keep hearing it, and their lag can be
  * told from their silence. The CASE guards a node that became a replica meanwhile. It gives NULL where logical decoding
- * would show the message. Its length varies, so that two histories seldom have a record with the same bounds. */
+ * would show the message; since PostgreSQL 19 a logical slot turns that on, whatever wal_level says.
+ * Its length varies, so that two histories seldom have a record with the same bounds. */
 const char OBSERVE_BEAT_SQL[] =
     "SELECT CASE WHEN NOT pg_catalog.pg_is_in_recovery() AND "
-    "pg_catalog.current_setting('wal_level') <> 'logical' THEN "
+    "coalesce(pg_catalog.current_setting('effective_wal_level', true), "
+    "pg_catalog.current_setting('wal_level')) <> 'logical' THEN "
     "pg_catalog.pg_logical_emit_message(false, 'tanist', "
     "pg_catalog.repeat(' ', (pg_catalog.random() * 63)::pg_catalog.int4)) END";
 /* The heartbeat there is the abort record of an empty transaction, which no output plugin gets. BEGIN comes second, so that an
