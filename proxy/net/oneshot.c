@@ -115,7 +115,9 @@ static const struct stream_ops ops = {.on_ready = on_ready,
 
 static void on_timeout(uv_timer_t *t)
 {
-    give_up(CONTAINER_OF(t, struct oneshot, timer), NULL);
+    struct oneshot *c = CONTAINER_OF(t, struct oneshot, timer);
+    c->timed_out = c->st.state != STREAM_CONNECTING;
+    give_up(c, NULL);
 }
 
 static void connect_next(struct oneshot *c)

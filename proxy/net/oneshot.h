@@ -23,6 +23,8 @@ struct oneshot {
     /* Once. Why it could not be sent; NULL: it was taken, or took too long, or was ended. */
     void (*on_end)(struct oneshot *c, const struct err *why);
     void (*on_closed)(struct oneshot *c); /* later: the memory may go */
+    /* The time was over before the other side had answered or closed, so it may still act. */
+    bool timed_out;
     /* The other side may answer with these bytes before it closes. */
     uint8_t answer[4];
     size_t answer_n;

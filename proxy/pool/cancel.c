@@ -71,6 +71,9 @@ static void on_end(struct oneshot *c, const struct err *why)
     struct cancel *k = CONTAINER_OF(c, struct cancel, oneshot);
     if (why && (why->code == ERR_TLS || why->code == ERR_AUTH))
         log_warning("cancel.failed", "cannot reach node %s: %s", k->lookup.node, why->text);
+    /* The node may still carry the request out, and would hit the statement of another client. */
+    if (k->s && (why || c->timed_out))
+        k->s->close_after = true;
     release_server(k);
 }
 
