@@ -5,9 +5,11 @@
 #include <netinet/tcp.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "proxy/core/admission.h"
 #include "replication/base/bug.h"
 #include "replication/base/list.h"
 #include "replication/base/log.h"
@@ -135,8 +137,22 @@ static void make_room(const struct httpd *h)
         if (l->due && (!oldest || l->due < oldest->due))
             oldest = l;
     }
-    if (oldest)
-        shutdown(oldest->fd, SHUT_RDWR);
+    if (!oldest)
+        return;
+    shutdown(oldest->fd, SHUT_RDWR);
+    oldest->due = 0;
+}
+
+/* A few health checks may use the descriptors that are kept for failovers. */
+static bool is_crowded(const struct httpd *h, int fd)
+{
+    enum { LINKS_IN_RESERVE = 8 };
+    struct rlimit files;
+    if (h->links.count + 1 >= HTTPD_CONNECTIONS_MAX)
+        return true;
+    return h->links.count >= LINKS_IN_RESERVE && getrlimit(RLIMIT_NOFILE, &files) == 0 &&
+           files.rlim_cur != RLIM_INFINITY &&
+           fd >= admission_descriptors((int64_t)files.rlim_cur, 0, DESCRIPTORS_OF_CLIENTS);
 }
 
 static void on_connection(void *arg, struct MHD_Connection *c, void **context,
@@ -152,7 +168,7 @@ static void on_connection(void *arg, struct MHD_Connection *c, void **context,
         l->fd = MHD_get_connection_info(c, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
         (void)setsockopt(l->fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout_ms, sizeof(timeout_ms));
         set_due(l);
-        if (h->links.count + 1 >= HTTPD_CONNECTIONS_MAX)
+        if (is_crowded(h, l->fd))
             make_room(h);
         list_push_back(&h->links, &l->node);
         *context = l;

@@ -3,7 +3,9 @@ use strict;
 use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/../lib";
+use EtcdCluster;
 use Fcntl qw(O_NONBLOCK O_RDWR);
+use HTTP::Tiny;
 use POSIX qw(mkfifo);
 use TanistCluster;
 use Tanist;
@@ -60,10 +62,12 @@ subtest 'a log that nobody reads' => sub {
     ok($t->find_event('daemon.stopping'), 'the last lines are written before the exit');
 };
 
-subtest 'a full state_dir' => sub {
+sub full_disk
+{
+    my ($etcd) = @_;
     plan skip_all => 'this user may not make namespaces' if system('unshare -Urm true 2>/dev/null') != 0;
-    my $c = new_cluster('disk');
-    my $t = Tanist->new(cluster => $c);
+    my $c = new_cluster($etcd ? 'member' : 'disk');
+    my $t = Tanist->new(cluster => $c, settings => $etcd ? { coordination => { etcd => $etcd->urls } } : {});
     my $state = $t->dir . '/state';
     mkdir $state or die "$state: $!\n";
     $t->set(tanist => state_dir => $state);
@@ -76,7 +80,11 @@ subtest 'a full state_dir' => sub {
     fails_over($c, $t->wire, 'a failover happens');
     is($t->find_event('journal.failed'), undef, 'no write of the journal has failed');
     $t->stop(signal => 'INT');
-};
+    return;
+}
+
+subtest 'a full state_dir'   => \&full_disk;
+subtest 'the same with etcd' => \&full_disk, EtcdCluster->new(members => 1);
 
 subtest 'a journal that cannot be written' => sub {
     my $c = new_cluster('broken');
@@ -101,6 +109,8 @@ subtest 'few descriptors' => sub {
     plan skip_all => 'valgrind has its own limit of open files' if $ENV{TANIST_WRAPPER};
     my $c = new_cluster('files');
     my $t = Tanist->new(cluster => $c, run => [qw(prlimit --nofile=200 --)], settings => { 'pool *' => { pool_size => 80, query_wait_timeout => '10min' } });
+    my $http = PostgreSQL::Test::Cluster::get_free_port();
+    $t->set(http => port => $http);
     $t->start;
     wait_protected($t);
     my (@clients, $w);
@@ -111,6 +121,8 @@ subtest 'few descriptors' => sub {
     my $most = 0;
     is_deeply([ map { $most = $t->fds if $t->fds > $most; $_->result->{error} // () } @busy ], [], 'they share the connections that the pools can open');
     cmp_ok($most, '<=', 180, 'which leave a reserve');
+    my @idle = map { Wire->open('127.0.0.1', $http) } 1 .. 100;
+    is(HTTP::Tiny->new->get("http://127.0.0.1:$http/livez")->{status}, 200, 'a health check passes a crowd of idle HTTP clients');
     fails_over($c, $clients[0], 'a failover happens');
     unlike($t->log_text(0), qr/too many open files/i, 'nothing has lacked a descriptor');
     $t->stop(signal => 'INT');
