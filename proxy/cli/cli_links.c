@@ -62,8 +62,7 @@ static const struct {
 
 static bool is_local(struct slice host)
 {
-    return slice_starts(host, "/") || slice_eq(host, "localhost") ||
-           networks_contain("127.0.0.0/8, ::1", host);
+    return slice_starts(host, "/") || slice_eq(host, "localhost") || networks_is_loopback(host);
 }
 
 /* Returns the host of HOST:PORT, with or without a scheme, brackets or a path. */

@@ -137,8 +137,8 @@ static void warn_of_lines(const struct config *c, struct conf_diags *diags)
 
 bool hba_files_serves_only_this_host(const struct listen_conf *l)
 {
-    return !*l->proxy_protocol_from && (strcmp(l->address, "localhost") == 0 ||
-                                        networks_contain("127.0.0.0/8, ::1", slice_of(l->address)));
+    return !*l->proxy_protocol_from &&
+           (strcmp(l->address, "localhost") == 0 || networks_is_loopback(slice_of(l->address)));
 }
 
 void hba_files_load(struct config *c, struct conf_diags *diags)

@@ -93,3 +93,8 @@ bool networks_contain(const char *list, struct slice network)
             return true;
     return false;
 }
+
+bool networks_is_loopback(struct slice network)
+{
+    return networks_contain("127.0.0.0/8, ::1", network);
+}

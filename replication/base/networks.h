@@ -13,5 +13,7 @@ bool networks_valid(const char *list, struct slice *bad);
 bool networks_have(const char *list, const struct sockaddr *address);
 /* Is a network, or a single address, wholly within one of them? False if the text is neither. */
 bool networks_contain(const char *list, struct slice network);
+/* Returns true if the text is a loopback address, or a network of such addresses. */
+bool networks_is_loopback(struct slice network);
 
 #endif

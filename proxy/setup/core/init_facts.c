@@ -50,7 +50,7 @@ bool init_facts_lists(const char *list, const char *word)
 
 bool init_facts_is_loopback(const char *address)
 {
-    return networks_contain("127.0.0.0/8, ::1", slice_of(address));
+    return networks_is_loopback(slice_of(address));
 }
 
 bool init_facts_in_cluster(const struct init_facts *f, const struct init_host *h)
