@@ -49,7 +49,8 @@ static enum readiness_etcd etcd_state(const struct cluster *c, usec_t now)
     /* A member renews no write lease while it drains, but still sees the leader renew its lease. */
     const bool answers =
         now < k->write_lease_until || now - k->leader_changed_at < coord_lease_ttl(k);
-    return !k->trouble && (answers || young) ? ETCD_CONNECTED : ETCD_LOST;
+    /* After its own standstill, a member has not asked etcd yet. */
+    return !k->trouble && (answers || young || c->view.tilt) ? ETCD_CONNECTED : ETCD_LOST;
 }
 
 static bool has_leader(const struct cluster *c, usec_t now)
@@ -110,8 +111,9 @@ static enum readiness_primary primary_state(const struct cluster *c, int primary
     if (h->verdict == HEALTH_OK && n->stall.length > stall_limit(c) + 3 * n->obs.wal_writer_delay)
         return PRIMARY_STALLED;
     if (h->verdict == HEALTH_OK)
-        return n->shutdown != SHUTDOWN_NONE ||
-                       login_outage_stops_clients(&c->nodes[primary]->outage.seen, now)
+        return n->shutdown == SHUTDOWN_DRAINING ||
+                       login_outage_stops_clients(&c->nodes[primary]->outage.seen,
+                                                  n->shutdown == SHUTDOWN_WAITING, now)
                    ? PRIMARY_REFUSES_SESSIONS
                    : PRIMARY_ANSWERS;
     if (h->reason == HEALTH_AUTH || h->reason == HEALTH_TOO_MANY || h->reason == HEALTH_BROKEN)
@@ -179,7 +181,8 @@ static struct readiness_facts gather_facts(struct cluster *c, usec_t now)
         .commits_wait = sync_commits_wait(&s->sync, &c->view, c->topo.writer,
                                           c->memory.quorum.secret, stall_limit(c)),
         .refuses_some = refused_scope(c, primary) == REFUSES_SOME ||
-                        (primary >= 0 && c->nodes[primary]->outage.kind != LOGIN_OUTAGE_NONE),
+                        (primary >= 0 && (c->nodes[primary]->outage.kind != LOGIN_OUTAGE_NONE ||
+                                          c->view.nodes[primary].shutdown != SHUTDOWN_NONE)),
         .has_rival = split_brain_rival(&c->view, c->topo.writer) >= 0,
         .n_nodes = c->n_nodes,
         .quorum_yielded = quorum_yielded(&c->memory.quorum),

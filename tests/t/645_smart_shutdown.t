@@ -16,7 +16,6 @@ my $c = TanistCluster->new(replicas => 2);
 $c->sql('pg1', 'CREATE TABLE t (a int); GRANT ALL ON t TO app', 'app');
 $c->sql('pg1', q{CREATE ROLE watcher LOGIN IN ROLE pg_monitor PASSWORD 'watcher-secret'; GRANT SELECT ON pg_authid, pg_shadow TO watcher});
 $c->wait_catchup;
-my $REFUSES = 'refuses-sessions: status 6, readyz 503, login ok, metric 0';
 
 # Two daemons without etcd must leave the failover to somebody else.
 my @t = map { Readiness::daemon(cluster => $c, name => $_, settings => { failover => { mode => 'follow' } }) } qw(one two);
@@ -69,9 +68,9 @@ subtest 'the primary' => sub {
     my $other     = direct('pg1');
     my $other_pid = $other->value('SELECT pg_backend_pid()');
     begin_shutdown('pg1');
-    Readiness::says($_, $REFUSES, "$_->{name} reports it") for @t;
     Readiness::prints($_, qr/pg1 is shutting down.* waits for 2 other sessions: .*pid $other_pid \(role other/, "$_->{name} names the direct session") for @t;
     is($_->query('INSERT INTO t VALUES (2)')->{error}, undef, 'writes go on') for @writers;
+    Readiness::says($_, 'ok: status 6, readyz 200, login ok, metric 1', "so $_->{name} passes its health check, and only status fails") for @t;
 
     $other->terminate;
     Readiness::prints($_, qr/waits for 1 other session: pid $pid \(role app/, "$_->{name} names the transaction that a client keeps open") for @t;

@@ -52,13 +52,13 @@ static void two_failures_are_an_outage(void **state)
 static void pooled_connections_hide_an_outage(void **)
 {
     struct login_outage o = {};
-    assert_false(login_outage_stops_clients(&o, SEC));
+    assert_false(login_outage_stops_clients(&o, false, SEC));
     login_outage_take(&o, true, SEC);
     login_outage_take(&o, true, 2 * SEC);
-    assert_true(login_outage_stops_clients(&o, 2 * SEC));
+    assert_true(login_outage_stops_clients(&o, false, 2 * SEC));
     o.pooled_at = 10 * SEC;
-    assert_false(login_outage_stops_clients(&o, 13 * SEC));
-    assert_true(login_outage_stops_clients(&o, 14 * SEC));
+    assert_false(login_outage_stops_clients(&o, false, 13 * SEC));
+    assert_true(login_outage_stops_clients(&o, false, 14 * SEC));
 }
 
 static void only_a_pool_ends_its_outage(void **state)

@@ -55,8 +55,8 @@ enum login_outage_kind login_outage_of(const struct login_outage *o)
     return o->tls_failures == FAILURES_MIN ? LOGIN_OUTAGE_OF_POOL_TLS : LOGIN_OUTAGE_NONE;
 }
 
-bool login_outage_stops_clients(const struct login_outage *o, usec_t now)
+bool login_outage_stops_clients(const struct login_outage *o, bool shuts_down, usec_t now)
 {
     const bool pooled = o->pooled_at && now - o->pooled_at <= POOLED_REMEMBERED;
-    return login_outage_of(o) != LOGIN_OUTAGE_NONE && !pooled;
+    return (shuts_down || login_outage_of(o) != LOGIN_OUTAGE_NONE) && !pooled;
 }

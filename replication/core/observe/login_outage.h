@@ -39,7 +39,8 @@ void login_outage_take_pools(struct login_outage *o, bool tls_failed, bool conne
  * only after a hint or a failure. */
 bool login_outage_is_due(const struct login_outage *o, bool periodic, usec_t now);
 enum login_outage_kind login_outage_of(const struct login_outage *o);
-/* Returns true if a new client would meet the outage, because the pools have no connection for it. */
-bool login_outage_stops_clients(const struct login_outage *o, usec_t now);
+/* Returns true if a new client would meet the outage or a smart shutdown, because the pools have no
+ * connection for it. */
+bool login_outage_stops_clients(const struct login_outage *o, bool shuts_down, usec_t now);
 
 #endif
