@@ -36,6 +36,32 @@ static bool rests(const struct server *s, usec_t now)
            pipeline_empty(&s->pl) && now - c->activity.ready_at >= REST;
 }
 
+/* Its node is a primary that misses its probes, and no other node is to take its place. */
+static bool is_only_silent(const struct server *s)
+{
+    const struct topo_node *n = worker_node(s->w, s->pool->group->cluster, s->pool->node);
+    return n && n->role == ROLE_PRIMARY && n->unreadable == READ_DOWN && !n->stopped &&
+           !n->deposed && n->role_since == s->role_since && !server_replaced(s);
+}
+
+/* Such a node may come back, so a session keeps its transaction and its pins there for as long as a
+ * held statement waits. An idle one keeps them while the node stays the writer. A plain read loses
+ * nothing by running again. */
+static bool outlasts_silence(const struct server *s, usec_t now)
+{
+    if (s->state != SERVER_LINKED || !is_only_silent(s))
+        return false;
+    const int cluster = s->pool->group->cluster;
+    const struct failover_conf *conf = &s->w->conf->repl.failover;
+    const struct client *c = client_of(s->lease);
+    const bool is_idle = pipeline_empty(&s->pl);
+    if (!is_idle && c->session.tx == TX_IDLE && !c->session.pinned && c->batch->read)
+        return false;
+    const usec_t began = s->w->life.drains[cluster].deadline - conf->drain_timeout;
+    const struct topology *t = worker_topo(s->w, cluster);
+    return now - began < conf->client_hold || (is_idle && t && t->writer == s->pool->node);
+}
+
 /* Servers that may not go on under the present snapshot: idle ones are closed, those in use are counted, or cut. */
 static int sweep_pool(struct pool *p, bool cut, bool cut_resting)
 {
@@ -54,6 +80,10 @@ static int sweep_pool(struct pool *p, bool cut, bool cut_resting)
         n = list_next(&p->busy, n);
         if (server_current(s))
             continue;
+        if (outlasts_silence(s, now)) {
+            left++;
+            continue;
+        }
         s->close_after = true;
         /* A commit on a server that the node has left would be lost. */
         if (!cut && s->state == SERVER_LINKED && !server_replaced(s) &&
@@ -76,7 +106,7 @@ static int sweep_pool(struct pool *p, bool cut, bool cut_resting)
 }
 
 /* Nothing will come from there any more, or nothing that may be acknowledged. A silent writer that was not given up may only stand still, or only our way to it is
- * cut: what is under way there has the time of a drain to be answered. */
+ * cut. */
 static bool is_dead(const struct worker *w, int cluster, int node)
 {
     const struct topology *t = worker_topo(w, cluster);

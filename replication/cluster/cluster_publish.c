@@ -277,12 +277,20 @@ static void remember(struct cluster *c, const struct topology *t)
         decide_set_lsn(m, lsn);
 }
 
+/* Members learn of the leader's failover from its record. A follower without etcd has no such record. */
+static bool may_be_replacing(const struct cluster *c)
+{
+    return failover_running(&c->failover) || c->memory.kind != 0 ||
+           c->maintenance & MAINTENANCE_HOLD || cluster_election_follows(&c->election);
+}
+
 void cluster_publish(struct cluster *c, int writer, bool holding, uint64_t epoch_min)
 {
     struct err e = {0};
     struct topology *t = &c->publishing.scratch;
     struct decide_publish what = {.writer = writer,
                                   .holding = holding,
+                                  .replacing = may_be_replacing(c),
                                   .epoch_min = epoch_min,
                                   .now = clock_now(c->clock),
                                   .began = c->ticks.began};

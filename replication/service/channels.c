@@ -386,7 +386,8 @@ static bool ear_is_current(const struct ear *r, const struct cluster *c)
         return false;
     const struct pgconn_target to = node_target(c->nodes[i]);
     return pgcontrol_reaches(&r->control, &to) &&
-           (i == t->writer || (t->nodes[i].unreadable != READ_DOWN && !t->nodes[i].deposed));
+           (i == t->writer || (!t->nodes[i].deposed &&
+                               (t->nodes[i].unreadable != READ_DOWN || !t->nodes[i].stopped)));
 }
 
 static void ear_follow_primary(struct ear *r, const struct topology *t)

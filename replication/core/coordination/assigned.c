@@ -15,6 +15,16 @@ static int primary_of(const struct assigned *a)
     return later || foreign ? TOPO_NO_WRITER : w;
 }
 
+/* Returns true if the workers have only waited for this node, which was silent and was never given up. */
+static bool was_only_silent(const struct assigned *a, int node)
+{
+    const struct view_node *n = &a->view->nodes[node];
+    const int i = topology_find(a->last, n->name);
+    const struct topo_node *was = i >= 0 ? &a->last->nodes[i] : NULL;
+    return was && was->role == ROLE_PRIMARY && was->unreadable == READ_DOWN && !was->deposed &&
+           !was->stopped && n->timeline == a->last->timeline;
+}
+
 void assigned_publish(const struct assigned *a, struct decide_publish *what)
 {
     const struct coord_state *s = a->state;
@@ -32,7 +42,7 @@ void assigned_publish(const struct assigned *a, struct decide_publish *what)
         last->writer >= 0 ? view_find(a->view, last->nodes[last->writer].name) : TOPO_NO_WRITER;
     const bool too_soon =
         last->version && was != what->writer && (last->writer >= 0 || !a->drained);
-    if (what->writer >= 0 && too_soon) {
+    if (what->writer >= 0 && too_soon && (last->writer >= 0 || !was_only_silent(a, what->writer))) {
         what->writer = TOPO_NO_WRITER;
         what->holding = true;
     }

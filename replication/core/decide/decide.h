@@ -168,6 +168,8 @@ struct decide_publish {
     /* Another tanist process has announced a primary on the timeline in decide_memory. Primaries on
      * earlier timelines are then published as deposed, which ends their transactions. */
     bool announced;
+    /* A failover or a hold needs the old primary's transactions ended, also if that node is only silent. */
+    bool replacing;
     uint64_t epoch_min; /* the epoch is at least this: it moves if it must; 0: no wish */
     usec_t now;
     usec_t began; /* of the daemon: what it finds in good order soon after has not been away */

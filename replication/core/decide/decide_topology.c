@@ -113,6 +113,29 @@ static bool is_deposed(const struct view *v, int i, const struct topology *t)
            (patroni_ends_transactions(n->patroni) || (v->follows && decide_superseder(v, i) >= 0));
 }
 
+/* A primary that is down may only stand still, so it keeps its transactions until another node is to take its place. */
+static bool is_given_up(const struct view *v, int i, const struct topology *t,
+                        const struct decide_publish *what)
+{
+    const struct view_node *n = &v->nodes[i];
+    if (i == t->writer || n->health.verdict != HEALTH_DOWN || n->obs.role != ROLE_PRIMARY)
+        return false;
+    for (int k = 0; k < v->n_nodes; k++)
+        if (v->nodes[k].health.verdict != HEALTH_DOWN && v->nodes[k].obs.role == ROLE_PRIMARY)
+            return true;
+    return what->replacing || what->announced || t->writer >= 0;
+}
+
+/* A primary that answers again after a silence needs a moment to be named the writer, as through etcd. To show it as fenced
+ * meanwhile would end the sessions that it has kept. */
+static bool is_returning(const struct topo_node *before, const struct view_node *n,
+                         const struct topology *t, const struct decide_publish *what)
+{
+    static const usec_t NAMED_WITHIN = 2 * USEC_PER_SEC;
+    return t->writer == TOPO_NO_WRITER && !what->replacing && before->unreadable == READ_DOWN &&
+           !before->stopped && !before->deposed && what->now - n->health.since < NAMED_WITHIN;
+}
+
 /* Returns true if n is a former primary whose successor is not published in t yet. Once the
  * successor is published, the transactions on n are ended anyway. */
 static bool is_replaced(const struct topo_node *n, const struct decide_memory *m,
@@ -277,6 +300,10 @@ bool decide_topology(const struct view *v, const struct decide_memory *m,
         const int was = topology_find(prev, v->nodes[i].name);
         fill_node(v, i, prev, next, out);
         out->nodes[i].deposed |= what->announced && is_replaced(&out->nodes[i], m, out);
+        out->nodes[i].deposed |= is_given_up(v, i, out, what);
+        if (out->nodes[i].unreadable == READ_FENCED && was >= 0 &&
+            is_returning(&prev->nodes[was], &v->nodes[i], out, what))
+            out->nodes[i].unreadable = READ_DOWN;
         out->nodes[i].readable_since =
             readable_since(was >= 0 ? &prev->nodes[was] : NULL, &out->nodes[i], what);
     }
