@@ -134,6 +134,9 @@ sub _node
 sub _neighbour { my ($self, $from, $to, $mac) = @_; _run(_in($from, qw(ip neigh replace), _ip($to->{id}), 'lladdr', $mac, 'dev', $from->{dev}, qw(nud permanent))) }
 sub _place { my ($self, $name) = @_; return $self->{places}{$name} // die "no place $name\n" }
 
+# Runs a command in the network of that place, and returns its output.
+sub run_at { my ($self, $place, @command) = @_; return _run(_in($self->_place($place), @command)) }
+
 # Packets from one to the other vanish, one way only.
 sub cut_one_way
 {

@@ -1,0 +1,8 @@
+# The table of hiccups with three members: those of a client and of tanist.
+use strict;
+use warnings;
+use FindBin;
+use lib "$FindBin::RealBin/../lib", "$FindBin::RealBin/../chaos";
+use Hiccups;
+
+Hiccups::play(tanists => 3, cells => qr/^(?:client|tanist) /);

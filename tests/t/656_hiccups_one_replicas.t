@@ -1,0 +1,8 @@
+# The table of hiccups with one tanist: those of one replica, and of both in turn.
+use strict;
+use warnings;
+use FindBin;
+use lib "$FindBin::RealBin/../lib", "$FindBin::RealBin/../chaos";
+use Hiccups;
+
+Hiccups::play(tanists => 1, cells => qr/^replicas? /);
