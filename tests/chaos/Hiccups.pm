@@ -9,6 +9,8 @@ package Hiccups;
 
 use strict;
 use warnings;
+# The cells of one file last over ten minutes.
+BEGIN { $ENV{TANIST_TEST_MAX} //= 1800 }
 use TestEnv qw(poll_until);
 use ChaosNodes;
 BEGIN { ChaosNodes::own_world() }
