@@ -130,7 +130,7 @@ void cluster_adopt_tick(struct cluster *c)
     struct decide_memory next = c->memory;
     if (adopt(&c->view, c->topo.writer, node, &next, &e) != 0 || cluster_journal(c, &next, &e) != 0)
         return;
-    LOG_AT(LOG_WARNING, "cluster.adopted", LOG_KV({"cluster", c->conf.name}, {"node", next.writer}),
+    LOG_AT(LOG_NOTICE, "cluster.adopted", LOG_KV({"cluster", c->conf.name}, {"node", next.writer}),
            "%s is the primary of a re-created cluster, and no node of the former one runs",
            next.writer);
     remember(c, &next);
