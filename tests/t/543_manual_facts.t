@@ -19,7 +19,8 @@ CREATE TABLE b (n int);
 GRANT ALL ON orders, a, b TO app;
 SQL
 $c->wait_catchup;
-my $t = Tanist->new(cluster => $c, settings => { failover => { synchronous => 'quorum', quorum => 2 } });
+# A commit is to wait for a frozen replica, however long the test takes.
+my $t = Tanist->new(cluster => $c, settings => { failover => { synchronous => 'quorum', quorum => 2, quorum_yield => 'off' } });
 $t->start;
 
 # Repeats a read until a replica answers it. Returns that answer, and the number of reads that the primary has answered before.

@@ -98,6 +98,8 @@ sub scene
     my ($begin) = @_;
     unlink $release;
     poll_until(sub { eval { $c->sql($_, 'SELECT 1') } }) for $c->names;
+    # The last scene may have crashed the primary, and wait_current awaits no replica that does not stream.
+    $c->wait_follows($_, 'pg1') for qw(pg2 pg3);
     $t->console('UNDRAIN pg3');
     $t->wait_current;
     $t->console($_) for 'DRAIN pg3', 'SHOW POOLS';    # The worker answers the latter after it has taken the snapshot.
