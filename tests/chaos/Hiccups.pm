@@ -54,6 +54,8 @@ sub _add_tanist
     return $t;
 }
 
+sub _guest_of { my ($cell) = @_; return "guest_$cell->{part}_$cell->{amount}" }
+
 sub _set_up
 {
     my ($tanists) = @_;
@@ -65,6 +67,7 @@ sub _set_up
     $etcd = EtcdCluster->new(members => 3, places => { map { $_ => $c->place($_) } qw(m1 m2 m3) }) if $tanists > 1;
     @t = map { _add_tanist("t$_") } 1 .. $tanists;
     $c->must('pg1', $HiccupLoad::ddl, 'app');
+    $c->must('pg1', "CREATE ROLE $_ LOGIN PASSWORD '$_-secret'") for map { _guest_of($_) } grep { $_->{how} =~ /logins/ } HiccupTable::cells();
     $r->start_tanists;
     return;
 }
@@ -152,12 +155,14 @@ sub _stop
     return poll_until(sub { $c->sql($part->{node}, 'SELECT 1') });
 }
 
-# A role that has no pooled connection yet makes tanist log in meanwhile.
+# The load's pool has connections to spare. A role that has none yet makes tanist log in meanwhile.
 sub _slow_logins
 {
     my ($part, $seconds, $cell) = @_;
-    my ($node, $role) = ($c->node($part->{node}), "guest$seconds$cell->{part}");
-    $c->must($r->{writer}, "CREATE ROLE $role LOGIN PASSWORD '$role-secret'");
+    my ($node, $role) = ($c->node($part->{node}), _guest_of($cell));
+    my @warm = map { $cell->{leader}->wire } 1 .. 10;
+    $_->value('BEGIN; SELECT txid_current()') for @warm;
+    $_->value('COMMIT') for @warm;
     my $admin = Wire->connect(host => $node->{sock}, port => $node->port, user => 'postgres');
     $admin->value($_) for "ALTER SYSTEM SET pre_auth_delay = $seconds", 'SELECT pg_reload_conf()';
     my $end = time + $seconds + $SPELL;
