@@ -254,9 +254,11 @@ like(join('', map { $_->{text} // $_->{meaning} // join ' ', values %$_ } $t->co
 reconfigure('node pg1' => { zone => 'west' });
 is($t->wire->query('INSERT INTO t VALUES (1)')->{error}, undef, 'the primary is inside: writes work');
 $t->console("DRAIN $_") for qw(pg4 pg5);
-is($name{ $t->wire->value('SELECT here()') }, 'pg1', 'and it reads when no replica inside may');
+# This session logs in beforehand, because a login may need a node.
+my $reader = $t->wire;
+is($name{ $reader->value('SELECT here()') }, 'pg1', 'and it reads when no replica inside may');
 reconfigure('node pg1' => { zone => 'east' });
-$e = $t->wire->query('SELECT here()')->{error};
+$e = $reader->query('SELECT here()')->{error};
 like($e->{M}, qr/allow_zones/, 'no node inside may serve a read: it is refused, not sent elsewhere');
 $t->console("UNDRAIN $_") for qw(pg4 pg5);
 $t->drop_section('pool *.other');

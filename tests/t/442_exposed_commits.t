@@ -74,7 +74,7 @@ sub start_primary
 
 subtest 'a weak commit, and a crash of tanist' => sub {
     my $blocker = note_file() . '.new';
-    mkdir $blocker or die "$blocker: $!";
+    poll_until(sub { unlink $blocker; mkdir $blocker });
     my $mark = $t->log_offset;
     stall();
     $c->sql('pg1', q(BEGIN; SET LOCAL synchronous_commit = off; INSERT INTO t VALUES ('weak'); COMMIT));

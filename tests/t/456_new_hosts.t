@@ -4,7 +4,7 @@ use strict;
 use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/../lib";
-use TestEnv qw($top eventually_ok);
+use TestEnv qw($binary $top eventually_ok);
 use NodeProgram;
 use IPC::Run ();
 use PostgreSQL::Test::Cluster;
@@ -32,7 +32,8 @@ sub sql { my ($name, $sql) = @_; return (run_command([ "$bin/psql", '-XAtq', '-h
 sub setup
 {
     my ($status, $action, $name, %o) = @_;
-    my %env = (ACTION => $action, CONF_FILE => "$dir/tanist.conf", OWNER => $user, MAJOR => $major, $name ? (HOST => '127.0.0.1', PORT => $port{$name}) : (), %o);
+    my %env = (ACTION => $action, CONF_FILE => "$dir/tanist.conf", OWNER => $user, PROGRAM => $binary, MAJOR => $major,
+        $name ? (HOST => '127.0.0.1', PORT => $port{$name}) : (), %o);
     local %ENV = (%ENV, map { ("TANIST_$_" => $env{$_}) } keys %env);
     IPC::Run::run(["$top/contrib/hooks/setup"], '<', \undef, '>&', \my $text, IPC::Run::timeout($TestEnv::timeout));
     is($? >> 8, $status, "$action of " . ($name // 'tanist') . " ends with $status") or diag($text);

@@ -118,6 +118,8 @@ sub certificate_expires
     my $w = $t->wire;
     $w->value('INSERT INTO t VALUES (0)');
     my $mark = $t->log_offset;
+    # After the node's reload, a pool keeps its connections until a new login has worked.
+    $t->console('RECONNECT');
     present('pg1', 'expired');
     write_without_pool($w);
     Readiness::says($t, $REFUSES, 'clients cannot write');
