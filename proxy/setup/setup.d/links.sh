@@ -57,7 +57,7 @@ share_nodes_authority() {
 is_used_by_replica() {
     local process
     for process in /proc/[0-9]*; do
-        if [[ -f $process/cwd/standby.signal ]] && command grep -qsF "$1" "$process/cwd/postgresql.auto.conf"; then return 0; fi
+        if [[ -f $process/cwd/standby.signal && $(<"$process/cwd/postgresql.auto.conf") == *"$1"* ]] 2>/dev/null; then return 0; fi
     done
     return 1
 }

@@ -86,9 +86,11 @@ install_gate() {
 }
 
 remove_unused_gates() {
-    local place
+    local place keys='' file
+    file=$(ssh_folder "$EUID")/authorized_keys
+    [[ ! -e $file ]] || keys=$(<"$file")
     for place in "$HOME"/.tanist/gate-*; do
-        grep -qsF "/${place##*/}/" "$(ssh_folder "$EUID")/authorized_keys" || rm -r "$place"
+        [[ $keys == *"/${place##*/}/"* ]] || rm -r "$place"
     done
 }
 
