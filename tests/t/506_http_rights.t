@@ -103,12 +103,12 @@ is(slurp_file("$dir/other"), "a-file-of-somebody-else\n", 'the target of the lin
 eventually_ok(sub { IO::Select->new($stream)->can_read(0) && !sysread $stream, my $bytes, 65536 }, 'the stream of an old token has ended');
 
 $full = Http::token_of($t);
-unlink $file;
-mkdir $file or die "$file: $!\n";
+unlink $file, "$file.new";
+mkdir "$file.new" or die "$file.new: $!\n";
 reload();
 is(join(' ', status_with($full), status_with(''), $stranger->get('/livez')->{status}), '401 401 200', 'if no token can be made, only health checks work');
 like(($t->cli('dashboard'))[2], qr/could not make a token/, 'and tanist dashboard says so');
-rmdir $file;
+rmdir "$file.new";
 
 # ---- Hooks ----
 
