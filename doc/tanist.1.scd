@@ -24,6 +24,12 @@ tanist - replication middleware for PostgreSQL: one port in front of a primary a
 
 *tanist* *status*|*topology*|*events*|*pools* [*--watch*[=_seconds_]] [*--wide*] [*--format* table|json|tsv] [*-c* _file_]
 
+*tanist* *activity* [*--watch*[=_seconds_]] [*--wide*] [*--format* table|json|tsv] [*-c* _file_]
+
+*tanist* *activity* *cancel*|*end* _client_ [*-c* _file_]
+
+*tanist* *show* _table_ [*--all-members*] [*--watch*[=_seconds_]] [*--wide*] [*--format* table|json|tsv] [*-c* _file_]
+
 *tanist* *events* *--follow* [*-c* _file_]
 
 *tanist* *top* [*--watch*=_seconds_] [*-c* _file_]
@@ -110,6 +116,13 @@ from the servers, and failover is manual. A file (see *tanist.conf*(5)) says eve
 *status*, *topology*, *events*, *pools*
 	Ask the running daemon, through the control socket in _state_dir_. *events --follow* keeps printing new events, one
 	in each line, also when the daemon is started again.
+
+*activity*
+	Lists the statements and open transactions of all members, those that block others first. *activity cancel* cancels the
+	statement of a _client_ of that list, and *activity end* closes its connection.
+
+*show* _table_
+	Prints any table of the console; *show help* lists them. *--all-members* adds up the counters of all members.
 
 *top*
 	What goes on now, on the whole screen, every 2 seconds. Keys: *n* nodes with what they read and write in a second, *p* pools, *c*

@@ -1,5 +1,6 @@
 #include "answer.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -23,7 +24,7 @@ static size_t answer_row_size(const struct table *t, int row)
 
 static size_t answer_table_size(const struct table *t)
 {
-    size_t n = FIXED_MAX + TAG_MAX + ERRRESP_SIZE_MAX + 7;
+    size_t n = FIXED_MAX + TAG_MAX + 2 * ERRRESP_SIZE_MAX + 7;
     for (int col = 0; col < table_n_cols(t); col++)
         n += strlen(table_column(t, col)) + 1 + 18;
     for (int row = 0; row < table_n_rows(t); row++)
@@ -65,7 +66,20 @@ static void answer_rows(struct writer *w, const struct table *t)
                                            .message = "the answer was too long and lacks rows"});
 }
 
+static void answer_silent(struct writer *w, const char *silent)
+{
+    char message[512];
+    snprintf(message, sizeof(message), "the list is incomplete: no answer from %s", silent);
+    errresp_write(w, &(struct errresp){.code = ERRRESP_WARNING, .message = message});
+}
+
 uint8_t *answer_table(const struct table *t, const char *tag, enum answer_form form, size_t *n)
+{
+    return answer_partial_table(t, "", tag, form, n);
+}
+
+uint8_t *answer_partial_table(const struct table *t, const char *silent, const char *tag,
+                              enum answer_form form, size_t *n)
 {
     size_t cap = answer_table_size(t);
     uint8_t *bytes = malloc(cap);
@@ -76,6 +90,8 @@ uint8_t *answer_table(const struct table *t, const char *tag, enum answer_form f
         answer_columns(&w, t);
     if (form != ANSWER_DESCRIBE) {
         answer_rows(&w, t);
+        if (*silent)
+            answer_silent(&w, silent);
         encode_command_complete(&w, tag);
     }
     return answer_end(&w, form, n);

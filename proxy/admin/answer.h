@@ -20,6 +20,9 @@ enum answer_form {
 /* Rows and a tag. A table that was cut adds a warning. */
 uint8_t *answer_table(const struct table *t, const char *tag, enum answer_form form, size_t *n)
     MUST_CHECK;
+/* Returns the same, with a warning that names `silent` unless that is empty. */
+uint8_t *answer_partial_table(const struct table *t, const char *silent, const char *tag,
+                              enum answer_form form, size_t *n) MUST_CHECK;
 /* A report: rows of one column; with Execute, whose Describe said NoData, they come as notices. */
 uint8_t *answer_report(const struct table *t, const char *tag, enum answer_form form, size_t *n)
     MUST_CHECK;

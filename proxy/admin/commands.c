@@ -206,6 +206,7 @@ void commands_manager(struct console_call *call)
         return;
     }
     (void)str_copy(cmd.node, sizeof cmd.node, call->parsed.node);
+    (void)str_copy(cmd.from, sizeof cmd.from, call->parsed.from);
     struct console_call **roll = &call->console->rolls[cmd.cluster < 0 ? 0 : cmd.cluster];
     if (cmd.kind == MANAGER_ROLL && !cmd.dry_run && !*roll)
         *roll = call;
@@ -255,10 +256,8 @@ static enum control_op commands_op(enum console_id id)
         return CONTROL_DISABLE;
     case CONSOLE_ENABLE:
         return CONTROL_ENABLE;
-    case CONSOLE_KILL:
-        return CONTROL_KILL;
     default:
-        return CONTROL_KILL_CLIENT;
+        return CONTROL_KILL;
     }
 }
 
@@ -280,9 +279,7 @@ static void commands_run_control(void *arg, const struct query_result *found, co
     struct console_call *call = arg;
     if (commands_refuse_absent(call, found, e))
         return;
-    struct control_req req = {.op = commands_op(call->parsed.id),
-                              .client = call->parsed.client,
-                              .asker = call->req.client};
+    struct control_req req = {.op = commands_op(call->parsed.id), .asker = call->req.client};
     (void)str_copy(req.database, sizeof req.database, call->parsed.database);
     control_run(call->proxy->control, &req, commands_on_result, call);
 }
@@ -353,7 +350,7 @@ void commands_dashboard(struct console_call *call)
     struct err e = {};
     strbuf_init(&link, link_text, sizeof link_text);
     strbuf_init(&advice, advice_text, sizeof advice_text);
-    if (call->console->link(call->proxy, &link, &advice, &e) != 0) {
+    if (call->console->hooks->link(call->proxy, &link, &advice, &e) != 0) {
         commands_on_result(call, &e);
         return;
     }

@@ -9,8 +9,10 @@
 #include "replication/service/status.h"
 #include "proxy/context/proxy.h"
 #include "proxy/core/version.h"
+#include "activity.h"
 #include "averages.h"
 #include "bouncer.h"
+#include "client_orders.h"
 #include "commands.h"
 #include "console_call.h"
 #include "explain_login.h"
@@ -100,6 +102,9 @@ static const struct handler {
     enum stats_table from;
     int n_keys;
     struct table *(*answer)(const struct console_call *call, struct table *t);
+    /* Another member may ask for this one's part, as it may of a command with OF ALL MEMBERS. A
+     * table of the workers is then always that of all members. */
+    bool spans_members;
 } handlers[CONSOLE_ID_NR] = {
     [CONSOLE_SHOW_HELP] = {.run = show_help},
     [CONSOLE_SHOW_CLUSTERS] = {.run = show_clusters},
@@ -109,6 +114,8 @@ static const struct handler {
     [CONSOLE_SHOW_SITES] = {.status = status_sites},
     [CONSOLE_SHOW_SLOTS] = {.status = status_slots},
     [CONSOLE_SHOW_MEMBERS] = {.status = status_members},
+    [CONSOLE_SHOW_ACTIVITY] = {.run = activity_show, .spans_members = true},
+    [CONSOLE_SHOW_CHANGES] = {.run = show_changes, .spans_members = true},
     [CONSOLE_SHOW_EVENTS] = {.status = status_events},
     [CONSOLE_SHOW_FAILOVER] = {.status = status_failover},
     [CONSOLE_SHOW_FAILED_CHECKS] = {.run = show_failed_checks},
@@ -126,7 +133,7 @@ static const struct handler {
     [CONSOLE_SHOW_PRIMARY_READS] = {.from = STATS_REASONS,
                                     .n_keys = 5,
                                     .answer = read_reason_answer},
-    [CONSOLE_SHOW_RULES] = {.run = rule_counts_show},
+    [CONSOLE_SHOW_RULES] = {.from = STATS_RULES, .n_keys = 1, .answer = rule_counts_answer},
     [CONSOLE_SHOW_USERS] = {.from = STATS_POOLS, .answer = bouncer_users},
     [CONSOLE_SHOW_SOCKETS] = {.from = STATS_SOCKETS},
     [CONSOLE_SHOW_ACTIVE_SOCKETS] = {.from = STATS_SOCKETS, .answer = bouncer_active_sockets},
@@ -137,7 +144,8 @@ static const struct handler {
     [CONSOLE_SHOW_PEER_POOLS] = {.run = bouncer_nothing},
     [CONSOLE_SHOW_STATEMENTS] = {.from = STATS_STATEMENTS,
                                  .n_keys = 4,
-                                 .answer = traffic_statements},
+                                 .answer = traffic_statements,
+                                 .spans_members = true},
     [CONSOLE_SHOW_STATS_USERS] = {.from = STATS_USERS, .n_keys = 2},
     [CONSOLE_SHOW_DATABASES] = {.from = STATS_POOLS, .n_keys = 1, .answer = traffic_databases},
     [CONSOLE_SHOW_LISTS] = {.from = STATS_POOLS, .n_keys = 2, .answer = traffic_lists},
@@ -171,7 +179,8 @@ static const struct handler {
     [CONSOLE_DISABLE] = {.run = commands_control},
     [CONSOLE_ENABLE] = {.run = commands_control},
     [CONSOLE_KILL] = {.run = commands_control},
-    [CONSOLE_KILL_CLIENT] = {.run = commands_control},
+    [CONSOLE_CANCEL_CLIENT] = {.run = client_orders_run, .spans_members = true},
+    [CONSOLE_KILL_CLIENT] = {.run = client_orders_run, .spans_members = true},
     [CONSOLE_SHUTDOWN] = {.run = commands_shutdown},
     [CONSOLE_RESTART] = {.run = commands_restart},
     [CONSOLE_DASHBOARD] = {.run = commands_dashboard},
@@ -192,23 +201,67 @@ static const struct handler {
     [CONSOLE_ROLLBACK] = {.run = console_noise_tag},
 };
 
+/* ---- Tables of the workers ---------------------------------------------------------------------------------------- */
+
+static void answer_with_rows(struct console_call *call)
+{
+    const struct handler *h = &handlers[call->parsed.id];
+    struct table *t = call->rows;
+    const bool truncated = t && table_truncated(t);
+    if (t && h->n_keys) {
+        t = merge_rows(t, h->n_keys);
+        table_free(call->rows);
+    }
+    struct table *answer = t && h->answer && !call->req.for_member ? h->answer(call, t) : t;
+    if (answer != t)
+        table_free(t);
+    if (answer && truncated)
+        table_truncate(answer);
+    console_answer_rows(call, answer, "SHOW");
+}
+
+static void on_member_rows(void *arg, const char *member, const struct table *rows)
+{
+    struct console_call *call = arg;
+    (void)member;
+    if (call->rows)
+        table_append(call->rows, rows);
+}
+
+static void on_members_done(void *arg, const char *silent)
+{
+    console_call_note_silent(arg, silent);
+    answer_with_rows(arg);
+}
+
 static void on_worker_rows(void *arg, struct table *t)
 {
     struct console_call *call = arg;
-    const struct handler *h = &handlers[call->parsed.id];
-    if (t && h->n_keys) {
-        struct table *merged = merge_rows(t, h->n_keys);
-        table_free(t);
-        t = merged;
-    }
-    struct table *answer = t && h->answer ? h->answer(call, t) : t;
-    if (answer != t)
-        table_free(t);
-    console_answer_rows(call, answer, "SHOW");
+    const bool of_all = call->parsed.all_members || handlers[call->parsed.id].spans_members;
+    call->rows = t;
+    if (of_all && !call->req.for_member)
+        other_members_ask(call->proxy,
+                          &(struct other_members_question){.text = call->command->words,
+                                                           .on_rows = on_member_rows,
+                                                           .done = on_members_done,
+                                                           .arg = call});
+    else
+        answer_with_rows(call);
+}
+
+/* ---- Running ------------------------------------------------------------------------------------------------------ */
+
+/* A member's secret opens no more than the members need of each other. */
+static bool is_for_members(const struct console_call *call)
+{
+    return (handlers[call->parsed.id].spans_members || call->command->args == CONSOLE_ARGS_ALL) &&
+           !*call->parsed.node;
 }
 
 static bool console_allowed(const struct console_call *call)
 {
+    if (call->req.for_member)
+        return is_for_members(call);
     switch (call->command->access) {
     case CONSOLE_NOISE:
         return true;
@@ -234,9 +287,9 @@ static void console_refuse(struct console_call *call)
                              : "The role must be listed in admin.admin_users.");
 }
 
-void console_set_link(struct console *c, console_link_fn link)
+void console_set_hooks(struct console *c, const struct console_hooks *hooks)
 {
-    c->link = link;
+    c->hooks = hooks;
 }
 
 void console_run(struct console *c, const struct console_req *req)
@@ -275,7 +328,7 @@ void console_run(struct console *c, const struct console_req *req)
         console_answer_tag(call, call->command->words);
         return;
     }
-    if (call->command->access == CONSOLE_CHANGE)
+    if (call->command->access == CONSOLE_CHANGE && !call->parsed.dry_run)
         LOG_AT(LOG_NOTICE, "console.command",
                LOG_KV({"user", call->req.user}, {"command", call->command->words},
                       {"node", *call->parsed.node ? call->parsed.node : NULL}),

@@ -23,6 +23,8 @@ struct table;
 struct console_result {
     const struct errresp *err; /* NULL: it succeeded */
     const struct table *table; /* NULL: there are no rows */
+    /* The members and nodes whose part the rows lack, as in other_members.h; may be NULL. */
+    const char *silent;
 };
 
 /* Texts are copied by console_run. */
@@ -35,6 +37,8 @@ struct console_req {
     uint64_t client; /* its serial */
     bool admin;      /* may change things */
     bool stats;      /* may look */
+    /* Another member asks for this one's part of an answer, and may ask for nothing else. */
+    bool for_member;
     enum answer_form form;
     void *arg;
     /* Once, on the manager's thread, perhaps before console_run returns. Takes the bytes (free). bytes is NULL without memory: then the connection must be closed. */
@@ -47,11 +51,15 @@ struct console_req {
 struct console *console_new(struct proxy *p, const struct daemon_ops *daemon) MUST_CHECK;
 void console_free(struct console *c); /* no call may be under way */
 
-/* Appends the link to the dashboard, and advice on its use, which may be empty. */
-typedef int (*console_link_fn)(struct proxy *p, struct strbuf *link, struct strbuf *advice,
-                               struct err *e);
-/* Names the function that answers DASHBOARD. HTTP calls this once, before any command runs. */
-void console_set_link(struct console *c, console_link_fn link);
+/* What the console needs of HTTP. */
+struct console_hooks {
+    /* Appends the link to the dashboard, and advice on its use, which may be empty. */
+    int (*link)(struct proxy *p, struct strbuf *link, struct strbuf *advice, struct err *e);
+    /* Returns this member's part of the charts (owned), or NULL without memory. */
+    struct table *(*history)(struct proxy *p);
+};
+/* Borrows the hooks for good. HTTP calls this once, before any command runs. */
+void console_set_hooks(struct console *c, const struct console_hooks *hooks);
 
 void console_run(struct console *c, const struct console_req *req);
 

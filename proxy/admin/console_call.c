@@ -1,5 +1,6 @@
 #include "console_call.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -28,6 +29,12 @@ struct console_call *console_call_new(struct console *c, const struct console_re
     return call;
 }
 
+void console_call_note_silent(struct console_call *call, const char *who)
+{
+    const size_t n = strlen(call->silent);
+    snprintf(call->silent + n, sizeof(call->silent) - n, "%s%s", n && *who ? ", " : "", who);
+}
+
 /* The one place where a call ends. */
 static void console_end(struct console_call *call)
 {
@@ -51,7 +58,9 @@ static bool console_hand_over(struct console_call *call, const struct errresp *e
     if (!call->req.result)
         return false;
     /* The texts of err may belong to the call. */
-    call->req.result(call->req.arg, &(struct console_result){.err = err, .table = t});
+    const char *silent = *call->silent ? call->silent : NULL;
+    call->req.result(call->req.arg,
+                     &(struct console_result){.err = err, .table = t, .silent = silent});
     console_end(call);
     return true;
 }
@@ -64,7 +73,7 @@ void console_answer_rows(struct console_call *call, struct table *t, const char 
     }
     size_t n = 0;
     if (!console_hand_over(call, NULL, t)) {
-        uint8_t *bytes = answer_table(t, tag, call->req.form, &n);
+        uint8_t *bytes = answer_partial_table(t, call->silent, tag, call->req.form, &n);
         console_finish(call, bytes, n);
     }
     table_free(t);

@@ -6,11 +6,12 @@
 #include "replication/conf/repl_conf.h"
 #include "averages.h"
 #include "console.h"
+#include "other_members.h"
 
 struct console {
     struct proxy *proxy;
     const struct daemon_ops *daemon;
-    console_link_fn link;
+    const struct console_hooks *hooks;
     /* The number of calls without an answer. */
     uint32_t calls;
     struct averages averages;
@@ -27,10 +28,18 @@ struct console_call {
     const struct console_command *command;
     /* The settings that RELOAD has left at their old value. */
     char needs_restart[256];
+    /* While other members are asked: the rows so far, which are owned, and who has not answered. */
+    struct table *rows;
+    char silent[SILENT_TEXT_MAX];
+    /* Why another member has not carried out an order. */
+    struct err refusal;
 };
 
 /* Returns a call with copies of the request's texts, or NULL without memory. */
 struct console_call *console_call_new(struct console *c, const struct console_req *req) MUST_CHECK;
+
+/* Adds to call->silent, for a warning beside the rows. `who` may be empty. */
+void console_call_note_silent(struct console_call *call, const char *who);
 
 /* Answers with rows. Takes t; NULL gives the error "out of memory". */
 void console_answer_rows(struct console_call *call, struct table *t, const char *tag);

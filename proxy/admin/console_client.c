@@ -7,6 +7,8 @@
 #include "proxy/context/note.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/own/own_answers.h"
+#include "proxy/client/request/member_reply.h"
+#include "proxy/client/request/members.h"
 #include "proxy/context/worker.h"
 #include "proxy/wire/decode.h"
 #include "proxy/wire/errresp.h"
@@ -16,6 +18,7 @@
 #include "commands.h"
 #include "control.h"
 #include "extended.h"
+#include "other_members.h"
 
 enum { COMMAND_MAX = 64 * 1024 };
 
@@ -195,5 +198,61 @@ static void on_close(struct client *c)
     c->console.extended = NULL;
 }
 
+/* Another member's question goes to the manager, and returns with the reply. */
+struct question {
+    struct loop_msg msg;
+    struct worker *w;
+    uint32_t slot;
+    uint64_t serial;
+    char text[MEMBERS_QUESTION_MAX];
+    struct crypto_key reply_key;
+    uint8_t *reply;
+    size_t n;
+};
+
+/* The other member closes the connection when it has the whole reply. */
+static void on_reply(struct loop_msg *m, struct loop *on)
+{
+    struct question *q = CONTAINER_OF(m, struct question, msg);
+    struct client *c = client_find(on->data, q->slot, q->serial);
+    if (c && q->reply)
+        stream_send(&c->st, q->reply, q->n);
+    else if (c)
+        client_close(c, "no reply for another member");
+    free(q->reply);
+    free(q);
+}
+
+static void post_reply(void *arg, const struct table *reply)
+{
+    struct question *q = arg;
+    q->reply = reply ? member_reply_write(&q->reply_key, reply, &q->n) : NULL;
+    crypto_wipe(&q->reply_key, sizeof(q->reply_key));
+    q->msg.run = on_reply;
+    loop_post(&q->w->loop, &q->msg);
+}
+
+static void on_question_at_manager(struct loop_msg *m, struct loop *on)
+{
+    struct question *q = CONTAINER_OF(m, struct question, msg);
+    other_members_answer(on->data, q->text, post_reply, q);
+}
+
+static void on_question(struct client *c, const char *text, const struct crypto_key *reply_key)
+{
+    struct question *q = malloc(sizeof(*q));
+    if (!q) {
+        client_close(c, "no memory for the question of another member");
+        return;
+    }
+    *q = (struct question){.msg.run = on_question_at_manager,
+                           .w = c->w,
+                           .slot = c->links.slot,
+                           .serial = c->session.serial,
+                           .reply_key = *reply_key};
+    (void)str_copy(q->text, sizeof(q->text), text);
+    loop_post(&c->w->proxy->loop, &q->msg);
+}
+
 const struct console_ops console_client_ops = {
-    .process = on_process, .cancel = on_cancel, .close = on_close};
+    .process = on_process, .cancel = on_cancel, .close = on_close, .question = on_question};

@@ -205,6 +205,8 @@ static int parse_change_args(const char **p, struct console_parsed *out, struct 
     for (int rc = 0;;) {
         if (!*out->node && out->id != CONSOLE_ROLL && accept(p, "TO"))
             rc = parse_name(p, "node", out->node, e);
+        else if (!*out->from && out->id != CONSOLE_ROLL && accept(p, "FROM"))
+            rc = parse_name(p, "node", out->from, e);
         else if (!*out->cluster && accept(p, "CLUSTER"))
             rc = parse_name(p, "cluster", out->cluster, e);
         else if (!*out->literal && out->id == CONSOLE_SWITCHOVER && accept(p, "AT"))
@@ -321,16 +323,26 @@ static int parse_databases(const char **p, struct console_parsed *out, struct er
     return *at && *at != ';' ? parse_name(p, "database", out->database, e) : 0;
 }
 
+int console_parse_client(const char *text, struct console_parsed *out, struct err *e)
+{
+    size_t digits_at = strlen(text);
+    while (digits_at > 0 && str_is_digit(text[digits_at - 1]))
+        digits_at--;
+    const struct slice place = {text, digits_at ? digits_at - 1 : 0};
+    const bool is_named = place.n > 0 && strchr(":/", text[place.n]);
+    if (!str_to_u64(text + digits_at, &out->client) || (digits_at > 0 && !is_named) ||
+        !slice_copy(out->node, sizeof out->node, place))
+        return err_set(e, ERR_INVALID, "\"%.40s\" is not the id of a client", text);
+    out->direct = is_named && text[place.n] == '/';
+    return 0;
+}
+
 static int parse_client(const char **p, struct console_parsed *out, struct err *e)
 {
     struct token t;
-    int64_t id;
     if (!token_next(p, &t, e))
         return e->code ? e->code : err_set(e, ERR_INVALID, "the id of a client is missing");
-    if (!str_to_i64(t.text, &id) || id < 0)
-        return err_set(e, ERR_INVALID, "\"%.40s\" is not the id of a client", t.text);
-    out->client = (uint64_t)id;
-    return 0;
+    return console_parse_client(t.text, out, e);
 }
 
 static int parse_args(const char **p, struct console_parsed *out, struct err *e)
@@ -364,6 +376,9 @@ static int parse_args(const char **p, struct console_parsed *out, struct err *e)
         return parse_name(p, "database", out->database, e);
     case CONSOLE_ARGS_CLIENT:
         return parse_client(p, out, e);
+    case CONSOLE_ARGS_ALL:
+        out->all_members = accept_words(p, "OF ALL MEMBERS");
+        return 0;
     }
     BUG("argument kind without a parser");
 }

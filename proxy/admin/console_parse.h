@@ -18,17 +18,18 @@ enum console_access {
 
 enum console_args_kind {
     CONSOLE_ARGS_NONE = 1,
-    CONSOLE_ARGS_ANY,     /* not looked at */
-    CONSOLE_ARGS_NODE,    /* node [CLUSTER name]; ADOPT: [DRY RUN]; REBUILD: [IN PLACE] [WAIT] */
-    CONSOLE_ARGS_CLUSTER, /* [CLUSTER name] */
-    CONSOLE_ARGS_CHANGE, /* [TO node] [CLUSTER name] [AT time] [DRY RUN] [ACCEPT DATA LOSS [FORCE]] */
+    CONSOLE_ARGS_ANY,       /* not looked at */
+    CONSOLE_ARGS_NODE,      /* node [CLUSTER name]; ADOPT: [DRY RUN]; REBUILD: [IN PLACE] [WAIT] */
+    CONSOLE_ARGS_CLUSTER,   /* [CLUSTER name] */
+    CONSOLE_ARGS_CHANGE,    /* the options of SWITCHOVER, FAILOVER or ROLL */
     CONSOLE_ARGS_ON_OFF,    /* ON|OFF [CLUSTER name] */
     CONSOLE_ARGS_ROUTE,     /* [(DATABASE name [, USER name])] sql */
     CONSOLE_ARGS_LOGIN,     /* (USER name [, DATABASE name] ...) */
     CONSOLE_ARGS_LITERAL,   /* a number or string */
     CONSOLE_ARGS_DATABASES, /* [database] */
     CONSOLE_ARGS_DATABASE,  /* database */
-    CONSOLE_ARGS_CLIENT,    /* the id of a client */
+    CONSOLE_ARGS_CLIENT,    /* a client, as console_parse_client() reads it */
+    CONSOLE_ARGS_ALL,       /* [OF ALL MEMBERS] */
     CONSOLE_ARGS_MEMBER,    /* name [CLUSTER name]; the name goes into `node` */
     CONSOLE_ARGS_SITE,      /* name [CLUSTER name] [DRY RUN]; the name goes into `node` */
 };
@@ -38,29 +39,39 @@ enum console_args_kind {
     X(SHOW_HELP, "SHOW HELP", "", LOOK, NONE, "this list")                                         \
     X(SHOW_CLUSTERS, "SHOW CLUSTERS", "", LOOK, NONE, "primary, epoch and mode of each cluster")   \
     X(SHOW_TOPOLOGY, "SHOW TOPOLOGY", "", LOOK, NONE, "the same")                                  \
-    X(SHOW_NODES, "SHOW NODES", "", LOOK, NONE, "role, state and lag of each node")                \
+    X(SHOW_NODES, "SHOW NODES", "[OF ALL MEMBERS]", LOOK, ALL, "role, state and lag of each node") \
     X(SHOW_LAG, "SHOW LAG", "", LOOK, NONE, "may each replica be read from, and why not")          \
     X(SHOW_SITES, "SHOW SITES", "", LOOK, NONE, "sites, and what each standby site lacks")         \
     X(SHOW_SLOTS, "SHOW SLOTS", "", LOOK, NONE, "replication slots, and the WAL that each keeps")  \
     X(SHOW_MEMBERS, "SHOW MEMBERS", "", LOOK, NONE, "the members of each cluster, and its leader") \
+    X(SHOW_ACTIVITY, "SHOW ACTIVITY", "", LOOK, NONE,                                              \
+      "what runs or waits now on all members, and who blocks it")                                  \
+    X(SHOW_CHANGES, "SHOW CHANGES", "", LOOK, NONE,                                                \
+      "the latest changes of the primary, newest last")                                            \
     X(SHOW_EVENTS, "SHOW EVENTS", "", LOOK, NONE, "the latest events, newest last")                \
     X(SHOW_FAILOVER, "SHOW FAILOVER", "", LOOK, NONE, "state of the running or last failover")     \
     X(SHOW_FAILED_CHECKS, "SHOW FAILED_CHECKS", "", LOOK, NONE, "background queries that fail")    \
-    X(SHOW_POOLS, "SHOW POOLS", "", LOOK, NONE, "clients and servers of each database and user")   \
+    X(SHOW_POOLS, "SHOW POOLS", "[OF ALL MEMBERS]", LOOK, ALL,                                     \
+      "clients and servers of each database and user")                                             \
     X(SHOW_STATS, "SHOW STATS", "", LOOK, NONE, "totals and averages of each database")            \
     X(SHOW_STATS_TOTALS, "SHOW STATS_TOTALS", "", LOOK, NONE, "the totals alone")                  \
     X(SHOW_STATS_AVERAGES, "SHOW STATS_AVERAGES", "", LOOK, NONE, "the averages alone")            \
     X(SHOW_TOTALS, "SHOW TOTALS", "", LOOK, NONE, "the totals of all databases, one row each")     \
-    X(SHOW_STATS_USERS, "SHOW STATS_USERS", "", LOOK, NONE, "totals of each database and user")    \
+    X(SHOW_STATS_USERS, "SHOW STATS_USERS", "[OF ALL MEMBERS]", LOOK, ALL,                         \
+      "totals of each database and user")                                                          \
     X(SHOW_STATEMENTS, "SHOW STATEMENTS", "", LOOK, NONE,                                          \
       "what statements cost, without their values")                                                \
     X(SHOW_CLIENTS, "SHOW CLIENTS", "", LOOK, NONE, "client connections")                          \
     X(SHOW_PINS, "SHOW PINS", "", LOOK, NONE, "clients bound to one server, and why")              \
     X(SHOW_SERVERS, "SHOW SERVERS", "", LOOK, NONE, "server connections")                          \
-    X(SHOW_ROUTES, "SHOW ROUTES", "", LOOK, NONE, "how often each reason decided a route")         \
-    X(SHOW_READS, "SHOW READS", "", LOOK, NONE, "the share of reads that replicas serve")          \
-    X(SHOW_PRIMARY_READS, "SHOW PRIMARY_READS", "", LOOK, NONE, "what keeps reads on the primary") \
-    X(SHOW_RULES, "SHOW RULES", "", LOOK, NONE, "routing rules in their order, with counts")       \
+    X(SHOW_ROUTES, "SHOW ROUTES", "[OF ALL MEMBERS]", LOOK, ALL,                                   \
+      "how often each reason decided a route")                                                     \
+    X(SHOW_READS, "SHOW READS", "[OF ALL MEMBERS]", LOOK, ALL,                                     \
+      "the share of reads that replicas serve")                                                    \
+    X(SHOW_PRIMARY_READS, "SHOW PRIMARY_READS", "[OF ALL MEMBERS]", LOOK, ALL,                     \
+      "what keeps reads on the primary")                                                           \
+    X(SHOW_RULES, "SHOW RULES", "[OF ALL MEMBERS]", LOOK, ALL,                                     \
+      "routing rules in their order, with counts")                                                 \
     X(SHOW_DATABASES, "SHOW DATABASES", "", LOOK, NONE, "databases in use")                        \
     X(SHOW_USERS, "SHOW USERS", "", LOOK, NONE, "connections and limits of each user")             \
     X(SHOW_SOCKETS, "SHOW SOCKETS", "", LOOK, NONE,                                                \
@@ -88,10 +99,12 @@ enum console_args_kind {
       INSPECT, LOGIN, "which rule decides about a login")                                          \
     X(DASHBOARD, "DASHBOARD", "", INSPECT, NONE, "a link to the dashboard that can only read")     \
     X(RELOAD, "RELOAD", "", CHANGE, NONE, "read the configuration again")                          \
-    X(SWITCHOVER, "SWITCHOVER", "[CLUSTER name] [TO node] [AT time] [ACCEPT DATA LOSS] [DRY RUN]", \
-      CHANGE, CHANGE, "make another node the primary, planned")                                    \
-    X(FAILOVER, "FAILOVER", "[CLUSTER name] [TO node] [ACCEPT DATA LOSS [FORCE]] [DRY RUN]",       \
-      CHANGE, CHANGE, "promote a replica although the primary is gone")                            \
+    X(SWITCHOVER, "SWITCHOVER",                                                                    \
+      "[CLUSTER name] [FROM node] [TO node] [AT time] [ACCEPT DATA LOSS] [DRY RUN]", CHANGE,       \
+      CHANGE, "make another node the primary, planned")                                            \
+    X(FAILOVER, "FAILOVER",                                                                        \
+      "[CLUSTER name] [FROM node] [TO node] [ACCEPT DATA LOSS [FORCE]] [DRY RUN]", CHANGE, CHANGE, \
+      "promote a replica although the primary is gone")                                            \
     X(ROLL, "ROLL", "[CLUSTER name] [DRY RUN]", CHANGE, CHANGE, "restart all nodes in turn")       \
     X(CANCEL, "CANCEL", "[CLUSTER name]", CHANGE, CLUSTER,                                         \
       "cancel a planned switchover, one that has not promoted yet, a roll or a rebuild")           \
@@ -126,8 +139,10 @@ enum console_args_kind {
     X(ENABLE, "ENABLE", "database", CHANGE, DATABASE, "undo DISABLE")                              \
     X(KILL, "KILL", "[database]", CHANGE, DATABASES,                                               \
       "close all clients and servers at once, and PAUSE")                                          \
-    X(KILL_CLIENT, "KILL_CLIENT", "id", CHANGE, CLIENT,                                            \
-      "close one client (id of SHOW CLIENTS) and its server")                                      \
+    X(CANCEL_CLIENT, "CANCEL_CLIENT", "client", CHANGE, CLIENT,                                    \
+      "cancel the statement of a client of SHOW ACTIVITY")                                         \
+    X(KILL_CLIENT, "KILL_CLIENT", "client", CHANGE, CLIENT,                                        \
+      "close a client of SHOW ACTIVITY, or an id of SHOW CLIENTS, and its server")                 \
     X(SHUTDOWN, "SHUTDOWN", "", CHANGE, NONE, "stop the daemon")                                   \
     X(RESTART, "RESTART", "", CHANGE, NONE,                                                        \
       "start a new process that takes over; TLS and pinned clients must connect again")            \
@@ -169,19 +184,26 @@ struct console_command {
 /* Parsed command. `sql` borrows from the text. */
 struct console_parsed {
     enum console_id id;
-    char node[CONSOLE_NAME_MAX], cluster[CONSOLE_NAME_MAX];
+    char node[CONSOLE_NAME_MAX], cluster[CONSOLE_NAME_MAX], from[CONSOLE_NAME_MAX];
     char database[CONSOLE_NAME_MAX], user[CONSOLE_NAME_MAX];
     char application[CONSOLE_NAME_MAX], address[CONSOLE_NAME_MAX], listener[CONSOLE_NAME_MAX];
     char floor[CONSOLE_NAME_MAX];      /* of EXPLAIN ROUTE */
     char literal[CONSOLE_LITERAL_MAX]; /* of SELECT; time of AT */
     bool dry_run, accept_data_loss, force, on, wait, in_place;
     bool tls, replication; /* of EXPLAIN LOGIN */
-    uint64_t client;       /* of KILL_CLIENT */
+    bool all_members;
+    /* A client's id. `node` is then its member, or empty for this one. If `direct` is set, they are
+     * the process id and the node of a session that bypasses tanist. */
+    uint64_t client;
+    bool direct;
     const char *sql; /* of EXPLAIN ROUTE; what follows SET and other commands with any arguments */
 };
 
 /* Never NULL for an id between 1 and CONSOLE_ID_NR - 1. */
 const struct console_command *console_command(enum console_id id);
+
+/* Reads ID, MEMBER:ID or NODE/PID into out's client, node and direct. Returns 0 or ERR_INVALID. */
+int console_parse_client(const char *text, struct console_parsed *out, struct err *e) MUST_CHECK;
 
 /* 0, or ERR_INVALID with what is wrong; then *usage is the usage of the command that was meant, or NULL if it was not
  * recognised. */

@@ -8,6 +8,7 @@
 #include "replication/base/str.h"
 #include "replication/manager.h"
 #include "proxy/client/own/own_answers.h"
+#include "proxy/client/request/cancel_request.h"
 #include "proxy/pool/cancel.h"
 #include "proxy/metadata/catalogs.h"
 #include "proxy/client/state/client.h"
@@ -157,16 +158,29 @@ static void kill_servers(struct pool *p)
         server_close(s, "KILL");
 }
 
-static bool kill_one(struct worker *w, uint64_t id)
+static bool is_for_one_client(const struct control_req *r)
+{
+    return r->op == CONTROL_KILL_CLIENT || r->op == CONTROL_CANCEL_CLIENT;
+}
+
+/* Only one worker has the client, so the sum of all workers' outcomes is one of these. */
+enum client_outcome { CLIENT_IS_UNKNOWN = 0, CLIENT_WAS_HIT, CLIENT_RUNS_NOTHING };
+
+static enum client_outcome order_one(struct worker *w, const struct control_req *r)
 {
     for (uint32_t i = 0; i < w->clients.n_slots; i++) {
         struct client *c = w->clients.slots[i];
-        if (!c || c->session.serial != id)
+        if (!c || c->session.serial != r->client)
             continue;
-        kill_client(c);
-        return true;
+        if (r->op == CONTROL_KILL_CLIENT)
+            kill_client(c);
+        else if (c->state == CLIENT_READY && c->phase == PHASE_IDLE)
+            return CLIENT_RUNS_NOTHING;
+        else
+            cancel_client(c);
+        return CLIENT_WAS_HIT;
     }
-    return false;
+    return CLIENT_IS_UNKNOWN;
 }
 
 static long count_left(const struct control_req *r, const struct pool *p)
@@ -209,11 +223,11 @@ static void on_order(struct loop_msg *m, struct loop *on)
             control_apply(&w->control, g);
         if (r->op == CONTROL_KILL)
             kill_clients(w, r);
-        if (r->op == CONTROL_KILL_CLIENT)
-            k->left = kill_one(w, r->client);
+        if (is_for_one_client(r))
+            k->left = order_one(w, r);
     }
     GROUPS_FOR_EACH (g, w) {
-        if (!meant(r, g) || r->op == CONTROL_KILL_CLIENT)
+        if (!meant(r, g) || is_for_one_client(r))
             continue;
         if (!k->counting)
             apply_to_group(k, g);
@@ -311,9 +325,11 @@ static void consider(struct order *o)
         finish(o, &e);
         return;
     }
-    if (o->req.op == CONTROL_KILL_CLIENT) {
-        if (o->left == 0)
+    if (is_for_one_client(&o->req)) {
+        if (o->left == CLIENT_IS_UNKNOWN)
             err_set(&e, ERR_NOTFOUND, "there is no client with this id");
+        else if (o->left == CLIENT_RUNS_NOTHING)
+            err_set(&e, ERR_STATE, CONTROL_NOTHING_TO_CANCEL);
         finish(o, &e);
         return;
     }

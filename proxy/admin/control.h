@@ -27,13 +27,16 @@ enum control_op {
     CONTROL_ENABLE,
     CONTROL_KILL,
     CONTROL_KILL_CLIENT,
+    CONTROL_CANCEL_CLIENT,
     CONTROL_WAIT_CLOSE,
 };
+
+#define CONTROL_NOTHING_TO_CANCEL "this client runs no statement; to release its locks, end it"
 
 struct control_req {
     enum control_op op;
     char database[CONF_NAME_MAX]; /* as clients call it; empty: all */
-    uint64_t client;              /* of KILL_CLIENT: the id that SHOW CLIENTS shows */
+    uint64_t client;              /* of an order for one client: the id that SHOW CLIENTS shows */
     uint64_t asker;               /* the serial of the console's client */
 };
 

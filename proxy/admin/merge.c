@@ -26,7 +26,7 @@ static const struct merge_rule rules[] = {
     {"database", MERGE_FIRST, NULL}, {"user", MERGE_FIRST, NULL},
     {"name", MERGE_FIRST, NULL},     {"longest_us", MERGE_MAX, NULL},
     {"id", MERGE_FIRST, NULL},       {"key", MERGE_FIRST, NULL},
-    {"object", MERGE_FIRST, NULL},
+    {"object", MERGE_FIRST, NULL},   {"lag_ms", MERGE_MAX, NULL},
 };
 
 static const struct merge_rule *merge_rule_of(const char *column)

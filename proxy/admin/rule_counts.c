@@ -11,13 +11,11 @@
 #include "console_call.h"
 #include "proxy/pool/rule_state.h"
 
-#define COUNTER_COLUMNS \
-    "requests", "primary", "refused", "waited", "rejected", "timeouts", "in_flight", "waiting"
-
 enum { N_COUNTERS = RULE_COUNTER_NR + 1 };
 
-static const char *const worker_columns[] = {"rule", COUNTER_COLUMNS};
-static const char *const columns[] = {"rule", "matches", "actions", COUNTER_COLUMNS, "shadowed_by"};
+static const char *const worker_columns[] = {"rule", RULE_COUNTS_COLUMNS};
+static const char *const columns[] = {"rule", "matches", "actions", RULE_COUNTS_COLUMNS,
+                                      "shadowed_by"};
 static_assert(ARRAY_LEN(worker_columns) == 1 + N_COUNTERS, "a column for each counter");
 
 struct request {
@@ -26,7 +24,7 @@ struct request {
     void *arg;
 };
 
-static void worker_rows(struct worker *w, struct table *t)
+void rule_counts_rows(struct worker *w, struct table *t)
 {
     for (int i = 0; i < w->conf->rules.n; i++) {
         const struct rule_state *s = w->rules.by_index[i];
@@ -86,15 +84,11 @@ void rule_counts_gather(struct proxy *p, void (*done)(void *arg, struct table *t
         return;
     }
     *r = (struct request){.proxy = p, .done = done, .arg = arg};
-    proxy_gather(p, worker_columns, (int)ARRAY_LEN(worker_columns), worker_rows, on_gathered, r);
+    proxy_gather(p, worker_columns, (int)ARRAY_LEN(worker_columns), rule_counts_rows, on_gathered,
+                 r);
 }
 
-static void on_table(void *arg, struct table *t)
+struct table *rule_counts_answer(const struct console_call *call, struct table *t)
 {
-    console_answer_rows(arg, t, "SHOW");
-}
-
-void rule_counts_show(struct console_call *call)
-{
-    rule_counts_gather(call->proxy, on_table, call);
+    return sum_rows(call->proxy->conf, t);
 }

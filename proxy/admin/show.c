@@ -43,6 +43,32 @@ void show_clusters(struct console_call *call)
     console_answer_rows(call, show_cluster_rows(call->proxy), tag);
 }
 
+static void on_change_records(void *arg, const char *member, const struct table *rows)
+{
+    const struct console_call *call = arg;
+    (void)member;
+    status_learn_changes(call->proxy->manager, rows);
+}
+
+static void on_changes_learned(void *arg, const char *silent)
+{
+    struct console_call *call = arg;
+    console_call_note_silent(call, silent);
+    console_answer_rows(call, status_changes(call->proxy->manager), tag);
+}
+
+void show_changes(struct console_call *call)
+{
+    if (call->req.for_member)
+        console_answer_rows(call, status_change_records(call->proxy->manager), tag);
+    else
+        other_members_ask(call->proxy,
+                          &(struct other_members_question){.text = call->command->words,
+                                                           .on_rows = on_change_records,
+                                                           .done = on_changes_learned,
+                                                           .arg = call});
+}
+
 void show_failed_checks(struct console_call *call)
 {
     console_answer_rows(call, failed_checks_table(call->proxy), tag);

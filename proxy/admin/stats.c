@@ -12,6 +12,7 @@
 #include "proxy/context/worker.h"
 #include "proxy/client/request/wait_reasons.h"
 #include "read_share.h"
+#include "rule_counts.h"
 
 #define COLS(name, ...) static const char *const stats_cols_##name[] = {__VA_ARGS__}
 
@@ -47,6 +48,7 @@ COLS(nodes, "cluster", "node", "reads", "writes", "in_flight", "servers", "conne
 COLS(routes, "reason", "count", "meaning");
 COLS(reads, READ_SHARE_COLUMNS);
 COLS(reasons, READ_REASON_COLUMNS);
+COLS(rules, "rule", RULE_COUNTS_COLUMNS);
 COLS(traffic, "cluster", "reads", "writes", "queries", "query_time", "waiting");
 COLS(memory, "name", "size", "used", "free", "memtotal");
 COLS(times, "name", "sum", "0", "1", "2", "3", "4", "5", "6", "7", "8", "9", "10", "11", "12", "13",
@@ -231,7 +233,7 @@ static void cells_time(struct table *t, usec_t at, usec_t now)
     table_cell_time(t, clock_wall() - (now - at));
 }
 
-static void cells_address(struct table *t, const char *peer)
+void stats_address_cells(struct table *t, const char *peer)
 {
     char addr[64];
     str_copy(addr, sizeof(addr), peer);
@@ -247,7 +249,7 @@ static void cells_local(struct table *t, const struct stream *st)
 {
     char name[64];
     stream_name(st->fd, true, name, sizeof(name));
-    cells_address(t, name);
+    stats_address_cells(t, name);
 }
 
 static const struct server *server_of(const struct client *c)
@@ -264,7 +266,7 @@ static void cells_client(struct worker *w, struct table *t, const struct client 
     table_cell(t, c->id.database);
     table_cell(t, relay_kind_name((enum relay_kind)c->id.replication));
     table_cell(t, client_state_name(c));
-    cells_address(t, c->id.peer);
+    stats_address_cells(t, c->id.peer);
     cells_local(t, &c->st);
     cells_time(t, c->id.connected_at, now);
     cells_time(t, c->activity.request_at, now);
@@ -563,6 +565,7 @@ void stats_gather(struct proxy *p, enum stats_table which, void (*done)(void *ar
         [STATS_READS] = {stats_cols_reads, (int)ARRAY_LEN(stats_cols_reads), read_share_rows},
         [STATS_REASONS] = {stats_cols_reasons, (int)ARRAY_LEN(stats_cols_reasons),
                            read_reason_rows},
+        [STATS_RULES] = {stats_cols_rules, (int)ARRAY_LEN(stats_cols_rules), rule_counts_rows},
     };
     proxy_gather(p, sources[which].columns, sources[which].n_columns, sources[which].rows, done,
                  arg);

@@ -21,11 +21,15 @@ enum stats_table {
     STATS_TIMES,      /* name, sum, and each bucket of struct time_counts */
     STATS_READS,      /* READ_SHARE_COLUMNS of read_share.h */
     STATS_REASONS,    /* READ_REASON_COLUMNS of read_share.h */
+    STATS_RULES,      /* rule, and RULE_COUNTS_COLUMNS of rule_counts.h */
 };
 
 /* Collects a table with one row for each object of each worker, and passes it to done as
  * proxy_gather() does. Manager's thread only. */
 void stats_gather(struct proxy *p, enum stats_table which, void (*done)(void *arg, struct table *t),
                   void *arg);
+
+/* Appends the cells `addr` and `port` of a peer's name. Any thread. */
+void stats_address_cells(struct table *t, const char *peer);
 
 #endif

@@ -14,7 +14,7 @@
 
 /* ---- Tables ------------------------------------------------------------------------------------------------------- */
 
-enum option_id : unsigned {
+enum option_id : uint64_t {
     OPT_CONFIG = 1 << 0,
     OPT_SET = 1 << 1,
     OPT_FORMAT = 1 << 2,
@@ -47,6 +47,7 @@ enum option_id : unsigned {
     OPT_FORCE = 1 << 29,
     OPT_CA = 1 << 30,
     OPT_ALL = 1U << 31,
+    OPT_ALL_MEMBERS = 1ULL << 32,
     OPT_PLAN = OPT_CONFIG | OPT_DRY_RUN | OPT_YES,
     OPT_DAEMON = OPT_CONFIG | OPT_SET | OPT_TIMEOUT, /* of every command that talks to the daemon */
     OPT_LOOK = OPT_DAEMON | OPT_FORMAT | OPT_WIDE | OPT_WATCH,
@@ -72,6 +73,8 @@ static const struct option options[] = {
     {"format", 'f', "table|json|tsv", OPT_FORMAT, 0, "how to print"},
     {"wide", 'w', NULL, OPT_WIDE, AT(wide), "all columns, also those that do not fit the terminal"},
     {"watch", 0, "[SECONDS]", OPT_WATCH, AT(watch_s), "repeat, by default every 2 seconds"},
+    {"all-members", 0, NULL, OPT_ALL_MEMBERS, AT(all_members),
+     "add up the counters of all members"},
     {"follow", 0, NULL, OPT_FOLLOW, AT(follow), "keep printing new events"},
     {"to", 't', "NODE", OPT_TO, AT(to), "the node to promote; default: the best candidate"},
     {"output", 'o', "FILE", OPT_OUTPUT, AT(output),
@@ -121,7 +124,7 @@ struct command {
     const char *words; /* one or two */
     const char *args;  /* for the usage */
     int min_args, max_args;
-    unsigned options; /* enum option_id */
+    uint64_t options; /* enum option_id */
     int (*run)(const struct cli *cli);
     const char *doc;
 };
@@ -164,6 +167,14 @@ static const struct command commands[] = {
      "nodes with addresses, positions, lag, and why a replica gets no reads"},
     {"events", "", 0, 0, OPT_LOOK | OPT_FOLLOW, cli_events, "the latest events, newest last"},
     {"pools", "", 0, 0, OPT_LOOK, cli_pools, "clients and servers of each database and user"},
+    {"activity cancel", "CLIENT", 1, 1, OPT_DAEMON, cli_activity_cancel,
+     "cancel the statement of a client that tanist activity lists"},
+    {"activity end", "CLIENT", 1, 1, OPT_DAEMON, cli_activity_end,
+     "close the connection of such a client. Its transaction is rolled back"},
+    {"activity", "", 0, 0, OPT_LOOK, cli_activity,
+     "the statements and open transactions of all members, and who blocks whom"},
+    {"show", "TABLE", 1, 1, OPT_LOOK | OPT_ALL_MEMBERS, cli_show,
+     "any table of the console, such as statements. `tanist show help` lists them"},
     {"explain", "SQL", 1, 1,
      OPT_LOOK | OPT_DATABASE | OPT_USER | OPT_APPLICATION | OPT_ADDRESS | OPT_LISTENER, cli_explain,
      "where a statement would go, and why"},
@@ -271,7 +282,7 @@ static void print_command(const struct command *c, FILE *out)
     if (c->options)
         fputs("\nOptions:\n", out);
     for (size_t i = 0; i < ARRAY_LEN(options); i++)
-        if (c->options & (unsigned)options[i].id)
+        if (c->options & options[i].id)
             print_option(&options[i], out);
 }
 
@@ -411,7 +422,7 @@ static bool add_set(struct cli *cli, const char *value)
 static bool apply_option(struct cli *cli, const struct option *o, const char *value)
 {
     void *member = (char *)cli + o->member;
-    switch ((unsigned)o->id) {
+    switch ((uint64_t)o->id) {
     case OPT_SET:
         return add_set(cli, value);
     case OPT_FORMAT:
@@ -439,7 +450,7 @@ static bool parse_option(struct cli *cli, const struct command *c, char **argv, 
     const char *arg = argv[*i];
     const char *equals = arg[1] == '-' ? strchr(arg, '=') : NULL;
     const struct option *o = find_option(arg, equals ? (size_t)(equals - arg) : strlen(arg));
-    if (!o || !(c->options & (unsigned)o->id)) {
+    if (!o || !(c->options & o->id)) {
         fprintf(stderr, "tanist: %s has no option \"%s\"; `tanist help %s` lists them\n", c->words,
                 arg, c->words);
         return false;

@@ -42,7 +42,7 @@ struct cli {
     bool dry_run, accept_data_loss, force, in_place, yes, live, takeover, members, all;
     struct cli_style style; /* of stdout */
     int watch_s;            /* --watch: again after so many seconds; 0: once */
-    bool wide, follow;
+    bool wide, follow, all_members;
     bool quiet; /* that no daemon runs was said already */
 };
 
@@ -59,6 +59,13 @@ int cli_status(const struct cli *cli);
 int cli_topology(const struct cli *cli);
 int cli_events(const struct cli *cli);
 int cli_pools(const struct cli *cli);
+/* Prints SHOW ACTIVITY. */
+int cli_activity(const struct cli *cli);
+/* These run CANCEL_CLIENT and KILL_CLIENT for the argument. */
+int cli_activity_cancel(const struct cli *cli);
+int cli_activity_end(const struct cli *cli);
+/* Prints the console's table that the argument names. */
+int cli_show(const struct cli *cli);
 int cli_explain(const struct cli *cli);
 int cli_explain_login(const struct cli *cli);
 int cli_top(const struct cli *cli);

@@ -378,6 +378,23 @@ static int report_pause(const struct cli *cli, struct outcome *o)
     return CLI_OK;
 }
 
+static int order_client(const struct cli *cli, const char *words)
+{
+    char sql[CLI_SQL_MAX];
+    cluster_command(cli, words, cli->args[0], sql);
+    return change(cli, sql);
+}
+
+int cli_activity_cancel(const struct cli *cli)
+{
+    return order_client(cli, "CANCEL_CLIENT");
+}
+
+int cli_activity_end(const struct cli *cli)
+{
+    return order_client(cli, "KILL_CLIENT");
+}
+
 int cli_pause(const struct cli *cli)
 {
     char sql[CLI_SQL_MAX];

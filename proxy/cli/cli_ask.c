@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "proxy/conf/proxy_conf.h"
+#include "proxy/conf/system_paths.h"
 #include "cli.h"
 #include "cli_conn.h"
 #include "cli_find.h"
@@ -71,12 +72,15 @@ int cli_ask_connect(const struct cli *cli, struct cli_conn **out)
         return CLI_NOT_RUNNING;
     /* Errors in the file may be why the wrong address was tried. */
     conf_diags_print(&diags, stderr);
-    if (cli->src.file && access(cli->src.file, R_OK) != 0 && errno == EACCES)
-        fputs("tanist: cannot find the daemon without its configuration: run this as the "
-              "daemon's user or as root\n",
-              stderr);
-    else
-        fprintf(stderr, "tanist: the daemon is not running: %s\n", e.text);
+    const char *file = cli->src.file ? cli->src.file : SYSTEM_CONF_FILE;
+    if (access(file, R_OK) != 0 && errno == EACCES) {
+        fprintf(stderr,
+                "tanist: no access to %s, and the daemon cannot be found without it: "
+                "run this as the daemon's user or as root, such as with sudo\n",
+                file);
+        return cli->src.file ? CLI_USAGE : CLI_REFUSED;
+    }
+    fprintf(stderr, "tanist: the daemon is not running: %s\n", e.text);
     return loaded == 0 ? CLI_NOT_RUNNING : CLI_USAGE;
 }
 

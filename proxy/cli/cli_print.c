@@ -32,10 +32,10 @@ static struct selection select_columns(const struct table *t, const char *const 
 static bool name_is_bool(const char *name)
 {
     static const char *const names[] = {
-        "readable",      "eligible",      "streaming",     "replay_paused", "failover_possible",
-        "failover_safe", "promotable",    "here",          "decides",       "may_decide",
-        "may_write",     "can_write",     "can_take_over", "ready",         "accepts_logins",
-        "healthy",       "quorum_yielded"};
+        "readable",      "eligible",       "streaming",     "replay_paused", "failover_possible",
+        "failover_safe", "promotable",     "here",          "decides",       "may_decide",
+        "may_write",     "can_write",      "can_take_over", "ready",         "accepts_logins",
+        "healthy",       "quorum_yielded", "repairs"};
     return slice_eq_any(slice_of(name), names, ARRAY_LEN(names));
 }
 
@@ -241,9 +241,9 @@ static bool name_is_number(const char *name)
                                            "_size", "_failures", "_connections", NULL};
     static const char *const prefixes[] = {"total_", "recent_", "avg_", "cl_", "sv_", NULL};
     static const char *const names[] = {
-        "port",     "epoch_since", "weight", "timeline", "epoch",     "version",
-        "probes",   "reads",       "writes", "servers",  "in_flight", "connects",
-        "failures", "count",       "items",  "maxwait",  "nodes"};
+        "port",  "epoch_since", "weight",  "timeline",  "epoch",    "version",  "probes",
+        "reads", "writes",      "servers", "in_flight", "connects", "failures", "count",
+        "items", "maxwait",     "nodes",   "pid",       "blocks"};
     size_t n = strlen(name);
     for (int i = 0; suffixes[i]; i++) {
         size_t m = strlen(suffixes[i]);

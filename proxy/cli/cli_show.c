@@ -7,6 +7,7 @@
 
 #include "replication/base/str.h"
 #include "replication/base/table.h"
+#include "cli_activity.h"
 #include "cli_ask.h"
 #include "cli_conn.h"
 #include "cli_screen.h"
@@ -97,6 +98,34 @@ static int pools(const struct cli *cli, FILE *out)
                                          "maxwait",  "sv_active", "sv_idle",   "sv_used",
                                          "sv_login", "pool_mode", NULL};
     return show(cli, &(struct view){"SHOW POOLS", columns, narrow, NULL, NULL}, out);
+}
+
+static int any_table(const struct cli *cli, FILE *out)
+{
+    static const char *const statements[] = {"id",        "calls",   "time_us",  "longest_us",
+                                             "wait_us",   "primary", "database", "user",
+                                             "statement", NULL};
+    char sql[CLI_SQL_MAX];
+    snprintf(sql, sizeof sql, "SHOW %s%s", cli->args[0], cli->all_members ? " OF ALL MEMBERS" : "");
+    const bool has_texts = slice_ieq(slice_of(cli->args[0]), "statements");
+    return show(cli, &(struct view){sql, NULL, has_texts ? statements : NULL, "statement", NULL},
+                out);
+}
+
+static int activity(const struct cli *cli, FILE *out)
+{
+    struct cli_conn *conn;
+    struct table *t = NULL;
+    int rc = cli_ask_connect(cli, &conn);
+    if (rc == CLI_OK)
+        rc = cli_ask(cli, conn, "SHOW ACTIVITY", CLI_SHOW_TIMEOUT_S, &t);
+    if (t && cli->format == CLI_TABLE && !cli->wide)
+        cli_activity_print(t, &cli->style, out);
+    else if (t)
+        cli_print_rows(t, NULL, cli->format, out);
+    table_free(t);
+    cli_conn_close(conn);
+    return rc;
 }
 
 /* Appends the options that describe a session, without the closing parenthesis. Returns false if there are none. */
@@ -283,6 +312,16 @@ int cli_events(const struct cli *cli)
 int cli_pools(const struct cli *cli)
 {
     return print_or_watch(cli, pools);
+}
+
+int cli_activity(const struct cli *cli)
+{
+    return print_or_watch(cli, activity);
+}
+
+int cli_show(const struct cli *cli)
+{
+    return print_or_watch(cli, any_table);
 }
 
 int cli_explain(const struct cli *cli)

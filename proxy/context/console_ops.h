@@ -4,6 +4,7 @@
 #define TANIST_PROXY_CONTEXT_CONSOLE_OPS_H
 
 struct client;
+struct crypto_key;
 
 struct console_ops {
     /* Its input buffer may hold messages. The handler may close the client. */
@@ -12,6 +13,9 @@ struct console_ops {
     void (*cancel)(const struct client *c);
     /* It is being closed. */
     void (*close)(struct client *c);
+    /* This connection has brought the question of another member (client/request/members.h), and
+     * has no login. The handler sends the reply later, or closes the connection. */
+    void (*question)(struct client *c, const char *text, const struct crypto_key *reply_key);
 };
 
 #endif

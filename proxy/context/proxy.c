@@ -24,9 +24,8 @@ static void on_part(void *owner, const void *copy)
     const struct part *k = copy;
     struct gathering *g = k->of;
     (void)owner;
-    for (int r = 0; g->all && k->t && r < table_n_rows(k->t); r++)
-        for (int c = 0; c < table_n_cols(k->t); c++)
-            table_copy(g->all, k->t, r, c);
+    if (g->all && k->t)
+        table_append(g->all, k->t);
     table_free(k->t);
     if (--g->waiting > 0)
         return;

@@ -28,11 +28,22 @@ static void api_unknown(const struct exchange *x)
                                             .hint = "GET /api/v1 lists what there is."});
 }
 
+bool api_wants_all_members(const struct exchange *x)
+{
+    return slice_eq(slice_of(httpd_argument(x->r, "members")), "all");
+}
+
 void api_show(const struct exchange *x)
 {
-    const struct console_parsed parsed = {.id = command_find(x->rest, true)};
+    const struct console_parsed parsed = {.id = command_find(x->rest, true),
+                                          .all_members = api_wants_all_members(x)};
     if (parsed.id == CONSOLE_EMPTY)
         api_unknown(x);
+    else if (parsed.all_members && console_command(parsed.id)->args != CONSOLE_ARGS_ALL)
+        reply_error(x->r, &(struct reply_error){.status = 400,
+                                                .error = "this table does not take members=all",
+                                                .hint = "GET /api/v1/help lists those that do.",
+                                                .code = ERRRESP_INVALID_PARAMETER_VALUE});
     else
         api_call(x, &parsed, "");
 }

@@ -76,6 +76,8 @@ static const struct argument arguments[] = {
     {CONSOLE_ARGS_CLUSTER, "cluster", ARGUMENT_NAME, AT(cluster), false, CONSOLE_EMPTY},
     {CONSOLE_ARGS_CHANGE, "to", ARGUMENT_NAME, AT(node), false, CONSOLE_SWITCHOVER},
     {CONSOLE_ARGS_CHANGE, "to", ARGUMENT_NAME, AT(node), false, CONSOLE_FAILOVER},
+    {CONSOLE_ARGS_CHANGE, "from", ARGUMENT_NAME, AT(from), false, CONSOLE_SWITCHOVER},
+    {CONSOLE_ARGS_CHANGE, "from", ARGUMENT_NAME, AT(from), false, CONSOLE_FAILOVER},
     {CONSOLE_ARGS_CHANGE, "cluster", ARGUMENT_NAME, AT(cluster), false, CONSOLE_EMPTY},
     {CONSOLE_ARGS_CHANGE, "at", ARGUMENT_NAME, AT(literal), false, CONSOLE_SWITCHOVER},
     {CONSOLE_ARGS_CHANGE, "dry_run", ARGUMENT_FLAG, AT(dry_run), false, CONSOLE_EMPTY},
@@ -145,8 +147,11 @@ static int argument_take(const struct argument *a, const json_t *v, struct conso
         *(bool *)to = json_is_true(v);
         return 0;
     case ARGUMENT_ID:
+        if (json_is_string(v))
+            return console_parse_client(json_string_value(v), out, e);
         if (!json_is_integer(v) || json_integer_value(v) < 0)
-            return err_set(e, ERR_INVALID, "\"%s\" must be a number", a->name);
+            return err_set(e, ERR_INVALID,
+                           "\"%s\" must be a number, or a client of /api/v1/activity", a->name);
         out->client = (uint64_t)json_integer_value(v);
         return 0;
     }

@@ -31,6 +31,9 @@ struct history {
 void history_init(struct history *h, struct proxy *p);
 void history_start(struct history *h);
 void history_stop(struct history *h);
+/* Returns an owned table with a row for each sample and cluster, the oldest first, or NULL without
+ * memory. Its first column counts back from the newest sample, so that members need no common clock. */
+struct table *history_rows(const struct history *h);
 void history_fini(struct history *h); /* after the loop has ended */
 
 #endif

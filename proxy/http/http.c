@@ -216,6 +216,13 @@ void http_abort(struct http *h)
     h->next.fd = -1;
 }
 
+static struct table *http_history(struct proxy *p)
+{
+    return history_rows(&p->http->history);
+}
+
+static const struct console_hooks console_hooks = {.link = http_dashboard, .history = http_history};
+
 int http_new(struct proxy *p, struct http **out, struct err *e)
 {
     struct http *h = calloc(1, sizeof(*h));
@@ -226,7 +233,7 @@ int http_new(struct proxy *p, struct http **out, struct err *e)
     uv_timer_init(&p->loop.uv, &h->move);
     streams_init(&h->streams, &p->loop.uv, p->manager);
     history_init(&h->history, p);
-    console_set_link(p->console, http_dashboard);
+    console_set_hooks(p->console, &console_hooks);
     h->move.data = h;
     *out = h;
     return http_prepare(h, p->conf, e);

@@ -77,6 +77,10 @@ void health_check(const struct exchange *x);
 void health_node(const struct exchange *x);
 void health_cluster(const struct exchange *x);
 void metrics_show(const struct exchange *x);
+/* Returns true if the URL has members=all. */
+bool api_wants_all_members(const struct exchange *x);
+/* Sends b as JSON, and names those that have not answered in a header. `silent` may be NULL. */
+void reply_partial(struct httpd_request *r, const char *silent, struct outbuf *b);
 void history_show(const struct exchange *x);
 void page_or_check(const struct exchange *x);
 void page_show(const struct exchange *x, const struct page *p);

@@ -4,7 +4,7 @@
 
 /* How answers are written: rows and errors as JSON. */
 
-void reply_text(struct httpd_request *r, int status, const char *type, struct outbuf *b)
+static void reply_with(struct httpd_request *r, struct httpd_answer a, struct outbuf *b)
 {
     if (b->failed) {
         outbuf_fini(b);
@@ -12,11 +12,26 @@ void reply_text(struct httpd_request *r, int status, const char *type, struct ou
         return;
     }
     /* The server takes the text. */
-    httpd_answer(r, &(struct httpd_answer){.status = status,
-                                           .type = type ? type : "application/json",
-                                           .body = b->p,
-                                           .n = b->n});
+    a.body = b->p;
+    a.n = b->n;
+    httpd_answer(r, &a);
     *b = (struct outbuf){0};
+}
+
+void reply_text(struct httpd_request *r, int status, const char *type, struct outbuf *b)
+{
+    reply_with(r, (struct httpd_answer){.status = status, .type = type ? type : "application/json"},
+               b);
+}
+
+void reply_partial(struct httpd_request *r, const char *silent, struct outbuf *b)
+{
+    reply_with(
+        r,
+        (struct httpd_answer){.status = 200,
+                              .type = "application/json",
+                              .headers = {{silent && *silent ? "Tanist-Silent" : NULL, silent}}},
+        b);
 }
 
 void reply_error(struct httpd_request *r, const struct reply_error *e)
@@ -118,5 +133,5 @@ void reply_console(void *request, const struct console_result *result)
         return;
     }
     reply_rows(&b, result->table);
-    reply_text(request, 200, NULL, &b);
+    reply_partial(request, result->silent, &b);
 }

@@ -25,6 +25,7 @@ static void end(struct oneshot *c, const struct err *why)
     else
         uv_close((uv_handle_t *)&c->timer, on_timer_closed);
     c->on_end(c, why);
+    inbuf_free(&c->reply);
 }
 
 void oneshot_end(struct oneshot *c)
@@ -71,6 +72,18 @@ static void read_tls_answer(struct oneshot *c)
     }
 }
 
+static void read_reply(struct oneshot *c)
+{
+    const size_t length = be32(c->answer), left = length - c->reply.n;
+    const size_t piece = left < STREAM_HIGH ? left : STREAM_HIGH;
+    uint8_t *room = length <= c->reply_max && piece > 0 ? inbuf_room(&c->reply, piece) : NULL;
+    const long got = room ? stream_recv(&c->st, room, piece, NULL) : 0;
+    if (got > 0)
+        inbuf_wrote(&c->reply, (size_t)got);
+    if (got > 0 ? c->reply.n == length : got != ERR_AGAIN)
+        end(c, NULL);
+}
+
 static void on_readable(struct stream *st)
 {
     struct oneshot *c = CONTAINER_OF(st, struct oneshot, st);
@@ -78,11 +91,15 @@ static void on_readable(struct stream *st)
         read_tls_answer(c);
         return;
     }
+    if (c->answer_n == sizeof(c->answer)) {
+        read_reply(c);
+        return;
+    }
     const long got =
         stream_recv(st, c->answer + c->answer_n, sizeof(c->answer) - c->answer_n, NULL);
     if (got > 0)
         c->answer_n += (size_t)got;
-    if (got > 0 ? c->answer_n == sizeof(c->answer) : got != ERR_AGAIN)
+    if (got > 0 ? c->answer_n == sizeof(c->answer) && !c->reply_max : got != ERR_AGAIN)
         end(c, NULL);
 }
 
@@ -117,7 +134,10 @@ static void on_timeout(uv_timer_t *t)
 {
     struct oneshot *c = CONTAINER_OF(t, struct oneshot, timer);
     c->timed_out = c->st.state != STREAM_CONNECTING;
-    give_up(c, NULL);
+    if (c->reply_max)
+        end(c, NULL);
+    else
+        give_up(c, NULL);
 }
 
 static void connect_next(struct oneshot *c)
@@ -130,7 +150,8 @@ static void connect_next(struct oneshot *c)
         const struct addrinfo *a = c->untried;
         c->untried = a->ai_next;
         if (stream_connect(&c->st, &ops, l, a->ai_addr, a->ai_addrlen, &e) == 0) {
-            uv_timer_start(&c->timer, on_timeout, (uint64_t)c->timeout_ms, 0);
+            if (!c->reply_max)
+                uv_timer_start(&c->timer, on_timeout, (uint64_t)c->timeout_ms, 0);
             return;
         }
     }

@@ -4,6 +4,7 @@
 #define TANIST_PROXY_ONESHOT_H
 
 #include "replication/base/bytes.h"
+#include "inbuf.h"
 #include "stream.h"
 #include "tls_expiry.h"
 
@@ -28,6 +29,10 @@ struct oneshot {
     /* The other side may answer with these bytes before it closes. */
     uint8_t answer[4];
     size_t answer_n;
+    /* With reply_max, those bytes are the length of a reply of at most that size, and timeout_ms is
+     * the time for everything. The reply is lent during on_end, and may be incomplete. */
+    size_t reply_max;
+    struct inbuf reply;
     /* With an empty message, the connection ends after the handshake. This is its chain then. */
     struct tls_expiry presented;
     /* its own */

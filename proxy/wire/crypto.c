@@ -104,6 +104,31 @@ int crypto_md5_hex(struct slice a, struct slice b, char out[CRYPTO_MD5_HEX + 1])
 }
 
 /* From the kernel: so few bytes come at once and whole. */
+static int crypto_gcm(const struct crypto_key *key, uint8_t *p, size_t n, bool encrypts)
+{
+    static const uint8_t nonce[12];
+    EVP_CIPHER_CTX *ctx = n <= INT_MAX ? EVP_CIPHER_CTX_new() : NULL;
+    int written = 0;
+    const bool ok =
+        ctx && EVP_CipherInit_ex(ctx, EVP_aes_256_gcm(), NULL, key->b, nonce, encrypts) == 1 &&
+        EVP_CipherUpdate(ctx, p, &written, p, (int)n) == 1 &&
+        (encrypts || EVP_CIPHER_CTX_ctrl(ctx, EVP_CTRL_AEAD_SET_TAG, CRYPTO_TAG, p + n) == 1) &&
+        EVP_CipherFinal_ex(ctx, p + n, &written) == 1 &&
+        (!encrypts || EVP_CIPHER_CTX_ctrl(ctx, EVP_CTRL_AEAD_GET_TAG, CRYPTO_TAG, p + n) == 1);
+    EVP_CIPHER_CTX_free(ctx);
+    return ok ? 0 : ERR_STATE;
+}
+
+int crypto_encrypt_once(const struct crypto_key *key, uint8_t *p, size_t n)
+{
+    return crypto_gcm(key, p, n, true);
+}
+
+int crypto_decrypt_once(const struct crypto_key *key, uint8_t *p, size_t n)
+{
+    return crypto_gcm(key, p, n, false);
+}
+
 int crypto_random(void *p, size_t n)
 {
     BUG_ON(n > CRYPTO_RANDOM_MAX);

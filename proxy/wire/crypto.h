@@ -11,7 +11,7 @@
 #include "replication/base/attrs.h"
 #include "replication/base/str.h"
 
-enum { CRYPTO_KEY = 32, CRYPTO_MD5_HEX = 32, CRYPTO_RANDOM_MAX = 256 };
+enum { CRYPTO_KEY = 32, CRYPTO_MD5_HEX = 32, CRYPTO_RANDOM_MAX = 256, CRYPTO_TAG = 16 };
 
 /* A secret of SHA-256 size. Wipe it when it is no longer needed; there is no way to format it. */
 struct crypto_key {
@@ -26,6 +26,11 @@ MUST_CHECK int crypto_pbkdf2(struct slice password, struct slice salt, uint32_t 
                              struct crypto_key *out);
 /* Lower-case hexadecimal MD5 of the two pieces one after the other, with NUL. */
 MUST_CHECK int crypto_md5_hex(struct slice a, struct slice b, char out[CRYPTO_MD5_HEX + 1]);
+/* Encrypts n bytes in place by AES-256-GCM, and writes CRYPTO_TAG bytes behind them. The nonce is
+ * fixed, so a key must encrypt only one message. */
+MUST_CHECK int crypto_encrypt_once(const struct crypto_key *key, uint8_t *p, size_t n);
+/* Undoes that; n is without the tag. After an error, as for a changed message, p has no meaning. */
+MUST_CHECK int crypto_decrypt_once(const struct crypto_key *key, uint8_t *p, size_t n);
 /* Fit for keys. n <= CRYPTO_RANDOM_MAX. */
 MUST_CHECK int crypto_random(void *p, size_t n);
 

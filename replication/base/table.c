@@ -182,6 +182,31 @@ void table_copy(struct table *t, const struct table *from, int row, int col)
     put(t, table_get(from, row, col), table_kind(from, row, col));
 }
 
+void table_cell_as(struct table *t, const char *text, enum table_kind kind)
+{
+    put(t, text, kind);
+}
+
+void table_append(struct table *t, const struct table *from)
+{
+    int cols[TABLE_COLS_MAX];
+    const int n_cols = t->n_cols;
+    for (int col = 0; col < n_cols; col++)
+        cols[col] = table_find(from, table_column(t, col));
+    for (int row = 0; row < from->n_rows; row++)
+        for (int col = 0; col < n_cols; col++)
+            if (cols[col] < 0)
+                table_cell(t, NULL);
+            else
+                table_copy(t, from, row, cols[col]);
+    t->truncated |= from->truncated;
+}
+
+void table_truncate(struct table *t)
+{
+    t->truncated = true;
+}
+
 int table_n_cols(const struct table *t)
 {
     return t->n_cols;

@@ -36,6 +36,12 @@ void table_cell_f64(struct table *t, double v, int decimals);
 void table_cell_time(struct table *t, int64_t us); /* since 1970, to the second, UTC */
 /* A cell of another table, with its kind. */
 void table_copy(struct table *t, const struct table *from, int row, int col);
+/* Appends a cell of that kind. The text must be what the function for the kind would write. */
+void table_cell_as(struct table *t, const char *text, enum table_kind kind);
+/* Appends the rows of `from`. Columns are matched by name, and those that it lacks are NULL. */
+void table_append(struct table *t, const struct table *from);
+/* Marks the table as one that lacks rows. It takes no more cells. */
+void table_truncate(struct table *t);
 
 int table_n_cols(const struct table *t);
 int table_n_rows(const struct table *t); /* complete rows */

@@ -238,6 +238,7 @@ static void cluster_decide(struct cluster *c)
     cluster_lease_tick(c);
     set_beats(c);
     (void)cluster_readiness(c, false);
+    cluster_changes_tick(c);
     cluster_rebuild_answer(c, NULL);
     cluster_answer_waits(c, NULL);
 }
@@ -367,6 +368,7 @@ struct cluster *cluster_new(const struct cluster_env *env, const struct repl_con
     failover_init(&c->failover, &c->memory);
     cluster_coord_configure(c, conf);
     cluster_election_load(c);
+    cluster_changes_load(c);
     cluster_synchronous_update(c);
     return c;
 }

@@ -413,6 +413,24 @@ static int check_repeat(const struct cluster *c, const struct manager_cmd *cmd, 
                    "tanist status");
 }
 
+static int check_from(const struct cluster *c, const struct manager_cmd *cmd, struct err *e)
+{
+    if (!cmd->from[0] || strcmp(cmd->from, c->memory.writer) == 0)
+        return 0;
+    return err_set(e, ERR_REFUSED, "the primary is %s, not %s: nothing was done",
+                   cluster_node_name(c, cluster_last_primary(c)), cmd->from);
+}
+
+static const char *what_holds_writes(const struct cluster *c)
+{
+    if (c->maintenance & MAINTENANCE_HOLD)
+        return "writes still wait, and nothing is promoted, because the cluster is on hold: run "
+               "tanist hold off when that work is done\n";
+    return c->planned.state == PLANNED_PAUSED
+               ? "writes still wait, because the leader is paused: run tanist resume there\n"
+               : "";
+}
+
 static void set_maintenance(struct cluster *c, enum maintenance kind, bool on)
 {
     if ((c->maintenance & kind) && !on && c->planned.state == PLANNED_NONE)
@@ -470,7 +488,7 @@ void cluster_command(struct cluster *c, const struct manager_cmd *cmd, manager_d
         cluster_send_command(c, cmd, done, arg);
         return;
     }
-    if (cmd->repeats_on && check_repeat(c, cmd, &e) != 0) {
+    if ((cmd->repeats_on && check_repeat(c, cmd, &e) != 0) || check_from(c, cmd, &e) != 0) {
         done(arg, &e, "");
         return;
     }
@@ -538,5 +556,5 @@ void cluster_command(struct cluster *c, const struct manager_cmd *cmd, manager_d
             wait_for_workers(c, cmd, done, arg))
             return;
     }
-    done(arg, &e, "");
+    done(arg, &e, cmd->kind == MANAGER_MAINTENANCE_OFF ? what_holds_writes(c) : "");
 }

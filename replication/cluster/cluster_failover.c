@@ -279,6 +279,8 @@ static void note_result(struct cluster *c, enum failover_result result)
                   unseen_target(c) < 0 ? "nothing was promoted"
                                        : "the outcome of the promotion is unknown",
                   abort_reason(c));
+    cluster_loss_update(c);
+    cluster_changes_end(c, good ? NULL : abort_reason(c));
     struct cluster_runs *runs = &c->past.runs[planned][good];
     runs->n++;
     if (c->run.held_at)
@@ -617,6 +619,8 @@ static int run_start(struct cluster *c, const struct failover_request *r, struct
               LOG_KV(RUN_KV(c), {"node", cluster_node_name(c, from)}), 2,
               planned ? "switching over from %s" : "primary %s declared down, starting failover",
               cluster_node_name(c, from));
+    cluster_changes_begin(c, planned ? CHANGE_SWITCHOVER : CHANGE_FAILOVER,
+                          cluster_node_name(c, from));
     crash_at(failover_state_name(FAILOVER_HOLDING));
     c->driver.pumping = true;
     run_effects(c);

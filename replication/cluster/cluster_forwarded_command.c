@@ -12,7 +12,7 @@
 #include "replication/base/log.h"
 #include "replication/base/str.h"
 
-/* ---- a command as text: KIND LOSS DELAY NODE ---- */
+/* ---- a command as text: [from PRIMARY] KIND LOSS DELAY NODE ---- */
 
 /* A dry run, a repeat and a rebuild in place are kinds of their own, so that a leader of an older version
  * refuses them, and does not run another command. A repeat has its timeline in place of the delay. */
@@ -48,6 +48,8 @@ static void write_command(const struct manager_cmd *cmd, char out[FORWARDED_COMM
 {
     struct strbuf b;
     strbuf_init(&b, out, FORWARDED_COMMAND_WHAT_MAX);
+    if (cmd->from[0])
+        strbuf_addf(&b, "from %s ", cmd->from);
     const bool in_place = cmd->in_place && cmd->kind == MANAGER_REBUILD;
     for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
         if (kinds[i].kind == cmd->kind && kinds[i].dry_run == cmd->dry_run &&
@@ -75,6 +77,9 @@ static bool read_command(const char *p, struct manager_cmd *out)
     char kind[24], loss[4], delay[24];
     uint64_t us = 0;
     *out = (struct manager_cmd){0};
+    if (slice_starts(slice_of(p), "from ") &&
+        (!take_word(&p, kind, sizeof(kind)) || !take_word(&p, out->from, sizeof(out->from))))
+        return false;
     if (!take_word(&p, kind, sizeof(kind)) || !take_word(&p, loss, sizeof(loss)) ||
         !take_word(&p, delay, sizeof(delay)) || !str_to_u64(delay, &us) || us > INT64_MAX / 2 ||
         !str_copy(out->node, sizeof(out->node), p))
@@ -108,6 +113,8 @@ void cluster_send_command(struct cluster *c, const struct manager_cmd *cmd, mana
         done(arg, &e, "");
         return;
     }
+    if (cmd->dry_run)
+        forwarded_commands_mark_preview(&c->forwarded_commands->core, i);
     c->forwarded_commands->asks[i].done = done;
     c->forwarded_commands->asks[i].arg = arg;
     c->forwarded_commands->asks[i].rolls = cmd->kind == MANAGER_ROLL;

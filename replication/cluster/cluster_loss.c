@@ -27,6 +27,7 @@ void cluster_loss_record(struct cluster *c, lsn_t from, lsn_t to)
     *last =
         (struct lost_commits){.at = wall > last->at ? wall : last->at + 1, .from = from, .to = to};
     store_loss(c, last);
+    c->changes.loss = *last;
     char text[24];
     if (from == to)
         log_event(LOG_WARNING, "loss.possible",

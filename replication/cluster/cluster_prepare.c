@@ -78,6 +78,8 @@ void cluster_prepare_end(struct cluster *c, const char *why)
                      {"from", c->preparing.primary},
                      {"result", failover_result_name(FAILOVER_KEPT)}),
               4, "nothing was promoted, and no write was held: %s", why);
+    if (c->changes.own.state == CHANGE_PREPARING)
+        cluster_changes_end(c, why);
     err_set(&e, cluster_authority(c) == AUTHORITY_HELD ? ERR_REFUSED : ERR_STATE, "aborted: %s",
             why);
     command.done(command.arg, &e, "");
@@ -175,6 +177,7 @@ static void begin_preparing(struct cluster *c)
               LOG_KV({"cluster", c->conf.name}, {"node", p->named[0] ? p->named : NULL}), 2,
               "waiting for %s to replay what %s has; writes go on",
               p->named[0] ? p->named : "a replica", p->primary);
+    cluster_changes_begin(c, CHANGE_SWITCHOVER, p->primary);
     if (restart_keeps_wal(c))
         log_event(LOG_WARNING, "node.warning",
                   LOG_KV({"cluster", c->conf.name}, {"node", p->primary}, {"action", "restart"}), 3,

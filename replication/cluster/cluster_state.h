@@ -8,6 +8,7 @@
 #include <uv.h>
 
 #include "cluster_agree.h"
+#include "cluster_changes.h"
 #include "cluster_clean_stop.h"
 #include "cluster_collations.h"
 #include "cluster_election.h"
@@ -405,6 +406,7 @@ struct cluster {
     struct cluster_driver driver;
     struct cluster_run run;
     struct cluster_past past;
+    struct cluster_changes changes;
     struct cluster_command command;
     struct cluster_preparing preparing;
     struct cluster_scheduled scheduled;

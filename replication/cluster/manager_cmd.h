@@ -34,6 +34,8 @@ struct manager_cmd {
     } kind;
     int cluster;
     char node[TOPO_NAME_MAX]; /* target; empty: choose */
+    /* Unless this is empty, the command is refused if the present or last primary is another node. */
+    char from[TOPO_NAME_MAX];
     bool dry_run;
     bool accept_data_loss;
     bool force;    /* FAILOVER, only with accept_data_loss (struct failover_request) */

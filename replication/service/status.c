@@ -256,13 +256,14 @@ static void failover_row(struct table *t, const struct cluster *c)
         cell_ms(t, c->scheduled.at - now);
     else
         table_cell(t, NULL);
+    table_cell_bool(t, c->failover_conf.node_command[0] || c->failover_conf.rejoin_command[0]);
 }
 
 struct table *status_failover(struct manager *m)
 {
-    static const char *const columns[] = {"cluster",    "state",        "since_ms",  "deadline_ms",
-                                          "epoch",      "writer",       "candidate", "reason",
-                                          "last_moves", "planned_in_ms"};
+    static const char *const columns[] = {"cluster",    "state",         "since_ms",  "deadline_ms",
+                                          "epoch",      "writer",        "candidate", "reason",
+                                          "last_moves", "planned_in_ms", "repairs"};
     struct table *t = table_new(columns, (int)ARRAY_LEN(columns));
     for (int i = 0; t && i < m->n_clusters; i++)
         failover_row(t, m->clusters[i]);

@@ -42,6 +42,13 @@ struct table *status_events(struct manager *m);
 struct table *status_events_after(struct manager *m, int64_t id);
 int64_t status_last_event(struct manager *m);
 
+/* Returns the rows of SHOW CHANGES, as far as this member knows them. */
+struct table *status_changes(struct manager *m);
+/* Returns the same changes in the form for another member, which passes them to the next function. */
+struct table *status_change_records(struct manager *m);
+/* Adds what the records tell to this member's changes. */
+void status_learn_changes(struct manager *m, const struct table *records);
+
 /* cluster, state, since_ms, deadline_ms, epoch, writer, candidate, reason, last_moves */
 struct table *status_failover(struct manager *m);
 

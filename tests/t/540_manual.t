@@ -19,6 +19,7 @@ my @pages = @ARGV ? @ARGV : qw(README.md doc/by-hand.md doc/operations.md doc/fa
 my %not = (
     'tanist adopt pg1 --dry-run'              => 'needs a cluster made by pg_upgrade: 434_planned_work',
     'tanist adopt pg1'                        => 'the same',
+    'tanist activity end pg2:576'             => 'needs a client that holds a lock: 544_first_cluster',
     'tanist failover --to pg2'                => 'needs a dead primary: 420_failover_modes',
     'tanist failover --accept-data-loss'      => 'the same',
     'tanist roll --dry-run'                   => 'needs node_command, which that page does not set: 415_roll',

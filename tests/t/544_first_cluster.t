@@ -1,5 +1,6 @@
 # doc/first-cluster.md on three hosts with Debian's defaults. Each command is typed on pg1 as it stands on the page. After each half of
 # the page, the primary's host loses its power under pgbench. At the end, each host is cut off from the others in turn.
+# The runbook's hunt for slow queries is typed on that cluster too.
 use strict;
 use warnings;
 use FindBin;
@@ -164,6 +165,31 @@ sql('pg1', 'SET ROLE app; CREATE TABLE written (id bigint PRIMARY KEY); CREATE T
 as_root('pg1', 'cd /etc/postgresql/*/main; echo "max_connections = 150" >conf.d/own.conf; systemctl restart "postgresql@*"');
 is(sql('pg1', 'SHOW listen_addresses'), 'localhost', "pg1 listens as Debian's package left it");
 
+# Types the runbook's hunt on pg1, while a client of pg2 holds a lock and one of pg3 waits for it.
+sub hunt_for_a_lock
+{
+    my ($hunt) = read_file('doc/runbook.md') =~ /^## Queries are slow\n(.*?)^## /ms or die "the runbook has no hunt\n";
+    my $psql = sub { "PGPASSWORD=app-secret psql -X 'host=" . address($_[0]) . " port=6432 user=app application_name=$_[1]'" };
+    my $listed = sub { my ($pattern) = @_; wait_until("$pattern is listed", sub { as_root('pg1', 'tanist activity') =~ $pattern }) };
+    as_root('pg3', $psql->('pg3', 'report') . " -c 'SELECT pg_sleep(2) AS slow_report'");
+    as_root('pg2', "setsid -f sh -c \"(echo 'BEGIN; LOCK old;'; sleep 300) | " . $psql->('pg2', 'shop') . '" >/dev/null 2>&1');
+    $listed->(qr/idle in transaction/);
+    as_root('pg3', 'setsid -f env ' . $psql->('pg3', 'waiter') . " -c 'DELETE FROM old WHERE false' >/tmp/waiter 2>&1");
+    $listed->(qr/BLOCKS/);
+
+    my (%said, $holder);
+    for my $line (commands($hunt)) {
+        my ($code, $screen) = type('pg1', $line =~ s/pg2:576/$holder/r);
+        is($code, 0, $line) or diag($screen);
+        $said{$line} = $screen;
+        ($holder) = $screen =~ /^(pg2:\d+) .*\n.*application shop.*\n  BLOCKS 1,/m if $line eq 'sudo tanist activity';
+    }
+    like($said{'sudo tanist show statements'}, qr/AS slow_report/, 'the hunt finds the slow statement of another member');
+    ok(wait_until('the waiter goes on', sub { as_root('pg3', 'cat /tmp/waiter') eq 'DELETE 0' }), 'and ends the holder of the lock');
+    like((type('pg1', 'tanist status'))[1], qr/no (?:access|right) to .* as root/, 'without sudo, status says that access is missing');
+    return;
+}
+
 follow('A cluster that heals itself', 'pg1');
 is(sql($_, 'SELECT count(*) FROM old; SHOW max_connections', 'app'), "1000\n150", "$_ has the data and the settings") for @hosts;
 replicas_serve();
@@ -171,6 +197,7 @@ cut_power('pg2');
 
 follow('A tanist on each host', @hosts);
 replicas_serve();
+hunt_for_a_lock();
 # The worst case is that the primary and the leader of the tanists end together.
 my ($leader) = map { $_->{member} } grep { $_->{decides} } @{ status('pg1')->{members} };
 make_primary($leader);

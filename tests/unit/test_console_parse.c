@@ -80,6 +80,9 @@ static void test_pools(void **state)
     assert_int_equal(parse("KILL_CLIENT"), ERR_INVALID);
     assert_int_equal(parse("KILL_CLIENT -1"), ERR_INVALID);
     assert_int_equal(parse("KILL_CLIENT one"), ERR_INVALID);
+    assert_int_equal(parse("KILL_CLIENT :1"), ERR_INVALID);
+    assert_int_equal(parse("KILL_CLIENT pg1"), ERR_INVALID);
+    assert_int_equal(parse("CANCEL_CLIENT db1:6432:17"), 0);
     assert_int_equal(parse("KILL_CLIENT 1 2"), ERR_INVALID);
 }
 

@@ -60,6 +60,39 @@ static void cut(void **state)
     }
 }
 
+/* A list of so many columns, and as many conditions, around a FROM. */
+static void assert_shortened(int columns, int conditions, size_t cap)
+{
+    static char sql[SQLNORM_READ_MAX];
+    char out[STATEMENT_TEXT_MAX];
+    struct strbuf b;
+    strbuf_init(&b, sql, sizeof(sql));
+    strbuf_adds(&b, "SELECT extract(day FROM d)");
+    for (int i = 0; i < columns; i++)
+        strbuf_adds(&b, ", größe");
+    strbuf_adds(&b, " FROM invoice WHERE a");
+    for (int i = 0; i < conditions; i++)
+        strbuf_adds(&b, " AND größe");
+    strbuf_adds(&b, " ORDER BY last");
+    sqlnorm_shorten(slice_of(sql), LEX_STANDARD, out, cap);
+    const size_t n = strlen(out);
+    assert_true(n < cap);
+    assert_true(b.n < cap ? strcmp(out, sql) == 0 : n + 12 >= cap);
+    assert_memory_equal(out, "SELECT extract", strlen("SELECT extract"));
+    assert_non_null(strstr(out, "FROM invoice"));
+    assert_string_equal(out + n - strlen("ORDER BY last"), "ORDER BY last");
+    for (size_t at = 0, length; at < n; at += length)
+        assert_int_not_equal(length = str_utf8_len(out + at, n - at), 0);
+}
+
+static void long_texts_keep_their_table_and_their_end(void **state)
+{
+    (void)state;
+    for (int columns = 0; columns < 400; columns += 7)
+        for (int conditions = 0; conditions < 400; conditions += 11)
+            assert_shortened(columns, conditions, STATEMENT_TEXT_MAX - (size_t)columns % 3);
+}
+
 static uint64_t find(struct statements *s, uint64_t shape, uint64_t owner, const char *sql)
 {
     return statements_find(
@@ -192,6 +225,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(texts),
         cmocka_unit_test(cut),
+        cmocka_unit_test(long_texts_keep_their_table_and_their_end),
         cmocka_unit_test(counts),
         cmocka_unit_test(ids),
         cmocka_unit_test(every_call_on_the_primary_has_advice),

@@ -15,6 +15,7 @@
 #include "proxy/context/worker.h"
 #include "proxy/client/own/admit.h"
 #include "proxy/client/request/cancel_request.h"
+#include "proxy/client/request/members.h"
 #include "proxy/client/request/signals.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/state/tls_offer.h"
@@ -192,8 +193,28 @@ static bool on_ssl_request(struct client *c)
     return true;
 }
 
+/* Returns false unless another member has sealed the question for this process. */
+static bool takes_question(struct client *c, const struct startup *s)
+{
+    struct members *members = c->w->proxy->members;
+    char text[MEMBERS_QUESTION_MAX];
+    struct crypto_key reply_key;
+    if (s->key_len <= MEMBERS_SEAL_BYTES)
+        return false;
+    const struct members_cancel k = {
+        .pid = MEMBERS_QUESTION_PID, .key = s->key, .key_len = s->key_len - MEMBERS_SEAL_BYTES};
+    const uint8_t *seal = k.key + k.key_len;
+    if (!slice_copy(text, sizeof(text), (struct slice){(const char *)k.key, k.key_len}) ||
+        !members_accept(members, &k, seal) || !members_reply_key(members, seal, &reply_key))
+        return false;
+    c->w->proxy->console_ops->question(c, text, &reply_key);
+    return true;
+}
+
 static bool cancelled(struct client *c, const struct startup *s)
 {
+    if (s->pid == (MEMBERS_QUESTION_PID | KEY_PID_PASSED_ON))
+        return !takes_question(c, s);
     struct cancel_key k = {.len = s->key_len};
     memcpy(k.bytes, s->key, s->key_len);
     return !signals_receive(c, s->pid, &k) && cancel_request(c, s->pid, &k);

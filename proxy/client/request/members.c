@@ -12,6 +12,7 @@
 #include "replication/base/log.h"
 #include "replication/base/str.h"
 #include "replication/base/table.h"
+#include "replication/core/topology.h"
 #include "replication/service/member_secrets.h"
 #include "proxy/core/cancel_key.h"
 #include "proxy/core/once.h"
@@ -20,8 +21,11 @@
 #include "proxy/net/fdpass.h"
 #include "proxy/wire/crypto.h"
 #include "proxy/wire/startup.h"
+#include "member_reply.h"
 
-enum { SENDERS_MAX = 256, TIMEOUT_MS = 5000, ADDRESS_MAX = 256, SIGNED_KEY_MAX = 32 };
+enum { SENDERS_MAX = 256, TIMEOUT_MS = 5000, ADDRESS_MAX = 256 };
+enum { SIGNED_KEY_MAX = MEMBERS_QUESTION_MAX };
+static_assert(SIGNED_KEY_MAX + MEMBERS_SEAL_BYTES <= STARTUP_KEY_MAX);
 
 /* A seal is a stamp, and then the signature. */
 enum { STAMP_BYTES = 8 + 8 };
@@ -54,6 +58,8 @@ struct request {
     int left;
     const struct members_cancel *cancel; /* while it is given to them */
     struct members_answers *answers;
+    /* This is NULL unless the request is a question. */
+    void (*on_reply)(void *arg, const char *member, const struct table *rows);
     void (*done)(void *arg);
     void *arg;
 };
@@ -65,6 +71,9 @@ struct member {
     struct members *m;
     struct request *r;
     char host[ADDRESS_MAX];
+    /* Only a question has these. */
+    char name[TOPO_NAME_MAX];
+    struct crypto_key reply_key;
 };
 
 int members_number(const char *name)
@@ -115,6 +124,7 @@ static void on_closed(struct oneshot *c)
     struct member *k = CONTAINER_OF(c, struct member, oneshot);
     struct members *m = k->m;
     list_remove(&m->senders, &k->node);
+    crypto_wipe(&k->reply_key, sizeof(k->reply_key));
     free(k);
     end_if_closed(m);
 }
@@ -129,6 +139,10 @@ static void on_end(struct oneshot *c, const struct err *why)
         k->r->answers->count++;
         k->r->answers->last = be32(c->answer);
     }
+    struct table *rows = member_reply_read(&k->reply_key, c->reply.p, c->reply.n);
+    if (rows)
+        k->r->on_reply(k->r->arg, k->name, rows);
+    table_free(rows);
     release(k->r);
 }
 
@@ -188,15 +202,19 @@ static bool start_to_old_process(struct member *k)
     return false;
 }
 
-static void send_to(struct members *m, const char *address, struct request *r,
-                    bool (*start)(struct member *k))
+/* Returns the connection (borrowed), or NULL if none has begun. */
+static struct member *send_to(struct members *m, const char *address, struct request *r,
+                              bool (*start)(struct member *k))
 {
     const struct members_cancel *c = r->cancel;
-    struct member *k = m->senders.count < SENDERS_MAX ? calloc(1, sizeof(*k)) : NULL;
+    /* However many operators look, cancel requests keep their room. */
+    const size_t most = r->on_reply ? SENDERS_MAX / 2 : SENDERS_MAX;
+    struct member *k = m->senders.count < most ? calloc(1, sizeof(*k)) : NULL;
     if (!k)
-        return;
+        return NULL;
     *k = (struct member){.m = m, .r = r};
-    k->oneshot.timeout_ms = TIMEOUT_MS;
+    k->oneshot.timeout_ms = r->on_reply ? MEMBERS_QUESTION_MS : TIMEOUT_MS;
+    k->oneshot.reply_max = r->on_reply ? MEMBER_REPLY_MAX : 0;
     k->oneshot.on_end = on_end;
     k->oneshot.on_closed = on_closed;
     k->oneshot.message = writer_of(k->oneshot.bytes, sizeof(k->oneshot.bytes));
@@ -204,10 +222,11 @@ static void send_to(struct members *m, const char *address, struct request *r,
     str_copy(k->host, sizeof(k->host), address);
     if (!start(k)) {
         free(k);
-        return;
+        return NULL;
     }
     r->left++;
     list_push_back(&m->senders, &k->node);
+    return k;
 }
 
 /* -- who ------------------------------------------------------------------------------------------------------------- */
@@ -318,46 +337,99 @@ static uint64_t be64(const uint8_t *p)
     return (uint64_t)be32(p) << 32 | be32(p + 4);
 }
 
-static bool sign_request(const char *secret, const struct members_cancel *k, const uint8_t *stamp,
-                         uint8_t *signature)
+static bool hmac_by_secret(const char *secret, const uint8_t *text, size_t n, uint8_t *out)
 {
     struct crypto_key key;
-    uint8_t text[4 + SIGNED_KEY_MAX + STAMP_BYTES];
-    BUG_ON(k->key_len > SIGNED_KEY_MAX);
     if (!secret || strlen(secret) != sizeof(key.b))
         return false;
     memcpy(key.b, secret, sizeof(key.b));
+    return crypto_hmac(&key, text, n, out) == 0;
+}
+
+static bool sign_request(const char *secret, const struct members_cancel *k, const uint8_t *stamp,
+                         uint8_t *signature)
+{
+    uint8_t text[4 + SIGNED_KEY_MAX + STAMP_BYTES];
+    BUG_ON(k->key_len > SIGNED_KEY_MAX);
     put_be32(text, k->pid);
     memcpy(text + 4, k->key, k->key_len);
     memcpy(text + 4 + k->key_len, stamp, STAMP_BYTES);
-    return crypto_hmac(&key, text, 4 + k->key_len + STAMP_BYTES, signature) == 0;
+    return hmac_by_secret(secret, text, 4 + k->key_len + STAMP_BYTES, signature);
+}
+
+/* No signed request has this process id, so no signature, which is sent in clear, equals a key. */
+static bool make_reply_key(const char *secret, const uint8_t *seal, struct crypto_key *key)
+{
+    uint8_t text[4 + MEMBERS_SEAL_BYTES];
+    put_be32(text, KEY_PID_PASSED_ON);
+    memcpy(text + 4, seal, MEMBERS_SEAL_BYTES);
+    return hmac_by_secret(secret, text, sizeof(text), key->b);
+}
+
+bool members_reply_key(const struct members *m, const uint8_t *seal, struct crypto_key *key)
+{
+    return make_reply_key(m->secret, seal, key);
+}
+
+/* Seals r's request for each other process that has its number, if it has one, and `name`, if that
+ * is not NULL. After a restart two processes have a member's name, and only one opens its request. */
+static void send_sealed(struct members *m, const struct manager *manager, struct request *r,
+                        const char *name)
+{
+    uint8_t key[SIGNED_KEY_MAX + MEMBERS_SEAL_BYTES];
+    const struct members_cancel *k = r->cancel;
+    struct members_cancel sealed = *k;
+    BUG_ON(k->key_len > SIGNED_KEY_MAX);
+    memcpy(key, k->key, k->key_len);
+    uint8_t *seal = key + k->key_len;
+    m->stamp.serial++;
+    put_be64(seal, m->stamp.sender);
+    put_be64(seal + 8, m->stamp.serial);
+    sealed.key = key;
+    sealed.key_len += MEMBERS_SEAL_BYTES;
+    r->cancel = &sealed;
+    struct table *t = member_secrets_list(manager);
+    for (int i = 0; t && i < table_n_rows(t); i++) {
+        const char *member = table_text(t, i, "member"), *secret = table_text(t, i, "secret");
+        struct crypto_key reply_key;
+        if ((k->number && members_number(member) != k->number) ||
+            (name && strcmp(member, name) != 0) ||
+            !sign_request(secret, k, seal, seal + STAMP_BYTES) ||
+            !make_reply_key(secret, seal, &reply_key))
+            continue;
+        struct member *to = send_to(m, table_text(t, i, "address"), r, start_to_member);
+        if (to) {
+            to->reply_key = reply_key;
+            str_copy(to->name, sizeof(to->name), member);
+        }
+    }
+    table_free(t);
+    r->cancel = NULL;
+    release(r);
 }
 
 void members_signal(struct members *m, const struct manager *manager,
                     const struct members_cancel *k, void (*done)(void *arg), void *arg)
 {
-    uint8_t key[SIGNED_KEY_MAX + MEMBERS_SEAL_BYTES];
-    struct members_cancel with_signature = *k;
-    BUG_ON(k->key_len > SIGNED_KEY_MAX);
-    memcpy(key, k->key, k->key_len);
-    uint8_t *stamp = key + k->key_len;
-    m->stamp.serial++;
-    put_be64(stamp, m->stamp.sender);
-    put_be64(stamp + 8, m->stamp.serial);
-    with_signature.key = key;
-    with_signature.key_len += MEMBERS_SEAL_BYTES;
-    struct request *r = request_new(m, &with_signature, done, arg);
+    if (!k->number) {
+        done(arg);
+        return;
+    }
+    struct request *r = request_new(m, k, done, arg);
+    if (r)
+        send_sealed(m, manager, r, NULL);
+}
+
+void members_ask(struct members *m, const struct manager *manager, const struct members_question *q)
+{
+    const struct members_cancel k = {.pid = MEMBERS_QUESTION_PID,
+                                     .key = (const uint8_t *)q->text,
+                                     .key_len = (uint32_t)strlen(q->text)};
+    struct request *r = request_new(m, &k, q->done, q->arg);
     if (!r)
         return;
-    struct table *t = member_secrets_list(manager);
-    for (int i = 0; t && i < table_n_rows(t); i++) {
-        const char *address = table_value(t, i, "address");
-        if (address && members_number(table_value(t, i, "member")) == k->number &&
-            sign_request(table_value(t, i, "secret"), k, stamp, stamp + STAMP_BYTES))
-            send_to(m, address, r, start_to_member);
-    }
-    table_free(t);
-    release(r);
+    r->on_reply = q->on_reply;
+    send_sealed(m, manager, r, q->member);
 }
 
 bool members_accept(struct members *m, const struct members_cancel *k, const uint8_t *seal)

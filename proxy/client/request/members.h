@@ -1,11 +1,15 @@
 /* The other tanists in front of our clusters. A client's cancel request may reach any of them. So a session's cancel key names the tanist
  * that has the session (core/cancel_key.h), and a tanist that cannot find the session forwards the request, once. Without etcd the key
- * names no tanist, and all peers get the request (core/peer_addresses.h). Manager's thread. */
+ * names no tanist, and all peers get the request (core/peer_addresses.h). Signals and questions of members travel as cancel requests too,
+ * with a seal. Manager's thread. */
 #ifndef TANIST_PROXY_MEMBERS_H
 #define TANIST_PROXY_MEMBERS_H
 
 #include <stdint.h>
 
+#include "replication/base/attrs.h"
+
+struct crypto_key;
 struct loop;
 struct manager;
 struct members;
@@ -60,12 +64,33 @@ void members_cancel(struct members *m, const struct members_cancel *k, void (*do
 /* Gives the other members our secret, through etcd. */
 void members_announce(const struct members *m, struct manager *manager);
 enum { MEMBERS_SEAL_BYTES = 48 };
-/* Like members_cancel, but only to the other members with k->number. Behind the key, of at most 32
- * bytes, each gets a seal: a stamp (core/once.h), and an HMAC of the process id, the key and the
+/* Like members_cancel, but only to the other members with k->number. Behind the key, which is no
+ * longer than a question, each gets a seal: a stamp (core/once.h), and an HMAC of the process id, the key and the
  * stamp, made with its own secret. Each process has a new secret, so a seal fits no other. */
 void members_signal(struct members *m, const struct manager *manager,
                     const struct members_cancel *k, void (*done)(void *arg), void *arg);
 /* Returns true if the seal was made with our secret, and comes for the first time. Any thread. */
 bool members_accept(struct members *m, const struct members_cancel *k, const uint8_t *seal);
+
+/* A question is a signed request with this process id, which no session has. Its key is a text. */
+enum { MEMBERS_QUESTION_PID = 0, MEMBERS_QUESTION_MAX = 128, MEMBERS_QUESTION_MS = 950 };
+
+struct members_question {
+    /* This has fewer than MEMBERS_QUESTION_MAX bytes. */
+    const char *text;
+    /* The name of the only member to ask, or NULL for all others that have not left. */
+    const char *member;
+    /* This gets the name and the rows (both lent) of each member that replies in time. */
+    void (*on_reply)(void *arg, const char *member, const struct table *rows);
+    /* This comes once, within MEMBERS_QUESTION_MS and maybe within the call. */
+    void (*done)(void *arg);
+    void *arg;
+};
+/* Asks other members for a table, which they send encrypted (member_reply.h). */
+void members_ask(struct members *m, const struct manager *manager,
+                 const struct members_question *q);
+/* Sets the key for our reply to a question with this seal. Returns false if that fails. Any thread. */
+bool members_reply_key(const struct members *m, const uint8_t *seal, struct crypto_key *key)
+    MUST_CHECK;
 
 #endif

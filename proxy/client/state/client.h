@@ -60,6 +60,8 @@ struct client_activity {
     usec_t request_at, ready_at;
     /* The request first waited for a replica or ran on one then, or 0. statement_timeout counts from there. */
     usec_t waits_since;
+    /* The key of its latest statement in worker.costs, or 0. */
+    uint64_t statement;
     /* The request has lost this many server connections in a row. */
     uint8_t lost_runs;
     /* The request was released from a queue of shared reads, and joins no other. */

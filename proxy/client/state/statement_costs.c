@@ -32,7 +32,7 @@ void cost_begin(struct client *c, const struct classification *k, struct slice s
         statements_count(&c->w->costs, b->cost, &(struct statement_run){.calls = b->calls});
         b->calls = 0;
     }
-    b->cost = cost;
+    b->cost = c->activity.statement = cost;
     b->calls++;
     if (LIKELY(!g->conf.log_values) || !g->conf.log_slower_than)
         return;

@@ -74,7 +74,7 @@ uint64_t statements_find(struct statements *s, uint64_t shape, const struct stat
         row->id = statements_id(from->sql, from->syntax);
         str_copy(row->database, sizeof(row->database), from->database);
         str_copy(row->user, sizeof(row->user), from->user);
-        (void)sqlnorm(from->sql, from->syntax, row->text, sizeof(row->text));
+        sqlnorm_shorten(from->sql, from->syntax, row->text, sizeof(row->text));
     }
     s->used[set][way] = ++s->uses;
     note_class(&s->rows[set][way], from->classification);

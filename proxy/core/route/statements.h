@@ -15,7 +15,7 @@ enum {
     STATEMENTS_SETS = 256,
     STATEMENTS_WAYS = 4,
     STATEMENTS_MAX = STATEMENTS_SETS * STATEMENTS_WAYS,
-    STATEMENT_TEXT_MAX = 512,
+    STATEMENT_TEXT_MAX = 1024,
     /* So much of a text without its values makes its id. */
     STATEMENT_ID_TEXT_MAX = 4096
 };
@@ -36,7 +36,7 @@ struct statement {
     /* The function, operator or relation that last made it no read; may be empty. */
     char token[64];
     char database[64], user[64];
-    char text[STATEMENT_TEXT_MAX]; /* sqlnorm */
+    char text[STATEMENT_TEXT_MAX]; /* sqlnorm_shorten */
 };
 
 /* Zeroed at first. */

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "replication/base/bug.h"
 #include "sqllex.h"
 
 struct norm {
@@ -78,4 +79,63 @@ size_t sqlnorm(struct slice sql, enum lex_syntax syntax, char *out, size_t cap)
         end_with_dots(&w);
     out[w.n] = '\0';
     return w.n;
+}
+
+static const char GAP[] = " ... ";
+
+/* Returns the start of the character of UTF-8 that the byte at `at` belongs to. */
+static size_t character_start(const char *text, size_t at)
+{
+    for (int back = 0; back < 3 && at > 0 && ((unsigned char)text[at] & 0xc0) == 0x80; back++)
+        at--;
+    return at;
+}
+
+/* Returns the offset of the first FROM outside of parentheses, or 0. */
+static size_t first_from(struct slice text, enum lex_syntax syntax)
+{
+    struct lexer lx;
+    int depth = 0;
+    lex_init(&lx, text, syntax);
+    for (struct lex_token t = lex_next(&lx); t.kind != LEX_END && t.kind != LEX_ERROR;
+         t = lex_next(&lx)) {
+        depth += lex_is_punct(&t, '(') - lex_is_punct(&t, ')');
+        if (depth == 0 && slice_ieq(t.text, "from"))
+            return (size_t)(t.text.p - text.p);
+    }
+    return 0;
+}
+
+/* Appends at most `room` bytes of the text: all, or its start and its end. */
+static void add_both_ends(struct strbuf *b, struct slice text, size_t room)
+{
+    if (text.n <= room) {
+        strbuf_add(b, text.p, text.n);
+        return;
+    }
+    /* The end may begin up to three bytes sooner, with its character. */
+    const size_t half = (room - strlen(GAP) - 3) / 2, end = character_start(text.p, text.n - half);
+    strbuf_add(b, text.p, character_start(text.p, half));
+    strbuf_adds(b, GAP);
+    strbuf_add(b, text.p + end, text.n - end);
+}
+
+void sqlnorm_shorten(struct slice sql, enum lex_syntax syntax, char *out, size_t cap)
+{
+    char whole[SQLNORM_READ_MAX];
+    struct strbuf b;
+    BUG_ON(cap < 64);
+    const size_t n = sqlnorm(sql, syntax, whole, sizeof(whole)), room = cap - 1;
+    const size_t from = n > room ? first_from((struct slice){whole, n}, syntax) : 0;
+    size_t rest = 0;
+    strbuf_init(&b, out, cap);
+    /* A list of columns says least, so it goes first. */
+    if (from > room / 4) {
+        const size_t after = n - from + strlen(GAP);
+        const size_t head = after < room - room / 8 ? room - after : room / 8;
+        strbuf_add(&b, whole, character_start(whole, head));
+        strbuf_adds(&b, GAP);
+        rest = from;
+    }
+    add_both_ends(&b, (struct slice){whole + rest, n - rest}, room - b.n);
 }

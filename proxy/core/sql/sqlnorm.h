@@ -14,4 +14,11 @@
  * length. */
 size_t sqlnorm(struct slice sql, enum lex_syntax syntax, char *out, size_t cap);
 
+enum { SQLNORM_READ_MAX = 16384 };
+
+/* Writes the same text for people, who must tell long statements apart. A text that does not fit
+ * keeps its start, its first FROM and its end, with " ... " between them. The end is that of the
+ * first SQLNORM_READ_MAX bytes. cap is at least 64. */
+void sqlnorm_shorten(struct slice sql, enum lex_syntax syntax, char *out, size_t cap);
+
 #endif

@@ -33,6 +33,7 @@
 #include "replication/core/decide/decide.h"
 #include "replication/core/decide/loss_bound.h"
 #include "replication/core/decide/lost_commits.h"
+#include "replication/core/decide/primary_changes.h"
 #include "kv.h"
 
 enum {
@@ -199,6 +200,9 @@ struct coord {
     struct lost_commits lost;   /* the last loss that it knows of; likewise */
     struct minimum_lsn minimum; /* likewise */
     struct reused_lsns reused;  /* likewise */
+    /* The record of a change that our leader lease carries, and the last one in another member's.
+     * The shell sets the first, and empties both (cluster_changes.h). */
+    char change_told[PRIMARY_CHANGE_TEXT_MAX], change_heard[PRIMARY_CHANGE_TEXT_MAX];
     /* The newest record of collation versions that this member has had, or has received from a
      * leader. */
     struct collation_record collations;

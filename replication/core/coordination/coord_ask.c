@@ -42,6 +42,7 @@ static struct coord_leader_lease our_leader_lease(const struct coord *c, uint64_
     if (term == c->term)
         o.held = now - c->leader_since;
     (void)str_copy(o.name, sizeof(o.name), c->self.name);
+    (void)str_copy(o.change, sizeof(o.change), c->change_told);
     return o;
 }
 

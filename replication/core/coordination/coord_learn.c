@@ -27,6 +27,8 @@ static enum coord_trouble learn_leader_lease(struct coord *c, const struct kv_ro
     c->safe = o.safe;
     if (o.boot != c->self.boot)
         c->minimum = o.minimum;
+    if (o.boot != c->self.boot && o.change[0])
+        (void)str_copy(c->change_heard, sizeof(c->change_heard), o.change);
     if (o.reused.timeline)
         (void)reused_lsns_add(&c->reused, o.reused);
     if (o.lost.at > c->lost.at)

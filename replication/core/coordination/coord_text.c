@@ -77,6 +77,8 @@ void coord_write_leader_lease(const struct coord_leader_lease *o, struct strbuf 
         lost_commits_encode(&o->lost, text);
         strbuf_addf(b, "note.lost %s\n", text);
     }
+    if (o->change[0])
+        strbuf_addf(b, "note.change %s\n", o->change);
     if (o->minimum.lsn) {
         char text[MINIMUM_LSN_TEXT_MAX];
         minimum_lsn_encode(&o->minimum, text);
@@ -111,6 +113,7 @@ bool coord_read_leader_lease(const char *text, struct coord_leader_lease *out)
             out->collations = collation_record_decode(l.value);
         else if (!line_text(&l, "decider", out->name, sizeof(out->name)) &&
                  !line_u64(&l, "boot", &out->boot) && !line_u64(&l, "term", &out->term) &&
+                 !line_text(&l, "note.change", out->change, sizeof(out->change)) &&
                  !time_of(&l, "note.held", &out->held) &&
                  !line_u64(&l, "note.forgotten_on", &out->forgotten_on) && !line_is_note(&l))
             return false;

@@ -12,6 +12,7 @@ struct coord_leader_lease {
     usec_t held;             /* for so long */
     enum quorum_reason safe; /* would a failover lose nothing? */
     struct lost_commits lost;
+    char change[PRIMARY_CHANGE_TEXT_MAX];
     struct minimum_lsn minimum;
     struct reused_lsns reused;
     struct collation_record collations;

@@ -208,6 +208,21 @@ int forwarded_commands_ask(struct forwarded_commands *e, const char *what, usec_
     return -1;
 }
 
+void forwarded_commands_mark_preview(struct forwarded_commands *e, int index)
+{
+    BUG_ON(index < 0 || index >= FORWARDED_COMMAND_ASKS_MAX);
+    e->asks[index].is_preview = true;
+}
+
+/* Somebody waits for a preview, and loses nothing by asking again. */
+static bool preview_lacks_etcd(const struct coord *c, const struct forwarded_command_ask *a,
+                               usec_t now)
+{
+    static const usec_t PATIENCE = 1500 * USEC_PER_MS;
+    const usec_t since = c->unanswered_since ? c->unanswered_since : a->placed ? now : a->asked_at;
+    return a->is_preview && now - since >= PATIENCE;
+}
+
 static void fail_ask(struct forwarded_command *out, int code, const char *why)
 {
     *out = (struct forwarded_command){.state = FORWARDED_COMMAND_ANSWERED, .code = code};
@@ -228,6 +243,9 @@ static bool ended(const struct forwarded_commands *e, const struct coord *c,
                  "command was run");
     else if (there && !shown)
         fail_ask(out, ERR_REFUSED, "there is no leader now: nothing was done");
+    else if (preview_lacks_etcd(c, a, now))
+        fail_ask(out, ERR_TIMEOUT,
+                 "etcd does not answer, and without it the primary cannot be changed");
     else if (now - contact_at >= SILENT || (!there && now - a->asked_at >= SILENT))
         fail_ask(out, ERR_TIMEOUT,
                  "etcd does not answer: check with tanist status whether the command was run");

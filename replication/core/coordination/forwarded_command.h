@@ -52,6 +52,7 @@ struct forwarded_command_ask {
     int64_t over; /* the revision that it shall replace */
     bool placed;  /* etcd has shown it there */
     bool left_behind; /* it was sent to an etcd that is no longer the active one */
+    bool is_preview;
     usec_t asked_at;
     char what[FORWARDED_COMMAND_WHAT_MAX];
 };
@@ -84,6 +85,8 @@ void forwarded_commands_learn(struct forwarded_commands *e, const struct coord *
 
 /* Queues an operator's command for the leader. Returns its index for forwarded_commands_result, or -1 if too many wait. */
 int forwarded_commands_ask(struct forwarded_commands *e, const char *what, usec_t now);
+/* Says that the command with this index changes nothing. It fails soon if etcd is silent. */
+void forwarded_commands_mark_preview(struct forwarded_commands *e, int index);
 /* One that has ended: its place, which is free again, with the answer in out; -1: none. */
 int forwarded_commands_result(struct forwarded_commands *e, const struct coord *c, usec_t now,
                               struct forwarded_command *out);

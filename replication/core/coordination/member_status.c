@@ -43,14 +43,26 @@ bool coord_quota_low(uint64_t size, uint64_t quota, struct strbuf *b)
     return true;
 }
 
-/* The process before a restart: its key stays for a while. */
+static bool tells_more(const struct coord *c, const struct coord_member *a,
+                       const struct coord_member *b)
+{
+    if ((a->drained == COORD_GONE) != (b->drained == COORD_GONE))
+        return b->drained == COORD_GONE;
+    if ((a->boot == c->leader_boot) != (b->boot == c->leader_boot))
+        return a->boot == c->leader_boot;
+    return a->revision != b->revision ? a->revision > b->revision : a->boot > b->boot;
+}
+
+/* The key of the process before a restart stays for a while, also after a crash. Two hosts that
+ * have one name by mistake are both shown, as long as both run. */
 static bool is_replaced(const struct coord *c, const struct coord_member *m)
 {
-    if (m->drained != COORD_GONE)
-        return false;
-    bool again = strcmp(m->name, c->self.name) == 0;
-    for (int i = 0; i < c->n_members && !again; i++)
-        again = c->members[i].drained != COORD_GONE && strcmp(c->members[i].name, m->name) == 0;
+    const bool has_left = m->drained == COORD_GONE;
+    bool again = strcmp(m->name, c->self.name) == 0 &&
+                 (has_left || strcmp(m->address, c->self.address) == 0);
+    for (const struct coord_member *o = c->members; o < c->members + c->n_members && !again; o++)
+        again = strcmp(o->name, m->name) == 0 &&
+                (has_left || strcmp(o->address, m->address) == 0) && tells_more(c, o, m);
     return again;
 }
 

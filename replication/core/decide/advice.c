@@ -334,7 +334,8 @@ static const struct {
                            "list, and check that Patroni runs on every node"},
     [ADVICE_REFILLING] =
         {"refilling",
-         "$1 was restarted: clients wait until its synchronous replicas have caught up"},
+         "$1 has stopped or was restarted: clients wait until it is replaced, or its synchronous "
+         "replicas have caught up"},
     [ADVICE_RESTORED] = {"restored",
                          "$1 was restored to a new timeline: clients wait until its synchronous "
                          "replicas have caught up. If one of these needs a rewind or a new copy, "

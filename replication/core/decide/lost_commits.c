@@ -31,7 +31,6 @@ bool lost_commits_recent(const struct lost_commits *l, usec_t wall)
 
 void lost_commits_text(const struct lost_commits *l, usec_t wall, struct strbuf *out)
 {
-    char from[24], to[24];
     const long long minutes = wall > l->at ? (wall - l->at) / USEC_PER_SEC / 60 : 0;
     strbuf_adds(out,
                 l->from < l->to ? "a failover lost commits " : "a failover may have lost commits ");
@@ -41,12 +40,19 @@ void lost_commits_text(const struct lost_commits *l, usec_t wall, struct strbuf 
         strbuf_addf(out, "%lld minutes ago", minutes);
     else
         strbuf_adds(out, "just now");
+    strbuf_adds(out, ": ");
+    lost_commits_detail(l, out);
+}
+
+void lost_commits_detail(const struct lost_commits *l, struct strbuf *out)
+{
+    char from[24], to[24];
     if (l->from < l->to)
-        strbuf_addf(out, ": the promoted node lacked at least %llu bytes of WAL (%s to %s)",
+        strbuf_addf(out, "the promoted node lacked at least %llu bytes of WAL (%s to %s)",
                     (unsigned long long)(l->to - l->from), lsn_text(l->from, from),
                     lsn_text(l->to, to));
     else
-        strbuf_addf(out, ": it is not known what the old primary acknowledged after %s",
+        strbuf_addf(out, "it is not known what the old primary acknowledged after %s",
                     lsn_text(l->from, from));
 }
 

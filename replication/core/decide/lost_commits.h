@@ -41,6 +41,9 @@ bool lost_commits_recent(const struct lost_commits *l, usec_t wall);
 /* Appends a sentence for people. */
 void lost_commits_text(const struct lost_commits *l, usec_t wall, struct strbuf *out);
 
+/* Appends the part of that sentence that says what is missing. */
+void lost_commits_detail(const struct lost_commits *l, struct strbuf *out);
+
 /* Writes the form for a file and for etcd: one line without its end. */
 void lost_commits_encode(const struct lost_commits *l, char out[LOST_COMMITS_TEXT_MAX]);
 /* Returns what that form says; zeroed if it is malformed. */

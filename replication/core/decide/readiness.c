@@ -145,7 +145,7 @@ static enum write_reason without_primary(const struct readiness_facts *f)
     if (f->primary == PRIMARY_REFUSES_SESSIONS)
         return WRITE_REFUSES_SESSIONS;
     if (f->verdict == DECIDE_REFILLING)
-        return WRITE_REFILLING;
+        return down ? WRITE_SUSPECT : WRITE_REFILLING;
     if (f->primary == PRIMARY_NOT_PROBED)
         return WRITE_STARTING;
     if (f->verdict == DECIDE_SUSPECT)
