@@ -17,18 +17,23 @@
     X(style, "/page/style.css", "style.css", STYLE)               \
     X(main, "/page/main.js", "main.js", SCRIPT)                   \
     X(actions, "/page/actions.js", "actions.js", SCRIPT)          \
+    X(activity, "/page/activity.js", "activity.js", SCRIPT)       \
     X(api, "/page/api.js", "api.js", SCRIPT)                      \
     X(charts, "/page/charts.js", "charts.js", SCRIPT)             \
+    X(changes, "/page/changes.js", "changes.js", SCRIPT)          \
+    X(dialog, "/page/dialog.js", "dialog.js", SCRIPT)             \
     X(dom, "/page/dom.js", "dom.js", SCRIPT)                      \
     X(findings, "/page/findings.js", "findings.js", SCRIPT)       \
     X(format, "/page/format.js", "format.js", SCRIPT)             \
     X(list, "/page/list.js", "list.js", SCRIPT)                   \
+    X(members, "/page/members.js", "members.js", SCRIPT)          \
     X(pools, "/page/pools.js", "pools.js", SCRIPT)                \
     X(reads, "/page/reads.js", "reads.js", SCRIPT)                \
     X(routes, "/page/routes.js", "routes.js", SCRIPT)             \
     X(rules, "/page/rules.js", "rules.js", SCRIPT)                \
     X(state, "/page/state.js", "state.js", SCRIPT)                \
     X(statements, "/page/statements.js", "statements.js", SCRIPT) \
+    X(switchover, "/page/switchover.js", "switchover.js", SCRIPT) \
     X(timeline, "/page/timeline.js", "timeline.js", SCRIPT)       \
     X(topology, "/page/topology.js", "topology.js", SCRIPT)       \
     X(uplot, "/page/uplot.js", "vendor/uplot.js", SCRIPT)         \

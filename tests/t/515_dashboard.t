@@ -9,6 +9,7 @@ use Tanist;
 use Browser;
 use Http;
 use NodeRepair;
+use Page qw(accessible enter shows tab_to type);
 use TestEnv qw(eventually_ok);
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
@@ -37,28 +38,8 @@ $t->safe_psql('app', qq{SELECT txid_current() AS "$evil"});
 $t->safe_psql('app', 'CREATE TABLE written ()');
 $t->safe_psql('app', 'SELECT 1; SELECT 2', application_name => 'reports');
 
-my $b = Browser->new;
+my $b = Page::browser();
 my $url = "http://127.0.0.1:$port";
-
-# Waits until an element of the page has this text.
-sub shows
-{
-    my ($where, $text, $name) = @_;
-    my $seen = eval {
-        $b->run('await page.locator(args.where).filter({ hasText: args.text }).first().waitFor(); return 1', where => $where, text => $text);
-    };
-    ok($seen, $name) or diag("$@", $b->run('return await page.locator("main").innerText()'));
-}
-
-sub accessible
-{
-    my ($name) = @_;
-    my $found = $b->run(q{
-        await page.evaluate(require('fs').readFileSync(require.resolve('axe-core/axe.min.js'), 'utf8'));
-        const { violations } = await page.evaluate('axe.run()');
-        return violations.map((v) => `${v.impact}: ${v.id}: ${v.nodes.map((n) => n.target + ' ' + n.failureSummary).join('; ')}`)});
-    is_deeply($found, [], "accessible: $name");
-}
 
 # ---- Looking ----
 
@@ -71,7 +52,7 @@ for my $column (qw(two_primaries refused_sessions lost_commits last_primary_beca
     my $first = $b->run(q{return await page.evaluate(async (column) => {
         const [{ state }, { findings }] = await Promise.all([import('/page/state.js'), import('/page/findings.js')]);
         const clusters = state.sample.clusters.map((c) => ({ ...c, [column]: 'not well' }));
-        return findings({ ...state.sample, clusters }, state.events)[0].text;
+        return findings({ ...state.sample, clusters })[0].text;
     }, args.column)}, column => $column);
     is($first, 'Not well.', "$column is the headline");
 }
@@ -127,7 +108,8 @@ for my $case (
     my ($text, $levels, $cluster) = @$case;
     my $found = $b->run(q{return await page.evaluate(async (cluster) => {
         const { findings } = await import('/page/findings.js');
-        return findings({ clusters: [{ cluster: 'a', because: '', safe_because: '', ...cluster }], nodes: [], pauses: [], failover: [], pools: [], databases: [] }, []);
+        return findings({ clusters: [{ cluster: 'a', because: '', safe_because: '', ...cluster }], nodes: [], pauses: [], failover: [], pools: [], databases: [],
+            changes: [], members: [], activity: [], silent: [] });
     }, args)}, %calm, %$cluster);
     is_deeply([ map { $_->{level} } @$found ], $levels, "level: $text");
     like($found->[0]{text}, qr/\Q$text/, 'and words') if @$levels;
@@ -140,7 +122,8 @@ sub about_node
     return $b->run(q{return await page.evaluate(async ({ cluster, state, node }) => {
         const { findings } = await import('/page/findings.js');
         const found = findings({ clusters: [{ cluster: 'a', ...cluster }], pauses: [], pools: [], databases: [], failover: [{ cluster: 'a', state }],
-            nodes: [{ cluster: 'a', node: 'a2', role: 'primary', state: 'down', reason: 'refuses connections', ...node }] }, []);
+            nodes: [{ cluster: 'a', node: 'a2', role: 'primary', state: 'down', reason: 'refuses connections', ...node }],
+            changes: [], members: [], activity: [], silent: [] });
         return found.filter((f) => f.key === 'node a a2').map((f) => `${f.text} ${f.advice}`).join();
     }, args)}, cluster => \%calm, state => $state, node => \%node);
 }
@@ -149,25 +132,6 @@ is(about_node('steady', repair => 'leader', repair_note => 'is left to t1'), 'a2
     'a member that does not lead says what is wrong, and where to look');
 
 # ---- By keyboard ----
-
-# Moves the focus with the tabulator to the element with this name.
-sub tab_to
-{
-    my ($name) = @_;
-    my $found = $b->run(q{
-        for (let i = 0; i < 60; i++) {
-            await page.keyboard.press('Tab');
-            const text = await page.evaluate(() => {
-                const e = document.activeElement;
-                return e === document.body ? '' : e?.getAttribute('aria-label') ?? e?.labels?.[0]?.textContent ?? e?.textContent;
-            });
-            if (text?.includes(args.name)) return 1;
-        }}, name => $name);
-    ok($found, "the keyboard reaches '$name'");
-}
-
-sub type { my ($text) = @_; $b->run('await page.keyboard.type(args.text)', text => $text) }
-sub enter { $b->run('await page.keyboard.press("Enter")') }
 
 tab_to('Statement');
 type('SELECT 1');
@@ -188,7 +152,7 @@ accessible('the dialog');
 tab_to('to confirm');
 type('pg1');
 enter();
-ok($b->run('return await page.locator("dialog").isVisible()'), 'another name confirms nothing');
+ok($b->run('return await page.locator("#dialog").isVisible()'), 'another name confirms nothing');
 $b->run('await page.keyboard.press("Control+A")');
 type($to);
 enter();
@@ -196,7 +160,7 @@ shows('#told', "$to is the primary", 'the switchover is done');
 shows('#nodes tr.writer', $to, 'and the page shows the new primary');
 shows('#marks', "switchover to $to at", 'the charts mark it');
 $b->run('await page.screenshot({ path: args.path, fullPage: true })', path => "$PostgreSQL::Test::Utils::log_path/switchover.png");
-shows('#timeline .change', "$to took over from pg1", 'with the steps of the change');
+shows('#changes .change', "$to took over from pg1", 'and lists the change');
 is((grep { $_->{cluster} eq 'prod' } $t->console('SHOW CLUSTERS'))[0]{writer}, $to, 'so does the console');
 
 # ---- Trouble ----
@@ -227,7 +191,7 @@ my %files = map { $_ => 1 } grep { m{^\Q$url\E/(?!api/)} } @requests;
 my $size = 0;
 $size += length $h->get(substr($_, length $url), headers => { Accept => 'text/html' })->{content} for keys %files;
 cmp_ok($size, '>', 50_000, 'all of the page');
-cmp_ok($size, '<', 155_000, 'is small');
+cmp_ok($size, '<', 310_000, 'is small');
 
 $t->stop;
 shows('#verdict', 'tanist has not answered since', 'the daemon is away');
@@ -286,7 +250,7 @@ is(($t->set(failover => node_command => $r->command)->reload)[0], 0, 'with node_
 shows('#verdict', "$to is being made a replica", 'the first lines say that the old primary is being repaired');
 shows(qq{#nodes tr:has(th:has-text("$to"))}, 'rewinding', 'so does its row');
 $r->release('rewind');
-shows('#verdict', "tanist brought $to back as a replica at", 'afterwards they say when it came back');
+shows('#verdict', "$to is back as a replica", 'afterwards they say that it is back');
 shows('#timeline .repair', "Repair: $to $_", "the timeline: $_") for 'is being made a replica', 'is back as a streaming replica';
 $b->run('await page.screenshot({ path: args.path, fullPage: true })', path => "$PostgreSQL::Test::Utils::log_path/repair.png");
 $b->stop;

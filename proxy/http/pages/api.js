@@ -52,9 +52,15 @@ async function request(path, init, key = sessionStorage.getItem(LINKED) ? LINKED
   throw new Refused(r.status, e.error ?? `HTTP ${r.status}`, e.hint);
 }
 
-/** The rows of a SHOW command. @param {string} what @returns {Promise<any[]>} */
-export async function show(what) {
-  return (await request(what, { signal: AbortSignal.timeout(10000) })).json();
+/**
+ * The rows of a SHOW command.
+ * @param {string} what @param {Set<string>} [silent] gets the members and nodes whose part is missing, such as "member a"
+ * @returns {Promise<any[]>}
+ */
+export async function show(what, silent) {
+  const r = await request(what, { signal: AbortSignal.timeout(10000) });
+  for (const who of r.headers.get('Tanist-Silent')?.split(', ') ?? []) silent?.add(who);
+  return r.json();
 }
 
 /** Runs a command that only reads, and returns its rows. @param {string} what @param {object} args @returns {Promise<any[]>} */

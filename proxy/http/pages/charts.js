@@ -75,12 +75,12 @@ function caption(c) {
 /** @param {string} name */
 const colour = (name) => getComputedStyle(document.documentElement).getPropertyValue(name).trim();
 
-/** Failovers and switchovers of the chosen clusters, within the time that the charts show. */
+/** Failovers and switchovers of the chosen clusters, within the time that the charts show. Their times have whole seconds. */
 function marks() {
-  return state.events
-    .filter((e) => /^(failover|switchover)\.done$/.test(e.event) && chosen(e.cluster))
-    .map((e) => ({ at: parseTime(e.time), kind: e.event.split('.')[0], node: e.node }))
-    .filter((m) => m.at.getTime() >= (series[0]?.at ?? Infinity));
+  return (state.sample?.changes ?? [])
+    .filter((c) => c.state === 'done' && chosen(c.cluster))
+    .map((c) => ({ at: parseTime(c.time), kind: c.kind, node: c.new_primary }))
+    .filter((m) => m.at.getTime() + 1000 >= (series[0]?.at ?? Infinity));
 }
 
 /** A vertical line for each: solid for a failover, dotted for a switchover. @param {uPlot} u */

@@ -51,7 +51,7 @@ function update(el, node) {
   for (const name of Object.keys(before)) if (!(name in node.props)) setProp(el, name, null);
   for (const [name, value] of Object.entries(node.props)) if (before[name] !== value) setProp(el, name, value);
   made.set(el, node);
-  render(el, node.children);
+  patch(el, node.children);
 }
 
 /** @param {Child} child @param {Element} parent */
@@ -76,6 +76,15 @@ function fits(at, child) {
  * @param {Element} parent @param {Some[]} content
  */
 export function render(parent, content) {
+  const focused = document.activeElement;
+  patch(parent, content);
+  // An element that is moved among its siblings loses the focus.
+  if (focused instanceof HTMLElement && focused.isConnected && document.activeElement === document.body)
+    focused.focus({ preventScroll: true });
+}
+
+/** @param {Element} parent @param {Some[]} content */
+function patch(parent, content) {
   const children = flatten(content, []);
   /** @type {Map<string, ChildNode>} */
   const keyed = new Map();

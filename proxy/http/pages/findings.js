@@ -1,14 +1,15 @@
 // What is wrong and what to do about it, the worst first. Pure: the answers of the daemon in, sentences out.
 
+import { isChanging, named, openChange, outcome } from './changes.js';
 import { duration, parseTime, plural, sentence, when } from './format.js';
 
 /**
  * @typedef {import('./state.js').Sample} Sample
- * @typedef {import('./state.js').Event_} Event_
+ * @typedef {import('./state.js').Activity} Activity
  * @typedef {import('./state.js').Cluster} Cluster
  * @typedef {import('./state.js').Node_} Node_
  * @typedef {'bad' | 'warn' | 'info'} Level
- * @typedef {{level: Level, key: string, cluster?: string, text: string, advice?: string | null, command?: string, switchover?: boolean, args?: Record<string, any>, label?: string}} Finding
+ * @typedef {{level: Level, key: string, cluster?: string, text: string, advice?: string | null, command?: string, switchover?: boolean, holder?: Activity, args?: Record<string, any>, label?: string}} Finding
  */
 
 /** Verdicts that are no trouble have no line here. @type {Record<string, string>} */
@@ -22,7 +23,6 @@ const VERDICTS = {
   'down-too-soon': 'the primary is down again so soon after the last failover that tanist waits before the next one',
   'down-starting': 'the primary is down and is being started',
   demoted: 'the primary became a replica, and no other node was promoted',
-  refilling: 'the primary was restarted, and writes wait for its replicas',
   none: 'no primary was found',
   many: 'there are several primaries',
   mixed: 'the nodes belong to different clusters',
@@ -33,44 +33,64 @@ const VERDICTS = {
 };
 
 /** Reasons against writes that a verdict tells in more detail. */
-const DETAILED = /^(no-primary|primary-down|awaits-manager|suspect|refilling|paused)$/;
+const DETAILED = /^(no-primary|primary-down|awaits-manager|suspect|paused)$/;
 /** For so long a failover is mentioned, even if its old primary is back. */
 const RECENT_MS = 3600000;
+/** A loss of the night must still show in the morning. */
+const LOSS_MS = 24 * RECENT_MS;
+/** A lock that has kept others waiting for so long is named. */
+const LONG_LOCK_MS = 5000;
+
+/** What a sentence about a cluster begins with. @param {Sample} s @param {string} cluster */
+const prefixOf = (s, cluster) => (s.clusters.length > 1 ? `${cluster}: ` : '');
 
 /** Whether a promotion has replaced this node, and it is no replica yet. @param {Node_} n @param {Cluster | undefined} c */
 const isOldPrimary = (n, c) => !!c?.writer && n.role === 'primary' && (n.timeline ?? 0) < c.timeline;
 
-/** That the primary was replaced, and how each old one comes back. @param {Sample} s @param {Event_[]} events @param {Cluster} c @returns {Finding[]} */
-function ofPromotion(s, events, c) {
-  const own = events.filter((e) => e.cluster === c.cluster);
-  const change = own.findLast((e) => /^(failover|switchover)\.done$/.test(e.event));
+/** That the primary was replaced, and how each old one comes back. @param {Sample} s @param {Cluster} c @returns {Finding[]} */
+function ofPromotion(s, c) {
+  const to = s.nodes.find((n) => n.cluster === c.cluster && n.node === c.writer);
+  if (!to || isChanging(s, c.cluster)) return [];
+  const change = s.changes.findLast((o) => o.cluster === c.cluster && o.state === 'done');
+  const known = change?.new_primary === to.node ? change : undefined;
+  const prefix = prefixOf(s, c.cluster);
+  const text = known
+    ? `${prefix}There was a ${named(known)}: ${to.node} took over from ${known.old_primary}.`
+    : `${prefix}There was a failover or switchover: ${to.node} is the primary now.`;
   const old = s.nodes.filter((n) => n.cluster === c.cluster && isOldPrimary(n, c) && !n.repair);
   old.sort((a, b) => (b.timeline ?? 0) - (a.timeline ?? 0));
-  const to = s.nodes.find((n) => n.cluster === c.cluster && n.node === c.writer);
-  const prefix = s.clusters.length > 1 ? `${c.cluster}: ` : '';
-  if (!to) return [];
-  // Only the member that promoted has the event, and a later promotion may have been another's.
-  const known = change?.message.startsWith(`${to.node} `) ? change : undefined;
-  const text = known
-    ? `${prefix}There was a ${known.event.split('.')[0]} at ${when(parseTime(known.time))}: ${known.message}.`
-    : `${prefix}There was a failover or switchover: ${to.node} is the primary now.`;
   if (!old.length) {
-    const recent = known?.event === 'failover.done' && Date.now() - parseTime(known.time).getTime() < RECENT_MS;
-    if (!recent) return [];
-    const back = own.find((e) => e.id > known.id && e.event === 'repair.done' && known.message.endsWith(` ${e.node}`));
-    // Events arrive sooner than the rows of the nodes.
-    const shown = back && !s.nodes.some((n) => n.node === back.node && n.repair);
-    const advice = shown ? `tanist brought ${back.node} back as a replica at ${when(parseTime(back.time))}.` : null;
-    return [{ level: 'info', key: `promotion ${c.cluster}`, text, advice }];
+    if (!known || known.kind === 'switchover' || known.age_ms > RECENT_MS) return [];
+    const back = s.nodes.find(
+      (n) => n.node === known.old_primary && n.role === 'replica' && n.state === 'ok' && !n.repair,
+    );
+    return [
+      { level: 'info', key: `promotion ${c.cluster}`, text, advice: back && `${back.node} is back as a replica.` },
+    ];
   }
+  const repairs = s.failover.some((f) => f.cluster === c.cluster && f.repairs);
   return old.map((n, i) => ({
     level: 'warn',
     key: `node ${n.cluster} ${n.node}`,
     text: `${i ? `${prefix}The earlier primary` : text} ${n.node} ${n.state === 'down' ? 'is down' : 'is out of use'}, and must come back as a replica.`,
     advice:
-      `On ${n.node} (${n.host}, port ${n.port}), with PostgreSQL stopped, run “pg_rewind -D DATADIR -R --source-server='host=${to.host} port=${to.port} user=… dbname=postgres'”, ` +
-      'or make a new copy with “pg_basebackup -R”. Start it only after that. With node_command, tanist does this by itself.',
+      repairs || c.failover_reason === 'follow'
+        ? `${repairs ? 'tanist' : "The cluster's manager"} does that by itself.`
+        : `On ${n.node} (${n.host}, port ${n.port}), with PostgreSQL stopped, run “pg_rewind -D DATADIR -R --source-server='host=${to.host} port=${to.port} user=… dbname=postgres'”, ` +
+          'or make a new copy with “pg_basebackup -R”. Start it only after that. With node_command, tanist does this by itself.',
   }));
+}
+
+/** Each loss is told of the change that has caused it. @param {Sample} s @param {Cluster} c @returns {Finding[]} */
+function ofLoss(s, c) {
+  const texts = s.changes
+    .filter((o) => o.cluster === c.cluster && o.loss && o.age_ms < LOSS_MS)
+    .map((o) => `the ${named(o)}, from ${o.old_primary} to ${o.new_primary}, ${o.loss}`);
+  if (!texts.length && c.lost_commits) texts.push(c.lost_commits);
+  return texts
+    .map((text, i) => ({ key: `loss ${c.cluster} ${i}`, text: prefixOf(s, c.cluster) + sentence(text) }))
+    .map((f) => /** @type {Finding} */ ({ ...f, level: 'bad' }))
+    .reverse();
 }
 
 /** Dangers to data, whether clients can write or not. @param {Sample} s @param {Cluster} c @returns {Finding[]} */
@@ -93,19 +113,10 @@ function ofData(s, c) {
       ['command', ' could not be started or repaired:', n.node_command_error],
     ])
       all.push(['warn', `${key} ${n.node}`, text && `${n.node}${words} ${text}`]);
-  const prefix = s.clusters.length > 1 ? `${c.cluster}: ` : '';
+  const prefix = prefixOf(s, c.cluster);
   return all.flatMap(([level, key, text]) =>
     text ? [{ level, key: `${key} ${c.cluster}`, text: prefix + sentence(text, names) }] : [],
   );
-}
-
-/** Lost commits lead the line about the promotion. @param {Sample} s @param {Event_[]} events @param {Cluster} c @returns {Finding[]} */
-function ofPromotionAndLoss(s, events, c) {
-  const found = ofPromotion(s, events, c);
-  if (!c.lost_commits) return found;
-  const loss = (s.clusters.length > 1 ? `${c.cluster}: ` : '') + sentence(c.lost_commits);
-  const text = found.length ? `${loss} ${found[0].text}` : loss;
-  return [{ ...found[0], level: 'bad', key: `loss ${c.cluster}`, text }, ...found.slice(1)];
 }
 
 /** @param {Sample} s @param {Cluster} c @returns {Finding[]} */
@@ -117,14 +128,22 @@ function ofCluster(s, c) {
     s.clusters.length > 1 ? `${cluster}: ${text}.` : sentence(text, lower);
   /** @type {Finding[]} */
   const out = [];
-  if (f && f.state !== 'steady') {
-    const limit =
-      f.deadline_ms === null ? '' : ` This step takes at most ${duration((f.since_ms ?? 0) + f.deadline_ms)}.`;
+  const change = openChange(s, cluster);
+  if (change?.state === 'preparing') {
+    out.push({
+      level: 'warn',
+      key: `run ${cluster}`,
+      text: say(`a switchover is ${outcome(change)}`),
+      command: 'cancel',
+      args: { cluster },
+      label: 'Cancel it',
+    });
+  } else if (change && (c.can_write || c.write_reason === 'changing')) {
     out.push({
       level: 'bad',
       key: `run ${cluster}`,
-      text: say(`the primary is being changed${f.candidate ? ` to ${f.candidate}` : ''} (${f.state})`),
-      advice: `Clients that write wait.${limit} You need not do anything.`,
+      text: say(`a ${change.kind} is under way ${outcome(change)}`),
+      advice: 'Clients that write wait. You need not do anything.',
     });
   } else if (c.write_reason === 'paused' && !VERDICTS[c.verdict]) {
     // Said with the pauses.
@@ -135,7 +154,7 @@ function ofCluster(s, c) {
       key: `verdict ${cluster}`,
       text: `${say(why, ['tanist', 'etcd', 'default_transaction_read_only'])} ${c.accepts_logins ? 'Clients cannot write.' : 'New clients are refused.'}`,
       advice: sentence(c.advice ?? '', names),
-      switchover: c.failover_possible && /^(down-manual|demoted)$/.test(c.verdict),
+      switchover: c.failover_possible && !isChanging(s, cluster) && /^(down-manual|demoted)$/.test(c.verdict),
     });
   } else if (VERDICTS[c.verdict] || c.advice) {
     out.push({
@@ -151,7 +170,7 @@ function ofCluster(s, c) {
       text: say(`if ${c.writer} fails now, no replica takes over`),
       advice: sentence(c.because, names),
     });
-  } else if (c.quorum && !c.failover_safe) {
+  } else if (c.failover_possible && !c.failover_safe) {
     out.push({
       level: 'warn',
       key: `safe ${cluster}`,
@@ -183,7 +202,7 @@ function ofCluster(s, c) {
 /** @param {Sample} s @param {Node_} n @returns {Finding | null} */
 function ofNode(s, n) {
   const c = s.clusters.find((o) => o.cluster === n.cluster);
-  const run = s.failover.find((f) => f.cluster === n.cluster && f.state !== 'steady');
+  const run = isChanging(s, n.cluster) && !s.failover.some((f) => f.cluster === n.cluster && f.state === 'waiting');
   const name = s.clusters.length > 1 ? `${n.cluster}: ${n.node}` : n.node;
   const key = `node ${n.cluster} ${n.node}`;
   /** @type {(text: string, advice?: string | null) => Finding} */
@@ -196,7 +215,7 @@ function ofNode(s, n) {
     return {
       level: 'info',
       key,
-      text: `${name} was taken out of the reads by an operator.`,
+      text: `${name} was drained by an operator: it gets no reads, is not in the quorum, and is not promoted.`,
       command: 'undrain',
       args: { node: n.node, cluster: n.cluster },
       label: 'Take it back',
@@ -205,7 +224,7 @@ function ofNode(s, n) {
   if (c?.advice?.startsWith(`${n.node} `) || isOldPrimary(n, c)) return null;
   if (n.node === c?.writer && !c.can_write) return null;
   // An operator who started the primary during its replacement would have two.
-  if (n.role === 'primary' && run && run.state !== 'waiting') return null;
+  if (n.role === 'primary' && run) return null;
   // Not seen since tanist started.
   const perhapsOld = n.role === 'unknown' && c?.writer && c.timeline > 1;
   if (n.state === 'down')
@@ -246,14 +265,63 @@ function ofPools(s) {
   ];
 }
 
+/** What is wrong with a member, or null. @param {Sample} s @param {import('./state.js').Member} m */
+export function memberTrouble(s, m) {
+  if (m.state === 'left') return 'was stopped';
+  if (s.silent.includes(`member ${m.member}`)) return 'does not answer';
+  if (m.state === 'silent') return 'does not reach etcd';
+  return m.state === 'differs' ? 'has another configuration' : null;
+}
+
+/** A member of several clusters is told of once. @param {Sample} s @returns {Finding[]} */
+function ofMembers(s) {
+  /** @type {Map<string, Finding>} */
+  const found = new Map();
+  for (const m of s.members) {
+    const trouble = memberTrouble(s, m);
+    const advice = m.reason ? sentence(m.reason, ['etcd']) : `On its host (${m.address}), run “tanist status”.`;
+    const missing = trouble === 'does not answer' ? ' Its clients are missing from the figures below.' : '';
+    if (trouble)
+      found.set(m.member, {
+        level: 'warn',
+        key: `member ${m.member}`,
+        text: `Member ${m.member} ${trouble}.`,
+        advice: advice + missing,
+      });
+  }
+  return [...found.values()];
+}
+
+/** Who a client is, for people. @param {Activity} a */
+export function whoIs(a) {
+  const origin = [a.application_name, a.user && `user ${a.user}`, a.addr && `from ${a.addr}`]
+    .filter(Boolean)
+    .join(', ');
+  return `${a.client.includes('/') ? 'the direct session' : 'client'} ${a.client}${origin && ` (${origin})`}`;
+}
+
+/** @param {Sample} s @returns {Finding[]} */
+function ofLocks(s) {
+  return s.activity
+    .filter((a) => a.blocks > 0 && a.blocks_ms >= LONG_LOCK_MS)
+    .map((a) => ({
+      level: 'warn',
+      key: `lock ${a.client}`,
+      cluster: a.cluster,
+      text: `${prefixOf(s, a.cluster)}A lock of ${whoIs(a)} has kept ${plural(a.blocks, 'session')} waiting for ${duration(a.blocks_ms)}.`,
+      advice: a.state && `It is ${a.state} on ${a.node}. Its last statement: ${a.statement ?? 'unknown'}`,
+      holder: a,
+    }));
+}
+
 /** @type {Record<Level, number>} */
 const ORDER = { bad: 0, warn: 1, info: 2 };
 
-/** @param {Sample} s @param {Event_[]} events @returns {Finding[]} */
-export function findings(s, events) {
+/** @param {Sample} s @returns {Finding[]} */
+export function findings(s) {
   /** @type {Finding[]} */
   const out = s.clusters.flatMap((c) =>
-    [...ofPromotionAndLoss(s, events, c), ...ofCluster(s, c), ...ofData(s, c)].map((f) => ({
+    [...ofLoss(s, c), ...ofPromotion(s, c), ...ofCluster(s, c), ...ofData(s, c)].map((f) => ({
       ...f,
       cluster: c.cluster,
     })),
@@ -274,5 +342,5 @@ export function findings(s, events) {
     const f = ofNode(s, n);
     if (f) out.push({ ...f, cluster: n.cluster });
   }
-  return out.concat(ofPools(s)).sort((a, b) => ORDER[a.level] - ORDER[b.level]);
+  return out.concat(ofMembers(s), ofLocks(s), ofPools(s)).sort((a, b) => ORDER[a.level] - ORDER[b.level]);
 }

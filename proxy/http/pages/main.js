@@ -1,17 +1,21 @@
 // The head of the page: is all well, and if not, what to do. Starts the rest.
 
-import { act, askToken, openSwitchover } from './actions.js';
+import { act, otherMembers } from './actions.js';
+import * as activity from './activity.js';
 import { CLEAR_ADVICE, maySendToken, takeLinkedToken } from './api.js';
 import * as charts from './charts.js';
+import * as dialog from './dialog.js';
 import { byId, h, render } from './dom.js';
 import { findings } from './findings.js';
-import { clock, plural } from './format.js';
+import { clock, plural, sentence } from './format.js';
+import * as members from './members.js';
 import * as pools from './pools.js';
 import * as reads from './reads.js';
 import * as routes from './routes.js';
 import { chosen, lookNow, state, watch, watchEvents } from './state.js';
 import * as rules from './rules.js';
 import * as statements from './statements.js';
+import * as switchover from './switchover.js';
 import * as timeline from './timeline.js';
 import * as topology from './topology.js';
 
@@ -21,15 +25,30 @@ const SHOWN_MAX = 12;
 
 /** @param {Finding} f */
 function line(f) {
-  const { command, args } = f;
+  const { command, args, holder } = f;
   return h(
     'li',
     { key: f.key },
     h('span', { class: `mark ${f.level}` }, f.text),
     command ? h('button', { type: 'button', onclick: () => act(command, args ?? {}) }, f.label) : null,
-    f.switchover ? h('button', { type: 'button', onclick: () => openSwitchover(f.cluster ?? '') }, 'Fail over…') : null,
+    f.switchover
+      ? h('button', { type: 'button', onclick: () => switchover.openSwitchover(f.cluster ?? '') }, 'Fail over…')
+      : null,
+    holder ? h('button', { type: 'button', onclick: () => activity.endClient(holder) }, 'End it…') : null,
     f.advice ? h('p', { class: 'advice' }, f.advice) : null,
   );
+}
+
+/** Whether a failover would lose commits, where that is no finding. @param {import('./state.js').Cluster[]} clusters */
+function safety(clusters) {
+  const unsafe = clusters.filter((c) => !c.failover_possible || !c.failover_safe);
+  if (!unsafe.length) return 'A failover now would lose no commit.';
+  /** @param {import('./state.js').Cluster} c */
+  const why = (c) =>
+    c.failover_reason === 'follow'
+      ? `another manager does the failovers, and could lose commits: ${c.safe_because}`
+      : 'there is no replica to fail over to';
+  return unsafe.map((c) => (clusters.length > 1 ? `${c.cluster}: ${why(c)}.` : sentence(why(c)))).join(' ');
 }
 
 function well() {
@@ -45,7 +64,7 @@ function well() {
     { key: 'well', class: 'head' },
     h('span', { class: 'mark ok' }, 'All is well.'),
     ' ',
-    h('span', { class: 'sub' }, who),
+    h('span', { class: 'sub' }, `${who} ${safety(clusters)}`),
   );
 }
 
@@ -56,8 +75,8 @@ function away() {
   const since = clock(new Date(state.since));
   if (state.link === 'locked') {
     const why = tokenGiven ? 'That was not the token.' : 'Reading needs the token here.';
-    const onToken = () => {
-      tokenGiven = true;
+    const enterToken = async () => {
+      tokenGiven = (await dialog.askToken(why)) || tokenGiven;
       lookNow();
     };
     return [
@@ -67,8 +86,7 @@ function away() {
         { key: 'how', class: 'advice' },
         maySendToken ? 'On its host, “tanist dashboard” prints a link that opens this page.' : CLEAR_ADVICE,
       ),
-      maySendToken &&
-        h('button', { key: 'open', type: 'button', onclick: () => askToken(why, onToken) }, 'Enter the token…'),
+      maySendToken && h('button', { key: 'open', type: 'button', onclick: enterToken }, 'Enter the token…'),
     ];
   }
   return [
@@ -78,6 +96,7 @@ function away() {
       { key: 'how', class: 'advice' },
       'On its host, run “tanist status”, and check its log. This page tries again by itself',
       state.sample ? '; below is what was known then.' : '.',
+      otherMembers(),
     ),
   ];
 }
@@ -107,7 +126,7 @@ let announced = '';
 
 function drawHead() {
   const s = state.sample;
-  const found = s ? findings(s, state.events).filter((f) => f.cluster === undefined || chosen(f.cluster)) : [];
+  const found = s ? findings(s).filter((f) => f.cluster === undefined || chosen(f.cluster)) : [];
   document.body.className = state.link;
   mark(found);
   announce(found);
@@ -154,7 +173,11 @@ function drawHead() {
 
 function draw() {
   drawHead();
+  dialog.draw();
+  switchover.draw();
   topology.draw();
+  members.draw();
+  activity.draw();
   charts.draw();
   reads.draw();
   statements.draw();
@@ -173,7 +196,4 @@ charts.start();
 topology.start(draw);
 routes.start();
 watch(draw);
-watchEvents(() => {
-  drawHead();
-  timeline.draw();
-});
+watchEvents(timeline.draw);

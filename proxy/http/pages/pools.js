@@ -1,6 +1,5 @@
 // Pools, those whose clients wait first; and, for one of them, what its clients wait for.
 
-import { Refused, show } from './api.js';
 import { byId, h, render, table } from './dom.js';
 import { clusterOf } from './findings.js';
 import { count, duration } from './format.js';
@@ -8,33 +7,20 @@ import { List } from './list.js';
 import { chosen, state } from './state.js';
 
 /** @typedef {import('./state.js').Pool} Pool */
-/** @typedef {{user: string, database: string, addr: string, application_name: string, wait: number, wait_us: number, waits_for: string, state: string, id: number}} Client */
 
 const LONGEST = 5;
 const list = new List('pools', 12, draw);
-/** The opened pool and its waiting clients. @type {{key: string, clients: Client[] | null, error: string}} */
-const open = { key: '', clients: null, error: '' };
+/** The key of the pool whose details are shown. */
+let opened = '';
 
 /** @param {Pool} p */
 const keyOf = (p) => JSON.stringify([p.database, p.user]);
-/** @param {{wait?: number, wait_us?: number, maxwait?: number, maxwait_us?: number}} r */
-const waited = (r) => (r.wait ?? r.maxwait ?? 0) * 1000 + (r.wait_us ?? r.maxwait_us ?? 0) / 1000;
+/** @param {Pool} p */
+const waited = (p) => p.maxwait * 1000 + p.maxwait_us / 1000;
 
 /** @param {Pool} p */
-async function toggle(p) {
-  const key = keyOf(p);
-  Object.assign(open, { key: open.key === key ? '' : key, clients: null, error: '' });
-  draw();
-  if (!open.key) return;
-  try {
-    const all = /** @type {Client[]} */ (await show('clients'));
-    if (open.key !== key) return;
-    open.clients = all
-      .filter((c) => c.database === p.database && c.user === p.user && c.waits_for)
-      .sort((a, b) => waited(b) - waited(a));
-  } catch (e) {
-    open.error = /** @type {Refused} */ (e).message;
-  }
+function toggle(p) {
+  opened = opened === keyOf(p) ? '' : keyOf(p);
   draw();
 }
 
@@ -47,16 +33,22 @@ const WAITS = {
   max_db_connections: 'the database has max_db_connections',
   node_headroom: 'the node has no free connection: raise its max_connections, or lower pool_size',
   server_login_retry: 'the last login to the node failed: see the events',
+  lock: 'a lock on the server: “What runs now” names its holder',
   login: 'a new server connection is being opened',
 };
 
-function details() {
-  if (open.error) return open.error;
-  if (!open.clients) return 'Asking…';
-  if (!open.clients.length) return 'No client waits now.';
+/** @param {Pool} p */
+function details(p) {
+  const clients = (state.sample?.activity ?? [])
+    .filter((a) => a.database === p.database && a.user === p.user && (a.state === 'waiting' || a.blocked_by))
+    .sort((a, b) => (b.age_ms ?? 0) - (a.age_ms ?? 0));
+  if (!clients.length) return 'No client waits now.';
   /** @type {Map<string, number>} */
   const reasons = new Map();
-  for (const c of open.clients) reasons.set(c.waits_for, (reasons.get(c.waits_for) ?? 0) + 1);
+  for (const c of clients) {
+    const why = c.blocked_by ? 'lock' : (c.waits_for ?? '');
+    reasons.set(why, (reasons.get(why) ?? 0) + 1);
+  }
   return [
     h(
       'ul',
@@ -69,11 +61,11 @@ function details() {
       'p',
       { class: 'note' },
       'The longest: ',
-      open.clients
+      clients
         .slice(0, LONGEST)
         .map(
           (c, i) =>
-            `${i ? '; ' : ''}${duration(waited(c))} ${c.application_name || 'no application_name'} from ${c.addr} (id ${c.id})`,
+            `${i ? '; ' : ''}${duration(c.age_ms)} ${c.application_name || 'no application_name'} from ${c.addr} (${c.client})`,
         ),
     ),
   ];
@@ -95,7 +87,7 @@ function rows(p) {
           {
             type: 'button',
             class: 'row',
-            'aria-expanded': open.key === key ? 'true' : 'false',
+            'aria-expanded': opened === key ? 'true' : 'false',
             onclick: () => toggle(p),
           },
           `${p.database} / ${p.user}`,
@@ -110,7 +102,7 @@ function rows(p) {
       h('td', { class: 'num' }, p.cl_waiting ? duration(Math.round(wait)) : ''),
       h('td', { class: 'num wide' }, `${p.sv_active} of ${p.sv_active + p.sv_idle + p.sv_login}`),
     ),
-    open.key === key && h('tr', { key: `${key} open`, class: 'open' }, h('td', { colspan: 5 }, details())),
+    opened === key && h('tr', { key: `${key} open`, class: 'open' }, h('td', { colspan: 5 }, details(p))),
   ];
 }
 

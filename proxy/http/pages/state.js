@@ -9,7 +9,7 @@ import { clusterOf } from './findings.js';
  *   nodes: number, quorum: string | null, failover_safe: boolean, safe_because: string, verdict: string, advice: string | null,
  *   can_write: boolean, write_reason: string, write_because: string, failover_reason: string, accepts_logins: boolean,
  *   two_primaries: string | null, refused_sessions: string | null, lost_commits: string | null, reindex: string | null,
- *   last_primary_because: string | null, archive_backlog: string | null, promise_because: string,
+ *   last_primary: string | null, last_primary_because: string | null, archive_backlog: string | null, promise_because: string,
  *   host_loss_because: string | null, wal_stream_because: string | null, wal_stream_advice: string | null}} Cluster
  * @typedef {{cluster: string, node: string, host: string, port: number, role: string, state: string, readable: boolean, reason: string,
  *   timeline: number | null, lag_ms: number | null, lag_bytes: number | null, zone: string, server_version: string | null, reads: number,
@@ -18,10 +18,18 @@ import { clusterOf } from './findings.js';
  *   node_command_error: string | null, collation: string | null, replaced_files: string | null, warning: string | null}} Node_
  * @typedef {{database: string, state: string, since: string, since_ms: number}} Pause
  * @typedef {{cluster: string, state: string, since_ms: number | null, deadline_ms: number | null, writer: string | null,
- *   candidate: string | null, reason: string, planned_in_ms: number | null}} Failover
+ *   candidate: string | null, reason: string, planned_in_ms: number | null, repairs: boolean}} Failover
+ * @typedef {{cluster: string, time: string, age_ms: number, kind: string, state: string, old_primary: string | null,
+ *   new_primary: string | null, held_ms: number | null, took_ms: number | null, reason: string | null, loss: string | null}} Change
+ * @typedef {{cluster: string, member: string, address: string, here: boolean, decides: boolean, state: string, version: string,
+ *   reason: string | null, if_lost: string | null}} Member
+ * @typedef {{client: string, member: string | null, cluster: string, database: string | null, user: string | null,
+ *   application_name: string | null, addr: string | null, node: string | null, state: string | null, age_ms: number | null,
+ *   transaction_ms: number | null, waits_for: string | null, blocked_by: string | null, blocks: number, blocks_ms: number,
+ *   statement: string | null}} Activity
  * @typedef {{database: string, user: string, cl_active: number, cl_waiting: number, sv_active: number, sv_idle: number, sv_login: number,
  *   maxwait: number, maxwait_us: number, pool_mode: string}} Pool
- * @typedef {{database: string, total_query_count: number, total_query_time: number, total_xact_count: number, total_wait_time: number}} Stats
+ * @typedef {{database: string, user: string, total_query_count: number, total_query_time: number, total_xact_count: number, total_wait_time: number}} Stats
  * @typedef {{reason: string, count: number, meaning: string}} Route
  * @typedef {{database: string, user: string, statement: string, id: string, calls: number, primary: number, primary_reason: string | null,
  *   primary_cause: string | null, primary_token: string | null, primary_advice: string | null}} Statement
@@ -34,7 +42,7 @@ import { clusterOf } from './findings.js';
  * @typedef {{time: string, level: string, event: string, cluster: string | null, node: string | null, message: string, id: number}} Event_
  *
  * @typedef {{at: number, clusters: Cluster[], nodes: Node_[], pauses: Pause[], failover: Failover[], pools: Pool[], stats: Stats[],
- *   routes: Route[], databases: Database[]}} Sample
+ *   routes: Route[], databases: Database[], changes: Change[], members: Member[], activity: Activity[], silent: string[]}} Sample
  */
 
 const PAUSE_MS = 2000;
@@ -126,7 +134,7 @@ function addPoint(before, now) {
       writes += grown(was?.writes, n.writes, ms) ?? 0;
     }
     for (const s of now.stats.filter((o) => clusterOf(now, o.database) === c.cluster)) {
-      const was = before.stats.find((o) => o.database === s.database);
+      const was = before.stats.find((o) => o.database === s.database && o.user === s.user);
       queries += grown(was?.total_query_count ?? 0, s.total_query_count, ms) ?? 0;
       time += grown(was?.total_query_time ?? 0, s.total_query_time, ms) ?? 0;
     }
@@ -169,12 +177,42 @@ function recall(rows) {
   series.splice(0, series.length, ...points.values());
 }
 
-/** @returns {Promise<Sample>} */
+const ALL = '?members=all';
+
+/** The tables that may wait for another member are asked first, so that the others are not older. @returns {Promise<Sample>} */
 async function ask() {
-  const [clusters, nodes, pauses, failover, pools, stats, routes, databases] = await Promise.all(
-    ['clusters', 'nodes', 'pauses', 'failover', 'pools', 'stats', 'routes', 'databases'].map(show),
+  /** @type {Set<string>} */
+  const silent = new Set();
+  const [nodes, pools, stats, routes, changes, activity] = await Promise.all(
+    [`nodes${ALL}`, `pools${ALL}`, `stats_users${ALL}`, `routes${ALL}`, 'changes', 'activity'].map((t) =>
+      show(t, silent),
+    ),
   );
-  return { at: Date.now(), clusters, nodes, pauses, failover, pools, stats, routes, databases };
+  const [clusters, members, pauses, failover, databases] = await Promise.all(
+    ['clusters', 'members', 'pauses', 'failover', 'databases'].map((t) => show(t)),
+  );
+  const tables = { clusters, members, nodes, pauses, failover, changes, activity, pools, stats, routes, databases };
+  return { at: Date.now(), silent: [...silent].sort(), ...tables };
+}
+
+/** Sums over other members are no measure of growth. @param {Sample} a @param {Sample} b */
+function haveSameMembers(a, b) {
+  /** @param {Sample} s */
+  const counted = (s) =>
+    s.members
+      .filter((m) => m.state !== 'left' && !s.silent.includes(`member ${m.member}`))
+      .map((m) => m.member)
+      .sort()
+      .join();
+  return counted(a) === counted(b);
+}
+
+/** A slow answer to these must neither delay the sample, nor make the daemon look lost. */
+async function fetchLongLists() {
+  state.statements = await show('statements').catch(() => state.statements);
+  state.rules = await show(`rules${ALL}`).catch(() => state.rules);
+  state.reads = await show(`reads${ALL}`).catch(() => state.reads);
+  state.reasons = await show(`primary_reads${ALL}`).catch(() => state.reasons);
 }
 
 /** @param {typeof state.link} link @param {string} [error] */
@@ -186,19 +224,20 @@ function setLink(link, error = '') {
 
 let longListsAt = 0;
 
-async function look() {
+/** @param {() => void} onChange */
+async function look(onChange) {
   try {
     const now = await ask();
     const before = state.sample;
-    if (!document.hidden && (!before || now.at - before.at > GAP_MS)) recall(await show('history'));
-    else if (before) addPoint(before, now);
+    if (before && !haveSameMembers(before, now)) recent.length = 0;
+    if (!document.hidden && (!before || now.at - before.at > GAP_MS)) recall(await show(`history${ALL}`));
+    else if (before && haveSameMembers(before, now)) addPoint(before, now);
     if (!document.hidden && now.at - longListsAt >= LONG_LISTS_MS) {
-      longListsAt = now.at;
-      // A slow answer to these must not make the daemon look lost.
-      state.statements = await show('statements').catch(() => state.statements);
-      state.rules = await show('rules').catch(() => state.rules);
-      state.reads = await show('reads').catch(() => state.reads);
-      state.reasons = await show('primary_reads').catch(() => state.reasons);
+      longListsAt = Infinity;
+      fetchLongLists().then(() => {
+        longListsAt = now.at;
+        onChange();
+      });
     }
     state.sample = now;
     recent.push(now);
@@ -234,8 +273,9 @@ export async function watch(onChange) {
   document.addEventListener('visibilitychange', lookNow);
   for (;;) {
     const began = performance.now();
-    await look();
-    const took = performance.now() - began;
+    await look(onChange);
+    // The wait for a silent member says nothing of how busy this one is.
+    const took = state.sample?.silent.length ? 0 : performance.now() - began;
     onChange();
     await rest(
       document.hidden || state.link === 'locked'

@@ -1,92 +1,34 @@
-// What happened: each change of the primary with its steps, and all other events.
+// What happened: the cluster's changes of the primary, and the events of this member.
 
+import { isOpen, outcome } from './changes.js';
 import { byId, h, render } from './dom.js';
-import { duration, parseTime, plural, when } from './format.js';
+import { parseTime, plural, sentence, when } from './format.js';
 import { List } from './list.js';
 import { chosen, state } from './state.js';
 
 /** @typedef {import('./state.js').Event_} Event_ */
-/** @typedef {{id: number, cluster: string | null, events: Event_[], end: Event_ | null}} Change */
+/** @typedef {import('./state.js').Change} Change */
 
-const BEGINS = new Set(['failover.detected', 'switchover.started']);
-const ENDS = /^(failover|switchover)\.(done|aborted|refused)$/;
-/** What is worth a mark between begin and end. @type {Record<string, string>} */
-const STEPS = {
-  'failover.held': 'writes held',
-  'failover.chosen': 'candidate chosen',
-  'failover.promote.sent': 'promotion sent',
-  'failover.promoted': 'promoted',
-  'failover.announced': 'writes go on',
-};
-/** Steps of the machine and the output of node_command, told by the others. */
+/** The steps of a change, which has a line of its own, and the output of node_command. */
 const NOISE =
-  /^(epoch\.published|node\.output|failover\.(holding|revoking|choosing|catchup|promoting|announcing|repointing|steady|waiting|aborting))$/;
+  /^(epoch\.published|node\.output|switchover\.(preparing|started|demoted|done|aborted)|failover\.(detected|held|drained|chosen|promote\.sent|promoted|announced|repointed|loss|done|aborted|holding|revoking|choosing|catchup|promoting|announcing|repointing|steady|waiting|aborting))$/;
 
-/** @param {Change | Event_} x @returns {x is Change} */
-const isChange = (x) => 'events' in x;
-
+const changes = new List('changes', 5, draw);
 const list = new List('events', 25, draw);
 let noise = false;
 
-/** Changes of the primary, the oldest first, and the events that belong to none. @param {Event_[]} events */
-export function changes(events) {
-  /** @type {Map<string | null, Change>} */
-  const running = new Map();
-  /** @type {(Change | Event_)[]} */
-  const out = [];
-  for (const e of events) {
-    const change = running.get(e.cluster);
-    if (BEGINS.has(e.event) && !change) {
-      const begun = { id: e.id, cluster: e.cluster, events: [e], end: null };
-      running.set(e.cluster, begun);
-      out.push(begun);
-    } else if (change && /^(failover|switchover|fence|node\.role)/.test(e.event)) {
-      change.events.push(e);
-      if (!ENDS.test(e.event)) continue;
-      change.end = e;
-      running.delete(e.cluster);
-    } else {
-      out.push(e);
-    }
-  }
-  return out;
-}
-
 /** @param {Change} c */
 function changeRow(c) {
-  const first = c.events[0];
-  const begin = parseTime(first.time).getTime();
-  const after = (/** @type {Event_} */ e) => parseTime(e.time).getTime() - begin;
-  const level = !c.end ? 'warn' : c.end.event.endsWith('.done') ? 'ok' : 'bad';
-  const kind = first.event.startsWith('switchover') ? 'Switchover' : 'Failover';
+  const level = isOpen(c) ? 'warn' : c.state === 'done' && !c.loss ? 'ok' : 'bad';
+  const cluster = (state.sample?.clusters.length ?? 0) > 1 ? ` of ${c.cluster}` : '';
   return h(
     'li',
-    { key: `change ${c.id}`, class: 'change' },
-    h('time', { datetime: first.time }, when(new Date(begin))),
+    { class: 'change' },
+    h('time', { datetime: parseTime(c.time).toISOString() }, when(parseTime(c.time))),
     h(
       'div',
       null,
-      h(
-        'span',
-        { class: `mark ${level}` },
-        c.end
-          ? `${kind}: ${c.end.message}, ${duration(after(c.end))}`
-          : `${kind} runs: ${c.events[c.events.length - 1].message}`,
-      ),
-      h(
-        'ol',
-        { class: 'steps' },
-        c.events
-          .filter((e) => STEPS[e.event])
-          .map((e) =>
-            h(
-              'li',
-              { key: e.event, title: e.message },
-              `${STEPS[e.event]} `,
-              h('span', null, `+${duration(after(e))}`),
-            ),
-          ),
-      ),
+      h('span', { class: `mark ${level}` }, sentence(`${c.kind}${cluster}: ${outcome(c)}`), c.loss && ` It ${c.loss}.`),
     ),
   );
 }
@@ -98,30 +40,18 @@ const REPAIR = /^(repair\.|rejoin\.wal_kept$)/;
 
 /** @typedef {Event_ & {again: number}} Repeated */
 
-/** The same message again and again is one line with the latest time. The newest come first. @param {(Change | Event_)[]} rows */
+/** The same message again and again is one line with the latest time. The newest come first. @param {Event_[]} rows */
 function fold(rows) {
   /** @type {Map<string, Repeated>} */
   const known = new Map();
-  /** @type {(Change | Repeated)[]} */
-  const out = [];
   for (const row of rows) {
-    if (isChange(row)) {
-      known.clear();
-      out.push(row);
-      continue;
-    }
     // A failover that loses writes has one such event for each session.
     const key = `${row.event} ${row.cluster} ${row.event === 'floor.lost' ? '' : row.message}`;
     const before = known.get(key);
-    if (before) {
-      before.again++;
-      continue;
-    }
-    const first = { ...row, again: 0 };
-    known.set(key, first);
-    out.push(first);
+    if (before) before.again++;
+    else known.set(key, { ...row, again: 0 });
   }
-  return out;
+  return [...known.values()];
 }
 
 /** @param {Repeated} e */
@@ -141,14 +71,21 @@ function eventRow(e) {
   );
 }
 
+function drawChanges() {
+  const all = state.sample?.changes.filter((c) => chosen(c.cluster)).sort((a, b) => a.age_ms - b.age_ms) ?? [];
+  const shown = changes.choose(all, (c) => Object.values(c).join(' '));
+  byId('changes').hidden = all.length === 0;
+  render(/** @type {Element} */ (byId('changes').lastElementChild), [
+    changes.head(),
+    h('ol', { key: 'list', class: 'events' }, shown.map(changeRow)),
+    changes.foot(),
+  ]);
+}
+
 export function draw() {
+  drawChanges();
   const seen = state.events.filter((e) => chosen(e.cluster) && (noise || !NOISE.test(e.event)));
-  const all = fold(changes(seen).reverse());
-  const shown = list.choose(all, (x) =>
-    (isChange(x) ? x.events : [x])
-      .map((e) => `${e.event} ${e.level} ${e.cluster ?? ''} ${e.node ?? ''} ${e.message}`)
-      .join(' '),
-  );
+  const shown = list.choose(fold(seen.reverse()), (e) => Object.values(e).join(' '));
   /** @param {Event} e */
   const onNoise = (e) => {
     noise = /** @type {HTMLInputElement} */ (e.target).checked;
@@ -156,12 +93,10 @@ export function draw() {
   };
   render(/** @type {Element} */ (byId('timeline').lastElementChild), [
     list.head(),
-    h(
-      'ol',
-      { key: 'list', class: 'events' },
-      shown.map((x) => (isChange(x) ? changeRow(x) : eventRow(x))),
-    ),
+    h('ol', { key: 'list', class: 'events' }, shown.map(eventRow)),
     list.foot(),
+    (state.sample?.members.length ?? 0) > 0 &&
+      h('p', { key: 'whose', class: 'note' }, 'These are the events of the member that shows this page.'),
     h('label', { key: 'noise', class: 'note' }, h('input', { type: 'checkbox', onchange: onNoise }), ' every step'),
   ]);
 }

@@ -1,10 +1,12 @@
 // The nodes of each cluster: roles, lag, traffic, and what can be done with them.
 
-import { act, openSwitchover } from './actions.js';
+import { act, confirmAndAct } from './actions.js';
+import { isChanging } from './changes.js';
 import { byId, h, render } from './dom.js';
 import { bytes, duration, plural, rate, sentence } from './format.js';
 import { List } from './list.js';
 import { chosen, nodeRates, state } from './state.js';
+import { openSwitchover } from './switchover.js';
 
 /** @typedef {import('./state.js').Node_} Node_ */
 /** @typedef {import('./state.js').Cluster} Cluster */
@@ -31,10 +33,35 @@ function judge(n, c) {
       text: `${n.repair.replace('-', ' ')}${n.repair_percent === null ? '' : ` ${n.repair_percent} %`}`,
     };
   if (n.state === 'down') return { level: 'bad', text: `down: ${n.reason}` };
-  if (n.drained) return { level: 'info', text: 'drained: no new reads' };
+  if (n.drained) return { level: 'info', text: 'drained' };
   if (!n.readable) return { level: 'warn', text: `no reads: ${n.reason}` };
   if (n.state !== 'ok') return { level: 'warn', text: `${n.state}: ${n.reason}` };
   return { level: 'ok', text: n.share === '100%' ? 'takes reads' : `takes reads, ${n.share} of its share` };
+}
+
+/** @param {Node_} n @param {Cluster} c */
+function drain(n, c) {
+  const others = state.sample?.nodes.filter(
+    (o) => o.cluster === n.cluster && o.readable && ![n.node, c.writer].includes(o.node),
+  );
+  const effect = [
+    `${n.node} gets no new reads. It also leaves the quorum, and a failover does not promote it, until you take it back.`,
+    others?.length
+      ? `${plural(others.length, 'other replica serves', 'other replicas serve')}: ${others.map((o) => o.node).join(', ')}.`
+      : 'No other replica serves. Commits may then be on the primary alone, and no failover may be possible.',
+  ];
+  return confirmAndAct(`Drain ${n.node}`, effect, 'drain', { node: n.node, cluster: n.cluster });
+}
+
+/** @param {Node_} n @param {Cluster} c */
+function drainButton(n, c) {
+  const onClick = () => (n.drained ? act('undrain', { node: n.node, cluster: n.cluster }) : drain(n, c));
+  const label = n.drained ? `Take back ${n.node}` : `Drain ${n.node}`;
+  return h(
+    'button',
+    { type: 'button', class: 'quiet do', 'aria-label': label, onclick: onClick },
+    n.drained ? 'Take back' : 'Drain…',
+  );
 }
 
 /** @param {Node_} n @param {Cluster} c @param {number} reads of all its nodes */
@@ -43,7 +70,6 @@ function row(n, c, reads) {
   const r = nodeRates(n);
   const writer = n.node === c.writer;
   const lag = writer ? '' : n.lag_ms === null ? 'unknown' : duration(n.lag_ms);
-  const args = { node: n.node, cluster: n.cluster };
   return h(
     'tr',
     { key: `${n.cluster} ${n.node}`, class: writer ? 'writer' : '' },
@@ -56,28 +82,12 @@ function row(n, c, reads) {
       n.node,
       h('span', { class: 'role' }, writer ? 'primary' : n.role === 'primary' ? 'old primary' : n.role),
     ),
-    h('td', null, h('span', { class: `mark ${level}` }, text)),
+    h('td', null, h('span', { class: `mark ${level}` }, text), !writer && drainButton(n, c)),
     h('td', { class: 'num' }, lag, !writer && n.lag_bytes ? h('span', { class: 'sub' }, bytes(n.lag_bytes)) : null),
     h('td', { class: 'num bar', vars: { '--part': reads && r.reads ? r.reads / reads : 0 } }, rate(r.reads)),
     h('td', { class: 'num' }, rate(r.writes)),
     h('td', { class: 'num wide' }, n.in_flight),
     h('td', { class: 'num wide' }, n.servers),
-    h(
-      'td',
-      { class: 'wide do' },
-      writer
-        ? null
-        : h(
-            'button',
-            {
-              type: 'button',
-              class: 'quiet',
-              'aria-label': n.drained ? `Take ${n.node} back` : `Drain ${n.node}`,
-              onclick: () => act(n.drained ? 'undrain' : 'drain', args),
-            },
-            n.drained ? 'Take back' : 'Drain',
-          ),
-    ),
   );
 }
 
@@ -111,7 +121,7 @@ function summary(c, calm) {
     h('td', null, h('span', { class: 'mark ok' }, calm.length === 1 ? 'takes reads' : 'take reads')),
     h('td', { class: 'num' }, duration(lag)),
     h('td', { class: 'num' }, rate(calm.reduce((sum, n) => sum + (nodeRates(n).reads ?? 0), 0))),
-    h('td', { class: 'wide', colspan: 4 }),
+    h('td', { class: 'wide', colspan: 3 }),
   );
 }
 
@@ -120,7 +130,7 @@ function group(c, nodes, brief) {
   const mine = nodes.filter((n) => n.cluster === c.cluster);
   if (!mine.length) return null;
   const calm = brief ? mine.filter((n) => rank(n, c) === 2 && !n.drained) : [];
-  const busy = state.sample?.failover.some((f) => f.cluster === c.cluster && f.state !== 'steady');
+  const busy = state.sample && isChanging(state.sample, c.cluster);
   const reads = mine.reduce((sum, n) => sum + (nodeRates(n).reads ?? 0), 0);
   return h(
     'tbody',
@@ -130,7 +140,7 @@ function group(c, nodes, brief) {
       { class: 'cluster' },
       h(
         'th',
-        { colspan: 8, scope: 'rowgroup' },
+        { colspan: 7, scope: 'rowgroup' },
         h('span', { class: 'name' }, c.cluster),
         h('span', { class: 'facts' }, facts(c)),
         h(
@@ -175,7 +185,6 @@ export function draw() {
           h('th', { scope: 'col', class: 'num' }, 'Writes/s'),
           h('th', { scope: 'col', class: 'num wide' }, 'Running'),
           h('th', { scope: 'col', class: 'num wide' }, 'Connections'),
-          h('td', { class: 'wide' }),
         ),
       ),
       clusters.map((c) => group(c, nodes, brief)),
