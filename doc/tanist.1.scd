@@ -94,6 +94,9 @@ from the servers, and failover is manual. A file (see *tanist.conf*(5)) says eve
 *undo*
 	Ends all tanists, and leaves the primary as an ordinary server. No data directory is removed.
 
+*config haproxy*
+	Prints a complete configuration of HAProxy in front of the running members, and says what they need for it.
+
 *config push*
 	Lets all members check this member's tanist.conf, gives it to them, and reloads them. The exit code is 3 if one is away.
 

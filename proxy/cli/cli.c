@@ -10,6 +10,7 @@
 #include "replication/action/crash_at.h"
 #include "proxy/conf/system_paths.h"
 #include "proxy/core/version.h"
+#include "cli_haproxy.h"
 #include "cli_screen.h"
 
 /* ---- Tables ------------------------------------------------------------------------------------------------------- */
@@ -251,6 +252,8 @@ static const struct command commands[] = {
     {"config sample", "", 0, 0, 0, cli_config_sample, "a commented sample file"},
     {"config man", "", 0, 0, 0, cli_config_man,
      "the settings as a part of the manual page (scdoc)"},
+    {"config haproxy", "", 0, 0, OPT_DAEMON, cli_config_haproxy,
+     "a complete file for HAProxy in front of the members. It also says what they need"},
     {"config push", "", 0, 0, OPT_PLAN, cli_config_push,
      "check this member's file, give it to all members, and reload them"},
     {"version", "", 0, 0, 0, cli_version, "version of this program"},

@@ -33,7 +33,28 @@ static struct keepalive of_cluster(const struct topology *t)
     return (struct keepalive){0};
 }
 
-void client_keepalive_tick(struct client *c)
+static struct keepalive for_proxy(const struct tanist_conf *conf)
+{
+    struct keepalive k = {0};
+    keepalive_give(&k, KEEPALIVE_IDLE, KEEPALIVE_IDLE_S);
+    keepalive_give(&k, KEEPALIVE_INTERVAL, keepalive_interval(conf->max_host_pause));
+    keepalive_give(&k, KEEPALIVE_COUNT, KEEPALIVE_PROBES);
+    return k;
+}
+
+/* The kernel sends no probes while an answer is unacknowledged, and retransmits for a quarter of an
+ * hour. A client that merely does not read is acknowledged by its proxy. */
+static bool has_lost_proxy(const struct client *c, usec_t now)
+{
+    const usec_t limit =
+        (KEEPALIVE_IDLE_S +
+         (usec_t)KEEPALIVE_PROBES * keepalive_interval(c->w->conf->tanist.max_host_pause)) *
+        USEC_PER_SEC;
+    return (c->session.server || c->session.parked) && now - c->activity.request_at >= limit &&
+           tcp_keepalive_unacknowledged(c->st.fd, limit);
+}
+
+void client_keepalive_tick(struct client *c, usec_t now)
 {
     const struct keepalive operators = configured(&c->w->conf->tanist);
     struct keepalive want = {0};
@@ -44,6 +65,14 @@ void client_keepalive_tick(struct client *c)
         keepalive_sets_override(&c->session, &want);
     }
     keepalive_shorten(&want, &operators);
+    if (c->entry.forwarded) {
+        const struct keepalive probes = for_proxy(&c->w->conf->tanist);
+        keepalive_shorten(&want, &probes);
+        if (has_lost_proxy(c, now)) {
+            client_close(c, "its proxy does not answer");
+            return;
+        }
+    }
     if (LIKELY(keepalive_equal(&want, &c->links.keepalive)))
         return;
     tcp_keepalive_apply(c->st.fd, &c->links.keepalive, &want);

@@ -148,7 +148,7 @@ static void enforce_limits(struct client *c, usec_t now)
 static void look(struct client *c, usec_t now)
 {
     if (LIKELY(c->state != CLIENT_CLOSED))
-        client_keepalive_tick(c);
+        client_keepalive_tick(c, now);
     /* A woken client is between two states. The next tick sees where it has got to. */
     if (UNLIKELY(client_woken(c)))
         return;

@@ -1,4 +1,4 @@
-# Members behind the HAProxy of the manual: a planned stop refuses no login, and a cancel request reaches the member that has the session.
+# Members behind the HAProxy of `tanist config haproxy`: a planned stop refuses no login, and a cancel request reaches the member that has the session.
 use strict;
 use warnings;
 use FindBin;
@@ -6,7 +6,7 @@ use lib "$FindBin::RealBin/../lib";
 use EtcdCluster;
 use TanistCluster;
 use Tanist;
-use TestEnv qw($top eventually_ok poll_until);
+use TestEnv qw(eventually_ok poll_until);
 use Wire;
 use Digest::SHA qw(hmac_sha256);
 use HTTP::Tiny;
@@ -121,7 +121,7 @@ subtest 'a member that no balancer checks' => sub {
 
 # ---- HAProxy: one port for each kind of check ----
 
-my ($recipe) = slurp_file("$top/doc/members.md") =~ /^listen tanist\n((?: .*\n)+)/m or die "doc/members.md has no recipe for HAProxy\n";
+my ($recipe) = ($stays->cli('config', 'haproxy'))[1] =~ /^listen tanist\n((?: .*\n)+)/m or die "tanist prints no file for HAProxy\n";
 $recipe =~ s/^ +(?:bind|server) .*\n//mg;
 my $http_recipe = $recipe =~ s/option pgsql-check .*/option httpchk GET \/readyz/r =~ s/ check-send-proxy//r;
 my %front = ('pgsql-check' => free_port(), readyz => free_port());
