@@ -84,7 +84,7 @@ is($lists{dns_names}, 1, 'SHOW LISTS counts it');
 my %config = map { $_->{key} => $_ } $t->console('SHOW CONFIG');
 is($config{$_->[0]}{value}, $_->[1], "SHOW CONFIG: $_->[0]")
     for [ max_client_conn => 321 ], [ default_pool_size => 13 ], [ query_wait_timeout => 90 ], [ listen_port => $t->port ], [ auth_type => 'plain' ],
-    [ client_tls_sslmode => 'disable' ], [ pool_mode => 'transaction' ], [ server_reset_query_always => 0 ], [ 'pool *.pool_size' => 13 ];
+    [ client_tls_sslmode => 'prefer' ], [ pool_mode => 'transaction' ], [ server_reset_query_always => 0 ], [ 'pool *.pool_size' => 13 ];
 is($config{query_wait_timeout}{default}, 30, 'a default in seconds, too');
 
 # ---- What pgbouncer_exporter looks for ----
