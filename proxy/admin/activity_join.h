@@ -2,7 +2,7 @@
  * process id connect. Not pure (malloc); any thread.
  *
  * The two were listed some milliseconds apart. A short statement may therefore show the wait of its
- * connection's next client, but whoever waits or blocks for longer is in both lists. */
+ * connection's next client, but a client that waits or blocks for longer is in both lists. */
 #ifndef TANIST_PROXY_ADMIN_ACTIVITY_JOIN_H
 #define TANIST_PROXY_ADMIN_ACTIVITY_JOIN_H
 

@@ -56,7 +56,7 @@ struct console_hooks {
     /* Appends the link to the dashboard, and advice on its use, which may be empty. */
     int (*link)(struct proxy *p, struct strbuf *link, struct strbuf *advice, struct err *e);
     /* Returns this member's part of the charts (owned), or NULL without memory. */
-    struct table *(*history)(struct proxy *p);
+    struct table *(*history_rows)(struct proxy *p);
 };
 /* Borrows the hooks for good. HTTP calls this once, before any command runs. */
 void console_set_hooks(struct console *c, const struct console_hooks *hooks);

@@ -122,7 +122,7 @@ void other_members_answer(struct proxy *p, const char *question,
         return;
     }
     if (strcmp(question, OTHER_MEMBERS_HISTORY) == 0) {
-        struct table *history = p->console->hooks->history(p);
+        struct table *history = p->console->hooks->history_rows(p);
         done(arg, history);
         table_free(history);
         return;

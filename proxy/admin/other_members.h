@@ -11,7 +11,7 @@
 struct proxy;
 struct table;
 
-/* The reply has the rows of console_hooks.history. */
+/* The reply has the rows of console_hooks.history_rows. */
 #define OTHER_MEMBERS_HISTORY "history"
 
 /* The room for a list of those that do not answer. A longer one is cut. */

@@ -102,7 +102,7 @@ struct table *history_rows(const struct history *h)
 
 struct history_request {
     struct httpd_request *r;
-    const struct history *history;
+    const struct history *traffic;
     /* history.n when `rows` were made, which are owned. */
     int n;
     struct table *rows;
@@ -111,7 +111,7 @@ struct history_request {
 /* Another member may have samples from before this one's first. */
 static double time_of_sample(const struct history_request *q, int age)
 {
-    const struct history_sample *samples = q->history->samples;
+    const struct history_sample *samples = q->traffic->samples;
     if (age < q->n)
         return samples[(q->n - 1 - age) % HISTORY_MAX].at;
     const double first = q->n ? samples[0].at : (double)clock_wall() / USEC_PER_SEC;
@@ -163,7 +163,7 @@ void history_show(const struct exchange *x)
     struct history_request *q = malloc(sizeof(*q));
     BUG_ON(!q);
     *q = (struct history_request){
-        .r = x->r, .history = x->history, .n = x->history->n, .rows = history_rows(x->history)};
+        .r = x->r, .traffic = x->traffic, .n = x->traffic->n, .rows = history_rows(x->traffic)};
     if (api_wants_all_members(x))
         other_members_ask(x->proxy, &(struct other_members_question){.text = OTHER_MEMBERS_HISTORY,
                                                                      .on_rows = add_member_history,

@@ -63,7 +63,7 @@ static void on_request(void *arg, struct httpd_request *r)
     routes_run(&(struct exchange){.proxy = h->proxy,
                                   .tokens = &h->tokens,
                                   .streams = &h->streams,
-                                  .history = &h->history,
+                                  .traffic = &h->history,
                                   .pulse = &h->pulse,
                                   .r = r});
 }
@@ -221,7 +221,8 @@ static struct table *http_history(struct proxy *p)
     return history_rows(&p->http->history);
 }
 
-static const struct console_hooks console_hooks = {.link = http_dashboard, .history = http_history};
+static const struct console_hooks console_hooks = {.link = http_dashboard,
+                                                   .history_rows = http_history};
 
 int http_new(struct proxy *p, struct http **out, struct err *e)
 {

@@ -26,7 +26,7 @@ struct exchange {
     struct proxy *proxy;
     const struct tokens *tokens;
     struct streams *streams;
-    const struct history *history;
+    const struct history *traffic;
     struct pulse *pulse;
     struct httpd_request *r;
     const char *rest; /* of the path, behind that of the route */

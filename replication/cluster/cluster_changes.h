@@ -2,7 +2,7 @@
  *
  * The note `.changes` has the list. It is not written while writes are held, so it delays no
  * failover. The leader's lease carries its latest record for a minute, which tells all members that
- * run. A member that was away learns the rest when somebody looks (SHOW CHANGES). */
+ * run. A member that was away learns the rest at the next SHOW CHANGES. */
 #ifndef TANIST_CLUSTER_CHANGES_H
 #define TANIST_CLUSTER_CHANGES_H
 

@@ -214,7 +214,7 @@ void forwarded_commands_mark_preview(struct forwarded_commands *e, int index)
     e->asks[index].is_preview = true;
 }
 
-/* Somebody waits for a preview, and loses nothing by asking again. */
+/* The operator waits for a dry run, and can safely repeat it. */
 static bool preview_lacks_etcd(const struct coord *c, const struct forwarded_command_ask *a,
                                usec_t now)
 {
