@@ -192,7 +192,7 @@ deps-drivers:
 .PHONY: deps-page
 deps-page:
 	@tests/tools/deps chromium
-	@tests/page/install $(B)/page playwright-core@1.66.1 axe-core@4.14.2 || true
+	@tests/page/install $(B)/page playwright-core@1.66.1 axe-core@4.14.2 pg@8.23.1 || true
 
 deps-demo:
 	@tests/tools/deps $(DEPS_BUILD) $(DEPS_RUN) $$(contrib/demo/pg-bindir >/dev/null 2>&1 || echo $(DEPS_SERVER))

@@ -94,6 +94,9 @@ from the servers, and failover is manual. A file (see *tanist.conf*(5)) says eve
 *undo*
 	Ends all tanists, and leaves the primary as an ordinary server. No data directory is removed.
 
+*address check* _address_
+	Ends with 0 if this member may have that virtual address. keepalived runs it.
+
 *config haproxy*
 	Prints a complete configuration of HAProxy in front of the running members, and says what they need for it.
 
@@ -250,6 +253,9 @@ missing. The exit code is 4 if it refuses, 1 if a step fails, and 3 if you must 
 *--clients* _network_
 	Lets all roles log in from this network with their passwords, unless pg_hba.conf admits a client from there already.
 	Without it and *--members*, tanist listens only on the loopback if the server does.
+
+*--address* _address_
+	Gives the cluster a virtual IPv4 address, which Debian's keepalived keeps with a member that serves. Implies *--members*.
 
 *--ca* _file_
 	Names the authority that has signed the servers' certificates, so that the links to them can be verified. A server that

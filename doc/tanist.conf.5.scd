@@ -627,6 +627,9 @@ Several tanists in front of one cluster, which agree by etcd\.
 *address* (text; change needs a restart)
 	HOST:PORT at which clients and the other tanists reach this one\. Empty: the host name and the port of the first listener\.
 
+*virtual_address* (text)
+	An IPv4 address that keepalived moves between the members\. A member that loses it closes the sessions that came through it\. tanist init --address sets this\.
+
 *prefix* (text; default /tanist; change needs a restart)
 	Where the keys are in etcd: PREFIX/CLUSTER/\. The same for all tanists of a cluster\.
 

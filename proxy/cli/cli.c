@@ -10,6 +10,7 @@
 #include "replication/action/crash_at.h"
 #include "proxy/conf/system_paths.h"
 #include "proxy/core/version.h"
+#include "cli_address.h"
 #include "cli_haproxy.h"
 #include "cli_screen.h"
 
@@ -88,7 +89,8 @@ static const struct option options[] = {
     {"user", 'U', "NAME", OPT_USER, AT(user), "user of the session"},
     {"application", 0, "NAME", OPT_APPLICATION, AT(application), "application_name of its session"},
     {"address", 0, "ADDRESS", OPT_ADDRESS, AT(address),
-     "address of its client, or unix; default 127.0.0.1"},
+     "for init, a virtual address, which implies --members; else that of the client, or unix "
+     "(default 127.0.0.1)"},
     {"listener", 0, "NAME", OPT_LISTENER, AT(listener),
      "listener of its client; default: the first"},
     {"tls", 0, NULL, OPT_TLS, AT(tls), "its client uses TLS"},
@@ -135,7 +137,9 @@ static int cli_version(const struct cli *cli);
 
 static const struct command commands[] = {
     {"init", "HOST...", 1, CLI_ARGS_MAX,
-     OPT_PLAN | OPT_CLUSTER | OPT_CLIENTS | OPT_CA | OPT_MEMBERS | OPT_WITNESS | OPT_SITE, cli_init,
+     OPT_PLAN | OPT_CLUSTER | OPT_CLIENTS | OPT_CA | OPT_MEMBERS | OPT_ADDRESS | OPT_WITNESS |
+         OPT_SITE,
+     cli_init,
      "set up a cluster from a running primary. It prints a plan and asks; --yes also allows a "
      "restart of the primary.\n"
      "A HOST may be HOST:PORT. The first is the primary, and the others are replicas or empty. "
@@ -252,6 +256,8 @@ static const struct command commands[] = {
     {"config sample", "", 0, 0, 0, cli_config_sample, "a commented sample file"},
     {"config man", "", 0, 0, 0, cli_config_man,
      "the settings as a part of the manual page (scdoc)"},
+    {"address check", "ADDRESS", 1, 1, OPT_DAEMON, cli_address_check,
+     "for keepalived: exit code 0 if this member may have the virtual address"},
     {"config haproxy", "", 0, 0, OPT_DAEMON, cli_config_haproxy,
      "a complete file for HAProxy in front of the members. It also says what they need"},
     {"config push", "", 0, 0, OPT_PLAN, cli_config_push,

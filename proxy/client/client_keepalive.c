@@ -42,6 +42,20 @@ static struct keepalive for_proxy(const struct tanist_conf *conf)
     return k;
 }
 
+/* During a partition two members have the virtual address, and the one that keeps it may have lost its
+ * clients meanwhile. Their hosts reset the next probe. The count is the kernel's highest, so that a
+ * silent client stays for ten minutes. */
+static void probe_for_reset(struct keepalive *want)
+{
+    enum { PROBES_MAX = 127 };
+    if (want->values[KEEPALIVE_IDLE] || want->values[KEEPALIVE_INTERVAL] ||
+        want->values[KEEPALIVE_COUNT])
+        return;
+    keepalive_give(want, KEEPALIVE_IDLE, KEEPALIVE_IDLE_S);
+    keepalive_give(want, KEEPALIVE_INTERVAL, KEEPALIVE_IDLE_S);
+    keepalive_give(want, KEEPALIVE_COUNT, PROBES_MAX);
+}
+
 /* The kernel sends no probes while an answer is unacknowledged, and retransmits for a quarter of an
  * hour. A client that merely does not read is acknowledged by its proxy. */
 static bool has_lost_proxy(const struct client *c, usec_t now)
@@ -72,6 +86,8 @@ void client_keepalive_tick(struct client *c, usec_t now)
             client_close(c, "its proxy does not answer");
             return;
         }
+    } else if (c->links.address == CLIENT_ADDRESS_VIRTUAL) {
+        probe_for_reset(&want);
     }
     if (LIKELY(keepalive_equal(&want, &c->links.keepalive)))
         return;

@@ -25,6 +25,7 @@
 #include "proxy/client/recovery/termination.h"
 #include "proxy/client/transaction/lent_reads.h"
 #include "client_keepalive.h"
+#include "virtual_address.h"
 
 enum { SWEEP_MAX = 4096, CANCEL_GRACE_S = 5 };
 
@@ -147,6 +148,8 @@ static void enforce_limits(struct client *c, usec_t now)
 
 static void look(struct client *c, usec_t now)
 {
+    if (LIKELY(c->state != CLIENT_CLOSED))
+        virtual_address_tick(c, now);
     if (LIKELY(c->state != CLIENT_CLOSED))
         client_keepalive_tick(c, now);
     /* A woken client is between two states. The next tick sees where it has got to. */

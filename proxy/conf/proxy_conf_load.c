@@ -1,5 +1,6 @@
 #include "proxy_conf.h"
 
+#include <arpa/inet.h>
 #include <errno.h>
 #include <limits.h>
 #include <pwd.h>
@@ -265,11 +266,27 @@ static void config_check_http(const struct config *c, struct conf_diags *diags)
     config_check_file(diags, "http", "tls_key_file", h->tls_key_file);
 }
 
+static void config_check_virtual_address(const struct config *c, struct conf_diags *diags)
+{
+    const char *address = c->repl.coordination.virtual_address;
+    struct in_addr parsed;
+    bool listens = !*address;
+    for (const struct listen_conf *l = c->listens; l < c->listens + c->n_listens; l++)
+        listens |= strcmp(l->address, "*") == 0 || strcmp(l->address, "0.0.0.0") == 0;
+    if (*address && inet_pton(AF_INET, address, &parsed) != 1)
+        conf_diag_add(diags, false, "coordination", "virtual_address",
+                      "is no IPv4 address; write one such as 10.0.0.100");
+    else if (!listens)
+        conf_diag_add(diags, false, "coordination", "virtual_address",
+                      "reaches no listener; write address = * in a section [listen]");
+}
+
 static void config_check(struct config *c, struct conf_diags *diags)
 {
     config_check_state_dir(c, diags);
     for (int i = 0; i < c->n_listens; i++)
         config_check_listen(c, i, diags);
+    config_check_virtual_address(c, diags);
     for (int i = 0; i < c->n_databases; i++) {
         config_check_database(c, &c->databases[i], diags);
         config_check_login(c, &c->databases[i], diags);

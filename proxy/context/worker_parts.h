@@ -68,6 +68,9 @@ struct worker_clients {
     uint32_t pid_mask;
     /* client_timeouts_tick checks this slot next. */
     uint32_t sweep;
+    /* The last look at the virtual address (client/virtual_address.h). */
+    bool address_lost;
+    usec_t address_checked_at;
 };
 
 /* The clients that have not authenticated (client/own/admit.h). */

@@ -1,6 +1,7 @@
 /* `tanist init` and the commands for hosts: their arguments, their questions and their course. */
 #include "cli_init.h"
 
+#include <arpa/inet.h>
 #include <errno.h>
 #include <limits.h>
 #include <stdlib.h>
@@ -64,6 +65,17 @@ static bool take_site(const struct cli *cli, struct init_facts *f)
     return !cli->clients ||
            cli_init_fail(
                "--site adds hosts to a cluster, and they get its rules. Leave out --clients");
+}
+
+static bool take_address(const struct cli *cli, struct init_facts *f)
+{
+    struct in_addr parsed;
+    if (cli->site)
+        return cli_init_fail("--site adds hosts to a cluster. Leave out --address");
+    return (inet_pton(AF_INET, cli->address, &parsed) == 1 &&
+            str_copy(f->virtual_address, sizeof f->virtual_address, cli->address)) ||
+           cli_init_fail("--address takes a free IPv4 address of the hosts' network, such as "
+                         "10.0.0.100");
 }
 
 static bool take_ca(const char *given, struct init_facts *f)
@@ -179,10 +191,12 @@ static int run_command(const struct cli *cli, enum init_command command)
     in.cli = *cli;
     in.facts.command = command;
     in.facts.completes = command == INIT_ADD && cli->n_args == 0 && !cli->witness;
-    in.facts.members = cli->members || cli->witness;
+    in.facts.members = cli->members || cli->witness || cli->address;
     if (command == INIT_SET_UP && !take_arguments(cli, &in.facts))
         return CLI_USAGE;
     if (cli->site && !take_site(cli, &in.facts))
+        return CLI_USAGE;
+    if (cli->address && !take_address(cli, &in.facts))
         return CLI_USAGE;
     if (cli->ca && !take_ca(cli->ca, &in.facts))
         return CLI_USAGE;

@@ -12,6 +12,7 @@
 #include "replication/base/bug.h"
 #include "replication/base/table.h"
 #include "proxy/conf/proxy_conf.h"
+#include "proxy/setup/core/init_address.h"
 #include "proxy/setup/core/init_files.h"
 #include "proxy/setup/core/init_links.h"
 #include "proxy/setup/core/init_needs.h"
@@ -117,6 +118,19 @@ static void export_protection(const struct init_facts *f, const struct init_host
     export_text("TANIST_FILES", files_for(f, h));
 }
 
+static void export_address(const struct init_facts *f)
+{
+    char peers[INIT_HOSTS_MAX * INIT_NAME_MAX];
+    struct strbuf b;
+    strbuf_init(&b, peers, sizeof peers);
+    for (const struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++)
+        if (init_address_concerns(f, h))
+            strbuf_addf(&b, "%s%s", b.n ? " " : "", h->address);
+    export_text("TANIST_VIRTUAL", f->virtual_address);
+    export_text("TANIST_PEERS", peers);
+    export_number("TANIST_LISTEN_PORT", f->listen_port);
+}
+
 static void export_facts(const struct cli_init *in, const struct init_host *h)
 {
     const struct init_facts *f = &in->facts;
@@ -136,6 +150,7 @@ static void export_facts(const struct cli_init *in, const struct init_host *h)
     export_number("TANIST_MAJOR", f->hosts[0].server.major);
     export_text("TANIST_CLUSTER", f->hosts[0].machine.cluster);
     export_protection(f, h);
+    export_address(f);
 }
 
 static const char *value_behind(const char *line, const char *prefix)

@@ -10,6 +10,7 @@
 #include "replication/core/observe/collation_versions.h"
 #include "replication/core/observe/observe.h"
 #include "proxy/conf/system_paths.h"
+#include "proxy/setup/core/init_address.h"
 #include "proxy/setup/core/init_conf.h"
 #include "proxy/setup/core/init_files.h"
 #include "proxy/setup/core/init_hba.h"
@@ -310,6 +311,8 @@ static bool check_host_needs(struct cli_init *in, struct init_host *h)
         strbuf_addf(&b, "sshd %s\n", h->source);
     if (is_new(f, h) && (h->runs_tanist || h->machine.here))
         strbuf_addf(&b, "tanist %u\n", f->listen_port);
+    if (init_address_is_new(f) && init_address_concerns(f, h))
+        strbuf_addf(&b, "unused %u\n", f->listen_port);
     add_ports(f, h, &b);
     return !b.n || cli_init_action(in, h, "check", text);
 }

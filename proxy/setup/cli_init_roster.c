@@ -170,6 +170,9 @@ static bool take_own_conf(struct cli_init *in)
     f->file = *repl->coordination.etcd ? INIT_FILE_MEMBER : INIT_FILE_OURS;
     f->listen_port = (unsigned)in->conf->listens[0].port;
     f->listens_locally = strcmp(in->conf->listens[0].address, "127.0.0.1") == 0;
+    if (!*f->virtual_address)
+        (void)str_copy(f->virtual_address, sizeof f->virtual_address,
+                       repl->coordination.virtual_address);
     if (f->command == INIT_PUSH)
         return fits_all_members(f, repl);
     if (repl->n_clusters != 1 ||

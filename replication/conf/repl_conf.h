@@ -115,6 +115,7 @@ struct coordination_conf {
         [TOPO_NAME_MAX]; /* of this tanist; the caller makes it from the host's if it is empty */
     char address[128];   /* where others and clients reach it: HOST:PORT; made likewise */
     char prefix[64];     /* of all keys; default /tanist */
+    char virtual_address[64]; /* IPv4; empty: none */
     char zone[TOPO_NAME_MAX];
     char user[TOPO_NAME_MAX], password_file[512];
     char ca_file[512], cert_file[512], key_file[512];

@@ -27,6 +27,9 @@ const struct conf_setting coordination_rows[COORDINATION_ROWS] = {
     {ROW(address), .type = CONF_STRING,
      .doc = "HOST:PORT at which clients and the other tanists reach this one. Empty: the host name "
             "and the port of the first listener."},
+    {ROW(virtual_address), .type = CONF_STRING, .flags = CONF_RELOAD,
+     .doc = "An IPv4 address that keepalived moves between the members. A member that loses it "
+            "closes the sessions that came through it. tanist init --address sets this."},
     {ROW(prefix), .type = CONF_STRING, .def = "/tanist",
      .doc = "Where the keys are in etcd: PREFIX/CLUSTER/. The same for all tanists of a cluster."},
     {ROW(user), .type = CONF_STRING,

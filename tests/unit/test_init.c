@@ -112,13 +112,14 @@ static void look_ahead(void)
 static const char *plan(void)
 {
     static const char *const names[INIT_STEP_NR] = {
-        "password",   "role",         "grant",  "hba",    "settings", "restart",     "RESTART",
-        "roll",       "certificate",  "borrow", "key",    "vacate",   "files",       "ca",
-        "share",      "issue",        "stream", "access", "trust",    "found",       "authority",
-        "switchover", "drain",        "purge",  "stop",   "reset",    "drop",        "halt",
-        "slots",      "unlist",       "erase",  "revoke", "unhba",    "restrict",    "list",
-        "site",       "forget",       "push",   "conf",   "start",    "reload",      "copy",
-        "etcd",       "coordination", "join",   "member", "prevote",  "needrestart", "PURGE"};
+        "password",    "role",         "grant",  "hba",    "settings", "restart",  "RESTART",
+        "roll",        "certificate",  "borrow", "key",    "vacate",   "files",    "ca",
+        "share",       "issue",        "stream", "access", "trust",    "found",    "authority",
+        "switchover",  "drain",        "purge",  "stop",   "reset",    "drop",     "halt",
+        "slots",       "unlist",       "erase",  "revoke", "unhba",    "restrict", "list",
+        "site",        "forget",       "push",   "conf",   "start",    "reload",   "copy",
+        "etcd",        "coordination", "join",   "member", "peers",    "address",  "prevote",
+        "needrestart", "PURGE"};
     look_ahead();
     struct strbuf *b = empty_text();
     if (init_refusal(&f, b))
@@ -401,6 +402,30 @@ static void test_needrestart(void **state)
     assert_string_equal(plan(), "needrestart2");
     f.command = INIT_UNDO;
     assert_null(strstr(plan(), "needrestart"));
+}
+
+static void test_virtual_address(void **state)
+{
+    (void)state;
+    members(INIT_SET_UP, 3, 3);
+    str_copy(f.virtual_address, sizeof f.virtual_address, "10.0.0.100");
+    report(&f.hosts[0], "keepalived_outdated=yes");
+    report(&f.hosts[1], "keepalived_outdated=yes");
+    report(&f.hosts[2], "off_link=yes");
+    assert_string_equal(plan(), "push23 conf reload address12");
+    assert_has(new_conf, "\nvirtual_address = 10.0.0.100\n");
+
+    /* The members learn of a host before that host takes part. */
+    str_copy(conf, sizeof conf, new_conf);
+    report(&f.hosts[1], "virtual_address=10.0.0.100");
+    assert_string_equal(plan(), "peers2 address1");
+
+    str_copy(f.virtual_address, sizeof f.virtual_address, "10.0.0.101");
+    assert_has(plan(), "push23 conf reload");
+    assert_has(new_conf, "\nvirtual_address = 10.0.0.101\n");
+    assert_null(strstr(new_conf, "10.0.0.100"));
+    report(&f.hosts[0], "off_link=yes");
+    assert_has(plan(), "fewer than two of them are in its network");
 }
 
 static void test_undo(void **state)
@@ -741,6 +766,7 @@ int main(void)
         cmocka_unit_test(test_remove),
         cmocka_unit_test(test_pre_vote),
         cmocka_unit_test(test_needrestart),
+        cmocka_unit_test(test_virtual_address),
         cmocka_unit_test(test_undo),
         cmocka_unit_test(test_new_site),
         cmocka_unit_test(test_site_before_members),

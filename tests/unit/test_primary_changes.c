@@ -7,6 +7,7 @@
 
 #include <string.h>
 
+#include "replication/base/str.h"
 #include "replication/core/decide/primary_changes.h"
 
 static const struct primary_change running = {
@@ -85,7 +86,7 @@ static void the_stored_form(void **state)
     (void)state;
     char text[PRIMARY_CHANGE_TEXT_MAX], again[PRIMARY_CHANGE_TEXT_MAX];
     struct primary_change c = done, read;
-    strcpy(c.reason, "two\nlines\tand a tab");
+    str_copy(c.reason, sizeof c.reason, "two\nlines\tand a tab");
     primary_change_encode(&c, text);
     assert_string_equal(text, "100\t5\t2\t3\t2\t7\t9\t105\t16\t32\ta\tb\ttwo lines and a tab");
     assert_true(primary_change_decode(slice_of(text), &read));

@@ -111,6 +111,9 @@ struct client_id {
     uint8_t encryption_asked;
 };
 
+/* The address of this host to which a client has connected (virtual_address.h). */
+enum client_address { CLIENT_ADDRESS_UNKNOWN = 0, CLIENT_ADDRESS_OWN, CLIENT_ADDRESS_VIRTUAL };
+
 /* How the worker finds, wakes and frees a client. */
 struct client_links {
     struct list_node all;
@@ -121,6 +124,7 @@ struct client_links {
     uint32_t stands_at;
     /* The keepalive options that are set on the client's socket (client_keepalive.h). */
     struct keepalive keepalive;
+    enum client_address address;
 };
 
 /* What lets a client stay: a place among the logins, and then its role. */

@@ -134,6 +134,21 @@ static bool lacks_auth_hba(const struct init_facts *f, const char *text)
            !find_setting(text, "auth", "auth_hba_file").n;
 }
 
+/* ---- The virtual address ---- */
+
+static bool is_former_address(const struct init_facts *f, const struct conf_line *l)
+{
+    return sets(l, "coordination", "virtual_address") && !slice_eq(l->word, f->virtual_address);
+}
+
+static bool sets_virtual_address(const struct init_facts *f, const char *text)
+{
+    for (struct conf_line l = {.rest = text}; next_line(&l);)
+        if (sets(&l, "coordination", "virtual_address") && slice_eq(l.word, f->virtual_address))
+            return true;
+    return false;
+}
+
 /* ---- Hosts come and go ---- */
 
 static const struct init_host *node_of(const struct init_facts *f, const struct conf_line *l)
@@ -251,7 +266,7 @@ void init_conf_edit(const struct init_facts *f, const struct init_host *h, struc
             slice_starts(slice_trim(l.text), "#") || slice_starts(l.key, "include");
         if (node && leaves && l.is_header)
             strbuf_addf(b, INIT_FILES_REMOVED "%s\n", node->node);
-        if (leaves && !outlives_section)
+        if ((leaves && !outlives_section) || is_former_address(f, &l))
             continue;
         if (node && node->machine.loopback && init_facts_grows(f) && sets(&l, "node", "host") &&
             !slice_eq(l.word, node->host))
@@ -268,8 +283,14 @@ void init_conf_edit(const struct init_facts *f, const struct init_host *h, struc
             add_line(b, l.text);
         if (node && sets(&l, "node", "host") && lacks_main_zone(text, node))
             strbuf_adds(b, "zone = " INIT_SITES_MAIN "\n");
+        if (*f->virtual_address && sets(&l, "coordination", "etcd") &&
+            !sets_virtual_address(f, text))
+            strbuf_addf(b, "virtual_address = %s\n", f->virtual_address);
     }
     add_new_sections(f, text, b);
+    /* An included file may name etcd. */
+    if (f->file == INIT_FILE_MEMBER && *f->virtual_address && !sets_virtual_address(f, b->p))
+        strbuf_addf(b, "\n[coordination]\nvirtual_address = %s\n", f->virtual_address);
     if (lacks_auth_hba(f, text))
         strbuf_adds(b, "\n[auth]\n" INIT_FILES_NO_RULES);
     if (init_facts_grows(f) && init_sites_exist(f))

@@ -59,6 +59,8 @@ struct init_facts {
     /* The options --members, --clients, --cluster and --site. */
     bool members;
     char clients[INIT_NAME_MAX], cluster[INIT_NAME_MAX], site[INIT_NAME_MAX];
+    /* That of --address, else that of tanist.conf. */
+    char virtual_address[INIT_NAME_MAX];
     /* The absolute path of --ca. */
     char ca[INIT_PATH_MAX];
     /* The absolute paths of tanist.conf, of its folder and of the hooks. */

@@ -274,6 +274,8 @@ void init_files_coordination(const struct init_facts *f, struct strbuf *b)
         b, "\n# The tanists elect a leader in etcd. Only name and address differ between them.\n");
     init_files_identity(f, init_facts_here(f), b);
     init_files_etcd(f, "", b);
+    if (*f->virtual_address)
+        add_setting(b, "virtual_address", f->virtual_address);
     add_file_setting(f, b, "ca_file", "etcd-ca.crt");
     add_file_setting(f, b, "cert_file", "etcd-client.crt");
     add_file_setting(f, b, "key_file", "etcd-client.key");

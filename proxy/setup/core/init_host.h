@@ -70,6 +70,12 @@ struct init_machine {
     bool etcd_lacks_pre_vote;
     /* needrestart has no rule yet that keeps it from restarting a server or an etcd that init manages. */
     bool lacks_needrestart_rule;
+    /* The virtual address for which init has set up keepalived there. */
+    char virtual_address[INIT_NAME_MAX];
+    /* keepalived does not run as the plan wants it to; the host is not in that address's network. */
+    bool keepalived_outdated, off_link;
+    /* server.crt exists, and lacks the virtual address. */
+    bool certificate_lacks_address;
     /* `etcd` is none, unused, ours or foreign. etcd_version is the version of the installed
      * program. */
     char etcd[INIT_NAME_MAX], etcd_version[INIT_NAME_MAX];

@@ -1,6 +1,7 @@
 #include "init_plan.h"
 
 #include "replication/base/bug.h"
+#include "init_address.h"
 #include "init_links.h"
 #include "init_needs.h"
 
@@ -113,6 +114,10 @@ static const struct step_rule {
         "restart tanist; clients with TLS must reconnect"},
     [INIT_STEP_MEMBER] = {GROW, REACHED_HOSTS, init_needs_member, "member",
         "start a tanist with this configuration, password and keys"},
+    [INIT_STEP_ADDRESS_CHANGE] = {GROW | LEAVE, REACHED_HOSTS, init_address_needs_change, "address",
+        "bring keepalived up to date"},
+    [INIT_STEP_ADDRESS] = {GROW | LEAVE, REACHED_HOSTS, init_address_needs_start, "address",
+        "set up keepalived, which keeps the virtual address with a member that serves"},
     [INIT_STEP_PRE_VOTE] = {1 << INIT_SET_UP, REACHED_HOSTS, init_needs_pre_vote, "prevote",
         "restart etcd with pre-vote, one member at a time"},
     [INIT_STEP_NEEDRESTART] = {GROW, REACHED_HOSTS, init_needs_needrestart_rule, "needrestart",

@@ -67,6 +67,9 @@ enum init_step_kind {
     /* The daemon that knows the cluster enters etcd first. */
     INIT_STEP_JOIN,
     INIT_STEP_MEMBER,
+    /* A new host would take the address if the member that has it did not know of that host. */
+    INIT_STEP_ADDRESS_CHANGE,
+    INIT_STEP_ADDRESS,
     INIT_STEP_PRE_VOTE,
     INIT_STEP_NEEDRESTART,
     INIT_STEP_PURGE_HERE,

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "replication/base/bug.h"
+#include "init_address.h"
 #include "init_hba.h"
 #include "init_links.h"
 #include "init_needs.h"
@@ -435,6 +436,7 @@ bool init_refusal(const struct init_facts *f, struct strbuf *why)
     if (can_judge && init_facts_grows(f)) {
         check_cluster(f, check_own_files, why);
         check_cluster(f, check_options, why);
+        check_cluster(f, init_address_check, why);
     }
     if (can_judge && needs_primary)
         check_cluster(f, check_remainder, why);

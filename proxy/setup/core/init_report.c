@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "replication/base/bug.h"
+#include "init_address.h"
 #include "init_conf.h"
 #include "init_files.h"
 #include "init_hba.h"
@@ -287,6 +288,8 @@ void init_report_plan(const struct init_facts *f, const struct init_plan *p, str
         add_wrapped(f, init_hba_explain, b);
     if (init_facts_grows(f))
         add_wrapped(f, init_links_explain, b);
+    if (p->n && init_facts_grows(f))
+        add_wrapped(f, init_address_explain, b);
     for (int i = 0; i < f->n_servers && init_facts_grows(f); i++)
         if (init_needs_copy(f, &f->hosts[i]))
             add_copy_warnings(f, &f->hosts[i], b);
@@ -366,6 +369,19 @@ static void add_certificate_task(const struct init_facts *f, const struct init_p
                     f->folder);
 }
 
+static void add_address_task(const struct init_facts *f, struct strbuf *b)
+{
+    bool lacks = false;
+    for (const struct init_host *h = f->hosts; h < f->hosts + f->n_hosts; h++)
+        lacks |= init_address_concerns(f, h) && h->machine.certificate_lacks_address;
+    if (lacks)
+        strbuf_addf(b,
+                    "  * tanist's certificate does not name %s, which sslmode=verify-full needs. "
+                    "Replace it\n    by your own, or a self-signed one with: sudo tanist keys "
+                    "renew --all\n",
+                    f->virtual_address);
+}
+
 static void add_host_tasks(const struct init_facts *f, const struct init_host *h, struct strbuf *b)
 {
     if (*h->failure && f->command == INIT_PUSH)
@@ -379,6 +395,8 @@ static void add_host_tasks(const struct init_facts *f, const struct init_host *h
              !init_needs_slots_dropped(f, h))
         strbuf_addf(b, "  * Remove %s on %s when you no longer need it.\n",
                     h->machine.data_directory, h->host);
+    if (*f->virtual_address)
+        return;
     if (h->runs_tanist && h->fate == INIT_FATE_LEAVES)
         strbuf_addf(b, "  * Take %s out of the connection strings and load balancers.\n", h->host);
     else if (h->runs_tanist && !h->listed && f->file == INIT_FILE_MEMBER)
@@ -409,6 +427,8 @@ void init_report_remaining(const struct init_facts *f, const struct init_plan *p
         add_server_tasks(f, &tasks);
     if (init_facts_grows(f))
         add_certificate_task(f, p, &tasks);
+    if (f->command == INIT_SET_UP)
+        add_address_task(f, &tasks);
     for (int i = 0; i < f->n_hosts; i++)
         add_host_tasks(f, &f->hosts[i], &tasks);
     add_cluster_tasks(f, &tasks);
@@ -428,7 +448,9 @@ void init_report_done(const struct init_facts *f, struct strbuf *b)
     strbuf_adds(b, "\nDone.");
     if (f->command == INIT_SET_UP)
         strbuf_addf(b, " Applications connect to port %u of %s.", f->listen_port,
-                    f->members ? "any of the hosts" : "this machine");
+                    *f->virtual_address ? f->virtual_address
+                    : f->members        ? "any of the hosts"
+                                        : "this machine");
     else if (f->command == INIT_UNDO)
         strbuf_addf(b, " Applications connect to port %u of %s.", primary->port, primary->host);
     strbuf_addc(b, '\n');

@@ -2,12 +2,14 @@
 # shellcheck shell=bash
 
 look_at_host() {
-    local path versions=()
+    local path versions=() kept
     for path in /usr/lib/postgresql/*/bin/postgres /usr/pgsql-*/bin/postgres; do
         [[ ! $path =~ ([0-9]+)/bin ]] || versions+=("${BASH_REMATCH[1]}")
     done
     say installed "${versions[*]}"
-    say addresses "$(hostname -I 2>/dev/null)"
+    find_kept_address
+    say virtual_address "$kept"
+    say addresses "$(own_addresses)"
     [[ ${given[ADDRESS]} =~ ^(127\.|::1$|$) || ! $(getent ahosts "${given[NODE_HOST]}") =~ ^(127\.|::1\ ) ]] || say loopback yes
     if has_postgres; then
         collect as_postgres look_at_server

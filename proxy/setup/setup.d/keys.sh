@@ -70,14 +70,14 @@ make_pair() {
 
 make_server_certificate() {
     local names
-    read -r -a names <<<"$HOSTNAME localhost 127.0.0.1 ${given[HOSTS]} ${given[ADDRESSES]} $(hostname -I 2>/dev/null)"
+    read -r -a names <<<"$HOSTNAME localhost 127.0.0.1 ${given[HOSTS]} ${given[ADDRESSES]} ${given[VIRTUAL]} $(hostname -I 2>/dev/null)"
     make_pair "${given[DIR]}/server" "${given[OWNER]}" '' CN=tanist "$SERVER_DAYS" server "${names[@]}"
 }
 
 # Sets given[server.key] and given[server.crt] to a new pair for the host, in place of this machine's.
 make_member_certificate() {
     local names
-    read -r -a names <<<"${given[HOST]} ${given[ADDRESS]} localhost 127.0.0.1 ${given[HOSTS]} ${given[ADDRESSES]}"
+    read -r -a names <<<"${given[HOST]} ${given[ADDRESS]} localhost 127.0.0.1 ${given[HOSTS]} ${given[ADDRESSES]} ${given[VIRTUAL]}"
     new_key
     given+=([server.key]=$REPLY [.copied.crt]='')
     sign "$REPLY" '' CN=tanist "$SERVER_DAYS" server "${names[@]}"

@@ -115,6 +115,7 @@ stop_tanist() {
         if systemctl -q is-active tanist.socket; then systemctl -q disable --now tanist.socket; fi
     fi
     ask_tanist stop || (($? == NOT_RUNNING)) || fail 1 "tanist on ${given[HOST]:-this machine} does not stop: $REPLY"
+    remove_address
 }
 
 # The journal would mislead the daemon of a later init, but it tells what has happened.

@@ -228,5 +228,6 @@ inspect_server() {
 inspect_host() {
     if has_authorities "${given[DIR]}/nodes-ca.crt" nodes && ! lacks_nodes_key; then say knows_nodes_authority yes; fi
     if has_postgres; then as_postgres inspect_server; fi
+    inspect_address
     list_missing_files
 }
