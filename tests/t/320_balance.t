@@ -304,7 +304,8 @@ $_->terminate for @held;
 # A client that has a place and waits for a connection gives the place back when it gives up.
 sub hold_all { my @h = map { $t->wire } 1 .. 8; $_->send_message('Q', Wire::cstr('SELECT hold()')) for @h; return @h }
 sub waits { my %n; $n{ $_->{waits_for} }++ for grep { $_->{waits_for} } $t->console('SHOW CLIENTS'); return join ' ', map { "$_=$n{$_}" } sort keys %n }
-reconfigure('pool *' => { pool_size => 1 }, map { ("node $_" => { max_in_flight => 2 }) } @replicas);
+# Without reserve_pool_size = 0, a pool would grow for backends that sleep.
+reconfigure('pool *' => { pool_size => 1, reserve_pool_size => 0 }, map { ("node $_" => { max_in_flight => 2 }) } @replicas);
 $c->poll_sql($_, q(SELECT count(*) <= 1 FROM pg_stat_activity WHERE usename = 'app')) for @replicas;
 $lock{$_} = $c->node($_)->background_psql('app') for @replicas;
 $lock{$_}->query_safe('SELECT pg_advisory_lock(1)') for @replicas;

@@ -135,7 +135,8 @@ subtest 'between members' => sub {
     my ($question) = grep { /SHOW ACTIVITY/ } map { pack 'H*', (split)[2] } split /\n/, slurp_file($record);
     my $again = Wire->open('127.0.0.1', $t2->port);
     $again->send_raw($question);
-    is(sysread($again->{socket}, my $reply, 4), 0, 'a question that is sent again gets no reply');
+    ok($again->closed_in, 'a question that is sent again ends its connection');
+    is($again->{in}, '', 'without a reply');
 
     my $open = named($t3, 'open');
     $open->query('BEGIN; UPDATE account SET note = NULL WHERE id = 1');

@@ -30,9 +30,11 @@ is(($_->set('listen main', proxy_protocol_from => '127.0.0.2')->reload)[0], 0, "
 
 my $balancers = 0;
 
-# Starts HAProxy with the printed file, apart from its port and what needs root. Returns the port and the process.
+# Starts HAProxy with the printed file, apart from its port and what needs root. Returns the port and the process, once so many
+# members are `down` for it: a new HAProxy takes all for up.
 sub start_balancer
 {
+    my (%o) = @_;
     my $port = PostgreSQL::Test::Cluster::get_free_port();
     my $file = $t[0]->dir . '/haproxy' . ++$balancers;
     my $text = ($t[0]->cli('config', 'haproxy'))[1];
@@ -44,10 +46,11 @@ sub start_balancer
     append_to_file($file, $text =~ s/^ +bind .*/    bind 127.0.0.1:$port\n    source 127.0.0.2/mr);
     my $process = IPC::Run::start([ 'setpriv', '--pdeathsig', 'KILL', $haproxy, '-db', '-f', $file ], '<', \undef, '>&', "$file.log");
     poll_until(sub { eval { Wire->open('127.0.0.1', $port) } });
+    poll_until(sub { $o{down} == (() = slurp_file("$file.log") =~ m{^Server tanist/t[23] is DOWN}mg) });
     return { port => $port, process => $process, pid => $process->{KIDS}[0]{PID}, log => "$file.log" };
 }
 
-my $balancer = start_balancer();
+my $balancer = start_balancer(down => 0);
 
 sub client { return Wire->connect(port => $balancer->{port}, from => '127.0.0.7', user => 'app', password => 'app-secret', @_) }
 sub row_is_free { my ($row) = @_; return $c->sql('pg1', "SELECT a FROM t WHERE a = $row FOR UPDATE SKIP LOCKED", 'app') }
@@ -91,7 +94,7 @@ subtest 'a lost balancer' => sub {
     $lost[1]->send_message('Q', Wire::cstr('SELECT pg_advisory_xact_lock(1)'));
     poll_until(sub { grep { $_->{blocked_by} } $t[0]->console('SHOW ACTIVITY') });
     my $vanishing = bless { %$balancer }, 'Balancer';
-    $balancer = start_balancer();
+    $balancer = start_balancer(down => 2);
     my $living = holder($t[0], 6);
     my @kept   = Silence::lose_host($vanishing, $t[0]->port);
     $gate->quit;
@@ -106,8 +109,7 @@ subtest 'members that demand TLS' => sub {
         "cd $dir && umask 077 && openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=t -keyout own.key -out own.crt 2>/dev/null");
     $balancer->{process}->kill_kill;
     is(($t[0]->set('listen main', tls => 'require', tls_cert_file => "$dir/own.crt", tls_key_file => "$dir/own.key")->reload)[0], 0, 'the port requires TLS');
-    $balancer = start_balancer();
-    poll_until(sub { 2 == (() = slurp_file($balancer->{log}) =~ m{^Server tanist/t[23] is DOWN}mg) });
+    $balancer = start_balancer(down => 2);
     is($t[0]->safe_psql('app', 'SELECT 1', port => $balancer->{port}, sslmode => 'require'), 1, 'a client is served');
     unlike(slurp_file($balancer->{log}), qr{t1 is DOWN}, 'and the check passes');
     $balancer->{process}->kill_kill;

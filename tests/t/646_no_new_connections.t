@@ -66,12 +66,17 @@ subtest 'logins are slow' => sub {
     delay_logins(6);
     # The logins of the pool cause test logins, of which two have ended by the third round.
     for my $round (1 .. 3) {
+        my %old = map { $_->{remote_pid} => 1 } grep { $_->{database} eq 'app' } $t->console('SHOW SERVERS');
         $t->console('RECONNECT');
+        TestEnv::poll_until(sub { !grep { $_->{remote_pid} && $old{ $_->{remote_pid} } } $t->console('SHOW SERVERS') });
         is($w->value("INSERT INTO t VALUES ($round) RETURNING a"), $round, 'a write waits for its login');
         is($t->{http}->get('/readyz')->{status}, 200, 'and tanist is ready');
     }
     is($t->find_event('node.logins.fail', $mark), undef, 'that is no outage');
+    # After a node's reload, the next login needs a new connection.
+    $mark = $t->log_offset;
     delay_logins(0);
+    TestEnv::poll_until(sub { $t->find_event('roles.changed', $mark) });
 };
 
 subtest 'the postmaster hangs' => sub {
