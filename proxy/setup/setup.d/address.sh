@@ -77,29 +77,29 @@ $peers    }
 END
 }
 
-# Sets `wanted` to the text of keepalived's file. It is empty if the host gets none.
+# Sets `planned` to the text of keepalived's file. It is empty if the host gets none.
 plan_keepalived() {
-    wanted=''
+    planned=''
     [[ ${given[VIRTUAL]} && ${given[RUNS_TANIST]} ]] && find_link || return 0
-    wanted=$(keepalived_conf)
+    planned=$(keepalived_conf)
 }
 
 certificate_names_address() { [[ $(openssl x509 -in "${given[DIR]}/server.crt" -noout -checkip "${given[VIRTUAL]}" 2>/dev/null) != *'does NOT match'* ]]; }
 
 # The file `reload` says that keepalived has not read its file yet.
 inspect_address() {
-    local kept link wanted
+    local kept link planned
     find_kept_address
     plan_keepalived
-    if [[ $wanted && -s ${given[DIR]}/server.crt ]] && ! certificate_names_address; then say certificate_lacks_address yes; fi
-    if [[ ! $wanted ]]; then
+    if [[ $planned && -s ${given[DIR]}/server.crt ]] && ! certificate_names_address; then say certificate_lacks_address yes; fi
+    if [[ ! $planned ]]; then
         [[ ! ${given[VIRTUAL]} || ! ${given[RUNS_TANIST]} ]] || say off_link yes
         [[ ! $kept ]] || say keepalived_outdated yes
     elif ! has_systemd || ! has_program keepalived; then
         say problem "${given[HOST]} lacks keepalived, which moves the virtual address. Install it there"
     elif [[ ! $kept && -s $KEEPALIVED_FILE ]]; then
         say problem "$KEEPALIVED_FILE on ${given[HOST]} is in use. Move it away, or add the address to it yourself (doc/address.md)"
-    elif [[ ! $kept || $(<"$KEEPALIVED_FILE") != "$wanted" || -e $KEEPALIVED_FILE.reload ]] || ! systemctl -q is-active keepalived.service; then
+    elif [[ ! $kept || $(<"$KEEPALIVED_FILE") != "$planned" || -e $KEEPALIVED_FILE.reload ]] || ! systemctl -q is-active keepalived.service; then
         say keepalived_outdated yes
     fi
 }
@@ -154,15 +154,15 @@ await_election() {
 
 # set_up_address PORT. At a shutdown of the host, keepalived outlasts tanist, whose last transactions need the address.
 set_up_address() {
-    local kept link wanted served=''
+    local kept link planned served=''
     find_kept_address
     plan_keepalived
-    [[ $wanted ]] || { remove_address && return; }
+    [[ $planned ]] || { remove_address && return; }
     if [[ ! $kept ]] && address_answers "$1"; then served=yes; fi
     add_needrestart_rule keepalived
     put_file "$KEEPALIVED_UNIT" root 644 $'# Written by tanist init.\n[Unit]\nBefore=tanist.service\n[Service]\nRestart=always\nRestartSec=1'
     put_file "$KEEPALIVED_FILE.reload" root 644 ''
-    put_file "$KEEPALIVED_FILE" root 644 "$wanted"
+    put_file "$KEEPALIVED_FILE" root 644 "$planned"
     systemctl daemon-reload
     systemctl -q is-enabled keepalived.service || systemctl -q enable keepalived.service
     systemctl reload-or-restart keepalived.service || fail 1 "keepalived does not start on ${given[HOST]}. Read journalctl -u keepalived there"
