@@ -65,7 +65,7 @@ my %columns = (
     MEMBERS  => [ qw(cluster member address here decides since since_ms may_decide state writer permit_ms if_lost version reason may_write
         failsafe etcd_bytes etcd_quota_bytes) ],
     EVENTS   => [ qw(time level event cluster node message id) ],
-    FAILOVER => [ qw(cluster state since_ms deadline_ms epoch writer candidate reason last_moves planned_in_ms) ],
+    FAILOVER => [ qw(cluster state since_ms deadline_ms epoch writer candidate reason last_moves planned_in_ms repairs) ],
     PINS     => [ qw(id user database addr port node pin application_name pin_function) ],
     RULES    => [ qw(rule matches actions requests primary refused waited rejected timeouts in_flight waiting shadowed_by) ],
     READS    => [ qw(cluster total_reads total_replica_reads recent_reads recent_replica_reads total_replica_percent recent_replica_percent) ],
