@@ -1,5 +1,6 @@
 // one-address.js OPTIONS LOG: an application on node-postgres, for at most half an hour. OPTIONS are those of its pool, as JSON.
-// Each request adds a line to LOG: its kind, its start and its end in seconds since 1970, and the row's number or "failed".
+// Each request adds a line to LOG: its kind, its start and its end in seconds since 1970, the row's number or "failed", and the
+// number of its loop.
 const { appendFileSync } = require('node:fs');
 const { createRequire } = require('node:module');
 const { setTimeout: sleep } = require('node:timers/promises');
@@ -34,13 +35,14 @@ async function login() {
   }
 }
 
-async function repeat(request, pauseMs) {
+async function repeat([request, pauseMs], loop) {
   while (Date.now() < end) {
     const start = Date.now();
     const result = await request().catch(() => 'failed');
-    appendFileSync(process.argv[3], `${request.name} ${start / 1000} ${Date.now() / 1000} ${result}\n`);
+    appendFileSync(process.argv[3], `${request.name} ${start / 1000} ${Date.now() / 1000} ${result} ${loop}\n`);
     await sleep(pauseMs);
   }
 }
 
-Promise.all([repeat(write, 50), repeat(write, 50), repeat(report, 1), repeat(login, 200), repeat(login, 300)]).then(() => pool.end());
+const loops = [[write, 50], [write, 50], [report, 1], [login, 200], [login, 300]];
+Promise.all(loops.map(repeat)).then(() => pool.end());

@@ -70,16 +70,16 @@ for my $host (values %ways) {
 sub requests
 {
     my ($way, $since) = @_;
-    return grep { $_->{end} >= $since } map { my %r; @r{qw(kind start end result)} = split; \%r } read_file("/run/$ways{$way}.log") =~ /^(.+)\n/mg;
+    return grep { $_->{end} >= $since } map { my %r; @r{qw(kind start end result loop)} = split; \%r } read_file("/run/$ways{$way}.log") =~ /^(.+)\n/mg;
 }
 
-# Waits until requests of each kind that began from now on have succeeded. A report that hangs lets no other follow.
+# Waits until each of the five loops has had requests that began from now on, and succeeded. No earlier request hangs then.
 sub wait_served
 {
     my $since = time;
     for my $way (keys %ways) {
-        for my $kind (qw(write report login)) {
-            wait_until("$way serves a $kind", sub { 3 <= grep { $_->{kind} eq $kind && $_->{start} > $since && $_->{result} ne 'failed' } requests($way, $since) });
+        for my $loop (0 .. 4) {
+            wait_until("$way serves loop $loop", sub { 3 <= grep { $_->{loop} == $loop && $_->{start} > $since && $_->{result} ne 'failed' } requests($way, $since) });
         }
     }
     return;
