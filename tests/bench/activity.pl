@@ -23,9 +23,11 @@ use Wire;
 my $clients = $ENV{BENCH_CLIENTS} || 10_000;
 my $ROUNDS  = 10;
 
+# SCRAM in Perl would take minutes for so many logins.
 my $c = TanistCluster->new(replicas => 2, conf => 'log_statement = none');
 my @t = Members::start(cluster => $c, etcd => EtcdCluster->new(members => 1),
-    settings => { tanist => { log_level => 'notice', max_client_conn => $clients }, 'pool *' => { query_wait_timeout => 0 } });
+    settings => { tanist => { log_level => 'notice', max_client_conn => $clients }, 'pool *' => { query_wait_timeout => 0 },
+        auth => { method => 'password' } });
 my @waiting = map { $t[ $_ % @t ]->wire } 1 .. $clients;
 my $reader  = $t[0]->wire('postgres');
 $_->console('PAUSE app') for @t;
