@@ -164,9 +164,11 @@ int cli_conn_find_forbidden(int port, struct err *e)
         char *dir = strstr(line, " /"), *last = strrchr(line, '/');
         if (!dir || strcmp(last, name) != 0)
             continue;
+        last[strlen(last) - 1] = '\0';
+        if (access(dir + 1, W_OK) == 0 || errno != EACCES)
+            continue;
         *last = '\0';
-        if (access(dir + 1, X_OK) != 0 && errno == EACCES)
-            rc = cli_conn_forbidden(dir + 1, e);
+        rc = cli_conn_forbidden(dir + 1, e);
     }
     if (sockets)
         (void)fclose(sockets);

@@ -22,7 +22,13 @@ chmod 0, $t->dir;
 my %said = map { $_ => [ $t->cli('status', '-c', "$home/$_.conf") ] } qw(named default secret);
 chmod 0700, $t->dir;
 
-for ([ named => 'the file names state_dir' ], [ default => 'this user has another default state_dir' ]) {
+# systemd's StateDirectory is open to all, so that only the socket's own mode keeps a user out.
+my $socket = $t->dir . '/.s.PGSQL.' . $t->port;
+chmod 0, $socket or die "$socket: $!\n";
+$said{socket} = [ $t->cli('status', '-c', "$home/default.conf") ];
+chmod 0600, $socket;
+
+for ([ named => 'the file names state_dir' ], [ default => 'this user has another default state_dir' ], [ socket => 'only the socket is closed' ]) {
     my ($rc, undef, $err) = @{ $said{ $_->[0] } };
     is($rc, 4, "$_->[1]: refused");
     like($err, qr/no right to the control socket: state_dir \Q$t->{dir}\E .* or as root/, 'with the folder, and what to do');
