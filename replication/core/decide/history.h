@@ -6,7 +6,16 @@
  * finding about a node is called a mark. Marks are kept in decide_memory.marks, and so in the
  * journal and in etcd, because the evidence may be gone after a restart. observe/mark.c says what
  * each mark permits and what ends it. history_change.h sets the marks for a change of the
- * primary. */
+ * primary.
+ *
+ * Ordinary failures can leave a node protected without need, because they destroy the evidence
+ * that no snapshot was involved, or the record of what was given up:
+ *   - The primary restarts, and fails before a replica was seen to replay its new WAL.
+ *   - A replica reconnects to a primary that tanist cannot reach, gets less WAL than the primary
+ *     had, and is promoted.
+ *   - No leader has judged a restart of the primary, as in failsafe mode.
+ *   - The record of a failover is lost, or two promotions get the same timeline number.
+ *   - A failover goes to another site, so that no bound holds for its loss. */
 #ifndef TANIST_CORE_HISTORY_H
 #define TANIST_CORE_HISTORY_H
 
