@@ -1,9 +1,11 @@
 /* A replica that is away when the primary restarts is compared before it streams. Pure.
  *
- * The primary may have come back from a snapshot. WAL records are linked by their positions only, so a replica with the lost WAL can
- * replay on in the other history, and then nothing shows that. The replica's slot is therefore withheld: it gets another name, which
- * has the position of the primary's start. A replica that is beyond that position without its slot has diverged. For any other one,
- * each member can give the slot back without etcd. Where no slot can be withheld, heartbeats of random length make that chance smaller.
+ * The primary may have come back from a snapshot. WAL records are linked by their positions only,
+ * so a replica with the lost WAL can replay on in the other history, and then nothing shows that.
+ * The replica's slot is therefore withheld: it gets another name, which has the position of the
+ * primary's start. A replica that is beyond that position without its slot has diverged. For any
+ * other one, each member can give the slot back without etcd. Where no slot can be withheld,
+ * heartbeats of random length make that chance smaller.
  *
  * A replica streams without the comparison in these cases:
  *   - It uses no slot, a slot that is not tanist's, another replica or a restore_command.
