@@ -64,9 +64,7 @@ static const char *const cleartext_policies[] = {"tls-only", "allow", NULL};
          .min = 0,                                                                                \
          .max = 86400 * USEC_PER_SEC,                                                             \
          .flags = CONF_RELOAD | CONF_NEVER | CONF_AUTO,                                           \
-         .doc =                                                                                   \
-             "routing.max_lag for these sessions; may be wider or narrower. auto: that of " wider \
-             "."},                                                                                \
+         .doc = "routing.max_lag for these sessions. auto: that of " wider "."},                  \
         {READ_ROW(type_, max_lag_bytes),                                                          \
          .type = CONF_BYTES,                                                                      \
          .def = "auto",                                                                           \
@@ -75,8 +73,8 @@ static const char *const cleartext_policies[] = {"tls-only", "allow", NULL};
          .flags = CONF_RELOAD | CONF_AUTO,                                                        \
          .doc = "routing.max_lag_bytes for these sessions. auto: that of " wider "."},            \
         {READ_ROW(type_, allow_zones), .type = CONF_STRING, .flags = CONF_RELOAD,                 \
-         .doc = "These sessions use nodes in these zones only, comma-separated; what wider "      \
-                "sections forbid stays forbidden. Empty: no further limit."},                     \
+         .doc = "routing.allow_zones for these sessions. It can only narrow the list. Empty: no " \
+                "further limit."},                                                                \
     {                                                                                             \
         READ_ROW(type_, freshness_wait),                                                          \
             .type = CONF_DURATION, .def = "auto", .unit = "ms", .min = 0,                         \
@@ -87,276 +85,231 @@ static const char *const cleartext_policies[] = {"tls-only", "allow", NULL};
 static const struct conf_setting tanist_rows[] = {
     {ROW(struct tanist_conf, workers), .type = CONF_INT, .def = "auto", .min = 1,
      .max = PUBLISH_WORKERS_MAX, .flags = CONF_AUTO,
-     .doc = "Threads that carry client traffic. auto is one for two cores, of those that CPU "
-            "affinity and cgroup quotas allow. Pool limits hold for all of them together. New "
-            "clients go to four of them, or to one for each 16 clients if that is more."},
+     .doc = "Threads that carry client traffic. auto: one for every two usable cores. Pool limits "
+            "apply to all threads together."},
     {ROW(struct tanist_conf, max_client_conn), .type = CONF_INT, .def = "10000", .min = 1,
      .max = 1000000,
-     .doc = "Maximum number of client connections; further ones are refused with SQLSTATE 53300. "
-            "This also bounds their memory."},
+     .doc = "Maximum number of client connections. Further ones are refused with 53300."},
     {ROW(struct tanist_conf, max_prepared_memory), .type = CONF_BYTES, .def = "512MB",
      .min = 1024 * 1024, .max = INT64_C(1) << 40, .flags = CONF_RELOAD,
-     .doc = "Memory of each worker thread for the texts of the statements that clients prepare "
-            "under a name; a text that many sessions have prepared counts once. One session may "
-            "take an eighth of it, and when all of it is taken each still gets its even share. "
-            "Past that a Parse fails with SQLSTATE 53200."},
+     .doc = "Memory of each worker for the texts of named prepared statements. One session may "
+            "take an eighth. Beyond that, preparing fails with 53200."},
     {ROW(struct tanist_conf, state_dir), .type = CONF_STRING,
-     .doc = "Folder of the journal, the events and the control socket of the command line. Empty: "
-            "/var/lib/tanist if that "
-            "is writable, else $XDG_STATE_HOME/tanist or ~/.local/state/tanist."},
+     .doc = "Directory of the journal, the events and the control socket. Empty: /var/lib/tanist "
+            "if that is writable, else $XDG_STATE_HOME/tanist or ~/.local/state/tanist."},
     {ROW(struct tanist_conf, log_level), .type = CONF_ENUM, .def = "info", .values = log_levels,
-     .flags = CONF_RELOAD, .doc = "Lines below this level are not written."},
+     .flags = CONF_RELOAD, .doc = "Lowest level that is logged."},
     {ROW(struct tanist_conf, log_format), .type = CONF_ENUM, .def = "logfmt", .values = log_formats,
-     .flags = CONF_RELOAD,
-     .doc = "logfmt and json have the same keys and a stable event token on each line; text is for "
-            "people."},
+     .flags = CONF_RELOAD, .doc = "logfmt and json are for programs, text is for people."},
     {ROW(struct tanist_conf, log_connections), .type = CONF_BOOL, .def = "off",
      .flags = CONF_RELOAD, .doc = "Log each client login and logout."},
     {ROW(struct tanist_conf, log_routes), .type = CONF_BOOL, .def = "off", .flags = CONF_RELOAD,
      .doc = "Log where each request goes and why. SQL text is not logged."},
     {ROW(struct tanist_conf, core_dumps), .type = CONF_BOOL, .def = "off", .flags = CONF_RELOAD,
-     .doc = "Allow core dumps, up to the hard limit of the process. They contain passwords and "
-            "keys."},
+     .doc = "Allow core dumps. They contain passwords and keys."},
     {ROW(struct tanist_conf, auto_reload), .type = CONF_BOOL, .def = "off", .flags = CONF_RELOAD,
      .doc = "Reload within two seconds after a change of the configuration file, or of a file that "
-            "it includes or names. A file with an error changes nothing, and is reported once. "
-            "Certificates are renewed without this setting."},
+            "it includes or names. A file with an error changes nothing."},
     {ROW(struct tanist_conf, group_readable_secrets), .type = CONF_BOOL, .def = "off",
      .flags = CONF_RELOAD,
-     .doc = "Accept secret files that their group may read, as Kubernetes mounts them with "
-            "fsGroup: token_file, password_file, and passfile and sslkey in monitor. A file that "
-            "the group may write, or to which others have access, is still refused."},
+     .doc = "Accept secret files that their group may read, as Kubernetes mounts them: token_file, "
+            "password_file, and passfile and sslkey in monitor. off: only their owner may have "
+            "access."},
     {ROW(struct tanist_conf, unix_socket_dir), .type = CONF_STRING, .flags = CONF_RELOAD,
-     .doc = "Folder of Unix sockets for clients: one for each listener, named like PostgreSQL's "
-            "after its port. Empty: none."},
+     .doc = "Directory in which each listener also gets a Unix socket. Empty: none."},
     {ROW(struct tanist_conf, client_login_timeout), .type = CONF_DURATION, .def = "60s",
      .unit = "s", .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 3600 * USEC_PER_SEC,
-     .doc = "A client that has not logged in after this time is disconnected. 0: no limit."},
+     .doc = "Time that a client has to log in. 0: no limit."},
     {ROW(struct tanist_conf, tcp_keepalives_idle), .type = CONF_DURATION, .def = "0", .unit = "s",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 32767 * USEC_PER_SEC,
-     .doc = "A client's connection gets a TCP keepalive probe after it was idle for this long. "
-            "PostgreSQL's setting of this name applies instead if it is shorter, as for the next "
-            "three settings. 0: PostgreSQL's value, else that of the operating system."},
+     .doc = "Idle time before a client gets a TCP keepalive probe. For this and the next three "
+            "settings, PostgreSQL's value applies if it is shorter. 0: PostgreSQL's value, else "
+            "the operating system's."},
     {ROW(struct tanist_conf, tcp_keepalives_interval), .type = CONF_DURATION, .def = "0",
      .unit = "s", .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 32767 * USEC_PER_SEC,
-     .doc = "Time between the keepalive probes that a client does not answer. 0: PostgreSQL's "
-            "value, else that of the operating system."},
+     .doc = "Time between unanswered keepalive probes."},
     {ROW(struct tanist_conf, tcp_keepalives_count), .type = CONF_INT, .def = "0",
      .flags = CONF_RELOAD, .min = 0, .max = 127,
-     .doc = "A client is disconnected after this many unanswered keepalive probes, and its locks "
-            "are released. 0: PostgreSQL's value, else that of the operating system."},
+     .doc = "Unanswered keepalive probes after which a client is disconnected."},
     {ROW(struct tanist_conf, tcp_user_timeout), .type = CONF_DURATION, .def = "0", .unit = "ms",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 24LL * 86400 * USEC_PER_SEC,
-     .doc = "A client is disconnected if it does not acknowledge data for this long. That also "
-            "ends a client that only stops reading a large answer. 0: PostgreSQL's value, else "
-            "no limit of its own."},
+     .doc = "A client that acknowledges no data for this long is disconnected, even if it has only "
+            "stopped reading a large result."},
     {ROW(struct tanist_conf, max_host_pause), .type = CONF_DURATION, .def = "16s", .unit = "s",
      .flags = CONF_RELOAD, .min = 16 * USEC_PER_SEC, .max = 600 * USEC_PER_SEC,
-     .doc = "Sessions survive a pause of tanist's host, or a cut towards a node, that is shorter "
-            "than this. Raise it if a snapshot or a migration pauses the virtual machine for "
-            "longer. The price: a lost host's locks stay for up to 9/8 of this time plus 14 s. "
-            "A node's own keepalive settings count only where they are shorter."},
+     .doc = "The longest pause of tanist's host, or of its network to a node, that sessions "
+            "survive. Raise it (up to 10min) if snapshots pause the virtual machine for longer. A "
+            "lost host keeps its locks for up to 9/8 of this time plus 14 s."},
     {ROW(struct tanist_conf, stop_timeout), .type = CONF_DURATION, .def = "10s", .unit = "s",
      .flags = CONF_RELOAD, .min = 0, .max = 3600 * USEC_PER_SEC,
-     .doc = "How long transactions may take to end when tanist is stopped (tanist stop, SHUTDOWN, "
-            "SIGTERM). Sessions between two transactions end at once (57P01), and new ones are "
-            "refused (57P03), so that clients go on to the next host. 0: everything ends at once, "
-            "as with SIGINT. After a restart, clients that cannot move to the new process have "
-            "this time, and their open transactions 60 times as long."},
+     .doc = "How long open transactions may go on when tanist stops, except on SIGINT. After a "
+            "restart, clients that cannot move to the new process have this time, and their open "
+            "transactions 60 times as long."},
     {ROW(struct tanist_conf, stop_delay), .type = CONF_DURATION, .def = "auto", .unit = "s",
      .flags = CONF_RELOAD | CONF_AUTO, .min = 0, .max = 3600 * USEC_PER_SEC,
-     .doc = "How long a stop fails the health checks of a load balancer (/readyz, HAProxy's "
-            "pgsql-check) while it still accepts and serves clients. stop_timeout begins "
-            "afterwards. auto: 7s, or stop_timeout if that is less, if a check came within the "
-            "last minute and there is another tanist: a member, or without etcd a peer on the "
-            "primary. Otherwise 0."},
+     .doc = "How long a stopping tanist fails health checks but still serves clients, before "
+            "stop_timeout begins. auto: 7s (at most stop_timeout) if a check came within the last "
+            "minute and another tanist serves the cluster, otherwise 0."},
     {ROW(struct tanist_conf, max_db_connections), .type = CONF_INT, .def = "0", .min = 0,
      .max = 100000, .flags = CONF_RELOAD,
-     .doc = "Maximum number of server connections for each node and database, of all its users and "
-            "all workers together. Idle connections are closed for the client that has waited "
-            "longest. 0: no limit. [database NAME] can override it."},
+     .doc = "Maximum number of server connections for each node and database. 0: no limit."},
     {ROW(struct tanist_conf, max_user_connections), .type = CONF_INT, .def = "0", .min = 0,
      .max = 100000, .flags = CONF_RELOAD,
-     .doc = "Maximum number of server connections for each node and user, over all databases. 0: "
-            "no limit. [user NAME] can override it."},
+     .doc = "Maximum number of server connections for each node and user. 0: no limit."},
     {ROW(struct tanist_conf, max_db_client_connections), .type = CONF_INT, .def = "0", .min = 0,
      .max = 1000000, .flags = CONF_RELOAD,
-     .doc = "Maximum number of clients of each database; further ones are refused with SQLSTATE "
-            "53300. 0: no limit but max_client_conn. [database NAME] can override it."},
+     .doc = "Maximum number of clients of each database. Further ones are refused with 53300. 0: "
+            "no limit."},
     {ROW(struct tanist_conf, max_user_client_connections), .type = CONF_INT, .def = "0", .min = 0,
      .max = 1000000, .flags = CONF_RELOAD,
-     .doc = "Maximum number of clients of each user. 0: no limit. [user NAME] can override it."},
+     .doc = "Maximum number of clients of each user. 0: no limit."},
     {ROW(struct tanist_conf, node_headroom), .type = CONF_INT, .def = "5", .min = 0, .max = 100000,
      .flags = CONF_RELOAD,
-     .doc = "Number of connections on each node that the pools leave free, out of max_connections "
-            "without those reserved for superusers. The control connections of tanist use some of "
-            "them."},
+     .doc = "Connections of each node's max_connections that the pools leave free, besides those "
+            "reserved for superusers. tanist's control connections use some of them."},
 };
 
 static const struct conf_setting listen_rows[] = {
     {ROW(struct listen_conf, address), .type = CONF_STRING, .def = "127.0.0.1",
-     .flags = CONF_RELOAD, .doc = "IPv4 or IPv6 address to listen on; * is all addresses."},
+     .flags = CONF_RELOAD, .doc = "IPv4 or IPv6 address to listen on. * means all."},
     {ROW(struct listen_conf, port), .type = CONF_INT, .def = "6432", .min = 1, .max = 65535,
-     .flags = CONF_RELOAD,
-     .doc = "TCP port. With a reload it moves; clients that are connected stay."},
+     .flags = CONF_RELOAD, .doc = "TCP port."},
     {ROW(struct listen_conf, route), .type = CONF_ENUM, .def = "auto", .values = route_modes,
      .flags = CONF_RELOAD,
-     .doc = "auto: reads may go to replicas, all else to the primary. primary: everything goes to "
-            "the primary. replica: "
-            "everything goes to replicas, and writes are refused there."},
+     .doc = "auto: reads may go to replicas. primary: everything goes to the primary. replica: "
+            "everything goes to replicas, where writes fail."},
     {ROW(struct listen_conf, tls), .type = CONF_ENUM, .def = "prefer", .values = tls_modes,
      .flags = CONF_RELOAD,
-     .doc = "TLS towards clients: off, allow or prefer (if the client asks), require (refuse "
-            "clients without), verify-ca or "
-            "verify-full (also ask for a client certificate signed by tls_ca_file)."},
+     .doc = "TLS towards clients. off: never. allow, prefer: if the client asks. require: always. "
+            "verify-ca, verify-full: clients also need a certificate signed by tls_ca_file."},
     {ROW(struct listen_conf, tls_cert_file), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc = "Certificate chain in PEM. Changed files are read again. Empty: a self-signed "
             "certificate, which allow and prefer offer only if the primary offers TLS."},
     {ROW(struct listen_conf, tls_key_file), .type = CONF_STRING, .flags = CONF_RELOAD,
-     .doc = "Private key of tls_cert_file in PEM."},
+     .doc = "Private key of tls_cert_file."},
     {ROW(struct listen_conf, tls_ca_file), .type = CONF_STRING, .flags = CONF_RELOAD,
-     .doc = "CA certificates in PEM that client certificates must be signed by; for verify-ca and "
-            "verify-full, and for login rules with cert or clientcert."},
+     .doc = "CA certificates in PEM that verify client certificates."},
     {ROW(struct listen_conf, tls_crl_file), .type = CONF_STRING, .flags = CONF_RELOAD,
-     .doc = "Revocation lists in PEM for client certificates. Each CA of a chain then needs a "
-            "current list."},
+     .doc = "Revocation lists in PEM. Each CA of a client's chain then needs a current list."},
     {ROW(struct listen_conf, tls_crl_dir), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc = "Directory of such lists, prepared with openssl rehash."},
     {ROW(struct listen_conf, tls_min_version), .type = CONF_ENUM, .def = "TLSv1.2",
-     .values = tls_versions, .flags = CONF_RELOAD,
-     .doc = "Oldest TLS version that clients may use."},
+     .values = tls_versions, .flags = CONF_RELOAD, .doc = "Oldest TLS version that is accepted."},
     {ROW(struct listen_conf, channel_binding), .type = CONF_ENUM, .def = "offer",
      .values = listen_bindings, .flags = CONF_RELOAD,
-     .doc = "SCRAM-SHA-256-PLUS towards TLS clients. disable: for a proxy in front that encrypts "
-            "again with another certificate."},
+     .doc = "offer: TLS clients may use SCRAM-SHA-256-PLUS. Choose disable behind a proxy that "
+            "encrypts again with another certificate."},
     {ROW(struct listen_conf, proxy_protocol_from), .type = CONF_STRING, .flags = CONF_RELOAD,
-     .doc = "Addresses of proxies such as HAProxy, as a list of addresses and networks "
-            "(10.0.0.0/8). Their connections must begin with a header of the PROXY protocol "
-            "(version 1 or 2), which carries the client's own address. Empty: none."},
+     .doc = "Addresses and networks (10.0.0.0/8) of proxies whose connections must begin with a "
+            "PROXY protocol header, version 1 or 2."},
 };
 
 static const struct conf_setting database_rows[] = {
     {ROW(struct database_conf, cluster), .type = CONF_STRING, .flags = CONF_RELOAD,
-     .doc = "The cluster that holds the database. May be left out with one cluster."},
+     .doc = "The database's cluster, if there are several."},
     {ROW(struct database_conf, dbname), .type = CONF_STRING, .flags = CONF_RELOAD,
-     .doc = "Name of the database on the nodes. Empty: the name that the client asked for."},
+     .doc = "Name of the database on the nodes. Empty: the name that the client asks for."},
     {ROW(struct database_conf, user), .type = CONF_STRING, .flags = CONF_RELOAD,
-     .doc = "All clients of the database use server connections of this role, after they have "
-            "authenticated as themselves. Empty: each client has connections of its own role."},
+     .doc = "Role of all server connections. Clients still authenticate as themselves. Empty: each "
+            "client's own role."},
     {ROW(struct database_conf, password), .type = CONF_STRING, .flags = CONF_RELOAD | CONF_SECRET,
-     .doc = "Password of `user`. Empty: the one in auth_file."},
+     .doc = "Password of that role. Empty: the one in auth_file."},
     READ_ROWS(struct database_conf, "[routing]"),
     {ROW(struct database_conf, max_db_connections), .type = CONF_INT, .def = "auto", .min = 0,
      .max = 100000, .flags = CONF_RELOAD | CONF_AUTO,
-     .doc = "Maximum number of server connections for each node and this database. 0: no limit. "
-            "auto: max_db_connections of [tanist]."},
+     .doc = "tanist.max_db_connections for this database. auto: that of [tanist]."},
     {ROW(struct database_conf, max_db_client_connections), .type = CONF_INT, .def = "auto",
      .min = 0, .max = 1000000, .flags = CONF_RELOAD | CONF_AUTO,
-     .doc = "Maximum number of clients of this database. 0: no limit. auto: "
-            "max_db_client_connections of [tanist]."},
+     .doc = "tanist.max_db_client_connections for this database. auto: that of [tanist]."},
 };
 
 static const struct conf_setting user_rows[] = {
     {ROW(struct user_conf, max_user_connections), .type = CONF_INT, .def = "auto", .min = 0,
      .max = 100000, .flags = CONF_RELOAD | CONF_AUTO,
-     .doc = "Maximum number of server connections for each node and this user. 0: no limit. auto: "
-            "max_user_connections of [tanist]."},
+     .doc = "tanist.max_user_connections for this user. auto: that of [tanist]."},
     {ROW(struct user_conf, max_user_client_connections), .type = CONF_INT, .def = "auto", .min = 0,
      .max = 1000000, .flags = CONF_RELOAD | CONF_AUTO,
-     .doc = "Maximum number of clients of this user. 0: no limit. auto: "
-            "max_user_client_connections of [tanist]."},
+     .doc = "tanist.max_user_client_connections for this user. auto: that of [tanist]."},
 };
 
 static const struct conf_setting pool_rows[] = {
     {ROW(struct pool_conf, pool_mode), .type = CONF_ENUM, .def = "transaction",
      .values = pool_modes, .flags = CONF_RELOAD,
-     .doc = "How long a client keeps a server connection: until it disconnects (session), until "
-            "its transaction ends (transaction), or for one statement (statement), in which case "
-            "BEGIN is refused."},
+     .doc = "How long a client keeps a server connection: for its session, for a transaction, or "
+            "for one statement. The last refuses BEGIN."},
     {ROW(struct pool_conf, backend_pid), .type = CONF_ENUM, .def = "virtual",
      .values = backend_pids, .flags = CONF_RELOAD,
-     .doc = "The process id that a client receives at login. virtual: a number that no server has. "
-            "server: that of a server of the primary, where the session then runs whenever it is "
-            "free, so that pids mean what they mean without tanist (pg_blocking_pids, "
-            "pg_terminate_backend, NOTIFY). It costs a server for each session up to pool_size; "
-            "further sessions get a number that no server has."},
+     .doc = "The process id that a client gets at login. virtual: a number that no backend has. "
+            "server: that of a backend on the primary, which the session uses whenever it is free, "
+            "so that pg_blocking_pids and pg_terminate_backend work as usual. That costs a "
+            "connection for each session. Sessions beyond pool_size get a virtual id."},
     {ROW(struct pool_conf, server_reset_query_always), .type = CONF_BOOL, .def = "off",
      .flags = CONF_RELOAD,
-     .doc = "on: every server connection begins with RESET ALL when it serves another session than "
-            "before, and no reads share one. off: the reset is left out where the WAL stream "
-            "proves it needless. Both are safe."},
+     .doc = "on: run RESET ALL whenever a server connection passes to another session, and share "
+            "no reads. off: skip resets that are provably needless. Both are safe."},
     {ROW(struct pool_conf, share_reads), .type = CONF_BOOL, .def = "on", .flags = CONF_RELOAD,
-     .doc = "Short reads outside of a transaction, from sessions with equal settings, go to a "
-            "server together on one connection. off: every request has a connection to itself."},
+     .doc = "Short reads outside of transactions, from sessions with equal settings, may use one "
+            "server connection at the same time."},
     {ROW(struct pool_conf, pool_size), .type = CONF_INT, .def = "20", .min = 1, .max = 100000,
      .flags = CONF_RELOAD,
-     .doc = "Maximum number of server connections for each node, database and user, whatever the "
-            "number of workers. reserve_pool_size says which do not count."},
+     .doc = "Maximum number of server connections for each node, database and user. See "
+            "reserve_pool_size for exceptions."},
     {ROW(struct pool_conf, min_pool_size), .type = CONF_INT, .def = "0", .min = 0, .max = 100000,
      .flags = CONF_RELOAD,
-     .doc = "Number of server connections that are kept open to each usable node while a client is "
-            "connected. At most pool_size counts."},
+     .doc = "Server connections that stay open to each usable node while a client is connected."},
     {ROW(struct pool_conf, reserve_pool_size), .type = CONF_INT, .def = "auto", .min = 0,
      .max = 100000, .flags = CONF_RELOAD | CONF_AUTO,
-     .doc = "Number of connections above pool_size that a pool may open once a client has waited "
-            "for reserve_pool_timeout, or in place of connections that wait for a lock or whose "
-            "client is idle. auto: only in place of those, as far as the other limits and pools "
-            "allow. 0: pool_size is a hard limit."},
+     .doc = "How far a pool may exceed pool_size. auto: by its connections that wait for a lock or "
+            "whose client is idle. A number bounds that growth, and may be used in full once a "
+            "client has waited for reserve_pool_timeout. 0: pool_size is a hard limit."},
     {ROW(struct pool_conf, reserve_pool_timeout), .type = CONF_DURATION, .def = "5s", .unit = "s",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 86400 * USEC_PER_SEC,
-     .doc = "How long the queue of a pool stands still before idle transactions that have written "
-            "stop counting against pool_size, and how long a client waits before a number in "
-            "reserve_pool_size is used in full. 0: neither happens."},
+     .doc = "How long clients wait before the pool uses a numeric reserve_pool_size in full, or "
+            "stops counting idle transactions that have written. 0: never."},
     {ROW(struct pool_conf, query_wait_timeout), .type = CONF_DURATION, .def = "30s", .unit = "s",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 86400 * USEC_PER_SEC,
-     .doc = "A client that waited this long for a server connection gets an error. 0: waits for "
-            "ever."},
+     .doc =
+         "A client that has waited this long for a server connection gets an error. 0: no limit."},
     {ROW(struct pool_conf, query_wait_notify), .type = CONF_DURATION, .def = "5s", .unit = "s",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 86400 * USEC_PER_SEC,
-     .doc = "A client that waited this long receives one NOTICE. 0: never."},
+     .doc = "A client that has waited this long gets a NOTICE. 0: never."},
     {ROW(struct pool_conf, query_timeout), .type = CONF_DURATION, .def = "0", .unit = "s",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 365LL * 86400 * USEC_PER_SEC,
-     .doc = "A request that takes longer is cancelled, and its client gets SQLSTATE 57014. If the "
-            "node does not react the client is disconnected. 0: no limit."},
+     .doc = "A request that takes longer is cancelled (57014). If the node does not react, the "
+            "client is disconnected. 0: no limit."},
     {ROW(struct pool_conf, transaction_timeout), .type = CONF_DURATION, .def = "0", .unit = "s",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 365LL * 86400 * USEC_PER_SEC,
-     .doc = "The client of a transaction that takes longer is disconnected with SQLSTATE 25P04, "
-            "and the transaction is rolled back. 0: no limit."},
+     .doc = "A client whose transaction takes longer is disconnected (25P04). 0: no limit."},
     {ROW(struct pool_conf, idle_transaction_timeout), .type = CONF_DURATION, .def = "0",
      .unit = "s", .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 365LL * 86400 * USEC_PER_SEC,
-     .doc = "The client of a transaction that was idle for this long is disconnected with SQLSTATE "
-            "25P03, and the transaction is rolled back. 0: no limit."},
+     .doc = "A client that is idle in a transaction for this long is disconnected (25P03). 0: no "
+            "limit."},
     {ROW(struct pool_conf, client_idle_timeout), .type = CONF_DURATION, .def = "0", .unit = "s",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 365LL * 86400 * USEC_PER_SEC,
-     .doc = "A client that was idle for this long, outside of transactions, is disconnected with "
-            "SQLSTATE 57P05. 0: no limit."},
+     .doc = "A client that is idle outside of a transaction for this long is disconnected (57P05). "
+            "0: no limit."},
     {ROW(struct pool_conf, server_lifetime), .type = CONF_DURATION, .def = "1h", .unit = "s",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 365LL * 86400 * USEC_PER_SEC,
-     .doc = "A server connection older than this is closed when it is next unused; each a little "
-            "earlier, up to a tenth, so that not all end at once. 0: no limit."},
+     .doc = "A server connection of about this age is closed once it is unused. 0: no limit."},
     {ROW(struct pool_conf, server_idle_timeout), .type = CONF_DURATION, .def = "10min", .unit = "s",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 365LL * 86400 * USEC_PER_SEC,
-     .doc = "A server connection that was unused for this long is closed, unless min_pool_size "
-            "keeps it. 0: kept."},
+     .doc = "A server connection that is unused for this long is closed, unless min_pool_size "
+            "keeps it. 0: never."},
     {ROW(struct pool_conf, server_connect_timeout), .type = CONF_DURATION, .def = "15s",
      .unit = "s", .flags = CONF_RELOAD, .min = USEC_PER_MS, .max = 3600 * USEC_PER_SEC,
-     .doc = "Connecting and logging in to a node must end within this time."},
+     .doc = "Time limit for connecting and logging in to a node."},
     {ROW(struct pool_conf, server_login_retry), .type = CONF_DURATION, .def = "500ms", .unit = "ms",
      .flags = CONF_RELOAD, .min = USEC_PER_MS, .max = 3600 * USEC_PER_SEC,
-     .doc = "After a failed login to a node, the next is tried after this time. Meanwhile reads go "
-            "to other nodes."},
+     .doc = "Pause after a failed login to a node. Meanwhile reads use other nodes."},
     {ROW(struct pool_conf, max_prepared_statements), .type = CONF_INT, .def = "200", .min = 0,
      .max = 100000, .flags = CONF_RELOAD,
-     .doc = "Prepared statements kept on each server connection; the least recently used is "
-            "dropped first. Clients may "
-            "prepare more: theirs are prepared again where they are missing."},
+     .doc = "Prepared statements that each server connection keeps. Clients may have more, which "
+            "tanist prepares again when needed."},
     {ROW(struct pool_conf, log_slower_than), .type = CONF_DURATION, .def = "0", .unit = "ms",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 365LL * 86400 * USEC_PER_SEC,
-     .doc =
-         "Statements that take longer are logged (statement.slow): how long they took and waited, "
-         "which node served them and why. 0: none."},
+     .doc = "Log statements that take longer (statement.slow). 0: none."},
     {ROW(struct pool_conf, log_values), .type = CONF_BOOL, .def = "off", .flags = CONF_RELOAD,
-     .doc = "Log these statements as they came, with their values and parameters. off: without."},
+     .doc = "Include values and parameters in the log of slow statements."},
     READ_ROWS(struct pool_conf, "[database]"),
     {ROW(struct pool_conf, lost_transaction), .type = CONF_ENUM, .def = "auto",
      .values = own_lost_transactions, .flags = CONF_RELOAD,
@@ -366,15 +319,13 @@ static const struct conf_setting pool_rows[] = {
 static const struct conf_setting server_tls_rows[] = {
     {ROW(struct server_tls_conf, mode), .type = CONF_ENUM, .def = "prefer", .values = tls_modes,
      .flags = CONF_RELOAD,
-     .doc =
-         "TLS towards the nodes: off, allow or prefer (use it if the node has it), require, "
-         "verify-ca (the node's "
-         "certificate must be signed by ca_file), verify-full (and carry the node's host name)."},
+     .doc = "off: no TLS. allow, prefer: TLS if the node has it. require: always. verify-ca: the "
+            "node's certificate must be signed by ca_file. verify-full: it must also have the "
+            "node's host name."},
     {ROW(struct server_tls_conf, ca_file), .type = CONF_STRING, .flags = CONF_RELOAD,
-     .doc = "CA certificates in PEM for verify-ca and verify-full. Empty: those of the system, "
-            "which only verify-full allows."},
+     .doc = "CA certificates in PEM. Empty: the system's, which only verify-full allows."},
     {ROW(struct server_tls_conf, crl_file), .type = CONF_STRING, .flags = CONF_RELOAD,
-     .doc = "Revocation lists in PEM for the nodes' certificates, with verify-ca and verify-full."},
+     .doc = "Revocation lists in PEM, for verify-ca and verify-full."},
     {ROW(struct server_tls_conf, crl_dir), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc = "Directory of such lists, prepared with openssl rehash."},
     {ROW(struct server_tls_conf, cert_file), .type = CONF_STRING, .flags = CONF_RELOAD,
@@ -382,13 +333,11 @@ static const struct conf_setting server_tls_rows[] = {
     {ROW(struct server_tls_conf, key_file), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc = "Its private key. Empty: it is in cert_file."},
     {ROW(struct server_tls_conf, min_version), .type = CONF_ENUM, .def = "TLSv1.2",
-     .values = tls_versions, .flags = CONF_RELOAD,
-     .doc = "Oldest TLS version that the nodes may use."},
+     .values = tls_versions, .flags = CONF_RELOAD, .doc = "Oldest TLS version that is accepted."},
     {ROW(struct server_tls_conf, channel_binding), .type = CONF_ENUM, .def = "prefer",
      .values = channel_bindings, .flags = CONF_RELOAD,
-     .doc = "SCRAM-SHA-256-PLUS towards the nodes. prefer: logins are bound unless the node does "
-            "not offer or refuses that. require: a node without TLS or with any other method is "
-            "refused."},
+     .doc = "SCRAM-SHA-256-PLUS towards the nodes. disable: never. prefer: if the node accepts it. "
+            "require: refuse nodes that do not."},
 };
 
 static const struct conf_setting routing_rows[] = {
@@ -397,35 +346,33 @@ static const struct conf_setting routing_rows[] = {
      .doc = "Send statements that only read to replicas. off: everything goes to the primary."},
     {ROW(struct routing_conf, consistency), .type = CONF_ENUM, .def = "acknowledged",
      .values = consistencies, .flags = CONF_RELOAD,
-     .doc = "What a read must not miss. eventual: any replica within the lag limits may serve it. "
-            "session: nothing that this session has written or seen. acknowledged: as session, and "
-            "no commit that the primary showed at its arrival. bounded: as session, and no "
-            "commit that is older than max_lag. global: no commit from before the read, whichever "
-            "way it reached the primary. primary: reads go to the primary."},
+     .doc = "What a read must see. eventual: whatever a replica within the lag limits has. "
+            "session: all that this session has written or seen. acknowledged: as session, and "
+            "every commit that was visible on the primary when the read arrived. bounded: as "
+            "session, and every commit older than max_lag. global: every earlier commit, whatever "
+            "consistency_scope says. primary: reads use the primary."},
     {ROW(struct routing_conf, consistency_scope), .type = CONF_ENUM, .def = "cluster",
      .values = consistency_scopes, .flags = CONF_RELOAD,
-     .doc = "Whose commits a read at level acknowledged must see. cluster: all, also those made "
-            "directly on the primary. A read on a replica then takes a round trip to the primary. "
-            "local: you accept that reads may miss commits that bypass this tanist, and a reload "
-            "of the last half second. That saves the round trip. What a function sets that was "
-            "changed in that way can reach another session until the WAL stream reports it."},
+     .doc = "Whose commits a read at level acknowledged must see. cluster: everybody's, which "
+            "costs a round trip to the primary. local: reads may miss commits that bypass this "
+            "tanist, and a reload of the last half second. If DDL that bypasses this tanist "
+            "changes a function, what the function sets can leak to another session until the WAL "
+            "stream reports the change."},
     {ROW(struct routing_conf, wal_stream), .type = CONF_BOOL, .def = "on", .flags = CONF_RELOAD,
-     .doc = "Read the primary's WAL to learn which tables each commit has changed, so that lagging "
-            "replicas can serve the other tables. This tanist then receives as much as a replica. "
-            "off: every promise holds, but more reads use the primary, and each change of session "
-            "costs a reset."},
+     .doc = "Read the primary's WAL, as a replica does, to learn which tables each commit changes. "
+            "Lagging replicas can then serve the other tables. off: reads are as fresh, but more "
+            "of them use the primary, and server connections are reset more often."},
     {ROW(struct routing_conf, transaction_reads), .type = CONF_ENUM, .def = "primary",
      .values = transaction_reads, .flags = CONF_RELOAD,
      .doc = "Where the cheap reads of a READ COMMITTED transaction run before its first write. "
-            "replica: each is routed like one outside of a transaction, which begins on the "
-            "primary only when it must. That can change answers: its now() is then later than "
-            "its first reads (see applications.md). Expensive reads and READ ONLY transactions "
-            "use replicas in any case."},
+            "With replica, the transaction begins on the primary only when it must, so its now() "
+            "can be later than its first reads (see applications.md). Expensive reads and READ "
+            "ONLY transactions use replicas in any case."},
     {ROW(struct routing_conf, table_lock_wait), .type = CONF_DURATION, .def = "2s", .unit = "ms",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 3600 * USEC_PER_SEC,
-     .doc = "How long ALTER TABLE and the like are held back until the locks of readers on "
-            "replicas are taken on the primary. Then the statement is sent anyway. Its wait for "
-            "those locks ends by lock_timeout. off: DDL does not wait for readers on replicas."},
+     .doc = "To make DDL wait for readers on replicas, tanist first takes their table locks on the "
+            "primary. If that takes longer than this, the DDL is sent anyway. lock_timeout limits "
+            "its wait for these locks. off: DDL does not wait for readers on replicas."},
     {ROW(struct routing_conf, freshness_wait), .type = CONF_DURATION, .def = "20ms", .unit = "ms",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 60 * USEC_PER_SEC,
      .doc = "How long a read waits for a replica that has what it must not miss, before it goes to "
@@ -438,54 +385,39 @@ static const struct conf_setting routing_rows[] = {
             "other."},
     {ROW(struct routing_conf, catch_up_wait), .type = CONF_DURATION, .def = "500ms", .unit = "ms",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 60 * USEC_PER_SEC,
-     .doc =
-         "A session that has read on the primary needs a replica that has all it has seen. While "
-         "others write and replicas lag by more than freshness_wait, a busy session may find "
-         "none, above all without the WAL stream. When it "
-         "has only read there for five times this long, one read waits up to this long, which "
-         "takes the session back to the replicas. off: the session stays on the primary."},
+     .doc = "A busy session can get stuck on the primary, because no replica has all that it has "
+            "seen there. After five times this long, one of its reads waits up to this long for a "
+            "replica. off: the session stays on the primary."},
     {ROW(struct routing_conf, monotonic_wait), .type = CONF_DURATION, .def = "5s", .unit = "ms",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 60 * USEC_PER_SEC,
-     .doc = "A replica shows a commit that the primary does not show yet, for example while it "
-            "waits for a synchronous standby. A statement that runs on the primary after its "
-            "session has read on a replica waits until the primary is proven to show as much, "
-            "which usually takes some milliseconds at most. Without that proof it fails with 40001 "
-            "after this time or client_hold, whichever is longer, which counts as "
-            "back-in-time in SHOW ROUTES. off: nothing waits, and a session can go back in time."},
+     .doc = "A replica can show a commit before the primary does. After a read on a replica, the "
+            "session's next statement on the primary therefore waits until the primary shows as "
+            "much. It fails with 40001 after this time or client_hold, whichever is longer "
+            "(back-in-time in SHOW ROUTES). off: a session can go back in time."},
     {ROW(struct routing_conf, balance), .type = CONF_ENUM, .def = "least_busy", .values = balances,
      .flags = CONF_RELOAD,
-     .doc = "How a replica is chosen among those of the nearest zone that may serve a read. "
-            "least_busy: "
-            "by weight, unless another one has clearly fewer statements running or waiting for its "
-            "weight. "
-            "round_robin: by weight. random: by chance and weight. latency: the faster of two, by "
-            "what "
-            "reads have taken lately and what is in flight."},
+     .doc = "How a replica of the nearest zone is chosen. least_busy: by weight, unless another "
+            "one is clearly less busy. round_robin: by weight. random: by chance and weight. "
+            "latency: the faster of two."},
     {ROW(struct routing_conf, balance_by), .type = CONF_ENUM, .def = "statement",
      .values = balance_bys, .flags = CONF_RELOAD,
-     .doc =
-         "statement: each read (or read-only transaction) is balanced. session: a session's reads "
-         "stay on one node as long as that may serve them."},
+     .doc = "statement: each read or read-only transaction is balanced. session: a session's reads "
+            "stay on one node while that node may serve them."},
     {ROW(struct routing_conf, primary_weight), .type = CONF_INT, .def = "0", .min = 0, .max = 1000,
      .flags = CONF_RELOAD,
-     .doc =
-         "The primary's share of the reads that replicas could serve, like the weight of a node. "
-         "0: it gets only those that no replica may serve."},
+     .doc = "The primary's weight for reads that replicas could serve. 0: it gets none of them."},
     {ROW(struct routing_conf, zones), .type = CONF_STRING, .flags = CONF_RELOAD,
-     .doc =
-         "Zones of nodes as seen from here, the nearest first, comma-separated; zones that are not "
-         "listed come last. Reads go to the nearest zone that has a replica which may serve them. "
-         "Empty: all are equally near."},
+     .doc = "Comma-separated zones, nearest first. Reads go to the nearest zone that can serve "
+            "them, and unlisted zones come last."},
     {ROW(struct routing_conf, zone_spill), .type = CONF_INT, .def = "0", .min = 0, .max = 100000,
      .flags = CONF_RELOAD,
-     .doc = "Number of running or waiting statements per unit of weight, in one worker. When every "
-            "replica of "
-            "the near zones has reached it, reads also go to the next zone. 0: only if no nearer "
-            "replica may serve them."},
+     .doc = "Reads also go to the next zone when every nearer replica has this many statements "
+            "running or waiting, per unit of weight and per worker. 0: only if no nearer replica "
+            "can serve them."},
     {ROW(struct routing_conf, allow_zones), .type = CONF_STRING, .flags = CONF_RELOAD,
-     .doc = "Zones whose nodes may be used at all, comma-separated, for data residency: what no "
-            "node in "
-            "them may serve is refused, writes included. Empty: all."},
+     .doc = "Comma-separated zones whose nodes may be used, for data residency. What they cannot "
+            "serve is refused, including writes. [database] and [pool] can only narrow the list. "
+            "Empty: all."},
     {ROW(struct routing_conf, when_no_replica), .type = CONF_ENUM, .def = "primary",
      .values = no_replicas, .flags = CONF_RELOAD,
      .doc = "What a read does when no replica may serve it: use the primary, wait (at most "
@@ -493,62 +425,53 @@ static const struct conf_setting routing_rows[] = {
             "with an error."},
     {ROW(struct routing_conf, write_functions), .type = CONF_STRING,
      .flags = CONF_RELOAD | CONF_REPEAT,
-     .doc = "Comma-separated names of functions that write although they are declared stable or "
-            "immutable; statements that "
-            "call them go to the primary."},
+     .doc = "Comma-separated functions that write although they are declared stable or immutable. "
+            "Their calls go to the primary."},
     {ROW(struct routing_conf, read_functions), .type = CONF_STRING,
      .flags = CONF_RELOAD | CONF_REPEAT,
-     .doc = "Comma-separated names of functions that only read although they are declared "
-            "volatile; statements that call "
-            "them may go to a replica. A function that is known to use the state of its session is "
-            "ignored with a warning. Listing another one that takes a lock or uses the state of "
-            "its server gives wrong answers."},
+     .doc = "Comma-separated functions that only read although they are declared volatile. Their "
+            "calls may go to a replica. Listing one that takes a lock or uses its server's state "
+            "gives wrong answers."},
     {ROW(struct routing_conf, stateless_functions), .type = CONF_STRING,
      .flags = CONF_RELOAD | CONF_REPEAT,
-     .doc = "Comma-separated names of functions, languages and extensions that pin no session, "
-            "because you know that they keep nothing in a backend for later statements. List "
-            "pg_backend_pid if no program takes its result for a name of its session. A wrong "
-            "entry lets one session see the state of another."},
+     .doc = "Comma-separated functions, languages and extensions that shall pin no session, "
+            "because they keep nothing in a backend. List pg_backend_pid if no program identifies "
+            "its session by it. A wrong entry lets one session see the state of another."},
     {ROW(struct routing_conf, settings_may_differ), .type = CONF_STRING,
      .flags = CONF_RELOAD | CONF_REPEAT,
-     .doc =
-         "Comma-separated settings of PostgreSQL or its extensions in which a replica may differ "
-         "from the primary and still serve reads. A name may begin or end with *. Those for "
-         "plans, resources and logs need no entry. Listing one that changes answers gives the "
-         "replica's answers."},
+     .doc = "Comma-separated PostgreSQL settings in which a replica may differ from the primary "
+            "and still serve reads, even if that changes answers. A name may begin or end with *. "
+            "Settings for plans, resources and logs need no entry."},
 };
 
 /* routing_rules_describe takes the rows before `groups` for conditions, and the others for actions. */
 static const struct conf_setting rule_rows[] = {
     {ROW(struct rule, database), .type = CONF_STRING, .flags = CONF_RELOAD | CONF_REPEAT,
-     .doc = "Databases that the rule matches, by the names that clients use."},
+     .doc = "Condition: the name that the client uses for its database."},
     {ROW(struct rule, user), .type = CONF_STRING, .flags = CONF_RELOAD | CONF_REPEAT,
-     .doc = "Users that it matches, by the name that the client logged in with."},
+     .doc = "Condition: the user that the client logged in as."},
     {ROW(struct rule, application_name), .type = CONF_STRING, .flags = CONF_RELOAD | CONF_REPEAT,
-     .doc = "Values of the session's application_name that it matches."},
+     .doc = "Condition: the session's application_name."},
     {ROW(struct rule, client_address), .type = CONF_STRING, .flags = CONF_RELOAD | CONF_REPEAT,
-     .doc = "Addresses and networks (10.0.0.0/8) of the clients that it matches; unix for Unix "
-            "sockets."},
+     .doc = "Condition: the client's address or network (10.0.0.0/8), or unix for Unix sockets."},
     {ROW(struct rule, listener), .type = CONF_STRING, .flags = CONF_RELOAD | CONF_REPEAT,
-     .doc = "Names of the [listen] sections whose clients it matches."},
+     .doc = "Condition: the name of the client's [listen] section."},
     {ROW(struct rule, statement), .type = CONF_STRING, .flags = CONF_RELOAD | CONF_REPEAT,
-     .doc = "Statements that it matches, by the column id of SHOW STATEMENTS."},
+     .doc = "Condition: the id in SHOW STATEMENTS."},
     {ROW(struct rule, groups), .type = CONF_STRING, .flags = CONF_RELOAD,
-     .doc = "Groups of nodes for the reads, in the order of preference. The last or only one may "
-            "be primary. Writes always go to the primary. Empty: the group default."},
+     .doc = "Groups of nodes for the reads, in order of preference. The last one may be primary. "
+            "Empty: the group default."},
     {ROW(struct rule, route), .type = CONF_ENUM, .def = "auto", .values = route_modes,
      .flags = CONF_RELOAD,
-     .doc = "As route of [listen], unless the listener or the session sets one. replica: also "
-            "transactions and calls of volatile functions run on the replicas of these groups, "
-            "and writes fail there."},
+     .doc = "As route of [listen], unless the listener or the session sets one. With replica, "
+            "transactions and volatile functions also run on the replicas of these groups."},
     {ROW(struct rule, when_no_replica), .type = CONF_ENUM, .def = "auto", .values = own_no_replicas,
      .flags = CONF_RELOAD,
-     .doc = "What a read does when no replica of these groups may serve it. auto: that of "
-            "[routing]."},
+     .doc = "routing.when_no_replica for these reads. auto: that of [routing]."},
     {ROW(struct rule, consistency), .type = CONF_ENUM, .def = "auto", .values = own_consistencies,
      .flags = CONF_RELOAD,
-     .doc = "Level of the reads, unless the session sets tanist.consistency. auto: that of the "
-            "pool."},
+     .doc = "routing.consistency for these reads, unless the session sets tanist.consistency. "
+            "auto: that of the pool."},
     {ROW(struct rule, max_lag), .type = CONF_DURATION, .def = "auto", .unit = "ms", .min = 0,
      .max = 86400 * USEC_PER_SEC, .flags = CONF_RELOAD | CONF_NEVER | CONF_AUTO,
      .doc = "routing.max_lag for these reads only. auto: that of the pool."},
@@ -557,42 +480,39 @@ static const struct conf_setting rule_rows[] = {
      .doc = "routing.max_lag_bytes for these reads only. auto: that of the pool."},
     {ROW(struct rule, query_timeout), .type = CONF_DURATION, .def = "auto", .unit = "s", .min = 0,
      .max = 86400 * USEC_PER_SEC, .flags = CONF_RELOAD | CONF_NEVER | CONF_AUTO,
-     .doc = "A statement that runs longer is cancelled (SQLSTATE 57014). auto: that of the pool."},
+     .doc = "pool.query_timeout for these statements. auto: that of the pool."},
     {ROW(struct rule, max_in_flight), .type = CONF_INT, .def = "0", .min = 0, .max = 100000,
      .flags = CONF_RELOAD,
      .doc = "Maximum number of the rule's statements that run at once through this tanist. "
             "Further ones wait. 0: no limit."},
     {ROW(struct rule, max_in_flight_wait), .type = CONF_DURATION, .def = "10s", .unit = "s",
      .min = 0, .max = 3600 * USEC_PER_SEC, .flags = CONF_RELOAD,
-     .doc = "How long a statement waits for max_in_flight before it fails with SQLSTATE 53400. 0: "
-            "it fails at once."},
+     .doc = "How long a statement waits for max_in_flight before it fails with 53400."},
     {ROW(struct rule, refuse), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc = "The statements fail with this message and SQLSTATE 42501. Empty: they run."},
 };
 
 static const struct conf_setting auth_rows[] = {
     {ROW(struct auth_conf, auth_file), .type = CONF_STRING, .flags = CONF_RELOAD,
-     .doc = "File with lines of \"user\" \"secret\", as pgbouncer has it. The secret is what "
-            "pg_authid.rolpassword has (SCRAM or md5), or the password itself. Users in it are not "
-            "looked up by auth_query. A reload reads it again."},
+     .doc = "File with lines of \"user\" \"secret\", as in pgbouncer. A secret is a password, or "
+            "its SCRAM or md5 hash. These users are not looked up by auth_query. A reload reads it "
+            "again."},
     {ROW(struct auth_conf, method), .type = CONF_ENUM, .def = "scram-sha-256",
      .values = auth_methods, .flags = CONF_RELOAD,
-     .doc = "Authentication method for clients. scram-sha-256 falls back to md5 for a role whose "
-            "stored password is md5. trust checks nothing: any client that reaches the port can "
-            "log in as any role. trust-listed is the same for the users in auth_file, and refuses "
-            "all others. server asks for the password in clear, and a real login to a node "
-            "decides: for managed services, LDAP, PAM and RADIUS. password does the same where "
-            "the default auth_query is denied."},
+     .doc = "How clients authenticate. scram-sha-256 falls back to md5 for a role whose stored "
+            "password is md5. trust lets anybody log in as any role, and trust-listed as any user "
+            "in auth_file. server asks for the password in clear and tries it on a node, for "
+            "managed services, LDAP, PAM and RADIUS. password does the same where the default "
+            "auth_query is denied."},
     {ROW(struct auth_conf, cleartext_passwords), .type = CONF_ENUM, .def = "tls-only",
      .values = cleartext_policies, .flags = CONF_RELOAD,
-     .doc = "Where a password that a node judges may travel in clear. tls-only: over TLS, Unix "
-            "sockets, and to nodes on the loopback. allow: on every connection."},
+     .doc = "Where a password that a node checks may travel in clear. tls-only: over TLS, Unix "
+            "sockets, and to nodes on the loopback. allow: everywhere."},
     {ROW(struct auth_conf, auth_hba), .type = CONF_ENUM, .def = "remote", .values = hba_sources,
      .flags = CONF_RELOAD,
-     .doc =
-         "Whom the primary's pg_hba.conf and pg_ident.conf concern. remote: a client that is "
-         "not on the loopback or a Unix socket must satisfy both its line and method, unless "
-         "auth_hba_file is set. server: all clients, and the line sets the method. off: nobody."},
+     .doc = "Which clients the primary's pg_hba.conf and pg_ident.conf apply to. remote: those not "
+            "on the loopback or a Unix socket, in addition to method, unless auth_hba_file is set. "
+            "server: all, and their line sets the method. off: none."},
     {ROW(struct auth_conf, auth_hba_file), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc = "File in the format of pg_hba.conf, instead of auth_hba = server. A line that tanist "
             "cannot honour refuses its logins. A reload reads it again."},
@@ -600,65 +520,53 @@ static const struct conf_setting auth_rows[] = {
      .doc = "File in the format of pg_ident.conf, for the option map in auth_hba_file."},
     {ROW(struct auth_conf, auth_query), .type = CONF_STRING, .def = CONF_AUTH_QUERY,
      .flags = CONF_RELOAD,
-     .doc = "Query over the monitor connection for a role's name and stored password; $1 is the "
-            "role. Passwords live in "
-            "PostgreSQL only."},
+     .doc = "Query over the monitor connection for the name and stored password of the role $1."},
     {ROW(struct auth_conf, auth_cache_ttl), .type = CONF_DURATION, .def = "30s", .unit = "s",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 86400 * USEC_PER_SEC,
-     .doc = "How long the last result of auth_query stands in for a primary that does not answer; "
-            "longer only while no node can be queried. Also how long a password that a node has "
-            "accepted is believed, at most."},
+     .doc = "How long a result of auth_query is used while the primary does not answer, or longer "
+            "while no node does. Also the longest time for which a password that a node has "
+            "accepted is cached."},
     {ROW(struct auth_conf, auth_failure_delay), .type = CONF_DURATION, .def = "5s", .unit = "s",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 3600 * USEC_PER_SEC,
-     .doc = "How long a login waits after repeated failures from its address. Then it is refused "
-            "(53300), unless its user has logged in from there within a day: then 100 more "
-            "passwords are checked at once, and only their refusals wait. Otherwise 5 wrong "
-            "passwords of one user are checked in this time, and 20 of all users at the address. "
-            "The first 10 and 40 are not delayed. off: no delay, and every failure is logged."},
+     .doc = "Slows down password guessing. After 10 failures of one user from an address, only 5 "
+            "wrong passwords are checked in each such period. For all users of an address, the "
+            "numbers are 40 and 20. Further logins wait this long, and get 53300. A user that has "
+            "logged in from that address within a day gets 100 more checks. off: no delay."},
 };
 
 static const struct conf_setting admin_rows[] = {
     {ROW(struct admin_conf, admin_users), .type = CONF_STRING, .flags = CONF_RELOAD | CONF_REPEAT,
-     .doc = "Comma-separated roles that may connect to database tanist and change things. The user "
-            "that runs the daemon may "
-            "always, over the control socket."},
+     .doc = "Comma-separated roles that may run all commands. The daemon's own user always may, "
+            "over the control socket."},
     {ROW(struct admin_conf, stats_users), .type = CONF_STRING, .flags = CONF_RELOAD | CONF_REPEAT,
-     .doc = "Comma-separated roles that may connect to database tanist and run SHOW commands. * is "
-            "every role."},
+     .doc = "Comma-separated roles that may run SHOW commands. * means all."},
 };
 
 static const struct conf_setting http_rows[] = {
     {ROW(struct http_conf, address), .type = CONF_STRING, .def = "127.0.0.1", .flags = CONF_RELOAD,
-     .doc = "IPv4 or IPv6 address to listen on; * is all addresses."},
+     .doc = "IPv4 or IPv6 address to listen on. * means all."},
     {ROW(struct http_conf, port), .type = CONF_INT, .def = "0", .min = 0, .max = 65535,
      .flags = CONF_RELOAD, .doc = "TCP port, for example 8432. 0: no HTTP."},
     {ROW(struct http_conf, token_file), .type = CONF_STRING, .flags = CONF_RELOAD,
-     .doc = "File whose first line is the token, 16 characters or more, that requests send as "
-            "Authorization: Bearer TOKEN. Only its owner may have access to it (mode 0600), unless "
-            "group_readable_secrets is on. A reload reads it again. Empty: tanist makes the file "
-            "http.token in state_dir."},
+     .doc = "Private file whose first line is the bearer token, of 16 characters or more. A reload "
+            "reads it again. Empty: tanist makes http.token in state_dir."},
     {ROW(struct http_conf, reading), .type = CONF_ENUM, .def = "metrics", .values = http_readings,
      .flags = CONF_RELOAD,
      .doc = "What a client without a token may read. metrics: health checks and /metrics. token: "
             "only the status of health checks. open: everything, including statements and the "
             "addresses of clients."},
     {ROW(struct http_conf, tls), .type = CONF_BOOL, .def = "off", .flags = CONF_RELOAD,
-     .doc = "Speak HTTPS with TLS 1.2 or later, and no plain HTTP. Health checks must then use "
-            "HTTPS too."},
+     .doc = "Speak HTTPS only, also to health checks."},
     {ROW(struct http_conf, tls_cert_file), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc = "Certificate chain for HTTPS, in PEM. Changed files are read again."},
     {ROW(struct http_conf, tls_key_file), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc = "Its private key, in PEM."},
     {ROW(struct http_conf, host_names), .type = CONF_STRING, .flags = CONF_RELOAD | CONF_REPEAT,
-     .doc = "Comma-separated names by which browsers and other clients may call this server, "
-            "besides localhost and IP addresses. Requests for other names are refused, because a "
-            "web site could have made its own name point here. Health checks and requests with the "
-            "token may use any name."},
+     .doc = "Comma-separated names by which clients may call this server, besides localhost and IP "
+            "addresses. Health checks and requests with a token may use any name."},
     {ROW(struct http_conf, node), .type = CONF_STRING, .flags = CONF_RELOAD,
-     .doc =
-         "Name of the node that runs on the same machine as tanist, if load balancers check it "
-         "here as they would check Patroni: /primary, /replica and the like then answer for this "
-         "node. Empty: they answer for what clients get through tanist."},
+     .doc = "The node on tanist's own machine, for which /primary, /replica and the other checks "
+            "of Patroni answer. Empty: they answer for the cluster."},
 };
 
 /* ---- Where the values go ------------------------------------------------------------------------------------------ */

@@ -29,50 +29,40 @@ static const char *const weak_values[] = {"mark", "refuse", "allow", NULL};
 static const struct conf_setting cluster_rows[] = {
     {ROW(struct cluster_conf, monitor), .type = CONF_STRING, .def = "dbname=postgres",
      .flags = CONF_RELOAD | CONF_SECRET,
-     .doc =
-         "Connection string, without host and port, for the control connections to every node: "
-         "user, dbname, passfile, "
-         "sslmode and so on. The role needs pg_monitor; failover needs more (see the manual), "
-         "or a superuser. From require on, its sslmode is the least that any link to a node gets."},
+     .doc = "Connection string, without host and port, for the control connections to every node. "
+            "The role needs pg_monitor, and more for failover (see servers.md). An sslmode of "
+            "require or higher is also the minimum for all other connections to nodes."},
     {ROW(struct cluster_conf, password_file), .type = CONF_STRING, .flags = CONF_RELOAD,
-     .doc = "File whose first line is the password of the role in monitor. It takes precedence "
-            "over all other passwords of that role. A reload reads it again, and ends no "
-            "connection. If a node refuses the new password, tanist tries the previous one. Only "
-            "its owner may have access to the file, unless group_readable_secrets is on."},
+     .doc = "File whose first line is the password of the role in monitor. It overrides all other "
+            "passwords of that role. If a node refuses the new password after a reload, tanist "
+            "tries the previous one."},
     {ROW(struct cluster_conf, check_interval), .type = CONF_DURATION, .def = "500ms", .unit = "ms",
      .min = 10 * USEC_PER_MS, .max = 3600 * USEC_PER_SEC, .flags = CONF_RELOAD,
-     .doc = "Pause between two probes of a healthy node. Errors on connections make a probe come "
-            "at once."},
+     .doc = "Time between two probes of a healthy node."},
     {ROW(struct cluster_conf, check_timeout), .type = CONF_DURATION, .def = "1s", .unit = "ms",
      .min = 10 * USEC_PER_MS, .max = 3600 * USEC_PER_SEC, .flags = CONF_RELOAD,
-     .doc = "How long a probe may take, connecting included. A node that is silent for "
-            "check_misses probes is down. The round trips to a node that is 10 ms away or more are "
-            "added."},
+     .doc = "How long a probe may take, including the connection. The round trips to a distant "
+            "node (10 ms or more) are added."},
     {ROW(struct cluster_conf, check_misses), .type = CONF_INT, .def = "3", .min = 1, .max = 100,
      .flags = CONF_RELOAD,
-     .doc = "Probes in a row without an answer that make a node down. A refused connection needs "
+     .doc = "A node is down after this many unanswered probes in a row. A refused connection needs "
             "only one more probe."},
     {ROW(struct cluster_conf, replication_user), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc = "User in primary_conninfo of a replica that is pointed at a new primary. Empty: keep "
             "what the replica has."},
     {ROW(struct cluster_conf, patroni_ca_file), .type = CONF_STRING, .flags = CONF_RELOAD,
-     .doc = "Certificates (PEM) of the authorities that may have signed the certificates of "
-            "Patroni's REST API. Empty: the system's."},
+     .doc = "CA certificates in PEM for Patroni's REST API. Empty: the system's."},
     {ROW(struct cluster_conf, equal_collation_versions), .type = CONF_STRING, .flags = CONF_RELOAD,
-     .doc =
-         "Versions of libc or ICU that you have checked to sort text alike, in groups with "
-         "commas between them, such as 2.36 2.41, 153.120 153.128. A node whose version is in one "
-         "group with the primary's counts as equal. Empty: a replica with another version serves "
-         "no reads of the databases that use the library."},
+     .doc = "Comma-separated groups of libc or ICU versions that you have checked to sort text "
+            "alike, such as 2.36 2.41, 153.120 153.128. Otherwise a replica with another version "
+            "than the primary serves no reads of the databases that use the library."},
 };
 
 static const struct conf_setting node_rows[] = {
     {ROW(struct node_conf, cluster), .type = CONF_STRING, .flags = CONF_RELOAD,
-     .doc = "Cluster of the node. May be left out when there is only one."},
+     .doc = "The node's cluster, if there are several."},
     {ROW(struct node_conf, host), .type = CONF_STRING, .flags = CONF_RELOAD | CONF_REQUIRED,
-     .doc = "Host name, address, or the directory of a Unix socket (it begins with a slash). Roles "
-            "are never configured: "
-            "they are discovered."},
+     .doc = "Host name, address, or directory of a Unix socket."},
     {ROW(struct node_conf, port), .type = CONF_INT, .def = "5432", .min = 1, .max = 65535,
      .flags = CONF_RELOAD, .doc = "Port of the node."},
     {ROW(struct node_conf, discover), .type = CONF_BOOL, .def = "off", .flags = CONF_RELOAD,
@@ -80,21 +70,19 @@ static const struct conf_setting node_rows[] = {
             "section. tanist never promotes or changes such a node."},
     {ROW(struct node_conf, weight), .type = CONF_INT, .def = "1", .min = 0, .max = 1000,
      .flags = CONF_RELOAD,
-     .doc = "Share of the reads relative to other replicas. 0: reads only when no other replica "
-            "can serve them."},
+     .doc = "Share of the reads, relative to other replicas. 0: only reads that no other replica "
+            "can serve."},
     {ROW(struct node_conf, zone), .type = CONF_STRING, .flags = CONF_RELOAD,
-     .doc = "Location of the node; any word. See zones and allow_zones of [routing], and "
-            "quorum_zone and standby_zones of [failover]."},
+     .doc = "Location of the node, as any word. [routing] and [failover] refer to zones."},
     {ROW(struct node_conf, group), .type = CONF_STRING, .def = "default", .flags = CONF_RELOAD,
-     .doc = "Groups of the node, comma-separated. A replica outside of the group default serves "
-            "only the reads that a [rule] sends to one of its groups. Groups do not affect "
-            "failover."},
+     .doc = "Comma-separated groups of the node. A replica outside of the group default serves "
+            "only the reads that a [rule] sends there. Groups do not affect failover."},
     {ROW(struct node_conf, tags), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc = "Tags for health checks with Patroni's tag_ arguments, such as dc=east, tier=1."},
     {ROW(struct node_conf, max_in_flight), .type = CONF_INT, .def = "0", .min = 0, .max = 100000,
      .flags = CONF_RELOAD,
-     .doc = "Maximum number of concurrent statements and transactions on the node. Reads go to "
-            "other replicas then, and wait if all are full. 0: no limit."},
+     .doc = "Maximum number of concurrent statements and transactions. Further reads use other "
+            "replicas, or wait if all are full. 0: no limit."},
     {ROW(struct node_conf, promotable), .type = CONF_BOOL, .def = "on", .flags = CONF_RELOAD,
      .doc = "Whether the node may become primary."},
     {ROW(struct node_conf, priority), .type = CONF_INT, .def = "0", .min = -1000, .max = 1000,
@@ -102,9 +90,8 @@ static const struct conf_setting node_rows[] = {
      .doc = "The candidate with the highest priority is promoted. It first fetches the WAL that "
             "a more advanced replica has."},
     {ROW(struct node_conf, patroni), .type = CONF_STRING, .flags = CONF_RELOAD,
-     .doc = "URL of the REST API of the node's Patroni, without a path: http://10.0.0.1:8008. "
-            "Set it for every node. tanist then follows, and sends no writes to a node that is "
-            "not Patroni's leader."},
+     .doc = "URL of the node's Patroni, such as http://10.0.0.1:8008. Set it for every node. "
+            "tanist then follows Patroni, and sends writes only to its leader."},
 };
 
 static const struct conf_setting failover_rows[] = {
@@ -115,202 +102,175 @@ static const struct conf_setting failover_rows[] = {
             "another manager does it."},
     {ROW(struct failover_conf, synchronous), .type = CONF_ENUM, .def = "auto",
      .values = sync_values, .flags = CONF_RELOAD,
-     .doc = "quorum: tanist manages synchronous_standby_names of the primary, a commit waits for "
-            "`quorum` replicas, and a failover loses no acknowledged commit. auto: quorum wherever "
-            "tanist promotes by itself; elsewhere a failover needs --accept-data-loss. off: "
-            "asynchronous replication, and a failover may lose up to failover_max_lag."},
+     .doc = "quorum: commits wait for replicas, so a failover loses no acknowledged commit. tanist "
+            "manages synchronous_standby_names. auto: quorum wherever tanist promotes by itself. "
+            "Elsewhere a failover needs --accept-data-loss. off: replication is asynchronous, and "
+            "a failover may lose up to failover_max_lag."},
     {ROW(struct failover_conf, quorum), .type = CONF_INT, .def = "1", .min = 1, .max = 15,
      .flags = CONF_RELOAD,
-     .doc = "In quorum mode: how many replicas must have a commit before it is "
-            "acknowledged. A failover needs all but (quorum - 1) of the synchronous replicas to "
-            "answer; with fewer than `quorum` replicas commits wait."},
+     .doc = "How many replicas must have a commit before it is acknowledged. With fewer replicas, "
+            "commits wait. In a failover, all but (quorum - 1) of the synchronous replicas must "
+            "answer."},
     {ROW(struct failover_conf, quorum_zone), .type = CONF_ENUM, .def = "any", .values = zone_values,
      .flags = CONF_RELOAD,
-     .doc = "In quorum mode. other: only replicas outside of the primary's zone "
-            "confirm commits. Every node needs a zone."},
+     .doc = "any: all replicas confirm commits. other: only those outside of the primary's zone. "
+            "Every node then needs a zone."},
     {ROW(struct failover_conf, quorum_yield), .type = CONF_DURATION, .def = "auto", .unit = "s",
      .min = 0, .max = 3600 * USEC_PER_SEC, .flags = CONF_RELOAD | CONF_NEVER | CONF_AUTO,
-     .doc = "In quorum mode: commits stop waiting for missing replicas after this "
-            "time. No automatic failover happens until replicas have caught up. auto: 5s if no "
-            "replica is spare, as with two nodes; otherwise off."},
+     .doc = "Commits stop waiting for missing replicas after this time. No automatic failover "
+            "happens until replicas have caught up. auto: 5s if no replica is spare, as with two "
+            "nodes, otherwise off."},
     {ROW(struct failover_conf, weak_commits), .type = CONF_ENUM, .def = "mark",
      .values = weak_values, .flags = CONF_RELOAD,
-     .doc = "In quorum mode: how to treat clients with synchronous_commit below on. "
-            "mark: their commits are counted, and a failover does not count as safe until the "
-            "quorum has them. refuse: lowering it, and writes of sessions that begin with less, "
-            "get an error. allow: nothing; the promise of quorum mode is not for them."},
+     .doc = "How quorum mode treats synchronous_commit below on. mark: a failover counts as unsafe "
+            "until the quorum has these commits. refuse: lowering the setting fails, as do writes "
+            "of sessions that begin with a lower value. allow: a failover may lose these commits."},
     {ROW(struct failover_conf, failover_max_lag), .type = CONF_BYTES, .def = "1MB", .min = 0,
      .max = INT64_MAX, .flags = CONF_RELOAD,
-     .doc = "A replica that lacks more than this of the last known position of the primary is not "
-            "promoted automatically."},
+     .doc = "A replica that lacks more of the primary's known WAL is not promoted automatically."},
     {ROW(struct failover_conf, standby_zones), .type = CONF_STRING, .flags = CONF_RELOAD,
-     .doc = "Zones that are sites of their own, comma-separated. All other nodes form one site. "
-            "Nodes outside of the primary's site are promoted only by command and confirm no "
-            "commits, and only one node of each such site streams from the primary."},
+     .doc =
+         "Comma-separated zones that are sites of their own. All other nodes form one site. Nodes "
+         "outside of the primary's site confirm no commits, and are promoted only by command."},
     {ROW(struct failover_conf, client_hold), .type = CONF_DURATION, .def = "30s", .unit = "s",
      .min = 0, .max = 3600 * USEC_PER_SEC, .flags = CONF_RELOAD,
      .doc = "How long clients that need the primary wait while there is none, before they get an "
             "error."},
     {ROW(struct failover_conf, commit_resolution), .type = CONF_ENUM, .def = "on",
      .values = resolution_values, .flags = CONF_RELOAD,
-     .doc = "Whether tanist reads the transaction id of each write before it commits. If the "
-            "server is lost during the commit, the client then receives the outcome instead of "
-            "08007. transactions: only in transaction blocks, which costs next to nothing; on: for "
-            "writes outside of a transaction, too."},
+     .doc = "on: if a server is lost during a commit, tanist looks up the outcome, so that the "
+            "client need not get 08007. transactions: only for transaction blocks, which costs "
+            "next to nothing. off: never."},
     {ROW(struct failover_conf, lost_transaction), .type = CONF_ENUM, .def = "disconnect",
      .values = lost_values, .flags = CONF_RELOAD,
-     .doc = "What a session gets if its write or its transaction is lost with the server, or if "
-            "the outcome of its commit is unknown. disconnect: the session is closed, as after a "
-            "crash of PostgreSQL. Idle sessions, reads and READ ONLY transactions stay. error: "
-            "40001 or 08007, and the session goes on; for programs that retry after these errors."},
+     .doc = "What happens to a session whose write or transaction is lost with the server, or "
+            "whose commit has an unknown outcome. disconnect: it is closed, as after a crash of "
+            "PostgreSQL. error: it gets 40001 or 08007 and goes on, for programs that retry. Idle "
+            "sessions, reads and READ ONLY transactions stay in any case."},
     {ROW(struct failover_conf, transaction_replay), .type = CONF_BOOL, .def = "off",
      .flags = CONF_RELOAD,
-     .doc = "Whether a transaction whose server is lost before its COMMIT runs again on the next "
-            "primary. Its client continues without an error if every result is the same, and gets "
-            "40001 if not. Statements with effects that no rollback undoes (sequences, functions "
-            "that reach out of the database) have them twice."},
+     .doc = "Run a transaction again on the next primary if its server is lost before COMMIT. The "
+            "client goes on if all results are the same, and gets 40001 otherwise. Effects that no "
+            "rollback undoes (sequences, calls out of the database) happen twice."},
     {ROW(struct failover_conf, transaction_replay_bytes), .type = CONF_BYTES, .def = "1MB",
      .min = 1024, .max = 64 * 1024 * 1024, .flags = CONF_RELOAD,
-     .doc = "With transaction_replay: requests of a transaction are kept up to this size; a longer "
-            "one is not run again."},
+     .doc = "A transaction with larger requests in total is not run again."},
     {ROW(struct failover_conf, transaction_replay_time), .type = CONF_DURATION, .def = "30s",
      .unit = "s", .min = 0, .max = 3600 * USEC_PER_SEC, .flags = CONF_RELOAD,
-     .doc = "With transaction_replay: a transaction that is older than this is not run again."},
+     .doc = "An older transaction is not run again."},
     {ROW(struct failover_conf, drain_timeout), .type = CONF_DURATION, .def = "5s", .unit = "ms",
      .min = 0, .max = 3600 * USEC_PER_SEC, .flags = CONF_RELOAD,
-     .doc =
-         "In a switchover, how long transactions in flight may take to end before they are ended."},
+     .doc = "How long a switchover waits for open transactions before it ends them."},
     {ROW(struct failover_conf, promote_timeout), .type = CONF_DURATION, .def = "30s", .unit = "s",
      .min = USEC_PER_SEC, .max = 3600 * USEC_PER_SEC, .flags = CONF_RELOAD,
      .doc = "How long a promotion may take before it is ordered again. Another candidate is tried "
-            "only if the node has refused the order, has restarted, or is down."},
+            "only if the node has refused, has restarted or is down."},
     {ROW(struct failover_conf, catchup_timeout), .type = CONF_DURATION, .def = "30s", .unit = "s",
      .min = USEC_PER_SEC, .max = 24 * 3600 * USEC_PER_SEC, .flags = CONF_RELOAD,
-     .doc = "How long the chosen replica may take to replay what it has received. A switchover "
-            "also waits this long for a replica that keeps up, before it holds any write."},
+     .doc = "How long the chosen replica may take to replay its WAL. A switchover also waits this "
+            "long for a replica to catch up, before it holds writes."},
     {ROW(struct failover_conf, heartbeat), .type = CONF_BOOL, .def = "on", .flags = CONF_RELOAD,
-     .doc = "Whether every probe of the primary also writes a tiny WAL record (no table needed; "
-            "with wal_level = logical an empty rollback, which subscribers do not see). It keeps "
-            "the replicas of an idle primary informed, shows a primary that answers but "
-            "cannot write, and makes lag measurable. Never in follow mode."},
+     .doc = "Each probe of the primary writes a tiny WAL record, except in follow mode. That makes "
+            "lag measurable on an idle cluster, and reveals a primary that cannot write."},
     {ROW(struct failover_conf, manage_slots), .type = CONF_BOOL, .def = "on", .flags = CONF_RELOAD,
-     .doc = "Whether every node that may become primary keeps replication slots for all nodes and "
-            "other programs. off (default without a configuration file) drops them."},
+     .doc = "Every promotable node keeps replication slots for all nodes and other programs. off, "
+            "the default without a configuration file, drops these slots."},
     {ROW(struct failover_conf, slot_keep_size), .type = CONF_BYTES, .def = "2GB", .min = 0,
      .max = INT64_MAX, .flags = CONF_RELOAD,
      .doc = "How much WAL a slot of tanist keeps for a node that is away. 0: no limit."},
     {ROW(struct failover_conf, disposable_tables), .type = CONF_STRING,
      .flags = CONF_RELOAD | CONF_REPEAT,
-     .doc = "Unlogged tables that a switchover or a roll may empty, with commas: "
-            "[[DATABASE.]SCHEMA.]TABLE, without quotes. * stands for any characters of a name."},
+     .doc = "Comma-separated unlogged tables that a switchover or roll may empty: "
+            "[[DATABASE.]SCHEMA.]TABLE, without quotes. * is a wildcard."},
     {ROW(struct failover_conf, stall_timeout), .type = CONF_DURATION, .def = "15s", .unit = "s",
      .min = 0, .max = 3600 * USEC_PER_SEC, .flags = CONF_RELOAD,
-     .doc = "A primary that has WAL to flush and flushes none for this long has failed, although "
-            "it answers: its storage hangs. Without the heartbeat this shows only while clients "
-            "commit. 0: never."},
+     .doc = "A primary that cannot flush its WAL for this long has failed, although it answers. 0: "
+            "never."},
     {ROW(struct failover_conf, ignore_manager), .type = CONF_BOOL, .def = "off",
      .flags = CONF_RELOAD,
-     .doc = "tanist acts as in mode follow when a node shows that another program manages the "
-            "cluster (Patroni, CloudNativePG, pg_auto_failover, repmgr, Stolon, a cloud provider). "
-            "on: tanist ignores these signs; two managers may then promote two nodes."},
+     .doc = "off: tanist behaves as in follow mode when it finds signs of another manager, such as "
+            "Patroni or a cloud provider. on: it ignores the signs, and two managers may promote "
+            "two nodes."},
     {ROW(struct failover_conf, receiver_timeout), .type = CONF_DURATION, .def = "2s", .unit = "ms",
      .min = 0, .max = 3600 * USEC_PER_SEC, .flags = CONF_RELOAD,
-     .doc = "In mode automatic, wal_receiver_timeout of the replicas is lowered to this (ALTER "
-            "SYSTEM). After half of it without a message a replica asks the primary for one, so it "
-            "can confirm that the primary is alive when tanist cannot reach it. The value is taken "
-            "back on the primary. 0: leave it as it is."},
+     .doc = "In automatic mode, tanist lowers wal_receiver_timeout of the replicas to this, so "
+            "that they can confirm that the primary is alive when tanist cannot reach it. 0: leave "
+            "it alone."},
     {ROW(struct failover_conf, profile), .type = CONF_ENUM, .def = "fast", .values = profile_values,
      .flags = CONF_RELOAD,
-     .doc = "fast: a refused connection needs one more probe, silence check_misses of them. "
-            "conservative: twice as many unanswered probes, and a replica's confirmation that the "
-            "primary is alive is valid three times as long. In quorum mode a false alarm costs a "
-            "pause, never data."},
+     .doc = "fast: check_misses decides when the primary is down. conservative: twice as many "
+            "probes must fail, and a replica's confirmation that the primary is alive counts three "
+            "times as long."},
     {ROW(struct failover_conf, min_interval), .type = CONF_DURATION, .def = "5s", .unit = "s",
      .min = 0, .max = 24 * 3600 * USEC_PER_SEC, .flags = CONF_RELOAD,
-     .doc = "An automatic failover does not start sooner than this after the last one ended, which "
-            "prevents a series of failovers. Commands are not bound by it. 0: no pause."},
+     .doc = "Minimum time from the end of one failover to the next automatic one."},
     {ROW(struct failover_conf, hook_timeout), .type = CONF_DURATION, .def = "10s", .unit = "s",
      .min = USEC_PER_SEC, .max = 3600 * USEC_PER_SEC, .flags = CONF_RELOAD,
-     .doc = "How long fence_command, pre_promote_command and notify_command may take; then they "
-            "are killed and count as failed."},
+     .doc = "Time after which fence_command, pre_promote_command and notify_command are killed, "
+            "and count as failed."},
     {ROW(struct failover_conf, fence_command), .type = CONF_STRING,
      .flags = CONF_RELOAD | CONF_HOOK,
-     .doc = "Shell command that fences the old primary of a failover (power, network, the "
-            "container's supervisor). It runs while the replicas are detached. In asynchronous "
-            "mode its failure ends the failover; in quorum mode nothing depends on it."},
+     .doc = "Shell command that fences the old primary in a failover, for example by cutting its "
+            "power. With asynchronous replication, its failure ends the failover. Quorum mode does "
+            "not depend on it."},
     {ROW(struct failover_conf, pre_promote_command), .type = CONF_STRING,
      .flags = CONF_RELOAD | CONF_HOOK,
-     .doc = "Shell command that runs before a node is promoted; if it fails, the attempt ends and "
-            "nothing is promoted."},
+     .doc = "Shell command that runs before a promotion. If it fails, nothing is promoted."},
     {ROW(struct failover_conf, notify_command), .type = CONF_STRING,
      .flags = CONF_RELOAD | CONF_HOOK,
      .doc = "Shell command that runs at the end of each failover and switchover (TANIST_RESULT: "
             "promoted, kept or gave-up). Nothing waits for it."},
     {ROW(struct failover_conf, node_command), .type = CONF_STRING, .flags = CONF_RELOAD | CONF_HOOK,
-     .doc = "Shell command that starts, stops, rewinds and copies a node, as TANIST_ACTION says. "
-            "With it, stopped nodes are started and old primaries become replicas, unless they are "
-            "drained. contrib/hooks/node is ready to use. Empty: an operator does that."},
+     .doc = "Shell command that starts, stops, rewinds or copies a node, as TANIST_ACTION says. "
+            "tanist uses it to start stopped nodes and to make old primaries replicas, unless they "
+            "are drained. The package has /usr/share/tanist/hooks/node. Empty: an operator does "
+            "that."},
     {ROW(struct failover_conf, rebuild), .type = CONF_ENUM, .def = "manual",
      .values = rebuild_values, .flags = CONF_RELOAD,
-     .doc = "When a node that cannot catch up gets a new copy by node_command. manual: on `tanist "
-            "rebuild`. automatic: at once."},
+     .doc = "When node_command makes a new copy of a node that cannot catch up. manual: on tanist "
+            "rebuild. automatic: at once."},
     {ROW(struct failover_conf, rejoin_command), .type = CONF_STRING,
      .flags = CONF_RELOAD | CONF_HOOK,
-     .doc =
-         "Shell command that makes a returned old primary a replica of the new one. It finds "
-         "TANIST_REWIND=yes when the node has WAL that the new primary does not have, no when it "
-         "only needs standby.signal, unknown when that could not be found out. "
-         "TANIST_MONITOR_TLS has the sslmode, sslrootcert, sslcrl and sslcrldir of monitor. "
-         "contrib/hooks/rejoin is ready to use. Empty: node_command brings the node back. "
-         "Without either, it stays fenced."},
+     .doc = "Shell command that makes a returned old primary a replica, such as "
+            "/usr/share/tanist/hooks/rejoin. TANIST_REWIND (yes, no or unknown) says whether the "
+            "node has WAL that the new primary lacks. TANIST_MONITOR_TLS has the TLS options of "
+            "monitor. Empty: node_command does this. Without either, the node stays fenced."},
     {ROW(struct failover_conf, demote), .type = CONF_ENUM, .def = "off", .values = demote_values,
      .flags = CONF_RELOAD,
-     .doc =
-         "How a switchover demotes the old primary. off: node_command stops it and starts "
-         "it as a replica. With demote_command or without node_command it is fenced, and a hook or "
-         "an operator makes it a replica. sql: before the new one is promoted it is stopped "
-         "cleanly and started again as a replica, without a rewind, by pg_ctl, which it runs "
-         "itself (COPY TO PROGRAM). That needs a superuser, and a server that no supervisor "
-         "(systemd, a container) owns."},
+     .doc = "How a switchover demotes the old primary. off: by demote_command or node_command. "
+            "sql: the server runs pg_ctl itself (COPY TO PROGRAM), and restarts as a replica. That "
+            "needs a superuser, and a server that neither systemd nor a container supervises."},
     {ROW(struct failover_conf, demote_command), .type = CONF_STRING,
      .flags = CONF_RELOAD | CONF_HOOK,
-     .doc =
-         "Shell command that is run after a switchover, to make the old primary a replica: stop "
-         "it, "
-         "run pg_rewind against the new primary, start it with standby.signal. It finds "
-         "TANIST_CLUSTER, TANIST_NODE, TANIST_HOST, TANIST_PORT, TANIST_NEW_NODE, TANIST_NEW_HOST "
-         "and TANIST_NEW_PORT in its environment. Empty: node_command, rejoin_command or "
-         "demote = sql makes it a replica. Without any of them it stays fenced."},
+     .doc = "Shell command that makes the old primary a replica after a switchover. It gets "
+            "TANIST_CLUSTER, TANIST_NODE, TANIST_HOST, TANIST_PORT, TANIST_NEW_NODE, "
+            "TANIST_NEW_HOST and TANIST_NEW_PORT. Empty: node_command, rejoin_command or demote = "
+            "sql does this. Without any, the node stays fenced."},
 };
 
 static const struct conf_setting lag_rows[] = {
     {ROW(struct lag_conf, max_lag), .type = CONF_DURATION, .def = "1s", .unit = "ms", .min = 0,
      .max = 365LL * 86400 * USEC_PER_SEC, .flags = CONF_RELOAD | CONF_NEVER,
-     .doc = "A replica that is behind the primary by more time than this gets no reads. off: no "
-            "limit."},
+     .doc = "A replica that lags by more time gets no reads. off: no limit."},
     {ROW(struct lag_conf, max_lag_bytes), .type = CONF_BYTES, .def = "16MB", .min = 0,
      .max = INT64_MAX, .flags = CONF_RELOAD,
-     .doc =
-         "A replica that is behind the primary by more WAL than this gets no reads. 0: no limit."},
+     .doc = "A replica that lags by more WAL gets no reads. 0: no limit."},
     {ROW(struct lag_conf, lag_resume), .type = CONF_PERCENT, .def = "70%", .min = 1, .max = 100,
      .flags = CONF_RELOAD,
      .doc = "A replica that was over a limit gets reads again below this share of the limit."},
     {ROW(struct lag_conf, slow_start), .type = CONF_DURATION, .def = "10s", .unit = "s", .min = 0,
      .max = 86400 * USEC_PER_SEC, .flags = CONF_RELOAD | CONF_NEVER,
-     .doc =
-         "A replica that comes back (from an outage, a drain, an ejection or a lag) begins with a "
-         "tenth of its share of the reads, which grows to the whole in this time. off: it has all "
-         "of it at once."},
+     .doc = "Time in which a returning replica grows from a tenth of its share of the reads to the "
+            "whole. off: at once."},
     {ROW(struct lag_conf, eject_after), .type = CONF_DURATION, .def = "400ms", .unit = "ms",
      .min = 0, .max = 3600 * USEC_PER_SEC, .flags = CONF_RELOAD | CONF_NEVER,
-     .doc =
-         "A replica that has not answered a probe within this time, while another node has, gets "
-         "no reads (at most half of the replicas at once). So does one to which five connections "
-         "failed within a second. off: replicas are left out only when they are down."},
+     .doc = "A replica gets no reads if it has not answered a probe within this time while another "
+            "node has, or if five connections failed within a second. At most half of the replicas "
+            "are ejected. off: never."},
     {ROW(struct lag_conf, eject_time), .type = CONF_DURATION, .def = "1s", .unit = "ms", .min = 0,
      .max = 3600 * USEC_PER_SEC, .flags = CONF_RELOAD,
-     .doc = "Time for which an ejected replica must answer promptly before it gets reads again. It "
-            "doubles with each ejection that follows soon, up to 30 s."},
+     .doc = "How long an ejected replica must answer promptly before it gets reads again. Repeated "
+            "ejections double it, up to 30 s."},
 };
 
 /* ---- section instances ---- */

@@ -15,12 +15,9 @@
 
 const struct conf_setting coordination_rows[COORDINATION_ROWS] = {
     {ROW(etcd), .type = CONF_STRING, .flags = CONF_RELOAD,
-     .doc = "URLs of the members of an etcd cluster, separated by commas: "
-            "http://10.0.0.1:2379,http://10.0.0.2:2379,http://10.0.0.3:2379. Several tanists with "
-            "the same cluster and the same etcd elect a leader, which runs the failovers, and "
-            "agree on the primary. Empty: they elect it through the primary. Needs etcd 3.4 or "
-            "later. A "
-            "reload applies another list, but a change from or to an empty one needs a restart."},
+     .doc = "Comma-separated URLs of etcd 3.4 or later, such as http://10.0.0.1:2379, through "
+            "which several tanists elect a leader. Empty: they elect it through the primary. A "
+            "change from or to an empty list needs a restart."},
     {ROW(name), .type = CONF_STRING,
      .doc = "Name of this tanist among the others. Empty: the host name, with the port if it is "
             "not 6432."},
@@ -29,38 +26,33 @@ const struct conf_setting coordination_rows[COORDINATION_ROWS] = {
             "and the port of the first listener."},
     {ROW(virtual_address), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc = "An IPv4 address that keepalived moves between the members. A member that loses it "
-            "closes the sessions that came through it. tanist init --address sets this."},
+            "closes the sessions that came through it."},
     {ROW(prefix), .type = CONF_STRING, .def = "/tanist",
-     .doc = "Where the keys are in etcd: PREFIX/CLUSTER/. The same for all tanists of a cluster."},
+     .doc = "The keys in etcd are below PREFIX/CLUSTER/. All members need the same prefix."},
     {ROW(user), .type = CONF_STRING,
-     .doc = "User of etcd, if authentication is on there. It needs to read and write all keys "
-            "below the prefix."},
+     .doc = "User of etcd, if etcd requires authentication. It must read and write all keys below "
+            "the prefix."},
     {ROW(password_file), .type = CONF_STRING,
-     .doc =
-         "File whose first line is the password of the user, in UTF-8. A reload reads it again."},
+     .doc = "File whose first line is that user's password. A reload reads a new password from the "
+            "same file."},
     {ROW(ca_file), .type = CONF_STRING, .flags = CONF_RELOAD,
-     .doc = "Certificates (PEM) of the authorities that may have signed the certificates of the "
-            "etcd members. Empty: the system's. A reload reads this file, cert_file and key_file "
-            "again."},
+     .doc = "CA certificates in PEM for etcd. Empty: the system's. A reload reads this file, "
+            "cert_file and key_file again."},
     {ROW(cert_file), .type = CONF_STRING, .flags = CONF_RELOAD,
-     .doc =
-         "Client certificate (PEM), if etcd asks for one. When authentication is on, etcd's HTTP "
-         "interface needs user and password too, and a certificate without a common name."},
+     .doc = "Client certificate in PEM, if etcd asks for one. If etcd requires authentication, set "
+            "user too, and use a certificate without a common name."},
     {ROW(key_file), .type = CONF_STRING, .flags = CONF_RELOAD,
-     .doc = "Private key (PEM) of the client certificate. Empty: it is in cert_file."},
+     .doc = "Its private key. Empty: it is in cert_file."},
     {ROW(decide), .type = CONF_BOOL, .def = "on",
-     .doc = "Whether this tanist may become the leader, which runs the failovers. off: it serves "
-            "clients and follows the others."},
+     .doc = "Whether this tanist may become the leader, which runs the failovers."},
     {ROW(zone), .type = CONF_STRING, .flags = CONF_RELOAD,
      .doc = "Zone of this tanist, if it is one of standby_zones of [failover]. A member at the "
             "primary's site is preferred as the leader."},
     {ROW(patience), .type = CONF_DURATION, .def = "5s", .unit = "s", .min = 2 * USEC_PER_SEC,
      .max = 600 * USEC_PER_SEC,
-     .doc =
-         "TTL of the write lease. With asynchronous replication: how long clients can write while "
-         "neither etcd nor failsafe mode renews it. A failover waits as long for a tanist that "
-         "does not answer. The "
-         "same for all tanists of a cluster. In quorum mode the replicas can renew the lease too."},
+     .doc = "TTL of a member's write lease: at least 2s, and the same on all members. Writes stop "
+            "if neither etcd, failsafe mode nor, in quorum mode, the replicas renew the lease. A "
+            "failover waits this long for a member that does not answer."},
     {ROW(failsafe), .type = CONF_BOOL, .def = "on",
      .doc = "Whether writes go on without etcd while all tanists confirm the primary to each "
             "other. It takes effect if it is on in all of them, and not in follow mode."},
