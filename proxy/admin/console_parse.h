@@ -38,9 +38,9 @@ enum console_args_kind {
 #define CONSOLE_COMMANDS(X)                                                                        \
     X(SHOW_HELP, "SHOW HELP", "", LOOK, NONE, "this list")                                         \
     X(SHOW_CLUSTERS, "SHOW CLUSTERS", "", LOOK, NONE, "primary, epoch and mode of each cluster")   \
-    X(SHOW_TOPOLOGY, "SHOW TOPOLOGY", "", LOOK, NONE, "the same")                                  \
+    X(SHOW_TOPOLOGY, "SHOW TOPOLOGY", "", LOOK, NONE, "alias of SHOW CLUSTERS")                    \
     X(SHOW_NODES, "SHOW NODES", "[OF ALL MEMBERS]", LOOK, ALL, "role, state and lag of each node") \
-    X(SHOW_LAG, "SHOW LAG", "", LOOK, NONE, "may each replica be read from, and why not")          \
+    X(SHOW_LAG, "SHOW LAG", "", LOOK, NONE, "which replicas serve reads, and why others do not")   \
     X(SHOW_SITES, "SHOW SITES", "", LOOK, NONE, "sites, and what each standby site lacks")         \
     X(SHOW_SLOTS, "SHOW SLOTS", "", LOOK, NONE, "replication slots, and the WAL that each keeps")  \
     X(SHOW_MEMBERS, "SHOW MEMBERS", "", LOOK, NONE, "the members of each cluster, and its leader") \
@@ -62,7 +62,7 @@ enum console_args_kind {
     X(SHOW_STATEMENTS, "SHOW STATEMENTS", "", LOOK, NONE,                                          \
       "what statements cost, without their values")                                                \
     X(SHOW_CLIENTS, "SHOW CLIENTS", "", LOOK, NONE, "client connections")                          \
-    X(SHOW_PINS, "SHOW PINS", "", LOOK, NONE, "clients bound to one server, and why")              \
+    X(SHOW_PINS, "SHOW PINS", "", LOOK, NONE, "pinned sessions, and why they are pinned")          \
     X(SHOW_SERVERS, "SHOW SERVERS", "", LOOK, NONE, "server connections")                          \
     X(SHOW_ROUTES, "SHOW ROUTES", "[OF ALL MEMBERS]", LOOK, ALL,                                   \
       "how often each reason decided a route")                                                     \
@@ -82,11 +82,11 @@ enum console_args_kind {
     X(SHOW_FDS, "SHOW FDS", "", LOOK, NONE, "always empty; for tools of pgbouncer")                \
     X(SHOW_PEERS, "SHOW PEERS", "", LOOK, NONE, "always empty; for tools of pgbouncer")            \
     X(SHOW_PEER_POOLS, "SHOW PEER_POOLS", "", LOOK, NONE, "always empty; for tools of pgbouncer")  \
-    X(SHOW_LISTS, "SHOW LISTS", "", LOOK, NONE, "how many of each thing there are")                \
+    X(SHOW_LISTS, "SHOW LISTS", "", LOOK, NONE, "counts of objects")                               \
     X(SHOW_MEM, "SHOW MEM", "", LOOK, NONE, "what memory is used for")                             \
-    X(SHOW_STATE, "SHOW STATE", "", LOOK, NONE, "is the daemon active")                            \
+    X(SHOW_STATE, "SHOW STATE", "", LOOK, NONE, "whether the daemon is paused")                    \
     X(SHOW_PAUSES, "SHOW PAUSES", "", LOOK, NONE, "what is paused or disabled, and since when")    \
-    X(SHOW_CERTIFICATES, "SHOW CERTIFICATES", "", LOOK, NONE, "when each certificate file ends")   \
+    X(SHOW_CERTIFICATES, "SHOW CERTIFICATES", "", LOOK, NONE, "when each certificate expires")     \
     X(SHOW_CONFIG, "SHOW CONFIG", "", LOOK, NONE, "every setting, its value and default")          \
     X(SHOW_VERSION, "SHOW VERSION", "", LOOK, NONE, "version of tanist")                           \
     X(EXPLAIN_ROUTE, "EXPLAIN ROUTE",                                                              \
@@ -101,10 +101,10 @@ enum console_args_kind {
     X(RELOAD, "RELOAD", "", CHANGE, NONE, "read the configuration again")                          \
     X(SWITCHOVER, "SWITCHOVER",                                                                    \
       "[CLUSTER name] [FROM node] [TO node] [AT time] [ACCEPT DATA LOSS] [DRY RUN]", CHANGE,       \
-      CHANGE, "make another node the primary, planned")                                            \
+      CHANGE, "move the primary role to another node")                                             \
     X(FAILOVER, "FAILOVER",                                                                        \
       "[CLUSTER name] [FROM node] [TO node] [ACCEPT DATA LOSS [FORCE]] [DRY RUN]", CHANGE, CHANGE, \
-      "promote a replica although the primary is gone")                                            \
+      "promote a replica in place of a lost primary")                                              \
     X(ROLL, "ROLL", "[CLUSTER name] [DRY RUN]", CHANGE, CHANGE, "restart all nodes in turn")       \
     X(CANCEL, "CANCEL", "[CLUSTER name]", CHANGE, CLUSTER,                                         \
       "cancel a planned switchover, one that has not promoted yet, a roll or a rebuild")           \
@@ -129,20 +129,20 @@ enum console_args_kind {
     X(SITE_RELEASE, "SITE RELEASE", "name [CLUSTER name] [DRY RUN]", CHANGE, SITE,                 \
       "let a site that was down serve, although a standby site does not answer")                   \
     X(PAUSE, "PAUSE", "[database]", CHANGE, DATABASES,                                             \
-      "let transactions end, close all servers, let new requests wait")                            \
+      "hold new requests, and close server connections as they are released")                      \
     X(RESUME, "RESUME", "[database]", CHANGE, DATABASES, "undo PAUSE or KILL")                     \
     X(RECONNECT, "RECONNECT", "[database]", CHANGE, DATABASES,                                     \
-      "close each server once it is released")                                                     \
+      "close each server connection once it is released")                                          \
     X(WAIT_CLOSE, "WAIT_CLOSE", "[database]", CHANGE, DATABASES,                                   \
-      "wait until no server is left that RECONNECT shall close")                                   \
+      "wait until RECONNECT has closed them all")                                                  \
     X(DISABLE, "DISABLE", "database", CHANGE, DATABASE, "refuse new clients of a database")        \
     X(ENABLE, "ENABLE", "database", CHANGE, DATABASE, "undo DISABLE")                              \
     X(KILL, "KILL", "[database]", CHANGE, DATABASES,                                               \
-      "close all clients and servers at once, and PAUSE")                                          \
+      "close all client and server connections, and PAUSE")                                        \
     X(CANCEL_CLIENT, "CANCEL_CLIENT", "client", CHANGE, CLIENT,                                    \
       "cancel the statement of a client of SHOW ACTIVITY")                                         \
     X(KILL_CLIENT, "KILL_CLIENT", "client", CHANGE, CLIENT,                                        \
-      "close a client of SHOW ACTIVITY, or an id of SHOW CLIENTS, and its server")                 \
+      "disconnect a client of SHOW ACTIVITY, or an id of SHOW CLIENTS")                            \
     X(SHUTDOWN, "SHUTDOWN", "", CHANGE, NONE, "stop the daemon")                                   \
     X(RESTART, "RESTART", "", CHANGE, NONE,                                                        \
       "start a new process that takes over; TLS and pinned clients must connect again")            \

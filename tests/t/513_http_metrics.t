@@ -114,7 +114,7 @@ my %documented = map { $_ => 1 } $doc =~ /^\| `((?:tanist|process)_[a-z_]+)` \|/
 my @missing;
 for my $name (sort keys %help) {
     my $row = "| `$name` | $type{$name} | $help{$name} |";
-    push @missing, $row if index($doc, "\n$row ") < 0;
+    push @missing, $row if index($doc, "\n$row") < 0;
     delete $documented{$name};
 }
 is(join("\n", @missing), '', 'doc/http.md has each metric in its words');
