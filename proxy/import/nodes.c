@@ -156,7 +156,7 @@ void nodes_explain_monitor(struct draft *d, const char *cluster)
     draft_comment(
         d, section,
         "tanist asks the nodes as the role in `monitor`, and reads the passwords of clients "
-        "as this role. operations.md lists the rights that it needs. Put its password into "
+        "as this role. servers.md lists the rights that it needs. Put its password into "
         "the passfile.");
 }
 

@@ -1,4 +1,4 @@
-# The cells of the table of hiccups (doc/testing.md#hiccups). Hiccups.pm plays them.
+# The cells of the table of hiccups (tests/chaos/README). Hiccups.pm plays them.
 package HiccupTable;
 
 use strict;

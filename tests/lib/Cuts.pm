@@ -1,4 +1,4 @@
-# Ends a server connection behind each message of short scripts, and has every run judged (doc/testing.md).
+# Ends a server connection behind each message of short scripts, and has every run judged (tests/t/README).
 #
 #   Cuts->new->run(hows => [qw(close fatal cancel)]);       # one assertion for each script
 #

@@ -200,7 +200,7 @@ sub observe
 sub shown
 {
     my @facts = @_;
-    my @pages = grep { !m{/(?:architecture|chaos|contributing|regress|testing)\.md$} } "$top/README.md", glob "$top/doc/*.{md,scd}";
+    my @pages = grep { !m{/(?:architecture|contributing|testing)\.md$} } "$top/README.md", glob "$top/doc/*.{md,scd}";
     my %words = map { $_ => 1 } map { slurp_file($_) =~ /([[:alnum:]]\w*)/g } @pages;
     return grep { !/^(?:column|row|json|tsv) / || $words{ (/(\w+)\W*$/)[0] } } @facts;
 }

@@ -1,4 +1,4 @@
-# What the usual requests of drivers cost the servers, with consistency_scope = local and through three members. doc/testing.md explains the table.
+# What the usual requests of drivers cost the servers, with consistency_scope = local and through three members. tests/t/README explains the table.
 use strict;
 use warnings;
 use FindBin;

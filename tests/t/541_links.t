@@ -36,6 +36,16 @@ for my $page (@pages) {
 }
 is(join(' ', grep { !$in_readme{ abs_path($_) } } glob 'doc/*.md'), '', 'the README links every page');
 
+# Messages, alerts and comments name pages without their folder.
+my @dangling;
+for my $file (grep { -f && -T } map { glob "$_/{*,*/*,*/*/*}" } qw(proxy replication conf contrib)) {
+    for my $link (slurp($file) =~ /\b([a-z][a-z-]*\.md\b(?:#[\w-]+)?)/g) {
+        my ($name, $anchor) = split /#/, $link;
+        push @dangling, "$file: $link" if !-e "doc/$name" || (defined $anchor && !grep { $_ eq $anchor } anchors("doc/$name"));
+    }
+}
+is(join("\n", @dangling), '', 'the product names only pages and headings that exist');
+
 my %targets = map { $_ => 1 } map { slurp($_) =~ /^([a-z][\w-]*):/mg } 'Makefile', glob 'tests/*.mk';
 is(join(' ', grep { !$targets{$_} } map { slurp($_) =~ /(?:`|^ *|&& (?:sudo )?)make ([a-z][\w-]*)(?=[ `]|$)/mg } @pages), '', 'every make target exists');
 done_testing();
