@@ -186,7 +186,7 @@ int cli_roll(const struct cli *cli)
     return plan_confirmed(cli, sql, &rc) ? change_waiting(cli, sql, DAY_S, report_roll) : rc;
 }
 
-/* The plan of a takeover needs the servers. An error is ignored: the plan reports any obstacle, and a daemon of 0.4.0 lacks this command. */
+/* The plan of a takeover needs the servers. An error is ignored: the plan reports any obstacle. */
 static int start_site(const struct cli *cli)
 {
     char sql[CLI_SQL_MAX];

@@ -44,29 +44,6 @@ static int connect_to_row(const struct hba_check *k, int row, struct cli_conn **
     return cli_conn_open_node(repl, &node, k->timeout_s, out, e);
 }
 
-/* ---- Lines of an earlier init ------------------------------------------------------------------------------------- */
-
-EMBED_SQL(cli_sql_wide_init_lines, SQL_FILE("wide_init_lines"));
-
-/* A file that cannot be read gets no warning: the role that init makes may read it. */
-static void warn_of_wide_init_lines(const struct hba_check *k, int row)
-{
-    struct cli_conn *conn = NULL;
-    struct table *t = NULL;
-    struct err e = {0};
-    const bool has_lines = connect_to_row(k, row, &conn, &e) == 0 &&
-                           cli_conn_query(conn, cli_sql_wide_init_lines, k->timeout_s, &t, &e) == 0;
-    for (int i = 0; has_lines && i < table_n_rows(t); i++)
-        fprintf(stderr,
-                "warning: node %s, %s:%s: this line of an earlier tanist init lets every role with "
-                "a password, superusers too, into every database from %s even without TLS: delete "
-                "it, and run tanist init again with the same hosts, which writes narrower lines\n",
-                table_value(k->nodes, row, "node"), table_value(t, i, "file"),
-                table_value(t, i, "n"), table_value(t, i, "network"));
-    table_free(t);
-    cli_conn_close(conn);
-}
-
 /* ---- Without rules ------------------------------------------------------------------------------------------------ */
 
 EMBED_SQL(cli_sql_address_lines, SQL_FILE("address_lines"));
@@ -378,10 +355,7 @@ int cli_hba_check(const struct config *c, const struct table *nodes, int timeout
         fprintf(stderr, "warning: the daemon's clients cannot be compared with pg_hba.conf: %s\n",
                 e.text);
     for (int row = 0; row < table_n_rows(nodes); row++) {
-        const bool primary = node_has(&k, row, "role", "primary");
-        if (primary || node_has(&k, row, "role", "replica"))
-            warn_of_wide_init_lines(&k, row);
-        if (!primary)
+        if (!node_has(&k, row, "role", "primary"))
             continue;
         if (c->reads_server_rules)
             errors += check_server_rules(&k, row);

@@ -379,10 +379,6 @@ static const struct conf_setting routing_rows[] = {
             "the primary. It waits only if a replica is likely to get there in time. A busy "
             "primary can prolong the wait to 250 ms, unless this is below 20 ms. off: it goes to "
             "the primary at once."},
-    {ROW(struct routing_conf, read_only_wait), .type = CONF_DURATION, .def = "2s", .unit = "ms",
-     .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 3600 * USEC_PER_SEC,
-     .doc = "Has no effect. A read of a READ ONLY transaction waits for freshness_wait, like any "
-            "other."},
     {ROW(struct routing_conf, catch_up_wait), .type = CONF_DURATION, .def = "500ms", .unit = "ms",
      .flags = CONF_RELOAD | CONF_NEVER, .min = 0, .max = 60 * USEC_PER_SEC,
      .doc = "A busy session can get stuck on the primary, because no replica has all that it has "

@@ -147,7 +147,7 @@ struct routing_conf { /* [routing], with the lag rows of repl_conf */
     int consistency_scope; /* enum consistency_scope */
     bool wal_stream;
     int transaction_reads; /* enum transaction_reads */
-    usec_t freshness_wait, catch_up_wait, read_only_wait, monotonic_wait, table_lock_wait;
+    usec_t freshness_wait, catch_up_wait, monotonic_wait, table_lock_wait;
     int balance;    /* enum balance_policy of core/route/balance.h */
     int balance_by; /* enum balance_by */
     int64_t primary_weight;

@@ -126,8 +126,6 @@ static bool take_member(struct cli_init *in, const struct table *members, int ro
     h->runs_tanist = true;
     h->listed |= !h->port;
     h->answers |= !init_facts_lists("silent left", table_text(members, row, "state"));
-    h->machine.outdated = slice_eq(slice_of(table_text(members, row, "state")), "following") &&
-                          strverscmp(table_text(members, row, "version"), "0.4") < 0;
     (void)str_copy(h->member, sizeof h->member, table_text(members, row, "member"));
     return true;
 }

@@ -52,8 +52,7 @@ static void load_record(struct cluster *c)
     c->collations.loaded = true;
 }
 
-/* Every tanist process updates the record from the primary by itself, because the leader may run an
- * older version of tanist that keeps no such record. */
+/* Every tanist process updates its own record from the primary. */
 static void update_record(struct cluster *c, int primary)
 {
     struct cluster_collations *s = &c->collations;

@@ -372,7 +372,6 @@ static void set_policy(struct cluster *c, const struct repl_conf *conf)
     const bool failsafe = cluster_failsafe_enabled(c);
     coord_policy_default(p);
     c->member_status.may_decide = conf->coordination.decide;
-    c->location->awaits_sites = conf->coordination.await_sites;
     p->decides = may_decide(c);
     p->counted = c->policy.quorum.k > 0;
     p->lease_ttl = conf->coordination.patience;

@@ -49,16 +49,6 @@ void cluster_etcd_send(struct cluster *c)
     }
 }
 
-bool cluster_members_are_at_least(const struct cluster *c, const char *version)
-{
-    const struct coord *k = c->coord;
-    BUG_ON(!k);
-    for (int i = 0; i < k->n_members; i++)
-        if (!k->members[i].vanished && strverscmp(k->members[i].version, version) < 0)
-            return false;
-    return true;
-}
-
 /* What all members share. Epochs, versions and positions of followers are each daemon's own. */
 static void record_text(const struct cluster *c, const struct decide_memory *m, char *out,
                         size_t cap)
@@ -70,10 +60,7 @@ static void record_text(const struct cluster *c, const struct decide_memory *m, 
     r->memory.epoch = 0;
     r->version_reserved = 0;
     r->n_followers = 0;
-    /* An older member refuses a record with unknown keys: marks came with 0.3, and their timelines with 0.4. */
-    if (!cluster_members_are_at_least(c, "0.4"))
-        history_strip_timelines(&r->memory);
-    if (!cluster_members_are_at_least(c, "0.3") || journal_encode(r, out, cap, &e) < 0) {
+    if (journal_encode(r, out, cap, &e) < 0) {
         r->memory.n_marks = 0;
         BUG_ON(journal_encode(r, out, cap, &e) < 0); /* names are bounded, so the rest fits */
     }

@@ -14,7 +14,5 @@ bool cluster_recorded(struct cluster *c, const struct decide_memory *m);
 /* Starts to write `primary` (-1: none) into the shared state, unless it is there or on its way. The
  * cluster must have a coordination. */
 void cluster_propose_primary(struct cluster *c, int primary, bool holding);
-/* Returns true if no member has an older version. The cluster must have a coordination. */
-bool cluster_members_are_at_least(const struct cluster *c, const char *version);
 
 #endif

@@ -14,8 +14,8 @@
 
 /* ---- a command as text: [from PRIMARY] KIND LOSS DELAY NODE ---- */
 
-/* A dry run, a repeat and a rebuild in place are kinds of their own, so that a leader of an older version
- * refuses them, and does not run another command. A repeat has its timeline in place of the delay. */
+/* A dry run, a repeat and a rebuild in place are kinds of their own.
+ * A repeat has its timeline in place of the delay. */
 static const struct {
     const char *name;
     enum manager_cmd_kind kind;

@@ -10,9 +10,6 @@ int cluster_hold_check(const struct cluster *c, struct err *e)
     if (failover_running(&c->failover) || c->preparing.command.active || c->roll)
         return err_set(e, ERR_REFUSED,
                        "a failover, switchover or roll is under way: wait, or run tanist cancel");
-    /* As the leader, such a member would let the clients go on. */
-    if (c->coord && !cluster_members_are_at_least(c, "0.5"))
-        return err_set(e, ERR_REFUSED, "a member runs a tanist before 0.5.0: upgrade it first");
     return 0;
 }
 

@@ -48,8 +48,7 @@ static void on_switch_answer(void *arg, const struct err *e, const char *text)
     const bool interrupted =
         (e->code == ERR_STATE || e->code == ERR_CANCELED) && s->interruptions < INTERRUPTIONS_MAX;
     if (!may_go_on(s) || !(interrupted || (e->code == ERR_AGAIN && s->cmd.repeats_on))) {
-        /* A leader of an older version knows no repeated command. */
-        finish_command(s, e->code == ERR_INVALID && s->cmd.repeats_on ? &s->why : e, text);
+        finish_command(s, e, text);
         return;
     }
     s->why = *e;

@@ -270,7 +270,6 @@ void cluster_slots_keep(struct cluster *c)
     /* The advances of a member carry no term, so they neither wait for a leader nor end its sessions (fencing_lock.h). */
     if (!leads)
         l.policy.leaderless = l.policy.advance_only = true;
-    l.policy.withholds = !c->coord || cluster_members_are_at_least(c, "0.5");
     const int primary = leads ? c->decision.kept : c->topo.writer;
     for (int i = 0; i < c->view.n_nodes && l.primary == primary; i++) {
         struct node_slot_work *w = &c->nodes[i]->slot_work;

@@ -199,7 +199,7 @@ struct site_boot_facts cluster_site_boot_facts(const struct cluster *c)
 
 uint64_t cluster_awaited_sites(const struct cluster *c)
 {
-    if (!c->location || !c->location->awaits_sites || c->policy.decide.mode == FAILOVER_FOLLOW)
+    if (!c->location || c->policy.decide.mode == FAILOVER_FOLLOW)
         return 0;
     const struct site_boot_facts f = cluster_site_boot_facts(c);
     return site_boot_awaited(&c->location->boot, &f);

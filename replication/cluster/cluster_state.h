@@ -169,8 +169,8 @@ struct cluster_location {
     int sent_to;
     usec_t sent_at;
     struct site_boot boot;
-    /* The setting await_sites, and whether the wait has been logged. */
-    bool awaits_sites, wait_logged;
+    /* The wait for the standby sites has been logged. */
+    bool wait_logged;
 };
 
 /* SITE TAKEOVER (cluster_takeover.c). */

@@ -48,8 +48,7 @@ int journal_encode(const struct journal_record *r, char *out, size_t cap, struct
     strbuf_addf(&b, "version %llu\n", (unsigned long long)r->version_reserved);
     strbuf_addf(&b, "system_identifier %llu\n", (unsigned long long)m->system_identifier);
     strbuf_addf(&b, "timeline %u\n", m->timeline);
-    /* The key writer_lsn is written twice instead of adding a key for admitted_lsn: tanist up to
-     * 0.5.0 refuses an unknown key, but uses the last value of a repeated one. */
+    /* Format 1 has no key for admitted_lsn, which is the first of two values of writer_lsn. */
     if (m->admitted_lsn)
         strbuf_addf(&b, "writer_lsn %llu\n", (unsigned long long)m->admitted_lsn);
     strbuf_addf(&b, "writer_lsn %llu\n", (unsigned long long)m->writer_lsn);

@@ -14,7 +14,6 @@
 
 enum { JOURNAL_TEXT_MAX = 32768 };
 
-/* Version 0.4.0 takes any of these bits for the first. */
 enum maintenance { MAINTENANCE_ON = 1, MAINTENANCE_HOLD = 2 };
 
 struct journal_record {

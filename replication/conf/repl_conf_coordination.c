@@ -56,10 +56,6 @@ const struct conf_setting coordination_rows[COORDINATION_ROWS] = {
     {ROW(failsafe), .type = CONF_BOOL, .def = "on",
      .doc = "Whether writes go on without etcd while all tanists confirm the primary to each "
             "other. It takes effect if it is on in all of them, and not in follow mode."},
-    {ROW(await_sites), .type = CONF_BOOL, .def = "on", .flags = CONF_RELOAD,
-     .doc = "Whether a site whose tanists and primary were all down serves only when the etcd of "
-            "each standby site shows no takeover, or after tanist site release. off: it serves at "
-            "once, and its commits are lost if there was a takeover."},
 };
 
 static int check_url(const char *url, struct err *e)

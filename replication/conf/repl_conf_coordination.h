@@ -7,7 +7,7 @@
 
 enum { COORDINATION_URLS_MAX = 9, COORDINATION_URL_MAX = 256, COORDINATION_PASSWORD_MAX = 256 };
 
-enum { COORDINATION_ROWS = 15 };
+enum { COORDINATION_ROWS = 14 };
 extern const struct conf_setting coordination_rows[COORDINATION_ROWS];
 
 /* The endpoints, without a slash at the end. Their number, or a negative code. */

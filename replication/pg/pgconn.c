@@ -29,8 +29,8 @@ enum pgconn_state {
     PGCONN_STATE_CLOSING,
 };
 
-/* A query that the server keeps prepared, as tanist_N. SQL must quote that name, because other
- * tanists recognise version 0.2.0 by the unquoted one. */
+/* A query that the server keeps prepared, as tanist_N. SQL must quote that name, because a
+ * tanist of 0.6.0 takes the unquoted one for a further peer. */
 struct repeated {
     const char *sql; /* borrowed: compared by address */
     bool failed;

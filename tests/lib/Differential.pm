@@ -41,7 +41,7 @@ sub new
             'pool *' => { pool_size => 2, query_wait_timeout => '60s', query_wait_notify => 0 },
             # Replay is paused for many statements at a time, so a wait for it is in vain. Functions that are given a part of their
             # command are to run in pooled sessions.
-            routing  => { read_only_wait => '20ms', max_lag => '1h', max_lag_bytes => '10GB', stateless_functions => 'plpgsql' },
+            routing  => { max_lag => '1h', max_lag_bytes => '10GB', stateless_functions => 'plpgsql' },
             failover => { mode => 'manual', client_hold => '1s' },
         });
     $t->start;

@@ -117,6 +117,12 @@ bool __wrap_publish_all_drained(const struct publish *p, int cluster, uint64_t e
            __real_publish_all_drained(p, cluster, epoch);
 }
 
+WRAP(site_boot_awaited);
+uint64_t __wrap_site_boot_awaited(const struct site_boot *b, const struct site_boot_facts *f)
+{
+    return sim_world->bug == SIM_BUG_BOOTS_UNASKED ? 0 : __real_site_boot_awaited(b, f);
+}
+
 WRAP(decide_topology);
 bool __wrap_decide_topology(const struct view *v, const struct decide_memory *m,
                             const struct topology *prev, const struct decide_publish *what,

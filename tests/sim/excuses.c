@@ -105,7 +105,7 @@ static bool can_rename_slots(struct sim *s, int primary)
         return false;
     const struct cluster *c = d->cluster;
     const struct node_slot_work *work = &c->nodes[primary]->slot_work;
-    return c->decision.verdict == DECIDE_STEADY && !c->maintenance && !d->version &&
+    return c->decision.verdict == DECIDE_STEADY && !c->maintenance &&
            !failover_running(&c->failover) && !work->busy && !s->loss_percent && !s->stale_max &&
            s->nodes[primary].start_checkpoint && !s->slot_model.on[primary].standby_slots[0];
 }

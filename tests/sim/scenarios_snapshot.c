@@ -922,17 +922,6 @@ static bool node_0_is_refused(struct sim *s)
     return has_waited(s, 5 * SIM_SEC) && view_is_refused(seen_by(first_leader(s), 0));
 }
 
-static void report_version_0_3(struct sim *s)
-{
-    s->daemons[0].version = s->daemons[1].version = "0.3.0";
-}
-
-static bool record_has_a_mark_without_timeline(struct sim *s)
-{
-    const char *record = member(s)->cluster->coord->state.record;
-    return strstr(record, "marked_as") && !strstr(record, "marked_timeline");
-}
-
 /* ---- While nobody leads, node 1 follows a snapshot past node 2, which has the commits that the snapshot lacks. ---- */
 
 static bool stop_node_1_and_snapshot_primary(struct sim *s)
@@ -1401,11 +1390,6 @@ const struct sim_scenario sim_snapshot_scenarios[] = {
      .steps = {begin_maintenance_in_quorum, restart_primary_without_replica,
                end_maintenance_when_primary_runs, set_back_after_the_maintenance,
                node_0_is_refused}},
-    {.name = "marks-for-an-older-member",
-     .nodes = 3,
-     .daemons = 2,
-     .configure = report_version_0_3,
-     .steps = {lose_primary, restart_successor, record_has_a_mark_without_timeline}},
     {.name = "replica-follows-a-snapshot-without-a-leader",
      .nodes = 3,
      .daemons = 2,

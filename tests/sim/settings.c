@@ -82,8 +82,7 @@ const struct repl_conf *sim_settings(const struct sim *s, enum sim_file file, in
     conf.coordination.failsafe = s->store.failsafe[daemon].on;
     (void)snprintf(conf.coordination.name, sizeof(conf.coordination.name), "t%d", daemon);
     (void)str_copy(conf.coordination.address, sizeof(conf.coordination.address), "here");
-    const char *version = s->daemons[daemon].version;
-    (void)str_copy(conf.version, sizeof(conf.version), version ? version : TANIST_VERSION);
+    (void)str_copy(conf.version, sizeof(conf.version), TANIST_VERSION);
     (void)str_copy(conf.state_dir, sizeof(conf.state_dir), SIM_STATE_DIR);
     return &conf;
 }

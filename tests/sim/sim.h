@@ -290,8 +290,6 @@ struct sim_seen {
 struct sim_daemon {
     int index;
     bool alive;
-    /* The version that it reports to the others; NULL: that of the source. */
-    const char *version;
     /* Of the process; 0: there is none. */
     uint64_t boot;
     /* Owned. After a crash it shows the last state, until the next start. */

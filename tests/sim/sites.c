@@ -86,7 +86,6 @@ void sim_sites_set(const struct sim *s, int daemon, struct repl_conf *conf)
                    "west, north");
     (void)str_copy(conf->coordination.zone, sizeof(conf->coordination.zone),
                    zone_of(site_of(s, sim_manager_end(daemon))));
-    conf->coordination.await_sites = s->bug != SIM_BUG_BOOTS_UNASKED;
     for (int site = 1; site < SIM_SITES_MAX; site++)
         if (s->sites.etcds & BIT(site))
             (void)str_copy(conf->sites[conf->n_sites++].name, TOPO_NAME_MAX, zones[site]);

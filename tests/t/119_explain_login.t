@@ -52,20 +52,6 @@ subtest 'check --live by default, and without rules' => sub {
     is(live('failover.mode=follow', 'cluster prod.monitor=user=app password=app-secret dbname=postgres'), '0', 'nor if the rules cannot be read');
 };
 
-subtest 'check --live names the wide lines of an earlier init' => sub {
-    my ($note, $wide) = ('# Added by tanist init.', 'host all all 10.0.0.0/24 scram-sha-256');
-    my $file = $c->node('pg2')->data_dir . '/pg_hba.conf';
-    my $before = slurp_file($file);
-    my $n = $before =~ tr/\n//;
-    append_to_file($file, join "\n", $note, $wide, 'host all all fd00::1/128 md5', '', $wide,
-        $note, 'host all,replication tanist 10.0.0.1/32 md5', $wide, $note, "$wide # tanist init", '');
-    my $said = live();
-    is_deeply([ $said =~ /^warning: node pg2, \Q$file\E:(\d+): .* from (\S+) .*tanist init again/mg ],
-        [ $n + 2, '10.0.0.0/24', $n + 3, 'fd00::1/128' ], 'by file, line and network, also on a replica, and no others');
-    like($said, qr/^0\n/, 'the exit code stays');
-    truncate $file, length $before;
-};
-
 my ($external, $options) = Slapd::server_has_ldap()
   ? (ldap   => 'ldapserver=127.0.0.1 ldapbasedn="dc=example" ldapbinddn="cn=a" ldapbindpasswd=hidden')
   : (radius => 'radiusservers=127.0.0.1 radiussecrets=hidden');

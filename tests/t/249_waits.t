@@ -403,7 +403,7 @@ for my $reason (grep({ $_ ne 'NODE' } @reasons), 'NODE') {
             'cluster prod' => { check_timeout      => '1h' },
             'pool *'       => { query_wait_timeout => '1h' },
             failover       => { mode => 'manual', client_hold => '1h' },
-            routing        => { max_lag => 'off', eject_after => 'off', map { $_ => '1min' } qw(freshness_wait monotonic_wait read_only_wait table_lock_wait) },
+            routing        => { max_lag => 'off', eject_after => 'off', map { $_ => '1min' } qw(freshness_wait monotonic_wait table_lock_wait) },
         });
     $t->set($_, %{ $case->{settings}{$_} }) for keys %{ $case->{settings} };
     $t->start;

@@ -14,7 +14,7 @@ use Wire;
 my $c = TanistCluster->new(replicas => 1, conf => "autovacuum = off\nwal_writer_delay = 10ms");
 $c->sql('pg1', 'SET ROLE app; CREATE TABLE busy AS SELECT 0 AS i; CREATE TABLE quiet AS SELECT 0 AS i', 'app');
 $c->wait_catchup;
-my $t = Tanist->new(cluster => $c, settings => { routing => { max_lag => 'off', read_only_wait => 'off' } });
+my $t = Tanist->new(cluster => $c, settings => { routing => { max_lag => 'off' } });
 $t->start;
 $t->wait_ready(catalog => 'app');
 my $direct = Wire->connect(port => $c->node('pg1')->port, user => 'app', password => 'app-secret', database => 'app');

@@ -138,7 +138,7 @@ is(explained('USER app', 'SELECT sum(a) FROM t WHERE a >= 17;')->{id}, $id, 'EXP
 
 subtest 'a statement on a replica that lags' => sub {
     # Transactions change their replica here, at once.
-    $t->set('routing', transaction_reads => 'replica', read_only_wait => 'off');
+    $t->set('routing', transaction_reads => 'replica');
     my $prepared = sub {
         $app->send_raw(Wire::bind('', 'report') . Wire::execute('') . Wire::sync());
         return $app->result->{rows}[0][0] . ' ' . $app->value('SHOW tanist.node');

@@ -47,10 +47,6 @@ succeeds('pg1', 'sudo tanist roll');
 wait_well(@hosts);
 is(due(), '', 'the roll ends that');
 
-as_root('pg3', 'rm /etc/needrestart/conf.d/tanist-*');
-like(succeeds('pg1', $INIT), qr/^Plan:\n 1\. pg3: keep needrestart [^\n]*\n\n/m, 'init adds the rules to a host of an earlier version');
-is(update('pg3'), '', 'and they work');
-
 my $primary = wait_well(@hosts);
 succeeds('pg1', 'sudo tanist undo');
 is(as_root($_, 'ls /etc/needrestart/conf.d'), 'README.needrestart', "undo removes the rules of $_") for @hosts;

@@ -196,8 +196,7 @@ story 'setup: the server', 'primary', sub {
     setup('sql', TEXT => 'ALTER SYSTEM SET wal_log_hints = on');
     setup('hba', @HBA);
     setup($_, @PLACE) for qw(restart borrow key access);
-    unlink $host->path('etc/needrestart/conf.d/tanist-postgresql-15-main.conf') or die "unlink: $!\n";
-    setup($_, @PLACE) for qw(needrestart reset slots);
+    setup($_, @PLACE) for qw(reset slots);
     setup('unhba', TEXT => 'host all tanist 10.0.0.12/32 md5');
     setup('revoke', @PLACE, ADDRESSES => '');
 };
@@ -224,7 +223,7 @@ story 'setup: a new host', undef, sub { setup('vacate', MAJOR => 15, @HBA) };
 story 'setup: a member', undef, sub {
     $host->add('etc/tanist/pgpass' => "*:*:*:tanist:secret\n*:*:*:operator:other\n", 'var/lib/tanist/main.journal' => "the journal\n");
     setup($_, @PLACE, HOST => '') for qw(certificate key found start);
-    setup($_, @PLACE) for qw(etcd prevote trust);
+    setup($_, @PLACE) for qw(etcd trust);
     $host->add('etc/tanist/etcd-ca.crt' => "-----BEGIN CERTIFICATE-----\nanother authority\n-----END CERTIFICATE-----\n");
     setup('authority');
     setup('member', TEXT => "[coordination]\nname = pg1");

@@ -27,6 +27,8 @@ struct world {
         int64_t revision;
     } rows[ROWS];
     int n_rows;
+    /* The members that run 0.6.0. */
+    unsigned not_upgraded;
     struct coord c[MEMBERS];
     /* The application_name of each member's session on the primary. */
     char messages[MEMBERS][FAILSAFE_MESSAGE_MAX];
@@ -78,6 +80,18 @@ static struct kv_answer *answer(struct world *w, enum kv_outcome outcome)
     return &a;
 }
 
+/* Makes what the transaction has written look as if 0.6.0 had written it. */
+static void cut_new_note(struct world *w, const struct kv_txn *t)
+{
+    static const char note[] = "note.defaults_to_quorum 1\n";
+    for (int i = 0; i < t->n_changes; i++) {
+        const int r = find(w, t->changes[i].key);
+        char *at = r < 0 ? NULL : strstr(w->rows[r].value, note);
+        if (at)
+            memmove(at, at + strlen(note), strlen(at) - strlen(note) + 1);
+    }
+}
+
 /* Carries out the next request of member i, if it has one. */
 static bool ask(struct world *w, int i)
 {
@@ -87,6 +101,8 @@ static bool ask(struct world *w, int i)
     const bool good = holds(w, &t);
     if (good && t.n_changes)
         apply(w, &t);
+    if (w->not_upgraded >> i & 1)
+        cut_new_note(w, &t);
     coord_learn(&w->c[i], answer(w, good ? KV_DONE : KV_REFUSED), w->now);
     coord_follow(&w->c[i]);
     if (w->c[i].failsafe.unsaved)
@@ -664,10 +680,9 @@ static void test_differing_member_keeps_recorded_lease(void **state)
 static struct world *make_previous_release(void)
 {
     struct world *w = make(false);
-    for (int i = 0; i < MEMBERS; i++) {
-        str_copy(w->c[i].self.version, COORD_VERSION_MAX, "0.6.0");
+    w->not_upgraded = (1U << MEMBERS) - 1;
+    for (int i = 0; i < MEMBERS; i++)
         coord_set_settings(&w->c[i], ASYNC_TEXT);
-    }
     pass(w, SEC, 7);
     record(w, 0, "pg1");
     pass(w, 2 * SEC, 7);
@@ -682,7 +697,7 @@ static int choose_for_a_while(struct world *w, unsigned running,
         for (int i = 0; i < MEMBERS; i++) {
             if (!choices[i].quorum)
                 continue;
-            str_copy(w->c[i].self.version, COORD_VERSION_MAX, "0.7.0");
+            w->not_upgraded &= ~(1U << i);
             coord_set_settings(&w->c[i], coord_stays_asynchronous(&w->c[i], choices[i])
                                              ? choices[i].asynchronous
                                              : choices[i].quorum);

@@ -118,8 +118,7 @@ static const char *plan(void)
         "switchover",  "drain",        "purge",  "stop",   "reset",    "drop",     "halt",
         "slots",       "unlist",       "erase",  "revoke", "unhba",    "restrict", "list",
         "site",        "forget",       "push",   "conf",   "start",    "reload",   "copy",
-        "etcd",        "coordination", "join",   "member", "peers",    "address",  "prevote",
-        "needrestart", "PURGE"};
+        "etcd",        "coordination", "join",   "member", "peers",    "address",  "PURGE"};
     look_ahead();
     struct strbuf *b = empty_text();
     if (init_refusal(&f, b))
@@ -373,35 +372,6 @@ static void test_remove(void **state)
     f.hosts[2].fate = INIT_FATE_LEAVES;
     report(&f.hosts[1], "running=no");
     assert_has(plan(), "no replica would be left");
-}
-
-static void members_without_pre_vote(enum init_command command)
-{
-    members(command, 3, 3);
-    report(&f.hosts[0], "etcd_lacks_pre_vote=yes");
-    report(&f.hosts[2], "etcd_lacks_pre_vote=yes");
-}
-
-static void test_pre_vote(void **state)
-{
-    (void)state;
-    members_without_pre_vote(INIT_SET_UP);
-    assert_string_equal(plan(), "prevote13");
-    str_copy(f.hosts[1].machine.done, sizeof f.hosts[1].machine.done, "access member");
-    assert_null(strstr(plan(), "prevote"));
-    members_without_pre_vote(INIT_UNDO);
-    assert_has(plan(), "erase123 revoke123 PURGE");
-    assert_null(strstr(plan(), "prevote"));
-}
-
-static void test_needrestart(void **state)
-{
-    (void)state;
-    members(INIT_SET_UP, 3, 3);
-    report(&f.hosts[1], "lacks_needrestart_rule=yes");
-    assert_string_equal(plan(), "needrestart2");
-    f.command = INIT_UNDO;
-    assert_null(strstr(plan(), "needrestart"));
 }
 
 static void test_virtual_address(void **state)
@@ -764,8 +734,6 @@ int main(void)
         cmocka_unit_test(test_replace),
         cmocka_unit_test(test_other_libraries),
         cmocka_unit_test(test_remove),
-        cmocka_unit_test(test_pre_vote),
-        cmocka_unit_test(test_needrestart),
         cmocka_unit_test(test_virtual_address),
         cmocka_unit_test(test_undo),
         cmocka_unit_test(test_new_site),

@@ -712,7 +712,6 @@ static void replicas_get_slot_and_dbname(void **state)
 static void miss_restart(void)
 {
     make(3);
-    look.policy.withholds = true;
     v.nodes[0].obs.start_checkpoint = v.nodes[0].obs.recovered_lsn = END - 50;
     v.nodes[0].incarnation_since = look.now;
     coreview_down(&v, 1, START);
@@ -731,8 +730,6 @@ static void slot_is_withheld_only_if_that_is_harmless(void **state)
     (void)state;
     miss_restart();
     assert_string_equal(planned(0), "=tanist_pg2@9950");
-    look.policy.withholds = false;
-    assert_false(renames());
     miss_restart();
     slot(0, "tanist_pg2")->restart_lsn = END;
     assert_false(renames());

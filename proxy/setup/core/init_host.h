@@ -33,8 +33,6 @@ struct init_machine {
     uint64_t free_kb;
     /* tanist is installed, and init can start it as a service. */
     bool tanist, service;
-    /* The installed or the running tanist is too old for the commands for hosts. */
-    bool outdated;
     /* The names in the server's certificate, unless that is the package's. */
     char certificate[INIT_VALUE_MAX];
     /* The key of that certificate has no passphrase. */
@@ -65,11 +63,6 @@ struct init_machine {
     bool knows_authority, knows_hosts;
     /* init's etcd has data there. */
     bool etcd_data;
-    /* The etcd that init has set up runs without pre-vote, as it does under the systemd unit that
-     * tanist 0.5.0 and earlier wrote. */
-    bool etcd_lacks_pre_vote;
-    /* needrestart has no rule yet that keeps it from restarting a server or an etcd that init manages. */
-    bool lacks_needrestart_rule;
     /* The virtual address for which init has set up keepalived there. */
     char virtual_address[INIT_NAME_MAX];
     /* keepalived does not run as the plan wants it to; the host is not in that address's network. */

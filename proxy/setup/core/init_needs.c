@@ -87,11 +87,6 @@ bool init_needs_vacating(const struct init_facts *f, const struct init_host *h)
     return init_needs_copy(f, h) && !prepared;
 }
 
-bool init_needs_needrestart_rule(const struct init_facts *f, const struct init_host *h)
-{
-    return h->machine.lacks_needrestart_rule && !init_facts_departs(f, h);
-}
-
 /* ---- The links ---- */
 
 /* This machine's file lacks an authority of --ca, or it needs a key to sign with. */
@@ -238,17 +233,6 @@ bool init_needs_authority(const struct init_facts *f, const struct init_host *h)
     return f->file == INIT_FILE_MEMBER && !f->foreign_etcd && h->fate != INIT_FATE_LEAVES &&
            (h->runs_etcd ? !gets_etcd_keys(f, h) : is_staying_member(h)) &&
            (!h->machine.knows_authority || init_needs_new_authority(f, h));
-}
-
-/* Turning pre-vote on restarts the member. That waits until all members are up, or etcd could lose
- * its majority. */
-bool init_needs_pre_vote(const struct init_facts *f, const struct init_host *h)
-{
-    for (const struct init_host *m = f->hosts; m < f->hosts + f->n_hosts; m++)
-        if (m->etcd_id && strcmp(m->etcd_site, h->etcd_site) == 0 &&
-            !init_facts_lists(m->machine.done, "etcd"))
-            return false;
-    return h->etcd_id && h->machine.etcd_lacks_pre_vote;
 }
 
 /* All members of a new etcd begin empty, also after an interruption. It had only a copy of the keys. */

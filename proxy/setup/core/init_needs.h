@@ -18,7 +18,6 @@ bool init_needs_roll(const struct init_facts *f, const struct init_host *h);
 bool init_needs_ssh(const struct init_facts *f, const struct init_host *h);
 bool init_needs_copy(const struct init_facts *f, const struct init_host *h);
 bool init_needs_vacating(const struct init_facts *f, const struct init_host *h);
-bool init_needs_needrestart_rule(const struct init_facts *f, const struct init_host *h);
 
 /* ---- The links ---- */
 
@@ -48,7 +47,6 @@ bool init_needs_etcd_added(const struct init_facts *f, const struct init_host *h
 bool init_needs_etcd_removed(const struct init_facts *f, const struct init_host *h);
 bool init_needs_new_authority(const struct init_facts *f, const struct init_host *h);
 bool init_needs_authority(const struct init_facts *f, const struct init_host *h);
-bool init_needs_pre_vote(const struct init_facts *f, const struct init_host *h);
 bool init_needs_etcd_erased(const struct init_facts *f, const struct init_host *h);
 
 /* ---- Hosts that leave ---- */

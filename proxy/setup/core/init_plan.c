@@ -118,10 +118,6 @@ static const struct step_rule {
         "bring keepalived up to date"},
     [INIT_STEP_ADDRESS] = {GROW | LEAVE, REACHED_HOSTS, init_address_needs_start, "address",
         "set up keepalived, which keeps the virtual address with a member that serves"},
-    [INIT_STEP_PRE_VOTE] = {1 << INIT_SET_UP, REACHED_HOSTS, init_needs_pre_vote, "prevote",
-        "restart etcd with pre-vote, one member at a time"},
-    [INIT_STEP_NEEDRESTART] = {GROW, REACHED_HOSTS, init_needs_needrestart_rule, "needrestart",
-        "keep needrestart from restarting PostgreSQL and etcd"},
     [INIT_STEP_PURGE_HERE] = {LEAVE | UNDO, HERE, init_needs_purge_here, "purge",
         "remove tanist's password and keys"},
 };

@@ -70,8 +70,6 @@ enum init_step_kind {
     /* A new host would take the address if the member that has it did not know of that host. */
     INIT_STEP_ADDRESS_CHANGE,
     INIT_STEP_ADDRESS,
-    INIT_STEP_PRE_VOTE,
-    INIT_STEP_NEEDRESTART,
     INIT_STEP_PURGE_HERE,
     INIT_STEP_NR
 };

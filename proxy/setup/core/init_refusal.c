@@ -198,10 +198,6 @@ static void check_member(const struct init_facts *f, const struct init_host *h, 
         return;
     if (!m->tanist && !m->here)
         strbuf_addf(why, "tanist is not installed on %s. Install its package there", h->host);
-    else if (m->outdated && f->command != INIT_PUSH)
-        strbuf_addf(why,
-                    "%s has an older tanist. Upgrade its package, and run tanist restart there",
-                    h->host);
     else if (m->here || init_facts_is_other_member(h))
         return;
     else if (f->command == INIT_PUSH)

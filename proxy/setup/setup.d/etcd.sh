@@ -69,20 +69,12 @@ judge_etcd() {
 has_same_members() { grep -qxF "$(etcd_members)" "$ETCD_UNIT"; }
 etcd_has_started() { [[ -d $ETCD_DATA/member/wal ]] && etcd_listens; }
 
-# Reads the environment of the running process, because the unit file has the line already before the restart.
-runs_without_pre_vote() {
-    local environment
-    environment=/proc/$(systemctl show -p MainPID --value etcd.service)/environ
-    [[ -r $environment ]] && ! command grep -qsz '^ETCD_PRE_VOTE=' "$environment"
-}
-
 look_at_etcd() {
     judge_etcd
     say etcd "$etcd"
     [[ $etcd == none || ! $(etcd --version 2>/dev/null) =~ ^etcd\ Version:\ ([[:alnum:].+-]+) ]] || say etcd_version "${BASH_REMATCH[1]}"
     [[ $etcd == ours ]] || return 0
     [[ ! -d $ETCD_DATA/member/wal ]] || say etcd_data yes
-    if runs_without_pre_vote; then say etcd_lacks_pre_vote yes; fi
     if etcd_has_started && { [[ ${given[COORDINATED]} ]] || has_same_members; }; then say 'done' etcd; fi
 }
 
@@ -124,12 +116,3 @@ start_etcd() {
     done
 }
 
-# The restart returns only when the member has rejoined the cluster, so the next member can be restarted right afterwards.
-turn_on_pre_vote() {
-    local text
-    [[ -f $ETCD_UNIT ]] && runs_without_pre_vote || return 0
-    text=$(<"$ETCD_UNIT")
-    grep -qxF "$PRE_VOTE_LINE" <<<"$text" || put_file "$ETCD_UNIT" root 644 "$text"$'\n'"$PRE_VOTE_LINE"
-    systemctl daemon-reload
-    systemctl restart etcd.service || fail 1 "etcd does not restart on ${given[HOST]}. Read journalctl -u etcd there"
-}

@@ -22,7 +22,6 @@ look_at_host() {
     look_at_tanist
     look_at_member
     look_at_etcd
-    look_at_needrestart
 }
 
 # Sets `unit`, and succeeds if systemd manages the cluster. The name is validated, because it comes from a folder that the user postgres

@@ -34,7 +34,6 @@ look_at_tanist() {
 
 look_at_member() {
     local known
-    if has_tanist && ! "${given[PROGRAM]}" help forget >/dev/null 2>&1; then say outdated yes; fi
     if knows_authority; then say knows_authority yes; fi
     [[ $conf == member ]] || return 0
     awk '{ print "tanist: text=" $0 }' "${given[CONF_FILE]}"

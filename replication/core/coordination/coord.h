@@ -92,7 +92,9 @@ struct coord_member {
     bool doubts;        /* the primary seems unhealthy to it */
     bool remote;        /* as in struct coord_policy */
     bool vanished;      /* its key is gone, but its last write lease may still be valid */
-    /* Digest of its settings; 0: its version announces none. */
+    /* A file without `synchronous` means quorum mode to it. To a member of 0.6.0 it means off. */
+    bool defaults_to_quorum;
+    /* Digest of its settings; 0: it announces none. */
     uint64_t settings;
     /* Its coord_difference(), or empty, and its coord_writes_refused(). */
     char difference[COORD_DIFFERENCE_MAX];
@@ -100,8 +102,7 @@ struct coord_member {
     /* Its id, 0 without failsafe mode; the mark of a roster that it has withdrawn from; another process has the id now. */
     uint64_t id, withdrawn_from;
     bool retired;
-    /* The mark of the roster that it would confirm; 0: none. Versions up to 0.3.0 do not tell it. */
-    bool tells_roster;
+    /* The mark of the roster that it would confirm; 0: none. */
     uint64_t roster;
     /* A later process with its id has left. */
     bool outlived;

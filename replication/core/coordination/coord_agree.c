@@ -4,9 +4,6 @@
 #include "replication/base/bug.h"
 #include "coord_private.h"
 
-/* For earlier versions, a file without `synchronous` means off. */
-static const char QUORUM_IS_DEFAULT_SINCE[] = "0.7.0";
-
 static void compare_with_record(struct coord *c, struct strbuf *why)
 {
     struct coord_agreement *a = &c->agreement;
@@ -180,7 +177,7 @@ bool coord_stays_asynchronous(const struct coord *c, struct coord_settings_choic
     for (const struct coord_member *m = c->members; m < c->members + c->n_members; m++) {
         if (coord_member_absent(c, m))
             is_held_up |= !has_later_process(c, m);
-        else if (strverscmp(m->version, QUORUM_IS_DEFAULT_SINCE) < 0)
+        else if (!m->defaults_to_quorum)
             return true;
         else
             is_held_up |= has_stayed && wants_neither(m, texts);

@@ -65,9 +65,9 @@ static void put_member(struct coord *c, struct kv_txn *t, usec_t now)
                              .reused = c->reused,
                              .id = c->policy.failsafe ? c->failsafe.id : 0,
                              .withdrawn_from = roster_withdrawal(c),
-                             .tells_roster = c->policy.failsafe,
                              .roster = c->failsafe.record.roster.mark,
                              .retired = c->failsafe.retired,
+                             .defaults_to_quorum = true,
                              .settings = c->agreement.digest,
                              .writes_refused = coord_writes_refused(c)};
     (void)str_copy(m.difference, sizeof(m.difference), c->agreement.why);

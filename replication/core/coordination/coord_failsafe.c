@@ -290,7 +290,7 @@ static bool all_have_roster(const struct coord *c)
         bool has = id == c->failsafe.id;
         for (int k = 0; k < c->n_members && !has; k++) {
             const struct coord_member *m = &c->members[k];
-            has = m->id == id && (!m->tells_roster || m->roster == c->failsafe.roster.mark);
+            has = m->id == id && m->roster == c->failsafe.roster.mark;
         }
         if (!has)
             return false;

@@ -17,8 +17,7 @@
  *    member has recorded on its disk that it withdraws, and never confirms that roster again. Or an unlisted member has revoked the
  *    roster on the primary's disk, and the primary answers no more messages about it. A member stays listed while it may hold a lease.
  * 4. A restarted member confirms only the generation in its journal, and a leader journals a new generation before it promotes.
- * 5. Versions without failsafe mode never confirm, and a line in the key `settings` keeps them from leading while there is a roster.
- *    Version 0.1.0 does not read that key: it must not join a cluster that has a roster (doc/upgrading.md).
+ * 5. A member of 0.6.0 trusts a roster only while the key `settings` ends with COORD_SETTINGS_GUARD.
  *
  * Quorum mode needs no such leases, so any member may lead. There a confirmation only lets a restarted member trust its journal. */
 #ifndef TANIST_CORE_COORD_FAILSAFE_H

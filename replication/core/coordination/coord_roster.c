@@ -51,7 +51,7 @@ void failsafe_saved(struct coord *c)
     f->withdrawn_from = f->record.withdrawn ? f->record.roster.mark : 0;
 }
 
-/* The guard keeps old versions from leading. A member that has no settings yet cannot write it. */
+/* A member that has no settings yet cannot write COORD_SETTINGS_GUARD. */
 static bool is_guarded(const struct coord *c)
 {
     return c->agreement.guarded || !c->agreement.own[0];

@@ -13,8 +13,7 @@
 /* 64 nodes with the longest names fit. */
 enum { COORD_SETTINGS_MAX = 16384 };
 
-/* The last line of the key while there is a roster (coord_failsafe.h). A version without failsafe mode misses this node, and so does
- * not lead. */
+/* The last line of the key while there is a roster (coord_failsafe.h). Members of 0.6.0 disarm failsafe mode without it. */
 #define COORD_SETTINGS_GUARD "node.(failsafe) on\n"
 
 /* Version 0.6.0 lacks this line. It is compared, but is no part of the digest, so that both versions can agree to a new file. */

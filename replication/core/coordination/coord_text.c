@@ -141,12 +141,15 @@ void coord_write_member(const struct coord_member *m, usec_t now, struct strbuf 
         strbuf_addf(b, "note.id %llu\n", (unsigned long long)m->id);
     if (m->withdrawn_from)
         strbuf_addf(b, "note.withdrawn %llu\n", (unsigned long long)m->withdrawn_from);
-    if (m->tells_roster)
+    /* A member of 0.6.0 takes a missing line for agreement, so 0 is written too. */
+    if (m->id)
         strbuf_addf(b, "note.roster %llu\n", (unsigned long long)m->roster);
     if (m->secret[0])
         strbuf_addf(b, "note.secret %s\n", m->secret);
     if (m->faults[0])
         strbuf_addf(b, "note.faults %s\n", m->faults);
+    if (m->defaults_to_quorum)
+        strbuf_adds(b, "note.defaults_to_quorum 1\n");
     if (m->remote)
         strbuf_adds(b, "note.remote 1\n");
     if (m->retired)
@@ -165,6 +168,8 @@ static bool read_member_note(const struct line *l, struct coord_member *out)
            line_u64(l, "note.lsn", &out->position.lsn) ||
            line_u64(l, "note.settings", &out->settings) || line_u64(l, "note.id", &out->id) ||
            line_u64(l, "note.withdrawn", &out->withdrawn_from) ||
+           line_u64(l, "note.roster", &out->roster) ||
+           flag(l, "note.defaults_to_quorum", &out->defaults_to_quorum) ||
            line_text(l, "note.secret", out->secret, sizeof(out->secret)) ||
            line_text(l, "note.faults", out->faults, sizeof(out->faults)) ||
            flag(l, "note.retired", &out->retired) || flag(l, "note.remote", &out->remote) ||
@@ -181,8 +186,6 @@ bool coord_read_member(const char *text, usec_t now, struct coord_member *out)
     while (line_next(&rest, &l)) {
         if (time_of(&l, "heard", &age))
             out->answered_at = now > age ? now - age : 1;
-        else if (line_u64(&l, "note.roster", &out->roster))
-            out->tells_roster = true;
         else if (strcmp(l.key, "note.reused") == 0)
             out->reused = reused_lsns_decode(l.value);
         else if (!line_text(&l, "member", out->name, sizeof(out->name)) &&

@@ -129,13 +129,6 @@ bool history_may_have_other_parent(const struct view *v, const struct decide_mem
            (!mark->lsn || mark->lsn != history_shared(v, i, m->timeline));
 }
 
-void history_strip_timelines(struct decide_memory *m)
-{
-    for (int k = 0; k < m->n_marks; k++)
-        if (m->marks[k].history != HISTORY_ABANDONED)
-            m->marks[k].timeline = 0;
-}
-
 void history_put_mark(struct decide_memory *m, const char *node, struct history_mark mark)
 {
     (void)str_copy(mark.node, sizeof(mark.node), node);

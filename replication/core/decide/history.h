@@ -67,9 +67,6 @@ lsn_t history_set_back_to(const struct view *v, const struct decide_memory *m);
  * timeline with the same number as the announced one. Neither its history file nor its replicas
  * show then how much WAL it shares with the cluster. */
 bool history_may_have_other_parent(const struct view *v, const struct decide_memory *m, int i);
-/* Clears the timelines in the marks of m, except for HISTORY_ABANDONED, because tanist before 0.4
- * cannot read them. */
-void history_strip_timelines(struct decide_memory *m);
 /* Marks a node as HISTORY_UNCOMPARED: its WAL is yet to be compared with that of the primary, which
  * has restarted at LSN `start` of `timeline`. */
 void history_mark_uncompared(struct decide_memory *m, const char *node, uint32_t timeline,

@@ -33,8 +33,6 @@ struct slots_policy {
     bool advance_only;
     /* This member sees no leader, but one may have replaced the primary without its knowledge. Needs advance_only. */
     bool leaderless;
-    /* All members know slots_withheld.h. An older one would not give a slot back without etcd. */
-    bool withholds;
 };
 
 /* The input of all decisions about slots. It borrows the view and the lists. */
