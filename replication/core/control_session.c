@@ -4,7 +4,7 @@
 #include "replication/base/bug.h"
 #include "replication/base/str.h"
 
-/* session_options in replication/node/node.d/base.sh does the same for PostgreSQL's programs. */
+/* session_options in contrib/hooks/node.d/base.sh does the same for PostgreSQL's programs. */
 static const struct {
     const char *name, *value;
     /* The first major version that has the setting. 0: all. */

@@ -8,7 +8,7 @@
 static const char of_node[] = "belongs to one node: change it there";
 static const char of_role[] = "depends on the node's role: leave it to tanist";
 
-/* replication/node/node.d/config.sh has such a list for a new node. A star stands for any text. */
+/* contrib/hooks/node.d/config.sh has such a list for a new node. A star stands for any text. */
 static const struct {
     const char *pattern, *why;
 } settings[] = {

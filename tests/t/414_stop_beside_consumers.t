@@ -131,7 +131,7 @@ $t->stop;
     write_rows('pg2', consumer('pg2'));
     $c->poll_sql('pg2', 'SELECT bool_or(flush_lsn < write_lsn AND write_lsn >= pg_current_wal_flush_lsn()) FROM pg_stat_replication');
     my $script = <<'END';
-. "$1/replication/node/node.d/base.sh"; . "$1/replication/node/node.d/server.sh"; . "$1/proxy/setup/setup.d/upgrade.sh"
+. "$1/contrib/hooks/node.d/base.sh"; . "$1/contrib/hooks/node.d/server.sh"; . "$1/contrib/hooks/setup.d/upgrade.sh"
 trap - EXIT
 declare -A given
 data=$2 major=16 conninfo=$3

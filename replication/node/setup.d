@@ -1,1 +1,0 @@
-../../proxy/setup/setup.d
