@@ -1,4 +1,4 @@
-/* Base64 in time that does not depend on the contents, because keys are written in it. Pure. */
+/* Base64, by OpenSSL. Pure. */
 #ifndef TANIST_BASE_BASE64_H
 #define TANIST_BASE_BASE64_H
 

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <unistr.h>
 
 #include "bug.h"
 
@@ -220,26 +221,10 @@ void strbuf_add_sql_ident(struct strbuf *b, const char *cstr)
 
 size_t str_utf8_len(const char *p, size_t n)
 {
-    const unsigned char *u = (const unsigned char *)p;
     if (n == 0)
         return 0;
-    if (u[0] < 0x80)
-        return 1;
-    size_t len = u[0] >= 0xc2 && u[0] <= 0xdf   ? 2
-                 : u[0] >= 0xe0 && u[0] <= 0xef ? 3
-                 : u[0] >= 0xf0 && u[0] <= 0xf4 ? 4
-                                                : 0;
-    if (len == 0 || len > n)
-        return 0;
-    for (size_t i = 1; i < len; i++) {
-        if ((u[i] & 0xc0) != 0x80)
-            return 0;
-    }
-    /* Overlong forms, surrogates, and above U+10FFFF show in the second byte. */
-    if ((u[0] == 0xe0 && u[1] < 0xa0) || (u[0] == 0xed && u[1] > 0x9f) ||
-        (u[0] == 0xf0 && u[1] < 0x90) || (u[0] == 0xf4 && u[1] > 0x8f))
-        return 0;
-    return len;
+    const int len = (unsigned char)*p < 0x80 ? 1 : u8_mblen((const uint8_t *)p, n);
+    return len > 0 ? (size_t)len : 0;
 }
 
 bool str_is_control(const char *p, size_t len)
