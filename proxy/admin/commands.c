@@ -6,6 +6,7 @@
 #include "replication/base/attrs.h"
 #include "replication/base/str.h"
 #include "replication/base/table.h"
+#include "replication/base/quantity.h"
 #include "replication/manager.h"
 #include "replication/publish/publish.h"
 #include "replication/service/query.h"
@@ -110,29 +111,6 @@ static enum manager_cmd_kind commands_kind(const struct console_parsed *parsed)
     }
 }
 
-static bool commands_relative(const char *text, usec_t *delay)
-{
-    static const struct {
-        const char *unit;
-        usec_t length;
-    } units[] = {{"s", USEC_PER_SEC},
-                 {"", USEC_PER_SEC},
-                 {"min", 60 * USEC_PER_SEC},
-                 {"h", 3600 * USEC_PER_SEC},
-                 {"d", 86400 * USEC_PER_SEC}};
-    const size_t n = strspn(text, "0123456789");
-    char number[10];
-    uint64_t value;
-    if (n == 0 || !slice_copy(number, sizeof number, (struct slice){text, n}))
-        return false;
-    for (size_t i = 0; i < ARRAY_LEN(units); i++)
-        if (strcmp(text + n, units[i].unit) == 0 && str_to_u64(number, &value)) {
-            *delay = (usec_t)value * units[i].length;
-            return *delay > 0;
-        }
-    return false;
-}
-
 /* Reads nothing, Z, +01, +0100 or +01:00 as seconds east of UTC. The strptime() of musl lacks %z. */
 static bool commands_zone(const char *text, int *offset)
 {
@@ -160,7 +138,7 @@ static bool commands_time(const char *text, usec_t *delay)
     static const char *const forms[] = {"%Y-%m-%dT%H:%M:%S", "%Y-%m-%d %H:%M:%S", "%Y-%m-%dT%H:%M",
                                         "%Y-%m-%d %H:%M"};
     if (text[0] == '+')
-        return commands_relative(text + 1, delay);
+        return quantity_duration(slice_of(text + 1), USEC_PER_SEC, delay) && *delay > 0;
     for (size_t i = 0; i < ARRAY_LEN(forms); i++) {
         struct tm tm = {0};
         const char *end = strptime(text, forms[i], &tm);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "replication/base/str.h"
+#include "replication/base/quantity.h"
 #include "proxy/conf/proxy_conf.h"
 #include "access.h"
 #include "draft.h"
@@ -236,18 +237,14 @@ static void take_frontend(struct haproxy *h, const struct haproxy_section *s)
  * -1 if it is no duration. */
 static double read_timeout(const struct haproxy_line *l, char text[32])
 {
-    static const struct {
-        const char *theirs, *ours;
-        double ms;
-    } units[] = {{"", "ms", 1},     {"us", "us", 1e-3}, {"ms", "ms", 1},  {"s", "s", 1e3},
-                 {"m", "min", 6e4}, {"h", "h", 36e5},   {"d", "d", 864e5}};
     const char *value = haproxy_word(l, 2);
     const size_t digits = strspn(value, "0123456789");
-    for (size_t i = 0; digits > 0 && digits < 20 && i < ARRAY_LEN(units); i++)
-        if (strcmp(value + digits, units[i].theirs) == 0) {
-            (void)snprintf(text, 32, "%.*s%s", (int)digits, value, units[i].ours);
-            return (double)strtoull(value, NULL, 10) * units[i].ms;
-        }
+    const char *theirs = value + digits;
+    const char *unit = !*theirs ? "ms" : strcmp(theirs, "m") == 0 ? "min" : theirs;
+    usec_t timeout;
+    if (snprintf(text, 32, "%.*s%s", (int)digits, value, unit) < 32 &&
+        quantity_duration(slice_of(text), 0, &timeout))
+        return (double)timeout / USEC_PER_MS;
     return l ? -1 : 0;
 }
 

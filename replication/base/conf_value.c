@@ -6,28 +6,8 @@
 
 #include "bug.h"
 #include "conf_private.h"
+#include "quantity.h"
 #include "str.h"
-
-struct unit {
-    const char *name;
-    int64_t factor;
-};
-
-static const struct unit time_units[] = {
-    {"d", 24 * 3600 * USEC_PER_SEC},
-    {"h", 3600 * USEC_PER_SEC},
-    {"min", 60 * USEC_PER_SEC},
-    {"s", USEC_PER_SEC},
-    {"ms", USEC_PER_MS},
-    {"us", 1},
-};
-static const struct unit byte_units[] = {
-    {"TB", INT64_C(1) << 40},
-    {"GB", INT64_C(1) << 30},
-    {"MB", INT64_C(1) << 20},
-    {"kB", 1024},
-    {"B", 1},
-};
 
 static const struct {
     const char *name;
@@ -37,20 +17,9 @@ static const struct {
     {"yes", true}, {"no", false},  {"1", true},    {"0", false},
 };
 
-/* Largest to smallest, for both directions. */
-static const struct unit *units_of(enum conf_type type, int *n)
+static const struct quantity_unit *units_of(enum conf_type type)
 {
-    *n = type == CONF_DURATION ? (int)ARRAY_LEN(time_units) : (int)ARRAY_LEN(byte_units);
-    return type == CONF_DURATION ? time_units : byte_units;
-}
-
-static const struct unit *find_unit(const struct unit *units, int n, struct slice name)
-{
-    for (int i = 0; i < n; i++) {
-        if (slice_eq(name, units[i].name))
-            return &units[i];
-    }
-    return NULL;
+    return type == CONF_DURATION ? quantity_times : quantity_sizes;
 }
 
 /* "invalid value "x": why", without the value when it is secret. */
@@ -82,59 +51,9 @@ static int store_in_range(const struct conf_setting *s, int64_t *field, int64_t 
     return bad_value(s, text, e, "outside the valid range (%s .. %s)", low, high);
 }
 
-/* A decimal with an optional fraction and what follows it. */
-struct number {
-    bool negative;
-    uint64_t whole;
-    uint64_t millionths;
-    struct slice rest; /* trimmed */
-};
-
-/* False if there are no digits or they overflow. */
-static bool read_number(const char *text, struct number *out)
-{
-    struct slice t = slice_trim(slice_of(text));
-    size_t i = 0;
-    *out = (struct number){0};
-    if (i < t.n && (t.p[i] == '-' || t.p[i] == '+'))
-        out->negative = t.p[i++] == '-';
-    const size_t start = i;
-    for (; i < t.n && str_is_digit(t.p[i]); i++) {
-        const uint64_t digit = (uint64_t)(t.p[i] - '0');
-        if (out->whole > ((uint64_t)INT64_MAX - digit) / 10)
-            return false;
-        out->whole = out->whole * 10 + digit;
-    }
-    bool any = i > start;
-    if (i < t.n && t.p[i] == '.') {
-        i++;
-        for (uint64_t weight = 100000; i < t.n && str_is_digit(t.p[i]); i++, weight /= 10) {
-            out->millionths += (uint64_t)(t.p[i] - '0') * weight;
-            any = true;
-        }
-    }
-    out->rest = slice_trim((struct slice){t.p + i, t.n - i});
-    return any;
-}
-
-/* number * factor, rounded down; false on overflow. */
-static bool scale(const struct number *n, int64_t factor, int64_t *out)
-{
-    const uint64_t f = (uint64_t)factor;
-    if (n->whole > (uint64_t)INT64_MAX / f)
-        return false;
-    const uint64_t whole = n->whole * f;
-    /* millionths < 10^6 and f < 2^41, so the product fits 61 bits. */
-    const uint64_t part = n->millionths * f / 1000000;
-    if (part > (uint64_t)INT64_MAX - whole)
-        return false;
-    *out = n->negative ? -(int64_t)(whole + part) : (int64_t)(whole + part);
-    return true;
-}
-
 static int parse_int(const struct conf_setting *s, int64_t *field, const char *text, struct err *e)
 {
-    struct number n;
+    struct quantity n;
     int64_t v;
     const struct slice t = slice_trim(slice_of(text));
     const bool is_auto = (s->flags & CONF_AUTO) && slice_ieq(t, "auto");
@@ -142,8 +61,8 @@ static int parse_int(const struct conf_setting *s, int64_t *field, const char *t
         *field = -1;
         return 0;
     }
-    if (!read_number(text, &n) || n.rest.n || n.millionths || memchr(t.p, '.', t.n) ||
-        !scale(&n, 1, &v))
+    if (!quantity_read(slice_of(text), &n) || n.unit.n || n.millionths || memchr(t.p, '.', t.n) ||
+        !quantity_scale(&n, 1, &v))
         return bad_value(s, text, e, "expected a whole number%s",
                          s->flags & CONF_AUTO ? " or auto" : "");
     return store_in_range(s, field, v, text, e);
@@ -152,10 +71,10 @@ static int parse_int(const struct conf_setting *s, int64_t *field, const char *t
 static int parse_percent(const struct conf_setting *s, int64_t *field, const char *text,
                          struct err *e)
 {
-    struct number n;
+    struct quantity n;
     int64_t v;
-    if (!read_number(text, &n) || n.millionths || (n.rest.n && !slice_eq(n.rest, "%")) ||
-        !scale(&n, 1, &v))
+    if (!quantity_read(slice_of(text), &n) || n.millionths ||
+        (n.unit.n && !slice_eq(n.unit, "%")) || !quantity_scale(&n, 1, &v))
         return bad_value(s, text, e, "expected a percentage such as 70%%");
     return store_in_range(s, field, v, text, e);
 }
@@ -174,9 +93,7 @@ static int bad_unit(const struct conf_setting *s, const char *text, struct err *
 static int parse_with_unit(const struct conf_setting *s, int64_t *out, const char *text,
                            struct err *e)
 {
-    struct number n;
-    int n_units;
-    const struct unit *units = units_of(s->type, &n_units);
+    struct quantity n;
     const struct slice t = slice_trim(slice_of(text));
     if ((s->flags & CONF_AUTO) && slice_ieq(t, "auto")) {
         *out = -1;
@@ -186,20 +103,17 @@ static int parse_with_unit(const struct conf_setting *s, int64_t *out, const cha
         *out = 0;
         return 0;
     }
-    if (!read_number(text, &n))
+    if (!quantity_read(slice_of(text), &n))
         return bad_unit(s, text, e);
     const char *bare = s->unit ? s->unit : s->type == CONF_BYTES ? "B" : NULL;
-    const struct unit *unit = NULL;
-    if (n.rest.n)
-        unit = find_unit(units, n_units, n.rest);
-    else if (bare)
-        unit = find_unit(units, n_units, slice_of(bare));
-    else if (n.whole == 0 && n.millionths == 0)
-        unit = &units[n_units - 1]; /* zero needs no unit */
-    if (!unit)
+    const struct slice name = n.unit.n || !bare ? n.unit : slice_of(bare);
+    /* Zero needs no unit. */
+    const int64_t factor =
+        !name.n && !n.whole && !n.millionths ? 1 : quantity_factor(units_of(s->type), name);
+    if (!factor)
         return bad_unit(s, text, e);
     int64_t v;
-    if (!scale(&n, unit->factor, &v))
+    if (!quantity_scale(&n, factor, &v))
         return bad_value(s, text, e, "the number is too large");
     if (v == 0 && (s->flags & CONF_NEVER)) {
         *out = 0;
@@ -324,8 +238,7 @@ bool conf_field_equal(const struct conf_setting *s, const void *a, const void *b
 
 static void unit_text(const struct conf_setting *s, int64_t v, struct strbuf *b)
 {
-    int n;
-    const struct unit *units = units_of(s->type, &n);
+    const struct quantity_unit *units = units_of(s->type);
     if (v == -1 && (s->flags & CONF_AUTO)) {
         strbuf_adds(b, "auto");
         return;
@@ -334,7 +247,7 @@ static void unit_text(const struct conf_setting *s, int64_t v, struct strbuf *b)
         strbuf_adds(b, s->flags & CONF_NEVER ? "off" : "0");
         return;
     }
-    for (int i = 0; i < n; i++) {
+    for (int i = 0; units[i].name; i++) {
         if (v % units[i].factor == 0) {
             strbuf_addf(b, "%" PRId64 "%s", v / units[i].factor, units[i].name);
             return;

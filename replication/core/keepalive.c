@@ -1,21 +1,21 @@
 #include "keepalive.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "replication/base/attrs.h"
 #include "replication/base/bug.h"
+#include "replication/base/quantity.h"
 
 static const struct {
     const char *name;
-    /* The unit of a bare number, in milliseconds; 0: the setting is not a time. */
-    double unit_ms;
+    /* The unit of a bare number; 0: the setting is not a time. */
+    usec_t unit;
 } settings[KEEPALIVE_NR] = {
-    [KEEPALIVE_IDLE] = {"tcp_keepalives_idle", 1e3},
-    [KEEPALIVE_INTERVAL] = {"tcp_keepalives_interval", 1e3},
+    [KEEPALIVE_IDLE] = {"tcp_keepalives_idle", USEC_PER_SEC},
+    [KEEPALIVE_INTERVAL] = {"tcp_keepalives_interval", USEC_PER_SEC},
     [KEEPALIVE_COUNT] = {"tcp_keepalives_count", 0},
-    [KEEPALIVE_USER_TIMEOUT] = {"tcp_user_timeout", 1},
-    [KEEPALIVE_CHECK] = {"client_connection_check_interval", 1},
+    [KEEPALIVE_USER_TIMEOUT] = {"tcp_user_timeout", USEC_PER_MS},
+    [KEEPALIVE_CHECK] = {"client_connection_check_interval", USEC_PER_MS},
 };
 
 const char *keepalive_name(enum keepalive_setting setting)
@@ -31,37 +31,11 @@ void keepalive_give(struct keepalive *k, enum keepalive_setting setting, int32_t
     k->values[setting] = value;
 }
 
-/* Returns the factor of a unit, or 0 if the setting does not take it. */
-static double unit_factor(enum keepalive_setting setting, const char *unit)
-{
-    static const struct {
-        const char *name;
-        double ms;
-    } units[] = {{"us", 1e-3}, {"ms", 1}, {"s", 1e3}, {"min", 6e4}, {"h", 36e5}, {"d", 864e5}};
-    if (!*unit)
-        return 1;
-    for (size_t i = 0; settings[setting].unit_ms > 0 && i < ARRAY_LEN(units); i++)
-        if (strcmp(unit, units[i].name) == 0)
-            return units[i].ms / settings[setting].unit_ms;
-    return 0;
-}
-
 static void take_value(struct keepalive *k, enum keepalive_setting setting, struct slice value)
 {
-    char text[48], *end;
-    if (value.n == 0 || !slice_copy(text, sizeof(text), value))
-        return;
-    /* PostgreSQL reads integers in octal and hexadecimal too. */
-    double number = (double)strtoll(text, &end, 0);
-    if (*end == '.' || *end == 'e' || *end == 'E')
-        number = strtod(text, &end);
-    if (end == text)
-        return;
-    end += strspn(end, " \t");
-    end[strcspn(end, " \t")] = '\0';
-    const double factor = unit_factor(setting, end), rounded = number * factor + 0.5;
-    if (factor > 0 && rounded >= 0 && rounded <= INT32_MAX)
-        keepalive_give(k, setting, (int32_t)rounded);
+    const int32_t number = quantity_server_setting(value, settings[setting].unit);
+    if (number >= 0)
+        keepalive_give(k, setting, number);
 }
 
 /* PostgreSQL accepts each prefix of true and yes. */

@@ -94,23 +94,9 @@ static void the_query_names_every_writable_setting(void **state)
                          i <= SETTINGS_LAST_WRITABLE);
 }
 
-static void durations(void **state)
-{
-    (void)state;
-    usec_t d;
-    assert_true(settings_duration(slice_of("2s"), &d) && d == 2 * USEC_PER_SEC);
-    assert_true(settings_duration(slice_of("500"), &d) && d == 500 * USEC_PER_MS);
-    assert_true(settings_duration(slice_of("1 min"), &d) && d == 60 * USEC_PER_SEC);
-    assert_true(settings_duration(slice_of("0"), &d) && d == 0);
-    static const char *const bad[] = {"", "s", "-1s", "1x", "1.5s", "99999999999s", "1s "};
-    for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++)
-        assert_false(settings_duration(slice_of(bad[i]), &d));
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(ours), cmocka_unit_test(outcomes),
-                                       cmocka_unit_test(the_query_names_every_writable_setting),
-                                       cmocka_unit_test(durations)};
+                                       cmocka_unit_test(the_query_names_every_writable_setting)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

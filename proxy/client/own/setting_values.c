@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "replication/base/bug.h"
+#include "replication/base/quantity.h"
 #include "proxy/pool/pool.h"
 #include "proxy/pool/server.h"
 #include "proxy/wire/errresp.h"
@@ -37,7 +38,7 @@ static const char *parse(enum settings_name name, const char *value, struct own_
                    : "tanist.consistency takes eventual, session, acknowledged, bounded, global or "
                      "primary";
     case SETTINGS_MAX_LAG:
-        own->has_max_lag = settings_duration(slice_of(value), &own->max_lag);
+        own->has_max_lag = quantity_duration(slice_of(value), USEC_PER_MS, &own->max_lag);
         return own->has_max_lag ? NULL : "tanist.max_lag takes a time such as 500ms or 2s";
     case SETTINGS_ROUTE:
         for (size_t i = 0; i < ARRAY_LEN(routes); i++)

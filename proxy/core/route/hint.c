@@ -1,6 +1,7 @@
 #include "hint.h"
 
 #include "proxy/core/session/settings.h"
+#include "replication/base/quantity.h"
 
 static bool parts(char c)
 {
@@ -48,8 +49,8 @@ struct hint hint_parse(struct slice text)
             h.node = value;
         else if (value_of(word, "consistency", &value) && consistency_parse(value, &h.level))
             continue;
-        else if (!value_of(word, "max_lag", &value) || !settings_duration(value, &h.max_lag) ||
-                 h.max_lag == 0)
+        else if (!value_of(word, "max_lag", &value) ||
+                 !quantity_duration(value, USEC_PER_MS, &h.max_lag) || h.max_lag == 0)
             h.unknown = word;
     }
 }

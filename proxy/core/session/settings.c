@@ -110,31 +110,3 @@ bool settings_parse(struct slice sql, enum lex_syntax syntax, struct settings_co
         t = lex_next(&lx);
     return t.kind == LEX_END;
 }
-
-bool settings_duration(struct slice text, usec_t *out)
-{
-    static const struct {
-        const char *name;
-        usec_t factor;
-    } units[] = {{"", USEC_PER_MS},          {"us", 1},
-                 {"ms", USEC_PER_MS},        {"s", USEC_PER_SEC},
-                 {"min", 60 * USEC_PER_SEC}, {"h", 3600 * USEC_PER_SEC}};
-    size_t i = 0;
-    int64_t n = 0;
-    for (; i < text.n && text.p[i] >= '0' && text.p[i] <= '9'; i++) {
-        if (i == 9) /* far beyond any lag, and no unit can overflow it */
-            return false;
-        n = n * 10 + (text.p[i] - '0');
-    }
-    if (i == 0)
-        return false;
-    while (i < text.n && text.p[i] == ' ')
-        i++;
-    const struct slice unit = {text.p + i, text.n - i};
-    for (size_t u = 0; u < ARRAY_LEN(units); u++)
-        if (slice_ieq(unit, units[u].name)) {
-            *out = n * units[u].factor;
-            return true;
-        }
-    return false;
-}

@@ -80,7 +80,4 @@ enum settings_outcome { SETTINGS_UNCHANGED = 1, SETTINGS_WAS_SET, SETTINGS_WAS_R
 /* Decides what the transaction did to the session's value. */
 enum settings_outcome settings_outcome(const struct settings_change *change);
 
-/* "2s", "500ms", "1min"; a bare number is milliseconds. */
-bool settings_duration(struct slice text, usec_t *out);
-
 #endif
