@@ -8,6 +8,7 @@
 #include "replication/base/guarded_open.h"
 #include "replication/base/map.h"
 #include "replication/base/str.h"
+#include "replication/base/text_file.h"
 
 enum { FILE_BYTES_MAX = 16 * 1024 * 1024 };
 
@@ -17,7 +18,7 @@ struct auth_file {
     size_t n;
     const char *first_secret;
     struct map *users; /* to the place of the secret in the text */
-    char text[];
+    char *text;
 };
 
 void auth_file_free(struct auth_file *f)
@@ -25,6 +26,7 @@ void auth_file_free(struct auth_file *f)
     if (!f)
         return;
     explicit_bzero(f->text, f->n);
+    free(f->text);
     map_free(&f->users);
     free(f);
 }
@@ -43,21 +45,24 @@ const char *auth_file_first_secret(const struct auth_file *f)
 static struct auth_file *read_text(const char *path, struct conf_diags *diags)
 {
     FILE *in = guarded_fopen(path);
-    struct stat st = {0};
-    struct auth_file *f = NULL;
-    /* A buffer of stdio would be freed without being wiped. */
-    if (in)
-        (void)setvbuf(in, NULL, _IONBF, 0);
-    if (!in || fstat(fileno(in), &st) != 0)
-        conf_diag_add(diags, false, section, setting, "cannot read \"%.150s\": %s", path,
-                      strerror(errno));
-    else if (st.st_size > FILE_BYTES_MAX)
+    struct stat st = {};
+    size_t n = 0;
+    char *text = in && fstat(fileno(in), &st) == 0 ? text_file_read(in, FILE_BYTES_MAX, &n) : NULL;
+    const char *fault = text ? text_file_fault((struct slice){text, n}) : strerror(errno);
+    struct auth_file *f = text && !fault ? calloc(1, sizeof(*f)) : NULL;
+    if (f) {
+        f->text = text;
+        f->n = n;
+    } else if (!text && errno == EFBIG) {
         conf_diag_add(diags, false, section, setting, "\"%.150s\" is larger than %d MB", path,
                       FILE_BYTES_MAX >> 20);
-    else if (!(f = calloc(1, sizeof(*f) + (size_t)st.st_size + 1)))
-        conf_diag_add(diags, false, section, setting, "out of memory");
-    else
-        f->n = fread(f->text, 1, (size_t)st.st_size, in);
+    } else {
+        conf_diag_add(diags, false, section, setting, "cannot read \"%.150s\": %s", path,
+                      fault ? fault : "out of memory");
+        if (text)
+            explicit_bzero(text, n);
+        free(text);
+    }
     if (f && (st.st_mode & S_IROTH))
         conf_diag_add(diags, true, section, setting,
                       "\"%.150s\" is readable by all users: run chmod o-r", path);
@@ -107,9 +112,7 @@ static bool take_line(struct auth_file *f, char *line, int number, const char *p
 struct auth_file *auth_file_load(const char *path, struct conf_diags *diags)
 {
     struct auth_file *f = read_text(path, diags);
-    char *p = f ? f->text : NULL;
-    if (f && strncmp(p, "\xef\xbb\xbf", 3) == 0)
-        p += 3;
+    char *p = f ? f->text + text_file_mark((struct slice){f->text, f->n}) : NULL;
     for (int number = 1; p && *p; number++) {
         char *end = p + strcspn(p, "\r\n");
         char *next = *end ? end + 1 + (end[0] == '\r' && end[1] == '\n') : end;

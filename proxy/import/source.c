@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "replication/base/str.h"
+#include "replication/base/text_file.h"
 
 bool source_exists(const char *path)
 {
@@ -33,34 +34,6 @@ void source_path(const struct source_line *at, const char *name, char out[SOURCE
     }
 }
 
-/* Of n bytes; 0 if it is text in UTF-8 or something like it. */
-static int check_text(const char *text, size_t n, const char *path, struct err *e)
-{
-    if (n == SOURCE_BYTES_MAX)
-        return err_set(e, ERR_LIMIT, "%.150s is larger than %d MB", path, SOURCE_BYTES_MAX >> 20);
-    if (n >= 2 && (memcmp(text, "\xff\xfe", 2) == 0 || memcmp(text, "\xfe\xff", 2) == 0))
-        return err_set(e, ERR_INVALID, "%.150s is in UTF-16: save it as UTF-8", path);
-    return memchr(text, '\0', n) ? err_set(e, ERR_INVALID, "%.150s is not a text file", path) : 0;
-}
-
-/* All that there is, up to SOURCE_BYTES_MAX, with a NUL behind it. NULL without memory. */
-static char *read_all(FILE *in, size_t *n)
-{
-    size_t cap = 64 * 1024;
-    char *text = malloc(cap + 1);
-    *n = 0;
-    while (text && (*n += fread(text + *n, 1, cap - *n, in)) == cap && cap < SOURCE_BYTES_MAX) {
-        cap *= 2;
-        char *more = realloc(text, cap + 1);
-        if (!more)
-            free(text);
-        text = more;
-    }
-    if (text)
-        text[*n] = '\0';
-    return text;
-}
-
 /* The whole file with a NUL behind it. */
 static char *read_text(const char *path, struct err *e)
 {
@@ -70,13 +43,14 @@ static char *read_text(const char *path, struct err *e)
         err_set(e, ERR_NOTFOUND, "cannot read %.150s: %s", path, strerror(errno));
         return NULL;
     }
-    char *text = read_all(in, &n);
-    if (!text)
-        err_set(e, ERR_NOMEM, "out of memory");
-    else if (ferror(in))
+    char *text = text_file_read(in, SOURCE_BYTES_MAX, &n);
+    const char *fault = text ? text_file_fault((struct slice){text, n}) : NULL;
+    if (!text && errno == EFBIG)
+        err_set(e, ERR_LIMIT, "%.150s is larger than %d MB", path, SOURCE_BYTES_MAX >> 20);
+    else if (!text)
         err_set(e, ERR_IO, "cannot read %.150s: %s", path, strerror(errno));
-    else
-        (void)check_text(text, n, path, e);
+    else if (fault)
+        err_set(e, ERR_INVALID, "%.150s: %s", path, fault);
     if (in != stdin)
         (void)fclose(in);
     if (e->code) {
@@ -165,7 +139,7 @@ static int read_file(struct source *s, const char *path, int depth, struct err *
     s->files[own] = strdup(path);
     if (!s->files[own])
         return err_set(e, ERR_NOMEM, "out of memory");
-    char *p = strncmp(text, "\xef\xbb\xbf", 3) == 0 ? text + 3 : text;
+    char *p = text + text_file_mark(slice_of(text));
     for (int line = 1; *p && !e->code; line++) {
         char *end = p + strcspn(p, "\r\n");
         char *next = *end ? end + 1 + (end[0] == '\r' && end[1] == '\n') : end;

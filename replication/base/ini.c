@@ -12,6 +12,7 @@
 #include "guarded_open.h"
 #include "ini_private.h"
 #include "str.h"
+#include "text_file.h"
 
 enum { INI_PATH_MAX = 1024 };
 
@@ -200,22 +201,19 @@ static bool next_line(struct ini_source *s, char *out)
     const char *line = s->p, *stop = line;
     while (stop < s->end && *stop != '\n' && *stop != '\r')
         stop++;
-    size_t n = (size_t)(stop - line);
+    const size_t n = (size_t)(stop - line);
     s->p = stop + (stop < s->end);
     if (s->p < s->end && stop[0] == '\r' && stop[1] == '\n')
         s->p++;
     s->line++;
-    if (s->line == 1 && n >= 3 && memcmp(line, "\xef\xbb\xbf", 3) == 0) {
-        line += 3;
-        n -= 3;
-    }
-    const char *nul = n ? memchr(line, '\0', n) : NULL;
+    const char *fault = text_file_fault((struct slice){line, n});
     out[0] = '\0';
-    if (n > INI_LINE_BYTES_MAX) {
+    if (fault) {
+        ini_report(s, (int)strlen(line) + 1, "%s", fault);
+        s->p = s->end;
+    } else if (n > INI_LINE_BYTES_MAX) {
         ini_report(s, INI_LINE_BYTES_MAX + 1, "the line is longer than %d bytes",
                    INI_LINE_BYTES_MAX);
-    } else if (nul) {
-        ini_report(s, (int)(nul - line) + 1, "a zero byte is not allowed");
     } else {
         memcpy(out, line, n);
         out[n] = '\0';
@@ -224,9 +222,10 @@ static bool next_line(struct ini_source *s, char *out)
     return true;
 }
 
-static void read_lines(struct ini_source *s)
+static void read_text(struct ini_source *s)
 {
     char line[INI_LINE_BYTES_MAX + 1];
+    s->p += text_file_mark((struct slice){s->p, (size_t)(s->end - s->p)});
     while (next_line(s, line)) {
         size_t i = 0;
         while (str_is_space(line[i]))
@@ -243,22 +242,6 @@ static void read_lines(struct ini_source *s)
     explicit_bzero(line, sizeof(line));
 }
 
-/* Text of two bytes a character: a byte-order mark, or a zero beside the first character. */
-static bool is_utf16(const char *p, size_t n)
-{
-    return n >= 2 && (memcmp(p, "\xff\xfe", 2) == 0 || memcmp(p, "\xfe\xff", 2) == 0 ||
-                      (p[0] == '\0') != (p[1] == '\0'));
-}
-
-static void read_text(struct ini_source *s)
-{
-    if (is_utf16(s->p, (size_t)(s->end - s->p))) {
-        ini_report(s, 0, "the file is in UTF-16: save it as UTF-8");
-        return;
-    }
-    read_lines(s);
-}
-
 void ini_read_string(const char *name, const char *text, size_t n, const struct ini_sink *sink)
 {
     struct ini_source s = {.sink = sink, .file = name, .p = text, .end = text + n};
@@ -271,22 +254,10 @@ static char *slurp(const char *path, size_t *n)
     FILE *f = guarded_fopen(path);
     if (!f)
         return NULL;
-    char *text = malloc(INI_FILE_BYTES_MAX + 1);
-    int errnum = text ? 0 : ENOMEM;
-    if (text) {
-        errno = EIO; /* fread need not say more */
-        *n = fread(text, 1, INI_FILE_BYTES_MAX + 1, f);
-        if (ferror(f))
-            errnum = errno;
-        else if (*n > INI_FILE_BYTES_MAX)
-            errnum = EFBIG;
-    }
-    fclose(f);
-    if (errnum) {
-        free(text);
-        errno = errnum;
-        return NULL;
-    }
+    char *text = text_file_read(f, INI_FILE_BYTES_MAX, n);
+    const int errnum = errno;
+    (void)fclose(f);
+    errno = errnum;
     return text;
 }
 

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "guarded_open.h"
+#include "text_file.h"
 
 enum { COPY_BYTES_MAX = 1024 * 1024 };
 
@@ -36,7 +37,8 @@ static int read_first_line(int fd, const char *path, char *out, size_t cap, stru
     if (n == cap)
         return err_set(e, ERR_LIMIT, "the first line of \"%.150s\" has more than %zu bytes", path,
                        cap - 1);
-    if (memchr(out, '\0', n) || (n >= 3 && memcmp(out, "\xef\xbb\xbf", 3) == 0))
+    const struct slice line = {out, n};
+    if (text_file_fault(line) || text_file_mark(line))
         return err_set(e, ERR_INVALID, "save \"%.150s\" as UTF-8 without a byte-order mark", path);
     explicit_bzero(out + n, cap - n);
     return 0;

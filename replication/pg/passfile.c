@@ -10,6 +10,7 @@
 #include "replication/base/guarded_open.h"
 #include "replication/base/secret_file.h"
 #include "replication/base/str.h"
+#include "replication/base/text_file.h"
 
 enum { PASSFILE_BYTES_MAX = 65536 };
 
@@ -38,10 +39,10 @@ static bool is_blank(const char *line, size_t n)
 static const char *text_problem(const char *text, size_t n, int *line)
 {
     *line = 0;
-    if (n >= 2 && (memcmp(text, "\xff\xfe", 2) == 0 || memcmp(text, "\xfe\xff", 2) == 0 ||
-                   memchr(text, '\0', n)))
-        return "the file is in UTF-16: save it as UTF-8";
-    if (n >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0)
+    const struct slice whole = {text, n};
+    if (text_file_fault(whole))
+        return text_file_fault(whole);
+    if (text_file_mark(whole))
         return "the file begins with a byte-order mark, so its first line is not found: save it as "
                "UTF-8 without that mark";
     for (const char *p = text, *end = text + n; p < end;) {

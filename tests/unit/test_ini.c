@@ -141,9 +141,12 @@ static void lines(void **state)
     };
     for (size_t i = 0; i < ARRAY_LEN(t); i++)
         check(t[i].in, strlen(t[i].in), t[i].out);
-    check("b\0=\0c\0\n\0", 8, "0:0! the file is in UTF-16: save it as UTF-8\n");
-    check("\xfe\xff\0b\0=\0c", 8, "0:0! the file is in UTF-16: save it as UTF-8\n");
-    check("b=c\0d\ne=f\n", 10, "1:4! a zero byte is not allowed\n2:1:3 e=<f>\n");
+    check("b\0=\0c\0\n\0", 8,
+          "1:2! the file has a zero byte, like one in UTF-16: save it as UTF-8\n");
+    check("\xfe\xff\0b\0=\0c", 8,
+          "1:3! the file has a zero byte, like one in UTF-16: save it as UTF-8\n");
+    check("b=c\0d\ne=f\n", 10,
+          "1:4! the file has a zero byte, like one in UTF-16: save it as UTF-8\n");
 }
 
 /* Nothing is ever cut: at the bound all is there, one byte more is an error at its place. */

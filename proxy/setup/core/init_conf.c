@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "replication/base/bug.h"
+#include "replication/base/text_file.h"
 #include "init_files.h"
 #include "init_settings.h"
 #include "init_sites.h"
@@ -31,13 +32,12 @@ static struct slice take_word(const char **p, const char *before)
 
 static bool next_line(struct conf_line *l)
 {
-    static const char byte_order_mark[] = "\xef\xbb\xbf";
     const char *p = l->rest;
     if (!*p)
         return false;
     l->text = (struct slice){p, strcspn(p, "\n")};
     l->rest = p + l->text.n + (p[l->text.n] == '\n');
-    p += slice_starts(l->text, byte_order_mark) ? strlen(byte_order_mark) : 0;
+    p += text_file_mark(l->text);
     p += strspn(p, " \t");
     l->is_header = *p == '[';
     l->key = l->word = slice_of("");
