@@ -1,5 +1,6 @@
 #include "cli.h"
 
+#include <getopt.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -55,7 +56,7 @@ enum option_id : uint64_t {
     OPT_LOOK = OPT_DAEMON | OPT_FORMAT | OPT_WIDE | OPT_WATCH,
 };
 
-struct option {
+struct cli_option {
     const char *name;
     char letter;     /* 0: none */
     const char *arg; /* NULL: a switch; in []: may be left out, and follows a = */
@@ -67,7 +68,7 @@ struct option {
 
 #define AT(member) offsetof(struct cli, member)
 
-static const struct option options[] = {
+static const struct cli_option options[] = {
     {"config", 'c', "FILE", OPT_CONFIG, AT(src.file),
      "configuration file; default $TANIST_CONF, else " SYSTEM_CONF_FILE},
     {"set", 's', "SECTION.NAME=VALUE", OPT_SET, 0,
@@ -269,12 +270,12 @@ static const struct command commands[] = {
 /* ---- Help --------------------------------------------------------------------------------------------------------- */
 
 /* The next word is its value. */
-static bool takes_argument(const struct option *o)
+static bool takes_argument(const struct cli_option *o)
 {
     return o->arg && *o->arg != '[';
 }
 
-static void print_option(const struct option *o, FILE *out)
+static void print_option(const struct cli_option *o, FILE *out)
 {
     char text[64];
     const char *between = !o->arg ? "" : takes_argument(o) ? " " : "[=";
@@ -380,19 +381,6 @@ static int cli_version(const struct cli *cli)
 
 /* ---- Parsing ------------------------------------------------------------------------------------------------------ */
 
-static const struct option *find_option(const char *arg, size_t n)
-{
-    for (size_t i = 0; i < ARRAY_LEN(options); i++) {
-        bool by_letter = n == 2 && arg[0] == '-' && arg[1] == options[i].letter;
-        bool by_name = n > 2 && arg[0] == '-' && arg[1] == '-' &&
-                       strlen(options[i].name) == n - 2 &&
-                       strncmp(options[i].name, arg + 2, n - 2) == 0;
-        if (by_letter || by_name)
-            return &options[i];
-    }
-    return NULL;
-}
-
 static bool set_format(struct cli *cli, const char *value)
 {
     static const char *const names[] = {"table", "json", "tsv"};
@@ -428,7 +416,7 @@ static bool add_set(struct cli *cli, const char *value)
     return true;
 }
 
-static bool apply_option(struct cli *cli, const struct option *o, const char *value)
+static bool apply_option(struct cli *cli, const struct cli_option *o, const char *value)
 {
     void *member = (char *)cli + o->member;
     switch ((uint64_t)o->id) {
@@ -453,46 +441,87 @@ static bool apply_option(struct cli *cli, const struct option *o, const char *va
     }
 }
 
-/* The option at argv[*i]; moves *i over its value. */
-static bool parse_option(struct cli *cli, const struct command *c, char **argv, int *i)
+/* The options of a command, in the two forms of getopt_long(). */
+struct getopt_tables {
+    char letters[64 + 2 * ARRAY_LEN(options)];
+    struct option names[ARRAY_LEN(options) + 1];
+};
+
+/* What getopt_long() returns for an option. */
+static int code_of(const struct cli_option *o)
 {
-    const char *arg = argv[*i];
-    const char *equals = arg[1] == '-' ? strchr(arg, '=') : NULL;
-    const struct option *o = find_option(arg, equals ? (size_t)(equals - arg) : strlen(arg));
-    if (!o || !(c->options & o->id)) {
-        fprintf(stderr, "tanist: %s has no option \"%s\"; `tanist help %s` lists them\n", c->words,
-                arg, c->words);
-        return false;
-    }
-    if (!o->arg && equals) {
-        fprintf(stderr, "tanist: --%s takes no value\n", o->name);
-        return false;
-    }
-    const char *value = equals ? equals + 1 : takes_argument(o) ? argv[*i + 1] : NULL;
-    if (takes_argument(o) && !value) {
-        fprintf(stderr, "tanist: --%s needs %s\n", o->name, o->arg);
-        return false;
-    }
-    *i += takes_argument(o) && !equals;
-    return apply_option(cli, o, value);
+    return o->letter ? o->letter : UINT8_MAX + 1 + (int)(o - options);
 }
 
-static bool parse_arguments(struct cli *cli, const struct command *c, char **argv)
+static void fill_getopt_tables(const struct command *c, struct getopt_tables *t)
 {
-    bool only_args = false;
-    for (int i = 0; argv[i]; i++) {
-        if (!only_args && strcmp(argv[i], "--") == 0) {
-            only_args = true;
-        } else if (!only_args && argv[i][0] == '-' && argv[i][1] && !str_is_digit(argv[i][1])) {
-            if (!parse_option(cli, c, argv, &i))
-                return false;
-        } else if (cli->n_args == c->max_args) {
-            fprintf(stderr, "tanist: %s does not take \"%s\"\n", c->words, argv[i]);
-            return false;
-        } else {
-            cli->args[cli->n_args++] = argv[i];
-        }
+    struct strbuf letters;
+    struct option *name = t->names;
+    strbuf_init(&letters, t->letters, sizeof t->letters);
+    /* Arguments come in their order. Each digit is a letter, because -1 is an argument. */
+    strbuf_adds(&letters, "-:0::1::2::3::4::5::6::7::8::9::");
+    for (const struct cli_option *o = options; o < options + ARRAY_LEN(options); o++) {
+        if (!(c->options & o->id))
+            continue;
+        const int value = !o->arg             ? no_argument
+                          : takes_argument(o) ? required_argument
+                                              : optional_argument;
+        *name++ = (struct option){.name = o->name, .has_arg = value, .val = code_of(o)};
+        if (o->letter)
+            strbuf_addf(&letters, "%c%s", o->letter, o->arg ? ":" : "");
     }
+}
+
+/* Returns the command's option with that code, or NULL. An abbreviation is none, or --a could accept a loss of data. */
+static const struct cli_option *find_option(const struct command *c, int code, const char *word)
+{
+    for (const struct cli_option *o = options; o < options + ARRAY_LEN(options); o++)
+        if ((c->options & o->id) && code_of(o) == code &&
+            (word[1] != '-' || slice_starts(slice_of(word + 2), o->name)))
+            return o;
+    return NULL;
+}
+
+/* Takes what getopt_long() has returned for a word of the command line. */
+static bool take_option(struct cli *cli, const struct command *c, int code, const char *word)
+{
+    const struct cli_option *o = find_option(c, code == '?' || code == ':' ? optopt : code, word);
+    if (!o)
+        fprintf(stderr, "tanist: %s has no option \"%s\"; `tanist help %s` lists them\n", c->words,
+                word, c->words);
+    else if (code == ':')
+        fprintf(stderr, "tanist: --%s needs %s\n", o->name, o->arg);
+    else if (code == '?')
+        fprintf(stderr, "tanist: --%s takes no value\n", o->name);
+    else
+        return apply_option(cli, o, o->arg ? optarg : NULL);
+    return false;
+}
+
+static bool take_argument(struct cli *cli, const struct command *c, const char *word)
+{
+    if (cli->n_args == c->max_args) {
+        fprintf(stderr, "tanist: %s does not take \"%s\"\n", c->words, word);
+        return false;
+    }
+    cli->args[cli->n_args++] = word;
+    return true;
+}
+
+/* argv[0] is the last word of the command. */
+static bool parse_arguments(struct cli *cli, const struct command *c, int argc, char **argv)
+{
+    struct getopt_tables t = {};
+    fill_getopt_tables(c, &t);
+    for (int code, at = optind; (code = getopt_long(argc, argv, t.letters, t.names, NULL)) != -1;
+         at = optind) {
+        const bool is_argument = code == 1 || (code >= '0' && code <= '9');
+        if (!(is_argument ? take_argument(cli, c, argv[at]) : take_option(cli, c, code, argv[at])))
+            return false;
+    }
+    for (int i = optind; i < argc; i++)
+        if (!take_argument(cli, c, argv[i]))
+            return false;
     if (cli->n_args < c->min_args) {
         fprintf(stderr, "tanist: %s needs %s\n", c->words, c->args);
         return false;
@@ -548,7 +577,7 @@ int cli_main(int argc, char **argv)
         print_command(c, stdout);
         return CLI_OK;
     }
-    if (!parse_arguments(&cli, c, argv + 1 + n_words))
+    if (!parse_arguments(&cli, c, argc - n_words, argv + n_words))
         return CLI_USAGE;
     default_file(&cli, c);
     cli.style = cli_screen_style(cli.wide);

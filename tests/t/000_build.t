@@ -49,6 +49,22 @@ like($err, qr/^\Q$file\E:4:\d+: .*nonsense/m, 'an unknown section in the same ru
 is($rc, 1, 'check: no such file');
 like($err, qr/none\.conf/, 'and it is named');
 
+for (
+    [ ["-c$dir/none.conf"],                qr/cannot read "\Q$dir\E\/none\.conf"/ ],
+    [ ["--config=$dir/none.conf"],         qr/cannot read "\Q$dir\E\/none\.conf"/ ],
+    [ ['-c'],                              qr/--config needs FILE/ ],
+    [ ['--live=yes'],                      qr/--live takes no value/ ],
+    [ ['--liv'],                           qr/has no option "--liv"/ ],
+    [ ['--yes'],                           qr/has no option "--yes"/ ],
+    [ ['-x'],                              qr/has no option "-x"/ ],
+    [ [ '-12', '--live', '-1.5' ],         qr/does not take "-1/ ],
+    [ [ '--', '--live', '--live' ],        qr/does not take "--live"/ ],
+) {
+    my ($words, $message) = @$_;
+    ($rc, $out, $err) = Tanist::run_cli('check', @$words);
+    like("$rc $err", qr/^1 .*$message/s, "check @$words" =~ s/\Q$dir\E//r);
+}
+
 system('cp', '-r', map({"$top/contrib/hooks/$_"} qw(node node.d rejoin)), $dir);
 ok(-f "$dir/$_", "a plain copy from contrib/hooks has $_") for qw(node node.d/base.sh rejoin);
 
