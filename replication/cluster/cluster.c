@@ -195,15 +195,19 @@ static void watch_promotions(struct cluster *c)
     promotion_order_watch(&c->view, facts);
 }
 
-static void cluster_decide(struct cluster *c)
+/* Learns who may decide, and by which rules. A jump of the clock comes first, because it voids what
+ * etcd and the nodes have said. */
+static void update_authority(struct cluster *c)
 {
-    c->ticks.dirty = false;
-    if (c->close.pending || c->member_status.parting)
-        return;
     watch_tilt(c);
     cluster_link_tick(c);
     cluster_coord_tick(c);
     cluster_synchronous_update(c);
+}
+
+/* Judges the nodes. The view's refresh comes last, because it derives who may serve reads from these verdicts. */
+static void update_view(struct cluster *c)
+{
     cluster_discover(c);
     cluster_outliers(c);
     cluster_election_tick(c);
@@ -212,6 +216,12 @@ static void cluster_decide(struct cluster *c)
     watch_promotions(c);
     cluster_collations_update(c, c->topo.writer);
     view_refresh(&c->view, cluster_hold_measured_primary(c), &c->policy.lag, clock_now(c->clock));
+}
+
+/* Publishes the primary that a running failover, another member or this leader's decision names. A
+ * leader repairs nodes only once its decision is recorded. */
+static void settle_primary(struct cluster *c)
+{
     if (failover_running(&c->failover)) {
         cluster_node_repair_tick(c, true);
         cluster_failover_tick(c);
@@ -227,6 +237,11 @@ static void cluster_decide(struct cluster *c)
         const bool recorded = decide_steady(c);
         cluster_node_repair_tick(c, recorded);
     }
+}
+
+/* Takes the next step of all work that lasts for several decisions. */
+static void advance_operations(struct cluster *c)
+{
     cluster_prepare_tick(c);
     cluster_readers_tick(c);
     cluster_restore_tick(c);
@@ -234,6 +249,12 @@ static void cluster_decide(struct cluster *c)
     cluster_site_start_tick(c);
     cluster_takeover_tick(c);
     cluster_resume_tick(c);
+}
+
+/* Tells the other members and the nodes. Commands get their answers last, so that an operator who
+ * then asks for the status sees the result. */
+static void report_outcome(struct cluster *c)
+{
     cluster_election_announce(c);
     cluster_lease_tick(c);
     set_beats(c);
@@ -241,6 +262,20 @@ static void cluster_decide(struct cluster *c)
     cluster_changes_tick(c);
     cluster_rebuild_answer(c, NULL);
     cluster_answer_waits(c, NULL);
+}
+
+/* Each stage reads what the earlier ones have written. Operations follow the primary's choice, so
+ * that a failover which is due starts before a planned switchover can. */
+static void cluster_decide(struct cluster *c)
+{
+    c->ticks.dirty = false;
+    if (c->close.pending || c->member_status.parting)
+        return;
+    update_authority(c);
+    update_view(c);
+    settle_primary(c);
+    advance_operations(c);
+    report_outcome(c);
 }
 
 static void on_soon(uv_timer_t *t)

@@ -15,7 +15,10 @@
  * - PROMOTING: waits for the leases of other tanists, and ends when a probe sees the new timeline.
  *   Until it begins, ABORTING can return to the old primary.
  * - ANNOUNCING: publish the new primary; waiting clients continue.
- * - REPOINTING: the other replicas follow it. */
+ * - REPOINTING: the other replicas follow it.
+ *
+ * The effects also name the actions that the cluster orders outside of a run. The machine never
+ * emits FX_DEMOTE, FX_SET_SYNC, FX_REJOIN, FX_WITNESS, FX_SLOTS, or those from FX_STATEMENT on. */
 #ifndef TANIST_CORE_FAILOVER_H
 #define TANIST_CORE_FAILOVER_H
 
@@ -237,8 +240,8 @@ struct failover {
     uint64_t stopped;        /* receivers that were told to stop */
     uint64_t revoked;        /* ... and durably have */
     usec_t revoked_at[TOPO_NODES_MAX];
-    /* What FX_JOURNAL writes. The manager has no other copy: it passes &f->memory to decide(), decide_topology() and
-     * decide_remember(), and journals it before it publishes a new epoch. */
+    /* What FX_JOURNAL writes. It is a copy of the cluster's record, which the cluster makes when a run
+     * starts and takes back after each step (cluster_failover.c). Between runs it is stale. */
     struct decide_memory memory;
     struct candidate_list candidates; /* of the last CHOOSING, with reasons */
     int n_moves;
