@@ -41,12 +41,26 @@ static uint8_t *answer_end(struct writer *w, enum answer_form form, size_t *n)
     return w->p;
 }
 
+/* A column of numbers or booleans may also have words. */
+static enum table_kind kind_of_column(const struct table *t, int col)
+{
+    for (int row = 0; row < table_n_rows(t); row++)
+        if (table_kind(t, row, col) == TABLE_NUMBER || table_kind(t, row, col) == TABLE_BOOL)
+            return table_kind(t, row, col);
+    return TABLE_TEXT;
+}
+
+/* Programs rely on the type text. So the command line finds a column's kind in the attribute number,
+ * which means nothing to a driver in a column of no table. */
 static void answer_columns(struct writer *w, const struct table *t)
 {
     const char *names[TABLE_COLS_MAX];
-    for (int col = 0; col < table_n_cols(t); col++)
+    uint16_t kinds[TABLE_COLS_MAX];
+    for (int col = 0; col < table_n_cols(t); col++) {
         names[col] = table_column(t, col);
-    encode_row_description(w, names, (size_t)table_n_cols(t));
+        kinds[col] = (uint16_t)kind_of_column(t, col);
+    }
+    encode_numbered_row_description(w, names, kinds, (size_t)table_n_cols(t));
 }
 
 static void answer_rows(struct writer *w, const struct table *t)

@@ -43,7 +43,7 @@ void cli_activity_print(const struct table *t, const struct cli_style *style, FI
     struct table *shown = table_new(columns, (int)ARRAY_LEN(columns));
     for (int row = 0; shown && row < table_n_rows(t); row++) {
         for (size_t col = 0; col < ARRAY_LEN(columns) - 1; col++)
-            table_cell(shown, table_value(t, row, columns[col]));
+            table_copy_value(shown, t, row, columns[col]);
         details_cell(shown, t, row);
     }
     if (!shown || table_truncated(shown))

@@ -22,6 +22,7 @@
 #include "replication/core/control_session.h"
 #include "replication/base/table.h"
 #include "replication/base/login_error.h"
+#include "cli_kinds.h"
 
 enum { HINT_MAX = 1024, CANCEL_TIMEOUT_S = 10 };
 
@@ -326,12 +327,18 @@ static struct table *cli_conn_table(const PGresult *r)
 {
     const char *names[TABLE_COLS_MAX];
     int cols = PQnfields(r) < TABLE_COLS_MAX ? PQnfields(r) : TABLE_COLS_MAX;
-    for (int col = 0; col < cols; col++)
+    enum table_kind kinds[TABLE_COLS_MAX];
+    for (int col = 0; col < cols; col++) {
         names[col] = PQfname(r, col);
+        kinds[col] =
+            PQftable(r, col) ? TABLE_TEXT : cli_kinds_column(names[col], PQftablecol(r, col));
+    }
     struct table *t = table_new(names, cols);
     for (int row = 0; t && row < PQntuples(r); row++)
-        for (int col = 0; col < cols; col++)
-            table_cell(t, PQgetisnull(r, row, col) ? NULL : PQgetvalue(r, row, col));
+        for (int col = 0; col < cols; col++) {
+            const char *text = PQgetisnull(r, row, col) ? NULL : PQgetvalue(r, row, col);
+            table_cell_as(t, text, cli_kinds_cell(kinds[col], text));
+        }
     return t;
 }
 

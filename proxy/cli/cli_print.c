@@ -1,10 +1,13 @@
 #include "cli_print.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "replication/base/attrs.h"
+#include "replication/base/bug.h"
 #include "replication/base/str.h"
-#include "replication/base/table.h"
+#include "proxy/admin/table_json.h"
+#include "cli_kinds.h"
 #include "cli_text.h"
 
 /* Which columns of a table are shown. */
@@ -26,24 +29,6 @@ static struct selection select_columns(const struct table *t, const char *const 
             if (strcmp(table_column(t, col), *columns) == 0)
                 s.cols[s.n++] = col;
     return s;
-}
-
-/* Columns that hold t or f. */
-static bool name_is_bool(const char *name)
-{
-    static const char *const names[] = {
-        "readable",      "eligible",       "streaming",     "replay_paused", "failover_possible",
-        "failover_safe", "promotable",     "here",          "decides",       "may_decide",
-        "may_write",     "can_write",      "can_take_over", "ready",         "accepts_logins",
-        "healthy",       "quorum_yielded", "repairs"};
-    return slice_eq_any(slice_of(name), names, ARRAY_LEN(names));
-}
-
-static const char *bool_text(const char *column, const char *text, const char *yes, const char *no)
-{
-    if (!text || !name_is_bool(column))
-        return text;
-    return strcmp(text, "t") == 0 ? yes : strcmp(text, "f") == 0 ? no : text;
 }
 
 /* ---- For people --------------------------------------------------------------------------------------------------- */
@@ -106,22 +91,6 @@ static void put_cell(const struct cell *c, FILE *out)
         fputs("  ", out);
 }
 
-static bool is_number(const char *s)
-{
-    s += *s == '-';
-    size_t digits = strspn(s, "0123456789");
-    if (digits == 0 || (digits > 1 && *s == '0'))
-        return false;
-    s += digits;
-    if (*s == '.') {
-        size_t fraction = strspn(s + 1, "0123456789");
-        if (fraction == 0)
-            return false;
-        s += 1 + fraction;
-    }
-    return *s == '\0';
-}
-
 /* Right-aligned: columns that hold numbers only. */
 static bool column_is_numeric(const struct table *t, int col)
 {
@@ -130,7 +99,7 @@ static bool column_is_numeric(const struct table *t, int col)
         const char *text = table_get(t, row, col);
         if (!text || !*text)
             continue;
-        if (!is_number(text))
+        if (!cli_kinds_is_number(text))
             return false;
         any = true;
     }
@@ -139,7 +108,8 @@ static bool column_is_numeric(const struct table *t, int col)
 
 static const char *shown(const struct table *t, int row, int col)
 {
-    return bool_text(table_column(t, col), table_get(t, row, col), "yes", "no");
+    const char *text = table_get(t, row, col);
+    return table_kind(t, row, col) != TABLE_BOOL ? text : *text == 't' ? "yes" : "no";
 }
 
 enum { LINE_MAX_WIDTH = 80, NOTE_INDENT = 2, NOTE_HANGING = 4 };
@@ -235,62 +205,20 @@ static void print_table(const struct table *t, const struct selection *s, int no
 
 /* ---- For programs ------------------------------------------------------------------------------------------------- */
 
-static bool name_is_number(const char *name)
+static void print_json_object(const struct table *t, int row, FILE *out)
 {
-    static const char *const suffixes[] = {"_ms",   "_us",       "_bytes",       "_count",
-                                           "_size", "_failures", "_connections", NULL};
-    static const char *const prefixes[] = {"total_", "recent_", "avg_", "cl_", "sv_", NULL};
-    static const char *const names[] = {
-        "port",  "epoch_since", "weight",  "timeline",  "epoch",    "version",  "probes",
-        "reads", "writes",      "servers", "in_flight", "connects", "failures", "count",
-        "items", "maxwait",     "nodes",   "pid",       "blocks"};
-    size_t n = strlen(name);
-    for (int i = 0; suffixes[i]; i++) {
-        size_t m = strlen(suffixes[i]);
-        if (n > m && strcmp(name + n - m, suffixes[i]) == 0)
-            return true;
-    }
-    for (int i = 0; prefixes[i]; i++)
-        if (strncmp(name, prefixes[i], strlen(prefixes[i])) == 0)
-            return true;
-    return slice_eq_any(slice_of(name), names, ARRAY_LEN(names));
+    char *object = table_json_row(t, row);
+    BUG_ON(!object);
+    cli_text_put(slice_of(object), CLI_TEXT_JSON, out);
+    free(object);
 }
 
-static void print_json_string(const char *text, FILE *out)
-{
-    fputc('"', out);
-    cli_text_put(slice_of(text), CLI_TEXT_JSON, out);
-    fputc('"', out);
-}
-
-static void print_json_object(const struct table *t, const struct selection *s, int row, FILE *out)
-{
-    fputc('{', out);
-    for (int i = 0; i < s->n; i++) {
-        const char *name = table_column(t, s->cols[i]);
-        const char *text = table_get(t, row, s->cols[i]);
-        if (i)
-            fputs(", ", out);
-        print_json_string(name, out);
-        fputs(": ", out);
-        if (!text)
-            fputs("null", out);
-        else if (name_is_number(name) && is_number(text))
-            fputs(text, out);
-        else if (bool_text(name, text, "", "") != text)
-            fputs(bool_text(name, text, "true", "false"), out);
-        else
-            print_json_string(text, out);
-    }
-    fputc('}', out);
-}
-
-static void print_json(const struct table *t, const struct selection *s, FILE *out)
+static void print_json(const struct table *t, FILE *out)
 {
     fputc('[', out);
     for (int row = 0; row < table_n_rows(t); row++) {
         fputs(row ? ",\n " : "", out);
-        print_json_object(t, s, row, out);
+        print_json_object(t, row, out);
     }
     fputc(']', out);
 }
@@ -322,7 +250,7 @@ static void print_body(const struct table *t, const char *const *columns, enum c
         print_table(t, &s, -1, &(struct cli_style){0}, out);
         return;
     case CLI_JSON:
-        print_json(t, &s, out);
+        print_json(t, out);
         return;
     case CLI_TSV:
         print_tsv(t, &s, out);
@@ -356,7 +284,7 @@ void cli_print_line(const struct table *t, int row, const char *const *columns,
 {
     const struct selection s = select_columns(t, columns);
     if (format == CLI_JSON) {
-        print_json_object(t, &s, row, out);
+        print_json_object(t, row, out);
         fputc('\n', out);
     } else if (format == CLI_TSV) {
         print_tsv_line(t, &s, row, out);
@@ -375,13 +303,10 @@ void cli_print_parts(const struct cli_print_part *parts, int n, enum cli_format 
     if (format == CLI_JSON)
         fputc('{', out);
     for (int i = 0; i < n; i++) {
-        if (format == CLI_JSON) {
-            fputs(i ? ",\n" : "", out);
-            print_json_string(parts[i].name, out);
-            fputs(": ", out);
-        } else if (i) {
+        if (format == CLI_JSON)
+            fprintf(out, "%s\"%s\": ", i ? ",\n" : "", parts[i].name);
+        else if (i)
             fputc('\n', out);
-        }
         print_body(parts[i].t, parts[i].columns, format, out);
     }
     if (format == CLI_JSON)

@@ -1,7 +1,7 @@
 /* Tables on stdout for people (aligned), programs (JSON) and shells (tab-separated). Not pure: writes to a FILE.
  *
- * JSON has one array of objects; numbers are numbers where the column's name says so (_ms, _bytes, total_, port, ...), booleans
- * are booleans (yes and no for people), all else is a string, and NULL is null. In TSV a tab, newline or backslash in a value is \t, \n, \\, and NULL is empty.
+ * JSON has one array of objects with all columns, as over HTTP. People see booleans as yes and no.
+ * In TSV a tab, newline or backslash in a value is \t, \n, \\, and NULL is empty.
  * No format prints a control character of a value: see cli_text.h. */
 #ifndef TANIST_PROXY_CLI_PRINT_H
 #define TANIST_PROXY_CLI_PRINT_H
@@ -18,7 +18,8 @@ struct cli_style {
     bool colour;
 };
 
-/* columns: which to show and in which order, NULL-terminated (those that the table does not have are left out); NULL: all. */
+/* columns: which to show and in which order, NULL-terminated (those that the table does not have are left out); NULL: all.
+ * JSON always has all. */
 void cli_print_rows(const struct table *t, const char *const *columns, enum cli_format format,
                     FILE *out);
 

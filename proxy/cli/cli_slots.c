@@ -21,7 +21,7 @@ void cli_slots_print(const struct table *slots, const struct cli_style *style, F
         if (!advice && strcmp(table_value(slots, row, "purpose"), "other") != 0)
             continue;
         for (int i = 0; i < 3; i++)
-            table_cell(shown, table_value(slots, row, columns[i]));
+            table_copy_value(shown, slots, row, columns[i]);
         (void)str_to_u64(table_value(slots, row, "kept_bytes"), &bytes);
         table_cell_u64(shown, bytes >> 20);
         table_cell(shown, advice ? advice : "");

@@ -79,10 +79,11 @@ static void print_clusters(const struct table *t, const struct cli_style *style,
         char text[2 * TABLE_CELL_MAX];
         struct strbuf b;
         strbuf_init(&b, text, sizeof text);
-        for (int i = 0; i < n; i++) {
-            const char *value = table_value(t, row, columns[i]);
-            table_cell(shown, !value && i == 1 ? "none" : value);
-        }
+        for (int i = 0; i < n; i++)
+            if (i == 1 && !table_value(t, row, columns[i]))
+                table_cell(shown, "none");
+            else
+                table_copy_value(shown, t, row, columns[i]);
         if (is(t, row, "can_write", "f"))
             add_note(&b, "clients cannot write", table_value(t, row, "write_because"));
         add_note(&b, "", table_value(t, row, "refused_sessions"));
@@ -127,7 +128,7 @@ static void print_nodes(const struct table *t, const struct cli_style *style, FI
     for (int row = 0; shown && row < table_n_rows(t); row++) {
         const bool fine = is(t, row, "readable", "t") && is(t, row, "state", "ok");
         for (int i = first; i < n; i++)
-            table_cell(shown, table_value(t, row, columns[i]));
+            table_copy_value(shown, t, row, columns[i]);
         char text[TABLE_CELL_MAX];
         struct strbuf b;
         strbuf_init(&b, text, sizeof text);
@@ -162,7 +163,7 @@ static void print_members(const struct table *t, const struct cli_style *style, 
         struct strbuf b;
         strbuf_init(&b, text, sizeof text);
         for (int i = first; i < n; i++)
-            table_cell(shown, table_value(t, row, columns[i]));
+            table_copy_value(shown, t, row, columns[i]);
         add_note(&b, is(t, row, "state", "differs") ? "problem" : "etcd",
                  table_value(t, row, "reason"));
         add_note(&b, "decides since", table_value(t, row, "since"));

@@ -16,7 +16,7 @@ void cli_text_put(struct slice text, enum cli_text_form form, FILE *out)
     for (size_t i = 0; i < text.n;) {
         const char *p = text.p + i;
         const size_t len = str_utf8_len(p, text.n - i);
-        if (form == CLI_TEXT_JSON)
+        if (form == CLI_TEXT_JSON && str_is_control(p, len))
             strbuf_add_json_char(&b, p, len);
         else if (form == CLI_TEXT_TSV && *p == '\\')
             strbuf_adds(&b, "\\\\");

@@ -16,7 +16,7 @@ enum cli_text_form {
     CLI_TEXT_LINES,
     /* Like CLI_TEXT_LINE, and backslashes are doubled, so that the bytes can be restored. */
     CLI_TEXT_TSV,
-    /* The inside of a JSON string. A byte that is not UTF-8 becomes U+FFFD. */
+    /* JSON in one line, whose strings may still have DEL and C1. */
     CLI_TEXT_JSON
 };
 

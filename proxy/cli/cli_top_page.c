@@ -77,16 +77,16 @@ static struct table *node_rows(const struct top_sample *before, const struct top
         const int old = node_before(before->rows, n, row);
         const double s = old < 0 ? 0 : seconds(before, now);
         for (size_t i = 0; i < ARRAY_LEN(as_is); i++)
-            table_cell(t, table_value(n, row, as_is[i]));
+            table_copy_value(t, n, row, as_is[i]);
         for (int i = 0; i < 2; i++) {
             const char *column = i ? "writes" : "reads";
             const int64_t was =
                 old < 0 ? 0 : table_number(before->rows, old, table_find(before->rows, column));
             table_cellf(t, "%.0f", rate(was, table_number(n, row, table_find(n, column)), s));
         }
-        table_cell(t, table_value(n, row, "in_flight"));
-        table_cell(t, table_value(n, row, "servers"));
-        table_cell(t, table_value(n, row, "cluster"));
+        table_copy_value(t, n, row, "in_flight");
+        table_copy_value(t, n, row, "servers");
+        table_copy_value(t, n, row, "cluster");
     }
     return t;
 }

@@ -1,5 +1,6 @@
+#include <stdlib.h>
 
-#include "replication/base/table.h"
+#include "proxy/admin/table_json.h"
 #include "http_private.h"
 
 /* How answers are written: rows and errors as JSON. */
@@ -59,31 +60,13 @@ void reply_error(struct httpd_request *r, const struct reply_error *e)
     httpd_answer(r, &a);
 }
 
-static void reply_cell(struct outbuf *b, const struct table *t, int row, int col)
-{
-    const char *text = table_get(t, row, col);
-    switch (table_kind(t, row, col)) {
-    case TABLE_NUMBER:
-        outbuf_adds(b, text);
-        return;
-    case TABLE_BOOL:
-        outbuf_adds(b, *text == 't' ? "true" : "false");
-        return;
-    case TABLE_NULL:
-    case TABLE_TEXT:
-        outbuf_add_json(b, text);
-    }
-}
-
 void reply_row(struct outbuf *b, const struct table *t, int row)
 {
-    for (int col = 0; col < table_n_cols(t); col++) {
-        outbuf_adds(b, col ? ", " : "{");
-        outbuf_add_json(b, table_column(t, col));
-        outbuf_adds(b, ": ");
-        reply_cell(b, t, row, col);
-    }
-    outbuf_adds(b, "}");
+    char *object = table_json_row(t, row);
+    b->failed |= !object;
+    if (object)
+        outbuf_adds(b, object);
+    free(object);
 }
 
 void reply_rows(struct outbuf *b, const struct table *t)

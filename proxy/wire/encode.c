@@ -76,12 +76,18 @@ void encode_ready(struct writer *w, uint8_t status)
 
 void encode_row_description(struct writer *w, const char *const *names, size_t n)
 {
+    encode_numbered_row_description(w, names, NULL, n);
+}
+
+void encode_numbered_row_description(struct writer *w, const char *const *names,
+                                     const uint16_t *numbers, size_t n)
+{
     const size_t at = encode_begin(w, MSG_B_ROW_DESCRIPTION);
     write_u16(w, encode_count(n));
     for (size_t i = 0; i < n; i++) {
         write_cstr(w, names[i]);
         write_u32(w, 0); /* no table */
-        write_u16(w, 0); /* no column of it */
+        write_u16(w, numbers ? numbers[i] : 0);
         write_u32(w, ENCODE_OID_TEXT);
         write_u16(w, UINT16_MAX); /* variable length */
         write_u32(w, UINT32_MAX); /* no type modifier */

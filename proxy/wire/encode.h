@@ -41,6 +41,9 @@ void encode_key_data(struct writer *w, uint32_t pid, const uint8_t *key, size_t 
 void encode_ready(struct writer *w, uint8_t status);
 /* Columns of type text. */
 void encode_row_description(struct writer *w, const char *const *names, size_t n);
+/* The same, with an attribute number for each column. NULL gives each the number 0. */
+void encode_numbered_row_description(struct writer *w, const char *const *names,
+                                     const uint16_t *numbers, size_t n);
 /* p == NULL is SQL NULL. */
 void encode_data_row(struct writer *w, const struct slice *values, size_t n);
 void encode_command_complete(struct writer *w, const char *tag);

@@ -182,6 +182,15 @@ void table_copy(struct table *t, const struct table *from, int row, int col)
     put(t, table_get(from, row, col), table_kind(from, row, col));
 }
 
+void table_copy_value(struct table *t, const struct table *from, int row, const char *column)
+{
+    const int col = table_find(from, column);
+    if (col < 0)
+        table_cell(t, NULL);
+    else
+        table_copy(t, from, row, col);
+}
+
 void table_cell_as(struct table *t, const char *text, enum table_kind kind)
 {
     put(t, text, kind);

@@ -36,6 +36,8 @@ void table_cell_f64(struct table *t, double v, int decimals);
 void table_cell_time(struct table *t, int64_t us); /* since 1970, to the second, UTC */
 /* A cell of another table, with its kind. */
 void table_copy(struct table *t, const struct table *from, int row, int col);
+/* The same by the column's name. The cell is NULL if there is no such column. */
+void table_copy_value(struct table *t, const struct table *from, int row, const char *column);
 /* Appends a cell of that kind. The text must be what the function for the kind would write. */
 void table_cell_as(struct table *t, const char *text, enum table_kind kind);
 /* Appends the rows of `from`. Columns are matched by name, and those that it lacks are NULL. */

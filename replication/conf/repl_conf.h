@@ -119,8 +119,8 @@ struct coordination_conf {
     char zone[TOPO_NAME_MAX];
     char user[TOPO_NAME_MAX], password_file[512];
     char ca_file[512], cert_file[512], key_file[512];
-    bool decide;      /* default on: it may decide */
-    bool failsafe;    /* default on: members confirm the primary to each other while etcd is away */
+    bool decide;   /* default on: it may decide */
+    bool failsafe; /* default on: members confirm the primary to each other while etcd is away */
     usec_t
         patience; /* default 5 s: how long clients go on to write while the store is away (asynchronous mode) */
 };

@@ -20,6 +20,18 @@ my $token = 'a-token-of-this-test-0123456789';
 my $t = Tanist->new(cluster => $c);
 my $token_file = $t->dir . '/http.token';
 
+# Returns the JSON types that each column has in the rows, apart from null.
+sub json_types
+{
+    my ($rows) = @_;
+    my %seen;
+    for my $row (@$rows) {
+        $seen{$_}{ ref $row->{$_} ? 'boolean' : encode_json([ $row->{$_} ]) =~ /^\["/ ? 'string' : 'number' } = 1
+            for grep { defined $row->{$_} } keys %$row;
+    }
+    return { map { $_ => join ',', sort keys %{ $seen{$_} } } keys %seen };
+}
+
 sub write_token
 {
     my ($text, $mode) = @_;
@@ -57,6 +69,8 @@ for my $name (@shows) {
     is($r->{status}, 200, "GET $name");
     is(ref $r->{json}, 'ARRAY', 'is an array') or diag($r->{content});
     is_deeply([ sort keys %{ $r->{json}[0] } ], [ sort @$columns ], 'with the columns of the console') if @{ $r->{json} };
+    my ($over_http, $printed) = map { json_types($_) } $r->{json}, decode_json(($t->cli('show', $name, '--format=json'))[1]);
+    is(join(' ', grep { $printed->{$_} && $printed->{$_} ne $over_http->{$_} } sort keys %$over_http), '', 'and the types of tanist show');
 }
 eventually_ok(sub { (grep { $_->{readable} } @{ $h->get('/api/v1/nodes')->{json} }) == 3 }, 'three nodes are readable');
 my ($pg1, $pg2) = @{ ($r = $h->get('/api/v1/nodes'))->{json} };

@@ -7,9 +7,17 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proxy/cli/cli_kinds.h"
 #include "proxy/cli/cli_print.h"
 #include "replication/base/attrs.h"
 #include "replication/base/table.h"
+
+/* Adds the cell with this index, as from a daemon that has announced that kind for its column. */
+static void add_cell(struct table *t, size_t index, const char *text, int announced)
+{
+    const char *column = table_column(t, (int)index % table_n_cols(t));
+    table_cell_as(t, text, cli_kinds_cell(cli_kinds_column(column, announced), text));
+}
 
 static struct table *nodes(void)
 {
@@ -17,7 +25,7 @@ static struct table *nodes(void)
     struct table *t = table_new(columns, 4);
     static const char *const cells[] = {"pg1", "12", "é\"x", "5432", "a\tb\\", NULL, "", "x"};
     for (size_t i = 0; i < ARRAY_LEN(cells); i++)
-        table_cell(t, cells[i]);
+        add_cell(t, i, cells[i], i % 2 ? TABLE_NUMBER : TABLE_TEXT);
     return t;
 }
 
@@ -65,7 +73,7 @@ static void test_controls(void **state)
                   "\\x1b\\r\\n\\x7f\\xc2\\x9b\\x9bÛ  1\n");
     assert_prints(t, NULL, CLI_TSV, "name\tn\n\\x1b\\r\\n\\x7f\\xc2\\x9b\\x9bÛ\t1\n");
     assert_prints(t, NULL, CLI_JSON,
-                  "[{\"name\": \"\\u001b\\r\\n\\u007f\\u009b\\ufffdÛ\", \"n\": \"1\"}]\n");
+                  "[{\"name\": \"\\u001B\\r\\n\\u007f\\u009b\uFFFDÛ\", \"n\": \"1\"}]\n");
     table_free(t);
 }
 
@@ -109,7 +117,23 @@ static void test_columns(void **state)
     table_free(t);
 }
 
-/* What looks like a number stays a string unless the column says that it is one. */
+static void test_announced_kinds(void **state)
+{
+    static const char *const columns[] = {"max_in_flight", "version", "paused"};
+    static const char *const cells[] = {"2", "17", "t", "off", "0.7", "f", "0.100", NULL, NULL};
+    static const int kinds[] = {TABLE_NUMBER, TABLE_TEXT, TABLE_BOOL};
+    (void)state;
+    struct table *t = table_new(columns, 3);
+    for (size_t i = 0; i < ARRAY_LEN(cells); i++)
+        add_cell(t, i, cells[i], kinds[i % 3]);
+    assert_prints(t, NULL, CLI_JSON,
+                  "[{\"max_in_flight\": 2, \"version\": \"17\", \"paused\": true},\n"
+                  " {\"max_in_flight\": \"off\", \"version\": \"0.7\", \"paused\": false},\n"
+                  " {\"max_in_flight\": 0.1, \"version\": null, \"paused\": null}]\n");
+    table_free(t);
+}
+
+/* A daemon of 0.6.0 announces no kinds, so the column's name decides. */
 static void test_numbers(void **state)
 {
     static const char *const columns[] = {"node", "total_x", "epoch"};
@@ -117,10 +141,10 @@ static void test_numbers(void **state)
     (void)state;
     struct table *t = table_new(columns, 3);
     for (size_t i = 0; i < ARRAY_LEN(cells); i++)
-        table_cell(t, cells[i]);
+        add_cell(t, i, cells[i], 0);
     assert_prints(t, NULL, CLI_JSON,
                   "[{\"node\": \"15\", \"total_x\": 1.5, \"epoch\": \"007\"},\n"
-                  " {\"node\": \"-1\", \"total_x\": -0, \"epoch\": \"1e3\"},\n"
+                  " {\"node\": \"-1\", \"total_x\": 0, \"epoch\": \"1e3\"},\n"
                   " {\"node\": \"x\", \"total_x\": \"\", \"epoch\": \".\"}]\n");
     table_free(t);
 }
@@ -132,7 +156,7 @@ static void test_booleans(void **state)
     (void)state;
     struct table *t = table_new(columns, 2);
     for (size_t i = 0; i < ARRAY_LEN(cells); i++)
-        table_cell(t, cells[i]);
+        add_cell(t, i, cells[i], 0);
     assert_prints(t, NULL, CLI_TABLE, "readable  zone\nyes       t\nno        f\n          x\n");
     assert_prints(
         t, NULL, CLI_JSON,
@@ -169,7 +193,7 @@ int main(void)
         cmocka_unit_test(test_formats),  cmocka_unit_test(test_columns),
         cmocka_unit_test(test_people),   cmocka_unit_test(test_numbers),
         cmocka_unit_test(test_booleans), cmocka_unit_test(test_parts),
-        cmocka_unit_test(test_controls),
+        cmocka_unit_test(test_controls), cmocka_unit_test(test_announced_kinds),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -9,9 +9,15 @@
 #include <string.h>
 
 #include "proxy/cli/cli.h"
+#include "proxy/cli/cli_kinds.h"
 #include "proxy/cli/cli_status.h"
 #include "replication/base/attrs.h"
 #include "replication/base/table.h"
+
+static void add_cell(struct table *t, const char *text)
+{
+    table_cell_as(t, text, cli_kinds_cell(TABLE_BOOL, text));
+}
 
 static struct table *clusters(const char *writer, const char *advice)
 {
@@ -30,7 +36,7 @@ static struct table *clusters(const char *writer, const char *advice)
                                  advice};
     struct table *t = table_new(columns, (int)ARRAY_LEN(columns));
     for (size_t i = 0; i < ARRAY_LEN(cells); i++)
-        table_cell(t, cells[i]);
+        add_cell(t, cells[i]);
     return t;
 }
 
@@ -51,7 +57,7 @@ static struct table *nodes(void)
         "0",         "f"};
     struct table *t = table_new(columns, (int)ARRAY_LEN(columns));
     for (size_t i = 0; i < ARRAY_LEN(cells); i++)
-        table_cell(t, cells[i]);
+        add_cell(t, cells[i]);
     return t;
 }
 
@@ -97,7 +103,7 @@ static struct table *members(const char *state)
                                  "f"};
     struct table *t = table_new(columns, (int)ARRAY_LEN(columns));
     for (size_t i = 0; i < ARRAY_LEN(cells); i++)
-        table_cell(t, cells[i]);
+        add_cell(t, cells[i]);
     return t;
 }
 
@@ -137,7 +143,7 @@ static struct table *one_row(const char *const *columns, const char *const *cell
 {
     struct table *t = table_new(columns, n);
     for (int i = 0; i < n; i++)
-        table_cell(t, cells[i]);
+        add_cell(t, cells[i]);
     return t;
 }
 

@@ -112,13 +112,13 @@ static void look_ahead(void)
 static const char *plan(void)
 {
     static const char *const names[INIT_STEP_NR] = {
-        "password",    "role",         "grant",  "hba",    "settings", "restart",  "RESTART",
-        "roll",        "certificate",  "borrow", "key",    "vacate",   "files",    "ca",
-        "share",       "issue",        "stream", "access", "trust",    "found",    "authority",
-        "switchover",  "drain",        "purge",  "stop",   "reset",    "drop",     "halt",
-        "slots",       "unlist",       "erase",  "revoke", "unhba",    "restrict", "list",
-        "site",        "forget",       "push",   "conf",   "start",    "reload",   "copy",
-        "etcd",        "coordination", "join",   "member", "peers",    "address",  "PURGE"};
+        "password",   "role",         "grant",  "hba",    "settings", "restart",  "RESTART",
+        "roll",       "certificate",  "borrow", "key",    "vacate",   "files",    "ca",
+        "share",      "issue",        "stream", "access", "trust",    "found",    "authority",
+        "switchover", "drain",        "purge",  "stop",   "reset",    "drop",     "halt",
+        "slots",      "unlist",       "erase",  "revoke", "unhba",    "restrict", "list",
+        "site",       "forget",       "push",   "conf",   "start",    "reload",   "copy",
+        "etcd",       "coordination", "join",   "member", "peers",    "address",  "PURGE"};
     look_ahead();
     struct strbuf *b = empty_text();
     if (init_refusal(&f, b))

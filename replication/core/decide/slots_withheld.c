@@ -116,8 +116,7 @@ static void give_back(const struct slots_look *l, int node, const struct observe
 void slots_withheld_plan(const struct slots_look *l, struct slots_plan *out)
 {
     BUG_ON(!slots_known(l, l->primary));
-    const bool may = l->policy.manage && !l->policy.advance_only &&
-                     !l->of[l->primary]->more;
+    const bool may = l->policy.manage && !l->policy.advance_only && !l->of[l->primary]->more;
     for (int i = 0; i < l->view->n_nodes && out->n + 2 <= SLOTS_STEPS_MAX; i++) {
         lsn_t start = 0;
         const struct observe_slot *s = slots_find_withheld(l, i, &start);
