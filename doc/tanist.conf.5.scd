@@ -393,9 +393,6 @@ Where statements go, and which replicas may serve reads\.
 *freshness_wait* (duration, at most 1min, or off; default 20ms)
 	How long a read waits for a replica that has what it must not miss, before it goes to the primary\. It waits only if a replica is likely to get there in time\. A busy primary can prolong the wait to 250 ms, unless this is below 20 ms\. off: it goes to the primary at once\.
 
-*read_only_wait* (duration, at most 1h, or off; default 2s)
-	Has no effect\. A read of a READ ONLY transaction waits for freshness\_wait, like any other\.
-
 *catch_up_wait* (duration, at most 1min, or off; default 500ms)
 	A busy session can get stuck on the primary, because no replica has all that it has seen there\. After five times this long, one of its reads waits up to this long for a replica\. off: the session stays on the primary\.
 
@@ -659,9 +656,6 @@ Several tanists in front of one cluster, which agree by etcd\.
 
 *failsafe* (on or off; default on; change needs a restart)
 	Whether writes go on without etcd while all tanists confirm the primary to each other\. It takes effect if it is on in all of them, and not in follow mode\.
-
-*await_sites* (on or off; default on)
-	Whether a site whose tanists and primary were all down serves only when the etcd of each standby site shows no takeover, or after tanist site release\. off: it serves at once, and its commits are lost if there was a takeover\.
 
 ## [site NAME]
 
