@@ -5,6 +5,7 @@
 #
 # Each client waits in a paused database with a statement of 600 bytes. A further client reads in another database, first while nobody
 # looks, and then while the list is fetched once a second. The limit of open files must be above the number of clients.
+# The logins take two minutes, because Perl computes SCRAM.
 use strict;
 use warnings;
 use FindBin;
@@ -23,11 +24,9 @@ use Wire;
 my $clients = $ENV{BENCH_CLIENTS} || 10_000;
 my $ROUNDS  = 10;
 
-# SCRAM in Perl would take minutes for so many logins.
 my $c = TanistCluster->new(replicas => 2, conf => 'log_statement = none');
 my @t = Members::start(cluster => $c, etcd => EtcdCluster->new(members => 1),
-    settings => { tanist => { log_level => 'notice', max_client_conn => $clients }, 'pool *' => { query_wait_timeout => 0 },
-        auth => { method => 'password' } });
+    settings => { tanist => { max_client_conn => $clients }, 'pool *' => { query_wait_timeout => 0 } });
 my @waiting = map { $t[ $_ % @t ]->wire } 1 .. $clients;
 my $reader  = $t[0]->wire('postgres');
 $_->console('PAUSE app') for @t;

@@ -72,7 +72,7 @@ sub fill
     while (length $self->{in} < $n) {
         my $left = $end - time;
         croak 'read: timed out' if $left <= 0;
-        next unless IO::Select->new($self->{socket})->can_read($left);
+        next unless _is_readable($self->{socket}, $left);
         my $r = sysread $self->{socket}, $self->{in}, 65536, length $self->{in};
         return 0 if defined $r && $r == 0;
         next if !defined $r && ($!{EAGAIN} || $!{EINTR});
@@ -235,6 +235,14 @@ sub negotiate
     my ($self, $code) = @_;
     $self->send_raw(request($code));
     return $self->fill(1) ? $self->take(1) : undef;
+}
+
+# IO::Select takes time in proportion to the descriptor's number, which matters with thousands of clients.
+sub _is_readable
+{
+    my ($socket, $seconds) = @_;
+    vec(my $bits = '', fileno $socket, 1) = 1;
+    return select($bits, undef, undef, $seconds) > 0;
 }
 
 # Options: host, port, from (the local address), user, database, password, version, parameters ({ application_name => .. }), fail_ok.
