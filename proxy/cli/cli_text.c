@@ -32,16 +32,21 @@ void cli_text_put(struct slice text, enum cli_text_form form, FILE *out)
     }
 }
 
-int cli_text_width(struct slice text)
+static int escaped_width(const char *p, size_t len)
 {
     char escaped[STR_ESCAPED_MAX + 1];
+    struct strbuf b;
+    strbuf_init(&b, escaped, sizeof(escaped));
+    strbuf_add_visible_char(&b, p, len);
+    return (int)b.n;
+}
+
+int cli_text_width(struct slice text)
+{
     int width = 0;
     for (size_t i = 0; i < text.n;) {
         const size_t len = str_utf8_len(text.p + i, text.n - i);
-        struct strbuf b;
-        strbuf_init(&b, escaped, sizeof(escaped));
-        strbuf_add_visible_char(&b, text.p + i, len);
-        width += str_is_control(text.p + i, len) ? (int)b.n : 1;
+        width += str_is_control(text.p + i, len) ? escaped_width(text.p + i, len) : 1;
         i += len ? len : 1;
     }
     return width;
