@@ -233,6 +233,15 @@ story 'setup: a member', undef, sub {
     setup('purge', STATE_DIR => $host->path('var/lib/tanist'), NAME => 'main');
 };
 
+story 'setup: a virtual address', undef, sub {
+    my @member = (@PLACE, LISTEN_PORT => 6432, VIRTUAL => '10.0.0.100', RUNS_TANIST => 'yes');
+    setup('address', @member, PEERS => '10.0.0.11 10.0.0.12');
+    setup('address', @member, PEERS => '10.0.0.11 10.0.0.12 10.0.0.13');
+    like($host->files->{'/etc/keepalived/keepalived.conf'}, qr/10\.0\.0\.13 min_ttl/, 'keepalived knows the new member');
+    setup('address', @member, RUNS_TANIST => '');
+    is($host->files->{'/etc/keepalived/keepalived.conf'}, undef, 'a host without a member loses the file');
+};
+
 story 'setup: a renewal', 'replica', sub {
     my $facts = "run 1\nrole tanist\nrole server\nserver pg1\nformer ssh-ed25519 AAAA tanist\npassword new\npresent secret";
     $host->add('etc/tanist/pgpass' => "*:*:*:tanist:secret\n*:*:*:operator:other\n", 'DATA.tanist/pgpass' => "*:*:*:*:secret\n",
@@ -283,7 +292,7 @@ story 'upgrade: a replica that gets a copy', 'replica', sub {
 note "tolerated $_->{used} times: $_->{function} $_->{what}" for grep { $_->{used} } @tolerated;
 if (!@ARGV) {
     my @actions = map { slurp_file($_) =~ /^(?:action|upgrade)_(\w+)\(\)/mg } glob "$top/contrib/hooks/{setup,*.d/*}";
-    is(join(' ', uniq sort grep { !$covered{$_} } @actions), 'check inspect lines look needs status verify', 'only what changes nothing has no story');
+    is(join(' ', uniq sort grep { !$covered{$_} } @actions), 'check inspect lines look needs status tls verify', 'only what changes nothing has no story');
     is(join(', ', map { "$_->{function} $_->{what}" } grep { !$_->{used} } @tolerated), '', 'each tolerated failure has occurred');
 }
 done_testing();

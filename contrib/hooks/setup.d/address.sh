@@ -24,9 +24,9 @@ own_addresses() {
 # Sets `link` to the interface that has the host's address, if the virtual address is in the same network.
 find_link() {
     local routes
-    link=$(ip -o -4 address show to "${given[ADDRESS]}" | awk 'NR == 1 { print $2 }')
+    link=$(guarded 0 ip -o -4 address show to "${given[ADDRESS]}" | awk 'NR == 1 { print $2 }')
     [[ $link && $link != lo ]] || return 1
-    routes=$(ip -4 route show match "${given[VIRTUAL]}" dev "$link" scope link)
+    routes=$(guarded 0 ip -4 route show match "${given[VIRTUAL]}" dev "$link" scope link)
     [[ $routes ]]
 }
 
@@ -105,7 +105,7 @@ inspect_address() {
 }
 
 has_address() {
-    REPLY=$(ip -o -4 address show to "${given[VIRTUAL]}")
+    REPLY=$(guarded 0 ip -o -4 address show to "${given[VIRTUAL]}")
     [[ $REPLY ]]
 }
 
@@ -117,7 +117,7 @@ machine_needs_unused() {
     local neighbour
     find_link || return 0
     address_answers "$1" || true
-    neighbour=$(ip -4 neighbour show to "${given[VIRTUAL]}" nud reachable)
+    neighbour=$(guarded 0 ip -4 neighbour show to "${given[VIRTUAL]}" nud reachable)
     if [[ $neighbour ]] || has_address; then say problem "${given[VIRTUAL]} is in use, as ${given[HOST]} finds. Name a free address"; fi
 }
 
@@ -157,7 +157,10 @@ set_up_address() {
     local kept link planned served=''
     find_kept_address
     plan_keepalived
-    [[ $planned ]] || { remove_address && return; }
+    if [[ ! $planned ]]; then
+        remove_address
+        return
+    fi
     if [[ ! $kept ]] && address_answers "$1"; then served=yes; fi
     add_needrestart_rule keepalived
     put_file "$KEEPALIVED_UNIT" root 644 $'# Written by tanist init.\n[Unit]\nBefore=tanist.service\n[Service]\nRestart=always\nRestartSec=1'
