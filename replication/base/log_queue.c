@@ -79,7 +79,7 @@ void log_queue_start(int fd)
     const uv_thread_options_t options = {UV_THREAD_HAS_STACK_SIZE, STACK_BYTES};
     uv_thread_t thread;
     struct stat st;
-    if (fstat(fd, &st) != 0 || S_ISREG(st.st_mode))
+    if (queue.room || fstat(fd, &st) != 0 || S_ISREG(st.st_mode))
         return;
     queue.fd = fd;
     queue.room = queue.part = room;

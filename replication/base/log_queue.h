@@ -9,7 +9,8 @@
 enum { LOG_QUEUE_BYTES = 512 * 1024 };
 
 /* Starts the thread for the lent descriptor, unless that is a regular file, which has no reader to
- * wait for. Call it once, before other threads start. The queue is flushed at exit(). */
+ * wait for, or the thread runs already. Call it before other threads start. The queue is flushed at
+ * exit(). */
 void log_queue_start(int fd);
 /* Any thread: queues or drops one line. Returns false if there is no queue, so that the caller must
  * write the line. */
