@@ -212,7 +212,7 @@ static bool take_option(struct cli *cli, const struct cli_command *c, int code, 
     else if (code == '?')
         fprintf(stderr, "tanist: --%s takes no value\n", o->name);
     else
-        return apply_option(cli, o, o->arg ? optarg : NULL);
+        return apply_option(cli, o, optarg);
     return false;
 }
 
