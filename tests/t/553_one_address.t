@@ -176,6 +176,19 @@ subtest 'the commands for hosts' => sub {
     as_root($_, 'systemctl stop keepalived') for grep { $_ ne 'pg4' } @hosts;
     is(holder(), 'pg4', 'the new host can have the address');
     is(as_root('pg4', psql_line('sslmode=verify-full sslrootcert=/etc/tanist/server.crt') . ' -c "SELECT 1"'), 1, 'and its certificate names it');
+
+    my $lost = shift @hosts;
+    power(off => $lost);
+    machine(create => 'pg5');
+    wait_well(@hosts);
+    succeeds('pg4', "sudo tanist host replace $lost 10.0.0.15");
+    push @hosts, 'pg5';
+    wait_well(@hosts);
+    is(holder(), 'pg4', 'a replacement leaves the address alone');
+    unlike(as_root($_, 'cat /etc/keepalived/keepalived.conf'), qr/\Q@{[ address($lost) ]} /, "$_ does not listen to the lost host") for @hosts;
+    as_root($_, 'systemctl stop keepalived') for grep { $_ ne 'pg5' } @hosts;
+    is(holder(), 'pg5', 'the replacement can have the address');
+
     succeeds('pg4', 'sudo tanist undo');
     is(as_root($_, "ip -o address show to $virtual; find /etc/keepalived /etc/systemd/system/keepalived* -name keepalived.conf -o -name tanist.conf"),
         '', "undo leaves nothing of it on $_") for $old, @hosts;
