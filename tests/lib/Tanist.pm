@@ -225,6 +225,9 @@ sub wait_ready
     return 1;
 }
 
+# The previous release, which tests of upgrades run, prints t or f.
+sub _is_drained { my ($node) = @_; return $node->{drained} && $node->{drained} ne 'f' }
+
 # What keeps it from being ready, or nothing.
 sub _not_ready
 {
@@ -246,7 +249,7 @@ sub _not_ready
     my %wanted = map { $_ => 1 } @{ $o{replicas} // [ grep { $c->running($_) } $c->names ] };
     my @replicas = grep { $wanted{ $_->{node} } && $_->{node} ne $writer } @nodes;
     my $replays = sub { (ref $o{at_start} && $o{at_start}{ $_[0] } || 0) == $c->node($writer)->port || $c->replays($_[0], $writer) };
-    @replicas = grep { $_->{drained} eq 'f' && $ours{$writer} && $replays->($_->{node}) } @replicas if $o{at_start};
+    @replicas = grep { !_is_drained($_) && $ours{$writer} && $replays->($_->{node}) } @replicas if $o{at_start};
     return "$_->{node} $_->{reason}" for grep { !$_->{readable} } @replicas;
     return 'the WAL stream is starting' if ($cluster->{wal_stream} // '') eq 'starting';
 
@@ -278,7 +281,7 @@ sub _try_switchover
 sub _quorum_lacks
 {
     my ($self, $cluster, @replicas) = @_;
-    my @names = $self->_may_confirm($cluster, map { $_->{node} } grep { $_->{drained} eq 'f' } @replicas);
+    my @names = $self->_may_confirm($cluster, map { $_->{node} } grep { !_is_drained($_) } @replicas);
     my $forms = $cluster->{safe_because} !~ /asynchronous|has synchronous standbys|operator's own|lacks rights|has not reported/
         && ($cluster->{because} // '') !~ /by command only: maintenance/;
     return if !$forms || @names < (($self->{sets}{failover} // {})->{quorum} // 1);
