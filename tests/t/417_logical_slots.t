@@ -43,6 +43,8 @@ sub is_ready
     my ($primary, $replica) = @_;
     return eventually_ok(sub {
         $c->sql($primary, 'SELECT pg_log_standby_snapshot()');
+        # The plan is also silent about a slot that tanist has not listed yet.
+        return 0 if !feed($primary)->{slot};
         my $plan = dry_run('--to', $replica);
         return $plan =~ /would promote: $replica/ && $plan !~ /slot feed/;
     }, "$replica could continue the slot of $primary");
