@@ -324,10 +324,12 @@ check-regress: all ## PostgreSQL's own regression and isolation suites through t
 check-classify: $(B)/classify_oracle ## the classifier against PostgreSQL's grammar and catalog (ORACLE_ARGS="--mutants 1000 select")
 	@dir=$$(tests/regress/fetch $(REGRESS_CACHE)) && tests/oracle/run $$dir $(or $(ORACLE_ARGS),--mutants 1000000)
 
-bench: all $(B)/bench_network ## throughput, CPU and memory beside pgbouncer (MEMBERS=3 SYNC=quorum|off ROUNDS=5 SECONDS=3 SCALE=20 ONLY=regexp TARGETS=direct,unshared,defaults PGBOUNCER=command OLD=binary WITH=section.setting=value)
-	BENCH_ROUNDS=$(ROUNDS) BENCH_SECONDS=$(SECONDS) BENCH_SCALE=$(SCALE) BENCH_ONLY='$(value ONLY)' BENCH_TARGETS='$(TARGETS)' \
-	  BENCH_MEMBERS=$(MEMBERS) BENCH_SYNC=$(SYNC) BENCH_PGBOUNCER='$(PGBOUNCER)' BENCH_OLD='$(abspath $(OLD))' BENCH_WITH='$(WITH)' TANIST_TEST_MAX=7200 \
-	  prove -I tests/lib --timer -v tests/bench/throughput.pl
+# The options of tests/lib/BenchLineup.pm.
+LINEUP = $(foreach v,MEMBERS SYNC PERCENT SECONDS TARGETS PGBOUNCER WITH,BENCH_$(v)='$($(v))') BENCH_ONLY='$(value ONLY)' BENCH_OLD='$(abspath $(OLD))' \
+	TANIST_TEST_MAX=7200
+
+bench: all $(B)/bench_network ## throughput, CPU and memory beside pgbouncer (MEMBERS=3 SYNC=quorum|off PERCENT=3 SECONDS=60 SCALE=20 ONLY=regexp TARGETS=names OLD=binary WITH=section.setting=value)
+	$(LINEUP) BENCH_SCALE=$(SCALE) prove -I tests/lib --timer -v tests/bench/throughput.pl
 
 bench-idle: all ## statements and the primary's CPU while tanists are idle (MEMBERS=3 SYNC=quorum|off MODE=follow ROUNDS=3 SECONDS=20 OLD=binary)
 	BENCH_ROUNDS=$(ROUNDS) BENCH_SECONDS=$(SECONDS) BENCH_MEMBERS=$(MEMBERS) BENCH_SYNC=$(SYNC) BENCH_OLD='$(abspath $(OLD))' \
@@ -359,14 +361,12 @@ bench-applications: all ## wrong answers and reads on replicas of real programs 
 	BENCH_ONLY='$(ONLY)' BENCH_TANISTS=$(TANISTS) BENCH_LEVEL=$(LEVEL) BENCH_LAGS='$(LAGS)' BENCH_COUNT=$(COUNT) BENCH_ROUNDS=$(ROUNDS) BENCH_SECONDS=$(SECONDS) \
 	  TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/bench/applications.pl
 
-bench-pages: all $(B)/bench_network ## web pages through tanist beside pgbouncer, and the WAL stream's cost (MEMBERS=3 SYNC=quorum|off ONLY="network|selects|stream|nodes|transactions" ROUNDS=3 SECONDS=3 OLD=binary)
-	BENCH_ONLY='$(ONLY)' BENCH_ROUNDS=$(ROUNDS) BENCH_SECONDS=$(SECONDS) BENCH_MEGABYTES=$(MEGABYTES) BENCH_PGBOUNCER='$(PGBOUNCER)' \
-	  BENCH_MEMBERS=$(MEMBERS) BENCH_SYNC=$(SYNC) BENCH_TARGETS='$(TARGETS)' BENCH_OLD='$(abspath $(OLD))' TANIST_TEST_MAX=7200 \
-	  tests/bench/with-cpu-groups prove -I tests/lib --timer -v tests/bench/pages.pl
+bench-pages: all $(B)/bench_network ## web pages beside pgbouncer, and the WAL stream's cost (ONLY="network|unlimited|stream|nodes|read-only|transactions", and as for bench)
+	$(LINEUP) BENCH_MEGABYTES=$(MEGABYTES) tests/bench/with-cpu-groups prove -I tests/lib --timer -v tests/bench/pages.pl
 
 bench-cpu: ONLY = ^select, 16|extended|prepared|TPC-B
-bench-cpu: TARGETS = defaults
-bench-cpu: bench ## the rows of bench that compare CPU in each protocol (ROUNDS=5 SECONDS=3)
+bench-cpu: TARGETS = pgbouncer,defaults
+bench-cpu: bench ## the rows of bench that compare CPU in each protocol
 
 bench-rules: all ## CPU for a statement with one rule and with a thousand (ROUNDS=5 COUNT=20000)
 	BENCH_ROUNDS=$(ROUNDS) BENCH_COUNT=$(COUNT) TANIST_TEST_MAX=7200 prove -I tests/lib --timer -v tests/bench/rules.pl

@@ -56,6 +56,8 @@ sub measure
 
 note '| round trip | clients | synchronous = off | quorum mode | ratio of the rates |';
 for my $microseconds (0, 500, 2000) {
-    BenchTarget::with_round_trip($c, $microseconds, sub { measure($microseconds, @_) });
+    my $network = BenchTarget::start_network($c, $microseconds);
+    measure($microseconds, $network->{ports});
+    $network->{stop}->();
 }
 done_testing;

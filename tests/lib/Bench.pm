@@ -6,9 +6,10 @@ use warnings;
 use Exporter 'import';
 use List::Util qw(sum0);
 use TestEnv qw($top poll_until);
+use POSIX ();
 use PostgreSQL::Test::Utils;
 
-our @EXPORT_OK = qw(pgbench cpu server_pids script median mean_interval ratio_text pgbouncer_command start_pgbouncer);
+our @EXPORT_OK = qw(pgbench cpu server_cpu server_pids script median student_t mean_interval ratio_text pgbouncer_command start_pgbouncer);
 
 # Its output.
 sub pgbench
@@ -35,6 +36,14 @@ sub server_pids
     } @_;
 }
 
+# Seconds of CPU of some nodes. A backend that has ended counts among the children of its postmaster.
+sub server_cpu
+{
+    my @nodes = @_;
+    my $ticks = sum0(map { (split ' ', slurp_file('/proc/' . (server_pids($_))[0] . '/stat') =~ s/.*\) //sr)[ 13, 14 ] } @nodes);
+    return $ticks / POSIX::sysconf(POSIX::_SC_CLK_TCK()) + sum0(map { eval { (split ' ', slurp_file("/proc/$_/schedstat"))[0] / 1e9 } // 0 } server_pids(@nodes));
+}
+
 # Arguments for pgbench.
 sub script
 {
@@ -45,13 +54,16 @@ sub script
     return ('-f', $file);
 }
 
-# Returns the geometric mean of two or more ratios, and the bounds of its 95 % interval. The factor approximates Student's t.
+# Approximates the factor of a 95 % interval for these degrees of freedom.
+sub student_t { my ($df) = @_; return 1.96 + 2.4 / $df + 3 / $df**2 + 5.3 / $df**4 }
+
+# Returns the geometric mean of two or more ratios, and the bounds of its 95 % interval.
 sub mean_interval
 {
     my @ratios = @_;
     my @logs = map { log } @ratios;
     my ($mean, $df) = (sum0(@logs) / @logs, @logs - 1);
-    my $error = (1.96 + 2.4 / $df + 3 / $df**2 + 5.3 / $df**4) * sqrt(sum0(map { ($_ - $mean)**2 } @logs) / $df / @logs);
+    my $error = student_t($df) * sqrt(sum0(map { ($_ - $mean)**2 } @logs) / $df / @logs);
     return map { exp } $mean, $mean - $error, $mean + $error;
 }
 
@@ -102,7 +114,8 @@ log_disconnections = 0
 log_stats = 0
 INI
     append_to_file("$dir/ini", "auth_user = tanist\n") if $o{auth_query};
-    my $run = IPC::Run::start([ qw(setpriv --pdeathsig KILL), pgbouncer_command(), "$dir/ini" ], '<', \undef, '>&', $t->log_file);
+    # Like tanist, it has a session of its own (TestEnv::own_session).
+    my $run = IPC::Run::start([ qw(setsid setpriv --pdeathsig KILL), pgbouncer_command(), "$dir/ini" ], '<', \undef, '>&', $t->log_file);
     poll_until(sub { ($t->psql('app', 'SELECT 1'))[0] == 0 });
     return $run;
 }
