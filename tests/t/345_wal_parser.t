@@ -203,6 +203,10 @@ is(words_of(subtransactions(34_000)), 'gap:overflow', 'too many subtransactions 
 like(words_of(repeated(300, "EXECUTE format('CREATE TABLE many%s ()', n)")), qr/^gap:overflow invalidates:app/,
     'so do too many changes, which are still seen to be DDL');
 
+# From version 15 on, the copy of the template is in the WAL, and has more changes than the tracker can list.
+is(words_of('CREATE DATABASE copy OWNER app'), 'insert:pg_database insert:pg_shdepend invalidates:app', 'a new database leaves no gap');
+like(words_of($_), qr/rows:pg_database/, "$_ is more than an insert") for 'ALTER DATABASE copy RENAME TO gone', 'DROP DATABASE gone';
+
 my $other = session();
 my $before = mark();
 rows('BEGIN; INSERT INTO plain.part1 VALUES (1)', $other);

@@ -148,6 +148,18 @@ subtest 'DDL is in the stream before the primary shows it' => sub {
     fresh_ok('INSERT INTO stage VALUES (1)', 'SELECT counted()');
 };
 
+subtest 'a new database leaves the other catalogs alone' => sub {
+    my $n             = 0;
+    my $keeps_catalog = sub {
+        settle();
+        my $mark = $t->log_offset;
+        direct('CREATE DATABASE new' . $n++);
+        settle();
+        return !$t->find_event('catalog.loaded', $mark);
+    };
+    eventually_ok($keeps_catalog, 'no catalog is loaded');
+};
+
 subtest 'another database gets the name' => sub {
     $db = 'twice';
     for (1 .. 2) {

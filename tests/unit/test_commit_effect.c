@@ -37,6 +37,10 @@ enum {
     {                                   \
         WAL_CHANGE_ROWS, SPACE, 0, file \
     }
+#define INSERT(file)                             \
+    {                                            \
+        WAL_CHANGE_SHARED_INSERT, SPACE, 0, file \
+    }
 #define INVALID(oid)                        \
     {                                       \
         WAL_CHANGE_INVALIDATION, 0, DB, oid \
@@ -171,6 +175,13 @@ static void commits_raise_what_they_concern(void **state)
         {"ALTER TABLE", {{ROWS(CLASS), INVALID(A), INVALID(UNKNOWN)}}, 20, 20, MAP_LACKS_DDL},
         {"a function", {{ROWS(CLASS), ROWS(PROC), INVALID(UNKNOWN)}}, 20, 20, MAP_LACKS_CODE},
         {"a database", {{SHARED(DATABASE), INVALID(UNKNOWN)}}, 20, 20, MAP_UNPROVEN},
+        {"a new database", {{INSERT(DATABASE), INVALID(UNKNOWN)}}, 20, 20, MAP_CURRENT},
+        {"a new database and a renamed one",
+         {{INSERT(DATABASE), SHARED(DATABASE), INVALID(UNKNOWN)}},
+         20,
+         20,
+         MAP_UNPROVEN},
+        {"an unknown shared file", {{INSERT(UNKNOWN), INVALID(UNKNOWN)}}, 20, 20, MAP_UNPROVEN},
     };
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         stream(20, cases[i].changes);

@@ -19,8 +19,8 @@ static clock_t parsing_time;
 static void print_commit(const struct wal_commit *c, void *arg)
 {
     static const char *const gaps[WAL_GAP_NR] = {"none", "older", "overflow", "extension"};
-    static const char *const kinds[WAL_CHANGE_NR] = {"rows", "pages",        "new",
-                                                     "lock", "invalidation", "relmap"};
+    static const char *const kinds[WAL_CHANGE_NR] = {
+        "rows", "pages", "new", "lock", "invalidation", "relmap", "insert", "database"};
     (void)arg;
     printf("%" PRIu64 " %u %s %d %u", c->end, c->xid, gaps[c->gap], c->invalidates, c->database);
     for (size_t i = 0; i < c->n_changes; i++) {

@@ -29,7 +29,10 @@ static unsigned examine_file(const struct wal_change *change, const struct file_
     const struct mapped_file *f =
         file_map_find(m, file_map_key(change->tablespace, change->number));
     if (!f)
-        return change->kind == WAL_CHANGE_ROWS ? FOUND_UNKNOWN_FILE : 0U;
+        return change->kind == WAL_CHANGE_PAGES ? 0U : FOUND_UNKNOWN_FILE;
+    /* A new database takes a free name. The commit that freed the name has outdated its map. */
+    if (f->kind == FILE_DATABASE_CATALOG && change->kind == WAL_CHANGE_SHARED_INSERT)
+        return 1U << FILE_OTHER_CATALOG;
     if (f->kind == FILE_TABLE)
         slotset_add(slots, f->slot);
     return 1U << f->kind;
@@ -53,7 +56,8 @@ static unsigned examine_changes(const struct wal_commit *c, uint32_t database,
         const struct wal_change *change = &c->changes[i];
         if (change->database != database)
             continue;
-        if (change->kind == WAL_CHANGE_ROWS || change->kind == WAL_CHANGE_PAGES)
+        if (change->kind == WAL_CHANGE_ROWS || change->kind == WAL_CHANGE_PAGES ||
+            change->kind == WAL_CHANGE_SHARED_INSERT)
             found |= examine_file(change, m, &e->slots);
         else if (change->kind == WAL_CHANGE_LOCK || change->kind == WAL_CHANGE_INVALIDATION)
             found |= examine_relation(change->number, m, &e->ddl);

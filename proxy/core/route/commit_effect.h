@@ -9,9 +9,9 @@
  * - Rows of tables raise their slots. A partition raises the slot of its root.
  * - Statistics, large objects, or nothing but TOAST raise no table's slot.
  * - Other rows of catalogs, or an unknown file, raise every slot and outdate the maps.
- * - Roles, or a gap, raise every slot of every database.
- * - So does pg_database, or a gap that may be DDL. These also outdate all maps, as the start of
- *   a stream does. */
+ * - Roles, a new database, or a gap raise every slot of every database.
+ * - So do an updated or deleted row of pg_database, and a gap that may be DDL. These also outdate
+ *   all maps, as the start of a stream does. */
 #ifndef TANIST_CORE_COMMIT_EFFECT_H
 #define TANIST_CORE_COMMIT_EFFECT_H
 

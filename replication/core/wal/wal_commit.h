@@ -26,6 +26,10 @@ enum wal_change_kind {
     WAL_CHANGE_INVALIDATION,
     /* Catalogs whose files pg_class does not name, such as pg_class itself, have moved to other files. The number is 0. */
     WAL_CHANGE_RELMAP,
+    /* Rows were inserted into a file of the shared catalogs. WAL_CHANGE_ROWS does not list these inserts. */
+    WAL_CHANGE_SHARED_INSERT,
+    /* CREATE DATABASE has copied a template through the WAL. This stands for all files of the new database. The number is 0. */
+    WAL_CHANGE_NEW_DATABASE,
     WAL_CHANGE_NR
 };
 

@@ -23,6 +23,12 @@ static bool same_change(const struct wal_change *a, const struct wal_change *b)
            a->tablespace == b->tablespace;
 }
 
+static bool covers_change(const struct wal_change *old, const struct wal_change *change)
+{
+    return old->kind == WAL_CHANGE_NEW_DATABASE ? old->database == change->database
+                                                : same_change(old, change);
+}
+
 void wal_changes_add(struct wal_changes *set, const struct wal_change *change)
 {
     for (size_t i = 0; i < set->n; i++)
@@ -69,7 +75,7 @@ static void add_entry(struct wal_pending *p, struct wal_pending_entry entry)
         const struct wal_pending_entry *old = &p->entries[i];
         if (old->xid != entry.xid)
             continue;
-        if (old->gap || (!entry.gap && same_change(&old->change, &entry.change)))
+        if (old->gap || (!entry.gap && covers_change(&old->change, &entry.change)))
             return;
         n++;
     }

@@ -34,7 +34,7 @@ static bool track_blocks(struct wal_tracker *t, const struct wal_record *record,
         add_change(t, record->xid, change_of_file(kind, record->blocks[i].file));
         n++;
     }
-    return n || kind != WAL_CHANGE_ROWS;
+    return n || kind == WAL_CHANGE_PAGES;
 }
 
 static bool track_new_file(struct wal_tracker *t, const struct wal_record *record)
@@ -94,6 +94,16 @@ static bool track_relmap(struct wal_tracker *t, const struct wal_record *record)
     add_change(t, record->xid,
                (struct wal_change){.kind = WAL_CHANGE_RELMAP, .database = read_le32(&data)});
     return !data.bad;
+}
+
+/* The files of the copy would overflow the list of changes, and a gap concerns every database. */
+static bool track_new_database(struct wal_tracker *t, const struct wal_record *record)
+{
+    struct reader data = record->data;
+    const uint32_t database = read_le32(&data);
+    add_change(t, record->xid,
+               (struct wal_change){.kind = WAL_CHANGE_NEW_DATABASE, .database = database});
+    return database != 0;
 }
 
 /* Subtransactions whose ids were not kept stay in the table until its horizon passes them. */
@@ -161,6 +171,15 @@ static bool changes_rows(const struct wal_record *record)
            operation == WAL_HEAP_UPDATE || operation == WAL_HEAP_HOT_UPDATE;
 }
 
+static bool track_rows(struct wal_tracker *t, const struct wal_record *record)
+{
+    const bool inserts =
+        record->rmgr == WAL_RMGR_HEAP2 || (record->info & ~WAL_INFO_FLAG) == WAL_HEAP_INSERT;
+    const bool is_shared = record->n_blocks > 0 && record->blocks[0].file.database == 0;
+    return track_blocks(t, record,
+                        inserts && is_shared ? WAL_CHANGE_SHARED_INSERT : WAL_CHANGE_ROWS);
+}
+
 /* Such a record can mean anything: Neon, for one, logs the rows of ordinary tables in this way. */
 static bool track_extension(struct wal_tracker *t, const struct wal_record *record)
 {
@@ -175,7 +194,7 @@ static bool track_record(struct wal_tracker *t, const struct wal_record *record,
     switch (record->rmgr) {
     case WAL_RMGR_HEAP:
     case WAL_RMGR_HEAP2:
-        return !changes_rows(record) || track_blocks(t, record, WAL_CHANGE_ROWS);
+        return !changes_rows(record) || track_rows(t, record);
     case WAL_RMGR_TRANSACTION:
         return track_transaction(t, record, commit);
     case WAL_RMGR_XLOG:
@@ -184,6 +203,9 @@ static bool track_record(struct wal_tracker *t, const struct wal_record *record,
         return track_blocks(t, record, WAL_CHANGE_PAGES);
     case WAL_RMGR_STORAGE:
         return record->info != WAL_STORAGE_CREATE || track_new_file(t, record);
+    case WAL_RMGR_DATABASE:
+        return record->version < 15 || record->info != WAL_DATABASE_CREATE_BY_WAL ||
+               track_new_database(t, record);
     case WAL_RMGR_RELMAP:
         return track_relmap(t, record);
     case WAL_RMGR_STANDBY:
