@@ -196,7 +196,7 @@ void catalogs_loaded(struct catalog_entry *e, struct catalog_ref *ref, const str
     e->current = ref;
     str_copy(e->code, sizeof(e->code), e->loading_code);
     str_copy(e->version, sizeof(e->version), e->loading_version);
-    e->watch.loaded_at = worker_now();
+    catalog_watch_loaded(&e->watch, worker_now());
     e->watch.vain = 0;
     e->watch.awaited = true;
     e->watch.doubted = false;

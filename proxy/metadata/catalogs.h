@@ -6,9 +6,9 @@
  * slices of 10 ms on the manager's loop.
  *
  * A catalog of up to 10,000 rows is loaded from the primary, and a larger one preferably from a
- * replica. The pause between two loads is at least four times as long as a load. The loads that
- * only the stream causes also share a budget for each cluster: ten seconds at once, and then a
- * quarter of one backend's time. */
+ * replica. Each database has a budget for its loads: about ten seconds at once, and then a fifth of
+ * one backend's time. The loads that only the stream causes also share a budget for each cluster:
+ * ten seconds at once, and then a quarter of one backend's time. */
 #ifndef TANIST_METADATA_CATALOGS_H
 #define TANIST_METADATA_CATALOGS_H
 

@@ -28,8 +28,6 @@ static void test_due(void **state)
         {"rows changed, and nobody is there", 30, 40, 100, 0, 0, 0, false, false, false, true,
          false},
         {"a command", 0, 2, 2, 0, 0, 0, false, true, false, false, true},
-        {"a command, and it takes long", 0, 2, 10, 3, 0, 0, false, true, false, false, false},
-        {"... but not for ever", 0, 2, 13, 3, 0, 0, false, true, false, false, true},
         {"a name is missed", 0, 1, 100, 0, 0, 0, false, false, true, false, true},
         {"again and again", 0, 3, 100, 0, 0, 2, false, false, true, false, false},
         {"after a while", 0, 4, 100, 0, 0, 2, false, false, true, false, true},
@@ -121,6 +119,33 @@ static void test_steady_ddl(void **state)
     assert_int_equal(catalog_watch_charge(0, 30 * S, NOW * S), (NOW + 10) * S);
 }
 
+/* Loads a catalog as soon as that is allowed, and returns the pause before the load. */
+static usec_t load_again(struct catalog_watch *w)
+{
+    const usec_t pause = catalog_watch_load_at(w) - w->loaded_at;
+    catalog_watch_loaded(w, w->loaded_at + pause + w->took);
+    return pause;
+}
+
+/* Reads use the primary from an ALTER TABLE until the next load has ended. */
+static void test_large_catalog(void **state)
+{
+    (void)state;
+    struct catalog_watch w = {.took = 4 * S};
+    for (usec_t migration = NOW * S; migration < 3 * NOW * S; migration += NOW * S) {
+        catalog_watch_loaded(&w, migration);
+        assert_int_equal(load_again(&w), S);
+        assert_int_equal(load_again(&w), S);
+        assert_int_equal(load_again(&w), 9 * S);
+        for (int i = 0; i < 3; i++)
+            assert_int_equal(load_again(&w), 17 * S);
+    }
+    w = (struct catalog_watch){.took = S / 100};
+    catalog_watch_loaded(&w, NOW * S);
+    for (int i = 0; i < 10000; i++)
+        assert_int_equal(load_again(&w), 8 * w.took);
+}
+
 static void test_replayed(void **state)
 {
     (void)state;
@@ -133,7 +158,8 @@ static void test_replayed(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_due), cmocka_unit_test(test_life), cmocka_unit_test(test_doubt),
-        cmocka_unit_test(test_steady_ddl), cmocka_unit_test(test_replayed)};
+        cmocka_unit_test(test_due),           cmocka_unit_test(test_life),
+        cmocka_unit_test(test_doubt),         cmocka_unit_test(test_steady_ddl),
+        cmocka_unit_test(test_large_catalog), cmocka_unit_test(test_replayed)};
     return cmocka_run_group_tests_name("catalog_watch", tests, NULL, NULL);
 }

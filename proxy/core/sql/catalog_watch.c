@@ -38,12 +38,33 @@ static usec_t pause_of(const struct catalog_watch *w)
     return pause > costs ? pause : costs;
 }
 
+static usec_t pause_for_load(usec_t took)
+{
+    const usec_t costs = PAUSE_FACTOR * took, most = CHANGED_SEC * USEC_PER_SEC;
+    return costs + (costs < most ? costs : most);
+}
+
+/* Time in which nothing was loaded counts toward later pauses, up to those of one burst. */
+static usec_t after_pause(usec_t paused_until, usec_t pause, usec_t now)
+{
+    const usec_t earliest = now - BURST_SEC * USEC_PER_SEC * PAUSE_FACTOR;
+    return (paused_until > earliest ? paused_until : earliest) + pause;
+}
+
+void catalog_watch_loaded(struct catalog_watch *w, usec_t now)
+{
+    w->loaded_at = now;
+    w->paused_until = after_pause(w->paused_until + w->took, pause_for_load(w->took), now);
+}
+
 usec_t catalog_watch_load_at(const struct catalog_watch *w)
 {
-    const usec_t costs = PAUSE_FACTOR * w->took, most = CHANGED_SEC * USEC_PER_SEC;
-    const usec_t pause = costs + (costs < most ? costs : most);
-    const usec_t longer = doubled(pause, w->too_early, TOO_EARLY_SEC_MAX * USEC_PER_SEC);
-    return w->loaded_at ? w->loaded_at + (longer > pause ? longer : pause) : 0;
+    const usec_t whole = pause_for_load(w->took), most = CHANGED_SEC * USEC_PER_SEC;
+    const usec_t at = w->loaded_at + doubled(whole < most ? whole : most, w->too_early,
+                                             TOO_EARLY_SEC_MAX * USEC_PER_SEC);
+    if (!w->loaded_at)
+        return 0;
+    return at > w->paused_until ? at : w->paused_until;
 }
 
 bool catalog_watch_may_load(const struct catalog_watch *w, usec_t now)
@@ -53,10 +74,8 @@ bool catalog_watch_may_load(const struct catalog_watch *w, usec_t now)
 
 usec_t catalog_watch_charge(usec_t stream_load_at, usec_t took, usec_t now)
 {
-    const usec_t earliest = now - BURST_SEC * USEC_PER_SEC * PAUSE_FACTOR;
     const usec_t latest = now + SHARED_PAUSE_SEC_MAX * USEC_PER_SEC;
-    const usec_t next =
-        (stream_load_at > earliest ? stream_load_at : earliest) + PAUSE_FACTOR * took;
+    const usec_t next = after_pause(stream_load_at, PAUSE_FACTOR * took, now);
     return next < latest ? next : latest;
 }
 

@@ -24,6 +24,8 @@ struct catalog_watch {
     bool behind_stream;
     /* That alone causes no load before this moment, which all databases of a cluster share. */
     usec_t stream_load_at;
+    /* The pauses that the loads of this database have earned are over at this moment. */
+    usec_t paused_until;
     /* This counts the loads in a row that may lack a commit which was in the WAL before them. */
     unsigned too_early;
     /* The last load had this many rows. */
@@ -32,7 +34,11 @@ struct catalog_watch {
 
 /* Is it to be asked whether its catalog has changed? */
 bool catalog_watch_due(const struct catalog_watch *w, usec_t now);
-/* Not for each of many commands, nor so often that a node does little else: a big catalog takes seconds. */
+/* Records a load that has succeeded now, and has lasted w->took. */
+void catalog_watch_loaded(struct catalog_watch *w, usec_t now);
+/* Returns true if the pause after the last load is over. A short pause lets many commands share a
+ * load. Beyond a burst of about ten seconds, the pause is at least four times as long as the load,
+ * because a large catalog takes seconds. */
 bool catalog_watch_may_load(const struct catalog_watch *w, usec_t now);
 /* Returns the moment from which catalog_watch_may_load() holds. */
 usec_t catalog_watch_load_at(const struct catalog_watch *w);
