@@ -382,6 +382,19 @@ lsn_t last_commits_seen(const struct proxy *p, int cluster)
     return atomic_load(&commits_of(p, cluster)->seen);
 }
 
+struct shared_commits last_commits_shared(const struct proxy *p, int cluster)
+{
+    struct cluster_commits *k = commits_of(p, cluster);
+    uv_mutex_lock(&k->mutex);
+    const struct shared_commits s = {.timeline = atomic_load(&k->timeline),
+                                     .incarnation = atomic_load(&k->incarnation),
+                                     .seen = atomic_load(&k->seen),
+                                     .last =
+                                         higher(atomic_load(&k->shared), atomic_load(&k->from))};
+    uv_mutex_unlock(&k->mutex);
+    return s.seen ? s : (struct shared_commits){0};
+}
+
 void last_commits_end(struct proxy *p, int cluster)
 {
     atomic_store(&commits_of(p, cluster)->seen, 0);

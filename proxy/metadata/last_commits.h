@@ -9,6 +9,7 @@
 #ifndef TANIST_METADATA_LAST_COMMITS_H
 #define TANIST_METADATA_LAST_COMMITS_H
 
+#include "proxy/core/role_scan.h"
 #include "proxy/core/route/gate.h"
 #include "proxy/core/route/recent_ddl.h"
 #include "proxy/core/route/table_commits.h"
@@ -42,6 +43,8 @@ enum map_state last_commits_map_state(const struct catalog_ref *catalog);
 lsn_t last_commits_doubt(const struct catalog_ref *catalog);
 /* Returns the position up to which the stream has been applied, or 0 without a stream. */
 lsn_t last_commits_seen(const struct proxy *p, int cluster);
+/* Returns what the stream says about the shared catalogs, such as those of roles. */
+struct shared_commits last_commits_shared(const struct proxy *p, int cluster);
 
 /* -- The thread of the cluster's stream -------------------------------------------------------- */
 

@@ -27,6 +27,8 @@ struct metadata *metadata_new(struct proxy *p, const struct metadata_ops *ops)
     BUG_ON(!m->peer_sessions);
     for (int i = 0; i < WATCH_NR; i++)
         watch_set_start(&m->watches[i], p, &watch_table[i]);
+    for (int i = 0; i < REPL_CLUSTERS_MAX; i++)
+        roles_init(&m->roles[i], &m->watches[WATCH_ROLES].of_cluster[i]);
     watch_set_restart(&m->watches[WATCH_HBA], 0);
     return m;
 }
@@ -45,6 +47,8 @@ void metadata_close(struct proxy *p)
     BUG_ON(!p->stopping);
     for (int i = 0; i < WATCH_NR; i++)
         watch_set_close(&p->metadata->watches[i]);
+    for (int i = 0; i < REPL_CLUSTERS_MAX; i++)
+        roles_close(&p->metadata->roles[i]);
     peer_query_close(p->metadata->peer_sessions);
     wal_streams_close(p);
     login_cache_close(&p->metadata->logins);

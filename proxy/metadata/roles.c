@@ -7,10 +7,14 @@
 #include "replication/base/embed_sql.h"
 #include "replication/base/log.h"
 #include "proxy/context/worker.h"
+#include "last_commits.h"
 #include "metadata.h"
 
 /* clang-format off */
 #define ROLES SQL_TEXT("WITH seen AS (") SQL_FILE("roles_fingerprint") SQL_TEXT(")") SQL_FILE("roles")
+#define MOMENT                                                                   \
+    SQL_TEXT("WITH seen AS (") SQL_FILE("roles_fingerprint")                     \
+    SQL_TEXT(") SELECT *, " SHOWN_SQL " FROM (") SQL_FILE("roles_moment") SQL_TEXT(") m")
 #define PUBLIC(query)                                                         \
     SQL_TEXT("WITH pg_authid AS NOT MATERIALIZED (") SQL_FILE("public_roles") \
     SQL_TEXT(") SELECT * FROM (") query                                       \
@@ -19,7 +23,17 @@ EMBED_SQL(roles_sql, ROLES);
 EMBED_SQL(roles_sql_public, PUBLIC(ROLES));
 EMBED_SQL(roles_sql_fingerprint, SQL_FILE("roles_fingerprint"));
 EMBED_SQL(roles_sql_fingerprint_public, PUBLIC(SQL_FILE("roles_fingerprint")));
+EMBED_SQL(roles_sql_moment, MOMENT);
+EMBED_SQL(roles_sql_moment_public, PUBLIC(MOMENT));
 /* clang-format on */
+
+/* Both queries without parameters have the first two columns. A scan has the third, and the query
+ * for the moment has the others. */
+enum { COL_NOW = 1, COL_RELOADED_AT, COL_VALID_UNTIL, COL_INSERTED = COL_VALID_UNTIL, COL_SHOWN };
+
+/* PostgreSQL normally flushes a weak commit within wal_writer_delay. The wait must end within half a
+ * period, as roles_status.fresh_until does, so that a change is noticed within a second. */
+enum { STREAM_WAIT_MS = 200, STREAM_POLL_MS = 20 };
 
 /* While the query is broken, server connections are replaced this often. */
 static const usec_t DISTRUST_EVERY = 5 * USEC_PER_SEC;
@@ -50,7 +64,7 @@ const struct identity *roles_find(const struct role_update *u, const char *datab
     return row ? &row->is : NULL;
 }
 
-/* r is NULL after a failure. */
+/* r is NULL if the run has read no database and user. */
 static struct role_update *update_new(const struct query_result *r)
 {
     const int n = r ? query_n_rows(r) : 0;
@@ -127,6 +141,83 @@ struct login_terms roles_terms(const struct proxy *p, int cluster)
         .primary_up = roles_primary_is_up(publish_current(p->publish, cluster))};
 }
 
+/* -- Runs without a scan ----------------------------------------------------------------------- */
+
+static int64_t time_at(const struct query_result *r, int column)
+{
+    const char *text = query_text(r, 0, column);
+    int64_t value = 0;
+    return text && str_to_i64(text, &value) ? value : 0;
+}
+
+/* The primary may be replaced before a query is sent. The answer then has another reloaded_at, and
+ * the stream gets another timeline or incarnation. */
+static void note_primary(const struct watch *k)
+{
+    struct roles_run *run = &roles_of(k)->run;
+    const struct topology *t = publish_current(k->proxy->publish, k->cluster);
+    const bool is_up = roles_primary_is_up(t);
+    run->moment.timeline = is_up ? t->timeline : 0;
+    run->moment.incarnation = is_up ? t->nodes[t->writer].incarnation : 0;
+    run->visible = is_up ? t->sample.visible_lsn : 0;
+}
+
+static void note_times(struct roles_run *run, const struct query_result *r)
+{
+    run->moment.now = time_at(r, COL_NOW);
+    run->moment.reloaded_at = time_at(r, COL_RELOADED_AT);
+}
+
+static enum watch_step scan_now(struct watch *k)
+{
+    struct roles *s = roles_of(k);
+    uv_timer_stop(&s->timer);
+    s->run.scans = true;
+    return watch_repeat(k);
+}
+
+static void on_stream_poll(uv_timer_t *timer);
+
+static enum watch_step judge_scan(struct watch *k)
+{
+    struct roles *s = roles_of(k);
+    const struct shared_commits shared = last_commits_shared(k->proxy, k->cluster);
+    const enum role_scan_verdict verdict =
+        role_scan_judge(&s->scan, &shared, &s->run.moment, s->shown.upto);
+    if (verdict == ROLE_SCAN_HOLDS) {
+        s->run.update = update_new(NULL);
+        return WATCH_ENDS;
+    }
+    if (verdict == ROLE_SCAN_OUTDATED || s->requested || k->proxy->stopping ||
+        worker_now() - k->sent_at >= STREAM_WAIT_MS * USEC_PER_MS)
+        return scan_now(k);
+    uv_timer_start(&s->timer, on_stream_poll, STREAM_POLL_MS, 0);
+    return WATCH_CONTINUES;
+}
+
+static void on_stream_poll(uv_timer_t *timer)
+{
+    if (judge_scan(timer->data) == WATCH_ENDS)
+        watch_end(timer->data, &(struct err){0});
+}
+
+/* The scan decides what a server's error or a missing row means. */
+static enum watch_step parse_moment(struct watch *k, const struct query_result *r,
+                                    const struct err *e)
+{
+    struct roles *s = roles_of(k);
+    if (!r && e->code != ERR_SERVER)
+        return WATCH_ENDS;
+    const char *position = r && query_n_rows(r) > 0 ? query_text(r, 0, COL_INSERTED) : NULL;
+    lsn_t inserted = 0;
+    if (!position || !lsn_parse(position, &inserted))
+        return scan_now(k);
+    note_times(&s->run, r);
+    s->shown =
+        shown_next(s->shown, shown_parse(query_text(r, 0, COL_SHOWN)), lsn_of_insert(inserted));
+    return judge_scan(k);
+}
+
 /* -- The watch --------------------------------------------------------------------------------- */
 
 bool roles_wanted(const struct watch *k, usec_t now)
@@ -163,8 +254,17 @@ bool roles_prepare(struct watch *k, struct query_spec *spec)
         s->wanted = NULL;
     }
     s->run.defaults = atomic_load_explicit(&k->proxy->defaults, memory_order_relaxed);
+    note_primary(k);
+    const struct shared_commits shared = last_commits_shared(k->proxy, k->cluster);
+    s->run.scans |= s->run.pairs || s->requested || !role_scan_covers(&s->scan, &shared);
+    s->requested = false;
+    if (s->run.scans)
+        s->shown = (struct shown){0};
     if (!s->run.pairs) {
-        spec->sql = s->is_public ? roles_sql_fingerprint_public : roles_sql_fingerprint;
+        if (s->run.scans)
+            spec->sql = s->is_public ? roles_sql_fingerprint_public : roles_sql_fingerprint;
+        else
+            spec->sql = s->is_public ? roles_sql_moment_public : roles_sql_moment;
         spec->repeated = true;
         return true;
     }
@@ -200,6 +300,8 @@ static void on_all_pools(void *arg, struct table *all)
 enum watch_step roles_parse(struct watch *k, const struct query_result *r, struct err *e)
 {
     struct roles *s = roles_of(k);
+    if (!s->run.scans)
+        return parse_moment(k, r, e);
     if (!r && strcmp(e->sqlstate, "42501") == 0 && !s->is_public) {
         s->is_public = true;
         log_warning("roles.partly", "changed passwords are not noticed before a login fails: %s",
@@ -221,8 +323,10 @@ enum watch_step roles_parse(struct watch *k, const struct query_result *r, struc
         return WATCH_ENDS;
     }
     const bool changed = s->fingerprint[0] && strcmp(s->fingerprint, seen) != 0;
-    if (changed)
+    if (changed) {
         s->changed_at = s->status.moved_at = worker_now();
+        s->scan = (struct role_scan){0};
+    }
     if (changed && !s->run.all_pools) {
         s->run.all_pools = true;
         proxy_gather(k->proxy, pair_columns, ARRAY_LEN(pair_columns),
@@ -230,7 +334,11 @@ enum watch_step roles_parse(struct watch *k, const struct query_result *r, struc
         return WATCH_CONTINUES;
     }
     str_copy(s->fingerprint, sizeof(s->fingerprint), seen);
-    s->run.update = update_new(r);
+    if (!s->run.pairs && seen[0] == '0') {
+        note_times(&s->run, r);
+        s->scan = (struct role_scan){s->run.moment, s->run.visible, time_at(r, COL_VALID_UNTIL)};
+    }
+    s->run.update = update_new(s->run.pairs ? r : NULL);
     return WATCH_ENDS;
 }
 
@@ -255,14 +363,27 @@ void roles_done(struct watch *k, const struct err *e, enum check_verdict verdict
         status->distrusted_at = now;
     status->asked_at = k->sent_at;
     /* A slow query runs less often by itself, but a login does not rely on its old answer. */
-    status->fresh_until = now + period + period / 2;
+    status->fresh_until = k->answered_at + period + period / 2;
     status->hides_passwords = s->is_public;
     status->blind = e->code != 0;
     status->defaults = status->blind ? 0 : s->run.defaults;
+    if (status->blind)
+        s->scan = (struct role_scan){0};
     struct role_update *u = status->blind ? update_new(NULL) : s->run.update;
     if (u)
         send_update(k, u);
     end_run(&s->run);
+}
+
+void roles_init(struct roles *s, struct watch *k)
+{
+    uv_timer_init(&k->proxy->loop.uv, &s->timer);
+    s->timer.data = k;
+}
+
+void roles_close(struct roles *s)
+{
+    uv_close((uv_handle_t *)&s->timer, NULL);
 }
 
 void roles_fini(struct roles *s)
@@ -280,9 +401,15 @@ static void on_role_request(void *owner, const void *copy)
 {
     const struct role_request *q = copy;
     struct watch *k = &metadata_watches(owner, WATCH_ROLES)->of_cluster[q->cluster];
+    struct roles *s = roles_of(k);
     if (q->user[0])
-        add_pair(&roles_of(k)->wanted, q->database, q->user);
-    watch_request(k);
+        add_pair(&s->wanted, q->database, q->user);
+    s->requested = true;
+    /* A login does not wait for the stream. */
+    if (uv_is_active((uv_handle_t *)&s->timer))
+        scan_now(k);
+    else
+        watch_request(k);
 }
 
 void roles_request(struct worker *w, int cluster, const char *database, const char *user)

@@ -2,7 +2,11 @@
  *
  * While clients are connected, WATCH_ROLES reads a fingerprint of the catalogs that decide this.
  * Only after a change does it read the databases and users of all pools. Every run sends the workers
- * an update. While the query is broken, every role counts as changed. */
+ * an update. While the query is broken, every role counts as changed.
+ *
+ * The fingerprint needs a scan of all roles. So a periodic run first tries to prove by the WAL stream
+ * that the last scan still holds (core/role_scan.h). The run scans if the stream gives no proof
+ * within 200 ms. A run that a worker requests always scans. */
 #ifndef TANIST_METADATA_ROLES_H
 #define TANIST_METADATA_ROLES_H
 
@@ -11,6 +15,7 @@
 #include "proxy/conf/proxy_conf.h"
 #include "proxy/core/identity.h"
 #include "proxy/core/login_reuse.h"
+#include "proxy/core/role_scan.h"
 #include "watch.h"
 
 struct worker;
@@ -55,7 +60,20 @@ struct roles {
     bool is_public;
     /* The next run reads these databases and users. */
     struct table *wanted;
+    /* The fingerprint is the result of this scan. */
+    struct role_scan scan;
+    /* This has the primary's last position. Each scan resets it, because the primary may be another. */
+    struct shown shown;
+    /* A worker has requested a run, and no scan has begun since. */
+    bool requested;
+    /* The timer is active while a run waits for the stream. */
+    uv_timer_t timer;
     struct roles_run {
+        /* The run scans. Otherwise it asks for this moment only. */
+        bool scans;
+        struct role_moment moment;
+        /* The primary showed every commit up to here when the query was sent. */
+        lsn_t visible;
         struct table *pairs;
         char *params[2];
         uint64_t defaults;
@@ -83,7 +101,7 @@ uint64_t roles_parse_defaults(const struct query_result *r, int column);
 
 /* The second query reads pg_roles. It has no rows if pg_authid may be read. */
 extern const char roles_sql[], roles_sql_public[];
-/* These give only the first column, and take no parameters. */
+/* These give the first column and the times of a scan, and take no parameters. */
 extern const char roles_sql_fingerprint[], roles_sql_fingerprint_public[];
 
 /* Any thread. Returns true if a query about roles would go to the primary. t may be NULL. */
@@ -99,6 +117,10 @@ void roles_request(struct worker *w, int cluster, const char *database, const ch
 
 /* Manager's thread. Returns what the login cache must know about a cluster now. */
 struct login_terms roles_terms(const struct proxy *p, int cluster);
+/* Manager's thread. Prepares the zeroed state of the watch k. */
+void roles_init(struct roles *s, struct watch *k);
+/* Manager's thread. Closes the timer. The state must stay in memory until the loop has ended. */
+void roles_close(struct roles *s);
 /* Frees what the state holds, after the manager has ended. */
 void roles_fini(struct roles *s);
 

@@ -28,7 +28,8 @@ void watch_end(struct watch *k, const struct err *e)
     const bool again = k->state == WATCH_REQUESTED;
     k->state = WATCH_IDLE;
     s->n_running--;
-    k->pace = watch_pace_after(k->pace, &s->row->pause, k->sent_at, worker_now(), e->code != 0);
+    /* What a run does after its last answer costs the server nothing. */
+    k->pace = watch_pace_after(k->pace, &s->row->pause, k->sent_at, k->answered_at, e->code != 0);
     const enum check_verdict verdict = record_outcome(k, e);
     if (s->row->done)
         s->row->done(k, e, verdict);
@@ -46,6 +47,7 @@ static NOINLINE void on_watch_result(void *arg, const struct query_result *r,
     struct err e = *failure;
     watch_parser *parser = k->parser;
     k->parser = NULL;
+    k->answered_at = worker_now();
     if (k->state == WATCH_ABANDONED)
         free(k);
     else if (parser(k, r, &e) == WATCH_ENDS)

@@ -83,8 +83,8 @@ struct watch {
     struct list_node link;
     enum watch_state state;
     watch_parser *parser;
-    /* The row's own query was last sent at this time. */
-    usec_t sent_at;
+    /* The row's own query was last sent at the first time. Any query last ended at the second. */
+    usec_t sent_at, answered_at;
     struct watch_pace pace;
 };
 

@@ -3,7 +3,8 @@
  * The pause of a watch grows after slow answers.
  *
  * - "roles" runs twice a second while clients are connected, so that after a change of a role, a
- *   real login to PostgreSQL decides about the next client.
+ *   real login to PostgreSQL decides about the next client. With a WAL stream, the query reads the
+ *   roles only if one may have changed.
  * - "hba" runs twice a second with auth_hba = server, so that logins follow the primary's
  *   pg_hba.conf.
  * - "password settings" runs before auth_query, at most every 30 s, so that an unknown user gets

@@ -1,4 +1,4 @@
-# The periodic statements plan nothing and search no settings while nothing changes, and still notice each change.
+# The periodic statements plan nothing, search no settings and scan no roles while nothing changes, and still notice each change.
 use strict;
 use warnings;
 use FindBin;
@@ -18,7 +18,8 @@ my @clients = map { $t->wire } 1 .. 6;
 
 sub column { my ($name) = @_; return join ' ', map { $_->{$name} // '' } $t->console('SHOW NODES') }
 
-# Returns the plans and the searches of pg_settings until the probe, the configuration, the roles and pg_hba.conf have each been queried twice.
+# Returns the plans, the searches of pg_settings and the scans of the roles until the probe, the configuration, the roles and pg_hba.conf
+# have each been queried twice.
 sub avoidable_work
 {
     my $own = q(FROM pg_stat_statements WHERE userid = 'tanist'::regrole);
@@ -28,10 +29,15 @@ sub avoidable_work
             $_->value('SELECT 1') for @clients;
             $c->sql('pg1', "SELECT count(*) $own AND calls >= 2 AND query ~ 'pg_stat_wal_receiver|files_version|fingerprint|before_16'") >= 4;
         });
-    return $c->sql('pg1', "SELECT sum(plans) + count(*) FILTER (WHERE query ~ 'pg_settings') $own AND query !~ 'tanist-peer|tanist-wal'");
+    my $is_avoidable = q(query ~ 'pg_settings' OR query ~ 'fingerprint' AND shared_blks_hit > 0);
+    return $c->sql('pg1', "SELECT sum(plans) + count(*) FILTER (WHERE $is_avoidable) $own AND query !~ 'tanist-peer|tanist-wal'");
 }
 
-eventually_ok(sub { avoidable_work() == 0 }, 'the steady state has no plan and no search of pg_settings');
+eventually_ok(sub { avoidable_work() == 0 }, 'the steady state has no plan, no search of pg_settings and no scan of the roles');
+
+my $mark = $t->log_offset;
+$c->sql('pg1', q(SET synchronous_commit = off; ALTER ROLE app SET work_mem = '5MB'));
+ok($t->wait_for_event('roles.changed', $mark, user => 'app'), 'a changed role is noticed, even after a weak commit');
 
 $c->sql('pg2', 'ALTER SYSTEM SET max_files_per_process = 999; SELECT pg_reload_conf()');
 eventually_ok(sub { column('pending_restart') eq ' max_files_per_process' }, 'a reload is noticed, even one that can apply nothing');
