@@ -386,6 +386,9 @@ bench-http: all ## what HTTP costs while nobody asks, and a request (SECONDS=60)
 bench-activity: all ## the list of what runs now, for many clients of three members (CLIENTS=10000)
 	ulimit -n "$$(ulimit -Hn)"; BENCH_CLIENTS=$(CLIENTS) prove -I tests/lib --timer -v tests/bench/activity.pl
 
+bench-features: all ## each feature at the usual size and at ten times that (ONLY="logins|resets|pins|notifications|activity|locks|statements|changes")
+	ulimit -n "$$(ulimit -Hn)"; BENCH_ONLY='$(value ONLY)' prove -I tests/lib --timer -v tests/bench/features.pl
+
 bench-behind-slow: all $(B)/tanist-test ## how long a slow read delays those that share its connection (ROUNDS=100)
 	BENCH_ROUNDS=$(ROUNDS) prove -I tests/lib --timer -v tests/bench/behind_slow.pl
 
@@ -464,5 +467,5 @@ compdb: ## write compile_commands.json
 .PHONY: check-upgrade check-musl check-arm64 check-all check-release e2e-ci asan-build asan-unit tsan-build tsan-unit fuzz-seeds-build
 .PHONY: check build-tests unit sim sim-fresh e2e schedule check-version diff diff-wrapped diff-shared diff-neighbours check-consistency soak chaos chaos-members chaos-power check-drivers asan tsan \
 	memcheck fuzz fuzz-build fuzz-run fuzz-seeds fuzz-seeds-run cov check-regress check-classify bench bench-idle bench-failover bench-site bench-upgrade bench-steady \
-	bench-quorum bench-resolution bench-routing bench-applications bench-pages bench-cpu bench-rules bench-catalog bench-logins bench-bad-input bench-http bench-activity bench-behind-slow bench-workers bench-classify lint lint-calls lint-includes lint-owners lint-marks lint-shell lint-headers lint-size lint-format lint-new lint-conf \
+	bench-quorum bench-resolution bench-routing bench-applications bench-pages bench-cpu bench-rules bench-catalog bench-logins bench-bad-input bench-http bench-activity bench-features bench-behind-slow bench-workers bench-classify lint lint-calls lint-includes lint-owners lint-marks lint-shell lint-headers lint-size lint-format lint-new lint-conf \
 	lint-reference lint-tokens lint-runbook lint-schedule lint-page format check-install compdb
