@@ -5,7 +5,9 @@ use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
-use TestEnv qw(eventually_ok poll_until);
+use TestEnv qw($top eventually_ok poll_until);
+use List::Util qw(sum0);
+use PostgreSQL::Test::Utils qw(append_to_file slurp_file);
 use Test::More;
 
 my $c = TanistCluster->new(replicas => 1, conf => "shared_preload_libraries = pg_stat_statements\npg_stat_statements.track_planning = on");
@@ -49,4 +51,22 @@ eventually_ok(sub { column('server_limit') eq ($limit - 1) . " $limit" }, 'and o
 
 $_->terminate for @clients;
 $t->stop;
+
+# Returns the rows that all steps of the query for pg_hba.conf have read, after the file has grown by this many rules.
+sub rows_read
+{
+    my ($more) = @_;
+    append_to_file($c->node('pg1')->data_dir . '/pg_hba.conf', qq(host app "+quoted" 10.0.0.0/8 md5\n) x $more);
+    my $sql  = slurp_file("$top/proxy/metadata/queries/hba_files.sql") =~ s/^\\if :maps.*?^\\endif//msr =~ s/^\\.*//mgr;
+    my $plan = $c->sql('pg1', "EXPLAIN (ANALYZE, TIMING off, COSTS off) $sql");
+    my $rows = 0;
+    for my $step (split /\(actual /, $plan) {
+        my ($returned, $loops) = $step =~ /^rows=([\d.]+) loops=(\d+)/ or next;
+        $rows += $loops * sum0($returned, $step =~ /Rows Removed by [\w ]+: (\d+)/g);
+    }
+    return $rows;
+}
+
+my $usual = rows_read(30);
+cmp_ok(rows_read(270), '<', 10 * $usual, 'ten times the rules of pg_hba.conf cost at most ten times the rows');
 done_testing();

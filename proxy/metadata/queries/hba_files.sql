@@ -5,18 +5,22 @@ rules AS (SELECT r.* FROM before_16,
     LATERAL (SELECT *, file_name AS file FROM pg_hba_file_rules() WITH ORDINALITY) r),
 mapped AS (SELECT FROM rules, unnest(options) o WHERE starts_with(o, 'map=')),
 \if :reads_files
-texts AS MATERIALIZED (
-    SELECT path, string_to_array(encode(pg_read_binary_file(coalesce(path, current_setting('hba_file'))),
-        'escape'), chr(10)) AS source FROM (SELECT DISTINCT file FROM rules) f(path)),
--- A rule's text ends where the next rule of its file begins. This joins continued lines.
+texts AS (
+    SELECT file, number, content FROM (SELECT DISTINCT file FROM rules) f,
+    unnest(string_to_array(encode(pg_read_binary_file(coalesce(file, current_setting('hba_file'))),
+        'escape'), chr(10))) WITH ORDINALITY t(content, number)),
+-- A line belongs to the last rule that has begun in its file. A join, or a slice of an array for
+-- each rule, could take quadratic time.
+parts AS (
+    SELECT *, max(number) FILTER (WHERE rule IS NOT NULL) OVER (PARTITION BY file ORDER BY number) AS start
+    FROM (SELECT *, NULL::int8 AS rule FROM texts UNION ALL SELECT file, line_number, NULL, ordinality FROM rules) p),
+-- This joins continued lines.
 sources AS MATERIALIZED (
-    SELECT ordinality AS rule, regexp_replace(array_to_string(source[line_number:greatest(line_number,
-        coalesce(next_line - 1, cardinality(source)))], chr(10)), $$\\\\\r?\n$$, '', 'g') AS source
-    FROM (SELECT ordinality, file, line_number,
-        lead(line_number) OVER (PARTITION BY file ORDER BY line_number) AS next_line FROM rules) r
-    JOIN texts ON path IS NOT DISTINCT FROM file),
+    SELECT unnest(array_agg(rule) FILTER (WHERE rule IS NOT NULL)) AS rule,
+        regexp_replace(string_agg(content, chr(10) ORDER BY number), $$\\\\\r?\n$$, '', 'g') AS source
+    FROM parts GROUP BY file, start),
 -- Only the file has these two. The patterns skip quoted text and comments.
-hidden(rule, option) AS (
+hidden(rule, option) AS MATERIALIZED (
     SELECT rule, option FROM sources JOIN (VALUES ('clientname=DN', '"?clientname"?="?DN'),
         ('quoted', '"(all"|same(user|role|group|host|net)"|replication"|[+])')) o(option, pattern)
     ON source ~ ($$^([^#"\n]|"[^"\n]*")*[ \t,]$$ || pattern) WHERE source ~ '"|clientname'),
@@ -39,7 +43,9 @@ lines(n, kind, file, line, v) AS (
         -- Options may hold passwords, so only two of them leave the server.
         (ARRAY(SELECT o FROM unnest(options) o WHERE split_part(o, '=', 1) IN ('map', 'clientcert'))
 \if :reads_files
-            || ARRAY(SELECT option FROM hidden WHERE rule = ordinality)
+            -- These subqueries do not depend on the rule, so each runs once and is hashed.
+            || CASE WHEN ordinality IN (SELECT rule FROM hidden WHERE option <> 'quoted') THEN ARRAY['clientname=DN'] END
+            || CASE WHEN ordinality IN (SELECT rule FROM hidden WHERE option = 'quoted') THEN ARRAY['quoted'] END
 \endif
         )::text] FROM rules
 \if :maps
