@@ -61,7 +61,7 @@ sub stage
     system('cp', '-a', (grep { -e } map { "$top/$_" } qw(tests conf doc contrib README.md)), $dir) == 0 or die "cp: $?\n";
     # Some tests read these files of the product.
     system('install', '-D', "$top/$_", "$dir/$_") == 0 or die "install: $?\n"
-        for grep { -e "$top/$_" } qw(proxy/context/wait.h proxy/metadata/queries/hba_files.sql);
+        for grep { -e "$top/$_" } qw(proxy/context/wait.h proxy/metadata/queries/hba_files.sql proxy/admin/queries/activity.sql);
     if (-e $binary) {
         mkdir "$dir/build" or die "$dir/build: $!\n";
         system('cp', '-a', (grep { -e } map { "$build/$_" } qw(objects quick tanist tanist-test consistency soak chaos store terms wal drivers diff classify_oracle bench_network page)), "$dir/build/") == 0 or die "cp: $?\n";

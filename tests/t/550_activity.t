@@ -9,7 +9,7 @@ use Members;
 use PostgreSQL::Test::Utils;
 use Relay;
 use TanistCluster;
-use TestEnv qw(eventually_ok poll_until);
+use TestEnv qw($top eventually_ok poll_until);
 use Test::More;
 use Wire;
 
@@ -112,6 +112,20 @@ subtest 'an idle session holds an advisory lock' => sub {
     is(once($t2, 'job', blocks => qr/^1$/)->{job}{state}, 'idle', 'and is once somebody does');
     $holder->terminate;
     is($waiter->result->{error}, undef, 'until it leaves');
+};
+
+subtest 'many sessions block one' => sub {
+    my @holders = map { direct("holder$_") } 1 .. 6;
+    $_->query('SELECT pg_advisory_lock_shared(8)') for @holders;
+    my $waiter = begin_query(named($t1, 'behind six'), 'SELECT pg_advisory_xact_lock(8)');
+    my $rows   = once($t1, 'behind six', blocked_by => qr/./);
+    my @pids   = sort { $a <=> $b } map { $_->{backend_pid} } @holders;
+    is($rows->{'behind six'}{blocked_by}, join(', ', map { "pg1/$_" } @pids[ 0 .. 3 ]), 'four of them are named');
+    is(scalar(grep { /^holder\d/ } keys %$rows), 6, 'and all are listed');
+    my $plan = $c->sql('pg1', 'EXPLAIN (ANALYZE, TIMING off, COSTS off) ' . slurp_file("$top/proxy/admin/queries/activity.sql"));
+    like($plan, qr/CTE edge\n.*actual rows=4\b/, 'the query keeps only those four, however long a queue is');
+    $_->terminate for @holders;
+    is($waiter->result->{error}, undef, 'the waiter goes on when they leave');
 };
 
 subtest 'counters of all members' => sub {

@@ -9,13 +9,14 @@ WITH RECURSIVE backend AS MATERIALIZED (
     SELECT pid, pg_catalog.min((pg_catalog.to_jsonb(l) ->> 'waitstart')::pg_catalog.timestamptz) AS since
     FROM pg_catalog.pg_locks l WHERE NOT granted GROUP BY pid
 ), waiter AS MATERIALIZED (
-    SELECT pid, pg_catalog.pg_blocking_pids(pid) AS blockers,
-        COALESCE((SELECT since FROM lock_start s WHERE s.pid = backend.pid), query_start) AS since
-    FROM backend WHERE wait_event_type = 'Lock'
+    -- A full join is never a nested loop. The operator = would let the planner make it a left join.
+    SELECT pid, pg_catalog.pg_blocking_pids(pid) AS blockers, COALESCE(since, query_start) AS since
+    FROM backend FULL JOIN lock_start USING (pid) WHERE wait_event_type IS NOT DISTINCT FROM 'Lock'
 ), edge AS MATERIALIZED (
-    SELECT pid, blocker,
-        pg_catalog.row_number() OVER (PARTITION BY pid ORDER BY blocker IN (SELECT pid FROM waiter), blocker) AS place
-    FROM (SELECT DISTINCT pid, blocker FROM waiter, pg_catalog.unnest(blockers) blocker) pairs
+    -- In a queue, each waiter is blocked by all that are ahead. Only the four that are named go on.
+    SELECT pid, blocker, place FROM waiter, pg_catalog.unnest(ARRAY(
+        SELECT blocker FROM pg_catalog.unnest(blockers) blocker GROUP BY blocker
+        ORDER BY blocker IN (SELECT pid FROM waiter), blocker LIMIT 4)) WITH ORDINALITY head(blocker, place)
 ), nearest AS (
     SELECT pid, blocker FROM edge WHERE place = 1
 ), tree(pid, root) AS (
@@ -27,9 +28,9 @@ WITH RECURSIVE backend AS MATERIALIZED (
     FROM tree JOIN waiter USING (pid) GROUP BY root
 ), named AS (
     SELECT pid, pg_catalog.string_agg(blocker::pg_catalog.text, ' ' ORDER BY place) AS blockers
-    FROM edge WHERE place <= 4 GROUP BY pid
+    FROM edge GROUP BY pid
 ), involved AS (
-    SELECT pid FROM edge UNION SELECT blocker FROM edge
+    SELECT pid FROM edge UNION SELECT pg_catalog.unnest(blockers) FROM waiter
 )
 SELECT pid, involved.pid IS NOT NULL,
     CASE WHEN state NOT LIKE 'idle%' THEN wait_event_type || ':' || wait_event END,
