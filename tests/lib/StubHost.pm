@@ -50,7 +50,7 @@ sub _environment
     my ($self, $user) = @_;
     return (PATH => "$self->{dir}/bin:/usr/bin:/bin", HOME => "$self->{root}/home/$user", TMPDIR => "$self->{root}/tmp", STUB_ROOT => $self->{root},
         STUB_PROGRAMS => "$self->{dir}/bin", STUB_LIFE => "$self->{dir}/life", STUB_PORT => $self->{port}, STUB_USER => $user,
-        STUB_UID => $user eq 'root' ? 0 : $>, STUB_OWN_UID => $>, STUB_TEST_PID => $$);
+        STUB_UID => $user eq 'root' ? 0 : $>, STUB_OWN_UID => $>);
 }
 
 # Ends the servers, and removes the files.
