@@ -95,7 +95,7 @@ sub silent_for
 {
     my ($self, $seconds) = @_;
     return 0 if length $self->{in};
-    return !IO::Select->new($self->{socket})->can_read($seconds);
+    return !_is_readable($self->{socket}, $seconds);
 }
 
 sub close { my ($self) = @_; close $self->{socket} if $self->{socket}; delete $self->{socket} }
