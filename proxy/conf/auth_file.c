@@ -1,6 +1,5 @@
 #include "auth_file.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -44,28 +43,23 @@ const char *auth_file_first_secret(const struct auth_file *f)
 
 static struct auth_file *read_text(const char *path, struct conf_diags *diags)
 {
-    FILE *in = guarded_fopen(path);
-    struct stat st = {};
-    size_t n = 0;
-    char *text = in && fstat(fileno(in), &st) == 0 ? text_file_read(in, FILE_BYTES_MAX, &n) : NULL;
-    const char *fault = text ? text_file_fault((struct slice){text, n}) : strerror(errno);
-    struct auth_file *f = text && !fault ? calloc(1, sizeof(*f)) : NULL;
-    if (f) {
-        f->text = text;
-        f->n = n;
-    } else if (!text && errno == EFBIG) {
-        conf_diag_add(diags, false, section, setting, "\"%.150s\" is larger than %d MB", path,
-                      FILE_BYTES_MAX >> 20);
-    } else {
-        conf_diag_add(diags, false, section, setting, "cannot read \"%.150s\": %s", path,
-                      fault ? fault : "out of memory");
-        if (text)
-            explicit_bzero(text, n);
-        free(text);
+    struct auth_file *f = calloc(1, sizeof(*f));
+    if (!f) {
+        conf_diag_add(diags, false, section, setting, "out of memory");
+        return NULL;
     }
-    if (f && (st.st_mode & S_IROTH))
+    struct err e = {};
+    struct stat st;
+    FILE *in = guarded_fopen(path);
+    f->text = text_file_load(in, path, FILE_BYTES_MAX, &f->n, &e);
+    if (!f->text) {
+        conf_diag_add(diags, false, section, setting, "%s", e.text);
+        free(f);
+        f = NULL;
+    } else if (fstat(fileno(in), &st) == 0 && (st.st_mode & S_IROTH)) {
         conf_diag_add(diags, true, section, setting,
                       "\"%.150s\" is readable by all users: run chmod o-r", path);
+    }
     if (in)
         (void)fclose(in);
     return f;

@@ -39,24 +39,9 @@ static char *read_text(const char *path, struct err *e)
 {
     FILE *in = strcmp(path, "-") == 0 ? stdin : fopen(path, "r");
     size_t n;
-    if (!in) {
-        err_set(e, ERR_NOTFOUND, "cannot read %.150s: %s", path, strerror(errno));
-        return NULL;
-    }
-    char *text = text_file_read(in, SOURCE_BYTES_MAX, &n);
-    const char *fault = text ? text_file_fault((struct slice){text, n}) : NULL;
-    if (!text && errno == EFBIG)
-        err_set(e, ERR_LIMIT, "%.150s is larger than %d MB", path, SOURCE_BYTES_MAX >> 20);
-    else if (!text)
-        err_set(e, ERR_IO, "cannot read %.150s: %s", path, strerror(errno));
-    else if (fault)
-        err_set(e, ERR_INVALID, "%.150s: %s", path, fault);
-    if (in != stdin)
+    char *text = text_file_load(in, path, SOURCE_BYTES_MAX, &n, e);
+    if (in && in != stdin)
         (void)fclose(in);
-    if (e->code) {
-        free(text);
-        return NULL;
-    }
     return text;
 }
 

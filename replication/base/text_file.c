@@ -23,6 +23,26 @@ char *text_file_read(FILE *in, size_t max, size_t *n)
     return NULL;
 }
 
+char *text_file_load(FILE *in, const char *path, size_t max, size_t *n, struct err *e)
+{
+    char *text = in ? text_file_read(in, max, n) : NULL;
+    if (!text) {
+        if (errno == EFBIG)
+            err_set(e, ERR_LIMIT, "\"%.150s\" is larger than %zu MB", path, max >> 20);
+        else
+            err_set(e, in ? ERR_IO : ERR_NOTFOUND, "cannot read \"%.150s\": %s", path,
+                    strerror(errno));
+        return NULL;
+    }
+    const char *fault = text_file_fault((struct slice){text, *n});
+    if (!fault)
+        return text;
+    err_set(e, ERR_INVALID, "cannot read \"%.150s\": %s", path, fault);
+    explicit_bzero(text, *n);
+    free(text);
+    return NULL;
+}
+
 size_t text_file_mark(struct slice text)
 {
     static const char mark[] = "\xef\xbb\xbf";
