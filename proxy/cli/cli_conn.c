@@ -29,6 +29,7 @@ enum { HINT_MAX = 1024, CANCEL_TIMEOUT_S = 10 };
 struct cli_conn {
     PGconn *pg;
     int peer; /* descriptor of the process at the other end of a Unix socket, or -1 */
+    bool is_console;
     char hint[HINT_MAX];
 };
 
@@ -203,8 +204,10 @@ int cli_conn_open_console(const char *dir, int port, int timeout_s, struct cli_c
     const char *const values[] = {dir,      port_text, "tanist",  user,
                                   "tanist", "disable", "disable", NULL};
     int rc = cli_conn_open(PQconnectStartParams(keys, values, 0), timeout_s, out, e);
-    if (rc == 0)
+    if (rc == 0) {
+        (*out)->is_console = true;
         (void)PQsetNoticeProcessor((*out)->pg, cli_conn_on_notice, NULL);
+    }
     return rc == ERR_IO && !*e->sqlstate ? cli_conn_missing(dir, port, e) : rc;
 }
 
@@ -323,15 +326,14 @@ void cli_conn_close(struct cli_conn *c)
     free(c);
 }
 
-static struct table *cli_conn_table(const PGresult *r)
+static struct table *cli_conn_table(const struct cli_conn *c, const PGresult *r)
 {
     const char *names[TABLE_COLS_MAX];
     int cols = PQnfields(r) < TABLE_COLS_MAX ? PQnfields(r) : TABLE_COLS_MAX;
     enum table_kind kinds[TABLE_COLS_MAX];
     for (int col = 0; col < cols; col++) {
         names[col] = PQfname(r, col);
-        kinds[col] =
-            PQftable(r, col) ? TABLE_TEXT : cli_kinds_column(names[col], PQftablecol(r, col));
+        kinds[col] = c->is_console ? cli_kinds_column(names[col], PQftablecol(r, col)) : TABLE_TEXT;
     }
     struct table *t = table_new(names, cols);
     for (int row = 0; t && row < PQntuples(r); row++)
@@ -346,7 +348,7 @@ static int cli_conn_take(struct cli_conn *c, const PGresult *r, struct table **o
 {
     ExecStatusType status = PQresultStatus(r);
     if (status == PGRES_TUPLES_OK && PQnfields(r) > 0) {
-        *out = cli_conn_table(r);
+        *out = cli_conn_table(c, r);
         return *out ? 0 : err_set(e, ERR_NOMEM, "out of memory");
     }
     if (status == PGRES_COMMAND_OK || status == PGRES_EMPTY_QUERY || status == PGRES_TUPLES_OK)
