@@ -147,10 +147,13 @@ SQL
     return $all_reads ? sprintf('%.0f %%', 100 * $reads / $all_reads) : '', sprintf '%.2f + %.2f', map { $_ / $requests } $primary->[0], $statements;
 }
 
-# The log of the benchmark gets the statements that each node ran most often, with their calls and microseconds for a request.
-sub _log_statements
+# The log of the benchmark gets the routes of each tanist since its start, and the statements that each node ran most often, with their
+# calls and microseconds for a request.
+sub _log_counts
 {
-    my ($c, $requests) = @_;
+    my ($target, $requests) = @_;
+    my $c = $target->cluster;
+    print "$c->{name}: ", join(', ', map { "$_->{reason} $_->{count}" } grep { $_->{count} } $_->console('SHOW ROUTES')), "\n" for $target->tanists;
     print "$c->{name} $_:\n", $c->sql($_, <<"SQL"), "\n" for $c->names;
 SELECT round(calls / $requests.0, 3), round(1000 * total_exec_time / $requests), left(regexp_replace(query, '\\s+', ' ', 'g'), 120)
 FROM pg_stat_statements ORDER BY calls DESC LIMIT 20
@@ -191,7 +194,7 @@ sub compare
     my $reset  = sub { for my $c (@clusters) { $c->sql($_, 'SELECT pg_stat_statements_reset()') for $c->names } };
     my @slices = BenchSlices::alternate(\@targets, %row, on_warm => $reset);
     print_row($row{name}, $names[$_], _cells($clusters[$_], $slices[$_], $slices[0], $row{p99})) for 0 .. $#names;
-    _log_statements($clusters[$_], BenchSlices::total($slices[$_], 'requests')) for 0 .. $#names;
+    _log_counts($targets[$_], BenchSlices::total($slices[$_], 'requests')) for 0 .. $#names;
     return;
 }
 

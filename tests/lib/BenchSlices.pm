@@ -18,7 +18,7 @@ use Time::HiRes qw(sleep time);
 my $PERCENT = $ENV{BENCH_PERCENT} || 3;
 my $SECONDS = $ENV{BENCH_SECONDS} || 60;
 my $ROUNDS_MIN = 16;
-# A slice begins with a burst, so the rate leaves out this part of it.
+# A slice begins with a burst, so the rate leaves out this part of it. The requests under way get as long to end after it.
 my $LEAD = 1 / 6;
 
 # Each figure is the quotient of two sums over the slices.
@@ -114,10 +114,11 @@ sub _run_slice
     sleep $length;
     my $to = time;
     _signal($load, 'STOP');
+    sleep $LEAD * $length;
     my @after = map { _sample_cpu($_) } @$loads;
     my %used  = map { $_ => $after[$i]{$_} - $before[$i]{$_} } keys %{ $after[$i] };
     my $all   = total(\@after, 'cpu') - total(\@before, 'cpu');
-    push @{ $load->{slices} }, { %used, from => $from, to => $to, length => $to - $from, seconds => (1 - $LEAD) * ($to - $from),
+    push @{ $load->{slices} }, { %used, from => $from, to => $to, length => (1 + $LEAD) * ($to - $from), seconds => (1 - $LEAD) * ($to - $from),
         beside => $all - $used{cpu}, requests => 0, steady => 0, time => 0, times => [] };
     return @after;
 }

@@ -121,6 +121,7 @@ sub owning { my ($self, $network) = @_; $self->{network} = $network; return $sel
 
 sub cluster { my ($self) = @_; return $self->{cluster} }
 sub proxies { my ($self) = @_; return @{ $self->{proxies} } }
+sub tanists { my ($self) = @_; return @{ $self->{tanists} // [] } }
 sub pids    { my ($self) = @_; return @{ $self->{pids} } }
 
 # Starts pgbench, and returns a list of { harness, out, clients }. The clients and the rate are divided among the proxies. A single
@@ -146,7 +147,7 @@ sub stop
 {
     my ($self) = @_;
     $_->kill_kill for @{ $self->{runs} // [] };
-    for my $t (@{ $self->{tanists} // [] }) {
+    for my $t ($self->tanists) {
         ($t->stop(check => 0) // '') eq '0' or die "$t->{name} ended badly; see $t->{log}\n";
     }
     $self->{etcd}->kill9($_) for $self->{etcd} ? $self->{etcd}->names : ();
