@@ -410,6 +410,12 @@ void position_query_wake(struct worker *w, int cluster)
     wait_check_queue(&queues[QUEUE_SAMPLE], SIZE_MAX);
 }
 
+void position_query_await_stream(struct worker *w, int cluster, lsn_t lsn)
+{
+    if (!last_commits_await(w, cluster, lsn))
+        position_query_wake(w, cluster);
+}
+
 /* -- snapshots and lifetime -------------------------------------------------------------------- */
 
 static struct position_queries *queries_new(struct worker *w, int cluster)

@@ -54,6 +54,8 @@ lsn_t position_query_visible(const struct worker *w, int cluster);
  * result of position_query_visible. */
 bool position_query_tells_visible(const struct worker *w, int cluster);
 
+/* Has the waits for positions checked when the WAL stream has reached `lsn`, or has ended. */
+void position_query_await_stream(struct worker *w, int cluster, lsn_t lsn);
 /* Has all waits for positions of the cluster checked, when the present event is over. */
 void position_query_wake(struct worker *w, int cluster);
 

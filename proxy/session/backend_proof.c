@@ -37,16 +37,6 @@ void backend_proof_note_batch(struct session *ss)
     ss->code.was_refuted = false;
 }
 
-void backend_proof_note_unlink(struct session *ss)
-{
-    if (LIKELY(ss->code.tentative_at == 0))
-        return;
-    const usec_t now = worker_now(), lost = now - ss->code.tentative_at;
-    ss->server->pool->resets_until = now + MAX(PAUSE_MIN, MIN(PAUSE_MAX, PAUSE_FACTOR * lost));
-    ss->code.tentative_at = 0;
-    ss->code.was_refuted = true;
-}
-
 void backend_proof_note_left(const struct session *ss, struct server *s, bool was_parked)
 {
     const bool has_run = !was_parked && (!pipeline_empty(&s->pl) || batch_opened(ss->batch) ||
@@ -79,10 +69,17 @@ static enum code_verdict judge_others(const struct session *ss, struct server *s
     return CODE_PROVEN;
 }
 
-static void request_position(const struct pool_group *g, usec_t moment)
+/* Requests a position of the primary from after the moment, or else the stream's arrival there. */
+static void request_proof(const struct pool_group *g, usec_t moment)
 {
     const struct topology *t = worker_topo(g->w, g->cluster);
-    if (t && t->writer != TOPO_NO_WRITER)
+    if (!t || t->writer == TOPO_NO_WRITER)
+        return;
+    const struct position *p =
+        positions_after(&position_query_known(g->w, g->cluster)[t->writer], moment);
+    if (p)
+        position_query_await_stream(g->w, g->cluster, p->lsn);
+    else
         position_query_after(g->w, g->cluster, t->writer, moment);
 }
 
@@ -95,7 +92,7 @@ bool backend_proof_is_expected(const struct pool *p)
     if (believes_stream(g) || position_query_is_awaited(g->w, g->cluster, now))
         return true;
     /* This opens the control connection. */
-    request_position(g, now);
+    request_proof(g, now);
     return false;
 }
 
@@ -108,7 +105,7 @@ bool backend_proof_begin(struct session *ss, bool may_wait)
 {
     struct server *s = ss->server;
     BUG_ON(!s);
-    const bool waits = judge_others(ss, s) == CODE_NO_POSITION && may_wait && !s->unsure &&
+    const bool waits = judge_others(ss, s) == CODE_PENDING && may_wait && !s->unsure &&
                        !ss->code.was_refuted && backend_proof_is_expected(s->pool);
     ss->code.tentative_at = waits ? worker_now() : 0;
     return waits;
@@ -136,9 +133,23 @@ enum code_verdict backend_proof_judge(struct session *ss)
     const enum code_verdict v = s->unsure ? CODE_UNWATCHED : judge_others(ss, s);
     if (v == CODE_PROVEN)
         ss->code.tentative_at = 0;
-    else if (v == CODE_NO_POSITION)
-        request_position(ss->group, s->runs.ended_at);
+    else if (v == CODE_PENDING)
+        request_proof(ss->group, s->runs.ended_at);
     return v;
+}
+
+void backend_proof_note_unlink(struct session *ss)
+{
+    if (LIKELY(ss->code.tentative_at == 0))
+        return;
+    const usec_t now = worker_now(), lost = now - ss->code.tentative_at;
+    const enum code_verdict v = judge_others(ss, ss->server);
+    ss->code.tentative_at = 0;
+    /* The batch may leave for another reason, such as a replica that lacks a commit. */
+    if (v == CODE_PROVEN || (v == CODE_PENDING && lost < BACKEND_PROOF_WAIT))
+        return;
+    ss->server->pool->resets_until = now + MAX(PAUSE_MIN, MIN(PAUSE_MAX, PAUSE_FACTOR * lost));
+    ss->code.was_refuted = true;
 }
 
 void backend_proof_note_reset(struct session *ss)

@@ -3,8 +3,8 @@
  *
  * The proof needs a position of the primary from after the backend's last statement, and on a busy
  * backend there is none yet. A batch that can run again is then sent tentatively: its answer is held
- * (client/recovery/unconfirmed.h) until the position has come, and is discarded if the stream has
- * not reached it. The pool then resets for a while, so that few batches run twice. */
+ * (client/recovery/unconfirmed.h) until the stream has reached that position, and is discarded if
+ * that takes a flush or too long. The pool then resets for a while, so that few batches run twice. */
 #ifndef TANIST_SESSION_BACKEND_PROOF_H
 #define TANIST_SESSION_BACKEND_PROOF_H
 
@@ -14,6 +14,9 @@
 struct pool;
 struct server;
 struct session;
+
+/* A tentative batch waits at least this long for its proof. */
+#define BACKEND_PROOF_WAIT (50 * USEC_PER_MS)
 
 /* Records the batch that the linked connection has just answered. */
 void backend_proof_note_batch(struct session *ss);
@@ -28,7 +31,7 @@ bool backend_proof_is_expected(const struct pool *p);
 /* Returns true if s, which need not be linked, will probably need no reset for want of a proof. */
 bool backend_proof_is_likely(const struct session *ss, const struct server *s);
 
-/* Makes the batch tentative if only a position is missing for the newly linked connection, and
+/* Makes the batch tentative if only a pending proof is missing for the newly linked connection, and
  * returns whether it has. The caller must then hold the answer until backend_proof_judge() returns
  * CODE_PROVEN. may_wait: the batch can run again, and the position costs less than a reset. */
 bool backend_proof_begin(struct session *ss, bool may_wait) MUST_CHECK;
@@ -36,8 +39,8 @@ bool backend_proof_begin(struct session *ss, bool may_wait) MUST_CHECK;
 bool backend_proof_begin_sent(struct session *ss) MUST_CHECK;
 /* Returns true if the linked connection needs no reset for want of a proof. */
 bool backend_proof_suffices(const struct session *ss);
-/* Returns the verdict on a tentative batch, and CODE_PROVEN for any other. With CODE_NO_POSITION it
- * has requested the position. */
+/* Returns the verdict on a tentative batch, and CODE_PROVEN for any other. With CODE_PENDING it
+ * has requested what is missing. */
 enum code_verdict backend_proof_judge(struct session *ss);
 /* Records that a reset precedes the batch on the linked connection. */
 void backend_proof_note_reset(struct session *ss);

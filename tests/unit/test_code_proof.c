@@ -19,10 +19,10 @@ static void a_position_must_come_after_the_statement(void **state)
     struct code_facts f = {.wal = {.primary = &primary, .commits.seen = 1000, .now = 20 * MS}};
     positions_add(&primary, (struct position){.asked_at = 10 * MS, .lsn = 1000, .inserted = 1000});
     assert_int_equal(code_proof_judge(&f, 9 * MS), CODE_PROVEN);
-    assert_int_equal(code_proof_judge(&f, 10 * MS), CODE_NO_POSITION);
+    assert_int_equal(code_proof_judge(&f, 10 * MS), CODE_PENDING);
 
     positions_add(&primary, (struct position){.asked_at = 15 * MS, .lsn = 2000, .inserted = 2000});
-    assert_int_equal(code_proof_judge(&f, 10 * MS), CODE_STREAM_SHORT);
+    assert_int_equal(code_proof_judge(&f, 10 * MS), CODE_PENDING);
     f.wal.now = 200 * MS;
     assert_int_equal(code_proof_judge(&f, 10 * MS), CODE_UNWATCHED);
     assert_int_equal(code_proof_judge(&f, 199 * MS), CODE_UNWATCHED);
@@ -43,7 +43,7 @@ static void an_unflushed_commit_counts_on_the_primary(void **state)
     static struct positions primary;
     struct code_facts f = {.wal = {.primary = &primary, .commits.seen = 1000, .now = 20 * MS}};
     positions_add(&primary, (struct position){10 * MS, 1000, 1200, {.upto = 1200}, 10 * MS});
-    assert_int_equal(code_proof_judge(&f, 9 * MS), CODE_STREAM_SHORT);
+    assert_int_equal(code_proof_judge(&f, 9 * MS), CODE_UNFLUSHED);
     f.on_replica = true;
     assert_int_equal(code_proof_judge(&f, 9 * MS), CODE_PROVEN);
 }
@@ -82,10 +82,10 @@ static void checks_grow_with_reach_and_doubt(void **state)
     for (enum code_verdict v = CODE_UNWATCHED; v <= CODE_PROVEN; v++)
         assert_int_equal(code_proof_check(CODE_REACH_NONE, v), CODE_CHECK_NOTHING);
     assert_int_equal(code_proof_check(CODE_REACH_CALLS, CODE_PROVEN), CODE_CHECK_NOTHING);
-    assert_int_equal(code_proof_check(CODE_REACH_CALLS, CODE_NO_POSITION), CODE_CHECK_FUNCTIONS);
-    assert_int_equal(code_proof_check(CODE_REACH_CALLS, CODE_STREAM_SHORT), CODE_CHECK_FUNCTIONS);
+    assert_int_equal(code_proof_check(CODE_REACH_CALLS, CODE_PENDING), CODE_CHECK_FUNCTIONS);
+    assert_int_equal(code_proof_check(CODE_REACH_CALLS, CODE_UNFLUSHED), CODE_CHECK_FUNCTIONS);
     assert_int_equal(code_proof_check(CODE_REACH_CALLS, CODE_UNWATCHED), CODE_CHECK_SETTINGS);
-    assert_int_equal(code_proof_check(CODE_REACH_WRITES, CODE_STREAM_SHORT), CODE_CHECK_NOTHING);
+    assert_int_equal(code_proof_check(CODE_REACH_WRITES, CODE_UNFLUSHED), CODE_CHECK_NOTHING);
     assert_int_equal(code_proof_check(CODE_REACH_WRITES, CODE_UNWATCHED), CODE_CHECK_FUNCTIONS);
 }
 

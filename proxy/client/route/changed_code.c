@@ -13,9 +13,6 @@
 #include "proxy/session/new_code.h"
 #include "proxy/wire/errresp.h"
 
-/* A tentative read waits at least this long for the primary's position. */
-static const usec_t POSITION_WAIT = 50 * USEC_PER_MS;
-
 static bool may_leave_replica(const struct client *c)
 {
     return c->on_replica && client_route_mode(c) != ROUTE_REPLICA;
@@ -34,7 +31,8 @@ static bool prefers_position(const struct client *c)
 
 static bool await_position(struct client *c)
 {
-    c->reads.confirm_by = MAX(c->reads.confirm_by, c->session.code.tentative_at + POSITION_WAIT);
+    c->reads.confirm_by =
+        MAX(c->reads.confirm_by, c->session.code.tentative_at + BACKEND_PROOF_WAIT);
     return true;
 }
 
@@ -59,7 +57,7 @@ enum confirmation changed_code_confirm(struct client *c, enum confirmation so_fa
         may_leave_replica(c) && group_catalog_lacks_code(c->group))
         return CONFIRM_NO;
     const enum code_verdict v = backend_proof_judge(&c->session);
-    return v == CODE_PROVEN ? so_far : v == CODE_NO_POSITION ? CONFIRM_PENDING : CONFIRM_NO;
+    return v == CODE_PROVEN ? so_far : v == CODE_PENDING ? CONFIRM_PENDING : CONFIRM_NO;
 }
 
 bool changed_code_ends(struct client *c)

@@ -286,8 +286,8 @@ void fresh_reads_request(struct client *c, const struct shortfall *s)
         request_sample(c, SAMPLE_AWAITED);
     else if (after)
         position_query_after(c->w, cluster, primary, after);
-    if (s->commits.stream_at && !last_commits_await(c->w, cluster, s->commits.stream_at))
-        position_query_wake(c->w, cluster);
+    if (s->commits.stream_at)
+        position_query_await_stream(c->w, cluster, s->commits.stream_at);
 }
 
 static void poll_replicas(struct client *c, uint64_t nodes)

@@ -29,7 +29,7 @@ enum code_verdict code_proof_judge(const struct code_facts *f, usec_t moment)
         return CODE_PROVEN;
     if (!cutoff_stream_keeps_up(&f->wal))
         return CODE_UNWATCHED;
-    return p ? CODE_STREAM_SHORT : CODE_NO_POSITION;
+    return p && !f->on_replica && p->shown.upto > p->lsn ? CODE_UNFLUSHED : CODE_PENDING;
 }
 
 enum code_check code_proof_check(enum code_reach reach, enum code_verdict verdict)

@@ -8,7 +8,8 @@
  *   streamed commit that may be DDL.
  *
  * A statement sees only DDL that was committed before its end, and that lies before both positions
- * in the WAL. Nobody waits for the stream: a reset or a query takes the place of a missing proof. */
+ * in the WAL. Nobody waits for a flush, or for a stream that lags: a reset or a query then takes the
+ * place of the proof. */
 #ifndef TANIST_CORE_CODE_PROOF_H
 #define TANIST_CORE_CODE_PROOF_H
 
@@ -47,10 +48,10 @@ static inline bool code_runs_are_foreign(const struct code_runs *r, uint64_t ses
 enum code_verdict {
     /* There is no stream, it lags, or the catalog lacks a commit that may be DDL. */
     CODE_UNWATCHED = 0,
-    /* The stream keeps up and has shown no DDL, but has yet to reach the position. */
-    CODE_STREAM_SHORT,
-    /* The same holds, but no position from after the moment is known. */
-    CODE_NO_POSITION,
+    /* The stream keeps up and has shown no DDL, but it lacks WAL that the primary had not flushed. */
+    CODE_UNFLUSHED,
+    /* It is only about to reach the position, or no position from after the moment is known yet. */
+    CODE_PENDING,
     CODE_PROVEN
 };
 
