@@ -11,8 +11,10 @@
 #include "replication/pg/pgcontrol.h"
 #include "proxy/context/worker.h"
 #include "proxy/core/poolpolicy.h"
+#include "proxy/core/route/shown_bound.h"
 #include "proxy/core/route/visible_commits.h"
 #include "proxy/metadata/last_commits.h"
+#include "proxy/wire/decode.h"
 #include "limits.h"
 
 enum {
@@ -69,6 +71,7 @@ struct position_queries {
     struct node_query nodes[TOPO_NODES_MAX];
     struct positions known[TOPO_NODES_MAX];
     struct visible_commits visible;
+    struct shown_bound shown;
 };
 
 static struct position_queries *queries_of(const struct worker *w, int cluster)
@@ -240,8 +243,10 @@ static void on_answer(void *arg, const struct pgresult *r, const struct err *e,
         want_sample(q);
     } else if (counts(q, p.reached_at) && knows_reloads(q, r)) {
         positions_add(&all->known[q->node], p);
-        if (q->node == topo_of(q)->writer && pgresult_cols(r) > REPLICA_COLUMNS)
+        if (q->node == topo_of(q)->writer && pgresult_cols(r) > REPLICA_COLUMNS) {
             visible_commits_take(&all->visible, snapshot_of(r), p.lsn);
+            shown_bound_take(&all->shown, &p, snapshot_of(r));
+        }
     }
     if (q->due_at != USEC_NEVER)
         loop_schedule(&all->w->loop, &all->send);
@@ -402,9 +407,34 @@ bool position_query_tells_visible(const struct worker *w, int cluster)
            all->visible.state != SNAPSHOT_UNUSABLE;
 }
 
+/* The stream of another primary may begin during the call that takes the lock. */
+static void settle_shown(struct position_queries *all)
+{
+    struct shown_bound *b = &all->shown;
+    const lsn_t seen = position_query_streamed(all->w, all->cluster);
+    const lsn_t last =
+        last_commits_last_added(all->w->proxy, all->cluster, &b->earlier.ids, &b->later.ids);
+    shown_bound_settle(b, position_query_streamed(all->w, all->cluster) >= seen ? seen : 0, last);
+}
+
+/* The second attempt is the last one, because the stream has reached its goal or has ended. */
+static void lower_shown(struct position_queries *all)
+{
+    const struct topology *t = worker_topo(all->w, all->cluster);
+    if (!t || t->writer == TOPO_NO_WRITER)
+        return;
+    if (all->shown.awaited)
+        settle_shown(all);
+    if (all->shown.awaited && !last_commits_await(all->w, all->cluster, all->shown.awaited))
+        settle_shown(all);
+    shown_bound_apply(&all->shown, &all->known[t->writer]);
+}
+
 void position_query_wake(struct worker *w, int cluster)
 {
     struct list *queues = w->waits.queues[cluster];
+    if (w->pools.positions[cluster])
+        lower_shown(w->pools.positions[cluster]);
     wait_check_queue(&queues[QUEUE_UNCONFIRMED], SIZE_MAX);
     wait_check_queue(&queues[QUEUE_OWN_REPLICA], SIZE_MAX);
     wait_check_queue(&queues[QUEUE_SAMPLE], SIZE_MAX);
@@ -475,8 +505,10 @@ void position_query_adopt(struct worker *w, int cluster, const struct topology *
     for (int i = t->n_nodes; i < all->n_nodes; i++)
         disconnect(&all->nodes[i]);
     all->n_nodes = t->n_nodes;
-    if (old && !is_same_primary(old, t))
+    if (old && !is_same_primary(old, t)) {
         all->visible = (struct visible_commits){0};
+        all->shown = (struct shown_bound){0};
+    }
     for (int i = 0; i < t->n_nodes; i++) {
         const struct position sample = sample_of(t, i, now);
         if (!old || i >= old->n_nodes || !is_same_life(&old->nodes[i], &t->nodes[i]))
@@ -510,6 +542,7 @@ void position_query_tick(struct worker *w, usec_t now)
         for (int i = 0; all && i < all->n_nodes; i++)
             tick_node(&all->nodes[i], now);
     }
+    lower_shown(all);
 }
 
 void position_query_stop(struct worker *w)

@@ -10,12 +10,12 @@
  * or less often if it is usually slow.
  *
  * The primary's answer also has its snapshot, which tells which commits are visible there
- * (core/route/visible_commits.h).
+ * (core/route/visible_commits.h), and where the visible ones end (core/route/shown_bound.h).
  *
- * Answers and the manager's samples enter one history for each node (core/route/positions.h),
- * which a new postmaster incarnation, timeline or role empties. The primary's positions count
- * only within the write lease. A new connection is used after the next sample, which proves that
- * it reaches the postmaster incarnation that the snapshot names.
+ * Answers, the manager's samples and the positions that reads get themselves enter one history for
+ * each node (core/route/positions.h), which a new postmaster incarnation, timeline or role empties.
+ * The primary's positions count only within the write lease. A new connection is used after the next
+ * sample, which proves that it reaches the postmaster incarnation that the snapshot names.
  *
  * A position enters the history only when the snapshot's settings_version has every reload of that
  * node from before the position was asked for. On the primary, the rename of a database counts as one. */

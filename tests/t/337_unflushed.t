@@ -6,6 +6,7 @@ use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
 use TestEnv qw(eventually_ok poll_until);
+use List::Util qw(all);
 use Test::More;
 use Time::HiRes qw(time);
 
@@ -56,6 +57,23 @@ stop_flushing();
 $c->sql('pg1', 'SET synchronous_commit = off; INSERT INTO t VALUES (0)', 'app');
 is($w->value('SELECT /* tanist: primary */ min(a) FROM t'), 0, 'on the primary it sees a direct commit that is not flushed');
 is($w->value('SELECT min(a) FROM t'), 0, 'and does not go back behind it');
+flush_all();
+
+# The records of an open transaction lie behind each commit, and nobody flushes them.
+sub reads_beside_open_transaction
+{
+    my ($direct) = @_;
+    $w->value('SELECT here()');
+    $direct->query('COMMIT; BEGIN; INSERT INTO t VALUES (5)');
+    return $w->value('SELECT here()') == $c->node('pg2')->port;
+}
+
+reads_on_replica($w, 'it returns to the replica once more');
+stop_flushing();
+my $direct = Tanist->new(port => $c->node('pg1')->port)->wire;
+$direct->query('BEGIN; INSERT INTO t VALUES (5)');
+eventually_ok(sub { all { reads_beside_open_transaction($direct) } 1 .. 5 }, 'WAL that is not flushed and has no commit keeps no read off the replica');
+$direct->terminate;
 flush_all();
 
 my $bystander = $t->wire;

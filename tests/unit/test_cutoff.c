@@ -68,9 +68,8 @@ static void test_read_awaits_the_flush_of_what_was_shown(void **state)
         lsn_t seen, last;
         enum cutoff_state want;
     } rows[] = {
-        {true, 200, 50, CUTOFF_LIKELY},
-        {false, 200, 50, CUTOFF_UNFLUSHED},
-        {true, 250, 50, CUTOFF_MET},
+        {true, 200, 50, CUTOFF_LIKELY},  {false, 200, 50, CUTOFF_UNFLUSHED},
+        {false, 192, 50, CUTOFF_LIKELY}, {true, 250, 50, CUTOFF_MET},
         {true, 250, 240, CUTOFF_BEHIND},
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {

@@ -64,7 +64,13 @@ struct cutoff_result cutoff_check(struct cutoff c, const struct progress *node,
     if (!p)
         return predict(c, node->lsn, wal);
     const lsn_t flushed = c.shown ? MAX(p->lsn, p->shown.upto) : p->lsn;
-    return check_position(c.unflushed ? p->inserted : flushed, node->lsn, wal);
+    const struct cutoff_result r =
+        check_position(c.unflushed ? p->inserted : flushed, node->lsn, wal);
+    /* The stream may lower the bound (shown_bound.h). */
+    if (r.state == CUTOFF_UNFLUSHED && !c.unflushed && wal->commits.seen < p->lsn &&
+        cutoff_stream_keeps_up(wal))
+        return (struct cutoff_result){.state = CUTOFF_LIKELY, .stream_at = p->lsn};
+    return r;
 }
 
 usec_t cutoff_flushed_by(const struct wal_facts *wal, lsn_t lsn)
