@@ -4,9 +4,8 @@
 #define TANIST_CORE_DATABASE_NAMES_H
 
 /* A hash that changes with each row of pg_database. A hash of the names would miss a swap that is
- * undone between two queries of one connection. observe/queries/observe.sql has a copy. */
-#define DATABASE_NAMES_SQL                                                                 \
-    "pg_catalog.hash_numeric_extended((SELECT pg_catalog.sum(pg_catalog.hashtextextended(" \
-    "xmin::pg_catalog.text, oid::pg_catalog.int8)) FROM pg_catalog.pg_database), 0)"
+ * undone between two queries of one connection. observe/queries/observe.sql has one too. */
+#define DATABASE_NAMES_SQL \
+    "pg_catalog.hash_array_extended(ARRAY(SELECT xmin FROM pg_catalog.pg_database), 0)"
 
 #endif
