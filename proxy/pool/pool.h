@@ -203,6 +203,7 @@ struct pool_group {
     bool changes_paths_late, hides_types_late;
     usec_t snapshots_leave_until; /* REPEATABLE READ transactions begin on the primary until then */
     usec_t checks_denied_until;   /* the role is taken to lack a right that table_checks.h needs */
+    usec_t position_denied_until; /* the same for position_ahead.h */
     bool paused, disabled;        /* by the console */
     usec_t resumed_at;            /* 0: never */
     bool moved; /* a reload made another database of it, or none: its clients are to leave */

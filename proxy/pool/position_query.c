@@ -347,6 +347,28 @@ void position_query_after(struct worker *w, int cluster, int node, usec_t moment
         request_at(&all->nodes[node], 0);
 }
 
+lsn_t position_query_next_lsn(struct reader *row)
+{
+    struct slice value;
+    char text[24];
+    lsn_t lsn = 0;
+    const bool valid = decode_value_next(row, &value) && value.p &&
+                       slice_copy(text, sizeof(text), value) && lsn_parse(text, &lsn);
+    return valid ? lsn : 0;
+}
+
+void position_query_take(struct worker *w, int cluster, int node, usec_t asked_at, lsn_t replayed)
+{
+    struct position_queries *all = queries_of(w, cluster);
+    const usec_t now = worker_now();
+    BUG_ON(node < 0 || node >= all->n_nodes);
+    if (topo_of(&all->nodes[node])->nodes[node].role == ROLE_REPLICA)
+        positions_add(&all->known[node], (struct position){.asked_at = asked_at,
+                                                           .lsn = replayed,
+                                                           .inserted = replayed,
+                                                           .reached_at = now});
+}
+
 bool position_query_is_awaited(const struct worker *w, int cluster, usec_t moment)
 {
     const struct topology *t = worker_topo(w, cluster);
@@ -517,6 +539,7 @@ void position_query_adopt(struct worker *w, int cluster, const struct topology *
         if (sample.asked_at && counts(&all->nodes[i], now))
             positions_add(&all->known[i], sample);
     }
+    lower_shown(all);
 }
 
 /* Clients come first on a node that has no connection left. */
@@ -543,7 +566,6 @@ void position_query_tick(struct worker *w, usec_t now)
         for (int i = 0; all && i < all->n_nodes; i++)
             tick_node(&all->nodes[i], now);
     }
-    lower_shown(all);
 }
 
 void position_query_stop(struct worker *w)

@@ -24,6 +24,7 @@
 
 #include "proxy/core/route/positions.h"
 
+struct reader;
 struct worker;
 
 /* Returns the histories of the cluster's nodes, by their indexes in the worker's snapshot, which
@@ -33,6 +34,12 @@ const struct positions *position_query_known(const struct worker *w, int cluster
 /* Requests a position of the node that is asked for after the moment, unless one is known or under
  * way. The answer has the waits for positions checked. The moment must not lie in the future. */
 void position_query_after(struct worker *w, int cluster, int node, usec_t moment);
+
+/* Returns the next value of a pooled connection's row as an LSN, or 0 if it is none. */
+lsn_t position_query_next_lsn(struct reader *row);
+/* Adds a position that a pooled connection has got from a replica. The caller must have proven what the
+ * header says of reloads and of the postmaster incarnation. No wait is checked. */
+void position_query_take(struct worker *w, int cluster, int node, usec_t asked_at, lsn_t replayed);
 
 /* Returns true if no position of the primary from after the moment is known, and the control
  * connection is open or being opened. */

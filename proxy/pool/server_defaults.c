@@ -79,6 +79,7 @@ void server_defaults_row(struct server *s, struct reader values)
         return;
     if (name.n == 0) {
         d->load_time = slice_hash(value);
+        d->load_time_at = worker_now();
         return;
     }
     if (!answer_settings_include(name, s->w->conf->routing.settings_may_differ))
@@ -146,12 +147,16 @@ void server_defaults_ask(struct server *s, uint64_t version)
     unlinked_query_send(s, &query, text);
 }
 
-bool server_defaults_confirm(struct server *s, struct slice load_time)
+uint64_t server_defaults_next_lsn(struct server *s, struct reader *row)
 {
-    const bool same = slice_hash(load_time) == s->own_defaults.load_time;
-    if (!same)
-        s->own_defaults.version = 0;
-    return same;
+    const lsn_t lsn = position_query_next_lsn(row);
+    struct slice load_time;
+    if (!decode_value_next(row, &load_time))
+        return 0;
+    if (slice_hash(load_time) == s->own_defaults.load_time)
+        return lsn;
+    s->own_defaults.version = 0;
+    return 0;
 }
 
 void server_defaults_free(struct server *s)

@@ -29,8 +29,9 @@ struct server_defaults {
     /* The values are valid while `version` is the pool's. 0 is no version. */
     struct params_ref *values;
     uint64_t version;
-    /* A hash of SERVER_LOAD_TIME_SQL. */
+    /* A hash of SERVER_LOAD_TIME_SQL, and the time at which that has arrived. */
     uint64_t load_time;
+    usec_t load_time_at;
     /* The node's defaults_hash when the last query was sent. */
     uint64_t node_hash;
     /* The result of equal_defaults_replayed_at when the connection was opened. */
@@ -58,9 +59,9 @@ void server_defaults_row(struct server *s, struct reader values);
 void server_defaults_end(struct server *s);
 /* Sends the whole query, by unlinked_query_send. */
 void server_defaults_ask(struct server *s, uint64_t version);
-/* Takes the value of SERVER_LOAD_TIME_SQL from another query. Returns false, and outdates the
- * defaults, if the backend has reloaded since it gave them. */
-bool server_defaults_confirm(struct server *s, struct slice load_time);
+/* Takes an LSN and the value of SERVER_LOAD_TIME_SQL from the row of another query, and returns the LSN.
+ * Returns 0, and outdates the defaults, if the backend has reloaded since it gave them. */
+uint64_t server_defaults_next_lsn(struct server *s, struct reader *row);
 /* Frees what a connection has of them. */
 void server_defaults_free(struct server *s);
 

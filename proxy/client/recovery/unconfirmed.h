@@ -4,13 +4,13 @@
  *     BATCH_UNCONFIRMED -> BATCH_CONFIRMED    The answer, which was held, goes to the client.
  *     BATCH_UNCONFIRMED -> BATCH_REFUTED      The answer is discarded, and the read runs again.
  *
- * The client is in WAIT_UNCONFIRMED from the send on, so a slow read is judged long before it ends.
+ * The client is in WAIT_UNCONFIRMED from the send on, so a slow read is judged before it ends.
  * At most one buffer of the answer is held. The rest stays in the socket.
  *
  * The answer of a lent read behind a gate, or with a row limit, is held as a whole (batch.held_whole).
  * It is also refuted by an error, a further row or its size, and then runs on the primary.
  *
- * A read is judged by the position that its node had before it was sent. Without a verdict in
+ * A read is judged by a position that its node had before it ran the read. Without a verdict in
  * time it counts as refuted. Errors and notices are held with the answer. A refuted run that
  * goes on for 50 ms more is cancelled.
  *

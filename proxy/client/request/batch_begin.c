@@ -28,6 +28,7 @@
 #include "proxy/client/state/route_options.h"
 #include "proxy/client/state/server_lease.h"
 #include "proxy/client/state/shared_queue.h"
+#include "position_ahead.h"
 #include "shared_reads.h"
 #include "proxy/client/route/transaction_node.h"
 #include "proxy/client/own/weak_commits.h"
@@ -145,7 +146,7 @@ static enum step_stop link_ready(struct client *c, struct scanned scanned)
     default:
         break;
     }
-    if (!txn_send_begin(c) || !reopen_pipeline(c))
+    if (!txn_send_begin(c) || !reopen_pipeline(c) || !position_ahead_send(c))
         return give_up(c, "cannot begin the transaction");
     if (scanned.end > 0 && (!scanned.flush || s->setups > 0) && client_retain(c, scanned.end))
         c->batch->retained_for_setup = scanned.flush;

@@ -62,6 +62,11 @@ static bool needs_nothing(const struct client *c)
            !c->requests.continues_pipeline && !c->tx.replay && ss->code.reach == CODE_REACH_NONE;
 }
 
+bool shared_reads_can_follow(const struct client *c, int node)
+{
+    return is_lone_read(c) && needs_nothing(c) && check_choice_allows_sharing(c, node);
+}
+
 static struct shared_queue *find_queue(const struct client *c, int node, uint32_t best_us)
 {
     const struct list *open = &c->w->shared.open;
@@ -117,8 +122,8 @@ bool shared_reads_join(struct client *c, struct pool *p, size_t end)
     if (list_empty(&p->busy) || !conf->share_reads || conf->server_reset_query_always ||
         conf->pool_mode == POOL_SESSION)
         return false;
-    if (c->activity.runs_alone || c->shared || end != c->input.view_n || !is_lone_read(c) ||
-        !needs_nothing(c) || !check_choice_allows_sharing(c, p->node))
+    if (c->activity.runs_alone || c->shared || end != c->input.view_n ||
+        !shared_reads_can_follow(c, p->node))
         return false;
     const struct share_history *h = cost_short_calls(c);
     if (!h || !share_request_read(c->input.view, end, &request))
@@ -139,13 +144,15 @@ bool shared_reads_join(struct client *c, struct pool *p, size_t end)
 
 /* -- sending --------------------------------------------------------------------------------------------------------- */
 
-/* Returns true if the head's request is complete, and nothing ahead of it can fail and change what the connection's settings are. */
+/* Returns true if the head's request is complete, and nothing ahead of it can fail and change what the connection's settings are.
+ * The statement of position_ahead.h changes none. */
 static bool can_lead(const struct client *head)
 {
     const struct server *s = head->session.server;
     return head->phase == PHASE_SENT && head->batch->sent == BATCH_WHOLE &&
-           head->input.view_n == 0 && is_lone_read(head) && needs_nothing(head) && s->setups == 0 &&
-           s->pl.turns == 1 && s->cancels == 0 && s->pool->node == head->shared->node_index &&
+           head->input.view_n == 0 && is_lone_read(head) && needs_nothing(head) &&
+           s->setups == (head->reads.ahead_at != 0) && s->pl.turns == 1 && s->cancels == 0 &&
+           s->pool->node == head->shared->node_index &&
            head->group->catalog == head->shared->catalog && session_can_share(&head->session, s);
 }
 
@@ -220,6 +227,7 @@ static void account_request(struct client *c, usec_t sent_at)
     wait_reset(&c->session.lease.wait);
     input_inspect_anew(&c->input);
     c->batch->sent = BATCH_OPEN;
+    fresh_reads_reached(c, c->shared->replayed);
     const bool tentative = changed_code_follow(c);
     c->batch->confirmation =
         tentative || c->reads.proof == PROOF_DEFERRED ? BATCH_UNCONFIRMED : BATCH_CONFIRMED;

@@ -18,6 +18,10 @@
 struct client;
 struct pool;
 
+/* Returns true if the inspected batch is one read that needs nothing of a connection to that node but equal settings, and that takes
+ * its own snapshot. */
+bool shared_reads_can_follow(const struct client *c, int node);
+
 /* Call it in place of pool_checkout, for a routed batch that is the first `end` bytes of the view. True: the client is queued, and
  * will be granted a connection or woken. False: nothing has happened. */
 bool shared_reads_join(struct client *c, struct pool *p, size_t end) MUST_CHECK;

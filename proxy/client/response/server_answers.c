@@ -25,6 +25,7 @@
 #include "proxy/client/own/notifications.h"
 #include "proxy/client/recovery/retry.h"
 #include "proxy/client/recovery/unconfirmed.h"
+#include "proxy/client/request/position_ahead.h"
 #include "server_answers_private.h"
 #include "proxy/client/state/statement_costs.h"
 #include "proxy/client/state/track_writes.h"
@@ -456,6 +457,8 @@ static void after_scan(struct chunk *k)
 /* Passes on what the n bytes have for the linked client. Returns how many at their end are for others. */
 static size_t reply_to(struct client *c, const uint8_t *p, size_t n)
 {
+    if (c->reads.ahead_at)
+        position_ahead_take(c, p, n);
     if (c->batch->confirmation == BATCH_UNCONFIRMED && !c->batch->held_whole &&
         unconfirmed_holds(c, p, n))
         return 0;
@@ -498,6 +501,7 @@ void reply_on_linked(struct lease *l, struct server *s)
 {
     struct client *c = client_of(l);
     session_link(&c->session, s);
+    c->reads.ahead_at = 0;
     client_xid_forget(c);
     txn_trust_status(c);
     c->received_at_link = s->st.received;

@@ -425,7 +425,8 @@ struct route_out client_route(struct client *c, bool asks_first)
     record_sticky_node(c, &out);
     out = conclude(c, out, is_pending(&eligible));
     fresh_reads_routed(c, &nodes, &eligible, &out);
-    if (out.kind == ROUTE_WAIT && demand.primary == RR_NONE)
+    /* A wait for a replica asks that replica anyway. */
+    if (out.kind == ROUTE_WAIT && demand.primary == RR_NONE && is_pending(&eligible))
         equal_settings_await(c, nodes.topo);
     return out;
 }

@@ -18,6 +18,11 @@ static usec_t reloads_cutoff(const struct client *c)
                                                        : c->reads.demand.cutoffs.shown_at;
 }
 
+bool equal_settings_need_position(const struct client *c)
+{
+    return reloads_cutoff(c) != 0;
+}
+
 /* A transaction block may go on to reset what its session has set. */
 static struct defaults_user user_of(const struct client *c)
 {
@@ -26,7 +31,7 @@ static struct defaults_user user_of(const struct client *c)
         .request = {.own = params_said(client_in_block(c) ? ss->login_settings : ss->params),
                     .lent = ss->loan != LOAN_NONE},
         .backend = ss->parked ? ss->parked : ss->lease.home,
-        .is_strict = reloads_cutoff(c) != 0};
+        .is_strict = equal_settings_need_position(c)};
 }
 
 static bool is_compared(const struct client *c)
@@ -118,6 +123,8 @@ enum confirmation equal_settings_confirm(struct client *c, enum confirmation fre
     BUG_ON(!s);
     if (fresh == CONFIRM_NO || !is_compared(c) || c->reads.is_lone_parse)
         return fresh;
+    if (fresh_reads_awaits_ahead(c, now))
+        return CONFIRM_PENDING;
     const bool asked = ensure_asked(c, s->pool->node, reloads_cutoff(c));
     if (fresh == CONFIRM_PENDING)
         return CONFIRM_PENDING;

@@ -3,7 +3,8 @@
  * A read that must see every commit from before its arrival must also notice every reload from
  * before then. A node's position that was asked for later proves that the worker's snapshot has
  * those reloads (pool/position_query.h). The read needs the primary's position anyway, and this
- * module adds that of its replica. An unconfirmed read is judged again when it has both. */
+ * module adds that of its replica, unless the read asks for it itself (request/position_ahead.h). An
+ * unconfirmed read is judged again when it has both. */
 #ifndef TANIST_CLIENT_EQUAL_SETTINGS_H
 #define TANIST_CLIENT_EQUAL_SETTINGS_H
 
@@ -15,6 +16,8 @@ struct server;
 
 /* Returns the replicas that are known not to suit the batch, as bits. */
 uint64_t equal_settings_differing(const struct client *c, const struct topology *t);
+/* Returns true if the batch needs a position of its replica from after its arrival. */
+bool equal_settings_need_position(const struct client *c);
 /* Requests the replicas' positions for a read that waits before it is sent. */
 void equal_settings_await(const struct client *c, const struct topology *t);
 /* Judges the connection that the batch is about to use, and requests a position if that is missing.

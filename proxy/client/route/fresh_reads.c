@@ -419,6 +419,20 @@ void fresh_reads_routed(struct client *c, const struct eligible_in *in, const st
         fresh_reads_await(c, in, e);
 }
 
+/* A position of 0 says that the replica is on another timeline. */
+void fresh_reads_reached(struct client *c, lsn_t lsn)
+{
+    struct progress *at = &c->reads.progress;
+    if (c->reads.proof == PROOF_DEFERRED && at->lsn != 0)
+        at->lsn = MAX(at->lsn, lsn);
+}
+
+bool fresh_reads_awaits_ahead(const struct client *c, usec_t now)
+{
+    return c->reads.ahead_at &&
+           now < c->reads.began + route_wait_for_position(c->group->rules.freshness_wait);
+}
+
 bool fresh_reads_always_ask(const struct client *c)
 {
     return client_route_level(c) == CONSISTENCY_ACKNOWLEDGED && !is_local(c) &&
@@ -483,7 +497,8 @@ enum confirmation fresh_reads_confirm(struct client *c, usec_t now)
         return CONFIRM_NO;
     struct eligible_in in = {.topo = t, .now = now};
     const struct shortfall lacks = lacks_of_sent(c, &in, r->demand.cutoffs.shown_at);
-    if (cutoff_is_pending(lacks.commits.state)) {
+    if (cutoff_is_pending(lacks.commits.state) ||
+        (lacks.commits.state == CUTOFF_BEHIND && fresh_reads_awaits_ahead(c, now))) {
         fresh_reads_request(c, &lacks);
         return CONFIRM_PENDING;
     }

@@ -44,6 +44,10 @@ void fresh_reads_await(struct client *c, const struct eligible_in *in, const str
 /* Records a decision in c->reads, and requests what its wait needs. c->route_reason must be set. */
 void fresh_reads_routed(struct client *c, const struct eligible_in *in, const struct eligible *e,
                         const struct route_out *out);
+/* Takes in that the linked backend's replica had replayed `lsn` before it ran the read. 0 says nothing. */
+void fresh_reads_reached(struct client *c, lsn_t lsn);
+/* Returns true while the read relies on the statement ahead of it (request/position_ahead.h). */
+bool fresh_reads_awaits_ahead(const struct client *c, usec_t now);
 /* Returns true if each read of the session sends a position query, and the WAL stream runs.
  * Requesting a sample in advance then saves no query. */
 bool fresh_reads_always_ask(const struct client *c);

@@ -258,6 +258,8 @@ struct reads {
     enum read_proof proof;
     /* The waits of PROOF_AWAITED and PROOF_DEFERRED end then. */
     usec_t confirm_by;
+    /* The statement of position_ahead.h was sent at this time and has not been answered; else 0. */
+    usec_t ahead_at;
     /* The unconfirmed batch is a lone Parse, and its answer has not begun. */
     bool is_lone_parse;
     /* Valid only while session.unproven_batch is set. */

@@ -54,6 +54,8 @@ struct shared_queue {
     uint32_t room, budget_us;
     /* Answers that the server sends behind the head's. More than there are followers if some have left. */
     uint32_t owed;
+    /* The replica had replayed this position before it ran the first of the reads, or 0. */
+    uint64_t replayed;
 };
 
 /* Prepares the worker's queues and their timer; and closes the timer, after the last client. */

@@ -93,24 +93,6 @@ void gated_reads_forget(struct client *c)
 
 /* -- the primary ------------------------------------------------------------------------------- */
 
-static lsn_t next_lsn(struct reader *row)
-{
-    struct slice value;
-    char text[24];
-    lsn_t lsn = 0;
-    const bool valid = decode_value_next(row, &value) && value.p &&
-                       slice_copy(text, sizeof(text), value) && lsn_parse(text, &lsn);
-    return valid ? lsn : 0;
-}
-
-/* Returns 0 if the backend has reloaded its configuration, which no probe may have shown yet. */
-static lsn_t next_lsn_unless_reloaded(struct server *s, struct reader *row)
-{
-    const lsn_t lsn = next_lsn(row);
-    struct slice load_time;
-    return decode_value_next(row, &load_time) && server_defaults_confirm(s, load_time) ? lsn : 0;
-}
-
 static void on_gate_row(struct server *s, const uint8_t *body, size_t n)
 {
     struct gated_read *g = client_of(s->lease)->txn.kept->gated;
@@ -120,7 +102,7 @@ static void on_gate_row(struct server *s, const uint8_t *body, size_t n)
         !decode_value_next(&row, &last_status) || !gate_snapshot_parse(snapshot, &g->snapshot))
         return;
     g->snapshot.last_aborted = last_status.p && slice_eq(last_status, "aborted");
-    g->facts.inserted = next_lsn_unless_reloaded(s, &row);
+    g->facts.inserted = server_defaults_next_lsn(s, &row);
 }
 
 /* Parse, and Describe of a prepared statement, take the locks that the read would take. */
@@ -200,9 +182,9 @@ static void on_position(struct server *s, const uint8_t *body, size_t n)
     struct gate_facts *f = &client_of(s->lease)->txn.kept->gated->facts;
     struct reader row = reader_of(body, n);
     if (read_u16(&row) == 1)
-        f->before = next_lsn(&row);
+        f->before = position_query_next_lsn(&row);
     else
-        f->after = next_lsn_unless_reloaded(s, &row);
+        f->after = server_defaults_next_lsn(s, &row);
 }
 
 static void on_begun(struct server *s, const struct pl_entry *e)

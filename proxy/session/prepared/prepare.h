@@ -40,7 +40,8 @@ enum {
     SID_CHECK_SNAPSHOT,
     SID_CHECK_NAMED,
     SID_CHECK_LOCKED,
-    SID_RESET
+    SID_RESET,
+    SID_POSITION
 };
 /* Returns the id for a statement of our own whose text varies. */
 static inline uint64_t session_sid_of_text(struct slice sql)

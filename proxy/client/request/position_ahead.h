@@ -1,0 +1,29 @@
+/* An unconfirmed read asks its own backend for the replica's position, in the same packet. Worker's thread.
+ *
+ * The read needs a position of its replica from after its arrival, which proves that the replica has not
+ * reloaded its settings (route/equal_settings.h). A position query would wake a further backend for that.
+ * The statement ahead of the read also tells what the replica had replayed just before the read's snapshot,
+ * so it confirms reads that the position at their routing would refute. It counts for all reads of a shared
+ * send.
+ *
+ * The statement is pipelined setup, so its answer comes only with that of the read. If that is late, or is not
+ * the expected row, a position query takes its place. */
+#ifndef TANIST_CLIENT_POSITION_AHEAD_H
+#define TANIST_CLIENT_POSITION_AHEAD_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+#include "replication/base/attrs.h"
+
+struct client;
+
+/* Collects the statement if the batch is an unconfirmed read that can follow it. The connection must be newly
+ * linked, and its setup be collected. Returns false if there is no room. */
+bool position_ahead_send(struct client *c) MUST_CHECK;
+
+/* Looks for the statement's row at the start of the first n bytes that the server sends for the batch. The
+ * bytes are not consumed. c->reads.ahead_at must be set. */
+void position_ahead_take(struct client *c, const uint8_t *p, size_t n);
+
+#endif
