@@ -144,15 +144,17 @@ if ('stream' =~ /$only/) {
     measure_stream($_) for qw(streamless defaults);
 }
 
+# Two kinds of rows need longer slices. With a rate, every client has a page due after a hold. And a transaction that a hold makes last for
+# a second takes locks on the primary, so such ones must be few.
 my @lags    = BenchTarget::has_quorum() ? 0 : (0, 50);
-my @network = (name => 'network', rate => 200, round_trip_us => 500);
+my @network = (name => 'network', rate => 200, round_trip_us => 500, slice => 1.2);
 my @limited = (limited => 1, warm_up => 3);
 my @rows    = (
     (map { +{ @network, lag => $_ } } @lags),
     BenchTarget::has_quorum() ? () : { @network, unflushed => 1 },
     { name => 'unlimited' },
     (map { +{ @limited, name => 'nodes', lag => $_ } } @lags),
-    (map { +{ @limited, name => $_->[0], options => nine_in_ten(@$_) } } @transactions));
+    (map { +{ @limited, name => $_->[0], slice => 2, options => nine_in_ten(@$_) } } @transactions));
 compare(%$_) for grep { $_->{name} =~ /$only/ } @rows;
 $lineup->stop;
 

@@ -18,13 +18,13 @@ use Time::HiRes qw(sleep time);
 my $PERCENT = $ENV{BENCH_PERCENT} || 3;
 my $SECONDS = $ENV{BENCH_SECONDS} || 60;
 my $ROUNDS_MIN = 16;
-# A slice begins with a burst, so the rate leaves out this part of it. The requests under way get as long to end after it.
+# A slice begins with a burst, so rates and times leave out this part of it. The requests under way get as long to end after it.
 my $LEAD = 1 / 6;
 
 # Each figure is the quotient of two sums over the slices.
 my %QUOTIENT = (
     rate    => [qw(steady seconds)],
-    time    => [qw(time requests)],
+    time    => [qw(time steady)],
     proxy   => [qw(proxy requests)],
     primary => [qw(primary requests)],
     cpu     => [qw(cpu requests)],
@@ -131,7 +131,8 @@ sub _count
     my $slice = $slices->[$i];
     $took -= $slices->[$i]{from} - max($began, $slices->[ --$i ]{to}) while $i > 0 && $began < $slices->[$i]{from};
     $slice->{requests}++;
-    $slice->{steady}++ if $ended > $slice->{to} - $slice->{seconds} && $ended <= $slice->{to};
+    return if $ended <= $slice->{to} - $slice->{seconds} || $ended > $slice->{to};
+    $slice->{steady}++;
     $slice->{time} += $took;
     push @{ $slice->{times} }, $took if $load->{p99} && $script == 0;
     return;
