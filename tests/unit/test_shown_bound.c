@@ -93,6 +93,14 @@ static void nothing_is_lowered_without_a_stream(void **state)
     assert_int_equal(worker.bound.awaited, 0);
 }
 
+static void an_ancient_snapshot_bounds_nothing(void **state)
+{
+    (void)state;
+    primary_answers("10:10: committed", 80, 80);
+    primary_answers("3000000000:3000000000: committed", 9000, 9200);
+    assert_int_equal(stream_reaches(9000), 9200);
+}
+
 enum { FIRST_ID = 10, N_IDS = 200, OPEN_MAX = 4 };
 
 /* A primary whose transactions write, commit with or without a flush, or roll back. */
@@ -175,6 +183,7 @@ int main(void)
         cmocka_unit_test_setup(streamed_commits_bound_a_snapshot, begin_stream),
         cmocka_unit_test_setup(an_unflushed_commit_keeps_the_insert_position, begin_stream),
         cmocka_unit_test_setup(nothing_is_lowered_without_a_stream, begin_stream),
+        cmocka_unit_test_setup(an_ancient_snapshot_bounds_nothing, begin_stream),
         cmocka_unit_test(no_bound_misses_a_shown_commit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

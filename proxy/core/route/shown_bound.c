@@ -19,7 +19,10 @@ void shown_bound_take(struct shown_bound *b, const struct position *p, struct sl
         return;
     b->later.shown = p->shown;
     b->later.ids.last_aborted = p->shown.last_aborted;
-    if (b->earlier.shown.xmax == 0 || p->shown.upto <= p->lsn)
+    /* Ids without an epoch compare only if they are close. */
+    const bool is_close =
+        b->earlier.shown.xmax && p->shown.xmax - b->earlier.shown.xmax <= GATE_RUNNING_MAX;
+    if (!is_close || p->shown.upto <= p->lsn)
         make_final(b);
     else
         b->awaited = p->lsn;
