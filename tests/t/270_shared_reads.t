@@ -223,6 +223,29 @@ subtest 'a read that waits for a lock holds up nobody' => sub {
     $t->set('pool *', query_timeout => undef)->reload;
 };
 
+sub replica_isolation
+{
+    my ($level) = @_;
+    $c->node('pg2')->append_conf('postgresql.auto.conf', "default_transaction_isolation = '$level'");
+    $c->node('pg2')->reload;
+    return $c->poll_sql('pg2', 'SHOW default_transaction_isolation', $level);
+}
+
+subtest 'the statement ahead of a shared send fails' => sub {
+    answers_ok(\@w, $by_value, [ 0 .. 7 ], 'reads share');
+    TestEnv::suspend($t->pid);
+    replica_isolation('serializable');
+    send_at_once(\@w, $by_value);
+    is_deeply(outcomes(@w), [ 0 .. 7 ], 'every read is answered after the replica has begun to refuse all queries');
+
+    # The pool would avoid the replica for a minute.
+    $t->stop;
+    replica_isolation('read committed');
+    $t->start;
+    @w = map { $t->wire } 0 .. 7;
+    eventually_ok(sub { $w[0]->value('SELECT inet_server_port()') == $c->node('pg2')->port }, 'the replica serves reads again');
+};
+
 subtest 'a node is lost while reads share a connection' => sub {
     poll_until(
         sub {

@@ -1,4 +1,4 @@
-# A read asks its own backend for the replica's position (proxy/client/request/position_ahead.h).
+# A read asks its own backend for the replica's position (proxy/client/route/position_ahead.h).
 use strict;
 use warnings;
 use FindBin;

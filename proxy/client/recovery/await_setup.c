@@ -17,6 +17,7 @@
 #include "proxy/client/own/own_answers.h"
 #include "retry.h"
 #include "proxy/client/state/server_lease.h"
+#include "proxy/client/state/shared_queue.h"
 #include "proxy/client/transaction/gated_reads.h"
 #include "proxy/client/transaction/machine.h"
 #include "proxy/client/transaction/table_checks.h"
@@ -61,6 +62,8 @@ static bool can_change_server(const struct client *c)
 
 static void close_server(struct client *c)
 {
+    if (c->shared)
+        shared_abandon(c);
     session_give_up(&c->session, "the setup for a session failed");
     session_forget(&c->session);
     phase_rewind(c);

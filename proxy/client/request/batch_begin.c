@@ -15,6 +15,7 @@
 #include "proxy/client/route/changed_code.h"
 #include "proxy/client/route/choose_node.h"
 #include "proxy/client/route/lone_parse.h"
+#include "proxy/client/route/position_ahead.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/state/failed_runs.h"
 #include "proxy/client/own/forward.h"
@@ -28,7 +29,6 @@
 #include "proxy/client/state/route_options.h"
 #include "proxy/client/state/server_lease.h"
 #include "proxy/client/state/shared_queue.h"
-#include "position_ahead.h"
 #include "shared_reads.h"
 #include "proxy/client/route/transaction_node.h"
 #include "proxy/client/own/weak_commits.h"
@@ -146,8 +146,10 @@ static enum step_stop link_ready(struct client *c, struct scanned scanned)
     default:
         break;
     }
-    if (!txn_send_begin(c) || !reopen_pipeline(c) || !position_ahead_send(c))
+    if (!txn_send_begin(c) || !reopen_pipeline(c))
         return give_up(c, "cannot begin the transaction");
+    if (unconfirmed && shared_reads_can_follow(c, s->pool->node) && !position_ahead_send(c))
+        return give_up(c, "no memory for the request");
     if (scanned.end > 0 && (!scanned.flush || s->setups > 0) && client_retain(c, scanned.end))
         c->batch->retained_for_setup = scanned.flush;
     else if (UNLIKELY(unconfirmed || tentative || c->session.loan))

@@ -145,7 +145,7 @@ bool shared_reads_join(struct client *c, struct pool *p, size_t end)
 /* -- sending --------------------------------------------------------------------------------------------------------- */
 
 /* Returns true if the head's request is complete, and nothing ahead of it can fail and change what the connection's settings are.
- * The statement of position_ahead.h changes none. */
+ * The statement of route/position_ahead.h changes none, and its failure releases the followers. */
 static bool can_lead(const struct client *head)
 {
     const struct server *s = head->session.server;

@@ -25,7 +25,7 @@
 #include "proxy/client/own/notifications.h"
 #include "proxy/client/recovery/retry.h"
 #include "proxy/client/recovery/unconfirmed.h"
-#include "proxy/client/request/position_ahead.h"
+#include "proxy/client/route/position_ahead.h"
 #include "server_answers_private.h"
 #include "proxy/client/state/statement_costs.h"
 #include "proxy/client/state/track_writes.h"
@@ -501,7 +501,6 @@ void reply_on_linked(struct lease *l, struct server *s)
 {
     struct client *c = client_of(l);
     session_link(&c->session, s);
-    c->reads.ahead_at = 0;
     client_xid_forget(c);
     txn_trust_status(c);
     c->received_at_link = s->st.received;

@@ -123,7 +123,8 @@ enum confirmation equal_settings_confirm(struct client *c, enum confirmation fre
     BUG_ON(!s);
     if (fresh == CONFIRM_NO || !is_compared(c) || c->reads.is_lone_parse)
         return fresh;
-    if (fresh_reads_awaits_ahead(c, now))
+    if (c->reads.ahead_at &&
+        now < c->reads.began + route_wait_for_position(c->group->rules.freshness_wait))
         return CONFIRM_PENDING;
     const bool asked = ensure_asked(c, s->pool->node, reloads_cutoff(c));
     if (fresh == CONFIRM_PENDING)

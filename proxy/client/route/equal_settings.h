@@ -3,7 +3,7 @@
  * A read that must see every commit from before its arrival must also notice every reload from
  * before then. A node's position that was asked for later proves that the worker's snapshot has
  * those reloads (pool/position_query.h). The read needs the primary's position anyway, and this
- * module adds that of its replica, unless the read asks for it itself (request/position_ahead.h). An
+ * module adds that of its replica, unless the read asks for it itself (position_ahead.h). An
  * unconfirmed read is judged again when it has both. */
 #ifndef TANIST_CLIENT_EQUAL_SETTINGS_H
 #define TANIST_CLIENT_EQUAL_SETTINGS_H

@@ -427,12 +427,6 @@ void fresh_reads_reached(struct client *c, lsn_t lsn)
         at->lsn = MAX(at->lsn, lsn);
 }
 
-bool fresh_reads_awaits_ahead(const struct client *c, usec_t now)
-{
-    return c->reads.ahead_at &&
-           now < c->reads.began + route_wait_for_position(c->group->rules.freshness_wait);
-}
-
 bool fresh_reads_always_ask(const struct client *c)
 {
     return client_route_level(c) == CONSISTENCY_ACKNOWLEDGED && !is_local(c) &&
@@ -450,7 +444,7 @@ void fresh_reads_prolong(struct client *c, usec_t now)
         r->confirm_by = now + route_wait_for_position(usual);
 }
 
-/* Returns which commits the node of an unconfirmed read lacked when the read was routed. shown_at
+/* Returns which commits the node of an unconfirmed read lacked before it ran the read. shown_at
  * replaces the read's cutoff of that name. */
 static struct shortfall lacks_of_sent(struct client *c, struct eligible_in *in, usec_t shown_at)
 {
@@ -497,8 +491,7 @@ enum confirmation fresh_reads_confirm(struct client *c, usec_t now)
         return CONFIRM_NO;
     struct eligible_in in = {.topo = t, .now = now};
     const struct shortfall lacks = lacks_of_sent(c, &in, r->demand.cutoffs.shown_at);
-    if (cutoff_is_pending(lacks.commits.state) ||
-        (lacks.commits.state == CUTOFF_BEHIND && fresh_reads_awaits_ahead(c, now))) {
+    if (cutoff_is_pending(lacks.commits.state)) {
         fresh_reads_request(c, &lacks);
         return CONFIRM_PENDING;
     }

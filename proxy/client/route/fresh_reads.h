@@ -46,8 +46,6 @@ void fresh_reads_routed(struct client *c, const struct eligible_in *in, const st
                         const struct route_out *out);
 /* Takes in that the linked backend's replica had replayed `lsn` before it ran the read. 0 says nothing. */
 void fresh_reads_reached(struct client *c, lsn_t lsn);
-/* Returns true while the read relies on the statement ahead of it (request/position_ahead.h). */
-bool fresh_reads_awaits_ahead(const struct client *c, usec_t now);
 /* Returns true if each read of the session sends a position query, and the WAL stream runs.
  * Requesting a sample in advance then saves no query. */
 bool fresh_reads_always_ask(const struct client *c);
@@ -56,7 +54,7 @@ bool fresh_reads_always_ask(const struct client *c);
 void fresh_reads_prolong(struct client *c, usec_t now);
 
 enum confirmation { CONFIRM_PENDING = 0, CONFIRM_YES, CONFIRM_NO };
-/* Checks an unconfirmed read again, by how far its node was at its routing, and requests what is
+/* Checks an unconfirmed read again, by how far its node was before it ran the read, and requests what is
  * pending. CONFIRM_YES is final. */
 enum confirmation fresh_reads_confirm(struct client *c, usec_t now);
 

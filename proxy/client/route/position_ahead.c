@@ -3,7 +3,6 @@
 #include <stdlib.h>
 
 #include "replication/base/bug.h"
-#include "proxy/client/route/equal_settings.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/state/shared_queue.h"
 #include "proxy/context/worker.h"
@@ -17,7 +16,7 @@
 #include "proxy/wire/decode.h"
 #include "proxy/wire/frame.h"
 #include "proxy/wire/msgtype.h"
-#include "shared_reads.h"
+#include "equal_settings.h"
 
 static const char SQL[] = "SELECT pg_catalog.pg_last_wal_replay_lsn()," SERVER_LOAD_TIME_SQL
                           " WHERE pg_catalog.pg_is_in_recovery()";
@@ -34,12 +33,18 @@ static bool may_be_denied(const struct pool_group *g, usec_t now)
            now < g->position_denied_until;
 }
 
+/* A replica refuses every query at this level, and a failure of setup costs the connection. */
+static bool may_be_serializable(const struct pool_group *g)
+{
+    return g->role.serializable_until > 0 || role_defaults_isolation(g) == ISOLATION_SERIALIZABLE;
+}
+
 /* The statement begins the read's transaction, which sets the value of now(). */
-static bool can_follow(const struct client *c)
+static bool can_precede(const struct client *c)
 {
     const struct server *s = c->session.server;
     return pipeline_empty(&s->pl) && s->tx == TX_IDLE && c->session.setup_failures == 0 &&
-           c->reads.demand.time == TIME_UNUSED && shared_reads_can_follow(c, s->pool->node);
+           c->reads.demand.time == TIME_UNUSED && !may_be_serializable(c->group);
 }
 
 /* An unchanged load time then proves that the snapshot has every reload, as a position must. */
@@ -66,11 +71,11 @@ bool position_ahead_send(struct client *c)
 {
     struct server *s = c->session.server;
     uint8_t messages[sizeof(SQL) + FRAMING_MAX];
-    BUG_ON(!s);
-    if (c->reads.proof != PROOF_DEFERRED || !c->on_replica || !equal_settings_need_position(c))
+    BUG_ON(!s || c->reads.proof != PROOF_DEFERRED);
+    if (!c->on_replica || !equal_settings_need_position(c))
         return true;
     const usec_t now = worker_now();
-    if (may_be_denied(c->group, now) || !can_follow(c) || !snapshot_knows_load_time(c))
+    if (may_be_denied(c->group, now) || !can_precede(c) || !snapshot_knows_load_time(c))
         return true;
     struct writer w = writer_of(messages, sizeof(messages));
     const bool commits = must_commit(c);
@@ -132,7 +137,6 @@ void position_ahead_take(struct client *c, const uint8_t *p, size_t n)
     if (replayed == 0 || !server_current(s) || !snapshot_knows_load_time(c))
         return;
     position_query_take(c->w, c->group->cluster, s->pool->node, asked_at, replayed);
-    fresh_reads_reached(c, replayed);
     if (c->shared)
         c->shared->replayed = replayed;
 }

@@ -1,10 +1,11 @@
 /* An unconfirmed read asks its own backend for the replica's position, in the same packet. Worker's thread.
  *
  * The read needs a position of its replica from after its arrival, which proves that the replica has not
- * reloaded its settings (route/equal_settings.h). A position query would wake a further backend for that.
- * The statement ahead of the read also tells what the replica had replayed just before the read's snapshot,
- * so it confirms reads that the position at their routing would refute. It counts for all reads of a shared
- * send.
+ * reloaded its settings (equal_settings.h). A position query would wake a further backend for that.
+ *
+ * The position also tells how far the replica is for later reads, among them the followers of a shared send.
+ * It does not tell that for the read itself, whose transaction has begun earlier, and may have an older
+ * snapshot or older catalog caches.
  *
  * The statement is pipelined setup, so its answer comes only with that of the read. If that is late, or is not
  * the expected row, a position query takes its place. */
@@ -18,8 +19,9 @@
 
 struct client;
 
-/* Collects the statement if the batch is an unconfirmed read that can follow it. The connection must be newly
- * linked, and its setup be collected. Returns false if there is no room. */
+/* Collects the statement ahead of an unconfirmed read, if that needs and allows it. The read must be one that could
+ * follow another (request/shared_reads.h), on a newly linked connection whose setup is collected. Returns false if
+ * there is no room. */
 bool position_ahead_send(struct client *c) MUST_CHECK;
 
 /* Looks for the statement's row at the start of the first n bytes that the server sends for the batch. The
