@@ -222,7 +222,10 @@ void unconfirmed_check(struct client *c)
     const enum confirmation verdict = judge(c, now);
     if (verdict == CONFIRM_PENDING)
         fresh_reads_prolong(c, now);
-    if (verdict == CONFIRM_YES) {
+    if (verdict == CONFIRM_YES && c->reads.ahead_at) {
+        /* The last proof comes with the answer, however long the read takes. */
+        wait_end(&c->session.lease.wait);
+    } else if (verdict == CONFIRM_YES) {
         confirm(c);
         server_release_held(c->session.server);
     } else if (c->batch->cancel_sent) {

@@ -5,6 +5,7 @@
  *     BATCH_UNCONFIRMED -> BATCH_REFUTED      The answer is discarded, and the read runs again.
  *
  * The client is in WAIT_UNCONFIRMED from the send on, so a slow read is refuted before it ends.
+ * The wait ends early if only the statement of route/position_ahead.h is unanswered.
  * At most one buffer of the answer is held. The rest stays in the socket.
  *
  * The answer of a lent read behind a gate, or with a row limit, is held as a whole (batch.held_whole).

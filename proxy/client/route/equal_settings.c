@@ -121,11 +121,8 @@ enum confirmation equal_settings_confirm(struct client *c, enum confirmation fre
 {
     const struct server *s = c->session.server;
     BUG_ON(!s);
-    if (fresh == CONFIRM_NO || !is_compared(c) || c->reads.is_lone_parse)
+    if (fresh == CONFIRM_NO || !is_compared(c) || c->reads.is_lone_parse || c->reads.ahead_at)
         return fresh;
-    if (c->reads.ahead_at &&
-        now < c->reads.began + route_wait_for_position(c->group->rules.freshness_wait))
-        return CONFIRM_PENDING;
     const bool asked = ensure_asked(c, s->pool->node, reloads_cutoff(c));
     if (fresh == CONFIRM_PENDING)
         return CONFIRM_PENDING;

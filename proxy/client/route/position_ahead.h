@@ -7,8 +7,8 @@
  * It does not tell that for the read itself, whose transaction has begun earlier, and may have an older
  * snapshot or older catalog caches.
  *
- * The statement is pipelined setup, so its answer comes only with that of the read. If that is late, or is not
- * the expected row, a position query takes its place. */
+ * The statement is pipelined setup, so its answer comes only with that of the read. If the answer does not
+ * begin with the expected row, a position query takes its place. */
 #ifndef TANIST_CLIENT_POSITION_AHEAD_H
 #define TANIST_CLIENT_POSITION_AHEAD_H
 
