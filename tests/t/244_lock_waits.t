@@ -54,11 +54,11 @@ for my $user (qw(other tanist)) {
     $_->terminate for $outside, $holder, @waiters;
 }
 
-# Long work is no lock: the pool keeps its size.
+# Long work is no lock: the pool keeps its size. The statements write, because single reads get extra room beside those that sleep.
 $_->terminate for $work, $first, @others;
 eventually_ok(sub { $c->sql('pg1', "SELECT count(*) FROM pg_stat_activity WHERE usename = 'app'") <= 4 }, 'the reserve is given back');
 my @busy = map { $t->wire } 1 .. 6;
-send_query($_, 'SELECT pg_sleep(2.5)') for @busy;
+send_query($_, 'INSERT INTO t SELECT 1 FROM pg_sleep(2.5)') for @busy;
 $_->result for @busy;
 my ($d) = grep { $_->{name} eq 'app' } $t->console('SHOW DATABASES');
 cmp_ok($c->sql('pg1', "SELECT count(*) FROM pg_stat_activity WHERE usename = 'app'"), '<=', 4, 'clients that wait for work are no reason to grow');
