@@ -1,9 +1,9 @@
 /* A position up to which the WAL has every commit that the primary shows. Pure.
  *
- * With synchronous_commit = off a commit shows before it is flushed, so only the insert position is
- * such a bound. But replicas get it late, whenever the last record is one that nobody waits for, such
- * as a heartbeat. So an earlier bound stays valid while no transaction commits, which the snapshots
- * tell. */
+ * With synchronous_commit = off a commit shows before it is flushed, so a query can give only the insert
+ * position as such a bound. But replicas get it late, whenever the last record is one that nobody waits
+ * for, such as a heartbeat. So an earlier bound stays valid while no transaction commits, which the
+ * snapshots tell. The WAL stream can lower the bound further (proxy/core/route/shown_bound.h). */
 #ifndef TANIST_CORE_SHOWN_H
 #define TANIST_CORE_SHOWN_H
 

@@ -5,6 +5,7 @@ use FindBin;
 use lib "$FindBin::RealBin/../lib";
 use TanistCluster;
 use Tanist;
+use Routes ();
 use Wire;
 use TestEnv qw(eventually_ok poll_until);
 use List::Util qw(sum0 uniq);
@@ -243,7 +244,7 @@ subtest 'the statement ahead of a shared send fails' => sub {
     replica_isolation('read committed');
     $t->start;
     @w = map { $t->wire } 0 .. 7;
-    eventually_ok(sub { $w[0]->value('SELECT inet_server_port()') == $c->node('pg2')->port }, 'the replica serves reads again');
+    eventually_ok(sub { Routes::new_sessions_read_on_replicas($t, 'app') }, 'the replica serves reads again');
 };
 
 subtest 'a node is lost while reads share a connection' => sub {

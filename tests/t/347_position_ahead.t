@@ -48,6 +48,16 @@ is(simple(), '\x41', 'a read notices that its replica has just reloaded another 
 $c->sql('pg2', $_) for 'ALTER SYSTEM RESET bytea_output', 'SELECT pg_reload_conf()';
 eventually_ok(sub { counts(\&simple) eq '5 5 0' }, 'reads return to the replica when the setting is equal again');
 
+$w->send_message('Q', Wire::cstr('SELECT pg_sleep(600)'));
+$c->poll_sql('pg2', q(SELECT count(*) = 1 FROM pg_stat_activity WHERE wait_event = 'PgSleep'));
+my $other = $t->wire;
+$other->value('TABLE t');
+$c->sql($_, 'SELECT pg_reload_conf()') for $c->names;
+$other->value('TABLE t');
+$c->sql('pg2', q(SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'PgSleep'));
+is(answer(), '57014', 'a reload during a long read does not make it run again');
+$other->terminate;
+
 $c->sql('pg1', 'REVOKE EXECUTE ON FUNCTION pg_last_wal_replay_lsn() FROM PUBLIC', 'app');
 $c->wait_catchup;
 is(simple() . extended(), '\x41' x 2, 'reads work for a role that may not run the statement');

@@ -469,6 +469,7 @@ static bool enter_node(struct client *c, const struct server *s)
 bool client_route_enter(struct client *c, const struct server *s)
 {
     c->reads.ahead_at = 0;
+    c->reads.has_equal_settings = false;
     if (c->reads.proof != PROOF_DEFERRED)
         lone_parse_settle(c);
     return enter_node(c, s) && equal_settings_judge(c, s) == DEFAULTS_EQUAL;

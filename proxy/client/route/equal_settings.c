@@ -121,9 +121,10 @@ enum confirmation equal_settings_confirm(struct client *c, enum confirmation fre
 {
     const struct server *s = c->session.server;
     BUG_ON(!s);
-    if (fresh == CONFIRM_NO || !is_compared(c) || c->reads.is_lone_parse || c->reads.ahead_at)
+    if (fresh == CONFIRM_NO || !is_compared(c) || c->reads.is_lone_parse ||
+        c->reads.has_equal_settings)
         return fresh;
-    const bool asked = ensure_asked(c, s->pool->node, reloads_cutoff(c));
+    const bool asked = c->reads.ahead_at || ensure_asked(c, s->pool->node, reloads_cutoff(c));
     if (fresh == CONFIRM_PENDING)
         return CONFIRM_PENDING;
     if (!asked) {
@@ -131,5 +132,9 @@ enum confirmation equal_settings_confirm(struct client *c, enum confirmation fre
         return CONFIRM_PENDING;
     }
     const struct defaults_user user = user_of(c);
-    return equal_defaults_judge(s, &user) == DEFAULTS_EQUAL ? CONFIRM_YES : CONFIRM_NO;
+    if (equal_defaults_judge(s, &user) != DEFAULTS_EQUAL)
+        return CONFIRM_NO;
+    /* A reload during a long read must not refute it. */
+    c->reads.has_equal_settings = c->reads.ahead_at != 0;
+    return CONFIRM_YES;
 }

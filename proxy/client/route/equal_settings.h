@@ -30,7 +30,7 @@ enum defaults_verdict equal_settings_judge_further(const struct client *c, usec_
 void equal_settings_refuse(const struct client *c);
 /* Judges the linked connection of an unconfirmed read, whose freshness has the verdict `fresh`.
  * Returns the verdict of both checks, and requests what is pending. While the statement ahead of the
- * read is unanswered, it returns `fresh`, and the read must be judged again after that answer. */
+ * read is unanswered, the verdict is provisional, and the read must be judged again after that answer. */
 enum confirmation equal_settings_confirm(struct client *c, enum confirmation fresh, usec_t now);
 
 #endif

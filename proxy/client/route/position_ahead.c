@@ -131,9 +131,10 @@ void position_ahead_take(struct client *c, const uint8_t *p, size_t n)
     const uint8_t type = answer_next(s) == &ahead.answer ? find_result(p, n, &body) : 0;
     if (type == MSG_B_ERROR_RESPONSE && is_denial(body))
         c->group->position_denied_until = worker_now() + WORKER_LEARNED_FOR;
-    if (type != MSG_B_DATA_ROW || decode_data_row((const uint8_t *)body.p, body.n, &row) < 0)
-        return;
-    const lsn_t replayed = server_defaults_next_lsn(s, &row.values);
+    const bool has_row =
+        type == MSG_B_DATA_ROW && decode_data_row((const uint8_t *)body.p, body.n, &row) == 0;
+    const lsn_t replayed = has_row ? server_defaults_next_lsn(s, &row.values) : 0;
+    c->reads.has_equal_settings &= replayed != 0;
     if (replayed == 0 || !server_current(s) || !snapshot_knows_load_time(c))
         return;
     position_query_take(c->w, c->group->cluster, s->pool->node, asked_at, replayed);

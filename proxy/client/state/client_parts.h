@@ -235,7 +235,7 @@ struct reads {
     usec_t wait;
     /* The batch's tables, and those that were read on replicas since freshness.seen_at was 0. */
     struct table_reads tables, seen_tables;
-    /* The node of an unconfirmed read, how far it was then, and the epoch of that snapshot. */
+    /* The node of an unconfirmed read, how far it was before the read, and the epoch of that snapshot. */
     struct progress progress;
     uint64_t epoch;
     int16_t node;
@@ -260,6 +260,8 @@ struct reads {
     usec_t confirm_by;
     /* The statement of position_ahead.h was sent at this time and has not been answered; else 0. */
     usec_t ahead_at;
+    /* The settings were found equal, provided that this statement shows no reload. */
+    bool has_equal_settings;
     /* The unconfirmed batch is a lone Parse, and its answer has not begun. */
     bool is_lone_parse;
     /* Valid only while session.unproven_batch is set. */
