@@ -328,7 +328,7 @@ check-classify: $(B)/classify_oracle ## the classifier against PostgreSQL's gram
 LINEUP = $(foreach v,MEMBERS SYNC PERCENT SECONDS TARGETS PGBOUNCER WITH,BENCH_$(v)='$($(v))') BENCH_ONLY='$(value ONLY)' BENCH_OLD='$(abspath $(OLD))' \
 	TANIST_TEST_MAX=7200
 
-bench: all $(B)/bench_network ## throughput, CPU and memory beside pgbouncer (MEMBERS=3 SYNC=quorum|off PERCENT=3 SECONDS=60 SCALE=20 ONLY=regexp TARGETS=names OLD=binary WITH=section.setting=value)
+bench: all $(B)/bench_network ## throughput, CPU and memory beside pgbouncer (MEMBERS=3 SYNC=quorum|off PERCENT=3 SECONDS=120 SCALE=20 ONLY=regexp TARGETS=names OLD=binary WITH=section.setting=value)
 	$(LINEUP) BENCH_SCALE=$(SCALE) prove -I tests/lib --timer -v tests/bench/throughput.pl
 
 bench-idle: all ## statements and the primary's CPU while tanists are idle (MEMBERS=3 SYNC=quorum|off MODE=follow ROUNDS=3 SECONDS=20 OLD=binary)

@@ -1,7 +1,7 @@
 #!/usr/bin/perl
 # The pages of a shop through tanist, beside pgbouncer on the primary, as Markdown tables.
 #
-#   make bench-pages ONLY=regexp MEMBERS=3 SYNC=quorum PERCENT=3 SECONDS=60 MEGABYTES=1024 TARGETS=pgbouncer,defaults,global,eventual,streamless
+#   make bench-pages ONLY=regexp MEMBERS=3 SYNC=quorum PERCENT=3 SECONDS=120 MEGABYTES=1024 TARGETS=pgbouncer,defaults,global,eventual,streamless
 #                    PGBOUNCER=command OLD=path WITH='routing.primary_weight=1 ...'
 #
 # A page has six reads of five tables, and every tenth also writes three of them. ONLY chooses among these rows:
@@ -144,8 +144,8 @@ if ('stream' =~ /$only/) {
     measure_stream($_) for qw(streamless defaults);
 }
 
-# Two kinds of rows need longer slices. With a rate, every client has a page due after a hold. And a transaction that a hold makes last for
-# a second takes locks on the primary, so such ones must be few.
+# With a rate, every client has a page due after a hold, so the slices are longer. Transactions are never held, because one that lasts for a
+# second takes locks on the primary.
 my @lags    = BenchTarget::has_quorum() ? 0 : (0, 50);
 my @network = (name => 'network', rate => 200, round_trip_us => 500, slice => 1.2);
 my @limited = (limited => 1, warm_up => 3);
@@ -154,7 +154,7 @@ my @rows    = (
     BenchTarget::has_quorum() ? () : { @network, unflushed => 1 },
     { name => 'unlimited' },
     (map { +{ @limited, name => 'nodes', lag => $_ } } @lags),
-    (map { +{ @limited, name => $_->[0], slice => 2, options => nine_in_ten(@$_) } } @transactions));
+    (map { +{ @limited, name => $_->[0], slice => 2, restarts => 1, options => nine_in_ten(@$_) } } @transactions));
 compare(%$_) for grep { $_->{name} =~ /$only/ } @rows;
 $lineup->stop;
 

@@ -1,7 +1,7 @@
 #!/usr/bin/perl
 # Throughput, CPU and memory of tanist beside pgbouncer and a direct connection, as a Markdown table.
 #
-#   make bench MEMBERS=3 SYNC=quorum PERCENT=3 SECONDS=60 SCALE=20 ONLY=regexp TARGETS=pgbouncer,direct,unshared,defaults PGBOUNCER=command
+#   make bench MEMBERS=3 SYNC=quorum PERCENT=3 SECONDS=120 SCALE=20 ONLY=regexp TARGETS=pgbouncer,direct,unshared,defaults PGBOUNCER=command
 #              OLD=path WITH='routing.wal_stream=off ...'
 #
 # Each target but `direct` has MEMBERS proxies, among which the clients are divided (tests/lib/BenchTarget.pm). The target `unshared` has

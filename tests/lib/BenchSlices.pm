@@ -5,7 +5,7 @@
 #
 # A shared machine changes its speed from second to second. So the pgbench of every target keeps running, and SIGSTOP holds all but one of
 # them. A round gives each target one slice. The rounds go on until the 95 % interval of each ratio to the first target is within
-# BENCH_PERCENT (3), or for BENCH_SECONDS (60).
+# BENCH_PERCENT (3), or for BENCH_SECONDS (120).
 package BenchSlices;
 
 use strict;
@@ -16,7 +16,7 @@ use List::Util qw(all max min sum0);
 use Time::HiRes qw(sleep time);
 
 my $PERCENT = $ENV{BENCH_PERCENT} || 3;
-my $SECONDS = $ENV{BENCH_SECONDS} || 60;
+my $SECONDS = $ENV{BENCH_SECONDS} || 120;
 my $ROUNDS_MIN = 16;
 # A slice begins with a burst, so rates and times leave out this part of it. The requests under way get as long to end after it.
 my $LEAD = 1 / 6;
@@ -75,17 +75,21 @@ sub p99
 
 sub _signal { my ($load, $signal) = @_; $_->{harness}->signal($signal) for @{ $load->{runs} }; return }
 
-# The first second is for the logins. With a rate, pgbench skips the requests that were due while it was held.
-sub _start
+# With a rate, pgbench skips the requests that were due while it was held.
+sub _new_load
 {
     my ($target, %o) = @_;
     my $dir     = File::Temp->newdir;
     my @options = (@{ $o{options} }, qw(-T 86400 --log), "--log-prefix=$dir/times", $o{rate} ? '--latency-limit=20' : ());
-    my $load    = { target => $target, dir => $dir, slices => [], logs => {}, p99 => $o{p99} };
-    $load->{runs} = [ $target->start_pgbench(%o, options => \@options) ];
-    sleep 1;
-    _signal($load, 'STOP');
-    return $load;
+    return { %o{qw(p99 restarts)}, target => $target, pgbench => { %o, options => \@options }, dir => $dir, runs => [], slices => [], logs => {} };
+}
+
+sub _resume
+{
+    my ($load) = @_;
+    _signal($load, 'CONT');
+    $load->{runs} = [ $load->{target}->start_pgbench(%{ $load->{pgbench} }) ] unless @{ $load->{runs} };
+    return;
 }
 
 # The alarm makes pgbench end as if its time were over.
@@ -93,9 +97,11 @@ sub _end
 {
     my ($load) = @_;
     _signal($load, $_) for qw(ALRM CONT);
-    $_->{harness}->finish or die "pgbench has failed:\n$_->{out}\n" for @{ $load->{runs} };
+    $_->{harness}->finish or die "pgbench has failed:\n$_->{out}\n" for splice @{ $load->{runs} };
     return;
 }
+
+sub _hold { my ($load) = @_; return $load->{restarts} ? _end($load) : _signal($load, 'STOP') }
 
 sub _sample_cpu
 {
@@ -110,11 +116,11 @@ sub _run_slice
 {
     my ($loads, $i, $length, @before) = @_;
     my ($load, $from) = ($loads->[$i], time);
-    _signal($load, 'CONT');
+    _resume($load);
     sleep $length;
     my $to = time;
-    _signal($load, 'STOP');
-    sleep $LEAD * $length;
+    _hold($load);
+    sleep $LEAD * $length unless $load->{restarts};
     my @after = map { _sample_cpu($_) } @$loads;
     my %used  = map { $_ => $after[$i]{$_} - $before[$i]{$_} } keys %{ $after[$i] };
     my $all   = total(\@after, 'cpu') - total(\@before, 'cpu');
@@ -151,10 +157,10 @@ sub _read_logs
         while ($lines =~ /^\d+ \d+ (\d+) (\d+) (\d+) (\d+)(?: (\d+))?$/mg) {
             my ($took, $script, $ended) = (($1 - ($5 // 0)) / 1e6, $2, $3 + $4 / 1e6);
             $log->{slice}++ while $log->{slice} < $#$slices && $ended >= $slices->[ $log->{slice} + 1 ]{from};
-            _count($load, $log->{slice}, $ended - $took, $ended, $script);
+            _count($load, $log->{slice}, $ended - $took, $ended, $script) if $ended >= $slices->[0]{from};
         }
     }
-    return min(map { $_->{slice} } values %{ $load->{logs} }) // 0;
+    return @{ $load->{runs} } ? min(map { $_->{slice} } values %{ $load->{logs} }) // 0 : scalar @$slices;
 }
 
 # ---- The rounds ----
@@ -168,15 +174,22 @@ sub _is_narrow
 # Returns a list of slices for each target, a BenchTarget.
 #
 # Options: those of start_pgbench; slice (0.3 seconds); warm_up (the seconds of each target's first slices, which do not count: 1);
-# on_warm (code that is called after those); p99 (keeps the times for p99()). With a rate the rounds narrow the time, otherwise the rate.
+# on_warm (code that is called after those); p99 (keeps the times for p99()); restarts (each slice has a new pgbench, so that no
+# transaction is held). With a rate the rounds narrow the time, otherwise the rate.
 sub alternate
 {
     my ($targets, %o) = @_;
     my $length = $o{slice} // 0.3;
     my $first  = int(($o{warm_up} // 1) / $length) + 1;
-    my @loads  = map { _start($_, %o) } @$targets;
+    my @loads  = map { _new_load($_, %o) } @$targets;
     my @order  = 0 .. $#loads;
     my $up_to  = sub { my ($end) = @_; map { [ @{ $_->{slices} }[ $first .. $end - 1 ] ] } @loads };
+    # The first second is for the logins.
+    for my $load (@loads) {
+        _resume($load);
+        sleep 1;
+        _hold($load);
+    }
     my ($round, $deadline) = (0, time + $SECONDS);
     while ($round++ < $first + 2 || time < $deadline) {
         $o{on_warm}->() if $o{on_warm} && $round == $first + 1;
