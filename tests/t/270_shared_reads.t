@@ -11,8 +11,8 @@ use TestEnv qw(eventually_ok poll_until);
 use List::Util qw(sum0 uniq);
 use Test::More;
 
-# The test compares times as text.
-my $c = TanistCluster->new(replicas => 1, fresh => ['DateStyle']);
+# The test compares times as text, and sets a replica's default isolation level.
+my $c = TanistCluster->new(replicas => 1, fresh => [qw(DateStyle default_transaction_isolation)]);
 $c->sql('pg1', <<'SQL', 'app');
 CREATE TABLE free AS SELECT generate_series(0, 99) AS n;
 CREATE TABLE locked AS SELECT 1 AS n;
