@@ -248,6 +248,16 @@ bool internal_send_with(struct server *s, const struct internal *what, struct sl
     return send_internal(s, what, text, ref, NULL);
 }
 
+bool internal_send_named(struct server *s, const struct internal *what, struct slice messages)
+{
+    const uint64_t unnamed = s->unnamed, unnamed_done = s->unnamed_done;
+    BUG_ON(what->form != INTERNAL_MESSAGES);
+    const bool sent = send_internal(s, what, messages, NULL, NULL);
+    s->unnamed = unnamed;
+    s->unnamed_done = unnamed_done;
+    return sent;
+}
+
 bool internal_send_bound(struct server *s, const struct internal *what, const char *sql,
                          const struct bound_values *values)
 {

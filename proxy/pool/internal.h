@@ -54,6 +54,11 @@ static inline MUST_CHECK bool internal_send(struct server *s, const struct inter
     return internal_send_with(s, what, slice_of(text), NULL);
 }
 
+/* The same for encoded messages that parse no unnamed statement and change no setting. The
+ * connection's unnamed statement stays known, so the client can bind it without a new Parse. */
+bool internal_send_named(struct server *s, const struct internal *what, struct slice messages)
+    MUST_CHECK;
+
 /* The same for SQL with parameters, in a form that sends its statements one by one. */
 struct bound_values;
 bool internal_send_bound(struct server *s, const struct internal *what, const char *sql,

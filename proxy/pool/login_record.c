@@ -23,8 +23,7 @@ void login_record_ask_altered(struct server *s, struct strbuf *sql)
 
 void login_record_ask_values(const struct server *s, struct strbuf *sql)
 {
-    const char *version = s->news ? params_get(s->news, "server_version") : NULL;
-    const bool has_grants = version && strtol(version, NULL, 10) >= FIRST_VERSION_WITH_GRANTS;
+    const bool has_grants = s->major >= FIRST_VERSION_WITH_GRANTS;
     strbuf_addf(sql,
                 "WITH settings AS (SELECT *, context = 'user' OR context = 'superuser' AND %s "
                 "AS settable FROM pg_show_all_settings())\n%s;",

@@ -33,6 +33,8 @@ void reports_hear(struct server *s, const uint8_t *body, size_t n)
     /* It is of the node, not of the one database that clients see. */
     if (slice_eq(m.name, "in_hot_standby") && !s->pool->group->replication)
         return;
+    if (slice_eq(m.name, "server_version"))
+        s->major = (int)strtol(m.value.p, NULL, 10);
     add_report(s, m.name.p, m.value.p);
 }
 
@@ -70,8 +72,7 @@ uint64_t reports_user(const struct server *s)
 bool reports_has_setting_flags(const struct server *s)
 {
     enum { FIRST_VERSION = 15 };
-    const char *version = params_get(params_said(s->reports), "server_version");
-    return version && strtol(version, NULL, 10) >= FIRST_VERSION;
+    return s->major >= FIRST_VERSION;
 }
 
 /* Sets have names in lower case. */

@@ -151,6 +151,8 @@ struct server {
     uint8_t string_syntaxes;
     /* 0 if it takes any temp_buffers, else the key of those whom it suits: session/temp_buffers.h. */
     uint64_t temp_buffers;
+    /* The major version that the server reported at the login, or 0. */
+    int major;
     struct sstmt_set prepared;
     struct sqlname_set sqlnames;
     uint64_t

@@ -1,7 +1,5 @@
 #include "position_ahead.h"
 
-#include <stdlib.h>
-
 #include "replication/base/bug.h"
 #include "proxy/client/state/client.h"
 #include "proxy/client/state/shared_queue.h"
@@ -62,8 +60,7 @@ static bool must_commit(const struct client *c)
     enum { LAST_MAJOR_WITHOUT = 17 };
     if (c->input.view_n > 0 && c->input.view[0] != MSG_F_QUERY)
         return false;
-    const char *version = params_get(params_said(c->session.server->reports), "server_version");
-    const long major = version ? strtol(version, NULL, 10) : 0;
+    const int major = c->session.server->major;
     return major == 0 || major > LAST_MAJOR_WITHOUT;
 }
 
@@ -85,14 +82,11 @@ bool position_ahead_send(struct client *c)
     if (commits)
         own_messages_add(&c->session, &w, SID_COMMIT, "COMMIT", NULL, 0);
     BUG_ON(w.bad);
-    const uint64_t unnamed = s->unnamed, unnamed_done = s->unnamed_done;
-    if (!internal_send_with(s, &ahead, (struct slice){(const char *)messages, w.n}, NULL))
+    const struct slice text = {(const char *)messages, w.n};
+    const bool is_named = !commits && sstmt_use(&s->prepared, SID_POSITION);
+    if (!(is_named ? internal_send_named(s, &ahead, text)
+                   : internal_send_with(s, &ahead, text, NULL)))
         return false;
-    /* A statement with a name leaves the one that the client may bind next. */
-    if (!commits && sstmt_use(&s->prepared, SID_POSITION)) {
-        s->unnamed = unnamed;
-        s->unnamed_done = unnamed_done;
-    }
     c->reads.ahead_at = now;
     return true;
 }
