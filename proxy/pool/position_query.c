@@ -25,8 +25,8 @@ enum {
 };
 
 /* This many queries may be under way to a node, so that a read waits for one round trip and not for
- * two. Benchmark row: the time of a page over a network, with three tanists (31 % less). A lower
- * depth under load gains no row more than 5 %. */
+ * two. Benchmark row: the time of a page over a network, with three tanists (31 % less). A depth
+ * that follows the round trip gained nothing. */
 enum { DEPTH = 4 };
 
 /* A replica that lacks a commit is asked again after this time, plus a part of its usual delay. */
