@@ -227,6 +227,9 @@ chaos-members: all $(B)/chaos ## the same with several tanists that agree by etc
 chaos-power: $(QUICK) $(B)/chaos ## stories of power loss on three hosts; needs root (STORIES=16 SEED=1 TANIST_BUILD=... CHAOS_OPTIONS='...')
 	prove --timer -v tests/chaos/power :: $(if $(STORIES),--stories $(STORIES)) --seed $(or $(SEED),1) $(CHAOS_OPTIONS)
 
+check-hiccups: $(QUICK) $(B)/chaos ## every cell of the table of hiccups; check-slow plays one length of each hiccup
+	prove -I tests/lib --timer -j2 tests/t/656_hiccups_*.t :: .
+
 check-drivers: deps deps-drivers all ## programs of many drivers and ORMs, directly and through tanist (DRIVERS="jdbc php")
 	$(PROVE_SKIPS) --timer tests/drivers/run $(if $(DRIVERS),:: $(DRIVERS))
 
@@ -465,7 +468,7 @@ compdb: ## write compile_commands.json
 .PHONY: check-slow check-hosts check-tools which-checks e2e-quick e2e-slow e2e-hosts e2e-tools asan-quick asan-quick-unit asan-quick-e2e
 .PHONY: lint-quick lint-source
 .PHONY: check-upgrade check-musl check-arm64 check-all check-release e2e-ci asan-build asan-unit tsan-build tsan-unit fuzz-seeds-build
-.PHONY: check build-tests unit sim sim-fresh e2e schedule check-version diff diff-wrapped diff-shared diff-neighbours check-consistency soak chaos chaos-members chaos-power check-drivers asan tsan \
+.PHONY: check build-tests unit sim sim-fresh e2e schedule check-version diff diff-wrapped diff-shared diff-neighbours check-consistency soak chaos chaos-members chaos-power check-hiccups check-drivers asan tsan \
 	memcheck fuzz fuzz-build fuzz-run fuzz-seeds fuzz-seeds-run cov check-regress check-classify bench bench-idle bench-failover bench-site bench-upgrade bench-steady \
 	bench-quorum bench-resolution bench-routing bench-applications bench-pages bench-cpu bench-rules bench-catalog bench-logins bench-bad-input bench-http bench-activity bench-features bench-behind-slow bench-workers bench-classify lint lint-calls lint-includes lint-owners lint-marks lint-shell lint-headers lint-size lint-format lint-new lint-conf \
 	lint-reference lint-tokens lint-runbook lint-schedule lint-page format check-install compdb

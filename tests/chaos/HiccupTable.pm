@@ -39,14 +39,15 @@ my @on_purpose = (
     [ qr/^tanist lacks descriptors/, qr/./, qr/newcomer/, qr/^53300:/, 'New clients are refused, so that connected ones go on.' ],
 );
 
-# Returns the cells, each with title, part, how, amount and may_fail_over.
+# Returns the cells, each with title, part, how, amount, may_fail_over and is_median. Each hiccup of a part has one median cell.
 sub cells
 {
     my @cells;
     for my $row (@rows) {
         my ($part, @hiccups) = @$row;
         while (my ($how, $amounts) = splice @hiccups, 0, 2) {
-            push @cells, map { { title => join(' ', $part, $how, $_ || ()), part => $part, how => $how, amount => $_ } } @$amounts;
+            my $median = $amounts->[ $#$amounts / 2 ];
+            push @cells, map { { title => join(' ', $part, $how, $_ || ()), part => $part, how => $how, amount => $_, is_median => $_ == $median } } @$amounts;
         }
     }
     $_->{may_fail_over} = $_->{title} =~ $may_fail_over for @cells;

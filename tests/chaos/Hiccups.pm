@@ -4,12 +4,12 @@
 #   Hiccups::play(tanists => 3, cells => qr/^primary/);
 #
 # In each cell the same load (HiccupLoad.pm) runs through tanist and directly on the primary. A program without an error there must have
-# none here. The arguments of the test are a pattern that narrows the cells.
+# none here. The test plays each hiccup at its median length, or else the cells that match its argument, a pattern.
 package Hiccups;
 
 use strict;
 use warnings;
-# The cells of one file last over ten minutes.
+# All cells of one file last over ten minutes.
 BEGIN { $ENV{TANIST_TEST_MAX} //= 1800 }
 use TestEnv qw(poll_until);
 use ChaosNodes;
@@ -296,8 +296,8 @@ sub play
     local $ENV{PATH} = "$ENV{PATH}:/usr/sbin";
     _set_up($o{tanists});
     my $leader = _await_whole() or die "the cluster is not whole: $r->{because}\n";
-    my $chosen = $ARGV[0] // '.';
-    $leader = _play_cell($_, $leader) for grep { $_->{title} =~ $o{cells} && $_->{title} =~ /$chosen/ && ($etcd || $_->{part} ne 'etcd') } HiccupTable::cells();
+    my @chosen = grep { @ARGV ? $_->{title} =~ /$ARGV[0]/ : $_->{is_median} } HiccupTable::cells();
+    $leader = _play_cell($_, $leader) for grep { $_->{title} =~ $o{cells} && ($etcd || $_->{part} ne 'etcd') } @chosen;
     $_->stop(signal => 'INT') for @t;
     _must('umount', $_->dir . '/state') for @t;
     return done_testing();
