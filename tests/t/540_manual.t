@@ -1,5 +1,5 @@
-# Every command of tanist, psql and curl that the manual shows runs here, page by page and in the order of the page, on a primary
-# with two replicas. The reader's addresses, ports and files are replaced by those of this test; what stands in %not does not run.
+# The commands of README.md and doc/by-hand.md for a cluster that init has not made run here in the order of the page, on a primary with two
+# replicas. The reader's addresses, ports and files are replaced by those of this test. 544_guide_commands types the pages of the guide.
 use strict;
 use warnings;
 use FindBin;
@@ -10,23 +10,9 @@ use TestEnv qw($top $binary poll_until);
 use File::Basename qw(dirname);
 use IPC::Run ();
 use JSON::PP qw(decode_json);
-use POSIX qw(strftime);
 use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils qw(append_to_file slurp_file);
 use Test::More;
-
-my @pages = @ARGV ? @ARGV : qw(README.md doc/by-hand.md doc/operations.md doc/failover.md doc/runbook.md);
-my %not = (
-    'tanist adopt pg1 --dry-run'              => 'needs a cluster made by pg_upgrade: 434_planned_work',
-    'tanist adopt pg1'                        => 'the same',
-    'tanist activity end pg2:576'             => 'needs a client that holds a lock: 544_first_cluster',
-    'tanist failover --to pg2'                => 'needs a dead primary: 420_failover_modes',
-    'tanist failover --accept-data-loss'      => 'the same',
-    'tanist roll --dry-run'                   => 'needs node_command, which that page does not set: 415_roll',
-    'tanist roll'                             => 'the same',
-    'tanist stop'                             => 'runs at the end of this test',
-    'tanist serve -c /etc/tanist/tanist.conf' => 'runs already, with this file',
-);
 
 my $c = TanistCluster->new(replicas => 2, slots => 0, conf => 'wal_log_hints = on');
 my $dir = PostgreSQL::Test::Utils::tempdir_short();
@@ -61,7 +47,6 @@ sub here
         $text =~ s/\Q$host\E/127.0.0.1:$p/g;
     }
     $text =~ s/0\.0\.0\.0|10\.0\.0\.5/127.0.0.1/g;
-    $text =~ s/\b20\d\d-\d\d-\d\d(?= \d\d:)/strftime('%Y-%m-%d', gmtime(time + 86400))/ge;
     $text =~ s/\b6432\b/$port/g;
     $text =~ s/\b8432\b/$http/g;
     $text =~ s{/etc/tanist}{$dir}g;
@@ -177,38 +162,6 @@ sub crash_primary
 
 # ---- The pages ----
 
-my $standard = <<'END';
-[cluster prod]
-monitor = 'user=tanist dbname=postgres passfile=/etc/tanist/pgpass'
-[listen main]
-port = 6432
-[node pg1]
-host = 10.0.0.11
-[node pg2]
-host = 10.0.0.12
-[node pg3]
-host = 10.0.0.13
-[failover]
-mode = automatic
-[admin]
-admin_users = dba
-END
-
-# As the next page expects it: automatic failover, and pg1 is the primary.
-sub home
-{
-    configure($standard);
-    serve('tanist serve');
-    if ($c->in_recovery('pg1')) {
-        could_switch('--to pg1');
-        my ($rc, $out) = run('tanist switchover --to pg1 --yes');
-        is($rc, 0, 'a switchover back to pg1') or diag($out);
-    }
-    could_switch("--to $_") for qw(pg2 pg3);
-    ok(all_well() && !$c->in_recovery('pg1'), 'pg1 is the primary, with two replicas') or BAIL_OUT((run('tanist topology'))[1]);
-    return;
-}
-
 sub command
 {
     my ($page, $line) = @_;
@@ -220,7 +173,6 @@ sub command
         ok(serve($real), "$page: $line");
         return '';
     }
-    run('tanist pause') if $line eq 'tanist resume';    # or there is nothing to resume
     could_switch($line =~ /(--to \w+)/) if $line =~ /^tanist switchover/;
     $real .= ' --yes' if $line =~ /^tanist switchover/;
     $real =~ s/^curl /curl -fsS /;
@@ -233,9 +185,8 @@ sub command
     return $out;
 }
 
-for my $page (@pages) {
-    # The runbook's recipes change the cluster, and have tests of their own: 489_restore and 489_recipes.
-    my $text = slurp_file("$top/$page") =~ s/^## Recipes\n.*?(?=^## )//msr;
+for my $page (qw(README.md doc/by-hand.md)) {
+    my $text = slurp_file("$top/$page");
     $repairs = $page =~ /by-hand/;
     if ($text =~ /CREATE ROLE tanist LOGIN SUPERUSER/) {
         finish();
@@ -256,7 +207,7 @@ for my $page (@pages) {
             $line =~ s/^sudo (?:-u \w+ )?//;
             if (my ($do) = grep { $line =~ $_->[0] } @elsewhere) {
                 ok($do->[1]->($line), "$page: $line");
-            } elsif ($line =~ /^(?:tanist|psql|curl|openssl)\b/ && !$not{$line}) {
+            } elsif ($line =~ /^(?:tanist|psql|curl|openssl)\b/ && $line !~ /^tanist init /) {
                 $says{$line} = command($page, $line);
                 $ran++;
             }
@@ -265,8 +216,6 @@ for my $page (@pages) {
     cmp_ok($ran, '>', $page eq 'README.md' ? 0 : 4, "$page: has commands");
     like($says{'tanist status'}, qr/^prod +pg2 .* automatic +yes/m, 'at its end automatic failover is on') if $page =~ /by-hand/;
     crash_primary('pg2') if $repairs;
-    $repairs = 0;
-    home() if $page ne $pages[-1];
 }
 is((run('tanist stop'))[0], 0, 'tanist stop');
 done_testing();
