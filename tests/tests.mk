@@ -28,7 +28,7 @@ $(LIB): $(B)/objects
 	$(Q)rm -f $@ && ar rcsT $@ $$(grep -v '/proxy/main\.o$$' $<)
 
 # An edit of the product links two hundred small programs again. gold does that faster than ld, lld and mold.
-TEST_LINKER := $(if $(SAN),,$(shell $(CC) -fuse-ld=gold -Wl,--version >/dev/null 2>&1 && echo -fuse-ld=gold))
+TEST_LINKER := $(if $(filter-out address,$(SAN)),,$(shell $(CC) -fuse-ld=gold -Wl,--version >/dev/null 2>&1 && echo -fuse-ld=gold))
 
 # The targets that follow an edit use all cores, unless make was given -j.
 ifeq ($(MAKELEVEL)$(filter-out build-tests unit sim e2e lint,$(or $(MAKECMDGOALS),all)),0)
@@ -235,7 +235,8 @@ check-drivers: deps deps-drivers all ## programs of many drivers and ORMs, direc
 
 # Sanitized builds are compiled for one run, which -O2 would not repay.
 THREADED_UNITS := $(basename $(notdir $(shell grep -l 'pthread_create\|uv_thread_create\|loop_start' $(UNIT_SRC))))
-WITH_ASAN := SAN=address B=$(B)-address CFLAGS='-Og -g1'
+# With calls in place of inline checks, ASan's build takes a third less time.
+WITH_ASAN = SAN=address B=$(B)-address CFLAGS='-Og -g1 $(call cc-option,--param=asan-instrumentation-with-call-threshold=0)'
 WITH_TSAN := SAN=thread B=$(B)-thread CFLAGS='-Og -g1' UNIT_BIN='$(THREADED_UNITS:%=$(B)-thread/unit/%.t)'
 ON_ASAN = asan: TANIST_BUILD=$(TANIST_BUILD)-address $(SAN_DIFF)
 E2E_ASAN = $(ON_ASAN) $(TESTS_SAN) $(TESTS_ASAN)
