@@ -73,7 +73,7 @@ my @opaque = (
 );
 
 # The role tanist also writes as a client.
-my $c = TanistCluster->new(replicas => 1, fresh => ['monitor.default_transaction_read_only'], conf => 'max_prepared_transactions = 2');
+my $c = TanistCluster->new(replicas => 1, fresh => [qw(monitor.default_transaction_read_only monitor.synchronous_commit)], conf => 'max_prepared_transactions = 2');
 push @precise,
     [ merged => '', 'MERGE INTO # USING (SELECT 1 AS j) s ON i = j WHEN NOT MATCHED THEN INSERT VALUES (j)', $count ],
     [ atomic => 'CREATE FUNCTION #_f() RETURNS void LANGUAGE sql BEGIN ATOMIC INSERT INTO # VALUES (1); END', 'SELECT #_f()', $count ]

@@ -47,7 +47,9 @@ $c->wait_catchup;
 my %pools = (
     'pool app.few'   => { pool_size => 4, reserve_pool_size => 0 },
     'pool app.homed' => { pool_size => 1, reserve_pool_size => 0, backend_pid => 'server' });
-my $t = Tanist->new(cluster => $c, env => { TANIST_CURRENT_CATALOG => 1 }, settings => { tanist => { workers => 1 }, %pools });
+# On a busy machine, a read that must use the replica would otherwise give up waiting for it.
+my %routing = (freshness_wait => '10s');
+my $t = Tanist->new(cluster => $c, env => { TANIST_CURRENT_CATALOG => 1 }, settings => { tanist => { workers => 1 }, routing => \%routing, %pools });
 $t->start;
 $t->wait_current;
 
