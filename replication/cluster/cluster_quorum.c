@@ -180,10 +180,18 @@ void cluster_quorum_cleared(struct cluster *c)
               "commits no longer wait for replicas (failover.synchronous)");
 }
 
+/* A reload forgets the primary's WAL senders until the next probe. */
+static bool awaits_senders(const struct cluster *c)
+{
+    const int primary = c->decision.kept;
+    return primary >= 0 && c->view.nodes[primary].health.verdict == HEALTH_OK &&
+           c->view.peers_of != primary;
+}
+
 static void say(struct cluster *c)
 {
     const enum quorum_reason now = cluster_quorum_safe(c);
-    if (now == c->quorum.logged)
+    if (now == c->quorum.logged || (now == QUORUM_NO_WRITER && awaits_senders(c)))
         return;
     c->quorum.logged = now;
     if (now == QUORUM_YIELDED)

@@ -29,6 +29,13 @@ is($c->sql('pg1', "SELECT count(*) FROM pg_stat_replication WHERE sync_state = '
 is($c->sql('pg1', q(SELECT string_agg(slot_name || '=' || active, ' ' ORDER BY slot_name) FROM pg_replication_slots WHERE active)),
     'pg2=true pg3=true', 'the replicas keep their slots: none is left to fill the disk');
 
+my $before_reloads = $t->log_offset;
+for (1 .. 5) {
+    $t->reload;
+    poll_until(\&safe);
+}
+ok(!$t->find_event('quorum.unsafe', $before_reloads, because => 'no-writer'), 'a reload logs no warning that the primary is lost');
+
 # ---- failover_max_lag does not apply ----
 my $receiver_pid = $c->sql('pg3', 'SELECT pid FROM pg_stat_wal_receiver');
 kill 'STOP', $receiver_pid;
