@@ -33,6 +33,9 @@ void home_server_gone(struct server *s)
     if (!s->home_of)
         return;
     log_debug("session.home.lost", "server %u is no longer dedicated to a session", s->pid);
+    /* The session may have passed over idle connections, to wait for this one. */
+    if (s->home_of->wait.queue == &s->pool->waiters)
+        pool_offer_idle_soon(s->pool);
     part(s->home_of, s);
 }
 
@@ -63,6 +66,11 @@ static bool returns(const struct server *s)
     return s && (s->state == SERVER_CLEANING || s->state == SERVER_CANCELING);
 }
 
+static bool awaits_return(const struct pool *p, const struct lease *l)
+{
+    return l->home && l->home->pool == p && returns(l->home);
+}
+
 /* Returns another session's home. One that does not suit would be closed, so it comes last. */
 static struct server *choose_borrowed(const struct pool *p, const struct lease *l)
 {
@@ -82,7 +90,7 @@ struct server *home_choose(struct pool *p, const struct lease *l)
 {
     if (l->home && l->home->pool == p && l->home->state == SERVER_IDLE)
         return l->home;
-    if (l->home && l->home->pool == p && returns(l->home))
+    if (awaits_return(p, l))
         return NULL;
     struct server *s = nobodys(p);
     if (s || l->homing == HOMING || has_room(p))
@@ -107,10 +115,18 @@ bool home_wanted_only(const struct pool *p)
         return false;
     LIST_FOR_EACH (n, &p->waiters) {
         const struct lease *l = lease_at(n);
-        if (l->homing != HOMING && !(l->home && l->home->pool == p && returns(l->home)))
+        if (l->homing != HOMING && !awaits_return(p, l))
             return false;
     }
     return true;
+}
+
+/* A login that took another session's home would keep a virtual process id for good. */
+static bool gets_own_soon(const struct pool *p, const struct lease *l, const struct server *s)
+{
+    if (l->homing == HOMING && s->home_of)
+        return !list_empty(&p->login) || (p->asked > 0 && has_room(p));
+    return awaits_return(p, l);
 }
 
 struct lease *home_first_waiter(const struct pool *p, const struct server *s)
@@ -119,11 +135,10 @@ struct lease *home_first_waiter(const struct pool *p, const struct server *s)
         return s->home_of;
     if (UNLIKELY(s->home_of && !server_usable(s)))
         return NULL;
-    struct lease *first = lease_at(list_first(&p->waiters));
-    /* A home is not closed for sessions that are about to get their own. */
-    if (UNLIKELY(s->home_of) && first->ops->suits(first, s) == LEASE_UNFIT && home_wanted_only(p))
-        return NULL;
-    return first;
+    LIST_FOR_EACH (n, &p->waiters)
+        if (!gets_own_soon(p, lease_at(n), s))
+            return lease_at(n);
+    return NULL;
 }
 
 bool home_keeps(const struct server *s)

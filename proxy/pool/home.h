@@ -29,7 +29,8 @@ struct server *home_choose(struct pool *p, const struct lease *l) MUST_CHECK;
 struct server *home_spare(const struct pool *p, bool for_home) MUST_CHECK;
 /* May the server stay open? A home keeps the defaults with which its session began. */
 bool home_keeps(const struct server *s) MUST_CHECK;
-/* Who of those that wait gets the server that came free: the session whose home it is, else the first. NULL: nobody may. */
+/* Returns the waiter that gets the released connection, or NULL: the session whose home it is, or
+ * else the first one that is not about to get its own. */
 struct lease *home_first_waiter(const struct pool *p, const struct server *s) MUST_CHECK;
 /* Do all that wait seek a home, or for their own to return? */
 bool home_wanted_only(const struct pool *p) MUST_CHECK;

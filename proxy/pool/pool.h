@@ -264,6 +264,8 @@ void pool_back_off(struct pool *p);
 /* A login failed with e, or a server was closed: look whether waiters can be helped. */
 void pool_login_failed(struct pool *p, const struct err *e);
 void pool_kick(struct pool *p);
+/* Offers the idle connections to the waiters again, from a timer. */
+void pool_offer_idle_soon(struct pool *p);
 
 /* Everybody who waits there chooses again (the node's role or readability changed). */
 void pool_reroute(struct pool *p);

@@ -85,6 +85,11 @@ static void withhold(struct pool *p, enum pool_withheld what)
         p->withheld = what;
 }
 
+void pool_offer_idle_soon(struct pool *p)
+{
+    withhold(p, WITHHELD_RESERVED);
+}
+
 /* Returns how many connections only await the COMMIT of a transaction that has lent its reads, or
  * their defaults. */
 static size_t count_ending(const struct pool *p)
@@ -436,7 +441,8 @@ void pool_release(struct pool *p, struct server *s)
     BUG_ON(s->state != SERVER_CANCELING || s->lease);
     if (UNLIKELY(equal_defaults_on_release(s) || pooled_sample_on_release(s)))
         return;
-    if (!pool_keeps(s, s->last_used) || UNLIKELY(pool_too_many(p) && !role_spares(s))) {
+    if (!pool_keeps(s, s->last_used) ||
+        UNLIKELY(pool_too_many(p) && !s->home_of && !role_spares(s))) {
         server_close(s, "it is not to be used again");
         return;
     }

@@ -193,6 +193,24 @@ SKIP: {
     waitpid $relay, 0;
 }
 
+# ---- A slow login ----
+
+$t->set(tanist => workers => 1)->write_conf;
+$t->restart;
+my $first = $t->wire;
+$c->sql('pg1', $_) for 'ALTER SYSTEM SET pre_auth_delay = 2', 'SELECT pg_reload_conf()';
+$c->poll_sql('pg1', 'SHOW pre_auth_delay', '2s');
+my @later;
+# The pool may have had spare connections.
+for (1 .. 3) {
+    send_query($first, 'SELECT txid_current(), pg_sleep(0.5)');
+    push @later, $t->wire;
+    $first->result;
+}
+is(pid_now($_), $_->{backend_pid}, "a session gets a backend of its own, although another session's came free during its login") for @later;
+$_->terminate for $first, @later;
+$c->sql('pg1', $_) for 'ALTER SYSTEM RESET pre_auth_delay', 'SELECT pg_reload_conf()';
+
 # ---- Other modes ----
 
 $t->set('pool *', backend_pid => 'server', pool_mode => 'session');
