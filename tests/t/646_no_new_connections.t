@@ -19,11 +19,11 @@ $c->sql('pg1', 'CREATE TABLE t (a int); GRANT ALL ON t TO app', 'app');
 $c->sql('pg1', q{CREATE FUNCTION here() RETURNS int LANGUAGE sql STABLE AS 'SELECT inet_server_port()'}, 'app');
 my $REFUSES = 'refuses-sessions: status 6, readyz 503, login ok, metric 0';
 
-# The certificate "expired" ends before it begins.
+# The certificate "expired" ends in the second in which it begins.
 TlsWire::self_signed("$dir/$_") for qw(ca node);
 system_or_bail(qw(openssl req -new -subj /CN=node -key), "$dir/node.key", '-out', "$dir/node.csr");
 chmod 0600, "$dir/node.key";
-for ([ valid => 90 ], [ expired => -1 ]) {
+for ([ valid => 90 ], [ expired => 0 ]) {
     system_or_bail(qw(openssl x509 -req -set_serial 1 -days), $_->[1], '-in', "$dir/node.csr",
         '-CA', "$dir/ca.crt", '-CAkey', "$dir/ca.key", '-out', "$dir/$_->[0].crt");
 }
