@@ -116,9 +116,16 @@ static inline int limit_within_share(const struct limit *l, int max)
     const int share = atomic_load_explicit(&l->share, memory_order_relaxed);
     return share > 0 && (max == 0 || share < max) ? share : max;
 }
+/* Returns how many connections may stay open (0: any number). A refusal by the node does not lower
+ * that, because no connection that is closed then can be opened again. */
+static inline int limit_max_kept(const struct limit *l)
+{
+    return limit_within_share(l, atomic_load_explicit(&l->max, memory_order_relaxed));
+}
+/* Returns up to how many connections may be opened (0: any number). */
 static inline int limit_max(const struct limit *l)
 {
-    const int max = limit_within_share(l, atomic_load_explicit(&l->max, memory_order_relaxed));
+    const int max = limit_max_kept(l);
     const int refused = atomic_load_explicit(&l->refused_above, memory_order_relaxed);
     return refused > 0 && (max == 0 || refused < max) ? refused : max;
 }

@@ -92,7 +92,7 @@ bool pool_too_many(const struct pool *p)
     }
     for (int i = 0; i < LIMIT_SHARED_NR; i++) {
         const struct limit *l = p->limit->shared[i];
-        const int max = limit_max(l);
+        const int max = limit_max_kept(l);
         many |= max > 0 && limit_servers(l) > max;
     }
     return many;

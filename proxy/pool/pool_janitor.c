@@ -64,7 +64,7 @@ static bool idle_is_over(const struct server *s, usec_t now)
 static bool exceeds_node_limit(const struct server *s, usec_t now)
 {
     const struct limit *node = s->limit->shared[LIMIT_NODE];
-    const int max = limit_max(node);
+    const int max = limit_max_kept(node);
     (void)now;
     return max > 0 && limit_servers(node) > max && !role_spares(s);
 }

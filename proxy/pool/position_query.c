@@ -375,7 +375,11 @@ bool position_query_is_awaited(const struct worker *w, int cluster, usec_t momen
     if (!t || t->writer == TOPO_NO_WRITER)
         return false;
     const struct position_queries *all = queries_of(w, cluster);
-    return all->nodes[t->writer].control.state != PGCONTROL_CLOSED &&
+    const struct node_query *q = &all->nodes[t->writer];
+    const struct topo_node *n = &t->nodes[t->writer];
+    /* A new connection needs a sample first, and none comes while the probes cannot log in. */
+    return q->control.state != PGCONTROL_CLOSED &&
+           (n->well || freshness_knows(n, q->needs_sample_after)) &&
            !positions_after(&all->known[t->writer], moment);
 }
 

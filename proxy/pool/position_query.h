@@ -42,7 +42,7 @@ lsn_t position_query_next_lsn(struct reader *row);
 void position_query_take(struct worker *w, int cluster, int node, usec_t asked_at, lsn_t replayed);
 
 /* Returns true if no position of the primary from after the moment is known, and the control
- * connection is open or being opened. */
+ * connection can bring one. */
 bool position_query_is_awaited(const struct worker *w, int cluster, usec_t moment);
 
 /* Requests one more position of a node on which a commit is not visible yet, after a pause. `delay`

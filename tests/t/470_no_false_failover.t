@@ -62,6 +62,12 @@ steady('begin');
 
 # ---- Too many clients, tanist's own connection among the lost ----
 
+# A backend that has seen a reload has another pg_conf_load_time() than its successor. tanist takes that for a reload, after which the
+# next login needs the primary. So its first connections are replaced while there is room.
+$c->sql('pg1', q(SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'tanist' AND usename = 'tanist'));
+asked('pg1', 8);
+steady('53300, with new connections');
+
 # Every login asks for the role.
 $t->set(auth => auth_cache_ttl => 'off');
 is(($t->reload)[0], 0, '53300: roles are not remembered');
@@ -92,6 +98,7 @@ eventually_ok(sub {
     }, '53300: there is no place for tanist');
 ok(asked('pg1', 8), '53300: for long');
 ok($load->wait_acks(5), '53300: clients that are in go on');
+unlike($t->log_text($mark), qr/node pg1 closed: it is not to be used again/, '53300: no connection is given up, since none could replace it');
 is($was_on_replica->value('/* tanist: primary */ SELECT 1 FROM pg_class LIMIT 1'), 1, '53300: also one that has last read on a replica');
 is($t->wire->value('SELECT 1'), '1', '53300: whoever only reads may still come');
 is(scalar $t->events('failover.detected', $mark), 0, '53300: the primary is not given up');
