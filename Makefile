@@ -147,13 +147,13 @@ DEPS_DEB := build-essential debhelper
 DEPS_SERVER := postgresql-MAJOR postgresql-client-MAJOR
 DEPS_RUN := perl util-linux
 # What `make check` needs, and what all other tests need.
-DEPS_CHECK := $(DEPS_RUN) $(DEPS_SERVER) libipc-run-perl libcmocka-dev libpg-query-dev openssl libfaketime etcd-server etcd-client curl
+DEPS_CHECK := $(DEPS_RUN) $(DEPS_SERVER) libipc-run-perl libio-socket-ssl-perl libcmocka-dev libpg-query-dev openssl libfaketime etcd-server etcd-client curl
 DEPS_TEST := $(DEPS_RUN) haproxy curl postgresql-server-dev-MAJOR libipc-run-perl libcmocka-dev libpg-query-dev \
 	$(CLANG) clang-format clang-tidy-$(CLANG_MIN) shellcheck libperl-critic-perl libclang-rt-$(CLANG_MIN)-dev valgrind git openssl bzip2 libfaketime locales
 # The Debian package is built and installed by a test.
 DEPS_TEST += $(DEPS_DEB) lintian mmdebstrap systemd iproute2 e2fsprogs mount
 DEPS_TEST += openssh-client libwrap0 slapd
-DEPS_TEST += libio-socket-ssl-perl libyaml-libyaml-perl
+DEPS_TEST += libyaml-libyaml-perl
 DEPS_TEST += default-jdk-headless libpostgresql-jdbc-java python3-psycopg python3-asyncpg
 DEPS_TEST += check-postgres etcd-server etcd-client nftables dnsmasq-base
 DEPS_TEST += patroni python3-etcd postgresql-MAJOR-repmgr pgbackrest
