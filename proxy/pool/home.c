@@ -33,9 +33,6 @@ void home_server_gone(struct server *s)
     if (!s->home_of)
         return;
     log_debug("session.home.lost", "server %u is no longer dedicated to a session", s->pid);
-    /* The session may have passed over idle connections, to wait for this one. */
-    if (s->home_of->wait.queue == &s->pool->waiters)
-        pool_offer_idle_soon(s->pool);
     part(s->home_of, s);
 }
 
@@ -129,9 +126,14 @@ static bool gets_own_soon(const struct pool *p, const struct lease *l, const str
     return awaits_return(p, l);
 }
 
+bool home_is_awaited(const struct server *s)
+{
+    return s->home_of && s->home_of->wait.queue == &s->pool->waiters;
+}
+
 struct lease *home_first_waiter(const struct pool *p, const struct server *s)
 {
-    if (s->home_of && s->home_of->wait.queue == &p->waiters)
+    if (home_is_awaited(s))
         return s->home_of;
     if (UNLIKELY(s->home_of && !server_usable(s)))
         return NULL;

@@ -29,6 +29,8 @@ struct server *home_choose(struct pool *p, const struct lease *l) MUST_CHECK;
 struct server *home_spare(const struct pool *p, bool for_home) MUST_CHECK;
 /* May the server stay open? A home keeps the defaults with which its session began. */
 bool home_keeps(const struct server *s) MUST_CHECK;
+/* Returns true if the connection is the home of a session that waits in its pool. */
+bool home_is_awaited(const struct server *s) MUST_CHECK;
 /* Returns the waiter that gets the released connection, or NULL: the session whose home it is, or
  * else the first one that is not about to get its own. */
 struct lease *home_first_waiter(const struct pool *p, const struct server *s) MUST_CHECK;

@@ -305,6 +305,9 @@ static void bury(struct loop_free *f)
 static void release_all(struct server *s)
 {
     s->state = SERVER_CLOSED;
+    /* The session may have passed over idle connections, to wait for this one. */
+    if (home_is_awaited(s))
+        pool_offer_idle_soon(s->pool);
     home_server_gone(s);
     lease_forget_last(s->last_of);
     cancel_forget(s);
