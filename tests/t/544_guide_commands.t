@@ -103,6 +103,9 @@ my %stories = (
     'Get a table back' => sub {
         through('pg1', 'CREATE TABLE orders (id serial PRIMARY KEY); INSERT INTO orders SELECT FROM generate_series(1, 100)');
         as_root('pg1', 'runuser -u postgres -- pgbackrest --stanza=main backup');
+        # pgBackRest uses a backup only for a target in a later second.
+        my $ended = time;
+        wait_until('the next second', sub { time > $ended });
         through('pg1', 'INSERT INTO orders SELECT FROM generate_series(1, 20)');
         make_mistake('DROP TABLE orders');
         return sub { is(through('pg2', 'SELECT count(*) FROM orders'), 120, 'the table is back') };
