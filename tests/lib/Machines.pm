@@ -189,10 +189,11 @@ sub could_switch
     return wait_until("$to can take over", sub { as_root($hosts[0], "tanist switchover --to $to --dry-run >&2 && echo yes || true") });
 }
 
+# Switches over to that host, unless it has the primary. The further arguments are the hosts with a tanist, by default all.
 sub make_primary
 {
-    my ($host) = @_;
-    return if wait_well(@hosts) eq $host;
+    my ($host, @tanists) = @_;
+    return if wait_well(@tanists ? @tanists : @hosts) eq $host;
     could_switch($host);
     return as_root($hosts[0], "tanist switchover --to $host --yes");
 }

@@ -5,7 +5,7 @@ use strict;
 use warnings;
 use FindBin;
 use lib "$FindBin::RealBin/../lib";
-use Machines qw(@hosts address as_root commands could_switch read_file sql succeeds type wait_until wait_well);
+use Machines qw(@hosts address as_root commands could_switch make_primary read_file sql succeeds type wait_until wait_well);
 use POSIX qw(strftime);
 use Test::More;
 
@@ -30,20 +30,13 @@ sub through
 
 sub server { my ($action, $host) = @_; return succeeds($host, "sudo pg_ctlcluster $major main $action") }
 
-sub make_primary
-{
-    my ($host) = @_;
-    return if wait_well(@tanists) eq $host;
-    could_switch($host);
-    as_root('pg1', "tanist switchover --to $host --yes");
-    return wait_well(@tanists);
-}
+sub return_to_pg1 { make_primary('pg1', @tanists); return wait_well(@tanists) }
 
 # ---- What the reader has met before a command, or does beside it ----
 
 sub crash_primary
 {
-    make_primary('pg1');
+    return_to_pg1();
     as_root('pg1', 'tanist maintenance on');
     server('stop -m immediate', 'pg1');
     return wait_until('pg1 is down', sub { as_root('pg1', 'tanist status || true') =~ /pg1 is down/ });
@@ -170,7 +163,7 @@ sub follow
 {
     my ($section) = @_;
     note("$section->{page}.md: $section->{heading}");
-    make_primary('pg1');
+    return_to_pg1();
     my $story = $stories{ $section->{heading} };
     my $check = $story && $story->();
     check_settings($_) for $section->{text} =~ /^```ini\n(.*?)^```$/gms;
