@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <libgen.h>
 #include <limits.h>
 #include <pwd.h>
 #include <stdlib.h>
@@ -17,6 +16,9 @@
 #include "proxy/conf/system_paths.h"
 #include "proxy/setup/core/init_files.h"
 #include "proxy/wire/crypto.h"
+
+/* In C23, <libgen.h> of musl 1.2.3 contradicts the basename() of its <string.h>. */
+char *dirname(char *path);
 
 enum { PASSWORD_BYTES = 24 };
 

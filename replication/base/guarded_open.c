@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
-#include <linux/magic.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/vfs.h>
@@ -11,8 +10,8 @@
 
 #include "str.h"
 
-/* As in the kernel. */
-enum { LINKS_MAX = 40 };
+/* As in the kernel, whose headers do not come with musl. */
+enum { LINKS_MAX = 40, PROC_MAGIC = 0x9fa0 };
 
 /* A path is walked by descriptors, so nothing that was checked can be exchanged afterwards. */
 struct walk {
@@ -70,7 +69,7 @@ static int follow(struct walk *w, int link, uid_t owner)
 static bool is_in_proc(int fd)
 {
     struct statfs fs;
-    return fstatfs(fd, &fs) == 0 && fs.f_type == PROC_SUPER_MAGIC;
+    return fstatfs(fd, &fs) == 0 && fs.f_type == PROC_MAGIC;
 }
 
 static int open_last(const struct walk *w, const char *name, int flags)

@@ -5,9 +5,13 @@
 #include <pwd.h>
 #include <stdio.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 enum { PATH_SIZE = 1024, USER_SIZE = 64, ROOM_EXTRA = 8192 };
+
+/* musl 1.2.3 has neither renameat2() nor its flag RENAME_EXCHANGE. */
+enum { EXCHANGE_NAMES = 1 << 1 };
 
 static const char *user_name(uid_t uid, char out[USER_SIZE])
 {
@@ -163,7 +167,7 @@ static int fill(int fd, struct slice text)
 /* Gives the spare file the name `path`, and leaves another spare one if it can. */
 static int swap(const char *dir, const char *spare, const char *path, size_t n, struct err *e)
 {
-    if (renameat2(AT_FDCWD, spare, AT_FDCWD, path, RENAME_EXCHANGE) == 0)
+    if (syscall(SYS_renameat2, AT_FDCWD, spare, AT_FDCWD, path, EXCHANGE_NAMES) == 0)
         return 0;
     /* There is no such file yet, or the file system cannot exchange two. */
     if (rename(spare, path) != 0)
