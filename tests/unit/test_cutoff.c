@@ -8,7 +8,9 @@
 #include "route_steps.h"
 
 /* The primary was asked at the moments 10 and 20. It has not flushed the WAL from 200 to 250. */
-static const struct positions asked = {.n = 2, .all = {{10, 100, 100}, {20, 200, 250}}};
+static const struct positions asked = {.n = 2,
+                                       .all = {{.asked_at = 10, .lsn = 100, .inserted = 100},
+                                               {.asked_at = 20, .lsn = 200, .inserted = 250}}};
 
 static void test_rule(void **state)
 {
@@ -61,7 +63,8 @@ static void test_late_stream_is_not_awaited(void **state)
 static void test_read_awaits_the_flush_of_what_was_shown(void **state)
 {
     (void)state;
-    static const struct positions open = {.n = 1, .all = {{20, 200, 250, {.upto = 250}}}};
+    static const struct positions open = {
+        .n = 1, .all = {{.asked_at = 20, .lsn = 200, .inserted = 250, .shown.upto = 250}}};
     static const struct topology t = {.n_nodes = 2, .sample.flush_covers = true};
     static const struct {
         bool awaits_flush;
@@ -133,15 +136,16 @@ static void test_decisions(void **state)
         const struct replica_wait_facts facts = {.delays = delays,
                                                  .primary_is_busy = rows[i].busy,
                                                  .between_writes = rows[i].between_writes};
-        struct eligible_in in = {.topo = &t,
-                                 .time = {.for_replica = true,
-                                          .wait = 20 * USEC_PER_MS,
-                                          .for_position = true,
-                                          .for_confirmation = !rows[i].asks_first},
-                                 .wal = {&asked, {.seen = 200, .last = rows[i].last}, 30},
-                                 .judge_wait = route_judge_wait,
-                                 .arg = &facts,
-                                 .now = 30};
+        struct eligible_in in = {
+            .topo = &t,
+            .time = {.for_replica = true,
+                     .wait = 20 * USEC_PER_MS,
+                     .for_position = true,
+                     .for_confirmation = !rows[i].asks_first},
+            .wal = {.primary = &asked, .commits = {.seen = 200, .last = rows[i].last}, .now = 30},
+            .judge_wait = route_judge_wait,
+            .arg = &facts,
+            .now = 30};
         const struct eligible e = eligible_nodes(&d, &in);
         in.time.for_confirmation = false;
         if (e.kind != (rows[i].nodes ? ROUTE_TO_NODE : ROUTE_WAIT) || e.nodes != rows[i].nodes ||
@@ -155,7 +159,9 @@ static void test_decisions(void **state)
 static void replay_after(struct replay_delay *d, usec_t took)
 {
     const usec_t end = d->since + took;
-    const struct positions h = {.n = 2, .all = {{end - 1, d->target - 1, 0}, {end, d->target, 0}}};
+    const struct positions h = {
+        .n = 2,
+        .all = {{.asked_at = end - 1, .lsn = d->target - 1}, {.asked_at = end, .lsn = d->target}}};
     replay_delay_miss(d, &h, d->target + 10, end);
 }
 

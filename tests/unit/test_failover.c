@@ -28,7 +28,7 @@ static struct failover_effects pending; /* effects that wait for their answer */
 static uint64_t fails;                  /* bit kind: answered with FAILED */
 static uint64_t mute;                   /* bit kind: never answered */
 static bool promote_works;
-static enum { STEPS_DOWN, STAYS, VANISHES } told_to_step_down;
+static enum obedience { STEPS_DOWN, STAYS, VANISHES } told_to_step_down;
 static char trace_text[4096];
 static struct strbuf trace;
 static struct failover_effect last[FX_NR];
@@ -669,7 +669,7 @@ static void step_down_is_not_the_end(void **state)
     }
 }
 
-static void run_with_stop(int how, uint64_t failing, uint64_t unanswered)
+static void run_with_stop(enum obedience how, uint64_t failing, uint64_t unanswered)
 {
     setup_world(3);
     fp.step_down = STEP_DOWN_STOP;
@@ -696,7 +696,7 @@ static void abort_starts_the_old_primary(void **state)
 {
     (void)state;
     static const struct {
-        int how;
+        enum obedience how;
         uint64_t fails, mute;
     } cases[] = {
         /* The candidate does not get the checkpoint. */

@@ -315,7 +315,7 @@ static void links_are_not_followed(void **state)
     (void)state;
     char dir[] = "/tmp/test_journal_XXXXXX", command[256], path[64];
     struct err e = {0};
-    int lock;
+    int lock = -1;
     assert_non_null(mkdtemp(dir));
     snprintf(command, sizeof(command),
              "cd %s && echo kept >own && ln -s own soft.new && ln own hard.new && "

@@ -86,7 +86,7 @@ static void parallel_guesses_are_limited(void **state)
 
 static void running_checks_hold_their_tokens(void **state)
 {
-    struct throttle_token token, next;
+    struct throttle_token token = {}, next;
     (void)state;
     for (int i = 0; i < THROTTLE_USER_BURST; i++)
         assert_int_equal(take(keys(1, 1), 0, &token), THROTTLE_GO);

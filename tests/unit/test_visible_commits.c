@@ -71,7 +71,8 @@ static void test_bound_follows_the_stream_and_never_sinks(void **state)
 static void test_session_waits_for_what_it_has_seen(void **state)
 {
     (void)state;
-    static const struct positions asked = {.n = 1, .all = {{20, 400, 400}}};
+    static const struct positions asked = {.n = 1,
+                                           .all = {{.asked_at = 20, .lsn = 400, .inserted = 400}}};
     static const struct {
         lsn_t seen_upto, visible, stream, last;
         bool waits, needs_sample;
