@@ -239,7 +239,7 @@ sub _start_loads
     my ($cell) = @_;
     my $is_alone = $cell->{title} =~ /^primary stops smart \d/;
     # TCP doubles its pauses, so the answer that a cut has dropped may come twice as late as the cut has lasted.
-    local $Wire::timeout = $Wire::timeout + ($cell->{title} =~ /^client is cut/ ? $cell->{amount} : 0);
+    local $Wire::timeout = $Wire::timeout + ($cell->{how} =~ /^(?:is cut|has its host paused)/ ? $cell->{amount} : 0);
     my @through = ($cell->{leader}, (first { $_ != $cell->{leader} } @t) // ());
     my $primary = $c->node($r->{writer});
     my @loads = map { HiccupLoad->new(name => $_->{name}, host => $_->host, port => $_->port, http => 'http://' . $_->host . ":$HTTP_PORT", $is_alone ? (without => 'holder') : ()) } @through;
