@@ -49,9 +49,11 @@ poll_until(sub { 2 == grep { $_->{readable} } @{ status($t{pair})->{nodes} } });
 my %sessions = map { $_ => session($t{$_}) } keys %t;
 $c->wait_catchup;
 
+# On a busy machine, the first probes may have timed out.
+my %offset = map { $_ => $t{$_}->log_offset } keys %t;
 $service->relay('pg1')->set(mode => 'drop');
 $c->kill9('pg1');
-$_->wait_for_event('node.down', 0) for values %t;
+$t{$_}->wait_for_event('epoch.published', $offset{$_}, writer => 'none') for keys %t;
 write_row($sessions{$_}, $_) for qw(default single pair);
 my $held_since = time;
 like(answer(delete $sessions{default}), qr/57P03: there is no primary now/, 'the default hold ends during the failover');
