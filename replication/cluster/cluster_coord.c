@@ -245,10 +245,10 @@ static void on_watch(void *arg, const struct kv_answer *written)
 /* Clients are the first to notice that the primary is gone, and none of them may be connected to the leader. */
 static void check_primary(struct cluster *c)
 {
-    const int w = c->topo.writer;
+    const int w = cluster_last_primary(c);
     const bool well = w < 0 || c->view.nodes[w].health.verdict == HEALTH_OK;
     coord_doubts(c->coord, !well);
-    if (w >= 0 && well && c->member_status.term &&
+    if (c->topo.writer >= 0 && well && c->member_status.term &&
         coord_others_doubt(c->coord, clock_now(c->clock)))
         cluster_probe_soon(c, w);
 }
@@ -275,14 +275,9 @@ static void take_reported_lsn(struct cluster *c)
         decide_raise_lsn(&c->memory, coord_reported_lsn(c->coord, &c->memory));
 }
 
-/* A leader in follow mode records the primary that the other manager has chosen. Beside members of a version that compares no
- * settings, a member in follow mode leaves the lead to them, as it did in that version. */
 static bool may_decide(const struct cluster *c)
 {
-    const struct coord *k = c->coord;
-    const bool uncompared = k->state.generation && !k->agreement.revision;
-    return c->member_status.may_decide && !c->retired && !cluster_awaited_sites(c) &&
-           !(c->failover_conf.mode == FAILOVER_FOLLOW && uncompared);
+    return c->member_status.may_decide && !c->retired && !cluster_awaited_sites(c);
 }
 
 static bool is_working(const struct cluster *c)
@@ -300,6 +295,24 @@ static int64_t idle_rounds(struct cluster *c)
         c->member_status.worked_at = now;
     return (now - c->member_status.worked_at) /
            (c->policy.health.check_interval + c->policy.health.check_timeout);
+}
+
+/* A leader that hears no node cannot fail over, and one that the primary refuses takes it for crashed and stops every member's writes.
+ * Members notice a real failure, and its end, at different moments, so only a lasting difference counts. */
+static bool is_shut_out(struct cluster *c)
+{
+    static const usec_t LASTING = 5 * USEC_PER_SEC;
+    struct cluster_member_status *s = &c->member_status;
+    const usec_t now = clock_now(c->clock);
+    const int primary = cluster_last_primary(c);
+    const bool is_refused = primary >= 0 &&
+                            c->view.nodes[primary].health.reason == HEALTH_REFUSED &&
+                            coord_others_vouch(c->coord, now);
+    if (primary < 0 || failover_running(&c->failover) || !(is_refused || cluster_is_blind(c)))
+        s->shut_out_at = 0;
+    else if (!s->shut_out_at)
+        s->shut_out_at = now;
+    return s->shut_out_at && now - s->shut_out_at >= LASTING;
 }
 
 /* Workers get a new primary only after they have left the old one (assigned.h). */
@@ -326,7 +339,7 @@ void cluster_coord_tick(struct cluster *c)
     sites_note_timelines(&c->view, cluster_unconfirmed(c));
     k->policy.decides = may_decide(c);
     const int64_t idle = idle_rounds(c);
-    k->policy.remote = cluster_is_remote(c) && idle >= SETTLE_ROUNDS;
+    k->policy.remote = is_shut_out(c) || (cluster_is_remote(c) && idle >= SETTLE_ROUNDS);
     cluster_agree_tick(c);
     check_leader_lease(c);
     check_primary(c);

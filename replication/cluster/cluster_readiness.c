@@ -75,8 +75,7 @@ static bool others_reach_primary(const struct cluster *c, int primary, usec_t no
                           c->policy.health.check_interval + c->policy.health.check_timeout;
     for (int i = 0; i < k->n_members; i++) {
         const struct coord_member *m = &k->members[i];
-        if (!m->doubts && !m->vanished && m->drained != COORD_GONE && m->changed_at > probed &&
-            now - m->changed_at < coord_lease_ttl(k))
+        if (coord_vouches(k, m, now) && m->changed_at > probed)
             return true;
     }
     return false;

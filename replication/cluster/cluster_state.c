@@ -268,12 +268,21 @@ bool cluster_write_note(struct cluster *c, const char *suffix, struct slice text
 
 /* ---- decisions ---- */
 
+bool cluster_is_blind(const struct cluster *c)
+{
+    for (int i = 0; i < c->view.n_nodes; i++)
+        if (c->view.nodes[i].health.verdict == HEALTH_OK)
+            return false;
+    return c->coord && coord_others_vouch(c->coord, clock_now(c->clock));
+}
+
 struct decide_policy cluster_policy(const struct cluster *c)
 {
     struct decide_policy p = c->policy.decide;
     p.deliberate = c->history.work_at != 0;
     p.on_hold = (c->maintenance & MAINTENANCE_HOLD) != 0;
     p.coordinated = c->coord != NULL;
+    p.is_blind = c->topo.writer >= 0 && cluster_is_blind(c);
     return p;
 }
 

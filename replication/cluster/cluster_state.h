@@ -199,6 +199,7 @@ struct cluster_member_status {
     uint64_t epoch;      /* and the epoch of its first snapshot */
     int site;            /* of this member (core/decide/sites.h) */
     usec_t worked_at;    /* as the leader */
+    usec_t shut_out_at;  /* since then, nodes refuse or ignore only this member; 0: they do not */
     bool may_decide;     /* by the configuration, and no stop has begun */
     uint64_t term;       /* our leader term at the last check; 0: we did not lead */
     enum coord_trouble trouble;
@@ -474,6 +475,8 @@ uint64_t cluster_unconfirmed(const struct cluster *c);
 uint64_t cluster_repointable(const struct cluster *c);
 /* Returns true if this member is not at the site of the last primary. */
 bool cluster_is_remote(const struct cluster *c);
+/* Returns true if no node answers this member, while another member has no doubt about the last primary. */
+bool cluster_is_blind(const struct cluster *c);
 /* Returns the facts of site_boot.h, which borrow c. It requires a coordination. */
 struct site_boot_facts cluster_site_boot_facts(const struct cluster *c);
 /* Returns the nodes of the sites that this member waits for before it leads or serves. */

@@ -149,6 +149,17 @@ static void veto(void **state)
     expect(DECIDE_DOWN_VETOED, 0, false);
 }
 
+static void a_blind_leader_keeps_the_primary(void **state)
+{
+    (void)state;
+    world(3);
+    for (int i = 0; i < 3; i++)
+        coreview_down(&v, i, 5 * SEC);
+    expect(DECIDE_DOWN_NO_CANDIDATE, TOPO_NO_WRITER, false);
+    p.is_blind = true;
+    expect(DECIDE_DOWN_VETOED, 0, false);
+}
+
 /* A restart while only our own way to the writer is cut: its replicas still hear it. */
 static void veto_for_one_never_seen(void **state)
 {
@@ -789,6 +800,7 @@ int main(void)
         cmocka_unit_test(writes_pause_under_the_same_primary),
         cmocka_unit_test(failover),
         cmocka_unit_test(veto),
+        cmocka_unit_test(a_blind_leader_keeps_the_primary),
         cmocka_unit_test(veto_for_one_never_seen),
         cmocka_unit_test(clients_vote),
         cmocka_unit_test(votes_are_awaited),

@@ -198,6 +198,20 @@ bool coord_others_doubt(const struct coord *c, usec_t now)
     return false;
 }
 
+bool coord_vouches(const struct coord *c, const struct coord_member *m, usec_t now)
+{
+    return !m->doubts && !m->vanished && m->drained != COORD_GONE &&
+           now - m->changed_at < coord_lease_ttl(c);
+}
+
+bool coord_others_vouch(const struct coord *c, usec_t now)
+{
+    for (int i = 0; i < c->n_members; i++)
+        if (coord_vouches(c, &c->members[i], now))
+            return true;
+    return false;
+}
+
 /* Quorum mode: a member that died or is cut off can commit nothing, and a living one is not silent for long. One that has been idle gets a
  * moment to notice the new generation. */
 static bool is_given_up(const struct coord *c, const struct coord_member *m, usec_t now)

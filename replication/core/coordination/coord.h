@@ -48,13 +48,13 @@ enum {
 #define COORD_GONE UINT64_MAX /* as `drained`: the member has left for good */
 
 struct coord_policy {
-    bool decides;        /* may take the leader lease */
-    bool remote;         /* is at a standby site, and leaves the lead to a member that is not */
-    bool counted;        /* quorum mode: no commit depends on a write lease */
-    bool failsafe;       /* takes part in failsafe mode */
-    bool spares_reads;   /* does not read etcd after a mere renewal of another member */
-    usec_t lease_ttl;    /* how long a write lease is good for */
-    usec_t renew;        /* between a member's writes; the leader writes twice as often */
+    bool decides;      /* may take the leader lease */
+    bool remote;       /* is at a standby site or shut out from the nodes, so others should lead */
+    bool counted;      /* quorum mode: no commit depends on a write lease */
+    bool failsafe;     /* takes part in failsafe mode */
+    bool spares_reads; /* does not read etcd after a mere renewal of another member */
+    usec_t lease_ttl;  /* how long a write lease is good for */
+    usec_t renew;      /* between a member's writes; the leader writes twice as often */
     usec_t leader_lease; /* how long the leader lease is good for */
     usec_t vacancy;      /* a leader that is silent so long is gone; above leader_lease */
 };
@@ -331,6 +331,10 @@ void coord_primary_answered(struct coord *c, usec_t at); /* to one of our client
 /* A member to which the primary seems unhealthy announces that, so that the leader probes the primary. */
 void coord_doubts(struct coord *c, bool doubts);
 bool coord_others_doubt(const struct coord *c, usec_t now);
+/* Returns true if the other member m is alive, and has announced no doubt about the primary. */
+bool coord_vouches(const struct coord *c, const struct coord_member *m, usec_t now);
+/* Returns true if that holds for any other member. */
+bool coord_others_vouch(const struct coord *c, usec_t now);
 
 /* Returns true if all other members have drained the primaries before this generation. Otherwise *who (may be NULL) is one that
  * has not, if its name is known. In quorum mode a silent member is awaited only briefly. */

@@ -16,7 +16,7 @@ static void compare_with_record(struct coord *c, struct strbuf *why)
     a->change = a->differs ? coord_settings_change(texts) : (struct coord_change){0};
     const uint64_t recorded = a->revision ? coord_settings_digest(a->recorded) : 0;
     a->agreed = !a->differs || a->agreed == recorded ? recorded : 0;
-    /* The leader is of a version that records no settings. */
+    /* etcd has no settings yet, or their key was deleted. */
     if (lacks_primary && !a->differs)
         strbuf_addf(why, "[node %s] is missing", c->state.primary);
 }

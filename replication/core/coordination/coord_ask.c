@@ -155,7 +155,7 @@ static bool put_roster(struct coord *c, struct kv_txn *t, usec_t now, uint64_t r
     return true;
 }
 
-/* Returns true if this member is remote, and one at the primary's site may lead. */
+/* Returns true if this member is remote, and one that is not may lead. */
 static bool has_nearer_member(const struct coord *c, usec_t now)
 {
     for (int i = 0; c->policy.remote && i < c->n_members; i++) {

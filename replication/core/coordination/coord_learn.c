@@ -92,7 +92,7 @@ static bool take_member_renewal(struct coord *c, const char *text, usec_t now)
     if (!old)
         return m.boot == c->self.boot;
     old->changed_at = now;
-    return !m.doubts && m.drained == old->drained && m.settings == old->settings &&
+    return !m.doubts && !old->doubts && m.drained == old->drained && m.settings == old->settings &&
            m.withdrawn_from == old->withdrawn_from && strcmp(m.faults, old->faults) == 0;
 }
 

@@ -59,6 +59,8 @@ struct decide_policy {
     bool unfencing;
     /* There are members, which may serve the primary while none of them leads. */
     bool coordinated;
+    /* No node answers this member, while another member has no doubt about the published primary. */
+    bool is_blind;
     /* The nodes whose site may have taken over, because its etcd is silent. */
     uint64_t unconfirmed;
     /* A replica vetoes when its last message of the writer is at most this old, clients when its last answer is. More
@@ -187,7 +189,7 @@ bool decide_abandon(struct decide_memory *m, const struct view *v, const struct 
  * found nodes has the one that all of them agree on. */
 uint64_t decide_common_identifier(const struct view *v);
 
-/* The replica that still hears the writer, the writer itself if it still answers our clients, or -1. */
+/* The replica that still hears the writer, the writer itself if it still answers our clients or another member, or -1. */
 int decide_veto(const struct view *v, int writer, const struct decide_policy *p, usec_t now);
 
 /* A node that was last seen on a timeline that descends from the writer's, a primary if there is one; -1 if there is none. A

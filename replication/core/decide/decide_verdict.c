@@ -11,7 +11,7 @@ static const struct {
     [DECIDE_SUCCEEDED] = {"succeeded", "another node was promoted and takes over as the primary"},
     [DECIDE_FAILOVER] = {"failover", "the primary is down and a replica can take over"},
     [DECIDE_DOWN_VETOED] = {"down-vetoed", "the primary does not answer probes, but a replica "
-                                           "still streams from it, or it answers clients"},
+                                           "still streams from it, or it answers others"},
     [DECIDE_DOWN_MANUAL] = {"down-manual",
                             "the primary is down; waiting for the operator (failover.mode)"},
     [DECIDE_DOWN_PLANNED] = {"down-planned",

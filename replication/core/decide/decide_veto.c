@@ -20,6 +20,9 @@ int decide_veto(const struct view *v, int primary, const struct decide_policy *p
     if (primary < 0 || !v->nodes[primary].health.suspect_at ||
         health_down_but_running(&v->nodes[primary].health))
         return -1;
+    /* No replica can be asked, and none could be promoted. */
+    if (p->is_blind)
+        return primary;
     /* Answers from before the primary refused a connection do not count. */
     if (v->heard_at > v->nodes[primary].health.suspect_at &&
         v->heard_at > v->nodes[primary].health.refused_at && now - v->heard_at <= p->veto_fresh)
