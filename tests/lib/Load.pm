@@ -61,7 +61,7 @@ sub _client
     if ($pid == 0) {
         $SIG{$_} = 'DEFAULT' for qw(TERM INT);
         $SIG{ALRM} = 'DEFAULT';
-        alarm 2 * $TestEnv::timeout;    # whatever becomes of the test
+        alarm $TestEnv::test_max;    # whatever becomes of the test
         open my $out, '>', $file or POSIX::_exit(1);
         $out->autoflush(1);
         eval { $self->_run($kind, $name, $out); 1 } or print $out "died - - - $@\n";
