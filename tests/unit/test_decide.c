@@ -149,6 +149,18 @@ static void veto(void **state)
     expect(DECIDE_DOWN_VETOED, 0, false);
 }
 
+static void a_veto_lasts_until_the_replica_answers_again(void **state)
+{
+    (void)state;
+    world(3);
+    coreview_down(&v, 0, 5 * SEC);
+    coreview_unfollow(&v, 1);
+    coreview_ok(&v, 2, 10 * SEC);
+    v.nodes[2].obs.received_at = 9 * SEC - SEC / 4;
+    v.nodes[2].obs.message_age = SEC;
+    expect(DECIDE_DOWN_VETOED, 0, false);
+}
+
 static void a_blind_leader_keeps_the_primary(void **state)
 {
     (void)state;
@@ -800,6 +812,7 @@ int main(void)
         cmocka_unit_test(writes_pause_under_the_same_primary),
         cmocka_unit_test(failover),
         cmocka_unit_test(veto),
+        cmocka_unit_test(a_veto_lasts_until_the_replica_answers_again),
         cmocka_unit_test(a_blind_leader_keeps_the_primary),
         cmocka_unit_test(veto_for_one_never_seen),
         cmocka_unit_test(clients_vote),
