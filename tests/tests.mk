@@ -116,7 +116,7 @@ check-all: deps ## every end-to-end test but those of check-hosts, in parallel
 	@$(MAKE) --no-print-directory e2e TESTS=all
 
 check-slow: ## the long end-to-end tests, and the simulator with its planted bugs (50 minutes)
-check-hosts: ## hosts in containers, the package, the browser, real pgbouncer and Patroni (55 minutes)
+check-hosts: ## hosts in containers, the package, the browser, real pgbouncer and Patroni (75 minutes)
 check-tools: ## clang and its analyzer, the sanitizers, the fuzzers' inputs (20 minutes)
 check-slow check-hosts check-tools: deps
 	@tests/tools/slow-target $@

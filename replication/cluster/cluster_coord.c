@@ -297,7 +297,8 @@ static int64_t idle_rounds(struct cluster *c)
            (c->policy.health.check_interval + c->policy.health.check_timeout);
 }
 
-/* A leader that hears no node cannot fail over, and one that the primary refuses takes it for crashed and stops every member's writes.
+/* Returns true if another member should lead, because the nodes refuse or ignore only this one. A leader that reaches no node cannot fail
+ * over. A leader whose connections the primary refuses assumes a crash, and stops every member's writes.
  * Members notice a real failure, and its end, at different moments, so only a lasting difference counts. */
 static bool is_shut_out(struct cluster *c)
 {

@@ -189,7 +189,8 @@ bool decide_abandon(struct decide_memory *m, const struct view *v, const struct 
  * found nodes has the one that all of them agree on. */
 uint64_t decide_common_identifier(const struct view *v);
 
-/* The replica that still hears the writer, the writer itself if it still answers our clients or another member, or -1. */
+/* Returns the node that vetoes a failover, or -1: a replica that still receives from the writer, or the writer if clients or another
+ * member still get its answers. */
 int decide_veto(const struct view *v, int writer, const struct decide_policy *p, usec_t now);
 
 /* A node that was last seen on a timeline that descends from the writer's, a primary if there is one; -1 if there is none. A
