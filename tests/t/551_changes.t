@@ -49,10 +49,10 @@ like($command->result->{error}{M}, qr/canceled/, 'it is cancelled');
 my $story = 'switchover aborted pg1 pg2';
 tell_all($story, 'which all know', @t);
 
-# The leader crashes during the next one.
+# The leader crashes during the next one. Either member may follow it, and can end only a record that it knows.
 $command = $leader->wire('tanist', user => 'tanist');
 $command->send_message('Q', Wire::cstr('SWITCHOVER TO pg2'));
-tell_all("$story; switchover preparing pg1 pg2", 'another one waits', $follower);
+tell_all("$story; switchover preparing pg1 pg2", 'another one waits', $follower, $absent);
 $leader->kill9;
 $c->resume_replay('pg2');
 $story .= '; switchover aborted pg1 pg2';
