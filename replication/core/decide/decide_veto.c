@@ -32,9 +32,10 @@ int decide_veto(const struct view *v, int primary, const struct decide_policy *p
         if (!follows(v, primary, i) || n->obs.role != ROLE_REPLICA || !n->obs.message_age_known)
             continue;
         /* The message must be recent, and later than the first failed probe: receivers of a stopped primary still report
-         * "streaming". Its age counts as the replica told it, because a probe that is under way says nothing yet. */
+         * "streaming". A recent answer counts as it was given, because a probe that is under way says nothing yet. */
         usec_t contact_at = n->obs.received_at - n->obs.message_age;
-        if (contact_at > v->nodes[primary].health.suspect_at && n->obs.message_age <= p->veto_fresh)
+        if (contact_at > v->nodes[primary].health.suspect_at &&
+            n->obs.message_age <= p->veto_fresh && now - n->obs.received_at <= p->veto_fresh)
             return i;
     }
     return -1;
